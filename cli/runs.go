@@ -283,6 +283,9 @@ func (j *job) next() string {
 	if own == other {
 		other = "fedfix"
 	}
+	if !j.cfg.Accepts("aggregate.kind=" + other) { // a setting needs this policy
+		return fmt.Sprint(j.command, " --set seed=", j.cfg.Seed+1, j.data)
+	}
 	const flag = " --set aggregate.kind="
 	return strings.Replace(j.command, flag+own, "", 1) + flag + other + j.data
 }

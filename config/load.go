@@ -115,6 +115,27 @@ func load(path string, text []byte, sets []string) (Config, error) {
 	return c, c.Validate()
 }
 
+// Accepts reports whether a setting, as of --set, makes another valid config of c. It reads no
+// file.
+func (c Config) Accepts(set string) bool {
+	before := readSource("", c.YAML()).given
+	if c.origin != nil {
+		before = c.origin.given
+	}
+	given, change := maps.Clone(before), readSet(set)
+	faults := append(change.faults, given.add(change)...)
+	next, r := resolve("", given)
+	if r.unknown(allKeys()); len(faults)+len(r.faults) > 0 {
+		return false
+	}
+	if given.leave(next, before) {
+		next, _ = resolve("", given)
+	}
+	next.Clients.Machines, next.origin = c.Clients.Machines, &origin{"", given}
+	was, _ := resolve("", before)
+	return next.Validate() == nil && len(differences(was, next)) > 0
+}
+
 // readable returns the faults of keys that could be read when others could not. It leaves out the
 // faults of a whole section with an unreadable key, whose default could cause them, and for the
 // same reason all checks across sections.

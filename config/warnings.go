@@ -25,26 +25,24 @@ func (c Config) Warnings() []error {
 		lr, beta = o.Coefficients()
 	}
 	delayed := c.Local.Pipeline > 0 && c.Local.Start == "newest" && predictable
-	if delayed && beta+lr > bound+1e-9 {
-		warn(
-			"outer.lr",
-			"momentum + lr is %s: a run that is one round behind is stable up to %s or so (try lr 0.7, momentum 0.2, or local.start predicted)",
-			figure(beta+lr),
-			figure(bound),
-		)
-	}
 	_, isCO2 := c.Outer.Optimiser.(outer.CO2)
+	level := "with this momentum, outer.lr=" + figure(1-beta) + " is level"
+	if delayed { // which would not be stable
+		level = "try outer.lr=0.7"
+		if isCO2 {
+			level += " outer.momentum=0.2"
+		}
+	}
+	if delayed && beta+lr > bound+1e-9 {
+		warn("outer.lr", "momentum + lr is %s: a run that is one round behind is stable up to %s or so (%s, or local.start=predicted)",
+			figure(beta+lr), figure(bound), level)
+	}
 	if step := lr / (1 - beta); isCO2 && step < slow-1e-9 {
-		warn(
-			"outer.lr",
-			"lr/(1 - momentum) is %s: a steady direction moves at that share of the pace of averaging (lr %s with this momentum is level)",
-			figure(step),
-			figure(1-beta),
-		)
+		warn("outer.lr", "lr/(1 - momentum) is %s: a steady direction moves at that share of the pace of averaging (%s)", figure(step), level)
 	}
 	if q, ok := c.Aggregate.Policy.(aggregate.Quorate); ok {
 		if share, grace := q.Enough(); share == 0 && grace > 0 {
-			warn("aggregate.grace", "begins after a quorum, and there is none (try aggregate.quorum 0.8)")
+			warn("aggregate.grace", "begins after a quorum, and there is none (try aggregate.quorum=0.8)")
 		}
 	}
 	return all

@@ -11,8 +11,10 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/config/advice"
 	"weir/ledger"
 	"weir/problem"
+	"weir/record"
 )
 
 // runaway limits the loss. A run counts as diverged when its loss exceeds the best loss so far, or
@@ -73,7 +75,7 @@ func (b *Balance) weigh(c *ledger.Commit) string {
 	if b.Mean < 1 {
 		steps = "shorter"
 	}
-	return fmt.Sprintf("by version %d the weights of a version sum to %.2g on average, not to 1, and steps are %s than they should be; with aggregate.weights: share they always sum to 1",
+	return fmt.Sprintf("by version %d the weights of a version sum to %.2g on average, not to 1, and steps are %s than they should be; with aggregate.weights=share they always sum to 1",
 		c.Version, b.Mean, steps)
 }
 
@@ -87,22 +89,7 @@ const (
 const tooLarge = "were refused as too large, and %d committed; if they are sound, raise aggregate.max_norm (0 is no bound)"
 
 func late(c config.Config) string {
-	next := "raise staleness.max"
-	switch p := c.Aggregate.Policy.(type) {
-	case aggregate.FedAvg:
-		next = beyond(p)
-	case aggregate.CO2:
-		next = beyond(p.FedAvg)
-	}
-	return "came too late, and %d committed; to hear them, " + next + ", or remember all clients with aggregate.memory=mean"
-}
-
-// beyond is what makes rounds wait for slow clients.
-func beyond(p aggregate.FedAvg) string {
-	if p.Quorum > 0 && p.Quorum < 1 {
-		return "raise aggregate.quorum, which goes on without them"
-	}
-	return "raise aggregate.deadline"
+	return "came too late, and %d committed; " + advice.HearLate(c) + advice.After(", or ", advice.Remember(c))
 }
 
 // unheard returns a warning that names such clients, empty if there are none. By client, lost and
@@ -132,6 +119,30 @@ func unheard(lost, committed []uint64, shares []float64, why string) string {
 	}
 	return fmt.Sprintf("%s%s, with %.2g%% of the data, hardly %s: %d updates "+why,
 		who, strings.Join(names, ", "), 100*share, verb, sum, counted)
+}
+
+// An accuracy is judged after so many evaluations. It has fallen if it ends below this part of its
+// best.
+const (
+	fewEvaluations = 3
+	fallen         = 0.75
+)
+
+// unlearnt returns a warning if the run has ended with a model that has learnt nothing, or has lost
+// what it had learnt. Too long steps do that without a number that is not finite.
+func unlearnt(s *record.Summary, c config.Config) string {
+	for _, name := range problem.Accuracies() {
+		switch m := s.Metrics[name]; {
+		case m.Evaluations < fewEvaluations:
+		case m.AtBestVersion == 0:
+			return fmt.Sprintf("no version has a better %s than the initial model, %.3g: look at the data%s", name, m.Best,
+				advice.After(", or ", advice.Steady(c)))
+		case m.Final < fallen*m.Best:
+			return fmt.Sprintf("%s has fallen to %.3g, and was %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
+				advice.After("; ", advice.Steady(c)))
+		}
+	}
+	return ""
 }
 
 // unmeasured returns a warning that names the metrics without any figure, empty if there are none.

@@ -34,7 +34,7 @@ func (s *Steps) add(m ledger.Motion, row *record.VersionRow) string {
 		return ""
 	}
 	s.Warned = true
-	return fmt.Sprintf("by version %d the model moves %.2g times as far as the updates say, on average over %d versions; if the run is unsteady, try a smaller outer.lr or outer.momentum",
+	return fmt.Sprintf("by version %d the model moves %.2g times as far as the updates say, on average over %d versions; if the run is unsteady, try a smaller outer.lr",
 		row.Version, mean, stepMemory)
 }
 

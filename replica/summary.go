@@ -9,6 +9,7 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
+	"weir/config/advice"
 	"weir/protocol"
 	"weir/record"
 	"weir/vec"
@@ -42,17 +43,6 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), byMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
-	_, shares := l.Shares()
-	missed := []string{unheard(j.TooLarge, l.Participation(nil), shares, tooLarge)}
-	if !r.config.Compress.Mean() { // which counts late updates, too
-		missed = append(missed, unheard(j.Late, l.Participation(nil), shares, late(r.config)))
-	}
-	missed = append(missed, failing(j.Failed, l.Participation(nil)), unmeasured(j, r.Problem, r.config.Evaluate.By))
-	for _, warning := range missed {
-		if warning != "" {
-			s.Warnings = append(s.Warnings, warning)
-		}
-	}
 	if r.Problem != nil {
 		s.Data, s.Measures = r.Problem.Source(), r.measures()
 		s.XStarDistance = distance(x, r.Problem.Optimum)
@@ -69,21 +59,43 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	if e.Error != nil {
 		s.Error = e.Error.Error()
 	}
-	why := j.Diverged()
-	if why == "" && e.StoppedBy == "diverged" { // at once, before it was evaluated
-		if why = "the model is not a number"; vec.Finite(x) {
-			why = "every client's loss or update is not a number"
-		}
+	if why := r.diverged(e); why != "" && e.Error == nil {
+		s.StoppedBy = "diverged"
+		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.Steady(r.config)))
 	}
-	if why != "" && e.Error == nil {
-		s.StoppedBy, s.Error = "diverged", fmt.Sprintf("diverged by version %d: %s; try a smaller local.lr or outer.lr", s.Versions, why)
-	}
+	s.Warnings = append(s.Warnings, r.warnings(&s)...)
 	if len(x) <= 1000 {
 		for _, v := range x {
 			s.Theta = append(s.Theta, float64(v))
 		}
 	}
 	return s
+}
+
+// diverged says how a run has diverged; empty if it has not.
+func (r *Run[T]) diverged(e End) string {
+	if why := r.Journal.Diverged(); why != "" || e.StoppedBy != "diverged" {
+		return why
+	}
+	if vec.Finite(r.Model.Newest().X) { // at once, before it was evaluated
+		return "every client's loss or update is not a number"
+	}
+	return "the model is not a number"
+}
+
+// warnings returns those that only the end of a run shows.
+func (r *Run[T]) warnings(s *record.Summary) []string {
+	j, committed := r.Journal, r.Ledger.Participation(nil)
+	_, shares := r.Ledger.Shares()
+	all := []string{unheard(j.TooLarge, committed, shares, tooLarge)}
+	if len(j.Late) > 0 && !r.config.Compress.Mean() { // which counts late updates, too
+		all = append(all, unheard(j.Late, committed, shares, late(r.config)))
+	}
+	all = append(all, failing(j.Failed, committed), unmeasured(j, r.Problem, r.config.Evaluate.By))
+	if s.Error == "" { // which says more
+		all = append(all, unlearnt(s, r.config))
+	}
+	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
 // measures names the metrics that the problem declares.

@@ -139,8 +139,6 @@ type ComparedRun struct {
 	// Coarse marks the runs of a pool in which one has too few evaluations to tell when it reached
 	// the target: TimeToTarget depends on evaluate.every.
 	Coarse bool `json:"coarse,omitzero"`
-
-	game bool
 }
 
 // reached returns when the run reached the target; nil if it did not, or if that cannot be told.
@@ -189,7 +187,7 @@ func compare(all []run, times []waited, target *Target) (Comparison, error) {
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
 			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient,
-			Waits: times[i].shares, Little: times[i].little, game: l.isGame(),
+			Waits: times[i].shares, Little: times[i].little,
 		}
 		if s.Unsettled() {
 			c.Runs[i].Unsettled = unsettled(&s)

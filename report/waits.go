@@ -2,8 +2,12 @@ package report
 
 import (
 	"fmt"
+	"math"
+	"path/filepath"
 
-	"weir/aggregate"
+	"weir/config"
+	"weir/config/advice"
+	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
 )
@@ -82,28 +86,19 @@ func (r ComparedRun) Waited() string {
 	if r.Waits == nil {
 		return ""
 	}
-	ofSteps := func(advice string) string {
-		if r.game { // a round is one response
-			return ""
-		}
-		return advice
-	}
 	c := r.Waits.Culprit
-	what, next := "", "compress.kind=topk, or a smaller compress.density, sends less"
+	what, next := "", ""
 	switch {
 	case c.Phase == causes.Upload.String():
-		what = "updates on their way"
+		what, next = "updates on their way", r.advise(r.shorterUploads)
 	case c.Phase == causes.Download.String():
-		what, next = "downloads", ofSteps("more work a round, such as local.epochs=2, needs fewer of them")
+		what, next = "downloads", r.advise(advice.WorkMore)
 	case c.Phase == causes.Log.String():
 		what, next = "the coordinator's log", "weir status shows how long its disks take"
 	case c.Phase == causes.Leader.String():
 		what, next = "a leader", "the logs of the nodes tell why: they need processor time, quick disks and links to each other"
-	case c.Client != nil && (r.Aggregate == "fedavg" || r.Aggregate == "co2"):
-		what, next = "the work", fmt.Sprintf("aggregate.quorum=%s goes on without the slowest clients",
-			chart.Number(aggregate.QuorumWithoutOne(int(r.Committed/max(1, r.Versions)))))
 	case c.Client != nil:
-		what, next = "the work", ofSteps("local.steps_by_speed gives slow clients less to do")
+		what, next = "the work", r.advise(func(cfg config.Config) string { return advice.WaitLess(cfg, r.steps(cfg)) })
 	default:
 		return ""
 	}
@@ -114,10 +109,36 @@ func (r ComparedRun) Waited() string {
 	if c.Slower > 0 {
 		text += fmt.Sprintf(", %s times as slow as the median", chart.Number(c.Slower))
 	}
-	if next == "" {
-		return text
+	return text + advice.After("; ", next)
+}
+
+// advise returns advice for the run's config; none if that cannot be read any more.
+func (r ComparedRun) advise(of func(config.Config) string) string {
+	cfg, err := config.Load(filepath.Join(r.Dir, record.ConfigFile), nil)
+	if err != nil {
+		return ""
 	}
-	return text + "; " + next
+	return of(cfg)
+}
+
+// packet is the number of bytes that take no longer than one does.
+const packet = 1400
+
+// shorterUploads advises smaller updates, unless their time is that of the link's latency.
+func (r ComparedRun) shorterUploads(cfg config.Config) string {
+	link, size := cfg.Clients.Link, int(r.BytesUp/max(1, r.Sent))
+	if r.Kind == "sim" && link.Up.Time(size) < int64(link.Latency) || r.Kind != "sim" && size <= packet {
+		return advice.WorkMore(cfg)
+	}
+	return advice.SendLess(cfg)
+}
+
+// steps is the mean number of steps of a round; 0 if that is unknown.
+func (r ComparedRun) steps(cfg config.Config) int {
+	if cfg.Local.Batch <= 0 || r.Committed == 0 {
+		return 0
+	}
+	return int(math.Ceil(float64(r.Samples) / float64(r.Committed) / float64(cfg.Local.Batch)))
 }
 
 // littles is Little's identity in figures.

@@ -1,9 +1,12 @@
 package simulate
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
+	"weir/config"
 	"weir/record"
 
 	_ "weir/problem/waterfill"
@@ -40,10 +43,10 @@ func TestLateUpdatesAreNoDebt(t *testing.T) {
 		sets, advised []string
 		warning       string
 	}{
-		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 1}"}, "raise aggregate.quorum"},
+		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 1}"}, "aggregate.quorum=1"},
 		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 0.8, memory: mean}"}, "aggregate.memory=mean"},
-		{[]string{deadline}, []string{"aggregate={kind: fedavg, deadline: 100s}"}, "raise aggregate.deadline"},
-		{[]string{"aggregate.kind=fedasync", most}, []string{"aggregate.kind=fedasync", "staleness.max=1000"}, "raise staleness.max"},
+		{[]string{deadline}, []string{"aggregate={kind: fedavg, deadline: 100s}"}, "a larger aggregate.deadline"},
+		{[]string{"aggregate.kind=fedasync", most}, []string{"aggregate.kind=fedasync", "staleness.max=1000"}, "a larger staleness.max"},
 	} {
 		before, after := run(c.sets...), run(c.advised...)
 		if before.Updates.Refused > 0 || len(before.Warnings) != 1 || !strings.Contains(before.Warnings[0], c.warning) {
@@ -52,5 +55,21 @@ func TestLateUpdatesAreNoDebt(t *testing.T) {
 		if len(after.Warnings) > 0 {
 			t.Errorf("%q: %q", c.advised, after.Warnings)
 		}
+	}
+}
+
+// A run whose updates are all too large ends and says why, though it never reaches its last version.
+func TestRunOfRefusalsEnds(t *testing.T) {
+	for _, policy := range []string{"fedavg", "fedbuff", "co2"} {
+		cfg, err := config.New("problem={dataset: synthetic, model: {kind: logistic}}", "local.steps=1", "clients.count=3",
+			"aggregate={max_norm: 1.0e-9, kind: "+policy+"}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, end := context.WithTimeout(t.Context(), time.Minute) // only a run that never ends takes as long
+		if _, err := Run(ctx, cfg, Options{}); err == nil || !strings.Contains(err.Error(), "raise aggregate.max_norm") {
+			t.Errorf("%s: %v", policy, err)
+		}
+		end()
 	}
 }

@@ -177,7 +177,7 @@ func (r *run[T]) deliver(id uint32) error {
 	p.out = p.out[1:]
 	d, err := r.admit(f)
 	if err == nil {
-		err = r.judge(f)
+		err = r.judge(f, d)
 	}
 	if err != nil {
 		return err

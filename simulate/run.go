@@ -56,6 +56,7 @@ type run[T vec.Float] struct {
 	ahead []*pipeline[T] // by client, in a run with pipelines, which has no flights; else empty
 
 	failures client.Failures
+	refusals refusals
 
 	tally tally
 	began time.Time
@@ -384,7 +385,7 @@ func (r *run[T]) arrive(f *flight[T]) error {
 		err = r.takeBack(f, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
 	}
 	if err == nil {
-		err = r.judge(f)
+		err = r.judge(f, d)
 	}
 	if err != nil {
 		return err
@@ -484,10 +485,10 @@ func (r *run[T]) carryOut(d *ledger.Decision) error {
 		return err
 	}
 	if why := r.replica.Journal.Diverged(); why != "" {
-		return &DivergedError{Version: c.Version - 1, Client: -1, Why: why}
+		return r.diverged(c.Version-1, -1, why)
 	}
 	if d.Stopped == "diverged" {
-		return &DivergedError{Version: c.Version - 1, Client: -1, Why: "the model is not a number"}
+		return r.diverged(c.Version-1, -1, "the model is not a number")
 	}
 	if next.Kind != 0 {
 		_, err = r.apply(next, nil)

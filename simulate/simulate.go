@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"weir/config"
+	"weir/config/advice"
 	"weir/fleet"
 	"weir/ledger"
 	"weir/problem"
@@ -63,6 +64,8 @@ type DivergedError struct {
 	Version uint64 // the last version before
 	Client  int    // whose loss or update was not finite, or -1 when it was the model
 	Why     string // of the model: which figure shows it
+
+	next string // what to try
 }
 
 func (e *DivergedError) Error() string {
@@ -70,7 +73,12 @@ func (e *DivergedError) Error() string {
 	if e.Client >= 0 {
 		why = fmt.Sprintf("the loss or the update of client %d is not a number", e.Client)
 	}
-	return fmt.Sprintf("diverged after version %d: %s; try a smaller local.lr or outer.lr", e.Version, why)
+	return fmt.Sprintf("diverged after version %d: %s%s", e.Version, why, advice.After("; ", e.next))
+}
+
+// diverged returns the error of a run that has diverged after a version.
+func (r *run[T]) diverged(version uint64, client int, why string) error {
+	return &DivergedError{Version: version, Client: client, Why: why, next: advice.Steady(r.config)}
 }
 
 // ErrNothingToResume is returned when Options.Resume finds no checkpoint.

@@ -65,7 +65,7 @@ func (r *run[T]) finish() error {
 		return err
 	}
 	if why := r.replica.Journal.Diverged(); why != "" {
-		return &DivergedError{Version: last.Version - 1, Client: -1, Why: why}
+		return r.diverged(last.Version-1, -1, why)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/client"
+	"weir/config/advice"
 	"weir/ledger"
 	"weir/protocol"
 )
@@ -93,7 +94,7 @@ func (w *worker[T]) logOutcome(c *member[T], s *client.Settled) {
 	case s.Update.Report.Failure != "": // it was told when it happened
 		log.Debug("refused: the round failed")
 	case s.Update.Report.Void > 0:
-		w.trainer.Warn(fmt.Sprintf("client %d failed in round %d", c.id, s.Update.Seq), zap.Error(errNotANumber))
+		w.trainer.Warn(fmt.Sprintf("client %d failed in round %d", c.id, s.Update.Seq), zap.Error(w.notANumber()))
 	case o.Cancelled():
 		log.Debug("cancelled")
 	default:
@@ -101,13 +102,15 @@ func (w *worker[T]) logOutcome(c *member[T], s *client.Settled) {
 	}
 }
 
-// errNotANumber is the fault of a round whose loss or update is not finite.
-var errNotANumber = errors.New("its loss or its update was not a number: try a smaller local.lr or outer.lr, and look at its data")
+// notANumber is the fault of a round whose loss or update is not finite.
+func (w *worker[T]) notANumber() error {
+	return errors.New("its loss or its update was not a number: look at its data" + advice.After(", or ", advice.Steady(w.Run)))
+}
 
 // setAside excludes a client after too many failed rounds; the others continue. The leader ends a
 // run that is left without clients. A worker without any stays: it may still evaluate.
 func (w *worker[T]) setAside(c *member[T]) {
-	err := errNotANumber
+	err := w.notANumber()
 	if c.fault != nil {
 		err = c.fault
 	}

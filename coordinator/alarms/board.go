@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/config/advice"
 	"weir/coordinator/site"
 
 	"go.uber.org/zap"
@@ -22,14 +23,16 @@ import (
 // Board has what a node has noticed while the run goes on: its own disk and keys, and what it sees
 // as the leader. They are not replicated, and a new leader begins with none.
 type Board struct {
-	cfg *config.Config
-	log *zap.Logger
+	cfg    *config.Config
+	log    *zap.Logger
+	advice nextSteps
 
 	mu        sync.Mutex // guards what follows
 	raised    map[subject]string
 	disk      pace
 	staleness pace
 	clients   map[uint32]*paces
+	steps     int    // of the newest round
 	turns     uint64 // assignments so far
 	next      uint32 // the client that is looked at with the next assignment
 
@@ -47,7 +50,23 @@ type subject struct {
 
 // New returns the board of a node.
 func New(c *config.Config, log *zap.Logger) *Board {
-	return &Board{cfg: c, log: log, raised: map[subject]string{}, clients: map[uint32]*paces{}, awaited: map[uint32]string{}}
+	a := &Board{cfg: c, log: log, raised: map[subject]string{}, clients: map[uint32]*paces{}, awaited: map[uint32]string{}}
+	once := func(separator string, of func(config.Config) string) func() string {
+		return sync.OnceValue(func() string { return advice.After(separator, of(*c)) })
+	}
+	a.advice = nextSteps{
+		waitLess:  once("; ", func(c config.Config) string { return advice.WaitLess(c, a.steps) }),
+		spareSlow: once(", or ", func(c config.Config) string { return advice.SpareSlow(c, a.steps) }),
+		sendLess:  once("; ", advice.SendLess), hearLate: once(": ", advice.HearLate), selectAll: once(": ", advice.SelectAll),
+		fresher: once(": ", advice.Fresher), steady: once("; ", advice.Steady),
+	}
+	return a
+}
+
+// nextSteps end the texts of alarms. Each takes milliseconds to choose, and so is chosen once. The
+// caller holds the lock.
+type nextSteps struct {
+	waitLess, spareSlow, sendLess, hearLate, selectAll, fresher, steady func() string
 }
 
 // Resign forgets what only a leader can know.

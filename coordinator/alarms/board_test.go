@@ -35,7 +35,7 @@ func load(t testing.TB, text string) config.Config {
 // A policy that starves clients is named: one that never selects them, and one for which their
 // updates come too late. So is staleness that grows.
 func TestAlarmsNameTheStarved(t *testing.T) {
-	cfg := load(t, "clients: {count: 20}\nlocal: {steps: 2}\naggregate: {kind: fedbuff, size: 4}\nstaleness: {max: 20}")
+	cfg := load(t, "clients: {count: 20}\nlocal: {steps: 2}\naggregate: {kind: fedbuff, size: 4}\nstaleness: {max: 20}\nselection: {kind: oort}")
 	s, err := replica.New[float64](cfg, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -69,8 +69,8 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 		got = append(got, e.Message)
 	}
 	idle := "client 2 is free and was not selected while the others had 20 turns each: selection.kind=random selects everybody"
-	late := "client 1's updates come too late to count since round 0: a larger staleness.max counts them, local.steps_by_speed gives it less to do"
-	stale := "updates are stale by 8 versions since version 40, and were by 2: fewer clients at once (clients.concurrency), or more updates a version, make them newer"
+	late := "client 1's updates come too late to count since round 0: a larger staleness.max counts them, or local.steps_by_speed=2 gives slow clients less to do"
+	stale := "updates are stale by 8 versions since version 40, and were by 2: clients.concurrency=5 makes them newer"
 	if want := []string{idle, "over: " + idle, late, "over: " + late, stale, "over: " + stale}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

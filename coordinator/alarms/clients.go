@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"weir/aggregate"
 	"weir/client"
 	"weir/coordinator/site"
 	"weir/ledger"
@@ -48,19 +47,15 @@ func (a *Board) Measured(client uint32, worker string, seq uint64, r *protocol.R
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, steps := a.client(client), float64(max(1, r.Steps)) // rounds need not have equally many
+	a.steps = int(steps)
 	work := max(time.Duration(r.Computed), leastTime).Seconds() / steps
 	if w.work.add(seq, work) {
-		next := a.fewerSteps("; ", "slow clients")
-		if _, rounds := a.cfg.Aggregate.Policy.(aggregate.Quorate); rounds {
-			next = fmt.Sprintf("; aggregate.quorum=%g lets rounds end without it", aggregate.QuorumWithoutOne(a.cfg.InFlight()))
-		}
 		a.set(subject{site.SlowClient, client}, w.work.slow, "client %d takes %s: see the machine of %s%s", client,
-			slower(&w.work, steps), worker, next)
+			slower(&w.work, steps), worker, a.advice.waitLess())
 	}
 	if w.link.add(seq, max(transfers, leastTime).Seconds()) {
-		a.set(subject{site.SlowLink, client}, w.link.slow,
-			"client %d's transfers take %s: see the link and the machine of %s; compress.kind=topk, or a smaller compress.density, sends less",
-			client, slower(&w.link, 1), worker)
+		a.set(subject{site.SlowLink, client}, w.link.slow, "client %d's transfers take %s: see the link and the machine of %s%s",
+			client, slower(&w.link, 1), worker, a.advice.sendLess())
 	}
 }
 
@@ -78,15 +73,8 @@ func (a *Board) Decided(client uint32, seq uint64, why ledger.Reason) {
 	if w.lost == was || w.lost > 0 && w.lost < slowScore {
 		return
 	}
-	next := "a larger staleness.max counts them"
-	switch {
-	case why == ledger.RoundOver:
-		next = "a longer aggregate.deadline or aggregate.grace waits for them"
-	case a.cfg.Staleness.Cutoff > 0:
-		next = "a larger staleness.cutoff lets it finish"
-	}
-	a.set(subject{site.LateClient, client}, w.lost > 0, "client %d's updates come too late to count since round %d: %s%s",
-		client, seq-slowScore+1, next, a.fewerSteps(", ", "it"))
+	a.set(subject{site.LateClient, client}, w.lost > 0, "client %d's updates come too late to count since round %d%s%s",
+		client, seq-slowScore+1, a.advice.hearLate(), a.advice.spareSlow())
 }
 
 // Failed takes a decided round: whether the program that trains failed in it, and why. The alarm
@@ -98,15 +86,6 @@ func (a *Board) Failed(id uint32, seq uint64, why string, sound bool) {
 		a.set(subject{site.Failing, id}, why != "",
 			"client %d failed in round %d: %s; after %d such rounds in a row the run goes on without it", id, seq, why, client.MostFailed)
 	}
-}
-
-// fewerSteps is advice to spare slow clients, behind a separator; empty where rounds have no steps.
-func (a *Board) fewerSteps(after, whom string) string {
-	const key = "local.steps_by_speed"
-	if !a.cfg.Uses(key) {
-		return ""
-	}
-	return after + key + " gives " + whom + " less to do"
 }
 
 // Assigned takes a client's turn. It also looks at another client, all in their order, so that none
@@ -124,8 +103,8 @@ func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
 	}
 	if missed := (a.turns - w.turn) / uint64(l.Clients()); missed >= passedOver {
 		a.set(subject{site.IdleClient, a.next}, true,
-			"client %d is free and was not selected while the others had %d turns each: selection.kind=random selects everybody",
-			a.next, missed)
+			"client %d is free and was not selected while the others had %d turns each%s",
+			a.next, missed, a.advice.selectAll())
 	}
 }
 

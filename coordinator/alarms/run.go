@@ -15,8 +15,9 @@ func (a *Board) Committed(version uint64, staleness float64) {
 		return
 	}
 	a.set(subject{kind: site.StaleUpdates}, a.staleness.slow,
-		"updates are stale by %s versions since version %d, and were by %s: fewer clients at once (clients.concurrency), or more updates a version, make them newer",
-		chart.Number(float64(a.staleness.now)-1), a.staleness.since, chart.Number(a.staleness.before()-1))
+		"updates are stale by %s versions since version %d, and were by %s%s",
+		chart.Number(float64(a.staleness.now)-1), a.staleness.since, chart.Number(a.staleness.before()-1),
+		a.advice.fresher())
 }
 
 // An accuracy has fallen once so many evaluations in a row are below this part of the best one.
@@ -35,6 +36,6 @@ func (a *Board) Evaluated(metric string, version uint64, value, best float64) {
 		return
 	}
 	a.set(subject{kind: site.WorseFigure}, a.lower > 0,
-		"%s fell to %s by version %d, and was %s: a smaller outer.lr or local.lr steadies it, and checkpoint.best keeps the best model",
-		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best))
+		"%s fell to %s by version %d, and was %s: checkpoint.best=%s keeps the best model%s",
+		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.steady())
 }
