@@ -14,6 +14,9 @@ type Encoder[T vec.Float] struct {
 	// Density is the share of a fragment's coordinates to send, up to the codec's own density times
 	// Config.Headroom. With 0 the codec's own applies. Only topk and blocktopk use it.
 	Density float64
+	// Uptake below 1 is the part of the way from the estimate h to g that is sent, under a rule with
+	// h. G is then overwritten. 0 is 1.
+	Uptake float64
 
 	codec  *Codec[T]
 	header Header // of the fragment that is encoded
@@ -39,8 +42,8 @@ type Stats struct {
 	Halved      bool    // econtrol: the guard has halved the step for later updates
 }
 
-// Encode appends the frames of one update to dst and advances the client's feedback memory. It only
-// reads g, the vector to send, of Dim values. Memory may be nil under the feedback rule none.
+// Encode appends the frames of one update to dst and advances the client's feedback memory. Without
+// an Uptake it only reads g, the vector to send, of Dim values. Memory may be nil under the feedback rule none.
 //
 // If g is not finite, or its square overflows, Encode returns ErrNotFinite and dst unchanged. The
 // memory is then unusable.
@@ -64,6 +67,9 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		enc.header.Epoch, enc.header.Step = epoch, step
 		start, left := len(out), 0.0
 		s.before = s.pp
+		if _, whole := c.coder(uint32(i)).(identity[T]); !whole || !c.sendsChanges() { // else it is part of their one pass
+			enc.approach(c.Bounds(i))
+		}
 		out, left = c.coder(uint32(i)).encode(enc, grow(out, HeaderSize), &enc.header)
 		lost += left
 		finish(out[start:], enc.header)
@@ -87,6 +93,20 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		vec.Add(m.owing(c.dim), rest)
 	}
 	return out, stats, nil
+}
+
+// approach replaces the coordinates of g from lo to hi by h + Uptake (g - h).
+func (enc *Encoder[T]) approach(lo, hi int) {
+	s := &enc.step
+	if enc.Uptake == 0 || enc.Uptake == 1 || !s.estimates {
+		return
+	}
+	for at := lo; at < hi; at += tile {
+		g := s.g[at:min(at+tile, hi)]
+		way := s.scratch[:len(g)]
+		vec.Sub(way, g, s.h[at:at+len(g)])
+		vec.Axpy(g, T(enc.Uptake-1), way)
+	}
 }
 
 // header returns the header of fragment i of an update that sends every coordinate.

@@ -419,3 +419,37 @@ func TestRestoreRefusesWhatIsNotAMemory(t *testing.T) {
 		}
 	}
 }
+
+// With an uptake, an update is that of the vector which lies so far on the way from h to g: under
+// every compressor, in the statistics too, and whether it is sent or lent.
+func TestUptakeSendsAPartOfTheWay(t *testing.T) {
+	const dim = 3*tile + 5
+	for _, compressor := range []Compressor{Identity{}, TopK{usualShare}} {
+		for _, feedback := range []Feedback{EF21{PerClient}, EControl{ServerMemory: PerClient}} {
+			cfg := DefaultConfig()
+			cfg.Compressor, cfg.Feedback, cfg.Means = compressor, feedback, 7
+			c, err := NewCodec[float64](cfg, dim, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			part, whole := c.NewEncoder(), c.NewEncoder()
+			part.Uptake = .5
+			sent, lent, plain := c.NewMemory(0), c.NewMemory(0), c.NewMemory(0)
+			for round := range 4 {
+				g, halfway := make([]float64, dim), make([]float64, dim)
+				copy(halfway, plain.Estimate())
+				for i := range g {
+					g[i] = float64((i*i+round*i)%97 - 48)
+					halfway[i] = g[i] - (g[i]-halfway[i])/2
+				}
+				var u Update
+				want, _, err := whole.Encode(nil, ID{}, plain, halfway)
+				got, _, err2 := part.Encode(nil, ID{}, sent, slices.Clone(g))
+				_, err3 := part.Make(&u, ID{}, lent, g)
+				if err := errors.Join(err, err2, err3); err != nil || !bytes.Equal(got, want) || !bytes.Equal(u.Seal(), want) {
+					t.Errorf("%T with %T, round %d: another update: %v", compressor, feedback, round, err)
+				}
+			}
+		}
+	}
+}

@@ -54,6 +54,7 @@ func (enc *Encoder[T]) appendChanges(dst []byte, header *Header) []byte {
 	s := &enc.step
 	for at, end := int(header.Offset), int(header.Offset)+int(header.Length); at < end; at += tile {
 		g := s.g[at:min(at+tile, end)]
+		enc.approach(at, at+len(g))
 		p := g
 		if !enc.lends {
 			p = s.scratch[:len(g)]

@@ -22,9 +22,8 @@ const (
 	// memory is constant.
 	FirstRules  Rules = iota
 	strideRules       // it adapts, and is at most aggregate.LongestStride
-	NewestRules       // of new runs
-
-	foldRules = strideRules + 1 // the first whose log may have sums in place of updates
+	foldRules         // it may be longer, and the log may have sums in place of updates
+	NewestRules       // of new runs: memories are running means, and slow clients shorten the stride
 )
 
 // Config has all inputs of the ledger's decisions except the commands.

@@ -86,6 +86,9 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 func (m *Machine[T]) commit(d *Decision) {
 	if d.Commit != nil {
 		rate := d.Commit.Rate * m.Ledger.config.Schedule.Factor(d.Commit.Version-1)
+		if u := m.Model.updates; u != nil { // by the rules, which a snapshot may have changed
+			u.uptake = m.Ledger.Uptake()
+		}
 		m.Model.Commit(d.Commit.Scale, rate, float64(m.Ledger.samples))
 		m.settle(d)
 	}

@@ -11,6 +11,7 @@ type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
 	total    []T     // sum of n_i h_i over all clients; the window's sum is that of n_i q_i
 	admitted float64 // samples of the clients in the window
+	uptake   float64 // the part of what has changed that clients send
 	tile     [tile]T
 	restart  bool   // at the next version: a client has lost its h, and nobody else knows it
 	samples  [2][]T // of total, for turn: the last and the one before; their values never change
@@ -22,7 +23,7 @@ type updateMemory[T vec.Float] struct {
 
 // remember makes the model keep an update memory. Call it before the first update.
 func (m *Model[T]) remember(rule aggregate.MeanMemory) {
-	m.updates = &updateMemory[T]{MeanMemory: rule, total: make([]T, m.codec.Dim())}
+	m.updates = &updateMemory[T]{MeanMemory: rule, uptake: 1, total: make([]T, m.codec.Dim())}
 	m.updates.unsample(m.trained)
 }
 
@@ -36,7 +37,7 @@ func (m *Model[T]) forget(client uint32) {
 
 // begin prepares the memory for a version. Samples is the size of all clients' data.
 func (u *updateMemory[T]) begin(samples float64) {
-	u.fresh, u.mean, u.share = T(u.Fresh/u.admitted), T(1/u.admitted), T(1/samples)
+	u.fresh, u.mean, u.share = T(u.Fresh/u.uptake/u.admitted), T(1/u.uptake/u.admitted), T(1/samples)
 }
 
 // blend adds a part of the window's sum, from coordinate lo on, to the memory, and turns it into

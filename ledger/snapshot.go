@@ -72,8 +72,11 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.Staleness.Cutoff > 0 {
 		l.appendBegun(&w)
 	}
-	if l.strides() {
+	if g := l.config.gait(); g != nil {
 		w.uint(math.Float64bits(l.stride.Steps), uint64(l.stride.Updates))
+		if g.Caution > 0 {
+			w.uint(math.Float64bits(l.stride.Lag))
+		}
 	}
 	return w
 }
@@ -152,8 +155,11 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			}
 		}
 	}
-	if l.strides() {
+	if g := l.config.gait(); g != nil {
 		l.stride = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64())}
+		if g.Caution > 0 {
+			l.stride.Lag = r.Float()
+		}
 	}
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: damaged", ErrSnapshot)

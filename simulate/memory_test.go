@@ -79,7 +79,9 @@ func TestMemoryOfASlowClientDoesNotSwing(t *testing.T) {
 		t.Fatal(err)
 	}
 	theta := simulated(t, "worked.yaml", "problem.file="+game, "aggregate={kind: fedasync, alpha: 1, memory: mean, weights: share}",
-		"local.lr=1", "clients.durations=[40, 1, 0.7]", "stop.versions=9000").Summary.Theta
+		"local.lr=1", "clients.durations=[40, 1, 0.7]", "stop.versions=9000",
+		"aggregate.max_norm=0", // the others begin at their optimum, so its updates are over twelve times theirs
+	).Summary.Theta
 	if !(math.Abs(theta[0]-1) < 0.2) { // the mean of the optima c, by their strengths A
 		t.Errorf("the model is %v after 90 rounds of the slow client, want 1", theta)
 	}

@@ -67,8 +67,10 @@ type bench[T vec.Float] struct {
 	encoder  *compress.Encoder[T]
 }
 
-func newBench[T vec.Float](p problem.Problem[T], c *compress.Codec[T]) *bench[T] {
-	return &bench[T]{operator: p.Operator(), encoder: c.NewEncoder()}
+func newBench[T vec.Float](p problem.Problem[T], c *compress.Codec[T], uptake float64) *bench[T] {
+	b := &bench[T]{operator: p.Operator(), encoder: c.NewEncoder()}
+	b.encoder.Uptake = uptake
+	return b
 }
 
 // work does a flight's local work.
@@ -130,11 +132,11 @@ type parts struct {
 
 // newPool starts goroutines for all rounds at once but one, which is the caller's. They end with
 // close.
-func newPool[T vec.Float](ctx context.Context, p problem.Problem[T], c *compress.Codec[T], rounds int, cancels bool) *pool[T] {
-	w := &pool[T]{ctx: ctx, main: newBench(p, c), cancels: cancels, dim: c.Dim()}
+func newPool[T vec.Float](ctx context.Context, p problem.Problem[T], c *compress.Codec[T], uptake float64, rounds int, cancels bool) *pool[T] {
+	w := &pool[T]{ctx: ctx, main: newBench(p, c, uptake), cancels: cancels, dim: c.Dim()}
 	w.change = sync.NewCond(&w.mu)
 	for range rounds - 1 {
-		w.all.Go(func() { w.serve(newBench(p, c)) })
+		w.all.Go(func() { w.serve(newBench(p, c, uptake)) })
 	}
 	return w
 }

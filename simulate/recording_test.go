@@ -59,6 +59,10 @@ func TestLogRebuildsTheRun(t *testing.T) {
 			"aggregate={kind: fedbuff, size: 2, memory: mean, weights: share}", "staleness={kind: constant}",
 			"stop.versions=40",
 		},
+		"fedbuff-uptake": {
+			"aggregate={kind: fedbuff, size: 2, memory: mean, weights: share}", "staleness={kind: constant}",
+			"compress={kind: topk, density: 0.05}", "stop.versions=40",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := load(t, "small.yaml", append([]string{"problem.model.kind=logistic", "stop.versions=12"}, sets...)...)

@@ -10,14 +10,33 @@ import (
 	"testing"
 )
 
-// docs/algorithms.md#update-memory: two equal clients that reach their own optimum in each round.
+// Two equal clients reach their own optimum, 6 and 0, in each round. The formulas of
+// docs/algorithms.md#update-memory, written out for them, give the simulator's versions.
 func TestWorkedStride(t *testing.T) {
 	sets := equalClients(t, 2, "aggregate={kind: fedbuff, size: 1, memory: mean, weights: share}")
-	for i, want := range []float64{3. / 2, 3, 33. / 8, 9. / 2, 135. / 32, 57. / 16, 825. / 256, 3} {
-		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprintf("stop.versions=%d", i+1))...).Summary.Theta[0]
-		if math.Abs(theta-want) > 1e-12 {
-			t.Errorf("version %d is %.15f, want %.15f", i+1, theta, want)
+	var x, lag float64
+	var base, h, turns [2]float64
+	var compared []float64
+	k := 1.3
+	for v := 1; v <= 20; v++ {
+		i := (v - 1) % 2
+		if v%2 == 0 {
+			mean := float64(v) / 2
+			lag = ((mean+1)/(turns[0]+1)+(mean+1)/(turns[1]+1))/2 - 1
 		}
+		q := .6 * (base[i] - float64(6*(1-i)) - h[i])
+		x -= min(1, k/(1+1.5*lag/math.Sqrt2)/2) * (.5/.6*q + (h[0]+h[1])/2)
+		base[i], h[i], turns[i] = x, h[i]+q, turns[i]+1
+		if v%2 == 0 {
+			compared = append(compared, h[0]+h[1])
+			if n := len(compared); n > 2 {
+				k = min(2, max(.6, k*min(1.5, .25+math.Copysign(1.15, compared[n-1]*compared[n-3]))))
+			}
+		}
+		if theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]; math.Abs(theta-x) > 1e-12 {
+			t.Errorf("version %d is %.15f, want %.15f", v, theta, x)
+		}
+		t.Logf("version %d: %.3f", v, x)
 	}
 }
 

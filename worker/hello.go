@@ -200,6 +200,9 @@ func (w *worker[T]) greeted(g *greeting) error {
 	for _, c := range w.clients {
 		c.Debts = g.answer.Rules == ledger.FirstRules
 	}
+	rules := w.Run.Ledger()
+	rules.Rules = g.answer.Rules
+	w.uptake = rules.Uptake()
 	w.fastest = g.answer.Step
 	w.clock = protocol.Exchange{Time: g.answer.Time, Sent: g.asked.UnixNano(), Heard: g.heard.UnixNano()}
 	for _, n := range g.answer.Clients {

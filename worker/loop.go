@@ -37,6 +37,7 @@ type worker[T vec.Float] struct {
 	fleet   *fleet.Fleet
 	cycles  []int64 // cycle times by client, in nanoseconds; 0 is unknown
 	fastest float64 // pace of the run's fastest client, where steps go by speed; 0 is unknown
+	uptake  float64 // compress.Encoder.Uptake, by the rules that the leader has named
 	exact   bool    // clients.durations: a round starts from exactly the base that was assigned
 
 	folder   folder

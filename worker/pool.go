@@ -25,6 +25,7 @@ type task[T vec.Float] struct {
 	ctx     context.Context // ends with the round, also if that is cancelled
 	round   problem.Round
 	density float64        // chosen by the ledger; 0 is as configured
+	uptake  float64        // by the rules of the run
 	orders  chan orders[T] // one, when the work is done; closed if it is not wanted
 
 	predict func(start []T) // nil for a round that starts from its base
@@ -171,7 +172,7 @@ func (p *pool[T]) update(encoder *compress.Encoder[T], t *task[T], o orders[T], 
 		}
 		return u, nil
 	}
-	encoder.Density = t.density
+	encoder.Density, encoder.Uptake = t.density, t.uptake
 	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, o.state.Memory, delta)
 	if err != nil {
 		return nil, err

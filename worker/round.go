@@ -49,7 +49,7 @@ func (w *worker[T]) work(c *member[T]) {
 		w.hurry() // everybody waits for this
 	}
 	t := &task[T]{
-		client: c.id, seq: c.Working, base: r.base, orders: make(chan orders[T], 1),
+		client: c.id, seq: c.Working, base: r.base, uptake: w.uptake, orders: make(chan orders[T], 1),
 		round: problem.Round{
 			Client: int(c.id), Number: c.Working, Version: r.base.Number,
 			Seed: fleet.Round(w.Run.Seed, c.id, c.Working), State: c.State,
