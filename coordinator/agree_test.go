@@ -52,6 +52,8 @@ func decisions(t *testing.T, text string) string {
 // also when its leader dies on the way.
 func TestSimulatorAndClusterAgree(t *testing.T) {
 	for _, sets := range [][]string{
+		{"stop.versions=30"}, // the default policy
+		{"compress={kind: topk, density: 0.1}"},
 		{"aggregate={kind: fedavg}"},
 		{"aggregate={kind: fedavg, deadline: 1s}"},
 		{"aggregate={kind: fedavg, quorum: 0.5, grace: 100ms}"},
