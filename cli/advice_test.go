@@ -119,7 +119,7 @@ var hints = []hint{
 	},
 	{sets: []string{"aggregate.kind=fedasync"}, alarm: advice.Fresher, says: "clients.concurrency=4 makes them newer", less: staleVersions},
 	{
-		sets:  []string{"clients.concurrency=2", "problem.partition={kind: dirichlet, alpha: 0.1}"},
+		sets:  []string{"clients.concurrency=2", "problem.partition={kind: dirichlet, alpha: 0.1}", "stop.versions=400"},
 		more:  "selection: {kind: powerofchoice, candidates: 8}",
 		alarm: advice.SelectAll, says: "selection.kind=random selects", less: unequalTurns,
 	},

@@ -132,7 +132,9 @@ type parts struct {
 
 // newPool starts goroutines for all rounds at once but one, which is the caller's. They end with
 // close.
-func newPool[T vec.Float](ctx context.Context, p problem.Problem[T], c *compress.Codec[T], uptake float64, rounds int, cancels bool) *pool[T] {
+func newPool[T vec.Float](
+	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], uptake float64, rounds int, cancels bool,
+) *pool[T] {
 	w := &pool[T]{ctx: ctx, main: newBench(p, c, uptake), cancels: cancels, dim: c.Dim()}
 	w.change = sync.NewCond(&w.mu)
 	for range rounds - 1 {

@@ -33,7 +33,8 @@ func TestWorkedStride(t *testing.T) {
 				k = min(2, max(.6, k*min(1.5, .25+math.Copysign(1.15, compared[n-1]*compared[n-3]))))
 			}
 		}
-		if theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]; math.Abs(theta-x) > 1e-12 {
+		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]
+		if math.Abs(theta-x) > 1e-12 {
 			t.Errorf("version %d is %.15f, want %.15f", v, theta, x)
 		}
 		t.Logf("version %d: %.3f", v, x)
