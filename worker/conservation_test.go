@@ -300,6 +300,7 @@ func newLife(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, d
 		c.Local.Pipeline = pipeline
 		c.Stop.Versions = 0
 		c.Staleness.Max = 2
+		c.Aggregate.MaxNorm = aggregate.NormBound{} // what a dozen late updates return may be too large, and is then forgotten
 		if seed%2 == 1 {
 			c.Aggregate.Policy = aggregate.FedAvg{Deadline: config.Duration(time.Second)}
 		}
