@@ -23,7 +23,11 @@ const (
 	FirstRules  Rules = iota
 	strideRules       // it adapts, and is at most aggregate.LongestStride
 	foldRules         // it may be longer, and the log may have sums in place of updates
-	NewestRules       // of new runs: memories are running means, and slow clients shorten the stride
+	NewestRules       // of new runs
+
+	// uptakeRules are the first in which memories are running means, and slow clients shorten the
+	// stride.
+	uptakeRules = foldRules + 1
 )
 
 // Config has all inputs of the ledger's decisions except the commands.

@@ -7,11 +7,11 @@ import (
 	"weir/vec"
 )
 
-// gaits are the constants of the stride under each of the rules that have one.
+// gaits are the constants of the stride by the rules that brought them.
 var gaits = [...]aggregate.Gait{
 	strideRules: {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Uptake: 1},
 	foldRules:   {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Widest: .6, Uptake: 1},
-	NewestRules: {
+	uptakeRules: {
 		First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
 	},
 }
@@ -23,7 +23,7 @@ func (c *Config) gait() *aggregate.Gait {
 	if !remembers || use.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
 		return nil
 	}
-	return &gaits[min(c.Rules, NewestRules)]
+	return &gaits[min(c.Rules, uptakeRules)]
 }
 
 // Uptake is compress.Encoder.Uptake for the clients of a run.
