@@ -33,8 +33,8 @@ type Gait struct {
 	// of slow ones balance each other.
 	Caution float64
 
-	// Uptake is the part of the way from its memory h to its newest update that a client sends. Below
-	// 1, h is a running mean of its updates, and H has less of their noise.
+	// Uptake is the part of the way from its memory h to its newest update that a client sends.
+	// Below 1, h is a running mean of its updates, and H has less of their noise.
 	Uptake float64
 }
 

@@ -43,7 +43,8 @@ type Stats struct {
 }
 
 // Encode appends the frames of one update to dst and advances the client's feedback memory. Without
-// an Uptake it only reads g, the vector to send, of Dim values. Memory may be nil under the feedback rule none.
+// an Uptake it only reads g, the vector to send, of Dim values. Memory may be nil under the
+// feedback rule none.
 //
 // If g is not finite, or its square overflows, Encode returns ErrNotFinite and dst unchanged. The
 // memory is then unusable.

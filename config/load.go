@@ -118,9 +118,11 @@ func load(path string, text []byte, sets []string) (Config, error) {
 // Accepts reports whether a setting, as of --set, makes another valid config of c. It reads no
 // file.
 func (c Config) Accepts(set string) bool {
-	before := readSource("", c.YAML()).given
+	var before settings
 	if c.origin != nil {
 		before = c.origin.given
+	} else {
+		before = readSource("", c.YAML()).given
 	}
 	given, change := maps.Clone(before), readSet(set)
 	faults := append(change.faults, given.add(change)...)

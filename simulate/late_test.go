@@ -58,7 +58,7 @@ func TestLateUpdatesAreNoDebt(t *testing.T) {
 	}
 }
 
-// A run whose updates are all too large ends and says why, though it never reaches its last version.
+// A run whose updates are all too large ends and says why, though it makes no version.
 func TestRunOfRefusalsEnds(t *testing.T) {
 	for _, policy := range []string{"fedavg", "fedbuff", "co2"} {
 		cfg, err := config.New("problem={dataset: synthetic, model: {kind: logistic}}", "local.steps=1", "clients.count=3",
