@@ -23,11 +23,17 @@ const (
 	FirstRules  Rules = iota
 	strideRules       // it adapts, and is at most aggregate.LongestStride
 	foldRules         // it may be longer, and the log may have sums in place of updates
-	NewestRules       // of new runs
 
-	// uptakeRules are the first in which memories are running means, and slow clients shorten the
+	// RulesV3 are those of release 0.2.0: memories are running means, and slow clients shorten the
 	// stride.
-	uptakeRules = foldRules + 1
+	RulesV3
+
+	// RulesV4 are the first after release 0.2.0: statistics are averaged as values.
+	RulesV4
+
+	// NewestRules are those of new runs. Code that depends on a change compares with the rules that
+	// brought it.
+	NewestRules Rules = iota - 1
 )
 
 // Config has all inputs of the ledger's decisions except the commands.

@@ -11,7 +11,7 @@ import (
 var gaits = [...]aggregate.Gait{
 	strideRules: {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Uptake: 1},
 	foldRules:   {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Widest: .6, Uptake: 1},
-	uptakeRules: {
+	RulesV3: {
 		First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
 	},
 }
@@ -23,7 +23,7 @@ func (c *Config) gait() *aggregate.Gait {
 	if !remembers || use.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
 		return nil
 	}
-	return &gaits[min(c.Rules, uptakeRules)]
+	return &gaits[min(c.Rules, RulesV3)]
 }
 
 // Uptake is compress.Encoder.Uptake for the clients of a run.
