@@ -7,6 +7,7 @@ import pytest
 from admm import Share
 
 import weir
+from weir.arrays import match_statistics
 
 
 class Mean(weir.Trainer):
@@ -130,3 +131,40 @@ def test_batches():
     parts = list(weir.batches(np.arange(10, 17), 3, np.random.default_rng(1)))
     assert [len(p) for p in parts] == [3, 3, 1]
     assert sorted(np.concatenate(parts)) == list(range(10, 17))
+
+
+class Normalised(Mean):
+    statistics = ("bn.*",)
+
+    def start(self):
+        return {"bn.var": np.ones(2, np.float16), "w": np.zeros(3), "bn.mean": np.zeros(2)}
+
+    def work(self, client, x, round):
+        assert list(x) == ["bn.var", "w", "bn.mean"]
+        return {**x, "bn.var": np.zeros(2, np.float16)}, weir.Report(loss=1, samples=1)
+
+
+def test_statistics_follow_the_parameters(serve):
+    tensors = serve(Normalised()).model["tensors"]
+    assert [(t["name"], t["role"], t["at"]) for t in tensors] == [
+        ("w", "param", 0),
+        ("bn.var", "mean", 16),
+        ("bn.mean", "mean", 32),
+    ]
+
+
+def test_rounding_makes_no_variance_negative(serve):
+    host = serve(Normalised())
+    host.slots[0][16:18] = 0.9999  # 1 in float16
+    host.work(client=0)
+    host.receive("done")
+    assert host.slots[0][16:18].tolist() == [0, 0]
+
+
+def test_match_statistics():
+    names = ["w", "var[0]", "bn.mean"]
+    assert match_statistics(["var[0]", "*.mean"], names) == {"var[0]", "bn.mean"}
+    assert match_statistics("bn.*", names) == {"bn.mean"}
+    assert match_statistics({"rounds": 3}, names) == set()
+    with pytest.raises(ValueError, match=r"'norm' matches no tensor.*w, var"):
+        match_statistics(["norm"], names)

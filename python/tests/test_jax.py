@@ -47,3 +47,24 @@ def test_another_structure_is_refused(serve):
     host.work(client=0)
     with pytest.raises(AssertionError, match="work returned a pytree"):
         host.receive("done")
+
+
+def test_batch_statistics_keep_their_place_in_the_pytree(serve):
+    class Normalised(Sine):
+        statistics = ("batch_stats.*",)
+
+        def start(self):
+            return {"batch_stats": {"var": jnp.ones(2)}, "params": {"w": jnp.full(2, 5.0)}}
+
+        def work(self, client, x, round):
+            x["batch_stats"]["var"] /= 2
+            return x, weir.Report(1, samples=1)
+
+    host = serve(Normalised())
+    roles = [(t["name"], t["role"]) for t in host.model["tensors"]]
+    assert roles == [("params.w", "param"), ("batch_stats.var", "mean")]
+    host.send(op="start", slot=0)
+    host.receive("started")
+    host.work(client=0)
+    host.receive("done")
+    assert host.slots[0].tolist() == [5, 5] + [0] * 14 + [0.5, 0.5]

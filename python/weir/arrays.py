@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from fnmatch import fnmatchcase
 from typing import Any
 
 import numpy as np
@@ -23,13 +25,21 @@ class ArrayModel:
                 raise TypeError(
                     f"start returned {array.dtype} as {name!r}: a model has floating-point numbers"
                 )
+        self._statistics = match_statistics(trainer.statistics, self._initial)
+        order = sorted(self._initial, key=lambda n: n in self._statistics)  # statistics are last
         self.layout = Layout(
-            [(n, a.shape, "param") for n, a in self._initial.items()], trainer.dtype
+            [
+                (n, self._initial[n].shape, "mean" if n in self._statistics else "param")
+                for n in order
+            ],
+            trainer.dtype,
         )
 
     def slot(self, vector: NDArray[Any]) -> dict[str, NDArray[Any]]:
         """Returns the tensors in a vector of shared memory."""
-        return dict(zip(self._initial, self.layout.views(vector), strict=True))
+        names = (t.name for t in self.layout.tensors)
+        views = dict(zip(names, self.layout.views(vector), strict=True))
+        return {name: views[name] for name in self._initial}  # in the order of start()
 
     def start(self, slot: dict[str, NDArray[Any]]) -> None:
         """Writes the initial model."""
@@ -54,7 +64,7 @@ class ArrayModel:
                 )
         for name, view in slot.items():
             low = self._initial[name].dtype
-            if low.itemsize >= view.itemsize:
+            if low.itemsize >= view.itemsize or name in self._statistics:
                 view[...] = new[name]
             else:  # the trainer started from a rounded x, which must not count as training
                 view += new[name].astype(view.dtype) - view.astype(low).astype(view.dtype)
@@ -73,3 +83,24 @@ class ArrayModel:
         return self._trainer._unflatten(
             {n: view.astype(self._initial[n].dtype) for n, view in slot.items()}
         )
+
+
+def match_statistics(patterns: Any, names: Collection[str]) -> set[str]:
+    """Returns the names that `Trainer.statistics` selects."""
+    if isinstance(patterns, str):
+        patterns = [patterns]
+    # Trainers older than this attribute may keep something else under its name.
+    if not isinstance(patterns, list | tuple | set) or not all(
+        isinstance(p, str) for p in patterns
+    ):
+        return set()
+    matched: set[str] = set()
+    for pattern in patterns:
+        found = [pattern] if pattern in names else [n for n in names if fnmatchcase(n, pattern)]
+        if not found:
+            shown = ", ".join(list(names)[:8]) + (", ..." if len(names) > 8 else "")
+            raise ValueError(
+                f"statistics: {pattern!r} matches no tensor: use the names from start() ({shown})"
+            )
+        matched.update(found)
+    return matched

@@ -15,7 +15,8 @@ import weir
 class Trainer(weir.Trainer):
     """A trainer whose `start()` returns a pytree of arrays.
 
-    `work(client, x, round)` and `evaluate(x)` get such a pytree.
+    `work(client, x, round)` and `evaluate(x)` get such a pytree. A leaf's name is its path, with
+    dots: `statistics = ["batch_stats.*"]` marks Flax's batch statistics.
     """
 
     _structure: Any = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
@@ -150,6 +150,10 @@ class Trainer:
     buffers: Literal["mean", "local"] = "mean"
     """Whether a torch model's floating-point buffers, such as BatchNorm's running statistics, are
     averaged or stay with each client."""
+    statistics: Sequence[str] = ()
+    """Which arrays of `start()` are statistics, such as BatchNorm's running mean and variance:
+    names, or patterns such as `batch_stats.*`. They are averaged as values, and no optimiser moves
+    them."""
     dtype: Literal["float32", "float64"] = "float32"
     """Precision of the model on its way to weir and back."""
     model: Any = None
