@@ -174,9 +174,13 @@ func (j *job) abandon(err error) error {
 		return errors.Join(err, j.rec.Abandon(), j.folder.Remove())
 	}
 	by, _ := record.StoppedBy(j.dir) // it was read before
+	s, _, _ := record.ReadSummary(j.dir)
 	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
 	case nothing && by != "":
 		err = usage("--resume %s: the run has no checkpoint, as those that an earlier weir or a sweep ended, and very large ones: begin again with: %s",
+			j.dir, j.command+j.data)
+	case nothing && s.StoppedBy == "error":
+		err = usage("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
 			j.dir, j.command+j.data)
 	case nothing:
 		err = usage("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",

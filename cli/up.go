@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,7 +18,6 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/claim"
 	"weir/internal/json"
-	"weir/problem/program"
 	"weir/record"
 	"weir/report"
 )
@@ -30,7 +27,7 @@ type upCmd struct {
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of the config, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 	dataFolder
-	Workers      int    `placeholder:"N" help:"Number of worker processes; each hosts a part of the clients (default: 8; one a core for trainers)."`
+	Workers      int    `placeholder:"N" help:"Number of worker processes; each hosts a part of the clients (default: 8; for trainers one a GPU, or else one a core)."`
 	Coordinators int    `placeholder:"N" help:"Number of coordinator nodes (default: coordinator.nodes of the config)."`
 	Record       string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
 	Keep         bool   `help:"Keep the folders of the nodes and workers after the run."`
@@ -158,11 +155,8 @@ func (r *upRun) create() error {
 	switch {
 	case r.Workers < 0 || r.Workers > clients:
 		return usage("--workers %d: must be from 1 to %d, one for each client (clients.count)", r.Workers, clients)
-	case r.Workers > 0:
-	case r.trains(): // each worker starts a process that may be large
-		r.Workers = min(runtime.GOMAXPROCS(0), clients)
-	default:
-		r.Workers = min(8, clients)
+	case r.Workers == 0:
+		r.Workers = defaultWorkers(&r.cfg)
 	}
 	cluster, err := localCluster(nodes, r.Workers, clients)
 	if err != nil {
@@ -229,12 +223,6 @@ func recorded(dir string) bool {
 	return err == nil || len(nodes) > 0
 }
 
-// trains reports whether the workers run trainers whose number is not configured.
-func (r *upRun) trains() bool {
-	p, is := r.cfg.Problem.Config.(program.Config)
-	return is && p.Processes == 0
-}
-
 // run keeps all processes running until await returns, or until a worker fails for good.
 func (r *upRun) run(ctx context.Context, p *progress) error {
 	group, ctx := errgroup.WithContext(ctx)
@@ -258,12 +246,10 @@ func (r *upRun) run(ctx context.Context, p *progress) error {
 			return nil
 		})
 	}
-	for _, w := range r.cluster.Workers {
+	for i, w := range r.cluster.Workers {
 		dir := filepath.Join(r.dir, "workers", w.ID)
 		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--emulate", "--drain", "0s"}, shared...)
-		if r.trains() { // they share the cores
-			args = append(args, "--processes", strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/len(r.cluster.Workers))))
-		}
+		args = append(args, trainerFlags(&r.cfg, i, len(r.cluster.Workers))...)
 		group.Go(func() error { return r.all.keep(workers, w.ID, 5, args...) })
 	}
 	watching, endWatch := context.WithCancel(ctx)

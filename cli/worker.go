@@ -34,6 +34,7 @@ type workerCmd struct {
 	Dir     string           `placeholder:"DIR" help:"Folder for the clients' state; one for each run (default: workers/RUN/NAME)."`
 	dataFolder
 	Processes int           `placeholder:"N" help:"Processes of a trainer on this machine (default: problem.processes)."`
+	Devices   []string      `name:"device" sep:"none" placeholder:"GPU" help:"A GPU for this worker's trainers (default: problem.devices). May be repeated."`
 	Emulate   bool          `help:"Wait as long as clients.speed and clients.link say."`
 	Drain     time.Duration `default:"25s" placeholder:"TIME" help:"How long the first Ctrl-C or SIGTERM waits for rounds under way (default: ${default})."`
 	Rules     string        `hidden:"" help:"File with the rules of a site, which weir join writes."`
@@ -77,6 +78,9 @@ func (c *workerCmd) Run(ctx context.Context, term terminal) error {
 	}
 	if w.Rules, err = worker.ReadRules(c.Rules); err != nil {
 		return usage("--rules: %v", err)
+	}
+	if w.Rules.Devices == nil { // a site's rules come first
+		w.Rules.Devices = c.Devices
 	}
 	if err := w.Validate(); err != nil {
 		return usage("%v", err)

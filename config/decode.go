@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"reflect"
 
+	"go.yaml.in/yaml/v4"
+
 	"weir/fleet"
 	"weir/kind"
 )
@@ -18,6 +20,16 @@ type Places struct {
 
 // Has reports whether the file sets key, or a key below it.
 func (p *Places) Has(key string) bool { return p.origin.given.has(key) }
+
+// Text returns the value of a key as the file spells it, such as 12.10 or 0027. It returns false
+// for a list, a section, and a key that the file does not set.
+func (p *Places) Text(key string) (string, bool) {
+	s, set := p.origin.given.setting(key)
+	if !set || s.node == nil || s.node.Kind != yaml.ScalarNode {
+		return "", false
+	}
+	return s.node.Value, true
+}
 
 // Fault returns an *Error about key at the place where it was set.
 func (p *Places) Fault(key, format string, args ...any) error {

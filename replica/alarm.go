@@ -121,6 +121,15 @@ func unheard(lost, committed []uint64, shares []float64, why string) string {
 		who, strings.Join(names, ", "), 100*share, verb, sum, counted)
 }
 
+// allZero returns a warning if no committed update has changed a trained parameter.
+func allZero(zero, committed uint64, p *problem.Description) string {
+	if zero == 0 || zero < committed || p == nil || p.Dim == p.Means() {
+		return ""
+	}
+	return fmt.Sprintf("all %d updates were zero, so the saved model is the initial one: "+
+		"check that the trainer trains the model that weir gives it, not a copy, with a learning rate above 0", zero)
+}
+
 // An accuracy is judged after so many evaluations. It has fallen if it ends below this part of its
 // best.
 const (

@@ -33,6 +33,7 @@ type Journal struct {
 	Waiting    uint64             // from which the updates of the open window were made
 	Downloads  uint64             // versions downloaded by a client
 	Cancelled  uint64             // rounds
+	Zero       uint64             // committed updates whose norm was 0
 	TooLarge   []uint64           // by client: its updates that were refused for their norm; cut after the last
 	Late       []uint64           // by client: its updates that came too late to count; cut after the last
 	Failed     map[uint32]Failing // by client: its failed rounds; of at most mostFailed clients
@@ -216,6 +217,11 @@ func (j *Journal) version(c *ledger.Commit, m ledger.Motion, wall float64, await
 	}
 	if c != nil {
 		describe(&row, c)
+		for _, u := range c.Updates {
+			if u.Norm == 0 {
+				j.Zero++
+			}
+		}
 		for _, warning := range []string{j.Balance.weigh(c), j.Steps.add(m, &row)} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)

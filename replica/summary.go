@@ -93,7 +93,7 @@ func (r *Run[T]) warnings(s *record.Summary) []string {
 	}
 	all = append(all, failing(j.Failed, committed), unmeasured(j, r.Problem, r.config.Evaluate.By))
 	if s.Error == "" { // which says more
-		all = append(all, unlearnt(s, r.config))
+		all = append(all, cmp.Or(allZero(j.Zero, s.Updates.Committed, r.Problem), unlearnt(s, r.config)))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }

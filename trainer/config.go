@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -58,12 +59,12 @@ func (c *Config) threads() int {
 
 // environment is that of process number.
 func (c *Config) environment(number int) []string {
-	env := append(os.Environ(), "WEIR_TRAINER=1", "PYTHONUNBUFFERED=1")
+	env := slices.Concat(gpuMemoryDefaults(), os.Environ(), []string{"WEIR_TRAINER=1", "PYTHONUNBUFFERED=1"})
 	for _, name := range []string{"OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS"} {
 		env = append(env, fmt.Sprint(name, "=", c.threads()))
 	}
 	if n := len(c.Devices); n > 0 {
-		env = append(env, "CUDA_VISIBLE_DEVICES="+c.Devices[number%n])
+		env = append(env, visibleDevices+"="+c.Devices[number%n])
 	}
 	return append(env, c.Env...)
 }

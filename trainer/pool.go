@@ -1,6 +1,7 @@
 package trainer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -90,8 +91,9 @@ func (p *pool) agree(float int, d *problem.Description) error {
 		return broken("trains with numbers of %d bits: set problem.dtype: float%d", float, float)
 	}
 	if p.description == nil {
-		if d.Rounds = p.config.processes(); !p.config.Isolate { // else a client has one round at a time
-			d.Rounds *= slots
+		d.Rounds = slots * p.config.processes()
+		if p.config.Isolate { // a client has one round at a time
+			d.Rounds = cmp.Or(len(p.config.Hosted), p.run.Clients)
 		}
 		p.description = d
 		return nil

@@ -72,6 +72,13 @@ func readSite(dir string, text []byte) (Site, error) {
 	if err != nil {
 		return s, err
 	}
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		text, single := places.Text("env." + name) // 12.10 and 0027 are not numbers here
+		if !single {
+			return s, places.Fault("env", "%s must be a single value: write it in quotes", name)
+		}
+		s.Env[name] = text
+	}
 	if !filepath.IsAbs(s.Datasets) {
 		s.Datasets = filepath.Join(dir, s.Datasets)
 	}

@@ -1,0 +1,66 @@
+package trainer
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weir/problem"
+)
+
+// visibleDevices is the variable by which a scheduler or the user allots GPUs to a process.
+const visibleDevices = "CUDA_VISIBLE_DEVICES"
+
+// resolveDevices maps the configured devices into the inherited CUDA_VISIBLE_DEVICES, so that no
+// trainer gets a GPU that was not allotted. A list that names only allotted GPUs stays as it is.
+// Otherwise numbers count within the inherited list, as they do in CUDA.
+func (c *Config) resolveDevices() error {
+	inherited, set := os.LookupEnv(visibleDevices)
+	if !set || len(c.Devices) == 0 || c.Attached != nil {
+		return nil
+	}
+	if inherited == "" || inherited == "-1" {
+		if c.Warn != nil {
+			c.Warn(fmt.Errorf("%s=%s hides all GPUs, so trainers get none of problem.devices", visibleDevices, inherited))
+		}
+		c.Devices = slices.Repeat([]string{inherited}, len(c.Devices))
+		return nil
+	}
+	allotted := strings.Split(strings.ReplaceAll(inherited, " ", ""), ",")
+	devices := make([][]string, len(c.Devices)) // one process may have several, such as "0,1"
+	for i, device := range c.Devices {
+		devices[i] = strings.Split(strings.ReplaceAll(device, " ", ""), ",")
+	}
+	if !slices.ContainsFunc(slices.Concat(devices...), func(name string) bool { return !slices.Contains(allotted, name) }) {
+		return nil
+	}
+	resolved := make([]string, len(devices))
+	for i, names := range devices {
+		for j, name := range names {
+			index, err := strconv.Atoi(name)
+			switch {
+			case err != nil || index < 0: // a UUID cannot be compared with numbers; -1 is no GPU
+			case index >= len(allotted):
+				return problem.Fault("problem.devices", "GPU %d is outside %s=%s: use numbers from 0 to %d, or unset the variable",
+					index, visibleDevices, inherited, len(allotted)-1)
+			default:
+				names[j] = allotted[index]
+			}
+		}
+		resolved[i] = strings.Join(names, ",")
+	}
+	c.Devices = resolved
+	return nil
+}
+
+// gpuMemoryDefaults makes JAX and TensorFlow allocate GPU memory on demand. By default the first
+// process takes most of a GPU, which other trainers may share. The user's own settings win.
+func gpuMemoryDefaults() []string {
+	env := []string{"TF_FORCE_GPU_ALLOW_GROWTH=true"}
+	if os.Getenv("XLA_PYTHON_CLIENT_MEM_FRACTION") == "" && os.Getenv("XLA_CLIENT_MEM_FRACTION") == "" {
+		env = append(env, "XLA_PYTHON_CLIENT_PREALLOCATE=false")
+	}
+	return env
+}
