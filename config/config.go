@@ -10,6 +10,7 @@ import (
 	"weir/compress"
 	"weir/fleet"
 	"weir/kind"
+	"weir/ledger"
 	"weir/outer"
 	"weir/problem"
 	"weir/schedule"
@@ -34,7 +35,8 @@ type Config struct {
 	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"what a run saves while it goes on"`
 	Coordinator Coordinator      `yaml:"coordinator" doc:"the replicated service of a cluster"`
 
-	origin *origin // nil for a config that was not loaded
+	origin   *origin      // nil for a config that was not loaded
+	rulesAge ledger.Rules // how many numbers the run's rules are behind the newest; 0 for a new run
 }
 
 // Problem chooses what the clients solve.

@@ -9,7 +9,7 @@ import (
 // Ledger returns the ledger's part of the config.
 func (c Config) Ledger() ledger.Config {
 	l := ledger.Config{
-		Rules:       ledger.NewestRules,
+		Rules:       c.Rules(),
 		Seed:        c.Seed,
 		Clients:     c.Clients.Count,
 		Concurrency: c.InFlight(),

@@ -61,7 +61,7 @@ func (c Config) run(on problem.Machine) problem.Run {
 	r := problem.Run{
 		Name: c.Name, Clients: c.Clients.Count, Seed: c.Seed, Machine: on, Validation: c.Evaluate.Split == "validation",
 		Target: c.Stop.Target.Metric, Best: c.Checkpoint.Best,
-		Local: c.local(),
+		Local: c.local(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
 	if c.Local.Schedule.Changes() {
 		r.Schedule = c.Local.Schedule.Factor

@@ -61,6 +61,7 @@ type Run struct {
 	Target     string // metric that ends the run, or empty
 	Best       string // metric whose best model is kept, or empty
 	Schedule   Schedule
+	Rules      Rules
 	Machine
 }
 

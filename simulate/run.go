@@ -71,7 +71,7 @@ func start[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p p
 			return Result{}, err
 		}
 		defer from.file.Close() //nolint:errcheck // it was only read
-		opt.from = from
+		opt.from, cfg = from, cfg.UnderRules(from.rules)
 	}
 	r, err := prepare(ctx, cfg, opt, p)
 	if err != nil {
@@ -132,9 +132,6 @@ func prepare[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p
 		return nil, err
 	}
 	rules := cfg.Ledger()
-	if opt.from != nil {
-		rules.Rules = opt.from.rules
-	}
 	m, err := replica.NewRun(cfg, rules, d, start, opt.Rows)
 	if err != nil {
 		return nil, err

@@ -95,6 +95,14 @@ func Run(ctx context.Context, cfg config.Config, opt Options) (Result, error) {
 }
 
 func open[T vec.Float](ctx context.Context, cfg config.Config, opt Options) (Result, error) {
+	if opt.Resume { // the rules say how the data are read
+		from, err := openCheckpoint(opt.Checkpoint)
+		if err != nil {
+			return Result{}, err
+		}
+		from.file.Close() //nolint:errcheck // it was only read
+		cfg = cfg.UnderRules(from.rules)
+	}
 	p, err := config.Open[T](ctx, cfg, opt.Machine)
 	if err != nil {
 		return Result{}, err

@@ -23,6 +23,9 @@ type Run struct {
 	Args    any    `json:"args"`  // the program's own settings
 	Local   any    `json:"local"` // the section local of the config
 
+	// Rules are those that the run began with. A trainer keeps to what it did under them.
+	Rules problem.Rules `json:"rules"`
+
 	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
 	LR func(version uint64) float64 `json:"-"`
 

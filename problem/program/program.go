@@ -68,7 +68,7 @@ func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 
 // runOf is what programs are told of their run, without their settings.
 func runOf(r *problem.Run) trainer.Run {
-	run := trainer.Run{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local}
+	run := trainer.Run{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
 	if lr, schedule := r.Local.LR, r.Schedule; schedule != nil {
 		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
 	}
