@@ -3,17 +3,21 @@ package build
 
 import "runtime/debug"
 
-// Version is the module's version, and the commit if the binary was built in a repository.
+// Number is the version of this source tree, in a form that Python accepts too. A test in docs
+// compares it with the Python package, the changelog and docs/compatibility.md.
+const Number = "0.3.0.dev0"
+
+// Version is the version number, and the commit if the binary was built in a repository.
 func Version() string {
+	text := "weir " + Number
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "weir, built without module support"
+		return text
 	}
 	settings := make(map[string]string)
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
-	text := "weir " + info.Main.Version
 	if commit := settings["vcs.revision"]; commit != "" {
 		text += " commit " + commit
 		if settings["vcs.modified"] == "true" {

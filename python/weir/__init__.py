@@ -17,6 +17,8 @@ from weir.rules import Updates
 from weir.running import serve, simulate
 from weir.trainer import Client, Report, Round, Run, Trainer, batches
 
+__version__ = "0.3.0.dev0"
+
 __all__ = [
     "Client",
     "Joined",
