@@ -2,6 +2,8 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -28,5 +30,41 @@ func TestInitWritesWhatTheManualShows(t *testing.T) {
 	shipped, err := config.Load("../configs/quickstart.yaml", nil)
 	if diff := cmp.Diff(string(shipped.YAML()), string(own.YAML())); err != nil || diff != "" {
 		t.Errorf("configs/quickstart.yaml differs: %v\n%s", err, diff)
+	}
+}
+
+// The config of weir init names the Python that pip installed weir for, whatever is on PATH.
+func TestInitFindsPython(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := func(name string) string { return filepath.Join(dir, name) }
+	for _, name := range []string{"my venv/weir", "system/python", "debian/python3", "go/weir"} {
+		if err := os.MkdirAll(filepath.Dir(in(name)), 0o777); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(in(name), nil, 0o777); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for link, target := range map[string]string{"my venv/python": "system/python", "go/linked": "my venv/weir"} {
+		if err := os.Symlink(in(target), in(link)); err != nil {
+			t.Skip(err)
+		}
+	}
+	inVenv := strconv.Quote(in("my venv/python"))
+	for _, c := range []struct{ name, self, path, want string }{
+		{"not activated", "my venv/weir", "system", inVenv},
+		{"activated", "my venv/weir", "my venv", "python"},
+		{"linked by pipx", "go/linked", "system", inVenv},
+		{"go install", "go/weir", "system", "python"},
+		{"only python3", "go/weir", "debian", "python3"},
+		{"no Python yet", "go/weir", "go", "python"},
+	} {
+		t.Setenv("PATH", in(c.path))
+		if got := pythonCommand(in(c.self)); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
 	}
 }
