@@ -159,3 +159,12 @@ func TestFiguresHaveASource(t *testing.T) {
 		t.Errorf("%d figures: the README has more", checked)
 	}
 }
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}

@@ -1,9 +1,22 @@
-// Command upgrade replaces the processes of a running cluster one by one, those of the last release
-// by those of this source tree, and back. Then it ends the run, and looks for what was lost:
+// Command upgrade checks that an upgrade from each release to this source tree breaks nothing:
 //
-//	go run ./scripts/upgrade --times 20
+//	go run ./scripts/upgrade                     the short form, as .ci/run upgrade
+//	go run ./scripts/upgrade --full              every check, before a release
+//	go run ./scripts/upgrade --run resume/table  the checks whose names match
 //
-// docs/compatibility.md names the commit of the release, which is built first.
+// The releases are those of docs/compatibility.md. Their binaries, tests, configs and schemas come
+// from git, so a commit cannot change what is expected together with the behaviour. A difference
+// fails unless allowed.txt lists it with a reason.
+//
+// A check is named RELEASE/GROUP/CASE. The groups are:
+//
+//	api      exported Go names (apidiff), Python signatures, and the release's example module
+//	script   the release's testscripts, with today's binary
+//	pytest   the release's Python tests and examples, with today's package and binary
+//	new      today's build starts a run of a config that the release accepted
+//	join     today's worker, then today's node, take over in a cluster that the release started
+//	resume   the release starts a run and today's build finishes it, with the release's digest
+//	roll     a running cluster is upgraded process by process, and downgraded again
 package main
 
 import (
@@ -11,99 +24,128 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
-	"time"
+	"runtime"
+	"slices"
+	"syscall"
 
 	"github.com/alecthomas/kong"
+
+	"weir/internal/ram"
 )
 
 type options struct {
-	Times   int    `default:"1" help:"How often, each time with another cluster."`
-	Release string `help:"Binary of the release, instead of building it."`
-	Keep    string `help:"Folder for logs and records, which then stay."`
+	Full    bool   `help:"Also run the slow checks."`
+	Run     string `placeholder:"REGEXP" help:"Run only the checks whose names match, slow ones too."`
+	List    bool   `help:"Print the names of the checks instead of running them."`
+	Times   int    `default:"1" help:"How often each check runs."`
+	Jobs    int    `help:"Checks that run at once (default: three for each core, since clusters mostly wait)."`
+	Binary  string `type:"existingfile" help:"Today's binary, instead of building it."`
+	Python  string `placeholder:"PROGRAM" help:"A Python with numpy, torch and pytest (default: that of .ci/run --install)."`
+	Keep    string `type:"path" placeholder:"DIR" help:"New folder for the runs and logs, which then stay."`
+	Verbose bool   `short:"v" help:"Print every check, with its time."`
 }
 
 func main() {
 	var o options
-	k := kong.Parse(&o, kong.Name("upgrade"), kong.Description("Upgrades a running cluster node by node, and back."))
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	k := kong.Parse(&o, kong.Name("upgrade"), kong.Description("Checks this source tree against every release."))
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	k.FatalIfErrorf(upgrade(ctx, o))
+	k.FatalIfErrorf(checkUpgrades(ctx, o))
 }
 
-func upgrade(ctx context.Context, o options) error {
-	dir := o.Keep
-	if dir == "" {
-		temporary, err := os.MkdirTemp("", "upgrade")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(temporary)
-		dir = temporary
+func checkUpgrades(ctx context.Context, o options) error {
+	pattern, err := regexp.Compile(o.Run)
+	if err != nil {
+		return fmt.Errorf("--run: %w", err)
 	}
-	b, err := build(ctx, ".", dir, o.Release)
+	releases, err := readReleases(ctx, ".")
 	if err != nil {
 		return err
 	}
-	for i := range o.Times {
-		began := time.Now()
-		sort := sorts[i%len(sorts)]
-		found, err := roll(ctx, b, filepath.Join(dir, fmt.Sprint(i+1)), sort)
-		if err != nil {
-			return fmt.Errorf("upgrade %d, %s: %w", i+1, sort.name, err)
-		}
-		fmt.Printf("%2d %-8s %s, longest pause %.1f s, %.0f s in all\n", i+1, sort.name, found,
-			found.pause.Seconds(), time.Since(began).Seconds())
-	}
-	return nil
-}
-
-// builds are the binaries of the release and of this source tree.
-type builds struct{ release, today string }
-
-// ErrShallow is returned where the release's commit is not in the repository.
-var ErrShallow = errors.New("the commit of the release is not here: git fetch --unshallow brings it")
-
-var named = regexp.MustCompile(`last release is commit ` + "`([0-9a-f]+)`")
-
-// build builds both into dir. The release is taken from where it is given, or built from the commit
-// that the docs name.
-func build(ctx context.Context, root, dir, release string) (builds, error) {
-	b := builds{release, filepath.Join(dir, "weir-today")}
-	if err := run(ctx, root, "go", "build", "-o", b.today, "./cmd/weir"); err != nil || release != "" {
-		return b, err
-	}
-	text, err := os.ReadFile(filepath.Join(root, "docs", "compatibility.md"))
+	allowed, err := parseAllowed(allowedText, releases[len(releases)-1].version)
 	if err != nil {
-		return b, err
+		return err
 	}
-	commit := named.FindSubmatch(text)
-	if commit == nil {
-		return b, errors.New("docs/compatibility.md names no last release")
+	work := o.Keep
+	if work == "" {
+		ram.Temp()
+		if work, err = os.MkdirTemp("", "upgrade"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(work)
+	} else if err := os.Mkdir(work, 0o777); err != nil {
+		return fmt.Errorf("--keep: %w", err)
 	}
-	if run(ctx, root, "git", "cat-file", "-e", string(commit[1])+"^{commit}") != nil {
-		return b, ErrShallow
+	checks, err := collectChecks(ctx, o, releases, work)
+	if err != nil {
+		return err
 	}
-	source := filepath.Join(dir, "release")
-	b.release = filepath.Join(dir, "weir-release")
-	if err := os.MkdirAll(source, 0o777); err != nil {
-		return b, err
+	if err := allowed.requireKnown(checks); err != nil {
+		return err
 	}
-	defer os.RemoveAll(source)
-	if err := run(ctx, root, "sh", "-c", `git archive "$0" | tar x -C "$1"`, string(commit[1]), source); err != nil {
-		return b, err
+	checks = slices.DeleteFunc(checks, func(c check) bool {
+		return !pattern.MatchString(c.name) || c.slow && !o.Full && o.Run == ""
+	})
+	if len(checks) == 0 {
+		return fmt.Errorf("--run %s: no check matches; --full --list prints their names", o.Run)
 	}
-	return b, run(ctx, source, "go", "build", "-buildvcs=false", "-o", b.release, "./cmd/weir")
+	if o.List {
+		for _, c := range checks {
+			fmt.Println(c.name)
+		}
+		return nil
+	}
+	if o.Jobs < 1 {
+		o.Jobs = 3 * runtime.GOMAXPROCS(0)
+	}
+	r := runner{work: work, jobs: o.Jobs, verbose: o.Verbose, allowed: allowed, out: os.Stdout}
+	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
 }
 
-func run(ctx context.Context, dir, name string, args ...string) error {
-	c := exec.CommandContext(ctx, name, args...)
-	c.Dir = dir
-	if out, err := c.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", c, err, out)
+// pair is a release and today's build, which its checks compare.
+type pair struct {
+	release
+	old, today build
+	inputs     string // folder of the configs, trainers and data that both builds read
+}
+
+// collectChecks builds what is not cached, and returns the checks of all releases.
+func collectChecks(ctx context.Context, o options, releases []release, work string) ([]check, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	cache = filepath.Join(cache, "weir-ci")
+	python, err := findPython(o.Python, cache)
+	if err != nil {
+		return nil, err
+	}
+	today, err := buildToday(ctx, o, filepath.Join(work, "today"))
+	if err != nil {
+		return nil, err
+	}
+	today.python = python
+	var checks []check
+	for _, r := range releases {
+		p := &pair{release: r, today: today, inputs: filepath.Join(work, r.version, "inputs")}
+		if p.old, err = r.build(ctx, filepath.Join(cache, "releases")); err != nil {
+			return nil, fmt.Errorf("building release %s: %w", r.version, err)
+		}
+		p.old.python = python
+		cases, err := p.collectCases(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("listing the configs of release %s: %w", r.version, err)
+		}
+		for _, c := range slices.Concat(p.apiChecks(), p.frozenChecks(), p.storedChecks(), p.caseChecks(cases)) {
+			c.name = r.version + "/" + c.name
+			if c.needsPython && python == "" {
+				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
+			}
+			checks = append(checks, c)
+		}
+	}
+	return checks, nil
 }

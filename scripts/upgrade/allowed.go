@@ -1,0 +1,69 @@
+package main
+
+import (
+	_ "embed" // for allowed.txt
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+//go:embed allowed.txt
+var allowedText string
+
+// allowList has the items that may differ, by the name of their check.
+type allowList map[string][]string
+
+// parseAllowed reads the format that the head of allowed.txt describes.
+func parseAllowed(text, newest string) (allowList, error) {
+	allowed, category := allowList{}, ""
+	for i, line := range strings.Split(text, "\n") {
+		fail := func(message string) error { return fmt.Errorf("allowed.txt:%d: %s", i+1, message) }
+		words := strings.Fields(line)
+		switch {
+		case len(words) == 0:
+			category = ""
+		case strings.HasPrefix(line, "#"):
+		case !strings.HasPrefix(line, " "):
+			category = strings.TrimSuffix(words[0], ":")
+			if !slices.Contains([]string{"wording", "corrected", "superseded"}, category) || len(words) < 2 {
+				return nil, fail("want wording:, corrected: or superseded:, and the reason")
+			}
+		case category == "" || len(words) < 2:
+			return nil, fail("want the name of a check and its items, below a reason")
+		case category == "superseded" && strings.HasPrefix(words[0], newest+"/"):
+			return nil, fail("no release has superseded " + newest)
+		case strings.Contains(words[0], "/api/") && category != "superseded":
+			return nil, fail("a name or signature of a release must stay: add the new one beside it")
+		default:
+			allowed[words[0]] = append(allowed[words[0]], words[1:]...)
+		}
+	}
+	return allowed, nil
+}
+
+// requireKnown fails for an entry whose check does not exist.
+func (a allowList) requireKnown(checks []check) error {
+	for _, name := range slices.Sorted(maps.Keys(a)) {
+		if !slices.ContainsFunc(checks, func(c check) bool { return c.name == name }) {
+			return fmt.Errorf("allowed.txt: there is no check %s: remove the entry", name)
+		}
+	}
+	return nil
+}
+
+// judge returns a message for each difference that is not allowed, and for each allowed one that
+// did not occur.
+func (a allowList) judge(check string, differences []difference) (failures []string) {
+	for _, d := range differences {
+		if !d.skipped && !slices.Contains(a[check], d.item) {
+			failures = append(failures, d.item+": "+d.detail)
+		}
+	}
+	for _, item := range a[check] {
+		if !slices.ContainsFunc(differences, func(d difference) bool { return d.item == item }) {
+			failures = append(failures, item+": no longer differs: remove it from allowed.txt")
+		}
+	}
+	return failures
+}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/importer"
+	"go/token"
+	"go/types"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+)
+
+func (p *pair) apiChecks() []check {
+	return []check{
+		{name: "api/go", run: p.compareGoAPI},
+		{name: "api/python", needsPython: true, run: p.comparePythonAPI},
+		{name: "api/module", slow: true, run: p.testModule},
+	}
+}
+
+// compareGoAPI runs apidiff over the packages that the release's own page calls public, and over
+// the types of other packages that their users can reach.
+func (p *pair) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
+	page, err := os.ReadFile(filepath.Join(p.old.source, releasesPage))
+	if err != nil {
+		return nil, err
+	}
+	_, section, _ := strings.Cut(string(page), "## Go packages")
+	_, table, _ := strings.Cut(section, "\n|")
+	table, _, _ = strings.Cut(table, "\n\n")
+	var public []string
+	for _, link := range regexp.MustCompile(`\]\(\.\./([\w/]+)\)`).FindAllStringSubmatch(table, -1) {
+		public = append(public, "weir/"+link[1])
+	}
+	if len(public) == 0 {
+		return nil, errors.New("the release's " + releasesPage + " has no table of Go packages")
+	}
+	old, err := newImporter(ctx, p.old.source, public)
+	if err != nil {
+		return nil, err
+	}
+	today, err := newImporter(ctx, p.today.source, public)
+	if err != nil {
+		return nil, err
+	}
+	return diffPackages(old, today, public)
+}
+
+// newImporter compiles the packages of a module, and returns an importer of them and their imports.
+func newImporter(ctx context.Context, module string, packages []string) (types.Importer, error) {
+	args := append([]string{"list", "-e", "-export", "-deps", "-buildvcs=false", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)
+	out, err := command{dir: module, timeout: buildTimeout}.output(ctx, "go", args...)
+	exports := map[string]string{}
+	for line := range strings.Lines(out) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		if exports[path] == "" {
+			return nil, errors.New("the package is missing or does not compile")
+		}
+		return os.Open(exports[path])
+	}), err
+}
+
+// changedName finds the top-level name in a message of apidiff, such as "(*Run).Close: removed".
+var changedName = regexp.MustCompile(`^\(?\*?(\w+)`)
+
+func diffPackages(old, today types.Importer, public []string) (differences []difference, err error) {
+	reached := reachedTypes{}
+	for _, path := range public {
+		pkg, err := old.Import(path)
+		if err != nil {
+			return nil, err
+		}
+		reached[path] = map[string]bool{}
+		for _, name := range pkg.Scope().Names() {
+			if token.IsExported(name) {
+				reached.visit(pkg.Scope().Lookup(name).Type())
+			}
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(reached)) {
+		before, errBefore := old.Import(path)
+		after, errAfter := today.Import(path)
+		if err := errors.Join(errBefore, errAfter); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		for _, change := range apidiff.Changes(before, after).Changes {
+			name := changedName.FindStringSubmatch(change.Message)
+			if change.Compatible || name != nil && !slices.Contains(public, path) && !reached[path][name[1]] {
+				continue
+			}
+			item, detail, _ := strings.Cut(change.Message, ": ")
+			item = strings.TrimPrefix(path, "weir/") + "." + strings.ReplaceAll(item, " ", "")
+			differences = append(differences, difference{item: item, detail: detail})
+		}
+	}
+	return differences, nil
+}
+
+// reachedTypes has the names of weir's types that occur in a public signature, by package.
+type reachedTypes map[string]map[string]bool
+
+func (r reachedTypes) visit(t types.Type) {
+	switch t := types.Unalias(t).(type) {
+	case *types.Named:
+		for argument := range t.TypeArgs().Types() {
+			r.visit(argument)
+		}
+		pkg, name := t.Obj().Pkg(), t.Obj().Name()
+		if pkg == nil || !strings.HasPrefix(pkg.Path(), "weir/") || r[pkg.Path()][name] {
+			return
+		}
+		if r[pkg.Path()] == nil {
+			r[pkg.Path()] = map[string]bool{}
+		}
+		r[pkg.Path()][name] = true
+		r.visit(t.Underlying())
+		for method := range t.Methods() {
+			r.visitExported(method)
+		}
+	case *types.Struct:
+		for field := range t.Fields() {
+			if field.Exported() || field.Embedded() {
+				r.visit(field.Type())
+			}
+		}
+	case *types.Interface:
+		for method := range t.Methods() {
+			r.visitExported(method)
+		}
+	case *types.Signature:
+		for _, v := range slices.Concat(slices.Collect(t.Params().Variables()), slices.Collect(t.Results().Variables())) {
+			r.visit(v.Type())
+		}
+	case *types.Map:
+		r.visit(t.Key())
+		r.visit(t.Elem())
+	case interface{ Elem() types.Type }: // pointers, slices, arrays and channels
+		r.visit(t.Elem())
+	}
+}
+
+func (r reachedTypes) visitExported(method *types.Func) {
+	if method.Exported() {
+		r.visit(method.Type())
+	}
+}
+
+// comparePythonAPI has python_api.py describe the release's package, and compare today's with it.
+func (p *pair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
+	script := filepath.Join(p.today.source, "scripts", "upgrade", "python_api.py")
+	if _, err := p.old.in(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
+		return nil, err
+	}
+	out, err := p.today.in(dir).output(ctx, p.today.python, script, "compare", "api.json")
+	for line := range strings.Lines(out) {
+		item, detail, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		differences = append(differences, difference{item: item, detail: detail})
+	}
+	return differences, err
+}
+
+// testModule runs the tests of the release's examples/extend, with today's tree as its weir.
+func (p *pair) testModule(ctx context.Context, dir string) ([]difference, error) {
+	if err := p.extract(ctx, dir, "examples/extend"); err != nil {
+		return nil, err
+	}
+	module := command{dir: filepath.Join(dir, "examples", "extend"), timeout: buildTimeout}
+	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.today.source); err != nil {
+		return nil, err
+	}
+	// Today's weir may need other libraries, which its users add with go mod tidy.
+	sums, err := os.ReadFile(filepath.Join(p.today.source, "go.sum"))
+	if err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(filepath.Join(module.dir, "go.sum"), sums, 0o666); err != nil {
+		return nil, err
+	}
+	_, err = module.output(ctx, "go", "test", "-mod=mod", "-count=1", ".")
+	return nil, err
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// slowTests are the release's tests that the short form leaves out.
+var slowTests = regexp.MustCompile(`^$`)
+
+// frozenChecks run the release's own tests against today's build.
+func (p *pair) frozenChecks() (checks []check) {
+	glob := func(pattern string) []string {
+		files, _ := fs.Glob(os.DirFS(p.old.source), pattern) //nolint:errcheck // the patterns are valid
+		return files
+	}
+	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
+		name := strings.TrimSuffix(strings.TrimPrefix(path.Base(file), "test_"), ".py")
+		checks = append(checks, check{
+			name: "pytest/" + name, needsPython: true,
+			run: func(ctx context.Context, dir string) ([]difference, error) { return p.runPytest(ctx, dir, file) },
+		})
+	}
+	for _, file := range glob("cli/testdata/*.txtar") {
+		name := strings.TrimSuffix(path.Base(file), ".txtar")
+		checks = append(checks, check{
+			name: "script/" + name,
+			run:  func(ctx context.Context, _ string) ([]difference, error) { return p.runScript(ctx, name) },
+		})
+	}
+	for i := range checks {
+		checks[i].slow = slowTests.MatchString(checks[i].name)
+	}
+	return checks
+}
+
+// scriptFailure matches what testscript logs of a failed line: the command, its output, the reason.
+var scriptFailure = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.txtar:(\d+): .*`)
+
+// runScript runs one testscript. Each line that fails is a difference.
+func (p *pair) runScript(ctx context.Context, name string) (differences []difference, err error) {
+	c := p.today.in(filepath.Join(p.old.source, "cli"))
+	c.timeout = buildTimeout
+	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunner.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
+	for _, at := range scriptFailure.FindAllStringSubmatchIndex(out, -1) {
+		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 8)})
+	}
+	switch {
+	case len(differences) > 0 && strings.Contains(out, "--- FAIL: TestScripts/"+name+" "):
+		return differences, nil
+	case err == nil && !regexp.MustCompile(`--- (PASS|SKIP): TestScripts/`+name+" ").MatchString(out):
+		return nil, errors.New("the script did not run:\n" + lastLines(out, 8))
+	}
+	return nil, err
+}
+
+// runPytest runs one file of tests in a copy of the release, whose Python package is today's. Each
+// test that fails is a difference.
+func (p *pair) runPytest(ctx context.Context, dir, file string) ([]difference, error) {
+	if err := p.extract(ctx, dir, "python", "examples", "configs", "docs", "trainer"); err != nil {
+		return nil, err
+	}
+	pkg := filepath.Join(dir, "python", "weir")
+	if err := errors.Join(os.RemoveAll(pkg), os.Symlink(filepath.Join(p.today.source, "python", "weir"), pkg)); err != nil {
+		return nil, err
+	}
+	c := p.today.in(dir)
+	c.timeout = buildTimeout
+	_, failed := c.output(ctx, p.today.python, "-m", "pytest", "-q", "--tb=short", "--junitxml=report.xml", "--basetemp=tmp", file)
+	text, err := os.ReadFile(filepath.Join(dir, "report.xml"))
+	if err != nil {
+		return nil, errors.Join(failed, err)
+	}
+	var report struct {
+		Tests []struct {
+			Name    string    `xml:"name,attr"`
+			Failure string    `xml:"failure"`
+			Error   string    `xml:"error"`
+			Skipped *struct{} `xml:"skipped"`
+		} `xml:"testsuite>testcase"`
+	}
+	if err := xml.Unmarshal(text, &report); err != nil || len(report.Tests) == 0 {
+		return nil, errors.Join(errors.New("pytest ran no test"), failed, err)
+	}
+	var differences []difference
+	for _, test := range report.Tests {
+		d := difference{item: strings.ReplaceAll(test.Name, " ", "_"), detail: lastLines(test.Failure+test.Error, 10), skipped: test.Skipped != nil}
+		if d.detail != "" || d.skipped {
+			differences = append(differences, d)
+		}
+	}
+	return differences, nil
+}

@@ -1,0 +1,225 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gofrs/flock"
+
+	"weir/internal/json"
+)
+
+// release is a row of the table in docs/compatibility.md.
+type release struct {
+	version, commit string
+	earlier, later  []string // versions of the other releases
+}
+
+const releasesPage = "docs/compatibility.md"
+
+// releaseRow matches a row of the table, on the page or as a line that a commit added.
+var releaseRow = regexp.MustCompile("(?m)^\\+?\\| (\\d+\\.\\d+\\.\\d+) \\| `([0-9a-f]{7,40})` \\|")
+
+// readReleases returns the releases, oldest first. Every row that the page has ever had must still
+// be there, so that no commit gets past a release by dropping it or by naming another commit.
+func readReleases(ctx context.Context, root string) ([]release, error) {
+	page, err := os.ReadFile(filepath.Join(root, releasesPage))
+	if err != nil {
+		return nil, fmt.Errorf("%w: run this command in the root of the repository", err)
+	}
+	history, err := command{dir: root}.output(ctx, "git", "log", "--full-history", "-m", "--format=", "--patch", "--no-color", "--", releasesPage)
+	if err != nil {
+		return nil, err
+	}
+	var releases []release
+	var versions []string
+	for _, row := range releaseRow.FindAllStringSubmatch(string(page), -1) {
+		releases, versions = append(releases, release{version: row[1], commit: row[2]}), append(versions, row[1])
+	}
+	for _, row := range releaseRow.FindAllStringSubmatch(history, -1) {
+		if i := slices.Index(versions, row[1]); i < 0 || releases[i].commit != row[2] {
+			return nil, fmt.Errorf("%s once listed release %s as commit %s: restore that row, since people use the release", releasesPage, row[1], row[2])
+		}
+	}
+	if len(releases) == 0 {
+		return nil, errors.New(releasesPage + " lists no release")
+	}
+	for i := range releases {
+		r := &releases[i]
+		r.earlier, r.later = versions[:i], versions[i+1:]
+		if _, err := (command{dir: root}).output(ctx, "git", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
+			return nil, fmt.Errorf("commit %s of release %s is missing: git fetch --unshallow brings it", r.commit, r.version)
+		}
+	}
+	return releases, nil
+}
+
+// build is a weir binary with its source, which has the Python package.
+type build struct {
+	dir    string // has the binary weir
+	source string
+	python string // the interpreter; empty if there is none
+}
+
+func (b build) binary() string { return filepath.Join(b.dir, "weir") }
+
+// in returns a command that runs in dir, and finds this build as weir and as the Python package.
+func (b build) in(dir string) command {
+	path := []string{b.dir, os.Getenv("PATH")}
+	if b.python != "" {
+		path = slices.Insert(path, 1, filepath.Dir(b.python))
+	}
+	return command{dir: dir, env: []string{
+		"PATH=" + strings.Join(path, string(os.PathListSeparator)), "WEIR_BINARY=" + b.binary(),
+		"PYTHONPATH=" + filepath.Join(b.source, "python"), "OMP_NUM_THREADS=1",
+	}}
+}
+
+// weir runs the binary in dir, and returns its standard output.
+func (b build) weir(ctx context.Context, dir string, args ...string) (string, error) {
+	return b.in(dir).output(ctx, b.binary(), args...)
+}
+
+var errNoPython = errors.New("there is no Python environment: .ci/run --install makes one")
+
+func findPython(given, cache string) (string, error) {
+	if given == "" {
+		if _, err := os.Stat(filepath.Join(cache, "python", "complete")); err != nil {
+			return "", nil //nolint:nilerr // the checks that need it are left out, and say so
+		}
+		given = filepath.Join(cache, "python", "bin", "python")
+	}
+	path, err := exec.LookPath(given)
+	if err != nil {
+		return "", fmt.Errorf("--python: %w", err)
+	}
+	return filepath.Abs(path)
+}
+
+func buildToday(ctx context.Context, o options, dir string) (b build, err error) {
+	b.dir = dir
+	if b.source, err = os.Getwd(); err != nil {
+		return b, err
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil || o.List {
+		return b, err
+	}
+	if o.Binary != "" {
+		return b, os.Symlink(o.Binary, b.binary())
+	}
+	_, err = command{timeout: buildTimeout}.output(ctx, "go", "build", "-o", b.binary(), "./cmd/weir")
+	return b, err
+}
+
+// A variant is a further program that is built from a release's source with a few lines replaced.
+type variant struct {
+	name, file   string
+	replacements []string // pairs of old and new text
+	addition     string   // to the end of the file
+	goArgs       []string // without the output, and with the package last
+}
+
+// interruptible leaves a simulation by the path of Ctrl-C, three events after the version in
+// $INTERRUPT_AT. A real signal would arrive at a different point of these short runs each time, or
+// after their end. Every expected result comes from the unmodified binary.
+var interruptible = variant{
+	name: "weir-interruptible", file: "simulate/run.go", goArgs: []string{"build", "./cmd/weir"},
+	replacements: []string{
+		"if steps%64 == 0 && ctx.Err() != nil {",
+		"if isInterrupted(r.replica.Ledger.Version()) { return context.Canceled }\nif steps%64 == 0 && ctx.Err() != nil {",
+		"import (", "import (\nhookos \"os\"\nhookstrconv \"strconv\"",
+	},
+	addition: `
+var eventsPast int
+
+func isInterrupted(version uint64) bool {
+	if at, _ := hookstrconv.ParseUint(hookos.Getenv("INTERRUPT_AT"), 10, 64); version >= at {
+		eventsPast++
+	}
+	return eventsPast > 3
+}`,
+}
+
+// scriptRunner is the release's own harness for testscripts. It takes weir from PATH instead of
+// being weir, and continues after a failed line, so an allowed difference hides no later one.
+var scriptRunner = variant{
+	name: "cli.test", file: "cli/main_test.go", goArgs: []string{"test", "-c", "-vet=off", "./cli"},
+	replacements: []string{`{"weir": Main}`, `{}`, "testscript.Params{", "testscript.Params{ContinueOnError: true,"},
+}
+
+// build returns the release's build, which it makes unless the cache has it.
+func (r release) build(ctx context.Context, cache string) (build, error) {
+	dir := filepath.Join(cache, r.commit)
+	b := build{dir: dir, source: filepath.Join(dir, "source")}
+	if err := os.MkdirAll(cache, 0o777); err != nil {
+		return b, err
+	}
+	lock := flock.New(dir + ".lock")
+	if err := lock.Lock(); err != nil {
+		return b, err
+	}
+	defer lock.Close()
+	// The stamp is written last, and holds the recipe: an unfinished or outdated build is made again.
+	stamp, recipe := filepath.Join(dir, "recipe"), fmt.Sprint(interruptible, scriptRunner)
+	if text, err := os.ReadFile(stamp); err == nil && string(text) == recipe {
+		return b, nil
+	}
+	fmt.Printf("building release %s into %s\n", r.version, dir)
+	if err := errors.Join(os.RemoveAll(dir), r.extract(ctx, b.source)); err != nil {
+		return b, err
+	}
+	inSource := command{dir: b.source, timeout: buildTimeout}
+	if _, err := inSource.output(ctx, "go", "build", "-buildvcs=false", "-o", b.binary(), "./cmd/weir"); err != nil {
+		return b, err
+	}
+	for _, v := range []variant{interruptible, scriptRunner} {
+		if err := v.compile(ctx, b); err != nil {
+			return b, fmt.Errorf("%s: %w", v.name, err)
+		}
+	}
+	return b, os.WriteFile(stamp, []byte(recipe), 0o666)
+}
+
+// extract copies the release's files, or those under the paths, from git into dir.
+func (r release) extract(ctx context.Context, dir string, paths ...string) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	args := append([]string{"-o", "pipefail", "-c", `git archive "$@" | tar x -C "$0"`, dir, r.commit}, paths...)
+	_, err := command{}.output(ctx, "bash", args...)
+	return err
+}
+
+// compile builds the variant through an overlay, which leaves the source as it is.
+func (v variant) compile(ctx context.Context, b build) error {
+	original, patched := filepath.Join(b.source, v.file), filepath.Join(b.dir, v.name+".go")
+	content, err := os.ReadFile(original)
+	if err != nil {
+		return err
+	}
+	text := string(content)
+	for replacement := range slices.Chunk(v.replacements, 2) {
+		if strings.Count(text, replacement[0]) != 1 {
+			return fmt.Errorf("%s does not have %q exactly once: adapt the variant to this release", v.file, replacement[0])
+		}
+		text = strings.Replace(text, replacement[0], replacement[1], 1)
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{original: patched}})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.WriteFile(patched, []byte(text+v.addition), 0o666), os.WriteFile(patched+".json", overlay, 0o666)); err != nil {
+		return err
+	}
+	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1,
+		"-buildvcs=false", "-ldflags=-s -w", "-overlay", patched+".json", "-o", filepath.Join(b.dir, v.name))
+	_, err = command{dir: b.source, timeout: buildTimeout}.output(ctx, "go", args...)
+	return err
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// check compares a release with today's build in one respect.
+type check struct {
+	name        string
+	slow        bool // left out of the short form
+	needsPython bool
+	run         checkFunc
+}
+
+// checkFunc works in the empty folder dir. An error is a failure that allowed.txt cannot excuse.
+type checkFunc func(ctx context.Context, dir string) ([]difference, error)
+
+// failsOnly makes a check that no entry of allowed.txt applies to.
+func failsOnly(run func(ctx context.Context, dir string) error) checkFunc {
+	return func(ctx context.Context, dir string) ([]difference, error) { return nil, run(ctx, dir) }
+}
+
+// difference is something that today's build does otherwise than the release.
+type difference struct {
+	item    string // one word that names it within its check: a line, a test, a key, a Go name
+	detail  string
+	skipped bool // the item could not be compared on this machine
+}
+
+// runner runs checks and reports their results.
+type runner struct {
+	work    string
+	jobs    int
+	verbose bool
+	allowed allowList
+	out     io.Writer
+
+	mu                      sync.Mutex
+	passed, failed, leftOut int
+}
+
+func (r *runner) runAll(ctx context.Context, checks []check) error {
+	began := time.Now()
+	var group errgroup.Group
+	group.SetLimit(r.jobs)
+	for _, c := range checks {
+		group.Go(func() error {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return r.runCheck(ctx, c)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if r.leftOut > 0 {
+		fmt.Fprintf(r.out, "left out: %d checks: %v\n", r.leftOut, errNoPython)
+	}
+	fmt.Fprintf(r.out, "%d checks passed, %d failed, in %v\n", r.passed, r.failed, time.Since(began).Round(time.Second))
+	if r.failed > 0 {
+		return errors.New("the upgrade breaks something; to look at one check: go run ./scripts/upgrade --run NAME --keep DIR")
+	}
+	return nil
+}
+
+func (r *runner) runCheck(ctx context.Context, c check) error {
+	parent := filepath.Join(r.work, filepath.Dir(c.name))
+	if err := os.MkdirAll(parent, 0o777); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(parent, strings.NewReplacer("=", "-", ":", "-").Replace(filepath.Base(c.name))+"-")
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	differences, err := c.run(ctx, dir)
+	var failures []string
+	if err != nil {
+		failures = []string{err.Error()}
+	} else {
+		failures = r.allowed.judge(c.name, differences)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case errors.Is(err, errNoPython):
+		r.leftOut++
+	case len(failures) > 0:
+		r.failed++
+		fmt.Fprintf(r.out, "FAIL %s (%.1f s)\n", c.name, time.Since(began).Seconds())
+		for _, failure := range failures {
+			fmt.Fprintf(r.out, "    %s\n", strings.ReplaceAll(failure, "\n", "\n        "))
+		}
+	default:
+		r.passed++
+		if r.verbose {
+			fmt.Fprintf(r.out, "ok   %s (%.1f s)\n", c.name, time.Since(began).Seconds())
+		}
+	}
+	return nil
+}

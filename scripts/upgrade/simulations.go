@@ -1,0 +1,237 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"weir/internal/json"
+)
+
+// result is what two runs must share to count as the same run.
+type result struct {
+	Digest    string `json:"model_digest"`
+	Clients   int    `json:"clients"`
+	Versions  int    `json:"versions"`
+	StoppedBy string `json:"stopped_by"`
+	Updates   struct {
+		Committed int `json:"committed"`
+		Refused   int `json:"refused"`
+		Late      int `json:"late"`
+	} `json:"updates"`
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("digest %.12s after %d versions, stopped by %s, updates %+v", r.Digest, r.Versions, r.StoppedBy, r.Updates)
+}
+
+func readResult(run string) (r result, err error) {
+	text, err := os.ReadFile(filepath.Join(run, "summary.json"))
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(text, &r); err != nil {
+		return r, err
+	}
+	if r.Digest == "" {
+		return r, errors.New(run + " has no model digest")
+	}
+	return r, nil
+}
+
+// requireResult fails unless the run in a folder has the release's result.
+func requireResult(run string, want result) error {
+	got, err := readResult(run)
+	if err == nil && got != want {
+		err = fmt.Errorf("the run ends with  %v\nthe release's with %v", got, want)
+	}
+	return err
+}
+
+// reference is the release's uninterrupted simulation of a case, which its checks share.
+type reference struct {
+	once   sync.Once
+	dir    string
+	result result
+	err    error
+}
+
+func (p *pair) simulate(ctx context.Context, b build, c runCase, out string) (result, error) {
+	if _, err := b.weir(ctx, p.inputs, append([]string{"sim", c.config, "--quiet", "--out", out}, c.args()...)...); err != nil {
+		return result{}, err
+	}
+	return readResult(out)
+}
+
+// caseChecks returns the checks of each config.
+func (p *pair) caseChecks(cases []runCase) (checks []check) {
+	for _, c := range cases {
+		add := func(group string, slow bool, run checkFunc) {
+			checks = append(checks, check{name: group + "/" + c.name, slow: c.slow || slow, needsPython: c.needsPython, run: run})
+		}
+		if c.isSweep {
+			add("new", true, func(ctx context.Context, dir string) ([]difference, error) {
+				_, err := p.today.weir(ctx, p.inputs, append([]string{"sweep", c.config, "--seeds=1", "--quiet", "--out", dir}, c.args()...)...)
+				return refusal(err), nil
+			})
+			continue
+		}
+		ref := &reference{}
+		withReference := func(run func(context.Context, string, runCase, *reference) error) checkFunc {
+			return failsOnly(func(ctx context.Context, dir string) error {
+				if err := p.makeReference(ctx, dir, c, ref); err != nil {
+					return err
+				}
+				return run(ctx, dir, c, ref)
+			})
+		}
+		add("resume", false, withReference(p.resumeSimulation))
+		add("join", c.slowJoin, withReference(p.join))
+		if strings.HasPrefix(c.name, rollPrefix) {
+			add("roll", c.name != rollPrefix+"logistic", withReference(p.roll))
+		}
+		add("new", false, func(ctx context.Context, dir string) ([]difference, error) { return p.compareNewRun(ctx, dir, c, ref) })
+	}
+	return checks
+}
+
+// makeReference simulates the case with the release, unless another check has done so.
+func (p *pair) makeReference(ctx context.Context, dir string, c runCase, ref *reference) error {
+	ref.once.Do(func() {
+		ref.dir = filepath.Join(dir, "reference")
+		if ref.result, ref.err = p.simulate(ctx, p.old, c, ref.dir); ref.err != nil {
+			ref.err = fmt.Errorf("the release does not run this case: %w", ref.err)
+		}
+	})
+	return ref.err
+}
+
+func refusal(err error) []difference {
+	if err == nil {
+		return nil
+	}
+	return []difference{{item: "refused", detail: err.Error()}}
+}
+
+// resumeSimulation has the release simulate the first third of a run, and today's build the rest.
+func (p *pair) resumeSimulation(ctx context.Context, dir string, c runCase, ref *reference) error {
+	for _, rule := range []struct {
+		prefix string
+		count  int
+	}{{"refused-", ref.result.Updates.Refused}, {"late-", ref.result.Updates.Late}} {
+		if strings.HasPrefix(c.name, rule.prefix) && rule.count < 5 {
+			return fmt.Errorf("the case has too few of the updates that it is named for: %v", ref.result)
+		}
+	}
+	run := filepath.Join(dir, "run")
+	_, exit := p.old.in(p.inputs).with(fmt.Sprint("INTERRUPT_AT=", max(1, ref.result.Versions/3))).
+		output(ctx, filepath.Join(p.old.dir, interruptible.name), append([]string{"sim", c.config, "--quiet", "--out", run}, c.args()...)...)
+	begun, err := readResult(run)
+	if err != nil || begun.StoppedBy != "interrupt" || begun.Versions == 0 || begun.Versions >= ref.result.Versions {
+		return errors.Join(fmt.Errorf("the release's run was not interrupted half-way: %v", begun), err, exit)
+	}
+	finishers := []build{p.today}
+	if strings.HasPrefix(c.name, "trainer-") { // the binary is upgraded, and the Python package is not
+		finishers = append(finishers, build{dir: p.today.dir, source: p.old.source, python: p.old.python})
+	}
+	for i, b := range finishers {
+		copied := fmt.Sprint(run, "-", i+1)
+		if err := os.CopyFS(copied, os.DirFS(run)); err != nil {
+			return err
+		}
+		if _, err = b.weir(ctx, p.inputs, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil {
+			err = requireResult(copied, ref.result)
+		}
+		if err != nil && i > 0 {
+			return fmt.Errorf("with the release's Python package: %w", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareNewRun starts a run with today's build. It must have the settings, files and result of the
+// newest release's run. Earlier releases, which that one may contradict, only require that it runs.
+func (p *pair) compareNewRun(ctx context.Context, dir string, c runCase, ref *reference) (differences []difference, err error) {
+	if err := p.makeReference(ctx, dir, c, ref); err != nil {
+		return nil, err
+	}
+	run := filepath.Join(dir, "run")
+	got, err := p.simulate(ctx, p.today, c, run)
+	if err != nil || len(p.later) > 0 {
+		return refusal(err), nil
+	}
+	if got != ref.result {
+		differences = append(differences, difference{item: "result", detail: fmt.Sprintf("%v\nthe release has %v", got, ref.result)})
+	}
+	before, errBefore := describeRun(ref.dir)
+	after, errAfter := describeRun(run)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if now, found := after[name]; !found {
+			differences = append(differences, difference{item: name, detail: "is missing in the run's folder"})
+		} else if now != before[name] {
+			differences = append(differences, difference{item: name, detail: fmt.Sprintf("was %s, is %s", before[name], now)})
+		}
+	}
+	return differences, errors.Join(errBefore, errAfter)
+}
+
+// describeRun returns what programs rely on in a run's folder: the settings with their values, the
+// tensors with their shapes, and the names of files, columns and fields.
+func describeRun(run string) (map[string]string, error) {
+	files := map[string][]byte{}
+	entries, err := os.ReadDir(run)
+	for _, entry := range entries {
+		if files[entry.Name()] = nil; err == nil && !entry.IsDir() {
+			files[entry.Name()], err = os.ReadFile(filepath.Join(run, entry.Name()))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	facts, err := flatten(files["config.yaml"])
+	if err != nil {
+		return nil, err
+	}
+	for name, content := range files {
+		facts[name] = ""
+		if header, _, _ := strings.Cut(string(content), "\n"); strings.HasSuffix(name, ".csv") {
+			for column := range strings.SplitSeq(header, ",") {
+				facts[name+":"+column] = ""
+			}
+		}
+	}
+	var summary map[string]any
+	if err := json.Unmarshal(files["summary.json"], &summary); err != nil {
+		return nil, err
+	}
+	delete(summary, "warnings") // advice, which may come and go
+	addFields(facts, "summary.json:", summary)
+	if model := files["model.safetensors"]; len(model) > 8 {
+		var tensors map[string]map[string]any
+		if err := json.Unmarshal(model[8:][:min(uint64(len(model)-8), binary.LittleEndian.Uint64(model))], &tensors); err != nil {
+			return nil, err
+		}
+		for name, tensor := range tensors {
+			facts["model.safetensors:"+name] = fmt.Sprint(tensor["dtype"], tensor["shape"])
+		}
+	}
+	return facts, nil
+}
+
+func addFields(facts map[string]string, prefix string, object map[string]any) {
+	for name, value := range object {
+		facts[prefix+name] = ""
+		if inner, ok := value.(map[string]any); ok {
+			addFields(facts, prefix+name+".", inner)
+		}
+	}
+}

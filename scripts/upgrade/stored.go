@@ -1,0 +1,195 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weir/internal/json"
+)
+
+// storedChecks finish what the release left in other ways than by an interrupted simulation.
+func (p *pair) storedChecks() []check {
+	checks := []check{
+		{name: "resume/sweep", run: failsOnly(p.resumeSweep)},
+		{name: "resume/killed", needsPython: true, run: failsOnly(p.resumeKilled)},
+		{name: "resume/up", needsPython: true, run: failsOnly(p.resumeCluster)},
+	}
+	if _, err := os.Stat(filepath.Join(p.old.source, "service")); err == nil {
+		checks = append(checks, check{name: "resume/service", needsPython: true, run: failsOnly(p.resumeService)})
+	}
+	return checks
+}
+
+// resumeSweep adds a seed to the release's sweep. The table must be that of the release's own sweep
+// with all seeds: the same rows, of runs with the same digests.
+func (p *pair) resumeSweep(ctx context.Context, dir string) error {
+	sweep := func(b build, out string, seeds int) (rows []string, err error) {
+		text, err := b.weir(ctx, dir, "sweep", filepath.Join(p.inputs, "sweep.yaml"), "--over", "local.lr=0.1,0.3",
+			fmt.Sprint("--seeds=", seeds), "--out", out, "--quiet", "--json")
+		if err != nil {
+			return nil, err
+		}
+		var table struct {
+			Pools []any `json:"pools"`
+			Runs  []struct {
+				Dir string `json:"dir"`
+			} `json:"runs"`
+		}
+		if err := json.Unmarshal([]byte(text), &table); err != nil || len(table.Runs) != 2*seeds {
+			return nil, errors.Join(fmt.Errorf("the sweep has %d runs, want %d", len(table.Runs), 2*seeds), err)
+		}
+		for _, run := range table.Runs {
+			r, err := readResult(filepath.Join(dir, run.Dir))
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, r.String())
+		}
+		return append(rows, fmt.Sprint(len(table.Pools), " rows")), nil
+	}
+	want, err := sweep(p.old, "reference", 3)
+	if err != nil {
+		return err
+	}
+	if _, err := sweep(p.old, "sweep", 2); err != nil {
+		return err
+	}
+	got, err := sweep(p.today, "sweep", 3)
+	if err == nil && !slices.Equal(got, want) {
+		err = fmt.Errorf("the sweep has\n%s\nthe release's has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	return err
+}
+
+// gate holds the run of gated.yaml half-way: while the file exists, trainer_numpy.py finishes no
+// round from version 20 on. So a real signal finds the run unfinished on any machine.
+type gate string
+
+func closeGate(dir string) (gate, error) {
+	path := filepath.Join(dir, "gate")
+	return gate(path), os.WriteFile(path, nil, 0o666)
+}
+
+func (g gate) env() string { return "GATE=" + string(g) }
+func (g gate) open() error { return os.Remove(string(g)) }
+
+// awaitArrival waits until a trainer of the process p stands at the gate.
+func (g gate) awaitArrival(ctx context.Context, p *process) error {
+	return poll(ctx, "a trainer at the gate", func() (bool, error) {
+		if p.hasExited() {
+			return false, p.exitError()
+		}
+		_, err := os.Stat(string(g) + ".reached")
+		return err == nil, nil
+	})
+}
+
+// resumeKilled finishes a simulation of the unmodified release after kill -9.
+func (p *pair) resumeKilled(ctx context.Context, dir string) error {
+	return p.killAndResume(ctx, dir, "sim", "--set", "checkpoint.every=1ms")
+}
+
+// resumeCluster finishes a cluster's run after kill -9. With clients.durations its digest is fixed.
+func (p *pair) resumeCluster(ctx context.Context, dir string) error {
+	if err := p.killAndResume(ctx, dir, "up", "--workers=2", "--record=frames"); err != nil {
+		return err
+	}
+	_, err := p.today.weir(ctx, dir, "replay", "run")
+	return err
+}
+
+func (p *pair) killAndResume(ctx context.Context, dir string, verb string, flags ...string) error {
+	args := slices.Concat([]string{verb, filepath.Join(p.inputs, "gated.yaml"), "--quiet"}, flags, []string{"--out"})
+	if _, err := p.old.weir(ctx, dir, append(args, "reference")...); err != nil {
+		return err
+	}
+	want, err := readResult(filepath.Join(dir, "reference"))
+	if err != nil {
+		return err
+	}
+	g, err := closeGate(dir)
+	if err != nil {
+		return err
+	}
+	begun, err := p.old.in(dir).with(g.env()).start(ctx, "begun.log", p.old.binary(), append(args, "run")...)
+	if err != nil {
+		return err
+	}
+	err = g.awaitArrival(ctx, begun)
+	begun.kill()
+	if err != nil {
+		return err
+	}
+	if _, err := p.today.weir(ctx, dir, verb, "--resume", "run", "--quiet"); err != nil {
+		return err
+	}
+	return requireResult(filepath.Join(dir, "run"), want)
+}
+
+// resumeService upgrades a service that has a finished, a running and a queued run.
+func (p *pair) resumeService(ctx context.Context, dir string) error {
+	g, err := closeGate(dir)
+	if err != nil {
+		return err
+	}
+	in := func(b build) command { return b.in(dir).with(g.env(), "WEIR_SERVICE="+filepath.Join(dir, "service")) }
+	serve := func(b build) (*process, error) {
+		server, err := in(b).start(ctx, "serve.log", b.binary(), "serve", "--runs=1")
+		if err != nil {
+			return nil, err
+		}
+		return server, poll(ctx, "the service", func() (bool, error) {
+			if server.hasExited() {
+				return false, server.exitError()
+			}
+			_, err := in(b).output(ctx, b.binary(), "runs", "local:")
+			return err == nil, nil
+		})
+	}
+	// Runs outlive their service. With the gate open they end by themselves, also after a failure.
+	defer g.open() //nolint:errcheck // it is open unless something failed
+	old, err := serve(p.old)
+	if old != nil {
+		defer old.kill()
+	}
+	if err != nil {
+		return err
+	}
+	configs := []string{"sweep.yaml", "gated.yaml", "sweep.yaml"}
+	for _, config := range configs {
+		if _, err := in(p.old).output(ctx, p.old.binary(), "submit", filepath.Join(p.inputs, config), "--sim"); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(g.awaitArrival(ctx, old), old.terminate(ctx)); err != nil {
+		return err
+	}
+	today, err := serve(p.today)
+	if today != nil {
+		defer today.kill()
+	}
+	if err := errors.Join(err, g.open()); err != nil {
+		return err
+	}
+	for i, config := range configs {
+		address, run := fmt.Sprint("local:", i+1), filepath.Join(dir, fmt.Sprint("run-", i+1))
+		want, err := p.simulate(ctx, p.old, runCase{config: filepath.Join(p.inputs, config)}, run+"-reference")
+		if err != nil {
+			return err
+		}
+		for _, args := range [][]string{{"logs", address, "--follow"}, {"fetch", address, "--out", run}} {
+			if _, err := in(p.today).output(ctx, p.today.binary(), args...); err != nil {
+				return err
+			}
+		}
+		if err := requireResult(run, want); err != nil {
+			return fmt.Errorf("%s: %w", address, err)
+		}
+	}
+	return nil
+}
