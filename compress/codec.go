@@ -166,5 +166,8 @@ func (c *Codec[T]) check(f Frame) error {
 	if f.Offset != uint64(lo) || int64(f.Length) != int64(hi-lo) {
 		return fmt.Errorf("%w: %d coordinates from %d, must be %d from %d", ErrLayout, f.Length, f.Offset, hi-lo, lo)
 	}
+	if f.HasValues() {
+		return c.checkValueFrame(f)
+	}
 	return c.coder(f.Fragment).check(f)
 }

@@ -99,6 +99,11 @@
 // Return steps the client's h back instead of beginning an epoch, and a client that lost its memory
 // cannot return under its number.
 //
+// # Statistics
+//
+// The last Config.Means coordinates are never compressed. With Encoder.Base they are sent as values,
+// outside the feedback rule: see statistics.go.
+//
 // # Replication
 //
 // Frames, memories and decoded sums are the same bits on every build. The package reads no clock,

@@ -17,6 +17,10 @@ type Encoder[T vec.Float] struct {
 	// Uptake below 1 is the part of the way from the estimate h to g that is sent, under a rule with
 	// h. G is then overwritten. 0 is 1.
 	Uptake float64
+	// Base is the model from which the round started. If it is set, the statistics (Config.Means) are
+	// sent as the values Base - g, outside the feedback rule. If it is nil, they are sent like
+	// parameters, but uncompressed.
+	Base []T
 
 	codec  *Codec[T]
 	header Header // of the fragment that is encoded
@@ -24,6 +28,8 @@ type Encoder[T vec.Float] struct {
 	q      []T  // the chosen values as the receiver will decode them
 	lends  bool // dense fragments have no payload: Make takes g itself
 	selector[T]
+
+	differences []T // g's statistics, while they are hidden from the feedback rule
 }
 
 // NewEncoder returns an encoder for use by one goroutine.
@@ -43,7 +49,7 @@ type Stats struct {
 }
 
 // Encode appends the frames of one update to dst and advances the client's feedback memory. Without
-// an Uptake it only reads g, the vector to send, of Dim values. Memory may be nil under the
+// an Uptake it leaves g as it is, the vector to send, of Dim values. Memory may be nil under the
 // feedback rule none.
 //
 // If g is not finite, or its square overflows, Encode returns ErrNotFinite and dst unchanged. The
@@ -59,11 +65,17 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	if len(g) != c.dim {
 		panic(fmt.Sprintf("compress: encoding %d values with a codec of %d", len(g), c.dim))
 	}
+	fed := c.Fragments() // the first fragments go through the feedback rule
+	if enc.Base != nil && len(c.spans) > 1 {
+		fed = c.spans[0].fragments
+		hidden := enc.hideStatistics(g)
+		defer copy(hidden, enc.differences)
+	}
 	rest, g := c.withhold(m, g)
 	epoch, step := c.begin(s, m, g)
 	out := dst
 	var lost float64 // ||p - q||^2
-	for i := range c.Fragments() {
+	for i := range fed {
 		enc.header = c.header(id, i)
 		enc.header.Epoch, enc.header.Step = epoch, step
 		start, left := len(out), 0.0
@@ -79,7 +91,15 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 			out = slices.Grow(out, rest+rest/32)
 		}
 	}
-	if total := s.gg + s.pp + s.ee + lost; total-total != 0 {
+	finite := true
+	for i := fed; i < c.Fragments() && finite; i++ {
+		enc.header = c.header(id, i)
+		enc.header.Epoch, enc.header.Step = epoch, step
+		start := len(out)
+		out, finite = enc.appendStatistics(grow(out, HeaderSize), &enc.header)
+		finish(out[start:], enc.header)
+	}
+	if total := s.gg + s.pp + s.ee + lost; total-total != 0 || !finite {
 		return dst, Stats{}, fmt.Errorf("encode update %d of client %d: %w", id.Seq, id.Client, ErrNotFinite)
 	}
 	stats := Stats{Norm: math.Sqrt(s.gg), Contraction: 1, ErrorNorm: math.Sqrt(max(lost, 0))}

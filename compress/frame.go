@@ -41,6 +41,9 @@ const (
 	KindSign   Kind = 4   // one bit for each coordinate and one scale for each block
 	KindQuant  Kind = 5   // a few bits for each coordinate and one step for each block
 	KindOther  Kind = 255 // from a compressor of another module, which the config names
+
+	KindValues        Kind = 6 // statistics as values: every coordinate
+	KindChangedValues Kind = 7 // statistics as values: those that the round changed, and their indices
 )
 
 func (k Kind) String() string {
@@ -49,7 +52,7 @@ func (k Kind) String() string {
 	}
 	if names := [...]string{
 		KindDense: "dense", KindSparse: "sparse", KindRandom: "random", KindSign: "sign",
-		KindQuant: "quant",
+		KindQuant: "quant", KindValues: "values", KindChangedValues: "changed values",
 	}; int(k) < len(names) && k > 0 {
 		return names[k]
 	}

@@ -106,8 +106,12 @@ func sparser[T vec.Float](n, k int) bool { return sparseBound[T](FP32, n, k) < n
 // g itself. To write and read a sparse frame takes about as much processor time as sending a third
 // of a dense one to three nodes, so it has to save that much.
 func (enc *Encoder[T]) mostlyZero(g []T) bool {
-	return !enc.step.owes && !enc.step.estimates &&
-		3*sparseBound[T](FP32, len(g), len(g)-vec.Zeros(g)) <= 2*len(g)*vec.Size[T]()
+	return !enc.step.owes && !enc.step.estimates && fewNonzero(g)
+}
+
+// fewNonzero reports whether a sparse frame of g saves a third of a dense one.
+func fewNonzero[T vec.Float](g []T) bool {
+	return 3*sparseBound[T](FP32, len(g), len(g)-vec.Zeros(g)) <= 2*len(g)*vec.Size[T]()
 }
 
 // nonzero returns the indices and values of x that are not 0. They are valid until the next call.

@@ -2,6 +2,7 @@ package compress
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"weir/vec"
@@ -62,4 +63,64 @@ func TestMeansArriveExactly(t *testing.T) {
 	if _, err := NewCodec[float32](Config{Compressor: Identity{}, Feedback: None{}, Down: Down{Identity{}}, Means: 3}, 2, 0); err == nil {
 		t.Error("three statistics among two parameters are accepted")
 	}
+}
+
+// valueUpdate returns a codec with 8 parameters and 64 statistics, and an update that changes so
+// many of those from 1 to 0.
+func valueUpdate(t testing.TB, changed int) (*Codec[float32], []byte) {
+	t.Helper()
+	cfg := DefaultConfig()
+	cfg.Means = 64
+	c, err := NewCodec[float32](cfg, 72, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoder, g := c.NewEncoder(), make([]float32, 72)
+	encoder.Base = slices.Repeat([]float32{1}, 72)
+	copy(g[72-changed:], encoder.Base)
+	update, _, err := encoder.Encode(nil, ID{}, nil, g)
+	if err != nil || g[71] != 1 {
+		t.Fatalf("error %v, and g ends with %v", err, g[71])
+	}
+	return c, update
+}
+
+// Statistics that a round left unchanged cost no bytes, and a new value of 0 is not mistaken for
+// one of them.
+func TestOnlyChangedValuesAreSent(t *testing.T) {
+	for changed, most := range map[int]int{2: 12, 64: 256} {
+		c, update := valueUpdate(t, changed)
+		frames, err := c.Frames(nil, update)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, statistics := c.SplitStatistics(frames)
+		got := slices.Repeat([]float32{7}, 64)
+		c.ReadValues(got, statistics)
+		want := append(slices.Repeat([]float32{7}, 64-changed), make([]float32, changed)...)
+		if size := int(statistics[0].Payload); !slices.Equal(got, want) || size > most {
+			t.Errorf("%d changed: %v in %d bytes", changed, got, size)
+		}
+	}
+}
+
+// FuzzValues feeds payloads of statistics under a right checksum.
+func FuzzValues(f *testing.F) {
+	for _, changed := range []int{2, 64} {
+		c, update := valueUpdate(f, changed)
+		frames, _ := c.Frames(nil, update)
+		f.Add(uint8(frames[1].Kind), frames[1].Count, frames[1].payload)
+	}
+	c, _ := valueUpdate(f, 1)
+	f.Fuzz(func(t *testing.T, kind uint8, count uint32, payload []byte) {
+		h, b := c.header(ID{}, 1), append(make([]byte, HeaderSize), payload...)
+		h.Kind, h.Values, h.Count = Kind(kind), FP32, count
+		seal(b, h)
+		if frame, _, err := c.Parse(b); err == nil && frame.HasValues() {
+			got := make([]float32, 64)
+			if c.ReadValues(got, []Frame{frame}); !vec.Finite(got) {
+				t.Errorf("accepted %v", got)
+			}
+		}
+	})
 }

@@ -167,14 +167,16 @@ func (c *Codec[T]) checkRun(m *Memory[T], updates [][]byte) error {
 	return nil
 }
 
-// addUpdate adds weight times the values of a verified update to y.
+// addUpdate adds weight times the differences in a verified update to y.
 func (c *Codec[T]) addUpdate(y []T, weight T, update []byte) {
 	for len(update) > 0 {
 		f, rest, err := c.Parse(update)
 		if err != nil {
 			panic(err) // it has been checked
 		}
-		c.coder(f.Fragment).add(y[f.Offset:][:f.Length], weight, f)
+		if !f.HasValues() {
+			c.coder(f.Fragment).add(y[f.Offset:][:f.Length], weight, f)
+		}
 		update = rest
 	}
 }

@@ -73,6 +73,8 @@ type Hello struct {
 	Problem string   // the same of its problem
 	Build   string   `json:",omitzero"` // of weir; empty once let in
 	Clients []Member
+	// Rules are the newest that the worker knows; 0 from release 0.2.0 and earlier.
+	Rules ledger.Rules `json:",omitzero"`
 	// Clients has all of the worker's clients from From on and below Until; an Until of 0 is no
 	// bound. A worker with more than MaxClients names them in several hellos.
 	From    uint32   `json:",omitzero"`

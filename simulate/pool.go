@@ -65,11 +65,12 @@ func (f *flight[T]) before(o *flight[T]) bool {
 type bench[T vec.Float] struct {
 	operator problem.Operator[T]
 	encoder  *compress.Encoder[T]
+	rules    ledger.Rules
 }
 
-func newBench[T vec.Float](p problem.Problem[T], c *compress.Codec[T], uptake float64) *bench[T] {
-	b := &bench[T]{operator: p.Operator(), encoder: c.NewEncoder()}
-	b.encoder.Uptake = uptake
+func newBench[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules ledger.Config) *bench[T] {
+	b := &bench[T]{operator: p.Operator(), encoder: c.NewEncoder(), rules: rules.Rules}
+	b.encoder.Uptake = rules.Uptake()
 	return b
 }
 
@@ -133,12 +134,12 @@ type parts struct {
 // newPool starts goroutines for all rounds at once but one, which is the caller's. They end with
 // close.
 func newPool[T vec.Float](
-	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], uptake float64, rounds int, cancels bool,
+	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], rules ledger.Config, rounds int, cancels bool,
 ) *pool[T] {
-	w := &pool[T]{ctx: ctx, main: newBench(p, c, uptake), cancels: cancels, dim: c.Dim()}
+	w := &pool[T]{ctx: ctx, main: newBench(p, c, rules), cancels: cancels, dim: c.Dim()}
 	w.change = sync.NewCond(&w.mu)
 	for range rounds - 1 {
-		w.all.Go(func() { w.serve(newBench(p, c, uptake)) })
+		w.all.Go(func() { w.serve(newBench(p, c, rules)) })
 	}
 	return w
 }

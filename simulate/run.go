@@ -153,7 +153,7 @@ func prepare[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p
 			r.ahead = append(r.ahead, &pipeline[T]{Client: r.newClient(uint32(i))})
 		}
 	}
-	r.pool = newPool(ctx, p, r.codec, rules.Uptake(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
+	r.pool = newPool(ctx, p, r.codec, rules, cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
 	return r, nil
 }
 
