@@ -207,13 +207,10 @@ func (s schema) suggest(key string) string {
 
 // field finds the value of key in v, a struct. Elements of lists have no key here.
 func field(v reflect.Value, key string) (found reflect.Value, ok bool) {
-	root := reflect.New(v.Type()).Elem()
-	root.Set(v)
-	kind.Walk(root, "", func(name string, _ *kind.Key, v reflect.Value) {
-		if name == key {
-			found, ok = v, true
-		}
-	})
+	if v, ok = kind.Lookup(v, key); ok {
+		found = reflect.New(v.Type()).Elem()
+		found.Set(v)
+	}
 	return found, ok
 }
 

@@ -30,6 +30,7 @@ type Key struct {
 	Most            string // the key whose value is the largest allowed
 	Before          string // of a key that a release lacks: the value that is what it does; empty for other keys
 	index           []int
+	section         bool // caches IsSection for Walk
 }
 
 // List is the list of kinds among which the key chooses, nil for other keys.
@@ -66,7 +67,7 @@ func Keys(t reflect.Type) []Key {
 		}
 		k := Key{
 			Name: name, Doc: f.Tag.Get("doc"), Unit: f.Tag.Get("unit"), Example: f.Tag.Get("example"), Most: f.Tag.Get("most"),
-			Before: f.Tag.Get("before"), Type: f.Type, index: []int{i},
+			Before: f.Tag.Get("before"), Type: f.Type, index: []int{i}, section: IsSection(f.Type),
 		}
 		if options := f.Tag.Get("options"); options != "" {
 			k.Options = strings.Split(options, ",")
@@ -85,21 +86,65 @@ func Keys(t reflect.Type) []Key {
 // each choice before the keys of the kind that it chose. Names begin with section. Visit may change
 // the value.
 func Walk(v reflect.Value, section string, visit func(name string, k *Key, v reflect.Value)) {
-	all := Keys(v.Type())
+	all, names := Keys(v.Type()), namesIn(v.Type(), section)
 	for i := range all {
 		k := &all[i]
-		f, name := v.FieldByIndex(k.index), Join(section, k.Name)
+		f, name := v.FieldByIndex(k.index), names[i]
 		visit(name, k, f)
 		switch {
-		case k.IsSection():
+		case k.section:
 			Walk(f, name, visit)
-		case k.List() != nil && f.Elem().Kind() == reflect.Struct:
+		case f.Kind() == reflect.Interface && k.List() != nil && f.Elem().Kind() == reflect.Struct:
 			chosen := reflect.New(f.Elem().Type()).Elem()
 			chosen.Set(f.Elem())
 			Walk(chosen, section, visit)
 			f.Set(chosen)
 		}
 	}
+}
+
+// fullNames caches namesIn: loading one config takes hundreds of walks.
+var fullNames sync.Map
+
+// namesIn returns the full names of Keys(t) in a section.
+func namesIn(t reflect.Type, section string) []string {
+	type place struct {
+		t       reflect.Type
+		section string
+	}
+	if names, seen := fullNames.Load(place{t, section}); seen {
+		return names.([]string)
+	}
+	var names []string
+	for _, k := range Keys(t) {
+		names = append(names, Join(section, k.Name))
+	}
+	fullNames.Store(place{t, section}, names)
+	return names
+}
+
+// Lookup returns the value that Walk visits under the given name below the struct v. The value is
+// not addressable if it belongs to a chosen kind.
+func Lookup(v reflect.Value, name string) (found reflect.Value, ok bool) {
+	all := Keys(v.Type())
+	for i := range all {
+		k := &all[i]
+		f := v.FieldByIndex(k.index)
+		var inner reflect.Value
+		rest, below := strings.CutPrefix(name, k.Name)
+		switch {
+		case below && rest == "":
+			found, ok = f, true
+		case below && k.section && rest[0] == '.':
+			inner, _ = Lookup(f, rest[1:])
+		case f.Kind() == reflect.Interface && k.List() != nil && f.Elem().Kind() == reflect.Struct:
+			inner, _ = Lookup(f.Elem(), name)
+		}
+		if inner.IsValid() {
+			found, ok = inner, true
+		}
+	}
+	return found, ok
 }
 
 // Join is the name of a key in a section; the empty section is the whole config.
