@@ -176,7 +176,7 @@ func TestTheRecordShowsSlowDisks(t *testing.T) {
 // not for updates, and not for a client.
 func TestTheRecordShowsThatNobodyLed(t *testing.T) {
 	for _, policy := range []string{"fedbuff", "fedfix", "fedavg"} {
-		cfg := lossy(t, "stop.time=60s", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}",
+		cfg := lossy(t, "stop.time=30s", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}",
 			"aggregate={kind: "+policy+"}")
 		t.Run(policy, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -194,11 +194,11 @@ func TestTheRecordShowsThatNobodyLed(t *testing.T) {
 				for _, id := range l.ids {
 					l.part(id)
 				}
-				time.Sleep(40 * time.Second)
+				time.Sleep(20 * time.Second)
 				l.heal()
 				l.end()
-				if took := time.Since(began); took > 75*time.Second { // workers may learn of the end some seconds late
-					t.Errorf("a run of 60s took %v", took)
+				if took := time.Since(began); took > 35*time.Second {
+					t.Errorf("a run of 30s took %v", took)
 				}
 				run, err := record.Open(filepath.Join(l.dir, l.ids[0], "run"))
 				if err != nil {
@@ -206,9 +206,8 @@ func TestTheRecordShowsThatNobodyLed(t *testing.T) {
 				}
 				s := causes.Of(run).Shares()
 				t.Log(s.Phases)
-				// The way back counts as well: mostly a second, and now and then seven.
-				if c := s.Culprit; c.Phase != causes.Leader.String() || c.Client != nil || c.Share < 0.6 || c.Share > 0.9 {
-					t.Errorf("nobody led for 40s of %.3gs, and the run waited for %+v", s.Seconds, c)
+				if c := s.Culprit; c.Phase != causes.Leader.String() || c.Client != nil || c.Share < 0.6 || c.Share > 0.75 {
+					t.Errorf("nobody led for 20s of %.3gs, and the run waited for %+v", s.Seconds, c)
 				}
 			})
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,62 @@ type link struct {
 	usual  time.Duration // that a piece takes, on average
 	came   atomic.Int64
 	all    []byte // of the last download: new memory for each costs as much as its transfer
+
+	mu       sync.Mutex
+	received time.Time          // when the last answer arrived
+	pending  context.Context    //nolint:containedctx // ends the requests in flight; nil without any
+	expire   context.CancelFunc // cancels pending
+}
+
+// errOutage ends a request that was sent while the network was down.
+var errOutage = fmt.Errorf("the request was sent during an outage: %w", context.DeadlineExceeded)
+
+// request sends a request that ends after the timeout, or with errOutage at expireRequests.
+func (l *link) request(ctx context.Context, conn transport.Conn, subject string, data []byte, timeout time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	l.mu.Lock()
+	if l.pending == nil {
+		l.pending, l.expire = context.WithCancel(context.Background())
+	}
+	pending := l.pending
+	l.mu.Unlock()
+	defer context.AfterFunc(pending, cancel)()
+	answer, err := conn.Request(ctx, subject, data)
+	switch {
+	case err == nil:
+		l.mu.Lock()
+		l.received = time.Now()
+		l.mu.Unlock()
+	case errors.Is(err, context.Canceled) && pending.Err() != nil:
+		err = errOutage
+	}
+	return answer, err
+}
+
+// lastAnswer returns the time at which the last request was answered.
+func (l *link) lastAnswer() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.received
+}
+
+// expireRequests makes the requests in flight time out now.
+func (l *link) expireRequests() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pending != nil {
+		l.expire()
+		l.pending = nil
+	}
+}
+
+// failed adapts the link to a request that failed after time t. Timeouts during an outage say
+// nothing about the link's speed, so the timeout returns to its minimum afterwards.
+func (l *link) failed(err error, t time.Duration) {
+	if l.took(0, t); errors.Is(err, errOutage) {
+		l.usual = 0
+	}
 }
 
 // timeout is that of a request.
@@ -144,13 +201,11 @@ func (r *reader[T]) fetch(ctx context.Context, conn transport.Conn, s transport.
 
 // ask sends a Want to any node.
 func (r *reader[T]) ask(ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want) (protocol.Offer, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.link.timeout())
-	defer cancel()
 	w.Most = r.link.size()
 	began := time.Now()
-	answer, err := conn.Request(ctx, s.Fetch(), protocol.Encode(w))
+	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.timeout())
 	if err != nil {
-		r.link.took(0, time.Since(began))
+		r.link.failed(err, time.Since(began))
 		return protocol.Offer{}, nil, err
 	}
 	offer, first, err := protocol.DecodeOffer(answer)
@@ -165,11 +220,9 @@ type source struct {
 	part    protocol.Part
 }
 
-func (s *source) get(ctx context.Context, p protocol.Part, timeout time.Duration) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+func (l *link) get(ctx context.Context, s source, p protocol.Part, timeout time.Duration) ([]byte, error) {
 	p.Have, p.Version, p.Whole = s.part.Have, s.part.Version, s.part.Whole
-	return s.conn.Request(ctx, s.subject, protocol.Encode(p))
+	return l.request(ctx, s.conn, s.subject, protocol.Encode(p), timeout)
 }
 
 // pieces downloads size bytes, of which first has the first ones. What does not come in time is
@@ -190,7 +243,7 @@ func (l *link) pieces(ctx context.Context, from source, size int, first []byte) 
 		timeout := l.timeout()
 		go func() { // ends by its timeout at the latest, and is waited for
 			began := time.Now()
-			b, err := from.get(ctx, p, timeout)
+			b, err := l.get(ctx, from, p, timeout)
 			answers <- answer{p, b, time.Since(began), err}
 		}()
 	}
@@ -213,7 +266,7 @@ func (l *link) pieces(ctx context.Context, from source, size int, first []byte) 
 		switch {
 		case failed != nil:
 		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(progress) < protocol.Stalled:
-			l.took(0, a.took)
+			l.failed(a.err, a.took)
 			get(a.Part)
 		case a.err != nil:
 			failed = a.err
@@ -240,7 +293,7 @@ func (l *link) parts(ctx context.Context, from source, most int, first []byte) (
 	all = first
 	for k := min(len(first), 1); len(all) < most; k++ {
 		began := time.Now()
-		b, err := from.get(ctx, protocol.Part{Part: k, From: len(all), Most: l.size()}, mostTimeout)
+		b, err := l.get(ctx, from, protocol.Part{Part: k, From: len(all), Most: l.size()}, mostTimeout)
 		if err != nil || len(b) == 0 {
 			return all, err
 		}

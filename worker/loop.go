@@ -188,6 +188,9 @@ func (w *worker[T]) restore() error {
 		if s != nil {
 			c.Client = s.Client
 			w.learnNewest(s.newest)
+			if n := len(c.Pending); n > 0 { // these rounds are not run again, and need no base
+				c.held = c.Pending[n-1].Seq
+			}
 		}
 		c.Codec, c.Pipeline = w.codec, w.Run.Local.Pipeline
 		w.clients = append(w.clients, c)
@@ -351,6 +354,7 @@ func (w *worker[T]) hear(m any) error {
 	case protocol.Beat:
 		ours, err := w.ours(m)
 		if ours {
+			w.retryAfterOutage()
 			w.hearBeat(m)
 		}
 		return err
@@ -364,6 +368,32 @@ func (w *worker[T]) hear(m any) error {
 		}
 	}
 	return nil
+}
+
+// minOutage is the time without any message after which the network counts as having been down. A
+// leader sends a beat at least every second.
+const minOutage = 3 * time.Second
+
+// retryAfterOutage repeats all requests at once if a beat has ended an outage. Their timeouts have
+// grown meanwhile, to as much as ten seconds, and the whole run may be waiting for this worker.
+func (w *worker[T]) retryAfterOutage() {
+	now := w.now()
+	if now.Sub(later(w.heardAt, w.reader.link.lastAnswer())) < minOutage {
+		return
+	}
+	w.reader.link.expireRequests()
+	w.fetchBackoff.reset()
+	w.fetchAt, w.dry, w.deaf = time.Time{}, time.Time{}, time.Time{} // the server that is connected works
+	if w.greeting != nil {
+		w.greeting()
+	}
+	w.hurry()
+	for _, c := range w.clients {
+		if c.sent > c.acked {
+			c.tries, c.resend = 0, now
+			w.wakeAt(c, now)
+		}
+	}
 }
 
 // ours reports whether a beat is of the worker's run; the first beat decides which that is. The
