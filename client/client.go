@@ -40,7 +40,8 @@ import (
 type Client[T vec.Float] struct {
 	Codec    *compress.Codec[T]
 	Pipeline int // updates that may be pending while the client works: local.pipeline
-	// Debts makes every late update return to the memory, as in runs with ledger.FirstRules.
+	// Debts makes every late update, and every one that is too large, return to the memory, as in
+	// runs with ledger.FirstRules.
 	Debts bool
 	// Ordinary tells that the client's data are no reason for updates far above the others'.
 	Ordinary bool
@@ -298,8 +299,11 @@ func (c *Client[T]) takeBack(u *Update, o protocol.Outcome) (returned int, err e
 	if late {
 		return 1, c.Codec.Expire(c.Memory, u.Frames, frames(later)...)
 	}
+	if o.Reason == ledger.TooLarge && c.Debts {
+		c.Memory.RaiseCaution()
+	}
 	err = c.Codec.Return(c.Memory, frames(back)...)
-	if o.Reason == ledger.TooLarge {
+	if o.Reason == ledger.TooLarge && !c.Debts {
 		if c.Memory.Refused(); c.Ordinary {
 			c.Codec.Insist(c.Memory)
 		}

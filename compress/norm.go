@@ -104,8 +104,11 @@ const maxCaution = 20
 // refusal raises the caution by 2, and every update lowers it by 1.
 func (m *Memory[T]) Refused() {
 	m.e, m.v = nil, nil
-	m.caution = min(m.caution+2, maxCaution)
+	m.RaiseCaution()
 }
+
+// RaiseCaution is Refused for a client that keeps what it owes, and sends it in parts.
+func (m *Memory[T]) RaiseCaution() { m.caution = min(m.caution+2, maxCaution) }
 
 // Insist limits the caution after Refused: the next update holds at least an eighth. So work that
 // is always far too large stays out, and does not get in by parts. With Mean it holds at least
