@@ -110,6 +110,7 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	}
 	return openSet(string(c.Dataset), dataset.Options{
 		Folder: r.Data, Seed: r.Seed, Context: context, Label: c.Label, Clients: c.Owners, Missing: c.Missing, Categories: c.Categories,
+		FirstReader: r.Rules.Number() == 0,
 	}, r.Shared)
 }
 

@@ -40,6 +40,9 @@ func (CSV) Read(path string, opt Options) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
+	if opt.FirstReader && slices.Equal(files, []string{path}) && !opt.describesTable() { // else 0.1.0 has not read it
+		return readFirstCSV(path)
+	}
 	f := &frame{Options: opt}
 	for _, file := range files {
 		p, err := f.read(file)

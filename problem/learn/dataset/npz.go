@@ -32,6 +32,8 @@ type arrays struct {
 	names map[string]string // of the files, by their names in lower case without .npy; also by x, y_train and so on
 	notes []string          // which arrays these are, if they have other names
 	limit int64             // upper bound on the size of a file
+
+	firstReader bool // Options.FirstReader
 }
 
 func (NPZ) others(folder string) (files []string) {
@@ -45,12 +47,12 @@ func (NPZ) others(folder string) (files []string) {
 }
 
 // Read implements Format.
-func (NPZ) Read(path string, _ Options) (*Set, error) {
+func (NPZ) Read(path string, opt Options) (*Set, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not there%w", path, silent{err})
 	}
-	all := arrays{FS: os.DirFS(path), limit: math.MaxInt64}
+	all := arrays{FS: os.DirFS(path), limit: math.MaxInt64, firstReader: opt.FirstReader}
 	if !info.IsDir() {
 		archive, err := zip.OpenReader(path)
 		if err != nil {
@@ -88,7 +90,7 @@ func (a *arrays) set() (*Set, error) {
 		}
 	}
 	set := &Set{Unit: "rows", Features: size(sample), Notes: a.notes}
-	if len(sample) == 3 && sample[0] == 1 && sample[2] > 1 { // as PyTorch has them
+	if len(sample) == 3 && sample[0] == 1 && sample[2] > 1 && !a.firstReader { // as PyTorch has them
 		sample = sample[1:]
 	}
 	if len(sample) == 2 || len(sample) == 3 && sample[2] == 1 { // else rows, or images in colour
@@ -125,7 +127,9 @@ func (a *arrays) find() (suffix string, err error) {
 	}
 	for _, suffix := range []string{"_train", ""} { // first by their own names
 		if a.has(suffix) {
-			a.rename(found, "_test")
+			if !a.firstReader {
+				a.rename(found, "_test")
+			}
 			return suffix, nil
 		}
 	}

@@ -103,6 +103,14 @@ type Options struct {
 	Clients    string // table: the column that says whose a row is; empty for the one called client
 	Missing    string // table: Refuse, Drop or Mean; empty for Refuse
 	Categories string // table: Refuse, Columns or Drop; empty for Refuse
+
+	// FirstReader reads files as 0.1.0 did, faults included, for the runs that it began.
+	FirstReader bool
+}
+
+// describesTable reports whether an option for tables has another value than its default.
+func (o Options) describesTable() bool {
+	return o.Label != "" || o.Clients != "" || cmp.Or(o.Missing, Refuse) != Refuse || cmp.Or(o.Categories, Refuse) != Refuse
 }
 
 // Open reads the data set of a Name. Errors fit on one line and describe a valid value.

@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -46,6 +47,9 @@ var text = kind.Kind[Format]{Name: "text", Doc: "text: a file, whose next charac
 
 // Read implements Format.
 func (Text) Read(path string, opt Options) (*Set, error) {
+	if opt.FirstReader {
+		return readFirstCharacters(path, opt.Context)
+	}
 	var text []byte
 	foreign, err := readText(path, func(r io.Reader) (err error) {
 		text, err = io.ReadAll(io.LimitReader(norm.NFC.Reader(r), math.MaxInt32+1)) // a Mac may write é as two characters
@@ -53,15 +57,12 @@ func (Text) Read(path string, opt Options) (*Set, error) {
 		if bytes.IndexByte(text, '\n') < 0 {
 			text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // an old file of a Mac
 		}
-		if err == nil && len(text) > math.MaxInt32/(1+opt.Context) {
-			err = fmt.Errorf("is too long: must have at most %d characters", math.MaxInt32/(1+opt.Context))
-		}
-		return err
+		return cmp.Or(err, checkLength(text, opt.Context))
 	})
 	if err != nil {
 		return nil, err
 	}
-	set, err := textSet(text, opt.Context)
+	set, err := textSet(text, speakers(text), opt.Context)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -69,6 +70,14 @@ func (Text) Read(path string, opt Options) (*Set, error) {
 		set.Notes = []string{asWindows}
 	}
 	return set, nil
+}
+
+// checkLength refuses a text whose samples cannot be numbered.
+func checkLength(text []byte, context int) error {
+	if limit := math.MaxInt32 / (1 + context); len(text) > limit {
+		return fmt.Errorf("is too long: must have at most %d characters", limit)
+	}
+	return nil
 }
 
 // speaker is a speaker of a play, with all of the speaker's text in order.
@@ -84,6 +93,11 @@ func speakers(text []byte) []*speaker {
 	if bytes.Contains(text, []byte("\n ")) || bytes.Contains(text, []byte("\n\t")) {
 		text = blank.ReplaceAll(text, nil) // an empty line may have spaces
 	}
+	return splitSpeakers(text, " \t")
+}
+
+// splitSpeakers is speakers for a text in which the characters of padding may follow "NAME:".
+func splitSpeakers(text []byte, padding string) []*speaker {
 	var all []*speaker
 	byName := map[string]*speaker{}
 	for paragraph := range bytes.SplitSeq(text, []byte("\n\n")) {
@@ -92,7 +106,7 @@ func speakers(text []byte) []*speaker {
 			continue
 		}
 		first, rest, _ := bytes.Cut(paragraph, []byte("\n"))
-		name, isSpeaker := bytes.CutSuffix(bytes.TrimRight(first, " \t"), []byte(":"))
+		name, isSpeaker := bytes.CutSuffix(bytes.TrimRight(first, padding), []byte(":"))
 		if !isSpeaker {
 			return nil
 		}
@@ -132,13 +146,12 @@ func alphabet(text []byte) (number map[rune]uint16, symbols []string, err error)
 }
 
 // textSet makes every character a sample. Each speaker's text begins after a context of newlines,
-// so no sample spans two speakers.
-func textSet(text []byte, context int) (*Set, error) {
+// so no sample spans two speakers. All is nil for a text without speakers.
+func textSet(text []byte, all []*speaker, context int) (*Set, error) {
 	number, symbols, err := alphabet(text)
 	if err != nil {
 		return nil, err
 	}
-	all := speakers(text)
 	natural := all != nil
 	if !natural {
 		all = []*speaker{{text: text}}

@@ -1,0 +1,35 @@
+package dataset
+
+import (
+	"bytes"
+	"io"
+	"math"
+
+	"weir/internal/bom"
+)
+
+// readFirstText decodes a text file as 0.1.0 did, which guessed no encoding.
+func readFirstText(path string, decode func(io.Reader) error) error {
+	return readFile(path, func(r io.Reader, _ int64) error { return decode(bom.Reader(r)) })
+}
+
+// readFirstCharacters reads a text as 0.1.0 did: every byte is a symbol, and a line of spaces does
+// not end a paragraph.
+func readFirstCharacters(path string, context int) (*Set, error) {
+	var text []byte
+	err := readFirstText(path, func(r io.Reader) error {
+		raw, err := io.ReadAll(io.LimitReader(r, math.MaxInt32+1))
+		raw = bytes.ReplaceAll(raw, []byte("\r\n"), []byte("\n"))
+		if err != nil {
+			return err
+		}
+		for _, b := range raw {
+			text = append(text, string(rune(b))...)
+		}
+		return checkLength(raw, context)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return textSet(text, splitSpeakers(text, ""), context)
+}
