@@ -76,7 +76,7 @@ func LoadCluster(path string) (Cluster, error) {
 
 func loadCluster(path string, text []byte) (Cluster, error) {
 	s := readSource(path, text)
-	c := Cluster{origin: &origin{path, s.given}}
+	c := Cluster{origin: &origin{file: path, given: s.given}}
 	r := decode(&c, path, s.given)
 	r.unknown(kind.Describe(c))
 	if faults := append(s.faults, r.faults...); len(faults) > 0 {

@@ -42,7 +42,7 @@ func (p *Places) Fault(key, format string, args ...any) error {
 func Decode(path string, text []byte, into any) (*Places, error) {
 	s := readSource(path, text)
 	root := reflect.ValueOf(into).Elem()
-	p := &Places{&origin{path, s.given}, root}
+	p := &Places{&origin{file: path, given: s.given}, root}
 	r := decode(into, path, s.given)
 	r.unknown(kind.Describe(root.Interface()))
 	faults := append(s.faults, r.faults...)

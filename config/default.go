@@ -181,7 +181,7 @@ func (c *Config) limit(visit func(key string, most int64, by string)) {
 // windows of updates, and a memory of every client's last one. Rounds of compressed updates get the
 // memory, too. It brings what suits an update memory.
 func (c *Config) deriveMemory(d defaults) {
-	unchosen := c.learns() && !d.given.has("aggregate.kind")
+	unchosen := c.learns() && !d.given.has("aggregate.kind") && !d.given.needsFedFix()
 	if unchosen {
 		d.bring("aggregate.kind=fedbuff")
 	}
@@ -199,6 +199,12 @@ func (c *Config) deriveMemory(d defaults) {
 	if !c.Compress.Lossless() {
 		d.bring("compress.feedback=econtrol")
 	}
+}
+
+// needsFedFix reports whether a key is set that the default policy lacks and fedfix has. A config
+// without aggregate.kind then runs under fedfix.
+func (s settings) needsFedFix() bool {
+	return s.has("aggregate.window") || s.has("aggregate.weight_cap") && !s.has("aggregate.weights")
 }
 
 // suitsMemory reports whether every value that was set may stand beside an update memory.

@@ -80,6 +80,8 @@ func (p place) fault(file, key string, err error) error {
 type origin struct {
 	file  string
 	given settings
+
+	fromFirstRelease bool // the file is a config.yaml that 0.1.0 wrote
 }
 
 // Fault returns an *Error about key at the place where it was set. It is for faults that are found

@@ -13,6 +13,7 @@ import (
 
 	"weir/fleet"
 	"weir/kind"
+	"weir/ledger"
 )
 
 // Load reads the config at path and applies sets in order, each KEY=VALUE with the value in YAML.
@@ -68,7 +69,7 @@ func New(sets ...string) (Config, error) { return load("", nil, sets) }
 func load(path string, text []byte, sets []string) (Config, error) {
 	file := readSource(path, text)
 	marked := hasMarks(text)
-	file.given.recall(path)
+	stored := file.given.recall(path) && file.given.has("coordinator.checkpoint_every")
 	if marked {
 		file.given = file.given.unmarked(path)
 	}
@@ -101,14 +102,15 @@ func load(path string, text []byte, sets []string) (Config, error) {
 	c.Clients.Machines = machines
 	r.unknown(allKeys())
 	if faults = append(faults, r.faults...); len(faults) > 0 {
-		c.origin = &origin{path, given}
+		c.origin = &origin{file: path, given: given}
 		return c, list(append(faults, c.readable(r)...))
 	}
 	if len(sets) > 0 && given.leave(c, before) {
 		c, _ = resolve(path, given)
 		c.Clients.Machines = machines
 	}
-	c.origin = &origin{path, given}
+	c.origin = &origin{file: path, given: given, fromFirstRelease: stored && RulesOf(text) == ledger.FirstRules}
+	c.convertFreeValues()
 	if faults := c.locate(); len(faults) > 0 {
 		return c, list(faults)
 	}
@@ -133,7 +135,7 @@ func (c Config) Accepts(set string) bool {
 	if given.leave(next, before) {
 		next, _ = resolve("", given)
 	}
-	next.Clients.Machines, next.origin = c.Clients.Machines, &origin{"", given}
+	next.Clients.Machines, next.origin = c.Clients.Machines, &origin{given: given}
 	was, _ := resolve("", before)
 	return next.Validate() == nil && len(differences(was, next)) > 0
 }

@@ -78,7 +78,10 @@ func whole(text string) string {
 
 // anything returns the value of a node that may hold anything: what scalar returns, a list or a
 // section.
-func anything(n *yaml.Node) (any, error) {
+func anything(n *yaml.Node) (any, error) { return anythingBy(n, scalar) }
+
+// anythingBy is anything with another conversion of texts without quotes.
+func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
 	if err := refuse(n); err != nil {
 		return nil, err
 	}
@@ -87,7 +90,7 @@ func anything(n *yaml.Node) (any, error) {
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			var err error
-			if list[i], err = anything(item); err != nil {
+			if list[i], err = anythingBy(item, convert); err != nil {
 				return nil, err
 			}
 		}
@@ -95,7 +98,7 @@ func anything(n *yaml.Node) (any, error) {
 	case yaml.MappingNode:
 		section := make(map[string]any, len(n.Content)/2)
 		for i := 0; i < len(n.Content); i += 2 {
-			v, err := anything(n.Content[i+1])
+			v, err := anythingBy(n.Content[i+1], convert)
 			if err != nil {
 				return nil, err
 			}
@@ -106,7 +109,7 @@ func anything(n *yaml.Node) (any, error) {
 	if quoted(n) {
 		return n.Value, nil
 	}
-	v := scalar(n.Value)
+	v := convert(n.Value)
 	if f, is := v.(float64); is && math.IsNaN(f) {
 		return nil, errNaN
 	}

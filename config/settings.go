@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"weir/kind"
+	"weir/ledger"
 )
 
 // Setting is one key of a resolved config with its value as text.
@@ -49,6 +50,30 @@ func Flatten(config []byte) ([]Setting, error) {
 	return flat, walk("", root)
 }
 
+// SettingsOfRun is Flatten for a run's config.yaml. It adds the keys that an earlier release did
+// not have, with the values that it followed, so that runs of different releases can be compared.
+func SettingsOfRun(config []byte) ([]Setting, error) {
+	own, err := Flatten(config)
+	if err != nil || RulesOf(config) == ledger.NewestRules {
+		return own, err
+	}
+	given := readSource(written, config).given
+	if !given.recall(written) {
+		return own, nil
+	}
+	c, r := resolve(written, given)
+	if len(r.faults) > 0 {
+		return own, nil
+	}
+	all, err := Flatten(c.YAML())
+	for _, s := range all {
+		if !slices.ContainsFunc(own, func(known Setting) bool { return known.Key == s.Key }) {
+			own = append(own, s)
+		}
+	}
+	return own, err
+}
+
 // agreed is the part of a value that all machines must share: of a path only the file name.
 func (s Setting) agreed() string {
 	isPath := func(d kind.Described) bool { return d.Name == s.Key && d.IsLocated() }
@@ -81,7 +106,7 @@ func Differences(run, own []byte) []string {
 	}
 	for _, text := range []*[]byte{&run, &own} {
 		if c, err := load(written, *text, nil); err == nil {
-			*text = c.Shared()
+			*text = c.UnderRules(ledger.RulesV3).Shared() // whose free values are those of the text
 		}
 	}
 	theirs, err := Flatten(run)

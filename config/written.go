@@ -16,19 +16,29 @@ import (
 const written = "config.yaml"
 
 // recall gives keys that weir did not have when it wrote a config the value that they stand for
-// there. Such a config has all choices.
-func (s settings) recall(path string) {
+// there. It reports whether s is such a config, which has all choices.
+func (s settings) recall(path string) bool {
 	if filepath.Base(path) != written {
-		return
+		return false
 	}
 	for _, key := range []string{"name", "seed", "aggregate.kind", "staleness.kind", "selection.kind", "outer.kind"} {
 		if !s.has(key) {
-			return
+			return false
 		}
 	}
+	choices := map[string]string{}
+	for key, own := range s {
+		choices[key] = own.text
+	}
+	s.addEarlierValues(choices)
+	return true
+}
+
+// addEarlierValues sets the missing keys of the chosen kinds to what weir did before it had them.
+func (s settings) addEarlierValues(choices map[string]string) {
 	for _, d := range allKeys() {
-		if d.Before != "" && !s.has(d.Name) && slices.Contains(d.Kinds, s[d.Chooser].text) {
-			s[d.Name] = setting{place: place{text: d.Before}}
+		if d.Before != "" && slices.Contains(d.Kinds, choices[d.Chooser]) {
+			s.setIfMissing(d.Name, d.Before)
 		}
 	}
 }

@@ -27,10 +27,11 @@ func (c Config) Shared() []byte { return c.yaml(nil, true) }
 // Written is YAML for a run's config.yaml. The values that were not chosen have a mark, so that
 // --set on the file does what it does on the user's own.
 func (c Config) Written() []byte {
+	rules := fmt.Sprintf(rulesComment, c.Rules())
 	if c.origin == nil {
-		return c.YAML()
+		return append([]byte(rules), c.YAML()...)
 	}
-	return append([]byte(marks+"\n"), c.yaml(c.origin.given, false)...)
+	return append([]byte(marks+"\n"+rules), c.yaml(c.origin.given, false)...)
 }
 
 // The first line of a file with marks, and the mark of a default.

@@ -90,6 +90,9 @@ func environment() []string {
 func open[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
 	run := runOf(r)
 	run.Args = typed(c.Args)
+	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
+		run.Args = c.Args
+	}
 	how := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
 		Timeout: time.Duration(c.Timeout), Retries: c.Retries, Logs: r.Logs, Print: r.Print, Warn: r.Warn,

@@ -1,0 +1,83 @@
+package config
+
+import (
+	"math"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"weir/kind"
+	"weir/ledger"
+)
+
+// convertFreeValues gives the values of sections that take anything, such as problem.args, the
+// types that they have under the run's rules.
+func (c *Config) convertFreeValues() {
+	if c.origin == nil {
+		return
+	}
+	convert := scalarOrCount
+	switch rules := c.Rules(); {
+	case rules == ledger.FirstRules:
+		convert = firstScalar
+	case rules < ledger.RulesV4:
+		convert = scalar
+	case c.origin.fromFirstRelease:
+		convert = scalarOrWhole
+	}
+	for _, key := range freeKeys() {
+		own := c.origin.given[key]
+		if own.node == nil {
+			continue
+		}
+		all, err := anythingBy(own.node, convert)
+		if section, is := all.(map[string]any); is && err == nil {
+			kind.Walk(reflect.ValueOf(c).Elem(), "", func(name string, _ *kind.Key, v reflect.Value) {
+				if name == key {
+					v.Set(reflect.ValueOf(section))
+				}
+			})
+		}
+	}
+}
+
+// largeCount matches the ways in which people write large whole numbers: 1e6 and 1_000_000.
+var largeCount = regexp.MustCompile(`^[-+]?(?:[0-9]+[eE]\+?[0-9]+|[1-9][0-9]{0,2}(?:_[0-9]{3})+)$`)
+
+// scalarOrCount is scalar, except that 1e3 and 1_000 are whole numbers. A number with a decimal
+// point stays a float: libraries give 1.0 and 1 different meanings.
+func scalarOrCount(text string) any {
+	if largeCount.MatchString(text) {
+		if n, err := strconv.ParseInt(whole(strings.ReplaceAll(text, "_", "")), 10, 64); err == nil {
+			return n
+		}
+	}
+	return scalar(text)
+}
+
+// scalarOrWhole is scalarOrCount for a config.yaml of 0.1.0, which has 1000.0 where its trainer got
+// the whole number.
+func scalarOrWhole(text string) any {
+	if n, err := strconv.ParseInt(whole(text), 10, 64); err == nil {
+		return n
+	}
+	return scalarOrCount(text)
+}
+
+// firstScalar returns the value of a text without quotes as 0.1.0 read it.
+func firstScalar(text string) any {
+	if scalar(text) == nil {
+		return nil
+	}
+	if v, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return v
+	}
+	if v, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(v) && !math.IsInf(v, 0) {
+		return v
+	}
+	if text == "true" || text == "false" {
+		return text == "true"
+	}
+	return text
+}
