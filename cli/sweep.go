@@ -20,6 +20,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/claim"
 	"weir/kind"
+	"weir/ledger"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/record"
@@ -216,7 +217,7 @@ const mostAtOnce = 4
 
 // simulate runs the configs, several at once, except those that ran before.
 func (c *sweepCmd) simulate(ctx context.Context, term terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
-	earlier, changed, err := runsIn(dir)
+	earlier, changed, rules, err := runsIn(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -228,8 +229,15 @@ func (c *sweepCmd) simulate(ctx context.Context, term terminal, configs []config
 	if _, trains := configs[0].Problem.Config.(program.Config); trains { // on as many cores as it likes
 		group.SetLimit(1)
 	}
+	if rules != ledger.NewestRules {
+		p.say(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for today's, choose another --out",
+			dir, rules))
+	}
 	told := map[string]bool{}
 	for i, cfg := range configs {
+		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // else that release had no such config
+			cfg = kept
+		}
 		old := earlier[string(cfg.YAML())]
 		if file := changed[string(cfg.YAML())]; old == "" && file != "" && !told[file] {
 			told[file] = true
@@ -280,23 +288,24 @@ func open(cfg config.Config, dir, old string) (*record.Loaded, *job, error) {
 }
 
 // runsIn finds the runs in a sweep's folder that are finished or can be continued, by their
-// configs. For runs of other data it returns the name of a file that has changed since.
-func runsIn(dir string) (found, changed map[string]string, err error) {
+// configs. For runs of other data it returns the name of a file that has changed since. The
+// rules are the oldest of these runs: all runs of a sweep follow them, so that they can be compared.
+func runsIn(dir string) (found, changed map[string]string, rules ledger.Rules, err error) {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, 0, err
 	}
-	found, changed = map[string]string{}, map[string]string{}
+	found, changed, rules = map[string]string{}, map[string]string{}, ledger.NewestRules
 	now := digests{}
 	for _, f := range folders {
 		own := filepath.Join(dir, f.Name())
-		cfg, err := config.Load(filepath.Join(own, record.ConfigFile), nil)
+		cfg, err := config.LoadRun(filepath.Join(own, record.ConfigFile), nil)
 		if err != nil {
 			continue // no run, or one of another version of weir
 		}
 		file, err := now.changed(own, cfg)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, 0, err
 		}
 		if file != "" {
 			changed[string(cfg.YAML())] = file
@@ -304,10 +313,10 @@ func runsIn(dir string) (found, changed map[string]string, err error) {
 		}
 		by, err := record.StoppedBy(own)
 		if _, saved := os.Stat(filepath.Join(own, checkpointFile)); err == nil && (by != "" || saved == nil) {
-			found[string(cfg.YAML())] = own
+			found[string(cfg.YAML())], rules = own, min(rules, cfg.Rules())
 		}
 	}
-	return found, changed, nil
+	return found, changed, rules, nil
 }
 
 // publish writes the report and the pictures, and prints the tables.

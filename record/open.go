@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"weir/config"
+	"weir/ledger"
 )
 
 // Limits of the parts of a run that are kept in memory.
@@ -34,8 +35,9 @@ type Loaded struct {
 	// Reasons counts the updates that were not admitted by reason.
 	Reasons map[string]int
 
-	// Settings are those of config.yaml, flat.
+	// Settings are those of config.yaml, flat, and those that the release which wrote it lacked.
 	Settings []config.Setting
+	Rules    ledger.Rules // that the run began with
 
 	rows string // the folder that the rows are in
 }
@@ -65,7 +67,8 @@ func open(dir string) (*Loaded, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if l.Settings, err = config.Flatten(l.Config); err != nil {
+	l.Rules = config.RulesOf(l.Config)
+	if l.Settings, err = config.SettingsOfRun(l.Config); err != nil {
 		return nil, fmt.Errorf("%s: %w", ConfigFile, err)
 	}
 	var rebuilt tally

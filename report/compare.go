@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/ledger"
 	"weir/problem"
 	"weir/record"
 	"weir/report/causes"
@@ -101,6 +102,7 @@ type Comparison struct {
 	oneProblem bool // the runs solve the same
 	freeWork   bool // rounds of more work took no longer
 	lead       *lead
+	rules      []ledger.Rules // of the runs, each once, the oldest first
 }
 
 // ComparedRun has the figures by which a run is compared.
@@ -181,6 +183,7 @@ func compare(all []run, times []waited, target *Target) (Comparison, error) {
 	c.freeWork = slices.ContainsFunc(all, func(l run) bool { return l.FixedRounds() && all[0].FixedRounds() && work(l) != work(all[0]) })
 	for i, l := range all {
 		s := l.Summary
+		c.rules = append(c.rules, l.Rules)
 		c.Runs[i] = ComparedRun{
 			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed,
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
@@ -216,6 +219,7 @@ func compare(all []run, times []waited, target *Target) (Comparison, error) {
 			c.Runs[i].BytesSaved = ratio(float64(first.BytesUp), float64(own.BytesUp))
 		}
 	}
+	c.rules = slices.Compact(slices.Sorted(slices.Values(c.rules)))
 	c.estimate()
 	c.lead = c.leads(all)
 	return c, nil

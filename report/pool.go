@@ -80,8 +80,7 @@ func pools(runs []run) []Pool {
 	var all []Pool
 	var configs []string
 	for i, l := range runs {
-		own := l.Summary.Kind + fmt.Sprint(
-			slices.DeleteFunc(slices.Clone(l.Settings), func(s config.Setting) bool { return s.Key == "seed" }))
+		own := l.Summary.Kind + fmt.Sprint(comparableSettings(l.Settings))
 		at := slices.IndexFunc(all, func(p Pool) bool {
 			return configs[p.Runs[0]] == own &&
 				!slices.ContainsFunc(p.Runs, func(j int) bool { return runs[j].Summary.Seed == l.Summary.Seed })
@@ -99,6 +98,17 @@ func pools(runs []run) []Pool {
 		all[i].Label = label
 	}
 	return all
+}
+
+// comparableSettings returns the settings without what differs between runs of one config: the
+// seed, the order of keys, and zeros, which a config.yaml has only if somebody wrote them.
+func comparableSettings(all []config.Setting) []config.Setting {
+	kept := slices.DeleteFunc(slices.Clone(all), func(s config.Setting) bool {
+		isZero := slices.Contains([]string{"0", "0s", "false"}, s.Value)
+		return s.Key == "seed" || isZero && !strings.HasPrefix(s.Key, "problem.args.")
+	})
+	slices.SortFunc(kept, func(a, b config.Setting) int { return strings.Compare(a.Key, b.Key) })
+	return kept
 }
 
 // tellApart labels runs by name, and by as few settings as tell runs of one name apart; runs of one

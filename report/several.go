@@ -187,7 +187,7 @@ func raced(c Comparison, clock string) []string {
 
 // Cautions are sentences that a reader of the figures needs.
 func (c Comparison) Cautions() (all []string) {
-	for _, text := range []string{c.ahead(), c.untimed(), c.equilibria()} {
+	for _, text := range []string{c.ahead(), c.untimed(), c.equilibria(), c.describeMixedRules()} {
 		if text != "" {
 			all = append(all, text)
 		}
@@ -196,6 +196,19 @@ func (c Comparison) Cautions() (all []string) {
 		all = append(all, "A round took the same time whatever its work: with clients.speed.samples more work takes longer.")
 	}
 	return all
+}
+
+// describeMixedRules warns of runs that different releases began; it is empty if one began all.
+func (c Comparison) describeMixedRules() string {
+	if len(c.rules) < 2 {
+		return ""
+	}
+	numbers := make([]string, len(c.rules))
+	for i, rules := range c.rules {
+		numbers[i] = fmt.Sprint(rules)
+	}
+	return "Different releases began these runs, under rules " + strings.Join(numbers, " and ") +
+		": equal settings may give different results (docs/compatibility.md)."
 }
 
 // untimed says which configs had too few evaluations to tell when they reached the target; it is
