@@ -38,7 +38,7 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 	if err != nil {
 		return err
 	}
-	cfg, err := config.Load(filepath.Join(run, "config.yaml"), nil)
+	cfg, err := config.LoadRun(filepath.Join(run, "config.yaml"), nil)
 	if err != nil {
 		return err
 	}

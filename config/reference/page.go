@@ -19,6 +19,7 @@ which a key chooses. A key that only some kinds have names them first.
 
 A YAML file of weir has at most 16 MiB, 100,000 keys and a million values, and no anchors, aliases or tags. Values that
 are free, as in ` + "`problem.args`" + `, follow YAML 1.2: ` + "`True`" + ` is true, ` + "`1.0`" + ` a float and ` + "`no`" + ` a text.
+Beyond that, ` + "`1e3`" + ` and ` + "`1_000`" + ` are whole numbers.
 
 This page is generated: ` + "`go generate ./config/reference`" + `.
 `
