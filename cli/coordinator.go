@@ -26,6 +26,7 @@ type coordinatorCmd struct {
 	Dir string `placeholder:"DIR" help:"Folder for the node's log, snapshots and record; one for each run (default: nodes/RUN/NAME)."`
 	dataFolder
 	Stay   bool   `help:"Show the run after its end, until Ctrl-C or SIGTERM. Where finished processes are started again, as on Kubernetes, this keeps the result available."`
+	Resume bool   `help:"Give the run in --dir the stop conditions of this config, and continue it if it has finished. For all nodes at once."`
 	Record string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
 }
 
@@ -64,7 +65,7 @@ func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
 	node := coordinator.Config{
 		Node: c.ID, Dir: cmp.Or(c.Dir, filepath.Join("nodes", transport.Token(cfg.Name), c.ID)), Data: c.Data,
 		Run: cfg, Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
-		RecordFrames: c.Record == "frames", Stay: c.Stay, Log: log, OwnProcess: true,
+		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: log, OwnProcess: true,
 	}
 	private(node.Dir)
 	node.Timeouts = quorum.Timeouts{

@@ -120,7 +120,7 @@ func reopenFolder(dir string, cfg config.Config, sets []string) (*claim.Folder, 
 }
 
 // over refuses to resume a run that has ended, or that its stop conditions would end at once. Sets
-// may have changed those of a simulation.
+// may have changed those.
 func over(dir string, stop config.Stop, sets []string) error {
 	by, err := record.StoppedBy(dir)
 	if err != nil || by == "" && len(sets) == 0 {
@@ -139,7 +139,7 @@ func over(dir string, stop config.Stop, sets []string) error {
 	}
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
-	case by == "diverged" || record.OnCluster(dir):
+	case by == "diverged" || record.OnCluster(dir) && by != "" && !isStopCondition(by):
 		next = "begin another with its " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)

@@ -101,17 +101,14 @@ func (j *job) simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	}
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
+	states := keepStates(j.dir, result.States) // before the summary, which says that the folder is complete
 	loaded, finish := report.Finish(j.rec, result.Summary, result.Model)
+	finish = cmp.Or(finish, states)
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
 		if !failed {
 			err = finish
 		}
 		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.dir, room(err), j.goOn(result.Saved))
-	}
-	if !interrupted {
-		if err := keepStates(j.dir, result.States); err != nil {
-			return nil, result, err
-		}
 	}
 	if diverged != nil || !interrupted && (j.sweeps || size(j.checkpoint()) > keptCheckpoint) { // nobody goes on with it
 		if err := os.Remove(j.checkpoint()); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -121,7 +118,7 @@ func (j *job) simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	return loaded, result, err
 }
 
-// keepStates writes what the clients of a finished run remember.
+// keepStates writes the clients' states of the final model.
 func keepStates(dir string, states [][]byte) error {
 	for i, state := range states {
 		if state != nil {
@@ -229,12 +226,20 @@ func (c *simCmd) reopen() (*job, error) {
 	if c.Config != "" || c.Out != "" {
 		return nil, usage("--resume continues a run with its own config: leave out CONFIG and --out")
 	}
-	for _, set := range c.Set {
-		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return nil, usage("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
-		}
+	if err := checkResumeSets(c.Set); err != nil {
+		return nil, err
 	}
 	return resume(c.Resume, c.Set)
+}
+
+// checkResumeSets refuses settings of a resumed run that are not stop conditions.
+func checkResumeSets(sets []string) error {
+	for _, set := range sets {
+		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
+			return usage("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
+		}
+	}
+	return nil
 }
 
 // resume reopens the record of a simulation. Sets change what ends it.

@@ -33,7 +33,7 @@ type upCmd struct {
 	Keep         bool   `help:"Keep the folders of the nodes and workers after the run."`
 	Quiet        bool   `short:"q" help:"Print only the run's folder, and no progress."`
 	JSON         bool   `name:"json" help:"Print the run's summary as JSON."`
-	Resume       string `placeholder:"DIR" help:"Continue the interrupted run in DIR; takes no CONFIG."`
+	Resume       string `placeholder:"DIR" help:"Continue the run in DIR; takes no CONFIG. One that is over needs a later end, such as --set stop.versions=2000."`
 	logFlags
 }
 
@@ -52,7 +52,8 @@ Examples:
   weir up configs/quickstart.yaml --coordinators 1 --workers 2
   weir top runs/quickstart-1
   weir logs runs/quickstart-1 --follow
-  weir up --resume runs/quickstart-1`
+  weir up --resume runs/quickstart-1
+  weir up --resume runs/quickstart-1 --set stop.versions=2000`
 }
 
 // upRun is the run of a cluster on this machine.
@@ -96,6 +97,9 @@ func (c *upCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	j := &job{cfg: r.cfg, dir: r.dir, command: repeat("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set), data: c.again()}
+	if c.Resume != "" { // its config has the settings
+		j.command = repeat("up", filepath.Join(r.dir, record.ConfigFile), nil)
+	}
 	if err := j.tell(term, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
@@ -115,8 +119,10 @@ func (c *upCmd) open() (*upRun, error) {
 			return nil, usage("which config? Try: weir up quickstart")
 		}
 		path = c.Config
-	} else if c.Config != "" || len(c.Set) > 0 || c.Out != "" {
-		return nil, usage("--resume continues a run with its own config: leave out CONFIG, --set and --out")
+	} else if c.Config != "" || c.Out != "" {
+		return nil, usage("--resume continues a run with its own config: leave out CONFIG and --out")
+	} else if err := checkResumeSets(c.Set); err != nil {
+		return nil, err
 	}
 	var err error
 	if r.cfg, err = config.Load(path, c.Set); err != nil {
@@ -132,6 +138,9 @@ func (c *upCmd) open() (*upRun, error) {
 	}
 	if r.cluster, err = config.LoadCluster(filepath.Join(r.dir, record.ClusterFile)); err == nil {
 		r.all, err = newSupervisor(filepath.Join(r.dir, "logs"))
+	}
+	if err == nil && c.Resume != "" && len(c.Set) > 0 {
+		err = r.changeStop()
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.folder.Close())
@@ -193,13 +202,17 @@ func (r *upRun) reopen() (err error) {
 	if !record.OnCluster(r.dir) {
 		return usage("--resume %s: this is no run of a cluster: weir sim --resume %s", r.dir, r.dir)
 	}
-	if r.folder, err = reopenFolder(r.dir, r.cfg, nil); err != nil {
+	if r.folder, err = reopenFolder(r.dir, r.cfg, r.Set); err != nil {
 		return err
 	}
 	by, err := record.StoppedBy(r.dir)
 	r.ended = by != ""
+	s, _, _ := record.ReadSummary(r.dir) // StoppedBy has its error
 	switch {
 	case err != nil:
+	case s.StoppedBy == "error":
+		err = usage("--resume %s: the run has failed: correct the error in its summary.json, and begin another with its %s", r.dir,
+			filepath.Join(r.dir, record.ConfigFile))
 	case recorded(r.dir):
 		r.Record = "frames"
 		err = os.MkdirAll(filepath.Join(r.dir, ledgerFolder), 0o700)
@@ -240,6 +253,9 @@ func (r *upRun) run(ctx context.Context, p *progress) error {
 		args := append([]string{"coordinator", "--id", n.ID, "--dir", filepath.Join(r.dir, "nodes", n.ID)}, shared...)
 		if r.Record != "" {
 			args = append(args, "--record", r.Record)
+		}
+		if r.Resume != "" {
+			args = append(args, "--resume")
 		}
 		group.Go(func() error {
 			ended <- ending{n.ID, r.all.keep(nodes, n.ID, 0, args...)}
@@ -351,8 +367,8 @@ func (r *upRun) watch(ctx context.Context, p *progress) {
 	}
 }
 
-// collect moves the record of one node into the run's folder, removes the files that only a resumed
-// run needs, and returns the run.
+// collect moves the record of one node and the clients' states into the run's folder, puts the files
+// of the processes away, and returns the run.
 func (r *upRun) collect() (*record.Loaded, error) {
 	if err := r.agree(); err != nil {
 		return nil, err
@@ -372,6 +388,9 @@ func (r *upRun) collect() (*record.Loaded, error) {
 	}
 	if err := r.collectLogs(); err != nil {
 		return nil, err
+	}
+	if err := r.saveCheckpoint(); err != nil {
+		return nil, fmt.Errorf("keeping the state from which the run can continue: %w", err)
 	}
 	if !r.Keep { // before the report is written, which needs space
 		if err := r.clear(); err != nil {

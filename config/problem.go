@@ -9,6 +9,7 @@ import (
 
 	"weir/aggregate"
 	"weir/kind"
+	"weir/ledger"
 	"weir/problem"
 	_ "weir/problem/none" // adds its kind
 	"weir/problem/program"
@@ -62,6 +63,9 @@ func (c Config) run(on problem.Machine) problem.Run {
 		Name: c.Name, Clients: c.Clients.Count, Seed: c.Seed, Machine: on, Validation: c.Evaluate.Split == "validation",
 		Target: c.Stop.Target.Metric, Best: c.Checkpoint.Best,
 		Local: c.local(), Rules: problem.RulesNumbered(uint8(c.Rules())),
+	}
+	if c.Rules() >= ledger.RulesV4 {
+		r.Start = string(c.Problem.Start)
 	}
 	if c.Local.Schedule.Changes() {
 		r.Schedule = c.Local.Schedule.Factor

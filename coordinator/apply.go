@@ -99,9 +99,12 @@ func (n *node[T]) notice(e *replica.Effect) error {
 	return n.broken
 }
 
-// finish completes the record.
+// finish completes the record, unless the run is to continue.
 func (n *node[T]) finish() error {
 	n.show()
+	if n.state.ResumeIsDue() {
+		return nil
+	}
 	defer n.once.Do(func() { close(n.done) })
 	if n.rec == nil {
 		return nil

@@ -34,7 +34,10 @@ type Config struct {
 	RecordFrames bool
 	// Stay keeps the node running after the end of the run, until it is told to end.
 	Stay bool
-	Conn transport.Conn // to the workers; the caller closes it after Run
+	// Resume lets the config have other stop conditions than the run in Dir. The run gets them, and
+	// continues if it has finished.
+	Resume bool
+	Conn   transport.Conn // to the workers; the caller closes it after Run
 	// Bar keeps a worker from connecting for a while. It is nil if the node does not control the
 	// NATS server.
 	Bar        func(worker string, d time.Duration)

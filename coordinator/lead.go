@@ -154,7 +154,7 @@ func (l *lead[T]) run(ctx context.Context) error {
 	n.mu.Lock()
 	n.lead.Store(l)
 	s := n.state
-	fresh := s.Genesis == nil
+	fresh, resumes := s.Genesis == nil, s.ResumeIsDue()
 	l.started, l.mark = s.Ledger.Started(), s.Ledger.Mark()
 	l.failures.Sound = s.Ledger.Version() > 0
 	n.mu.Unlock()
@@ -162,6 +162,11 @@ func (l *lead[T]) run(ctx context.Context) error {
 		genesis := drawn(s.Identity())
 		genesis.Rules = ledger.Rules(n.quorum.Format() - replica.LogFormat)
 		if err := l.proposals.commit(genesis); err != nil {
+			return err
+		}
+	}
+	if resumes { // before any worker hears that the run has stopped
+		if err := l.proposals.commit(replica.Resume{Config: n.cfg.Run.Shared()}); err != nil {
 			return err
 		}
 	}

@@ -48,10 +48,14 @@ func (l *lead[T]) post(to *holder, notes protocol.Notes) {
 
 // beat returns the leader's heartbeat. The caller holds the lock.
 func (n *node[T]) beat(term uint64) protocol.Beat {
-	return protocol.Beat{
+	b := protocol.Beat{
 		Evaluating: n.evaluating(), Newest: n.newest(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
-		Stopped: n.state.Ledger.Stopped(), Listening: !n.alone, Parts: true,
+		Stopped: n.state.Ledger.Stopped(), Listening: !n.alone, Parts: true, Evaluated: n.state.Journal.Evaluated,
 	}
+	if best, ok := n.state.Best(); ok {
+		b.Best = best.Version + 1
+	}
+	return b
 }
 
 // evaluating reports whether a worker still has to evaluate the last model.

@@ -173,13 +173,22 @@ func (n *node[T]) open() (err error) {
 			}
 		}
 	}
-	s, err := replica.New[T](n.cfg.Run, n.rows())
+	s, err := n.newState(n.rows())
 	if err != nil {
 		return err
 	}
 	n.become(s)
 	n.quorum, err = quorum.Open(n.quorumConfig())
 	return err
+}
+
+// newState returns the state before the first entry.
+func (n *node[T]) newState(rows replica.Rows) (*replica.State[T], error) {
+	s, err := replica.New[T](n.cfg.Run, rows)
+	if err == nil && n.cfg.Resume {
+		s.AllowResume()
+	}
+	return s, err
 }
 
 func (n *node[T]) quorumConfig() quorum.Config {

@@ -228,7 +228,7 @@ func (n *node[T]) restoreRows(present bool, in io.Reader) error {
 }
 
 func (n *node[T]) restoreState(head *replica.Snapshot, model []byte) error {
-	s, err := replica.New[T](n.cfg.Run, nil)
+	s, err := n.newState(nil)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,14 @@ type Description struct {
 	Preprocessing *Preprocessing `json:",omitzero"`
 	Content       string         `json:",omitzero"` // digest of the data, for machines that have copies; empty if it was not taken
 	Rounds        int            `json:"-"`         // that may be worked on at once on this machine; 0 is one for each core
+
+	// StartDigest identifies what the problem has taken from problem.start besides the initial
+	// model, which all machines must agree on; empty if nothing.
+	StartDigest  string   `json:",omitzero"`
+	StartLoaded  []string `json:"-"` // tensors of that file that the trainer has loaded itself
+	StartMissing []string `json:"-"` // frozen tensors of the trainer that the file lacks
+
+	Warnings []string `json:",omitzero"` // for the run's summary
 }
 
 // Preprocessing is what turns a sample into the model's input, and the output into a class.
@@ -221,7 +229,7 @@ func (d *Description) MeasureNames() string {
 // last: the digest of a run that began without one is a prefix.
 func (d *Description) Digest() string {
 	shared := *d
-	shared.Data, shared.Content = "", ""
+	shared.Data, shared.Content, shared.Warnings = "", "", nil
 	shared.Unweighted = false // equal weights are the same problem, whether somebody said so or not
 	shared.Saved = nil        // names are for people's programs, not for the run
 	if d.Private {
@@ -234,7 +242,7 @@ func (d *Description) Digest() string {
 func (d *Description) FirstDigest() string {
 	known := *d
 	known.Unweighted, known.Private, known.Content = false, false, ""
-	known.Saved = nil
+	known.Saved, known.Warnings = nil, nil
 	return known.sum()
 }
 
@@ -249,6 +257,9 @@ func (d *Description) sum() string {
 
 // Difference says how a process's description of a problem differs from the run's, or is empty.
 func (d *Description) Difference(run *Description) string {
+	if d.StartDigest != run.StartDigest {
+		return "its problem.start is missing or differs from the run's: copy the run's file to this machine"
+	}
 	for i := range min(len(d.Tensors), len(run.Tensors)) {
 		a, b := &d.Tensors[i], &run.Tensors[i]
 		if a.Name != b.Name || !slices.Equal(a.Shape, b.Shape) || a.At != b.At || a.Role != b.Role {

@@ -62,6 +62,10 @@ type Run struct {
 	Best       string // metric whose best model is kept, or empty
 	Schedule   Schedule
 	Rules      Rules
+	// Start is the path of problem.start, for what a problem takes from it besides the initial model:
+	// frozen tensors, or the preprocessing of its data. It is empty in runs of earlier rules, and a
+	// cluster's worker may lack the file: see Description.StartDigest.
+	Start string
 	Machine
 }
 

@@ -61,6 +61,10 @@ type Beat struct {
 	Listening bool `json:",omitzero"`
 	// Parts says that the leader understands Hello.From and Hello.Until.
 	Parts bool `json:",omitzero"`
+	// Evaluated is 1 + the newest version whose evaluation is in the log, and Best 1 + the best one
+	// by checkpoint.best; 0 is none. They tell workers which saved client states are still needed.
+	Evaluated uint64 `json:",omitzero"`
+	Best      uint64 `json:",omitzero"`
 }
 
 // Hello is a worker's heartbeat. It also registers the worker's clients.

@@ -362,9 +362,12 @@ func (r *Run) Replace(versions io.Reader, updates func() io.Reader) (*Run, error
 // which marks the run as over, is moved last. The config stays, so that a node can begin its record
 // again if this process is killed meanwhile.
 func Move(from, to string) error {
-	for _, name := range []string{versionsFile, updatesFile, clientsFile, modelFile, modelsFolder, summaryFile} {
+	if err := moveFiles(filepath.Join(from, modelsFolder), filepath.Join(to, modelsFolder), true); err != nil {
+		return fmt.Errorf("moving a run's record: %w", err)
+	}
+	for _, name := range []string{versionsFile, updatesFile, clientsFile, modelFile, summaryFile} {
 		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
-		if err != nil && !(slices.Contains([]string{clientsFile, modelsFolder}, name) && errors.Is(err, fs.ErrNotExist)) {
+		if err != nil && (name != clientsFile || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("moving a run's record: %w", err)
 		}
 	}

@@ -25,8 +25,8 @@ type Kept struct {
 	Value   float64 `json:"value"`
 }
 
-// Keep writes the model of a version: the best one so far by k.Metric, which replaces the last, or
-// one that was due.
+// Keep writes the model of a version with its clients' states: the best one so far by k.Metric,
+// which replaces the last, or one that was due.
 func (r *Run) Keep(m Model, k Kept) error {
 	folder, name, write := filepath.Join(r.Dir, modelsFolder), strconv.FormatUint(k.Version, 10), atomicfile.Write
 	about := map[string]string{"version": name}
@@ -35,8 +35,14 @@ func (r *Run) Keep(m Model, k Kept) error {
 		about["metric"], about["value"] = k.Metric, strconv.FormatFloat(k.Value, 'g', -1, 64)
 	}
 	err := os.MkdirAll(folder, 0o777)
+	if err == nil && m.States != nil { // first, so that no model lacks them
+		err = KeepStates(r.Dir, k.Version, m.States)
+	}
 	if err == nil {
 		err = m.save(filepath.Join(folder, name+".safetensors"), write, about)
+	}
+	if err == nil && m.States != nil && k.Metric != "" {
+		err = PruneStates(r.Dir, hasModel(r.Dir))
 	}
 	if err != nil {
 		return fmt.Errorf("keeping the model of version %d: %w", k.Version, err)

@@ -31,6 +31,9 @@ type Model struct {
 
 	Saved         map[string][]string    // as in problem.Description
 	Preprocessing *problem.Preprocessing // nil if there is none to tell
+
+	// States are the clients' states that Keep saves beside the model; nil if there are none.
+	States States
 }
 
 // tensor is a tensor in the header.

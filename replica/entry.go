@@ -36,7 +36,8 @@ const (
 	ClientsEntry                    // ByClients
 	CombinedEntry                   // Combined
 	FoldedEntry                     // Folded
-	lastEntry       = FoldedEntry
+	ResumeEntry                     // Resume
+	lastEntry       = ResumeEntry
 )
 
 // The version of the log, raft's and the recorded one. Every change of the encoding of entries, and

@@ -45,6 +45,7 @@ type Journal struct {
 	Carried    int64              // nanoseconds of transfers that did not themselves block their client
 	Metrics    map[string]*record.Series
 	Latest     problem.Metrics
+	Evaluated  uint64 // 1 + the version of Latest; 0 if not known
 	Target     *record.TimeToTarget
 	Pending    []record.UpdateRow // of the open window, in the ledger's order
 	Open       []Open             // newest versions, not yet recorded
@@ -57,6 +58,7 @@ type Journal struct {
 	Clocks     []protocol.Clock
 	ByClient   map[string]record.Spread // of the newest evaluation by the clients
 	Reported   []string                 // names of the metrics in the rounds' reports
+	AtFinish   *OpenRows                // nil unless the run of a log has finished
 
 	rows Rows
 }
@@ -320,7 +322,7 @@ func (j *Journal) evaluated(version uint64, metrics problem.Metrics, p *problem.
 		}
 		series.Add(version, m.Value)
 	}
-	j.Latest = metrics
+	j.Latest, j.Evaluated = metrics, version+1
 	for i := range j.Open {
 		if o := &j.Open[i]; o.Row.Version <= version {
 			o.Awaits = false

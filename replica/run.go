@@ -31,9 +31,7 @@ type Run[T vec.Float] struct {
 // Rules are c.Ledger(), possibly changed by the caller. Rows may be nil.
 func NewRun[T vec.Float](c config.Config, rules ledger.Config, p *problem.Description, start []T, rows Rows) (*Run[T], error) {
 	c.Compress.Means = p.Means()
-	if t := rules.Stop.Target; t != nil {
-		rules.Stop.Target = &ledger.Target{Value: t.Value, Smaller: !p.LargerIsBetter(c.Stop.Target.Metric), Mean: t.Mean}
-	}
+	rules.Stop = bounds(c, rules.Stop, p)
 	m, err := ledger.NewMachine(rules, c.Compress, c.Outer.Optimiser, start)
 	if err != nil {
 		return nil, err

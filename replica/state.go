@@ -32,6 +32,8 @@ type State[T vec.Float] struct {
 	effect  Effect            // of the newest entry
 	tick    Effect            // of a tick before it
 	version record.VersionRow // the newest one's
+
+	wantedStop *config.Stop // see AllowResume
 }
 
 // Effect is the result of an entry. Its decision and version are valid until the next entry.
@@ -181,10 +183,10 @@ func (s *State[T]) take(e *Effect, entry Logged, b []byte, do func(*Effect) erro
 		var err error
 		e.Opened, err = s.start(b)
 		return err
+	case ResumeEntry:
+		return s.resume(e, b)
 	default:
-		e.Finished = !s.Finished
-		s.Finished = true
-		return s.Journal.Flush()
+		return s.finish(e)
 	}
 }
 
@@ -208,6 +210,9 @@ func (s *State[T]) follow(g Genesis) error {
 			g.Rules, ledger.NewestRules)
 	}
 	s.rules.Rules = g.Rules
+	if err := s.followStop(g.Config); err != nil {
+		return err
+	}
 	if differs := config.Differences(g.Config, s.config.Shared()); len(differs) > 0 {
 		return fmt.Errorf("%w: %s", ErrOtherRun, differs[0])
 	}

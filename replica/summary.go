@@ -45,6 +45,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	}
 	if r.Problem != nil {
 		s.Data, s.Measures = r.Problem.Source(), r.measures()
+		s.Warnings = append(s.Warnings, r.Problem.Warnings...)
 		s.XStarDistance = distance(x, r.Problem.Optimum)
 	}
 	for i := uint32(0); clients <= 1000 && int(i) < clients; i++ {

@@ -22,6 +22,7 @@ import (
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
+	"weir/record"
 	"weir/replica"
 	"weir/selection"
 	"weir/vec"
@@ -61,6 +62,10 @@ type checkpoint[T vec.Float] struct {
 	Journal  *replica.Journal
 	Failures client.Failures
 	Combine  replica.Combining
+	Measured record.States // see run.measured
+	// Validated says that the clients have evaluated the newest version: gob drops an empty Measured.
+	Validated   bool
+	StartDigest string // problem.Description.StartDigest
 
 	flights []savedFlight[T]
 	ahead   []savedPipeline[T] // by client
@@ -99,6 +104,7 @@ func (r *run[T]) state() *checkpoint[T] {
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
 		Now: r.now, Wall: r.wall + time.Since(r.began), Events: r.events, Tally: r.tally, Journal: r.replica.Journal,
 		Failures: r.failures, Combine: r.replica.Combining, Held: r.held, Newest: r.direction,
+		Measured: r.measured, Validated: r.measured != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
 	for i, s := range r.states {
@@ -358,12 +364,6 @@ func (s *saved) begins() bool {
 	return errors.Is(err, io.EOF)
 }
 
-// differ reports whether two configs are of different runs. The conditions that end a run may
-// differ.
-func differ(run, own []byte) bool {
-	return slices.ContainsFunc(config.Differences(run, own), func(line string) bool { return !strings.HasPrefix(line, "stop.") })
-}
-
 // restore continues from the last checkpoint, or drops the rows of a run that begins again.
 func (r *run[T]) restore(begins bool) error {
 	if begins {
@@ -372,8 +372,11 @@ func (r *run[T]) restore(begins bool) error {
 	var c checkpoint[T]
 	in := r.opt.from.in
 	err := c.read(in)
-	if err == nil && differ(c.Config, r.config.Shared()) {
+	if err == nil && len(config.DifferencesExceptStop(c.Config, r.config.Shared())) > 0 {
 		return fmt.Errorf("the checkpoint %s was left by another configuration", r.opt.Checkpoint)
+	}
+	if err == nil && c.StartDigest != r.replica.Problem.StartDigest {
+		return r.config.Fault("problem.start", "has changed since the run began: restore it, or begin another run")
 	}
 	var model []byte
 	if err == nil {
@@ -393,6 +396,10 @@ func (r *run[T]) restore(begins bool) error {
 	r.replica.Journal, r.failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
 	r.replica.Aim() // the target may be another one
 	r.direction = c.Newest
+	if c.Validated {
+		r.measured = record.States{}
+		maps.Copy(r.measured, c.Measured)
+	}
 	if r.before != nil {
 		copy(r.before, r.replica.Model.Newest().X)
 	}

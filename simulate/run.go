@@ -48,6 +48,7 @@ type run[T vec.Float] struct {
 	memories  *spill.Store[*compress.Memory[T]] // the feedback state of idle clients; those at work hold their own
 	epochs    uint64                            // feedback epochs that clients have begun after their first
 	states    [][]byte                          // by client: what its next round needs; nil if no client has any
+	measured  record.States                     // those that changed since the clients evaluated the newest version; nil if they have not
 	before    []T                               // the newest version's parameters, when the direction is kept
 	direction selection.Direction[T]            // in which the model has moved
 
@@ -127,9 +128,14 @@ func prepare[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p
 		return nil, err
 	}
 	cfg.Compress.Means = d.Means()
-	start, err := record.Initial(&cfg, p)
+	start, d, err := record.Initial(&cfg, p)
 	if err != nil {
 		return nil, err
+	}
+	for _, warning := range d.Warnings {
+		if opt.Warn != nil { // now, and not only in the summary of a long run
+			opt.Warn(errors.New(warning))
+		}
 	}
 	rules := cfg.Ledger()
 	m, err := replica.NewRun(cfg, rules, d, start, opt.Rows)
@@ -366,7 +372,7 @@ func (r *run[T]) keep(client uint32, state []byte) error {
 	if int(client) >= len(r.states) {
 		return fmt.Errorf("there is no client %d", client)
 	}
-	r.states[client] = state
+	r.setState(client, state)
 	return nil
 }
 
@@ -502,7 +508,7 @@ func (r *run[T]) cancel(client uint32) {
 		f.memory = f.undo
 	}
 	if r.states != nil {
-		r.states[client] = f.round.State
+		r.setState(client, f.round.State)
 	}
 	r.abort(f)
 	r.end(f)

@@ -22,7 +22,7 @@ func (r *run[T]) result(err error) Result {
 	r.countInFlight()
 	s := r.replica.Summary(replica.End{Kind: "sim", Now: r.now, Wall: r.elapsed(), StoppedBy: stopped, Error: err, Epochs: r.epochs})
 	s.Extra = map[string]float64{"events": float64(r.tally.Events)}
-	result := Result{Summary: s, Saved: r.saver.saved, States: r.states}
+	result := Result{Summary: s, Saved: r.saver.saved, States: r.finalStates()}
 	result.Model = r.replica.Final()
 	return result
 }

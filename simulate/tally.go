@@ -20,6 +20,7 @@ func (r *run[T]) version(c *ledger.Commit) (next ledger.Command, err error) {
 	var metrics problem.Metrics
 	number := r.replica.Ledger.Version()
 	evaluates := r.replica.Evaluates(c)
+	r.measured = nil
 	if evaluates {
 		if metrics, err = r.evaluate(r.replica.Model.Newest()); err != nil {
 			return next, err
@@ -27,7 +28,7 @@ func (r *run[T]) version(c *ledger.Commit) (next ledger.Command, err error) {
 	}
 	row, err := r.replica.Version(c, r.elapsed())
 	if err == nil && r.opt.Keep != nil && r.replica.KeepsVersion(number) {
-		err = r.opt.Keep(r.replica.Final(), record.Kept{Version: number})
+		err = r.opt.Keep(r.keptModel(), record.Kept{Version: number})
 	}
 	if err == nil && evaluates {
 		next, err = r.evaluated(number, metrics)
@@ -41,9 +42,12 @@ func (r *run[T]) version(c *ledger.Commit) (next ledger.Command, err error) {
 
 // evaluated records the evaluation of the newest version, and keeps its model if it is the best.
 func (r *run[T]) evaluated(version uint64, metrics problem.Metrics) (next ledger.Command, err error) {
+	if r.config.Evaluate.By == "clients" {
+		r.measured = record.States{}
+	}
 	next, err = r.replica.Evaluated(version, metrics, r.now)
 	if best, ok := r.replica.Best(); err == nil && ok && best.Version == version && r.opt.Keep != nil {
-		err = r.opt.Keep(r.replica.Final(), best)
+		err = r.opt.Keep(r.keptModel(), best)
 	}
 	return next, err
 }

@@ -19,7 +19,6 @@ import (
 	"weir/fleet"
 	"weir/problem"
 	"weir/protocol"
-	"weir/record"
 	"weir/transport"
 	"weir/vec"
 )
@@ -63,6 +62,7 @@ type worker[T vec.Float] struct {
 	task  protocol.Task // that the leader has given to this worker
 	tasks chan attended[T]
 	busy  bool // with a task
+	kept  *stateStore
 
 	pool      pool[T]
 	inbox     chan any // protocol.Beat, protocol.Notes
@@ -157,6 +157,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if err := w.restore(); err != nil {
 		return nil, err
 	}
+	w.kept = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, reached: w.newest.Version}
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
@@ -203,7 +204,7 @@ func (w *worker[T]) restore() error {
 func (w *worker[T]) run(ctx context.Context) error {
 	w.life, w.end = context.WithCancel(context.WithoutCancel(ctx))
 	defer w.end()
-	for range w.Cores {
+	for range min(w.Cores, len(w.clients)) { // each holds vectors, and a client has one round at a time
 		w.all.Go(func() { w.pool.serve(w.life, w.problem.Operator()) })
 	}
 	w.all.Go(func() { w.publish(w.life) })
@@ -218,6 +219,7 @@ func (w *worker[T]) run(ctx context.Context) error {
 		s.Close() //nolint:errcheck // nothing depends on it
 	}
 	w.all.Wait()
+	w.kept.writes.Wait()
 	if errors.Is(err, errDied) {
 		return err
 	}
@@ -436,7 +438,10 @@ func (w *worker[T]) hearBeat(b protocol.Beat) {
 		b.Stopped = w.beat.Stopped
 	}
 	b.Version = max(b.Version, w.beat.Version)
-	w.beat = b
+	newBest := b.Best > w.beat.Best
+	if w.beat = b; newBest {
+		w.keepBestStates()
+	}
 	if other {
 		w.Log.Info("leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.taken = time.Time{}
@@ -498,11 +503,8 @@ func (w *worker[T]) save() error {
 			w.finish(t) //nolint:errcheck // an error of work that was cancelled
 		}
 	}
-	var faults []error
+	faults := []error{w.saveFinalStates()}
 	for _, c := range w.clients {
-		if c.State != nil && w.Dir != "" && w.beat.Stopped != "" {
-			faults = append(faults, record.WriteState(w.Dir, c.id, c.State))
-		}
 		if !c.unsaved || c.spoiled || c.encoding || c.Memory == nil {
 			continue
 		}

@@ -167,6 +167,7 @@ func (w *worker[T]) drop(c *member[T], t *task[T]) error {
 
 // order lets the pool encode a round, with the client's present memory.
 func (w *worker[T]) order(c *member[T], t *task[T]) {
+	w.keepPeriodicStates(max(w.newest.Version, t.base.Number))
 	c.encoding = true
 	r := c.round
 	report := protocol.Report{

@@ -130,7 +130,7 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, run string, id 
 		return nil, errors.New("it is damaged: its checksum is wrong")
 	}
 	r := stateReader{rest: b[len(stateMagic)+1 : body]}
-	if differs := config.Differences(r.take(int(r.uint32())), []byte(run)); len(differs) > 0 {
+	if differs := config.DifferencesExceptStop(r.take(int(r.uint32())), []byte(run)); len(differs) > 0 {
 		return nil, fmt.Errorf("%w: %s", errOtherRun, differs[0])
 	}
 	if other := r.uint32(); other != id {

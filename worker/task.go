@@ -45,15 +45,9 @@ func (w *worker[T]) attend(t protocol.Task) {
 		}
 	}
 	w.busy = true
-	var clients []problem.Validation // with their states of now
-	for _, c := range w.clients {
-		if t.Evaluate > 0 && w.Run.Evaluate.By == "clients" {
-			clients = append(clients, problem.Validation{Client: int(c.id), Version: t.Evaluate - 1, State: c.State})
-		}
-	}
-	a := assistant[T]{
-		w: w, clients: clients, leader: w.beat.Node, subjects: w.subjects,
-		result: protocol.Result{Process: w.folder.Processes[0], Task: t},
+	a := assistant[T]{w: w, beat: w.beat, subjects: w.subjects, result: protocol.Result{Process: w.folder.Processes[0], Task: t}}
+	if t.Evaluate > 0 && w.Run.Evaluate.By == "clients" {
+		a.states = w.states()
 	}
 	w.all.Go(func() {
 		err := a.describe
@@ -80,9 +74,9 @@ func (w *worker[T]) attended(a attended[T]) error {
 // assistant does one task.
 type assistant[T vec.Float] struct {
 	w        *worker[T]
-	leader   string // node
+	beat     protocol.Beat // the leader's, when the task began
 	subjects transport.Subjects
-	clients  []problem.Validation // that evaluate
+	states   record.States // of the clients, if they evaluate
 	result   protocol.Result
 }
 
@@ -103,11 +97,14 @@ func (a *assistant[T]) send(ctx context.Context) bool {
 }
 
 func (a *assistant[T]) describe(ctx context.Context) error {
-	x, err := record.Initial(&a.w.Run, a.w.problem)
+	x, d, err := record.Initial(&a.w.Run, a.w.problem)
 	if err != nil {
 		return fmt.Errorf("the initial model: %w", err)
 	}
-	return Describe(a.w.problem.Describe(), x, a.result, func(r protocol.Result) bool {
+	for _, warning := range d.Warnings {
+		a.w.Log.Warn(warning)
+	}
+	return Describe(d, x, a.result, func(r protocol.Result) bool {
 		a.result = r
 		return a.send(ctx)
 	})
@@ -145,7 +142,7 @@ func (a *assistant[T]) evaluate(ctx context.Context, base *version[T]) error {
 	var err error
 	if a.w.Run.Evaluate.By == "clients" {
 		var all []problem.Own
-		all, err = problem.Validate(ctx, a.w.problem, a.clients, x, each)
+		all, err = problem.Validate(ctx, a.w.problem, a.validations(a.result.Task.Evaluate-1), x, each)
 		sum := problem.SumOf(all)
 		a.result.Metrics, a.result.Samples = sum.Mean(), sum.Weights()
 		if a.result.Clients = all; len(protocol.Encode(all)) > protocol.MaxMessage/2 {
@@ -172,7 +169,7 @@ func (a *assistant[T]) evaluate(ctx context.Context, base *version[T]) error {
 // fetch downloads the version to be evaluated, which only the leader is sure to keep.
 func (a *assistant[T]) fetch(ctx context.Context) []T {
 	reader, link := a.w.reader, new(link)
-	from := source{a.w.Conn, a.subjects.FetchFrom(a.leader), protocol.Part{Whole: true, Version: a.result.Task.Evaluate - 1}}
+	from := source{a.w.Conn, a.subjects.FetchFrom(a.beat.Node), protocol.Part{Whole: true, Version: a.result.Task.Evaluate - 1}}
 	frames, err := link.parts(ctx, from, reader.dense, nil) // the model may be smaller: one that begins with zeros is
 	x := make([]T, a.w.models.dim)
 	if err == nil {

@@ -41,6 +41,7 @@ func run[T vec.Float](ctx context.Context, cfg config.Config, folders []string, 
 	if err != nil {
 		return Result{}, err
 	}
+	s.AllowResume() // the config of a run that was continued has its last stop conditions
 	r := replayer[T]{state: s, digests: map[uint64]string{}}
 	err = Read(folders, func(index uint64, entry []byte) error {
 		if err := ctx.Err(); err != nil {

@@ -56,6 +56,9 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	if r.Cluster { // whose machines may have other copies
 		p.Content = p.set.Digest()
 	}
+	if err := p.adapt(&r); err != nil {
+		return nil, err
+	}
 	if err := p.divide(c.Partition, r); err != nil {
 		return nil, err
 	}

@@ -84,10 +84,31 @@ class Record:
             )
         return path
 
-    def client(self, id: int) -> Client:
-        """Returns a client with the state that it had at the end of the run."""
-        path = self.folder / "clients" / f"{id}.state"
+    def client(self, id: int, which: int | Literal["final", "best"] = "final") -> Client:
+        """Returns a client with the state that belongs to `model(which)`.
+
+        With `evaluate: {by: clients}` that is the state with which the model was measured.
+        """
+        path = self._states(which) / f"{id}.state"
         return Client(id, decode(bytearray(path.read_bytes())) if path.exists() else {})
+
+    def _states(self, which: int | str) -> Path:
+        """Returns the folder with the clients' states of a model; it is missing if none had any."""
+        final, model = self.folder / "clients", self._model(which)
+        if model.parent == self.folder:
+            return final
+        with model.open("rb") as file:
+            header = json.loads(file.read(int.from_bytes(file.read(8), "little")))
+        version = int(header["__metadata__"]["version"])
+        kept = model.with_name(f"{version}.clients")
+        if kept.exists() or version == 0 or not final.exists():
+            return kept
+        if version == self.summary.get("versions"):
+            return final
+        raise FileNotFoundError(
+            f"{self.folder} has no client states of version {version}: weir 0.2.0 and earlier "
+            f"kept only the final ones, and a cluster's workers have theirs in models/{kept.name}"
+        )
 
     def preprocessing(self) -> dict[str, list[Any]]:
         """Returns what the model needs to classify other rows.

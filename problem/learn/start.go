@@ -1,0 +1,39 @@
+package learn
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"weir/internal/json"
+	"weir/internal/safetensors"
+	"weir/internal/words"
+	"weir/problem"
+)
+
+// adapt preprocesses the data as the model of problem.start was trained, if its file says how.
+func (p *Problem) adapt(r *problem.Run) error {
+	m, err := safetensors.OpenOptional(r.Start, r.Cluster)
+	if err != nil {
+		return problem.Fault("problem.start", "%w", err)
+	}
+	text := []byte(m.Metadata["preprocessing"])
+	if len(text) == 0 {
+		return nil
+	}
+	var how problem.Preprocessing
+	if err := json.Unmarshal(text, &how); err != nil {
+		return problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
+	}
+	set, unused, err := p.set.Adapt(how)
+	if err != nil {
+		return problem.Fault("problem.start", "the model %w", err)
+	}
+	if set != p.set {
+		p.set, p.StartDigest = set, fmt.Sprintf("%.8x", sha256.Sum256(text))
+	}
+	if len(unused) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("problem.start: left out %s of %s, which the model does not take: %s",
+			words.Count(len(unused), "column"), set.Name, words.Some(unused)))
+	}
+	return nil
+}
