@@ -1,6 +1,6 @@
 # The commands that people want. Each is a plain command, and works without make.
 
-.PHONY: help build quick test check bench docs
+.PHONY: help build quick test long check bench docs
 
 help: # list these commands
 	@sed -n 's/^\([a-z]*\):.* # /  make \1	/p' Makefile
@@ -11,8 +11,11 @@ build: # build ./weir
 quick: # format, vet, lint, and the tests that take seconds: two minutes
 	.ci/run lint short
 
-test: # run all tests; one package takes seconds: go test ./aggregate
+test: # run the default tests: about six minutes; one package takes seconds: go test ./aggregate
 	go test ./...
+
+long: # run the long tests, and those on real data
+	.ci/run long data
 
 check: # run everything that CI runs, as far as this machine has the programs; .ci/run STEP runs one step
 	.ci/run

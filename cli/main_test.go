@@ -18,7 +18,7 @@ import (
 
 	"weir/coordinator/quorum"
 	"weir/internal/claim"
-	"weir/internal/ram"
+	"weir/internal/suite"
 	"weir/transport"
 	"weir/worker"
 )
@@ -27,7 +27,7 @@ import (
 var programs = map[string]func(){"weir": Main}
 
 func TestMain(m *testing.M) {
-	ram.Temp()
+	suite.Isolate()
 	// Stories of clusters wait more than they compute.
 	flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))) //nolint:errcheck // the flag exists
 	testscript.Main(m, programs)

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/suite"
 )
 
 type (
@@ -27,13 +29,9 @@ type (
 // others are the documented commands that TestPages leaves to another test, script or step of
 // .ci/run, and what is different there.
 var others = []other{
-	{`make .*|go test \./(\.\.\.|aggregate)|go test \./problem/waterfill .*`, "step test", "it runs all tests"},
-	{`WEIR_(KILLS|SEEDS|TRIALS|FAILOVERS|RESTORES|PARAMETERS|SITES)=.*`, "step test", "for seconds, not minutes"},
-	{`git grep .*|go test "\./\$\{file.*`, "step test", "runs the seeds; this takes hours"},
-	{`scripts/soak .*`, "step soak", "three minutes, not thirty"},
+	{testCommands, "TestDocumentedTestsExist", "which checks their names; the steps of .ci/run run the tests"},
 	{`podman build .*|python scripts/flower/.*`, "TestDownloads", "where WEIR_DOWNLOADS is set"},
 	{`pip install .*|pytest`, "step python", "the packages are kept"},
-	{`\.ci/run python`, "step python", "it is that step"},
 	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*|weir sim own\.yaml --out flowers`, "test_page", "with the page's Python"},
@@ -52,7 +50,6 @@ var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
 	{"", `(\./weir bench trainer) .*`, `$1 --no-torch --n 1000000`},
-	{"", `go test .* -bench .*`, `$0 -benchtime 1x`},
 	{"", `weir sweep configs/experiments/selection\.yaml .*`, `$0 --seeds 1 --set 'problem.model={kind: logistic}'`},
 	{"", `(weir sweep configs/experiments/heteroselect2\.yaml) .*`, `$1 --seeds 1 --set stop.versions=2`},
 	{"", `weir sweep configs/experiments/.*`, `$0 --seeds 1 --set stop.versions=2`},
@@ -144,12 +141,22 @@ func pages(t *testing.T) map[string][]string {
 	return found
 }
 
+// patterns caches the expressions of matches.
+var patterns sync.Map
+
 func matches(pattern, command string) bool {
-	return regexp.MustCompile("^(?:" + pattern + ")$").MatchString(command)
+	compiled, ok := patterns.Load(pattern)
+	if !ok {
+		compiled, _ = patterns.LoadOrStore(pattern, regexp.MustCompile("^(?:"+pattern+")$"))
+	}
+	return compiled.(*regexp.Regexp).MatchString(command)
 }
 
 // elsewhere returns the place in others of what runs a command, or -1.
 func elsewhere(command string) int {
+	if matches(benchmarkCommands, command) {
+		return -1
+	}
 	return slices.IndexFunc(others, func(o other) bool { return matches(o.command, command) })
 }
 
@@ -164,7 +171,7 @@ func TestDocumentedCommands(t *testing.T) {
 			if i := elsewhere(command); i >= 0 {
 				by = others[i].by
 				used[i]++
-				if !runs(by, command) {
+				if (used[i] == 1 || filepath.Ext(by) == ".sh") && !runs(by, command) {
 					t.Errorf("%s: %s: %s does not run it", page, command, by)
 				}
 			}
@@ -191,7 +198,8 @@ func runs(by, command string) bool {
 		text, err := os.ReadFile(filepath.Join("..", by))
 		return err == nil && strings.Contains(string(text), "\n"+command+"\n")
 	}
-	return exec.Command("git", "-C", "..", "grep", "--quiet", "--extended-regexp", name).Run() == nil
+	return exec.Command("git", "-C", "..", "grep", "--quiet", "--untracked", "--extended-regexp", name, "--",
+		"*_test.go", "*.py", ".ci/run").Run() == nil
 }
 
 // Pages find the repository's configs, examples and scripts, small data sets, and machines: folders
@@ -209,11 +217,25 @@ mount -t tmpfs none /run/netns
 `
 )
 
+// quickPages are the pages whose commands take seconds.
+var quickPages = []string{"docs/data.md", "docs/runs.md", "docs/waterfilling.md"}
+
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs clusters in real time")
 	}
+	runPages(t, true)
+}
+
+func TestPages_Long(t *testing.T) {
+	suite.Long(t)
+	runPages(t, false)
+}
+
+// runPages runs the quick pages, or all others.
+func runPages(t *testing.T, quick bool) {
+	t.Parallel()
 	data := t.TempDir()
 	writeData(t, data)
 	documented := pages(t)
@@ -229,7 +251,7 @@ func TestPages(t *testing.T) {
 			}
 			fmt.Fprintln(&script, command)
 		}
-		if script.Len() > 0 {
+		if script.Len() > 0 && slices.Contains(quickPages, page) == quick {
 			t.Run(page, func(t *testing.T) {
 				t.Parallel()
 				runPage(t, page, here(script.String()), data)
@@ -299,7 +321,7 @@ func runPage(t *testing.T, page, script, data string) {
 	command := exec.CommandContext(ctx, shell[0], shell[1:]...)
 	command.WaitDelay = time.Second
 	command.Dir = dir
-	command.Env = append(os.Environ(), "REPOSITORY="+repository, "WEIR_DATA="+data, "MACHINES="+dir)
+	command.Env = append(os.Environ(), "REPOSITORY="+repository, "WEIR_DATA="+data, "MACHINES="+dir, pathWithoutTests(t))
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out[max(0, len(out)-4000):])
 	}

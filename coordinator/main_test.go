@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/internal/ram"
+	"weir/internal/suite"
 )
 
 // raftWaits are what raft leaves running for as long as its timeout, when the node that leadership
@@ -17,6 +17,6 @@ var raftWaits = []goleak.Option{
 
 // Every other goroutine of a node ends with it.
 func TestMain(m *testing.M) {
-	ram.Temp()
+	suite.Isolate()
 	goleak.VerifyTestMain(m, raftWaits...)
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/ram"
+	"weir/internal/suite"
 )
 
 var update = flag.Bool("update", false, "write the expected output anew")
@@ -28,7 +28,7 @@ var weir = sync.OnceValues(func() (string, error) {
 })
 
 func TestMain(m *testing.M) {
-	ram.Temp()
+	suite.Isolate()
 	code := m.Run()
 	if path, err := weir(); err == nil {
 		os.RemoveAll(filepath.Dir(path))

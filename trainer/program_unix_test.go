@@ -17,11 +17,13 @@ import (
 	"go.uber.org/goleak"
 
 	"weir/internal/player"
+	"weir/internal/suite"
 )
 
 // The test binary is also the program that the tests run: its first argument says how it behaves.
 // No test may leave a goroutine.
 func TestMain(m *testing.M) {
+	suite.Isolate()
 	if player.Started() {
 		play(os.Args[1], os.Args[2:])
 	}

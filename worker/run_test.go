@@ -15,7 +15,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/config"
-	"weir/internal/ram"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/transport"
 	"weir/transport/transporttest"
@@ -23,7 +23,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	ram.Temp()
+	suite.Isolate()
 	goleak.VerifyTestMain(m)
 }
 

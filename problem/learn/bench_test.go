@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/problem/learn/network"
 	"weir/problem/learn/partition"
@@ -12,7 +13,7 @@ import (
 
 // BenchmarkStep is one step on 20 images: a whole round of a client, from base model to difference.
 func BenchmarkStep(b *testing.B) {
-	dir := dataFolder(b, "fashion-mnist")
+	dir := suite.Data(b, "fashion-mnist")
 	for _, model := range []network.Model{network.Logistic{}, perceptron(200), network.CNN{Activation: network.ReLU}} {
 		c := fashion(1)
 		c.Model.Model, c.Partition.Rule = model, partition.IID{}
@@ -26,7 +27,7 @@ func BenchmarkStep(b *testing.B) {
 func BenchmarkEpoch(b *testing.B) {
 	c := fashion(1)
 	c.Partition.Rule = partition.IID{}
-	benchmarkWork(b, c, dataFolder(b, "fashion-mnist"))
+	benchmarkWork(b, c, suite.Data(b, "fashion-mnist"))
 }
 
 func benchmarkWork(b *testing.B, c setup, dir string) {
@@ -56,7 +57,7 @@ func benchmarkWork(b *testing.B, c setup, dir string) {
 
 // BenchmarkEvaluate measures a model on all 10,000 test images.
 func BenchmarkEvaluate(b *testing.B) {
-	p, err := fashion(1).in(dataFolder(b, "fashion-mnist"))
+	p, err := fashion(1).in(suite.Data(b, "fashion-mnist"))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
@@ -169,13 +170,13 @@ func TestValidationOfGivenClients(t *testing.T) {
 
 // Where the gradient is small, at the end of gradient descent on a9a, it is still measured well.
 // The rate is one over the smoothness, as in the comparison of feedback rules.
-func TestGradientDescentOnA9A(t *testing.T) {
+func TestGradientDescentOnA9A_Data(t *testing.T) {
 	c := defaults()
 	c.Dataset, c.Model.Model = "a9a", network.Logistic{}
 	c.Partition.Rule, c.L2 = partition.Sorted{}, 1e-3
 	c.Clients = 10
 	c.Local.Batch, c.Local.Epochs, c.Local.Steps = 0, 0, 1
-	p := open(t, c, dataFolder(t, "a9a"))
+	p := open(t, c, suite.Data(t, "a9a"))
 	smoothness := p.Smoothness()
 	if math.Abs(smoothness-1.57292) > 1e-5 {
 		t.Errorf("the smoothness of a9a with l2 1e-3 is %.6f, want 1.57292", smoothness)
@@ -212,10 +213,10 @@ func TestEvaluationOfHeldOutData(t *testing.T) {
 	}
 }
 
-func TestEvaluationWithoutATestPart(t *testing.T) {
+func TestEvaluationWithoutATestPart_Data(t *testing.T) {
 	c := small()
 	c.Dataset, c.Model.Model = "w8a", network.Logistic{}
-	p := open(t, c, dataFolder(t, "w8a"))
+	p := open(t, c, suite.Data(t, "w8a"))
 	m := evaluate(p, make([]float32, p.Dim), problem.Sequential)
 	if loss, _ := m.Get("loss"); math.Abs(loss-math.Ln2) > 1e-6 {
 		t.Errorf("a model of zeros has the loss %v, want ln 2", loss)

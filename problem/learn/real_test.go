@@ -3,32 +3,17 @@ package learn
 import (
 	"context"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
 	"weir/problem/learn/partition"
 	"weir/vec"
 )
-
-// dataFolder is where the real data sets lie: WEIR_DATA, or ../shared/data beside the module. It
-// skips the test when the named set is not there.
-func dataFolder(tb testing.TB, set string) string {
-	tb.Helper()
-	dir := os.Getenv("WEIR_DATA")
-	if dir == "" {
-		dir = "../../../shared/data"
-	}
-	if _, err := os.Stat(filepath.Join(dir, set)); err != nil {
-		tb.Skipf("needs the data set %s in %s (set WEIR_DATA to where data sets lie)", set, dir)
-	}
-	return dir
-}
 
 // rounds runs FedAvg on x: each round, that many clients drawn at random work on the model, and
 // their updates are weighted by their data.
@@ -84,7 +69,7 @@ func accuracies(t *testing.T, c setup, dir string, n int) []float64 {
 }
 
 // A few rounds of every model on real data learn what they should by then.
-func TestModelsLearn(t *testing.T) {
+func TestModelsLearn_Data(t *testing.T) {
 	for _, test := range []struct {
 		set       dataset.Name
 		model     network.Model
@@ -104,7 +89,7 @@ func TestModelsLearn(t *testing.T) {
 			c := fashion(1)
 			c.Dataset, c.Model.Model, c.Partition = test.set, test.model, Partition{test.partition}
 			c.Local.LR = test.lr
-			all := accuracies(t, c, dataFolder(t, string(test.set)), test.rounds)
+			all := accuracies(t, c, suite.Data(t, string(test.set)), test.rounds)
 			if last := all[len(all)-1]; last < test.want {
 				t.Errorf("accuracy %.3f after %d rounds, want %.3f: %.3f", last, test.rounds, test.want, all)
 			}
@@ -113,12 +98,9 @@ func TestModelsLearn(t *testing.T) {
 }
 
 // The reference points of federated averaging on Fashion-MNIST: 100 clients, 10 a round, batch 32,
-// rate .05, one epoch, 100 rounds. Takes half a minute: set WEIR_LONG=1.
-func TestReferenceAccuracies(t *testing.T) {
-	dir := dataFolder(t, "fashion-mnist")
-	if os.Getenv("WEIR_LONG") == "" {
-		t.Skip("takes half a minute: set WEIR_LONG=1")
-	}
+// rate .05, one epoch, 100 rounds.
+func TestReferenceAccuracies_Data(t *testing.T) {
+	dir := suite.Data(t, "fashion-mnist")
 	for seed := uint64(1); seed <= 3; seed++ {
 		for _, test := range []struct {
 			partition                  partition.Rule

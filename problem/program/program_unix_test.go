@@ -13,12 +13,14 @@ import (
 
 	"weir/config"
 	"weir/internal/player"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/simulate"
 )
 
 // The test binary is also the trainer, which has a folder as its argument if it is to crash.
 func TestMain(m *testing.M) {
+	suite.Isolate()
 	switch {
 	case player.Started() && len(os.Args) > 1 && os.Args[1] == "blocks":
 		playBlocks()

@@ -2,11 +2,12 @@ package dataset
 
 import (
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 func TestOpenSaysWhatWouldBeRight(t *testing.T) {
@@ -79,11 +80,7 @@ func TestSyntheticClassesOverlapALittle(t *testing.T) {
 }
 
 // The real sets have the shapes that their publishers give.
-func TestRealSets(t *testing.T) {
-	dir := os.Getenv("WEIR_DATA")
-	if dir == "" {
-		dir = "../../../../shared/data"
-	}
+func TestRealSets_Data(t *testing.T) {
 	for _, want := range []struct {
 		name                                   string
 		features, classes, train, test, owners int
@@ -95,10 +92,7 @@ func TestRealSets(t *testing.T) {
 		{"shakespeare", 16, 65, 925324, 102653, 141},
 	} {
 		t.Run(want.name, func(t *testing.T) {
-			if _, err := os.Stat(filepath.Join(dir, want.name)); err != nil {
-				t.Skipf("needs %s in %s (set WEIR_DATA to where data sets lie)", want.name, dir)
-			}
-			set, err := Open(want.name, Options{Folder: dir, Context: 16})
+			set, err := Open(want.name, Options{Folder: suite.Data(t, want.name), Context: 16})
 			if err != nil {
 				t.Fatal(err)
 			}

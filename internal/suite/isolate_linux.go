@@ -1,0 +1,113 @@
+package suite
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	dirVariable = "WEIR_TEST_DIR" // the folder of the outermost test process
+	reaperName  = "weir-test-reaper"
+
+	memoryDir     = "/dev/shm"
+	minFreeMemory = 4 << 30
+
+	reapInterval = 20 * time.Millisecond
+	reapTimeout  = 10 * time.Second
+)
+
+// lifeline is the reaper's input. It stays open, and reachable, until this process ends.
+var lifeline io.Closer
+
+// Isolate gives the test process a temporary folder of its own, and starts a reaper. When the test
+// process ends, even by a timeout or SIGKILL, which skip t.Cleanup, the reaper kills all processes
+// that the tests have started and removes the folder. Call Isolate first in the TestMain of a
+// package that starts processes or clusters.
+//
+// The folder is in memory if there is enough and TMPDIR is not set. A node syncs every log entry,
+// so cluster tests would otherwise spend nine tenths of their time waiting for a disk.
+func Isolate() {
+	if os.Args[0] == reaperName {
+		reap(os.Args[1], os.Args[2] == "true")
+		os.Exit(0)
+	}
+	// Tests also run their own binary as weir or as a trainer, without flags of package testing.
+	testing := slices.ContainsFunc(os.Args[1:], func(arg string) bool { return strings.HasPrefix(arg, "-test.") })
+	if !testing || os.Getenv(dirVariable) != "" {
+		return
+	}
+	if err := startReaper(); err != nil {
+		fmt.Fprintln(os.Stderr, "isolating the tests:", err)
+		os.Exit(1)
+	}
+}
+
+func startReaper() error {
+	parent := os.TempDir()
+	var fs syscall.Statfs_t
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(memoryDir, &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= minFreeMemory {
+		parent = memoryDir
+	}
+	dir, err := os.MkdirTemp(parent, "weir") // short: the path of a socket has at most 107 bytes
+	if err != nil {
+		return err
+	}
+	if err := os.Chmod(dir, os.ModeSticky|0o777); err != nil { // some tests run programs as another user
+		return err
+	}
+	keep := slices.Contains(os.Args, "-testwork") // testscript's flag for inspecting files afterwards
+	reaper := &exec.Cmd{
+		Path: "/proc/self/exe", Args: []string{reaperName, dir, strconv.FormatBool(keep)},
+		SysProcAttr: &syscall.SysProcAttr{Setsid: true}, // out of reach of Ctrl-C and of a kill of the group
+	}
+	if lifeline, err = reaper.StdinPipe(); err != nil {
+		return err
+	}
+	if err := reaper.Start(); err != nil {
+		return err
+	}
+	if err := os.Setenv(dirVariable, dir); err != nil {
+		return err
+	}
+	return os.Setenv("TMPDIR", dir)
+}
+
+// reap waits for the end of the test process, and cleans up after it.
+func reap(dir string, keep bool) {
+	io.Copy(io.Discard, os.Stdin) //nolint:errcheck // only its end matters
+	// A process may start another one just before it is killed, so the search is repeated.
+	for began := time.Now(); killProcessesOf(dir) > 0 && time.Since(began) < reapTimeout; {
+		time.Sleep(reapInterval)
+	}
+	if !keep {
+		os.RemoveAll(dir) //nolint:errcheck // nobody is left to tell
+	}
+}
+
+// killProcessesOf kills the processes that were started for the tests in dir, and counts them.
+// Ancestry does not identify them: a service's runs have their own sessions, and outlive their
+// parents on purpose. Their environment does, or their program if the environment was replaced.
+func killProcessesOf(dir string) (killed int) {
+	all, _ := filepath.Glob("/proc/[0-9]*") //nolint:errcheck // the pattern is valid
+	for _, proc := range all {
+		env, _ := os.ReadFile(proc + "/environ") //nolint:errcheck // empty for processes of others
+		program, _ := os.Readlink(proc + "/exe") //nolint:errcheck // the same
+		if !bytes.Contains(env, []byte(dirVariable+"="+dir+"\x00")) && !bytes.Contains(env, []byte("TMPDIR="+dir+"/")) &&
+			!strings.HasPrefix(program, dir+"/") {
+			continue
+		}
+		if pid, err := strconv.Atoi(filepath.Base(proc)); err == nil && syscall.Kill(pid, syscall.SIGKILL) == nil {
+			killed++
+		}
+	}
+	return killed
+}

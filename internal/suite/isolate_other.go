@@ -1,0 +1,6 @@
+//go:build !linux
+
+package suite
+
+// Isolate does nothing: finding the processes of a test needs Linux's /proc.
+func Isolate() {}
