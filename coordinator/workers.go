@@ -226,7 +226,11 @@ func (l *lead[T]) setAside(w *holder, h *protocol.Hello) {
 // refusal is why a worker cannot take part, or empty. The list of users assigns clients to workers.
 // Without keys a client belongs to the worker that hosts it, until that worker's lease ends.
 func (n *node[T]) refusal(h *protocol.Hello) string {
-	p := n.shown.Load().problem
+	shown := n.shown.Load()
+	p := shown.problem
+	if p.Means() > 0 && shown.genesis != nil && shown.genesis.Rules.AveragesValues() && !h.Rules.AveragesValues() {
+		return "its weir is too old for the statistics of this run's model, such as BatchNorm's: upgrade the worker"
+	}
 	named := make(map[uint32]bool, len(h.Clients))
 	for _, m := range h.Clients {
 		if int(m.Client) >= n.cfg.Run.Clients.Count {

@@ -25,7 +25,7 @@ type Fold[T vec.Float] struct {
 	Mark uint64 // of the machine's ledger, when the fold began
 
 	ledger *Ledger
-	model  Model[T] // has only the sum and the cursors
+	model  Model[T] // has only the sum, the cursors and the statistics
 }
 
 // Folds reports whether the updates of a run can be folded. A program that combines them needs
@@ -50,6 +50,9 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 	state := m.Ledger.AppendSnapshot(nil)
 	must(0, f.ledger.Restore(state))
 	f.Mark, f.model.cursors = crc64.Checksum(state, markTable), slices.Clone(m.Model.cursors)
+	f.model.rules, f.model.trained = m.Model.rules, m.Model.trained
+	statistics := &f.model.statistics
+	statistics.weight, statistics.fixed = m.Model.statistics.weight, append(statistics.fixed[:0], m.Model.Statistics()...)
 	sum := f.model.sum.zero()
 	if from := m.Model.sum.view(); from.filled || len(from.waiting) > 0 {
 		must(0, from.pieces(func(piece []T) error {
@@ -109,9 +112,12 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 		return nil
 	}
 	m.Model.follow(first)
+	weight := d.Weight
 	if u := m.Model.updates; u != nil {
-		u.admitted += m.Ledger.Samples(c.Client)
+		weight = m.Ledger.Samples(c.Client)
+		u.admitted += weight
 	}
+	m.Model.countValues(weight)
 	m.commit(d)
 	return d
 }

@@ -16,7 +16,7 @@ type view[T vec.Float] struct {
 	newest  *Version[T]
 	sum     windowSum[T]
 	vectors [][]T     // the optimiser's, the exact model of a compressed downlink, and the update memory
-	scalars []float64 // the optimiser's, and the update memory's
+	scalars []float64 // the optimiser's, the update memory's, and the weight of the window's statistics
 	changes [][]T     // the window's updates; nil unless a program combines them
 	cursors []compress.Cursor
 	mirrors Mirrors[T]
@@ -42,6 +42,9 @@ func (m *Model[T]) view(v *Version[T]) view[T] {
 			all = append(all, m.updates.samples[:]...)
 		}
 		scalars = append(scalars, m.updates.admitted, float64(bit(m.updates.restart)))
+	}
+	if m.averages() {
+		scalars = append(scalars, m.statistics.weight)
 	}
 	var changes [][]T
 	if m.gathered != nil {

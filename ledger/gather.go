@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"slices"
+
 	"weir/aggregate"
 	"weir/compress"
 	"weir/internal/wire"
@@ -73,6 +75,10 @@ func (m *Model[T]) gathers() {
 func (m *Model[T]) gather(frames []compress.Frame) {
 	m.follow(frames[0])
 	change := m.gathered.blank(m.codec.Dim())
+	frames, values := m.split(frames)
+	if len(values) > 0 { // towards the client's values, from the newest version instead of its base
+		vec.Sub(change[m.trained:], m.readValues(values), m.Statistics())
+	}
 	for _, f := range frames {
 		if m.codec.Mirrored() {
 			m.codec.Advance(m.mirrors.Get(f.Client), change, -1, f)
@@ -110,9 +116,9 @@ func (m *Model[T]) Gathered() [][]T { return m.gathered.changes }
 // them.
 func (m *Model[T]) Trained() int { return m.trained }
 
-// replace makes the next version from the trained parameters that a program returned. Statistics
-// are averaged as without it.
-func (m *Model[T]) replace(trained []T, c *Commit) {
+// replace makes the next version from what a program returned: the trained parameters, and maybe
+// the statistics after them.
+func (m *Model[T]) replace(answer []T, c *Commit) {
 	m.own()
 	last := m.newest
 	if m.measure {
@@ -132,9 +138,15 @@ func (m *Model[T]) replace(trained []T, c *Commit) {
 		for k, at := range m.sample {
 			m.gradient[k] -= float32(weight * change[at])
 		}
-		vec.Axpy(exact[n:], weight, change[n:])
+		if !m.averages() {
+			vec.Axpy(exact[n:], weight, change[n:])
+		}
 	}
-	vec.Copy(exact[:n], trained)
+	rejected := slices.Equal(answer, x) // the program wants nothing of this window
+	if m.averages() && !rejected {
+		m.combineStatistics(exact[n:], answer[n:], c)
+	}
+	vec.Copy(exact[:n], answer[:n])
 	finite := vec.Finite(exact)
 	next.Number, next.Bytes = last.Number+1, m.dense
 	if m.down != nil {
@@ -144,10 +156,11 @@ func (m *Model[T]) replace(trained []T, c *Commit) {
 	m.finish(next, last, finite)
 }
 
-// Combine closes the sealed window: trained has the next model's trained parameters.
-func (m *Machine[T]) Combine(trained []T) *Decision {
+// Combine closes the sealed window: answer has the next model's trained parameters. If the model
+// has Statistics, the program's proposal for them may follow.
+func (m *Machine[T]) Combine(answer []T) *Decision {
 	d := m.Ledger.Combined()
-	m.Model.replace(trained, d.Commit)
+	m.Model.replace(answer, d.Commit)
 	m.settle(d)
 	return d
 }

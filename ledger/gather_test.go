@@ -71,6 +71,7 @@ func TestProgramGetsWhatTheSumHas(t *testing.T) {
 					for k := range delta {
 						delta[k] = random.NormFloat64()
 					}
+					encoder.Base = summed.Model.Newest().X
 					update, _, err := encoder.Encode(nil, compress.ID{Client: i, Seq: round + 1, Base: round}, memories[i], delta)
 					if err != nil {
 						t.Fatal(err)

@@ -53,7 +53,7 @@ func (m *Machine[T]) Apply(c Command, update ...[]byte) *Decision {
 // Admit is Apply for an admit whose frames were verified before.
 func (m *Machine[T]) Admit(c Command, frames []compress.Frame) *Decision {
 	if m.measures(c) {
-		c.Fault = m.Model.fits(c, frames[0].Header)
+		c.Fault = m.Model.checkVerified(c, frames)
 	}
 	return m.apply(c, frames)
 }

@@ -41,7 +41,7 @@ func (u *updateMemory[T]) begin(samples float64) {
 }
 
 // blend adds a part of the window's sum, from coordinate lo on, to the memory, and turns it into
-// the gradient of the version. Statistics are averaged.
+// the gradient of the version. Statistics pass through it only before RulesV4.
 func (u *updateMemory[T]) blend(sum []T, lo int, trained bool) {
 	fresh := u.mean
 	if trained {

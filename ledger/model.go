@@ -47,6 +47,8 @@ type Model[T vec.Float] struct {
 	rules   Rules
 	updates *updateMemory[T] // nil without one
 
+	statistics statistics[T]
+
 	gathered *gathered[T] // nil unless a program combines the updates
 
 	measure bool    // measure the length of every step
@@ -139,7 +141,12 @@ func (m *Model[T]) Check(c Command, update ...[]byte) ([]compress.Frame, Reason)
 	case err != nil:
 		return nil, BadFrame
 	}
-	return frames, m.fits(c, frames[0].Header)
+	return frames, m.checkVerified(c, frames)
+}
+
+// checkVerified is Check for frames that were verified before.
+func (m *Model[T]) checkVerified(c Command, frames []compress.Frame) Reason {
+	return cmp.Or(m.fits(c, frames[0].Header), m.checkStatistics(frames))
 }
 
 // fits checks that a verified update matches its command, and that the feedback rule can decode it
@@ -156,8 +163,10 @@ func (m *Model[T]) fits(c Command, first compress.Header) Reason {
 	return None
 }
 
-// Norm is the norm of what verified frames would add to the window's sum at weight 1.
+// Norm is the norm of what verified frames would add to the window's sum at weight 1. Statistics
+// that are values do not count.
 func (m *Model[T]) Norm(frames []compress.Frame) float64 {
+	frames, _ = m.split(frames)
 	var mirror *compress.Mirror[T]
 	if client := frames[0].Client; m.codec.Mirrored() && m.mirrors.Has(client) {
 		mirror = m.mirrors.Get(client)
@@ -189,11 +198,13 @@ func (m *Model[T]) Cursor(client uint32) compress.Cursor {
 // with the client's number of samples.
 func (m *Model[T]) Decode(frames []compress.Frame, weight, samples float64) {
 	m.follow(frames[0])
+	frames, values := m.split(frames)
 	if m.codec.Mirrored() {
 		mirror, sum := m.mirrors.Get(frames[0].Client), m.sum.whole()
 		for _, f := range frames {
 			m.codec.Advance(mirror, sum, T(weight), f)
 		}
+		m.addValues(values, weight)
 		return
 	}
 	if u := m.updates; u != nil {
@@ -208,6 +219,7 @@ func (m *Model[T]) Decode(frames []compress.Frame, weight, samples float64) {
 		weight = samples
 	}
 	m.sum.add(frames, T(weight))
+	m.addValues(values, weight)
 }
 
 // follow moves the cursor of a client past its update, which begins with the frame f.
@@ -237,15 +249,19 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 		m.updates.begin(samples)
 	}
 	next.Number, next.Bytes = last.Number+1, m.dense
+	mean := T(scale) // the factor of the statistics' gradient
+	if m.averages() {
+		mean = m.closeMean(scale)
+	}
 	var finite bool
 	switch {
 	case m.down == nil:
-		finite = m.step(next.X, last.X, T(scale), T(rate))
+		finite = m.step(next.X, last.X, T(scale), T(rate), mean)
 	case m.down.exact == nil:
 		factor := outer.Factor(m.outer.(outer.Linear), T(scale), T(rate)) // sparse has checked the type
-		next.Bytes, finite = m.down.move(next, last, m.take, -factor, -T(scale), m.dense)
+		next.Bytes, finite = m.down.move(next, last, m.take, -factor, -mean, m.dense)
 	default:
-		finite = m.step(m.down.exact, m.down.exact, T(scale), T(rate))
+		finite = m.step(m.down.exact, m.down.exact, T(scale), T(rate), mean)
 		next.Bytes = m.down.publish(next, last, m.dense)
 	}
 	m.sum.clear()
@@ -266,7 +282,7 @@ func (m *Model[T]) finish(next, last *Version[T], finite bool) {
 	m.diverged = !finite
 	if m.measure {
 		vec.Sub(m.before, next.X, m.before)
-		m.moved = math.Sqrt(vec.Norm2(m.before))
+		m.moved = math.Sqrt(vec.Norm2(m.before[:len(m.before)-len(m.Statistics())]))
 	}
 }
 
@@ -274,7 +290,7 @@ func (m *Model[T]) finish(next, last *Version[T], finite bool) {
 // hi. Parts are taken in order, and whoever takes one clears it.
 func (m *Model[T]) part(lo, hi int) []T {
 	sum := m.sum.part(lo, hi)
-	if m.updates != nil {
+	if m.updates != nil && (lo < m.trained || !m.averages()) {
 		m.updates.blend(sum, lo, lo < m.trained)
 	}
 	m.observe(sum, lo)
@@ -296,10 +312,9 @@ func (m *Model[T]) parts(yield func(lo, hi int) bool) {
 }
 
 // step makes the next model from the gradient, and reports whether it is finite: the outer
-// optimiser moves what is trained, and statistics are averaged.
-func (m *Model[T]) step(next, x []T, scale, rate T) (finite bool) {
+// optimiser moves what is trained, and statistics move by mean times their gradient.
+func (m *Model[T]) step(next, x []T, scale, rate, mean T) (finite bool) {
 	n := m.trained
-	mean := outer.Factor(outer.Default.(outer.Linear), scale, 1)
 	linear, ok := m.outer.(outer.Linear)
 	if !ok {
 		sum := m.sum.whole()
@@ -381,6 +396,9 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 	r.Floats(m.memory.Scalars)
 	if m.updates != nil {
 		m.updates.admitted, m.updates.restart = r.Float(), r.Float() != 0
+	}
+	if m.averages() {
+		m.statistics.weight = r.Float()
 	}
 	if m.gathered != nil {
 		m.gathered.restore(&r, len(next.X))

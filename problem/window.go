@@ -6,11 +6,15 @@ type Window[T Float] struct {
 	X       []T         // the trained parameters of the version before
 	Updates []Update[T] // in the order of their arrival
 	State   []byte      // what the program returned with the version before; nil if it remembers nothing
+
+	// Statistics of the version before, which follow X in the model. It is nil if there are none, and
+	// in runs that were begun by release 0.2.0 or earlier.
+	Statistics []T
 }
 
 // Update is one of a window's updates.
 type Update[T Float] struct {
-	Change    []T // to be added to X; statistics may follow
+	Change    []T // to be added to X; what follows leads from Window.Statistics to the client's
 	Client    int
 	Samples   int     // of the client's data
 	Staleness int     // in versions
@@ -19,7 +23,8 @@ type Update[T Float] struct {
 }
 
 // Combiner makes the next model's trained parameters from a window, and what it needs to remember
-// for the next one. The result depends on the window alone.
+// for the next one. The result depends on the window alone. If the window has Statistics, the next
+// model's may follow the parameters; otherwise they are averaged.
 type Combiner[T Float] interface {
 	Combine(w Window[T]) (next []T, state []byte, err error)
 }

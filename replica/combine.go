@@ -34,6 +34,7 @@ func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *problem.R
 func (r *Run[T]) Window() problem.Window[T] {
 	c := r.Ledger.Draft()
 	w := problem.Window[T]{Version: c.Version, X: r.Model.Exact()[:r.Model.Trained()], State: r.Combining.State}
+	w.Statistics = r.Model.Statistics()
 	for i, change := range r.Model.Gathered() {
 		e := c.Updates[i]
 		w.Updates = append(w.Updates, problem.Update[T]{
@@ -142,7 +143,11 @@ func (s *State[T]) close(answer []byte) error {
 		return s.decide(&s.effect, ledger.Command{Kind: ledger.Stop, Why: Failure(string(r.Rest))}, nil, nil)
 	}
 	state := append([]byte(nil), r.Take(int(length))...)
-	next := make([]T, s.Model.Trained())
+	n := s.Model.Trained()
+	if len(r.Rest) > n*vec.Size[T]() {
+		n += len(s.Model.Statistics())
+	}
+	next := make([]T, n)
 	if r.Failed || len(r.Rest) != len(next)*vec.Size[T]() {
 		return fmt.Errorf("%w: an answer of %d bytes", ErrEntry, len(answer))
 	}

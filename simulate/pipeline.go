@@ -106,6 +106,9 @@ func (r *run[T]) begin(id uint32) {
 	if r.predicts() {
 		f.start = make([]T, len(f.raw))
 		p.Prediction(r.config.Outer.Optimiser, p.held, p.before)(f.start)
+		if r.replica.Ledger.Rules().AveragesValues() { // a predicted variance could be negative
+			copy(r.codec.Statistics(f.start), r.codec.Statistics(p.held.X))
+		}
 	}
 	p.busy, p.downloaded = f, 0
 	r.events.push(event{f.finished, computed, id})

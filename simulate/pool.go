@@ -98,6 +98,9 @@ func (b *bench[T]) complete(f *flight[T], delta []T) {
 func (b *bench[T]) encode(f *flight[T], delta []T) {
 	f.cosine = f.direction.Cosine(delta)
 	b.encoder.Density = f.density
+	if b.rules.AveragesValues() {
+		b.encoder.Base = f.base.X
+	}
 	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.base.Number}
 	f.stats, f.err = b.encoder.Make(&f.update, id, f.memory, delta)
 }

@@ -12,14 +12,17 @@ import (
 // window is the part of the message combine that describes the updates, a column for each of their
 // properties.
 type window struct {
-	At        int       `json:"at"` // offset of the first update; the others follow without a gap
+	At        int       `json:"at"`  // offset of the first update; the others follow without a gap
+	Dim       int       `json:"dim"` // numbers in each update
 	Client    []int     `json:"client"`
 	Samples   []int     `json:"samples"`
 	Staleness []int     `json:"staleness"`
 	Weight    []float64 `json:"weight"`
 	Report    []report  `json:"report"`
 
-	changes [][]byte
+	changes          [][]byte
+	trained, withAll int // numbers in an update without and with the statistics
+	width            int // bytes of a number
 }
 
 // report is a problem.Report with the names of the message done.
@@ -35,7 +38,7 @@ type report struct {
 
 // Combine implements problem.Combiner.
 func (p *Pool[T]) Combine(w problem.Window[T]) (next []T, state []byte, err error) {
-	m := &window{}
+	m := &window{trained: len(w.X), withAll: len(w.X) + len(w.Statistics), width: vec.Size[T]()}
 	for _, u := range w.Updates {
 		m.Client, m.Samples = append(m.Client, u.Client), append(m.Samples, u.Samples)
 		m.Staleness, m.Weight = append(m.Staleness, u.Staleness), append(m.Weight, u.Weight)
@@ -44,11 +47,15 @@ func (p *Pool[T]) Combine(w problem.Window[T]) (next []T, state []byte, err erro
 			r.Metrics[own.Name] = own.Value
 		}
 		m.Report = append(m.Report, r)
-		m.changes = append(m.changes, vec.Bytes(u.Change[:len(w.X)]))
+		m.changes = append(m.changes, vec.Bytes(u.Change[:m.withAll]))
 	}
 	r := request{Op: "combine", Version: w.Version, Updates: m}
-	err = p.ask(context.Background(), r, w.State, put(w.X), func(slot []byte, a *answer) error {
-		next, state = slices.Clone(view[T](slot)[:len(w.X)]), a.state
+	putModel := func(slot []byte) {
+		x := view[T](slot) // it ends before the statistics if the program does not know of them
+		copy(x[copy(x, w.X):], w.Statistics)
+	}
+	err = p.ask(context.Background(), r, w.State, putModel, func(slot []byte, a *answer) error {
+		next, state = slices.Clone(view[T](slot)[:m.Dim]), a.state
 		return p.finite(next, "returned a value that is not a number")
 	})
 	return next, state, err
@@ -61,10 +68,10 @@ func (s *session) lay(w *window) error {
 	}
 	page := os.Getpagesize()
 	w.At = (len(s.mapped) + page - 1) / page * page
-	size := 0
-	for _, change := range w.changes {
-		size += len(change)
+	if w.Dim = w.trained; s.statistics {
+		w.Dim = w.withAll
 	}
+	size := len(w.changes) * w.Dim * w.width
 	if size > len(s.updates) {
 		if err := s.memory.extend(&s.updates, w.At, size); err != nil {
 			return &Error{What: "gets no memory: " + err.Error()}
@@ -72,7 +79,7 @@ func (s *session) lay(w *window) error {
 	}
 	to := s.updates
 	for _, change := range w.changes {
-		to = to[copy(to, change):]
+		to = to[copy(to, change[:w.Dim*w.width]):]
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package trainer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,18 +48,25 @@ type Model struct {
 	Tensors []tensor `json:"tensors"`
 }
 
-// Trained returns the tensors of a problem that are trained. A problem without tensors has one.
-func Trained[T vec.Float](p *problem.Description) *Model {
-	m := &Model{Float: 8 * vec.Size[T](), Dim: p.Dim - p.Means()}
+// ModelOf returns the tensors of a problem. A problem without tensors has one.
+func ModelOf[T vec.Float](p *problem.Description) *Model {
+	m := &Model{Float: 8 * vec.Size[T](), Dim: p.Dim}
 	for _, t := range p.Tensors {
-		if t.Role == problem.Param {
-			m.Tensors = append(m.Tensors, tensor{t.Name, t.Shape, t.At, "param"})
-		}
+		m.Tensors = append(m.Tensors, tensor{t.Name, t.Shape, t.At, cmp.Or(t.Role, "param")})
 	}
 	if len(m.Tensors) == 0 {
 		m.Tensors = []tensor{{"x", []int{m.Dim}, 0, "param"}}
 	}
 	return m
+}
+
+// withoutStatistics returns the trained part of the model.
+func (m *Model) withoutStatistics() *Model {
+	i := slices.IndexFunc(m.Tensors, func(t tensor) bool { return t.Role == problem.Mean })
+	if i < 0 {
+		return m
+	}
+	return &Model{Float: m.Float, Dim: m.Tensors[i].At, Tensors: m.Tensors[:i]}
 }
 
 // samples has the number of samples of each client. A program may write one number for all.

@@ -26,6 +26,8 @@ type hello struct {
 	Protocol int    `json:"protocol"`
 	Vectors  string `json:"vectors"`
 	Personal bool   `json:"personal"` // it reads the client's state after validate
+
+	Statistics bool `json:"statistics"` // it combines statistics too
 	complaint
 }
 

@@ -34,6 +34,8 @@ type session struct {
 	updates  []byte // what follows it there: a window's updates, if this program combines them
 	slots    [slots]slot
 
+	statistics bool // it gets statistics with the updates that it combines
+
 	writing sync.Mutex     // held while a message is sent
 	callers sync.WaitGroup // who may use the slots
 
@@ -178,6 +180,9 @@ func (s *session) greet(in *bufio.Reader) error {
 	if s.pool.config.Isolate {
 		hi.Client = &s.number
 	}
+	if hi.Model != nil && !s.statistics {
+		hi.Model = hi.Model.withoutStatistics()
+	}
 	if err := s.send(context.Background(), hi, nil, nil); err != nil {
 		return err
 	}
@@ -231,7 +236,7 @@ func (s *session) hello(in *bufio.Reader) error {
 	case h.Vectors != "shared" && h.Vectors != "stream":
 		return broken("wants vectors as %q: must be shared or stream", h.Vectors)
 	}
-	s.streams, s.personal = h.Vectors == "stream", h.Personal
+	s.streams, s.personal, s.statistics = h.Vectors == "stream", h.Personal, h.Statistics
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.greeted = true

@@ -118,7 +118,7 @@ func (w *worker[T]) hello(leaving bool) protocol.Hello {
 	}
 	hello := protocol.Hello{
 		Newest: w.newest, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clock,
-		Leaving: leaving, Problem: w.solves, From: w.from, Step: w.step(),
+		Leaving: leaving, Problem: w.solves, From: w.from, Step: w.step(), Rules: ledger.NewestRules,
 	}
 	if w.joined.IsZero() {
 		hello.Config, hello.Build = w.digest, build.Version()
@@ -203,6 +203,7 @@ func (w *worker[T]) greeted(g *greeting) error {
 	rules := w.Run.Ledger()
 	rules.Rules = g.answer.Rules
 	w.uptake = rules.Uptake()
+	w.pool.values.Store(rules.Rules.AveragesValues())
 	w.fastest = g.answer.Step
 	w.clock = protocol.Exchange{Time: g.answer.Time, Sent: g.asked.UnixNano(), Heard: g.heard.UnixNano()}
 	for _, n := range g.answer.Clients {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -58,6 +59,8 @@ type pool[T vec.Float] struct {
 	log   *zap.Logger
 	dies  func(step, uint32) bool
 
+	values atomic.Bool // statistics are sent as values, by the rules that the leader has named
+
 	queue   chan *task[T] // has room for every client's task: each client has one at most
 	results chan *task[T] // each task twice: after the work, and with made or err
 }
@@ -79,6 +82,9 @@ func (p *pool[T]) serve(ctx context.Context, operator problem.Operator[T]) {
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
+			if p.values.Load() { // a predicted variance could be negative
+				copy(p.codec.Statistics(start), p.codec.Statistics(x))
+			}
 			x = start
 		}
 		t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
@@ -173,6 +179,9 @@ func (p *pool[T]) update(encoder *compress.Encoder[T], t *task[T], o orders[T], 
 		return u, nil
 	}
 	encoder.Density, encoder.Uptake = t.density, t.uptake
+	if p.values.Load() {
+		encoder.Base = t.base.X
+	}
 	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, o.state.Memory, delta)
 	if err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func OpenCombiner[T vec.Float](
 		return nil, problem.Fault("aggregate.command", "must start the program that combines updates, such as [python, median.py]")
 	}
 	run := runOf(r)
-	run.Model = trainer.Trained[T](p.Describe())
+	run.Model = trainer.ModelOf[T](p.Describe())
 	how := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: 1, Threads: 1, Retries: 1,
 		Timeout: time.Duration(c.Timeout), Print: r.Print, Warn: r.Warn, Env: environment(),

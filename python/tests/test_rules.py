@@ -11,10 +11,10 @@ from weir.rules import Combiner
 from weir.running import _memory
 
 
-def combine(rule, kept=b""):
+def combine(rule, kept=b"", statistics=False):
     """Calls a rule on two updates of a model with 5 trained numbers, a gap and a statistic."""
     layout = Layout([("a", (2, 2), "param"), ("b", (1,), "param"), ("m", (3,), "mean")], "float64")
-    memory, at, dim = _memory(), 4096, layout.tensors[2].at
+    memory, at, dim = _memory(), 4096, layout.dim if statistics else layout.tensors[2].at
     delta = np.arange(2.0 * dim).reshape(2, dim)
     os.pwrite(memory, delta.tobytes(), at)
     report = {"loss": None, "rms": 0, "samples": 3, "steps": 4, "ess": 0}
@@ -26,6 +26,8 @@ def combine(rule, kept=b""):
         "weight": [0.25, 0.75],
         "report": [report, report],
     }
+    if statistics:  # older binaries name no length
+        updates["dim"] = dim
     run = weir.Run(clients=9, seed=1, args={}, local={})
     vector = np.ones(layout.dim)
     combiner = Combiner(rule, memory, layout, run)
@@ -58,6 +60,28 @@ def test_what_a_rule_gets():
         return model
 
     combine(remembers, state)
+
+
+def test_a_rule_gets_statistics():
+    def largest(model, updates, state):
+        assert updates.part["m"] == slice(16, 19)
+        return model + updates.delta.max(axis=0)
+
+    vector, delta, _ = combine(largest, statistics=True)
+    assert np.array_equal(vector[16:], 1 + delta[1, 16:])
+    assert not vector[9:16].any()
+
+
+def test_a_rule_that_knows_only_the_parameters(capsys):
+    def rule(model, updates, state):
+        model += 1
+        return model + np.full(16, 2.0)
+
+    vector, _, _ = combine(rule, statistics=True)
+    assert np.all(vector[:4] == 4) and np.all(vector[16:] == 1)  # weir averages those
+    assert "it gets only the parameters" in capsys.readouterr().err
+    with pytest.raises(ValueError, match=r"the model is float64 of shape \(19,\)"):
+        combine(lambda model, updates, state: model[1:], statistics=True)
 
 
 @pytest.mark.parametrize(

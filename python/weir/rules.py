@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import mmap
 import os
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -22,7 +23,8 @@ class Updates:
     """
 
     delta: NDArray[Any]
-    """How each update would change the model: a row of `delta` has as many numbers as the model."""
+    """How each update would change the model: a row of `delta` has as many numbers as the model.
+    For statistics, such as BatchNorm's, `model + delta[i]` is the client's value."""
     client: NDArray[np.int64]
     """Whose update it is."""
     samples: NDArray[np.int64]
@@ -65,47 +67,72 @@ class Combiner:
     """Calls a rule with what lies in shared memory."""
 
     def __init__(self, rule: Rule, memory: int, layout: Layout, run: Run) -> None:
-        """`memory` is a descriptor. Statistics, which weir averages, follow the parameters."""
+        """`memory` is a descriptor."""
         self._rule = rule
         self._memory = memory
         self._run = run
         self._shared = mmap.mmap(memory, 1)
-        self._dtype = layout.dtype
-        self._dim = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
-        trained = [t for t in layout.tensors if t.role == "param"]
-        self._part = {t.name: slice(t.at, t.at + t.size) for t in trained}
-        ends = [t.at + t.size for t in trained]
-        begins = [*(t.at for t in trained[1:]), self._dim]
-        self._gaps = [slice(a, b) for a, b in zip(ends, begins, strict=True) if a < b]
+        self._layout = layout
+        # Statistics follow the parameters.
+        self._trained = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
+        self._warned = False
 
     def combine(self, vector: NDArray[Any], message: dict[str, Any], kept: bytearray) -> bytes:
         """Replaces the model in a slot by the next one, and returns what the rule remembers."""
-        updates, model = message["updates"], vector[: self._dim]
-        count = len(updates["client"])
+        updates = message["updates"]
+        count, dim = len(updates["client"]), updates.get("dim", self._trained)
+        model = vector[:dim]
         end = updates["at"] + count * model.nbytes
         if end > len(self._shared):
             self._shared = mmap.mmap(self._memory, end)
-        delta = np.frombuffer(self._shared, self._dtype, count * self._dim, updates["at"])
+        delta = np.frombuffer(self._shared, model.dtype, count * dim, updates["at"])
+        delta = delta.reshape(count, dim)
+        if dim == self._trained:
+            return self._call(model, delta, updates, kept)
+        before = model.copy()
+        try:
+            return self._call(model, delta, updates, bytearray(kept))
+        except Exception as error:
+            # Rules got no statistics up to release 0.2.0, and may rely on the parameters' number.
+            model[:] = before
+            try:
+                after = self._call(model[: self._trained], delta[:, : self._trained], updates, kept)
+            except Exception:
+                raise error from error.__cause__
+            if not self._warned:
+                self._warned = True
+                print(
+                    f"{_name(self._rule)} fails on a model with statistics ({error}): "
+                    "it gets only the parameters, and the statistics are averaged",
+                    file=sys.stderr,
+                )
+            return after
+
+    def _call(
+        self, model: NDArray[Any], delta: NDArray[Any], updates: dict[str, Any], kept: bytearray
+    ) -> bytes:
+        tensors = [t for t in self._layout.tensors if t.role == "param" or t.at < len(model)]
+        part = {t.name: slice(t.at, t.at + t.size) for t in tensors}
         memory = state.decode(kept) if kept else {}
-        window = Updates(delta.reshape(count, self._dim), self._part, self._run, updates)
-        answer = self._rule(model, window, memory)
+        answer = self._rule(model, Updates(delta, part, self._run, updates), memory)
         after = state.encode(memory, "state") if memory else b""  # it may have views of the slot
-        model[:] = self._check(answer)
-        for gap in self._gaps:
-            model[gap] = 0
+        model[:] = self._check(answer, model)
+        begins = [*(t.at for t in tensors[1:]), len(model)]
+        for tensor, begin in zip(tensors, begins, strict=True):
+            model[tensor.at + tensor.size : begin] = 0
         return after
 
-    def _check(self, answer: Any) -> NDArray[Any]:
+    def _check(self, answer: Any, model: NDArray[Any]) -> NDArray[Any]:
         name = _name(self._rule)
         if answer is None:
             raise TypeError(f"{name} returned None: return the next model")
-        model = np.asarray(answer)
-        if model.shape != (self._dim,) or model.dtype.kind != "f":
+        result = np.asarray(answer)
+        if result.shape != model.shape or result.dtype.kind != "f":
             raise ValueError(
-                f"{name} returned {model.dtype} of shape {model.shape}: "
-                f"the model is {self._dtype} of shape ({self._dim},)"
+                f"{name} returned {result.dtype} of shape {result.shape}: "
+                f"the model is {model.dtype} of shape {model.shape}"
             )
-        return model
+        return result
 
 
 def _name(rule: Rule) -> str:
