@@ -55,3 +55,23 @@ def test_torch_optimiser():
     assert after["state"][0]["exp_avg"].dtype == torch.bfloat16
     torch.testing.assert_close(after, before, rtol=0, atol=0)
     optimizer.load_state_dict(after)
+
+
+def test_keys_of_numpy():
+    counts = dict(zip(*np.unique([3, 3, 5], return_counts=True), strict=True))
+    assert there_and_back(counts) == {3: 2, 5: 1}
+
+
+def test_sparse_momentum():
+    torch = pytest.importorskip("torch")
+    table = torch.nn.Embedding(9, 2, sparse=True)
+    optimizer = torch.optim.SGD(table.parameters(), lr=0.1, momentum=0.9)
+    table(torch.tensor([7, 1, 7])).sum().backward()
+    optimizer.step()
+    after = there_and_back(optimizer.state_dict())
+    momentum = after["state"][0]["momentum_buffer"]
+    assert momentum.is_sparse and momentum.to_dense()[:, 0].tolist() == [0, 1, 0, 0, 0, 0, 0, 2, 0]
+    optimizer.load_state_dict(after)
+    optimizer.step()
+    rows = there_and_back(torch.eye(2).to_sparse_csr())
+    assert rows.layout == torch.sparse_csr and rows.to_dense().equal(torch.eye(2))

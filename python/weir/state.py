@@ -8,6 +8,7 @@ Nothing is pickled, so a state from elsewhere cannot run code.
 
 In the header an array is {"array": [dtype, shape, offset]}, a tensor {"tensor": ...}, a tuple
 {"tuple": [...]}, and a dict {"dict": [[key, value], ...]}, since JSON has only strings as keys.
+A sparse tensor is {"sparse": [layout, shape, indices, values]}, with the tensors of its COO form.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from typing import Any
 import numpy as np
 
 ALIGN = 16
+_SPARSE = ("sparse_coo", "sparse_csr", "sparse_csc")
 
 
 def encode(state: Any, name: str = "client.state") -> bytes:
@@ -37,10 +39,9 @@ def encode(state: Any, name: str = "client.state") -> bytes:
         if value is None or isinstance(value, (bool, int, float, str)):
             return value
         if isinstance(value, dict):
-            for key in value:
-                if not isinstance(key, (str, int)):
-                    raise TypeError(f"{where} has the key {key!r}: keys are strings or integers")
-            return {"dict": [[k, put(v, f"{where}[{k!r}]")] for k, v in value.items()]}
+            keys = [_plain_key(key, where) for key in value]
+            pairs = zip(keys, value.values(), strict=True)
+            return {"dict": [[k, put(v, f"{where}[{k!r}]")] for k, v in pairs]}
         if isinstance(value, (list, tuple)):
             items = [put(v, f"{where}[{i}]") for i, v in enumerate(value)]
             return items if isinstance(value, list) else {"tuple": items}
@@ -51,6 +52,13 @@ def encode(state: Any, name: str = "client.state") -> bytes:
             return {"array": [little.dtype.str, value.shape, array(little)]}
         if "torch" in sys.modules and isinstance(value, sys.modules["torch"].Tensor):
             torch = sys.modules["torch"]
+            if value.layout != torch.strided:
+                layout = str(value.layout).removeprefix("torch.")
+                if layout not in _SPARSE:
+                    raise TypeError(f"{where} has the layout {layout}: store its to_dense()")
+                coo = value.detach().cpu().to_sparse_coo().coalesce()
+                parts = [put(coo.indices(), where), put(coo.values(), where)]
+                return {"sparse": [layout, value.shape, *parts]}
             flat = value.detach().cpu().resolve_conj().resolve_neg().contiguous().reshape(-1)
             raw = flat.view(torch.uint8).numpy()
             return {"tensor": [str(value.dtype).removeprefix("torch."), value.shape, array(raw)]}
@@ -62,6 +70,22 @@ def encode(state: Any, name: str = "client.state") -> bytes:
     header = json.dumps(put(state, name), separators=(",", ":")).encode()
     header += b" " * (-(len(header) + 4) % ALIGN)
     return b"".join([len(header).to_bytes(4, "little"), header, *chunks])
+
+
+def _plain_key(key: Any, where: str) -> str | int:
+    """Returns a key that JSON can hold. numpy's integers equal Python's, also as keys."""
+    plain = key.item() if isinstance(key, np.integer | np.bool_) else key
+    if not isinstance(plain, str | int):
+        raise TypeError(f"{where} has the key {key!r}: keys are strings or integers")
+    return plain
+
+
+def _sparse(layout: str, shape: list[int], indices: Any, values: Any) -> Any:
+    import torch
+
+    # Indices beyond the shape would make torch write outside its memory.
+    coo = torch.sparse_coo_tensor(indices, values, shape, check_invariants=True).coalesce()
+    return coo if layout == "sparse_coo" else coo.to_sparse(layout=getattr(torch, layout))
 
 
 def decode(data: bytearray) -> Any:
@@ -78,6 +102,8 @@ def decode(data: bytearray) -> Any:
             return {k: get(v) for k, v in content}
         if kind == "tuple":
             return tuple(get(v) for v in content)
+        if kind == "sparse":
+            return _sparse(*get(content))
         dtype, shape, at = content
         count = int(np.prod(shape, dtype=np.int64))
         if kind == "array":
