@@ -28,3 +28,13 @@ def test_options_of_the_kind():
 def test_wrong_options():
     with pytest.raises(ValueError, match="alpha"):
         weir.split([0, 1], 2, "dirichlet", alpha=-1)
+
+
+@pytest.mark.parametrize("whole", [False, True])
+def test_measured_targets(whole):
+    prices = np.random.default_rng(1).lognormal(13, size=300)
+    prices = prices.astype(int) if whole else prices
+    parts = weir.split(prices, 30, "sorted")
+    assert np.array_equal(prices[np.concatenate(parts)], np.sort(prices))
+    skewed = weir.split(prices, 5, "dirichlet", alpha=0.05)
+    assert sorted(np.concatenate(skewed)) == list(range(300))

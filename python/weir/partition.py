@@ -20,6 +20,9 @@ def split(
     `kind` and the options are those below `problem.partition` in a config: for example
     `split(y, run.clients, "dirichlet", alpha=0.1, seed=run.seed)`. The result is the partition that
     the program weir makes of a data set with these labels. Labels are numbers or words.
+
+    They may be measured targets, too: `sorted` and `shards` then go by their order, and other kinds
+    take their deciles as classes.
     """
     command = [binary(), "data", "split", json.dumps({"kind": kind, **options})]
     command += [f"--clients={clients}", f"--seed={seed}"]
@@ -29,7 +32,22 @@ def split(
             f"labels have the shape {found.shape}: must be one for each sample "
             "(one-hot: y.argmax(1))"
         )
-    text = "\n".join(" ".join(str(label).split()) for label in found.ravel().tolist())
+    found = found.ravel()
+    try:
+        return _deal(command, found)
+    except ValueError as error:
+        if found.dtype.kind not in "iuf" or "must be classes" not in str(error):
+            raise
+    ranks = np.searchsorted(np.sort(found), found)  # equal targets have the same
+    deciles = ranks * 10 // len(found)
+    if kind not in ("sorted", "shards"):
+        return _deal(command, deciles)
+    order = np.argsort(found, kind="stable")  # within a class these kinds keep the order
+    return [order[part] for part in _deal(command, deciles[order])]
+
+
+def _deal(command: list[str], labels: NDArray[Any]) -> list[NDArray[np.int64]]:
+    text = "\n".join(" ".join(str(label).split()) for label in labels.tolist())
     done = subprocess.run(command, input=text, capture_output=True, encoding="utf-8")
     if done.returncode:
         raise ValueError(done.stderr.strip())
