@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
@@ -27,13 +27,17 @@ class Run:
     """`sim` or `cluster`."""
 
 
+@dataclass(init=False, repr=False, eq=False)
 class Client(int):
     """A client: its number, with what the client remembers.
 
-    It may stand wherever a number may, such as in `self.parts[client]`.
+    It may stand wherever a number may, such as in `self.parts[client]` or `f"{client}.csv"`.
+    Unlike a number it is always true.
     """
 
-    state: dict[str, Any]
+    id: int
+    """The client's number, from 0."""
+    state: dict[str, Any] = field(default_factory=dict)
     """What the client remembers from round to round; weir keeps it.
 
     Values are arrays, tensors, numbers, strings, and dicts, lists and tuples of them, such as an
@@ -42,19 +46,44 @@ class Client(int):
 
     def __new__(cls, id: int, state: dict[str, Any] | None = None) -> Client:
         """Returns the client with this number."""
-        client = super().__new__(cls, id)
+        client = int.__new__(cls, id)
+        client.id = int(client)
         client.state = {} if state is None else state
         return client
 
-    @property
-    def id(self) -> int:
-        """The client's number, from 0."""
-        return int(self)
+    def __bool__(self) -> bool:
+        return True
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Client):
+            return (self.id, self.state) == (other.id, other.state)
+        return int.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other if isinstance(other, Client) else int.__ne__(self, other)
+
+    __hash__ = int.__hash__
 
     def __repr__(self) -> str:
-        return f"Client(id={int(self)}, state={self.state!r})"
+        return f"Client(id={self.id}, state={self.state!r})"
+
+    def __format__(self, spec: str) -> str:
+        return format(self.id, spec)
+
+
+class WorkingClient(Client):
+    """The client that `work` gets. Trainers name files and key caches by it, whatever its state."""
 
     __str__ = int.__repr__
+    __eq__ = int.__eq__
+    __ne__ = int.__ne__
+    __hash__ = int.__hash__
+
+
+class ValidatingClient(WorkingClient):
+    """The client that `validate` gets. It has always been a number there, so client 0 is false."""
+
+    __bool__ = int.__bool__
 
 
 @dataclass
@@ -95,10 +124,20 @@ class _Figures(NamedTuple):
     """Mean training loss; None if nobody measured it."""
     samples: int
     """Samples used, counted once for each use."""
-    steps: int
+    steps: int = 0
     """Steps of the optimiser."""
-    rms: float
+    rms: float = 0.0
     """Root mean square of the samples' losses; 0 if unknown. Oort's selection uses it."""
+
+
+class Report(_Figures):
+    """What a round of training was like: a tuple of `loss`, `samples`, `steps` and `rms`.
+
+    `ess` and `metrics` are further attributes. Further keywords are metrics of the round, such as
+    `accuracy=0.9`. They become columns of updates.csv, here `round_accuracy`, and a rule finds them
+    in `updates.report[i].metrics`.
+    """
+
     ess: float
     """Effective sample size `sum(w) ** 2 / sum(w ** 2)` of a round that weighs its samples by w,
     such as by importance ratios of an old policy; 0 if all count alike. `staleness.kind: ess` uses
@@ -106,15 +145,7 @@ class _Figures(NamedTuple):
     metrics: Mapping[str, float | None]
     """Further figures by name, at most 32. None is a figure that was not measured."""
 
-
-class Report(_Figures):
-    """What a round of training was like.
-
-    Further keywords are metrics of the round, such as `accuracy=0.9`. They become columns of
-    updates.csv, here `round_accuracy`, and a rule finds them in `updates.report[i].metrics`.
-    """
-
-    __slots__ = ()
+    __match_args__ = ("loss", "samples", "steps", "rms", "ess", "metrics")  # type: ignore[assignment]
 
     def __new__(
         cls,
@@ -127,7 +158,45 @@ class Report(_Figures):
         **more: float | None,
     ) -> Report:
         """Returns a report, with `more` among its metrics."""
-        return tuple.__new__(cls, (loss, samples, steps, rms, ess, {**(metrics or {}), **more}))
+        report = tuple.__new__(cls, (loss, samples, steps, rms))
+        report.ess, report.metrics = ess, {**metrics, **more} if metrics else more
+        return report
+
+    # In 0.2.0 `ess` and `metrics` were the fifth and sixth element. What used them still works.
+    @classmethod
+    def _make(cls, iterable: Iterable[Any]) -> Report:  # type: ignore[override]
+        return cls(*iterable)
+
+    def _asdict(self) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in self.__match_args__}
+
+    def _replace(self, /, **changes: Any) -> Report:
+        if unknown := [name for name in changes if name not in self.__match_args__]:
+            raise ValueError(f"Got unexpected field names: {unknown!r}")
+        return self._make((self._asdict() | changes).values())
+
+    __replace__ = _replace
+
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, int) and index in (4, 5):
+            return self.ess if index == 4 else self.metrics
+        return tuple.__getitem__(self, index)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Report):
+            return self._asdict() == other._asdict()
+        if isinstance(other, tuple) and len(other) == len(self.__match_args__):
+            return (*self, self.ess, self.metrics) == other
+        return tuple.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = tuple.__hash__
+
+    def __repr__(self) -> str:
+        fields = ", ".join(f"{name}={value!r}" for name, value in self._asdict().items())
+        return f"{type(self).__name__}({fields})"
 
 
 class Trainer:
@@ -153,7 +222,7 @@ class Trainer:
     statistics: Sequence[str] = ()
     """Which arrays of `start()` are statistics, such as BatchNorm's running mean and variance:
     names, or patterns such as `batch_stats.*`. They are averaged as values, and no optimiser moves
-    them."""
+    them. In a torch model it names frozen parameters that are averaged, such as an EMA copy."""
     dtype: Literal["float32", "float64"] = "float32"
     """Precision of the model on its way to weir and back."""
     model: Any = None
