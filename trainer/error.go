@@ -14,6 +14,7 @@ type Error struct {
 	Details string // a traceback, or the end of the program's output
 
 	again bool // another process may succeed
+	fatal bool // the process has ended with it, and so does the pool
 }
 
 // Error has the details on further lines.

@@ -66,14 +66,16 @@ func (p *pool) live(number int) (*session, *Error) {
 
 // obituary says why the process has ended.
 func (s *session) obituary(how string) *Error {
-	e, said := s.blamed, ""
+	e, said, reason := s.blamed, "", ""
 	if s.log != nil {
-		said = s.log.tail()
+		said, reason = s.log.tail(), s.log.findReason()
 	}
 	if e == nil {
 		e = &Error{What: how, again: s.cmd != nil}
 		last := problem.Brief(said[strings.LastIndex(said, "\n")+1:])
 		switch {
+		case reason != "" && (s.status != 0 || s.killed): // the rest is a launcher's reaction
+			e.What, e.again = "cannot run: "+reason, false
 		case s.status != 0 && last != "":
 			e.What += ": " + last
 		case !s.greeted && !s.killed:
@@ -86,5 +88,6 @@ func (s *session) obituary(how string) *Error {
 	if e.Details == "" {
 		e.Details = said
 	}
+	e.fatal = !e.again
 	return e
 }

@@ -82,18 +82,38 @@ func (l *log) cut() error {
 
 // tail returns the last lines of the program's output.
 func (l *log) tail() string {
-	const lines, bytes = 20, 8 << 10
+	const lines = 20
+	all := l.readLines(8 << 10)
+	return strings.Join(all[max(0, len(all)-lines):], "\n")
+}
+
+// reasonPrefix begins a line in which a process that has no socket, such as a launcher's child,
+// says why the trainer cannot run.
+const reasonPrefix = "weir cannot run this trainer: "
+
+// findReason returns the text after reasonPrefix in the end of the output, or an empty string.
+func (l *log) findReason() string {
+	for _, line := range l.readLines(64 << 10) {
+		if _, reason, found := strings.Cut(line, reasonPrefix); found {
+			reason, _, _ = strings.Cut(reason, reasonPrefix) // several children write at once
+			return clean([]byte(reason[:min(len(reason), 400)]))
+		}
+	}
+	return ""
+}
+
+// readLines returns the lines in the last bytes of the program's output.
+func (l *log) readLines(bytes int64) []string {
 	end, err := l.file.Seek(0, io.SeekEnd)
 	if err != nil {
-		return ""
+		return nil
 	}
 	from := max(l.begin, end-bytes)
 	b := make([]byte, max(0, end-from))
 	if _, err := l.file.ReadAt(b, from); err != nil && !errors.Is(err, io.EOF) {
-		return ""
+		return nil
 	}
-	all := strings.Split(strings.TrimSpace(strings.ToValidUTF8(string(b), "?")), "\n")
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
+	return strings.Split(strings.TrimSpace(strings.ToValidUTF8(string(b), "?")), "\n")
 }
 
 // echo returns a pipe whose content goes into the log, and line by line to print. Once the program

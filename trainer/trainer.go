@@ -185,7 +185,7 @@ func reported(values map[string]float64) (metrics problem.Metrics) {
 // failure returns the error of a request as one that concerns it alone, unless the pool is over.
 func (p *pool) failure(err error) error {
 	var e *Error
-	if !errors.As(err, &e) || p.isOver() != nil {
+	if !errors.As(err, &e) || e.fatal || p.isOver() != nil {
 		return err
 	}
 	return &problem.Failure{What: problem.Brief(strings.TrimPrefix(e.What, "failed: ")), Err: err}

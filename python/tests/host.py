@@ -28,6 +28,7 @@ class Host:
         memory: int,
         clients: int = 3,
         args: dict[str, Any] | None = None,
+        rules: int = 4,
     ):
         self.reader, self.connection = connection.makefile("rb"), connection
         self.state = b""  # of the last answer
@@ -42,6 +43,7 @@ class Host:
             clients=clients,
             args=args or {},
             local=LOCAL,
+            rules=rules,
         )
         self.model = self.receive("describe")
         assert all(t["name"] for t in self.model["tensors"]), "tensors need names"

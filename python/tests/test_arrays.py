@@ -168,3 +168,18 @@ def test_match_statistics():
     assert match_statistics({"rounds": 3}, names) == set()
     with pytest.raises(ValueError, match=r"'norm' matches no tensor.*w, var"):
         match_statistics(["norm"], names)
+
+
+@pytest.mark.parametrize("start, warns", [(1.7e9, True), (1.7, False)])
+def test_float64_that_float32_cannot_carry_is_named(serve, start, warns):
+    class Intercept(Mean):
+        def start(self):
+            return {"b": np.array([start])}
+
+        def work(self, client, x, round):
+            return {"b": x["b"] + 20.1}, REPORT
+
+    host = serve(Intercept())
+    host.slots[0][:] = start
+    host.work(client=0)
+    assert ("b is float64" in host.receive("done").get("warning", "")) == warns

@@ -10,7 +10,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir.layout import Layout
+from weir.notices import warn
 from weir.trainer import Client, Round, Trainer
+
+_MAX_ROUNDING = 0.01  # float32 loses more only of numbers above 260,000
 
 
 class ArrayModel:
@@ -25,6 +28,9 @@ class ArrayModel:
                 raise TypeError(
                     f"start returned {array.dtype} as {name!r}: a model has floating-point numbers"
                 )
+        self._rounds = 0
+        narrow = np.dtype(trainer.dtype).itemsize
+        self._wide = [n for n, a in self._initial.items() if a.dtype.itemsize > narrow]
         self._statistics = match_statistics(trainer.statistics, self._initial)
         order = sorted(self._initial, key=lambda n: n in self._statistics)  # statistics are last
         self.layout = Layout(
@@ -62,6 +68,9 @@ class ArrayModel:
                 raise ValueError(
                     f"work returned {name!r} with the shape {new[name].shape}: it has {view.shape}"
                 )
+        self._rounds += 1
+        if self._rounds.bit_count() == 1:  # 1, 2, 4, 8, ...: rounds are not slower for it
+            self._check_rounding(slot, new, round.version)
         for name, view in slot.items():
             low = self._initial[name].dtype
             if low.itemsize >= view.itemsize or name in self._statistics:
@@ -77,6 +86,25 @@ class ArrayModel:
     def validate(self, slot: dict[str, NDArray[Any]], client: Client) -> Any:
         """Returns the metrics of the model in the slot on the client's data."""
         return self._trainer.validate(client, self._read(slot))
+
+    def _check_rounding(
+        self, old: dict[str, NDArray[Any]], new: dict[str, NDArray[Any]], version: int
+    ) -> None:
+        """Warns once if float32 is too coarse for an array of float64."""
+        for name in self._wide:
+            with np.errstate(all="ignore"):
+                lost = np.abs(new[name] - new[name].astype(old[name].dtype)).max(initial=0)
+                step = np.abs(new[name] - old[name]).max(initial=0)
+            # Small steps are to be expected near an optimum, but not at the start. A model that
+            # diverges has large steps, and another cause.
+            if lost > (step / 2 if version == 0 else max(_MAX_ROUNDING, step / 1000)):
+                self._wide = []
+                warn(
+                    f"{name} is float64, and travels as float32, which loses {lost:.2g} of a "
+                    f'change of {step:.2g}: set dtype = "float64" in the trainer, and '
+                    "problem.dtype: float64"
+                )
+                return
 
     def _read(self, slot: dict[str, NDArray[Any]]) -> Any:
         # Copies, which the trainer may change and keep.
@@ -100,7 +128,7 @@ def match_statistics(patterns: Any, names: Collection[str]) -> set[str]:
         if not found:
             shown = ", ".join(list(names)[:8]) + (", ..." if len(names) > 8 else "")
             raise ValueError(
-                f"statistics: {pattern!r} matches no tensor: use the names from start() ({shown})"
+                f"statistics: {pattern!r} matches no tensor: use the model's names ({shown})"
             )
         matched.update(found)
     return matched

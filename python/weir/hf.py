@@ -21,6 +21,7 @@ class Callback(transformers.TrainerCallback):
     def __init__(self, run: Joined, **options: Any) -> None:
         self._run = run
         self._options = options
+        self._trainer: Any = None
         self._forget()
 
     def on_train_begin(
@@ -33,9 +34,12 @@ class Callback(transformers.TrainerCallback):
         train_dataloader: Any = None,
         **_: Any,
     ) -> None:
-        """Loads the newest version."""
+        """Loads the newest version. `auto_find_batch_size` calls it again, with a new optimiser."""
+        self._run._refuse_processes(args.world_size)
         inner = getattr(optimizer, "optimizer", optimizer)  # accelerate wraps it
-        self._listen(_trainer())
+        if (trainer := _trainer()) is not self._trainer:
+            self._trainer = trainer
+            self._listen(trainer)
         inner.register_step_pre_hook(self._note)  # before the step that ends the round
         self._options.setdefault("samples", size(train_dataloader))
         self._run.attach(model, inner, **self._options)
@@ -50,7 +54,7 @@ class Callback(transformers.TrainerCallback):
         def training_step(model: Any, inputs: Any, *more: Any, **named: Any) -> Any:
             samples = find_batch_size(inputs) or 1
             loss = train(model, inputs, *more, **named)  # this batch's part of the step's loss
-            self._loss += loss.detach()
+            self._loss += self._run._widen(loss)
             self._samples += samples
             return loss
 

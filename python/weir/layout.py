@@ -11,6 +11,10 @@ from numpy.typing import NDArray
 
 ALIGN = 64  # bytes: torch, numpy and XLA compute on such tensors without a copy
 
+RULES_V4 = 4
+"""The first rules of a run under which tensors are found by name, and constants stay at home. A run
+with earlier rules keeps its layout and its results."""
+
 
 class Tensor(NamedTuple):
     """A tensor of the model."""

@@ -24,8 +24,9 @@ class Callback(lightning.Callback):
 
     def on_train_start(self, trainer: Any, pl_module: Any) -> None:
         """Loads the newest version."""
+        self._run._refuse_processes(trainer.world_size)
         self._options.setdefault("samples", size(trainer.train_dataloader))
-        self._run.attach(pl_module, trainer.optimizers[0], **self._options)
+        self._run.attach(pl_module, trainer.optimizers, **self._options)
 
     def on_train_batch_start(
         self, trainer: Any, pl_module: Any, batch: Any, batch_idx: int
@@ -39,7 +40,7 @@ class Callback(lightning.Callback):
         Lightning has divided it by the number of batches that make a step, and mixed precision has
         multiplied it by its scale.
         """
-        loss = loss.detach()
+        loss = self._run._widen(loss)
         if pl_module.automatic_optimization:
             loss = loss * trainer.accumulate_grad_batches
         scaler = getattr(trainer.precision_plugin, "scaler", None)

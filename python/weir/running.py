@@ -9,6 +9,7 @@ import os
 import shutil
 import signal
 import socket
+import stat
 import subprocess
 import sys
 import sysconfig
@@ -43,13 +44,28 @@ MEMORY = 4  # the descriptor
 TRAINER = "problem: {{kind: program, command: [python, {script}]}}"
 COMBINER = "aggregate: {{kind: program, command: [python, {script}]}}"
 
+# weir shows the rest of such a line as the reason, whatever a launcher writes after it.
+_REASON = "weir cannot run this trainer: "
+ONE_PROCESS = (
+    "A client is one process: torchrun, DDP and Lightning with several devices are not supported. "
+    "Use one device (devices=1), and problem.devices for more GPUs"
+)
+
 
 def connect(usage: str = TRAINER) -> Wire:
     """Connects with weir, which has started this program.
 
     Started by hand, the program says how to run it, and ends. `usage` is its line in a config.
     """
-    if os.environ.pop("WEIR_TRAINER", None) != "1":
+    started = os.environ.pop("WEIR_TRAINER", None) == "1"
+    if not started and os.environ.get("WEIR_TRAINER_PID") == str(os.getppid()):
+        sys.exit(
+            f"{_REASON}it has started its script again. {ONE_PROCESS}. "
+            'With multiprocessing, call weir under `if __name__ == "__main__":`'
+        )
+    if started and not _has_channels():
+        sys.exit(f"{_REASON}a launcher has closed descriptors 3 and 4. {ONE_PROCESS}")
+    if not started:
         script = Path(sys.argv[0])
         config = script.with_suffix(".yaml")
         print(
@@ -69,7 +85,16 @@ Then one of:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     for descriptor in (3, MEMORY):
         os.set_inheritable(descriptor, False)
+    os.environ["WEIR_TRAINER_PID"] = str(os.getpid())
     return Wire(socket.socket(fileno=3))
+
+
+def _has_channels() -> bool:
+    """Returns whether this process has inherited weir's socket and shared memory."""
+    try:
+        return stat.S_ISSOCK(os.fstat(3).st_mode) and bool(os.fstat(MEMORY))
+    except OSError:
+        return False
 
 
 def simulate(

@@ -17,10 +17,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir.layout import Layout
+from weir.notices import UnsupportedError, take_warning
 from weir.rules import Combiner, Rule
+from weir.seeds import seed_everything
 from weir.trainer import Round, Run, Trainer
 from weir.wire import Wire
-from weir.worker import Worker, seed_everything
+from weir.worker import Worker
 
 # Gets the number of rounds so far, and the metrics.
 Measured = Callable[[int, Mapping[str, float]], None]
@@ -84,7 +86,8 @@ class Session:
                 answers[message["op"]](message, state)
             except (Exception, SystemExit) as error:  # a library may end the program for one file
                 complain(self._wire, error, message.get("slot", 0))
-                if self._raises or message["op"] not in _ROUNDS or _on_gpu():
+                fatal = isinstance(error, UnsupportedError) or message["op"] not in _ROUNDS
+                if self._raises or fatal or _on_gpu():
                     raise
                 traceback.print_exception(error)
 
@@ -111,7 +114,7 @@ class Session:
                 "this program only combines updates: name it in aggregate.command, "
                 "and a trainer in problem.command"
             )
-        self._worker = Worker(self._trainer, run)
+        self._worker = Worker(self._trainer, run, read_rules(message))
         self._layout = self._worker.model.layout
         sizes: dict[str, Any] = {"samples": 1, "unweighted": True}
         if type(self._trainer).samples is not Trainer.samples:  # else nobody knows them
@@ -156,6 +159,8 @@ class Session:
         more = f'"ess":{_json(report.ess)},' if report.ess else ""
         if report.metrics:
             more += f'"metrics":{json.dumps(measured(report.metrics))},'
+        if warning := take_warning():
+            more += f'"warning":{json.dumps(warning)},'
         # The only frequent message: the module json takes twice as long.
         loss = "" if report.loss is None else f'"loss":{_json(report.loss)},'
         self._wire.write(
@@ -191,6 +196,7 @@ class Session:
 
 
 _ROUNDS = {"work", "evaluate", "validate"}
+_NO_SLOT = -1  # a failure that answers no request ends the run
 
 
 def _on_gpu() -> bool:
@@ -212,7 +218,13 @@ def greet(wire: Wire) -> None:
         libraries=libraries,
         vectors="shared",
         personal=True,
+        statistics=True,
     )
+
+
+def read_rules(welcome: Mapping[str, Any]) -> int:
+    """Returns the rules that the run began with. A weir that does not say has at most rules 3."""
+    return int(welcome.get("rules", 3))
 
 
 def directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:
@@ -249,6 +261,9 @@ def cancels(memory: int, message: dict[str, Any]) -> list[Any]:
 
 def complain(wire: Wire, error: BaseException, slot: int) -> None:
     """Sends an error of the trainer. weir decides what becomes of the run."""
+    if isinstance(error, UnsupportedError):
+        wire.send(op="failed", slot=_NO_SLOT, error=str(error))
+        return
     what = "".join(traceback.format_exception_only(error)).strip()
     stack = error.__traceback__  # from where this package calls the trainer
     while stack and stack.tb_frame.f_code.co_filename.startswith(os.path.dirname(__file__)):

@@ -1,4 +1,4 @@
-"""Finds what in a trainer makes a round depend on earlier ones, for tests.
+"""Finds what makes a trainer's rounds depend on earlier ones, or its saved model wrong, for tests.
 
 `weir check` runs a trainer in any language in two processes, and checks more.
 """
@@ -13,10 +13,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir import state
+from weir.notices import UnsupportedError
 from weir.trainer import Report, Round, Run, Trainer
 from weir.worker import Worker
 
 _LOCAL = {"lr": 0.01, "batch": 32, "epochs": 1}
+_LATE_VERSION = 1000
 
 
 def assert_pure(
@@ -28,10 +30,18 @@ def assert_pure(
 ) -> None:
     """Fails if a round gives another result when it is repeated, and says what differs.
 
+    Also fails if no round changes a trained parameter, or if a round, early or late in a run,
+    changes a tensor that does not travel.
+
     `args` and `local` stand for `problem.args` and the section `local` of a config.
     """
     run = Run(clients, seed=1, args=args or {}, local=_LOCAL | dict(local or {}))
-    _compare(_Process(trainer, run), _Process(trainer, run))
+    process = _Process(trainer, run)
+    try:
+        _compare(process, _Process(trainer, run))
+        _check_training(process)
+    except UnsupportedError as error:
+        raise AssertionError(str(error)) from None
 
 
 class _Result(NamedTuple):
@@ -53,14 +63,14 @@ class _Process:
         self.start = self.vector.copy()
         self.views = self.layout.views
 
-    def work(self, client: int, kept: bytes = b"") -> _Result:
+    def work(self, client: int, kept: bytes = b"", version: int = 0) -> _Result:
         """Does a round that starts from the initial model."""
         self.vector[:] = self.start
         local = self.worker.run.local
         round = Round(
             client,
-            number=2 if kept else 1,
-            version=0,
+            number=version + (2 if kept else 1),
+            version=version,
             seed=client + 1,
             epochs=local["epochs"],
             local=local,
@@ -68,9 +78,9 @@ class _Process:
         report, after = self.worker.work(self.slot, round, bytearray(kept))
         return _Result(self.vector.copy(), after, report)
 
-    def evaluate(self) -> dict[str, float | None]:
-        """Measures the initial model."""
-        self.vector[:] = self.start
+    def evaluate(self, model: NDArray[Any] | None = None) -> dict[str, float | None]:
+        """Measures a model, by default the initial one."""
+        self.vector[:] = self.start if model is None else model
         return self.worker.evaluate(self.slot)
 
     def attributes(self) -> dict[str, int]:
@@ -105,6 +115,27 @@ def _compare(process: _Process, other: _Process) -> None:
         f"{difference} when a round is repeated after others: what a client must remember belongs "
         f"into client.state. Rounds change {', '.join(changed) or 'something outside the trainer'}"
     )
+
+
+def _check_training(process: _Process) -> None:
+    """Fails if rounds train nothing, or later train what does not travel."""
+    first = process.work(client=0)
+    results = [first, process.work(client=1), process.work(client=0, kept=first.state)]
+    try:
+        results.append(process.work(client=0, kept=first.state, version=_LATE_VERSION))
+        process.evaluate(results[-1].model)
+    except UnsupportedError:
+        raise
+    except Exception:
+        pass  # the trainer may be written for shorter runs
+    trained = [slice(t.at, t.at + t.size) for t in process.layout.tensors if t.role == "param"]
+    if trained and all(
+        np.array_equal(r.model[part], process.start[part]) for r in results for part in trained
+    ):
+        raise AssertionError(
+            "rounds leave every trained parameter as it was: does work train a copy of the model, "
+            "or does the optimiser have another model's parameters?"
+        )
 
 
 def _difference(process: _Process, a: _Result, b: _Result) -> str:

@@ -3,38 +3,37 @@
 from __future__ import annotations
 
 import inspect
-import random
-import sys
-from collections.abc import Callable
-from functools import cache
 from typing import Any
-
-import numpy as np
 
 from weir import state
 from weir.arrays import ArrayModel
-from weir.trainer import Client, Report, Round, Run, Trainer
+from weir.layout import RULES_V4
+from weir.seeds import queue_cuda_seed, seed_everything
+from weir.trainer import Report, Round, Run, Trainer, ValidatingClient, WorkingClient
 
 
 class Worker:
     """A trainer with its model. Slots are made by `model.slot` from vectors."""
 
-    def __init__(self, trainer: Trainer, run: Run) -> None:
+    def __init__(self, trainer: Trainer, run: Run, rules: int = RULES_V4) -> None:
+        """`rules` are those that the run began with."""
         self.run = run
         self._trainer = trainer
         self._dated = "version" in inspect.signature(trainer.evaluate).parameters
         seed_everything(run.seed)
+        if rules >= RULES_V4:
+            queue_cuda_seed(run.seed)
         trainer.setup(run)
         if trainer.model is None:
             self.model: Any = ArrayModel(trainer)
         else:
             from weir.modules import TorchModel  # imports torch
 
-            self.model = TorchModel(trainer)
+            self.model = TorchModel(trainer, run.seed, rules)
 
     def work(self, slot: Any, round: Round, kept: bytearray) -> tuple[Report, bytes]:
         """Trains the model in the slot. `kept` is the client's state; the new one is returned."""
-        client = Client(round.client, state.decode(kept) if kept else {})
+        client = WorkingClient(round.client, state.decode(kept) if kept else {})
         seed_everything(round.seed)
         report = self.model.work(slot, client, round)
         if not isinstance(report, Report):
@@ -55,7 +54,8 @@ class Worker:
     ) -> tuple[dict[str, float | None], int]:
         """Measures the model in the slot on data that the client holds out."""
         seed_everything(self.run.seed)
-        answer = self.model.validate(slot, Client(client, state.decode(kept) if kept else {}))
+        own = state.decode(kept) if kept else {}
+        answer = self.model.validate(slot, ValidatingClient(client, own))
         if not isinstance(answer, tuple) or len(answer) != 2:
             raise TypeError("validate returned no pair: return the metrics and the samples")
         metrics, samples = answer
@@ -68,28 +68,3 @@ class Worker:
                 f"{method} returned {metrics}: return a dict with the metrics {list(expected)}"
             )
         return {name: None if v is None else float(v) for name, v in metrics.items()}
-
-
-def seed_everything(seed: int) -> None:
-    """Seeds the global generators of Python, numpy and torch, on every device."""
-    random.seed(seed)
-    np.random.seed(seed % 2**32)
-    if "torch" in sys.modules:
-        torch = sys.modules["torch"]
-        torch.default_generator.manual_seed(seed)  # torch.manual_seed takes 200 times as long
-        if torch.cuda.is_initialized():
-            torch.cuda.manual_seed_all(seed)
-        for seed_device in _other_devices():
-            seed_device(seed)
-
-
-@cache
-def _other_devices() -> list[Callable[[int], None]]:
-    """Returns what seeds torch's generators on Apple's and Intel's GPUs, where there are any."""
-    torch = sys.modules["torch"]
-    seeds = []
-    if torch.backends.mps.is_available():
-        seeds.append(torch.mps.manual_seed)
-    if hasattr(torch, "xpu") and torch.xpu.is_available():
-        seeds.append(torch.xpu.manual_seed_all)
-    return seeds

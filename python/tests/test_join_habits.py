@@ -1,0 +1,117 @@
+"""One joined client makes the model of its script without weir, whatever the script's habits."""
+
+import math
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from joins_habits import train
+
+import weir
+from weir.losses import Losses
+from weir.running import binary
+
+SCRIPT = Path(__file__).parent / "trainers/joins_habits.py"
+HALVING = ", schedule: {kind: step, factor: 0.5}"
+
+
+class Alone:
+    """Stands for a run of some steps. It does nothing but halve the rate every two, if asked to."""
+
+    def __init__(self, steps, halves=None):
+        self.steps, self.done, self.halves = steps, 0, halves
+
+    def attach(self, model, optimizer, **_):
+        self.optimizer = optimizer
+
+    def log(self, *_):
+        self.done += 1
+        if self.halves == "optimizer" and self.done > 1 and self.done % 2:
+            self.optimizer.param_groups[0]["lr"] /= 2
+
+    @property
+    def local(self):
+        return {"lr": 0.1 / 2 ** (self.done // 2)}
+
+    @property
+    def over(self):
+        return self.done == self.steps
+
+
+def simulate(folder, script, habit=None, local=""):
+    try:
+        program = binary()
+    except FileNotFoundError as error:
+        pytest.skip(str(error))
+    (folder / "t.yaml").write_text(f"""
+problem:
+  {{kind: program, command: [{sys.executable}, {script}], isolate: true, args: {{habit: {habit}}}}}
+clients: {{count: 1, concurrency: 1}}
+aggregate: {{kind: fedavg}}
+evaluate: {{every: 1}}
+stop: {{versions: 4}}
+local: {{lr: 0.1, {local}}}
+""")
+    command = [program, "sim", "t.yaml", "--quiet", "--out=run"]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize(
+    "habit, steps, halves",
+    [
+        ("casts", 2, None),
+        ("assigns", 3, None),
+        ("copies", 2, None),
+        ("gan", 1, None),
+        ("decays", 2, "optimizer"),
+        ("sets its rate", 2, "local"),
+    ],
+)
+def test_habits(tmp_path, habit, steps, halves):
+    ended = simulate(tmp_path, SCRIPT, habit, f"steps: {steps}" + (HALVING if halves else ""))
+    assert ended.returncode == 0, ended.stderr
+    record = weir.read(tmp_path / "run")
+    assert set(record.updates()["steps"]) == {steps}
+    expected = train(Alone(4 * steps, halves), habit).float().state_dict()
+    for name, tensor in record.state_dict().items():
+        torch.testing.assert_close(tensor, expected[name], rtol=1e-3, atol=1e-4)
+
+
+def test_a_layer_unfrozen_later_ends_the_run(tmp_path):
+    ended = simulate(tmp_path, SCRIPT, "unfreezes", "steps: 2")
+    assert ended.returncode == 1 and "0.weight has changed" in ended.stderr
+
+
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
+def test_losses_are_added_in_a_wide_type_without_skipped_batches(dtype):
+    losses = Losses()
+    losses.add(torch.tensor(torch.inf, dtype=dtype), 64)
+    assert math.isnan(losses.summarize()[0])
+    for _ in range(2000):
+        loss = torch.tensor(3.0, dtype=dtype)
+        losses.add(loss, 64)
+        loss /= 4
+    assert losses.summarize() == (3, 128_000)
+
+
+LAUNCHERS = {
+    "closes the descriptors": "subprocess.run([sys.executable, '-c', 'import weir; weir.join()'])",
+    "starts the script again": (
+        "weir.join(); subprocess.run([sys.executable, '-c', 'import weir; weir.join()'])"
+    ),
+}
+
+
+@pytest.mark.parametrize("launcher", LAUNCHERS)
+def test_several_processes_are_refused_by_name(tmp_path, launcher):
+    """As torchrun does, and Lightning with two devices, which then kills its first process."""
+    script = f"import os, subprocess, sys, weir; {LAUNCHERS[launcher]}; os.kill(os.getpid(), 9)"
+    (tmp_path / "t.py").write_text(script)
+    ended = simulate(tmp_path, "t.py")
+    first = ended.stderr.splitlines()[0]
+    assert ended.returncode == 1 and "torchrun, DDP and Lightning" in first
+    assert "out of memory" not in ended.stderr

@@ -1,0 +1,299 @@
+"""Keeps a torch module and weir's vector in step, whatever the program does to the module."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any, Literal
+
+import torch
+from numpy.typing import NDArray
+
+from weir.constants import Constants, is_in_state
+from weir.counters import Counters
+from weir.layout import RULES_V4, Layout
+from weir.notices import UnsupportedError, warn
+from weir.roles import Role, assign_roles, is_quantised
+from weir.tensors import Bound, Index, Place, saved_names
+
+Values = Mapping[str, torch.Tensor]
+
+
+class Module:
+    """A torch module whose tensors travel: trained parameters, and floating-point buffers.
+
+    After the program has run, `follow` finds the tensors again by name, and `verify` refuses
+    changes that the saved model would lack. In runs that began under earlier rules the module
+    keeps the objects that it had at first.
+    """
+
+    def __init__(
+        self,
+        module: torch.nn.Module,
+        buffers: Literal["mean", "local"],
+        dtype: str,
+        *,
+        statistics: Any = (),
+        rules: int = RULES_V4,
+        resets: bool = True,
+    ) -> None:
+        """With `resets` every round begins with the devices and types that the module has now."""
+        self.follows = rules >= RULES_V4
+        self.index = Index(module)
+        self._resets = resets
+        self._warned = False
+        self._roles: dict[Bound, Role] = {
+            Bound(name, self.index.paths[id(tensor)], tensor, tensor.data): role
+            for name, tensor, role in assign_roles(self.index, buffers, statistics, rules)
+        }
+        self.travelling = self._select("param") + self._select("mean")
+        self.layout = self._lay_out(dtype)
+        self._lent = self._find_lendable(dtype)
+        self._start = [b.own.to("cpu", copy=True) for b in self.travelling]
+        self._kept = {b: b.own.clone() for b in self._select("local", "reset")}
+        self.local = self._select("local")
+        """The buffers that stay with their client, and would travel otherwise."""
+        self.counters = Counters([b for b in self._select("reset") if self._is_counter(b)])
+        self._constants = Constants(self._select("constant") if self.follows else [], resets=resets)
+        self._personal: list[Bound] = []  # constants that the trainer keeps in client.state
+        self._added: Values = {}
+        self._personal_additions: set[str] = set()
+
+    def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
+        """Returns the tensors in a vector of shared memory."""
+        return [torch.from_numpy(v) for v in self.layout.views(vector)]
+
+    def start(self, slot: list[torch.Tensor]) -> None:
+        """Writes the initial model."""
+        for view, tensor in zip(slot, self._start, strict=True):
+            view.copy_(tensor)
+
+    def load(self, slot: list[torch.Tensor]) -> None:
+        """Reads the model in the slot."""
+        for bound, view in zip(self.travelling, slot, strict=True):
+            self._write(bound, view)
+
+    def move(self, slot: list[torch.Tensor]) -> None:
+        """Has the module train in the slot's own memory, until the next `load` or `move`.
+
+        Tensors on other devices, or of another precision, are copied.
+        """
+        for bound, lent, view in zip(self.travelling, self._lent, slot, strict=True):
+            if lent:
+                bound.tensor.data = view
+            elif self.follows:
+                self._write(bound, view)
+            else:
+                bound.tensor.detach().copy_(view)
+
+    def store(self, slot: list[torch.Tensor]) -> None:
+        """Replaces the model in the slot, from which this one was trained."""
+        for bound, view in zip(self.travelling, slot, strict=True):
+            if bound.tensor.data_ptr() == view.data_ptr() and view.numel():
+                continue
+            tensor, low = bound.tensor.detach(), bound.tensor.dtype
+            if self.follows:
+                _check_shape(bound.name, tensor.shape, view.shape)
+                low = min(low, bound.own.dtype, key=lambda dtype: dtype.itemsize)
+            if low.itemsize >= view.dtype.itemsize:
+                view.copy_(tensor)
+                continue
+            # The module started from a rounded x, which must not count as training.
+            trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
+            if self.follows and self._roles[bound] == "mean":  # a variance stays positive
+                view.copy_(torch.where(trained == rounded, view, trained))
+            else:
+                view.add_(trained - rounded)
+
+    def restore(self, values: Values) -> None:
+        """Sets the buffers that do not travel: to `values`, or else to their initial values."""
+        for bound, initial in self._kept.items():
+            if self.follows:
+                self._write(bound, values.get(bound.name, initial))
+            else:
+                bound.tensor.detach().copy_(values.get(bound.name, initial))
+
+    def follow(self, model: Any, *, always: bool = False) -> None:
+        """Finds the tensors by name in the model, unless it still consists of the same objects."""
+        if self.index.is_current(model):
+            return
+        if not (self.follows or always):
+            self._warn_if_replaced(model)
+            return
+        if not isinstance(model, torch.nn.Module):
+            raise UnsupportedError(
+                f"self.model has become a {type(model).__name__}: it must stay a torch module"
+            )
+        index = Index(model)
+        found = {bound: bound.locate(index) for bound in self._roles}
+        replaced = [
+            b for b, at in found.items() if not at or any(p.tensor is not b.tensor for p in at)
+        ]
+        for bound in replaced:
+            self._replace(bound, found[bound])
+        self.index = Index(model) if replaced else index
+        known = {id(b.tensor) for b in self._roles}
+        self._added = {
+            path: p.tensor
+            for path, p in self.index.places.items()
+            if self.follows and id(p.tensor) not in known and p.is_saved
+        }
+
+    def continue_in(self, model: torch.nn.Module) -> None:
+        """Follows another model of the same structure, and gives it this one's weights."""
+        self.follow(self.index.model, always=True)
+        before = [bound.tensor.detach() for bound in self.travelling]
+        self.follow(model, always=True)
+        for bound, values in zip(self.travelling, before, strict=True):
+            if bound.tensor.data_ptr() != values.data_ptr():
+                bound.own = bound.tensor.data
+                bound.own.copy_(values)
+
+    def verify(self, state: Any = None) -> None:
+        """Ends the run if a tensor has changed that neither travels nor is in the client's state.
+
+        Without a state, the module must be what its saved file and `setup` make together.
+        """
+        changed = self._constants.find_changed()
+        if state is None:
+            changed += [b for b in self._personal if not self._constants.has_initial_values(b)]
+        for bound in changed:
+            if not is_in_state(bound.tensor, state):
+                raise UnsupportedError(self._explain_change(bound))
+        if changed:
+            self._constants.release(changed)
+            self._personal += changed
+        for name, tensor in self._added.items():
+            if state is not None and name in self._personal_additions:
+                continue
+            if not is_in_state(tensor, state):
+                raise UnsupportedError(
+                    f"{name} was added to the model during the run, and would not be saved: "
+                    "create it before the first round, or keep it outside the model"
+                )
+            self._personal_additions.add(name)
+
+    def _select(self, *roles: Role) -> list[Bound]:
+        return [bound for bound, role in self._roles.items() if role in roles]
+
+    def _lay_out(self, dtype: str) -> Layout:
+        for bound in self.travelling:
+            if bound.tensor.is_complex():
+                raise TypeError(
+                    f"{bound.name} is complex: keep its real and imaginary parts as two parameters"
+                )
+            if bound.tensor.dtype == torch.float64 and dtype == "float32":
+                raise TypeError(
+                    f'{bound.name} is float64: set dtype = "float64" in the trainer, '
+                    "or call self.model.float()"
+                )
+        names = saved_names(self.index.model)
+        saved = {b.name: names.get(id(b.tensor), [b.name]) for b in self.travelling}
+        return Layout(
+            [(b.name, tuple(b.tensor.shape), self._roles[b]) for b in self.travelling],
+            dtype,
+            {name: others for name, others in saved.items() if others != [name]},
+        )
+
+    def _find_lendable(self, dtype: str) -> list[bool]:
+        """Returns for each travelling tensor whether it can be trained in shared memory."""
+        # Tensors that share memory would no longer do so elsewhere.
+        storages = Counter(b.own.untyped_storage().data_ptr() for b in self.travelling)
+        return [
+            b.own.device.type == "cpu"
+            and b.own.is_contiguous()
+            and b.own.numel() > 0
+            and str(b.own.dtype) == f"torch.{dtype}"
+            and storages[b.own.untyped_storage().data_ptr()] == 1
+            for b in self.travelling
+        ]
+
+    def _is_counter(self, bound: Bound) -> bool:
+        """Returns whether a buffer is a saved integer that may matter. BatchNorm's never does."""
+        return (
+            self.follows
+            and self._was_saved(bound)
+            and not bound.name.endswith("num_batches_tracked")
+        )
+
+    def _write(self, bound: Bound, values: torch.Tensor) -> None:
+        if self._resets or not self.follows:
+            bound.reset()
+        else:
+            bound.own = bound.tensor.data
+        bound.tensor.detach().copy_(values)
+
+    def _replace(self, bound: Bound, places: list[Place]) -> None:
+        """Binds a name to the tensor that the model has under it now."""
+        role, old = self._roles[bound], bound.tensor
+        unsaved = role in ("reset", "constant") and not self._was_saved(bound)
+        if unsaved and (not places or places[0].tensor.shape != bound.own.shape):
+            self._forget(bound)  # a cache that the module manages itself
+            return
+        if not places:
+            raise UnsupportedError(
+                f"{bound.name} is no longer in the model: keep the tensors that it had at first, "
+                "and change the structure of a copy"
+            )
+        new = places[0].tensor
+        _check_shape(bound.name, new.shape, bound.own.shape)
+        if role == "constant":
+            bound.tensor = new
+            return
+        if any(p.tensor is not new and not torch.equal(p.tensor, new) for p in places):
+            raise UnsupportedError(
+                f"{' and '.join(bound.paths[:2])} are no longer one tensor: "
+                "tie them again after replacing the model's parameters"
+            )
+        if not places[0].is_parameter:  # it may be another tensor's memory, or have a graph
+            new = new.detach().clone()
+        for place in places:
+            place.put(new)
+        if old is not new:
+            if old.data_ptr() != bound.own.data_ptr():  # the program must not keep shared memory
+                old.data = old.data.clone()
+            bound.tensor, bound.own = new, torch.empty_like(bound.own)
+
+    def _was_saved(self, bound: Bound) -> bool:
+        return any(place.is_saved for place in bound.locate(self.index))
+
+    def _forget(self, bound: Bound) -> None:
+        del self._roles[bound]
+        self._kept.pop(bound, None)
+        self._constants.release([bound])
+
+    def _explain_change(self, bound: Bound) -> str:
+        what = f"{bound.name} has changed, but does not travel and would not be saved"
+        if isinstance(bound.tensor, torch.nn.Parameter):
+            return (
+                f"{what}: it was frozen at first. To train it later, leave requires_grad on until "
+                "the first round. To average it, name it in `statistics`. Otherwise keep it "
+                "outside the model"
+            )
+        if any(is_quantised(place.owner) for place in bound.locate(self.index)):
+            return f"{what}: its layer is quantised. To average it, name it in `statistics`"
+        return (
+            f"{what}: it had infinities at first. Give it finite values before the first round, "
+            "for example by passing one batch through the model"
+        )
+
+    def _warn_if_replaced(self, model: Any) -> None:
+        if self._warned or not isinstance(model, torch.nn.Module):
+            return
+        self.index = Index(model)
+        for bound in self.travelling:
+            if id(bound.tensor) not in self.index.paths:
+                self._warned = True
+                warn(
+                    f"{bound.name} was replaced, and the saved model will lack its changes: this "
+                    "run keeps the rules of an earlier weir. Start a new run with the current one"
+                )
+                return
+
+
+def _check_shape(name: str, now: torch.Size, before: torch.Size) -> None:
+    if now != before:
+        raise UnsupportedError(
+            f"{name} has changed its shape from {tuple(before)} to {tuple(now)}: give it its final "
+            "shape before the first round, for example by passing one batch through the model"
+        )

@@ -1,0 +1,135 @@
+"""Notices changes of tensors that do not travel, such as frozen weights, without copying them.
+
+torch counts most writes in a tensor's version, but not those through `.data`. So every check also
+compares a sample of each tensor, and checks 1, 2, 4, 8, ... compare a checksum of all of it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
+import torch
+
+from weir.tensors import Bound
+
+_SAMPLE_SIZE = 64  # elements of a tensor
+_INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}  # by size in bytes
+
+
+class Constants:
+    """Tensors that must keep their values, since the saved model does not have them."""
+
+    def __init__(self, tensors: list[Bound], *, resets: bool) -> None:
+        """With `resets` a tensor that was moved or cast gets its own memory back."""
+        self._resets = resets
+        self._checks = 0
+        self._watched = [b for b in tensors if _is_plain(b.own)]
+        self._checksums = {b: _checksum(b.own) for b in self._watched}
+        self._remember()
+
+    def find_changed(self) -> list[Bound]:
+        """Returns the tensors with other values than at first. A move or a cast is no change."""
+        if not self._watched:
+            return []
+        self._checks += 1
+        marks = self._read_marks()
+        thorough = self._checks.bit_count() == 1 or not all(
+            torch.equal(torch.cat(samples), expected) for samples, expected in self._samples
+        )
+        if not thorough and marks == self._marks:
+            return []
+        changed = [
+            bound
+            for bound, mark, before in zip(self._watched, marks, self._marks, strict=True)
+            if (thorough or mark != before) and not self._accept(bound)
+        ]
+        if not changed:
+            self._remember()
+        return changed
+
+    def release(self, tensors: list[Bound]) -> None:
+        """Stops watching some tensors."""
+        self._watched = [b for b in self._watched if b not in tensors]
+        self._remember()
+
+    def has_initial_values(self, bound: Bound) -> bool:
+        """Returns whether a tensor, also a released one, is exactly as at first."""
+        return _checksum(bound.tensor) == self._checksums.get(bound)
+
+    def _accept(self, bound: Bound) -> bool:
+        """Takes note of a tensor's move or cast. Returns False if its values have changed."""
+        now = bound.tensor.detach()
+        if now.data_ptr() == bound.own.data_ptr():
+            return self.has_initial_values(bound)
+        if _checksum(bound.own) != self._checksums[bound] or not _is_cast(now, bound.own):
+            return False
+        if self._resets:
+            bound.reset()
+        else:
+            bound.own, self._checksums[bound] = now.data, _checksum(now)
+        return True
+
+    def _read_marks(self) -> list[tuple[int, int]]:
+        return [(b.tensor._version, b.tensor.data_ptr()) for b in self._watched]
+
+    def _remember(self) -> None:
+        self._marks = self._read_marks()
+        groups: dict[Any, list[torch.Tensor]] = {}
+        for bound in self._watched:
+            if bound.own.is_contiguous():  # else the sample would be a copy
+                sample = _bits(bound.own)[:: bound.own.numel() // _SAMPLE_SIZE | 1]
+                groups.setdefault((sample.device, sample.dtype), []).append(sample)
+        self._samples = [(samples, torch.cat(samples)) for samples in groups.values()]
+
+
+def is_in_state(tensor: torch.Tensor, state: Any) -> bool:
+    """Returns whether a client's state has an array or a tensor with the values of this one."""
+    values = tensor.detach().cpu()
+    return any(
+        other.shape == values.shape and torch.equal(other.detach().to(values), values)
+        for other in _tensors_in(state)
+    )
+
+
+def _tensors_in(value: Any) -> Iterator[torch.Tensor]:
+    if isinstance(value, dict | list | tuple):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _tensors_in(item)
+    elif isinstance(value, np.ndarray) and value.dtype.kind in "biuf":
+        yield torch.from_numpy(value.astype(np.float64))
+    elif isinstance(value, torch.Tensor) and _is_plain(value.data):
+        yield value
+
+
+def _is_plain(tensor: torch.Tensor) -> bool:
+    """Returns whether a tensor is an array of numbers in memory, whose bits can be read."""
+    return (
+        type(tensor) is torch.Tensor
+        and tensor.layout == torch.strided
+        and not (tensor.is_meta or tensor.is_quantized or tensor.is_inference())
+        and tensor.element_size() in _INTEGERS
+        and tensor.numel() > 0
+    )
+
+
+def _bits(tensor: torch.Tensor) -> torch.Tensor:
+    """Returns the elements as integers, so that NaN equals NaN and a sum is exact."""
+    return tensor.detach().reshape(-1).view(_INTEGERS[tensor.element_size()])
+
+
+def _checksum(tensor: torch.Tensor) -> tuple[Any, ...]:
+    bits = _bits(tensor)
+    return tensor.shape, tensor.dtype, int(bits.sum(dtype=bits.dtype))  # a wider sum would copy
+
+
+def _is_cast(now: torch.Tensor, before: torch.Tensor) -> bool:
+    """Returns whether `now` is `before` on some device and in some type, perhaps via 16 bits."""
+    if now.shape != before.shape:
+        return False
+    detours = [torch.bfloat16, torch.float16] if before.is_floating_point() else []
+    return any(
+        torch.equal(_bits(before.to(now.device, via).to(now.dtype)), _bits(now))
+        for via in [before.dtype, *detours]
+    )

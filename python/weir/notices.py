@@ -1,0 +1,26 @@
+"""What the package tells the person who runs a trainer: warnings, and errors that end the run."""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+
+_pending: deque[str] = deque(maxlen=16)
+
+
+class UnsupportedError(RuntimeError):
+    """The program does something that would give a wrong result. It ends the run, not one round.
+
+    The message begins with the name of the tensor or setting, since weir shortens it in places.
+    """
+
+
+def warn(text: str) -> None:
+    """Writes a warning into the trainer's log, and has weir show it after this round."""
+    print(f"warning: {text}", file=sys.stderr)
+    _pending.append(text)
+
+
+def take_warning() -> str:
+    """Returns the oldest warning that weir has not been told of, or an empty string."""
+    return _pending.popleft() if _pending else ""

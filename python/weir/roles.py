@@ -1,0 +1,80 @@
+"""Decides which tensors of a torch module travel, before any round has shown what changes."""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+import torch
+
+from weir.arrays import match_statistics
+from weir.layout import RULES_V4
+from weir.tensors import Index, Place
+
+Role = Literal["param", "mean", "local", "reset", "constant"]
+"""`param` and `mean` travel. `local` stays with its client, `reset` begins every round with its
+initial values, and `constant` is neither copied nor may it change."""
+
+_KERAS_STATISTICS = ("moving_mean", "moving_variance")  # Keras 3 has them as frozen parameters
+
+
+def assign_roles(
+    index: Index, buffers: Literal["mean", "local"], statistics: Any, rules: int
+) -> list[tuple[str, torch.Tensor, Role]]:
+    """Returns every tensor of a model with its name and role: parameters first, then buffers."""
+    model = index.model
+    saved = model.state_dict(keep_vars=True).keys()
+    averaged: Role = "local" if buffers == "local" else "mean"
+    named = dict(model.named_parameters()) | dict(model.named_buffers())
+    marked = match_statistics(statistics, named) if rules >= RULES_V4 else set()
+
+    def choose(name: str, place: Place) -> Role:
+        tensor = place.tensor
+        if place.is_parameter and tensor.requires_grad:
+            return "param"
+        if name in marked:
+            if not tensor.is_floating_point() or name not in saved:
+                raise TypeError(
+                    f"statistics: {name} cannot be averaged: it must have a floating-point type, "
+                    "and be in the state dict"
+                )
+            return "mean"
+        if place.is_parameter:
+            if rules < RULES_V4:
+                return "constant"
+            if name.endswith(_KERAS_STATISTICS):
+                return averaged
+            # Keras 3 has its counters and random states as parameters, too.
+            return "constant" if tensor.is_floating_point() or tensor.ndim > 1 else "reset"
+        role: Role = averaged if tensor.is_floating_point() and name in saved else "reset"
+        return "constant" if rules >= RULES_V4 and _is_constant(place, role) else role
+
+    return [(n, t, choose(n, index.places[index.paths[id(t)][0]])) for n, t in named.items()]
+
+
+def _is_constant(place: Place, role: Role) -> bool:
+    """Returns whether a buffer is evidently a constant.
+
+    Any other saved buffer of floating-point numbers may be a statistic. It is part of the model,
+    and takes no room in an update as long as it does not change.
+    """
+    buffer = place.tensor
+    if buffer.layout != torch.strided or buffer.is_meta:
+        return True
+    if place.is_saved and is_quantised(place.owner):
+        return True
+    # Infinities cannot be averaged. In a matrix they are a mask.
+    suspect = buffer.is_floating_point() and (role == "mean" or buffer.ndim > 1)
+    return suspect and buffer.element_size() > 1 and bool(buffer.isinf().any())
+
+
+def is_quantised(layer: torch.nn.Module) -> bool:
+    """Returns whether a layer saves a matrix of narrow numbers. Indices are int64, masks bool."""
+    unsaved = getattr(layer, "_non_persistent_buffers_set", ())
+    return any(
+        t is not None
+        and key not in unsaved
+        and t.ndim > 1
+        and t.dtype != torch.bool
+        and (t.element_size() == 1 or t.dtype == torch.int32)
+        for key, t in (*layer._parameters.items(), *layer._buffers.items())
+    )
