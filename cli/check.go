@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -29,6 +30,8 @@ does the same round in two processes, and again after other rounds and an evalua
   which tensor differs, and whether something random has no seed or a client's state is kept outside its state
   which tensor becomes something that is not a number
   whether a round leaves the model, or a part of it, as it was
+  which tensor of a torch model changes but is not saved, also in a round at the end of the run
+  which metric depends on earlier rounds, so that the saved model would not reproduce it
 
 The exit status is 1 if something is wrong. A program alone has ten clients, and the default section local.
 
@@ -64,10 +67,11 @@ func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 		p.Processes, p.Retries = 1, 0
 		cfg.Problem.Config = p
 	}
+	on := problem.Machine{Data: c.Data, Warn: func(err error) { fmt.Fprintf(term.err, "warning: %v\n", err) }}
 	if cfg.Problem.Float64() {
-		return check[float64](ctx, cfg, problem.Machine{Data: c.Data}, term.out)
+		return check[float64](ctx, cfg, on, term.out)
 	}
-	return check[float32](ctx, cfg, problem.Machine{Data: c.Data}, term.out)
+	return check[float32](ctx, cfg, on, term.out)
 }
 
 // check opens a problem twice, so that a trainer has two processes, and compares their rounds.
@@ -114,7 +118,9 @@ func check[T vec.Float](ctx context.Context, cfg config.Config, on problem.Machi
 	if at := p.between(first, again); at != "" {
 		return wrong(out, "the same round gives another result in a new process: %s. Does something random have no seed?", at)
 	}
-	if _, err := p.work(ctx, min(1, p.Clients()-1), nil); err != nil {
+	client := min(1, p.Clients()-1)
+	second, err := p.work(ctx, client, nil)
+	if err != nil {
 		return err
 	}
 	if _, err := p.work(ctx, 0, first.State); err != nil {
@@ -135,6 +141,71 @@ func check[T vec.Float](ctx context.Context, cfg config.Config, on problem.Machi
 			at)
 	}
 	fmt.Fprintln(out, "the same round gives the same result, in two processes and after other rounds")
+	if err := p.workLate(ctx, cfg, client, second.State, out); err != nil {
+		return err
+	}
+	return p.compareMetrics(ctx, &other, first, out)
+}
+
+// lateVersion stands for the end of a run whose config has no stop.versions.
+const lateVersion = 1000
+
+// workLate does a round at the end of the run, by when a trainer may have unfrozen layers. Only
+// what would end the run counts: the round's number, model and state do not belong together.
+func (c *checked[T]) workLate(ctx context.Context, cfg config.Config, client int, state []byte, out io.Writer) error {
+	version := uint64(lateVersion)
+	if cfg.Stop.Versions > 0 {
+		version = uint64(cfg.Stop.Versions) - 1
+	}
+	round := problem.Round{Client: client, Number: version + 1, Version: version, Seed: version, State: state}
+	_, err := c.problem.Operator().Work(ctx, round, c.start, make([]T, c.Dim))
+	if failure := new(problem.Failure); errors.As(err, &failure) {
+		fmt.Fprintf(out, "a round at version %d could not be checked: %s\n", version, failure.What)
+	} else if err != nil {
+		return wrong(out, "in a round at version %d %v", version, err)
+	}
+	return nil
+}
+
+// measure evaluates the model after a round.
+func (c *checked[T]) measure(ctx context.Context, r result[T]) (problem.Metrics, error) {
+	x := slices.Clone(c.start)
+	for i := range x {
+		x[i] -= r.delta[i]
+	}
+	return c.problem.Evaluate(ctx, x, problem.Sequential)
+}
+
+// measureRepeatable is measure without the metrics that differ when it is repeated, such as a
+// duration.
+func (c *checked[T]) measureRepeatable(ctx context.Context, r result[T]) (problem.Metrics, error) {
+	once, err := c.measure(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	twice, err := c.measure(ctx, r)
+	return slices.DeleteFunc(once, func(m problem.Metric) bool { return !slices.Contains(twice, m) }), err
+}
+
+// compareMetrics checks that two processes which have done different rounds measure a model alike.
+func (c *checked[T]) compareMetrics(ctx context.Context, other *checked[T], r result[T], out io.Writer) error {
+	const tolerance = 1e-4 // relative: evaluations on a GPU differ in their last digits
+	fresh, err := other.measureRepeatable(ctx, r)
+	if err != nil {
+		return err
+	}
+	metrics, err := c.measure(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, m := range metrics {
+		for _, f := range fresh {
+			if m.Name == f.Name && math.Abs(m.Value-f.Value) > tolerance*math.Abs(f.Value) {
+				return wrong(out, "the same model has %s %.6g after one round, and %.6g after several: "+
+					"the trainer learns something outside the model, which would not be saved", m.Name, f.Value, m.Value)
+			}
+		}
+	}
 	return nil
 }
 
@@ -174,12 +245,17 @@ func (c *checked[T]) work(ctx context.Context, client int, state []byte) (r resu
 // moved checks that a round has trained the model.
 func (c *checked[T]) moved(r result[T], out io.Writer) error {
 	var still []string
+	trained := 0
 	for _, t := range c.Tensors {
 		delta := r.delta[t.At:][:t.Size()]
 		if !vec.Finite(delta) {
 			return wrong(out, "tensor %s is not a number after a round: the training diverged", t.Name)
 		}
-		if t.Role == problem.Param && !slices.ContainsFunc(delta, func(v T) bool { return v != 0 }) {
+		if t.Role != problem.Param {
+			continue
+		}
+		trained++
+		if !slices.ContainsFunc(delta, func(v T) bool { return v != 0 }) {
 			still = append(still, t.Name)
 		}
 	}
@@ -188,6 +264,8 @@ func (c *checked[T]) moved(r result[T], out io.Writer) error {
 		return wrong(out, "the loss of a round is not a number: the training diverged")
 	case !slices.ContainsFunc(r.delta, func(v T) bool { return v != 0 }):
 		return wrong(out, "a round leaves the model as it was: does the optimiser have the model's parameters?")
+	case trained > 0 && len(still) == trained:
+		return wrong(out, "a round changes statistics only: does the optimiser have the model's parameters?")
 	case len(still) > 0:
 		fmt.Fprintf(out, "a round leaves these tensors as they were: %s\n", strings.Join(still, ", "))
 	}
