@@ -122,7 +122,7 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 }
 
 // Fits returns the difference between the config and the problem that was opened for it. Every
-// client must hold data.
+// client must hold data. In a private description 0 stands for a client of another worker.
 func (c Config) Fits(d *problem.Description) error {
 	if n := d.Clients(); n != c.Clients.Count {
 		return c.Fault("clients.count", "must be %d: the problem has data for as many", n)
@@ -136,7 +136,7 @@ func (c Config) Fits(d *problem.Description) error {
 			return c.Fault(k.Key, "%q: the trainer says that it is better neither up nor down: take %s", k.Value, d.Measures[0].Name)
 		}
 	}
-	if i := slices.IndexFunc(d.Samples, func(n int) bool { return n < 1 }); i >= 0 {
+	if i := slices.IndexFunc(d.Samples, func(n int) bool { return n < 0 || n == 0 && !d.Private }); i >= 0 {
 		return c.Fault("clients.count", "client %d of %d holds no data: take fewer clients or another partition", i, c.Clients.Count)
 	}
 	return nil
