@@ -42,7 +42,7 @@ type Config struct {
 // Problem chooses what the clients solve.
 type Problem struct {
 	problem.Config `yaml:"kind" doc:"what the clients solve"`
-	Start          kind.Path `yaml:"start" example:"model.safetensors" doc:"file with the initial model, as runs write it; by default the problem's own model"`
+	Start          kind.Path `yaml:"start" example:"model.safetensors" doc:"initial model: a safetensors file, or the folder of a sharded checkpoint; by default the problem's own model"`
 }
 
 // Outer chooses the server's optimiser.

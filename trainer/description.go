@@ -25,6 +25,14 @@ type description struct {
 	// Unweighted tells that nobody said how much data the clients have. Samples is 1 for all.
 	Unweighted bool     `json:"unweighted"`
 	Metrics    []metric `json:"metrics"`
+	Start      startUse `json:"start"`
+}
+
+// startUse says what a program has taken from problem.start, besides the tensors that travel.
+type startUse struct {
+	Loaded  []string `json:"loaded"`
+	Missing []string `json:"missing"` // frozen parameters that the file lacks
+	Digest  string   `json:"digest"`  // of the loaded values
 }
 
 // tensor is a problem.Tensor with the protocol's names.
@@ -95,6 +103,7 @@ func (d *description) problem(clients int) (*problem.Description, error) {
 		return nil, errors.New("it has no tensors")
 	}
 	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved}
+	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
 	switch {
 	case d.Own < 0:
 		return nil, fmt.Errorf("own is %d samples: must be at least 1", d.Own)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"weir/internal/safetensors"
 	"weir/problem"
 	"weir/vec"
 )
@@ -29,6 +30,9 @@ type Run struct {
 	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
 	LR func(version uint64) float64 `json:"-"`
 
+	// Start has the tensors of problem.start, of which the program loads those that do not travel.
+	Start map[string]safetensors.Tensor `json:"start,omitempty"`
+
 	// Model has the trained tensors of a program that combines updates, and trains nothing itself.
 	Model *Model `json:"model,omitempty"`
 }
@@ -41,6 +45,9 @@ type Pool[T vec.Float] struct {
 
 // Open starts the processes, and returns when the first has described its model.
 func Open[T vec.Float](ctx context.Context, c Config, r Run) (*Pool[T], error) {
+	if err := c.resolveDevices(); err != nil {
+		return nil, err
+	}
 	if c.Isolate {
 		c.Processes = r.Clients
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/safetensors"
 	"weir/kind"
 	"weir/problem"
 	"weir/trainer"
@@ -93,6 +94,11 @@ func open[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, err
 	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
 		run.Args = c.Args
 	}
+	start, err := safetensors.OpenOptional(r.Start, r.Cluster)
+	if err != nil {
+		return nil, problem.Fault("problem.start", "%w", err)
+	}
+	run.Start = start.Tensors
 	how := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
 		Timeout: time.Duration(c.Timeout), Retries: c.Retries, Logs: r.Logs, Print: r.Print, Warn: r.Warn,

@@ -14,6 +14,7 @@ from weir.counters import Counters
 from weir.layout import RULES_V4, Layout
 from weir.notices import UnsupportedError, warn
 from weir.roles import Role, assign_roles, is_quantised
+from weir.start import Stored, load_start
 from weir.tensors import Bound, Index, Place, saved_names
 
 Values = Mapping[str, torch.Tensor]
@@ -36,6 +37,7 @@ class Module:
         statistics: Any = (),
         rules: int = RULES_V4,
         resets: bool = True,
+        stored: Stored | None = None,
     ) -> None:
         """With `resets` every round begins with the devices and types that the module has now."""
         self.follows = rules >= RULES_V4
@@ -47,6 +49,9 @@ class Module:
             for name, tensor, role in assign_roles(self.index, buffers, statistics, rules)
         }
         self.travelling = self._select("param") + self._select("mean")
+        staying = [b.tensor for b in self._select("local", "reset", "constant")]
+        self.start_use = load_start(module, staying, stored)
+        """What was taken from `stored`, the tensors of `problem.start`: fields for `describe`."""
         self.layout = self._lay_out(dtype)
         self._lent = self._find_lendable(dtype)
         self._start = [b.own.to("cpu", copy=True) for b in self.travelling]

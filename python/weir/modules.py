@@ -12,6 +12,7 @@ import torch
 from weir.binding import Module, Values
 from weir.notices import warn
 from weir.seeds import seed_everything
+from weir.start import Stored
 from weir.tensors import Index, bare
 from weir.trainer import Client, Report, Round, Trainer
 
@@ -28,7 +29,7 @@ class TorchModel:
     initial values of buffers that do not travel, so that nothing passes from client to client.
     """
 
-    def __init__(self, trainer: Trainer, seed: int, rules: int) -> None:
+    def __init__(self, trainer: Trainer, seed: int, rules: int, stored: Stored | None) -> None:
         self._trainer = trainer
         self._seed = seed
         self._warned = False
@@ -39,7 +40,12 @@ class TorchModel:
                 "set it to a torch.nn.Module, or define start()"
             )
         self._module = Module(
-            module, trainer.buffers, trainer.dtype, statistics=trainer.statistics, rules=rules
+            module,
+            trainer.buffers,
+            trainer.dtype,
+            statistics=trainer.statistics,
+            rules=rules,
+            stored=stored,
         )
         # In runs of 0.1.0 a model works in the modes that setup left, and is validated with the
         # initial buffers.
@@ -50,6 +56,7 @@ class TorchModel:
         self._training = {path: training[m] for path, m in self._module.index.modules}
         self._bind(self._module.index)
         self.layout = self._module.layout
+        self.start_use = self._module.start_use
         self.slot = self._module.slot
         self.start = self._module.start
 

@@ -15,8 +15,11 @@ from weir.trainer import Report, Round, Run, Trainer, ValidatingClient, WorkingC
 class Worker:
     """A trainer with its model. Slots are made by `model.slot` from vectors."""
 
-    def __init__(self, trainer: Trainer, run: Run, rules: int = RULES_V4) -> None:
-        """`rules` are those that the run began with."""
+    def __init__(
+        self, trainer: Trainer, run: Run, rules: int = RULES_V4, stored: Any = None
+    ) -> None:
+        """`rules` are those that the run began with; `stored` has the start file's tensors."""
+        self.start_use: dict[str, Any] = {}
         self.run = run
         self._trainer = trainer
         self._dated = "version" in inspect.signature(trainer.evaluate).parameters
@@ -29,7 +32,8 @@ class Worker:
         else:
             from weir.modules import TorchModel  # imports torch
 
-            self.model = TorchModel(trainer, run.seed, rules)
+            self.model = TorchModel(trainer, run.seed, rules, stored)
+            self.start_use = self.model.start_use
 
     def work(self, slot: Any, round: Round, kept: bytearray) -> tuple[Report, bytes]:
         """Trains the model in the slot. `kept` is the client's state; the new one is returned."""

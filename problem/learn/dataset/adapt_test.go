@@ -1,0 +1,52 @@
+package dataset
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"weir/problem"
+)
+
+func TestAdaptAppliesTheModelsPreprocessing(t *testing.T) {
+	model := problem.Preprocessing{
+		Columns: []string{"age", "sex_f", "sex_m", "ward_a", "ward_b", "ward_c", "dose"},
+		Mean:    []float64{60, .5, .5, .25, .25, .5, 1}, Scale: []float64{.1, 2, 2, 4, 4, 2, 3},
+		Classes: []string{"cured", "sick", "well"},
+	}
+	// This site has another order, only women, one dose, no ward b, an extra column and two classes.
+	set, err := openTable(t, "dose,ward,crp,age,sex,label\n2,a,1.5,70,f,well\n2,c,2.5,85,f,sick\n2,a,0.5,64,f,well\n",
+		Options{Categories: Columns})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, unused, err := set.Adapt(model)
+	if err != nil || !slices.Equal(unused, []string{"crp"}) || got.Classes != 3 {
+		t.Fatalf("unused %v, %v", unused, err)
+	}
+	for i, raw := range [][]float64{{70, 1, 0, 1, 0, 0, 2}, {85, 1, 0, 0, 0, 1, 2}, {64, 1, 0, 1, 0, 0, 2}} {
+		for j, v := range sample(got, i) {
+			if want := (raw[j] - model.Mean[j]) * model.Scale[j]; math.Abs(float64(v)-want) > 1e-5 {
+				t.Errorf("row %d, %s: got %v, want %v", i, model.Columns[j], v, want)
+			}
+		}
+		if label, want := model.Classes[got.Train.Label(i)], []string{"well", "sick", "well"}[i]; label != want {
+			t.Errorf("row %d: class %s, want %s", i, label, want)
+		}
+	}
+	for _, same := range []problem.Preprocessing{set.Preprocessing, {}} {
+		if got, _, err := set.Adapt(same); got != set || err != nil {
+			t.Errorf("%+v changed the set: %v", same, err)
+		}
+	}
+	for want, other := range map[string]problem.Preprocessing{
+		"takes the column weight, which": {Columns: []string{"weight"}},
+		"has no class well":              {Classes: []string{"sick", "dead"}},
+		"has 2 means and 0 scales":       {Columns: []string{"age"}, Mean: []float64{1, 2}},
+	} {
+		if _, _, err := set.Adapt(other); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
