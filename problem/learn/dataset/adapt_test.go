@@ -11,12 +11,12 @@ import (
 
 func TestAdaptAppliesTheModelsPreprocessing(t *testing.T) {
 	model := problem.Preprocessing{
-		Columns: []string{"age", "sex_f", "sex_m", "ward_a", "ward_b", "ward_c", "dose"},
+		Columns: []string{"age", "sex_female", "sex_male", "ward_a", "ward_b", "ward_c", "dose"},
 		Mean:    []float64{60, .5, .5, .25, .25, .5, 1}, Scale: []float64{.1, 2, 2, 4, 4, 2, 3},
 		Classes: []string{"cured", "sick", "well"},
 	}
 	// This site has another order, only women, one dose, no ward b, an extra column and two classes.
-	set, err := openTable(t, "dose,ward,crp,age,sex,label\n2,a,1.5,70,f,well\n2,c,2.5,85,f,sick\n2,a,0.5,64,f,well\n",
+	set, err := openTable(t, "dose,ward,crp,age,sex,label\n2,a,1.5,70,female,well\n2,c,2.5,85,female,sick\n2,a,0.5,64,female,well\n",
 		Options{Categories: Columns})
 	if err != nil {
 		t.Fatal(err)
