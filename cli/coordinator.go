@@ -54,19 +54,35 @@ func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
 	if err != nil {
 		return err
 	}
+	c.Dir = cmp.Or(c.Dir, filepath.Join("nodes", transport.Token(cfg.Name), c.ID))
+	node := coordinator.Config{
+		Node: c.ID, Dir: c.Dir, Data: c.Data, Run: coordinator.InheritFromFolder(cfg, c.Dir), Written: &cfg,
+		Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
+		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: c.newLog(term.err, c.JSONLog), OwnProcess: true,
+	}
+	for _, w := range cluster.Warnings() {
+		node.Log.Warn(w.Error())
+	}
+	for {
+		err := c.runNode(ctx, node, cluster, folder)
+		restart := (*coordinator.RestartError)(nil)
+		if !errors.As(err, &restart) || ctx.Err() != nil {
+			return err
+		}
+		node.Log.Info(restart.Error())
+		node.Run = restart.Run
+	}
+}
+
+// runNode opens the ports and connections of a node, and runs it once.
+func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, cluster config.Cluster, folder *keys.Folder) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	at, known := cluster.Node(c.ID)
 	if !known {
 		return usage("--id %s: %s names no such node", c.ID, c.Cluster)
 	}
-	log := c.newLog(term.err, c.JSONLog)
-	for _, w := range cluster.Warnings() {
-		log.Warn(w.Error())
-	}
-	node := coordinator.Config{
-		Node: c.ID, Dir: cmp.Or(c.Dir, filepath.Join("nodes", transport.Token(cfg.Name), c.ID)), Data: c.Data,
-		Run: cfg, Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
-		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: log, OwnProcess: true,
-	}
+	log := node.Log
 	private(node.Dir)
 	node.Timeouts = quorum.Timeouts{
 		Heartbeat: time.Duration(cluster.Timeouts.Heartbeat),

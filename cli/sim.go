@@ -245,7 +245,7 @@ func checkResumeSets(sets []string) error {
 // resume reopens the record of a simulation. Sets change what ends it.
 func resume(dir string, sets []string) (*job, error) {
 	path := filepath.Join(dir, "config.yaml")
-	cfg, err := config.Load(path, sets)
+	cfg, err := config.LoadRun(path, sets)
 	if err != nil {
 		return nil, err
 	}

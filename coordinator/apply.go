@@ -45,12 +45,17 @@ func (n *node[T]) takeLogged(entry replica.Logged) error {
 		}
 	}
 	before, ran, now := n.state.Time, n.state.Ledger.Started(), n.now()
-	return n.state.ApplyLogged(entry, func(e *replica.Effect) error {
+	begun := n.state.Genesis != nil
+	err := n.state.ApplyLogged(entry, func(e *replica.Effect) error {
 		if n.state.Time != before || !ran {
 			n.at = time.Now().Add(-time.Duration(max(0, now-n.state.Time))) // it may have waited for a leader
 		}
 		return n.notice(e)
 	})
+	if begun {
+		return err
+	}
+	return n.reconcileConfig(n.state.Genesis, err)
 }
 
 // notice handles an effect of an entry.

@@ -24,6 +24,9 @@ type Config struct {
 	Workers []config.Worker // those that are expected, by which the status names who is missing; may be nil
 	Data    string          // folder that holds the data sets
 	Run     config.Config   // the run's config
+	// Written is the user's config, if the caller starts the node again after a *RestartError. Its
+	// unwritten keys then take the run's values. With nil, all of Run must agree with the run.
+	Written *config.Config
 	// Subjects are the run's subjects; the zero value selects those of the name in the config.
 	Subjects transport.Subjects
 	// Shared is set if other runs may use the same NATS. A new run then listens for a moment

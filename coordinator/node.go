@@ -75,6 +75,7 @@ type node[T vec.Float] struct {
 	alarms     *alarms.Board
 	lead       atomic.Pointer[lead[T]] // nil unless this node leads; set with the lock held
 	shown      atomic.Pointer[shown]
+	restart    atomic.Pointer[RestartError] // set once the node knows that it must start again
 	doing      atomic.Value // a string: the step of its start
 
 	mu        sync.Mutex // guards what follows
@@ -124,7 +125,7 @@ func run[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) err
 		if closing := n.close(); err == nil { // otherwise both have the same cause
 			err = closing
 		}
-		ended <- err
+		ended <- n.prepareRestart(err)
 	}()
 	select {
 	case err := <-ended:

@@ -232,7 +232,7 @@ func (n *node[T]) restoreState(head *replica.Snapshot, model []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Restore(head, model); err != nil {
+	if err := n.reconcileConfig(head.Genesis, s.Restore(head, model)); err != nil {
 		return err
 	}
 	if s.Genesis != nil {

@@ -61,6 +61,8 @@ type Beat struct {
 	Listening bool `json:",omitzero"`
 	// Parts says that the leader understands Hello.From and Hello.Until.
 	Parts bool `json:",omitzero"`
+	// RunRules are the rules of the run. Leaders of 0.1.0 and 0.2.0 do not send them.
+	RunRules *ledger.Rules `json:",omitzero"`
 	// Evaluated is 1 + the newest version whose evaluation is in the log, and Best 1 + the best one
 	// by checkpoint.best; 0 is none. They tell workers which saved client states are still needed.
 	Evaluated uint64 `json:",omitzero"`

@@ -116,11 +116,16 @@ const TrainerLog = "trainer"
 // ctx's error. In the second case the clients leave the run, and pending updates stay on disk for
 // the next worker of this folder. Other errors are a *RefusedError, an *OpenError, ErrState for
 // unusable state on disk, and errors of the data set and the connection.
+//
+// The worker follows the rules of its run, and takes the run's value for a key that its own config
+// does not write.
 func Run(ctx context.Context, cfg Config) error {
-	if cfg.Run.Problem.Float64() {
-		return open[float64](ctx, cfg)
-	}
-	return open[float32](ctx, cfg)
+	return joinRun(cfg, true, func(cfg Config) error {
+		if cfg.Run.Problem.Float64() {
+			return open[float64](ctx, cfg)
+		}
+		return open[float32](ctx, cfg)
+	})
 }
 
 func open[T vec.Float](ctx context.Context, cfg Config) error {
@@ -134,16 +139,20 @@ func open[T vec.Float](ctx context.Context, cfg Config) error {
 		},
 	})
 	if fault := (*trainer.Error)(nil); errors.As(err, &fault) {
-		return errors.Join(cfg.Validate(), &OpenError{err})
+		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, &OpenError{err}))
 	}
 	if err != nil {
-		return errors.Join(cfg.Validate(), err)
+		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, err))
 	}
-	return errors.Join(Serve(ctx, cfg, p), problem.Close(p))
+	return errors.Join(serve(ctx, cfg, p), problem.Close(p))
 }
 
-// Serve is Run for an open problem.
+// Serve is Run for an open problem. Since that was opened with cfg.Run, no key is inherited.
 func Serve[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
+	return joinRun(cfg, false, func(cfg Config) error { return serve(ctx, cfg, p) })
+}
+
+func serve[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -16,6 +17,8 @@ import (
 // folder identifies the owner of a worker's folder.
 type folder struct {
 	Run string // the run's id, once the worker has joined
+	// Rules are those of the run. The folders of 0.1.0 and 0.2.0 lack them.
+	Rules *ledger.Rules `json:",omitzero"`
 	// Processes are the processes that have worked in the folder, the newest first. The folder is
 	// locked, so they ran one after another. They let a leader tell a restarted worker from another
 	// worker of the same name.
@@ -28,12 +31,37 @@ const mostProcesses = 16
 
 func folderPath(dir string) string { return filepath.Join(dir, "worker.json") }
 
-// openFolder adds this process to the worker's folder. An unreadable file is ignored.
-func openFolder(dir, process string) (folder, error) {
-	var f folder
+// readFolder reads the file of a worker's folder. An unreadable file is ignored.
+func readFolder(dir string) (f folder) {
 	if b, err := os.ReadFile(folderPath(dir)); err != nil || json.Unmarshal(b, &f) != nil {
-		f = folder{}
+		return folder{}
 	}
+	return f
+}
+
+// possibleRules returns the rules that the folder's run may have; of a new folder, the given ones.
+func (f *folder) possibleRules(fresh ledger.Rules) []ledger.Rules {
+	switch {
+	case f.Rules != nil:
+		return []ledger.Rules{*f.Rules}
+	case f.Run != "":
+		return releasedRules
+	}
+	return []ledger.Rules{fresh}
+}
+
+// recordRun records the run that the worker has joined.
+func (f *folder) recordRun(dir, run string, rules ledger.Rules) error {
+	if f.Run == run && f.Rules != nil {
+		return nil
+	}
+	f.Run, f.Rules = run, &rules
+	return f.write(dir)
+}
+
+// openFolder adds this process to the worker's folder.
+func openFolder(dir, process string) (folder, error) {
+	f := readFolder(dir)
 	f.Processes = append([]string{process}, f.Processes[:min(len(f.Processes), mostProcesses)]...)
 	return f, f.write(dir)
 }

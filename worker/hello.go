@@ -172,12 +172,15 @@ func (w *worker[T]) greeted(g *greeting) error {
 		w.hurry()
 		return nil
 	case g.answer.Refused != "":
-		return &RefusedError{w.Name, w.explain(&g.answer)}
+		return wrapRefusal(&RefusedError{w.Name, w.explain(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
 		return w.standBack(g.answer.Taken)
 	case g.answer.Term < w.beat.Term: // from a node that was deposed meanwhile
 		w.retryHello()
 		return nil
+	}
+	if err := w.checkRules(g.answer.Rules); err != nil {
+		return err
 	}
 	w.helloBackoff.reset()
 	w.answered()
@@ -186,11 +189,8 @@ func (w *worker[T]) greeted(g *greeting) error {
 	w.term = g.answer.Term
 	if w.joined.IsZero() {
 		w.joined = w.now()
-		if w.folder.Run != g.answer.Run {
-			w.folder.Run = g.answer.Run
-			if err := w.folder.write(w.Dir); err != nil {
-				return err
-			}
+		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules); err != nil {
+			return err
 		}
 		w.Log.Info("joined", zap.String("leader", w.beat.Node), zap.Uint64("version", w.beat.Version), zap.Int("clients", len(w.clients)))
 	}
@@ -201,7 +201,6 @@ func (w *worker[T]) greeted(g *greeting) error {
 		c.Debts = g.answer.Rules == ledger.FirstRules
 	}
 	rules := w.Run.Ledger()
-	rules.Rules = g.answer.Rules
 	w.uptake = rules.Uptake()
 	w.pool.values.Store(rules.Rules.AveragesValues())
 	w.fastest = g.answer.Step
@@ -239,6 +238,9 @@ func (w *worker[T]) adopt(s *protocol.Sync) bool {
 // explain returns why the worker is refused; for a different config, with the differences.
 func (w *worker[T]) explain(s *protocol.Sync) string {
 	if s.Config != "" {
+		if _, err := w.Run.Inherit([]byte(s.Config), w.Run.Rules()); err != nil { // it names a written key
+			return s.Refused + ": " + err.Error()
+		}
 		if differs := config.Differences([]byte(s.Config), []byte(w.yaml)); len(differs) > 0 {
 			return s.Refused + ": " + differs[0]
 		}

@@ -105,33 +105,50 @@ func loadState[T vec.Float](codec *compress.Codec[T], dir, run string, client ui
 		return nil, err
 	}
 	s, err := parseState(codec, b, run, client)
-	switch {
-	case errors.Is(err, errOtherRun):
-		return nil, fmt.Errorf("%w: %s: %w: give every run a name or --dir of its own", ErrState, path, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: %s: %w: bring the file back from a copy, or remove it: the client then begins anew, and what it had not sent is lost",
-			ErrState, path, err)
+	if err != nil {
+		return nil, adviseOnState(path, err)
 	}
 	return s, nil
 }
 
-var errOtherRun = errors.New("it is of another run, or of this one with another config")
+var (
+	errOtherRun = errors.New("it is of another run, or of this one with another config")
+	errDamaged  = errors.New("it is damaged")
+)
+
+// adviseOnState adds the next step to the error of a client's file. Only a damaged file may be
+// removed: an intact one holds work that another build or config can still deliver.
+func adviseOnState(path string, err error) error {
+	advice := "the file is intact: start the worker with the data, the trainer and the build that wrote it"
+	switch {
+	case errors.Is(err, errOtherRun):
+		advice = "correct the config; for a new run, give it a name or --dir of its own"
+	case errors.Is(err, errDamaged):
+		advice = "bring the file back from a copy, or remove it: the client then begins anew, and what it had not sent is lost"
+	}
+	mismatch := &mismatchError{err: fmt.Errorf("%w: %s: %w: %s", ErrState, path, err, advice)}
+	if cause := (*mismatchError)(nil); errors.As(err, &cause) {
+		mismatch.config = cause.config
+	}
+	return mismatch
+}
 
 func parseState[T vec.Float](codec *compress.Codec[T], b []byte, run string, id uint32) (*saved[T], error) {
 	le := binary.LittleEndian
 	if len(b) < len(stateMagic)+1 || string(b[:len(stateMagic)]) != stateMagic {
-		return nil, errors.New("it is no client's state")
+		return nil, fmt.Errorf("%w: it is no client's state", errDamaged)
 	}
 	if v := b[len(stateMagic)]; v != stateVersion {
 		return nil, fmt.Errorf("its format is %d, this build writes %d", v, stateVersion)
 	}
 	body := len(b) - 4
 	if body < len(stateMagic)+1 || le.Uint32(b[body:]) != crc32.Checksum(b[:body], castagnoli) {
-		return nil, errors.New("it is damaged: its checksum is wrong")
+		return nil, fmt.Errorf("%w: its checksum is wrong", errDamaged)
 	}
 	r := stateReader{rest: b[len(stateMagic)+1 : body]}
-	if differs := config.DifferencesExceptStop(r.take(int(r.uint32())), []byte(run)); len(differs) > 0 {
-		return nil, fmt.Errorf("%w: %s", errOtherRun, differs[0])
+	stored := r.take(int(r.uint32()))
+	if differs := config.DifferencesExceptStop(stored, []byte(run)); len(differs) > 0 {
+		return nil, &mismatchError{err: fmt.Errorf("%w: %s", errOtherRun, differs[0]), config: stored}
 	}
 	if other := r.uint32(); other != id {
 		return nil, fmt.Errorf("it is of client %d", other)
