@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/proxy"
 )
 
 // A gate is an HTTPS address whose connection becomes one to a node's NATS server, as that of a
@@ -57,9 +58,10 @@ func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	r.Header.Set("Upgrade", GateProtocol)
 	// The outer TLS only gets through proxies. Node and worker prove themselves inside it, as ever.
 	outer := http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dialSteady, TLSHandshakeTimeout: handshake,
+		DialContext: dialSteady, TLSHandshakeTimeout: handshake,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 	}
+	proxy.Configure(&outer)
 	defer outer.CloseIdleConnections()
 	answer, err := outer.RoundTrip(r)
 	if err != nil {

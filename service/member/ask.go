@@ -15,6 +15,7 @@ import (
 
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/internal/proxy"
 	"weir/service"
 	"weir/service/bundle"
 )
@@ -123,6 +124,9 @@ func (l *Link) Any(ctx context.Context, try func(server service.Member, round in
 			return lacks
 		}
 		if time.Since(began) > patience {
+			if blocked := (*proxy.Error)(nil); errors.As(errors.Join(faults...), &blocked) {
+				return blocked
+			}
 			return errors.Join(append([]error{fmt.Errorf("%s does not answer: is a majority of its servers up?", card.Service)},
 				faults...)...)
 		}

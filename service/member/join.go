@@ -1,16 +1,21 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"weir/internal/atomicfile"
 	"weir/service"
 )
 
@@ -64,6 +69,9 @@ func (i Invitation) Greet(ctx context.Context) (v service.View, err error) {
 func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Link, error) {
 	was, err := ReadCard(dir)
 	if err == nil && was.Invitation == Hash(i.Secret) {
+		if err := activateKey(dir, i); err != nil { // the last process may have ended just before
+			return nil, err
+		}
 		return Open(dir)
 	} else if err != nil && !errors.Is(err, ErrNone) {
 		return nil, err
@@ -76,7 +84,7 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 		return nil, fmt.Errorf("%s belongs to %s of another invitation: move it away, or name another folder in WEIR_SERVICE", dir, was.Me.Name)
 	}
 	me.Name = i.Name
-	key, err := ownKey(dir, &me)
+	key, err := ownKey(dir, i.pendingKeyFile(), &me)
 	if err != nil {
 		return nil, err
 	}
@@ -86,5 +94,22 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 		return nil, err
 	}
 	card.Servers, card.Revision = v.Servers, v.Revision
-	return l, l.store(card)
+	if err := l.store(card); err != nil {
+		return nil, err
+	}
+	return l, activateKey(dir, i)
+}
+
+// pendingKeyFile names the new key that an invitation is to admit. Every invitation gets a key of
+// its own, since the folder's present one may have been copied. That one stays until the new one
+// is admitted, and a repeated attempt shows the same new key.
+func (i Invitation) pendingKeyFile() string { return fmt.Sprintf("key-%.16s.pem", Hash(i.Secret)) }
+
+// activateKey makes the key that an invitation has admitted the member's, unless it is already.
+func activateKey(dir string, i Invitation) error {
+	err := os.Rename(filepath.Join(dir, i.pendingKeyFile()), filepath.Join(dir, keyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return cmp.Or(err, atomicfile.SyncDir(dir))
 }

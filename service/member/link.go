@@ -23,6 +23,7 @@ import (
 
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/internal/proxy"
 	"weir/keys"
 	"weir/service"
 )
@@ -89,16 +90,14 @@ func Open(dir string) (*Link, error) {
 func newLink(dir string, key *keys.Own, card Card) *Link {
 	l := &Link{Key: key, dir: dir}
 	l.card.Store(&card)
-	l.Transport = &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dial, TLSClientConfig: l.TLS(), TLSHandshakeTimeout: handshake,
-		MaxIdleConnsPerHost: 4,
-	}
+	l.Transport = &http.Transport{DialContext: dial, TLSClientConfig: l.TLS(), TLSHandshakeTimeout: handshake, MaxIdleConnsPerHost: 4}
+	proxy.Configure(l.Transport)
 	return l
 }
 
 // Found makes dir the folder of a service's first server, or gives that another port.
 func Found(dir, name, id string, me service.Member) (*Link, error) {
-	key, err := ownKey(dir, &me)
+	key, err := ownKey(dir, keyFile, &me)
 	if err != nil {
 		return nil, err
 	}
@@ -107,12 +106,12 @@ func Found(dir, name, id string, me service.Member) (*Link, error) {
 	return l, l.store(card)
 }
 
-// ownKey makes a member's key, unless it has one.
-func ownKey(dir string, me *service.Member) (*keys.Own, error) {
+// ownKey makes a member's key in a file of its folder, unless the file has one.
+func ownKey(dir, file string, me *service.Member) (*keys.Own, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	key, err := keys.MakeOwn(filepath.Join(dir, keyFile), me.Name, me.Host)
+	key, err := keys.MakeOwn(filepath.Join(dir, file), me.Name, me.Host)
 	if err == nil {
 		me.Key, me.Cert = keys.Fingerprint(key.Leaf), key.Leaf.Raw
 	}
