@@ -127,7 +127,9 @@ func (c *submitCmd) packForSites(ctx context.Context, term terminal, l *member.L
 	if b, err = bundle.Pack(c.Config, *cfg); err != nil {
 		return b, usage("%v", err)
 	}
-	b.Travel(c.Config)
+	if err := b.Travel(c.Config); err != nil {
+		return b, usage("%v", err)
+	}
 	return b, nil
 }
 
@@ -176,6 +178,9 @@ func listFiles(out io.Writer, b *bundle.Bundle) error {
 			size = "not copied"
 		}
 		rows = append(rows, []string{f.Name, size})
+	}
+	for _, name := range b.LeftOut {
+		rows = append(rows, []string{name, "does not travel"})
 	}
 	if err := printColumns(out, rows); err != nil {
 		return err

@@ -27,7 +27,13 @@ type Bundle struct {
 	Order  Order
 	Files  []File
 	config []byte
+	named  []namedFile
+	// LeftOut names the files and folders that Travel has removed.
+	LeftOut []string
 }
+
+// namedFile is a file that the config names.
+type namedFile struct{ key, name string }
 
 // Order says how the process of a run on the user's own machine is started.
 type Order struct {

@@ -46,8 +46,14 @@ func Pack(file string, cfg config.Config) (b Bundle, err error) {
 			within(path)
 		}
 	}
-	move(&cfg, func(_, path string) string {
+	if p, is := cfg.Problem.Config.(program.Config); is {
+		for _, word := range p.Command {
+			b.named = append(b.named, namedFile{"problem.command", filepath.ToSlash(filepath.Clean(word))})
+		}
+	}
+	move(&cfg, func(key, path string) string {
 		if name, is := within(path); is {
+			b.named = append(b.named, namedFile{key, filepath.ToSlash(name)})
 			return filepath.Join(Folder, name)
 		}
 		return path
@@ -169,10 +175,31 @@ func move(cfg *config.Config, to func(key, path string) string) {
 }
 
 // Travel leaves out what other machines have no use for: links, and the config's own file, whose
-// every change would make a new program.
-func (b *Bundle) Travel(config string) {
+// every change would make a new program. Files such as .env hold secrets, and travel only if the
+// config names them. It returns an error if the config names a file that is left out.
+func (b *Bundle) Travel(config string) (err error) {
 	own, _ := filepath.Abs(config) //nolint:errcheck // Pack has done the same
-	b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.Link || f.path == own })
+	b.Files = slices.DeleteFunc(b.Files, func(f File) bool {
+		i := slices.IndexFunc(b.named, func(n namedFile) bool {
+			return n.name == f.Name || n.name+".gz" == f.Name || strings.HasPrefix(n.name, f.Name+"/")
+		})
+		if f.Link && i >= 0 && err == nil {
+			err = fmt.Errorf("%s: %s does not travel to the sites, since it is a link, in runs/, or ignored by git: "+
+				"copy it beside the config, or give the absolute path that it has at the sites", b.named[i].key, b.named[i].name)
+		}
+		leftOut := f.Link || i < 0 && isEnvFile(f.Name)
+		if leftOut {
+			b.LeftOut = append(b.LeftOut, f.Name)
+		}
+		return leftOut || f.path == own
+	})
+	return err
+}
+
+// isEnvFile reports whether a file has the name of one with environment variables.
+func isEnvFile(name string) bool {
+	base := path.Base(name)
+	return base == ".env" || base == ".envrc" || strings.HasPrefix(base, ".env.")
 }
 
 // Size says how much the bundle has copied.
