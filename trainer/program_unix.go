@@ -153,7 +153,9 @@ func (p *program) wait() string {
 	case status.Signaled():
 		return fmt.Sprintf("was ended by signal %d, %v", status.Signal(), status.Signal())
 	}
-	p.status = status.ExitStatus()
+	if p.status = status.ExitStatus(); p.status == 128+int(syscall.SIGKILL) { // as a sandbox or a shell reports it
+		return fmt.Sprintf("ended with status %d, as after signal 9: out of memory?", p.status)
+	}
 	return fmt.Sprintf("ended with status %d", p.status)
 }
 
@@ -197,7 +199,7 @@ func (p *program) end(after time.Duration) {
 // endHung ends a program that hangs. Python writes its stacks into the log before.
 func (p *program) endHung() {
 	if p.cmd != nil {
-		_ = p.cmd.Process.Signal(unix.SIGUSR1) // it may have ended
+		p.process.Signal(unix.SIGUSR1) // to its group: the command may be a sandbox or a shell
 	}
 	p.end(stackTime)
 }

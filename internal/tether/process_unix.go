@@ -19,7 +19,7 @@ type Process struct {
 }
 
 // watch is the guard's script. Signals for the group are meant for the others.
-const watch = `trap '' HUP INT TERM; echo; read -r _; kill -s KILL 0`
+const watch = `trap '' HUP INT TERM USR1; echo; read -r _; kill -s KILL 0`
 
 // Start starts cmd. The caller must be locked to its thread until Wait returns: for Linux the
 // parent is a thread.
