@@ -243,7 +243,7 @@ func (n *node[T]) refusal(h *protocol.Hello) string {
 			return fmt.Sprintf("client %d is named twice, or its rounds cannot take %v", m.Client, time.Duration(m.Cycle))
 		}
 		named[m.Client] = true
-		if p != nil && !p.Private && m.Samples != uint64(p.Samples[m.Client]) {
+		if p != nil && !p.Private && !(h.OwnSizes && m.Samples > 0) && m.Samples != uint64(p.Samples[m.Client]) {
 			return fmt.Sprintf("client %d holds %d samples there and %d in the run: are the data sets the same?", m.Client, m.Samples,
 				p.Samples[m.Client])
 		}

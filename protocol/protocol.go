@@ -83,12 +83,13 @@ type Hello struct {
 	Rules ledger.Rules `json:",omitzero"`
 	// Clients has all of the worker's clients from From on and below Until; an Until of 0 is no
 	// bound. A worker with more than MaxClients names them in several hellos.
-	From    uint32   `json:",omitzero"`
-	Until   uint32   `json:",omitzero"`
-	Step    float64  `json:",omitzero"` // nanoseconds of a step of its fastest client, where steps go by speed; 0 is unknown
-	Joined  int64    `json:",omitzero"` // nanoseconds since it was let in
-	Clock   Exchange `json:",omitzero"` // the last hello and its answer
-	Leaving bool     // the worker is about to end: the leader must not wait for its clients
+	From     uint32   `json:",omitzero"`
+	Until    uint32   `json:",omitzero"`
+	Step     float64  `json:",omitzero"` // nanoseconds of a step of its fastest client, where steps go by speed; 0 is unknown
+	Joined   int64    `json:",omitzero"` // nanoseconds since it was let in
+	Clock    Exchange `json:",omitzero"` // the last hello and its answer
+	OwnSizes bool     `json:",omitzero"` // its clients have data of their own, whose sizes the run's problem does not know
+	Leaving  bool     // the worker is about to end: the leader must not wait for its clients
 }
 
 // Covers reports whether h says if the worker hosts a client.

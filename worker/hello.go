@@ -14,6 +14,7 @@ import (
 	"weir/config"
 	"weir/internal/build"
 	"weir/ledger"
+	"weir/problem/program"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -118,7 +119,7 @@ func (w *worker[T]) hello(leaving bool) protocol.Hello {
 	}
 	hello := protocol.Hello{
 		Newest: w.newest, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clock,
-		Leaving: leaving, Problem: w.solves, From: w.from, Step: w.step(), Rules: ledger.NewestRules,
+		Leaving: leaving, Problem: w.solves, OwnSizes: w.ownSizes, From: w.from, Step: w.step(), Rules: ledger.NewestRules,
 	}
 	if w.joined.IsZero() {
 		hello.Config, hello.Build = w.digest, build.Version()
@@ -168,7 +169,7 @@ func (w *worker[T]) greeted(g *greeting) error {
 		w.retryHello()
 		w.unanswered(g.err)
 		return nil
-	case g.answer.Refused != "" && w.adopt(&g.answer):
+	case g.answer.Refused != "" && (w.adopt(&g.answer) || w.stateOwnSizes(&g.answer)):
 		w.hurry()
 		return nil
 	case g.answer.Refused != "":
@@ -233,6 +234,23 @@ func (w *worker[T]) adopt(s *protocol.Sync) bool {
 	before := w.solves
 	w.solves = s.Problem.FirstDigest()
 	return w.solves != before
+}
+
+// stateOwnSizes lets a trainer with data of its own take part. It can know only the sizes of its
+// own clients, so its problem may differ from the run's in nothing else. It reports whether that is
+// new to this worker.
+func (w *worker[T]) stateOwnSizes(s *protocol.Sync) bool {
+	own := *w.problem.Describe()
+	_, trains := w.Run.Problem.Config.(program.Config)
+	if s.Problem == nil || w.ownSizes || !trains || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
+		return false
+	}
+	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
+		return false
+	}
+	w.Log.Info("the data here have other sizes than at the worker that described the problem; these clients count by their own")
+	w.solves, w.ownSizes = own.Digest(), true
+	return true
 }
 
 // explain returns why the worker is refused; for a different config, with the differences.

@@ -95,6 +95,7 @@ type worker[T vec.Float] struct {
 	until        time.Time    // when a worker that was told to end does so at the latest; zero before
 	finishing    []*member[T] // clients whose rounds it still waits for then
 	failures     client.Failures
+	ownSizes     bool // protocol.Hello.OwnSizes
 
 	life context.Context // of all goroutines //nolint:containedctx // ends with run
 	end  context.CancelFunc
@@ -153,6 +154,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.pool = pool[T]{
 		codec: codec, dir: cfg.Dir, run: w.yaml, undo: cfg.Run.Staleness.Cutoff > 0, log: cfg.Log, dies: cfg.dies, rules: cfg.Rules,
 		queue: make(chan *task[T], n), results: make(chan *task[T], 2*n),
+	}
+	if !d.Unweighted {
+		w.pool.sizes = d.Samples
 	}
 	if err := w.restore(); err != nil {
 		return nil, err

@@ -56,6 +56,7 @@ type pool[T vec.Float] struct {
 	run   string // the run's configuration, YAML
 	undo  bool   // rounds may be cancelled: keep the client's state of before
 	rules Rules
+	sizes []int // of the clients' data; nil if nobody has stated them
 	log   *zap.Logger
 	dies  func(step, uint32) bool
 
@@ -90,7 +91,7 @@ func (p *pool[T]) serve(ctx context.Context, operator problem.Operator[T]) {
 		t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
 		t.took = time.Since(t.began)
 		if t.err == nil {
-			t.err = mayLeave(&p.rules, &t.report, delta)
+			t.err = mayLeave(&p.rules, p.countDistinct(t.round.Client, &t.report), delta)
 		}
 		if t.predict != nil {
 			t.work = slices.Clone(delta)

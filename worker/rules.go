@@ -36,11 +36,21 @@ func ReadRules(path string) (r Rules, err error) {
 // errWithheld marks the failure of a round whose update the rules keep at the site.
 var errWithheld = errors.New("the update does not leave this site")
 
-// mayLeave returns a failure for an update that must not be sent.
-func mayLeave[T vec.Float](r *Rules, report *problem.Report, delta []T) error {
+// countDistinct returns the most different samples in a client's round. A report counts a sample
+// once for each use, so it can be far above the size of the client's data.
+func (p *pool[T]) countDistinct(client int, report *problem.Report) int {
+	if p.sizes == nil {
+		return report.Samples
+	}
+	return min(report.Samples, p.sizes[client])
+}
+
+// mayLeave returns a failure for an update that must not be sent. Distinct is the most different
+// samples that its round can have used.
+func mayLeave[T vec.Float](r *Rules, distinct int, delta []T) error {
 	var why string
 	switch {
-	case report.Samples < r.Samples:
+	case distinct < r.Samples:
 		why = fmt.Sprintf("it is of fewer than %d samples (leaves.samples)", r.Samples)
 	case r.Norm > 0 && math.Sqrt(vec.Norm2(delta)) > r.Norm:
 		why = fmt.Sprintf("its norm is above %g (leaves.norm)", r.Norm)
