@@ -19,8 +19,9 @@ type List struct {
 	Revision    uint64       `json:"revision"` // counts the changes
 	Members     []Member     `json:"members"`
 	Invitations []Invitation `json:"invitations"`
-	Last        uint64       `json:"last"` // number of the newest run
-	Runs        []Run        `json:"runs"` // the oldest first
+	Revoked     []string     `json:"revoked,omitempty"` // keys that were removed or replaced, the newest last
+	Last        uint64       `json:"last"`              // number of the newest run
+	Runs        []Run        `json:"runs"`              // the oldest first
 }
 
 // Limits of a list. Runs that ended long ago leave it.
@@ -76,6 +77,9 @@ func (l List) Apply(c Command) (List, error) {
 	next.Runs, next.Members, next.Invitations = slices.Clone(l.Runs), slices.Clone(l.Members), slices.Clone(l.Invitations)
 	if err := next.apply(&c); err != nil {
 		return l, err
+	}
+	if c.Kind == Admit || c.Kind == Revoke {
+		next.recordRevoked(l.Members)
 	}
 	next.Revision++
 	return next, nil

@@ -127,6 +127,27 @@ func (l *List) revoke(name string) error {
 	return nil
 }
 
+// maxRevoked bounds the revoked keys that a list remembers.
+const maxRevoked = 10 * MostMembers
+
+// recordRevoked remembers the keys of those earlier members that are no member's any more.
+func (l *List) recordRevoked(earlier []Member) {
+	for _, m := range earlier {
+		if _, stays := l.Holder(m.Key); !stays {
+			l.Revoked = append(slices.Clip(l.Revoked[max(0, len(l.Revoked)+1-maxRevoked):]), m.Key)
+		}
+	}
+}
+
+// CheckKey returns an error for a key that was revoked or replaced. A copy of it may be in other
+// hands, so no invitation admits it again.
+func (l *List) CheckKey(key string) error {
+	if slices.Contains(l.Revoked, key) {
+		return errors.New("this key was revoked: remove key.pem from the member's folder, and use the invitation again")
+	}
+	return nil
+}
+
 // Member finds a member by its name.
 func (l *List) Member(name string) (Member, bool) {
 	return first(l.Members, func(m Member) bool { return m.Name == name })

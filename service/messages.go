@@ -1,5 +1,7 @@
 package service
 
+import "strings"
+
 // The messages between members are JSON. Readers ignore unknown fields, so that a build understands
 // the next one.
 
@@ -20,6 +22,7 @@ type Say string
 const (
 	Ready     Say = "ready"     // the site would take part, or does
 	Reviewing Say = "reviewing" // a person at the site has to allow it
+	Paused    Say = "paused"    // the site starts no new run until its site.yaml is valid again
 	No        Say = "no"        // the machine refuses, or its process cannot work
 	Over      Say = "over"      // the server has the run's end
 )
@@ -27,7 +30,7 @@ const (
 // Answer is a machine's part of a report for one run.
 type Answer struct {
 	Say   Say    `json:"say"`
-	Why   string `json:"why,omitempty"`   // with No the reason, with Over the result
+	Why   string `json:"why,omitempty"`   // with No the reason, with Over the result, with Ready why the worker is retried
 	Key   string `json:"key,omitempty"`   // with Ready: of the site's worker
 	State State  `json:"state,omitempty"` // with Over
 	Long  bool   `json:"long,omitzero"`   // with Over: the other nodes have had time to end too
@@ -83,6 +86,15 @@ type Shown struct {
 	Waits     string `json:"waits,omitempty"`    // for whom it waits, or which sites take no part
 	Undecided bool   `json:"undecided,omitzero"` // answers are about to come
 	Progress  string `json:"progress,omitempty"`
+}
+
+// Redact removes what only the run's owner may read. Errors of sites and trainers can quote data.
+func (s *Shown) Redact() {
+	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason follows a parenthesis
+	s.Result, _, _ = strings.Cut(s.Result, " (")
+	if s.State == Failed {
+		s.Result = ""
+	}
 }
 
 // Present is a member as people see it.

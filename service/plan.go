@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"weir/internal/words"
 )
@@ -129,6 +130,14 @@ func (p *planner) ends(r *Run) bool {
 	default:
 		return over > 0
 	}
+	switch t := p.tally(r); {
+	case len(r.Servers) == 0: // see failUnbegun
+		end.Why = cmp.Or(t.describeRefusals(), "its sites have refused it")
+	case end.State == Stopped && r.isRefused(&t):
+		end.State, end.Why = Failed, strings.TrimSuffix(t.describeRefusals()+"; "+end.Why, "; ")
+	case end.State != Failed && len(t.refusing) > 0:
+		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
+	}
 	p.do(Command{Kind: End, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
 	return true
 }
@@ -136,6 +145,14 @@ func (p *planner) ends(r *Run) bool {
 // begin places a run that waits, or says for whom it does.
 func (p *planner) begin(r *Run) {
 	t, servers := p.tally(r), p.working(Server)
+	if !p.hasOwner(r) {
+		p.do(Command{Kind: Stop, Run: Run{Number: r.Number}})
+		return
+	}
+	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= answerWithin {
+		p.failUnbegun(r)
+		return
+	}
 	here := p.here(servers)
 	unheard := slices.ContainsFunc(here, func(name string) bool { return p.Heard[name].At == 0 })
 	p.Undecided[r.Number] = len(here) == 0 || unheard || len(t.silent) > 0 && p.Now-max(r.Submitted, p.Since) < answerWithin
@@ -164,6 +181,18 @@ func (p *planner) begin(r *Run) {
 		p.hold(r.Number, here...)
 	}
 	p.hold(r.Number, t.ready...)
+}
+
+// hasOwner reports whether the key that submitted a run is still a member's.
+func (p *planner) hasOwner(r *Run) bool {
+	m, known := p.Member(r.By)
+	return r.By == "" || known && r.Opens(m)
+}
+
+// failUnbegun fails a queued run. It places the run on no server, which the next plan ends: the
+// servers of 0.2.0 accept End only for a run that has been placed.
+func (p *planner) failUnbegun(r *Run) {
+	p.do(Command{Kind: Place, Run: Run{Number: r.Number, Seats: r.Seats}})
 }
 
 // behind says behind which runs the newest one waits, and is empty if there is room for it.

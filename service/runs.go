@@ -34,6 +34,7 @@ type Run struct {
 	Number    uint64 `json:"run"` // from 1; no two runs ever have the same
 	Name      string `json:"name"`
 	By        string `json:"by"`
+	ByKey     string `json:"by_key,omitempty"` // of a person; empty for a server, and in runs of 0.2.0
 	State     State  `json:"state"`
 	Result    string `json:"result,omitempty"` // of a run that is over: what it reached, or why it failed
 	Submitted int64  `json:"submitted"`
@@ -192,8 +193,11 @@ func (r *Run) Seat(site string) (Seat, bool) {
 	return first(r.Seats, func(s Seat) bool { return s.Site == site })
 }
 
-// Opens reports whether a member may read the run's page, logs and record, and stop it.
-func (r *Run) Opens(m Member) bool { return m.Role == Server || m.Role == Submitter && m.Name == r.By }
+// Opens reports whether a member may read the run's page, logs and record, and stop it. A
+// name can be given to another person, so the key decides.
+func (r *Run) Opens(m Member) bool {
+	return m.Role == Server || m.Role == Submitter && m.Name == r.By && (r.ByKey == "" || r.ByKey == m.Key)
+}
 
 func count[T any](all []T, is func(T) bool) (n int) {
 	for _, each := range all {

@@ -101,7 +101,8 @@ func (w *world) settle() {
 //	server NAME | own NAME | shared NAME CORES     a machine joins
 //	runs NAME N | builds NAME B... | off NAME | on NAME | revoke NAME
 //	submit NAME CLIENTS LEAST [SITE...] | stop RUN
-//	RUN ready|reviewing|no|done|long MACHINE...    machines answer
+//	RUN ready|retries|reviewing|paused|no MACHINE...   sites answer
+//	RUN done|long|stopped|no MACHINE...            servers answer
 //	wait SECONDS | leader                          a new leader has heard nobody yet
 func (w *world) do(line string) error {
 	f := strings.Fields(line)
@@ -142,8 +143,15 @@ func (w *world) do(line string) error {
 	default:
 		for _, name := range f[2:] {
 			a := Answer{Say: Say(f[1]), Key: "key of " + name, Why: "why"}
-			if f[1] == "done" || f[1] == "long" {
+			switch f[1] {
+			case "ready":
+				a.Why = ""
+			case "retries":
+				a.Say = Ready
+			case "done", "long":
 				a = Answer{Say: Over, State: Done, Why: "20 versions", Long: f[1] == "long"}
+			case "stopped":
+				a = Answer{Say: Over, State: Stopped, Why: "after version 7"}
 			}
 			w.machines[name].Answers[uint64(number(0))] = a
 		}

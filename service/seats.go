@@ -24,6 +24,11 @@ func (r *Run) covered(sites []string) (n int) {
 	return n + shared
 }
 
+// isRefused reports whether so many sites say no that the others do not have enough clients.
+func (r *Run) isRefused(t *tally) bool {
+	return len(t.refusing) > 0 && r.covered(slices.Concat(t.ready, t.reviewing, t.paused, t.silent, t.away)) < r.Least
+}
+
 // seat returns the seats with which a run begins.
 func (p *planner) seat(r *Run, ready []string) []Seat {
 	seats := slices.Clone(r.Seats)
@@ -71,14 +76,14 @@ func (p *planner) deal(seats []Seat, clients []Span, sites []string) bool {
 }
 
 // reseat lets late sites into a run, takes those out that refuse, and moves the clients of absent
-// ones. It fails a run that too many sites refuse.
+// ones. It stops a run that too many sites refuse: its nodes then write the model, and it fails.
 func (p *planner) reseat(r *Run) {
 	if len(r.Seats) == 0 {
 		return
 	}
 	t := p.tally(r)
-	if r.covered(slices.Concat(t.ready, t.reviewing, t.silent, t.away)) < r.Least {
-		p.do(Command{Kind: End, Run: Run{Number: r.Number, State: Failed, Result: (&tally{refusing: t.refusing, why: t.why}).String()}})
+	if r.isRefused(&t) {
+		p.do(Command{Kind: Stop, Run: Run{Number: r.Number}})
 		return
 	}
 	seats := slices.Clone(r.Seats)
@@ -101,7 +106,7 @@ func (p *planner) reseat(r *Run) {
 	if !reflect.DeepEqual(seats, r.Seats) {
 		p.do(Command{Kind: Deal, Run: Run{Number: r.Number, Seats: seats}})
 	}
-	working := count(seats, func(s Seat) bool { return s.Key != "" && !p.Away(s.Site) })
+	working := count(seats, func(s Seat) bool { return s.Key != "" && !p.Away(s.Site) }) - len(t.retrying)
 	p.Waits[r.Number] = fmt.Sprintf("%d of %s", working, words.Count(len(seats), "site"))
 	if absent := t.String(); absent != "" {
 		p.Waits[r.Number] += ": " + absent

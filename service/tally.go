@@ -12,8 +12,9 @@ import (
 // tally has the sites of a run by what they say.
 type tally struct {
 	ready, reviewing, silent, away []string
-	refusing                       []string
-	why                            string // of the first that refuses
+	refusing, paused               []string
+	retrying                       []string // those of ready whose worker has failed, and is started again
+	why, retryReason               string   // of the first that refuses, and of the first that retries
 	of                             int
 }
 
@@ -34,6 +35,11 @@ func (p *planner) tally(r *Run) (t tally) {
 		switch a.Say {
 		case Ready:
 			t.ready = append(t.ready, s.Site)
+			if a.Why != "" && s.Key != "" {
+				t.retrying, t.retryReason = append(t.retrying, s.Site), cmp.Or(t.retryReason, a.Why)
+			}
+		case Paused:
+			t.paused = append(t.paused, s.Site)
 		case Reviewing:
 			t.reviewing = append(t.reviewing, s.Site)
 		case No:
@@ -57,10 +63,15 @@ func (t *tally) String() string {
 	}
 	say(t.reviewing, "reviews a new program", "review a new program")
 	say(t.silent, "fetches the files", "fetch the files")
+	say(t.paused, "has an invalid site.yaml", "have an invalid site.yaml")
 	say(t.away, "is away", "are away")
+	say(t.retrying, "restarts its worker ("+t.retryReason+")", "restart their workers (the first: "+t.retryReason+")")
 	say(t.refusing, "says no ("+t.why+")", "say no (the first: "+t.why+")")
 	return strings.Join(parts, "; ")
 }
+
+// describeRefusals names the sites that say no, with the reason of the first.
+func (t *tally) describeRefusals() string { return (&tally{refusing: t.refusing, why: t.why}).String() }
 
 // lacks says how many sites are ready, and what would let the run begin with them.
 func (r *Run) lacks(t *tally) string {

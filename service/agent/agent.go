@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +45,7 @@ type agent struct {
 	me      string
 	site    Site
 	text    []byte // of the site's file, as it was read last
+	invalid bool   // that text is; site has the last valid rules
 	keeper  *keeper.Keeper
 	offers  map[uint64]*offer
 	logs    *logs
@@ -88,13 +90,14 @@ func Run(ctx context.Context, c Config) (err error) {
 	return err
 }
 
-// reread reads the site's file if it has changed. One with a fault changes nothing.
+// reread reads the site's file if it has changed. After an invalid one the last valid rules stay,
+// for the runs that the site already works on.
 func (a *agent) reread() error {
 	text, err := config.ReadFile(filepath.Join(a.Dir, SiteFile))
 	if a.text != nil && bytes.Equal(text, a.text) {
 		return nil
 	}
-	a.text = append([]byte{}, text...)
+	a.text, a.invalid = append([]byte{}, text...), true
 	if err != nil {
 		return err
 	}
@@ -105,7 +108,7 @@ func (a *agent) reread() error {
 	if err != nil {
 		return err
 	}
-	a.site = site
+	a.site, a.invalid = site, false
 	for _, o := range a.offers {
 		o.judged, o.failure = false, nil
 	}
@@ -115,7 +118,7 @@ func (a *agent) reread() error {
 func (a *agent) tend(ctx context.Context, v *service.View) service.Report {
 	a.ready.Do(a.Ready)
 	if err := a.reread(); err != nil {
-		a.Log.Error("the rules of before stay in force", zap.Error(err))
+		a.Log.Error("invalid site.yaml: no new run starts here; for running ones the rules of before stay in force", zap.Error(err))
 	}
 	a.collect()
 	report := service.Report{
@@ -129,8 +132,10 @@ func (a *agent) tend(ctx context.Context, v *service.View) service.Report {
 		o := a.offers[r.Number]
 		answer := a.answer(ctx, v, &r, o)
 		if seat, _ := r.Seat(a.me); answer.Say == service.Ready && r.State.Works() && seat.Key == answer.Key {
-			o.failure = a.work(v, &r, o)
-			wanted[r.Number] = o.failure == nil
+			if time.Now().After(o.restartAt) {
+				a.noteResult(r.Number, o, a.work(v, &r, o))
+				wanted[r.Number] = o.failure == nil && o.restartAt.IsZero()
+			}
 		} else if r.State.Works() {
 			o.late = time.Now()
 		}
@@ -152,6 +157,42 @@ func (a *agent) tend(ctx context.Context, v *service.View) service.Report {
 	return report
 }
 
+// Delays of the restart of a worker that has trained and then failed.
+const (
+	minRestartDelay = 2 * time.Second
+	maxRestartDelay = time.Minute
+)
+
+// noteResult records whether a run's worker could be kept. The failure of a worker that has trained
+// in this run may pass, as when the data come late after a reboot: the site counts as away, and the
+// worker is started again. Any other failure is final until the site's rules change.
+func (a *agent) noteResult(run uint64, o *offer, err error) {
+	o.restartAt = time.Time{}
+	switch {
+	case err == nil:
+		if time.Since(o.restartedAt) > maxRestartDelay {
+			o.restartCause, o.restartDelay = nil, 0
+		} else if a.trainedSince(run, o.restartedAt) {
+			o.restartCause = nil
+		}
+	case errors.Is(err, errAssignment) || !a.trainedSince(run, time.Time{}):
+		o.failure = err
+	default:
+		o.restartDelay = min(max(minRestartDelay, 2*o.restartDelay), maxRestartDelay)
+		o.restartCause, o.restartAt = err, time.Now().Add(o.restartDelay)
+		o.restartedAt = o.restartAt
+	}
+}
+
+// trainedSince reports whether the worker of a run has saved a client's round after a time.
+func (a *agent) trainedSince(run uint64, since time.Time) bool {
+	files, _ := fs.Glob(os.DirFS(filepath.Join(keeper.Folder(a.Dir, run), member.State)), "client-*.state") //nolint:errcheck // a valid pattern
+	return slices.ContainsFunc(files, func(name string) bool {
+		info, err := os.Stat(filepath.Join(keeper.Folder(a.Dir, run), member.State, name))
+		return err == nil && info.ModTime().After(since)
+	})
+}
+
 // tell logs an answer that is new.
 func (a *agent) tell(r *service.Run, o *offer, answer service.Answer) {
 	if answer == o.told {
@@ -165,7 +206,11 @@ func (a *agent) tell(r *service.Run, o *offer, answer service.Answer) {
 	case service.No:
 		log.Warn("this site says no to a run", zap.String("why", answer.Why), zap.NamedError("worker", o.failure))
 	case service.Ready:
-		log.Info("this site is ready for a run")
+		if o.restartCause != nil {
+			log.Warn("the worker of a run has failed; starting it again", zap.Error(o.restartCause))
+		} else {
+			log.Info("this site is ready for a run")
+		}
 	}
 }
 
@@ -197,17 +242,20 @@ func (a *agent) work(v *service.View, r *service.Run, o *offer) error {
 	return p.Keep(o.job)
 }
 
+// errAssignment is wrapped by the error for clients that a site must not host.
+var errAssignment = errors.New("the service's assignment is invalid")
+
 // fits checks the numbers that a site takes from a server.
 func fits(seat service.Seat, r *service.Run, clients int, own bool) error {
 	n := 0
 	for _, span := range seat.Clients {
 		if span.First < 0 || span.Count < 1 || span.First >= clients || span.Count > clients-span.First {
-			return errors.New("the service names clients that the run does not have")
+			return fmt.Errorf("%w: it names clients that the run does not have", errAssignment)
 		}
 		n += span.Count
 	}
 	if r.Clients != clients || n > clients || own && n != 1 {
-		return errors.New("the service gives this site other clients than it hosts")
+		return fmt.Errorf("%w: it gives this site other clients than it hosts", errAssignment)
 	}
 	return nil
 }

@@ -42,6 +42,11 @@ type offer struct {
 	revision uint64 // of the view that the job was made for
 	failure  error  // of its worker, which is tried again when the site's rules change
 	told     service.Answer
+
+	restartCause error         // why a worker that had trained has failed; nil once it trains again
+	restartDelay time.Duration // doubles with each such failure
+	restartAt    time.Time     // when it is started again; zero unless it waits for that
+	restartedAt  time.Time     // the same of its last restart
 }
 
 // answer returns what the site says to a run. It says nothing before it has the files.
@@ -80,6 +85,12 @@ func (a *agent) answer(ctx context.Context, v *service.View, r *service.Run, o *
 		return no(errors.New("its worker fails; the site keeps the reason"))
 	case o.failure != nil:
 		return no(o.failure)
+	case a.invalid && seat.Key != o.key: // the intended rules may be stricter than the last valid ones
+		return service.Answer{Say: service.Paused}
+	case o.restartCause != nil && a.site.Logs == "none":
+		return service.Answer{Say: service.Ready, Key: o.key, Why: "the site keeps the reason"}
+	case o.restartCause != nil:
+		return service.Answer{Say: service.Ready, Key: o.key, Why: o.restartCause.Error()}
 	}
 	return service.Answer{Say: service.Ready, Key: o.key}
 }

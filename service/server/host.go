@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/words"
 	"weir/keys"
 	"weir/protocol"
 	"weir/record"
@@ -130,6 +131,9 @@ func (h *host) node(ctx context.Context, v *service.View, r *service.Run, p *kee
 	if own.ended.IsZero() {
 		if s, ended, _ := record.ReadSummary(filepath.Join(p.Dir, recordFolder)); ended {
 			own.end, own.ended = endOf(&s), time.Now()
+			if own.end.State != service.Failed && s.Versions > 0 {
+				own.end.Why += describeAbsentSites(r, &s)
+			}
 		} else if r.State == service.Stopping && h.deaf(ctx, r, p) {
 			if p.End() {
 				return service.Answer{Say: service.Over, State: service.Stopped, Long: true}, nil
@@ -162,6 +166,26 @@ func endOf(s *record.Summary) service.Answer {
 		return service.Answer{Say: service.Over, State: service.Stopped, Why: fmt.Sprint("after version ", s.Versions)}
 	}
 	return service.Answer{Say: service.Over, State: service.Done, Why: fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy)}
+}
+
+// describeAbsentSites names the sites that had clients in a run and have no share in its model. It
+// is empty if there is none.
+func describeAbsentSites(r *service.Run, s *record.Summary) string {
+	shares := s.Bias.Share
+	if len(shares) == 0 { // a summary has none for very many clients
+		return ""
+	}
+	var absent []string
+	for _, seat := range r.Seats {
+		ids := seat.IDs()
+		if len(ids) > 0 && !slices.ContainsFunc(ids, func(id uint32) bool { return int(id) < len(shares) && shares[id] > 0 }) {
+			absent = append(absent, seat.Site)
+		}
+	}
+	if absent == nil {
+		return ""
+	}
+	return fmt.Sprintf("; %d of %s, without %s", len(r.Seats)-len(absent), words.Count(len(r.Seats), "site"), words.Some(absent))
 }
 
 // job describes the node of a run.
@@ -219,13 +243,18 @@ func (h *host) deaf(ctx context.Context, r *service.Run, p *keeper.Process) bool
 	return waited > finishWithin || waited > orderWithin && !own.ordered.Load()
 }
 
-// tidy removes what only the node of a run needed. The record and the logs stay.
+// tidy removes what only the node of a run needed. The record and the logs stay. Without a summary
+// the node has not written the final model, so its log and snapshots stay too.
 func (h *host) tidy(run uint64) {
 	if h.local {
 		return
 	}
 	dir := keeper.Folder(h.Dir, run)
-	for _, name := range []string{member.KeysFolder, operatorFolder, member.State + "/raft", member.State + "/snapshots"} {
+	unneeded := []string{member.KeysFolder, operatorFolder}
+	if _, ended, err := record.ReadSummary(filepath.Join(dir, recordFolder)); ended && err == nil {
+		unneeded = append(unneeded, member.State+"/raft", member.State+"/snapshots")
+	}
+	for _, name := range unneeded {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			h.Log.Warn("cannot tidy the folder of a run", zap.Error(err))
 		}

@@ -48,6 +48,9 @@ func (s *server) admit(c *call) (any, error) {
 		return nil, errors.New("the connection must show the new member's key")
 	}
 	m := service.Member{Name: a.Name, Role: a.Role, Key: keys.Fingerprint(shown[0]), Cert: shown[0].Raw}
+	if err := c.list.CheckKey(m.Key); err != nil {
+		return nil, err
+	}
 	if a.Role == service.Server {
 		m.Host, m.Port, m.Ports = a.Host, a.Port, a.Ports
 		if err := (config.Cluster{Nodes: []config.Node{member.NodeOf(m, service.Slots)}}).Validate(); err != nil {

@@ -34,6 +34,9 @@ func (s *server) submit(c *call) (any, error) {
 		return nil, refusal{http.StatusGone, err} // it is to be sent again
 	}
 	r := service.Run{By: c.from.Name, Bundle: asked.Bundle, Size: size, Signer: c.from.Cert, Signature: asked.Signature}
+	if c.from.Role == service.Submitter {
+		r.ByKey = c.from.Key
+	}
 	if r.Seats, err = c.list.Seats(asked.Sites); err != nil {
 		return nil, err
 	}
@@ -85,10 +88,15 @@ func (s *server) confirmed() (service.List, service.Plan, error) {
 	return s.decide()
 }
 
-func shown(r service.Run, plan *service.Plan) service.Shown {
+// shown returns a run as a member may see it.
+func shown(r service.Run, plan *service.Plan, reader service.Member) service.Shown {
 	r.Signer, r.Signature, r.Seats = nil, nil, nil
 	begins := r.State == service.Queued && plan.Waits[r.Number] == ""
-	return service.Shown{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
+	s := service.Shown{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
+	if !r.Opens(reader) {
+		s.Redact()
+	}
+	return s
 }
 
 func (s *server) run(c *call) (any, error) {
@@ -101,7 +109,7 @@ func (s *server) run(c *call) (any, error) {
 	if err != nil {
 		return nil, service.ErrUnknown // and no other server knows better
 	}
-	return shown(r, &plan), nil
+	return shown(r, &plan, c.from), nil
 }
 
 // progressWithin is the time that nodes have to say how far their runs are.
@@ -117,7 +125,7 @@ func (s *server) runs(c *call) (any, error) {
 	all := make([]service.Shown, len(list.Runs))
 	var asking sync.WaitGroup
 	for i, r := range list.Runs {
-		all[i] = shown(r, &plan)
+		all[i] = shown(r, &plan, c.from)
 		if r.State == service.Running {
 			asking.Go(func() { all[i].Progress = s.progress(ctx, &r) })
 		}

@@ -104,13 +104,18 @@ func (s *server) pageAddress(c *call) (any, error) {
 	return fmt.Sprintf("%s/runs/%s/page/%s/", member.URL(s.me), run, s.pass(run, c.from, time.Now().Add(passLife).Unix())), nil
 }
 
-func (s *server) page(c *call) (any, error) {
-	shown := c.PathValue("pass")
+// checkPass returns the member for whom a pass was made, and whether it opens a run's page now.
+func (s *server) checkPass(list *service.List, run, shown string, now time.Time) (m service.Member, valid bool) {
 	name, rest, _ := strings.Cut(shown, ".")
 	ends, _, _ := strings.Cut(rest, ".")
 	until, _ := strconv.ParseInt(ends, 10, 64) //nolint:errcheck // then it has ended
-	c.from, _ = c.list.Member(name)
-	if until < time.Now().Unix() || subtle.ConstantTimeCompare([]byte(shown), []byte(s.pass(c.PathValue("run"), c.from, until))) != 1 {
+	m, _ = list.Member(name)
+	return m, until >= now.Unix() && subtle.ConstantTimeCompare([]byte(shown), []byte(s.pass(run, m, until))) == 1
+}
+
+func (s *server) page(c *call) (any, error) {
+	var valid bool
+	if c.from, valid = s.checkPass(c.list, c.PathValue("run"), c.PathValue("pass"), time.Now()); !valid {
 		return nil, refusal{http.StatusForbidden, errors.New("this address is not valid any more: weir status prints a new one")}
 	}
 	return s.live(c)

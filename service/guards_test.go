@@ -1,0 +1,65 @@
+package service
+
+import (
+	"strings"
+	"testing"
+)
+
+func admitPerson(w *world, name, key string) Member {
+	m, i := Member{Name: name, Role: Submitter, Key: key}, Invitation{Name: name, Role: Submitter, Secret: "s", Until: w.scene.Now}
+	w.must(Command{Kind: Invite, Invitation: i})
+	w.must(Command{Kind: Admit, Member: m, Invitation: i})
+	return m
+}
+
+func TestRevokedAndReplacedKeysStayOut(t *testing.T) {
+	w := newWorld("team")
+	admitPerson(w, "ada", "replaced")
+	admitPerson(w, "ada", "revoked")
+	w.must(Command{Kind: Revoke, Name: "ada"})
+	admitPerson(w, "ada", "present")
+	for key, refused := range map[string]bool{"replaced": true, "revoked": true, "present": false, "new": false} {
+		if err := w.CheckKey(key); (err != nil) != refused {
+			t.Errorf("the key %q: %v", key, err)
+		}
+	}
+}
+
+func TestRunsBelongToKeys(t *testing.T) {
+	w := newWorld("team")
+	if err := w.do("own a"); err != nil {
+		t.Fatal(err)
+	}
+	ada := admitPerson(w, "ada", "first")
+	w.must(Command{Kind: Submit, Run: Run{By: "ada", ByKey: ada.Key, Clients: 1, Least: 1, Seats: []Seat{{Site: "a", Own: true}}}})
+	if w.settle(); w.Runs[0].State != Queued || !w.Runs[0].Opens(ada) {
+		t.Fatalf("before the revocation: %+v", w.Runs[0])
+	}
+	w.must(Command{Kind: Revoke, Name: "ada"})
+	namesake := admitPerson(w, "ada", "second")
+	if w.settle(); w.Runs[0].State != Stopped {
+		t.Errorf("the queued run of a revoked person is %s", w.Runs[0].State)
+	}
+	if w.Runs[0].Opens(namesake) {
+		t.Error("another person with the same name opens the run")
+	}
+}
+
+func TestOthersReadNoErrorOfASite(t *testing.T) {
+	const cell = "record 4711"
+	refusing := tally{refusing: []string{"a"}, why: cell}
+	several := tally{refusing: []string{"a", "b"}, why: cell}
+	retrying := tally{retrying: []string{"a"}, retryReason: cell}
+	for _, s := range []Shown{
+		{Run: Run{State: Queued}, Waits: refusing.String()},
+		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + several.String()},
+		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + retrying.String()},
+		{Run: Run{State: Done, Result: "5 versions; " + refusing.String()}},
+		{Run: Run{State: Failed, Result: "client 0: ValueError: " + cell}},
+	} {
+		before := s.Waits + s.Result
+		if s.Redact(); !strings.Contains(before, cell) || strings.Contains(s.Waits+s.Result, cell) {
+			t.Errorf("%q becomes %q", before, s.Waits+s.Result)
+		}
+	}
+}
