@@ -15,6 +15,7 @@ import (
 
 	"weir/config"
 	"weir/config/advice"
+	"weir/internal/suite"
 	"weir/record"
 )
 
@@ -167,7 +168,11 @@ var advisedSet = regexp.MustCompile(`\b[a-z]+\.[a-z_]+=[\w.]+`)
 // Whoever follows advice gets a run with a tenth less of the trouble, at least. Alarms of a cluster
 // are followed in the simulator.
 func TestAdviceHelps(t *testing.T) {
-	for _, h := range hints {
+	t.Parallel()
+	for i, h := range hints {
+		if !suite.Runs(t, i%5 == 0) {
+			continue
+		}
 		t.Run(h.says, func(t *testing.T) {
 			t.Parallel()
 			if h.file == "" {
@@ -196,6 +201,11 @@ func TestAdviceHelps(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAdviceHelps_Long(t *testing.T) {
+	suite.Long(t)
+	TestAdviceHelps(t)
 }
 
 // followNext runs the command that a run has named as the next one.

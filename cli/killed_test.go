@@ -43,7 +43,8 @@ func write(t *testing.T, path, text string) {
 // until waits for a condition; only a process that will never bring it about takes as long as this.
 func until(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for began := time.Now(); !is(); time.Sleep(5 * time.Millisecond) {
+	// The interval grows, since many conditions start a process: polling must not starve the test.
+	for began := time.Now(); !is(); time.Sleep(min(5*time.Millisecond+time.Since(began)/10, 200*time.Millisecond)) {
 		if time.Since(began) > 2*time.Minute {
 			t.Fatalf("%s: never", what)
 		}

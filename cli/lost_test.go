@@ -16,6 +16,7 @@ import (
 // and the leader dies, before, meanwhile or later. Nothing may be lost that a worker was told is
 // committed. WEIR_TRIALS=20 is the whole of it; without, one trial of each kind.
 func TestLostFolders(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: starts clusters")
 	}

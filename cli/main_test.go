@@ -35,6 +35,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts drives the real binary; each file of testdata is one story.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	configs, err := filepath.Abs("../configs")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // reader is a kind of file that people write, and the command that reads it.
@@ -189,7 +191,7 @@ func laughs(out io.Writer) {
 func TestReadersRefuseExcess(t *testing.T) {
 	binary, dir := weir(t)
 	for _, r := range readers {
-		if r.open == "" {
+		if r.open == "" || !suite.Runs(t, r.name == "config") {
 			continue
 		}
 		for name, write := range excess {
@@ -208,6 +210,11 @@ func TestReadersRefuseExcess(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestReadersRefuseExcess_Long(t *testing.T) {
+	suite.Long(t)
+	TestReadersRefuseExcess(t)
 }
 
 // Games, drawn channels and built-in models have limits, too.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"weir/internal/suite"
 	"weir/record"
 	"weir/service"
 )
@@ -32,19 +33,19 @@ const anyOfAda = "{from: [ADA], programs: any, data: shared, runs: 2}"
 // WEIR_SERVICE_KILLS sets another number of kills, and WEIR_SEED another order.
 func TestAServiceOutlivesKills(t *testing.T) {
 	t.Parallel()
-	t.Run("local", func(t *testing.T) {
-		t.Parallel()
-		m := newTeam(t)
-		m.start("ada", "serve", "--runs", "2")
-		m.hears("ada", "2 runs at a time")
-		m.kills("local:", [][]string{nil, nil, nil, {"--sim", "--set", "stop.versions=3000"}})
-	})
-	t.Run("team", func(t *testing.T) {
-		t.Parallel()
-		m := newTeam(t).found(3)
-		m.join(anyOfAda, "a", "b")
-		m.kills("team:", [][]string{{"--set", "stop.versions=300"}})
-	})
+	m := newTeam(t)
+	m.start("ada", "serve", "--runs", "2")
+	m.hears("ada", "2 runs at a time")
+	m.kills("local:", [][]string{nil, nil, nil, {"--sim", "--set", "stop.versions=3000"}})
+}
+
+// The same holds for a service of three servers and two sites.
+func TestAServiceOutlivesKills_Long(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	m := newTeam(t).found(3)
+	m.join(anyOfAda, "a", "b")
+	m.kills("team:", [][]string{{"--set", "stop.versions=300"}})
 }
 
 // kills keeps three runs in the queue, each with one of the flags, and kills processes at random.
@@ -199,7 +200,8 @@ func memoryOf(pid int, name string) int {
 }
 
 // The largest bundle goes from disk to disk.
-func TestALargeBundleNeedsLittleMemory(t *testing.T) {
+func TestALargeBundleNeedsLittleMemory_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(3)
 	m.join("data: shared", "a")
@@ -238,7 +240,8 @@ func longestGap(t *testing.T, dir string) (longest float64) {
 
 // Every machine gets another build under a run, which keeps its processes and its build. The next
 // run takes the new one. WEIR_SECONDS sets the time between two machines.
-func TestUpgradeUnderARun(t *testing.T) {
+func TestUpgradeUnderARun_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	m.apart = true

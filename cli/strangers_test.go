@@ -165,6 +165,7 @@ func said(conn *nats.Conn, did error) error {
 // another run's, too few rights, or keys that were revoked meanwhile. docs/security.md shows the
 // table; go test ./cli -run Strangers -update writes it.
 func TestStrangers(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: starts a cluster")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/internal/suite"
 	"weir/problem/learn"
 	"weir/problem/learn/network"
 )
@@ -97,7 +98,7 @@ func TestSetOnAWrittenConfig(t *testing.T) {
 			t.Errorf("%s: read again: %v\n%s", file, err, cmp.Diff(string(c.Written()), string(again.Written())))
 		}
 		for j, set := range sets {
-			if testing.Short() && (i+j)%7 != 0 {
+			if !suite.Runs(t, (i+j)%7 == 0) {
 				continue
 			}
 			want, wrong := Load(file, []string{set})
@@ -112,6 +113,11 @@ func TestSetOnAWrittenConfig(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSetOnAWrittenConfig_Long(t *testing.T) {
+	suite.Long(t)
+	TestSetOnAWrittenConfig(t)
 }
 
 // A value that somebody changes in a written config counts, whatever its mark says.

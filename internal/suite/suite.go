@@ -25,6 +25,13 @@ func Long(t *testing.T) {
 	}
 }
 
+// Runs divides the cases of a matrix between TestX and a TestX_Long that calls it. It reports
+// whether t runs a case: TestX runs the quick ones, and TestX_Long all others.
+func Runs(t *testing.T, quick bool) bool {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	return quick != strings.HasSuffix(name, "_Long")
+}
+
 // Data returns the folder WEIR_DATA, and skips the test unless the named data set is there. The
 // test's name must end in _Data; a benchmark's need not.
 func Data(tb testing.TB, set string) string {
