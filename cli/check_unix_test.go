@@ -26,7 +26,7 @@ func playChecked() {
 			x[2] = rand.Float32() + 1
 		}
 	}
-	p.Work = func(_ player.Message, state []byte, x []float32) (player.Message, []byte) {
+	p.Work = func(m player.Message, state []byte, x []float32) (player.Message, []byte) {
 		rounds++
 		step := map[string]float64{"unseeded": rand.Float64(), "counts": float64(rounds), "diverges": math.NaN(), "idle": 0}
 		if s, faulty := step[fault]; faulty {
@@ -37,10 +37,19 @@ func playChecked() {
 		switch fault {
 		case "forgets":
 			state = fmt.Append(nil, rounds)
+		case "late":
+			if m["version"].(float64) >= 3 {
+				p.Say(player.Message{"op": "failed", "slot": -1, "error": "head.bias has changed"})
+			}
+		case "warns":
+			return player.Message{"warning": fmt.Sprint("weight is rounded in round ", rounds)}, state
 		case "reports":
 			return player.Message{"steps": rounds}, state
 		}
 		return nil, state
+	}
+	if fault == "hides" {
+		p.Evaluate = func([]float32) player.Message { return player.Message{"loss": rounds} }
 	}
 	p.Play()
 }

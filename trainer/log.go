@@ -91,12 +91,15 @@ func (l *log) tail() string {
 // says why the trainer cannot run.
 const reasonPrefix = "weir cannot run this trainer: "
 
+// maxLine is the length in bytes up to which a program's reason or warning is shown.
+const maxLine = 400
+
 // findReason returns the text after reasonPrefix in the end of the output, or an empty string.
 func (l *log) findReason() string {
 	for _, line := range l.readLines(64 << 10) {
 		if _, reason, found := strings.Cut(line, reasonPrefix); found {
 			reason, _, _ = strings.Cut(reason, reasonPrefix) // several children write at once
-			return clean([]byte(reason[:min(len(reason), 400)]))
+			return clean([]byte(reason[:min(len(reason), maxLine)]))
 		}
 	}
 	return ""

@@ -49,6 +49,7 @@ type answer struct {
 	ESS     float64            `json:"ess"`
 	State   int64              `json:"state"` // bytes that follow the message
 	Metrics map[string]float64 `json:"metrics"`
+	Warning string             `json:"warning"` // for the person who runs the program
 	complaint
 
 	state []byte

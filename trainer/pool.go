@@ -3,8 +3,10 @@ package trainer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +30,7 @@ type pool struct {
 	description *problem.Description
 	median      time.Duration  // of rounds; see learn
 	crashes     map[string]int // by the work that was asked for, before any of it was done; -1 after that
+	relayed     []string       // first words of the program's own warnings
 	fatal       error          // no more requests
 }
 
@@ -296,5 +299,24 @@ func (p *pool) inVain(op string) bool {
 func (p *pool) warn(kind, format string, args ...any) {
 	if _, told := p.told.LoadOrStore(kind, true); !told && p.config.Warn != nil {
 		p.config.Warn(fmt.Errorf(format, args...))
+	}
+}
+
+// maxRelayed is the number of a program's own warnings that a person is told.
+const maxRelayed = 8
+
+// relay tells a person of a program's warning, once for each first word: that names the subject, and
+// every process has the same to say of it.
+func (p *pool) relay(warning string) {
+	warning = clean([]byte(warning[:min(len(warning), maxLine)]))
+	subject, _, _ := strings.Cut(warning, " ")
+	p.mu.Lock()
+	tell := len(p.relayed) < maxRelayed && !slices.Contains(p.relayed, subject)
+	if tell {
+		p.relayed = append(p.relayed, subject)
+	}
+	p.mu.Unlock()
+	if tell && p.config.Warn != nil {
+		p.config.Warn(errors.New(warning))
 	}
 }

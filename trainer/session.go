@@ -296,6 +296,9 @@ func (s *session) listen(in *bufio.Reader) error {
 				return err
 			}
 		}
+		if a.Warning != "" {
+			s.pool.relay(a.Warning)
+		}
 		s.pool.deliver(s, a)
 	}
 }
