@@ -61,6 +61,13 @@ def test_clients_agree(sim, tmp_path):
         assert f"client {client} has made 20 steps" in log
 
 
+def test_clients_evaluate(sim, tmp_path):
+    ended = sim("evaluate.by=clients", "stop.versions=2")
+    assert ended.returncode == 0, ended.stderr
+    loss = weir.read(tmp_path / "run").versions()["loss"]
+    assert len(loss) == 3 and np.allclose(loss[1:] / loss[:-1], 0.8**8)
+
+
 def test_pipeline(sim, tmp_path):
     ended = sim("local.pipeline=1", "problem.args={every: 2}")
     assert ended.returncode == 0, ended.stderr
@@ -90,12 +97,21 @@ SETTINGS = {
     "hf accumulates": 64,
     "hf logs every step": 16,
     "hf own loss": 16,
+    "hf finds its batch size": 12,
     "lightning as it is": 16,
+    "lightning with two optimisers": 32,
     "lightning accumulates": 64,
     "lightning in mixed precision": 16,
     "lightning by hand": 16,
 }
-QUICK = {"hf as it is", "hf accumulates", "lightning accumulates", "lightning in mixed precision"}
+QUICK = {
+    "hf finds its batch size",
+    "lightning with two optimisers",
+    "hf as it is",
+    "hf accumulates",
+    "lightning accumulates",
+    "lightning in mixed precision",
+}
 
 
 @pytest.mark.parametrize("setting", SETTINGS)

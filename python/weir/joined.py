@@ -83,9 +83,9 @@ class Joined:
         `samples` is the size of this client's data set, which is its weight. Without it, all
         clients count the same.
 
-        weir calls `evaluate` between rounds, with the version to measure in `model`. `metrics`
-        says what it returns, as in `Trainer`; by default a loss. `statistics` names frozen
-        parameters that are averaged too, as in `Trainer`.
+        weir calls `evaluate` between rounds, with the version to measure in `model`: in one
+        client's process, or with `evaluate.by: clients` in all. `metrics` says what it returns, as
+        in `Trainer`; by default a loss. `statistics` names frozen parameters that are averaged too.
 
         With several optimisers, as in a GAN, attach a module that holds all networks, and any of
         the optimisers or a list of them: the first one's steps count, and the exchange follows the
@@ -113,7 +113,7 @@ class Joined:
             raise ValueError("a round has no length: set local.steps in the config, or every")
         if isinstance(model, torch.nn.parallel.DistributedDataParallel):
             self._refuse_processes(model.process_group.size())
-        self._model, self._evaluate = model, evaluate
+        self._model, self._evaluate, self._weight = model, evaluate, samples or 1
         self._metrics = (metrics or {"loss": "down"}) if evaluate else {}
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
         self._module = Module(
@@ -208,6 +208,10 @@ class Joined:
                 self._wire.send(op="started", slot=slot)
             elif op == "evaluate":
                 self._wire.send(op="measured", slot=slot, metrics=self._measure(slot))
+            elif op == "validate":
+                self._wire.send(
+                    op="validated", slot=slot, metrics=self._measure(slot), samples=self._weight
+                )
             elif op == "work":
                 self._module.load(self._slots[slot])
                 seed_everything(int(message["seed"]))
@@ -217,6 +221,9 @@ class Joined:
                 self._every = self._own or message.get("steps") or self._every
                 self._clear()
                 return
+            else:
+                self._slot = slot
+                raise ValueError(f"weir sent {op!r}: this package is older than the program weir")
 
     def _measure(self, slot: int) -> dict[str, float | None]:
         """Returns the metrics of the model, which keeps its modes. Work loads all else anew."""

@@ -15,6 +15,8 @@ class Distance(torch.nn.Module):
         self.x = torch.nn.Parameter(torch.zeros(2))
 
     def forward(self, target):
+        if setting == "hf finds its batch size" and len(target) == 4:
+            raise RuntimeError("CUDA out of memory.")
         return {"loss": (self.x - target).square().sum(1).mean()}
 
 
@@ -31,6 +33,7 @@ def train_with_transformers():
         max_steps=1000,
         learning_rate=0.0,
         per_device_train_batch_size=4,
+        auto_find_batch_size=setting == "hf finds its batch size",
         save_strategy="no",
         report_to=[],
         use_cpu=True,
@@ -68,6 +71,24 @@ def train_with_lightning():
         def configure_optimizers(self):
             return torch.optim.SGD(self.parameters(), lr=0.0)
 
+    class Pair(lightning.LightningModule):
+        """Makes the second optimiser's graph before the first one's step, as a GAN does."""
+
+        def __init__(self):
+            super().__init__()
+            self.a, self.b = (torch.nn.Parameter(torch.ones(())) for _ in range(2))
+            self.automatic_optimization = False
+
+        def training_step(self, batch, _):
+            losses = [8 * self.a.square(), 8 * self.b.square()]
+            for optimizer, loss in zip(self.optimizers(), losses, strict=True):
+                self.manual_backward(loss)
+                optimizer.step()
+
+        def configure_optimizers(self):
+            return [torch.optim.SGD([p], lr=0.0) for p in (self.a, self.b)]
+
+    model = Pair() if setting == "lightning with two optimisers" else Model()
     mixed = MixedPrecision("16-mixed", "cpu", torch.amp.GradScaler("cpu"))
     lightning.Trainer(
         max_steps=1000,
@@ -78,7 +99,7 @@ def train_with_lightning():
         accumulate_grad_batches=4 if setting == "lightning accumulates" else 1,
         plugins=[mixed] if setting == "lightning in mixed precision" else [],
         callbacks=[weir.lightning.Callback(run)],
-    ).fit(Model(), torch.utils.data.DataLoader(data, 4))
+    ).fit(model, torch.utils.data.DataLoader(data, 4))
 
 
 train_with_transformers() if setting.startswith("hf") else train_with_lightning()
