@@ -93,7 +93,9 @@ class Process:
         for _ in range(rounds):
             slot = self.version % 2
             self.vectors[slot], self.vectors[1 - slot] = self.x, 7
-            round = weir.Round(self.version % 3, self.version + 1, self.version, 1, 1, {})
+            round = weir.Round(
+                self.version % 3, self.version + 1, self.version, self.version, 1, {}
+            )
             self.version += 1
             self.report, _ = self.worker.work(self.slots[slot], round, bytearray())
             assert (self.vectors[1 - slot] == 7).all(), "it wrote into a slot that is weir's"
@@ -188,7 +190,6 @@ def untie(model):
 
 REFUSED = {
     "unfreezes": (lambda m: m[1].requires_grad_(True), r"1\.weight has changed.*frozen"),
-    "writes through data": (lambda m: m[1].bias.data.add_(1), r"1\.bias has changed"),
     "assigns data": (lambda m: setattr(m[1].bias, "data", m[1].bias + 1), r"1\.bias has changed"),
     "another layer": (
         lambda m: m.__setitem__(1, copy.deepcopy(m[2]).requires_grad_(False)),
@@ -209,6 +210,14 @@ def test_changes_that_would_not_be_saved_are_named(habit):
     with pytest.raises(UnsupportedError, match=says):
         process.work()  # the fifth check is not a thorough one
     with pytest.raises(AssertionError, match=says):
+        assert_pure(type(process.trainer))
+
+
+def test_a_write_through_data_is_found_before_it_is_measured():
+    process = Process(before=late(lambda m: m[1].bias.data.add_(1))).work(5)
+    with pytest.raises(UnsupportedError, match=r"1\.bias has changed"):
+        process.evaluate()
+    with pytest.raises(AssertionError, match=r"1\.bias has changed"):
         assert_pure(type(process.trainer))
 
 
@@ -234,14 +243,23 @@ def test_frozen_parameters_may_be_statistics():
     torch.testing.assert_close(process.tensors()["1.bias"], network()[1].bias + 2)
 
 
-def test_keras_statistics_travel():
-    def prepare(self):
-        self.model.register_parameter("bn/moving_mean", nn.Parameter(torch.zeros(2), False))
+def test_keras_statistics_travel_and_rounds_differ_in_dropout(monkeypatch):
+    monkeypatch.setenv("KERAS_BACKEND", "torch")
+    keras = pytest.importorskip("keras")
+    dropped = []
 
-    def update(self, *_):
-        getattr(self.model, "bn/moving_mean").add_(1)
+    def setup(self, run):
+        layers = keras.layers.BatchNormalization(momentum=0.5), keras.layers.Dropout(0.5)
+        self.model = keras.Sequential([keras.Input((4,)), *layers])
 
-    assert Process(prepare=prepare, before=update).work(2).tensors()["bn/moving_mean"][0] == 2
+    def work(self, client, round):
+        dropped.append(self.model(X, training=True) == 0)
+        return weir.Report(1, 16)
+
+    tensors = Process(setup=setup, work=work).work(2).tensors()
+    (mean,) = (t for name, t in tensors.items() if name.endswith("moving_mean"))
+    torch.testing.assert_close(mean, 0.75 * X.mean(0))
+    assert not dropped[0].equal(dropped[1])
 
 
 def test_a_frozen_layer_may_be_the_clients_own():

@@ -58,7 +58,9 @@ class Module:
         self._kept = {b: b.own.clone() for b in self._select("local", "reset")}
         self.local = self._select("local")
         """The buffers that stay with their client, and would travel otherwise."""
-        self.counters = Counters([b for b in self._select("reset") if self._is_counter(b)])
+        reset = self._select("reset")
+        self._generators = [b for b in reset if b.name.endswith("/seed_generator_state")]
+        self.counters = Counters([b for b in reset if self._is_counter(b)])
         self._constants = Constants(self._select("constant") if self.follows else [], resets=resets)
         self._personal: list[Bound] = []  # constants that the trainer keeps in client.state
         self._added: Values = {}
@@ -118,6 +120,11 @@ class Module:
             else:
                 bound.tensor.detach().copy_(values.get(bound.name, initial))
 
+    def seed(self, seed: int) -> None:
+        """Seeds the generators that Keras keeps in a model, so that rounds differ in Dropout."""
+        for bound in self._generators:
+            bound.tensor.detach()[0].add_(seed % 2**30)
+
     def follow(self, model: Any, *, always: bool = False) -> None:
         """Finds the tensors by name in the model, unless it still consists of the same objects."""
         if self.index.is_current(model):
@@ -154,12 +161,13 @@ class Module:
                 bound.own = bound.tensor.data
                 bound.own.copy_(values)
 
-    def verify(self, state: Any = None) -> None:
+    def verify(self, state: Any = None, *, sample: bool = True) -> None:
         """Ends the run if a tensor has changed that neither travels nor is in the client's state.
 
         Without a state, the module must be what its saved file and `setup` make together.
+        Without `sample` a write through `.data` may be found only by a later call.
         """
-        changed = self._constants.find_changed()
+        changed = self._constants.find_changed(sample=sample)
         if state is None:
             changed += [b for b in self._personal if not self._constants.has_initial_values(b)]
         for bound in changed:
@@ -218,6 +226,7 @@ class Module:
         return (
             self.follows
             and self._was_saved(bound)
+            and bound not in self._generators
             and not bound.name.endswith("num_batches_tracked")
         )
 

@@ -1,7 +1,7 @@
 """Notices changes of tensors that do not travel, such as frozen weights, without copying them.
 
-torch counts most writes in a tensor's version, but not those through `.data`. So every check also
-compares a sample of each tensor, and checks 1, 2, 4, 8, ... compare a checksum of all of it.
+torch counts most writes in a tensor's version, but not those through `.data`. So some checks also
+compare a sample of each tensor, and checks 1, 2, 4, 8, ... compare a checksum of all of it.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ import torch
 from weir.tensors import Bound
 
 _SAMPLE_SIZE = 64  # elements of a tensor
+_SAMPLE_INTERVAL = 16  # checks: samples miss the cache, which a short round would notice
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}  # by size in bytes
 
 
@@ -29,15 +30,18 @@ class Constants:
         self._checksums = {b: _checksum(b.own) for b in self._watched}
         self._remember()
 
-    def find_changed(self) -> list[Bound]:
-        """Returns the tensors with other values than at first. A move or a cast is no change."""
+    def find_changed(self, *, sample: bool) -> list[Bound]:
+        """Returns the tensors with other values than at first. A move or a cast is no change.
+
+        With `sample` this check is among those that compare samples.
+        """
         if not self._watched:
             return []
         self._checks += 1
         marks = self._read_marks()
-        thorough = self._checks.bit_count() == 1 or not all(
-            torch.equal(torch.cat(samples), expected) for samples, expected in self._samples
-        )
+        thorough = self._checks.bit_count() == 1
+        if not thorough and (sample or self._checks % _SAMPLE_INTERVAL == 0):
+            thorough = not all(torch.cat(parts).equal(before) for parts, before in self._samples)
         if not thorough and marks == self._marks:
             return []
         changed = [

@@ -64,6 +64,7 @@ class TorchModel:
         """Trains the model in the slot, and returns the trainer's report."""
         self._module.move(slot)
         self._module.restore(client.state.pop(_BUFFERS, {}))
+        self._module.seed(round.seed)
         for parameter in self._parameters:
             parameter.grad = None
         for module, training in self._modes:
@@ -73,7 +74,7 @@ class TorchModel:
             report = self._trainer.work(client, round)
         finally:  # other rounds follow one that has failed
             self._follow()
-        self._module.verify(client.state)
+        self._module.verify(client.state, sample=False)
         self._module.store(slot)
         if self._module.local:
             client.state[_BUFFERS] = {b.name: b.tensor for b in self._module.local}
