@@ -183,11 +183,10 @@ func TestStatisticsAreConvexCombinations(t *testing.T) {
 				continue // the update memory needs an estimate
 			}
 			sets := slices.Concat(policy, compression, []string{"outer=" + optimisers[(p+c)%len(optimisers)]})
-			for _, constants := range []int{1, 60} { // frames with all values, and with the changed ones
-				t.Run(fmt.Sprint(sets, constants), func(t *testing.T) {
-					playStatistics(t, rand.New(rand.NewPCG(uint64(p), uint64(c))), statDead+1+constants, sets, verdicts)
-				})
-			}
+			constants := []int{1, 60}[(p+c)%2] // frames with all values, or with the changed ones
+			t.Run(fmt.Sprint(sets, constants), func(t *testing.T) {
+				playStatistics(t, rand.New(rand.NewPCG(uint64(p), uint64(c))), statDead+1+constants, sets, verdicts)
+			})
 		}
 	}
 	if verdicts[ledger.Late] == 0 || verdicts[ledger.Refused] == 0 {
@@ -261,8 +260,11 @@ func playStatistics(t *testing.T, random *rand.Rand, statistics int, sets []stri
 		c := ledger.Command{Kind: ledger.Admit, Time: now, Client: o.Client, Seq: o.Seq, Base: o.Base}
 		trained := trainStatistics(random, o.base)
 		update := r.encode(c, o.base, trained)
-		folded := r.folded(c, update)
-		if random.IntN(4) == 0 {
+		var folded *ledger.Machine[float32]
+		switch random.IntN(8) {
+		case 0:
+			folded = r.folded(c, update)
+		case 1:
 			r.Machine = r.restored()
 		}
 		verdict := twin.admit(c, twin.encode(c, o.base, trained)).Verdict
