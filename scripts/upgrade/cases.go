@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
-
-	"weir/internal/json"
 )
 
 // runCase is a config that a user of the release could have.
@@ -115,142 +112,4 @@ func (p *pair) shippedCases() (cases []runCase, err error) {
 		}
 	}
 	return cases, nil
-}
-
-// settings are values in YAML by their dotted keys.
-type settings map[string]string
-
-// prerequisites has what a key, or a key=value, needs beyond the example that the release gives.
-var prerequisites = map[string]settings{
-	"problem.kind=quadratic":         {"problem.file": "quadratic.json"},
-	"problem.kind=waterfill":         {"problem.file": "configs/waterfill-game.json", "clients.count": "8"},
-	"problem.kind=program":           {"problem.command": "[python, trainer_numpy.py]"},
-	"problem.kind=none":              {"problem.dim": "50"},
-	"problem.model.kind=cnn":         {"problem.dataset": "idx:data/few-images"},
-	"problem.model.kind=char":        {"problem.dataset": "text:play.txt"},
-	"problem.partition.kind=natural": {"problem.dataset": "csv:clients.csv"},
-	"problem.partition.kind=file":    {"problem.partition.file": "partition.json"},
-	"aggregate.kind=program":         {"aggregate.command": "[python, rule.py]"},
-	"aggregate.combine=program":      {"aggregate.command": "[python, rule.py]"},
-}
-
-// schemaCases returns a config for each kind and switch of the release's schema, and one for each
-// other key.
-func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
-	out, err := p.old.weir(ctx, p.inputs, "config", "list", "--json")
-	if err != nil {
-		return nil, err
-	}
-	var keys []struct {
-		Name    string   `json:"key"`
-		Type    string   `json:"type"`
-		Example string   `json:"example"`
-		Of      []string `json:"of"`
-		Options []struct {
-			Name string `json:"name"`
-		} `json:"options"`
-	}
-	if err := json.Unmarshal([]byte(out), &keys); err != nil {
-		return nil, err
-	}
-	for _, key := range keys {
-		if key.Type == "section" {
-			continue
-		}
-		example, err := flatten([]byte(key.Example))
-		if err != nil {
-			return nil, fmt.Errorf("the example of %s: %w", key.Name, err)
-		}
-		name := key.Name
-		if slices.ContainsFunc(cases, func(c runCase) bool { return strings.Split(c.name, "=")[0] == name }) {
-			name += ":" + key.Of[0] // the same key of another kind
-		}
-		variants := map[string]string{} // values by the name of their case
-		for _, option := range key.Options {
-			variants[name+"="+option.Name] = option.Name
-		}
-		if key.Type == "true or false" {
-			variants[name+"=true"], variants[name+"=false"] = "true", "false"
-		}
-		isChoice := len(variants) > 0
-		if !isChoice {
-			variants[name] = example[key.Name]
-		}
-		for _, name := range slices.Sorted(maps.Keys(variants)) {
-			example[key.Name] = variants[name]
-			text := complete(example, key.Name).render()
-			c := runCase{
-				name: name, config: filepath.Join(p.inputs, fmt.Sprintf("schema-%d.yaml", len(cases))),
-				slowJoin: !isChoice, needsPython: strings.Contains(text, "[python,"), emulate: true,
-			}
-			if err := os.WriteFile(c.config, []byte(text), 0o666); err != nil {
-				return nil, err
-			}
-			cases = append(cases, c)
-		}
-	}
-	return cases, nil
-}
-
-// complete makes a small run of the example of a key.
-func complete(example settings, key string) settings {
-	s := settings{"clients.count": "6", "clients.concurrency": "4", "clients.speed.median": "40ms", "stop.versions": "24"}
-	if kind := example["problem.kind"]; kind == "" || kind == "learn" {
-		s["problem.dataset"] = "csv:plain.csv"
-	}
-	maps.Copy(s, example)
-	for _, name := range slices.Sorted(maps.Keys(example)) {
-		maps.Copy(s, prerequisites[name+"="+example[name]])
-	}
-	maps.Copy(s, prerequisites[key])
-	maps.DeleteFunc(s, func(_, value string) bool { return value == "" })
-	return s
-}
-
-// flatten returns the settings of a config.
-func flatten(config []byte) (settings, error) {
-	var document yaml.Node
-	if err := yaml.Unmarshal(config, &document); err != nil || len(document.Content) == 0 {
-		return settings{}, err
-	}
-	s := settings{}
-	var walk func(key string, node *yaml.Node)
-	walk = func(key string, node *yaml.Node) {
-		switch {
-		case node.Kind == yaml.SequenceNode:
-			var items []string
-			for _, item := range node.Content {
-				items = append(items, item.Value)
-			}
-			s[key] = "[" + strings.Join(items, ", ") + "]"
-		case node.Kind != yaml.MappingNode:
-			s[key] = node.Value
-		case len(node.Content) == 0:
-			s[key] = "{}"
-		default:
-			for entry := range slices.Chunk(node.Content, 2) {
-				walk(strings.TrimPrefix(key+"."+entry[0].Value, "."), entry[1])
-			}
-		}
-	}
-	walk("", document.Content[0])
-	return s, nil
-}
-
-// render returns the settings as a config.
-func (s settings) render() string {
-	var text strings.Builder
-	opened := map[string]bool{}
-	for _, key := range slices.Sorted(maps.Keys(s)) {
-		parts := strings.Split(key, ".")
-		last := len(parts) - 1
-		for depth, part := range parts[:last] {
-			if section := strings.Join(parts[:depth+1], "."); !opened[section] {
-				opened[section] = true
-				fmt.Fprintf(&text, "%s%s:\n", strings.Repeat("  ", depth), part)
-			}
-		}
-		fmt.Fprintf(&text, "%s%s: %s\n", strings.Repeat("  ", last), parts[last], s[key])
-	}
-	return text.String()
 }

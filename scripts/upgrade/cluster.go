@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
-	"weir/coordinator/site"
+	"weir/internal/json"
 )
 
 // cluster is a run's processes, each with a folder of its name.
@@ -20,7 +23,7 @@ type cluster struct {
 	dir            string
 	runCase        runCase
 	nodes, workers []string
-	askers         []*site.Asker // one for each node
+	urls           []string // one for each node
 	processes      map[string]*process
 	audited        bool // nodes record their log, workers log every update, and every client must progress
 }
@@ -59,7 +62,7 @@ func (p *pair) newCluster(dir string, rc runCase, nodes, workers, clients int) (
 			}
 			fmt.Fprintf(&text, ", %s: %d", name, port)
 			if name == "http" {
-				c.askers = append(c.askers, site.NewAsker([]string{fmt.Sprint("http://127.0.0.1:", port)}, "", nil))
+				c.urls = append(c.urls, fmt.Sprint("http://127.0.0.1:", port))
 			}
 		}
 		text.WriteString("}\n")
@@ -106,9 +109,6 @@ func (c *cluster) close() {
 	for _, p := range c.processes {
 		p.kill()
 	}
-	for _, a := range c.askers {
-		a.Close()
-	}
 }
 
 // replace terminates a process, and starts it again with another build.
@@ -122,18 +122,57 @@ func (c *cluster) replace(ctx context.Context, b build, name string) error {
 	return c.awaitProgress(ctx)
 }
 
+// status is a part of what the releases' nodes serve. It is declared here, so that a renamed route
+// or field fails the checks.
+type status struct {
+	Node    string `json:"node"`
+	Leader  string `json:"leader"`
+	Version uint64 `json:"version"`
+	Updates struct {
+		Committed uint64 `json:"committed"`
+	} `json:"updates"`
+	Workers []workerStatus `json:"workers"`
+	Clients []struct {
+		Updates uint64 `json:"updates"`
+	} `json:"clients"`
+}
+
+type workerStatus struct {
+	Gone bool `json:"gone"`
+}
+
+var statusClient = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{IdleConnTimeout: time.Second}}
+
+func fetchStatus(ctx context.Context, url string) (s status, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/status.json", nil)
+	if err != nil {
+		return s, err
+	}
+	response, err := statusClient.Do(request)
+	if err != nil {
+		return s, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return s, err
+	}
+	err = json.Unmarshal(body, &s)
+	return s, err
+}
+
 // awaitProgress waits until all processes take part, and make further versions of new updates.
 func (c *cluster) awaitProgress(ctx context.Context) error {
-	var first *site.Status
+	var first *status
 	return poll(ctx, "further versions", func() (bool, error) {
 		for _, p := range c.processes {
 			if p.hasExited() {
 				return false, p.exitError()
 			}
 		}
-		var leader site.Status
-		for _, a := range c.askers {
-			s, err := a.Status(ctx)
+		var leader status
+		for _, url := range c.urls {
+			s, err := fetchStatus(ctx, url)
 			// The next version may still consist of updates from before the restart.
 			if err != nil || s.Leader == "" || first != nil && s.Version < first.Version+2 {
 				return false, nil //nolint:nilerr // a node that starts does not answer yet
@@ -142,7 +181,7 @@ func (c *cluster) awaitProgress(ctx context.Context) error {
 				leader = s
 			}
 		}
-		if len(leader.Workers) < len(c.workers) || slices.ContainsFunc(leader.Workers, func(w site.WorkerStatus) bool { return w.Gone }) {
+		if len(leader.Workers) < len(c.workers) || slices.ContainsFunc(leader.Workers, func(w workerStatus) bool { return w.Gone }) {
 			return false, nil
 		}
 		if first == nil {

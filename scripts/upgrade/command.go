@@ -18,7 +18,7 @@ import (
 const (
 	commandTimeout = 3 * time.Minute
 	buildTimeout   = 30 * time.Minute // also of a file of tests
-	pollInterval   = 20 * time.Millisecond
+	pollInterval   = 50 * time.Millisecond
 )
 
 // command is where and how programs run. Each gets a process group, which ends with it.

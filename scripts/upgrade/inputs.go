@@ -98,11 +98,12 @@ func generateData() map[string]string {
 		"excel.csv": generateTable("\ufeffa;b;label\r", func(r row) string {
 			return strings.NewReplacer(",", ";", ".", ",").Replace(plain(r)) + "\r"
 		}),
-		"missing.csv": generateTable("a,b,label", sometimes(func(r row) string { return f(",%.3f,%d", r.b, r.class) })),
-		"words.csv":   generateTable("colour,a,b,label", func(r row) string { return []string{"red,", "blue,", "green,"}[r.i%3] + plain(r) }),
-		"sparse.txt":  generateTable("+1 1:1", func(r row) string { return f("%+d %d:%.3f 9:%.3f", 2*r.class-1, 1+r.i%5, r.a, r.b) }),
-		"umlauts.txt": strings.Repeat("Zwölf Boxkämpfer jagen Viktor quer über den großen Sylter Deich.\n", 12),
-		"play.txt":    strings.Repeat("ANN:\nGood morrow to you.\n\nBOB:\nHe went hunting at dawn.\n\n", 12),
+		"missing.csv":   generateTable("a,b,label", sometimes(func(r row) string { return f(",%.3f,%d", r.b, r.class) })),
+		"words.csv":     generateTable("colour,a,b,label", func(r row) string { return []string{"red,", "blue,", "green,"}[r.i%3] + plain(r) }),
+		"sparse.txt":    generateTable("+1 1:1", func(r row) string { return f("%+d %d:%.3f 9:%.3f", 2*r.class-1, 1+r.i%5, r.a, r.b) }),
+		"measured.yaml": "machines:\n" + strings.Repeat("- rounds: [[0, 0.02, 0], [0, 0.05, 0]]\n", 6),
+		"umlauts.txt":   strings.Repeat("Zwölf Boxkämpfer jagen Viktor quer über den großen Sylter Deich.\n", 12),
+		"play.txt":      strings.Repeat("ANN:\nGood morrow to you.\n\nBOB:\nHe went hunting at dawn.\n\n", 12),
 
 		"data/a9a/a9a":   strings.Repeat("+1 3:1 11:1\n-1 5:1 123:1\n-1 3:1 7:1\n", 100),
 		"data/a9a/a9a.t": strings.Repeat("+1 3:1 11:1\n-1 5:1 123:1\n", 20),

@@ -62,7 +62,7 @@ def holds(use: Callable[[], Any]) -> bool:
 
 def list_parameters(value: Any) -> list[Parameter] | None:
     """Returns the parameters of a function or class, or None for any other value."""
-    if not (inspect.isroutine(value) or inspect.isclass(value)):
+    if not callable(value):
         return None
     try:
         parameters = inspect.signature(value).parameters.values()

@@ -171,7 +171,7 @@ func (r release) build(ctx context.Context, cache string) (build, error) {
 	if text, err := os.ReadFile(stamp); err == nil && string(text) == recipe {
 		return b, nil
 	}
-	fmt.Printf("building release %s into %s\n", r.version, dir)
+	fmt.Fprintf(os.Stderr, "building release %s into %s\n", r.version, dir)
 	if err := errors.Join(os.RemoveAll(dir), r.extract(ctx, b.source)); err != nil {
 		return b, err
 	}

@@ -29,6 +29,7 @@ class Means(weir.Trainer):
     def setup(self, run: weir.Run) -> None:
         seed = zlib.crc32(repr(sorted(run.args.items())).encode())
         self.points = np.random.default_rng(seed).normal(size=(run.clients, 8))
+        self.dtype = run.args.get("dtype", "float32")
         self.blocks = run.clients if run.args.get("blocks") else 0
 
     def start(self) -> Model:

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A commit can add a release to the table, but cannot drop one or point it to another commit.
+func TestReleasesStayListed(t *testing.T) {
+	root := t.TempDir()
+	git := func(args ...string) string {
+		t.Helper()
+		args = append([]string{"-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"}, args...)
+		out, err := command{dir: root}.output(t.Context(), "git", args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(out)
+	}
+	commit := func(page string) string {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(root, releasesPage), []byte(page), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		git("add", ".")
+		git("commit", "--message", "Edit the page")
+		return git("rev-parse", "--short", "HEAD")
+	}
+	row := func(version, commit string) string { return fmt.Sprintf("| %s | `%s` | 0 |\n", version, commit) }
+	git("init")
+	if err := os.Mkdir(filepath.Join(root, "docs"), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	first := commit("no release yet\n")
+	second := commit(row("0.1.0", first))
+	both := row("0.1.0", first) + row("0.2.0", second)
+	for _, c := range []struct{ page, wantErr string }{
+		{both, ""},
+		{row("0.2.0", second), "once listed release 0.1.0"},
+		{row("0.1.0", first), "once listed release 0.2.0"},
+		{both + "restored\n", ""},
+		{row("0.1.0", second) + row("0.2.0", second), "once listed release 0.1.0"},
+	} {
+		commit(c.page)
+		releases, err := readReleases(t.Context(), root)
+		if c.wantErr == "" && (err != nil || len(releases) != 2) || c.wantErr != "" && !strings.Contains(fmt.Sprint(err), c.wantErr) {
+			t.Errorf("%s: got %v, %v, want error %q", c.page, releases, err, c.wantErr)
+		}
+	}
+}
+
+func TestAllowedDifferences(t *testing.T) {
+	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n", "0.2.0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		check       string
+		differences []difference
+		want        []string
+	}{
+		{"0.1.0/script/run", []difference{{item: "7"}, {item: "9"}}, nil},
+		{"0.1.0/script/run", []difference{{item: "7"}, {item: "9", skipped: true}, {item: "11", skipped: true}}, nil},
+		{"0.1.0/script/run", []difference{{item: "7"}, {item: "8", detail: "x"}, {item: "9"}}, []string{"8: x"}},
+		{"0.1.0/script/run", []difference{{item: "7"}}, []string{"9: no longer differs: remove it from allowed.txt"}},
+		{"0.2.0/script/run", []difference{{item: "7", detail: "x"}}, []string{"7: x"}},
+	} {
+		if got := allowed.judge(c.check, c.differences); !slices.Equal(got, c.want) {
+			t.Errorf("%s %v: got %q, want %q", c.check, c.differences, got, c.want)
+		}
+	}
+	if allowed.requireKnown([]check{{name: "0.1.0/script/up"}}) == nil {
+		t.Error("an entry for a check that does not exist is accepted")
+	}
+	for text, want := range map[string]string{
+		"  0.1.0/script/run 7":                          "below a reason",
+		"wording: a\n\n  0.1.0/script/run 7":            "below a reason",
+		"wording: a\n  0.1.0/script/run":                "and its items",
+		"wording:\n  0.1.0/script/run 7":                "and the reason",
+		"changelog: it says so\n  0.1.0/script/run 7":   "want wording:",
+		"superseded: a\n  0.2.0/script/run 7":           "no release has superseded",
+		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
+	} {
+		if _, err := parseAllowed(text, "0.2.0"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+// sources is an importer of packages that consist of one text each.
+type sources map[string]string
+
+func (s sources) Import(path string) (*types.Package, error) {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, path, s[path], 0)
+	if err != nil {
+		return nil, err
+	}
+	return (&types.Config{Importer: s}).Check(path, files, []*ast.File{file}, nil)
+}
+
+// Of a package that is not public, only the types that public signatures lead to must stay.
+func TestGoAPIFollowsSignatures(t *testing.T) {
+	const (
+		public = `package pub; import "weir/inner"; func Run() map[string][]*inner.Result { return nil }; func Load() {}`
+		inner  = `package inner; type Result struct{ Part Part }; type Part struct{ Size int }; func (*Part) Close() {}; type Unused int`
+	)
+	for _, c := range []struct{ old, new, want string }{
+		{"func Load() {}", "func Load() {}; func Save() {}", ""},
+		{"func Load() {}", "", "pub.Load"},
+		{"func Load()", "func Load(int)", "pub.Load"},
+		{"type Unused int", "", ""},
+		{"Size int", "Size uint", "inner.Part.Size"},
+		{"func (*Part) Close() {};", "", "inner.(*Part).Close"},
+		{"Part Part", "Part Part; More []int", "inner.Result"},
+	} {
+		edit := strings.NewReplacer(c.old, c.new).Replace
+		differences, err := diffPackages(
+			sources{"weir/pub": public, "weir/inner": inner}, sources{"weir/pub": edit(public), "weir/inner": edit(inner)}, []string{"weir/pub"})
+		var items []string
+		for _, d := range differences {
+			items = append(items, d.item)
+		}
+		if got := strings.Join(items, " "); err != nil || got != c.want {
+			t.Errorf("%q to %q: got %q, %v, want %q", c.old, c.new, got, err, c.want)
+		}
+	}
+}
