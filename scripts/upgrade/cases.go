@@ -79,7 +79,7 @@ func (p *pair) writtenCases() (cases []runCase, err error) {
 
 // heavyTrainer matches the examples that need a download or minutes. Their configs run with a small
 // trainer in their place; the examples' own tests run the real ones.
-var heavyTrainer = regexp.MustCompile(`^examples/(cifar10|fashion-mnist|gpt-shakespeare|jax|lora)/`)
+var heavyTrainer = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora)/`)
 
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.
 func (p *pair) shippedCases() (cases []runCase, err error) {

@@ -16,7 +16,7 @@ import (
 
 // Only what hangs reaches these limits, also on a busy machine.
 const (
-	commandTimeout = 3 * time.Minute
+	commandTimeout = 10 * time.Minute
 	buildTimeout   = 30 * time.Minute // also of a file of tests
 	pollInterval   = 50 * time.Millisecond
 )

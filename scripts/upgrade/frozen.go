@@ -50,7 +50,7 @@ func (p *pair) runScript(ctx context.Context, name string) (differences []differ
 	c.timeout = buildTimeout
 	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunner.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
 	for _, at := range scriptFailure.FindAllStringSubmatchIndex(out, -1) {
-		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 8)})
+		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 6)})
 	}
 	switch {
 	case len(differences) > 0 && strings.Contains(out, "--- FAIL: TestScripts/"+name+" "):

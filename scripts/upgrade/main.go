@@ -32,8 +32,6 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
-
-	"weir/internal/ram"
 )
 
 type options struct {
@@ -71,8 +69,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 	}
 	work := o.Keep
 	if work == "" {
-		ram.Temp()
-		if work, err = os.MkdirTemp("", "upgrade"); err != nil {
+		if work, err = os.MkdirTemp(findTempDir(), "upgrade"); err != nil {
 			return err
 		}
 		defer os.RemoveAll(work)
@@ -103,6 +100,16 @@ func checkUpgrades(ctx context.Context, o options) error {
 	}
 	r := runner{work: work, jobs: o.Jobs, verbose: o.Verbose, allowed: allowed, out: os.Stdout}
 	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
+}
+
+// findTempDir prefers a folder in memory: a node syncs every log entry, and would wait for a disk.
+func findTempDir() string {
+	const memory, minFree = "/dev/shm", 4 << 30
+	var fs syscall.Statfs_t
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(memory, &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= minFree {
+		return memory
+	}
+	return os.TempDir()
 }
 
 // pair is a release and today's build, which its checks compare.

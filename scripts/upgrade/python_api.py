@@ -12,6 +12,8 @@ import pickle
 import re
 import sys
 from collections.abc import Callable
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -50,6 +52,22 @@ class Stub(ModuleType):
         if name.startswith("__"):
             raise AttributeError(name)
         return type(name, (), {})
+
+
+class StubFinder(Loader):
+    """Imports the frameworks, and all their modules, as stubs."""
+
+    def find_spec(self, name: str, *_: Any) -> ModuleSpec | None:
+        """Claims the modules of the frameworks."""
+        is_framework = name.split(".")[0] in ("torch", "jax", "transformers", "lightning")
+        return ModuleSpec(name, self, is_package=True) if is_framework else None
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        """Returns a stub."""
+        return Stub(spec.name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Does nothing: a stub has no code."""
 
 
 def holds(use: Callable[[], Any]) -> bool:
@@ -140,8 +158,7 @@ def find_break(old: list[Parameter], new: list[Parameter]) -> str | None:
 def main() -> None:
     """Describes or compares."""
     action, file = sys.argv[1], Path(sys.argv[2])
-    for name in "torch jax jax.numpy transformers lightning lightning.pytorch".split():
-        sys.modules[name] = Stub(name)
+    sys.meta_path.insert(0, StubFinder())
     if action == "describe":
         package = Path(weir.__file__).parent
         # The modules that the release's manual names are public too.

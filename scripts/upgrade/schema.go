@@ -41,7 +41,7 @@ var prerequisites = map[string]settings{
 	"clients.concurrency":            {"clients.concurrency": "4"},
 	"clients.durations":              {"clients.durations": "[0.02, 0.03, 0.05, 0.07, 0.11, 0.13]", "clients.speed.median": ""},
 	"clients.file":                   {"clients.speed.median": ""},
-	"local.start=predicted":          {"local.pipeline": "1"},
+	"local.start=predicted":          {"aggregate.kind": "co2"},
 	"local.schedule.kind=cosine":     {"local.schedule.versions": "24"},
 	"outer.schedule.kind=cosine":     {"outer.schedule.versions": "24"},
 	"aggregate.size":                 {"aggregate.size": "3"},
@@ -130,7 +130,8 @@ func complete(example settings, key string) settings {
 			s[name] = example[name]
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s)) {
+	// What the case's own key needs comes last, and wins.
+	for _, name := range append(slices.Sorted(maps.Keys(s)), key) {
 		for _, needed := range []string{name, name + "=" + s[name]} {
 			maps.Copy(s, prerequisites[needed])
 		}

@@ -94,13 +94,14 @@ func (p *pair) resumeKilled(ctx context.Context, dir string) error {
 	return p.killAndResume(ctx, dir, "sim", "--set", "checkpoint.every=1ms")
 }
 
-// resumeCluster finishes a cluster's run after kill -9. With clients.durations its digest is fixed.
+// resumeCluster finishes a cluster's run after kill -9. Both builds must replay its log.
 func (p *pair) resumeCluster(ctx context.Context, dir string) error {
-	if err := p.killAndResume(ctx, dir, "up", "--workers=2", "--record=frames"); err != nil {
+	if err := p.killAndResume(ctx, dir, "up", "--workers=1", "--coordinators=1", "--record=frames"); err != nil {
 		return err
 	}
-	_, err := p.today.weir(ctx, dir, "replay", "run")
-	return err
+	_, errOld := p.old.weir(ctx, dir, "replay", "run")
+	_, errToday := p.today.weir(ctx, dir, "replay", "run")
+	return errors.Join(errOld, errToday)
 }
 
 func (p *pair) killAndResume(ctx context.Context, dir string, verb string, flags ...string) error {

@@ -30,6 +30,7 @@ class Means(weir.Trainer):
         seed = zlib.crc32(repr(sorted(run.args.items())).encode())
         self.points = np.random.default_rng(seed).normal(size=(run.clients, 8))
         self.dtype = run.args.get("dtype", "float32")
+        self.noise = run.args.get("noise", 0.1)
         self.blocks = run.clients if run.args.get("blocks") else 0
 
     def start(self) -> Model:
@@ -41,7 +42,7 @@ class Means(weir.Trainer):
     def work(self, client: weir.Client, model: Model, round: weir.Round) -> tuple[Model, Any]:
         if round.version >= GATE_VERSION:
             wait_at_gate()
-        error = self.points[client.id] - model["x"] + 0.1 * round.rng.normal(size=8)
+        error = self.points[client.id] - model["x"] + self.noise * round.rng.normal(size=8)
         if self.blocks:
             error *= np.arange(8) % self.blocks == client.id
         client.state["momentum"] = 0.5 * client.state.get("momentum", 0) + error
