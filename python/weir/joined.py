@@ -61,6 +61,7 @@ class Joined:
         self.args = message.get("args") or {}
         self.local = message.get("local") or {}
         self._rules = read_rules(message)
+        self._stored = message.get("start")
         self._clear()
 
     def attach(
@@ -123,6 +124,7 @@ class Joined:
             statistics=statistics,
             rules=self._rules,
             resets=False,
+            stored=self._stored,
         )
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": samples}
         self._wire.send(
@@ -131,6 +133,7 @@ class Joined:
             metrics=directions(self._metrics),
             samples=1,
             **own,
+            **self._module.start_use,
         )
         self._schedule = Schedule(self.local)
         self.local = self._schedule.local

@@ -114,7 +114,7 @@ class Session:
                 "this program only combines updates: name it in aggregate.command, "
                 "and a trainer in problem.command"
             )
-        self._worker = Worker(self._trainer, run, read_rules(message))
+        self._worker = Worker(self._trainer, run, read_rules(message), message.get("start"))
         self._layout = self._worker.model.layout
         sizes: dict[str, Any] = {"samples": 1, "unweighted": True}
         if type(self._trainer).samples is not Trainer.samples:  # else nobody knows them
@@ -125,6 +125,7 @@ class Session:
             **self._layout.describe(),
             metrics=directions(self._trainer.metrics),
             **sizes,
+            **self._worker.start_use,
         )
 
     def _map(self, message: dict[str, Any], _: bytearray) -> None:
