@@ -11,34 +11,35 @@ import (
 	"weir/ledger"
 )
 
-// convertFreeValues gives the values of sections that take anything, such as problem.args, the
-// types that they have under the run's rules.
-func (c *Config) convertFreeValues() {
-	if c.origin == nil {
-		return
-	}
-	convert := scalarOrCount
+// freeScalar returns the conversion of values in sections that take anything, such as problem.args,
+// under the run's rules. The config must have been loaded.
+func (c *Config) freeScalar() func(text string) any {
 	switch rules := c.Rules(); {
 	case rules == ledger.FirstRules:
-		convert = firstScalar
+		return firstScalar
 	case rules < ledger.RulesV4:
-		convert = scalar
+		return scalar
 	case c.origin.fromFirstRelease:
-		convert = scalarOrWhole
+		return scalarOrWhole
 	}
+	return scalarOrCount
+}
+
+// convertFreeValues gives these sections, which were read by before, the types of the run's rules.
+// A section that a Go program has changed since stays as it is.
+func (c *Config) convertFreeValues(before func(text string) any) {
 	for _, key := range freeKeys() {
 		own := c.origin.given[key]
 		if own.node == nil {
 			continue
 		}
-		all, err := anythingBy(own.node, convert)
-		if section, is := all.(map[string]any); is && err == nil {
-			kind.Walk(reflect.ValueOf(c).Elem(), "", func(name string, _ *kind.Key, v reflect.Value) {
-				if name == key {
-					v.Set(reflect.ValueOf(section))
-				}
-			})
-		}
+		was, _ := anythingBy(own.node, before)         //nolint:errcheck // loading has told
+		now, _ := anythingBy(own.node, c.freeScalar()) //nolint:errcheck // the same
+		kind.Walk(reflect.ValueOf(c).Elem(), "", func(name string, _ *kind.Key, v reflect.Value) {
+			if name == key && reflect.DeepEqual(v.Interface(), was) {
+				v.Set(reflect.ValueOf(now))
+			}
+		})
 	}
 }
 

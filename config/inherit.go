@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,7 +24,7 @@ func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 		return c, nil
 	}
 	stored := readSource(written, run)
-	if c.origin == nil || len(stored.faults) > 0 {
+	if !c.followsFromSettings() || len(stored.faults) > 0 {
 		return c, errors.New(differs[0])
 	}
 	given := stored.given
@@ -47,6 +48,12 @@ func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 	return next, next.Validate()
 }
 
+// followsFromSettings reports whether c was loaded, and no Go program has changed it since. Else
+// it is unknown which of its values were chosen.
+func (c Config) followsFromSettings() bool {
+	return c.origin != nil && bytes.Equal(c.withSettings(c.origin.given).Shared(), c.Shared())
+}
+
 // namesLocalResource reports whether a key says which program runs on a machine, or which of its
 // files are read. Such keys are never inherited: another machine must not choose them.
 func namesLocalResource(d kind.Described) bool {
@@ -59,7 +66,8 @@ func (c Config) withSettings(given settings) Config {
 	next, _ := resolve(c.origin.file, given)
 	from := *c.origin
 	from.given = given
-	next.origin, next.Clients.Machines = &from, c.Clients.Machines
+	next.origin, next.Clients.Machines, next.rulesAge = &from, c.Clients.Machines, c.rulesAge
+	next.convertFreeValues(scalar)
 	next.locate() // c has the same paths, so none fails
-	return next.UnderRules(c.Rules())
+	return next
 }

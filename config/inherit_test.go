@@ -70,6 +70,19 @@ func TestWrittenKeysAndLocalResourcesAreNotInherited(t *testing.T) {
 	}
 }
 
+func TestValuesThatAProgramSetStay(t *testing.T) {
+	run := loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1e3}}")
+	own := run
+	own.Local.LR *= 2
+	if _, err := own.Inherit(run.Shared(), ledger.NewestRules); err == nil {
+		t.Error("a changed field was replaced by the run's value")
+	}
+	own.Problem.Config = program.Config{Args: map[string]any{"rows": 5}}
+	if got := own.UnderRules(ledger.FirstRules).Problem.Config.(program.Config).Args["rows"]; got != 5 {
+		t.Errorf("changed args became %v", got)
+	}
+}
+
 func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
 	c := loadText(t, "run.yaml", `problem: {kind: program, args: {a: [1e3, 2.0, 1_000, True, 2024_01, 1e-3, 1e30, "1e3"]}}`)
 	for rules, want := range map[ledger.Rules][]any{

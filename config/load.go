@@ -110,7 +110,7 @@ func load(path string, text []byte, sets []string) (Config, error) {
 		c.Clients.Machines = machines
 	}
 	c.origin = &origin{file: path, given: given, fromFirstRelease: stored && RulesOf(text) == ledger.FirstRules}
-	c.convertFreeValues()
+	c.convertFreeValues(scalar)
 	if faults := c.locate(); len(faults) > 0 {
 		return c, list(faults)
 	}

@@ -17,9 +17,12 @@ func (c Config) Rules() ledger.Rules { return ledger.NewestRules - c.rulesAge }
 // UnderRules returns the config of a run that began with the given rules, which this build must
 // know. The rules also choose the data reader, the types of problem.args and what trainers do.
 func (c Config) UnderRules(rules ledger.Rules) Config {
-	c.rulesAge = ledger.NewestRules - min(rules, ledger.NewestRules)
-	c.convertFreeValues()
-	return c
+	next := c
+	next.rulesAge = ledger.NewestRules - min(rules, ledger.NewestRules)
+	if c.origin != nil && next.rulesAge != c.rulesAge {
+		next.convertFreeValues(c.freeScalar())
+	}
+	return next
 }
 
 // rulesComment is the line of a run's config.yaml that names its rules. As a comment it is no
