@@ -113,7 +113,7 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	}
 	return openSet(string(c.Dataset), dataset.Options{
 		Folder: r.Data, Seed: r.Seed, Context: context, Label: c.Label, Clients: c.Owners, Missing: c.Missing, Categories: c.Categories,
-		FirstReader: r.Rules.Number() == 0,
+		FirstReader: r.Rules.Number() == 0, Unchecked: r.Rules.Number() < 4,
 	}, r.Shared)
 }
 

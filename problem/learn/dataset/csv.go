@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,13 +45,23 @@ func (CSV) Read(path string, opt Options) (*Set, error) {
 		return readFirstCSV(path)
 	}
 	f := &frame{Options: opt}
+	var tests map[string]string
+	if chosen := listed.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
+		var unused []string
+		if files, tests, unused, err = separateHeldOut(files); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		if unused != nil {
+			f.notes = append(f.notes, "left out as held-out data: "+some(unused))
+		}
+	}
 	for _, file := range files {
 		p, err := f.read(file)
 		if err != nil {
 			return nil, err
 		}
 		f.train = append(f.train, p)
-		if test := testFile(file); test != file {
+		if test := cmp.Or(tests[file], testFile(file)); test != file {
 			p, err := f.read(test)
 			switch {
 			case errors.Is(err, fs.ErrNotExist):

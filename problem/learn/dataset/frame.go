@@ -71,11 +71,14 @@ func (f *frame) set() (*Set, error) {
 		return nil, fmt.Errorf("%s: %d rows of %d features: too many for a table", f.train[0].path, n, f.width)
 	}
 	s := f.scale(&set.Preprocessing)
-	set.Train = &rows{s.values(f.train, len(ofTrain)), f.width, ofTrain}
+	train := &rows{s.values(f.train, len(ofTrain)), f.width, ofTrain}
+	set.Train = train
+	warnings := []string{warnOfRegression(set)}
 	if len(f.test) > 0 {
-		set.Test = &rows{s.values(f.test, len(ofTest)), f.width, ofTest}
+		test := &rows{s.values(f.test, len(ofTest)), f.width, ofTest}
+		set.Test, warnings = test, append(warnings, warnOfOverlap(train, test))
 	}
-	set.Notes = f.notes
+	set.Notes = append(f.notes, slices.DeleteFunc(warnings, func(w string) bool { return w == "" })...)
 	return set, nil
 }
 
@@ -93,6 +96,10 @@ func (p *piece) of(column int) *table.Column { return &p.Columns[p.at[column]] }
 // choose decides which columns are features.
 func (f *frame) choose(set *Set) error {
 	var left []string
+	var encodeLabel []int
+	if !f.Unchecked {
+		encodeLabel = f.findLabelColumns()
+	}
 	for i, name := range f.first.Names {
 		info := Column{Name: name, Use: "number", First: f.shown(i)}
 		switch i {
@@ -105,6 +112,9 @@ func (f *frame) choose(set *Set) error {
 			why, err := f.examine(&next)
 			if err != nil {
 				return err
+			}
+			if slices.Contains(encodeLabel, i) {
+				why = "one-hot with the label"
 			}
 			if why != "" {
 				info.Use = "left out: " + why

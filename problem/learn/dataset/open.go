@@ -106,6 +106,9 @@ type Options struct {
 
 	// FirstReader reads files as 0.1.0 did, faults included, for the runs that it began.
 	FirstReader bool
+	// Unchecked takes tables as they are, as 0.1.0 and 0.2.0 did: it trains on held-out files and on
+	// columns that encode the label.
+	Unchecked bool
 }
 
 // describesTable reports whether an option for tables has another value than its default.
@@ -137,11 +140,14 @@ func Open(name string, opt Options) (*Set, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !isFile:
 		return nil, fmt.Errorf("%w; get it with: weir data get %s (or say where data sets lie: --data DIR or WEIR_DATA)", err, name)
-	case err != nil:
-		return nil, err
+	case err == nil:
+		if set.Name = cmp.Or(set.Name, filepath.Base(path)); !isFile {
+			set.Name = name
+		}
+		err = set.check()
 	}
-	if set.Name = cmp.Or(set.Name, filepath.Base(path)); !isFile {
-		set.Name = name
+	if _, isTable := format.(CSV); isTable && err != nil {
+		return nil, nameForeignFormat(path, err)
 	}
-	return set, set.check()
+	return set, err
 }

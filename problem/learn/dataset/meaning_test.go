@@ -1,0 +1,125 @@
+package dataset
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func makeTable(header string, rows int, row func(i int) string) string {
+	lines := []string{header}
+	for i := range rows {
+		lines = append(lines, row(i))
+	}
+	return strings.Join(lines, "\n") + "\n"
+}
+
+func writeTables(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestHeldOutTablesAreNotTrainedOn(t *testing.T) {
+	for _, c := range []struct {
+		files                  string
+		train, test, unchecked int // tables
+	}{
+		{"train.csv validation.csv test.csv", 1, 1, 2},
+		{"train.csv dev.csv", 1, 0, 2},
+		{"Train.csv Test.csv", 1, 1, 2},
+		{"TRAIN_a.csv TEST_a.csv VAL_a.csv", 1, 1, 3},
+		{"osloTrain.csv osloValid.csv bern-training.csv bern-testing.csv", 2, 1, 3},
+		{"oslo.csv bern.csv oslo_val.csv", 2, 0, 3},
+		{"val-de-marne.csv valencia.csv devon.csv latest.csv", 4, 0, 4},
+	} {
+		files := map[string]string{}
+		for n, name := range strings.Fields(c.files) {
+			files[name] = makeTable("a,label", 4, func(i int) string { return fmt.Sprintf("%d.5,%d", 10*n+i, i%2) })
+		}
+		name := "csv:" + writeTables(t, files)
+		set, err := Open(name, Options{})
+		if err != nil {
+			t.Fatalf("%s: %v", c.files, err)
+		}
+		if set.Train.Len() != 4*c.train || (set.Test == nil) != (c.test == 0) || set.Test != nil && set.Test.Len() != 4*c.test {
+			t.Errorf("%s: %d training rows, test %v", c.files, set.Train.Len(), set.Test)
+		}
+		if told := strings.Contains(fmt.Sprint(set.Notes), "held-out"); told != (c.train+c.test < len(files)) {
+			t.Errorf("%s: notes %q", c.files, set.Notes)
+		}
+		if set, err = Open(name, Options{Unchecked: true}); err != nil || set.Train.Len() != 4*c.unchecked {
+			t.Errorf("%s as in 0.2.0: %v, %v", c.files, set, err)
+		}
+	}
+}
+
+func TestOneHotLabelsAreNotFeatures(t *testing.T) {
+	oneHot := func(i int) string { return []string{"1,0,0", "0,1,0", "0,0,1"}[i%3] }
+	for _, c := range []struct {
+		header string
+		row    func(i int) string
+		want   []string
+	}{
+		{"x,male,cat,dog,bird", func(i int) string { return fmt.Sprintf("%d.5,%d,%s", i, i%2, oneHot(i)) }, []string{"x", "male"}},
+		{"mel,nv,bcc,x,target", func(i int) string { return fmt.Sprintf("%s,%d.5,%d", oneHot(i), i, i%3) }, []string{"x"}},
+		{ // a category that tells something about the class is a feature
+			"red,green,blue,x,target", func(i int) string { return fmt.Sprintf("%s,%d.5,%d", oneHot(i), i, min(i%3, 1)) },
+			[]string{"red", "green", "blue", "x"},
+		},
+	} {
+		dir := writeTables(t, map[string]string{"t.csv": makeTable(c.header, 30, c.row)})
+		set, err := Open("csv:"+filepath.Join(dir, "t.csv"), Options{})
+		if err != nil {
+			t.Fatalf("%s: %v", c.header, err)
+		}
+		if !slices.Equal(set.Preprocessing.Columns, c.want) {
+			t.Errorf("%s: learns from %v, want %v", c.header, set.Preprocessing.Columns, c.want)
+		}
+	}
+}
+
+func TestSuspiciousTablesGetANote(t *testing.T) {
+	table := func(rows, from, values, classes int) string {
+		return makeTable("a,label", rows, func(i int) string { return fmt.Sprintf("%d.5,%d", (from+i)%values, i%classes) })
+	}
+	for _, c := range []struct{ name, train, test, note string }{
+		{"a measured label", table(400, 0, 1000, 150), table(2, 500, 1000, 2), "regression needs a trainer"},
+		{"many classes with enough rows", table(1000, 0, 2000, 50), table(2, 1500, 2000, 2), ""},
+		{"test rows among the training rows", table(100, 0, 1000, 2), table(20, 90, 1000, 2), "10 of 20 test rows are also training rows"},
+		{"few different rows", table(100, 0, 5, 2), table(20, 0, 5, 2), ""},
+	} {
+		set, err := Open("csv:"+writeTables(t, map[string]string{"train.csv": c.train, "test.csv": c.test}), Options{})
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		if notes := strings.Join(set.Notes, "; "); !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+			t.Errorf("%s: got %q, want %q", c.name, notes, c.note)
+		}
+	}
+}
+
+func TestForeignFormatsAreNamed(t *testing.T) {
+	for _, c := range [][3]string{
+		{"t.csv", "PAR1\x15\x04\"\x00,\x15", "Parquet"},
+		{"t.xlsx", "PK\x03\x04\x14\x00", "spreadsheet"},
+		{"t.dat", "PK\x03\x04\x14\x00", "zip"},
+		{"t.txt", "% a\n@RELATION r\n@attribute a numeric\n@data\n1\n", "ARFF"},
+		{"t.json", `{"users": ["u0"], "user_data": {}}`, "LEAF"},
+		{"t.json", "{\"a\": 1.5, \"label\": 0}\n{\"a\": 2, \"label\": 1}\n", "JSON Lines"},
+		{"t.csv", "a,b,label\n1,2,0\n3,x\"y,1\n4,5,0\n", "line 3"},
+	} {
+		_, err := Open("csv:"+filepath.Join(writeTables(t, map[string]string{c[0]: c[1]}), c[0]), Options{})
+		if err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%q: got %v, want an error with %s", c[1], err, c[2])
+		}
+	}
+}
