@@ -10,6 +10,7 @@ from typing import Any, Literal
 
 from weir.layout import RULES_V4
 from weir.losses import Losses, NarrowLosses
+from weir.noise import NoiseGuard
 from weir.notices import UnsupportedError, take_warning
 from weir.running import MEMORY, ONE_PROCESS, connect
 from weir.seeds import seed_everything
@@ -62,6 +63,7 @@ class Joined:
         self.local = message.get("local") or {}
         self._rules = read_rules(message)
         self._stored = message.get("start")
+        self._noise = NoiseGuard(message["kind"])
         self._clear()
 
     def attach(
@@ -176,6 +178,7 @@ class Joined:
         steps = self._optimizers.steps
         if self.over or (steps < self._every and not self._cancelled()):
             return
+        self._noise.check_round()
         self._follow()
         self._module.verify()
         self._module.store(self._slots[self._slot])
@@ -218,6 +221,7 @@ class Joined:
             elif op == "work":
                 self._module.load(self._slots[slot])
                 seed_everything(int(message["seed"]))
+                self._noise.begin_round()
                 self._slot, self._optimizers.steps = slot, 0
                 if self._rules >= RULES_V4:
                     self._schedule.begin_round(message.get("lr"))

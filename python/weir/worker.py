@@ -8,6 +8,7 @@ from typing import Any
 from weir import state
 from weir.arrays import ArrayModel
 from weir.layout import RULES_V4
+from weir.noise import NoiseGuard
 from weir.seeds import queue_cuda_seed, seed_everything
 from weir.trainer import Report, Round, Run, Trainer, ValidatingClient, WorkingClient
 
@@ -22,6 +23,7 @@ class Worker:
         self.start_use: dict[str, Any] = {}
         self.run = run
         self._trainer = trainer
+        self._noise = NoiseGuard(run.kind)
         self._dated = "version" in inspect.signature(trainer.evaluate).parameters
         seed_everything(run.seed)
         if rules >= RULES_V4:
@@ -39,7 +41,9 @@ class Worker:
         """Trains the model in the slot. `kept` is the client's state; the new one is returned."""
         client = WorkingClient(round.client, state.decode(kept) if kept else {})
         seed_everything(round.seed)
+        self._noise.begin_round()
         report = self.model.work(slot, client, round)
+        self._noise.check_round()
         if not isinstance(report, Report):
             raise TypeError(f"work returned {report!r}: return weir.Report(loss=..., samples=...)")
         for name, value in report.metrics.items():
