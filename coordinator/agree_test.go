@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
 )
@@ -51,7 +52,7 @@ func decisions(t *testing.T, text string) string {
 // With fixed cycle times a cluster decides what the simulator decides, and makes the same models,
 // also when its leader dies on the way.
 func TestSimulatorAndClusterAgree(t *testing.T) {
-	for _, sets := range [][]string{
+	for i, sets := range [][]string{
 		{"stop.versions=30"}, // the default policy
 		{"compress={kind: topk, density: 0.1}"},
 		{"aggregate={kind: fedavg}"},
@@ -71,8 +72,8 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedbuff, size: 2}", "stop={versions: 60, target: {metric: test_accuracy, value: 0.6}}"},
 	} {
 		for _, crash := range []bool{true, false} {
-			if testing.Short() && !crash {
-				continue // a crash does all that a quiet run does
+			if !suite.Runs(t, crash && i%2 == 0) { // a crash does all that a quiet run does
+				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {
 				cfg := load(t, exact, sets...)
@@ -105,6 +106,11 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSimulatorAndClusterAgree_Long(t *testing.T) {
+	suite.Long(t)
+	TestSimulatorAndClusterAgree(t)
 }
 
 func agree(t *testing.T, l *lab, dir string, sim record.Summary) {

@@ -15,6 +15,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/site"
+	"weir/internal/suite"
 	"weir/keys"
 	"weir/problem"
 	"weir/transport"
@@ -105,6 +106,9 @@ func TestEveryAlarm(t *testing.T) {
 		{kind: site.ExpiringKeys, fault: "a certificate has 30 days left"},
 	} {
 		tested[c.kind] = true
+		if !suite.Runs(t, c.kind == site.HungClient || c.kind == site.Failing) {
+			continue
+		}
 		sets := []string{"clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}"}
 		for set := range strings.FieldsSeq(c.sets) {
 			sets = append(sets, strings.ReplaceAll(set, ":", ": "))
@@ -152,6 +156,11 @@ func TestEveryAlarm(t *testing.T) {
 	if kinds == "" {
 		t.Error("where are the kinds of alarms?", err)
 	}
+}
+
+func TestEveryAlarm_Long(t *testing.T) {
+	suite.Long(t)
+	TestEveryAlarm(t)
 }
 
 // newAiling starts one node, and workers of which the second has client 2.

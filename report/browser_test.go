@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"weir/internal/headless"
+	"weir/internal/suite"
 	"weir/record"
 	"weir/report/chart"
 )
@@ -65,6 +66,9 @@ func TestPagesInABrowser(t *testing.T) {
 	b := headless.Open(t)
 	dir := t.TempDir()
 	for name, runs := range samplePages(t) {
+		if !suite.Runs(t, name == "fedfix" || name == "seeds") {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(dir, name+".html")
 			must(t, WriteFile(path, runs, &Target{"test_accuracy", 0.75}))
@@ -72,6 +76,9 @@ func TestPagesInABrowser(t *testing.T) {
 		})
 	}
 	for name, write := range forecastPages() {
+		if !suite.Runs(t, false) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(dir, name+".html")
 			must(t, write(path))
@@ -84,6 +91,11 @@ func TestPagesInABrowser(t *testing.T) {
 	if asked := b.Asked(); asked != nil {
 		t.Errorf("the page asked the network for %q", asked)
 	}
+}
+
+func TestPagesInABrowser_Long(t *testing.T) {
+	suite.Long(t)
+	TestPagesInABrowser(t)
 }
 
 // checkPage looks at a page on a phone and on a desk, in both schemes.

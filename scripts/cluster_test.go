@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 const local = `nodes:
@@ -99,9 +101,10 @@ func TestClusterRefuses(t *testing.T) {
 	}
 }
 
-// TestCluster runs the script against machines that are folders: testdata/bin has an ssh and an scp
+// TestCluster_Long runs the script against machines that are folders: testdata/bin has an ssh and an scp
 // that know no others.
-func TestCluster(t *testing.T) {
+func TestCluster_Long(t *testing.T) {
+	suite.Long(t)
 	machines := t.TempDir()
 	bin, err := filepath.Abs("testdata/bin")
 	if err != nil {

@@ -7,12 +7,15 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"weir/internal/suite"
 )
 
-// TestServiceInTheLab plays the session of docs/runs.md with three servers and six sites, each on a
+// TestServiceInTheLab_Long plays the session of docs/runs.md with three servers and six sites, each on a
 // host of its own: one refuses, one reviews late, one is off at first, one is behind a proxy, and
 // one has a jail. WEIR_SECONDS delays the late ones.
-func TestServiceInTheLab(t *testing.T) {
+func TestServiceInTheLab_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	alone := []string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"} // its processes end with it
 	needs := "type ip tinyproxy c++ && test -c /dev/net/tun && bwrap --unshare-all --ro-bind / / --proc /proc true"

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // machine boots systemd in a copy of this machine's files that vanishes, with the folder $1 on top,
@@ -32,7 +34,8 @@ StandardError=file:/story.log
 // The units start nodes and workers on a machine with systemd, and again when they were killed. A
 // node's folder is saved and restored as docs/cluster.md says. Those of a service leave its runs
 // alone.
-func TestSystemd(t *testing.T) {
+func TestSystemd_Long(t *testing.T) {
+	suite.Long(t)
 	for _, program := range []string{"unshare", "systemd-nspawn"} {
 		if _, err := exec.LookPath(program); err != nil || os.Getuid() != 0 {
 			t.Skipf("wants root and %s: %v", program, err)

@@ -9,6 +9,7 @@ import (
 
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -75,6 +76,9 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 	for policy, stop := range map[string]string{ // after about as many updates each
 		"fedavg": "360s", "fedbuff, size: 4": "120s", "fedfix": "120s", "fedasync": "120s", "default": "120s",
 	} {
+		if !suite.Runs(t, policy == "default") {
+			continue
+		}
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			for seed := 3; seed < 3+*attacks; seed++ {
@@ -105,6 +109,11 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWrongUpdatesCostLittle_Long(t *testing.T) {
+	suite.Long(t)
+	TestWrongUpdatesCostLittle(t)
 }
 
 // Clients whose updates have grown past the bound take part again.

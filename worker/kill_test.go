@@ -24,6 +24,7 @@ import (
 	"weir/config"
 	"weir/coordinator/site"
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/problem/none"
 	"weir/record"
 	"weir/vec"
@@ -86,10 +87,8 @@ stop: {versions: 2500}
 
 // A model with an update memory settles at the optimum, although leaders, workers and all at once
 // are killed. An update that only one side remembers would keep it away for ever.
-func TestMemorySurvivesKills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes half a minute")
-	}
+func TestMemorySurvivesKills_Long(t *testing.T) {
+	suite.Long(t)
 	file, err := filepath.Abs("../simulate/testdata/lossy.json")
 	if err != nil {
 		t.Fatal(err)
@@ -197,16 +196,23 @@ func (k *kills) restart() {
 	}
 }
 
-// finish waits for the end of the run.
+// finish waits for the end of the run, for as long as it makes progress: a busy machine is slow.
 func (k *kills) finish() {
-	select {
-	case err := <-k.done:
-		if err != nil {
-			text, _ := os.ReadFile(filepath.Join(filepath.Dir(k.dir), "up.log")) //nolint:errcheck // what there is
-			k.t.Fatalf("weir up: %v\n%s", err, text)
+	for version := uint64(0); ; {
+		select {
+		case err := <-k.done:
+			if err != nil {
+				text, _ := os.ReadFile(filepath.Join(filepath.Dir(k.dir), "up.log")) //nolint:errcheck // what there is
+				k.t.Fatalf("weir up: %v\n%s", err, text)
+			}
+			return
+		case <-time.After(2 * time.Minute):
+			now := k.status().Version
+			if now <= version {
+				k.t.Fatalf("the run neither ends nor gets past version %d", version)
+			}
+			version = now
 		}
-	case <-time.After(2 * time.Minute):
-		k.t.Fatal("the run does not end")
 	}
 }
 
