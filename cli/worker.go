@@ -12,6 +12,7 @@ import (
 
 	"weir/config"
 	"weir/internal/build"
+	"weir/trainer"
 	"weir/transport"
 	"weir/worker"
 )
@@ -96,7 +97,11 @@ func (c *workerCmd) Run(ctx context.Context, term terminal) error {
 		}
 		defer (*conn).Close()
 	}
-	return unlessLeaving(worker.Run(ctx, w))
+	err = worker.Run(ctx, w)
+	if errors.Is(err, trainer.ErrUnsupported) { // a supervisor must not start the worker again
+		return usage("%v", err)
+	}
+	return unlessLeaving(err)
 }
 
 // unlessLeaving returns err, or nil if the process was asked to end.

@@ -170,6 +170,9 @@ func misbehave(p *player.Player, how string, args []string, x []float32, done me
 	case "fails":
 		p.Say(message{"op": "failed", "slot": 0, "error": "ValueError: no luck", "traceback": "Traceback:\n  line 3"})
 		time.Sleep(time.Hour)
+	case "unsupported":
+		p.Say(message{"op": "failed", "slot": -1, "error": "stem.weight has changed"})
+		time.Sleep(time.Hour)
 	case "wrong slot":
 		done["slot"] = 9
 	case "garbage":

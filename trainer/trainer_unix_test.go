@@ -142,12 +142,13 @@ func TestIsolate(t *testing.T) {
 
 func TestErrorsOfRounds(t *testing.T) {
 	for how, want := range map[string]string{
-		"dies":       "after 3 attempts: the program was killed (signal 9): out of memory?; its log: LOG/0.log\n  last words",
-		"hangs up":   "after 3 attempts: the program has closed its connection, and goes on",
-		"fails":      "the program failed: ValueError: no luck\n  Traceback:\n    line 3",
-		"past":       "the program wrote past its slot: a vector has 20 bytes there",
-		"wrong slot": `the program sent "done" for slot 9, about which nothing was asked`,
-		"garbage":    "the program sent a message that cannot be read",
+		"dies":        "after 3 attempts: the program was killed (signal 9): out of memory?; its log: LOG/0.log\n  last words",
+		"hangs up":    "after 3 attempts: the program has closed its connection, and goes on",
+		"fails":       "the program failed: ValueError: no luck\n  Traceback:\n    line 3",
+		"unsupported": "the program failed: stem.weight has changed",
+		"past":        "the program wrote past its slot: a vector has 20 bytes there",
+		"wrong slot":  `the program sent "done" for slot 9, about which nothing was asked`,
+		"garbage":     "the program sent a message that cannot be read",
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
@@ -156,6 +157,9 @@ func TestErrorsOfRounds(t *testing.T) {
 			_, _, err := work(t, p, 1)
 			if err == nil || !strings.HasPrefix(strings.ReplaceAll(err.Error(), logs, "LOG"), want) {
 				t.Errorf("got\n%v\nwant\n%s", err, want)
+			}
+			if got := errors.Is(err, ErrUnsupported); got != (how == "unsupported") {
+				t.Errorf("matches ErrUnsupported: %v", got)
 			}
 		})
 	}
