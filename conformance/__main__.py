@@ -1,0 +1,95 @@
+"""Runs the conformance suite: by default the cells in which any two values meet."""
+
+from __future__ import annotations
+
+import argparse
+import collections
+import os
+import shutil
+import sys
+import sysconfig
+import tempfile
+import textwrap
+from concurrent.futures import ThreadPoolExecutor
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from conformance import matrix
+from conformance.matrix import Cell
+from conformance.runner import Result, start_runner
+
+
+def parse_arguments() -> argparse.Namespace:
+    """Returns the command line."""
+    parser = argparse.ArgumentParser(prog="python -m conformance", description=__doc__)
+    parser.add_argument(
+        "cells",
+        nargs="*",
+        metavar="CELL",
+        help=f"a name, {'/'.join(Cell._fields).upper()}, or a pattern such as 'gan/*/join/*'",
+    )
+    parser.add_argument("--all", action="store_true", help="run the full matrix")
+    parser.add_argument("--seed", type=int, default=1, help="of the choice of cells (default: 1)")
+    jobs = 2 * (os.cpu_count() or 1)  # a cluster waits for much of its time
+    parser.add_argument("--jobs", type=int, default=jobs, help="cells at a time")
+    parser.add_argument("--list", action="store_true", help="print the cells, and run none")
+    parser.add_argument("--verbose", action="store_true", help="print every cell's result")
+    return parser.parse_args()
+
+
+def select_cells(arguments: argparse.Namespace) -> list[Cell]:
+    """Returns the cells to run. Whole names may be of any valid cells, also outside the matrix."""
+    if arguments.cells and all(map(matrix.is_valid, arguments.cells)):
+        return list(dict.fromkeys(map(Cell.parse, arguments.cells)))
+    cells = (matrix.all_cells if arguments.all else matrix.pairwise_cells)(arguments.seed)
+    selected: list[Cell] = []
+    for name in arguments.cells:
+        found = [cell for cell in cells if fnmatchcase(str(cell), name)]
+        if not found:
+            sys.exit(f"no cell matches {name}: --all --list prints the names")
+        selected += found
+    return list(dict.fromkeys(selected)) or cells
+
+
+def find_binary() -> str:
+    """Returns the program under test, found as the Python package finds it."""
+    installed = shutil.which("weir", path=sysconfig.get_path("scripts"))
+    found = shutil.which(os.environ.get("WEIR_BINARY") or installed or "weir")
+    if not found:
+        sys.exit("the program weir is missing: pip install ./python, or set WEIR_BINARY")
+    return os.path.abspath(found)
+
+
+def main() -> None:
+    """Prints the wrong cells and the counts. The folders of wrong cells are kept."""
+    arguments = parse_arguments()
+    cells = select_cells(arguments)
+    if arguments.list:
+        print("\n".join(map(str, cells)))
+        return
+    counts: collections.Counter[str] = collections.Counter()
+    with start_runner(find_binary(), cells) as runner, ThreadPoolExecutor(arguments.jobs) as pool:
+        root = Path(tempfile.mkdtemp(prefix="weir-conformance-"))
+
+        def run(cell: Cell) -> Result:
+            folder = root / "-".join(cell)
+            result = runner.run(cell, folder)
+            if result.verdict != "wrong":
+                shutil.rmtree(folder)
+            return result
+
+        for cell, (verdict, detail) in zip(cells, pool.map(run, cells), strict=True):
+            counts[verdict] += 1
+            if verdict == "wrong" or arguments.verbose:
+                print(f"{verdict} {cell}\n{textwrap.indent(detail.strip(), '    ')}", flush=True)
+    print(
+        f"{len(cells)} cells: {counts['right']} right, {counts['refused']} refused by name, "
+        f"{counts['wrong']} wrong"
+    )
+    if counts["wrong"]:
+        sys.exit(f"the folders of the wrong cells are in {root}")
+    root.rmdir()
+
+
+if __name__ == "__main__":
+    main()

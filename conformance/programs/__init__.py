@@ -1,0 +1,1 @@
+"""The programs that weir starts, one for each API. `problem.args` names the model and the habit."""
