@@ -1,0 +1,62 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"weir/config"
+	"weir/ledger"
+	"weir/protocol"
+)
+
+// A leader of a release names its run's rules only to a worker that it accepts.
+func TestAWorkerFindsTheRulesAndDefaultsOfItsRun(t *testing.T) {
+	load := func(sets ...string) config.Config {
+		c, err := config.New(sets...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	run := load("problem.model={kind: logistic, intercept: false}", "local.lr=0.1")
+	all := []ledger.Rules{ledger.NewestRules, ledger.RulesV3, ledger.FirstRules}
+	errData := errors.New("its problem is not the run's")
+	for _, c := range []struct {
+		name      string
+		own       config.Config
+		readsData func(ledger.Rules) bool
+		attempts  []ledger.Rules
+		refusal   string
+	}{
+		{"the same data under all rules", load("problem.model.kind=logistic"), func(ledger.Rules) bool { return true }, all, ""},
+		{"only the first reader", load("problem.model.kind=logistic"), func(r ledger.Rules) bool { return r == 0 }, all, ""},
+		{"other data", load("problem.model.kind=logistic"), func(ledger.Rules) bool { return false }, all, "its problem"},
+		{"a written key", load("problem.model.kind=logistic", "local.lr=0.2"), nil, all[:1], "its config"},
+	} {
+		var attempts []ledger.Rules
+		err := joinRun(Config{Dir: t.TempDir(), Run: c.own}, true, func(cfg Config) error {
+			attempts = append(attempts, cfg.Run.Rules())
+			switch {
+			case cfg.Run.Digest() != run.Digest():
+				return wrapRefusal(errors.New("its config is not the run's"), &protocol.Sync{Config: string(run.Shared())})
+			case !c.readsData(cfg.Run.Rules()):
+				return &mismatchError{err: errData, rules: releasedRules}
+			}
+			return cfg.checkRules(ledger.FirstRules)
+		})
+		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) || !slices.Equal(attempts, c.attempts) {
+			t.Errorf("%s: tried the rules %v and got %v; want %v and %q", c.name, attempts, err, c.attempts, c.refusal)
+		}
+	}
+}
+
+func TestOnlyADamagedFileMayBeRemoved(t *testing.T) {
+	for cause, removable := range map[error]bool{errDamaged: true, errOtherRun: false, errors.New("it has 3 coordinates"): false} {
+		if err := adviseOnState("client-0.state", cause); strings.Contains(err.Error(), "remove") != removable {
+			t.Errorf("%v", err)
+		}
+	}
+}
