@@ -145,7 +145,7 @@ class Report(_Figures):
     metrics: Mapping[str, float | None]
     """Further figures by name, at most 32. None is a figure that was not measured."""
 
-    __match_args__ = ("loss", "samples", "steps", "rms", "ess", "metrics")  # type: ignore[assignment]
+    __match_args__ = ("loss", "samples", "steps", "rms", "ess", "metrics")
 
     def __new__(
         cls,
