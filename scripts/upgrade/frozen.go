@@ -12,8 +12,10 @@ import (
 	"strings"
 )
 
-// slowTests are the release's tests that the short form leaves out.
-var slowTests = regexp.MustCompile(`^$`)
+// slowTests are the release's tests that the short form leaves out: those that start large
+// frameworks again and again, or train for long.
+var slowTests = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
+	`example/(actors|cifar10|classp|fashion|graph|halpern|languages|lora|operators|personal|spirals))$`)
 
 // frozenChecks run the release's own tests against today's build.
 func (p *pair) frozenChecks() (checks []check) {
@@ -23,8 +25,12 @@ func (p *pair) frozenChecks() (checks []check) {
 	}
 	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path.Base(file), "test_"), ".py")
+		group := "pytest/"
+		if strings.HasPrefix(file, "examples/") {
+			group = "example/"
+		}
 		checks = append(checks, check{
-			name: "pytest/" + name, needsPython: true,
+			name: group + name, needsPython: true,
 			run: func(ctx context.Context, dir string) ([]difference, error) { return p.runPytest(ctx, dir, file) },
 		})
 	}

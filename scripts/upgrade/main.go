@@ -12,7 +12,8 @@
 //
 //	api      exported Go names (apidiff), Python signatures, and the release's example module
 //	script   the release's testscripts, with today's binary
-//	pytest   the release's Python tests and examples, with today's package and binary
+//	pytest   the release's Python tests, with today's package and binary
+//	example  the same for the tests of its examples
 //	new      today's build starts a run of a config that the release accepted
 //	join     today's worker, then today's node, take over in a cluster that the release started
 //	resume   the release starts a run and today's build finishes it, with the release's digest
