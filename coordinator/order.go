@@ -46,6 +46,8 @@ func (l *lead[T]) proposeInOrder(ctx context.Context) error {
 }
 
 // next is the next event and its time: an arrival, a tick, or neither while something is missing.
+// A worker that leaves or returns moves the log's time ahead by the leader's clock. Events that were
+// due earlier then get that time, since a log whose time falls does not replay.
 func (l *lead[T]) next() (u *update, tick bool, now int64) {
 	s := l.look()
 	defer l.n.mu.Unlock()
@@ -70,7 +72,7 @@ func (l *lead[T]) next() (u *update, tick bool, now int64) {
 	case at == aggregate.Never && due == aggregate.Never:
 		return nil, false, 0
 	case due < at:
-		return nil, true, due
+		return nil, true, max(due, s.Time)
 	}
 	awaited := clientRound{first, s.Ledger.Standing(first).Seq}
 	if u = l.ahead[awaited]; u == nil {
@@ -78,5 +80,5 @@ func (l *lead[T]) next() (u *update, tick bool, now int64) {
 	}
 	delete(l.ahead, awaited)
 	l.room.free(u)
-	return u, false, at
+	return u, false, max(at, s.Time)
 }
