@@ -271,6 +271,8 @@ func (l *lead[T]) stamp() int64 {
 	switch ledger := s.Ledger; {
 	case !ledger.Started() || ledger.Stopped() != "":
 		l.last = max(l.last, s.Time) // it stands still before the run and after it
+	case l.n.ordered():
+		l.last = max(l.last, s.Time) // only the configured durations advance it, not a restart
 	case l.origin.IsZero():
 		l.last = max(l.last, l.n.now())
 		l.origin = time.Now().Add(-time.Duration(l.last))

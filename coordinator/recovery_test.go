@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -99,13 +100,19 @@ evaluate: {every: 100}
 }
 
 // With clients.durations a run continues after all its processes have ended, and reaches the
-// simulator's model. The workers come back with updates that they had computed and not delivered.
+// simulator's model at the simulator's times.
+// The workers come back with updates that they had computed and not delivered.
 func TestFixedDurationsResume(t *testing.T) {
 	hosted := map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}}
 	for _, policy := range []string{"{kind: fedbuff, size: 2}", "{kind: fedavg}", "{kind: fedfix, window: 700ms}"} {
-		cfg := load(t, exact, "aggregate="+policy, "stop.versions=10", "local={steps: 1}")
-		simulated, err := simulate.Run(t.Context(), cfg, simulate.Options{})
+		cfg := load(t, exact, "aggregate="+policy, "stop.versions=24", "local={steps: 1}")
+		dir := filepath.Join(t.TempDir(), "sim")
+		rows, err := record.Create(dir, cfg.YAML())
 		if err != nil {
+			t.Fatal(err)
+		}
+		simulated, err := simulate.Run(t.Context(), cfg, simulate.Options{Rows: rows})
+		if err := errors.Join(err, rows.Close()); err != nil {
 			t.Fatal(err)
 		}
 		for name, end := range map[string]func(*lab, string){"stopped": (*lab).stop, "killed": (*lab).kill} {
@@ -115,11 +122,19 @@ func TestFixedDurationsResume(t *testing.T) {
 					l.begin(hosted)
 					for range 2 {
 						time.Sleep(2200 * time.Millisecond)
+						if len(l.nodes["node-1"].done) > 0 {
+							t.Error("the run has finished before the interruption")
+						}
 						for _, name := range append(l.ids[:1:1], sorted(hosted)...) {
 							end(l, name)
 						}
+						time.Sleep(20 * time.Second)
 						l.heal()
-						l.begin(hosted)
+						l.startNode("node-1")
+						time.Sleep(4 * time.Second) // so that the leader logs the workers' return
+						for name, clients := range hosted {
+							l.startWorker(name, clients...)
+						}
 					}
 					deadline := time.AfterFunc(time.Minute, func() { l.nodes["node-1"].stop(nil) })
 					err := <-l.nodes["node-1"].done
@@ -132,9 +147,7 @@ func TestFixedDurationsResume(t *testing.T) {
 						return
 					}
 					l.end()
-					if got, want := l.summary("node-1"), simulated.Summary; got.ModelDigest != want.ModelDigest || got.Updates != want.Updates {
-						t.Errorf("model %.12s, %+v; simulated %.12s, %+v", got.ModelDigest, got.Updates, want.ModelDigest, want.Updates)
-					}
+					agree(t, l, dir, simulated.Summary)
 				})
 			})
 		}
