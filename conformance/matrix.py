@@ -101,6 +101,15 @@ class Cell(NamedTuple):
         return (self.policy, self.compressor, self.outer) == ("fedavg", "identity", "default")
 
     @property
+    def keeps_versions(self) -> bool:
+        """Whether the loop checks every version, and continues from the saved one.
+
+        In a model that rounds to 8 or 16 bits, the last bit of a sum can flip a rounding, after
+        which two correct runs drift apart.
+        """
+        return self.is_plain_fedavg and self.model in ("bf16", "fp16", "observers")
+
+    @property
     def refusal(self) -> str | None:
         """The pattern for weir's message, if weir refuses this cell."""
         if self.model in ("keras", "jax"):  # all of their arrays travel
@@ -137,6 +146,7 @@ class Cell(NamedTuple):
             "compress": COMPRESSORS[self.compressor],
             "outer": outer,
             "evaluate": {"every": 1},  # a variance may be negative for one version only
+            "checkpoint": {"every": 1} if self.keeps_versions else {},
             "stop": {"versions": self.versions},
         }
         return {name: section for name, section in sections.items() if section}

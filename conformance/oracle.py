@@ -26,46 +26,63 @@ MAX_FINAL_LOSS = 0.6
 """A run has learned if it ends below this share of the initial model's loss."""
 LOOP_TOLERANCE = 1e-3
 """Distance of a tensor from the hand-written loop's, as a share of how far the loop moved it."""
-ROUNDED_LOOP_TOLERANCE = 2e-2
-"""The same for models that round to 8 or 16 bits, where a sum's last bit can flip a rounding."""
 
 
-def average_by_hand(learner: Learner, rounds: int) -> data.Arrays:
-    """Returns the model after rounds of FedAvg (McMahan et al. 2017) with all clients."""
-    model = learner.get()
-    states: list[dict[str, Any]] = [{} for _ in data.SIZES]
-    for round in range(1, rounds + 1):
+def average_round(
+    learner: Learner, model: data.Arrays, round: int, states: list[dict[str, Any]]
+) -> data.Arrays:
+    """Returns the model after a round of FedAvg (McMahan et al. 2017) with all clients."""
+    learner.set(model)
+    start, trained = learner.get(), []
+    for client, state in enumerate(states):
         learner.set(model)
-        start, trained = learner.get(), []
-        for client, state in enumerate(states):
-            learner.set(model)
-            learner.train(client, round, state)
-            trained.append(learner.get())
-        for name, old in model.items():
-            if old.dtype.kind != "f":
-                continue
+        learner.train(client, round, state)
+        trained.append(learner.get())
+    averaged = dict(model)
+    for name, old in model.items():
+        if old.dtype.kind == "f":
             mean = np.average([t[name] for t in trained], axis=0, weights=data.SIZES)
             # A model in bfloat16 starts from a rounded version. The server keeps what that drops.
             dropped = np.nan_to_num(old) - np.nan_to_num(start[name])
-            model[name] = np.asarray(mean + dropped, old.dtype)
-    return model
+            averaged[name] = np.asarray(mean + dropped, old.dtype)
+    return averaged
 
 
-def compare_with_loop(cell: Cell, final: data.Arrays) -> Iterator[str]:
-    """Yields the tensors that differ from those of the hand-written loop."""
-    learner = make_learner(cell.model, cell.habit)
-    initial = learner.get()
-    rounded = cell.model in ("bf16", "fp16", "observers")
-    tolerance = ROUNDED_LOOP_TOLERANCE if rounded else LOOP_TOLERANCE
-    for name, expected in average_by_hand(learner, cell.versions).items():
-        actual = final[name]
-        if np.array_equal(actual, expected):
+def find_differences(
+    cell: Cell, saved: data.Arrays, expected: data.Arrays, initial: data.Arrays
+) -> Iterator[str]:
+    """Yields the saved tensors that differ from those of the hand-written loop."""
+    for name, wanted in expected.items():
+        if np.array_equal(saved[name], wanted):
             continue
         begin = np.nan_to_num(initial[name], posinf=0, neginf=0)
-        error, moved = np.linalg.norm(actual - expected), np.linalg.norm(expected - begin)
-        rounding = 16 * np.finfo(expected.dtype).eps * np.linalg.norm(expected)
-        if not error <= tolerance * moved + rounding:
+        error, moved = np.linalg.norm(saved[name] - wanted), np.linalg.norm(wanted - begin)
+        precision = 16 * float(np.finfo(wanted.dtype).eps)
+        if cell.model == "bf16" and ".running_" in name:  # a mean of rounded values
+            precision = 2**-8
+        if not error <= LOOP_TOLERANCE * moved + precision * np.linalg.norm(wanted):
             yield f"{name} is {error:.3g} from a hand-written FedAvg, which moved it by {moved:.3g}"
+
+
+def compare_with_loop(cell: Cell, folder: Path, final: data.Arrays) -> list[str]:
+    """Repeats the run by hand, and returns the differences."""
+    learner = make_learner(cell.model, cell.habit)
+    initial = model = learner.get()
+    states: list[dict[str, Any]] = [{} for _ in data.SIZES]
+    for version in range(1, cell.versions + 1):
+        model = average_round(learner, model, version, states)
+        if cell.keeps_versions and version < cell.versions:
+            kept = initial | read_tensors(cell, folder / "models" / f"{version}.safetensors")
+            if errors := list(find_differences(cell, kept, model, initial)):
+                return [f"version {version}: {error}" for error in errors]
+            model = kept
+    return list(find_differences(cell, final, model, initial))
+
+
+def read_tensors(cell: Cell, path: Path) -> data.Arrays:
+    """Returns a saved file's tensors. Lightning saves the module around the network."""
+    prefix = "network." if cell.api == "lightning" else ""
+    return {n.removeprefix(prefix): a for n, a in safetensors.numpy.load_file(path).items()}
 
 
 def judge(cell: Cell, folder: Path) -> Iterator[str]:
@@ -81,13 +98,12 @@ def judge(cell: Cell, folder: Path) -> Iterator[str]:
     learner = make_learner(cell.model, cell.habit)
     initial = learner.measure()
     learner = make_learner(cell.model, cell.habit)  # observers change even in eval mode
-    path = str(folder / "model.safetensors")
-    saved = safetensors.numpy.load_file(path)
-    if cell.api == "lightning":  # the saved module is the LightningModule around the network
-        saved = {name.removeprefix("network."): array for name, array in saved.items()}
-        path = str(folder / "network.safetensors")
+    path = folder / "model.safetensors"
+    saved = read_tensors(cell, path)
+    if cell.api == "lightning":
+        path = folder / "network.safetensors"
         safetensors.numpy.save_file(saved, path)
-    learner.load(path)
+    learner.load(str(path))
     final = learner.get() | saved  # the file has more digits than a model in bfloat16
     loss, reported = learner.measure(), summary["metrics"]["loss"]["final"]
     print(f"loss: initial {initial:.4g}, saved {loss:.4g}", file=sys.stderr)
@@ -96,7 +112,7 @@ def judge(cell: Cell, folder: Path) -> Iterator[str]:
     if not loss < MAX_FINAL_LOSS * initial:
         yield f"the saved model has not learned: its loss went from {initial:.3g} to {loss:.3g}"
     if cell.is_plain_fedavg:
-        yield from compare_with_loop(cell, final)
+        yield from compare_with_loop(cell, folder, final)
 
 
 def main() -> None:
