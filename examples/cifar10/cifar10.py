@@ -38,7 +38,9 @@ class Cifar(weir.Trainer):
     def setup(self, run):
         self.model = resnet()
         every = run.args.get("every", 1)  # 10 takes a tenth of all images
-        self.x, self.y, *self.test = (torch.from_numpy(a[::every]) for a in load())
+        x, y, *test = (torch.from_numpy(a) for a in load())
+        self.x, self.y = x[::every], y[::every]
+        self.test = [a[:: run.args.get("test_every", every)] for a in test]
         self.parts = weir.split(self.y, run.clients, "dirichlet", alpha=0.1, seed=run.seed)
 
     def samples(self, client):

@@ -1,6 +1,6 @@
 """Repeats a run in plain torch, to compare the two: python plain.py RUN.
 
-The run is one of cifar10.yaml. The same clients train in every round, with the same batches.
+The run is one of fedavg.yaml. The same clients train in every round, with the same batches.
 """
 
 import sys
@@ -14,7 +14,7 @@ from cifar10 import measure, train
 from data import load
 from resnet import resnet
 
-SEED, CLIENTS, LR, BATCH, EVERY = 1, 100, 0.02, 32, 5  # as in cifar10.yaml
+SEED, CLIENTS, LR, BATCH, EVERY = 1, 100, 0.02, 32, 5  # as in fedavg.yaml
 
 
 def round_seed(client, number):

@@ -30,7 +30,7 @@ def test_buffers_stay_with_their_client():
 
 
 def test_same_model_as_plain_torch(tmp_path):
-    config = Path(__file__).with_name("cifar10.yaml")
+    config = Path(__file__).with_name("fedavg.yaml")
     changes = {"stop.versions": 1, "problem.args.every": 1}
     run = weir.simulate(cifar10.Cifar, config, set=changes, out=tmp_path / "run")
     model, _ = plain.repeat(run.folder)

@@ -7,6 +7,5 @@ problem:
     test: 512                                       # articles for evaluation
 clients: {count: 10, concurrency: 4}
 local: {lr: 0.002, batch: 16, steps: 5}
-aggregate: {kind: fedavg, weights: share}
-stop: {versions: 8}
-evaluate: {every: 2}
+stop: {versions: 32}
+evaluate: {every: 8}
