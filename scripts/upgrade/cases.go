@@ -20,7 +20,8 @@ type runCase struct {
 	config      string   // path of the file
 	sets        []string // that shorten a shipped config
 	slow        bool
-	slowJoin    bool // only the check on a cluster is slow
+	slowJoin    bool // the short form does not run it on a cluster
+	slowResume  bool // the short form does not resume it
 	needsPython bool
 	emulate     bool // its rounds are short enough for a worker to wait them out
 	isSweep     bool
@@ -104,6 +105,7 @@ func (p *pair) shippedCases() (cases []runCase, err error) {
 			c := runCase{
 				name: strings.ReplaceAll(strings.TrimSuffix(file, ".yaml"), "/", ":"), config: filepath.Join(p.inputs, file),
 				sets: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"), isSweep: sections["runs"] != nil,
+				slowJoin: true,
 			}
 			if heavyTrainer.MatchString(file) {
 				c.sets = append(c.sets, "problem.command=[python, trainer_numpy.py]", "problem.folder="+p.inputs)

@@ -109,9 +109,10 @@ func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
 		for _, name := range slices.Sorted(maps.Keys(variants)) {
 			example[key.Name] = variants[name]
 			text := complete(example, key.Name).render()
+			needsPython := strings.Contains(text, "[python,")
 			c := runCase{
 				name: name, config: filepath.Join(p.inputs, fmt.Sprintf("schema-%d.yaml", len(cases))),
-				slowJoin: !isChoice, needsPython: strings.Contains(text, "[python,"), emulate: true,
+				slowJoin: !isChoice || needsPython, slowResume: !isChoice, needsPython: needsPython, emulate: true,
 			}
 			if err := os.WriteFile(c.config, []byte(text), 0o666); err != nil {
 				return nil, err

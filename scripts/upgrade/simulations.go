@@ -92,7 +92,7 @@ func (p *pair) caseChecks(cases []runCase) (checks []check) {
 				return run(ctx, dir, c, ref)
 			})
 		}
-		add("resume", false, withReference(p.resumeSimulation))
+		add("resume", c.slowResume, withReference(p.resumeSimulation))
 		add("join", c.slowJoin, withReference(p.join))
 		if strings.HasPrefix(c.name, rollPrefix) {
 			add("roll", c.name != rollPrefix+"logistic", withReference(p.roll))
