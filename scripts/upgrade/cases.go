@@ -18,6 +18,7 @@ import (
 type runCase struct {
 	name        string
 	config      string   // path of the file
+	endless     string   // for clusters: a copy without the section stop, if that could end the run too soon
 	sets        []string // that shorten a shipped config
 	slow        bool
 	slowJoin    bool // the short form does not run it on a cluster
@@ -82,6 +83,8 @@ func (p *pair) writtenCases() (cases []runCase, err error) {
 // trainer in their place; the examples' own tests run the real ones.
 var heavyTrainer = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora)/`)
 
+var stopSection = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
+
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.
 func (p *pair) shippedCases() (cases []runCase, err error) {
 	inputs := os.DirFS(p.inputs)
@@ -107,8 +110,12 @@ func (p *pair) shippedCases() (cases []runCase, err error) {
 				sets: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"), isSweep: sections["runs"] != nil,
 				slowJoin: true,
 			}
+			c.endless = strings.TrimSuffix(c.config, ".yaml") + "-endless.yml"
+			if err := os.WriteFile(c.endless, stopSection.ReplaceAll(text, nil), 0o666); err != nil {
+				return nil, err
+			}
 			if heavyTrainer.MatchString(file) {
-				c.sets = append(c.sets, "problem.command=[python, trainer_numpy.py]", "problem.folder="+p.inputs)
+				c.sets = append(c.sets, "problem.command=[python, trainer_numpy.py]", "problem.folder="+p.inputs, "problem.dtype=float32")
 			}
 			cases = append(cases, c)
 		}

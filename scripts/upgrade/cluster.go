@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func (c *cluster) start(ctx context.Context, b build, name string) error {
 	case c.audited:
 		args = append(args, "--record", "frames")
 	}
-	args = append(args, "--config", c.runCase.config, "--cluster", "cluster.yaml", "--id", name, "--dir", name)
+	args = append(args, "--config", cmp.Or(c.runCase.endless, c.runCase.config), "--cluster", "cluster.yaml", "--id", name, "--dir", name)
 	args = append(args, c.runCase.args("stop.versions=1000000")...)
 	p, err := b.in(c.dir).start(ctx, name+".log", b.binary(), args...)
 	if err == nil {

@@ -97,7 +97,8 @@ func (p *pair) runPytest(ctx context.Context, dir, file string) ([]difference, e
 	}
 	var differences []difference
 	for _, test := range report.Tests {
-		d := difference{item: strings.ReplaceAll(test.Name, " ", "_"), detail: lastLines(test.Failure+test.Error, 10), skipped: test.Skipped != nil}
+		d := difference{item: strings.ReplaceAll(test.Name, " ", "_"), skipped: test.Skipped != nil}
+		d.detail = lastLines(test.Failure+test.Error, 10)
 		if d.detail != "" || d.skipped {
 			differences = append(differences, d)
 		}

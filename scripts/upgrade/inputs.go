@@ -88,7 +88,9 @@ func generateData() map[string]string {
 		"spelling.csv": generateTable("a,b,label", func(r row) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][3]string{{"no", "No", "no"}, {"yes", "Yes", "yes."}}[r.class][r.i%3])
 		}),
-		"two-labels.csv":     generateTable("survived,a,b,class", func(r row) string { return f("%d,%.3f,%.3f,%d", r.class, r.a, r.b, 1+r.i%3) }),
+		"two-labels.csv": generateTable("survived,a,b,class", func(r row) string {
+			return f("%d,%.3f,%.3f,%d", r.class, r.a, r.b, 1+r.i%3)
+		}),
 		"numbered-names.csv": generateTable("0,1,2", plain),
 		"unlabelled.csv": generateTable("a,b,label", func(r row) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][4]string{{"no", "no", "no", ""}, {"yes", "yes", "yes", "yes"}}[r.class][r.i%4])
@@ -98,8 +100,10 @@ func generateData() map[string]string {
 		"excel.csv": generateTable("\ufeffa;b;label\r", func(r row) string {
 			return strings.NewReplacer(",", ";", ".", ",").Replace(plain(r)) + "\r"
 		}),
-		"missing.csv":   generateTable("a,b,label", sometimes(func(r row) string { return f(",%.3f,%d", r.b, r.class) })),
-		"words.csv":     generateTable("colour,a,b,label", func(r row) string { return []string{"red,", "blue,", "green,"}[r.i%3] + plain(r) }),
+		"missing.csv": generateTable("a,b,label", sometimes(func(r row) string { return f(",%.3f,%d", r.b, r.class) })),
+		"words.csv": generateTable("colour,a,b,label", func(r row) string {
+			return []string{"red,", "blue,", "green,"}[r.i%3] + plain(r)
+		}),
 		"sparse.txt":    generateTable("+1 1:1", func(r row) string { return f("%+d %d:%.3f 9:%.3f", 2*r.class-1, 1+r.i%5, r.a, r.b) }),
 		"measured.yaml": "machines:\n" + strings.Repeat("- rounds: [[0, 0.02, 0], [0, 0.05, 0]]\n", 6),
 		"umlauts.txt":   strings.Repeat("Zwölf Boxkämpfer jagen Viktor quer über den großen Sylter Deich.\n", 12),

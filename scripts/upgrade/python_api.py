@@ -178,7 +178,9 @@ def main() -> None:
         new = today.get(name)
         if name not in today:
             print(f"{name}: removed")
-        elif old is not None and (reason := "not callable" if new is None else find_break(old, new)):
+        elif old is not None and (
+            reason := "not callable" if new is None else find_break(old, new)
+        ):
             print(f"{name}: {reason}")
     for name in release["uses"]:
         if not holds(USES[name]):

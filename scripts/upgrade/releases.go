@@ -34,7 +34,8 @@ func readReleases(ctx context.Context, root string) ([]release, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: run this command in the root of the repository", err)
 	}
-	history, err := command{dir: root}.output(ctx, "git", "log", "--full-history", "-m", "--format=", "--patch", "--no-color", "--", releasesPage)
+	history, err := command{dir: root}.output(ctx, "git", "log",
+		"--full-history", "-m", "--format=", "--patch", "--no-color", "--", releasesPage)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,8 @@ func readReleases(ctx context.Context, root string) ([]release, error) {
 	}
 	for _, row := range releaseRow.FindAllStringSubmatch(history, -1) {
 		if i := slices.Index(versions, row[1]); i < 0 || releases[i].commit != row[2] {
-			return nil, fmt.Errorf("%s once listed release %s as commit %s: restore that row, since people use the release", releasesPage, row[1], row[2])
+			return nil, fmt.Errorf("%s once listed release %s as commit %s: restore that row, since people use the release",
+				releasesPage, row[1], row[2])
 		}
 	}
 	if len(releases) == 0 {
@@ -166,7 +168,7 @@ func (r release) build(ctx context.Context, cache string) (build, error) {
 		return b, err
 	}
 	defer lock.Close()
-	// The stamp is written last, and holds the recipe: an unfinished or outdated build is made again.
+	// The stamp holds the recipe and is written last, so an unfinished or outdated build is redone.
 	stamp, recipe := filepath.Join(dir, "recipe"), fmt.Sprint(interruptible, scriptRunner)
 	if text, err := os.ReadFile(stamp); err == nil && string(text) == recipe {
 		return b, nil
@@ -215,7 +217,8 @@ func (v variant) compile(ctx context.Context, b build) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.WriteFile(patched, []byte(text+v.addition), 0o666), os.WriteFile(patched+".json", overlay, 0o666)); err != nil {
+	err = errors.Join(os.WriteFile(patched, []byte(text+v.addition), 0o666), os.WriteFile(patched+".json", overlay, 0o666))
+	if err != nil {
 		return err
 	}
 	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1,

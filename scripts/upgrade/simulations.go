@@ -78,7 +78,8 @@ func (p *pair) caseChecks(cases []runCase) (checks []check) {
 		}
 		if c.isSweep {
 			add("new", true, func(ctx context.Context, dir string) ([]difference, error) {
-				_, err := p.today.weir(ctx, p.inputs, append([]string{"sweep", c.config, "--seeds=1", "--quiet", "--out", dir}, c.args()...)...)
+				args := append([]string{"sweep", c.config, "--seeds=1", "--quiet", "--out", dir}, c.args()...)
+				_, err := p.today.weir(ctx, p.inputs, args...)
 				return refusal(err), nil
 			})
 			continue
@@ -131,8 +132,9 @@ func (p *pair) resumeSimulation(ctx context.Context, dir string, c runCase, ref 
 		}
 	}
 	run := filepath.Join(dir, "run")
+	args := append([]string{"sim", c.config, "--quiet", "--out", run}, c.args()...)
 	_, exit := p.old.in(p.inputs).with(fmt.Sprint("INTERRUPT_AT=", max(1, ref.result.Versions/3))).
-		output(ctx, filepath.Join(p.old.dir, interruptible.name), append([]string{"sim", c.config, "--quiet", "--out", run}, c.args()...)...)
+		output(ctx, filepath.Join(p.old.dir, interruptible.name), args...)
 	begun, err := readResult(run)
 	if err != nil || begun.StoppedBy != "interrupt" || begun.Versions == 0 || begun.Versions >= ref.result.Versions {
 		return errors.Join(fmt.Errorf("the release's run was not interrupted half-way: %v", begun), err, exit)

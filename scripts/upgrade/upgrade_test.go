@@ -123,8 +123,8 @@ func TestGoAPIFollowsSignatures(t *testing.T) {
 		{"Part Part", "Part Part; More []int", "inner.Result"},
 	} {
 		edit := strings.NewReplacer(c.old, c.new).Replace
-		differences, err := diffPackages(
-			sources{"weir/pub": public, "weir/inner": inner}, sources{"weir/pub": edit(public), "weir/inner": edit(inner)}, []string{"weir/pub"})
+		old, today := sources{"weir/pub": public, "weir/inner": inner}, sources{"weir/pub": edit(public), "weir/inner": edit(inner)}
+		differences, err := diffPackages(old, today, []string{"weir/pub"})
 		var items []string
 		for _, d := range differences {
 			items = append(items, d.item)
