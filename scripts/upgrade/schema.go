@@ -68,7 +68,8 @@ func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
 		return nil, err
 	}
 	// The model of problem.start.
-	if _, err := p.old.weir(ctx, p.inputs, "sim", "sweep.yaml", "--out=start", "--set=problem={dataset: csv:plain.csv}"); err != nil {
+	if _, err := p.old.weir(ctx, p.inputs, "sim", "sweep.yaml", "--out=start",
+		"--set=problem={dataset: csv:plain.csv, model: {hidden: [64]}}"); err != nil {
 		return nil, err
 	}
 	var keys []struct {
