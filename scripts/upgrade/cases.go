@@ -110,6 +110,9 @@ func (p *pair) shippedCases() (cases []runCase, err error) {
 				sets: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"), isSweep: sections["runs"] != nil,
 				slowJoin: true,
 			}
+			if file == "configs/experiments/selection.yaml" { // its tables need the whole length
+				c.sets = []string{"problem.model={kind: logistic}"}
+			}
 			c.endless = strings.TrimSuffix(c.config, ".yaml") + "-endless.yml"
 			if err := os.WriteFile(c.endless, stopSection.ReplaceAll(text, nil), 0o666); err != nil {
 				return nil, err
