@@ -149,6 +149,9 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	m := request{Op: "work", Client: r.Client, Round: r.Number, Version: r.Version, Seed: r.Seed, Epochs: r.Epochs, Steps: r.Steps}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r.Version)
+		if m.LR == 0 && p.run.Rules.Number() >= 4 { // it has underflowed; without the field the base rate would apply
+			m.LR = math.SmallestNonzeroFloat64
+		}
 	}
 	err := p.ask(ctx, m, r.State, put(x), func(slot []byte, a *answer) error {
 		if a.Samples < 0 || a.Steps < 0 {
