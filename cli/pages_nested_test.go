@@ -99,7 +99,8 @@ func TestDocumentedTestsExist(t *testing.T) {
 		}
 		for name := range strings.SplitSeq(command[3], "|") {
 			if !slices.ContainsFunc(tests.FindAllStringSubmatch(source, -1), func(test []string) bool {
-				return strings.Contains(test[1], name) && (!strings.HasSuffix(test[1], "_Long") || strings.Contains(command[1], "WEIR_LONG"))
+				return strings.Contains(test[1], name) &&
+					(!strings.HasSuffix(test[1], "_Long") || strings.Contains(command[1], "WEIR_LONG"))
 			}) {
 				t.Errorf("%s: no test %q runs", command[0], name)
 			}

@@ -94,7 +94,8 @@ func (r *upRun) changeStop() error {
 		if _, err := os.Stat(checkpoint); err != nil {
 			return usage("--resume %s: the run has no checkpoint, as those that an earlier weir ended, and very large ones without --keep: "+
 				"begin another from its model: %s", r.dir,
-				repeat("up", filepath.Join(r.dir, record.ConfigFile), []string{"problem.start=" + filepath.Join(r.dir, "model.safetensors")}))
+				repeat("up", filepath.Join(r.dir, record.ConfigFile),
+					[]string{"problem.start=" + filepath.Join(r.dir, "model.safetensors")}))
 		}
 	}
 	err := r.moveProcessFolders(checkpoint, r.dir)

@@ -50,7 +50,8 @@ func (l *lead[T]) post(to *holder, notes protocol.Notes) {
 func (n *node[T]) beat(term uint64) protocol.Beat {
 	b := protocol.Beat{
 		Evaluating: n.evaluating(), Newest: n.newest(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
-		Stopped: n.state.Ledger.Stopped(), Listening: !n.alone, Parts: true, RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
+		Stopped: n.state.Ledger.Stopped(), Listening: !n.alone, Parts: true,
+		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
 	}
 	if best, ok := n.state.Best(); ok {
 		b.Best = best.Version + 1

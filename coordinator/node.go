@@ -76,7 +76,7 @@ type node[T vec.Float] struct {
 	lead       atomic.Pointer[lead[T]] // nil unless this node leads; set with the lock held
 	shown      atomic.Pointer[shown]
 	restart    atomic.Pointer[RestartError] // set once the node knows that it must start again
-	doing      atomic.Value // a string: the step of its start
+	doing      atomic.Value                 // a string: the step of its start
 
 	mu        sync.Mutex // guards what follows
 	state     *replica.State[T]

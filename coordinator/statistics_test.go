@@ -81,7 +81,10 @@ func TestStatisticsInSimulatorAndCluster(t *testing.T) {
 		exact bool // the cluster repeats the simulator; with a pipeline it starts from other versions
 	}{
 		{nil, true},
-		{[]string{"aggregate={kind: fedbuff, size: 2}", "staleness.cutoff=2", "compress={kind: topk, density: 0.2, feedback: econtrol}"}, true},
+		{
+			[]string{"aggregate={kind: fedbuff, size: 2}", "staleness.cutoff=2", "compress={kind: topk, density: 0.2, feedback: econtrol}"},
+			true,
+		},
 		{[]string{"aggregate={kind: fedasync}", "compress={kind: topk, density: 0.2, feedback: ec}", "staleness.max=5"}, true},
 		{[]string{"aggregate={kind: fedfix, window: 700ms}", "outer={kind: nesterov}", "compress.down={kind: quant}"}, true},
 		{[]string{"aggregate={kind: co2}", "local.start=predicted", "outer={kind: co2, momentum: 0.5}"}, false},
@@ -99,7 +102,8 @@ func TestStatisticsInSimulatorAndCluster(t *testing.T) {
 			if v := result.Model.X64[normalisedWeights]; v < 0.001 || v > 0.006 {
 				t.Errorf("the variance ends at %v; the clients have 0.001 to 0.006", v)
 			}
-			if got := resumedDigest(t, load(t, withStatistics, append(c.sets, "stop.versions=7")...), cfg); got != result.Summary.ModelDigest {
+			shorter := load(t, withStatistics, append(c.sets, "stop.versions=7")...)
+			if got := resumedDigest(t, shorter, cfg); got != result.Summary.ModelDigest {
 				t.Errorf("a resumed run ends with the model %.12s, not %.12s", got, result.Summary.ModelDigest)
 			}
 			synctest.Test(t, func(t *testing.T) {

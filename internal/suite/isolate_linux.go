@@ -26,7 +26,7 @@ const (
 )
 
 // lifeline is the reaper's input. It stays open, and reachable, until this process ends.
-var lifeline io.Closer
+var lifeline io.Closer //nolint:unused // a finalizer would close it
 
 // Isolate gives the test process a temporary folder of its own, and starts a reaper. When the test
 // process ends, even by a timeout or SIGKILL, which skip t.Cleanup, the reaper kills all processes

@@ -28,7 +28,8 @@ func TestFirstReaderReadsAsItsRelease(t *testing.T) {
 			t.Fatalf("%q: %v", c.content, err)
 		}
 		if set.Features != c.features || !slices.Equal(set.Preprocessing.Classes, c.classes) {
-			t.Errorf("%q: %d features of the classes %q, want %d of %q", c.content, set.Features, set.Preprocessing.Classes, c.features, c.classes)
+			t.Errorf("%q: %d features of the classes %q, want %d of %q", c.content,
+				set.Features, set.Preprocessing.Classes, c.features, c.classes)
 		}
 	}
 }

@@ -37,7 +37,12 @@ var foreignFormats = []foreignFormat{
 		adviseConversion("pandas.DataFrame(scipy.io.arff.loadarff(FILE)[0])"),
 	},
 	{"LEAF's JSON", nil, regexp.MustCompile(`^\s*\{\s*"(users|num_samples|user_data)"\s*:\s*[\[{]`), "load it in a trainer (weir init)"},
-	{"JSON Lines", []string{".jsonl", ".ndjson"}, regexp.MustCompile(`^\{.*\}\r?\n\{`), adviseConversion("pandas.read_json(FILE, lines=True)")},
+	{
+		"JSON Lines",
+		[]string{".jsonl", ".ndjson"},
+		regexp.MustCompile(`^\{.*\}\r?\n\{`),
+		adviseConversion("pandas.read_json(FILE, lines=True)"),
+	},
 	{"a JSON file", []string{".json"}, regexp.MustCompile(`^\s*\[?\s*\{\s*"`), adviseConversion("pandas.read_json(FILE)")},
 }
 
