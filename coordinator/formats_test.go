@@ -5,6 +5,7 @@ import (
 	"flag"
 	"io"
 	"os"
+	"strings"
 	"testing"
 
 	"weir/coordinator/replay"
@@ -53,6 +54,9 @@ func TestReadsEarlierBuilds(t *testing.T) {
 	}
 	if a, b := everything(t, whole), everything(t, rest); a != b {
 		t.Errorf("the log and the snapshot lead to different states:\n%s\n%s", a, b)
+	}
+	if warnings := strings.Join(rest.state.Summary().Warnings, "\n"); !strings.Contains(warnings, "evaluated the final model") {
+		t.Errorf("only version 1 was evaluated, and the warnings are %q", warnings)
 	}
 }
 

@@ -30,6 +30,11 @@ type OpenRows struct {
 	Versions, Updates int // rows that were final
 }
 
+// lacksFinalMetrics reports whether a run finished without an evaluation of its last version.
+func (r *OpenRows) lacksFinalMetrics() bool {
+	return r != nil && len(r.Open) > 0 && r.Open[len(r.Open)-1].Row.Metrics == nil
+}
+
 // AllowResume lets a new State follow a log whose stop conditions are not those of its config.
 func (s *State[T]) AllowResume() { s.wantedStop = new(s.config.Stop) }
 

@@ -93,9 +93,8 @@ func (r *Run[T]) warnings(s *record.Summary) []string {
 		all = append(all, unheard(j.Late, committed, shares, late(r.config)))
 	}
 	all = append(all, failing(j.Failed, committed), unmeasured(j, r.Problem, r.config.Evaluate.By))
-	if s.Kind == "cluster" && s.Error == "" && j.Evaluated > 0 && j.Evaluated <= s.Versions {
-		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the metrics are those of version %d",
-			s.Versions, j.Evaluated-1))
+	if s.Error == "" && j.Latest != nil && j.AtFinish.lacksFinalMetrics() {
+		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the metrics are of an earlier one", s.Versions))
 	}
 	if s.Error == "" { // which says more
 		all = append(all, cmp.Or(allZero(j.Zero, s.Updates.Committed, r.Problem), unlearnt(s, r.config)))
