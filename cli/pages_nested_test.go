@@ -14,7 +14,8 @@ import (
 // Commands are recognised by the program that they start, whatever their variables and flags. What
 // gets past that, inside a script for example, meets goWithoutTests.
 const (
-	testCommands      = `(.*[ ;|&(])?(go test|make|\.ci/run|scripts/soak|go run \./scripts/(soakrun|upgrade)|git grep)( .*)?`
+	testCommands = `((.*[ ;|&(])?(go test|\.ci/run|scripts/soak|go run \./scripts/(soakrun|upgrade)|git grep|-m conformance)|` +
+		`(.*[;|&(] *)?(\w+=\S* |sudo |time )*make)( .*)?`
 	benchmarkCommands = `go test \S+ .*-bench .*`
 )
 
@@ -46,11 +47,14 @@ func pathWithoutTests(t *testing.T) string {
 func TestPagesRunNoTests(t *testing.T) {
 	for _, command := range []string{
 		"go test ./...", "WEIR_ANY_NAME=200 go test ./cli -run Kills -v", "time go test ./cli", "cd cli && go test", "make check",
-		".ci/run", "sudo scripts/soak --minutes 30", "go run ./scripts/upgrade --full",
+		".ci/run", "sudo scripts/soak --minutes 30", "go run ./scripts/upgrade --full", "python -m conformance --all",
 	} {
 		if elsewhere(command) < 0 {
 			t.Errorf("TestPages would run %s", command)
 		}
+	}
+	if elsewhere("weir keys make cluster.yaml") >= 0 {
+		t.Error("TestPages takes a subcommand of weir for make")
 	}
 	for _, script := range []string{`sh -c 'go -C .. test ./internal/bom'`, "go build -o /dev/null ../scripts/soakrun"} {
 		shell := exec.Command("sh", "-c", script)
