@@ -35,6 +35,7 @@ type tasks[T vec.Float] struct {
 	frames  int                          // of the initial model that were proposed
 	entered bool                         // all of them were
 	failed  uint64                       // the evaluation that a worker could not do
+	allBack bool                         // see noteWorkersBack
 
 	heard    time.Duration // when the task was given or its last result came, on the clock of leases
 	patience time.Duration // doubles each time another worker gets the task
@@ -58,13 +59,28 @@ func (l *lead[T]) task() protocol.Task {
 	switch {
 	case s.Problem == nil:
 		return protocol.Task{Describe: !l.tasks.entered && s.Ledger.Stopped() == ""}
-	case n.cfg.Run.Evaluate.By == "clients" && !s.Ledger.Started(): // some clients may not be there yet
+	case n.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !l.noteWorkersBack(s)): // some clients may not be there yet
 	case n.problem == nil:
 		if v := n.evaluator.take(); v != nil {
 			return protocol.Task{Evaluate: v.Number + 1}
 		}
 	}
 	return protocol.Task{}
+}
+
+// noteWorkersBack reports whether this leader has heard the workers of all present clients, or has
+// waited a lease for them. After a restart or a failover, an evaluation by the first workers alone
+// would pass for one by all clients.
+func (l *lead[T]) noteWorkersBack(s *replica.State[T]) bool {
+	if !l.tasks.allBack && l.leases.now < protocol.Lease {
+		for i := range uint32(s.Ledger.Clients()) {
+			if s.Ledger.Standing(i).Present && l.home.of(i) == nil {
+				return false
+			}
+		}
+	}
+	l.tasks.allBack = true
+	return true
 }
 
 // delegate gives the present task to a worker, unless one has it. An evaluation by the clients goes

@@ -13,7 +13,12 @@ from weir.running import binary
 
 # The personal part passes its optimum and overfits, so that no two versions measure the same.
 TRAINER = """
-import numpy as np, weir
+import os, time, numpy as np, weir
+try:  # one worker comes back late
+    os.remove("delay")
+    time.sleep(2)
+except FileNotFoundError:
+    pass
 class Personal(weir.Trainer):
     def start(self):
         return {"w": np.zeros(1, np.float32)}
@@ -91,6 +96,7 @@ def test_cluster_and_its_continuation(config: Path, policy: str) -> None:
     run_weir("up", config, "--out", out, *processes, f"--set=aggregate.kind={policy}")
     first = check_kept_models(out)
     versions, own = first.summary["versions"], first.client(0).state["own"]
+    (config.parent / "delay").touch()
     run_weir("up", "--resume", out, "--set=stop.patience=9")
     second = check_kept_models(out)
     assert list(second.versions()["version"]) == list(range(second.summary["versions"] + 1))
