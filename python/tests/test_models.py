@@ -110,7 +110,8 @@ class Trained(weir.Trainer):
     def work(self, client, round):
         with torch.no_grad():
             for parameter in self.model.parameters():
-                parameter.fill_(0.5)
+                if parameter.requires_grad:  # a change of a frozen one would not be saved
+                    parameter.fill_(0.5)
         return weir.Report(1, 1)
 
     def evaluate(self):
