@@ -64,7 +64,8 @@ func (s *stateStore) prune(best, evaluated uint64) {
 	if slices.Sort(undecided); evaluated == 0 {
 		undecided = undecided[max(0, len(undecided)-maxUndecided):]
 	}
-	if err := record.PruneStates(s.dir, func(version uint64) bool { return kept(version) || slices.Contains(undecided, version) }); err != nil {
+	needed := func(version uint64) bool { return kept(version) || slices.Contains(undecided, version) }
+	if err := record.PruneStates(s.dir, needed); err != nil {
 		s.log.Warn("old client states not removed", zap.Error(err))
 	}
 }

@@ -186,9 +186,10 @@ func (a *agent) noteResult(run uint64, o *offer, err error) {
 
 // trainedSince reports whether the worker of a run has saved a client's round after a time.
 func (a *agent) trainedSince(run uint64, since time.Time) bool {
-	files, _ := fs.Glob(os.DirFS(filepath.Join(keeper.Folder(a.Dir, run), member.State)), "client-*.state") //nolint:errcheck // a valid pattern
+	dir := filepath.Join(keeper.Folder(a.Dir, run), member.State)
+	files, _ := fs.Glob(os.DirFS(dir), "client-*.state") //nolint:errcheck // a valid pattern
 	return slices.ContainsFunc(files, func(name string) bool {
-		info, err := os.Stat(filepath.Join(keeper.Folder(a.Dir, run), member.State, name))
+		info, err := os.Stat(filepath.Join(dir, name))
 		return err == nil && info.ModTime().After(since)
 	})
 }
