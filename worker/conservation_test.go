@@ -261,7 +261,7 @@ func TestNothingIsLostAndNothingTwice(t *testing.T) {
 			t.Run(fmt.Sprintf("%s pipeline %d", name, pipeline), func(t *testing.T) {
 				t.Parallel() // it mostly waits for the disk
 				for seed := range *lives {
-					synctest.Test(t, func(t *testing.T) { conserves(t, seed, rule, pipeline, 20) })
+					conservesEventfully(t, seed, rule, pipeline, 20)
 				}
 			})
 		}
@@ -269,14 +269,27 @@ func TestNothingIsLostAndNothingTwice(t *testing.T) {
 	for _, name := range []string{"none", "econtrol"} {
 		t.Run(name+" in several frames", func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { conserves(t, 2, rules[name], 1, 70_000) })
+			conservesEventfully(t, 2, rules[name], 1, 70_000)
 		})
 	}
 }
 
 var lives = flag.Uint64("lives", 2, "lives of a worker under each rule, half of them in rounds, in the test that nothing is lost")
 
-func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) {
+// conservesEventfully checks lives until one has had enough commits and faults. Their numbers
+// depend on the order of goroutines too; the law must hold in every life.
+func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) {
+	for range 5 {
+		var eventful bool
+		synctest.Test(t, func(t *testing.T) { eventful = conserves(t, seed, rule, pipeline, dim) })
+		if eventful {
+			return
+		}
+	}
+	t.Errorf("seed %d: too little went wrong or right in five lives", seed)
+}
+
+func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) (eventful bool) {
 	f := newLife(t, seed, rule, pipeline, dim)
 	defer f.leader.close()
 	f.live()
@@ -286,10 +299,10 @@ func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline,
 		}
 		n := f.leader.counts
 		t.Logf("seed %d: %+v, %d leaders, killed %v, %d restarts", seed, n, f.leader.term, f.died, f.restart)
-		if n.committed < 10 || n.refused == 0 || n.void == 0 || f.restart < 5 || aggregate.Rounds(f.cfg.Aggregate.Policy) && n.late == 0 {
-			t.Errorf("too little went wrong or right: %+v, %d restarts", n, f.restart)
-		}
+		eventful = n.committed >= 10 && n.refused > 0 && n.void > 0 && f.restart >= 5 &&
+			(n.late > 0 || !aggregate.Rounds(f.cfg.Aggregate.Policy))
 	})
+	return eventful
 }
 
 // newLife is a run that workers may join, with a leader that damages updates and has little
