@@ -138,11 +138,15 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, run string, id 
 	if len(b) < len(stateMagic)+1 || string(b[:len(stateMagic)]) != stateMagic {
 		return nil, fmt.Errorf("%w: it is no client's state", errDamaged)
 	}
-	if v := b[len(stateMagic)]; v != stateVersion {
-		return nil, fmt.Errorf("its format is %d, this build writes %d", v, stateVersion)
-	}
-	body := len(b) - 4
-	if body < len(stateMagic)+1 || le.Uint32(b[body:]) != crc32.Checksum(b[:body], castagnoli) {
+	// The checksum is computed as if the file had this build's format. If it matches although the
+	// format number differs, that number is damaged. If neither matches, another build wrote the file.
+	header, body := append([]byte(stateMagic), stateVersion), len(b)-4
+	matches := body >= len(header) &&
+		le.Uint32(b[body:]) == crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, b[len(header):body])
+	switch format := b[len(stateMagic)]; {
+	case format != stateVersion && !matches:
+		return nil, fmt.Errorf("its format is %d, this build writes %d", format, stateVersion)
+	case format != stateVersion || !matches:
 		return nil, fmt.Errorf("%w: its checksum is wrong", errDamaged)
 	}
 	r := stateReader{rest: b[len(stateMagic)+1 : body]}
