@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 // The weights of the worked example, before any arithmetic on models:

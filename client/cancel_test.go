@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/compress"
+	_ "weir/internal/suite/seeded"
 	"weir/ledger"
 	"weir/protocol"
 )

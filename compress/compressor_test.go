@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "weir/internal/suite/seeded"
 	"weir/vec"
 )
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 const threeNodes = `run: fashion

@@ -96,3 +96,17 @@ func TestPurePackages(t *testing.T) {
 		}
 	}
 }
+
+// A package with property tests fixes their seed. Otherwise a commit could pass once and fail later.
+func TestPropertyTestsAreSeeded(t *testing.T) {
+	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`, "weir/...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(out)) {
+		imports := strings.Fields(line)
+		if slices.Contains(imports, "pgregory.net/rapid") && !slices.Contains(imports, "weir/internal/suite/seeded") {
+			t.Errorf("the tests of %s use rapid, and must import weir/internal/suite/seeded", imports[0])
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"weir/aggregate"
 	"weir/client"
 	"weir/compress"
+	_ "weir/internal/suite/seeded"
 	"weir/ledger"
 	"weir/outer"
 	"weir/protocol"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	_ "weir/internal/suite/seeded"
 	"weir/kind"
 
 	"pgregory.net/rapid"

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 func near(got, want float64) bool {

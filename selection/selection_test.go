@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "weir/internal/suite/seeded"
 	"weir/kind"
 )
 

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/config"
+	_ "weir/internal/suite/seeded"
 )
 
 // The worked example of docs/algorithms.md#co2. Version v is the paper's x_{v+1}: it has the

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "weir/internal/suite/seeded"
 	"weir/kind"
 )
 

@@ -15,6 +15,7 @@ import (
 	"weir/client"
 	"weir/compress"
 	"weir/config"
+	_ "weir/internal/suite/seeded"
 	"weir/protocol"
 )
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 // memory is a folder in which syncs cost nothing, where the system has one.

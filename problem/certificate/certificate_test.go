@@ -9,6 +9,8 @@ import (
 
 	"gonum.org/v1/gonum/mat"
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 func dense(rows ...[]float64) *mat.Dense {

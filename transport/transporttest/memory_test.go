@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"pgregory.net/rapid"
 
+	_ "weir/internal/suite/seeded"
 	"weir/transport"
 )
 

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "weir/internal/suite/seeded"
 	"weir/kind"
 	"weir/problem/learn/dataset"
 )

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "weir/internal/suite/seeded"
 )
 
 func TestPlainReadsAsStrconv(t *testing.T) {
