@@ -15,7 +15,7 @@ type Stride struct {
 }
 
 // Gait has the constants by which a Stride adapts. They were chosen on the environments 0 to 549 of
-// scripts/bed.
+// scripts/policybench.
 type Gait struct {
 	First    float64 // stride, if all clients work
 	Shortest float64

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/service"
 	"weir/service/member"
 )
@@ -79,7 +79,7 @@ func linkTo(name string) (*member.Link, error) {
 	} else if err != nil || l.Card().Service != service.Local {
 		return l, err
 	}
-	if free, err := claim.Free(dir); err != nil || free {
+	if free, err := dirlock.Free(dir); err != nil || free {
 		return nil, errors.Join(err, errNoService)
 	}
 	return l, nil

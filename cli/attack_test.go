@@ -21,7 +21,7 @@ import (
 
 	"weir/compress"
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/keys"
 	"weir/problem"
 	"weir/problem/none"
@@ -256,7 +256,7 @@ func (s *siege) suffer(name string, length time.Duration, attack func(*mallory))
 	calm := s.rate(length)
 	before := s.led()
 	var during float64
-	var last site.Status
+	var last web.Status
 	slowest := make(chan time.Duration, 1)
 	size := s.under(attack, func(ctx context.Context) {
 		go func() { slowest <- s.probe(ctx) }()

@@ -2,10 +2,10 @@
 
 package cli
 
-import "weir/internal/player"
+import "weir/internal/faketrainer"
 
 // play makes this process a trainer of n parameters that does nothing.
 func play(n int) error {
-	(&player.Player{Dim: n}).Play()
+	(&faketrainer.Player{Dim: n}).Play()
 	return nil
 }

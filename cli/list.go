@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/record"
 	"weir/service"
 )
@@ -147,7 +147,7 @@ func list(dir string) (listed, error) {
 	if err != nil || ended && s.StoppedBy != "interrupt" {
 		return r, err
 	}
-	if free, err := claim.Free(dir); err != nil {
+	if free, err := dirlock.Free(dir); err != nil {
 		return r, err
 	} else if !free {
 		r.Next = "still going on"

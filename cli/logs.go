@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode"
 
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 )
 
 type logsCmd struct {
@@ -37,7 +37,7 @@ const followEvery = 200 * time.Millisecond
 // Run prints the logs.
 func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 	works := func() (bool, error) {
-		free, err := claim.Free(c.Dir)
+		free, err := dirlock.Free(c.Dir)
 		return !free, err
 	}
 	if isAddress(c.Dir) {

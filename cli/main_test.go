@@ -17,7 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"weir/coordinator/quorum"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/internal/suite"
 	"weir/transport"
 	"weir/worker"
@@ -131,7 +131,7 @@ func TestStatusOfUnfitProcesses(t *testing.T) {
 			&worker.RefusedError{}, fmt.Errorf("client 3: %w", worker.ErrState),
 			errors.Join(errors.New("x"), &quorum.FolderError{Err: quorum.ErrRemoved}), transport.ErrNoKeys, transport.ErrKeys,
 		},
-		exitFailed: {errors.New("disk full"), claim.ErrTaken},
+		exitFailed: {errors.New("disk full"), dirlock.ErrTaken},
 	} {
 		for _, err := range errs {
 			if got := status(err, terminal{err: io.Discard}); got != want {

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
+	"weir/internal/childproc"
 	"weir/internal/json"
-	"weir/internal/tether"
 	"weir/keys"
 )
 
@@ -111,7 +111,7 @@ func (m *machines) start(names ...string) {
 		args = append(args, "--id", name, "--config", m.path("run.yaml"), "--cluster", m.path("cluster.yaml"))
 		p := &machine{exec.Command(args[0], args[1:]...), make(chan struct{})}
 		p.Stdout, p.Stderr = log, log
-		tied, err := tether.Start(p.Cmd)
+		tied, err := childproc.Start(p.Cmd)
 		if err != nil {
 			m.t.Fatal(err)
 		}
@@ -174,15 +174,15 @@ func (m *machines) await(what string, so func() bool) {
 	m.t.Fatalf("waited in vain for %s", what)
 }
 
-func (m *machines) asker(n config.Node) *site.Asker {
+func (m *machines) asker(n config.Node) *web.Asker {
 	if m.keys != nil {
-		return site.NewAsker([]string{"https://" + n.HTTPAddr()}, m.keys.Token, m.keys.Client())
+		return web.NewAsker([]string{"https://" + n.HTTPAddr()}, m.keys.Token, m.keys.Client())
 	}
-	return site.NewAsker([]string{"http://" + n.HTTPAddr()}, "", nil)
+	return web.NewAsker([]string{"http://" + n.HTTPAddr()}, "", nil)
 }
 
 // status is what the newest of the nodes says.
-func (m *machines) status() (newest site.Status) {
+func (m *machines) status() (newest web.Status) {
 	for _, n := range m.cluster.Nodes {
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
 		asker := m.asker(n)
@@ -203,7 +203,7 @@ func (m *machines) commits(more uint64) {
 }
 
 // led waits for a leader, and returns what is said then.
-func (m *machines) led() (s site.Status) {
+func (m *machines) led() (s web.Status) {
 	m.t.Helper()
 	m.await("a leader", func() bool {
 		s = m.status()

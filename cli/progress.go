@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/words"
 	"weir/measure"
 	"weir/problem"
@@ -191,7 +191,7 @@ func learnt(loss float64, metric func(name string) (float64, bool)) (text string
 }
 
 // clusterLine describes the state of a cluster.
-func clusterLine(s site.Status) string {
+func clusterLine(s web.Status) string {
 	switch {
 	case s.Leader == "":
 		return "the nodes elect a leader"
@@ -200,7 +200,7 @@ func clusterLine(s site.Status) string {
 	case s.Waiting > 0:
 		var absent []uint32
 		for _, c := range s.Clients {
-			if c.State == site.Absent {
+			if c.State == web.Absent {
 				absent = append(absent, c.ID)
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 )
 
 // Figures that do not fit are left out whole: half a number would be another one.
@@ -24,7 +24,7 @@ func TestProgressFits(t *testing.T) {
 
 // A run that has lost its leader had one before.
 func TestProgressWithoutALeader(t *testing.T) {
-	if got := clusterLine(site.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
+	if got := clusterLine(web.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
 		t.Errorf("at version 12 without a leader: %q", got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/internal/words"
 	"weir/problem/waterfill"
 	"weir/record"
@@ -27,9 +27,9 @@ import (
 type job struct {
 	cfg     config.Config
 	dir     string
-	command string        // runs the config again
-	data    string        // the flag --data of further commands, or empty
-	folder  *claim.Folder // dir, claimed by this process
+	command string          // runs the config again
+	data    string          // the flag --data of further commands, or empty
+	folder  *dirlock.Folder // dir, claimed by this process
 	rec     *record.Run
 	resumed bool
 	sweeps  bool // it is one of a sweep's runs
@@ -66,10 +66,10 @@ func quoted(word string) string {
 
 // newFolder makes the folder of a new run: out, or else the next of NAME-1, NAME-2, ... in parent.
 // Runs that start at the same time get different folders.
-func newFolder(out, parent, name string) (*claim.Folder, error) {
+func newFolder(out, parent, name string) (*dirlock.Folder, error) {
 	if out != "" {
-		folder, err := claim.Take(out)
-		if errors.Is(err, claim.ErrTaken) || errors.Is(err, syscall.ENOTDIR) {
+		folder, err := dirlock.Take(out)
+		if errors.Is(err, dirlock.ErrTaken) || errors.Is(err, syscall.ENOTDIR) {
 			return nil, usage("--out %v: choose another", err)
 		}
 		return folder, err
@@ -87,8 +87,8 @@ func newFolder(out, parent, name string) (*claim.Folder, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		folder, err := claim.Take(dir)
-		if !errors.Is(err, claim.ErrTaken) { // by an --out of the same name
+		folder, err := dirlock.Take(dir)
+		if !errors.Is(err, dirlock.ErrTaken) { // by an --out of the same name
 			return folder, err
 		}
 	}
@@ -98,9 +98,9 @@ const runsFolder = "runs"
 
 // reopenFolder claims the folder of a run that is to be resumed. It refuses a run that is over or
 // still in progress, and one whose data has changed. Sets are those of the config.
-func reopenFolder(dir string, cfg config.Config, sets []string) (*claim.Folder, error) {
-	folder, err := claim.Take(dir)
-	if errors.Is(err, claim.ErrTaken) {
+func reopenFolder(dir string, cfg config.Config, sets []string) (*dirlock.Folder, error) {
+	folder, err := dirlock.Take(dir)
+	if errors.Is(err, dirlock.ErrTaken) {
 		return nil, usage("--resume %s: the run is still going on: another process works in its folder", dir)
 	}
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/internal/words"
 	"weir/service"
 	"weir/service/member"
@@ -90,10 +90,10 @@ func (c *serveCmd) Run(ctx context.Context, term terminal) error {
 
 // takeService claims the folder of a server or a site. It waits a moment for a process that is
 // ending, and for a command that looks whether one works there.
-func takeService(dir, taken string) (*claim.Folder, error) {
+func takeService(dir, taken string) (*dirlock.Folder, error) {
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		folder, err := claim.Take(dir)
-		if !errors.Is(err, claim.ErrTaken) {
+		folder, err := dirlock.Take(dir)
+		if !errors.Is(err, dirlock.ErrTaken) {
 			private(dir)
 			return folder, err
 		}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"weir/config"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/problem"
 	"weir/record"
 	"weir/report"
@@ -206,7 +206,7 @@ func (c *simCmd) open() (*job, error) {
 }
 
 // begin begins the record of a new run in its folder.
-func begin(cfg config.Config, folder *claim.Folder) (*job, error) {
+func begin(cfg config.Config, folder *dirlock.Folder) (*job, error) {
 	rec, err := record.Create(folder.Dir, cfg.Written())
 	if errors.Is(err, record.ErrHoldsRun) {
 		err = usage("%v", err)

@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
-	"weir/internal/player"
+	"weir/internal/faketrainer"
 	"weir/keys"
 	"weir/service"
 	"weir/service/member"
@@ -135,9 +135,12 @@ func TestStrangersOfAService(t *testing.T) {
 }
 
 func init() {
-	programs["stateless"] = (&player.Player{
-		Dim: 1, Evaluate: func(x []float32) player.Message { return player.Message{"loss": x[0]} },
-		Work: func(_ player.Message, _ []byte, x []float32) (player.Message, []byte) { x[0]--; return nil, nil },
+	programs["stateless"] = (&faketrainer.Player{
+		Dim: 1, Evaluate: func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} },
+		Work: func(_ faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
+			x[0]--
+			return nil, nil
+		},
 	}).Play
 }
 

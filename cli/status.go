@@ -19,7 +19,7 @@ import (
 	"unicode"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/json"
 	"weir/keys"
 	"weir/service/member"
@@ -36,7 +36,7 @@ type askFlags struct {
 
 // first returns a client for the nodes that the flags select, and the status that they give. For a
 // run of a service it also returns the address of its live page.
-func (f askFlags) first(ctx context.Context) (a *site.Asker, s site.Status, page string, err error) {
+func (f askFlags) first(ctx context.Context) (a *web.Asker, s web.Status, page string, err error) {
 	if isAddress(f.Folder) && len(f.At) == 0 {
 		return firstAt(ctx, f.Folder)
 	}
@@ -50,7 +50,7 @@ func (f askFlags) first(ctx context.Context) (a *site.Asker, s site.Status, page
 // may be starting.
 const startsWithin = 10 * time.Second
 
-func firstAt(ctx context.Context, address string) (a *site.Asker, s site.Status, page string, err error) {
+func firstAt(ctx context.Context, address string) (a *web.Asker, s web.Status, page string, err error) {
 	f, err := find(ctx, address)
 	if err != nil {
 		return nil, s, "", err
@@ -63,7 +63,7 @@ func firstAt(ctx context.Context, address string) (a *site.Asker, s site.Status,
 	for _, server := range card.Servers {
 		urls = append(urls, member.URL(server)+f.path("/live"))
 	}
-	a, began := site.NewAskerOver(urls, "", f.link.Transport), time.Now()
+	a, began := web.NewAskerOver(urls, "", f.link.Transport), time.Now()
 	var unanswered error
 	err = f.await(ctx, func() bool {
 		if !f.State.Works() {
@@ -82,7 +82,7 @@ func firstAt(ctx context.Context, address string) (a *site.Asker, s site.Status,
 }
 
 // asker returns a client for the nodes that the flags select.
-func (f askFlags) asker() (*site.Asker, error) {
+func (f askFlags) asker() (*web.Asker, error) {
 	urls, err := f.urls()
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (f askFlags) asker() (*site.Asker, error) {
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	return site.NewAsker(urls, token, trust), nil
+	return web.NewAsker(urls, token, trust), nil
 }
 
 // urls returns the addresses of the nodes.
@@ -155,7 +155,7 @@ func explain(err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
 		return fmt.Errorf("%w\n(the cluster has keys: name the operator's or a node's folder with --keys)", err)
 	}
-	if errors.Is(err, site.ErrToken) {
+	if errors.Is(err, web.ErrToken) {
 		return fmt.Errorf("%w\n(--token-file names it: http.token in the operator's or a node's folder of keys)", err)
 	}
 	return err
@@ -167,8 +167,8 @@ type lookFlags struct {
 	Sort string `placeholder:"COLUMN" help:"Sort clients by client, state, worker, staleness, updates, loss or blocked; --sort=-COLUMN puts the largest first."`
 }
 
-func (f lookFlags) look() (site.Browse, error) {
-	look := site.Browse{Find: f.Find, Sort: f.Sort}
+func (f lookFlags) look() (web.Browse, error) {
+	look := web.Browse{Find: f.Find, Sort: f.Sort}
 	if err := look.Validate(); err != nil {
 		return look, usage("--sort: %v", err)
 	}
@@ -218,7 +218,7 @@ func (c *statusCmd) Run(ctx context.Context, term terminal) error {
 }
 
 // printStatus prints a status for people.
-func printStatus(out io.Writer, s site.Status, look site.Browse) error {
+func printStatus(out io.Writer, s web.Status, look web.Browse) error {
 	all := len(s.Clients)
 	found := look.Of(s.Clients)
 	first, end := look.Part(len(found))
@@ -273,7 +273,7 @@ func printable(text string) string {
 }
 
 // headline describes the state of the run in one line.
-func headline(s site.Status) string {
+func headline(s web.Status) string {
 	switch {
 	case s.Stopped != "":
 		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, seconds(s.Time))
@@ -283,14 +283,14 @@ func headline(s site.Status) string {
 	return clusterLine(s)
 }
 
-func alarmLines(s site.Status) (lines []string) {
+func alarmLines(s web.Status) (lines []string) {
 	for _, a := range s.Alarms {
 		lines = append(lines, printable("! "+a.Text))
 	}
 	return lines
 }
 
-func nodeRows(s site.Status) [][]string {
+func nodeRows(s web.Status) [][]string {
 	rows := [][]string{{"NODE", "ROLE", "VERSION", "DIGEST", "LAST CONTACT", "DISK", "BUILD", "PID", "HTTP"}}
 	for _, n := range s.Nodes {
 		version, pid, digest, contact, disk := "-", "-", "-", "-", "-"
@@ -311,7 +311,7 @@ func nodeRows(s site.Status) [][]string {
 	return rows
 }
 
-func workerRows(s site.Status) [][]string {
+func workerRows(s web.Status) [][]string {
 	rows := [][]string{{"WORKER", "PROCESS", "JOINED", "CLIENTS"}}
 	for _, w := range s.Workers {
 		if w.Gone {
@@ -336,7 +336,7 @@ func shortBuild(version string) string {
 	return fmt.Sprintf("%.8s%s", commit, changes)
 }
 
-func clientRows(s site.Status) [][]string {
+func clientRows(s web.Status) [][]string {
 	rows := [][]string{{"CLIENT", "STATE", "WORKER", "STALENESS", "UPDATES", "LOSS", "BLOCKED"}}
 	for _, c := range s.Clients {
 		worker, loss := c.Worker, "-"

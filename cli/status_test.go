@@ -16,17 +16,17 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/google/go-cmp/cmp"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/json"
 )
 
 // shown is a cluster of three nodes, one of them gone, and four clients.
-func shown() site.Status {
-	return site.Status{
+func shown() web.Status {
+	return web.Status{
 		Run: "quickstart", Node: "node-1", Version: 12, Leader: "node-2", Time: 3.25, Done: 0.4, TrainLoss: math.NaN(),
 		Staleness: 1.5, BytesUp: 61300, Metrics: map[string]float64{"loss": 0.5, "test_accuracy": 0.75},
-		Alarms: []site.Alarm{{Kind: site.SlowClient, Text: "client 1 takes 4.1x longer"}},
-		Nodes: []site.NodeStatus{
+		Alarms: []web.Alarm{{Kind: web.SlowClient, Text: "client 1 takes 4.1x longer"}},
+		Nodes: []web.NodeStatus{
 			{
 				ID: "node-1", Role: "follower", PID: 11, Build: "weir (devel) commit 0123456789abcdef with changes",
 				HTTP: "http://127.0.0.1:8081", Version: 12, Digest: "0123456789abcdef", DigestAt: 10, LastContact: 14, Sync: 40,
@@ -37,12 +37,12 @@ func shown() site.Status {
 			},
 			{ID: "node-3", Role: "gone", PID: 13, HTTP: "http://127.0.0.1:8083", Version: 7, LastContact: 125_000},
 		},
-		Workers: []site.WorkerStatus{
+		Workers: []web.WorkerStatus{
 			{ID: "worker-1", Process: "21 on a", Joined: 3, Clients: []uint32{0, 3}},
 			{ID: "worker-2", Process: "22 on b", Gone: true},
 			{ID: "worker-3", Process: "23 on c", Joined: 3, Clients: []uint32{40}}, // its client is on another page
 		},
-		Clients: []site.ClientStatus{
+		Clients: []web.ClientStatus{
 			{ID: 0, Worker: "worker-1", State: "working", Staleness: 2, Updates: 4, LastLoss: 0.61, Blocked: 0.02},
 			{ID: 1, Worker: "worker\x1b[2J", State: "waiting", Updates: 4, LastLoss: math.NaN()},
 			{ID: 2, State: "absent"},
@@ -76,7 +76,7 @@ func TestStatusOfAGame(t *testing.T) {
 	s := shown()
 	s.TrainLoss, s.Metrics = 0, map[string]float64{"residual": 0.0123, "sum_rate": 7.94}
 	var out strings.Builder
-	if err := printStatus(&out, s, site.Browse{}); err != nil {
+	if err := printStatus(&out, s, web.Browse{}); err != nil {
 		t.Fatal(err)
 	}
 	if text := out.String(); strings.Contains(strings.ToLower(text), "loss") ||
@@ -124,7 +124,7 @@ func TestStatusOfACluster(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	var got site.Status
+	var got web.Status
 	code := run([]string{"status", "--dir", dir, "--json"}, terminal{out: &out, err: io.Discard})
 	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || code != 0 {
 		t.Fatalf("exit status %d, %v", code, err)
@@ -136,7 +136,7 @@ func TestStatusOfACluster(t *testing.T) {
 
 // Nothing is known of a node that has never reported, not even that it is at version 0.
 func TestStatusOfAnUnheardNode(t *testing.T) {
-	rows := nodeRows(site.Status{Nodes: []site.NodeStatus{{ID: "node-1", Role: site.RoleGone, LastContact: -1}}})
+	rows := nodeRows(web.Status{Nodes: []web.NodeStatus{{ID: "node-1", Role: web.RoleGone, LastContact: -1}}})
 	if diff := cmp.Diff([]string{"node-1", "gone", "-", "-", "-", "-", "-", "-", ""}, rows[1]); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -167,16 +167,16 @@ func TestStatusOfThousands(t *testing.T) {
 	s.Workers = nil
 	for id := uint32(4); id < 10000; id++ {
 		s.Clients = append(s.Clients,
-			site.ClientStatus{ID: id, Worker: fmt.Sprintf("worker-%d", id%100), State: "idle", Updates: uint64(id)})
+			web.ClientStatus{ID: id, Worker: fmt.Sprintf("worker-%d", id%100), State: "idle", Updates: uint64(id)})
 	}
 	for _, c := range []struct {
-		look        site.Browse
+		look        web.Browse
 		first, last string
 	}{
-		{site.Browse{}, "0 ", "clients 1-25 of 10000 found; there are 10000: --page, --find and --sort show others"},
-		{site.Browse{Find: "worker-17 9917"}, "9917 ", "clients 1-1 of 1 found; there are 10000: --page, --find and --sort show others"},
+		{web.Browse{}, "0 ", "clients 1-25 of 10000 found; there are 10000: --page, --find and --sort show others"},
+		{web.Browse{Find: "worker-17 9917"}, "9917 ", "clients 1-1 of 1 found; there are 10000: --page, --find and --sort show others"},
 		{
-			site.Browse{Sort: "-updates", Page: 400},
+			web.Browse{Sort: "-updates", Page: 400},
 			"24 ",
 			"clients 9976-10000 of 10000 found; there are 10000: --page, --find and --sort show others",
 		},
@@ -195,7 +195,7 @@ func TestStatusOfThousands(t *testing.T) {
 // Before the start the status names the clients that are missing.
 func TestStatusOfAWaitingRun(t *testing.T) {
 	s := shown()
-	s.Waiting, s.Clients[3].State = 2, site.Absent
+	s.Waiting, s.Clients[3].State = 2, web.Absent
 	if text := headline(s); text != "waiting for 2 clients: 2-3" {
 		t.Error(text)
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 )
 
 type stopCmd struct {
@@ -42,8 +42,8 @@ func (c *stopCmd) Run(ctx context.Context, term terminal) error {
 			return usage("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM that process alone",
 				dir)
 		}
-		err := claim.End(ctx, dir)
-		if errors.Is(err, claim.ErrFree) {
+		err := dirlock.End(ctx, dir)
+		if errors.Is(err, dirlock.ErrFree) {
 			return usage("%s: is not running", dir)
 		} else if err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"weir/internal/tether"
+	"weir/internal/childproc"
 )
 
 // supervisor keeps processes of this binary running, each with a log file. It restarts a process
@@ -57,7 +57,7 @@ func newSupervisor(logs string) (*supervisor, error) {
 // keep runs a process, and restarts it, until it is done or ctx ends. It returns after the process
 // has ended. Nice is added to the process's niceness.
 func (s *supervisor) keep(ctx context.Context, name string, nice int, args ...string) error {
-	runtime.LockOSThread() // see tether.Start
+	runtime.LockOSThread() // see childproc.Start
 	defer runtime.UnlockOSThread()
 	short := 0
 	for {
@@ -96,7 +96,7 @@ func (s *supervisor) once(ctx context.Context, name string, nice int, args []str
 	child.Stdout, child.Stderr = out, out
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.WaitDelay = graceTime
-	process, err := tether.Start(child)
+	process, err := childproc.Start(child)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 	"weir/config"
 	"weir/internal/atomicfile"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/kind"
 	"weir/ledger"
 	"weir/problem"
@@ -140,8 +140,8 @@ func (c *sweepCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))))
-	folder, err := claim.Take(dir)
-	if errors.Is(err, claim.ErrTaken) {
+	folder, err := dirlock.Take(dir)
+	if errors.Is(err, dirlock.ErrTaken) {
 		return usage("%v", err)
 	} else if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 )
 
 type topCmd struct {
@@ -57,10 +57,10 @@ const topEvery = time.Second
 // topScreen is the state of weir top's screen. One goroutine updates and draws it.
 type topScreen struct {
 	ctx    context.Context //nolint:containedctx // of the program that owns it
-	asker  *site.Asker
-	look   site.Browse
-	status site.Status // with the clients that are looked at
-	err    error       // of the last query; the status is then out of date
+	asker  *web.Asker
+	look   web.Browse
+	status web.Status // with the clients that are looked at
+	err    error      // of the last query; the status is then out of date
 	width  int
 	height int
 	first  int // index of the first client shown
@@ -69,7 +69,7 @@ type topScreen struct {
 
 // answered is the result of one query.
 type answered struct {
-	status site.Status
+	status web.Status
 	err    error
 }
 
@@ -114,7 +114,7 @@ func (s *topScreen) Update(m tea.Msg) (tea.Model, tea.Cmd) {
 	return s, nil
 }
 
-func (s *topScreen) take(status site.Status) {
+func (s *topScreen) take(status web.Status) {
 	status.Clients = s.look.Of(status.Clients)
 	s.status = status
 }

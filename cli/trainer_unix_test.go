@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"weir/internal/player"
+	"weir/internal/faketrainer"
 )
 
 func init() { programs["trainer"] = trains }
@@ -20,8 +20,8 @@ func init() { programs["trainer"] = trains }
 // their mean, and in some versions more. With a folder as its argument, every fifth
 // round first kills the process, and so does every second version.
 func trains() {
-	p := player.Player{Dim: 3}
-	p.Work = func(m player.Message, state []byte, x []float32) (player.Message, []byte) {
+	p := faketrainer.Player{Dim: 3}
+	p.Work = func(m faketrainer.Message, state []byte, x []float32) (faketrainer.Message, []byte) {
 		client, round := int(m["client"].(float64)), int(m["round"].(float64))
 		if round != len(state)+1 {
 			panic(fmt.Sprintf("client %d has the state of round %d in round %d", client, len(state), round))
@@ -32,13 +32,13 @@ func trains() {
 		for i := range x {
 			x[i] -= 0.1 * (x[i] - float32(client) - float32(round)/10)
 		}
-		return player.Message{"metrics": player.Message{"rounds": round}}, append(state, 1)
+		return faketrainer.Message{"metrics": faketrainer.Message{"rounds": round}}, append(state, 1)
 	}
-	p.Evaluate = func(x []float32) player.Message { return player.Message{"loss": x[0]} }
-	p.Validate = func(client int, x []float32) (player.Message, int) { // client 0 holds out nothing
-		return player.Message{"loss": client}, client
+	p.Evaluate = func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} }
+	p.Validate = func(client int, x []float32) (faketrainer.Message, int) { // client 0 holds out nothing
+		return faketrainer.Message{"loss": client}, client
 	}
-	p.Combine = func(m player.Message, state []byte, x []float32, changes [][]float32) []byte {
+	p.Combine = func(m faketrainer.Message, state []byte, x []float32, changes [][]float32) []byte {
 		version := int(m["version"].(float64))
 		if version != len(state)+1 {
 			panic(fmt.Sprintf("version %d comes with the state of version %d", version, len(state)+1))

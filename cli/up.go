@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/atomicfile"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/internal/json"
 	"weir/record"
 	"weir/report"
@@ -61,7 +61,7 @@ type upRun struct {
 	*upCmd
 	cfg     config.Config
 	dir     string
-	folder  *claim.Folder // dir, claimed by this process
+	folder  *dirlock.Folder // dir, claimed by this process
 	cluster config.Cluster
 	all     *supervisor
 	ended   bool // an earlier process was killed while it collected the run's record
@@ -338,7 +338,7 @@ func (r *upRun) watch(ctx context.Context, p *progress) {
 	for _, n := range r.cluster.Nodes {
 		at.HTTP = append(at.HTTP, "http://"+n.HTTPAddr())
 	}
-	asker := site.NewAsker(at.HTTP, "", nil)
+	asker := web.NewAsker(at.HTTP, "", nil)
 	defer asker.Close()
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()

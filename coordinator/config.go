@@ -11,7 +11,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/quorum"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/keys"
 	"weir/transport"
 )
@@ -129,13 +129,13 @@ func listens(l net.Listener) string {
 }
 
 // shown returns a member's addresses for package site.
-func (c *Config) shown(m quorum.Member) site.Member {
-	return site.Member{ID: m.ID, Raft: m.Raft, URL: c.url(m)}
+func (c *Config) shown(m quorum.Member) web.Member {
+	return web.Member{ID: m.ID, Raft: m.Raft, URL: c.url(m)}
 }
 
 // shows returns members' addresses for package site.
-func (c *Config) shows(members []quorum.Member) []site.Member {
-	all := make([]site.Member, len(members))
+func (c *Config) shows(members []quorum.Member) []web.Member {
+	all := make([]web.Member, len(members))
 	for i, m := range members {
 		all[i] = c.shown(m)
 	}

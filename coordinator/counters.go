@@ -5,26 +5,26 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/ledger"
 )
 
 // counters count events that are not in the log.
 type counters struct {
 	mu      sync.Mutex
-	refused map[string]uint64       // by reason
-	decided map[site.Verdict]uint64 // not replicated: a node counts what it applies
-	folded  atomic.Uint64           // updates of which this node has logged only the sum
-	jumps   atomic.Uint64           // of the machine's clock
+	refused map[string]uint64      // by reason
+	decided map[web.Verdict]uint64 // not replicated: a node counts what it applies
+	folded  atomic.Uint64          // updates of which this node has logged only the sum
+	jumps   atomic.Uint64          // of the machine's clock
 }
 
 func newCounters() *counters {
-	return &counters{refused: map[string]uint64{}, decided: map[site.Verdict]uint64{}}
+	return &counters{refused: map[string]uint64{}, decided: map[web.Verdict]uint64{}}
 }
 
 // decide counts a verdict.
 func (c *counters) decide(d *ledger.Decision) {
-	by := site.Verdict{Verdict: d.Verdict.String()}
+	by := web.Verdict{Verdict: d.Verdict.String()}
 	if d.Verdict != ledger.Admitted {
 		by.Reason = d.Reason.String()
 	}
@@ -34,7 +34,7 @@ func (c *counters) decide(d *ledger.Decision) {
 }
 
 // decisions are the counts by verdict and reason.
-func (c *counters) decisions() map[site.Verdict]uint64 {
+func (c *counters) decisions() map[web.Verdict]uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.decided)

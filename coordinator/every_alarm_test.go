@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/suite"
 	"weir/keys"
 	"weir/problem"
@@ -85,28 +85,28 @@ func TestEveryAlarm(t *testing.T) {
 		kind, fault, sets string
 		begin             func(*troubled)
 	}{
-		{kind: site.HungClient, fault: "its trainer hangs", sets: "aggregate={kind:fedavg}"},
-		{kind: site.HungClient, fault: "it gets no model"},
-		{kind: site.SlowClient, fault: "its rounds take five times as long", begin: func(s *troubled) { s.slow.Store(2) }},
-		{kind: site.SlowLink, fault: "its messages take a second", begin: func(s *troubled) { s.line.Store("worker-b") }},
-		{kind: site.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *troubled) { s.disk.Store("node-1") }},
-		{kind: site.LateClient, fault: "it misses staleness.max", sets: "staleness.max=5", begin: func(s *troubled) { s.slow.Store(2) }},
+		{kind: web.HungClient, fault: "its trainer hangs", sets: "aggregate={kind:fedavg}"},
+		{kind: web.HungClient, fault: "it gets no model"},
+		{kind: web.SlowClient, fault: "its rounds take five times as long", begin: func(s *troubled) { s.slow.Store(2) }},
+		{kind: web.SlowLink, fault: "its messages take a second", begin: func(s *troubled) { s.line.Store("worker-b") }},
+		{kind: web.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *troubled) { s.disk.Store("node-1") }},
+		{kind: web.LateClient, fault: "it misses staleness.max", sets: "staleness.max=5", begin: func(s *troubled) { s.slow.Store(2) }},
 		{
-			kind: site.IdleClient, fault: "its loss is far below the others'",
+			kind: web.IdleClient, fault: "its loss is far below the others'",
 			sets: "clients.concurrency=4 selection={kind:powerofchoice,candidates:6}",
 		},
-		{kind: site.Failing, fault: "its trainer raises an error"},
-		{kind: site.LargeUpdates, fault: "its updates are 1000 times as large"},
-		{kind: site.WorseFigure, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
+		{kind: web.Failing, fault: "its trainer raises an error"},
+		{kind: web.LargeUpdates, fault: "its updates are 1000 times as large"},
+		{kind: web.WorseFigure, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
 		{
-			kind: site.StaleUpdates, fault: "five clients join one", sets: "aggregate={kind:fedasync} clients.minimum=1",
+			kind: web.StaleUpdates, fault: "five clients join one", sets: "aggregate={kind:fedasync} clients.minimum=1",
 			begin: func(s *troubled) { s.startWorker("worker-a", 0, 1, 3, 4, 5) },
 		},
-		{kind: site.FullDisk, fault: "a disk has 500 MB left"},
-		{kind: site.ExpiringKeys, fault: "a certificate has 30 days left"},
+		{kind: web.FullDisk, fault: "a disk has 500 MB left"},
+		{kind: web.ExpiringKeys, fault: "a certificate has 30 days left"},
 	} {
 		tested[c.kind] = true
-		if !suite.Runs(t, c.kind == site.HungClient || c.kind == site.Failing) {
+		if !suite.Runs(t, c.kind == web.HungClient || c.kind == web.Failing) {
 			continue
 		}
 		sets := []string{"clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}"}

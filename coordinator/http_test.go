@@ -18,7 +18,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/quorum"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/json"
 )
 
@@ -127,13 +127,13 @@ func get(t *testing.T, url string, header ...string) (int, string) {
 }
 
 // statusUntil asks for the status until it is as wanted.
-func statusUntil(t *testing.T, url, what string, wanted func(*site.Status) bool) site.Status {
+func statusUntil(t *testing.T, url, what string, wanted func(*web.Status) bool) web.Status {
 	t.Helper()
 	var last string
 	const hung = time.Minute // only what will never come takes as long
 	for began := time.Now(); time.Since(began) < hung; time.Sleep(20 * time.Millisecond) {
 		_, last = get(t, url+"/status.json")
-		var s site.Status
+		var s web.Status
 		if err := json.Unmarshal([]byte(last), &s); err != nil {
 			t.Fatalf("%v: %s", err, last)
 		}
@@ -142,7 +142,7 @@ func statusUntil(t *testing.T, url, what string, wanted func(*site.Status) bool)
 		}
 	}
 	t.Fatalf("%s never came; the last status: %s", what, last)
-	return site.Status{}
+	return web.Status{}
 }
 
 // Every node tells the same of the run, of all nodes, and of all clients, with the names that
@@ -150,16 +150,16 @@ func statusUntil(t *testing.T, url, what string, wanted func(*site.Status) bool)
 func TestStatusTellsOfEverybody(t *testing.T) {
 	s := newShownLab(t, load(t, onSite), 3)
 	urls := s.startNodes()
-	waiting := statusUntil(t, urls[0], "a leader that waits", func(s *site.Status) bool { return s.Leader != "" && s.Waiting == 6 })
+	waiting := statusUntil(t, urls[0], "a leader that waits", func(s *web.Status) bool { return s.Leader != "" && s.Waiting == 6 })
 	if waiting.Version != 0 || waiting.States["absent"] != 6 {
 		t.Errorf("before anybody came: %+v", waiting)
 	}
 	s.startWorker("worker-1", 0, 1, 2)
 	s.startWorker("worker-2", 3, 4, 5)
 	for i, url := range urls {
-		got := statusUntil(t, url, "a run with a digest, everybody at work", func(s *site.Status) bool {
+		got := statusUntil(t, url, "a run with a digest, everybody at work", func(s *web.Status) bool {
 			// Asked before there was a leader?
-			stale := slices.ContainsFunc(s.Nodes, func(n site.NodeStatus) bool { return n.Version == 0 || n.LastContact < 0 })
+			stale := slices.ContainsFunc(s.Nodes, func(n web.NodeStatus) bool { return n.Version == 0 || n.LastContact < 0 })
 			return !stale && s.Version > 10 && s.Nodes[i].Digest != "" && s.Clients[0].Worker != "" && s.Clients[5].Updates > 0 &&
 				s.Metrics["loss"] != 0
 		})
@@ -172,7 +172,7 @@ func TestStatusTellsOfEverybody(t *testing.T) {
 				n.LastContact < 0 {
 				t.Errorf("%s: node %d is %+v", url, k, n)
 			}
-			if n.Role == site.RoleLeader && n.ID == got.Leader {
+			if n.Role == web.RoleLeader && n.ID == got.Leader {
 				leaders++
 			}
 		}
@@ -245,10 +245,10 @@ func TestStatusAfterNodesAreGone(t *testing.T) {
 	s := newShownLab(t, load(t, onSite), 3)
 	urls := s.startNodes()
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-	var first site.Status
+	var first web.Status
 	for _, url := range urls { // each has heard of the others before one is gone
-		first = statusUntil(t, url, "version 5", func(s *site.Status) bool {
-			return s.Leader != "" && s.Version >= 5 && !slices.ContainsFunc(s.Nodes, func(n site.NodeStatus) bool { return n.Version == 0 })
+		first = statusUntil(t, url, "version 5", func(s *web.Status) bool {
+			return s.Leader != "" && s.Version >= 5 && !slices.ContainsFunc(s.Nodes, func(n web.NodeStatus) bool { return n.Version == 0 })
 		})
 	}
 	s.stopOne(s.nodes, first.Leader, s.nodes[first.Leader])
@@ -259,12 +259,12 @@ func TestStatusAfterNodesAreGone(t *testing.T) {
 			left = append(left, i)
 		}
 	}
-	after := statusUntil(t, urls[left[0]], "another leader", func(s *site.Status) bool {
+	after := statusUntil(t, urls[left[0]], "another leader", func(s *web.Status) bool {
 		return s.Leader != "" && s.Leader != first.Leader && s.Version > first.Version+5 &&
-			slices.ContainsFunc(s.Nodes, func(n site.NodeStatus) bool { return n.Role == site.RoleGone })
+			slices.ContainsFunc(s.Nodes, func(n web.NodeStatus) bool { return n.Role == web.RoleGone })
 	})
 	for _, n := range after.Nodes {
-		if lost := n.ID == first.Leader; lost != (n.Role == site.RoleGone) || lost && n.Version == 0 {
+		if lost := n.ID == first.Leader; lost != (n.Role == web.RoleGone) || lost && n.Version == 0 {
 			t.Errorf("%s led and is gone: %+v", first.Leader, n)
 		}
 	}
@@ -273,7 +273,7 @@ func TestStatusAfterNodesAreGone(t *testing.T) {
 	}
 
 	s.stopOne(s.nodes, s.ids[left[1]], s.nodes[s.ids[left[1]]])
-	statusUntil(t, urls[left[0]], "a cluster without a leader", func(s *site.Status) bool { return s.Leader == "" })
+	statusUntil(t, urls[left[0]], "a cluster without a leader", func(s *web.Status) bool { return s.Leader == "" })
 	if status, text := get(t, urls[left[0]]+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(text, "nobody leads") {
 		t.Errorf("%d %q of a node alone", status, text)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/headless"
 )
 
@@ -40,7 +40,7 @@ func TestLivePage(t *testing.T) {
 	b := headless.Open(t)
 	s := newShownLab(t, load(t, onSite), 3)
 	urls := s.startNodes()
-	leader := statusUntil(t, urls[0], "a leader", func(s *site.Status) bool { return s.Leader != "" }).Leader
+	leader := statusUntil(t, urls[0], "a leader", func(s *web.Status) bool { return s.Leader != "" }).Leader
 	watched := slices.IndexFunc(s.ids, func(id string) bool { return id != leader })
 	b.Screen(t, 1280, "light")
 	open(t, b, urls[watched])

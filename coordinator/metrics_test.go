@@ -19,7 +19,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/quorum"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/keys"
 )
 
@@ -46,7 +46,7 @@ func TestMetricsAreThoseOfTheDocument(t *testing.T) {
 	s.conf = func(c *Config) { c.Dir = filepath.Join(s.dir, c.Node) } // whose disk is measured
 	url := s.startNodes()[0]
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-	statusUntil(t, url, "an evaluation", func(s *site.Status) bool { return s.Version > 5 && s.Metrics["loss"] != 0 })
+	statusUntil(t, url, "an evaluation", func(s *web.Status) bool { return s.Version > 5 && s.Metrics["loss"] != 0 })
 	stranger := s.net.Connect("stranger")
 	defer stranger.Close()
 	if err := stranger.Publish(s.subjects(stranger).By("stranger").Update(0, "p"), []byte("?")); err != nil {
@@ -140,13 +140,13 @@ func TestATokenForOthers(t *testing.T) {
 			t.Errorf("%s says %q, %v", c.path, text, err)
 		}
 	}
-	stranger := site.NewAsker(urls, "wrong", operator.Client())
+	stranger := web.NewAsker(urls, "wrong", operator.Client())
 	defer stranger.Close()
-	if _, err := stranger.Status(t.Context()); !errors.Is(err, site.ErrToken) {
+	if _, err := stranger.Status(t.Context()); !errors.Is(err, web.ErrToken) {
 		t.Errorf("with another token: %v", err)
 	}
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-	asker := site.NewAsker(append([]string{"https://127.0.0.1:1"}, urls...), operator.Token, operator.Client())
+	asker := web.NewAsker(append([]string{"https://127.0.0.1:1"}, urls...), operator.Token, operator.Client())
 	defer asker.Close()
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		got, err := asker.Status(t.Context())
@@ -154,8 +154,8 @@ func TestATokenForOthers(t *testing.T) {
 			t.Fatalf("the nodes never know of each other: %v, %+v", err, got.Nodes)
 		}
 		if err == nil && got.Version > 3 && slices.ContainsFunc(got.Alarms,
-			func(a site.Alarm) bool { return a.Kind == site.ExpiringKeys }) &&
-			!slices.ContainsFunc(got.Nodes, func(n site.NodeStatus) bool { return n.Version == 0 || n.Role == site.RoleGone }) {
+			func(a web.Alarm) bool { return a.Kind == web.ExpiringKeys }) &&
+			!slices.ContainsFunc(got.Nodes, func(n web.NodeStatus) bool { return n.Version == 0 || n.Role == web.RoleGone }) {
 			break
 		}
 	}

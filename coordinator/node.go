@@ -17,8 +17,8 @@ import (
 	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
 	"weir/coordinator/replay"
-	"weir/coordinator/site"
-	"weir/internal/claim"
+	"weir/coordinator/web"
+	"weir/internal/dirlock"
 	"weir/problem"
 	"weir/record"
 	"weir/replica"
@@ -64,14 +64,14 @@ type node[T vec.Float] struct {
 	log      *zap.Logger
 	subjects transport.Subjects
 	problem  problem.Problem[T] // nil unless the node evaluates (evaluate.by)
-	folder   *claim.Folder      // nil in memory
+	folder   *dirlock.Folder    // nil in memory
 	quorum   *quorum.Server
 	rec      *record.Run      // nil in memory
 	recorder *replay.Recorder // nil unless frames are recorded
 	counts   *counters
 	budgets  budgets
 
-	neighbours *site.Neighbours
+	neighbours *web.Neighbours
 	alarms     *alarms.Board
 	lead       atomic.Pointer[lead[T]] // nil unless this node leads; set with the lock held
 	shown      atomic.Pointer[shown]
@@ -110,7 +110,7 @@ func run[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) err
 		snapshots: make(chan struct{}, 1), digesting: make(chan digestJob[T], 4), evaluator: newEvaluator[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
-	n.neighbours = site.NewNeighbours(cfg.Node, cfg.Keys.Client())
+	n.neighbours = web.NewNeighbours(cfg.Node, cfg.Keys.Client())
 	defer n.neighbours.Close()
 	ctx, n.fail = context.WithCancelCause(ctx)
 	defer n.fail(nil)
@@ -161,7 +161,7 @@ func (n *node[T]) ending(ctx context.Context, ended <-chan error) error {
 // open prepares the record, the state and the log.
 func (n *node[T]) open() (err error) {
 	if n.cfg.Dir != "" {
-		if n.folder, err = claim.Take(n.cfg.Dir); err != nil {
+		if n.folder, err = dirlock.Take(n.cfg.Dir); err != nil {
 			return fmt.Errorf("node %s: %w", n.cfg.Node, err)
 		}
 		if n.rec, err = n.openRecord(); err != nil {
@@ -308,7 +308,7 @@ func (n *node[T]) linger(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(site.AskEvery):
+		case <-time.After(web.AskEvery):
 		}
 		members := n.quorum.Members()
 		if n.cfg.HTTP != nil {

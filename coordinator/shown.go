@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/problem"
 	"weir/replica"
 )
@@ -14,8 +14,8 @@ import (
 // shown is the run as this node has applied it. With every entry of raft's a new one is published.
 // So who asks for the status does not wait for the lock, whose holder may wait for a disk.
 type shown struct {
-	run     site.Status          // what the state alone tells
-	node    site.NodeStatus      // the same
+	run     web.Status           // what the state alone tells
+	node    web.NodeStatus       // the same
 	metrics problem.Metrics      // of the newest evaluation
 	genesis *replica.Genesis     // nil before the run has its id
 	problem *problem.Description // nil before the run has its problem
@@ -48,7 +48,7 @@ func (n *node[T]) show() {
 		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, digests: n.digests, started: l.Started(),
 		time: n.state.Time, at: n.at, broken: n.broken,
 	}
-	s.run = site.Status{
+	s.run = web.Status{
 		Version: l.Version(), Stopped: l.Stopped(), Model: n.state.Received(), Window: l.Gathered(), Updates: n.state.Counts(),
 		BytesUp: j.BytesUp, BytesDown: j.BytesDown, TrainLoss: math.NaN(), Staleness: math.NaN(),
 	}
@@ -58,7 +58,7 @@ func (n *node[T]) show() {
 	if p := n.state.Problem; p != nil {
 		s.run.Data = p.Source()
 	}
-	s.node = site.NodeStatus{
+	s.node = web.NodeStatus{
 		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.logged,
 		Finished: n.state.Finished,
 	}

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 )
 
 // openSite serves HTTP until the returned function is called. It comes before all else: a
@@ -17,8 +17,8 @@ func (n *node[T]) openSite(ctx context.Context) (end func()) {
 	ctx, stop := context.WithCancel(ctx)
 	var serving sync.WaitGroup
 	if n.cfg.HTTP != nil {
-		c := site.Config{Node: n.cfg.Node, Members: n.cfg.shows(n.cfg.Members), Keys: n.cfg.Keys, Log: n.log}
-		serving.Go(func() { site.Serve(ctx, n.cfg.HTTP, n, c) })
+		c := web.Config{Node: n.cfg.Node, Members: n.cfg.shows(n.cfg.Members), Keys: n.cfg.Keys, Log: n.log}
+		serving.Go(func() { web.Serve(ctx, n.cfg.HTTP, n, c) })
 	}
 	return func() {
 		stop()
@@ -37,5 +37,5 @@ func (n *node[T]) step(what string, do func() error) error {
 	return do()
 }
 
-// Starting implements site.Node.
+// Starting implements web.Node.
 func (n *node[T]) Starting() string { return n.doing.Load().(string) }

@@ -14,7 +14,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/quorum"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/internal/build"
 	"weir/ledger"
 	"weir/protocol"
@@ -23,7 +23,7 @@ import (
 )
 
 // Status combines this node's state with the reports of the others.
-func (n *node[T]) Status(ctx context.Context) site.Status {
+func (n *node[T]) Status(ctx context.Context) web.Status {
 	s := n.runStatus()
 	s.Clients = n.clientStatus()
 	own := n.nodeStatus()
@@ -39,13 +39,13 @@ func (n *node[T]) Status(ctx context.Context) site.Status {
 			continue
 		}
 		r := others.Of(n.cfg.shown(m))
-		if r.Node.Role != site.RoleGone {
+		if r.Node.Role != web.RoleGone {
 			s.Alarms = append(s.Alarms, r.Alarms...)
 		} else {
 			r.Node.LastContact = ago(n.quorum.Heard(m.ID))
 		}
 		s.Nodes = append(s.Nodes, r.Node)
-		if m.ID == s.Leader && r.Node.Role == site.RoleLeader {
+		if m.ID == s.Leader && r.Node.Role == web.RoleLeader {
 			s.Learn(&r)
 		}
 	}
@@ -57,7 +57,7 @@ func (n *node[T]) Status(ctx context.Context) site.Status {
 }
 
 // runStatus is the state of the run, without nodes and clients.
-func (n *node[T]) runStatus() site.Status {
+func (n *node[T]) runStatus() web.Status {
 	v := n.shown.Load()
 	s, now := v.run, v.now()
 	s.Run, s.Node, s.Leader = n.cfg.Run.Name, n.cfg.Node, n.quorum.Status().Leader
@@ -92,7 +92,7 @@ func (l *lead[T]) absentees() (names []string) {
 }
 
 // nodeStatus is the state of this node.
-func (n *node[T]) nodeStatus() site.NodeStatus {
+func (n *node[T]) nodeStatus() web.NodeStatus {
 	q, s := n.quorum.Status(), n.shown.Load().node
 	s.ID, s.Role, s.PID, s.Build = n.cfg.Node, role(&q), os.Getpid(), build.Version()
 	s.Term, s.Applied, s.Sync, s.Election = q.Term, q.Applied, milliseconds(q.Sync), milliseconds(q.Election)
@@ -101,7 +101,7 @@ func (n *node[T]) nodeStatus() site.NodeStatus {
 			s.Raft, s.HTTP = m.Raft, n.cfg.url(m)
 		}
 	}
-	if s.Role == site.RoleLeader {
+	if s.Role == web.RoleLeader {
 		s.LastContact = 0
 	} else {
 		s.LastContact = ago(q.LastContact)
@@ -122,23 +122,23 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 func role(q *quorum.Status) string {
 	switch {
 	case q.State == raft.Leader:
-		return site.RoleLeader
+		return web.RoleLeader
 	case q.State == raft.Candidate:
-		return site.RoleCandidate
+		return web.RoleCandidate
 	case q.State == raft.Shutdown:
-		return site.RoleGone
+		return web.RoleGone
 	case !q.Votes:
-		return site.RoleLearner
+		return web.RoleLearner
 	}
-	return site.RoleFollower
+	return web.RoleFollower
 }
 
 // clientsAtOnce is the number of clients that are read under one lock.
 const clientsAtOnce = 1024
 
 // clientStatus is the state of every client.
-func (n *node[T]) clientStatus() []site.ClientStatus {
-	all := make([]site.ClientStatus, n.cfg.Run.Clients.Count)
+func (n *node[T]) clientStatus() []web.ClientStatus {
+	all := make([]web.ClientStatus, n.cfg.Run.Clients.Count)
 	for first := 0; first < len(all); first += clientsAtOnce {
 		n.mu.Lock()
 		for i := first; i < min(first+clientsAtOnce, len(all)); i++ {
@@ -150,9 +150,9 @@ func (n *node[T]) clientStatus() []site.ClientStatus {
 }
 
 // client is the state of one client. The caller holds the lock.
-func (n *node[T]) client(id uint32) site.ClientStatus {
+func (n *node[T]) client(id uint32) web.ClientStatus {
 	at, k := n.state.Ledger.Standing(id), n.state.Clients[id]
-	s := site.ClientStatus{ID: id, State: occupation(at), Updates: at.Committed, LastLoss: math.NaN()}
+	s := web.ClientStatus{ID: id, State: occupation(at), Updates: at.Committed, LastLoss: math.NaN()}
 	if at.Seq > 0 {
 		s.Staleness = n.state.Ledger.Version() - k.Base
 	}
@@ -173,19 +173,19 @@ func (n *node[T]) client(id uint32) site.ClientStatus {
 func occupation(at ledger.Standing) string {
 	switch {
 	case !at.Present:
-		return site.Absent
+		return web.Absent
 	case at.Awaited:
-		return site.Working
+		return web.Working
 	case at.Waiting:
-		return site.Waiting
+		return web.Waiting
 	}
-	return site.Idle
+	return web.Idle
 }
 
 // Report is this node's state for the other nodes.
-func (n *node[T]) Report() site.Report {
-	r := site.Report{Node: n.nodeStatus(), Alarms: n.alarms.List()}
-	if r.Node.Role != site.RoleLeader {
+func (n *node[T]) Report() web.Report {
+	r := web.Report{Node: n.nodeStatus(), Alarms: n.alarms.List()}
+	if r.Node.Role != web.RoleLeader {
 		return r
 	}
 	run := n.runStatus()
@@ -194,7 +194,7 @@ func (n *node[T]) Report() site.Report {
 }
 
 // workerStatus is the state of the workers, by their first clients, on a leader.
-func (n *node[T]) workerStatus() (all []site.WorkerStatus) {
+func (n *node[T]) workerStatus() (all []web.WorkerStatus) {
 	l := n.lead.Load()
 	if l == nil {
 		return nil
@@ -212,13 +212,13 @@ func (n *node[T]) workerStatus() (all []site.WorkerStatus) {
 		if !known {
 			i = len(all)
 			at[w.name] = i
-			all = append(all, site.WorkerStatus{ID: w.name, Process: protocol.Place(w.process), Joined: float64(w.joined.Load()) / 1e9})
+			all = append(all, web.WorkerStatus{ID: w.name, Process: protocol.Place(w.process), Joined: float64(w.joined.Load()) / 1e9})
 		}
 		all[i].Clients = append(all[i].Clients, client)
 	}
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		if _, there := at[name]; !there {
-			all = append(all, site.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: true})
+			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: true})
 		}
 	}
 	return all
@@ -277,9 +277,9 @@ func (n *node[T]) Ready(ctx context.Context) error {
 func (n *node[T]) Started() <-chan struct{} { return n.started }
 
 // Measures reads the values of the metrics.
-func (n *node[T]) Measures() site.Measures {
+func (n *node[T]) Measures() web.Measures {
 	q := n.quorum.Status()
-	m := site.Measures{SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counts.jumps.Load()}
+	m := web.Measures{SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counts.jumps.Load()}
 	if d := n.quorum.Syncs(); d.Count > 0 {
 		m.Syncs, m.SyncTime, m.Syncing = d.Count, d.Sum, d.Unended
 		m.SyncTimes[.5], m.SyncTimes[.99] = d.Median.Seconds(), d.P99.Seconds()

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"weir/internal/tether"
+	"weir/internal/childproc"
 )
 
 // memory is a file that this process and a program both map.
@@ -17,7 +17,7 @@ type memory struct{ *os.File }
 
 // newMemory returns memory of size 0: a memfd, or else a file without a name.
 func newMemory() (memory, error) {
-	if !tether.Portable() {
+	if !childproc.Portable() {
 		f, err := memfd()
 		return memory{f}, err
 	}
@@ -34,7 +34,7 @@ func newMemory() (memory, error) {
 // share makes room for bytes behind an offset, and maps them.
 func (m memory) share(at, bytes int) ([]byte, error) {
 	reserve := fallocate
-	if tether.Portable() {
+	if childproc.Portable() {
 		reserve = appendZeros
 	}
 	// Memory that is missing must be an error here, and not a SIGBUS at the first access.

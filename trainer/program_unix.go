@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"weir/internal/tether"
+	"weir/internal/childproc"
 )
 
 // program is a running program, with this process's ends of its channels.
@@ -24,11 +24,11 @@ type program struct {
 	memory memory
 	log    *log // nil for an attached program
 
-	cmd     *exec.Cmd       // nil for an attached program
-	process *tether.Process // likewise
-	printed func()          // returns when its output is handed on
-	exited  chan struct{}   // closed at its end
-	once    sync.Once       // of an attached program's end
+	cmd     *exec.Cmd          // nil for an attached program
+	process *childproc.Process // likewise
+	printed func()             // returns when its output is handed on
+	exited  chan struct{}      // closed at its end
+	once    sync.Once          // of an attached program's end
 
 	killed bool // by a signal; valid when wait has returned
 	status int  // likewise: with which it has ended by itself
@@ -76,7 +76,7 @@ func (p *program) run(c *Config, number int, socket *os.File) (err error) {
 		defer out.Close()
 		p.cmd.Stdout = out
 	}
-	if p.process, err = tether.Start(p.cmd); err != nil {
+	if p.process, err = childproc.Start(p.cmd); err != nil {
 		return fmt.Errorf("cannot start %s: %w", strings.Join(c.Command, " "), bare(err))
 	}
 	return nil

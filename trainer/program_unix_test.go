@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/internal/player"
+	"weir/internal/faketrainer"
 	"weir/internal/suite"
 )
 
@@ -24,18 +24,18 @@ import (
 // No test may leave a goroutine.
 func TestMain(m *testing.M) {
 	suite.Isolate()
-	if player.Started() {
+	if faketrainer.Started() {
 		play(os.Args[1], os.Args[2:])
 	}
 	graceTime = time.Second
 	goleak.VerifyTestMain(m)
 }
 
-type message = player.Message
+type message = faketrainer.Message
 
 // play is a trainer with T(x) = x - (client + 1) in each element.
 func play(how string, args []string) {
-	p := &player.Player{Dim: 5}
+	p := &faketrainer.Player{Dim: 5}
 	p.Describe = message{
 		"tensors": []any{
 			message{"name": "weight", "shape": []int{4}, "role": "param", "at": 0},
@@ -111,7 +111,7 @@ func play(how string, args []string) {
 		if err != nil {
 			panic(err)
 		}
-		*p = player.Player{Dim: dim}
+		*p = faketrainer.Player{Dim: dim}
 	}
 	p.Play()
 }
@@ -127,7 +127,7 @@ func isFirst(args []string) bool {
 }
 
 // misbehave does what a program does that fails in the middle of a round.
-func misbehave(p *player.Player, how string, args []string, x []float32, done message) {
+func misbehave(p *faketrainer.Player, how string, args []string, x []float32, done message) {
 	switch how {
 	case "past":
 		unsafe.Slice(&x[0], len(x)+1)[len(x)] = 1

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 	"weir/problem"
 	"weir/trainer"
 	"weir/transport"
@@ -162,7 +162,7 @@ func serve[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) e
 	if cfg.Cores == 0 {
 		cfg.Cores = cmp.Or(p.Describe().Rounds, runtime.GOMAXPROCS(0))
 	}
-	folder, err := claim.Take(cfg.Dir)
+	folder, err := dirlock.Take(cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("worker %s: %w", cfg.Name, err)
 	}

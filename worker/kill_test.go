@@ -22,7 +22,7 @@ import (
 
 	"weir/compress"
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/fleet"
 	"weir/internal/suite"
 	"weir/problem/none"
@@ -229,7 +229,7 @@ func (k *kills) where() (at struct {
 }
 
 // status is what the newest of the nodes says.
-func (k *kills) status() (newest site.Status) {
+func (k *kills) status() (newest web.Status) {
 	for _, url := range k.where().HTTP {
 		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/status.json", nil)
@@ -237,7 +237,7 @@ func (k *kills) status() (newest site.Status) {
 			k.t.Fatal(err)
 		}
 		if answer, err := http.DefaultClient.Do(request); err == nil {
-			var s site.Status
+			var s web.Status
 			if json.NewDecoder(answer.Body).Decode(&s) == nil && s.Version >= newest.Version {
 				newest = s
 			}

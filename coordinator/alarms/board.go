@@ -15,7 +15,7 @@ import (
 
 	"weir/config"
 	"weir/config/advice"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 
 	"go.uber.org/zap"
 )
@@ -73,7 +73,7 @@ type nextSteps struct {
 func (a *Board) Resign() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.raised, func(s subject, _ string) bool { return !slices.Contains(site.OfNodes, s.kind) })
+	maps.DeleteFunc(a.raised, func(s subject, _ string) bool { return !slices.Contains(web.OfNodes, s.kind) })
 	a.clients, a.staleness, a.turns = map[uint32]*paces{}, pace{}, 0
 	a.longest, a.versioned, a.awaited, a.lower = 0, 0, map[uint32]string{}, 0
 }
@@ -95,18 +95,18 @@ func (a *Board) set(s subject, on bool, format string, args ...any) {
 func plain(text string) string { return strings.ReplaceAll(text, "\u00a0", " ") }
 
 // List returns the alarms, those of a kind together.
-func (a *Board) List() []site.Alarm {
+func (a *Board) List() []web.Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := slices.SortedFunc(maps.Keys(a.raised), func(x, y subject) int {
 		return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.client, y.client))
 	})
-	var shown []site.Alarm
+	var shown []web.Alarm
 	for _, s := range all[:min(len(all), mostAlarms)] {
-		shown = append(shown, site.Alarm{Kind: s.kind, Text: a.raised[s]})
+		shown = append(shown, web.Alarm{Kind: s.kind, Text: a.raised[s]})
 	}
 	if more := len(all) - len(shown); more > 0 {
-		shown = append(shown, site.Alarm{Kind: site.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
+		shown = append(shown, web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
 	}
 	return shown
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -113,7 +113,7 @@ func TestAlarmsNameWhatFalls(t *testing.T) {
 	}
 	a.Evaluated("test_accuracy", 8, .7, .73)
 	a.Resign()
-	if left := a.List(); len(left) != 1 || left[0].Kind != site.FullDisk {
+	if left := a.List(); len(left) != 1 || left[0].Kind != web.FullDisk {
 		t.Errorf("then %v", left)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/client"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/report/chart"
@@ -50,11 +50,11 @@ func (a *Board) Measured(client uint32, worker string, seq uint64, r *protocol.R
 	a.steps = int(steps)
 	work := max(time.Duration(r.Computed), leastTime).Seconds() / steps
 	if w.work.add(seq, work) {
-		a.set(subject{site.SlowClient, client}, w.work.slow, "client %d takes %s: see the machine of %s%s", client,
+		a.set(subject{web.SlowClient, client}, w.work.slow, "client %d takes %s: see the machine of %s%s", client,
 			slower(&w.work, steps), worker, a.advice.waitLess())
 	}
 	if w.link.add(seq, max(transfers, leastTime).Seconds()) {
-		a.set(subject{site.SlowLink, client}, w.link.slow, "client %d's transfers take %s: see the link and the machine of %s%s",
+		a.set(subject{web.SlowLink, client}, w.link.slow, "client %d's transfers take %s: see the link and the machine of %s%s",
 			client, slower(&w.link, 1), worker, a.advice.sendLess())
 	}
 }
@@ -73,7 +73,7 @@ func (a *Board) Decided(client uint32, seq uint64, why ledger.Reason) {
 	if w.lost == was || w.lost > 0 && w.lost < slowScore {
 		return
 	}
-	a.set(subject{site.LateClient, client}, w.lost > 0, "client %d's updates come too late to count since round %d%s%s",
+	a.set(subject{web.LateClient, client}, w.lost > 0, "client %d's updates come too late to count since round %d%s%s",
 		client, seq-slowScore+1, a.advice.hearLate(), a.advice.spareSlow())
 }
 
@@ -83,7 +83,7 @@ func (a *Board) Failed(id uint32, seq uint64, why string, sound bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if why != "" || sound {
-		a.set(subject{site.Failing, id}, why != "",
+		a.set(subject{web.Failing, id}, why != "",
 			"client %d failed in round %d: %s; after %d such rounds in a row the run goes on without it", id, seq, why, client.MostFailed)
 	}
 }
@@ -95,14 +95,14 @@ func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
 	defer a.mu.Unlock()
 	a.turns++
 	a.client(client).turn = a.turns
-	a.set(subject{site.IdleClient, client}, false, "")
+	a.set(subject{web.IdleClient, client}, false, "")
 	a.next = (a.next + 1) % uint32(l.Clients())
 	at, w := l.Standing(a.next), a.client(a.next)
 	if !at.Present || at.Awaited || at.Waiting {
 		w.turn = a.turns
 	}
 	if missed := (a.turns - w.turn) / uint64(l.Clients()); missed >= passedOver {
-		a.set(subject{site.IdleClient, a.next}, true,
+		a.set(subject{web.IdleClient, a.next}, true,
 			"client %d is free and was not selected while the others had %d turns each%s",
 			a.next, missed, a.advice.selectAll())
 	}
@@ -113,7 +113,7 @@ func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
 func (a *Board) Oversized(client uint32, worker string, count int, out bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	about := subject{site.LargeUpdates, client}
+	about := subject{web.LargeUpdates, client}
 	if worker == "" || out {
 		a.set(about, false, "")
 	}

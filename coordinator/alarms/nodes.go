@@ -3,7 +3,7 @@ package alarms
 import (
 	"time"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/report/chart"
 )
 
@@ -14,7 +14,7 @@ func (a *Board) Synced(node string, version uint64, took time.Duration) {
 	if !a.disk.add(version, max(took, leastTime).Seconds()) {
 		return
 	}
-	a.set(subject{kind: site.SlowDisk}, a.disk.slow,
+	a.set(subject{kind: web.SlowDisk}, a.disk.slow,
 		"the disk of %s syncs %.0fx slower since version %d (%s, was %s): see what else writes to it",
 		node, float64(a.disk.now)/a.disk.before(), a.disk.since, chart.Time(float64(a.disk.now)), chart.Time(a.disk.before()))
 }
@@ -24,7 +24,7 @@ func (a *Board) Synced(node string, version uint64, took time.Duration) {
 func (a *Board) Dated(node string, left time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{kind: site.ExpiringKeys}, left < renewWithin,
+	a.set(subject{kind: web.ExpiringKeys}, left < renewWithin,
 		"the certificate of %s expires in %d days: weir keys add CLUSTER --renew %s makes another; copy every file that it lists, also to the other nodes, and restart this one",
 		node, max(0, int(left/(24*time.Hour))), node)
 }
@@ -36,6 +36,6 @@ const leastFree = 1 << 30
 func (a *Board) Left(node string, free uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{kind: site.FullDisk}, free > 0 && free < leastFree,
+	a.set(subject{kind: web.FullDisk}, free > 0 && free < leastFree,
 		"the disk of %s has %s left: make room there; a node whose disk is full stands still until there is some", node, chart.Size(float64(free)))
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/report/chart"
 )
 
@@ -109,7 +109,7 @@ type OpenRound struct {
 func (a *Board) Punctual(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{site.HungClient, id}, false, "")
+	a.set(subject{web.HungClient, id}, false, "")
 	delete(a.awaited, id)
 }
 
@@ -117,7 +117,7 @@ func (a *Board) Punctual(id uint32) {
 func (a *Board) Lasts(o OpenRound, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r, about := &a.client(o.Client).rounds, subject{site.HungClient, o.Client}
+	r, about := &a.client(o.Client).rounds, subject{web.HungClient, o.Client}
 	limit, open := r.limit(o.Last, a.longest), now-r.since
 	if limit == 0 || open < limit {
 		a.set(about, false, "")

@@ -3,7 +3,7 @@ package alarms
 import (
 	"strings"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/report/chart"
 )
 
@@ -14,7 +14,7 @@ func (a *Board) Committed(version uint64, staleness float64) {
 	if a.turns < passedOver*uint64(len(a.clients)) || !a.staleness.add(version, 1+staleness) {
 		return
 	}
-	a.set(subject{kind: site.StaleUpdates}, a.staleness.slow,
+	a.set(subject{kind: web.StaleUpdates}, a.staleness.slow,
 		"updates are stale by %s versions since version %d, and were by %s%s",
 		chart.Number(float64(a.staleness.now)-1), a.staleness.since, chart.Number(a.staleness.before()-1),
 		a.advice.fresher())
@@ -35,7 +35,7 @@ func (a *Board) Evaluated(metric string, version uint64, value, best float64) {
 	} else if a.lower++; a.lower < fallenTimes {
 		return
 	}
-	a.set(subject{kind: site.WorseFigure}, a.lower > 0,
+	a.set(subject{kind: web.WorseFigure}, a.lower > 0,
 		"%s fell to %s by version %d, and was %s: checkpoint.best=%s keeps the best model%s",
 		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.steady())
 }

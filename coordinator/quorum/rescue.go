@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"weir/internal/claim"
+	"weir/internal/dirlock"
 )
 
 // Rescued describes the state after a rescue.
@@ -26,7 +26,7 @@ func Rescue(dir, node string, command []byte) (r Rescued, err error) {
 	if err := holdsNode(dir, node); err != nil { // nothing is created in another folder
 		return r, err
 	}
-	folder, err := claim.Take(dir)
+	folder, err := dirlock.Take(dir)
 	if err != nil {
 		return r, err
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"weir/config"
-	"weir/internal/player"
+	"weir/internal/faketrainer"
 	"weir/internal/suite"
 	"weir/problem"
 	"weir/simulate"
@@ -22,9 +22,9 @@ import (
 func TestMain(m *testing.M) {
 	suite.Isolate()
 	switch {
-	case player.Started() && len(os.Args) > 1 && os.Args[1] == "blocks":
+	case faketrainer.Started() && len(os.Args) > 1 && os.Args[1] == "blocks":
 		playBlocks()
-	case player.Started():
+	case faketrainer.Started():
 		play(os.Args[1:])
 	}
 	os.Exit(m.Run())
@@ -32,13 +32,13 @@ func TestMain(m *testing.M) {
 
 // playBlocks sets number i of the model to i+1 in the rounds of client i.
 func playBlocks() {
-	p := player.Player{Dim: 3}
-	p.Work = func(m player.Message, _ []byte, x []float32) (player.Message, []byte) {
+	p := faketrainer.Player{Dim: 3}
+	p.Work = func(m faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
 		client := m["client"].(float64)
 		x[int(client)] = float32(client) + 1
 		return nil, nil
 	}
-	p.Evaluate = func(x []float32) player.Message { return player.Message{"loss": x[0]} }
+	p.Evaluate = func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} }
 	p.Play()
 }
 
@@ -48,8 +48,8 @@ func play(folder []string) {
 	if self, err := os.Executable(); err != nil || os.Getenv("WEIR_BINARY") != self {
 		panic("WEIR_BINARY is not the program that started this one")
 	}
-	p := player.Player{Dim: 3}
-	p.Work = func(m player.Message, state []byte, x []float32) (player.Message, []byte) {
+	p := faketrainer.Player{Dim: 3}
+	p.Work = func(m faketrainer.Message, state []byte, x []float32) (faketrainer.Message, []byte) {
 		client, round := m["client"].(float64), m["round"].(float64)
 		if int(round) != len(state)+1 {
 			panic(fmt.Sprintf("client %v has the state of round %d in round %v", client, len(state), round))
@@ -65,7 +65,7 @@ func play(folder []string) {
 		}
 		return nil, append(state, 1)
 	}
-	p.Evaluate = func(x []float32) player.Message { return player.Message{"loss": x[0]} }
+	p.Evaluate = func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} }
 	p.Play()
 }
 

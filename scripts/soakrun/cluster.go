@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/keys"
 )
 
@@ -28,7 +28,7 @@ type cluster struct {
 	options
 	binary  string
 	file    config.Cluster
-	asker   *site.Asker
+	asker   *web.Asker
 	trust   *tls.Config
 	token   string
 	nodes   []string
@@ -78,7 +78,7 @@ func open(o options) (*cluster, error) {
 	for _, w := range c.file.Workers {
 		c.workers = append(c.workers, w.ID)
 	}
-	c.asker = site.NewAsker(urls, c.token, c.trust)
+	c.asker = web.NewAsker(urls, c.token, c.trust)
 	return c, os.MkdirAll("logs", 0o777)
 }
 
@@ -257,7 +257,7 @@ func (c *cluster) findings() []string {
 }
 
 // status returns the cluster's status; false if no node answers.
-func (c *cluster) status(ctx context.Context) (site.Status, bool) {
+func (c *cluster) status(ctx context.Context) (web.Status, bool) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	s, err := c.asker.Status(ctx)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 )
 
 // recovery is the time limit for the cluster to recover from a fault.
@@ -131,7 +131,7 @@ func (c *cluster) whole(ctx context.Context) bool {
 }
 
 // together reports whether every node leads or follows, and is not far behind.
-func (c *cluster) together(s site.Status) bool {
+func (c *cluster) together(s web.Status) bool {
 	there := 0
 	for _, n := range s.Nodes {
 		if n.Role == "leader" || n.Role == "follower" && n.Version+20 >= s.Version {

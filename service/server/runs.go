@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/coordinator/site"
+	"weir/coordinator/web"
 	"weir/keys"
 	"weir/record"
 	"weir/service"
@@ -140,7 +140,7 @@ func (s *server) progress(ctx context.Context, r *service.Run) string {
 	if err != nil {
 		return ""
 	}
-	status, err := site.NewAskerOver([]string{at.String()}, "", s.toNodes()).Status(ctx)
+	status, err := web.NewAskerOver([]string{at.String()}, "", s.toNodes()).Status(ctx)
 	if err != nil {
 		return ""
 	}

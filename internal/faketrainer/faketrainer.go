@@ -1,10 +1,10 @@
 //go:build unix
 
-// Package player is a trainer in Go, for tests of those who run trainers (trainer/PROTOCOL.md).
+// Package faketrainer is a trainer in Go, for tests of those who run trainers (trainer/PROTOCOL.md).
 //
 // A test's TestMain plays when Started reports true, since the test runs its own binary as the
 // trainer.
-package player
+package faketrainer
 
 import (
 	"bufio"

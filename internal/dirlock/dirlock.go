@@ -1,5 +1,5 @@
-// Package claim locks a folder, so that no two processes work in it, and ends the one that does.
-package claim
+// Package dirlock locks a folder, so that no two processes work in it, and ends the one that does.
+package dirlock
 
 import (
 	"errors"

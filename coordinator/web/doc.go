@@ -1,11 +1,11 @@
-// Package site serves the HTTP pages of a coordinator node: the live page, the state of the run as
+// Package web serves the HTTP pages of a coordinator node: the live page, the state of the run as
 // JSON, metrics for Prometheus, and health checks. It takes values from the node (Node) and knows
 // nothing of raft, the ledger or NATS. OpenTelemetry collectors read the metrics for Prometheus, so
 // weir needs no exporter.
 //
 // Neighbours requests the state of the other nodes. Asker requests the status of a cluster from
 // outside, as weir status does.
-package site
+package web
 
 import (
 	"context"

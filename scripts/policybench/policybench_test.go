@@ -19,7 +19,7 @@ func TestDefaultIsNeverTheBadChoice(t *testing.T) {
 		gap := 100 * (e.run(sets, "", "default", 0).Mean - best)
 		t.Logf("environment %d: %+.1f points", id, gap)
 		if gap < -20 {
-			t.Errorf("environment %d: %.1f points behind the best policy: go run ./scripts/bed -envs %d-%d", id, -gap, id, id)
+			t.Errorf("environment %d: %.1f points behind the best policy: go run ./scripts/policybench -envs %d-%d", id, -gap, id, id)
 		}
 		sum, n = sum+gap, n+1
 	}

@@ -2,11 +2,11 @@
 // environments, at equal virtual time. Each run appends a line of JSON to -out; runs that are there
 // already are skipped. Then it prints a table of all policies in -out:
 //
-//	go run ./scripts/bed -data DIR -envs 400-499 -draws 2 -out runs.jsonl
+//	go run ./scripts/policybench -data DIR -envs 400-499 -draws 2 -out runs.jsonl
 //
 // To compare two builds, let the second one add its default under another name, to the same file:
 //
-//	go run ./scripts/bed -data DIR -envs 400-499 -draws 2 -out runs.jsonl -policies default-new
+//	go run ./scripts/policybench -data DIR -envs 400-499 -draws 2 -out runs.jsonl -policies default-new
 //
 // With -most 5 it fails if the default loses more than 5% of the environments by more than 5
 // points. Without the images of fashion-mnist and mnist in -data, every environment has generated
