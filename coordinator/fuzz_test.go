@@ -67,7 +67,7 @@ func fuzzedNode(tb testing.TB, cfg config.Config) *node[float32] {
 		tb.Fatal(err)
 	}
 	n.become(s)
-	if n.quorum, err = quorum.Open(quorum.Config{Node: "node-1", Log: n.log}); err != nil {
+	if n.quorum, err = quorum.Open(quorum.Config{Node: "node-1", Formats: logFormats, Log: n.log}); err != nil {
 		tb.Fatal(err)
 	}
 	return n
@@ -400,7 +400,7 @@ func FuzzControl(f *testing.F) {
 	end := quorum.NewMemory().Add("node-1")
 	server, err := quorum.Open(quorum.Config{
 		Node: "node-1", Members: []quorum.Member{{ID: "node-1", Raft: "node-1"}}, Network: end,
-		Log: zap.NewNop(),
+		Formats: logFormats, Log: zap.NewNop(),
 	})
 	if err == nil {
 		err = server.Prepare(f.Context())

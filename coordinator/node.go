@@ -16,6 +16,7 @@ import (
 	"weir/config"
 	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
+	"weir/coordinator/raftlog"
 	"weir/coordinator/replay"
 	"weir/coordinator/web"
 	"weir/internal/dirlock"
@@ -196,7 +197,7 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg
 	return quorum.Config{
 		Node: c.Node, Members: c.Members, Dir: c.Dir, Run: c.Run.Name, Network: c.Raft, Keys: c.Keys, Timeouts: c.Timeouts, Log: n.log,
-		Fail:     n.fail,
+		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.fail,
 		Trailing: c.trailing, Segment: c.segment, Disk: c.disk, Clock: c.clock,
 	}
 }
@@ -374,3 +375,6 @@ func (n *node[T]) now() int64 {
 	}
 	return n.state.Time + int64(time.Since(n.at))
 }
+
+// logFormats are the formats of a run's log that this build reads.
+var logFormats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}

@@ -70,5 +70,5 @@ func (n *node[T]) setBack(worker string, version uint64) {
 func Rescue(dir, node string) (quorum.Rescued, error) {
 	var p proposals
 	p.put(replica.Rescue{Secret: newSecret()})
-	return quorum.Rescue(dir, node, p.batch)
+	return quorum.Rescue(dir, node, logFormats, p.batch)
 }

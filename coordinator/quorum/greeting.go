@@ -17,9 +17,12 @@ import (
 // also uses a greeting to ask the others for the state of the run.
 
 // greetingFormat is the version of the greetings between the nodes of a run whose log has the
-// format replica.LogFormat. Those of later formats are larger by as much. So builds that cannot
+// format firstFormat. Those of later formats are larger by as much. So builds that cannot
 // follow the log refuse each other, also before the run begins.
 const greetingFormat = 2
+
+// firstFormat is the log format of the first release, whose identity files name no format.
+const firstFormat = 6
 
 // who identifies one end of a connection.
 type who struct {

@@ -8,7 +8,6 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"weir/internal/build"
-	"weir/replica"
 )
 
 // Who calls a node is refused unless it is of the same run and means the server that the node is.
@@ -52,7 +51,7 @@ func TestGreetings(t *testing.T) {
 // A node without a log takes over the format of a run that an earlier build has begun. Else it has
 // the newest one, and earlier builds refuse it.
 func TestFormatOfTheRun(t *testing.T) {
-	const newest = greetingFormat + int(replica.NewestLogFormat-replica.LogFormat)
+	newest := greetingFormat + int(testFormats.Newest-firstFormat)
 	for name, c := range map[string]struct {
 		logged bool
 		other  who
@@ -65,7 +64,7 @@ func TestFormatOfTheRun(t *testing.T) {
 		"a build of the future":        {false, who{Format: newest + 1, Name: "r", Run: "1a"}, newest},
 		"one before the first release": {false, who{Format: greetingFormat - 1, Name: "r", Run: "1a"}, newest},
 	} {
-		m := &membership{cfg: &Config{Run: "r"}, logged: c.logged, self: newIdentity("node-1")}
+		m := &membership{cfg: &Config{Run: "r", Formats: testFormats}, logged: c.logged, self: newIdentity("node-1", testFormats.Newest)}
 		follows := m.follow(&c.other)
 		if got := m.who().Format; got != c.want || follows != (c.want != newest) {
 			t.Errorf("%s: it says format %d, want %d", name, got, c.want)

@@ -17,7 +17,6 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/build"
 	"weir/internal/json"
-	"weir/replica"
 )
 
 // identity says which raft server a node's folder is. Votes and acknowledgements of a server lie in
@@ -29,7 +28,7 @@ type identity struct {
 	Folder   string            `json:"folder"`             // random, drawn for an empty folder
 	Server   string            `json:"server"`             // raft's id for it
 	Run      string            `json:"run,omitempty"`      // the id of the run in its log; empty before that has begun
-	Format   uint32            `json:"format,omitempty"`   // of the run's log; none is replica.LogFormat
+	Format   uint32            `json:"format,omitempty"`   // of the run's log; absent means firstFormat
 	Founders map[string]string `json:"founders,omitempty"` // by node, the folders that began the run together
 	Members  members           `json:"members"`
 	// Reached is the newest entry that the other nodes knew to be committed when this node last
@@ -106,10 +105,10 @@ func splitAddress(a raft.ServerAddress) (server, at string) {
 }
 
 // newIdentity is the identity of an empty folder.
-func newIdentity(node string) identity {
+func newIdentity(node string, format uint32) identity {
 	id := make([]byte, 4)
 	rand.Read(id) //nolint:errcheck // never fails
-	return identity{Node: node, Folder: hex.EncodeToString(id), Format: replica.NewestLogFormat}
+	return identity{Node: node, Folder: hex.EncodeToString(id), Format: format}
 }
 
 // FolderError reports a folder that is not this node's, or not this run's. Retrying is useless.
@@ -134,7 +133,7 @@ func readIdentity(dir, node string) (identity, error) {
 	if err := json.Unmarshal(text, &i); err != nil {
 		return i, fmt.Errorf("%s: %w", path, err)
 	}
-	i.Format = max(i.Format, replica.LogFormat)
+	i.Format = max(i.Format, firstFormat)
 	if i.Node != node {
 		return i, &FolderError{fmt.Errorf("%s is the folder of %s, this is %s: give each node its own --dir", dir, i.Node, node)}
 	}
@@ -142,11 +141,11 @@ func readIdentity(dir, node string) (identity, error) {
 }
 
 // writtenBy adds to the error of a log or snapshot in another format which weir can read it.
-func writtenBy(err error, dir, node string) error {
-	if !errors.Is(err, raftlog.ErrFormat) && !errors.Is(err, replica.ErrFormat) {
+func (c *Config) writtenBy(err error) error {
+	if !errors.Is(err, raftlog.ErrFormat) && (c.ErrSnapshotFormat == nil || !errors.Is(err, c.ErrSnapshotFormat)) {
 		return err
 	}
-	if i, unread := readIdentity(dir, node); unread == nil && i.Build != "" {
+	if i, unread := readIdentity(c.Dir, c.Node); unread == nil && i.Build != "" {
 		return fmt.Errorf("%w; %s wrote it: finish the run with that build", err, i.Build)
 	}
 	return err

@@ -112,7 +112,8 @@ func (l *lab) open(id string) (*process, error) {
 	var once sync.Once
 	var failed error
 	c := Config{
-		Node: id, Members: l.members, Dir: l.folder(id), Run: "words", Network: end, Log: zap.NewNop(), Segment: 4 << 10, Trailing: 4,
+		Formats: testFormats,
+		Node:    id, Members: l.members, Dir: l.folder(id), Run: "words", Network: end, Log: zap.NewNop(), Segment: 4 << 10, Trailing: 4,
 		Fail: func(err error) { once.Do(func() { failed = err; stop() }) },
 	}
 	if testing.Verbose() && os.Getenv("WEIR_LOG") != "" {

@@ -14,7 +14,6 @@ import (
 
 	"weir/coordinator/raftlog"
 	"weir/internal/build"
-	"weir/replica"
 )
 
 // Network connects a node with the others: raft's transport, and the exchange of identities before
@@ -83,7 +82,7 @@ func newMembership(cfg *Config, s storage) (*membership, error) {
 	case m.logged:
 		return nil, err
 	default: // a folder without a log is a new one, but may have heard that the run has begun
-		m.self, m.begun = newIdentity(cfg.Node), cfg.Joins || err == nil && before.Server != cfg.Node
+		m.self, m.begun = newIdentity(cfg.Node, cfg.Formats.Newest), cfg.Joins || err == nil && before.Server != cfg.Node
 	}
 	return m, nil
 }
@@ -105,7 +104,7 @@ func (m *membership) close() {
 // who identifies this node to others. The caller holds the lock.
 func (m *membership) who() who {
 	return who{
-		Format: greetingFormat + int(m.self.Format-replica.LogFormat), Name: m.cfg.Run, Run: m.self.Run,
+		Format: greetingFormat + int(m.self.Format-firstFormat), Name: m.cfg.Run, Run: m.self.Run,
 		Node: m.self.Node, Server: m.self.Server, Folder: m.self.Folder,
 		HTTP: m.where(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
 	}
@@ -166,9 +165,9 @@ func (m *membership) check(r *reply) error {
 // follow takes over the format of a run that an earlier build has begun, if this node has no log
 // yet. It reports whether that is another one. The caller holds the lock.
 func (m *membership) follow(other *who) bool {
-	format := replica.LogFormat + uint32(other.Format-greetingFormat)
+	format := firstFormat + uint32(other.Format-greetingFormat)
 	if m.logged || m.self.Server != "" || other.Run == "" || other.Name != m.cfg.Run ||
-		format < replica.LogFormat || format >= m.self.Format {
+		format < m.cfg.Formats.Oldest || format >= m.self.Format {
 		return false
 	}
 	m.self.Format = format

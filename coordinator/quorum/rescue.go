@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"weir/coordinator/raftlog"
 	"weir/internal/dirlock"
 )
 
@@ -22,7 +23,7 @@ type Rescued struct {
 // Rescue makes the stopped node with the folder dir the only one with a vote. Use it when the
 // folders of a majority are lost for good. The other nodes stay members, and vote again once they
 // have a copy of the log. The log then goes on with the given command to the machine.
-func Rescue(dir, node string, command []byte) (r Rescued, err error) {
+func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescued, err error) {
 	if err := holdsNode(dir, node); err != nil { // nothing is created in another folder
 		return r, err
 	}
@@ -35,7 +36,7 @@ func Rescue(dir, node string, command []byte) (r Rescued, err error) {
 	if err != nil {
 		return r, err
 	}
-	s, err := openStorage(dir, logSegment, nil, func(error) {}, zap.NewNop())
+	s, err := openStorage(dir, formats, logSegment, nil, func(error) {}, zap.NewNop())
 	if err != nil {
 		return r, err
 	}

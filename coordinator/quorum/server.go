@@ -36,6 +36,10 @@ type Config struct {
 	Joins    bool         // the log has begun, so an empty folder never founds one
 	Timeouts Timeouts
 	Log      *zap.Logger
+	// Formats are the log formats that the caller's state machine reads. A new log has the newest.
+	Formats raftlog.Formats
+	// ErrSnapshotFormat is the error that the state machine wraps for a snapshot of another format.
+	ErrSnapshotFormat error
 	// Fail ends the node. It is called, perhaps more than once, when the server cannot go on.
 	Fail func(error)
 
@@ -66,8 +70,8 @@ func Open(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	var err error
-	if s.storage, err = openStorage(cfg.Dir, cmp.Or(cfg.Segment, logSegment), cfg.Disk, s.logFails, cfg.Log); err != nil {
-		return nil, writtenBy(err, cfg.Dir, cfg.Node)
+	if s.storage, err = openStorage(cfg.Dir, cfg.Formats, cmp.Or(cfg.Segment, logSegment), cfg.Disk, s.logFails, cfg.Log); err != nil {
+		return nil, cfg.writtenBy(err)
 	}
 	if s.place, err = newMembership(&s.cfg, s.storage); err != nil {
 		return nil, errors.Join(err, s.storage.Close())
@@ -137,7 +141,7 @@ func (s *Server) Start(machine raft.FSM) (err error) {
 	s.learner = &learner{FSM: machine, server: s}
 	r, err := raft.NewRaft(c, s.learner, s.storage.log, s.storage.stable, s.storage.snapshots, s.votes)
 	if err != nil {
-		return writtenBy(errors.Join(s.learner.unrestored, fmt.Errorf("coordinator: starting raft: %w", err)), s.cfg.Dir, s.cfg.Node)
+		return s.cfg.writtenBy(errors.Join(s.learner.unrestored, fmt.Errorf("coordinator: starting raft: %w", err)))
 	}
 	s.raft = r
 	s.votes.raft.Store(r)

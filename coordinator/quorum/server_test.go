@@ -206,10 +206,10 @@ func TestRescue(t *testing.T) {
 		}
 		l.close()
 
-		if _, err := Rescue(l.dir, "a", nil); err == nil || !strings.Contains(err.Error(), "did you mean "+l.folder("a")) {
+		if _, err := Rescue(l.dir, "a", testFormats, nil); err == nil || !strings.Contains(err.Error(), "did you mean "+l.folder("a")) {
 			t.Errorf("a wrong folder: %v", err)
 		}
-		r, err := Rescue(l.folder("a"), "a", []byte("rescued"))
+		r, err := Rescue(l.folder("a"), "a", testFormats, []byte("rescued"))
 		if err != nil || r.Lost != 0 || r.Last < 20 {
 			t.Fatalf("%+v, %v", r, err)
 		}

@@ -17,14 +17,10 @@ import (
 
 	"weir/coordinator/raftlog"
 	"weir/internal/atomicfile"
-	"weir/replica"
 )
 
 // logSegment is the size of a log file.
 const logSegment = 64 << 20
-
-// formats are the formats of logs that this build reads.
-var formats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}
 
 // storage has raft's log, votes and snapshots.
 type storage struct {
@@ -44,7 +40,9 @@ const copyAgain = "move the folder away and start the node again: it gets a copy
 
 // openStorage opens the storage in dir; an empty dir keeps it in memory. Log files have segmentSize
 // bytes, and are deleted after snapshots. Failed is called when the log cannot be written.
-func openStorage(dir string, segmentSize int, fault func() error, failed func(error), log *zap.Logger) (storage, error) {
+func openStorage(
+	dir string, formats raftlog.Formats, segmentSize int, fault func() error, failed func(error), log *zap.Logger,
+) (storage, error) {
 	if dir == "" {
 		m := raft.NewInmemStore()
 		return storage{log: m, stable: m, snapshots: raft.NewInmemSnapshotStore()}, nil

@@ -16,7 +16,7 @@ import (
 )
 
 func openDisk(dir string) (storage, error) {
-	return openStorage(dir, 1<<10, nil, func(error) {}, zap.NewNop())
+	return openStorage(dir, testFormats, 1<<10, nil, func(error) {}, zap.NewNop())
 }
 
 // written is the storage of a node that has entries 1 to n and a snapshot up to another one, 0 for

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"weir/coordinator/quorum"
+	"weir/coordinator/raftlog"
 	"weir/internal/json"
 	"weir/service"
 	"weir/service/keeper"
@@ -85,8 +86,8 @@ func Run(ctx context.Context, c Config) error {
 	defer peers.Close()
 	q := quorum.Config{
 		Node: s.me.Name, Dir: filepath.Join(c.Dir, listFolder), Run: "service " + card.Service, Network: peers,
-		Joins: len(card.Servers) > 1,
-		Log:   c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegment,
+		Joins: len(card.Servers) > 1, Formats: queueFormats,
+		Log: c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegment,
 	}
 	for _, m := range card.Servers {
 		q.Members = append(q.Members, quorum.Member{ID: m.Name, Raft: member.NodeOf(m, 0).RaftAddr()})
@@ -235,3 +236,7 @@ func (s *server) Restore(from io.ReadCloser) error {
 	}
 	return err
 }
+
+// queueFormats are the formats of the service's raft log. The number is the one that 0.2.0 wrote.
+// Training rules do not change it, so a release can join a service that a later one founded.
+var queueFormats = raftlog.Formats{Oldest: 9, Newest: 9}
