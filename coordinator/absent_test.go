@@ -13,7 +13,7 @@ import (
 // A node that is away is logged when it goes, once a minute, and when it is back; a node that
 // cannot lead alone says so once.
 func TestAbsentNodesAreLoggedOnce(t *testing.T) {
-	cfg := lossy(t)
+	cfg := lossyConfig(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		core, logs := observer.New(zap.InfoLevel)
@@ -22,7 +22,7 @@ func TestAbsentNodesAreLoggedOnce(t *testing.T) {
 		for _, id := range l.ids {
 			l.startNode(id)
 		}
-		leader, _ := l.leads("")
+		leader, _ := l.awaitLeader("")
 		var others []string
 		for _, id := range l.ids {
 			if id != leader {
@@ -56,11 +56,11 @@ func TestAbsentNodesAreLoggedOnce(t *testing.T) {
 
 // Two of three nodes start again some seconds apart, while the third is away: one of them leads.
 func TestTwoOfThreeNodesStartApart(t *testing.T) {
-	cfg := lossy(t, "stop.time=1h")
+	cfg := lossyConfig(t, "stop.time=1h")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		l.begin(hosted)
-		leader, _ := l.leads("")
+		leader, _ := l.awaitLeader("")
 		behind := l.ids[(slices.Index(l.ids, leader)+1)%3]
 		time.Sleep(time.Second)
 		l.kill(behind)
@@ -74,7 +74,7 @@ func TestTwoOfThreeNodesStartApart(t *testing.T) {
 		l.startNode(leader)
 		time.Sleep(4 * time.Second)
 		l.startNode(behind)
-		l.leads("")
+		l.awaitLeader("")
 		for _, name := range append(sorted(hosted), leader, behind) {
 			l.kill(name)
 		}

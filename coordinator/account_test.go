@@ -21,8 +21,8 @@ import (
 	"weir/worker"
 )
 
-// books are kept of all local work: what every client did that reached its file.
-type books struct {
+// updateAudit are kept of all local work: what every client did that reached its file.
+type updateAudit struct {
 	l     *lab
 	codec *compress.Codec[float64]
 	p     problem.Problem[float64]
@@ -37,13 +37,13 @@ type undertaking struct {
 	delta []float64
 }
 
-func keepBooks(l *lab) *books {
+func newUpdateAudit(l *lab) *updateAudit {
 	l.t.Helper()
 	opened, err := l.cfg.OpenProblem(context.Background(), problem.Machine{})
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	b := &books{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]undertaking{}}
+	b := &updateAudit{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]undertaking{}}
 	if b.codec, err = compress.NewCodec[float64](l.cfg.Compress, b.p.Describe().Dim, l.cfg.Seed); err != nil {
 		l.t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func keepBooks(l *lab) *books {
 // counted is the problem of one life of a worker.
 type counted struct {
 	problem.Problem[float64]
-	b *books
+	b *updateAudit
 }
 
 func (c counted) Operator() problem.Operator[float64] { return c }
@@ -75,7 +75,7 @@ func (c counted) Work(ctx context.Context, r problem.Round, x, delta []float64) 
 }
 
 // serve is one life of a worker.
-func (b *books) serve(ctx context.Context, cfg worker.Config) error {
+func (b *updateAudit) serve(ctx context.Context, cfg worker.Config) error {
 	err := worker.Serve(ctx, cfg, problem.Problem[float64](counted{b.p, b}))
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -94,7 +94,7 @@ func (b *books) serve(ctx context.Context, cfg worker.Config) error {
 }
 
 // holds says whether the work of a round, known by its seed, is in a client's file.
-func (b *books) holds(k *client.Client[float64], id uint32, seed uint64) bool {
+func (b *updateAudit) holds(k *client.Client[float64], id uint32, seed uint64) bool {
 	for seq := uint64(1); seq <= k.Over; seq++ {
 		if fleet.Round(b.l.cfg.Seed, id, seq) == seed {
 			return true
@@ -119,7 +119,7 @@ type told struct {
 }
 
 // replayed is what the recorded log of all nodes comes to.
-func (b *books) replayed() (*replica.State[float64], []told) {
+func (b *updateAudit) replayed() (*replica.State[float64], []told) {
 	l := b.l
 	l.t.Helper()
 	s, err := replica.New[float64](l.cfg, nil)
@@ -204,7 +204,7 @@ func (l *lab) logs() (folders []string) {
 
 // balance checks the conservation law for every client: what was decoded, its error memory and its
 // outbox add up to all its work; and that nothing was decoded twice.
-func (b *books) balance(all []told, hosted map[string][]uint32) {
+func (b *updateAudit) balance(all []told, hosted map[string][]uint32) {
 	b.l.t.Helper()
 	for name, clients := range hosted {
 		for _, client := range clients {
@@ -213,7 +213,7 @@ func (b *books) balance(all []told, hosted map[string][]uint32) {
 	}
 }
 
-func (b *books) account(all []told, client uint32, cfg worker.Config) {
+func (b *updateAudit) account(all []told, client uint32, cfg worker.Config) {
 	t, codec := b.l.t, b.codec
 	found := make([]float64, codec.Dim())
 	mirror := codec.NewMirror()
@@ -274,7 +274,7 @@ func (b *books) account(all []told, client uint32, cfg worker.Config) {
 }
 
 // alike checks that all nodes end with the same record and the same model, which is that of s.
-func (b *books) alike(s *replica.State[float64]) record.Summary {
+func (b *updateAudit) alike(s *replica.State[float64]) record.Summary {
 	l := b.l
 	l.t.Helper()
 	want := l.summary(l.ids[0])

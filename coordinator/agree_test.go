@@ -76,7 +76,7 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {
-				cfg := load(t, exact, sets...)
+				cfg := loadConfig(t, exact, sets...)
 				dir := t.TempDir() + "/sim"
 				rec, err := record.Create(dir, cfg.YAML())
 				if err != nil {

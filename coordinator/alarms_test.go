@@ -24,8 +24,8 @@ import (
 	"weir/worker"
 )
 
-// troubled is a lab in which one client, one worker's link or one node's disk can become slow.
-type troubled struct {
+// alarmLab is a lab in which one client, one worker's link or one node's disk can become slow.
+type alarmLab struct {
 	*lab
 	said   *observer.ObservedLogs
 	slow   atomic.Int64 // client whose rounds take five times as long; -1 for none
@@ -37,7 +37,7 @@ type troubled struct {
 // machine is a problem on machines whose rounds take a lognormal time.
 type machine struct {
 	problem.Problem[float32]
-	t *troubled
+	t *alarmLab
 }
 
 func (m machine) Operator() problem.Operator[float32] { return m }
@@ -61,7 +61,7 @@ func (m machine) Work(ctx context.Context, r problem.Round, x, delta []float32) 
 type late struct {
 	transport.Conn
 	name string
-	t    *troubled
+	t    *alarmLab
 }
 
 func (c late) Publish(subject string, data []byte) error {
@@ -73,8 +73,8 @@ func (c late) Publish(subject string, data []byte) error {
 	return c.Conn.Publish(subject, data)
 }
 
-func newTroubled(t *testing.T, p problem.Problem[float32], cfg config.Config) *troubled {
-	s := &troubled{lab: newLab(t, cfg, 3)}
+func newAlarmLab(t *testing.T, p problem.Problem[float32], cfg config.Config) *alarmLab {
+	s := &alarmLab{lab: newLab(t, cfg, 3)}
 	core, said := observer.New(zapcore.InfoLevel)
 	s.said, s.log = said, zap.New(core)
 	s.slow.Store(-1)
@@ -87,7 +87,7 @@ func newTroubled(t *testing.T, p problem.Problem[float32], cfg config.Config) *t
 	s.wire = func(name string, c transport.Conn) transport.Conn { return late{c, name, s} }
 	s.tune = func(c *Config) {
 		node := c.Node
-		c.disk = func() error {
+		c.diskWriteHook = func() error {
 			wait := 2 * rand.ExpFloat64()
 			if s.disk.Load() == node {
 				wait += 100
@@ -100,12 +100,12 @@ func newTroubled(t *testing.T, p problem.Problem[float32], cfg config.Config) *t
 }
 
 // alarms are the alarms in the log: all that began, and the number that ended.
-func (s *troubled) alarms() (began []string, over int) {
+func (s *alarmLab) alarms() (began []string, over int) {
 	for _, e := range s.said.All() {
 		if _, alarm := e.ContextMap()["alarm"]; !alarm {
 			continue
 		}
-		if strings.HasPrefix(e.Message, "over: ") {
+		if strings.HasPrefix(e.Message, "resolved: ") {
 			over++
 		} else {
 			began = append(began, e.Message)
@@ -125,13 +125,14 @@ func seeds(few int) int {
 // when workers come and go. The alarm ends when the trouble does.
 func TestAlarmsNameTheSlow(t *testing.T) {
 	for seed := range seeds(1) {
-		cfg := load(t, small, "clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}", fmt.Sprint("seed=", seed))
+		cfg := loadConfig(t, small, "clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}",
+			fmt.Sprint("seed=", seed))
 		opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		synctest.Test(t, func(t *testing.T) {
-			s := newTroubled(t, opened.(problem.Problem[float32]), cfg)
+			s := newAlarmLab(t, opened.(problem.Problem[float32]), cfg)
 			hosts := map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4}, "worker-c": {5}}
 			s.begin(hosts)
 			time.Sleep(time.Minute)
@@ -167,7 +168,7 @@ func TestAlarmsNameTheSlow(t *testing.T) {
 }
 
 // quit ends everybody in the middle of the run.
-func (s *troubled) quit() {
+func (s *alarmLab) quit() {
 	for _, name := range sorted(s.workers) {
 		s.stop(name)
 	}

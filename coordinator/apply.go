@@ -14,145 +14,147 @@ import (
 	"weir/report"
 )
 
-// Apply applies a batch of committed entries. Raft calls it, one batch at a time.
+// Apply implements raft.FSM. It applies one committed raft entry, which holds a batch of entries.
 func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if lead := n.lead.Load(); n.broken == nil {
-		if err := n.unharmed(func() error { return unbatch(l, lead != nil && lead.proposals.made(l), n.takeLogged) }); err != nil &&
-			n.broken == nil {
-			n.breakDown(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
+	if lead := n.leader.Load(); n.fatalErr == nil {
+		if err := n.recoverPanic(func() error {
+			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntry)
+		}); err != nil &&
+			n.fatalErr == nil {
+			n.failFatally(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
 		}
 	}
-	n.logged += int64(len(l.Extensions) + len(l.Data))
-	if n.snapshotDue() {
+	n.bytesSinceSnapshot += int64(len(l.Extensions) + len(l.Data))
+	if n.isSnapshotDue() {
 		select {
-		case n.snapshots <- struct{}{}:
+		case n.snapshotRequests <- struct{}{}:
 		default:
 		}
 	}
-	n.show()
+	n.publishStatus()
 	return nil
 }
 
-// take applies an entry. After an error the node cannot continue.
-func (n *node[T]) take(entry []byte) error { return n.takeLogged(replica.Logged{Bytes: entry}) }
+// applyBytes applies one encoded entry. Any error is fatal for the node.
+func (n *node[T]) applyBytes(entry []byte) error { return n.applyEntry(replica.Logged{Bytes: entry}) }
 
-func (n *node[T]) takeLogged(entry replica.Logged) error {
-	if n.recorder != nil {
-		if err := n.recorder.Append(n.state.Entries+1, entry); err != nil {
+func (n *node[T]) applyEntry(entry replica.Logged) error {
+	if n.logRecorder != nil {
+		if err := n.logRecorder.Append(n.state.Entries+1, entry); err != nil {
 			return err
 		}
 	}
-	before, ran, now := n.state.Time, n.state.Ledger.Started(), n.now()
-	begun := n.state.Genesis != nil
+	before, wasStarted, now := n.state.Time, n.state.Ledger.Started(), n.runTime()
+	hadGenesis := n.state.Genesis != nil
 	err := n.state.ApplyLogged(entry, func(e *replica.Effect) error {
-		if n.state.Time != before || !ran {
-			n.at = time.Now().Add(-time.Duration(max(0, now-n.state.Time))) // it may have waited for a leader
+		if n.state.Time != before || !wasStarted {
+			n.stateUpdatedAt = time.Now().Add(-time.Duration(max(0, now-n.state.Time))) // run time also advances during an election
 		}
-		return n.notice(e)
+		return n.handleEffect(e)
 	})
-	if begun {
+	if hadGenesis {
 		return err
 	}
 	return n.reconcileConfig(n.state.Genesis, err)
 }
 
-// notice handles an effect of an entry.
-func (n *node[T]) notice(e *replica.Effect) error {
+// handleEffect updates the node's caches, counters and record after an entry is applied, and passes
+// the effect to the leader.
+func (n *node[T]) handleEffect(e *replica.Effect) error {
 	if e.Kind == replica.GenesisEntry {
 		if err := n.quorum.Began(n.state.Genesis.Run); err != nil {
 			return err
 		}
-		n.begin()
+		n.signalGenesis()
 	}
 	if e.Kind == replica.AdmissionEntry && e.Decision != nil {
-		n.counts.decide(e.Decision)
+		n.counters.countVerdict(e.Decision)
 	}
 	if e.Opened {
-		n.opened()
+		n.sizeForModel()
 	}
 	if e.Version != nil {
-		n.commits++
-		n.frames.add(e.Version.Version, n.state.Model.Frames(n.frames.reuse()))
+		n.versionsSinceSnapshot++
+		n.deltas.add(e.Version.Version, n.state.Model.Frames(n.deltas.takeSpareBuffer()))
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
 			zap.Float64("loss", e.Version.TrainLoss))
-		n.digest(e.Version.Version)
+		n.scheduleDigest(e.Version.Version)
 	}
 	if e.Digest != nil {
-		if err := n.checks.leader(e.Digest.Version, e.Digest.Digest); err != nil {
+		if err := n.digestChecker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
 			return err
 		}
 	}
-	if err := n.keeper.keep(n.rec, n.state, e, n.cfg.Run.Checkpoint.Best != ""); err != nil {
+	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != ""); err != nil {
 		return err
 	}
 	if e.Finished {
-		if err := n.finish(); err != nil {
+		if err := n.finishRun(); err != nil {
 			return err
 		}
 	}
 	if e.Warning != "" {
 		n.log.Warn(e.Warning)
 	}
-	if l := n.lead.Load(); l != nil {
+	if l := n.leader.Load(); l != nil {
 		if e.Version != nil || e.Opened || e.Decision != nil && e.Decision.Stopped != "" {
-			n.evaluator.consider(n.state)
+			n.evalQueue.enqueueIfDue(n.state)
 		}
-		l.applied(e)
+		l.queueEffect(e)
 	}
-	return n.broken
+	return n.fatalErr
 }
 
-// finish completes the record, unless the run is to continue.
-func (n *node[T]) finish() error {
-	n.show()
+// finishRun writes the final record and report, unless the run is about to be resumed.
+func (n *node[T]) finishRun() error {
+	n.publishStatus()
 	if n.state.ResumeIsDue() {
 		return nil
 	}
-	defer n.once.Do(func() { close(n.done) })
-	if n.rec == nil {
+	defer n.finishOnce.Do(func() { close(n.runFinished) })
+	if n.runRecord == nil {
 		return nil
 	}
-	_, err := report.Finish(n.rec, n.state.Summary(), n.state.Final())
+	_, err := report.Finish(n.runRecord, n.state.Summary(), n.state.Final())
 	return err
 }
 
-// begin unblocks the goroutines that wait for the run's id. The caller holds the lock.
-func (n *node[T]) begin() {
+// signalGenesis unblocks the goroutines that are waiting for the run's id.
+func (n *node[T]) signalGenesis() {
 	select {
-	case <-n.begun:
+	case <-n.genesisApplied:
 	default:
-		n.show()
-		close(n.begun)
+		n.publishStatus()
+		close(n.genesisApplied)
 	}
 }
 
-// unharmed converts a panic into an error, so that an unreadable entry stops the node with a
-// message.
-func (n *node[T]) unharmed(do func() error) (err error) {
+// recoverPanic calls do and converts a panic into an error, so that a corrupt entry stops the node
+// with a message instead of a crash.
+func (n *node[T]) recoverPanic(do func() error) (err error) {
 	defer func() {
 		if why := recover(); why != nil {
 			n.log.Debug("panic", zap.Any("why", why), zap.Stack("stack"))
-			err = fmt.Errorf("weir fails at an entry (%v): please report this with the node's folder", why)
+			err = fmt.Errorf("internal error while applying a log entry (%v): please report this bug and include the node's folder", why)
 		}
 	}()
 	return do()
 }
 
-// breakDown stops a node whose state or record can no longer follow the log. The caller holds the
-// lock.
-func (n *node[T]) breakDown(err error) {
+// failFatally shuts the node down because it can no longer apply the log or write its record.
+func (n *node[T]) failFatally(err error) {
 	if errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w: make room in %s and start it again; the others go on", err, n.cfg.Dir)
+		err = fmt.Errorf("%w: make room in %s and restart this node; the other nodes keep running", err, n.cfg.Dir)
 	}
 	if errors.Is(err, replica.ErrOtherRun) {
 		err = &quorum.FolderError{
-			Err: fmt.Errorf("%w: correct the config, or begin a new run with a name or --dir of its own (%s is the other run's)", err,
+			Err: fmt.Errorf("%w: correct the config, or begin a new run with a name or --dir of its own (%s belongs to the other run)", err,
 				n.cfg.Dir),
 		}
 	}
-	n.broken = err
-	n.show()
+	n.fatalErr = err
+	n.publishStatus()
 	n.fail(err)
 }

@@ -22,12 +22,12 @@ import (
 // Whatever a worker or a stranger sends, it is refused by name and counted, and the run goes on to
 // its end, which is that of the log.
 func TestBadInputIsRefusedByName(t *testing.T) {
-	cfg := lossy(t, "stop={time: 20s}")
+	cfg := lossyConfig(t, "stop={time: 20s}")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)
 		var counts *counters
-		l.tune = func(c *Config) { c.counts = newCounters(); counts = c.counts }
-		b := keepBooks(l)
+		l.tune = func(c *Config) { c.counters = newCounters(); counts = c.counters }
+		b := newUpdateAudit(l)
 		l.begin(hosted)
 		time.Sleep(5 * time.Second)
 
@@ -75,13 +75,13 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 			{"malformed want", subjects.FetchFrom("node-1"), []byte("?")},
 			{"another process's client", subjects.Update(1, strings.Split(update(1), ".")[5]), frame(1, 1, 0, b.p.Describe().Dim, nil)},
 		} {
-			before := counts.refusals()[bad.reason]
+			before := counts.rejectionCounts()[bad.reason]
 			if err := conn.Publish(bad.subject, bad.data); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Millisecond)
-			if counts.refusals()[bad.reason] == before {
-				t.Errorf("%s on %s is not counted: %v", bad.reason, bad.subject, counts.refusals())
+			if counts.rejectionCounts()[bad.reason] == before {
+				t.Errorf("%s on %s is not counted: %v", bad.reason, bad.subject, counts.rejectionCounts())
 			}
 		}
 		if err := conn.Publish(update(0), make([]byte, protocol.MaxMessage+1)); err == nil {
@@ -97,10 +97,10 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 				})
 			},
 		} {
-			before := counts.refusals()[reason]
+			before := counts.rejectionCounts()[reason]
 			// Until one comes that is awaited. A minority sends them: what most clients send is
 			// usual.
-			for try := 0; try < 100 && counts.refusals()[reason] == before; try++ {
+			for try := 0; try < 100 && counts.rejectionCounts()[reason] == before; try++ {
 				for seq := range uint64(20) {
 					for client := range uint32(5) {
 						if err := conn.Publish(update(client), bad(client, 1+seq)); err != nil {
@@ -110,8 +110,8 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
-			if counts.refusals()[reason] == before {
-				t.Errorf("%s is not counted: %v", reason, counts.refusals())
+			if counts.rejectionCounts()[reason] == before {
+				t.Errorf("%s is not counted: %v", reason, counts.rejectionCounts())
 			}
 		}
 

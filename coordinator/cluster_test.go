@@ -160,7 +160,7 @@ func (l *lab) summary(id string) record.Summary {
 	return r.Summary
 }
 
-func load(t testing.TB, text string, sets ...string) config.Config {
+func loadConfig(t testing.TB, text string, sets ...string) config.Config {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "lab.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -185,7 +185,7 @@ evaluate: {every: 5}
 
 // A run on a quiet cluster comes to its end, and every node ends with the same record.
 func TestClusterRuns(t *testing.T) {
-	cfg := load(t, small)
+	cfg := loadConfig(t, small)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		for _, id := range l.ids {
@@ -215,7 +215,7 @@ func TestClusterDiverges(t *testing.T) {
 		"far away":   {"outer.lr=1e12", "evaluate.every=1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := load(t, small, sets...)
+			cfg := loadConfig(t, small, sets...)
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
 				for _, id := range l.ids {

@@ -12,21 +12,21 @@ import (
 	"weir/replica"
 )
 
-// combine has a program combine the updates of each sealed window (aggregate.ByProgram), and puts
-// its answer into the log. The program runs beside the leader, for its term. The next leader starts
-// it again, with what it remembers by the log.
-func (l *lead[T]) combine(ctx context.Context) {
+// runAggregationProgram passes the updates of each sealed window to the external aggregation
+// program (aggregate.ByProgram) and proposes the result. The program runs on the leader for one
+// term. The next leader restarts it and restores its state from the log.
+func (l *leader[T]) runAggregationProgram(ctx context.Context) {
 	var program problem.Combiner[T]
-	defer func() { _ = problem.Close(program) }() // the log has its answers
-	for done := uint64(0); ; {
-		w := l.window(ctx, done)
+	defer func() { _ = problem.Close(program) }() // the error is irrelevant: all results are in the log
+	for lastVersion := uint64(0); ; {
+		w := l.awaitSealedWindow(ctx, lastVersion)
 		if w == nil {
 			return
 		}
 		var err error
 		if program == nil {
 			if program, err = l.openCombiner(ctx); err == nil {
-				defer context.AfterFunc(ctx, func() { _ = problem.Close(program) })() // it may hang
+				defer context.AfterFunc(ctx, func() { _ = problem.Close(program) })() // interrupts a hung program
 			}
 		}
 		var answer []byte
@@ -38,15 +38,15 @@ func (l *lead[T]) combine(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			l.n.log.Error("updates are not combined", zap.Uint64("version", w.Version), zap.Error(err))
+			l.n.log.Error("aggregation program failed", zap.Uint64("version", w.Version), zap.Error(err))
 			answer = replica.NoAnswer(fmt.Sprintf("combining the updates of version %d: %v", w.Version, err))
 		}
-		done = w.Version
-		l.call(ctx, func() { l.putAnswer(ctx, w.Version, answer) })
+		lastVersion = w.Version
+		l.runOnLoop(ctx, func() { l.proposeAggregationResult(ctx, w.Version, answer) })
 	}
 }
 
-func (l *lead[T]) openCombiner(ctx context.Context) (problem.Combiner[T], error) {
+func (l *leader[T]) openCombiner(ctx context.Context) (problem.Combiner[T], error) {
 	n := l.n
 	n.mu.Lock()
 	described := n.state.Problem
@@ -57,11 +57,12 @@ func (l *lead[T]) openCombiner(ctx context.Context) (problem.Combiner[T], error)
 	}, described)
 }
 
-// window waits for a sealed window of a version after done. It is nil at the end of the term.
-func (l *lead[T]) window(ctx context.Context, done uint64) *problem.Window[T] {
+// awaitSealedWindow blocks until a window for a version after lastVersion is sealed. It returns nil
+// if the term ends first.
+func (l *leader[T]) awaitSealedWindow(ctx context.Context, lastVersion uint64) *problem.Window[T] {
 	for {
 		l.n.mu.Lock()
-		if s := l.n.state; s.Waits() && s.Ledger.Version() >= done {
+		if s := l.n.state; s.Waits() && s.Ledger.Version() >= lastVersion {
 			w := s.Window()
 			l.n.mu.Unlock()
 			return &w
@@ -70,24 +71,24 @@ func (l *lead[T]) window(ctx context.Context, done uint64) *problem.Window[T] {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-l.sealed:
+		case <-l.windowSealed:
 		}
 	}
 }
 
-// answerPart is the size of an entry with a part of an answer.
-const answerPart = 256 << 10
+// resultChunkBytes is the largest chunk of an aggregation result in one log entry.
+const resultChunkBytes = 256 << 10
 
-// putAnswer proposes the program's answer.
-func (l *lead[T]) putAnswer(ctx context.Context, version uint64, answer []byte) {
-	for at := 0; at < len(answer); at += answerPart {
-		part := answer[at:min(len(answer), at+answerPart)]
+// proposeAggregationResult proposes the aggregation program's result in chunks.
+func (l *leader[T]) proposeAggregationResult(ctx context.Context, version uint64, answer []byte) {
+	for at := 0; at < len(answer); at += resultChunkBytes {
+		part := answer[at:min(len(answer), at+resultChunkBytes)]
 		c := replica.Combined{Version: version, At: uint64(at), Rest: uint64(len(answer) - at - len(part)), Part: part}
-		if err := l.propose(ctx, c); err != nil {
+		if err := l.proposeOrEndTerm(ctx, c); err != nil {
 			return
 		}
-		if err := l.landing(ctx); err != nil {
-			l.stop(err)
+		if err := l.awaitPipelineSpace(ctx); err != nil {
+			l.endTerm(err)
 			return
 		}
 	}

@@ -16,134 +16,138 @@ import (
 	"weir/transport"
 )
 
-// Config has the inputs of a node.
+// Config configures a node.
 type Config struct {
 	Node    string          // this node's name among Members
-	Members []quorum.Member // of the cluster as it begins
-	Dir     string          // log, snapshots and record lie here; empty keeps everything in memory, for tests
-	Workers []config.Worker // those that are expected, by which the status names who is missing; may be nil
+	Members []quorum.Member // initial members of the cluster
+	Dir     string          // folder for the log, snapshots and record; empty keeps everything in memory, for tests
+	Workers []config.Worker // expected workers, used to list missing workers in the status; may be nil
 	Data    string          // folder that holds the data sets
 	Run     config.Config   // the run's config
-	// Written is the user's config, if the caller starts the node again after a *RestartError. Its
-	// unwritten keys then take the run's values. With nil, all of Run must agree with the run.
+	// Written is the config as the user wrote it. Set it if the caller restarts the node after a
+	// *RestartError: keys that the user omitted then take the run's values. If it is nil, all of
+	// Run must match the run.
 	Written *config.Config
-	// Subjects are the run's subjects; the zero value selects those of the name in the config.
+	// Subjects are the run's NATS subjects. The zero value derives them from the run's name.
 	Subjects transport.Subjects
-	// Shared is set if other runs may use the same NATS. A new run then listens for a moment
-	// whether its name is taken.
+	// Shared is set if other runs may use the same NATS server. A new run then listens briefly to
+	// check that its name is not already in use.
 	Shared bool
-	// RecordFrames keeps the whole log for Replay, with a digest of every version. A node that has
-	// begun to record continues even if this is not set.
+	// RecordFrames records the whole log for replay, with a digest of every version. A node that
+	// has started recording continues even if this is not set.
 	RecordFrames bool
-	// Stay keeps the node running after the end of the run, until it is told to end.
+	// Stay keeps the node running after the run has finished, until the context is cancelled.
 	Stay bool
-	// Resume lets the config have other stop conditions than the run in Dir. The run gets them, and
-	// continues if it has finished.
+	// Resume allows the config's stop conditions to differ from those of the run in Dir. The run
+	// adopts the new conditions, and resumes if it had finished.
 	Resume bool
-	Conn   transport.Conn // to the workers; the caller closes it after Run
-	// Bar keeps a worker from connecting for a while. It is nil if the node does not control the
-	// NATS server.
+	Conn   transport.Conn // connection to the workers; the caller closes it after Run
+	// Bar bans a worker from connecting for the duration d. It is nil if the node does not control
+	// the NATS server.
 	Bar        func(worker string, d time.Duration)
-	Raft       quorum.Network // to the other nodes; the caller closes it after Run
-	HTTP       net.Listener   // where status, metrics and the live page are served; nil for nowhere. Run closes it
-	Keys       *keys.Folder   // this node's keys, with which HTTP, then a TLS listener, checks access; nil for a cluster without keys
-	HTTPPublic bool           // without keys, everybody may read HTTP: only where everybody is trusted
+	Raft       quorum.Network // network to the other nodes; the caller closes it after Run
+	HTTP       net.Listener   // serves status, metrics and the live page; nil disables HTTP. Run closes it
+	Keys       *keys.Folder   // this node's keys, for access control on HTTP (then a TLS listener); nil for a cluster without keys
+	HTTPPublic bool           // allows unauthenticated HTTP from other machines; only for trusted networks
 	Timeouts   quorum.Timeouts
 	Log        *zap.Logger
-	// OwnProcess lets the node limit the memory of its process to what the run needs.
+	// OwnProcess means that the node has the process to itself, and may set its memory limit.
 	OwnProcess bool
 
-	// For tests: the bytes of log after which a snapshot is taken, and the number of entries before
-	// it that stay in the log; 0 for the defaults.
-	snapshotAfter int64
-	trailing      uint64
-	segment       int                         // size of a log file, in bytes
-	disk          func() error                // runs before each write to disk, which fails with its error; nil for none
-	clock         func(t time.Time) time.Time // what the machine's clock shows at t; nil for wall
-	free          func(dir string) uint64     // bytes that are left on a disk; nil for freeSpace
-	counts        *counters                   // counters of the node; nil for new ones
+	// The remaining fields are for tests. The first two are the log size in bytes that triggers a
+	// snapshot, and the number of entries kept before a snapshot; 0 selects the defaults.
+	snapshotAfterBytes int64
+	trailingEntries    uint64
+	segmentBytes       int                         // size of a log file, in bytes
+	diskWriteHook      func() error                // called before each disk write to inject errors; may be nil
+	wallClock          func(t time.Time) time.Time // fakes the wall clock at t; nil uses wallTime
+	freeDiskSpace      func(dir string) uint64     // fakes the free disk space in bytes; nil uses freeSpace
+	counters           *counters                   // lets a test read the node's counters; nil allocates new counters
 }
 
-// validate sets defaults and returns every fault.
+// validate fills in defaults and returns all configuration errors.
 func (c *Config) validate() error {
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
-	if c.clock == nil {
-		c.clock = wall
+	if c.wallClock == nil {
+		c.wallClock = wallTime
 	}
-	if c.free == nil {
-		c.free = freeSpace
+	if c.freeDiskSpace == nil {
+		c.freeDiskSpace = freeSpace
 	}
 	if c.Subjects == (transport.Subjects{}) {
 		c.Subjects = transport.NewSubjects(c.Run.Name)
 	}
-	var faults []error
-	fault := func(bad bool, format string, args ...any) {
+	var errs []error
+	failIf := func(bad bool, format string, args ...any) {
 		if bad {
-			faults = append(faults, fmt.Errorf("coordinator: "+format, args...))
+			errs = append(errs, fmt.Errorf("coordinator: "+format, args...))
 		}
 	}
 	known := false
 	for _, m := range c.Members {
 		known = known || m.ID == c.Node
 	}
-	fault(c.Node == "", "a node needs a name")
-	fault(!known, "node %q is not one of the cluster's members", c.Node)
-	fault(c.Conn == nil || c.Raft == nil, "a node needs a connection to the workers and one to the other nodes")
-	fault(c.Keys == nil && !c.readable(), "HTTP at %s can be reached by others: it needs keys, or to be public by name", listens(c.HTTP))
-	return errors.Join(faults...)
+	failIf(c.Node == "", "a node needs a name")
+	failIf(!known, "node %q is not one of the cluster's members", c.Node)
+	failIf(c.Conn == nil || c.Raft == nil, "a node needs both a connection to the workers and a raft network")
+	failIf(c.Keys == nil && !c.allowsAnonymousHTTP(), "HTTP address %s is reachable from other machines: use keys, or explicitly make it public", listenAddress(c.HTTP))
+	return errors.Join(errs...)
 }
 
-// maxUpdate limits the size of an update. Every node's log takes all of it, at about 100 MB/s.
-const maxUpdate = 256 << 20
+// maxUpdateBytes limits the size of an update, because every node writes it to its log at about 100
+// MB/s.
+const maxUpdateBytes = 256 << 20
 
-// fits refuses runs that are too large for the log or the memory budget.
-func (c *Config) fits(dim int) error {
-	if bytes := vector(c.Run, dim); c.Run.Compress.Lossless() && bytes > maxUpdate {
+// checkModelSize returns an error if a model with dim parameters is too large for the log or the
+// memory budget.
+func (c *Config) checkModelSize(dim int) error {
+	if bytes := vectorBytes(c.Run, dim); c.Run.Compress.Lossless() && bytes > maxUpdateBytes {
 		return c.Run.Fault("compress.kind",
-			"an update is %d MB, and all of it goes through every node's log: must be topk, quant or another that sends less", bytes/1e6)
+			"an uncompressed update of %d MB is too large for the replicated log: must be topk, quant or another lossy compressor", bytes/1e6)
 	}
-	if need := mirrors(c.Run, dim); need > int64(c.Run.Compress.ServerMemory().Budget) {
+	if need := mirrorBytes(c.Run, dim); need > int64(c.Run.Compress.ServerMemory().Budget) {
 		return c.Run.Fault("compress.budget",
-			"%s keeps a vector for each of %d clients on every node, %d MB in all: allow as much, or choose memory mean, or feedback ec",
+			"%s stores a vector for each of %d clients on every node, %d MB in all: raise the budget, or choose memory mean or feedback ec",
 			compress.Feedbacks.NameOf(c.Run.Compress.Feedback), c.Run.Clients.Count, need/1e6)
 	}
 	return nil
 }
 
-// readable reports whether everybody who can reach the node's HTTP server may read it.
-func (c *Config) readable() bool {
+// allowsAnonymousHTTP reports whether HTTP may be served without authentication: it is disabled,
+// bound to loopback, or explicitly public.
+func (c *Config) allowsAnonymousHTTP() bool {
 	if c.HTTPPublic || c.HTTP == nil {
 		return true
 	}
-	host, _, err := net.SplitHostPort(listens(c.HTTP))
+	host, _, err := net.SplitHostPort(listenAddress(c.HTTP))
 	return err == nil && config.IsLoopback(host)
 }
 
-func listens(l net.Listener) string {
+func listenAddress(l net.Listener) string {
 	if l == nil {
 		return ""
 	}
 	return l.Addr().String()
 }
 
-// shown returns a member's addresses for package site.
-func (c *Config) shown(m quorum.Member) web.Member {
-	return web.Member{ID: m.ID, Raft: m.Raft, URL: c.url(m)}
+// webMember converts a member's addresses for package web.
+func (c *Config) webMember(m quorum.Member) web.Member {
+	return web.Member{ID: m.ID, Raft: m.Raft, URL: c.memberURL(m)}
 }
 
-// shows returns members' addresses for package site.
-func (c *Config) shows(members []quorum.Member) []web.Member {
+// webMembers converts the members' addresses for package web.
+func (c *Config) webMembers(members []quorum.Member) []web.Member {
 	all := make([]web.Member, len(members))
 	for i, m := range members {
-		all[i] = c.shown(m)
+		all[i] = c.webMember(m)
 	}
 	return all
 }
 
-// url is the address of a member's HTTP server; empty for none.
-func (c *Config) url(m quorum.Member) string {
+// memberURL returns the base URL of a member's HTTP server, or "" if it has none.
+func (c *Config) memberURL(m quorum.Member) string {
 	switch {
 	case m.HTTP == "":
 		return ""

@@ -19,8 +19,8 @@ func TestFits(t *testing.T) {
 		{"compress={kind: topk, feedback: econtrol, memory: per-client}", 1_000_000, ""},
 		{"compress={kind: topk, feedback: econtrol, memory: per-client}", 100_000_000, "compress.budget"},
 	} {
-		cfg := Config{Run: load(t, small, c.set)}
-		err := cfg.fits(c.dim)
+		cfg := Config{Run: loadConfig(t, small, c.set)}
+		err := cfg.checkModelSize(c.dim)
 		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s with %d parameters: %v, want a fault of %q", c.set, c.dim, err, c.want)
 		}

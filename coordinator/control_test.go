@@ -14,8 +14,8 @@ import (
 	"weir/worker"
 )
 
-// order gives the leader an order, as weir nodes does, and returns what it says to that.
-func (l *lab) order(c protocol.Control) string {
+// sendControl gives the leader an order, as weir nodes does, and returns what it says to that.
+func (l *lab) sendControl(c protocol.Control) string {
 	l.t.Helper()
 	c.Name = cmp.Or(c.Name, l.cfg.Name)
 	conn := l.net.Connect("operator")
@@ -37,11 +37,11 @@ func (l *lab) order(c protocol.Control) string {
 // the first three can be removed and another die. An order ends the run, and all that are left have
 // the same record, from version 0.
 func TestMembership(t *testing.T) {
-	cfg := load(t, small, "stop.versions=1000000", "evaluate.every=20", "clients.speed.median=1s")
+	cfg := loadConfig(t, small, "stop.versions=1000000", "evaluate.every=20", "clients.speed.median=1s")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		l.tune = func(c *Config) {
-			c.snapshotAfter, c.trailing, c.segment = 2_000, 2, 4<<10 // node-4 begins from a snapshot
+			c.snapshotAfterBytes, c.trailingEntries, c.segmentBytes = 2_000, 2, 4<<10 // node-4 begins from a snapshot
 			if c.Node == "node-4" {
 				c.Members = append(c.Members, quorum.Member{ID: "node-4", Raft: "node-4"})
 			}
@@ -54,7 +54,7 @@ func TestMembership(t *testing.T) {
 
 		l.startNode("node-4")
 		time.Sleep(time.Second)
-		if said := l.order(protocol.Control{Add: "node-4"}); said != "" {
+		if said := l.sendControl(protocol.Control{Add: "node-4"}); said != "" {
 			t.Errorf("adding node-4: %s", said)
 		}
 		time.Sleep(5 * time.Second)
@@ -64,7 +64,7 @@ func TestMembership(t *testing.T) {
 
 		var removed string // the leader does not remove itself
 		for _, id := range l.ids {
-			if said := l.order(protocol.Control{Remove: id}); said == "" {
+			if said := l.sendControl(protocol.Control{Remove: id}); said == "" {
 				removed = id
 				break
 			}
@@ -72,9 +72,9 @@ func TestMembership(t *testing.T) {
 		if removed == "" {
 			t.Fatal("no node could be removed")
 		}
-		l.wants(removed, l.nodes[removed], quorum.ErrRemoved) // it ends by itself
+		l.expectExit(removed, l.nodes[removed], quorum.ErrRemoved) // it ends by itself
 		delete(l.nodes, removed)
-		if said := l.order(protocol.Control{Remove: removed}); said == "" ||
+		if said := l.sendControl(protocol.Control{Remove: removed}); said == "" ||
 			!strings.Contains(said, removed+" is not a node of this run: its nodes are ") || !strings.Contains(said, "node-4") {
 			t.Errorf("removing %s again: %s", removed, said)
 		}
@@ -88,19 +88,19 @@ func TestMembership(t *testing.T) {
 		l.kill(others[0]) // two of three are left
 		delete(l.nodes, others[0])
 		for _, id := range others[1:] {
-			if said := l.order(protocol.Control{Remove: id}); !strings.Contains(said, "start "+others[0]+" first") &&
-				!strings.Contains(said, "this node leads") {
+			if said := l.sendControl(protocol.Control{Remove: id}); !strings.Contains(said, "start "+others[0]+" first") &&
+				!strings.Contains(said, "cannot remove the current leader") {
 				t.Errorf("removing %s, with which the majority goes: %q", id, said)
 			}
 		}
 		others = others[1:]
 		time.Sleep(10 * time.Second)
 
-		if said := l.order(protocol.Control{Name: "mine", Stop: "by mistake"}); !strings.Contains(said,
+		if said := l.sendControl(protocol.Control{Name: "mine", Stop: "by mistake"}); !strings.Contains(said,
 			`the cluster runs "lab", this config is "mine"`) {
 			t.Errorf("stopping another run: %q", said)
 		}
-		if said := l.order(protocol.Control{Stop: "by hand"}); said != "" {
+		if said := l.sendControl(protocol.Control{Stop: "by hand"}); said != "" {
 			t.Errorf("stopping: %s", said)
 		}
 		l.end()
@@ -130,7 +130,7 @@ func (c dawdling) Request(ctx context.Context, subject string, data []byte) ([]b
 
 // An order ends a run that has not begun: without a worker, and at each step of its opening.
 func TestStopBeforeTheStart(t *testing.T) {
-	cfg := load(t, small, "stop.versions=1000000")
+	cfg := loadConfig(t, small, "stop.versions=1000000")
 	for _, after := range []time.Duration{0, 500 * time.Millisecond, 1500 * time.Millisecond, 2500 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, cfg, 1)
@@ -143,7 +143,7 @@ func TestStopBeforeTheStart(t *testing.T) {
 				defer func() { w.stop(nil); <-w.done }() //nolint:errcheck // it was stopped
 			}
 			time.Sleep(after)
-			if said := l.order(protocol.Control{Stop: "by hand"}); said != "" {
+			if said := l.sendControl(protocol.Control{Stop: "by hand"}); said != "" {
 				t.Fatal(said)
 			}
 			time.Sleep(8 * time.Second) // less than a lease

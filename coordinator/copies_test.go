@@ -16,11 +16,11 @@ func TestWorkersWithOtherDataAreRefused(t *testing.T) {
 		run, worker problem.Description
 		want        bool
 	}{{own, own, true}, {own, other, false}, {earlier, own, true}, {earlier, other, true}} {
-		if !new(shown).solves(c.worker.Digest()) {
+		if !new(statusView).matchesProblem(c.worker.Digest()) {
 			t.Error("a worker is refused before the run has a problem")
 		}
-		s := &shown{problem: &c.run, digests: []string{c.run.Digest()}}
-		if got := s.solves(c.worker.Digest()); got != c.want {
+		s := &statusView{problem: &c.run, problemDigests: []string{c.run.Digest()}}
+		if got := s.matchesProblem(c.worker.Digest()); got != c.want {
 			t.Errorf("a worker with %s in a run with %s takes part: %v, want %v", c.worker.Content, c.run.Content, got, c.want)
 		}
 	}

@@ -9,47 +9,48 @@ import (
 	"weir/ledger"
 )
 
-// counters count events that are not in the log.
+// counters holds this node's local event counts, which are not replicated.
 type counters struct {
-	mu      sync.Mutex
-	refused map[string]uint64      // by reason
-	decided map[web.Verdict]uint64 // not replicated: a node counts what it applies
-	folded  atomic.Uint64          // updates of which this node has logged only the sum
-	jumps   atomic.Uint64          // of the machine's clock
+	mu                   sync.Mutex
+	rejectedByReason     map[string]uint64      // rejected messages by reason
+	verdicts             map[web.Verdict]uint64 // verdicts of the entries that this node has applied
+	preAggregatedUpdates atomic.Uint64          // updates that this node proposed only as part of a pre-aggregated sum
+	clockJumps           atomic.Uint64          // jumps of the wall clock
 }
 
 func newCounters() *counters {
-	return &counters{refused: map[string]uint64{}, decided: map[web.Verdict]uint64{}}
+	return &counters{rejectedByReason: map[string]uint64{}, verdicts: map[web.Verdict]uint64{}}
 }
 
-// decide counts a verdict.
-func (c *counters) decide(d *ledger.Decision) {
+// countVerdict counts the ledger's verdict on an update.
+func (c *counters) countVerdict(d *ledger.Decision) {
 	by := web.Verdict{Verdict: d.Verdict.String()}
 	if d.Verdict != ledger.Admitted {
 		by.Reason = d.Reason.String()
 	}
 	c.mu.Lock()
-	c.decided[by]++
+	c.verdicts[by]++
 	c.mu.Unlock()
 }
 
-// decisions are the counts by verdict and reason.
-func (c *counters) decisions() map[web.Verdict]uint64 {
+// verdictCounts returns a copy of the counts by verdict and reason.
+func (c *counters) verdictCounts() map[web.Verdict]uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.decided)
+	return maps.Clone(c.verdicts)
 }
 
-// refuse counts a refused message. The reasons are few and fixed, since they become labels.
-func (c *counters) refuse(reason string) {
+// countRejection counts a rejected message. Reasons must come from a small fixed set, because they
+// become metric labels.
+func (c *counters) countRejection(reason string) {
 	c.mu.Lock()
-	c.refused[reason]++
+	c.rejectedByReason[reason]++
 	c.mu.Unlock()
 }
 
-// refusals are the counts by reason.
-func (c *counters) refusals() map[string]uint64 {
+// rejectionCounts returns a copy of the rejection counts by reason.
+func (c *counters) rejectionCounts() map[string]uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.refused)
+	return maps.Clone(c.rejectedByReason)
 }

@@ -9,24 +9,26 @@ import (
 	"weir/vec"
 )
 
-// Nodes that apply the same log hold the same bits. To verify this, each node computes the digest
-// of every version if frames are recorded, else of one in every coordinator.checkpoint_every
-// versions. The leader's digest goes into the log. A node whose own digest differs stops with an
-// error, before its state can spread.
+// Nodes that apply the same log must hold bit-identical models. To detect divergence, each node
+// hashes every version if frames are recorded, and otherwise one in every
+// coordinator.checkpoint_every versions. The leader writes its digest to the log. A node whose own
+// digest differs stops with an error, before its corrupt state can spread.
 
-// digests has the newest digests of this node and of the log, guarded by the node's lock.
-type digests struct {
-	own []replica.Digest
-	log []replica.Digest
+// digestChecker compares this node's recent model digests with the leader's. It is guarded by
+// node.mu.
+type digestChecker struct {
+	localDigests  []replica.Digest
+	leaderDigests []replica.Digest
 }
 
-// keptDigests is the number of digests to remember: the leader's arrives within a few versions.
-const keptDigests = 64
+// maxRecentDigests is the number of digests to remember. The leader's digest arrives within a few
+// versions.
+const maxRecentDigests = 64
 
-// digestJob is a version whose digest is due.
+// digestJob is a version waiting to be hashed in the background.
 type digestJob[T vec.Float] struct{ version *ledger.Version[T] }
 
-func (d *digests) find(in []replica.Digest, version uint64) (string, bool) {
+func (d *digestChecker) find(in []replica.Digest, version uint64) (string, bool) {
 	for _, x := range in {
 		if x.Version == version {
 			return x.Digest, true
@@ -35,86 +37,88 @@ func (d *digests) find(in []replica.Digest, version uint64) (string, bool) {
 	return "", false
 }
 
-func keep(in []replica.Digest, x replica.Digest) []replica.Digest {
-	if len(in) == keptDigests {
+func appendRecentDigest(in []replica.Digest, x replica.Digest) []replica.Digest {
+	if len(in) == maxRecentDigests {
 		copy(in, in[1:])
-		in = in[:keptDigests-1]
+		in = in[:maxRecentDigests-1]
 	}
 	return append(in, x)
 }
 
-// mine records this node's digest of a version, and compares it.
-func (d *digests) mine(x replica.Digest) error {
-	d.own = keep(d.own, x)
-	other, known := d.find(d.log, x.Version)
-	return differ(x.Version, x.Digest, other, known)
+// addLocal records this node's digest of a version, and returns an error if the leader's differs.
+func (d *digestChecker) addLocal(x replica.Digest) error {
+	d.localDigests = appendRecentDigest(d.localDigests, x)
+	other, known := d.find(d.leaderDigests, x.Version)
+	return checkDigestsMatch(x.Version, x.Digest, other, known)
 }
 
-// leader records the log's digest of a version, and compares it.
-func (d *digests) leader(version uint64, digest string) error {
-	d.log = keep(d.log, replica.Digest{Version: version, Digest: digest})
-	own, known := d.find(d.own, version)
-	return differ(version, own, digest, known)
+// addFromLeader records the leader's digest of a version, and returns an error if this node's
+// differs.
+func (d *digestChecker) addFromLeader(version uint64, digest string) error {
+	d.leaderDigests = appendRecentDigest(d.leaderDigests, replica.Digest{Version: version, Digest: digest})
+	own, known := d.find(d.localDigests, version)
+	return checkDigestsMatch(version, own, digest, known)
 }
 
-func differ(version uint64, own, leader string, known bool) error {
+func checkDigestsMatch(version uint64, own, leader string, known bool) error {
 	if !known || own == leader {
 		return nil
 	}
-	return fmt.Errorf("coordinator: version %d is %.12s here and %.12s on the leader: this node's state is damaged; remove its folder and start it again, it gets a copy", version, own, leader)
+	return fmt.Errorf("coordinator: version %d has digest %.12s here but %.12s on the leader: this node's state is corrupt; remove its folder and restart it to copy the state from the leader", version, own, leader)
 }
 
-// newest is the newest digest that this node made.
-func (d *digests) newest() replica.Digest {
-	if len(d.own) == 0 {
+// newestLocal returns the newest digest that this node has computed.
+func (d *digestChecker) newestLocal() replica.Digest {
+	if len(d.localDigests) == 0 {
 		return replica.Digest{}
 	}
-	return d.own[len(d.own)-1]
+	return d.localDigests[len(d.localDigests)-1]
 }
 
-// digest computes the newest version's digest if it is due. With recorded frames it does so at
-// once, for every version; otherwise in the background, and skips versions while others wait. The
-// caller holds the lock.
-func (n *node[T]) digest(version uint64) {
+// scheduleDigest hashes the newest version if a digest is due. When frames are recorded, it hashes
+// every version synchronously. Otherwise it queues the version for the background goroutine, or
+// skips it if the queue is full.
+func (n *node[T]) scheduleDigest(version uint64) {
 	model := n.state.Model
 	switch {
-	case n.recorder != nil:
-		n.digested(replica.Digest{Version: version, Digest: model.Digest()})
+	case n.logRecorder != nil:
+		n.recordDigest(replica.Digest{Version: version, Digest: model.Digest()})
 	case version%uint64(n.cfg.Run.Coordinator.CheckpointEvery) == 0:
 		job := digestJob[T]{model.Hold(model.Newest())}
 		select {
-		case n.digesting <- job:
+		case n.digestJobs <- job:
 		default:
 			model.Release(job.version)
 		}
 	}
 }
 
-// digester computes digests in the background.
-func (n *node[T]) digester(ctx context.Context) {
+// runDigestLoop hashes queued versions until ctx is done.
+func (n *node[T]) runDigestLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case job := <-n.digesting:
+		case job := <-n.digestJobs:
 			x := replica.Digest{Version: job.version.Number, Digest: ledger.Digest(job.version.X)}
 			n.mu.Lock()
 			n.state.Model.Release(job.version)
-			n.digested(x)
-			n.show()
+			n.recordDigest(x)
+			n.publishStatus()
 			n.mu.Unlock()
 		}
 	}
 }
 
-// digested compares this node's digest; a leader also proposes it. The caller holds the lock.
-func (n *node[T]) digested(x replica.Digest) {
-	if err := n.checks.mine(x); err != nil {
-		n.breakDown(err)
+// recordDigest checks a locally computed digest against the leader's. The leader also queues it for
+// the log.
+func (n *node[T]) recordDigest(x replica.Digest) {
+	if err := n.digestChecker.addLocal(x); err != nil {
+		n.failFatally(err)
 		return
 	}
-	if l := n.lead.Load(); l != nil {
-		l.unseen.digests = append(l.unseen.digests, x)
-		l.poke()
+	if l := n.leader.Load(); l != nil {
+		l.pendingEvents.digests = append(l.pendingEvents.digests, x)
+		l.wakeLoop()
 	}
 }

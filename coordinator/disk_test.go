@@ -20,14 +20,14 @@ import (
 // A node whose disk is full says so and ends, whether it leads or not; the others go on, and once
 // there is room again it comes back and ends with what they have.
 func TestFullDiskEndsOneNode(t *testing.T) {
-	cfg := lossy(t)
+	cfg := lossyConfig(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		var mu sync.Mutex
 		full := ""
 		l.tune = func(c *Config) {
 			name := c.Node
-			c.disk = func() error {
+			c.diskWriteHook = func() error {
 				mu.Lock()
 				defer mu.Unlock()
 				if full == name {
@@ -41,7 +41,7 @@ func TestFullDiskEndsOneNode(t *testing.T) {
 			full = name
 			mu.Unlock()
 		}
-		b := keepBooks(l)
+		b := newUpdateAudit(l)
 		l.begin(hosted)
 		for _, id := range l.ids { // one of them leads
 			time.Sleep(3 * time.Second)
@@ -79,9 +79,9 @@ func (l *lab) newest(but string) (newest uint64) {
 // An entry that raft or the run cannot digest ends a node with a message that names it, never with
 // a panic.
 func TestPoisonousEntries(t *testing.T) {
-	cfg := lossy(t)
+	cfg := lossyConfig(t)
 	for says, poison := range map[string]raft.Log{
-		"weir fails at an entry":                        {Type: raft.LogConfiguration, Data: []byte("?")},
+		"internal error while applying a log entry":     {Type: raft.LogConfiguration, Data: []byte("?")},
 		"entry 5 of its log: malformed log":             {Type: raft.LogCommand, Data: []byte("poison")},
 		"entry 5 of its log: ledger: malformed command": {Type: raft.LogCommand, Data: []byte{2, 0, 0, 0, byte(replica.CommandEntry), 99}},
 	} {

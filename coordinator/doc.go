@@ -1,65 +1,67 @@
-// Package coordinator is one node of the replicated service that turns workers' updates into
-// versions of the model.
+// Package coordinator implements one node of the raft-replicated parameter server, which aggregates
+// workers' updates into versions of the global model.
 //
-// # One log
+// # Replicated log
 //
-// Everything that the run depends on is an entry of a raft log: the run's identity, commands,
-// updates with their frames, evaluations, digests, the end. Package replica computes a node's state
-// from the log alone. So every node holds the same bits, any node can lead, and a recorded log can
-// be replayed (package replay).
+// Every input that affects the run is a raft log entry: the run's identity, commands, updates with
+// their frames, evaluations, digests and the final entry. Package replica computes a node's state
+// from the log alone. Every node therefore holds a bit-identical model, any node can become leader,
+// and a recorded log can be replayed (package replay).
 //
 // # Leader and followers
 //
-// The leader (lead.go) receives updates from NATS frame by frame (ingest.go) and verifies each
-// frame. It proposes an update to raft once all of its frames are there. One goroutine proposes
-// everything and stamps it with the run's time.
+// The leader (leader.go) receives updates from NATS frame by frame (ingest.go) and verifies each
+// frame. It proposes an update to raft once all frames have arrived. A single goroutine timestamps
+// and proposes all entries.
 //
-// The leader tells workers a decision after it has applied the entry, and so never before a
-// majority holds it. What a leader knows of workers ends with its term: the next leader learns it
-// from their hellos and the log.
+// The leader notifies workers of a decision only after applying the entry, so never before a
+// majority has stored it. The leader's knowledge of workers is not replicated: the next leader
+// rebuilds it from the log and from the workers' heartbeats (protocol.Hello).
 //
-// Every node applies the log (apply.go), serves versions to clients (serve.go), takes snapshots
-// that share the model's vectors (snapshot.go), computes digests of versions (digest.go), and shows
-// its state over HTTP: status.go collects the values, package site makes the pages.
+// Every node applies the log (apply.go), serves model downloads (serve.go), takes copy-on-write
+// snapshots (snapshot.go), computes model digests (digest.go), and reports its status over HTTP:
+// status.go collects the values, and package web renders them.
 //
-// # Who owns what
+// # Concurrency
 //
-// Raft applies the log on a goroutine of its own (apply.go). It holds the node's lock for each
-// entry, and so owns the state, the record, and what follows from them: frames and encoded models
-// for clients, digests, the version that is to be evaluated. With every entry it publishes a copy
-// of what the status shows (shown.go), which is read without the lock.
+// Raft applies the log on its own goroutine (apply.go), holding node.mu. That mutex guards the
+// replicated state, the run record, and what is derived from them: model deltas for clients,
+// digests, and the evaluation queue. After each raft entry the node publishes an immutable status
+// view (statusview.go), which is read without the lock.
 //
-// All that a leader keeps of its term belongs to one goroutine, the loop (lead.go). Subscriptions
-// and timers hand it their messages over channels, after they have checked them. What the log has
-// decided it learns when it looks at the state (news.go): at the state and at what led there under
-// one lock, so the two never contradict each other. Others read which process hosts a client, and
-// nothing else.
+// The leader's per-term state belongs to one goroutine, the leader loop (leader.go). Subscription
+// handlers and timers validate their messages and pass them to the loop over channels. Whenever the
+// loop reads the replicated state, it first processes the effects of newly applied entries under
+// the same lock (events.go), so its own state never contradicts the replicated state. Other
+// goroutines read only the table of client hosts.
 //
-// Budgets, room, counters and alarms (package alarms) are used by all, and have locks of their own.
+// The rate limiter, the buffer quota, the counters and the alarms (package alarms) are shared
+// between goroutines and have their own locks.
 //
 // # Time
 //
-// Commands carry the run's time. The leader takes it from its monotonic clock, from where the run
-// stood when its term began, so changes of a machine's clock have no effect. Time goes on while
-// nodes elect a leader, and stands still while all of them are down. Nodes end a window at its own
-// time, before they apply a later command. So a slow log moves no update into another version. With
-// clients.durations time follows the durations, and a cluster makes the simulator's decisions
-// (order.go). With local.pipeline it does not: a worker then starts from the newest version that it
-// happens to hold.
+// Commands are timestamped with the run time, the time elapsed since the run started. The leader
+// advances it with its monotonic clock from the value at the start of its term, so changes of the
+// wall clock have no effect. Run time keeps advancing during an election, and pauses while all
+// nodes are down. Nodes close an aggregation window at its deadline before they apply a later
+// command, so slow replication never moves an update into another version. With clients.durations,
+// run time follows the configured durations and a cluster makes the same decisions as the simulator
+// (order.go). That does not hold with local.pipeline, where a worker starts from whichever version
+// it currently has.
 //
-// The record also has what the machines' own clocks showed (clocks.go), to find a moment of the run
-// in other programs' logs. A hello and its answer prove an interval for the difference, without
-// NTP's assumption that both take equally long.
+// The run record also stores each machine's wall-clock offset (clockoffsets.go), to correlate the
+// run with other programs' logs. A heartbeat and its reply bound the offset to an interval, without
+// NTP's assumption of symmetric delays.
 //
-// # Nodes
+// # Membership
 //
-// A node's folder is one raft server (package quorum), which knows the other nodes, admits new
-// ones, and takes part in elections.
+// Each node folder holds one raft server (package quorum), which tracks the other nodes, admits new
+// nodes and takes part in elections.
 //
-// # Exactly once
+// # Exactly-once updates
 //
 // A client resends an update until it learns the outcome. The ledger admits each round of a client
-// at most once, and a leader answers a resend from the state. A change of leader can leave some
-// frames of an update in the log without its admission. The next leader's first frame discards them
-// (replica.Partial).
+// at most once, and the leader answers a retry from the replicated state. A failover can leave some
+// frames of an update in the log without their admission entry. The next leader's first frame
+// discards them (replica.Partial).
 package coordinator

@@ -6,41 +6,42 @@ import (
 	"weir/vec"
 )
 
-// evaluator holds the version that is being evaluated, and the newest one that is due after it. So
-// a run that commits faster than its versions can be evaluated is not delayed. It belongs to the
-// node's state, since a version must be held before the next one is made. Only a leader's does
-// anything.
-type evaluator[T vec.Float] struct {
-	now, next *ledger.Version[T] // held; nil when there is nothing to do
-	asked     int64              // the newest version that was asked for, -1 before the first
-	told      int64              // the newest version whose evaluation was proposed
-	signal    chan struct{}      // next was set
+// evaluationQueue holds the version being evaluated and the newest version waiting for evaluation.
+// Versions in between are skipped, so slow evaluation never delays training. The queue is guarded
+// by node.mu, because a version must be retained before the next commit reuses its memory. Only the
+// leader uses the queue.
+type evaluationQueue[T vec.Float] struct {
+	current, next        *ledger.Version[T] // retained with Model.Hold; nil if there is none
+	lastQueuedVersion    int64              // newest version queued for evaluation; -1 if none
+	lastEvaluatedVersion int64              // newest version whose evaluation has been proposed
+	versionQueued        chan struct{}      // signals that a version was queued
 }
 
-func newEvaluator[T vec.Float]() evaluator[T] {
-	return evaluator[T]{asked: -1, told: -1, signal: make(chan struct{}, 1)}
+func newEvaluationQueue[T vec.Float]() evaluationQueue[T] {
+	return evaluationQueue[T]{lastQueuedVersion: -1, lastEvaluatedVersion: -1, versionQueued: make(chan struct{}, 1)}
 }
 
-// take returns the version that is to be evaluated now, or nil. The caller holds the node's lock.
-func (e *evaluator[T]) take() *ledger.Version[T] {
-	if e.now == nil {
-		e.now, e.next = e.next, nil
+// takeVersion returns the version being evaluated, promoting the waiting version if necessary. It
+// returns nil if the queue is empty.
+func (e *evaluationQueue[T]) takeVersion() *ledger.Version[T] {
+	if e.current == nil {
+		e.current, e.next = e.next, nil
 	}
-	return e.now
+	return e.current
 }
 
-// consider takes the newest version if its evaluation is due. The caller holds the node's lock.
-func (e *evaluator[T]) consider(s *replica.State[T]) {
+// enqueueIfDue queues the newest version if its evaluation is due.
+func (e *evaluationQueue[T]) enqueueIfDue(s *replica.State[T]) {
 	row := s.Journal.Newest()
 	why := s.Ledger.Stopped()
 	stopped := why != ""
 	if row != nil && (why == "diverged" || replica.Failed(why) != "") {
-		e.told = max(e.told, int64(row.Version)) // there is nothing to measure, or nobody can
+		e.lastEvaluatedVersion = max(e.lastEvaluatedVersion, int64(row.Version)) // a diverged or failed run cannot be evaluated
 		return
 	}
-	if row == nil || s.Finished || row.Metrics != nil || int64(row.Version) <= e.asked {
+	if row == nil || s.Finished || row.Metrics != nil || int64(row.Version) <= e.lastQueuedVersion {
 		if stopped && row != nil && row.Metrics != nil {
-			e.told = max(e.told, int64(row.Version)) // an earlier leader has evaluated it
+			e.lastEvaluatedVersion = max(e.lastEvaluatedVersion, int64(row.Version)) // an earlier leader has evaluated it
 		}
 		return
 	}
@@ -50,30 +51,31 @@ func (e *evaluator[T]) consider(s *replica.State[T]) {
 	if e.next != nil {
 		s.Model.Release(e.next)
 	}
-	e.asked = int64(row.Version)
+	e.lastQueuedVersion = int64(row.Version)
 	e.next = s.Model.Hold(s.Model.Newest())
 	select {
-	case e.signal <- struct{}{}:
+	case e.versionQueued <- struct{}{}:
 	default:
 	}
 }
 
-// done reports whether the version's evaluation is in the log or proposed. The caller holds the
-// node's lock.
-func (e *evaluator[T]) done(version uint64) bool { return e.told >= int64(version) }
+// isEvaluated reports whether the version's evaluation has been proposed or committed.
+func (e *evaluationQueue[T]) isEvaluated(version uint64) bool {
+	return e.lastEvaluatedVersion >= int64(version)
+}
 
-// abandon gives up the evaluations that are due. The caller holds the node's lock.
-func (e *evaluator[T]) abandon(model *ledger.Model[T]) {
-	for _, v := range []*ledger.Version[T]{e.now, e.next} {
+// cancelAll cancels the current and the waiting evaluation, and releases their versions.
+func (e *evaluationQueue[T]) cancelAll(model *ledger.Model[T]) {
+	for _, v := range []*ledger.Version[T]{e.current, e.next} {
 		if v != nil {
 			model.Release(v)
 		}
 	}
-	e.now, e.next = nil, nil
+	e.current, e.next = nil, nil
 }
 
-// resign releases what is held at the end of a term. The caller holds the node's lock.
-func (e *evaluator[T]) resign(model *ledger.Model[T]) {
-	e.abandon(model)
-	e.asked, e.told = -1, -1
+// reset empties the queue at the end of a term.
+func (e *evaluationQueue[T]) reset(model *ledger.Model[T]) {
+	e.cancelAll(model)
+	e.lastQueuedVersion, e.lastEvaluatedVersion = -1, -1
 }

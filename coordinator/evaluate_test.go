@@ -13,20 +13,20 @@ import (
 // A leader whose term has ended applies entries of the next one before it has noticed. Versions
 // that somebody reads meanwhile, or later, do not change.
 func TestLostTermLeavesVersionsAlone(t *testing.T) {
-	l := leading(t, load(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
+	l := newTestLeader(t, loadConfig(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
 	model := l.n.state.Model
 	over, end := context.WithCancel(t.Context())
 	end()
-	work(t, l.n)
-	<-l.n.evaluator.signal // the term ends before the version is evaluated
-	l.evaluate(over)
+	applyUpdates(t, l.n)
+	<-l.n.evalQueue.versionQueued // the term ends before the version is evaluated
+	l.runEvaluationLoop(over)
 	for i := range 10 {
 		if i == 5 {
 			l.close()
 		}
 		read := model.Hold(model.Newest())
 		was := slices.Clone(read.X)
-		work(t, l.n)
+		applyUpdates(t, l.n)
 		if !slices.Equal(read.X, was) {
 			t.Fatalf("version %d changed while it was read", read.Number)
 		}
@@ -37,19 +37,19 @@ func TestLostTermLeavesVersionsAlone(t *testing.T) {
 // A worker that no longer has the version it is to evaluate gets it from the leader, however many
 // versions were committed since.
 func TestServesTheVersionToEvaluate(t *testing.T) {
-	l := leading(t, load(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
-	work(t, l.n)
+	l := newTestLeader(t, loadConfig(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
+	applyUpdates(t, l.n)
 	l.n.mu.Lock()
-	v := l.n.evaluator.take()
+	v := l.n.evalQueue.takeVersion()
 	l.n.mu.Unlock()
 	for range 5 {
-		work(t, l.n)
+		applyUpdates(t, l.n)
 	}
 	want, err := compress.EncodeWhole(v.Number, v.X)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := l.n.part("worker", protocol.Encode(protocol.Part{Whole: true, Version: v.Number})); !bytes.Equal(got, want) {
+	if got, _ := l.n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Version: v.Number})); !bytes.Equal(got, want) {
 		t.Errorf("version %d: %d bytes, want %d", v.Number, len(got), len(want))
 	}
 }

@@ -83,14 +83,14 @@ func TestEveryAlarm(t *testing.T) {
 	tested := map[string]bool{}
 	for _, c := range []struct {
 		kind, fault, sets string
-		begin             func(*troubled)
+		begin             func(*alarmLab)
 	}{
 		{kind: web.HungClient, fault: "its trainer hangs", sets: "aggregate={kind:fedavg}"},
 		{kind: web.HungClient, fault: "it gets no model"},
-		{kind: web.SlowClient, fault: "its rounds take five times as long", begin: func(s *troubled) { s.slow.Store(2) }},
-		{kind: web.SlowLink, fault: "its messages take a second", begin: func(s *troubled) { s.line.Store("worker-b") }},
-		{kind: web.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *troubled) { s.disk.Store("node-1") }},
-		{kind: web.LateClient, fault: "it misses staleness.max", sets: "staleness.max=5", begin: func(s *troubled) { s.slow.Store(2) }},
+		{kind: web.SlowClient, fault: "its rounds take five times as long", begin: func(s *alarmLab) { s.slow.Store(2) }},
+		{kind: web.SlowLink, fault: "its messages take a second", begin: func(s *alarmLab) { s.line.Store("worker-b") }},
+		{kind: web.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *alarmLab) { s.disk.Store("node-1") }},
+		{kind: web.LateClient, fault: "it misses staleness.max", sets: "staleness.max=5", begin: func(s *alarmLab) { s.slow.Store(2) }},
 		{
 			kind: web.IdleClient, fault: "its loss is far below the others'",
 			sets: "clients.concurrency=4 selection={kind:powerofchoice,candidates:6}",
@@ -100,7 +100,7 @@ func TestEveryAlarm(t *testing.T) {
 		{kind: web.WorseFigure, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
 		{
 			kind: web.StaleUpdates, fault: "five clients join one", sets: "aggregate={kind:fedasync} clients.minimum=1",
-			begin: func(s *troubled) { s.startWorker("worker-a", 0, 1, 3, 4, 5) },
+			begin: func(s *alarmLab) { s.startWorker("worker-a", 0, 1, 3, 4, 5) },
 		},
 		{kind: web.FullDisk, fault: "a disk has 500 MB left"},
 		{kind: web.ExpiringKeys, fault: "a certificate has 30 days left"},
@@ -113,7 +113,7 @@ func TestEveryAlarm(t *testing.T) {
 		for set := range strings.FieldsSeq(c.sets) {
 			sets = append(sets, strings.ReplaceAll(set, ":", ": "))
 		}
-		cfg := load(t, small, sets...)
+		cfg := loadConfig(t, small, sets...)
 		opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 		if err != nil {
 			t.Fatal(err)
@@ -145,7 +145,7 @@ func TestEveryAlarm(t *testing.T) {
 			})
 		})
 	}
-	text, err := os.ReadFile("site/status.go")
+	text, err := os.ReadFile("web/status.go")
 	_, kinds, _ := strings.Cut(string(text), "\tHungClient ")
 	kinds, _, _ = strings.Cut(kinds, "MoreAlarms")
 	for _, kind := range regexp.MustCompile(`"(.*)"`).FindAllStringSubmatch(kinds, -1) {
@@ -164,8 +164,8 @@ func TestEveryAlarm_Long(t *testing.T) {
 }
 
 // newAiling starts one node, and workers of which the second has client 2.
-func newAiling(t *testing.T, p ailing, cfg config.Config) *troubled {
-	s := newTroubled(t, p, cfg)
+func newAiling(t *testing.T, p ailing, cfg config.Config) *alarmLab {
+	s := newAlarmLab(t, p, cfg)
 	s.ids = s.ids[:1]
 	hosted := map[string][]uint32{"worker-a": {0, 1, 3, 4, 5}, "worker-b": {2}}
 	wire, tune := s.wire, s.tune
@@ -186,7 +186,7 @@ func newAiling(t *testing.T, p ailing, cfg config.Config) *troubled {
 	s.tune = func(c *Config) {
 		tune(c)
 		c.Keys, c.RecordFrames = own, false
-		c.free = func(string) uint64 {
+		c.freeDiskSpace = func(string) uint64 {
 			return map[bool]uint64{true: 500e6, false: 500e9}[p.has("a disk has 500 MB left")]
 		}
 	}
@@ -204,7 +204,7 @@ func TestNoAlarmWhileAllIsWell(t *testing.T) {
 	if err != nil {
 		hours = 1
 	}
-	cfg := load(t, small, "clients.concurrency=0", "aggregate={kind: fedbuff, size: 3}", "stop={versions: 0, time: 1000h}")
+	cfg := loadConfig(t, small, "clients.concurrency=0", "aggregate={kind: fedbuff, size: 3}", "stop={versions: 0, time: 1000h}")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)

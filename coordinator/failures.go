@@ -11,22 +11,24 @@ import (
 	"weir/replica"
 )
 
-// notANumber is the fault of a round whose program did not fail.
-const notANumber = "its loss or its update was not a number"
+// nonFiniteReason is the failure reason for a round that produced NaN or Inf without a trainer
+// error.
+const nonFiniteReason = "its loss or update was NaN or infinite"
 
-// failures are what a leader remembers of clients whose rounds failed.
-type failures struct {
+// failureTracker tracks consecutive failed rounds of each client on the leader.
+type failureTracker struct {
 	client.Failures
-	hopeless string // why the run must end; empty if it goes on
-	gaveUp   bool   // its end was proposed
+	stopReason   string // why the run must stop; empty if it can continue
+	stopProposed bool   // the Stop command has been proposed
 }
 
-// judge notes how a client's round has ended. A run in which no client gets anywhere is to end. One
-// worker alone cannot bring that about: all must have clients that fail, or none left.
-func (l *lead[T]) judge(c *ledger.Command) {
-	failed := faultOf(c) != ""
+// recordRoundResult records whether a client's round failed, and schedules a stop if all clients
+// keep failing. A single worker cannot trigger the stop: every worker that still hosts clients must
+// have a failing client.
+func (l *leader[T]) recordRoundResult(c *ledger.Command) {
+	failed := roundFailureReason(c) != ""
 	l.failures.Note(c.Client, failed)
-	if !failed || l.failures.gaveUp || !l.failures.Hopeless(l.n.cfg.Run.Clients.Count) {
+	if !failed || l.failures.stopProposed || !l.failures.Hopeless(l.n.cfg.Run.Clients.Count) {
 		return
 	}
 	for _, w := range l.workers {
@@ -34,26 +36,27 @@ func (l *lead[T]) judge(c *ledger.Command) {
 			return
 		}
 	}
-	l.failures.hopeless = "diverged"
+	l.failures.stopReason = "diverged"
 	if c.Why != "" {
-		l.failures.hopeless = replica.Failure(fmt.Sprintf("every client fails; client %d, round %d: %s", c.Client, c.Seq, c.Why))
+		l.failures.stopReason = replica.Failure(fmt.Sprintf("every client fails; client %d, round %d: %s", c.Client, c.Seq, c.Why))
 	}
 }
 
-// giveUp ends a run in which no client gets anywhere.
-func (l *lead[T]) giveUp(ctx context.Context) error {
-	why := l.failures.hopeless
-	if l.failures.hopeless = ""; why == "" {
+// stopIfAllClientsFail proposes a Stop command if recordRoundResult has found that all clients keep
+// failing.
+func (l *leader[T]) stopIfAllClientsFail(ctx context.Context) error {
+	why := l.failures.stopReason
+	if l.failures.stopReason = ""; why == "" {
 		return nil
 	}
-	l.failures.gaveUp = true
-	return l.command(ctx, ledger.Command{Kind: ledger.Stop, Time: l.stamp(), Why: why})
+	l.failures.stopProposed = true
+	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: why})
 }
 
-// faultOf is why a client's round has failed; empty for a sound one.
-func faultOf(c *ledger.Command) string {
+// roundFailureReason returns why a client's round failed, or "" if it succeeded.
+func roundFailureReason(c *ledger.Command) string {
 	if c.Fault != ledger.NotFinite {
 		return ""
 	}
-	return cmp.Or(c.Why, notANumber)
+	return cmp.Or(c.Why, nonFiniteReason)
 }

@@ -15,13 +15,13 @@ func TestEveryClientFails(t *testing.T) {
 		{"one worker", "KeyError: 'y'", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := leading(t, load(t, fuzzedRun))
+			l := newTestLeader(t, loadConfig(t, fuzzedRun))
 			if c.name == "one worker" {
-				l.workers["another"] = &holder{name: "another", clients: []uint32{7}}
+				l.workers["another"] = &workerSession{name: "another", clients: []uint32{7}}
 			}
 			for i := range uint32(3) {
 				void := protocol.Frame{Report: &protocol.Report{Void: 1, Failure: c.failure}}
-				deliver(t, l, newIngest(t.Context(), l).handle, transport.Message{
+				deliver(t, l, newUpdateReceiver(t.Context(), l).handleFrame, transport.Message{
 					Subject: l.subjects.By(fuzzedWorker).Update(i, fuzzedProcess), Data: protocol.AppendFrame(nil, void),
 				})
 			}

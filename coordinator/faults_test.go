@@ -12,9 +12,9 @@ import (
 	"weir/config"
 )
 
-// lossy is a run of quick clients in float64, that ends some time after everything has been made
-// whole again.
-func lossy(t *testing.T, sets ...string) config.Config {
+// lossyConfig is a run of quick clients in float64, that ends some time after everything has been
+// made whole again.
+func lossyConfig(t *testing.T, sets ...string) config.Config {
 	t.Helper()
 	file, err := filepath.Abs("../simulate/testdata/lossy.json")
 	if err != nil {
@@ -28,7 +28,7 @@ func lossy(t *testing.T, sets ...string) config.Config {
 	if err := os.WriteFile(filepath.Join(dir, "lossy.json"), text, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	return load(t, `
+	return loadConfig(t, `
 seed: 5
 problem: {kind: quadratic, file: `+file+`}
 clients: {count: 20, concurrency: 8, speed: {kind: lognormal, sigma: 1, median: 1s}, link: {up: 10kbit, latency: 20ms}}
@@ -60,7 +60,7 @@ func TestNothingIsLostWhateverDies(t *testing.T) {
 		},
 	} {
 		t.Run(fmt.Sprint(sets), func(t *testing.T) {
-			cfg := lossy(t, sets...)
+			cfg := lossyConfig(t, sets...)
 			synctest.Test(t, func(t *testing.T) { survives(t, cfg, uint64(i)) })
 		})
 	}
@@ -68,8 +68,8 @@ func TestNothingIsLostWhateverDies(t *testing.T) {
 
 func survives(t *testing.T, cfg config.Config, seed uint64) {
 	l := newLab(t, cfg, 3)
-	l.tune = func(c *Config) { c.snapshotAfter, c.trailing, c.segment = 20_000, 16, 8<<10 }
-	b := keepBooks(l)
+	l.tune = func(c *Config) { c.snapshotAfterBytes, c.trailingEntries, c.segmentBytes = 20_000, 16, 8<<10 }
+	b := newUpdateAudit(l)
 	c := &chaos{l: l, random: rand.New(rand.NewPCG(seed, 0)), hosted: hosted, crashes: map[string]int{}}
 	l.begin(hosted)
 	c.rage(45 * time.Second)

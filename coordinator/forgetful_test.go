@@ -64,14 +64,14 @@ func TestForgetfulNodes(t *testing.T) {
 	if err != nil {
 		seeds, cases = 1, cases[:3]
 	}
-	cfg := lossy(t, "stop.time=35s")
+	cfg := lossyConfig(t, "stop.time=35s")
 	for _, c := range cases {
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("put back %v, leader dies %s, %d", c.putBack, c.when, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, cfg, 3)
-					l.tune = func(c *Config) { c.snapshotAfter, c.trailing, c.segment = 20_000, 16, 8<<10 }
-					b := keepBooks(l)
+					l.tune = func(c *Config) { c.snapshotAfterBytes, c.trailingEntries, c.segmentBytes = 20_000, 16, 8<<10 }
+					b := newUpdateAudit(l)
 					l.begin(hosted)
 					l.forget(rand.New(rand.NewPCG(uint64(seed), 2)), c.putBack, c.when)
 					l.end()

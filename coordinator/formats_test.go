@@ -25,9 +25,9 @@ const (
 
 // A node reads the log and the snapshots of earlier builds, and comes to the same state from both.
 func TestReadsEarlierBuilds(t *testing.T) {
-	cfg := load(t, fuzzedRun, "name=written")
+	cfg := loadConfig(t, fuzzedRun, "name=written")
 	if *rewrite {
-		write(t, fuzzedNode(t, cfg))
+		write(t, newTestNode(t, cfg))
 	}
 	if r, err := replay.Run(t.Context(), cfg, []string{writtenLog}, nil); err != nil || r.Checked == 0 || r.Stopped == "" {
 		t.Fatalf("replay: %+v, %v", r, err)
@@ -36,23 +36,23 @@ func TestReadsEarlierBuilds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole, rest := fuzzedNode(t, cfg), fuzzedNode(t, cfg)
+	whole, rest := newTestNode(t, cfg), newTestNode(t, cfg)
 	if err := rest.Restore(io.NopCloser(bytes.NewReader(b))); err != nil {
 		t.Fatal(err)
 	}
 	from := rest.state.Entries
 	err = replay.Read([]string{writtenLog}, func(index uint64, entry []byte) error {
 		if index > from {
-			if err := rest.take(entry); err != nil {
+			if err := rest.applyBytes(entry); err != nil {
 				return err
 			}
 		}
-		return whole.take(entry)
+		return whole.applyBytes(entry)
 	})
 	if err != nil || from == 0 {
 		t.Fatalf("from entry %d: %v", from, err)
 	}
-	if a, b := everything(t, whole), everything(t, rest); a != b {
+	if a, b := describeState(t, whole), describeState(t, rest); a != b {
 		t.Errorf("the log and the snapshot lead to different states:\n%s\n%s", a, b)
 	}
 	if warnings := strings.Join(rest.state.Summary().Warnings, "\n"); !strings.Contains(warnings, "evaluated the final model") {
@@ -67,14 +67,14 @@ func write(t *testing.T, n *node[float32]) {
 		t.Fatal(err)
 	}
 	var err error
-	if n.recorder, err = replay.Record(writtenLog); err != nil {
+	if n.logRecorder, err = replay.Record(writtenLog); err != nil {
 		t.Fatal(err)
 	}
-	put(t, n, drawn(n.state.Identity()))
-	begin(t, n)
-	work(t, n)
-	work(t, n)
-	put(t, n, replica.Evaluation{Version: 1, Time: n.state.Time, Metrics: problem.Metrics{{Name: "loss", Value: 1}}},
+	applyEntries(t, n, withRandomIdentity(n.state.Identity()))
+	applyRunStart(t, n)
+	applyUpdates(t, n)
+	applyUpdates(t, n)
+	applyEntries(t, n, replica.Evaluation{Version: 1, Time: n.state.Time, Metrics: problem.Metrics{{Name: "loss", Value: 1}}},
 		replica.Frame{Client: 1, Seq: 3, Bytes: someUpdate(t, n, 1, 3)})
 	snapshot, err := n.Snapshot()
 	if err != nil {
@@ -82,16 +82,16 @@ func write(t *testing.T, n *node[float32]) {
 	}
 	defer snapshot.Release()
 	var b bytes.Buffer
-	if err := snapshot.(*frozen[float32]).write(&b); err != nil { //nolint:forcetypeassert // it is ours
+	if err := snapshot.(*fsmSnapshot[float32]).write(&b); err != nil { //nolint:forcetypeassert // it is ours
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(writtenSnapshot, b.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	work(t, n)
-	put(t, n, replica.Digest{Version: n.state.Ledger.Version(), Digest: n.state.Model.Digest()},
+	applyUpdates(t, n)
+	applyEntries(t, n, replica.Digest{Version: n.state.Ledger.Version(), Digest: n.state.Model.Digest()},
 		replica.Command{Kind: ledger.Stop, Time: n.state.Time, Why: "enough"}, replica.Finish{})
-	if err := n.recorder.Close(); err != nil {
+	if err := n.logRecorder.Close(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,7 +4,7 @@ package coordinator
 
 import "syscall"
 
-// freeSpace is the number of bytes that the disk of a folder has left; 0 if that is unknown.
+// freeSpace returns the free bytes on the file system that holds dir, or 0 if that is unknown.
 func freeSpace(dir string) uint64 {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {

@@ -18,8 +18,8 @@ import (
 	"weir/replica"
 )
 
-// everything is a node's state as text, with the summary that it would write.
-func everything(t *testing.T, n *node[float32]) string {
+// describeState is a node's state as text, with the summary that it would write.
+func describeState(t *testing.T, n *node[float32]) string {
 	t.Helper()
 	s := n.state
 	summary, err := json.Marshal(s.Summary())
@@ -38,16 +38,16 @@ func everything(t *testing.T, n *node[float32]) string {
 // entriesIn cuts a text into entries, whatever it is, and gives their frames checksums that are
 // right.
 func entriesIn(log []byte) (entries [][]byte) {
-	for len(log) > batchedHead {
-		n := int(min(uint64(binary.LittleEndian.Uint32(log)), uint64(len(log)-batchedHead)))
-		entry := slices.Clone(log[batchedHead : batchedHead+n])
-		log = log[batchedHead+n:]
+	for len(log) > entryHeaderBytes {
+		n := int(min(uint64(binary.LittleEndian.Uint32(log)), uint64(len(log)-entryHeaderBytes)))
+		entry := slices.Clone(log[entryHeaderBytes : entryHeaderBytes+n])
+		log = log[entryHeaderBytes+n:]
 		if k, b, err := replica.OpenEntry(entry); err == nil {
 			if a, err := replica.DecodeAdmission(b); err == nil && k == replica.AdmissionEntry {
-				copy(a.Frame, mended(a.Frame))
+				copy(a.Frame, withValidChecksums(a.Frame))
 			}
 			if p, err := replica.DecodeFrame(b); err == nil && k == replica.FrameEntry {
-				copy(p.Bytes, mended(p.Bytes))
+				copy(p.Bytes, withValidChecksums(p.Bytes))
 			}
 		}
 		entries = append(entries, entry)
@@ -57,39 +57,40 @@ func entriesIn(log []byte) (entries [][]byte) {
 
 // someLogs are logs of runs that went on for a while.
 func someLogs(f *testing.F, cfg config.Config) (logs [][]byte) {
-	n := fuzzedNode(f, cfg)
-	log := begin(f, n)
+	n := newTestNode(f, cfg)
+	log := applyRunStart(f, n)
 	for range 4 {
-		log = append(log, work(f, n)...)
+		log = append(log, applyUpdates(f, n)...)
 	}
-	log = append(log, put(f, n, replica.Evaluation{Version: 1, Time: n.state.Time, Metrics: problem.Metrics{{Name: "loss", Value: 1}}},
+	log = append(log, applyEntries(f, n,
+		replica.Evaluation{Version: 1, Time: n.state.Time, Metrics: problem.Metrics{{Name: "loss", Value: 1}}},
 		replica.Digest{Version: n.state.Ledger.Version(), Digest: n.state.Model.Digest()})...)
-	ended := append(slices.Clone(log), put(f, n, replica.Command{Kind: ledger.Stop, Why: "enough"}, replica.Finish{})...)
-	var cut proposals // by a change of leader
-	cut.put(replica.Frame{Client: 1, Seq: 1, Bytes: someUpdate(f, n, 1, 1)})
-	cut.put(&replica.Admission{Command: ledger.Command{Kind: ledger.Admit, Client: 1, Seq: 1}, Before: 1})
-	cut.put(replica.Rescue{Secret: newSecret()})
+	ended := append(slices.Clone(log), applyEntries(f, n, replica.Command{Kind: ledger.Stop, Why: "enough"}, replica.Finish{})...)
+	var cut batchProposer // by a change of leader
+	cut.appendEntry(replica.Frame{Client: 1, Seq: 1, Bytes: someUpdate(f, n, 1, 1)})
+	cut.appendEntry(&replica.Admission{Command: ledger.Command{Kind: ledger.Admit, Client: 1, Seq: 1}, Before: 1})
+	cut.appendEntry(replica.Rescue{Secret: newSecret()})
 	return [][]byte{log, ended, append(slices.Clone(log), cut.batch...)}
 }
 
 // FuzzEntries gives a node any log. Another one that begins with its snapshot, taken anywhere, has
 // the same state in the end.
 func FuzzEntries(f *testing.F) {
-	cfg := load(f, fuzzedRun)
+	cfg := loadConfig(f, fuzzedRun)
 	for i, log := range someLogs(f, cfg) {
 		f.Add(uint16(5*i), log)
 	}
 	f.Fuzz(func(t *testing.T, snapshotAfter uint16, log []byte) {
-		one, two := fuzzedNode(t, cfg), (*node[float32])(nil)
+		one, two := newTestNode(t, cfg), (*node[float32])(nil)
 		for i, entry := range entriesIn(log) {
 			if i == int(snapshotAfter) {
 				two = restored(t, one)
 			}
-			if one.take(entry) != nil {
+			if one.applyBytes(entry) != nil {
 				return // the node ends
 			}
 			if two != nil {
-				if err := two.take(entry); err != nil {
+				if err := two.applyBytes(entry); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -97,7 +98,7 @@ func FuzzEntries(f *testing.F) {
 		if two == nil {
 			return
 		}
-		if a, b := everything(t, one), everything(t, two); a != b {
+		if a, b := describeState(t, one), describeState(t, two); a != b {
 			t.Errorf("a node that began with a snapshot has another state:\n%s\n%s", a, b)
 		}
 	})
@@ -112,10 +113,10 @@ func restored(t *testing.T, n *node[float32]) *node[float32] {
 	}
 	defer snapshot.Release()
 	var b bytes.Buffer
-	if err := snapshot.(*frozen[float32]).write(&b); err != nil { //nolint:forcetypeassert // it is ours
+	if err := snapshot.(*fsmSnapshot[float32]).write(&b); err != nil { //nolint:forcetypeassert // it is ours
 		t.Fatal(err)
 	}
-	other := fuzzedNode(t, n.cfg.Run)
+	other := newTestNode(t, n.cfg.Run)
 	if err := other.Restore(io.NopCloser(&b)); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +126,7 @@ func restored(t *testing.T, n *node[float32]) *node[float32] {
 // FuzzReplay replays a recorded log of any entries, with any byte of its file changed. It ends with
 // an error, or makes what a node made of these entries.
 func FuzzReplay(f *testing.F) {
-	cfg := load(f, fuzzedRun)
+	cfg := loadConfig(f, fuzzedRun)
 	for i, log := range someLogs(f, cfg) {
 		f.Add(uint32(200*i), byte(i), log)
 	}
@@ -143,11 +144,11 @@ func FuzzReplay(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := fuzzedNode(t, cfg)
-		n.recorder = r
+		n := newTestNode(t, cfg)
+		n.logRecorder = r
 		digests := map[uint64]string{0: n.state.Model.Digest()}
 		for _, entry := range entriesIn(log) {
-			if n.take(entry) != nil {
+			if n.applyBytes(entry) != nil {
 				break
 			}
 			digests[n.state.Entries] = n.state.Model.Digest()

@@ -23,8 +23,8 @@ import (
 	"weir/transport"
 )
 
-// letter is a message that was published.
-type letter struct {
+// sentMessage is a message that was published.
+type sentMessage struct {
 	subject string
 	data    []byte
 }
@@ -32,7 +32,7 @@ type letter struct {
 // outbox is a connection that keeps what is published, and the handler that subscribed last.
 type outbox struct {
 	transport.Conn
-	sent   []letter
+	sent   []sentMessage
 	handle func(transport.Message)
 }
 
@@ -42,7 +42,7 @@ func (o *outbox) Subscribe(_, _ string, handle func(transport.Message)) (transpo
 }
 
 func (o *outbox) Publish(subject string, data []byte) error {
-	o.sent = append(o.sent, letter{subject, data})
+	o.sent = append(o.sent, sentMessage{subject, data})
 	return nil
 }
 
@@ -52,44 +52,46 @@ const (
 	fuzzedProcess = "p"
 )
 
-// fuzzedNode is a node without raft: its log is what it is given.
-func fuzzedNode(tb testing.TB, cfg config.Config) *node[float32] {
+// newTestNode is a node without raft: its log is what it is given.
+func newTestNode(tb testing.TB, cfg config.Config) *node[float32] {
 	tb.Helper()
 	n := &node[float32]{
 		log: zap.NewNop(), subjects: transport.NewSubjects(cfg.Name),
-		counts: newCounters(), budgets: budgets{of: map[string]*budget{}}, history: record.NewHistory(), alone: true,
-		done: make(chan struct{}), begun: make(chan struct{}), fail: func(error) {}, evaluator: newEvaluator[float32](),
+		counters: newCounters(), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}}, history: record.NewHistory(),
+		nameIsUnique: true,
+		runFinished:  make(chan struct{}), genesisApplied: make(chan struct{}), fail: func(error) {},
+		evalQueue: newEvaluationQueue[float32](),
 	}
 	n.cfg = Config{Node: "node-1", Run: cfg, Conn: &outbox{}, Log: n.log, Subjects: n.subjects}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
-	s, err := replica.New[float32](cfg, n.rows())
+	s, err := replica.New[float32](cfg, n.newJournalSink())
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n.become(s)
+	n.setState(s)
 	if n.quorum, err = quorum.Open(quorum.Config{Node: "node-1", Formats: logFormats, Log: n.log}); err != nil {
 		tb.Fatal(err)
 	}
 	return n
 }
 
-// put gives a node entries as one of raft's, and returns that.
-func put(tb testing.TB, n *node[float32], entries ...replica.Entry) []byte {
+// applyEntries gives a node entries as one of raft's, and returns that.
+func applyEntries(tb testing.TB, n *node[float32], entries ...replica.Entry) []byte {
 	tb.Helper()
-	var p proposals
+	var p batchProposer
 	for _, e := range entries {
-		p.put(e)
+		p.appendEntry(e)
 	}
-	l := p.log()
+	l := p.raftEntry()
 	n.Apply(&l)
-	if n.broken != nil {
-		tb.Fatal(n.broken)
+	if n.fatalErr != nil {
+		tb.Fatal(n.fatalErr)
 	}
 	return p.batch
 }
 
-// opening is what gives a run of kind none its problem.
-func opening(tb testing.TB, cfg config.Config) []replica.Entry {
+// openingEntries is what gives a run of kind none its problem.
+func openingEntries(tb testing.TB, cfg config.Config) []replica.Entry {
 	tb.Helper()
 	p, err := config.Open[float32](context.Background(), cfg, problem.Machine{})
 	if err != nil {
@@ -102,14 +104,14 @@ func opening(tb testing.TB, cfg config.Config) []replica.Entry {
 	return entries
 }
 
-// opened is the state of a run of kind none that has its problem.
-func opened(tb testing.TB, cfg config.Config) *replica.State[float32] {
+// newOpenedState is the state of a run of kind none that has its problem.
+func newOpenedState(tb testing.TB, cfg config.Config) *replica.State[float32] {
 	tb.Helper()
 	s, err := replica.New[float32](cfg, nil)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	for _, e := range opening(tb, cfg) {
+	for _, e := range openingEntries(tb, cfg) {
 		if _, err := s.Apply(e.Append(nil)); err != nil {
 			tb.Fatal(err)
 		}
@@ -117,19 +119,19 @@ func opened(tb testing.TB, cfg config.Config) *replica.State[float32] {
 	return s
 }
 
-// begin begins a run whose clients are all at work, and returns its log. Without a genesis, which
-// takes milliseconds to be read.
-func begin(tb testing.TB, n *node[float32]) []byte {
+// applyRunStart begins a run whose clients are all at work, and returns its log. Without a genesis,
+// which takes milliseconds to be read.
+func applyRunStart(tb testing.TB, n *node[float32]) []byte {
 	tb.Helper()
-	entries := append(opening(tb, n.cfg.Run), replica.Holder{Worker: fuzzedWorker, Process: fuzzedProcess})
+	entries := append(openingEntries(tb, n.cfg.Run), replica.Holder{Worker: fuzzedWorker, Process: fuzzedProcess})
 	for i := range uint32(n.cfg.Run.Clients.Count) {
 		entries = append(entries, replica.Command{Kind: ledger.Register, Client: i, Samples: 1})
 	}
-	return put(tb, n, append(entries, replica.Command{Kind: ledger.Start})...)
+	return applyEntries(tb, n, append(entries, replica.Command{Kind: ledger.Start})...)
 }
 
-// work has every client that is awaited send an update, and returns their entries.
-func work(tb testing.TB, n *node[float32]) (log []byte) {
+// applyUpdates has every client that is awaited send an update, and returns their entries.
+func applyUpdates(tb testing.TB, n *node[float32]) (log []byte) {
 	tb.Helper()
 	for i := range uint32(n.cfg.Run.Clients.Count) {
 		at := n.state.Ledger.Standing(i)
@@ -137,13 +139,13 @@ func work(tb testing.TB, n *node[float32]) (log []byte) {
 			continue
 		}
 		u := &update{
-			client: i, seq: at.Seq, base: n.state.Ledger.Version(),
+			client: i, seq: at.Seq, baseVersion: n.state.Ledger.Version(),
 			report: protocol.Report{Report: problem.Report{Loss: 1, Steps: 1, Samples: 1}, Computed: 5, Downloaded: 9},
 		}
 		for rest := someUpdate(tb, n, i, at.Seq); len(rest) > 0; rest = rest[compress.SizeOf(rest):] {
 			u.frames = append(u.frames, rest[:compress.SizeOf(rest)])
 		}
-		log = append(log, put(tb, n, u.entries(n.state.Time+1e9)...)...)
+		log = append(log, applyEntries(tb, n, u.logEntries(n.state.Time+1e9)...)...)
 	}
 	return log
 }
@@ -161,8 +163,8 @@ func someUpdate(tb testing.TB, n *node[float32], client uint32, seq uint64) []by
 	return frames
 }
 
-// mended gives frames checksums that are right, so that what is in them counts.
-func mended(frames []byte) []byte {
+// withValidChecksums gives frames checksums that are right, so that what is in them counts.
+func withValidChecksums(frames []byte) []byte {
 	frames = slices.Clone(frames)
 	for rest := frames; ; {
 		n := compress.SizeOf(rest)
@@ -175,25 +177,25 @@ func mended(frames []byte) []byte {
 	}
 }
 
-// leading has a node lead, with all clients on the fuzzed worker.
-func leading(tb testing.TB, cfg config.Config) *lead[float32] {
+// newTestLeader has a node lead, with all clients on the fuzzed worker.
+func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 	tb.Helper()
-	n := fuzzedNode(tb, cfg)
+	n := newTestNode(tb, cfg)
 	n.state.Genesis = &replica.Genesis{Run: "1a", Secret: []byte("secret")}
-	begin(tb, n)
-	l := n.newLead(1, func(error) {})
-	l.subjects, l.started, l.mark = n.subjects.For("1a"), true, n.state.Ledger.Mark()
-	l.inherit(n.state)
+	applyRunStart(tb, n)
+	l := n.newLeader(1, func(error) {})
+	l.subjects, l.startProposed, l.windowCountAtStart = n.subjects.For("1a"), true, n.state.Ledger.Mark()
+	l.restoreSessions(n.state)
 	for i := range uint32(cfg.Clients.Count) {
 		host := l.workers[fuzzedWorker]
-		l.home.set(i, host)
+		l.clientHosts.set(i, host)
 		host.clients = append(host.clients, i)
 	}
-	n.lead.Store(l)
-	l.proposals.propose = func(e raft.Log) raft.ApplyFuture { // a large frame does not wait for the loop
+	n.leader.Store(l)
+	l.proposer.propose = func(e raft.Log) raft.ApplyFuture { // a large frame does not wait for the loop
 		n.Apply(&e)
 		select {
-		case <-l.proposals.futures: // of the one before
+		case <-l.proposer.futures: // of the one before
 		default:
 		}
 		return nil
@@ -202,9 +204,9 @@ func leading(tb testing.TB, cfg config.Config) *lead[float32] {
 }
 
 // deliver hands a message over as the network does, and has the loop do all that it leads to.
-func deliver(t *testing.T, l *lead[float32], handle func(transport.Message), m transport.Message) {
+func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m transport.Message) {
 	t.Helper()
-	if _, err := l.n.listen("", "", handle); err != nil {
+	if _, err := l.n.subscribeRateLimited("", "", handle); err != nil {
 		t.Fatal(err)
 	}
 	l.n.cfg.Conn.(*outbox).handle(m) //nolint:forcetypeassert // see fuzzedNode
@@ -213,7 +215,7 @@ func deliver(t *testing.T, l *lead[float32], handle func(transport.Message), m t
 		case call := <-l.calls:
 			call()
 		case u := <-l.updates:
-			if err := l.arrived(t.Context(), u); err != nil {
+			if err := l.handleUpdate(t.Context(), u); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -222,11 +224,11 @@ func deliver(t *testing.T, l *lead[float32], handle func(transport.Message), m t
 		if _, err := l.step(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		l.n.Apply(&raft.Log{Data: l.proposals.batch})
-		l.proposals.batch = nil
+		l.n.Apply(&raft.Log{Data: l.proposer.batch})
+		l.proposer.batch = nil
 	}
-	if l.n.broken != nil {
-		t.Fatal(l.n.broken)
+	if l.n.fatalErr != nil {
+		t.Fatal(l.n.fatalErr)
 	}
 	for _, m := range l.n.cfg.Conn.(*outbox).sent { //nolint:forcetypeassert // see fuzzedNode
 		if len(m.data) > protocol.MaxMessage {
@@ -237,7 +239,7 @@ func deliver(t *testing.T, l *lead[float32], handle func(transport.Message), m t
 
 // FuzzHello has any worker say anything. It gets nobody else's clients.
 func FuzzHello(f *testing.F) {
-	cfg := load(f, fuzzedRun)
+	cfg := loadConfig(f, fuzzedRun)
 	clients := []protocol.Member{{Client: 0, Samples: 1}, {Client: 1, Samples: 1, Cycle: 1e9, Held: 1}}
 	for _, h := range []protocol.Hello{
 		{Worker: fuzzedWorker, Process: fuzzedProcess, Clients: clients},
@@ -251,15 +253,15 @@ func FuzzHello(f *testing.F) {
 	}
 	digest := cfg.Digest()
 	f.Fuzz(func(t *testing.T, sender string, data []byte) {
-		l := leading(t, cfg)
-		l.n.config = digest
+		l := newTestLeader(t, cfg)
+		l.n.configDigest = digest
 		sender = transport.Token(sender)
-		deliver(t, l, l.hello(t.Context()), transport.Message{
+		deliver(t, l, l.heartbeatHandler(t.Context()), transport.Message{
 			Subject: l.subjects.By(sender).Hello(), Reply: "_INBOX." + sender + ".1",
 			Data: data,
 		})
 		for i := range uint32(cfg.Clients.Count) {
-			if home := l.home.of(i); sender != fuzzedWorker && (home == nil || home.name != fuzzedWorker) {
+			if home := l.clientHosts.get(i); sender != fuzzedWorker && (home == nil || home.name != fuzzedWorker) {
 				t.Errorf("client %d was taken over", i)
 			}
 		}
@@ -285,59 +287,59 @@ aggregate: {kind: fedbuff, size: 1}
 // FuzzUpdate has a worker send anything on any client's subject, also as the rest of an update that
 // was begun. What is kept of it counts for the memory that it takes.
 func FuzzUpdate(f *testing.F) {
-	small, large := load(f, fuzzedRun), load(f, fuzzedFragments)
+	small, large := loadConfig(f, fuzzedRun), loadConfig(f, fuzzedFragments)
 	message := func(r *protocol.Report, frame []byte) []byte {
 		return protocol.AppendFrame(nil, protocol.Frame{Report: r, Bytes: frame})
 	}
 	report := &protocol.Report{Report: problem.Report{Loss: 1, Samples: 1}}
-	l := leading(f, small)
+	l := newTestLeader(f, small)
 	f.Add(false, "0.p.w", message(report, someUpdate(f, l.n, 0, 1)))
 	f.Add(false, "1.p.w", message(report, someUpdate(f, l.n, 1, 2)))
 	f.Add(false, "2.p.w", message(&protocol.Report{Void: 1}, nil))
-	whole := someUpdate(f, leading(f, large).n, 0, 1)
+	whole := someUpdate(f, newTestLeader(f, large).n, 0, 1)
 	first := compress.SizeOf(whole)
 	f.Add(true, "0.p.w", message(nil, whole[first:]))
 	f.Fuzz(func(t *testing.T, begun bool, to string, data []byte) {
-		l := leading(t, small)
+		l := newTestLeader(t, small)
 		if begun {
-			l = leading(t, large)
+			l = newTestLeader(t, large)
 		}
-		in := newIngest(t.Context(), l)
+		in := newUpdateReceiver(t.Context(), l)
 		if begun {
-			in.handle(transport.Message{
+			in.handleFrame(transport.Message{
 				Subject: l.subjects.By(fuzzedWorker).Update(0, fuzzedProcess),
 				Data:    message(report, whole[:first]),
 			})
 		}
 		if len(data) >= 2 {
 			if n := 2 + int(binary.LittleEndian.Uint16(data)); n < len(data) {
-				data = append(data[:n:n], mended(data[n:])...)
+				data = append(data[:n:n], withValidChecksums(data[n:])...)
 			}
 		}
-		deliver(t, l, in.handle, transport.Message{
+		deliver(t, l, in.handleFrame, transport.Message{
 			Subject: l.subjects.Update(0, "")[:len(l.subjects.Update(0, ""))-len("0..*")] + to,
 			Data:    data,
 		})
 		kept := 0
-		for _, u := range in.gathering {
-			kept += u.room
+		for _, u := range in.partialUpdates {
+			kept += u.reservedBytes
 		}
-		for _, u := range l.ahead {
-			kept += u.room
+		for _, u := range l.earlyUpdates {
+			kept += u.reservedBytes
 		}
-		if l.room.taken != kept {
-			t.Errorf("%d bytes are taken, and %d kept", l.room.taken, kept)
+		if l.bufferQuota.reservedBytes != kept {
+			t.Errorf("%d bytes are taken, and %d kept", l.bufferQuota.reservedBytes, kept)
 		}
 	})
 }
 
 // FuzzFetch asks a node for anything. An offer is what its parts come to, and its pieces.
 func FuzzFetch(f *testing.F) {
-	cfg := load(f, fuzzedRun, "problem.dim=1000", "compress.feedback=none")
-	n := fuzzedNode(f, cfg)
-	begin(f, n)
+	cfg := loadConfig(f, fuzzedRun, "problem.dim=1000", "compress.feedback=none")
+	n := newTestNode(f, cfg)
+	applyRunStart(f, n)
 	for range 3 {
-		work(f, n)
+		applyUpdates(f, n)
 	}
 	version := n.state.Ledger.Version()
 	for _, want := range []protocol.Want{
@@ -360,11 +362,11 @@ func FuzzFetch(f *testing.F) {
 		f.Add(protocol.Encode(want))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		clear(n.budgets.of) // nobody has to wait
-		if part, _ := n.part("worker", data); len(part) > partSize {
+		clear(n.rateLimiter.buckets) // nobody has to wait
+		if part, _ := n.handlePartRequest("worker", data); len(part) > maxPartBytes {
 			t.Errorf("a part of %d bytes", len(part))
 		}
-		answer, _ := n.offer("worker", data)
+		answer, _ := n.handleDownloadRequest("worker", data)
 		if answer == nil {
 			return
 		}
@@ -382,7 +384,7 @@ func FuzzFetch(f *testing.F) {
 			if offer.Pieces {
 				p.From, p.Most = bytes, 1000
 			}
-			more, _ := n.part("worker", protocol.Encode(p))
+			more, _ := n.handlePartRequest("worker", protocol.Encode(p))
 			if len(more) == 0 {
 				break
 			}
@@ -396,7 +398,7 @@ func FuzzFetch(f *testing.F) {
 
 // FuzzControl has an operator order anything, and be answered.
 func FuzzControl(f *testing.F) {
-	cfg := load(f, fuzzedRun)
+	cfg := loadConfig(f, fuzzedRun)
 	end := quorum.NewMemory().Add("node-1")
 	server, err := quorum.Open(quorum.Config{
 		Node: "node-1", Members: []quorum.Member{{ID: "node-1", Raft: "node-1"}}, Network: end,
@@ -406,7 +408,7 @@ func FuzzControl(f *testing.F) {
 		err = server.Prepare(f.Context())
 	}
 	if err == nil {
-		err = server.Start(fuzzedNode(f, cfg))
+		err = server.Start(newTestNode(f, cfg))
 	}
 	if err != nil {
 		f.Fatal(err)
@@ -421,7 +423,7 @@ func FuzzControl(f *testing.F) {
 		f.Add(protocol.Encode(order))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		l := leading(t, cfg)
+		l := newTestLeader(t, cfg)
 		l.n.quorum = server
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -429,7 +431,7 @@ func FuzzControl(f *testing.F) {
 		if protocol.Decode(data, &order) == nil && order.Stop == "" {
 			cancel() // else it would wait for a node that never comes
 		}
-		deliver(t, l, l.control(ctx), transport.Message{
+		deliver(t, l, l.controlHandler(ctx), transport.Message{
 			Subject: l.subjects.By("operator").Control(), Reply: "_INBOX.operator.1",
 			Data: data,
 		})

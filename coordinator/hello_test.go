@@ -11,12 +11,12 @@ import (
 // Where workers have keys, nobody says hello under a name that only looks like its own in a
 // subject.
 func TestHelloUnderAnotherName(t *testing.T) {
-	l := leading(t, load(t, fuzzedRun))
-	hello := l.hello(t.Context())
+	l := newTestLeader(t, loadConfig(t, fuzzedRun))
+	hello := l.heartbeatHandler(t.Context())
 	say := func(name string) (refused uint64) {
-		before := l.n.counts.refusals()["malformed hello"]
+		before := l.n.counters.rejectionCounts()["malformed hello"]
 		hello(transport.Message{Subject: l.subjects.By("bad_1").Hello(), Data: protocol.Encode(protocol.Hello{Worker: name, Process: "p"})})
-		return l.n.counts.refusals()["malformed hello"] - before
+		return l.n.counters.rejectionCounts()["malformed hello"] - before
 	}
 	if say("bad.1") != 0 {
 		t.Error("without keys, a worker with a dot in its name is refused")

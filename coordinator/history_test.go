@@ -215,14 +215,14 @@ func TestHistoryIsLinearizable(t *testing.T) {
 	if s, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil {
 		seeds = s
 	}
-	cfg := lossy(t)
+	cfg := lossyConfig(t)
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			var h *history
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
-				l.tune = func(c *Config) { c.snapshotAfter, c.trailing, c.segment = 20_000, 16, 8<<10 }
-				b := keepBooks(l)
+				l.tune = func(c *Config) { c.snapshotAfterBytes, c.trailingEntries, c.segmentBytes = 20_000, 16, 8<<10 }
+				b := newUpdateAudit(l)
 				h = watch(l, b.codec)
 				c := &chaos{l: l, random: rand.New(rand.NewPCG(uint64(seed), 1)), hosted: hosted, crashes: map[string]int{}}
 				l.begin(hosted)

@@ -22,8 +22,8 @@ import (
 	"weir/internal/json"
 )
 
-// shownLab is a lab in real time, whose nodes show themselves over HTTP.
-type shownLab struct {
+// httpLab is a lab in real time, whose nodes show themselves over HTTP.
+type httpLab struct {
 	*lab
 	members []quorum.Member
 	conf    func(*Config) // changes a node's configuration; nil for no change
@@ -42,10 +42,10 @@ evaluate: {every: 5}
 coordinator: {checkpoint_every: 5}
 `
 
-func newShownLab(t *testing.T, cfg config.Config, nodes int) *shownLab {
+func newHTTPLab(t *testing.T, cfg config.Config, nodes int) *httpLab {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
-	s := &shownLab{lab: newLab(t, cfg, nodes)}
+	s := &httpLab{lab: newLab(t, cfg, nodes)}
 	t.Cleanup(func() {
 		s.stopAll()
 		http.DefaultClient.CloseIdleConnections()
@@ -55,7 +55,7 @@ func newShownLab(t *testing.T, cfg config.Config, nodes int) *shownLab {
 }
 
 // startNodes starts all nodes and returns their URLs.
-func (s *shownLab) startNodes() (urls []string) {
+func (s *httpLab) startNodes() (urls []string) {
 	s.t.Helper()
 	var listeners []net.Listener
 	for _, id := range s.ids {
@@ -73,7 +73,7 @@ func (s *shownLab) startNodes() (urls []string) {
 	return urls
 }
 
-func (s *shownLab) serveNode(id string, listener net.Listener) {
+func (s *httpLab) serveNode(id string, listener net.Listener) {
 	t, conn := s.connect(id), s.net.Connect(id)
 	cfg := Config{Node: id, Members: s.members, Run: s.cfg, Conn: conn, Raft: t, HTTP: listener, Log: s.log.Named(id)}
 	if s.conf != nil {
@@ -87,7 +87,7 @@ func (s *shownLab) serveNode(id string, listener net.Listener) {
 }
 
 // stopAll ends everything and waits for it.
-func (s *shownLab) stopAll() {
+func (s *httpLab) stopAll() {
 	for _, of := range []map[string]*process{s.workers, s.nodes} {
 		for name, p := range of {
 			s.stopOne(of, name, p)
@@ -96,7 +96,7 @@ func (s *shownLab) stopAll() {
 	s.all.Wait()
 }
 
-func (s *shownLab) stopOne(of map[string]*process, name string, p *process) {
+func (s *httpLab) stopOne(of map[string]*process, name string, p *process) {
 	p.stop(nil)
 	if err := <-p.done; err != nil && !errors.Is(err, context.Canceled) {
 		s.t.Errorf("%s: %v", name, err)
@@ -148,7 +148,7 @@ func statusUntil(t *testing.T, url, what string, wanted func(*web.Status) bool) 
 // Every node tells the same of the run, of all nodes, and of all clients, with the names that
 // others rely on.
 func TestStatusTellsOfEverybody(t *testing.T) {
-	s := newShownLab(t, load(t, onSite), 3)
+	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	urls := s.startNodes()
 	waiting := statusUntil(t, urls[0], "a leader that waits", func(s *web.Status) bool { return s.Leader != "" && s.Waiting == 6 })
 	if waiting.Version != 0 || waiting.States["absent"] != 6 {
@@ -222,7 +222,7 @@ func TestNodesAskForReports(t *testing.T) {
 		}
 	}))
 	defer third.Close()
-	s := newShownLab(t, load(t, onSite), 3)
+	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	s.conf = func(c *Config) {
 		c.Members = slices.Clone(c.Members)
 		for i := range c.Members {
@@ -242,7 +242,7 @@ func TestNodesAskForReports(t *testing.T) {
 // When the leader dies the others say that it is gone, who leads now, and that they are ready; a
 // node without the others says that nobody leads, and is up and not ready.
 func TestStatusAfterNodesAreGone(t *testing.T) {
-	s := newShownLab(t, load(t, onSite), 3)
+	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	urls := s.startNodes()
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
 	var first web.Status
@@ -274,7 +274,7 @@ func TestStatusAfterNodesAreGone(t *testing.T) {
 
 	s.stopOne(s.nodes, s.ids[left[1]], s.nodes[s.ids[left[1]]])
 	statusUntil(t, urls[left[0]], "a cluster without a leader", func(s *web.Status) bool { return s.Leader == "" })
-	if status, text := get(t, urls[left[0]]+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(text, "nobody leads") {
+	if status, text := get(t, urls[left[0]]+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(text, "no leader") {
 		t.Errorf("%d %q of a node alone", status, text)
 	}
 	if status, text := get(t, urls[left[0]]+"/healthz"); status != http.StatusOK || text != "up\n" {

@@ -34,7 +34,7 @@ func (p stuck) Work(ctx context.Context, r problem.Round, x, delta []float32) (p
 func TestHungClientIsNamed(t *testing.T) {
 	for name, from := range map[string]uint64{"after some rounds": 5, "in its first round": 1} {
 		t.Run(name, func(t *testing.T) {
-			cfg := load(t, small, "clients.concurrency=0", "aggregate={kind: fedavg}", "evaluate.every=1000",
+			cfg := loadConfig(t, small, "clients.concurrency=0", "aggregate={kind: fedavg}", "evaluate.every=1000",
 				"stop={versions: 0, time: 10h}")
 			opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 			if err != nil {
@@ -43,12 +43,12 @@ func TestHungClientIsNamed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := stuck{opened.(problem.Problem[float32]), 2, new(atomic.Uint64)}
 				p.from.Store(from)
-				s := newTroubled(t, p, cfg)
+				s := newAlarmLab(t, p, cfg)
 				s.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})
 				time.Sleep(time.Minute)
 				began, _ := s.alarms()
-				if len(began) != 1 || !strings.HasPrefix(began[0], "client 2 on worker-a has been at work for ") ||
-					!strings.Contains(began[0], "; 5 others wait for it: see the machine of worker-a") {
+				if len(began) != 1 || !strings.HasPrefix(began[0], "client 2 on worker-a has been training for ") ||
+					!strings.Contains(began[0], "; 5 other clients are waiting for it: check the machine of worker-a") {
 					t.Errorf("named %q", began)
 				}
 				s.quit()

@@ -15,79 +15,81 @@ import (
 	"weir/vec"
 )
 
-// mostBegun is the time for which an incomplete update waits for its next frame.
-const mostBegun = time.Minute
+// partialUpdateTimeout is how long an incomplete update waits for its next frame before it is
+// dropped.
+const partialUpdateTimeout = time.Minute
 
-// ingest receives and verifies workers' updates. It belongs to the goroutine of its subscription.
-type ingest[T vec.Float] struct {
-	l         *lead[T]
-	ctx       context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
-	gathering map[uint32]*update
-	swept     time.Time
+// updateReceiver verifies frames from workers and reassembles them into updates. Only the
+// subscription's goroutine uses it.
+type updateReceiver[T vec.Float] struct {
+	l              *leader[T]
+	ctx            context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
+	partialUpdates map[uint32]*update
+	lastSweep      time.Time
 }
 
-func newIngest[T vec.Float](ctx context.Context, l *lead[T]) *ingest[T] {
-	return &ingest[T]{l: l, ctx: ctx, gathering: map[uint32]*update{}}
+func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateReceiver[T] {
+	return &updateReceiver[T]{l: l, ctx: ctx, partialUpdates: map[uint32]*update{}}
 }
 
-// handle receives one frame.
-func (in *ingest[T]) handle(m transport.Message) {
+// handleFrame validates one frame message and adds it to its update.
+func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	n := in.l.n
-	client, process, ours := n.subjects.UpdateFrom(m.Subject)
+	client, process, validSubject := n.subjects.UpdateFrom(m.Subject)
 	n.mu.Lock()
-	at := n.state.Ledger.Standing(client)
+	clientState := n.state.Ledger.Standing(client)
 	codec := n.state.Model.Codec()
 	rules := n.state.Ledger.Rules()
 	n.mu.Unlock()
-	home := in.l.home.of(client)
-	in.sweep()
+	host := in.l.clientHosts.get(client)
+	in.dropExpiredUpdates()
 	switch {
-	case !ours || !at.Present:
-		n.refuse(m.Sender(), ledger.UnknownClient.String(), frameCost(len(m.Data)))
+	case !validSubject || !clientState.Present:
+		n.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameCost(len(m.Data)))
 		return
-	case home == nil || home.process != process || transport.Token(home.name) != m.Sender():
-		// A worker's updates are refused until its hello is answered.
-		n.refuse(m.Sender(), "another process's client", frameCost(len(m.Data)))
+	case host == nil || host.process != process || transport.Token(host.name) != m.Sender():
+		// A worker's updates are rejected until the leader has accepted its heartbeat.
+		n.rejectMessage(m.Sender(), "another process's client", frameCost(len(m.Data)))
 		return
 	}
 	message, err := protocol.DecodeFrame(m.Data)
 	if err != nil {
-		in.fault(home, client, at, ledger.BadFrame, "malformed message")
+		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, "malformed message")
 		return
 	}
 	if r := message.Report; r != nil && r.Fault() != ledger.None {
-		in.fault(home, client, at, r.Fault(), "impossible report")
+		in.rejectInvalidFrame(host, client, clientState, r.Fault(), "impossible report")
 		return
 	}
-	if message.Report != nil && rules == ledger.FirstRules { // they refuse a loss that is no number, and log no metrics
+	if message.Report != nil && rules == ledger.FirstRules { // these rules reject a NaN loss and store no metrics
 		message.Report.Unmeasured, message.Report.Metrics = false, nil
 	}
 	if r := message.Report; r != nil && r.Void > 0 {
-		in.void(home, client, at, r)
+		in.handleFailedRound(host, client, clientState, r)
 		return
 	}
 	frame, rest, err := codec.Parse(message.Bytes)
 	switch {
 	case errors.Is(err, compress.ErrNotFinite):
-		in.fault(home, client, at, ledger.NotFinite, ledger.NotFinite.String())
+		in.rejectInvalidFrame(host, client, clientState, ledger.NotFinite, ledger.NotFinite.String())
 	case err != nil || len(rest) > 0:
-		in.fault(home, client, at, ledger.BadFrame, reason(err))
+		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, frameErrorLabel(err))
 	case frame.Client != client:
-		n.refuse(home.name, "another client's update", frameCost(len(m.Data))) // a forged frame must not end another client's round
-	case frame.Seq < at.Seq || frame.Seq == at.Seq && !at.Awaited:
-		n.refuse(home.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
+		n.rejectMessage(host.name, "another client's update", frameCost(len(m.Data))) // a forged frame must not end another client's round
+	case frame.Seq < clientState.Seq || frame.Seq == clientState.Seq && !clientState.Awaited:
+		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
 		if frame.Fragment == 0 {
-			in.l.tell(client)
+			in.l.sendClientState(client)
 		}
-	case frame.Seq > at.Seq+uint64(n.cfg.Run.Local.Pipeline):
-		n.refuse(home.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
+	case frame.Seq > clientState.Seq+uint64(n.cfg.Run.Local.Pipeline):
+		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
 	default:
-		in.gather(home, &frame, message, len(m.Data))
+		in.appendFrame(host, &frame, message, len(m.Data))
 	}
 }
 
-// reason is a short label for the fault of a frame.
-func reason(err error) string {
+// frameErrorLabel returns the metric label for a frame's parse error.
+func frameErrorLabel(err error) string {
 	for _, known := range []struct {
 		err  error
 		name string
@@ -106,153 +108,155 @@ func reason(err error) string {
 	return ledger.BadFrame.String()
 }
 
-// fault ends the round of a client that sent an unreadable frame.
-func (in *ingest[T]) fault(home *holder, client uint32, at ledger.Standing, why ledger.Reason, name string) {
-	in.l.n.refuse(home.name, name, faultCost)
-	if at.Awaited {
-		in.drop(client)
-		in.deliver(&update{client: client, worker: home.name, process: home.process, seq: at.Seq, fault: why})
+// rejectInvalidFrame charges the worker for an invalid frame, and fails the client's current round.
+func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, state ledger.Standing, why ledger.Reason, label string) {
+	in.l.n.rejectMessage(host.name, label, invalidMessageCost)
+	if state.Awaited {
+		in.dropPartialUpdate(id)
+		in.sendToLoop(&update{client: id, worker: host.name, process: host.process, seq: state.Seq, fault: why})
 	}
 }
 
-// void ends a round that failed, or with values that are not finite. If the round is not awaited
-// yet, the worker resends it.
-func (in *ingest[T]) void(home *holder, client uint32, at ledger.Standing, r *protocol.Report) {
+// handleFailedRound handles a report that a round failed or produced non-finite values. A report
+// for a future round is ignored; the worker will resend it.
+func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint32, clientState ledger.Standing, r *protocol.Report) {
 	switch {
-	case r.Void == at.Seq && at.Awaited && r.Failure != "":
-		in.l.n.refuse(home.name, "failed", faultCost)
-		in.drop(client)
-		in.deliver(&update{
-			client: client, worker: home.name, process: home.process, seq: at.Seq,
-			fault: ledger.NotFinite, why: problem.Brief(r.Failure),
+	case r.Void == clientState.Seq && clientState.Awaited && r.Failure != "":
+		in.l.n.rejectMessage(host.name, "failed", invalidMessageCost)
+		in.dropPartialUpdate(client)
+		in.sendToLoop(&update{
+			client: client, worker: host.name, process: host.process, seq: clientState.Seq,
+			fault: ledger.NotFinite, trainerError: problem.Brief(r.Failure),
 		})
-	case r.Void == at.Seq && at.Awaited:
-		in.fault(home, client, at, ledger.NotFinite, ledger.NotFinite.String())
-	case r.Void <= at.Seq:
-		in.l.tell(client)
+	case r.Void == clientState.Seq && clientState.Awaited:
+		in.rejectInvalidFrame(host, client, clientState, ledger.NotFinite, ledger.NotFinite.String())
+	case r.Void <= clientState.Seq:
+		in.l.sendClientState(client)
 	}
 }
 
-func (in *ingest[T]) drop(client uint32) {
-	if u := in.gathering[client]; u != nil {
-		in.l.room.free(u)
-		delete(in.gathering, client)
+func (in *updateReceiver[T]) dropPartialUpdate(client uint32) {
+	if u := in.partialUpdates[client]; u != nil {
+		in.l.bufferQuota.release(u)
+		delete(in.partialUpdates, client)
 	}
 }
 
-// sweep drops incomplete updates whose worker is gone or silent.
-func (in *ingest[T]) sweep() {
+// dropExpiredUpdates drops, at most once a second, incomplete updates that have timed out or whose
+// worker is gone.
+func (in *updateReceiver[T]) dropExpiredUpdates() {
 	now := time.Now()
-	if now.Sub(in.swept) < time.Second {
+	if now.Sub(in.lastSweep) < time.Second {
 		return
 	}
-	in.swept = now
-	for client, u := range in.gathering {
-		home := in.l.home.of(client)
-		if home == nil || home.process != u.process || now.Sub(u.heard) > mostBegun {
-			in.drop(client)
+	in.lastSweep = now
+	for client, u := range in.partialUpdates {
+		host := in.l.clientHosts.get(client)
+		if host == nil || host.process != u.process || now.Sub(u.lastFrameTime) > partialUpdateTimeout {
+			in.dropPartialUpdate(client)
 		}
 	}
 }
 
-// gather adds a verified frame to its update. Frames out of order are dropped: the acknowledgement
-// tells the client where to continue.
-func (in *ingest[T]) gather(home *holder, f *compress.Frame, m protocol.Frame, size int) {
-	u := in.gathering[f.Client]
-	if u != nil && u.process != home.process {
-		in.drop(f.Client)
+// appendFrame appends a verified frame to its update. Out-of-order frames are dropped, and the
+// cumulative acknowledgement tells the client where to resume (go-back-N).
+func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame, m protocol.Frame, size int) {
+	u := in.partialUpdates[f.Client]
+	if u != nil && u.process != host.process {
+		in.dropPartialUpdate(f.Client)
 		u = nil
 	}
-	if f.Fragment == 0 && (u == nil || u.seq != f.Seq || u.base != f.Base) {
-		if u = in.begin(home, f, m.Report, size); u == nil {
+	if f.Fragment == 0 && (u == nil || u.seq != f.Seq || u.baseVersion != f.Base) {
+		if u = in.startUpdate(host, f, m.Report, size); u == nil {
 			return
 		}
 	}
-	if u == nil || u.seq != f.Seq || u.base != f.Base || int(f.Fragment) != len(u.frames) {
-		in.l.n.charge(home.name, frameCost(size))
-		if u == nil || u.seq != f.Seq || u.base != f.Base || int(f.Fragment) > len(u.frames) {
-			in.acknowledge(home, f, u)
+	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != len(u.frames) {
+		in.l.n.chargeSender(host.name, frameCost(size))
+		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > len(u.frames) {
+			in.acknowledgeFrames(host, f, u)
 			return
 		}
 	} else {
-		if more := u.bytes + size - u.room; more > 0 {
-			if !in.l.room.take(home.name, more) {
-				in.busy(home, f.Client, size)
+		if more := u.receivedBytes + size - u.reservedBytes; more > 0 {
+			if !in.l.bufferQuota.reserve(host.name, more) {
+				in.rejectOverQuota(host, f.Client, size)
 				return
 			}
-			u.room += more
+			u.reservedBytes += more
 		}
-		u.bytes += size
-		u.heard = time.Now()
+		u.receivedBytes += size
+		u.lastFrameTime = time.Now()
 		u.frames = append(u.frames, m.Bytes)
 	}
 	if f.Fragments > 1 && (len(u.frames)%(protocol.MaxInFlight/4) == 0 || len(u.frames) == int(f.Fragments)) {
-		in.acknowledge(home, f, u)
+		in.acknowledgeFrames(host, f, u)
 	}
 	if len(u.frames) == int(f.Fragments) {
-		delete(in.gathering, f.Client) // the loop frees its room
-		in.deliver(u)
+		delete(in.partialUpdates, f.Client) // the leader loop releases the update's quota
+		in.sendToLoop(u)
 	}
 }
 
-// begin reserves memory for a whole update at its first frame; otherwise incomplete updates could
-// block each other. It returns nil if there is not enough memory, or no report. An earlier
-// incomplete update of the client is dropped, and charged as useless.
-func (in *ingest[T]) begin(home *holder, f *compress.Frame, report *protocol.Report, size int) *update {
-	if in.gathering[f.Client] != nil || report == nil {
-		in.l.n.charge(home.name, frameCost(size))
+// startUpdate starts an update at its first frame. It reserves quota for the whole update, because
+// incomplete updates could otherwise deadlock each other. It returns nil if the quota is exhausted
+// or the report is missing. An earlier incomplete update of the client is dropped and charged to
+// the worker's rate limit.
+func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame, report *protocol.Report, size int) *update {
+	if in.partialUpdates[f.Client] != nil || report == nil {
+		in.l.n.chargeSender(host.name, frameCost(size))
 	}
 	if report == nil {
 		return nil
 	}
-	in.drop(f.Client)
-	in.lookForLoss(home, f)
-	room := size * int(f.Fragments)
-	if !in.l.room.take(home.name, room) {
-		in.busy(home, f.Client, size)
+	in.dropPartialUpdate(f.Client)
+	in.warnIfFeedbackLost(host, f)
+	reserve := size * int(f.Fragments)
+	if !in.l.bufferQuota.reserve(host.name, reserve) {
+		in.rejectOverQuota(host, f.Client, size)
 		return nil
 	}
 	u := &update{
-		client: f.Client, worker: home.name, process: home.process, seq: f.Seq, base: f.Base, report: *report,
-		frames: make([][]byte, 0, f.Fragments), room: room,
+		client: f.Client, worker: host.name, process: host.process, seq: f.Seq, baseVersion: f.Base, report: *report,
+		frames: make([][]byte, 0, f.Fragments), reservedBytes: reserve,
 	}
-	in.gathering[f.Client] = u
+	in.partialUpdates[f.Client] = u
 	return u
 }
 
-// lookForLoss says when a client has lost its feedback memory, with which the update memory begins
-// anew.
-func (in *ingest[T]) lookForLoss(home *holder, f *compress.Frame) {
+// warnIfFeedbackLost logs a warning if a client has lost its error-feedback state, which resets the
+// server's update memory.
+func (in *updateReceiver[T]) warnIfFeedbackLost(host *workerSession, f *compress.Frame) {
 	n := in.l.n
 	n.mu.Lock()
-	at, mean := n.state.Model.Cursor(f.Client), n.state.Model.Codec().Mean()
+	cursor, mean := n.state.Model.Cursor(f.Client), n.state.Model.Codec().Mean()
 	n.mu.Unlock()
-	if mean && at.Step > 0 && f.Epoch > at.Epoch {
-		n.log.Warn("a client has lost its feedback memory, so the update memory of all clients begins anew",
-			zap.Uint32("client", f.Client), zap.String("worker", home.name))
+	if mean && cursor.Step > 0 && f.Epoch > cursor.Epoch {
+		n.log.Warn("a client lost its feedback memory; resetting the update memory of all clients",
+			zap.Uint32("client", f.Client), zap.String("worker", host.name))
 	}
 }
 
-// busy drops an update for lack of memory. The worker resends it.
-func (in *ingest[T]) busy(home *holder, client uint32, size int) {
-	in.l.n.refuse(home.name, "busy", frameCost(size))
-	in.drop(client)
+// rejectOverQuota drops an update because the buffer quota is exhausted. The worker will resend it.
+func (in *updateReceiver[T]) rejectOverQuota(host *workerSession, client uint32, size int) {
+	in.l.n.rejectMessage(host.name, "busy", frameCost(size))
+	in.dropPartialUpdate(client)
 }
 
-// acknowledge tells a client how many frames of its update have arrived.
-func (in *ingest[T]) acknowledge(home *holder, f *compress.Frame, u *update) {
+// acknowledgeFrames tells a client how many frames of its update have arrived.
+func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.Frame, u *update) {
 	n := in.l.n
 	n.mu.Lock()
-	note, newest := n.state.Note(f.Client), n.newest()
+	note, newest := n.state.Note(f.Client), n.signedVersion()
 	n.mu.Unlock()
 	note.AckSeq = f.Seq
 	if u != nil && u.seq == f.Seq {
 		note.Received = uint32(len(u.frames))
 	}
-	in.l.post(home, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
+	in.l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
 }
 
-func (in *ingest[T]) deliver(u *update) {
+func (in *updateReceiver[T]) sendToLoop(u *update) {
 	select {
 	case in.l.updates <- u:
 	case <-in.ctx.Done():

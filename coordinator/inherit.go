@@ -13,23 +13,23 @@ import (
 	"weir/replica"
 )
 
-// RestartError ends a node whose run began with other rules or defaults than Config.Run has. The
-// node takes part when it is started again with the error's config.
+// RestartError is returned by Run if the run started with a semantics version (ledger.Rules) or
+// defaults that differ from Config.Run. The caller should restart the node with the error's config.
 type RestartError struct{ Run config.Config }
 
 func (e *RestartError) Error() string {
-	return fmt.Sprintf("the run began under rules %d, or with other defaults: the node starts again with these", e.Run.Rules())
+	return fmt.Sprintf("the run started with rules version %d or different defaults: restarting the node with the run's settings", e.Run.Rules())
 }
 
-// InheritFromFolder returns own with the rules and defaults of the run that the node's folder has a
-// record of. It saves the node a restart, and has no authority: the log decides.
+// InheritFromFolder returns own with the semantics version and defaults of the run recorded in the
+// node's folder. This only avoids a restart; the log remains authoritative.
 func InheritFromFolder(own config.Config, dir string) config.Config {
 	dir = filepath.Join(dir, "run")
 	text, err := config.ReadFile(filepath.Join(dir, record.ConfigFile))
-	if err != nil || !hasVersions(dir) { // a run that never began has chosen nothing
+	if err != nil || !hasVersions(dir) { // a run without versions has not fixed its settings yet
 		return own
 	}
-	inherited, _ := own.Inherit(text, config.RulesOf(text)) //nolint:errcheck // the log shows whether they disagree
+	inherited, _ := own.Inherit(text, config.RulesOf(text)) //nolint:errcheck // a mismatch is detected later, against the log
 	return inherited
 }
 
@@ -45,32 +45,33 @@ func hasVersions(dir string) bool {
 	return header && lines.Scan()
 }
 
-// reconcileConfig compares the node's config with the one that the user's config inherits from the
-// run's genesis. Err is the result of following the genesis. The caller holds the lock.
+// reconcileConfig merges the user's config with the run's genesis entry, and returns a
+// *RestartError if the result differs from the node's config. The argument err is the result of
+// applying the genesis entry.
 func (n *node[T]) reconcileConfig(g *replica.Genesis, err error) error {
 	if n.cfg.Written == nil || g == nil || err != nil && !errors.Is(err, replica.ErrOtherRun) {
 		return err
 	}
 	next, disagreement := n.cfg.Written.Inherit(g.Config, g.Rules)
 	switch {
-	case next.Rules() != g.Rules: // this build does not know them
+	case next.Rules() != g.Rules: // this build does not support the run's semantics version
 		return err
 	case disagreement != nil && err != nil:
 		return fmt.Errorf("%w: %w", replica.ErrOtherRun, disagreement)
-	case next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.config:
+	case next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.configDigest:
 		return err
 	}
 	restart := &RestartError{next}
-	n.restart.Store(restart)
+	n.restartErr.Store(restart)
 	return restart
 }
 
-// prepareRestart returns the error of a node that has ended. Before a restart it corrects the
-// config of the node's record.
-func (n *node[T]) prepareRestart(ended error) error {
-	restart := n.restart.Load()
+// prepareRestart returns the error that Run should return. If a restart is needed, it first writes
+// the corrected config to the node's record.
+func (n *node[T]) prepareRestart(exitErr error) error {
+	restart := n.restartErr.Load()
 	if restart == nil {
-		return ended
+		return exitErr
 	}
 	if n.cfg.Dir != "" {
 		if err := atomicfile.WriteBytes(filepath.Join(n.cfg.Dir, "run", record.ConfigFile), restart.Run.Written()); err != nil {

@@ -35,8 +35,8 @@ func (l *lab) link() {
 	}
 }
 
-// part puts ends on a side of their own.
-func (l *lab) part(ends ...string) {
+// partition puts ends on a side of their own.
+func (l *lab) partition(ends ...string) {
 	side := 1
 	for _, other := range l.side {
 		side = max(side, other+1)
@@ -58,13 +58,13 @@ var errKilled = errors.New("killed")
 // kill ends a node or a worker that nobody hears any more before it ends: it can hand nothing over
 // and say no goodbye. What it had on disk stays.
 func (l *lab) kill(name string) {
-	l.part(name)
+	l.partition(name)
 	p := l.nodes[name]
 	if p == nil {
 		p = l.workers[name]
 	}
 	p.stop(errKilled)
-	l.wants(name, p, errKilled, context.Canceled)
+	l.expectExit(name, p, errKilled, context.Canceled)
 	delete(l.side, name)
 	if t := l.rafts[name]; t != nil {
 		delete(l.rafts, name)
@@ -81,12 +81,13 @@ func (l *lab) stop(name string) {
 		p = l.workers[name]
 	}
 	p.stop(context.Canceled)
-	l.wants(name, p, nil, context.Canceled)
+	l.expectExit(name, p, nil, context.Canceled)
 	delete(l.rafts, name)
 }
 
-// wants waits for an end, which is to be one of these; a run that is over ends everybody with nil.
-func (l *lab) wants(name string, p *process, any ...error) {
+// expectExit waits for an end, which is to be one of these; a run that is over ends everybody with
+// nil.
+func (l *lab) expectExit(name string, p *process, any ...error) {
 	l.t.Helper()
 	err := <-p.done
 	p.done <- err // for whoever waits for everybody
@@ -170,17 +171,17 @@ func (c *chaos) strike() {
 				apart = append(apart, w)
 			}
 		}
-		l.part(apart...)
+		l.partition(apart...)
 		c.pause(3 * time.Second)
 		l.heal()
 	case "everybody alone":
 		for _, id := range l.ids {
-			l.part(id)
+			l.partition(id)
 		}
 		c.pause(time.Second)
 		l.heal()
 	case "worker cut off":
-		l.part(c.one(workers))
+		l.partition(c.one(workers))
 		c.pause(6 * time.Second)
 		l.heal()
 	default:

@@ -38,7 +38,7 @@ func open(t *testing.T, b *headless.Browser, url string) {
 // nothing but itself.
 func TestLivePage(t *testing.T) {
 	b := headless.Open(t)
-	s := newShownLab(t, load(t, onSite), 3)
+	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	urls := s.startNodes()
 	leader := statusUntil(t, urls[0], "a leader", func(s *web.Status) bool { return s.Leader != "" }).Leader
 	watched := slices.IndexFunc(s.ids, func(id string) bool { return id != leader })
@@ -50,7 +50,7 @@ func TestLivePage(t *testing.T) {
 
 	s.startWorker("worker-1", 0, 1, 2)
 	s.startWorker("worker-2", 3, 4, 5)
-	seen(t, b, "node-1 leads", "node-2 leads", "node-3 leads") // a busy machine may change the leader
+	seen(t, b, "node-1 is the leader", "node-2 is the leader", "node-3 is the leader") // a busy machine may change the leader
 	for _, words := range []string{"Test accuracy", "Staleness as the run went on", "follower", "worker-2", "1–6 of 6 clients"} {
 		seen(t, b, words)
 	}
@@ -66,8 +66,8 @@ func TestLivePage(t *testing.T) {
 			s.stopOne(s.nodes, id, s.nodes[id])
 		}
 	}
-	seen(t, b, "Nobody leads.")
-	seen(t, b, "1 of 3 nodes answer, and 2 are needed")
+	seen(t, b, "No leader.")
+	seen(t, b, "1 of 3 nodes are reachable, and 2 are needed")
 	b.Screen(t, 1280, "light")
 	b.Look(t, "live-leaderless").Check(t, 1280, "light")
 	s.stopOne(s.nodes, s.ids[watched], s.nodes[s.ids[watched]])
@@ -90,11 +90,11 @@ func TestLivePage(t *testing.T) {
 // A page that was open when its run ended says so, and goes on saying it when the node has ended.
 func TestLivePageOfARunThatEnds(t *testing.T) {
 	b := headless.Open(t)
-	s := newShownLab(t, load(t, onSite, "stop.versions=60"), 1)
+	s := newHTTPLab(t, loadConfig(t, onSite, "stop.versions=60"), 1)
 	urls := s.startNodes()
 	open(t, b, urls[0])
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-	seen(t, b, "Over: ended by stop.versions after version 60")
+	seen(t, b, "Finished: ended by stop.versions after version 60")
 	seen(t, b, "The run is over and this node has ended.")
 	b.Look(t, "live-over").Check(t, 1280, "light")
 }
@@ -113,7 +113,7 @@ func evaluate[T any](t *testing.T, b *headless.Browser, script string) T {
 // shorter.
 func TestLivePageOfThousands(t *testing.T) {
 	b := headless.Open(t)
-	s := newShownLab(t, load(t, "name: thousands\nproblem: {kind: none, dim: 100}\nclients: {count: 10000}"), 1)
+	s := newHTTPLab(t, loadConfig(t, "name: thousands\nproblem: {kind: none, dim: 100}\nclients: {count: 10000}"), 1)
 	urls := s.startNodes()
 	b.Screen(t, 1400, "light")
 	began := time.Now()

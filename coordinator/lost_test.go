@@ -19,7 +19,7 @@ import (
 // A worker that has lost its folder costs the others no round, although the update memory of all
 // clients begins anew.
 func TestLostFolderCostsNoOther(t *testing.T) {
-	cfg := lossy(t, "clients.concurrency=20", "aggregate={kind: fedbuff, size: 3, memory: mean}", "stop.time=40s")
+	cfg := lossyConfig(t, "clients.concurrency=20", "aggregate={kind: fedbuff, size: 3, memory: mean}", "stop.time=40s")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 // A worker with more clients than a message may name takes part with all of them, and does so again
 // after a restart.
 func TestManyClientsOnAWorker(t *testing.T) {
-	cfg := load(t, `
+	cfg := loadConfig(t, `
 problem: {kind: none, dim: 10}
 clients: {count: 2500, concurrency: 100, speed: {kind: fixed, median: 1s}}
 aggregate: {kind: fedbuff, size: 50}

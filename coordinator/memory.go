@@ -9,49 +9,51 @@ import (
 )
 
 const (
-	servedModels = keptModels + 1      // encoded: what workers download, and the frames that lead to the newest versions
-	partlyLogged = 3                   // copies of an update that the log has in part, while a snapshot is written
-	memorySlack  = 150<<20 + keptBytes // buffers, small updates under way, and garbage
-	programSize  = 100 << 20           // what the garbage collector does not count
+	encodedModelCopies  = maxCachedModels + 1     // encoded models: the download cache plus the delta ring
+	partialUpdateCopies = 3                       // copies of a partially replicated update while a snapshot is written
+	memorySlackBytes    = 150<<20 + minCacheBytes // buffers, small in-flight updates and garbage
+	binaryOverheadBytes = 100 << 20               // memory that the garbage collector does not account for
 )
 
-// Memory is the most that a node of a run with dim parameters needs, in bytes:
-// docs/benchmarks.md#memory.
+// Memory returns the upper bound on a node's memory use, in bytes, for a model with dim parameters.
+// See docs/benchmarks.md#memory.
 func Memory(run config.Config, dim int) int64 {
-	models := ledger.Vectors(run.Ledger(), run.Compress, run.Outer.Optimiser) + servedModels
-	others := 2*mirrors(run, dim) + memorySlack + uncollected(run, dim) // mirrors that change while a snapshot is written are copied
-	if run.Compress.Lossless() {                                        // updates are as large as the model
-		models += min(run.InFlight(), roomUpdates) + partlyLogged
+	models := ledger.Vectors(run.Ledger(), run.Compress, run.Outer.Optimiser) + encodedModelCopies
+	others := 2*mirrorBytes(run, dim) + memorySlackBytes + gcOverheadBytes(run, dim) // snapshots copy mirrors on write
+	if run.Compress.Lossless() {                                                     // updates are as large as the model
+		models += min(run.InFlight(), quotaDenseUpdates) + partialUpdateCopies
 	} else {
-		others += vector(run, dim) / 4 // updates that wait for their version
+		others += vectorBytes(run, dim) / 4 // compressed updates waiting for the next commit
 	}
-	return int64(models)*vector(run, dim) + others
+	return int64(models)*vectorBytes(run, dim) + others
 }
 
-// uncollected is the part of a node's memory that the garbage collector does not limit: the
-// program, and one more vector, which is allocated while a collection runs.
-func uncollected(run config.Config, dim int) int64 { return programSize + vector(run, dim) }
+// gcOverheadBytes returns the bytes that GOMEMLIMIT does not cover: the binary, and one extra
+// vector that is allocated during a collection.
+func gcOverheadBytes(run config.Config, dim int) int64 {
+	return binaryOverheadBytes + vectorBytes(run, dim)
+}
 
-// mirrors is the size of the decoder memory: a vector for each client if the feedback rule mirrors
-// h, else 0.
-func mirrors(run config.Config, dim int) int64 {
+// mirrorBytes returns the size in bytes of the server-side error-feedback state: one vector per
+// client if the feedback rule mirrors the estimate h, and otherwise 0.
+func mirrorBytes(run config.Config, dim int) int64 {
 	if run.Compress.ServerMemory().Memory != "per-client" {
 		return 0
 	}
-	return int64(run.Clients.Count) * vector(run, dim)
+	return int64(run.Clients.Count) * vectorBytes(run, dim)
 }
 
-// vector is the size of a vector of the model's parameters.
-func vector(run config.Config, dim int) int64 {
+// vectorBytes returns the size in bytes of one parameter vector.
+func vectorBytes(run config.Config, dim int) int64 {
 	if run.Problem.Float64() {
 		return 8 * int64(dim)
 	}
 	return 4 * int64(dim)
 }
 
-// holdMemory configures the garbage collector: collections are rare, and the process stays within
-// the memory that the run needs. GOGC and GOMEMLIMIT override it.
-func (c *Config) holdMemory(dim int) {
+// configureGC configures the garbage collector so that collections are rare and the process stays
+// within the bound given by Memory. GOGC and GOMEMLIMIT take precedence.
+func (c *Config) configureGC(dim int) {
 	if !c.OwnProcess {
 		return
 	}
@@ -59,6 +61,6 @@ func (c *Config) holdMemory(dim int) {
 		debug.SetGCPercent(400)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(Memory(c.Run, dim) - uncollected(c.Run, dim))
+		debug.SetMemoryLimit(Memory(c.Run, dim) - gcOverheadBytes(c.Run, dim))
 	}
 }

@@ -42,7 +42,7 @@ var metricName = regexp.MustCompile("(?m)^# TYPE (weir_[a-z_]+) ([a-z]+)$")
 // What a node exports is what docs/metrics.md says, by name and kind, and fits Prometheus's own
 // rules.
 func TestMetricsAreThoseOfTheDocument(t *testing.T) {
-	s := newShownLab(t, load(t, onSite), 1)
+	s := newHTTPLab(t, loadConfig(t, onSite), 1)
 	s.conf = func(c *Config) { c.Dir = filepath.Join(s.dir, c.Node) } // whose disk is measured
 	url := s.startNodes()[0]
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
@@ -110,7 +110,7 @@ func keysFor(t *testing.T, nodes int) func(name string) *keys.Folder {
 // Nodes with keys know each other by their certificates; whoever asks from outside needs the token,
 // and is told so.
 func TestATokenForOthers(t *testing.T) {
-	s := newShownLab(t, load(t, onSite), 3)
+	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	folder := keysFor(t, 3)
 	s.conf = func(c *Config) {
 		c.Keys = folder(c.Node)
@@ -183,7 +183,7 @@ func TestPublicHTTPNeedsKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer public.Close()
-	const fault = "it needs keys, or to be public by name"
+	const fault = "use keys, or explicitly make it public"
 	cfg := Config{Node: "a", Members: []quorum.Member{{ID: "a"}}, HTTP: public}
 	if err := cfg.validate(); err == nil || !strings.Contains(err.Error(), fault) {
 		t.Errorf("a node that everybody can read: %v", err)

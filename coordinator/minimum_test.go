@@ -12,7 +12,7 @@ import (
 // A run begins with clients.minimum clients, whichever these are. Those that come later take part
 // from then on.
 func TestRunBeginsWithAMinimum(t *testing.T) {
-	cfg := load(t, small, "clients.minimum=4", "clients.concurrency=0", "clients.speed={kind: fixed, median: 2s}",
+	cfg := loadConfig(t, small, "clients.minimum=4", "clients.concurrency=0", "clients.speed={kind: fixed, median: 2s}",
 		"stop={versions: 0, time: 60s}", "evaluate.every=1000")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)

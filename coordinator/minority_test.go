@@ -16,20 +16,20 @@ import (
 func TestMinorityNeverCommits(t *testing.T) {
 	for name, bySnapshot := range map[string]bool{"by entries": false, "by a snapshot": true} {
 		t.Run(name, func(t *testing.T) {
-			cfg := lossy(t)
+			cfg := lossyConfig(t)
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
 				l.tune = func(c *Config) {
-					c.snapshotAfter, c.trailing = 1<<30, 1<<20
+					c.snapshotAfterBytes, c.trailingEntries = 1<<30, 1<<20
 					if bySnapshot {
-						c.snapshotAfter, c.trailing, c.segment = 2_000, 2, 4<<10
+						c.snapshotAfterBytes, c.trailingEntries, c.segmentBytes = 2_000, 2, 4<<10
 					}
 				}
-				b := keepBooks(l)
+				b := newUpdateAudit(l)
 				l.begin(hosted)
 				time.Sleep(10 * time.Second)
 				for _, id := range l.ids { // one of them leads
-					l.part(id, "worker-a")
+					l.partition(id, "worker-a")
 					time.Sleep(time.Second) // what was on its way is there by now, or never will be
 					alone := l.recorded(id)
 					time.Sleep(5 * time.Second)

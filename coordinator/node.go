@@ -27,164 +27,165 @@ import (
 	"weir/vec"
 )
 
-// Minimum and maximum time for which a node keeps running after the end of its run.
+// Minimum and maximum time for which a node keeps running after its run has finished.
 const (
-	lingers       = 2 * time.Second
-	lingersAtMost = 20 * time.Second
+	minLingerTime = 2 * time.Second
+	maxLingerTime = 20 * time.Second
 )
 
-// Run runs one node until the run is over, ctx is done, or the node cannot continue. A leader hands
-// over before it ends.
+// Run runs one node until the run finishes, ctx is done, or the node fails. A leader transfers
+// leadership before it shuts down.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.validate(); err != nil {
 		return err
 	}
 	if cfg.Run.Problem.Float64() {
-		return launch[float64](ctx, cfg)
+		return openProblemAndRun[float64](ctx, cfg)
 	}
-	return launch[float32](ctx, cfg)
+	return openProblemAndRun[float32](ctx, cfg)
 }
 
-// launch runs a node, with the problem if the node is to evaluate it.
-func launch[T vec.Float](ctx context.Context, cfg Config) (err error) {
+// openProblemAndRun runs a node, first opening the problem if evaluation happens on the nodes.
+func openProblemAndRun[T vec.Float](ctx context.Context, cfg Config) (err error) {
 	if cfg.Run.Evaluate.By != "node" {
-		return run[T](ctx, cfg, nil)
+		return runNode[T](ctx, cfg, nil)
 	}
 	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, problem.Close(p)) }()
-	return run(ctx, cfg, p)
+	return runNode(ctx, cfg, p)
 }
 
-// node is one node of the coordinator.
+// node is one member of the coordinator's raft cluster. It implements raft.FSM and web.Node.
 type node[T vec.Float] struct {
-	cfg      Config
-	config   string // the digest of the run's configuration
-	log      *zap.Logger
-	subjects transport.Subjects
-	problem  problem.Problem[T] // nil unless the node evaluates (evaluate.by)
-	folder   *dirlock.Folder    // nil in memory
-	quorum   *quorum.Server
-	rec      *record.Run      // nil in memory
-	recorder *replay.Recorder // nil unless frames are recorded
-	counts   *counters
-	budgets  budgets
+	cfg          Config
+	configDigest string // digest of the run's configuration
+	log          *zap.Logger
+	subjects     transport.Subjects
+	problem      problem.Problem[T] // nil unless the node evaluates (evaluate.by)
+	dirLock      *dirlock.Folder    // nil if the node runs in memory
+	quorum       *quorum.Server
+	runRecord    *record.Run      // the run record; nil if the node runs in memory
+	logRecorder  *replay.Recorder // nil unless frames are recorded
+	counters     *counters
+	rateLimiter  rateLimiter
 
-	neighbours *web.Neighbours
-	alarms     *alarms.Board
-	lead       atomic.Pointer[lead[T]] // nil unless this node leads; set with the lock held
-	shown      atomic.Pointer[shown]
-	restart    atomic.Pointer[RestartError] // set once the node knows that it must start again
-	doing      atomic.Value                 // a string: the step of its start
+	neighbours  *web.Neighbours
+	alarms      *alarms.Board
+	leader      atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
+	statusView  atomic.Pointer[statusView]
+	restartErr  atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
+	startupStep atomic.Value                 // a string that describes the current startup step
 
-	mu        sync.Mutex // guards what follows
-	state     *replica.State[T]
-	digests   []string // of the run's problem, as this release and the first one take them
-	proven    proven
-	frames    ring // of the newest versions
-	history   *record.History
-	at        time.Time // when the run had the time of the newest command, on this node's clock
-	evaluator evaluator[T]
-	keeper    keeper[T]
-	alone     bool // no other run of this name uses the same NATS
-	broken    error
-	logged    int64 // bytes of the log since the last snapshot
-	commits   int64 // versions committed since the last snapshot
-	checks    digests
-	kept      kept
-	started   chan struct{} // closed when raft runs
-	done      chan struct{} // closed when the run is over
-	once      sync.Once     // closes done
-	begun     chan struct{} // closed when the log has given the run's id
-	fail      context.CancelCauseFunc
-	snapshots chan struct{} // requests a snapshot
-	digesting chan digestJob[T]
+	mu                    sync.Mutex // guards the fields below
+	state                 *replica.State[T]
+	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
+	versionProof          versionProof
+	deltas                deltaRing // deltas that lead to the newest versions
+	history               *record.History
+	stateUpdatedAt        time.Time // local time that corresponds to the timestamp of the newest command
+	evalQueue             evaluationQueue[T]
+	checkpointer          modelCheckpointer[T]
+	nameIsUnique          bool  // no other run with this name uses the same NATS server
+	fatalErr              error // why the node can no longer apply the log; nil if it can
+	bytesSinceSnapshot    int64 // bytes applied since the last snapshot
+	versionsSinceSnapshot int64 // versions committed since the last snapshot
+	digestChecker         digestChecker
+	downloads             downloadCache
+	raftStarted           chan struct{}           // closed once raft has started
+	runFinished           chan struct{}           // closed once the run has finished
+	finishOnce            sync.Once               // closes done
+	genesisApplied        chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
+	fail                  context.CancelCauseFunc // shuts the node down with an error
+	snapshotRequests      chan struct{}           // wakes the snapshot goroutine
+	digestJobs            chan digestJob[T]
 }
 
-func run[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
+func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
 	n := &node[T]{
-		cfg: cfg, config: cfg.Run.Digest(), log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p,
-		counts: cmp.Or(cfg.counts, newCounters()), budgets: budgets{of: map[string]*budget{}}, history: record.NewHistory(),
-		started: make(chan struct{}), done: make(chan struct{}), begun: make(chan struct{}), alone: !cfg.Shared,
-		snapshots: make(chan struct{}, 1), digesting: make(chan digestJob[T], 4), evaluator: newEvaluator[T](),
+		cfg: cfg, configDigest: cfg.Run.Digest(), log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p,
+		counters: cmp.Or(cfg.counters, newCounters()), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}},
+		history:     record.NewHistory(),
+		raftStarted: make(chan struct{}), runFinished: make(chan struct{}), genesisApplied: make(chan struct{}), nameIsUnique: !cfg.Shared,
+		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
 	n.neighbours = web.NewNeighbours(cfg.Node, cfg.Keys.Client())
 	defer n.neighbours.Close()
 	ctx, n.fail = context.WithCancelCause(ctx)
 	defer n.fail(nil)
-	ended := make(chan error, 1)
+	exitErr := make(chan error, 1)
 	go func() {
-		closeSite := n.openSite(ctx)
-		err := n.step("reads its log", n.open)
+		stopHTTP := n.startHTTP(ctx)
+		err := n.runStartupStep("is reading its log", n.openStorage)
 		if err == nil {
 			err = n.serve(ctx)
 		}
-		closeSite()
-		if closing := n.close(); err == nil { // otherwise both have the same cause
-			err = closing
+		stopHTTP()
+		if closeErr := n.close(); err == nil { // an earlier error would have the same cause
+			err = closeErr
 		}
-		ended <- n.prepareRestart(err)
+		exitErr <- n.prepareRestart(err)
 	}()
 	select {
-	case err := <-ended:
+	case err := <-exitErr:
 		return err
 	case <-ctx.Done():
 	}
-	return n.ending(ctx, ended)
+	return n.awaitShutdown(ctx, exitErr)
 }
 
-// askDisk is the interval in which an ending node looks whether its disk answers.
-const askDisk = 2 * time.Second
+// diskCheckInterval is how often a node that is shutting down checks whether its disk has hung.
+const diskCheckInterval = 2 * time.Second
 
-// ending waits for a node that was told to end, but not for a hanging disk, since writes cannot be
-// cancelled.
-func (n *node[T]) ending(ctx context.Context, ended <-chan error) error {
+// awaitShutdown waits for the node to shut down. It gives up if the disk hangs, because writes
+// cannot be cancelled.
+func (n *node[T]) awaitShutdown(ctx context.Context, exitErr <-chan error) error {
 	for {
 		select {
-		case err := <-ended:
+		case err := <-exitErr:
 			return err
-		case <-time.After(askDisk):
+		case <-time.After(diskCheckInterval):
 		}
 		select {
-		case <-n.started: // the storage is there
+		case <-n.raftStarted: // the raft storage is open
 			if err := n.quorum.Hangs(); err != nil {
-				return errors.Join(failure(ctx),
-					fmt.Errorf("node %s ends without its disk: %w; what it acknowledged is on the disk", n.cfg.Node, err))
+				return errors.Join(shutdownError(ctx),
+					fmt.Errorf("node %s is exiting without waiting for its disk: %w; all acknowledged entries are already stored", n.cfg.Node, err))
 			}
 		default:
 		}
 	}
 }
 
-// open prepares the record, the state and the log.
-func (n *node[T]) open() (err error) {
+// openStorage locks the node's folder and opens the run record, the state and the raft log.
+func (n *node[T]) openStorage() (err error) {
 	if n.cfg.Dir != "" {
-		if n.folder, err = dirlock.Take(n.cfg.Dir); err != nil {
+		if n.dirLock, err = dirlock.Take(n.cfg.Dir); err != nil {
 			return fmt.Errorf("node %s: %w", n.cfg.Node, err)
 		}
-		if n.rec, err = n.openRecord(); err != nil {
+		if n.runRecord, err = n.openRecord(); err != nil {
 			return err
 		}
-		ledger := filepath.Join(n.cfg.Dir, "ledger")
-		if _, none := os.Stat(ledger); n.cfg.RecordFrames || none == nil { // a recorded log that exists is continued, so that it has no gap
-			if n.recorder, err = replay.Record(ledger); err != nil {
+		ledgerDir := filepath.Join(n.cfg.Dir, "ledger")
+		if _, statErr := os.Stat(ledgerDir); n.cfg.RecordFrames || statErr == nil { // continue an existing recording, to avoid a gap
+			if n.logRecorder, err = replay.Record(ledgerDir); err != nil {
 				return err
 			}
 		}
 	}
-	s, err := n.newState(n.rows())
+	s, err := n.newState(n.newJournalSink())
 	if err != nil {
 		return err
 	}
-	n.become(s)
+	n.setState(s)
 	n.quorum, err = quorum.Open(n.quorumConfig())
 	return err
 }
 
-// newState returns the state before the first entry.
+// newState returns the initial state, before any entry is applied.
 func (n *node[T]) newState(rows replica.Rows) (*replica.State[T], error) {
 	s, err := replica.New[T](n.cfg.Run, rows)
 	if err == nil && n.cfg.Resume {
@@ -198,34 +199,35 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	return quorum.Config{
 		Node: c.Node, Members: c.Members, Dir: c.Dir, Run: c.Run.Name, Network: c.Raft, Keys: c.Keys, Timeouts: c.Timeouts, Log: n.log,
 		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.fail,
-		Trailing: c.trailing, Segment: c.segment, Disk: c.disk, Clock: c.clock,
+		Trailing: c.trailingEntries, Segment: c.segmentBytes, Disk: c.diskWriteHook, Clock: c.wallClock,
 	}
 }
 
-// become sets the state that the next entry is applied to.
-func (n *node[T]) become(s *replica.State[T]) {
-	n.state, n.at = s, time.Now()
-	n.opened()
-	n.show()
+// setState replaces the replicated state, at startup or after restoring a snapshot.
+func (n *node[T]) setState(s *replica.State[T]) {
+	n.state, n.stateUpdatedAt = s, time.Now()
+	n.sizeForModel()
+	n.publishStatus()
 }
 
-// opened fits the node to the size of the model, which the log has just given.
-func (n *node[T]) opened() {
+// sizeForModel sizes the node's buffers and memory limit for the model, once the problem is known.
+func (n *node[T]) sizeForModel() {
 	if n.state.Problem == nil {
 		return
 	}
-	n.digests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
-	n.frames.begin(n.state.Model.Dense(), n.state.Ledger.Version()+1)
-	n.cfg.holdMemory(n.state.Problem.Dim)
-	if l := n.lead.Load(); l != nil {
-		l.room.fit(n.state.Model.Dense())
+	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
+	n.deltas.reset(n.state.Model.Dense(), n.state.Ledger.Version()+1)
+	n.cfg.configureGC(n.state.Problem.Dim)
+	if l := n.leader.Load(); l != nil {
+		l.bufferQuota.resize(n.state.Model.Dense())
 	}
 }
 
-// rows is the destination of the journal.
-func (n *node[T]) rows() replica.Rows { return rows{n.rec, n.history} }
+// newJournalSink returns the sink to which the journal writes its rows.
+func (n *node[T]) newJournalSink() replica.Rows { return journalSink{n.runRecord, n.history} }
 
-// openRecord opens the record without rows: raft restores them from the snapshot and the log.
+// openRecord opens the run record and truncates its rows, which raft restores from the snapshot and
+// the log.
 func (n *node[T]) openRecord() (*record.Run, error) {
 	dir := filepath.Join(n.cfg.Dir, "run")
 	if _, err := os.Stat(filepath.Join(dir, "config.yaml")); errors.Is(err, os.ErrNotExist) {
@@ -238,42 +240,42 @@ func (n *node[T]) openRecord() (*record.Run, error) {
 	return rec, err
 }
 
-// serve runs all parts of the node and waits for them.
+// serve starts raft and the node's background goroutines, and blocks until the node must shut down.
 func (n *node[T]) serve(ctx context.Context) error {
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	inner, stop := context.WithCancel(ctx)
 	defer stop()
-	n.doing.Store("waits for the other nodes, to ask them how the run stands")
-	if err := n.quorum.Prepare(ctx); ctx.Err() != nil { // told to end while it waited for the others
-		return failure(ctx)
+	n.startupStep.Store("is waiting for the other nodes to report the state of the run")
+	if err := n.quorum.Prepare(ctx); ctx.Err() != nil { // cancelled while waiting for the other nodes
+		return shutdownError(ctx)
 	} else if err != nil {
 		return err
 	}
-	if n.recorder != nil {
-		n.recorder.Format = n.quorum.Format()
+	if n.logRecorder != nil {
+		n.logRecorder.Format = n.quorum.Format()
 	}
-	start := func() error { return n.unharmed(func() error { return n.quorum.Start(n) }) }
-	if err := n.step("reads its snapshot", start); err != nil {
+	start := func() error { return n.recoverPanic(func() error { return n.quorum.Start(n) }) }
+	if err := n.runStartupStep("is reading its snapshot", start); err != nil {
 		return err
 	}
-	close(n.started)
+	close(n.raftStarted)
 	select {
-	case <-n.done:
+	case <-n.runFinished:
 		n.log.Warn("the run of this folder is over; to begin another, give it a name or --dir of its own",
 			zap.String("record", filepath.Join(n.cfg.Dir, "run")))
 	default:
 	}
 	if n.cfg.Shared {
-		all.Go(func() { n.watchNamesakes(inner) })
+		wg.Go(func() { n.watchNameCollisions(inner) })
 	}
-	all.Go(func() { n.serveVersions(inner) })
-	all.Go(func() { n.snapshotter(inner) })
-	all.Go(func() { n.digester(inner) })
-	all.Go(func() { n.leads(inner) })
-	all.Go(func() { n.watchClock(inner) })
-	all.Go(func() { n.watchNodes(inner) })
-	all.Go(func() {
+	wg.Go(func() { n.serveDownloads(inner) })
+	wg.Go(func() { n.runSnapshotLoop(inner) })
+	wg.Go(func() { n.runDigestLoop(inner) })
+	wg.Go(func() { n.watchLeadership(inner) })
+	wg.Go(func() { n.watchClockJumps(inner) })
+	wg.Go(func() { n.watchNodes(inner) })
+	wg.Go(func() {
 		if err := n.quorum.KeepPlace(inner); err != nil {
 			n.fail(err)
 		}
@@ -281,30 +283,30 @@ func (n *node[T]) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		n.quorum.HandOver()
-		return failure(ctx)
-	case <-n.done:
+		return shutdownError(ctx)
+	case <-n.runFinished:
 	}
-	stopped, level := n.shown.Load().run.Stopped, zap.InfoLevel
+	stopped, level := n.statusView.Load().run.Stopped, zap.InfoLevel
 	if replica.Failed(stopped) != "" {
 		level = zap.ErrorLevel
 	}
-	n.log.Log(level, "run is over", zap.String("stopped", stopped))
-	if err := n.quorum.Snapshot(); err != nil { // with it a node that is started again knows of the end without the others
-		n.log.Warn("no snapshot was taken of the end", zap.Error(err))
+	n.log.Log(level, "run finished", zap.String("stopped", stopped))
+	if err := n.quorum.Snapshot(); err != nil { // lets a restarted node see, without a quorum, that the run has finished
+		n.log.Warn("cannot take the final snapshot", zap.Error(err))
 	}
 	n.linger(ctx)
-	return failure(ctx)
+	return shutdownError(ctx)
 }
 
-// linger keeps the node running until the others know of the end and have their records, or with
-// Config.Stay until it is told to end. A node that was away learns of the end only from a majority.
+// linger keeps the node running until the other nodes have finished and written their records,
+// because a lagging node needs a majority to catch up. With Config.Stay it waits until ctx is done.
 func (n *node[T]) linger(ctx context.Context) {
 	if n.cfg.Stay {
 		<-ctx.Done()
 		return
 	}
-	over := map[string]bool{n.cfg.Node: true}
-	began := time.Now()
+	finished := map[string]bool{n.cfg.Node: true}
+	startTime := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -313,19 +315,20 @@ func (n *node[T]) linger(ctx context.Context) {
 		}
 		members := n.quorum.Members()
 		if n.cfg.HTTP != nil {
-			for id, r := range n.neighbours.Ask(ctx, n.cfg.shows(members)) {
-				over[id] = over[id] || r.Node.Finished
+			for id, r := range n.neighbours.Ask(ctx, n.cfg.webMembers(members)) {
+				finished[id] = finished[id] || r.Node.Finished
 			}
 		}
-		stayed := time.Since(began)
-		if stayed >= lingers && (n.cfg.HTTP == nil || len(over) == len(members) && all(over)) || stayed >= lingersAtMost {
+		elapsed := time.Since(startTime)
+		if elapsed >= minLingerTime && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
+			elapsed >= maxLingerTime {
 			return
 		}
 	}
 }
 
-func all(of map[string]bool) bool {
-	for _, yes := range of {
+func allTrue(flags map[string]bool) bool {
+	for _, yes := range flags {
 		if !yes {
 			return false
 		}
@@ -333,8 +336,8 @@ func all(of map[string]bool) bool {
 	return true
 }
 
-// failure is the error for which the node ends; nil if it was told to end.
-func failure(ctx context.Context) error {
+// shutdownError returns the error that cancelled ctx, or nil after a requested shutdown.
+func shutdownError(ctx context.Context) error {
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return cause
 	}
@@ -346,35 +349,35 @@ func (n *node[T]) close() error {
 	if n.quorum != nil {
 		err = n.quorum.Close()
 	}
-	if n.recorder != nil {
-		err = errors.Join(err, n.recorder.Close())
+	if n.logRecorder != nil {
+		err = errors.Join(err, n.logRecorder.Close())
 	}
-	if n.rec != nil {
-		err = errors.Join(err, n.rec.Close())
+	if n.runRecord != nil {
+		err = errors.Join(err, n.runRecord.Close())
 	}
 	if n.cfg.HTTP != nil {
 		n.cfg.HTTP.Close()
 	}
-	if n.folder != nil {
-		err = errors.Join(err, n.folder.Close())
+	if n.dirLock != nil {
+		err = errors.Join(err, n.dirLock.Close())
 	}
 	return err
 }
 
-// publish sends a message that may be lost; the receiver will ask for it.
+// publish sends a message on a best-effort basis; the receiver asks again if it is lost.
 func (n *node[T]) publish(subject string, data []byte) {
 	if err := n.cfg.Conn.Publish(subject, data); err != nil {
-		n.log.Debug("not published", zap.String("subject", subject), zap.Error(err))
+		n.log.Debug("cannot publish message", zap.String("subject", subject), zap.Error(err))
 	}
 }
 
-// now is the run's time, which stands still until the run starts. The caller holds the lock.
-func (n *node[T]) now() int64 {
+// runTime returns the current run time in nanoseconds. It does not advance before the run starts.
+func (n *node[T]) runTime() int64 {
 	if !n.state.Ledger.Started() {
 		return n.state.Time
 	}
-	return n.state.Time + int64(time.Since(n.at))
+	return n.state.Time + int64(time.Since(n.stateUpdatedAt))
 }
 
-// logFormats are the formats of a run's log that this build reads.
+// logFormats is the range of log formats that this build can read.
 var logFormats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}

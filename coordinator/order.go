@@ -8,34 +8,36 @@ import (
 	"weir/replica"
 )
 
-// In a run with clients.durations the configured durations determine the run's time, as in the
-// simulator. An update arrives when its round has lasted its configured duration, no matter when
-// its messages arrive. The leader proposes arrivals and ticks in that order and with those times.
-// It waits for the next update in this order even if others are complete, and lets no time pass
-// before every working client holds its base. So a cluster decides what the simulator decides.
+// With clients.durations, the configured durations determine the run time, as in the simulator. An
+// update counts as arriving when its round has lasted the configured duration, regardless of when
+// its messages arrive. The leader proposes arrivals and ticks in that order and with those
+// timestamps. It waits for the next update in this order even if later updates are complete, and
+// does not advance time until every working client has its base model. A cluster therefore makes
+// the same decisions as the simulator.
 
-// ordered reports whether the run has fixed durations.
-func (n *node[T]) ordered() bool { return len(n.cfg.Run.Clients.Durations) > 0 }
+// hasFixedDurations reports whether clients.durations fixes the duration of each round.
+func (n *node[T]) hasFixedDurations() bool { return len(n.cfg.Run.Clients.Durations) > 0 }
 
-// proposeInOrder proposes the next events as far as they are known.
-func (l *lead[T]) proposeInOrder(ctx context.Context) error {
+// proposeInOrder proposes arrivals and ticks in virtual-time order until the next event is not yet
+// available.
+func (l *leader[T]) proposeInOrder(ctx context.Context) error {
 	for ctx.Err() == nil {
-		l.inform()
-		u, tick, now := l.next()
+		l.notifyWorkers()
+		u, tick, now := l.takeNextEvent()
 		switch {
 		case u != nil:
-			all := u.entries(now)
+			all := u.logEntries(now)
 			last := len(all) - 1
 			for _, e := range all[:last] {
-				if err := l.proposals.add(ctx, e); err != nil {
+				if err := l.proposer.add(ctx, e); err != nil {
 					return err
 				}
 			}
-			if err := l.proposals.commit(all[last]); err != nil {
+			if err := l.proposer.proposeAndWait(all[last]); err != nil {
 				return err
 			}
 		case tick:
-			if err := l.proposals.commit(replica.Command{Kind: ledger.Tick, Time: now}); err != nil {
+			if err := l.proposer.proposeAndWait(replica.Command{Kind: ledger.Tick, Time: now}); err != nil {
 				return err
 			}
 		default:
@@ -45,10 +47,11 @@ func (l *lead[T]) proposeInOrder(ctx context.Context) error {
 	return nil
 }
 
-// next is the next event and its time: an arrival, a tick, or neither while something is missing.
-// A worker that leaves or returns moves the log's time ahead by the leader's clock. Events that were
-// due earlier then get that time, since a log whose time falls does not replay.
-func (l *lead[T]) next() (u *update, tick bool, now int64) {
+// takeNextEvent returns the next event and its timestamp: an update, a tick, or neither if the
+// leader must wait. When a worker leaves or returns, the log's time advances by the leader's clock.
+// Events that were due earlier then get that later timestamp, because a log with decreasing
+// timestamps cannot be replayed.
+func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 	s := l.look()
 	defer l.n.mu.Unlock()
 	if !s.Ledger.Started() || s.Ledger.Stopped() != "" || s.Journal.Awaits() || s.Waits() {
@@ -60,7 +63,7 @@ func (l *lead[T]) next() (u *update, tick bool, now int64) {
 		if !k.Awaited {
 			continue
 		}
-		if l.held[i] < k.Seq {
+		if l.downloadedRound[i] < k.Seq {
 			return nil, false, 0
 		}
 		if arrives := s.Clients[i].Assigned + s.Fleet.Compute(i, k.Seq); arrives < at {
@@ -75,10 +78,10 @@ func (l *lead[T]) next() (u *update, tick bool, now int64) {
 		return nil, true, max(due, s.Time)
 	}
 	awaited := clientRound{first, s.Ledger.Standing(first).Seq}
-	if u = l.ahead[awaited]; u == nil {
+	if u = l.earlyUpdates[awaited]; u == nil {
 		return nil, false, 0
 	}
-	delete(l.ahead, awaited)
-	l.room.free(u)
+	delete(l.earlyUpdates, awaited)
+	l.bufferQuota.release(u)
 	return u, false, max(at, s.Time)
 }

@@ -13,7 +13,7 @@ import (
 // was, whether all were away or most, for a second, for less than their lease, or for minutes in
 // which hundreds of windows pass.
 func TestOutagesLengthenNoStep(t *testing.T) {
-	cfg := lossy(t, "aggregate={kind: fedfix, window: 1s, weights: unbiased}", "clients.link.latency=1ms", "stop.time=12m")
+	cfg := lossyConfig(t, "aggregate={kind: fedfix, window: 1s, weights: unbiased}", "clients.link.latency=1ms", "stop.time=12m")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)
 		l.begin(hosted)

@@ -5,68 +5,70 @@ import (
 	"weir/protocol"
 )
 
-// A client whose updates are often past aggregate.max_norm harms the run with those that are just
-// below it. The leader names such a client, and then goes on without it.
+// A client whose updates often exceed aggregate.max_norm also harms the run with the updates that
+// stay just below the bound. The leader first raises an alarm for such a client, and then excludes
+// it.
 
-// oversized is what a leader remembers of clients whose updates were refused as too large.
-type oversized map[uint32]*excess
+// oversizeTracker tracks the clients whose updates were refused for exceeding the norm bound.
+type oversizeTracker map[uint32]*oversizeRecord
 
-type excess struct {
-	count   int
-	score   int
-	process string // of its worker when it was left out; another one may bring it back
+type oversizeRecord struct {
+	refusedUpdates  int
+	penaltyScore    int
+	excludedProcess string // the worker process at the time of exclusion; a new process readmits the client
 }
 
-// An update that is too large scores tooLarge, and any other takes 1 back. So a client is left out
-// after twenty in a row: one wrong update alone may make the next dozen too large, since it returns
-// with them. It takes longer if only more than a quarter are too large.
+// An oversized update adds oversizePenalty to the client's score, and any other update subtracts 1.
+// A client is thus excluded after twenty oversized updates in a row, or later if merely more than a
+// quarter are oversized. The threshold is high because error feedback carries a refused update
+// over, so one bad update can inflate the next dozen.
 const (
-	tooLarge    = 3
-	namedAfter  = 3 * tooLarge
-	leftOutFrom = 20 * tooLarge
+	oversizePenalty        = 3
+	oversizeAlarmScore     = 3 * oversizePenalty
+	oversizeExclusionScore = 20 * oversizePenalty
 )
 
-// decided takes a decision on a client's update. It returns what speaks against a client whose
-// update was too large, and whether another one is forgiven.
-func (o oversized) decided(client uint32, why ledger.Reason) (x *excess, forgiven bool) {
+// recordDecision scores the ledger's decision on a client's update. It returns the client's record
+// if the update was oversized, and reports whether the client's score has just returned to zero.
+func (o oversizeTracker) recordDecision(client uint32, why ledger.Reason) (x *oversizeRecord, forgiven bool) {
 	x = o[client]
 	if why == ledger.TooLarge {
 		if x == nil {
-			x = &excess{}
+			x = &oversizeRecord{}
 			o[client] = x
 		}
-		x.count++
-		x.score += tooLarge
+		x.refusedUpdates++
+		x.penaltyScore += oversizePenalty
 		return x, false
 	}
-	if x == nil || x.process != "" {
+	if x == nil || x.excludedProcess != "" {
 		return nil, false
 	}
-	if x.score--; x.score <= 0 {
+	if x.penaltyScore--; x.penaltyScore <= 0 {
 		delete(o, client)
 		return nil, true
 	}
 	return nil, false
 }
 
-// leftOut is the number of clients that were left out.
-func (o oversized) leftOut() (n int) {
+// excludedCount returns the number of excluded clients.
+func (o oversizeTracker) excludedCount() (n int) {
 	for _, x := range o {
-		if x.process != "" {
+		if x.excludedProcess != "" {
 			n++
 		}
 	}
 	return n
 }
 
-// admits reports whether a client that says hello may join: not from the process that it was left
-// out with.
-func (o oversized) admits(m protocol.Member, process string) (admitted, forgiven bool) {
+// tryReadmit reports whether a client may rejoin the run. An excluded client may rejoin only from a
+// new worker process, which also clears its record.
+func (o oversizeTracker) tryReadmit(m protocol.Member, process string) (admitted, forgiven bool) {
 	x := o[m.Client]
-	if x == nil || x.process == "" {
+	if x == nil || x.excludedProcess == "" {
 		return true, false
 	}
-	if x.process == process {
+	if x.excludedProcess == process {
 		return false, false
 	}
 	delete(o, m.Client)

@@ -11,11 +11,11 @@ import (
 // A client whose updates are too large again and again is named and then left out, until its worker
 // is started again. One that has sent a few of them is forgiven.
 func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
-	l := leading(t, load(t, fuzzedRun))
-	l.home.set(0, &holder{name: "worker-1", process: "first"})
+	l := newTestLeader(t, loadConfig(t, fuzzedRun))
+	l.clientHosts.set(0, &workerSession{name: "worker-1", process: "first"})
 	decide := func(times int, why ledger.Reason) (alarm string) {
 		for range times {
-			l.sized(0, why)
+			l.checkOversized(0, why)
 		}
 		for _, a := range l.n.alarms.List() {
 			alarm += a.Text
@@ -28,16 +28,16 @@ func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	if text := decide(1, ledger.TooLarge); !strings.Contains(text, "client 0 on worker-1: 3 updates were refused as too large") {
 		t.Errorf("three large updates: %q", text)
 	}
-	if text := decide(9, ledger.None); text != "" || len(l.aside) > 0 {
+	if text := decide(9, ledger.None); text != "" || len(l.departedClients) > 0 {
 		t.Errorf("its updates count again: %s", text)
 	}
-	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the run goes on without it") || len(l.aside) != 1 {
-		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.aside))
+	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the client is excluded") || len(l.departedClients) != 1 {
+		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.departedClients))
 	}
-	if admitted, _ := l.oversized.admits(protocol.Member{}, "first"); admitted {
+	if admitted, _ := l.oversized.tryReadmit(protocol.Member{}, "first"); admitted {
 		t.Error("it comes back with the same process")
 	}
-	if admitted, forgiven := l.oversized.admits(protocol.Member{}, "second"); !admitted || !forgiven {
+	if admitted, forgiven := l.oversized.tryReadmit(protocol.Member{}, "second"); !admitted || !forgiven {
 		t.Error("it does not come back with another process")
 	}
 }

@@ -13,126 +13,128 @@ import (
 	"weir/replica"
 )
 
-// proposals puts entries into the log in batches. Entries that are proposed while the log is busy
-// go into the next batch, which is one entry of raft's. So slow disks lead to larger batches, each
-// of which waits for them once. Only the leader's loop may use proposals, except for landed.
+// batchProposer batches entries into raft entries (group commit). Entries proposed while the log is
+// busy join the next batch, so a slow disk leads to larger batches, each of which is synced once.
+// Only the leader loop may call its methods, except for markDone and consumeOwnBatch.
 //
-// A large frame is not copied between the worker's message and the log, nor between the log and the
-// sum: it is the data of an entry of raft's whose extensions are the batch before it.
-type proposals struct {
-	propose func(raft.Log) raft.ApplyFuture // raft keeps the bytes
-	batch   []byte
-	frame   []byte // the end of the batch; nil for none
-	usual   int    // decaying maximum of the batch sizes in bytes: the capacity of the next batch
-	flying  atomic.Int32
-	futures chan raft.ApplyFuture // of batches in flight, in order
+// Large frames are zero-copy from the worker's message to the log, and from the log to the sum: the
+// frame becomes raft.Log.Data, and the batch that precedes it becomes raft.Log.Extensions.
+type batchProposer struct {
+	propose         func(raft.Log) raft.ApplyFuture // takes ownership of the bytes
+	batch           []byte
+	largeFrame      []byte // large frame that ends the batch; nil if there is none
+	batchCapacity   int    // decaying maximum of recent batch sizes, used as the capacity of the next batch
+	batchesInFlight atomic.Int32
+	futures         chan raft.ApplyFuture // one for each batch in flight, in order
 
-	mu  sync.Mutex
-	own map[*byte]bool // the first bytes of the data of batches that are not applied yet
+	mu         sync.Mutex
+	ownBatches map[*byte]bool // start addresses of proposed batches that are not yet applied
 }
 
 const (
-	fullBatch   = 512 << 10 // bytes from which a batch is sent at once
-	largeFrame  = 64 << 10  // bytes from which a frame is not copied, and sent at once
-	busy        = 3         // batches in flight: the leader writes one, the others write one, all apply one
-	mostFlying  = 64        // batches in flight; further ones wait
-	batchedHead = 4         // bytes before an entry of a batch: its length, little-endian
+	fullBatchBytes     = 512 << 10 // a batch of this size is sent immediately
+	largeFrameBytes    = 64 << 10  // a frame of this size is sent immediately, without copying
+	pipelineDepth      = 3         // batches in flight: the leader writes one, the followers write one, and all apply one
+	maxBatchesInFlight = 64        // further batches block
+	entryHeaderBytes   = 4         // each entry in a batch is preceded by its length, little-endian
 )
 
-func newProposals(propose func(raft.Log) raft.ApplyFuture) *proposals {
-	return &proposals{propose: propose, futures: make(chan raft.ApplyFuture, mostFlying), own: map[*byte]bool{}}
+func newBatchProposer(propose func(raft.Log) raft.ApplyFuture) *batchProposer {
+	return &batchProposer{propose: propose, futures: make(chan raft.ApplyFuture, maxBatchesInFlight), ownBatches: map[*byte]bool{}}
 }
 
-// add adds entries to the next batch, and sends each batch that is full.
-func (p *proposals) add(ctx context.Context, entries ...replica.Entry) error {
+// add appends entries to the pending batch, and sends the batch whenever it is full.
+func (p *batchProposer) add(ctx context.Context, entries ...replica.Entry) error {
 	for _, e := range entries {
-		if p.put(e); p.frame == nil && len(p.batch) < fullBatch {
+		if p.appendEntry(e); p.largeFrame == nil && len(p.batch) < fullBatchBytes {
 			continue
 		}
-		if err := p.send(ctx); err != nil {
+		if err := p.sendBatch(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// idle reports whether all that was proposed has been applied here.
-func (p *proposals) idle() bool { return len(p.batch) == 0 && p.flying.Load() == 0 }
+// isIdle reports whether every proposed entry has been applied on this node.
+func (p *batchProposer) isIdle() bool { return len(p.batch) == 0 && p.batchesInFlight.Load() == 0 }
 
-// put adds an entry to the batch.
-func (p *proposals) put(e replica.Entry) {
+// appendEntry encodes an entry into the pending batch.
+func (p *batchProposer) appendEntry(e replica.Entry) {
 	at := len(p.batch)
-	batch, frame := replica.Split(append(p.batch, make([]byte, batchedHead)...), e)
-	binary.LittleEndian.PutUint32(batch[at:], uint32(len(batch)+len(frame)-at-batchedHead))
-	if len(frame) < largeFrame {
+	batch, frame := replica.Split(append(p.batch, make([]byte, entryHeaderBytes)...), e)
+	binary.LittleEndian.PutUint32(batch[at:], uint32(len(batch)+len(frame)-at-entryHeaderBytes))
+	if len(frame) < largeFrameBytes {
 		batch, frame = append(batch, frame...), nil
 	}
-	p.batch, p.frame = batch, frame
+	p.batch, p.largeFrame = batch, frame
 }
 
-// flush sends the batch, unless the log is busy. Then the loop sends it when an earlier batch has
-// landed.
-func (p *proposals) flush(ctx context.Context) error {
-	if len(p.batch) == 0 || p.flying.Load() >= busy {
+// flush sends the pending batch unless the pipeline is full. In that case the leader loop retries
+// when an earlier batch completes.
+func (p *batchProposer) flush(ctx context.Context) error {
+	if len(p.batch) == 0 || p.batchesInFlight.Load() >= pipelineDepth {
 		return nil
 	}
-	return p.send(ctx)
+	return p.sendBatch(ctx)
 }
 
-func (p *proposals) send(ctx context.Context) error {
-	p.flying.Add(1)
+func (p *batchProposer) sendBatch(ctx context.Context) error {
+	p.batchesInFlight.Add(1)
 	select {
-	case p.futures <- p.apply():
+	case p.futures <- p.submitBatch():
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// apply passes the batch to raft, which keeps it.
-func (p *proposals) apply() raft.ApplyFuture {
-	l := p.log()
-	p.usual = max(len(p.batch), p.usual-p.usual/8)
-	p.batch, p.frame = make([]byte, 0, p.usual), nil
+// submitBatch hands the pending batch over to raft and starts a new batch.
+func (p *batchProposer) submitBatch() raft.ApplyFuture {
+	l := p.raftEntry()
+	p.batchCapacity = max(len(p.batch), p.batchCapacity-p.batchCapacity/8)
+	p.batch, p.largeFrame = make([]byte, 0, p.batchCapacity), nil
 	p.mu.Lock()
-	p.own[&l.Data[0]] = true
+	p.ownBatches[&l.Data[0]] = true
 	p.mu.Unlock()
 	return p.propose(l)
 }
 
-// log returns the batch as an entry of raft's.
-func (p *proposals) log() raft.Log {
-	if p.frame != nil {
-		return raft.Log{Extensions: p.batch, Data: p.frame}
+// raftEntry returns the pending batch as a raft entry.
+func (p *batchProposer) raftEntry() raft.Log {
+	if p.largeFrame != nil {
+		return raft.Log{Extensions: p.batch, Data: p.largeFrame}
 	}
 	return raft.Log{Data: p.batch}
 }
 
-// made reports whether the data of a committed entry is the very memory of a batch of this term.
-// Then this process has verified the frames in it. It does so once.
-func (p *proposals) made(l *raft.Log) bool {
+// consumeOwnBatch reports whether a committed entry shares its memory with a batch proposed in this
+// term, in which case this process has already verified its frames. It forgets the batch, so it
+// returns true only once.
+func (p *batchProposer) consumeOwnBatch(l *raft.Log) bool {
 	if len(l.Data) == 0 {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	own := p.own[&l.Data[0]]
-	delete(p.own, &l.Data[0])
+	own := p.ownBatches[&l.Data[0]]
+	delete(p.ownBatches, &l.Data[0])
 	return own
 }
 
-// commit proposes an entry with the pending batch, and waits until it has been applied here.
-func (p *proposals) commit(e replica.Entry) error {
-	p.put(e)
-	return p.apply().Error()
+// proposeAndWait proposes an entry with the pending batch, and waits until it has been applied
+// here.
+func (p *batchProposer) proposeAndWait(e replica.Entry) error {
+	p.appendEntry(e)
+	return p.submitBatch().Error()
 }
 
-// landed records that a batch was applied or has failed.
-func (p *proposals) landed() { p.flying.Add(-1) }
+// markDone records that an in-flight batch was applied or has failed.
+func (p *batchProposer) markDone() { p.batchesInFlight.Add(-1) }
 
-// unbatch calls do with the entries of a batch until one fails. Verified tells that this process
-// has verified the frames in it.
-func unbatch(l *raft.Log, verified bool, do func(replica.Logged) error) error {
+// forEachBatchEntry calls do for each entry of a batch, stopping at the first error. The argument
+// verified says that this process has already verified the batch's frames.
+func forEachBatchEntry(l *raft.Log, verified bool, do func(replica.Logged) error) error {
 	batch, frame := l.Data, []byte(nil)
 	if len(l.Extensions) > 0 {
 		batch, frame = l.Extensions, l.Data
@@ -144,7 +146,7 @@ func unbatch(l *raft.Log, verified bool, do func(replica.Logged) error) error {
 		}
 		entry.Bytes = r.Take(n)
 		if r.Failed {
-			return fmt.Errorf("%w: a batch is cut short", replica.ErrEntry)
+			return fmt.Errorf("%w: truncated batch", replica.ErrEntry)
 		}
 		if err := do(entry); err != nil {
 			return err

@@ -16,13 +16,13 @@ type text string
 func (s text) Append(dst []byte) []byte { return append(dst, s...) }
 
 func TestBatchGivesBackItsEntries(t *testing.T) {
-	var p proposals
+	var p batchProposer
 	want := []string{"one", "", "three"}
 	for _, s := range want {
-		p.put(text(s))
+		p.appendEntry(text(s))
 	}
 	var got []string
-	err := unbatch(&raft.Log{Data: p.batch}, false, func(entry replica.Logged) error {
+	err := forEachBatchEntry(&raft.Log{Data: p.batch}, false, func(entry replica.Logged) error {
 		got = append(got, string(entry.Bytes))
 		return nil
 	})
@@ -30,11 +30,12 @@ func TestBatchGivesBackItsEntries(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	for _, bad := range [][]byte{p.batch[:len(p.batch)-1], p.batch[:3], {0xff, 0xff, 0xff, 0xff, 0}} {
-		if err := unbatch(&raft.Log{Data: bad}, false, func(replica.Logged) error { return nil }); !errors.Is(err, replica.ErrEntry) {
+		err := forEachBatchEntry(&raft.Log{Data: bad}, false, func(replica.Logged) error { return nil })
+		if !errors.Is(err, replica.ErrEntry) {
 			t.Errorf("%x: %v", bad, err)
 		}
 	}
-	if err := unbatch(&raft.Log{Data: p.batch}, false, func(replica.Logged) error { return replica.ErrOtherRun }); !errors.Is(err,
+	if err := forEachBatchEntry(&raft.Log{Data: p.batch}, false, func(replica.Logged) error { return replica.ErrOtherRun }); !errors.Is(err,
 		replica.ErrOtherRun) {
 		t.Errorf("a failure is lost: %v", err)
 	}
@@ -42,11 +43,11 @@ func TestBatchGivesBackItsEntries(t *testing.T) {
 
 // A large frame goes into the log where it lies, and comes out as a part of its entry.
 func TestLargeFrameIsNotCopied(t *testing.T) {
-	p := proposals{own: map[*byte]bool{}}
-	large := replica.Frame{Client: 1, Seq: 2, Bytes: make([]byte, largeFrame)}
-	p.put(text("before"))
-	p.put(large)
-	l := p.log()
+	p := batchProposer{ownBatches: map[*byte]bool{}}
+	large := replica.Frame{Client: 1, Seq: 2, Bytes: make([]byte, largeFrameBytes)}
+	p.appendEntry(text("before"))
+	p.appendEntry(large)
+	l := p.raftEntry()
 	if &l.Data[0] != &large.Bytes[0] {
 		t.Error("the frame was copied")
 	}
@@ -56,11 +57,11 @@ func TestLargeFrameIsNotCopied(t *testing.T) {
 		got = append(got, string(entry.Bytes)+string(entry.Frame))
 		return nil
 	}
-	if err := unbatch(&l, false, collect); err != nil || !slices.Equal(got, want) {
+	if err := forEachBatchEntry(&l, false, collect); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%d entries, %v", len(got), err)
 	}
 	l.Data = l.Data[1:]
-	if err := unbatch(&l, false, collect); !errors.Is(err, replica.ErrEntry) {
+	if err := forEachBatchEntry(&l, false, collect); !errors.Is(err, replica.ErrEntry) {
 		t.Errorf("a short frame: %v", err)
 	}
 }
@@ -68,14 +69,14 @@ func TestLargeFrameIsNotCopied(t *testing.T) {
 // Only the memory that was proposed counts as verified, and only once: an equal entry may come from
 // another node.
 func TestOnlyOwnBatchesAreVerified(t *testing.T) {
-	p := proposals{own: map[*byte]bool{}}
-	p.put(text("entry"))
-	l := p.log()
-	p.own[&l.Data[0]] = true
-	if copied := (raft.Log{Data: slices.Clone(l.Data)}); p.made(&copied) {
+	p := batchProposer{ownBatches: map[*byte]bool{}}
+	p.appendEntry(text("entry"))
+	l := p.raftEntry()
+	p.ownBatches[&l.Data[0]] = true
+	if copied := (raft.Log{Data: slices.Clone(l.Data)}); p.consumeOwnBatch(&copied) {
 		t.Error("a copy counts as verified")
 	}
-	if !p.made(&l) || p.made(&l) {
+	if !p.consumeOwnBatch(&l) || p.consumeOwnBatch(&l) {
 		t.Error("an own batch counts as verified never or twice")
 	}
 }

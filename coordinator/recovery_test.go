@@ -46,7 +46,7 @@ evaluate: {every: 100}
 `
 		maxRecovery = 2500 * time.Millisecond // a beat, an election and a round
 	)
-	cfg := load(t, config)
+	cfg := loadConfig(t, config)
 	for _, c := range []struct {
 		cut    []string
 		outage time.Duration
@@ -76,7 +76,7 @@ evaluate: {every: 100}
 						t.Fatalf("the worker sent only %d such messages", sent.Load())
 					}
 					for _, name := range c.cut {
-						l.part(name)
+						l.partition(name)
 					}
 					close(parted)
 					time.Sleep(c.outage)
@@ -105,7 +105,7 @@ evaluate: {every: 100}
 func TestFixedDurationsResume(t *testing.T) {
 	hosted := map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}}
 	for _, policy := range []string{"{kind: fedbuff, size: 2}", "{kind: fedavg}", "{kind: fedfix, window: 700ms}"} {
-		cfg := load(t, exact, "aggregate="+policy, "stop.versions=24", "local={steps: 1}")
+		cfg := loadConfig(t, exact, "aggregate="+policy, "stop.versions=24", "local={steps: 1}")
 		dir := filepath.Join(t.TempDir(), "sim")
 		rows, err := record.Create(dir, cfg.YAML())
 		if err != nil {

@@ -45,14 +45,14 @@ func TestMeasuredRunIsRepeated(t *testing.T) {
 			policy = "aggregate=" + policy
 		}
 		for range seeds(1) {
-			cfg := load(t, small, "stop={time: 20s}", policy)
+			cfg := loadConfig(t, small, "stop={time: 20s}", policy)
 			dir := t.TempDir()
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
 				l.dir = dir
 				l.wire = func(_ string, c transport.Conn) transport.Conn { return far{c} }
 				l.tune = func(c *Config) {
-					c.disk = func() error {
+					c.diskWriteHook = func() error {
 						time.Sleep(time.Duration(rand.IntN(150)) * time.Millisecond)
 						return nil
 					}

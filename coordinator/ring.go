@@ -2,57 +2,57 @@ package coordinator
 
 import "slices"
 
-// ring keeps the frames of the newest versions, up to the size of a model. The next version is
-// encoded where the oldest one was: new memory costs more than the frames.
-type ring struct {
-	limit int
-	bytes int    // of memory
-	first uint64 // version of steps[0]
-	steps [][]byte
-	spare []byte // of a version that is gone; nil for none
-	read  bool   // steps are being read: meanwhile none becomes spare
+// deltaRing keeps the encoded deltas of the newest versions, up to the size of one model. It reuses
+// the buffer of an evicted delta, because allocating costs more than encoding.
+type deltaRing struct {
+	maxBytes     int
+	usedBytes    int    // total capacity of the buffers
+	firstVersion uint64 // version that deltas[0] leads to
+	deltas       [][]byte
+	spareBuffer  []byte // buffer of an evicted delta; nil if there is none
+	pinned       bool   // deltas are being read without the lock, so evicted buffers must not be reused
 }
 
-// begin empties the ring. The next version to be added is first.
-func (r *ring) begin(limit int, first uint64) {
-	r.limit, r.bytes, r.first, r.steps = limit, 0, first, nil
+// reset empties the ring. The next version to be added is first.
+func (r *deltaRing) reset(limit int, first uint64) {
+	r.maxBytes, r.usedBytes, r.firstVersion, r.deltas = limit, 0, first, nil
 }
 
-// add adds the frames that lead to a version, and keeps their memory. A version without frames
-// empties the ring.
-func (r *ring) add(version uint64, frames []byte) {
+// add appends the delta that leads to version, and takes ownership of frames. An empty delta clears
+// the ring.
+func (r *deltaRing) add(version uint64, frames []byte) {
 	if len(frames) == 0 {
-		r.begin(r.limit, version+1)
+		r.reset(r.maxBytes, version+1)
 		return
 	}
-	if version != r.first+uint64(len(r.steps)) {
-		r.begin(r.limit, version)
+	if version != r.firstVersion+uint64(len(r.deltas)) {
+		r.reset(r.maxBytes, version)
 	}
-	r.steps = append(r.steps, frames)
-	r.bytes += cap(frames)
-	for r.bytes > r.limit {
-		r.bytes -= cap(r.steps[0])
-		if !r.read {
-			r.spare = r.steps[0]
+	r.deltas = append(r.deltas, frames)
+	r.usedBytes += cap(frames)
+	for r.usedBytes > r.maxBytes {
+		r.usedBytes -= cap(r.deltas[0])
+		if !r.pinned {
+			r.spareBuffer = r.deltas[0]
 		}
-		r.steps[0] = nil
-		r.steps = r.steps[1:]
-		r.first++
+		r.deltas[0] = nil
+		r.deltas = r.deltas[1:]
+		r.firstVersion++
 	}
 }
 
-// reuse returns memory for the next frames; nil for none.
-func (r *ring) reuse() []byte {
-	b := r.spare
-	r.spare = nil
+// takeSpareBuffer returns a buffer for the next delta, or nil if there is no spare buffer.
+func (r *deltaRing) takeSpareBuffer() []byte {
+	b := r.spareBuffer
+	r.spareBuffer = nil
 	return b
 }
 
-// since returns the frames that lead from version held to version to, one slice for each version;
-// ok is false if some are gone.
-func (r *ring) since(held, to uint64) (steps [][]byte, ok bool) {
-	if held+1 < r.first || to < held || to >= r.first+uint64(len(r.steps)) {
+// deltasBetween returns the deltas that lead from version held to version to, one per version. The
+// result ok is false if any of them has been evicted.
+func (r *deltaRing) deltasBetween(held, to uint64) (deltas [][]byte, ok bool) {
+	if held+1 < r.firstVersion || to < held || to >= r.firstVersion+uint64(len(r.deltas)) {
 		return nil, false
 	}
-	return slices.Clone(r.steps[held+1-r.first : to+1-r.first]), true // add clears the entries of r.steps
+	return slices.Clone(r.deltas[held+1-r.firstVersion : to+1-r.firstVersion]), true // clone, because add clears evicted elements
 }

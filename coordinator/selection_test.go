@@ -11,7 +11,7 @@ import (
 // What selection goes by comes from the workers: every node's record says by what each client was
 // chosen, with cosines among it, and updates are as dense as the ledger wanted them.
 func TestClusterChoosesByScore(t *testing.T) {
-	cfg := load(
+	cfg := loadConfig(
 		t, small, "selection={kind: heteroselect, adapt_density: true}", "aggregate={kind: fedavg, weights: score}", "stop.versions=20",
 		"compress={kind: topk, density: 0.5, values: fp32, feedback: ec}",
 	)

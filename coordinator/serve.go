@@ -10,36 +10,36 @@ import (
 	"weir/transport"
 )
 
-// Every node serves versions to clients, followers too, since all nodes compute the same bits from
-// the log. A client asks any node and gets an offer: the frames of the versions since the one it
-// holds, or the whole model if that is smaller. The client then fetches the rest from that node, in
-// parts that its link carries soon.
+// Every node, including followers, serves model downloads, because all nodes compute identical
+// models from the log. A worker sends a protocol.Want to any node and receives an offer: the deltas
+// since the version it has, or the full model if that is smaller. The worker then fetches the
+// remainder from the same node, in parts sized for its bandwidth.
 
-const partSize = compress.MaxFrame // largest part in bytes; every frame fits into one
+const maxPartBytes = compress.MaxFrame // every frame fits into one part
 
-// serveVersions answers Wants and Parts until ctx is done.
-func (n *node[T]) serveVersions(ctx context.Context) {
+// serveDownloads answers download requests (protocol.Want and protocol.Part) until ctx is done.
+func (n *node[T]) serveDownloads(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-n.begun:
+	case <-n.genesisApplied:
 	}
-	subjects := n.subjects.For(n.run())
+	subjects := n.subjects.For(n.runID())
 	for _, s := range []struct {
 		subject, group string
 		answer         func(worker string, request []byte) (answer []byte, cost float64)
 	}{
-		{subjects.Fetch(), "nodes", n.offer},
-		{subjects.FetchFrom(n.cfg.Node), "", n.part},
+		{subjects.Fetch(), "nodes", n.handleDownloadRequest},
+		{subjects.FetchFrom(n.cfg.Node), "", n.handlePartRequest},
 	} {
-		subscription, err := n.listen(s.subject, s.group, func(m transport.Message) {
+		subscription, err := n.subscribeRateLimited(s.subject, s.group, func(m transport.Message) {
 			answer, cost := s.answer(m.Sender(), m.Data)
 			if answer == nil || m.Reply == "" {
-				n.refuse(m.Sender(), "malformed want", faultCost)
+				n.rejectMessage(m.Sender(), "malformed want", invalidMessageCost)
 				return
 			}
 			n.publish(m.Reply, answer)
-			n.charge(m.Sender(), cost)
+			n.chargeSender(m.Sender(), cost)
 		})
 		if err != nil {
 			n.fail(err)
@@ -47,154 +47,157 @@ func (n *node[T]) serveVersions(ctx context.Context) {
 		}
 		defer subscription.Close()
 	}
-	bars, err := n.cfg.Conn.Subscribe(subjects.Bar(), "", n.bar)
+	bans, err := n.cfg.Conn.Subscribe(subjects.Bar(), "", n.handleBan)
 	if err != nil {
 		n.fail(err)
 		return
 	}
-	defer bars.Close()
+	defer bans.Close()
 	<-ctx.Done()
 }
 
-// dense is the size of a model in plain frames; little while the run has no problem.
-func (n *node[T]) dense() int {
+// modelBytes returns the size in bytes of an uncompressed model. The result is a small placeholder
+// until the problem is known.
+func (n *node[T]) modelBytes() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.state.Model.Dense()
 }
 
-// offer answers a Want. Cost is the charge to the worker.
-func (n *node[T]) offer(worker string, b []byte) (answer []byte, cost float64) {
+// handleDownloadRequest answers a protocol.Want with an offer, and returns the token cost for the
+// worker's rate limit.
+func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var want protocol.Want
 	if protocol.Decode(b, &want) != nil || want.Most < 0 {
 		return nil, 0
 	}
-	n.kept.mu.Lock()
-	defer n.kept.mu.Unlock()
+	n.downloads.mu.Lock()
+	defer n.downloads.mu.Unlock()
 	o := protocol.Offer{Node: n.cfg.Node, Behind: true}
 	n.mu.Lock()
-	version, dense, begun := uint64(0), n.state.Model.Dense(), n.state.Problem != nil
-	if begun {
+	version, dense, hasProblem := uint64(0), n.state.Model.Dense(), n.state.Problem != nil
+	if hasProblem {
 		version = n.state.Model.Newest().Number
 	}
 	n.mu.Unlock()
-	if !begun || version < want.AtLeast {
+	if !hasProblem || version < want.AtLeast {
 		o.Version = version
-		return protocol.AppendOffer(nil, o, nil), junkCost
+		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	s := n.since(want, version, dense)
+	s := n.deltaDownload(want, version, dense)
 	if s == nil {
-		s = n.whole(version)
+		s = n.fullModelDownload(version)
 	}
 	if s == nil { // another version was committed just now
-		return protocol.AppendOffer(nil, o, nil), junkCost
+		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	if o.Wait = int64(n.budgets.begin(worker, s.Version, len(s.frames), dense)); o.Wait > 0 {
-		return protocol.AppendOffer(nil, o, nil), junkCost
+	if o.Wait = int64(n.rateLimiter.throttleDownload(worker, s.Version, len(s.frames), dense)); o.Wait > 0 {
+		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
 	o.Version, o.Whole, o.Bytes, o.Behind = s.Version, s.Whole, len(s.frames), false
 	var first []byte
 	if o.Pieces = want.Most > 0; o.Pieces {
-		first = s.frames[:min(want.Most, partSize, len(s.frames))]
+		first = s.frames[:min(want.Most, maxPartBytes, len(s.frames))]
 	} else {
-		first, o.Parts = cut(s.frames, 0)
+		first, o.Parts = splitIntoParts(s.frames, 0)
 	}
-	s.begin(worker, len(first))
+	s.startDownload(worker, len(first))
 	return protocol.AppendOffer(nil, o, first), 0
 }
 
-// part answers a Part. The answer is empty if the offer is gone, and nil for a malformed request.
-// Cost is the charge to the worker.
-func (n *node[T]) part(worker string, b []byte) (answer []byte, cost float64) {
+// handlePartRequest answers a protocol.Part, and returns the token cost for the worker's rate
+// limit. The answer is empty if the download has been evicted, and nil if the request is malformed.
+func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var want protocol.Part
 	if protocol.Decode(b, &want) != nil || want.Part < 0 || want.From < 0 || want.Most < 0 {
 		return nil, 0
 	}
-	n.kept.mu.Lock()
-	defer n.kept.mu.Unlock()
-	s := n.kept.find(want)
+	n.downloads.mu.Lock()
+	defer n.downloads.mu.Unlock()
+	s := n.downloads.find(want)
 	if s == nil && want.Whole {
-		s = n.whole(want.Version)
+		s = n.fullModelDownload(want.Version)
 	}
 	if s == nil {
-		return []byte{}, junkCost
+		return []byte{}, uselessMessageCost
 	}
 	var bytes []byte
 	if want.Most > 0 {
 		from := min(want.From, len(s.frames))
-		bytes = s.frames[from:min(len(s.frames), from+min(want.Most, partSize))]
+		bytes = s.frames[from:min(len(s.frames), from+min(want.Most, maxPartBytes))]
 	} else {
-		bytes, _ = cut(s.frames, want.Part)
+		bytes, _ = splitIntoParts(s.frames, want.Part)
 	}
 	if len(bytes) == 0 {
-		return []byte{}, junkCost
+		return []byte{}, uselessMessageCost
 	}
-	return slices.Clone(bytes), s.goOn(worker, len(bytes))
+	return slices.Clone(bytes), s.continueDownload(worker, len(bytes))
 }
 
-// since returns what changed from the version that a worker holds to the given one; nil if some of
-// it is gone or if it is more than a model. It is kept unless the first answer has all of it. The
-// caller holds the lock of kept.
-func (n *node[T]) since(want protocol.Want, version uint64, dense int) *served {
+// deltaDownload returns the delta from the worker's version to the given version, or nil if the
+// delta is no longer available or is larger than the full model. The delta is cached unless it fits
+// into the first reply. The caller must hold n.downloads.mu, and must not hold n.mu.
+func (n *node[T]) deltaDownload(want protocol.Want, version uint64, dense int) *cachedDownload {
 	if want.Have == 0 {
 		return nil
 	}
 	p := protocol.Part{Have: want.Have, Version: version}
-	if s := n.kept.find(p); s != nil {
+	if s := n.downloads.find(p); s != nil {
 		return s
 	}
-	reading := func(now bool) (steps [][]byte, ok bool) { // what is read is not overwritten
+	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // pinned buffers are not reused
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.frames.read = now
-		return n.frames.since(want.Have-1, version)
+		n.deltas.pinned = pinned
+		return n.deltas.deltasBetween(want.Have-1, version)
 	}
-	steps, ok := reading(true)
-	defer reading(false)
+	deltas, ok := setPinned(true)
+	defer setPinned(false)
 	size := 0
-	for _, s := range steps {
+	for _, s := range deltas {
 		size += len(s)
 	}
 	if !ok || size > dense {
 		return nil
 	}
-	if size <= min(cmp.Or(want.Most, partSize), partSize) {
-		return newServed(p, slices.Concat(steps...))
+	if size <= min(cmp.Or(want.Most, maxPartBytes), maxPartBytes) {
+		return newCachedDownload(p, slices.Concat(deltas...))
 	}
-	frames := n.kept.room(size, dense)
-	for _, s := range steps {
+	frames := n.downloads.evictAndAllocate(size, dense)
+	for _, s := range deltas {
 		frames = append(frames, s...)
 	}
-	return n.kept.add(p, frames)
+	return n.downloads.add(p, frames)
 }
 
-// whole returns a version's model: the newest, one that is kept, or the one that a worker
-// evaluates; nil if it is gone. The caller holds the lock of kept.
-func (n *node[T]) whole(version uint64) *served {
+// fullModelDownload returns the encoded full model of a version that is cached, is the newest, or
+// is being evaluated; otherwise it returns nil. The caller must hold n.downloads.mu, and must not
+// hold n.mu.
+func (n *node[T]) fullModelDownload(version uint64) *cachedDownload {
 	p := protocol.Part{Version: version, Whole: true}
-	if s := n.kept.find(p); s != nil {
+	if s := n.downloads.find(p); s != nil {
 		return s
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := n.state.Model.Newest()
-	if e := n.evaluator.now; e != nil && e.Number == version {
+	if e := n.evalQueue.current; e != nil && e.Number == version {
 		v = e
 	}
 	if v.Number != version {
 		return nil
 	}
 	dense := n.state.Model.Dense()
-	frames, err := compress.AppendWhole(n.kept.room(dense, dense), v.Number, v.X)
-	if err != nil { // it is not finite, and the run ends
+	frames, err := compress.AppendWhole(n.downloads.evictAndAllocate(dense, dense), v.Number, v.X)
+	if err != nil { // the model is not finite, so the run is about to stop
 		return nil
 	}
-	return n.kept.add(p, frames)
+	return n.downloads.add(p, frames)
 }
 
-// cut returns part k of frames, and the number of parts. A part consists of whole frames: workers
-// of the first release ask for these.
-func cut(frames []byte, k int) (part []byte, parts int) {
+// splitIntoParts splits frames into parts at frame boundaries, and returns part k and the number of
+// parts. Workers of the first release download in such parts.
+func splitIntoParts(frames []byte, k int) (part []byte, parts int) {
 	begin, end := 0, 0
 	flush := func() {
 		if parts == k {
@@ -206,9 +209,9 @@ func cut(frames []byte, k int) (part []byte, parts int) {
 	for end < len(frames) {
 		size := compress.SizeOf(frames[end:])
 		if size == 0 {
-			break // not reached: they were encoded here
+			break // unreachable: this node encoded the frames
 		}
-		if end > begin && end+size-begin > partSize {
+		if end > begin && end+size-begin > maxPartBytes {
 			flush()
 		}
 		end += size

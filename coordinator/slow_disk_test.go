@@ -15,8 +15,8 @@ import (
 	"weir/report/causes"
 )
 
-// leads waits until a node other than one leads, and returns it and how long that took.
-func (l *lab) leads(but string) (leader string, took time.Duration) {
+// awaitLeader waits until a node other than one leads, and returns it and how long that took.
+func (l *lab) awaitLeader(but string) (leader string, took time.Duration) {
 	l.t.Helper()
 	began := time.Now()
 	for time.Since(began) < time.Minute {
@@ -34,19 +34,19 @@ func (l *lab) leads(but string) (leader string, took time.Duration) {
 // However slow the disks are, a leader that is killed has a successor soon: half of the times
 // within ten syncs and a second, and .6 s where disks are fast.
 func TestFailoverOnSlowDisks(t *testing.T) {
-	cfg := lossy(t, "stop.time=1h")
+	cfg := lossyConfig(t, "stop.time=1h")
 	for _, sync := range []time.Duration{0, 40 * time.Millisecond, 200 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
 				l.tune = func(c *Config) {
-					c.disk = func() error {
+					c.diskWriteHook = func() error {
 						time.Sleep(sync)
 						return nil
 					}
 				}
 				l.begin(hosted)
-				leader, _ := l.leads("")
+				leader, _ := l.awaitLeader("")
 				var all []time.Duration
 				for range 5 {
 					time.Sleep(3 * time.Second)
@@ -55,7 +55,7 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 						l.kill(leader)
 						close(gone)
 					}()
-					next, took := l.leads(leader)
+					next, took := l.awaitLeader(leader)
 					all = append(all, took)
 					<-gone
 					l.startNode(leader)
@@ -96,7 +96,7 @@ func (h *hanging) hang(node string, during time.Duration) {
 
 func (h *hanging) tune(c *Config) {
 	node := c.Node
-	c.disk = func() error {
+	c.diskWriteHook = func() error {
 		h.mu.Lock()
 		during := h.next[node]
 		delete(h.next, node)
@@ -113,23 +113,23 @@ const patience = 5 * time.Second
 // takes part as before, and nothing is lost or doubled. Told to end while the disk hangs, a node
 // does not wait for it.
 func TestALeaderWhoseDiskHangs(t *testing.T) {
-	cfg := lossy(t, "stop.time=100s")
+	cfg := lossyConfig(t, "stop.time=100s")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		h := &hanging{next: map[string]time.Duration{}}
 		l.tune = h.tune
-		b := keepBooks(l)
+		b := newUpdateAudit(l)
 		l.begin(hosted)
 		for range 3 {
 			time.Sleep(10 * time.Second)
-			leader, _ := l.leads("")
+			leader, _ := l.awaitLeader("")
 			h.hang(leader, 12*time.Second)
-			if _, took := l.leads(leader); took > patience+2*time.Second {
+			if _, took := l.awaitLeader(leader); took > patience+2*time.Second {
 				t.Errorf("another node leads after %v", took)
 			}
 		}
 		time.Sleep(15 * time.Second)
-		leader, _ := l.leads("")
+		leader, _ := l.awaitLeader("")
 		h.hang(leader, 2*time.Minute)
 		time.Sleep(2 * patience)
 		began := time.Now()
@@ -147,12 +147,12 @@ func TestALeaderWhoseDiskHangs(t *testing.T) {
 
 // Slow disks show in the record: the run waits for its log.
 func TestTheRecordShowsSlowDisks(t *testing.T) {
-	cfg := lossy(t, "stop.versions=20", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}")
+	cfg := lossyConfig(t, "stop.versions=20", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}")
 	for sync, want := range map[time.Duration]bool{time.Millisecond: false, 200 * time.Millisecond: true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, cfg, 3)
 			l.tune = func(c *Config) {
-				c.disk = func() error {
+				c.diskWriteHook = func() error {
 					time.Sleep(sync)
 					return nil
 				}
@@ -176,23 +176,23 @@ func TestTheRecordShowsSlowDisks(t *testing.T) {
 // not for updates, and not for a client.
 func TestTheRecordShowsThatNobodyLed(t *testing.T) {
 	for _, policy := range []string{"fedbuff", "fedfix", "fedavg"} {
-		cfg := lossy(t, "stop.time=30s", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}",
+		cfg := lossyConfig(t, "stop.time=30s", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}",
 			"aggregate={kind: "+policy+"}")
 		t.Run(policy, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, cfg, 3)
 				l.tune = func(c *Config) {
-					c.disk = func() error {
+					c.diskWriteHook = func() error {
 						time.Sleep(time.Millisecond)
 						return nil
 					}
 				}
 				l.begin(hosted)
-				l.leads("")
+				l.awaitLeader("")
 				began := time.Now()
 				time.Sleep(5 * time.Second)
 				for _, id := range l.ids {
-					l.part(id)
+					l.partition(id)
 				}
 				time.Sleep(20 * time.Second)
 				l.heal()

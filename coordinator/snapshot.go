@@ -18,30 +18,31 @@ import (
 	"weir/vec"
 )
 
-// frozen is a snapshot that is being written: copied scalars, vectors shared with the live model,
-// and the record's files up to their present ends.
-type frozen[T vec.Float] struct {
-	head  replica.Snapshot
-	model *ledger.Frozen[T]
-	rows  *record.Frozen
-	sync  func() error // syncs the recorded log; nil without one
-	thaw  func()
+// fsmSnapshot implements raft.FSMSnapshot. It holds a copy of the scalars, vectors shared
+// copy-on-write with the live model, and the record's files up to their current lengths.
+type fsmSnapshot[T vec.Float] struct {
+	header          replica.Snapshot
+	model           *ledger.Frozen[T]
+	recordFiles     *record.Frozen
+	syncRecordedLog func() error // syncs the recorded log; nil if frames are not recorded
+	releaseModel    func()
 }
 
-// Snapshot copies the scalars. Raft calls it between two entries.
+// Snapshot implements raft.FSM. It copies only the scalars, so that applying entries resumes
+// quickly.
 func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.broken != nil {
-		return nil, n.broken
+	if n.fatalErr != nil {
+		return nil, n.fatalErr
 	}
 	if n.state.Waits() {
-		return nil, errors.New("a window waits for the program that combines its updates: the next snapshot comes after it")
+		return nil, errors.New("cannot take a snapshot while the aggregation program is running; it will be taken afterwards")
 	}
 	var sync func() error
-	if n.recorder != nil {
+	if n.logRecorder != nil {
 		var err error
-		if sync, err = n.recorder.Syncing(); err != nil {
+		if sync, err = n.logRecorder.Syncing(); err != nil {
 			return nil, err
 		}
 	}
@@ -54,33 +55,33 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	head.Rows = n.rec != nil
-	f := &frozen[T]{head: head, model: model, sync: sync}
-	if n.rec != nil {
-		if f.rows, err = n.rec.Freeze(); err != nil {
+	head.Rows = n.runRecord != nil
+	f := &fsmSnapshot[T]{header: head, model: model, syncRecordedLog: sync}
+	if n.runRecord != nil {
+		if f.recordFiles, err = n.runRecord.Freeze(); err != nil {
 			return nil, err
 		}
 	}
-	f.thaw = func() {
+	f.releaseModel = func() {
 		n.mu.Lock()
 		s.Model.Thaw(model)
 		n.mu.Unlock()
 	}
-	n.logged, n.commits = 0, 0
-	n.show()
+	n.bytesSinceSnapshot, n.versionsSinceSnapshot = 0, 0
+	n.publishStatus()
 	return f, nil
 }
 
-// Persist writes the snapshot while the run continues. Raft then deletes the log before it, so a
-// recorded log must have been synced.
-func (f *frozen[T]) Persist(sink raft.SnapshotSink) error {
+// Persist writes the snapshot while the run continues. Raft then compacts its log, so the recorded
+// log must be synced first.
+func (f *fsmSnapshot[T]) Persist(sink raft.SnapshotSink) error {
 	out := bufio.NewWriterSize(sink, 1<<20)
 	err := f.write(out)
 	if err == nil {
 		err = out.Flush()
 	}
-	if err == nil && f.sync != nil {
-		err = f.sync()
+	if err == nil && f.syncRecordedLog != nil {
+		err = f.syncRecordedLog()
 	}
 	if err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -88,38 +89,38 @@ func (f *frozen[T]) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-func (f *frozen[T]) write(out io.Writer) error {
-	head, err := f.head.Encode()
+func (f *fsmSnapshot[T]) write(out io.Writer) error {
+	head, err := f.header.Encode()
 	if err != nil {
 		return err
 	}
 	if err := writeSection(out, func(w io.Writer) error { _, err := w.Write(head); return err }); err != nil {
 		return err
 	}
-	if err := writePacked(out, func(w io.Writer) error { _, err := f.model.WriteTo(w); return err }); err != nil {
+	if err := writeCompressedSection(out, func(w io.Writer) error { _, err := f.model.WriteTo(w); return err }); err != nil {
 		return err
 	}
-	if f.rows == nil {
+	if f.recordFiles == nil {
 		return nil
 	}
-	for _, rows := range []io.Reader{f.rows.Versions, f.rows.Updates} {
-		if err := writePacked(out, func(w io.Writer) error { _, err := io.Copy(w, rows); return err }); err != nil {
+	for _, rows := range []io.Reader{f.recordFiles.Versions, f.recordFiles.Updates} {
+		if err := writeCompressedSection(out, func(w io.Writer) error { _, err := io.Copy(w, rows); return err }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Release ends the snapshot.
-func (f *frozen[T]) Release() {
-	f.thaw()
-	if f.rows != nil {
-		f.rows.Close()
+// Release frees the snapshot's references to the model and the record.
+func (f *fsmSnapshot[T]) Release() {
+	f.releaseModel()
+	if f.recordFiles != nil {
+		f.recordFiles.Close()
 	}
 }
 
-// A section is pieces, each with its length in four bytes, little-endian, and a length of 0 after
-// the last.
+// A snapshot consists of sections. A section is a sequence of chunks, each prefixed with its length
+// as a little-endian uint32, and is terminated by a length of 0.
 
 type sectionWriter struct{ out io.Writer }
 
@@ -147,43 +148,43 @@ func writeSection(out io.Writer, write func(io.Writer) error) error {
 	return err
 }
 
-// writePacked writes a compressed section. Of a model, the sum of a window of sparse updates is
-// mostly zeros.
-func writePacked(out io.Writer, write func(io.Writer) error) error {
+// writeCompressedSection writes an S2-compressed section. Compression pays off because the window
+// sum of sparse updates is mostly zeros.
+func writeCompressedSection(out io.Writer, write func(io.Writer) error) error {
 	return writeSection(out, func(w io.Writer) error {
 		packed := s2.NewWriter(w)
 		return errors.Join(write(packed), packed.Close())
 	})
 }
 
-func packedReader(in io.Reader) io.Reader { return s2.NewReader(&sectionReader{in: in}) }
+func newCompressedSectionReader(in io.Reader) io.Reader { return s2.NewReader(&sectionReader{in: in}) }
 
 // sectionReader reads one section.
 type sectionReader struct {
-	in   io.Reader
-	left uint32
-	end  bool
+	in             io.Reader
+	remainingBytes uint32
+	atEnd          bool
 }
 
 func (s *sectionReader) Read(b []byte) (int, error) {
-	for s.left == 0 {
-		if s.end {
+	for s.remainingBytes == 0 {
+		if s.atEnd {
 			return 0, io.EOF
 		}
 		var length [4]byte
 		if _, err := io.ReadFull(s.in, length[:]); err != nil {
 			return 0, err
 		}
-		s.left = binary.LittleEndian.Uint32(length[:])
-		s.end = s.left == 0
+		s.remainingBytes = binary.LittleEndian.Uint32(length[:])
+		s.atEnd = s.remainingBytes == 0
 	}
-	n, err := s.in.Read(b[:min(len(b), int(s.left))])
-	s.left -= uint32(n)
+	n, err := s.in.Read(b[:min(len(b), int(s.remainingBytes))])
+	s.remainingBytes -= uint32(n)
 	return n, err
 }
 
-// Restore replaces the state by a snapshot. Raft calls it at the start, or when this node is too
-// far behind for entries.
+// Restore implements raft.FSM. Raft calls it at startup, and when this node is too far behind to
+// catch up from the log.
 func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	defer snapshot.Close()
 	in := bufio.NewReaderSize(snapshot, 1<<20)
@@ -195,35 +196,35 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
 	}
-	model, err := io.ReadAll(packedReader(in))
+	model, err := io.ReadAll(newCompressedSectionReader(in))
 	if err != nil {
 		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err = n.restoreRows(head.Rows, in)
+	err = n.restoreRecord(head.Rows, in)
 	if err == nil {
 		err = n.restoreState(&head, model)
 	}
-	if err == nil && n.recorder != nil {
-		n.recorder.Skip(head.Entries)
+	if err == nil && n.logRecorder != nil {
+		n.logRecorder.Skip(head.Entries)
 	}
 	if err != nil {
-		n.breakDown(err)
-		return n.broken // with what to do about it
+		n.failFatally(err)
+		return n.fatalErr // includes advice on how to recover
 	}
 	return nil
 }
 
-func (n *node[T]) restoreRows(present bool, in io.Reader) error {
-	if n.rec == nil || !present {
+func (n *node[T]) restoreRecord(present bool, in io.Reader) error {
+	if n.runRecord == nil || !present {
 		return nil
 	}
-	rec, err := n.rec.Replace(packedReader(in), func() io.Reader { return packedReader(in) })
+	rec, err := n.runRecord.Replace(newCompressedSectionReader(in), func() io.Reader { return newCompressedSectionReader(in) })
 	if err != nil {
 		return fmt.Errorf("coordinator: restoring the record: %w", err)
 	}
-	n.rec = rec
+	n.runRecord = rec
 	return nil
 }
 
@@ -240,56 +241,56 @@ func (n *node[T]) restoreState(head *replica.Snapshot, model []byte) error {
 			return err
 		}
 	}
-	err = s.Journal.Record(n.rows())
-	n.become(s)
-	err = errors.Join(err, n.keeper.begin(n.rec, n.state))
+	err = s.Journal.Record(n.newJournalSink())
+	n.setState(s)
+	err = errors.Join(err, n.checkpointer.reset(n.runRecord, n.state))
 	if s.Genesis != nil {
-		n.begin()
+		n.signalGenesis()
 	}
 	if s.Finished {
-		err = errors.Join(err, n.finish())
+		err = errors.Join(err, n.finishRun())
 	}
 	return err
 }
 
-// A snapshot is due when a node that starts from the last one would need about a second to replay
-// the log. Such a node takes part in elections meanwhile, and may win one before it can lead.
-// Replaying 128 MiB of updates takes about a second, and so does rebuilding 768 versions of a
-// million parameters. The threshold is at least four times the size of the model, so writing
-// snapshots costs a fraction of writing the log.
+// A snapshot is due when replaying the log since the last snapshot would take about a second.
+// Replay must be short, because a restarting node can win an election before it is ready to lead.
+// Replaying 128 MiB of updates takes about a second, as does rebuilding 768 versions of a million
+// parameters. The threshold is at least four times the model size, so writing snapshots costs a
+// fraction of writing the log.
 const (
-	replayBytes = 128 << 20
-	passes      = 24 // bytes of versions that are rebuilt in the time of replaying one byte of the log
+	snapshotThresholdBytes = 128 << 20
+	rebuildBytesPerLogByte = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
 )
 
-// snapshotDue reports whether a snapshot is due. The caller holds the lock.
-func (n *node[T]) snapshotDue() bool {
+// isSnapshotDue reports whether enough log has accumulated for a new snapshot.
+func (n *node[T]) isSnapshotDue() bool {
 	if n.state.Waits() {
 		return false
 	}
-	if n.cfg.snapshotAfter > 0 {
-		return n.logged > n.cfg.snapshotAfter
+	if n.cfg.snapshotAfterBytes > 0 {
+		return n.bytesSinceSnapshot > n.cfg.snapshotAfterBytes
 	}
 	dense := int64(n.state.Model.Dense())
-	return n.logged+n.commits*dense/passes > max(replayBytes, 4*dense)
+	return n.bytesSinceSnapshot+n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte > max(snapshotThresholdBytes, 4*dense)
 }
 
-// snapshotter takes snapshots on request.
-func (n *node[T]) snapshotter(ctx context.Context) {
+// runSnapshotLoop takes a snapshot whenever Apply requests one, until ctx is done.
+func (n *node[T]) runSnapshotLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.snapshots:
+		case <-n.snapshotRequests:
 		}
 		n.mu.Lock()
-		due := n.snapshotDue()
+		due := n.isSnapshotDue()
 		n.mu.Unlock()
-		if !due { // it was asked for while the last one was about to begin
+		if !due { // the request was made just before the previous snapshot started
 			continue
 		}
 		if err := n.quorum.Snapshot(); err != nil {
-			n.log.Warn("no snapshot was taken; the log goes on growing", zap.Error(err))
+			n.log.Warn("cannot take a snapshot; the log will keep growing", zap.Error(err))
 		}
 	}
 }

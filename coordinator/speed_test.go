@@ -30,7 +30,7 @@ func (p paced) Work(ctx context.Context, r problem.Round, x, delta []float64) (p
 // Where steps go by speed, each worker measures its own, and learns of the fastest from the leader:
 // after its first rounds a machine that is slower by a factor of 4 does a fourth of the steps.
 func TestStepsByMeasuredSpeed(t *testing.T) {
-	cfg := lossy(t, "local.steps_by_speed=20", "aggregate={kind: fedasync}", "stop.versions=300")
+	cfg := lossyConfig(t, "local.steps_by_speed=20", "aggregate={kind: fedasync}", "stop.versions=300")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func (c far) Publish(subject string, data []byte) error {
 // that docs/record.md claims: there is one moment at which the run can have begun for all updates.
 func TestStamps(t *testing.T) {
 	for range seeds(1) {
-		cfg := load(t, small, "stop.versions=50")
+		cfg := loadConfig(t, small, "stop.versions=50")
 		opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 		if err != nil {
 			t.Fatal(err)

@@ -10,14 +10,14 @@ import (
 	"weir/coordinator/web"
 )
 
-// openSite serves HTTP until the returned function is called. It comes before all else: a
-// supervisor kills a node that does not answer, however busy its disk is.
-func (n *node[T]) openSite(ctx context.Context) (end func()) {
-	n.doing.Store("opens its folder")
+// startHTTP serves HTTP until the returned function is called. It runs first, because a supervisor
+// kills a node that fails its health check, however busy the disk is.
+func (n *node[T]) startHTTP(ctx context.Context) (shutdown func()) {
+	n.startupStep.Store("is opening its folder")
 	ctx, stop := context.WithCancel(ctx)
 	var serving sync.WaitGroup
 	if n.cfg.HTTP != nil {
-		c := web.Config{Node: n.cfg.Node, Members: n.cfg.shows(n.cfg.Members), Keys: n.cfg.Keys, Log: n.log}
+		c := web.Config{Node: n.cfg.Node, Members: n.cfg.webMembers(n.cfg.Members), Keys: n.cfg.Keys, Log: n.log}
 		serving.Go(func() { web.Serve(ctx, n.cfg.HTTP, n, c) })
 	}
 	return func() {
@@ -26,16 +26,19 @@ func (n *node[T]) openSite(ctx context.Context) (end func()) {
 	}
 }
 
-// slowStep is the time after which a step of a node's start is logged.
-const slowStep = 3 * time.Second
+// slowStartupThreshold is the time after which a startup step is logged as slow.
+const slowStartupThreshold = 3 * time.Second
 
-// step does a step of the node's start, and tells who asks or waits what it is.
-func (n *node[T]) step(what string, do func() error) error {
-	n.doing.Store(what)
-	slow := time.AfterFunc(slowStep, func() { n.log.Warn("this node is still starting: it "+what, zap.String("folder", n.cfg.Dir)) })
+// runStartupStep runs one startup step, exposes its description over HTTP, and logs a warning if it
+// is slow.
+func (n *node[T]) runStartupStep(what string, do func() error) error {
+	n.startupStep.Store(what)
+	slow := time.AfterFunc(slowStartupThreshold, func() {
+		n.log.Warn("this node is still starting: it "+what, zap.String("folder", n.cfg.Dir))
+	})
 	defer slow.Stop()
 	return do()
 }
 
 // Starting implements web.Node.
-func (n *node[T]) Starting() string { return n.doing.Load().(string) }
+func (n *node[T]) Starting() string { return n.startupStep.Load().(string) }

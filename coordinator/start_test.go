@@ -9,12 +9,12 @@ import (
 
 // A node whose disk keeps it from starting is alive for its supervisor, and says what it does.
 func TestStartingNodeAnswers(t *testing.T) {
-	s := newShownLab(t, load(t, onSite), 1)
+	s := newHTTPLab(t, loadConfig(t, onSite), 1)
 	reached, slow := make(chan struct{}, 1), make(chan struct{})
 	defer close(slow)
 	s.conf = func(c *Config) {
 		c.Dir = filepath.Join(s.dir, c.Node)
-		c.disk = func() error {
+		c.diskWriteHook = func() error {
 			select {
 			case reached <- struct{}{}:
 			default:
@@ -28,7 +28,7 @@ func TestStartingNodeAnswers(t *testing.T) {
 	if status, text := get(t, url+"/healthz"); status != http.StatusOK {
 		t.Errorf("/healthz: %d %s", status, text)
 	}
-	if status, text := get(t, url+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(text, "it reads its log") {
+	if status, text := get(t, url+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(text, "it is reading its log") {
 		t.Errorf("/readyz: %d %s", status, text)
 	}
 }

@@ -90,7 +90,7 @@ func TestStatisticsInSimulatorAndCluster(t *testing.T) {
 		{[]string{"aggregate={kind: co2}", "local.start=predicted", "outer={kind: co2, momentum: 0.5}"}, false},
 	} {
 		t.Run(fmt.Sprint(c.sets), func(t *testing.T) {
-			cfg, dir := load(t, withStatistics, c.sets...), filepath.Join(t.TempDir(), "sim")
+			cfg, dir := loadConfig(t, withStatistics, c.sets...), filepath.Join(t.TempDir(), "sim")
 			rec, err := record.Create(dir, cfg.YAML())
 			if err != nil {
 				t.Fatal(err)
@@ -102,7 +102,7 @@ func TestStatisticsInSimulatorAndCluster(t *testing.T) {
 			if v := result.Model.X64[normalisedWeights]; v < 0.001 || v > 0.006 {
 				t.Errorf("the variance ends at %v; the clients have 0.001 to 0.006", v)
 			}
-			shorter := load(t, withStatistics, append(c.sets, "stop.versions=7")...)
+			shorter := loadConfig(t, withStatistics, append(c.sets, "stop.versions=7")...)
 			if got := resumedDigest(t, shorter, cfg); got != result.Summary.ModelDigest {
 				t.Errorf("a resumed run ends with the model %.12s, not %.12s", got, result.Summary.ModelDigest)
 			}
@@ -128,7 +128,7 @@ func TestStatisticsInSimulatorAndCluster(t *testing.T) {
 
 // A worker of release 0.2.0 names no rules, and would send differences.
 func TestOldWorkerIsRefusedForStatistics(t *testing.T) {
-	cfg := load(t, withStatistics)
+	cfg := loadConfig(t, withStatistics)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)
 		l.begin(map[string][]uint32{"worker-a": {0, 1, 2, 3, 4, 5}})

@@ -22,27 +22,27 @@ import (
 	"weir/replica"
 )
 
-// Status combines this node's state with the reports of the others.
+// Status implements web.Node. It merges this node's state with the other nodes' reports.
 func (n *node[T]) Status(ctx context.Context) web.Status {
 	s := n.runStatus()
-	s.Clients = n.clientStatus()
+	s.Clients = n.clientStatuses()
 	own := n.nodeStatus()
 	members := n.quorum.Members()
-	others := n.neighbours.Ask(ctx, n.cfg.shows(members))
+	others := n.neighbours.Ask(ctx, n.cfg.webMembers(members))
 	if leader := others.Leader(); leader != nil && (leader.Node.Term > own.Term || leader.Node.Term == own.Term && s.Leader == "") {
-		s.Leader = leader.Node.ID // this node does not hear it
+		s.Leader = leader.Node.ID // this node is partitioned from the leader
 	}
-	s.Alarms, s.Workers = n.alarms.List(), n.workerStatus()
+	s.Alarms, s.Workers = n.alarms.List(), n.workerStatuses()
 	for _, m := range members {
 		if m.ID == n.cfg.Node {
 			s.Nodes = append(s.Nodes, own)
 			continue
 		}
-		r := others.Of(n.cfg.shown(m))
+		r := others.Of(n.cfg.webMember(m))
 		if r.Node.Role != web.RoleGone {
 			s.Alarms = append(s.Alarms, r.Alarms...)
 		} else {
-			r.Node.LastContact = ago(n.quorum.Heard(m.ID))
+			r.Node.LastContact = millisecondsSince(n.quorum.Heard(m.ID))
 		}
 		s.Nodes = append(s.Nodes, r.Node)
 		if m.ID == s.Leader && r.Node.Role == web.RoleLeader {
@@ -56,31 +56,32 @@ func (n *node[T]) Status(ctx context.Context) web.Status {
 	return s
 }
 
-// runStatus is the state of the run, without nodes and clients.
+// runStatus returns the status of the run, without the lists of nodes and clients.
 func (n *node[T]) runStatus() web.Status {
-	v := n.shown.Load()
-	s, now := v.run, v.now()
+	v := n.statusView.Load()
+	s, now := v.run, v.runTime()
 	s.Run, s.Node, s.Leader = n.cfg.Run.Name, n.cfg.Node, n.quorum.Status().Leader
 	s.Time, s.Done = float64(now)/1e9, replica.Done(&n.cfg.Run.Stop, s.Version, now)
 	s.Metrics = map[string]float64{}
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value
 	}
-	if l := n.lead.Load(); l != nil && !v.started {
-		s.Waiting = int(l.waits.Load())
+	if l := n.leader.Load(); l != nil && !v.started {
+		s.Waiting = int(l.missingClientCount.Load())
 	}
 	if s.Awaits = n.alarms.Holdups(); s.Waiting > 0 {
-		s.Awaits = n.lead.Load().absentees()
+		s.Awaits = n.leader.Load().missingWorkers()
 	}
 	return s
 }
 
-// absentees names the workers whose clients have not come, each with these clients.
-func (l *lead[T]) absentees() (names []string) {
+// missingWorkers lists the expected workers whose clients have not connected, each with those
+// clients.
+func (l *leader[T]) missingWorkers() (names []string) {
 	for _, w := range l.n.cfg.Workers {
 		var missing []uint32
 		for id := range w.Clients.All() {
-			if l.home.of(id) == nil {
+			if l.clientHosts.get(id) == nil {
 				missing = append(missing, id)
 			}
 		}
@@ -91,26 +92,26 @@ func (l *lead[T]) absentees() (names []string) {
 	return names
 }
 
-// nodeStatus is the state of this node.
+// nodeStatus returns the status of this node.
 func (n *node[T]) nodeStatus() web.NodeStatus {
-	q, s := n.quorum.Status(), n.shown.Load().node
-	s.ID, s.Role, s.PID, s.Build = n.cfg.Node, role(&q), os.Getpid(), build.Version()
+	q, s := n.quorum.Status(), n.statusView.Load().node
+	s.ID, s.Role, s.PID, s.Build = n.cfg.Node, roleName(&q), os.Getpid(), build.Version()
 	s.Term, s.Applied, s.Sync, s.Election = q.Term, q.Applied, milliseconds(q.Sync), milliseconds(q.Election)
 	for _, m := range n.cfg.Members {
 		if m.ID == s.ID {
-			s.Raft, s.HTTP = m.Raft, n.cfg.url(m)
+			s.Raft, s.HTTP = m.Raft, n.cfg.memberURL(m)
 		}
 	}
 	if s.Role == web.RoleLeader {
 		s.LastContact = 0
 	} else {
-		s.LastContact = ago(q.LastContact)
+		s.LastContact = millisecondsSince(q.LastContact)
 	}
 	return s
 }
 
-// ago is the time since a moment in milliseconds; -1 if it never came.
-func ago(t time.Time) int64 {
+// millisecondsSince returns the milliseconds since t, or -1 if t is zero.
+func millisecondsSince(t time.Time) int64 {
 	if t.IsZero() {
 		return -1
 	}
@@ -119,7 +120,7 @@ func ago(t time.Time) int64 {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
 
-func role(q *quorum.Status) string {
+func roleName(q *quorum.Status) string {
 	switch {
 	case q.State == raft.Leader:
 		return web.RoleLeader
@@ -133,27 +134,27 @@ func role(q *quorum.Status) string {
 	return web.RoleFollower
 }
 
-// clientsAtOnce is the number of clients that are read under one lock.
-const clientsAtOnce = 1024
+// maxClientsPerLock bounds the number of clients that are read while node.mu is held.
+const maxClientsPerLock = 1024
 
-// clientStatus is the state of every client.
-func (n *node[T]) clientStatus() []web.ClientStatus {
+// clientStatuses returns the status of every client.
+func (n *node[T]) clientStatuses() []web.ClientStatus {
 	all := make([]web.ClientStatus, n.cfg.Run.Clients.Count)
-	for first := 0; first < len(all); first += clientsAtOnce {
+	for first := 0; first < len(all); first += maxClientsPerLock {
 		n.mu.Lock()
-		for i := first; i < min(first+clientsAtOnce, len(all)); i++ {
-			all[i] = n.client(uint32(i))
+		for i := first; i < min(first+maxClientsPerLock, len(all)); i++ {
+			all[i] = n.clientStatus(uint32(i))
 		}
 		n.mu.Unlock()
 	}
 	return all
 }
 
-// client is the state of one client. The caller holds the lock.
-func (n *node[T]) client(id uint32) web.ClientStatus {
-	at, k := n.state.Ledger.Standing(id), n.state.Clients[id]
-	s := web.ClientStatus{ID: id, State: occupation(at), Updates: at.Committed, LastLoss: math.NaN()}
-	if at.Seq > 0 {
+// clientStatus returns the status of one client.
+func (n *node[T]) clientStatus(id uint32) web.ClientStatus {
+	clientState, k := n.state.Ledger.Standing(id), n.state.Clients[id]
+	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
+	if clientState.Seq > 0 {
 		s.Staleness = n.state.Ledger.Version() - k.Base
 	}
 	if k.Fates[1].Seq > 0 {
@@ -162,69 +163,71 @@ func (n *node[T]) client(id uint32) web.ClientStatus {
 	if wanted := k.Computed + k.Blocked; wanted > 0 {
 		s.Blocked = float64(k.Blocked) / float64(wanted)
 	}
-	if l := n.lead.Load(); l != nil {
-		if home := l.home.of(id); home != nil {
-			s.On(home.name, n.state.Ledger.Started())
+	if l := n.leader.Load(); l != nil {
+		if host := l.clientHosts.get(id); host != nil {
+			s.On(host.name, n.state.Ledger.Started())
 		}
 	}
 	return s
 }
 
-func occupation(at ledger.Standing) string {
+func clientStateName(state ledger.Standing) string {
 	switch {
-	case !at.Present:
+	case !state.Present:
 		return web.Absent
-	case at.Awaited:
+	case state.Awaited:
 		return web.Working
-	case at.Waiting:
+	case state.Waiting:
 		return web.Waiting
 	}
 	return web.Idle
 }
 
-// Report is this node's state for the other nodes.
+// Report implements web.Node. It returns the status that this node shares with the other nodes.
 func (n *node[T]) Report() web.Report {
 	r := web.Report{Node: n.nodeStatus(), Alarms: n.alarms.List()}
 	if r.Node.Role != web.RoleLeader {
 		return r
 	}
 	run := n.runStatus()
-	r.Time, r.Done, r.Waiting, r.Awaits, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, n.workerStatus()
+	r.Time, r.Done, r.Waiting, r.Awaits, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, n.workerStatuses()
 	return r
 }
 
-// workerStatus is the state of the workers, by their first clients, on a leader.
-func (n *node[T]) workerStatus() (all []web.WorkerStatus) {
-	l := n.lead.Load()
+// workerStatuses returns the status of all workers, ordered by their first client. It returns nil
+// on a follower.
+func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
+	l := n.leader.Load()
 	if l == nil {
 		return nil
 	}
 	n.mu.Lock()
 	holders := maps.Clone(n.state.Holders)
 	n.mu.Unlock()
-	at := map[string]int{}
+	indexByName := map[string]int{}
 	for client := range uint32(n.cfg.Run.Clients.Count) {
-		w := l.home.of(client)
+		w := l.clientHosts.get(client)
 		if w == nil {
 			continue
 		}
-		i, known := at[w.name]
+		i, known := indexByName[w.name]
 		if !known {
 			i = len(all)
-			at[w.name] = i
-			all = append(all, web.WorkerStatus{ID: w.name, Process: protocol.Place(w.process), Joined: float64(w.joined.Load()) / 1e9})
+			indexByName[w.name] = i
+			joined := float64(w.nanosSinceJoin.Load()) / 1e9
+			all = append(all, web.WorkerStatus{ID: w.name, Process: protocol.Place(w.process), Joined: joined})
 		}
 		all[i].Clients = append(all[i].Clients, client)
 	}
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
-		if _, there := at[name]; !there {
+		if _, listed := indexByName[name]; !listed {
 			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: true})
 		}
 	}
 	return all
 }
 
-// SoFar is the data of the charts.
+// SoFar implements web.Node. It returns the history and summary for the live page's charts.
 func (n *node[T]) SoFar() (*record.History, record.Summary) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -240,11 +243,11 @@ func (n *node[T]) SoFar() (*record.History, record.Summary) {
 	return h, s
 }
 
-// Timeout and interval with which Ready waits until all committed entries are applied: under load a
-// node is always a little behind.
+// Timeout and polling interval with which Ready waits for committed entries to be applied. Ready
+// has to wait, because a node under load always lags slightly.
 const (
-	readyWithin = 500 * time.Millisecond
-	readyPoll   = 5 * time.Millisecond
+	readyTimeout      = 500 * time.Millisecond
+	readyPollInterval = 5 * time.Millisecond
 )
 
 // Ready returns why this node is not ready, or nil if there is a leader and the node is up to date.
@@ -252,34 +255,36 @@ func (n *node[T]) Ready(ctx context.Context) error {
 	if err := n.quorum.Hangs(); err != nil {
 		return err
 	}
-	if err := n.shown.Load().broken; err != nil {
+	if err := n.statusView.Load().fatalErr; err != nil {
 		return err
 	}
 	q := n.quorum.Status()
 	if q.Leader == "" {
-		return errors.New("nobody leads: a majority of the nodes is needed")
+		return errors.New("no leader: a majority of the nodes must be running and connected")
 	}
 	committed := q.Committed
 	for began := time.Now(); q.Applied < committed; q = n.quorum.Status() {
-		if q.State == raft.Shutdown || time.Since(began) > readyWithin {
+		if q.State == raft.Shutdown || time.Since(began) > readyTimeout {
 			return fmt.Errorf("catching up: %d of %d entries are applied", q.Applied, committed)
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(readyPoll):
+		case <-time.After(readyPollInterval):
 		}
 	}
 	return nil
 }
 
-// Started is closed when raft runs.
-func (n *node[T]) Started() <-chan struct{} { return n.started }
+// Started returns a channel that is closed once raft has started.
+func (n *node[T]) Started() <-chan struct{} { return n.raftStarted }
 
-// Measures reads the values of the metrics.
+// Measures implements web.Node. It collects the current values of the Prometheus metrics.
 func (n *node[T]) Measures() web.Measures {
 	q := n.quorum.Status()
-	m := web.Measures{SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counts.jumps.Load()}
+	m := web.Measures{
+		SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counters.clockJumps.Load(),
+	}
 	if d := n.quorum.Syncs(); d.Count > 0 {
 		m.Syncs, m.SyncTime, m.Syncing = d.Count, d.Sum, d.Unended
 		m.SyncTimes[.5], m.SyncTimes[.99] = d.Median.Seconds(), d.P99.Seconds()
@@ -288,13 +293,13 @@ func (n *node[T]) Measures() web.Measures {
 		return m
 	}
 	m.Run, m.Node, m.Clients = n.runStatus(), n.nodeStatus(), map[string]int{}
-	for _, c := range n.clientStatus() {
+	for _, c := range n.clientStatuses() {
 		m.Clients[c.State]++
 	}
 	if n.cfg.Keys != nil {
 		m.Expires = n.cfg.Keys.Expires
 	}
-	m.Refusals, m.Verdicts = n.counts.refusals(), n.counts.decisions()
+	m.Refusals, m.Verdicts = n.counters.rejectionCounts(), n.counters.verdictCounts()
 	m.Alarms = n.alarms.Counts()
 	if n.cfg.Dir != "" {
 		m.Free = freeSpace(n.cfg.Dir)

@@ -9,7 +9,7 @@ import (
 // Nodes that stay after the run answer whoever comes late: a worker that is started again ends at
 // once, and a node that is started again has the same record.
 func TestNodesStay(t *testing.T) {
-	cfg := load(t, small, "stop.versions=20")
+	cfg := loadConfig(t, small, "stop.versions=20")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		l.tune = func(c *Config) { c.Stay = true }
@@ -18,7 +18,7 @@ func TestNodesStay(t *testing.T) {
 		}
 		for range 2 {
 			l.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-			l.wants("worker-1", l.workers["worker-1"], nil)
+			l.expectExit("worker-1", l.workers["worker-1"], nil)
 		}
 		time.Sleep(time.Minute)
 		l.stop("node-1")
@@ -43,7 +43,7 @@ func TestNodesStay(t *testing.T) {
 
 // A node that is started again after the run, without the others, ends by itself with its record.
 func TestFinishedNodeEndsAlone(t *testing.T) {
-	cfg := load(t, small, "stop.versions=20")
+	cfg := loadConfig(t, small, "stop.versions=20")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		for _, id := range l.ids {

@@ -21,155 +21,158 @@ import (
 	"weir/vec"
 )
 
-// Nodes have neither the clients' data nor the program that trains. So a worker describes the
-// problem, gives the initial model, and evaluates versions (protocol.Task). The leader gives each
-// task to one worker, and to another one if that is gone or sends nothing for too long.
+// Nodes have neither the clients' data nor the trainer. A worker therefore describes the problem,
+// provides the initial model, and evaluates versions (protocol.Task). The leader assigns each task
+// to one worker, and reassigns it if that worker disconnects or times out.
 
-// tasks is the state of the leader's present task. Only the loop uses it.
-type tasks[T vec.Float] struct {
+// taskState is the state of the leader's current task. Only the leader loop uses it.
+type taskState[T vec.Float] struct {
 	protocol.Task
-	to      map[*holder]*protocol.Result // the workers that have it; nil until one has evaluated
-	spent   map[string]time.Duration     // by worker: the time that its tasks have taken
-	undone  map[string]int               // by worker: how many went to another one
-	start   *compress.Codec[T]           // of the initial model; nil until the problem is described
-	frames  int                          // of the initial model that were proposed
-	entered bool                         // all of them were
-	failed  uint64                       // the evaluation that a worker could not do
-	allBack bool                         // see noteWorkersBack
+	assignees          map[*workerSession]*protocol.Result // assigned workers; the value is nil until the worker's result arrives
+	timeSpent          map[string]time.Duration            // total time that each worker has spent on tasks
+	reassignments      map[string]int                      // number of tasks that each worker has lost to another worker
+	initialModelCodec  *compress.Codec[T]                  // decodes the initial model; nil until the problem is described
+	initialModelFrames int                                 // frames of the initial model proposed so far
+	initialModelDone   bool                                // no more frames of the initial model are accepted
+	failedEvaluation   uint64                              // Task.Evaluate of the evaluation that has already failed once
+	workersReconnected bool                                // see updateWorkersReconnected
 
-	heard    time.Duration // when the task was given or its last result came, on the clock of leases
-	patience time.Duration // doubles each time another worker gets the task
+	lastProgress time.Duration // lease-clock time of the assignment or of the latest result
+	timeout      time.Duration // doubles on every reassignment (exponential backoff)
 }
 
-// firstPatience is enough to read most data sets, and to evaluate most models.
-const firstPatience = 30 * time.Second
+// initialTaskTimeout is long enough to load most data sets and to evaluate most models.
+const initialTaskTimeout = 30 * time.Second
 
-// forgoOpening takes no more of an initial model. Its last frame would open a new ledger, which has
-// not heard of a stop.
-func (t *tasks[T]) forgoOpening() {
-	if t.entered = true; t.Describe {
-		t.Task, t.to = protocol.Task{}, nil
+// cancelInitialModel stops accepting frames of the initial model after a stop request. The last
+// frame would create a new ledger that does not know about the stop.
+func (t *taskState[T]) cancelInitialModel() {
+	if t.initialModelDone = true; t.Describe {
+		t.Task, t.assignees = protocol.Task{}, nil
 	}
 }
 
-// task is what the run needs of its workers now.
-func (l *lead[T]) task() protocol.Task {
+// selectTask returns the task that a worker should perform now, or the zero Task if there is none.
+func (l *leader[T]) selectTask() protocol.Task {
 	n, s := l.n, l.look()
 	defer n.mu.Unlock()
 	switch {
 	case s.Problem == nil:
-		return protocol.Task{Describe: !l.tasks.entered && s.Ledger.Stopped() == ""}
-	case n.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !l.noteWorkersBack(s)): // some clients may not be there yet
+		return protocol.Task{Describe: !l.tasks.initialModelDone && s.Ledger.Stopped() == ""}
+	case n.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !l.updateWorkersReconnected(s)): // wait for missing clients
 	case n.problem == nil:
-		if v := n.evaluator.take(); v != nil {
+		if v := n.evalQueue.takeVersion(); v != nil {
 			return protocol.Task{Evaluate: v.Number + 1}
 		}
 	}
 	return protocol.Task{}
 }
 
-// noteWorkersBack reports whether this leader has heard the workers of all present clients, or has
-// waited a lease for them. After a restart or a failover, an evaluation by the first workers alone
-// would pass for one by all clients.
-func (l *lead[T]) noteWorkersBack(s *replica.State[T]) bool {
-	if !l.tasks.allBack && l.leases.now < protocol.Lease {
+// updateWorkersReconnected records and reports whether the workers of all present clients have
+// reconnected to this leader, or a lease period has passed. Without this wait, an evaluation after
+// a restart or failover would cover only the first workers but be reported as covering all clients.
+func (l *leader[T]) updateWorkersReconnected(s *replica.State[T]) bool {
+	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
 		for i := range uint32(s.Ledger.Clients()) {
-			if s.Ledger.Standing(i).Present && l.home.of(i) == nil {
+			if s.Ledger.Standing(i).Present && l.clientHosts.get(i) == nil {
 				return false
 			}
 		}
 	}
-	l.tasks.allBack = true
+	l.tasks.workersReconnected = true
 	return true
 }
 
-// delegate gives the present task to a worker, unless one has it. An evaluation by the clients goes
-// to all workers.
-func (l *lead[T]) delegate(ctx context.Context) error {
+// assignTask assigns the current task to a worker if it is unassigned. A federated evaluation
+// (evaluate.by: clients) is assigned to all workers.
+func (l *leader[T]) assignTask(ctx context.Context) error {
 	t := &l.tasks
-	if task := l.task(); task != t.Task {
-		t.Task, t.to = task, map[*holder]*protocol.Result{}
+	if task := l.selectTask(); task != t.Task {
+		t.Task, t.assignees = task, map[*workerSession]*protocol.Result{}
 	}
 	if t.Task == (protocol.Task{}) {
 		return nil
 	}
-	maps.DeleteFunc(t.to, func(w *holder, r *protocol.Result) bool { return r == nil && l.workers[w.name] != w })
-	all := t.Evaluate > 0 && l.n.cfg.Run.Evaluate.By == "clients"
-	if !all {
-		l.passOn()
+	maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool { return r == nil && l.workers[w.name] != w })
+	federated := t.Evaluate > 0 && l.n.cfg.Run.Evaluate.By == "clients"
+	if !federated {
+		l.revokeTimedOutTask()
 	}
-	for _, w := range l.present() {
-		if _, has := t.to[w]; has || !all && len(t.to) > 0 || all && len(w.clients) == 0 {
+	for _, w := range l.rankAvailableWorkers() {
+		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && len(w.clients) == 0 {
 			continue
 		}
-		t.to[w], t.start, t.frames, t.heard = nil, nil, 0, l.leases.read()
+		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgress = nil, nil, 0, l.leaseClock.read()
 		l.look()
-		notes := protocol.Notes{Newest: l.n.newest(), Task: t.Task}
+		notes := protocol.Notes{Newest: l.n.signedVersion(), Task: t.Task}
 		l.n.mu.Unlock()
-		l.post(w, notes)
+		l.sendNotifications(w, notes)
 	}
-	return l.conclude(ctx)
+	return l.mergeEvaluationResults(ctx)
 }
 
-// passOn takes the task from a worker that sent nothing for too long, if there is another one.
-func (l *lead[T]) passOn() {
+// revokeTimedOutTask revokes the task from a worker that has timed out, provided that another
+// worker is available.
+func (l *leader[T]) revokeTimedOutTask() {
 	t := &l.tasks
-	if l.leases.now-t.heard < t.patience || len(l.present()) < 2 {
+	if l.leaseClock.now-t.lastProgress < t.timeout || len(l.rankAvailableWorkers()) < 2 {
 		return
 	}
-	for w := range t.to {
-		t.undone[w.name]++
-		l.n.log.Warn("a worker does not do its task: another one gets it", zap.String("worker", w.name), zap.Duration("after", t.patience))
-		t.patience *= 2
+	for w := range t.assignees {
+		t.reassignments[w.name]++
+		l.n.log.Warn("task timed out; reassigning it to another worker", zap.String("worker", w.name), zap.Duration("after", t.timeout))
+		t.timeout *= 2
 	}
-	clear(t.to)
+	clear(t.assignees)
 }
 
-// present returns the workers that are not away. Those that did their tasks come first, then those
-// that spend the least time on them, with the next one. That takes a worker behind a thin link as
-// long as the transfers of a round.
-func (l *lead[T]) present() []*holder {
-	var all []*holder
+// rankAvailableWorkers returns the responsive workers, best candidate for a task first: by fewest
+// lost tasks, then by least time spent on tasks including the next. The next task's time is
+// estimated as the network time of a round, which penalises slow links.
+func (l *leader[T]) rankAvailableWorkers() []*workerSession {
+	var all []*workerSession
 	for _, w := range l.workers {
-		if !l.away(w) {
+		if !l.isUnresponsive(w) {
 			all = append(all, w)
 		}
 	}
-	cost := func(w *holder) time.Duration { return l.tasks.spent[w.name] + cmp.Or(w.transfers, time.Minute) }
-	slices.SortFunc(all, func(a, b *holder) int {
-		return cmp.Or(cmp.Compare(l.tasks.undone[a.name], l.tasks.undone[b.name]),
+	cost := func(w *workerSession) time.Duration {
+		return l.tasks.timeSpent[w.name] + cmp.Or(w.transferTime, time.Minute)
+	}
+	slices.SortFunc(all, func(a, b *workerSession) int {
+		return cmp.Or(cmp.Compare(l.tasks.reassignments[a.name], l.tasks.reassignments[b.name]),
 			cmp.Compare(cost(a), cost(b)), cmp.Compare(a.name, b.name))
 	})
 	return all
 }
 
-// taskOf is the worker's task, to be repeated in the answer to its hello.
-func (l *lead[T]) taskOf(w *holder) protocol.Task {
-	if r, has := l.tasks.to[w]; !has || r != nil {
+// assignedTask returns the worker's unfinished task, which every heartbeat reply repeats.
+func (l *leader[T]) assignedTask(w *workerSession) protocol.Task {
+	if r, has := l.tasks.assignees[w]; !has || r != nil {
 		return protocol.Task{}
 	}
 	return l.tasks.Task
 }
 
-// results takes workers' results.
-func (l *lead[T]) results(ctx context.Context) func(transport.Message) {
+// resultHandler returns the message handler for task results.
+func (l *leader[T]) resultHandler(ctx context.Context) func(transport.Message) {
 	n := l.n
 	return func(m transport.Message) {
 		r, err := protocol.DecodeResult(m.Data)
 		if err != nil {
-			n.refuse(m.Sender(), "malformed result", faultCost+float64(len(m.Data))/costlyUnit)
+			n.rejectMessage(m.Sender(), "malformed result", invalidMessageCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
-		l.call(ctx, func() {
+		l.runOnLoop(ctx, func() {
 			var reply protocol.Reply
-			if err := l.result(ctx, m.Sender(), &r); err != nil {
+			if err := l.handleResult(ctx, m.Sender(), &r); err != nil {
 				reply.Error = err.Error()
-				n.refuse(m.Sender(), "result", faultCost)
+				n.rejectMessage(m.Sender(), "result", invalidMessageCost)
 				level := zap.WarnLevel
-				if errors.Is(err, errNotAsked) { // the task was repeated while its result was on the way
+				if errors.Is(err, errTaskNotAssigned) { // harmless: the task was resent while its result was in flight
 					level = zap.DebugLevel
 				}
-				n.log.Log(level, "result refused", zap.String("worker", m.Sender()), zap.Error(err))
+				n.log.Log(level, "task result rejected", zap.String("worker", m.Sender()), zap.Error(err))
 			}
 			if m.Reply != "" {
 				n.publish(m.Reply, protocol.Encode(reply))
@@ -178,88 +181,90 @@ func (l *lead[T]) results(ctx context.Context) func(transport.Message) {
 	}
 }
 
-// errNotAsked refuses the result of a task that the worker does not have, or no longer.
-var errNotAsked = errors.New("the worker does not have this task")
+// errTaskNotAssigned rejects a result for a task that is not, or no longer, assigned to the worker.
+var errTaskNotAssigned = errors.New("the task is not assigned to this worker")
 
-// result uses a worker's result.
-func (l *lead[T]) result(ctx context.Context, worker string, r *protocol.Result) error {
+// handleResult validates and processes a worker's task result.
+func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol.Result) error {
 	t := &l.tasks
 	w := l.workers[worker]
-	if before, has := t.to[w]; !has || before != nil || w.process != r.Process || t.Task != r.Task {
-		return errNotAsked
+	if before, has := t.assignees[w]; !has || before != nil || w.process != r.Process || t.Task != r.Task {
+		return errTaskNotAssigned
 	}
-	now := l.leases.read()
-	t.spent[worker] += max(now-t.heard, 1)
-	t.heard = now
+	now := l.leaseClock.read()
+	t.timeSpent[worker] += max(now-t.lastProgress, 1)
+	t.lastProgress = now
 	switch {
 	case r.Failure != "" && t.Evaluate > 0:
-		return l.unmeasured(ctx, w, problem.Brief(r.Failure))
+		return l.handleFailedEvaluation(ctx, w, problem.Brief(r.Failure))
 	case r.Problem != nil:
-		return l.described(ctx, w, r)
+		return l.proposeProblem(ctx, w, r)
 	case t.Describe:
-		return l.initial(ctx, r.Frames)
+		return l.proposeInitialModel(ctx, r.Frames)
 	}
-	t.to[w] = r
-	return l.conclude(ctx)
+	t.assignees[w] = r
+	return l.mergeEvaluationResults(ctx)
 }
 
-// unmeasured handles an evaluation that failed. Another worker tries once more, since one machine
-// may be to blame. Then the run ends: nobody could tell what it leads to.
-func (l *lead[T]) unmeasured(ctx context.Context, w *holder, why string) error {
+// handleFailedEvaluation handles a failed evaluation. It retries once on another worker, because a
+// single machine may be at fault. After that it stops the run, whose progress could not be
+// measured.
+func (l *leader[T]) handleFailedEvaluation(ctx context.Context, w *workerSession, why string) error {
 	t := &l.tasks
-	l.n.log.Error("an evaluation has failed", zap.String("worker", w.name), zap.String("why", why))
-	if t.failed != t.Evaluate && len(l.present()) > 1 && l.n.cfg.Run.Evaluate.By != "clients" {
-		t.failed = t.Evaluate
-		t.undone[w.name]++
-		clear(t.to)
-		return l.delegate(ctx)
+	l.n.log.Error("evaluation failed", zap.String("worker", w.name), zap.String("why", why))
+	if t.failedEvaluation != t.Evaluate && len(l.rankAvailableWorkers()) > 1 && l.n.cfg.Run.Evaluate.By != "clients" {
+		t.failedEvaluation = t.Evaluate
+		t.reassignments[w.name]++
+		clear(t.assignees)
+		return l.assignTask(ctx)
 	}
-	l.n.evaluator.abandon(l.look().Model)
+	l.n.evalQueue.cancelAll(l.look().Model)
 	l.n.mu.Unlock()
 	failure := replica.Failure(fmt.Sprintf("evaluating version %d: %s", t.Evaluate-1, why))
-	return l.command(ctx, ledger.Command{Kind: ledger.Stop, Time: l.stamp(), Why: failure})
+	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: failure})
 }
 
-// conclude proposes an evaluation when all workers that have it are done.
-func (l *lead[T]) conclude(ctx context.Context) error {
+// mergeEvaluationResults proposes the evaluation once all assigned workers have returned their
+// results.
+func (l *leader[T]) mergeEvaluationResults(ctx context.Context) error {
 	t := &l.tasks
 	var sum problem.Weighted
-	each := replica.ByClients{Version: t.Evaluate - 1}
-	for _, w := range slices.SortedFunc(maps.Keys(t.to), func(a, b *holder) int { return cmp.Compare(a.name, b.name) }) {
-		r := t.to[w]
+	perClient := replica.ByClients{Version: t.Evaluate - 1}
+	for _, w := range slices.SortedFunc(maps.Keys(t.assignees), func(a, b *workerSession) int { return cmp.Compare(a.name, b.name) }) {
+		r := t.assignees[w]
 		if r == nil {
 			return nil
 		}
-		if l.n.cfg.Run.Evaluate.By != "clients" { // one worker has it
-			return l.measured(ctx, r.Metrics)
+		if l.n.cfg.Run.Evaluate.By != "clients" { // a central evaluation has a single assignee
+			return l.finishEvaluationTask(ctx, r.Metrics)
 		}
 		for i, samples := range r.Samples {
 			sum.Add(r.Metrics[i:i+1], samples)
 		}
-		each.All = append(each.All, r.Clients...)
+		perClient.All = append(perClient.All, r.Clients...)
 	}
-	if len(t.to) == 0 {
+	if len(t.assignees) == 0 {
 		return nil
 	}
-	// Nodes of the first release refuse the entry.
-	if genesis := l.n.shown.Load().genesis; len(each.All) > 0 && genesis.Rules > ledger.FirstRules {
-		slices.SortFunc(each.All, func(a, b problem.Own) int { return cmp.Compare(a.Client, b.Client) })
-		if err := l.propose(ctx, each); err != nil {
+	// Nodes of the first release reject per-client metrics, so runs that it started omit them.
+	if genesis := l.n.statusView.Load().genesis; len(perClient.All) > 0 && genesis.Rules > ledger.FirstRules {
+		slices.SortFunc(perClient.All, func(a, b problem.Own) int { return cmp.Compare(a.Client, b.Client) })
+		if err := l.proposeOrEndTerm(ctx, perClient); err != nil {
 			return err
 		}
 	}
-	return l.measured(ctx, sum.Mean())
+	return l.finishEvaluationTask(ctx, sum.Mean())
 }
 
-// measured ends the task of an evaluation.
-func (l *lead[T]) measured(ctx context.Context, m problem.Metrics) error {
-	l.tasks.Task, l.tasks.to = protocol.Task{}, nil
-	return l.evaluated(ctx, m)
+// finishEvaluationTask clears the evaluation task and proposes its metrics.
+func (l *leader[T]) finishEvaluationTask(ctx context.Context, m problem.Metrics) error {
+	l.tasks.Task, l.tasks.assignees = protocol.Task{}, nil
+	return l.proposeEvaluation(ctx, m)
 }
 
-// described proposes the run's problem. A problem that the run cannot have ends the node, since
-// every worker has the same config.
-func (l *lead[T]) described(ctx context.Context, from *holder, r *protocol.Result) error {
+// proposeProblem validates and proposes a worker's problem description. An invalid description
+// stops the node: all workers share the config, so retrying elsewhere would not help.
+func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *protocol.Result) error {
 	n, t := l.n, &l.tasks
 	p := r.Problem
 	err := p.Check()
@@ -267,49 +272,49 @@ func (l *lead[T]) described(ctx context.Context, from *holder, r *protocol.Resul
 		err = n.cfg.Run.Fits(p)
 	}
 	if err == nil {
-		err = n.cfg.fits(p.Dim)
+		err = n.cfg.checkModelSize(p.Dim)
 	}
 	if err == nil {
-		t.start, err = compress.NewWhole[T](p.Dim)
+		t.initialModelCodec, err = compress.NewWhole[T](p.Dim)
 	}
 	if err != nil {
 		n.fail(err)
 		return err
 	}
-	n.log.Info("the run has its problem", zap.String("from", from.name), zap.Int("parameters", p.Dim))
-	t.frames = 0
-	return l.propose(ctx, (*replica.Problem)(p))
+	n.log.Info("received the problem description", zap.String("from", from.name), zap.Int("parameters", p.Dim))
+	t.initialModelFrames = 0
+	return l.proposeOrEndTerm(ctx, (*replica.Problem)(p))
 }
 
-// initial proposes frames of the initial model.
-func (l *lead[T]) initial(ctx context.Context, frames []byte) error {
+// proposeInitialModel proposes frames of the initial model.
+func (l *leader[T]) proposeInitialModel(ctx context.Context, frames []byte) error {
 	t := &l.tasks
-	if t.start == nil {
-		return errors.New("the initial model comes before its description")
+	if t.initialModelCodec == nil {
+		return errors.New("received the initial model before the problem description")
 	}
 	for len(frames) > 0 {
-		f, rest, err := t.start.Parse(frames)
+		f, rest, err := t.initialModelCodec.Parse(frames)
 		if err != nil {
 			return err
 		}
-		if int(f.Fragment) != t.frames {
-			return fmt.Errorf("frame %d of the initial model follows %d others", f.Fragment, t.frames)
+		if int(f.Fragment) != t.initialModelFrames {
+			return fmt.Errorf("received frame %d of the initial model, expected frame %d", f.Fragment, t.initialModelFrames)
 		}
-		if err := l.propose(ctx, replica.Start{Frame: frames[:len(frames)-len(rest)]}); err != nil {
+		if err := l.proposeOrEndTerm(ctx, replica.Start{Frame: frames[:len(frames)-len(rest)]}); err != nil {
 			return err
 		}
-		t.frames++
+		t.initialModelFrames++
 		frames = rest
 	}
-	t.entered = t.frames == t.start.Fragments()
-	return l.landing(ctx)
+	t.initialModelDone = t.initialModelFrames == t.initialModelCodec.Fragments()
+	return l.awaitPipelineSpace(ctx)
 }
 
-// landing waits until the log has room for the next part of the initial model. A log full of them
-// would keep heartbeats from the other nodes.
-func (l *lead[T]) landing(ctx context.Context) error {
-	err := l.proposals.flush(ctx)
-	for err == nil && l.proposals.flying.Load() >= busy {
+// awaitPipelineSpace applies backpressure: it blocks until the proposal pipeline has space. A
+// pipeline full of large entries would delay raft's heartbeats to the other nodes.
+func (l *leader[T]) awaitPipelineSpace(ctx context.Context) error {
+	err := l.proposer.flush(ctx)
+	for err == nil && l.proposer.batchesInFlight.Load() >= pipelineDepth {
 		select {
 		case <-ctx.Done():
 			err = context.Cause(ctx)
@@ -319,40 +324,40 @@ func (l *lead[T]) landing(ctx context.Context) error {
 	return err
 }
 
-// propose adds an entry to the log. If that fails, the term ends.
-func (l *lead[T]) propose(ctx context.Context, e replica.Entry) error {
-	err := l.put(ctx, e)
+// proposeOrEndTerm proposes an entry, and ends the term if that fails.
+func (l *leader[T]) proposeOrEndTerm(ctx context.Context, e replica.Entry) error {
+	err := l.flushAndPropose(ctx, e)
 	if err != nil {
-		l.stop(err)
+		l.endTerm(err)
 	}
 	return err
 }
 
-// evaluate evaluates versions on this node, which has the data (evaluate.by).
-func (l *lead[T]) evaluate(ctx context.Context) {
+// runEvaluationLoop evaluates queued versions on this node, which has the data (evaluate.by: node).
+func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 	n := l.n
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.evaluator.signal:
+		case <-n.evalQueue.versionQueued:
 		}
 		for {
 			n.mu.Lock()
-			v := n.evaluator.take()
+			v := n.evalQueue.takeVersion()
 			n.mu.Unlock()
 			if v == nil {
 				break
 			}
 			metrics, err := problem.Evaluate(ctx, n.problem, v.Number, v.X, problem.Parallel(runtime.GOMAXPROCS(0)))
 			if err != nil {
-				l.stop(fmt.Errorf("evaluating version %d: %w", v.Number, err))
+				l.endTerm(fmt.Errorf("evaluating version %d: %w", v.Number, err))
 				return
 			}
 			done := make(chan struct{})
-			l.call(ctx, func() {
+			l.runOnLoop(ctx, func() {
 				defer close(done)
-				l.evaluated(ctx, metrics) //nolint:errcheck // an error ends the term
+				l.proposeEvaluation(ctx, metrics) //nolint:errcheck // an error ends the term
 			})
 			select {
 			case <-done:
@@ -363,21 +368,21 @@ func (l *lead[T]) evaluate(ctx context.Context) {
 	}
 }
 
-// evaluated proposes the metrics of the version that is being evaluated.
-func (l *lead[T]) evaluated(ctx context.Context, metrics problem.Metrics) error {
-	n, e := l.n, &l.n.evaluator
-	m := replica.Evaluation{Metrics: metrics, Time: l.stamp()}
+// proposeEvaluation proposes the metrics of the version that is being evaluated.
+func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metrics) error {
+	n, e := l.n, &l.n.evalQueue
+	m := replica.Evaluation{Metrics: metrics, Time: l.nextTimestamp()}
 	s := l.look()
-	if n.ordered() {
+	if n.hasFixedDurations() {
 		m.Time = s.Time
 	}
-	m.Version = e.now.Number
-	if n.rec != nil && n.cfg.Run.Checkpoint.Best != "" {
-		n.keeper.take(e.now)
+	m.Version = e.current.Number
+	if n.runRecord != nil && n.cfg.Run.Checkpoint.Best != "" {
+		n.checkpointer.adoptCandidate(e.current)
 	} else {
-		s.Model.Release(e.now)
+		s.Model.Release(e.current)
 	}
-	e.now, e.told = nil, max(e.told, int64(m.Version))
+	e.current, e.lastEvaluatedVersion = nil, max(e.lastEvaluatedVersion, int64(m.Version))
 	n.mu.Unlock()
-	return l.propose(ctx, m)
+	return l.proposeOrEndTerm(ctx, m)
 }

@@ -9,42 +9,44 @@ import (
 	"weir/selection"
 )
 
-// update is a complete and verified update, or a faulty one.
+// update is a client's update as the leader receives it. An invalid update has a fault and no
+// frames.
 type update struct {
-	client  uint32
-	worker  string // that sent it
-	process string
-	seq     uint64
-	base    uint64
-	report  protocol.Report
-	frames  [][]byte
-	fault   ledger.Reason
-	why     string // the program that trains failed, in one line
+	client       uint32
+	worker       string // name of the sending worker
+	process      string
+	seq          uint64
+	baseVersion  uint64
+	report       protocol.Report
+	frames       [][]byte
+	fault        ledger.Reason
+	trainerError string // one-line error message if the trainer failed
 
-	bytes int       // received so far
-	room  int       // reserved memory, in bytes
-	heard time.Time // when its newest frame came
+	receivedBytes int       // bytes received so far
+	reservedBytes int       // bytes reserved from the buffer quota
+	lastFrameTime time.Time // arrival time of the newest frame
 }
 
-// admission returns the update without its frames.
-func (u *update) admission(now int64) *replica.Admission {
+// admissionEntry returns the log entry that asks the ledger to admit the update, without the
+// frames.
+func (u *update) admissionEntry(now int64) *replica.Admission {
 	cosine := selection.Unknown()
 	if u.report.Cosine != nil {
 		cosine = *u.report.Cosine
 	}
 	return &replica.Admission{
 		Command: ledger.Command{
-			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.base, Samples: uint64(u.report.Samples),
-			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm, Fault: u.fault, Why: u.why,
+			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.baseVersion, Samples: uint64(u.report.Samples),
+			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm, Fault: u.fault, Why: u.trainerError,
 			Value: u.report.Effective(),
 		},
 		Report: u.report,
 	}
 }
 
-// entries returns the update as log entries: its frames, with the admission in the last entry.
-func (u *update) entries(now int64) []replica.Entry {
-	a := u.admission(now)
+// logEntries returns the update as log entries: its frames, with the admission in the last entry.
+func (u *update) logEntries(now int64) []replica.Entry {
+	a := u.admissionEntry(now)
 	all := make([]replica.Entry, 0, max(1, len(u.frames)))
 	if n := len(u.frames) - 1; n >= 0 {
 		for _, frame := range u.frames[:n] {
@@ -55,7 +57,7 @@ func (u *update) entries(now int64) []replica.Entry {
 	return append(all, a)
 }
 
-// clientRound names a round of a client.
+// clientRound identifies one round of one client.
 type clientRound struct {
 	client uint32
 	seq    uint64

@@ -7,96 +7,100 @@ import (
 	"weir/ledger"
 )
 
-// arrived proposes an update that ingest has delivered, keeps it for later, or drops it.
-func (l *lead[T]) arrived(ctx context.Context, u *update) error {
+// handleUpdate handles a complete update: it proposes the update, buffers it if it is early, or
+// drops it if it is a duplicate or obsolete.
+func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	n := l.n
-	at := l.look().Ledger.Standing(u.client)
+	clientState := l.look().Ledger.Standing(u.client)
 	n.mu.Unlock()
-	home, kept := l.home.of(u.client), false
+	host, buffered := l.clientHosts.get(u.client), false
 	defer func() {
-		if !kept {
-			l.room.free(u)
+		if !buffered {
+			l.bufferQuota.release(u)
 		}
 	}()
 	switch {
-	case home != nil && home.process != u.process: // another process hosts the client by now
+	case host != nil && host.process != u.process: // the client has since moved to another process
 		return nil
-	case l.proposed[u.client] == u.seq:
-		n.charge(u.worker, junkCost)
+	case l.proposedRound[u.client] == u.seq:
+		n.chargeSender(u.worker, uselessMessageCost)
 		return nil // a resend of an update that is already proposed
-	case u.seq > at.Seq || n.ordered() && at.Awaited && u.seq == at.Seq:
-		old := l.ahead[clientRound{u.client, u.seq}]
-		l.ahead[clientRound{u.client, u.seq}], kept = u, true
+	case u.seq > clientState.Seq || n.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
+		old := l.earlyUpdates[clientRound{u.client, u.seq}]
+		l.earlyUpdates[clientRound{u.client, u.seq}], buffered = u, true
 		if old != nil {
-			l.room.free(old)
-			n.charge(u.worker, junkCost)
+			l.bufferQuota.release(old)
+			n.chargeSender(u.worker, uselessMessageCost)
 		}
 		return nil
-	case !at.Awaited || u.seq != at.Seq:
-		l.tell(u.client)
+	case !clientState.Awaited || u.seq != clientState.Seq:
+		l.sendClientState(u.client)
 		return nil
 	}
-	return l.admitNow(ctx, u)
+	return l.timestampAndPropose(ctx, u)
 }
 
-// release proposes the updates that came early and are awaited now, and drops those of clients that
-// have left.
-func (l *lead[T]) release(ctx context.Context) error {
+// proposeEarlyUpdates proposes buffered early updates whose round is now assigned, and drops those
+// of clients that have left.
+func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
 	s := l.look()
 	var ready []*update
-	for r, u := range l.ahead {
-		if at := s.Ledger.Standing(r.client); at.Seq >= u.seq || !at.Present {
-			delete(l.ahead, r)
-			if at.Awaited && at.Seq == u.seq {
+	for r, u := range l.earlyUpdates {
+		if clientState := s.Ledger.Standing(r.client); clientState.Seq >= u.seq || !clientState.Present {
+			delete(l.earlyUpdates, r)
+			if clientState.Awaited && clientState.Seq == u.seq {
 				ready = append(ready, u)
 			}
-			defer l.room.free(u) // unless it waits to be folded
+			defer l.bufferQuota.release(u) // no effect if the pre-aggregator has taken over the quota
 		}
 	}
 	l.n.mu.Unlock()
 	for _, u := range ready {
-		if err := l.admitNow(ctx, u); err != nil {
+		if err := l.timestampAndPropose(ctx, u); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// apart is the least time between two updates, so that the record shows their order.
-const apart = int64(time.Microsecond)
+// minUpdateSpacing is the minimum difference between two updates' timestamps, so that the record
+// shows their order.
+const minUpdateSpacing = int64(time.Microsecond)
 
-// admitNow admits an update that has come.
-func (l *lead[T]) admitNow(ctx context.Context, u *update) error {
-	l.arrival = max(l.stamp(), l.arrival+apart)
-	l.last = l.arrival
-	return l.admit(ctx, u, l.arrival)
+// timestampAndPropose timestamps an update and proposes it.
+func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
+	l.lastUpdateTimestamp = max(l.nextTimestamp(), l.lastUpdateTimestamp+minUpdateSpacing)
+	l.lastTimestamp = l.lastUpdateTimestamp
+	return l.proposeUpdate(ctx, u, l.lastUpdateTimestamp)
 }
 
-// admit proposes an update, its frames back to back.
-func (l *lead[T]) admit(ctx context.Context, u *update, now int64) error {
-	l.proposed[u.client] = u.seq
-	u.report.Logged = l.logged[u.client]
-	if u.fault == ledger.None && !l.n.ordered() {
-		took := l.transfers(u, now)
+// proposeUpdate proposes an update with its frames in consecutive entries, or queues it for
+// pre-aggregation.
+func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) error {
+	l.proposedRound[u.client] = u.seq
+	u.report.Logged = l.assignmentLatency[u.client]
+	if u.fault == ledger.None && !l.n.hasFixedDurations() {
+		took := l.estimateTransferTime(u, now)
 		l.n.alarms.Measured(u.client, u.worker, u.seq, &u.report, took)
-		if home := l.home.of(u.client); home != nil {
-			home.transfers = max(took, 1)
+		if host := l.clientHosts.get(u.client); host != nil {
+			host.transferTime = max(took, 1)
 		}
 	}
-	u.report.Computed += u.report.Queued // the record has the time that the worker's machine took
+	u.report.Computed += u.report.Queued // the record counts time queued on the worker as compute time
 	u.report.Queued = 0
-	if !l.folds(u) {
-		return l.put(ctx, u.entries(now)...)
+	if !l.shouldPreAggregate(u) {
+		return l.flushAndPropose(ctx, u.logEntries(now)...)
 	}
-	kept := *u // with its room, which the caller frees
-	u.room = 0
-	l.folding.queued = append(l.folding.queued, arrival{&kept, now})
+	queued := *u // the copy takes over the quota, which the caller would otherwise release
+	u.reservedBytes = 0
+	l.preAggregator.queuedUpdates = append(l.preAggregator.queuedUpdates, timestampedUpdate{&queued, now})
 	return nil
 }
 
-// transfers is how long the network kept an update that arrives now: from the assignment to here
-// without the work. Clients that work ahead report for how long they had to wait.
-func (l *lead[T]) transfers(u *update, now int64) time.Duration {
+// estimateTransferTime estimates the network time of an update that arrives now: the time since its
+// assignment, minus replication, queueing and computation. Pipelined clients report their blocked
+// time instead.
+func (l *leader[T]) estimateTransferTime(u *update, now int64) time.Duration {
 	r := &u.report
 	if l.n.cfg.Run.Local.Pipeline > 0 {
 		return time.Duration(r.Blocked)

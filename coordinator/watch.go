@@ -7,8 +7,8 @@ import (
 	"weir/coordinator/quorum"
 )
 
-// watchNodes keeps raft's timeouts, the clocks, the alarms of this node and the newest reports of
-// the others up to date, until ctx is done.
+// watchNodes periodically refreshes raft's timeouts, the clock samples, this node's alarms and the
+// other nodes' reports, until ctx is done.
 func (n *node[T]) watchNodes(ctx context.Context) {
 	tick := time.NewTicker(quorum.AskEvery)
 	defer tick.Stop()
@@ -16,12 +16,12 @@ func (n *node[T]) watchNodes(ctx context.Context) {
 	for {
 		answers := n.quorum.FitTimeouts(ctx)
 		n.mu.Lock()
-		if l := n.lead.Load(); l != nil {
-			l.unseen.clocks = append(l.unseen.clocks, answers...)
+		if l := n.leader.Load(); l != nil {
+			l.pendingEvents.clockSamples = append(l.pendingEvents.clockSamples, answers...)
 		}
 		n.mu.Unlock()
-		n.checkKeys()
-		n.neighbours.Ask(ctx, n.cfg.shows(n.quorum.Members())) // the status shows the last report of a node that is gone
+		n.checkCertificateExpiry()
+		n.neighbours.Ask(ctx, n.cfg.webMembers(n.quorum.Members())) // caches a report to show if a node goes down
 		select {
 		case <-ctx.Done():
 			return
@@ -31,18 +31,18 @@ func (n *node[T]) watchNodes(ctx context.Context) {
 			continue
 		}
 		if n.cfg.Dir != "" {
-			n.alarms.Left(n.cfg.Node, n.cfg.free(n.cfg.Dir))
+			n.alarms.Left(n.cfg.Node, n.cfg.freeDiskSpace(n.cfg.Dir))
 		}
 		now := n.quorum.Syncs()
 		if now.Count > last.Count {
-			n.alarms.Synced(n.cfg.Node, n.shown.Load().run.Version, (now.Sum-last.Sum)/time.Duration(now.Count-last.Count))
+			n.alarms.Synced(n.cfg.Node, n.statusView.Load().run.Version, (now.Sum-last.Sum)/time.Duration(now.Count-last.Count))
 		}
 		last = now
 	}
 }
 
-// checkKeys raises an alarm some weeks before this node's certificate expires.
-func (n *node[T]) checkKeys() {
+// checkCertificateExpiry raises an alarm some weeks before this node's certificate expires.
+func (n *node[T]) checkCertificateExpiry() {
 	if n.cfg.Keys == nil {
 		return
 	}

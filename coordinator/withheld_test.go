@@ -14,20 +14,20 @@ import (
 	"weir/protocol"
 )
 
-// withholds is a leader of a run with four clients, all of mallory's, whose updates have four
-// frames.
-func withholds(t *testing.T) (*lead[float32], *holder) {
+// newLeaderWithPartialUpdates is a leader of a run with four clients, all of mallory's, whose
+// updates have four frames.
+func newLeaderWithPartialUpdates(t *testing.T) (*leader[float32], *workerSession) {
 	t.Helper()
-	cfg := load(t, "problem: {kind: none, dim: 200000}\nclients: {count: 4}\nlocal: {pipeline: 1}")
-	s := opened(t, cfg)
+	cfg := loadConfig(t, "problem: {kind: none, dim: 200000}\nclients: {count: 4}\nlocal: {pipeline: 1}")
+	s := newOpenedState(t, cfg)
 	n := &node[float32]{
-		cfg: Config{Run: cfg}, state: s, counts: newCounters(), budgets: budgets{of: map[string]*budget{}},
+		cfg: Config{Run: cfg}, state: s, counters: newCounters(), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}},
 		alarms: alarms.New(&cfg, zap.NewNop()),
 	}
-	l := n.newLead(1, nil)
-	mallory := &holder{name: "mallory", process: "first"}
+	l := n.newLeader(1, nil)
+	mallory := &workerSession{name: "mallory", process: "first"}
 	for client := range uint32(cfg.Clients.Count) {
-		l.home.set(client, mallory)
+		l.clientHosts.set(client, mallory)
 		s.Decide(ledger.Command{Kind: ledger.Register, Client: client, Samples: 1}, nil)
 	}
 	s.Decide(ledger.Command{Kind: ledger.Start}, nil)
@@ -37,25 +37,25 @@ func withholds(t *testing.T) (*lead[float32], *holder) {
 // Updates of which the last frame never comes are dropped, and their room is free again, once their
 // worker is gone, another process has its clients, or no frame has come for a while.
 func TestWithheldUpdatesAreDropped(t *testing.T) {
-	for name, after := range map[string]func(l *lead[float32]){
-		"the worker is gone": func(l *lead[float32]) {
-			for client := range l.home {
-				l.home.set(uint32(client), nil)
+	for name, after := range map[string]func(l *leader[float32]){
+		"the worker is gone": func(l *leader[float32]) {
+			for client := range l.clientHosts {
+				l.clientHosts.set(uint32(client), nil)
 			}
 		},
-		"another process has the clients": func(l *lead[float32]) {
-			for client := range l.home {
-				l.home.set(uint32(client), &holder{name: "mallory", process: "second"})
+		"another process has the clients": func(l *leader[float32]) {
+			for client := range l.clientHosts {
+				l.clientHosts.set(uint32(client), &workerSession{name: "mallory", process: "second"})
 			}
 		},
-		"no frame comes": func(*lead[float32]) { time.Sleep(mostBegun) },
+		"no frame comes": func(*leader[float32]) { time.Sleep(partialUpdateTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, mallory := withholds(t)
-				in := newIngest(t.Context(), l)
+				l, mallory := newLeaderWithPartialUpdates(t)
+				in := newUpdateReceiver(t.Context(), l)
 				codec := l.n.state.Model.Codec()
-				for client := range l.home {
+				for client := range l.clientHosts {
 					update, _, err := codec.NewEncoder().Encode(nil, compress.ID{Client: uint32(client), Seq: 1}, nil,
 						slices.Repeat([]float32{1}, codec.Dim()))
 					if err != nil {
@@ -66,20 +66,21 @@ func TestWithheldUpdatesAreDropped(t *testing.T) {
 						if err != nil {
 							t.Fatal(err)
 						}
-						in.gather(mallory, &frame, protocol.Frame{Report: &protocol.Report{}, Bytes: update[:frame.Size()]}, frame.Size())
+						in.appendFrame(mallory, &frame,
+							protocol.Frame{Report: &protocol.Report{}, Bytes: update[:frame.Size()]}, frame.Size())
 						update = rest
 					}
 				}
-				time.Sleep(mostBegun / 2)
-				in.sweep()
-				if least := len(l.home) * codec.Dim() * 4; l.room.taken < least {
-					t.Fatalf("%d bytes are taken by updates of %d", l.room.taken, least)
+				time.Sleep(partialUpdateTimeout / 2)
+				in.dropExpiredUpdates()
+				if least := len(l.clientHosts) * codec.Dim() * 4; l.bufferQuota.reservedBytes < least {
+					t.Fatalf("%d bytes are taken by updates of %d", l.bufferQuota.reservedBytes, least)
 				}
 				after(l)
 				time.Sleep(time.Second)
-				in.sweep()
-				if l.room.taken != 0 || len(in.gathering) != 0 {
-					t.Errorf("%d updates are still there, %d bytes taken", len(in.gathering), l.room.taken)
+				in.dropExpiredUpdates()
+				if l.bufferQuota.reservedBytes != 0 || len(in.partialUpdates) != 0 {
+					t.Errorf("%d updates are still there, %d bytes taken", len(in.partialUpdates), l.bufferQuota.reservedBytes)
 				}
 			})
 		})
@@ -88,37 +89,37 @@ func TestWithheldUpdatesAreDropped(t *testing.T) {
 
 // To begin an update again and again, each time from another base, costs a worker its budget.
 func TestBegunUpdatesAreCharged(t *testing.T) {
-	l, mallory := withholds(t)
-	in := newIngest(t.Context(), l)
+	l, mallory := newLeaderWithPartialUpdates(t)
+	in := newUpdateReceiver(t.Context(), l)
 	const times = 10
 	for base := range uint64(1 + times) {
 		frame := compress.Frame{Header: compress.Header{ID: compress.ID{Seq: 1, Base: base}, Fragments: 4}}
-		in.gather(mallory, &frame, protocol.Frame{Report: &protocol.Report{}}, frameUnit)
+		in.appendFrame(mallory, &frame, protocol.Frame{Report: &protocol.Report{}}, frameBytesPerToken)
 	}
-	if spent := l.n.budgets.get(mallory.name).spent; spent < times {
+	if spent := l.n.rateLimiter.bucket(mallory.name).spentTokens; spent < times {
 		t.Errorf("%d updates in vain cost %g", times, spent)
 	}
 }
 
 // An update of a round that is not awaited yet is kept until its client leaves.
 func TestEarlyUpdatesAreDroppedWithTheirClient(t *testing.T) {
-	l, mallory := withholds(t)
+	l, mallory := newLeaderWithPartialUpdates(t)
 	const size = 1000
-	for client := range l.home {
-		l.room.take(mallory.name, size)
-		if err := l.arrived(t.Context(), &update{
+	for client := range l.clientHosts {
+		l.bufferQuota.reserve(mallory.name, size)
+		if err := l.handleUpdate(t.Context(), &update{
 			client: uint32(client), worker: mallory.name, process: mallory.process, seq: 2,
-			room: size,
+			reservedBytes: size,
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for left := range 5 {
-		if err := l.release(t.Context()); err != nil {
+		if err := l.proposeEarlyUpdates(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if want := (4 - left) * size; l.room.taken != want {
-			t.Errorf("%d clients have left, and %d bytes are taken, want %d", left, l.room.taken, want)
+		if want := (4 - left) * size; l.bufferQuota.reservedBytes != want {
+			t.Errorf("%d clients have left, and %d bytes are taken, want %d", left, l.bufferQuota.reservedBytes, want)
 		}
 		l.n.state.Decide(ledger.Command{Kind: ledger.Leave, Client: uint32(left)}, nil)
 	}

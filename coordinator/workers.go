@@ -17,164 +17,169 @@ import (
 	"weir/transport"
 )
 
-// Limits of a hello: the longest one has all clients of the run.
+// A worker heartbeat may have a base size plus a fixed size for each client of the run.
 const (
-	helloBytes  = 8 << 10
-	memberBytes = 128
+	heartbeatBaseBytes      = 8 << 10
+	heartbeatBytesPerClient = 128
 )
 
-// hello answers workers' hellos. They are validated before they reach the loop.
-func (l *lead[T]) hello(ctx context.Context) func(transport.Message) {
+// heartbeatHandler returns the handler for worker heartbeats (protocol.Hello). It validates them
+// before they reach the leader loop.
+func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message) {
 	n := l.n
-	longest := helloBytes + memberBytes*n.cfg.Run.Clients.Count
+	maxBytes := heartbeatBaseBytes + heartbeatBytesPerClient*n.cfg.Run.Clients.Count
 	return func(m transport.Message) {
 		h := new(protocol.Hello)
-		if len(m.Data) > longest || protocol.Decode(m.Data, h) != nil || !n.sent(m, h.Worker) ||
+		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.isSentBy(m, h.Worker) ||
 			h.Process == "" || transport.Token(h.Process) != h.Process {
-			n.refuse(m.Sender(), "malformed hello", faultCost+float64(len(m.Data))/costlyUnit)
+			n.rejectMessage(m.Sender(), "malformed hello", invalidMessageCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
-		if !n.ordered() { // an ordered run needs a hello in every round
-			n.charge(m.Sender(), helloCost)
+		if !n.hasFixedDurations() { // with fixed durations, workers send an extra heartbeat every round
+			n.chargeSender(m.Sender(), heartbeatCost)
 		}
-		if n.lacks(h.Newest) {
-			n.setBack(h.Worker, h.Version)
+		if n.hasLostCommits(h.Newest) {
+			n.failOnLostCommits(h.Worker, h.Version)
 			return
 		}
-		if h.Config != "" && h.Config != n.config {
-			l.refuse(h, m.Reply, n.otherConfig())
+		if h.Config != "" && h.Config != n.configDigest {
+			l.rejectWorker(h, m.Reply, n.configMismatchReply())
 			return
 		}
-		if p := n.otherProblem(h); p != nil {
-			l.refuse(h, m.Reply, protocol.Sync{Refused: "its problem is not the run's", Problem: p})
+		if p := n.mismatchedProblem(h); p != nil {
+			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: "its problem is not the run's", Problem: p})
 			return
 		}
-		if why := n.refusal(h); why != "" {
-			l.refuse(h, m.Reply, protocol.Sync{Refused: why})
+		if why := n.rejectionReason(h); why != "" {
+			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: why})
 			return
 		}
-		l.call(ctx, func() {
-			if err := l.welcome(ctx, h, m.Reply); err != nil {
-				l.stop(err)
+		l.runOnLoop(ctx, func() {
+			if err := l.handleHeartbeat(ctx, h, m.Reply); err != nil {
+				l.endTerm(err)
 			}
 		})
 	}
 }
 
-// sent reports whether a worker of this name has sent m. With keys names are fit for subjects, and
-// NATS has checked the sender's. Without keys a name may have other letters than its subject.
-func (n *node[T]) sent(m transport.Message, worker string) bool {
+// isSentBy reports whether m was sent by the named worker. With keys, names are valid subject
+// tokens and NATS has authenticated the sender. Without keys, a name may contain characters that
+// its subject token does not.
+func (n *node[T]) isSentBy(m transport.Message, worker string) bool {
 	return worker == m.Sender() || n.cfg.Keys == nil && transport.Token(worker) == m.Sender()
 }
 
-func (l *lead[T]) refuse(h *protocol.Hello, reply string, s protocol.Sync) {
+func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Sync) {
 	n := l.n
-	n.counts.refuse("worker")
+	n.counters.countRejection("worker")
 	if own := build.Version(); h.Build != own && h.Build != "" {
-		s.Refused += fmt.Sprintf(" (the worker is %s, the node %s: run one build on all machines)", h.Build, own)
+		s.Refused += fmt.Sprintf(" (the worker runs weir %s and the node %s; the older one may need an upgrade)", h.Build, own)
 	}
 	n.log.Warn("worker refused", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.String("why", s.Refused))
 	n.mu.Lock()
-	s.Beat = n.beat(l.term)
+	s.Beat = n.newHeartbeat(l.term)
 	n.mu.Unlock()
-	l.answer(reply, s)
+	l.replyToHeartbeat(reply, s)
 }
 
-// otherConfig refuses a worker with another config. The worker itself finds the difference: nodes
-// parse no YAML from others.
-func (n *node[T]) otherConfig() protocol.Sync {
+// configMismatchReply builds the rejection for a worker whose config differs. It includes the run's
+// config so that the worker can compute the difference, because nodes never parse YAML from other
+// machines.
+func (n *node[T]) configMismatchReply() protocol.Sync {
 	s := protocol.Sync{Refused: "its config is not the run's"}
 	if n.cfg.Shared {
-		s.Refused += " (or is another run meant, that has the same name on the same NATS server?)"
+		s.Refused += " (or does another run with the same name use this NATS server?)"
 	}
-	if own := n.shown.Load().genesis.Config; len(own) < protocol.MaxMessage/2 { // else the answer may not fit
+	if own := n.statusView.Load().genesis.Config; len(own) < protocol.MaxMessage/2 { // a larger config could exceed the message size limit
 		s.Config = string(own)
 	}
 	return s
 }
 
-// otherProblem returns the run's problem, if it is known and a worker has another one.
-func (n *node[T]) otherProblem(h *protocol.Hello) *problem.Description {
-	own := n.shown.Load()
-	if own.solves(h.Problem) {
+// mismatchedProblem returns the run's problem if it is known and differs from the worker's, and
+// otherwise nil.
+func (n *node[T]) mismatchedProblem(h *protocol.Hello) *problem.Description {
+	own := n.statusView.Load()
+	if own.matchesProblem(h.Problem) {
 		return nil
 	}
 	return own.problem
 }
 
-func (l *lead[T]) answer(reply string, s protocol.Sync) {
+func (l *leader[T]) replyToHeartbeat(reply string, s protocol.Sync) {
 	if reply != "" {
 		l.n.publish(reply, protocol.Encode(s))
 	}
 }
 
-// welcome records a worker and answers with the state of its clients, once its process holds the
-// worker's name.
-func (l *lead[T]) welcome(ctx context.Context, h *protocol.Hello, reply string) error {
+// handleHeartbeat handles a valid heartbeat on the leader loop. Once the process owns the worker
+// name, the reply carries the state of its clients.
+func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, reply string) error {
 	n := l.n
-	holder := l.look().Holders[h.Worker]
-	s := protocol.Sync{Beat: n.beat(l.term), Rules: n.state.Genesis.Rules}
+	ownerProcess := l.look().Holders[h.Worker]
+	s := protocol.Sync{Beat: n.newHeartbeat(l.term), Rules: n.state.Genesis.Rules}
 	n.mu.Unlock()
-	holds := holder == h.Process
-	other, what := l.occupant(h)
+	isOwner := ownerProcess == h.Process
+	other, what := l.findConflictingSession(h)
 	switch {
 	case other != nil:
-		if other.refused != h.Process {
-			other.rival, other.refused = h.Process, h.Process
-			n.log.Warn("a worker runs twice; the second process is refused", zap.String("worker", h.Worker),
+		if other.lastRejectedProcess != h.Process {
+			other.unreportedDuplicate, other.lastRejectedProcess = h.Process, h.Process
+			n.log.Warn("two processes claim the same worker name or client; refusing the second", zap.String("worker", h.Worker),
 				zap.String("first", protocol.Place(other.process)), zap.String("has", what),
 				zap.String("second", protocol.Place(h.Process)))
 		}
 		s.Taken = fmt.Sprintf("%s belongs to process %s", what, protocol.Place(other.process))
-		l.answer(reply, s)
+		l.replyToHeartbeat(reply, s)
 		return nil
-	case !holds && h.Config == "" && !slices.Contains(h.After, holder): // a rescue may have forgotten the newest process of a folder
-		l.refuse(h, reply, protocol.Sync{Refused: "another process has taken its place meanwhile"})
+	case !isOwner && h.Config == "" && !slices.Contains(h.After, ownerProcess): // a rescue may have lost the entry of the newest process
+		l.rejectWorker(h, reply, protocol.Sync{Refused: "another process has taken over this worker's name"})
 		return nil
-	case !holds:
-		return l.enter(ctx, h, reply)
+	case !isOwner:
+		return l.beginJoin(ctx, h, reply)
 	}
-	l.answer(reply, l.standing(h, s))
+	l.replyToHeartbeat(reply, l.renewSession(h, s))
 	if !h.Leaving {
 		return nil
 	}
 	w := l.workers[h.Worker]
-	w.heard, w.left = l.leases.now-protocol.Lease, true
-	return l.proposals.add(ctx, replica.Holder{Worker: h.Worker})
+	w.lastHeartbeat, w.leftGracefully = l.leaseClock.now-protocol.Lease, true
+	return l.proposer.add(ctx, replica.Holder{Worker: h.Worker})
 }
 
-// standing records which clients the worker hosts, and adds their state to s.
-func (l *lead[T]) standing(h *protocol.Hello, s protocol.Sync) protocol.Sync {
+// renewSession renews the worker's lease, records which clients it hosts, and returns s with their
+// state added.
+func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sync {
 	n := l.n
 	state := l.look()
 	defer n.mu.Unlock()
 	w := l.workers[h.Worker]
-	if w == nil || w.process != h.Process { // it was given up, and no other process has its name
-		w = &holder{name: h.Worker, process: h.Process}
+	if w == nil || w.process != h.Process { // the session expired, but no other process has taken the name
+		w = &workerSession{name: h.Worker, process: h.Process}
 		l.workers[h.Worker] = w
 	}
-	back := w.back || l.away(w)
-	w.heard, w.back, w.step, w.solves = l.leases.now, false, h.Step, h.Problem
-	w.joined.Store(h.Joined)
-	s.Rival, w.rival = w.rival, ""
-	if h.Clock.Time == w.answered { // else another leader gave the answer, or it was lost
-		l.compare(owner{w.name, w.process}, h.Clock)
+	returned := w.wasUnresponsive || l.isUnresponsive(w)
+	w.lastHeartbeat, w.wasUnresponsive, w.stepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
+	w.nanosSinceJoin.Store(h.Joined)
+	s.Rival, w.unreportedDuplicate = w.unreportedDuplicate, ""
+	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
+		l.addClockSample(clockOwner{w.name, w.process}, h.Clock)
 	}
-	s.Time = l.time(time.Now())
-	w.answered = s.Time
-	l.setAside(w, h)
+	s.Time = l.toRunTime(time.Now())
+	w.lastReplyTime = s.Time
+	l.dropUnhostedClients(w, h)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)
-		l.home.set(m.Client, w)
-		l.held[m.Client] = m.Held
+		l.clientHosts.set(m.Client, w)
+		l.downloadedRound[m.Client] = m.Held
 		switch {
 		case h.Leaving:
-			delete(l.joining, m.Client)
+			delete(l.joiningClients, m.Client)
 		case !state.Ledger.Standing(m.Client).Present:
-			admitted, forgiven := l.oversized.admits(m, h.Process)
+			admitted, forgiven := l.oversized.tryReadmit(m, h.Process)
 			if admitted {
-				l.joining[m.Client] = m
+				l.joiningClients[m.Client] = m
 			}
 			if forgiven {
 				n.alarms.Oversized(m.Client, "", 0, false)
@@ -182,54 +187,56 @@ func (l *lead[T]) standing(h *protocol.Hello, s protocol.Sync) protocol.Sync {
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
-	if back && !h.Leaving {
+	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
-				l.back = append(l.back, stay{client, w.mark})
+				l.returnedClients = append(l.returnedClients, clientLastSeen{client, w.windowCount})
 			}
 		}
 	}
-	n.budgets.allow(transport.Token(h.Worker), len(w.clients))
-	w.mark = state.Ledger.Mark()
-	s.Waiting, s.Task, s.Step = l.missing(state), l.taskOf(w), l.fastest()
+	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
+	w.windowCount = state.Ledger.Mark()
+	s.Waiting, s.Task, s.Step = l.countMissingClients(state), l.assignedTask(w), l.fastestStepTime()
 	return s
 }
 
-// fastest is the least time of a step that a worker has reported, or 0.
-func (l *lead[T]) fastest() (step float64) {
+// fastestStepTime returns the shortest local step time that any worker has reported, in
+// nanoseconds, or 0 if none has.
+func (l *leader[T]) fastestStepTime() (step float64) {
 	for _, w := range l.workers {
-		if w.step > 0 && (step == 0 || w.step < step) {
-			step = w.step
+		if w.stepNanos > 0 && (step == 0 || w.stepNanos < step) {
+			step = w.stepNanos
 		}
 	}
 	return step
 }
 
-// setAside gives up clients that w no longer hosts.
-func (l *lead[T]) setAside(w *holder, h *protocol.Hello) {
+// dropUnhostedClients schedules the removal of clients that w no longer hosts.
+func (l *leader[T]) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
 	if slices.EqualFunc(w.clients, h.Clients, func(id uint32, m protocol.Member) bool { return id == m.Client }) {
 		return
 	}
-	here := make(map[uint32]bool, len(h.Clients))
+	hosted := make(map[uint32]bool, len(h.Clients))
 	for _, m := range h.Clients {
-		here[m.Client] = true
+		hosted[m.Client] = true
 	}
 	for _, client := range w.clients {
-		if h.Covers(client) && !here[client] && l.home.of(client) == w {
-			l.home.set(client, nil)
-			delete(l.joining, client)
-			l.aside = append(l.aside, stay{client, w.mark})
+		if h.Covers(client) && !hosted[client] && l.clientHosts.get(client) == w {
+			l.clientHosts.set(client, nil)
+			delete(l.joiningClients, client)
+			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCount})
 		}
 	}
 }
 
-// refusal is why a worker cannot take part, or empty. The list of users assigns clients to workers.
-// Without keys a client belongs to the worker that hosts it, until that worker's lease ends.
-func (n *node[T]) refusal(h *protocol.Hello) string {
-	shown := n.shown.Load()
-	p := shown.problem
-	if p.Means() > 0 && shown.genesis != nil && shown.genesis.Rules.AveragesValues() && !h.Rules.AveragesValues() {
-		return "its weir is too old for the statistics of this run's model, such as BatchNorm's: upgrade the worker"
+// rejectionReason returns why a worker may not join the run, or "" if it may. With keys, the user
+// list assigns clients to workers. Without keys, a client belongs to the worker that hosts it until
+// that worker's lease expires.
+func (n *node[T]) rejectionReason(h *protocol.Hello) string {
+	view := n.statusView.Load()
+	p := view.problem
+	if p.Means() > 0 && view.genesis != nil && view.genesis.Rules.AveragesValues() && !h.Rules.AveragesValues() {
+		return "its weir version is too old to average this model's statistics, such as BatchNorm's: upgrade the worker"
 	}
 	named := make(map[uint32]bool, len(h.Clients))
 	for _, m := range h.Clients {
@@ -237,38 +244,39 @@ func (n *node[T]) refusal(h *protocol.Hello) string {
 			return fmt.Sprintf("client %d: the run has clients 0 to %d", m.Client, n.cfg.Run.Clients.Count-1)
 		}
 		if n.cfg.Keys != nil && !n.cfg.Keys.Users.Hosts(h.Worker, m.Client) {
-			return fmt.Sprintf("client %d is not one of its own: the list of users that weir keys made says who hosts it", m.Client)
+			return fmt.Sprintf("client %d is not assigned to this worker in the user list created by weir keys", m.Client)
 		}
 		if named[m.Client] || !m.Sound() || !h.Covers(m.Client) {
-			return fmt.Sprintf("client %d is named twice, or its rounds cannot take %v", m.Client, time.Duration(m.Cycle))
+			return fmt.Sprintf("client %d is listed twice or out of range, or its round duration %v is invalid", m.Client, time.Duration(m.Cycle))
 		}
 		named[m.Client] = true
 		if p != nil && !p.Private && !(h.OwnSizes && m.Samples > 0) && m.Samples != uint64(p.Samples[m.Client]) {
-			return fmt.Sprintf("client %d holds %d samples there and %d in the run: are the data sets the same?", m.Client, m.Samples,
+			return fmt.Sprintf("client %d has %d samples on the worker but %d in the run: check that the data sets are the same", m.Client, m.Samples,
 				p.Samples[m.Client])
 		}
 	}
 	return ""
 }
 
-// missing is the number of clients that the run waits for before it starts.
-func (l *lead[T]) missing(s *replica.State[T]) int {
+// countMissingClients returns how many more clients must join before the run can start.
+func (l *leader[T]) countMissingClients(s *replica.State[T]) int {
 	if s.Ledger.Started() {
 		return 0
 	}
 	clients := &l.n.cfg.Run.Clients
-	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.joining)
+	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.joiningClients)
 	for i := range uint32(s.Ledger.Clients()) {
-		if _, joins := l.joining[i]; !joins && s.Ledger.Standing(i).Present {
+		if _, joins := l.joiningClients[i]; !joins && s.Ledger.Standing(i).Present {
 			missing--
 		}
 	}
 	return max(0, missing)
 }
 
-// latecomer registers a client that has not come before the run starts, and takes it out again: the
-// ledger numbers clients without gaps. Its data count from when it comes.
-func (l *lead[T]) latecomer(ctx context.Context, id uint32, now int64) error {
+// registerAbsentClient registers and immediately retires a client that has not joined when the run
+// starts, because the ledger numbers clients without gaps. The client's data counts only once it
+// joins.
+func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int64) error {
 	s := l.look()
 	samples, mark := uint64(1), s.Ledger.Mark()
 	if !s.Problem.Private {
@@ -280,45 +288,45 @@ func (l *lead[T]) latecomer(ctx context.Context, id uint32, now int64) error {
 		{Kind: ledger.Leave, Time: now, Client: id, Seq: mark},
 		{Kind: ledger.Retire, Time: now, Client: id},
 	} {
-		if err := l.command(ctx, c); err != nil {
+		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// expire gives up the clients of workers whose lease has ended, and those that no worker has
-// claimed.
-func (l *lead[T]) expire(ctx context.Context) error {
+// expireLeases removes from the run the clients of workers whose lease has expired, and the clients
+// that no worker has claimed.
+func (l *leader[T]) expireLeases(ctx context.Context) error {
 	n := l.n
-	l.leases.tick()
+	l.leaseClock.tick()
 	s := l.look()
-	gone := l.aside
-	l.aside = nil
+	gone := l.departedClients
+	l.departedClients = nil
 	for name, w := range l.workers {
-		if !l.silent(w) {
+		if !l.isLeaseExpired(w) {
 			continue
 		}
-		if w.left {
+		if w.leftGracefully {
 			n.log.Info("worker left", zap.String("worker", name))
 		} else {
-			n.log.Warn("worker gone: nothing was heard of it for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),
+			n.log.Warn("worker lost: no heartbeat for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),
 				zap.Int("clients", len(w.clients)))
 		}
 		delete(l.workers, name)
 		for _, client := range w.clients {
-			if l.home.of(client) == w {
-				l.home.set(client, nil)
-				delete(l.joining, client)
-				gone = append(gone, stay{client, w.mark})
+			if l.clientHosts.get(client) == w {
+				l.clientHosts.set(client, nil)
+				delete(l.joiningClients, client)
+				gone = append(gone, clientLastSeen{client, w.windowCount})
 			}
 		}
 	}
-	if !l.claimed && l.leases.now >= protocol.Lease {
-		l.claimed = true
+	if !l.gracePeriodOver && l.leaseClock.now >= protocol.Lease {
+		l.gracePeriodOver = true
 		for i := range uint32(s.Ledger.Clients()) {
-			if l.home.of(i) == nil {
-				gone = append(gone, stay{i, l.mark})
+			if l.clientHosts.get(i) == nil {
+				gone = append(gone, clientLastSeen{i, l.windowCountAtStart})
 			}
 		}
 	}
@@ -330,65 +338,67 @@ func (l *lead[T]) expire(ctx context.Context) error {
 	}
 	n.mu.Unlock()
 	for _, g := range leave {
-		if err := l.command(ctx, ledger.Command{Kind: ledger.Leave, Time: l.stamp(), Client: g.client, Seq: g.mark}); err != nil {
+		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount}
+		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// register proposes present clients in order, and the start of the run when all are there.
-func (l *lead[T]) register(ctx context.Context) error {
+// registerClients proposes the registration of connected clients in id order, and starts the run
+// once enough have joined.
+func (l *leader[T]) registerClients(ctx context.Context) error {
 	n := l.n
-	if err := l.welcomeBack(ctx); err != nil {
+	if err := l.registerReturnedClients(ctx); err != nil {
 		return err
 	}
-	if len(l.joining) == 0 && l.started { // else an earlier leader may have registered all clients without starting the run
+	if len(l.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
 		return nil
 	}
-	all, s := n.cfg.Run.Clients.Count, l.look()
-	missing, alone, opened, fleet := l.missing(s), n.alone, s.Problem != nil, s.Fleet
-	for _, w := range l.workers { // one that came before the problem is refused at its next hello
-		opened = opened && n.shown.Load().solves(w.solves)
+	clientCount, s := n.cfg.Run.Clients.Count, l.look()
+	missing, nameIsUnique, problemAgreed, fleet := l.countMissingClients(s), n.nameIsUnique, s.Problem != nil, s.Fleet
+	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
+		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
-	l.waits.Store(int64(missing))
-	if missing > 0 || !alone || !opened {
+	l.missingClientCount.Store(int64(missing))
+	if missing > 0 || !nameIsUnique || !problemAgreed {
 		n.mu.Unlock()
 		return nil
 	}
 	var ready []protocol.Member
-	late := map[uint32]bool{}
-	for i := range uint32(all) {
-		m, joins := l.joining[i]
+	absent := map[uint32]bool{}
+	for i := range uint32(clientCount) {
+		m, joins := l.joiningClients[i]
 		switch present := s.Ledger.Standing(i).Present; {
 		case joins && !present:
 			ready = append(ready, m)
-		case !present && !l.started:
-			ready, late[i] = append(ready, protocol.Member{Client: i}), true
+		case !present && !l.startProposed:
+			ready, absent[i] = append(ready, protocol.Member{Client: i}), true
 		}
 	}
 	n.mu.Unlock()
-	clear(l.joining)
-	now := l.stamp()
+	clear(l.joiningClients)
+	now := l.nextTimestamp()
 	for _, m := range ready {
-		if late[m.Client] {
-			if err := l.latecomer(ctx, m.Client, now); err != nil {
+		if absent[m.Client] {
+			if err := l.registerAbsentClient(ctx, m.Client, now); err != nil {
 				return err
 			}
 			continue
 		}
-		if n.ordered() { // configured, not measured
+		if n.hasFixedDurations() { // use the configured duration instead of the measured one
 			m.Cycle = fleet.Compute(m.Client, 1)
 		}
 		c := ledger.Command{Kind: ledger.Register, Time: now, Client: m.Client, Samples: m.Samples, Cycle: m.Cycle}
-		if err := l.command(ctx, c); err != nil {
+		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}
 	}
-	if l.started {
+	if l.startProposed {
 		return nil
 	}
-	l.started = true
-	n.log.Info("starting", zap.Int("clients", all-len(late)), zap.Int("may still come", len(late)))
-	return l.command(ctx, ledger.Command{Kind: ledger.Start, Time: now})
+	l.startProposed = true
+	n.log.Info("starting", zap.Int("clients", clientCount-len(absent)), zap.Int("may still come", len(absent)))
+	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Start, Time: now})
 }

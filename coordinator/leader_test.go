@@ -12,13 +12,13 @@ import (
 
 // The clock of a run that is over stands still, also for later leaders.
 func TestTimeStopsWithTheRun(t *testing.T) {
-	cfg := load(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}")
-	n := &node[float32]{state: opened(t, cfg)}
+	cfg := loadConfig(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}")
+	n := &node[float32]{state: newOpenedState(t, cfg)}
 	n.state.Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Start}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Stop, Time: 7, Why: "time"}, nil)
 	n.state.Time = 7
-	if at := n.newLead(1, nil).stamp(); at != 7 {
+	if at := n.newLeader(1, nil).nextTimestamp(); at != 7 {
 		t.Errorf("a command after the end has the time %d, want 7", at)
 	}
 }
@@ -26,19 +26,19 @@ func TestTimeStopsWithTheRun(t *testing.T) {
 // What a client sends two rounds early does not take the place of what it sent one round early: the
 // ledger may have come to that round already, and the leader not.
 func TestEarlyUpdatesAreKeptByRound(t *testing.T) {
-	cfg := load(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}\nlocal: {pipeline: 1}")
-	n := &node[float32]{state: opened(t, cfg)}
+	cfg := loadConfig(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}\nlocal: {pipeline: 1}")
+	n := &node[float32]{state: newOpenedState(t, cfg)}
 	n.cfg.Run, n.alarms = cfg, alarms.New(&cfg, zap.NewNop())
 	n.state.Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Start}, nil)
-	l := n.newLead(1, nil)
+	l := n.newLeader(1, nil)
 	for seq := uint64(2); seq <= 3; seq++ {
-		if err := l.arrived(context.Background(), &update{seq: seq}); err != nil {
+		if err := l.handleUpdate(context.Background(), &update{seq: seq}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for seq := uint64(2); seq <= 3; seq++ {
-		if u := l.ahead[clientRound{0, seq}]; u == nil || u.seq != seq {
+		if u := l.earlyUpdates[clientRound{0, seq}]; u == nil || u.seq != seq {
 			t.Errorf("update %d is not kept: %+v", seq, u)
 		}
 	}

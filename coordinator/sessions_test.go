@@ -18,10 +18,10 @@ import (
 // one works, also when the leader changes meanwhile; with the first one gone it gets the name, and
 // nothing is counted twice.
 func TestWorkerRunsTwice(t *testing.T) {
-	cfg := lossy(t, "stop.time=1m")
+	cfg := lossyConfig(t, "stop.time=1m")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
-		b := keepBooks(l)
+		b := newUpdateAudit(l)
 		l.begin(hosted)
 		time.Sleep(3 * time.Second)
 		name := sorted(hosted)[0]
@@ -52,18 +52,18 @@ func TestWorkerRunsTwice(t *testing.T) {
 // Time in which a leader's process was stopped does not count against its workers.
 func TestLeasesStandStillWithTheirLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &lead[float64]{leases: leaseClock{looked: time.Now()}}
-		w := &holder{}
+		l := &leader[float64]{leaseClock: leaseClock{lastTick: time.Now()}}
+		w := &workerSession{}
 		time.Sleep(time.Hour)
-		l.leases.tick()
-		if l.silent(w) {
+		l.leaseClock.tick()
+		if l.isLeaseExpired(w) {
 			t.Error("a worker is given up before it could be heard")
 		}
 		for range 2 * protocol.Lease / protocol.BeatEvery {
 			time.Sleep(protocol.BeatEvery)
-			l.leases.tick()
+			l.leaseClock.tick()
 		}
-		if !l.silent(w) {
+		if !l.isLeaseExpired(w) {
 			t.Error("a worker that says nothing is never given up")
 		}
 	})
@@ -73,10 +73,10 @@ func TestLeasesStandStillWithTheirLeader(t *testing.T) {
 // hello. After a rescue the run goes on from what is left, with workers that were there all the
 // time and with those that come back.
 func TestWorkersKnowWhatNodesHaveLost(t *testing.T) {
-	cfg := lossy(t)
+	cfg := lossyConfig(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)
-		b := keepBooks(l)
+		b := newUpdateAudit(l)
 		l.begin(hosted)
 		id, backup := l.ids[0], filepath.Join(l.dir, "backup")
 		time.Sleep(5 * time.Second)

@@ -15,9 +15,9 @@ func TestHistoryGoesBackWithTheRecord(t *testing.T) {
 	}
 	defer rec.Close()
 	for _, c := range []struct {
-		to   rows
+		to   journalSink
 		want int
-	}{{rows{rec, record.NewHistory()}, 3}, {rows{nil, record.NewHistory()}, 0}} {
+	}{{journalSink{rec, record.NewHistory()}, 3}, {journalSink{nil, record.NewHistory()}, 0}} {
 		for v := range uint64(6) {
 			if err := c.to.Version(record.VersionRow{Version: v}); err != nil {
 				t.Fatal(err)

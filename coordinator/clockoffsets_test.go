@@ -30,7 +30,7 @@ type skewed struct {
 }
 
 func (c *skewed) at(t time.Time) time.Time {
-	shows := wall(t).Add(c.ahead + time.Duration(c.drift*float64(t.Sub(midnight))))
+	shows := wallTime(t).Add(c.ahead + time.Duration(c.drift*float64(t.Sub(midnight))))
 	if !c.set.IsZero() && !t.Before(c.set) {
 		shows = shows.Add(c.by)
 	}
@@ -94,7 +94,7 @@ func TestClocksOfMachines(t *testing.T) {
 	var within, round []float64
 	for seed := range seeds(2) {
 		random := rand.New(rand.NewPCG(uint64(seed), 1))
-		cfg := load(t, small, "stop.versions=150", "clients.speed.median=1s", "evaluate.every=50")
+		cfg := loadConfig(t, small, "stop.versions=150", "clients.speed.median=1s", "evaluate.every=50")
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, cfg, 3)
 			core, logged := observer.New(zap.WarnLevel)
@@ -107,7 +107,7 @@ func TestClocksOfMachines(t *testing.T) {
 			clocks["worker-b"].set, clocks["worker-b"].by = midnight.Add(55*time.Second), time.Duration(1+random.IntN(3600))*time.Second
 			up, down := time.Duration(1+random.IntN(200))*time.Millisecond, time.Duration(1+random.IntN(200))*time.Millisecond
 			l.ends.Delay(func() { upTo(up) })
-			l.tune = func(c *Config) { c.clock = clocks[c.Node].at }
+			l.tune = func(c *Config) { c.wallClock = clocks[c.Node].at }
 			l.wire = func(name string, c transport.Conn) transport.Conn { return clocked{c, clocks[name], up, down, seen} }
 			l.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})
 			unknown := 12.0 // seconds: nodes ask each other every five

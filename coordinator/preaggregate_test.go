@@ -29,7 +29,7 @@ func TestFoldedUpdatesCountOnce(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		dim, size := []int{5_000, 70_000}[seed%2], []int{6, 4}[seed/2%2] // one frame or two; all clients wait, or others go on
-		cfg := load(t, fmt.Sprintf(`
+		cfg := loadConfig(t, fmt.Sprintf(`
 problem: {kind: none, dim: %d}
 clients: {count: 6, speed: {kind: lognormal, median: 200ms, sigma: 0.3}}
 aggregate: {kind: fedbuff, size: %d, weights: identical}
@@ -38,7 +38,7 @@ stop: {versions: 1000}`, dim, size))
 		synctest.Test(t, func(t *testing.T) {
 			l, random, counts := newLab(t, cfg, 3), rand.New(rand.NewPCG(seed, 0)), newCounters()
 			l.tune = func(c *Config) {
-				c.RecordFrames, c.counts, c.snapshotAfter, c.trailing = false, counts, int64(40*dim), 4
+				c.RecordFrames, c.counters, c.snapshotAfterBytes, c.trailingEntries = false, counts, int64(40*dim), 4
 			}
 			hosted := map[string][]uint32{"worker-1": {0, 1, 2}, "worker-2": {3, 4, 5}}
 			l.begin(hosted)
@@ -50,7 +50,7 @@ stop: {versions: 1000}`, dim, size))
 					l.link()
 					l.startWorker("worker-2", hosted["worker-2"]...)
 				case 1:
-					l.part(leader)
+					l.partition(leader)
 					time.Sleep(time.Second)
 					l.heal()
 				default:
@@ -59,13 +59,13 @@ stop: {versions: 1000}`, dim, size))
 				}
 			}
 			time.Sleep(3 * time.Second)
-			l.order(protocol.Control{Stop: "enough"})
+			l.sendControl(protocol.Control{Stop: "enough"})
 			l.end()
 			s := l.summary("node-1")
 			if s.ModelDigest != l.summary("node-2").ModelDigest || s.ModelDigest != l.summary("node-3").ModelDigest {
 				t.Errorf("seed %d: the nodes' models differ", seed)
 			}
-			if folded := counts.folded.Load(); 2*folded < s.Updates.Committed {
+			if folded := counts.preAggregatedUpdates.Load(); 2*folded < s.Updates.Committed {
 				t.Errorf("seed %d: %d of %d updates were folded", seed, folded, s.Updates.Committed)
 			}
 			if off := l.offFromRecord(dim, size); off > 1e-4 {

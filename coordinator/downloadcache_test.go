@@ -13,7 +13,7 @@ import (
 func TestBegunDownloadsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 32 << 20
-		var k kept
+		var k downloadCache
 		get := func(version uint64, worker string, bytes int) bool {
 			p := protocol.Part{Version: version, Whole: true}
 			s := k.find(p)
@@ -21,10 +21,10 @@ func TestBegunDownloadsEnd(t *testing.T) {
 				return false
 			}
 			if s == nil {
-				s = k.add(p, k.room(size, size)[:size])
-				s.begin(worker, 0)
+				s = k.add(p, k.evictAndAllocate(size, size)[:size])
+				s.startDownload(worker, 0)
 			}
-			s.goOn(worker, bytes)
+			s.continueDownload(worker, bytes)
 			return true
 		}
 		get(0, "thin", 0)
@@ -39,17 +39,17 @@ func TestBegunDownloadsEnd(t *testing.T) {
 				t.Fatalf("the download on a thin link ends with version %d", 1+version)
 			}
 			held := 0
-			for _, s := range k.all {
+			for _, s := range k.entries {
 				held += cap(s.frames)
 			}
-			if held > keptModels*size {
+			if held > maxCachedModels*size {
 				t.Fatalf("%d bytes are kept", held)
 			}
 			time.Sleep(time.Second)
 		}
 		time.Sleep(protocol.Stalled + 1)
-		if get(101, "alice", 0); len(k.all) > keptIdle {
-			t.Errorf("%d versions are kept for nobody", len(k.all))
+		if get(101, "alice", 0); len(k.entries) > maxIdleCacheEntries {
+			t.Errorf("%d versions are kept for nobody", len(k.entries))
 		}
 	})
 }

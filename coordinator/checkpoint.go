@@ -1,0 +1,110 @@
+package coordinator
+
+import (
+	"slices"
+
+	"weir/ledger"
+	"weir/record"
+	"weir/replica"
+	"weir/vec"
+)
+
+// modelCheckpointer saves the models that the checkpoint settings ask for in the run record.
+// Evaluation results arrive after their version is committed, so it retains every version that may
+// turn out to be the best: the candidates for the next evaluation, and the newest versions due
+// after them.
+type modelCheckpointer[T vec.Float] struct {
+	nextCandidates, laterCandidates []*ledger.Version[T] // retained with Model.Hold
+	bestVersionPlusOne              uint64               // 1 + the best version saved in the record; 0 if there is none
+}
+
+// maxLaterCandidates is the number of versions retained behind the version being evaluated. The
+// leader evaluates the newest version next, but a follower may have applied a few more by then.
+const maxLaterCandidates = 2
+
+// reset resets the checkpointer for a new or restored state. It deletes a saved best model that was
+// superseded while this node was down. The argument rec is nil if the node has no record.
+func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T]) error {
+	*k = modelCheckpointer[T]{}
+	best, ok := s.Best()
+	if rec == nil || !ok {
+		return nil
+	}
+	k.bestVersionPlusOne = best.Version + 1
+	if s.Journal.AwaitsNewest() {
+		k.retainCandidate(s.Model, s.Model.Newest())
+	}
+	if kept := rec.Best(); kept == nil || kept.Version >= best.Version { // replaying the log will reach the saved version
+		return nil
+	}
+	return rec.Forget()
+}
+
+// saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says
+// whether the run keeps its best model.
+func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State[T], e *replica.Effect, best bool) error {
+	if rec == nil {
+		return nil
+	}
+	if e.Version != nil && s.KeepsVersion(e.Version.Version) {
+		if err := rec.Keep(s.Final(), record.Kept{Version: e.Version.Version}); err != nil {
+			return err
+		}
+	}
+	if !best {
+		return nil
+	}
+	if e.Version != nil && s.Journal.AwaitsNewest() || e.Opened {
+		k.retainCandidate(s.Model, s.Model.Newest())
+	}
+	if e.Kind != replica.EvaluationEntry {
+		return nil
+	}
+	var err error
+	if best, ok := s.Best(); ok && k.bestVersionPlusOne != best.Version+1 {
+		k.bestVersionPlusOne = best.Version + 1
+		held := slices.Concat(k.nextCandidates, k.laterCandidates)
+		i := slices.IndexFunc(held, func(v *ledger.Version[T]) bool { return v.Number == best.Version })
+		if i >= 0 {
+			err = rec.Keep(s.Saved(held[i].X), best)
+		} else { // this node no longer has that version; the leader saves it
+			err = rec.Forget()
+		}
+	}
+	k.releaseCandidates(s.Model, e.Evaluated)
+	return err
+}
+
+// retainCandidate retains a version whose evaluation is due.
+func (k *modelCheckpointer[T]) retainCandidate(m *ledger.Model[T], v *ledger.Version[T]) {
+	m.Hold(v)
+	if len(k.nextCandidates) == 0 {
+		k.nextCandidates = append(k.nextCandidates, v)
+		return
+	}
+	k.laterCandidates = append(k.laterCandidates, v)
+	if len(k.laterCandidates) > maxLaterCandidates {
+		m.Release(k.laterCandidates[0])
+		k.laterCandidates = slices.Delete(k.laterCandidates, 0, 1)
+	}
+}
+
+// releaseCandidates releases the retained versions up to and including version, which will not be
+// evaluated any more.
+func (k *modelCheckpointer[T]) releaseCandidates(m *ledger.Model[T], version uint64) {
+	held := slices.Concat(k.nextCandidates, k.laterCandidates)
+	k.nextCandidates, k.laterCandidates = nil, nil
+	for _, v := range held {
+		if v.Number > version {
+			k.nextCandidates = append(k.nextCandidates, v)
+		} else {
+			m.Release(v)
+		}
+	}
+}
+
+// adoptCandidate takes ownership of a version from the leader's evaluation queue, while its
+// evaluation is being replicated.
+func (k *modelCheckpointer[T]) adoptCandidate(v *ledger.Version[T]) {
+	k.nextCandidates = append(k.nextCandidates, v)
+}

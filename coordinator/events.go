@@ -1,0 +1,172 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"weir/coordinator/quorum"
+	"weir/ledger"
+	"weir/problem"
+	"weir/protocol"
+	"weir/replica"
+)
+
+// pendingEvents holds the events that the leader loop has not processed yet. Its size is bounded by
+// the proposals in flight, because only this leader's proposals are applied during its term.
+type pendingEvents struct {
+	effects      []appliedEffect
+	digests      []replica.Digest // digests computed by this node
+	clockSamples []quorum.Answer  // clock samples from other nodes
+}
+
+// appliedEffect is the effect of a log entry, with the local time at which the entry was applied.
+type appliedEffect struct {
+	replica.Effect
+	appliedAt time.Time
+}
+
+// look locks the node's state for the loop, and has it take in what has happened since it last
+// looked.
+func (l *leader[T]) look() *replica.State[T] {
+	l.n.mu.Lock()
+	for i := range l.pendingEvents.effects {
+		l.processEffect(&l.pendingEvents.effects[i])
+	}
+	for _, d := range l.pendingEvents.digests {
+		l.pendingEntries = append(l.pendingEntries, d)
+	}
+	for _, a := range l.pendingEvents.clockSamples {
+		l.addClockSample(clockOwner{name: a.Node},
+			protocol.Exchange{Time: l.toRunTime(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
+	}
+	l.pendingEvents = pendingEvents{}
+	return l.n.state
+}
+
+// queueEffect queues the effect of an applied entry for the leader loop. It makes a deep copy,
+// because e is only valid until the next entry.
+func (l *leader[T]) queueEffect(e *replica.Effect) {
+	clone := appliedEffect{*e, time.Now()}
+	if e.Version != nil {
+		v := *e.Version
+		clone.Version = &v
+	}
+	if e.Decision != nil {
+		d := *e.Decision
+		d.Cancel, d.Assign = slices.Clone(d.Cancel), slices.Clone(d.Assign)
+		if d.Commit != nil {
+			c := *d.Commit
+			c.Updates = slices.Clone(c.Updates)
+			d.Commit = &c
+		}
+		clone.Decision = &d
+	}
+	l.pendingEvents.effects = append(l.pendingEvents.effects, clone)
+	l.wakeLoop()
+	if l.n.state.Waits() {
+		select {
+		case l.windowSealed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// processEffect updates the leader's state and alarms for one applied entry.
+func (l *leader[T]) processEffect(e *appliedEffect) {
+	if e.Kind == replica.AdmissionEntry {
+		delete(l.proposedRound, e.Client)
+	}
+	if e.Version != nil && e.Version.Updates > 0 {
+		l.n.alarms.Moved(l.leaseClock.read())
+		l.n.alarms.Committed(e.Version.Version, e.Version.StalenessMean)
+	}
+	if e.Kind == replica.EvaluationEntry {
+		for _, name := range problem.Accuracies() {
+			if summary := l.n.state.Journal.Metrics[name]; summary != nil && summary.N > 0 {
+				l.n.alarms.Evaluated(name, l.n.state.Ledger.Version(), summary.Mean(1), summary.Best)
+				break
+			}
+		}
+	}
+	if e.Version != nil {
+		l.notifyMemoryReset()
+	}
+	d := e.Decision
+	if d == nil {
+		return
+	}
+	if d.Stopped != "" {
+		l.mustAnnounceStop = true
+		l.n.log.Info("stopped", zap.String("why", d.Stopped), zap.Uint64("version", l.n.state.Ledger.Version()))
+	}
+	if e.Kind == replica.AdmissionEntry {
+		l.clientsToNotify[e.Command.Client] = true
+		l.n.alarms.Arrived(e.Command.Client, e.Command.Seq, l.leaseClock.read())
+		l.n.alarms.Decided(e.Command.Client, e.Command.Seq, d.Reason)
+		l.checkOversized(e.Command.Client, d.Reason)
+		l.recordRoundResult(&e.Command)
+		l.n.alarms.Failed(e.Command.Client, e.Command.Seq, roundFailureReason(&e.Command), d.Verdict == ledger.Admitted)
+		if d.Verdict == ledger.Refused && e.Command.Fault == ledger.None { // invalid updates were already counted on receipt
+			l.n.counters.countRejection(d.Reason.String())
+		}
+	}
+	if d.Commit != nil {
+		for _, u := range d.Commit.Updates {
+			l.clientsToNotify[u.Client] = true
+		}
+	}
+	for _, a := range d.Cancel {
+		l.clientsToNotify[a.Client] = true
+		l.n.alarms.Decided(a.Client, a.Seq, ledger.TooOld)
+		if round := (clientRound{a.Client, a.Seq}); l.earlyUpdates[round] != nil {
+			l.bufferQuota.release(l.earlyUpdates[round])
+			delete(l.earlyUpdates, round)
+		}
+	}
+	latency := int64(0)
+	if !l.runStartTime.IsZero() && !l.n.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock
+		latency = max(0, int64(e.appliedAt.Sub(l.runStartTime))-e.Command.Time)
+	}
+	for _, a := range d.Assign {
+		l.clientsToNotify[a.Client] = true
+		l.n.alarms.Opened(a.Client, a.Seq, l.leaseClock.read())
+		l.assignmentLatency[a.Client] = latency
+		l.n.alarms.Assigned(a.Client, l.n.state.Ledger)
+	}
+}
+
+// checkOversized raises an alarm for a client whose updates keep exceeding the norm bound, and
+// eventually excludes the client from the run.
+func (l *leader[T]) checkOversized(client uint32, why ledger.Reason) {
+	x, forgiven := l.oversized.recordDecision(client, why)
+	if forgiven {
+		l.n.alarms.Oversized(client, "", 0, false)
+	}
+	host := l.clientHosts.get(client)
+	if x == nil || host == nil || x.penaltyScore < oversizeAlarmScore || x.excludedProcess != "" {
+		return
+	}
+	// Never exclude a majority: if many clients exceed the bound, the bound itself may be wrong.
+	exclude := x.penaltyScore >= oversizeExclusionScore && 2*l.oversized.excludedCount() < l.n.state.Ledger.Clients()-2
+	l.n.alarms.Oversized(client, host.name, x.refusedUpdates, exclude)
+	if exclude {
+		x.excludedProcess = host.process
+		l.departedClients = append(l.departedClients, clientLastSeen{client, l.n.state.Ledger.Mark()})
+		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
+			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", x.refusedUpdates))
+	}
+}
+
+// notifyMemoryReset notifies all clients if the newest version reset the update memory. Their
+// rounds in progress still count.
+func (l *leader[T]) notifyMemoryReset() {
+	s := l.n.state
+	if epoch := s.Model.Cursor(0).Epoch; s.Model.Codec().Mean() && epoch != l.memoryEpoch {
+		l.memoryEpoch = epoch
+		for id := range uint32(s.Ledger.Clients()) {
+			l.clientsToNotify[id] = true
+		}
+	}
+}

@@ -1,0 +1,413 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+
+	"weir/aggregate"
+	"weir/ledger"
+	"weir/protocol"
+	"weir/replica"
+	"weir/transport"
+	"weir/vec"
+)
+
+// leader holds a node's state for one term as leader. It receives heartbeats and updates from
+// workers (workers.go, updates.go), proposes log entries (proposals.go), and notifies workers of
+// the ledger's decisions (notifications.go). This state is not replicated: a new leader rebuilds it
+// from the log and the workers' heartbeats.
+//
+// A single goroutine, the leader loop, timestamps and proposes all entries, so that timestamps in
+// the log never decrease.
+type leader[T vec.Float] struct {
+	n        *node[T]
+	term     uint64
+	endTerm  context.CancelCauseFunc
+	subjects transport.Subjects
+
+	// Only the leader loop accesses these fields.
+	workers             map[string]*workerSession // by worker name
+	pendingJoins        []pendingJoin
+	leaseClock          leaseClock
+	skippedHeartbeats   int    // heartbeats skipped since the last one was sent
+	lastCheckedClient   uint32 // the client most recently checked for an overdue round
+	tasks               taskState[T]
+	departedClients     []clientLastSeen           // clients to remove from the run at the next lease check
+	returnedClients     []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
+	joiningClients      map[uint32]protocol.Member // connected clients that are not yet registered in the ledger
+	downloadedRound     map[uint32]uint64          // newest round whose base model each client has downloaded
+	proposedRound       map[uint32]uint64          // round of each client's update that is proposed but not yet applied
+	assignmentLatency   map[uint32]int64           // nanoseconds from proposing to applying each client's newest assignment
+	earlyUpdates        map[clientRound]*update    // complete updates that arrived before their assignment or out of order
+	preAggregator       preAggregator[T]
+	oversized           oversizeTracker
+	failures            failureTracker
+	clientsToNotify     map[uint32]bool             // clients whose worker needs a notification
+	memoryEpoch         uint32                      // feedback epoch of the update memory; see notifyMemoryReset
+	mustAnnounceStop    bool                        // the run has stopped, and a heartbeat must announce that
+	pendingEntries      []replica.Entry             // digests and clock offsets waiting to be proposed
+	clockOffsets        map[clockOwner]*clockOffset // clock offsets of workers and nodes
+	lastTimestamp       int64                       // newest timestamp issued, in nanoseconds of run time
+	lastUpdateTimestamp int64                       // timestamp of the newest update
+	runStartTime        time.Time                   // local time at which the run time was 0; zero before the run starts
+	lastTickDeadline    int64                       // window deadline for which the newest tick was proposed
+	gracePeriodOver     bool                        // the first lease period, in which workers can reclaim their clients, has passed
+	windowCountAtStart  uint64                      // the ledger's window count (Ledger.Mark) at the start of the term
+	startProposed       bool                        // the Start command has been proposed
+	finishProposed      bool                        // the Finish entry has been proposed
+
+	// Other goroutines send input to the leader loop through these fields.
+	pendingEvents pendingEvents // guarded by node.mu
+	updates       chan *update
+	calls         chan func()
+	wake          chan struct{} // signals a new pending event or a completed batch
+	windowSealed  chan struct{} // signals that a window is waiting for the external aggregation program
+
+	// These fields are shared with other goroutines.
+	clientHosts        clientHosts  // written only by the leader loop
+	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
+	proposer           *batchProposer
+	bufferQuota        *bufferQuota
+}
+
+// termRetryDelay is the delay before a node that is still the raft leader restarts its leader loop.
+const termRetryDelay = 10 * time.Millisecond
+
+// watchLeadership runs the leader loop whenever raft elects this node.
+func (n *node[T]) watchLeadership(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.quorum.LeaderCh():
+		}
+		for n.quorum.Leads() && ctx.Err() == nil {
+			n.runLeaderTerm(ctx)
+			select { // avoid spinning: during a leadership transfer every attempt fails immediately
+			case <-ctx.Done():
+			case <-time.After(termRetryDelay):
+			}
+		}
+	}
+}
+
+// runLeaderTerm acts as leader until leadership is lost or an error occurs.
+func (n *node[T]) runLeaderTerm(ctx context.Context) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() {
+		select {
+		case <-n.quorum.LeaderCh():
+			stop(raft.ErrLeadershipLost)
+		case <-ctx.Done():
+		}
+	})
+	defer stop(nil)
+	term := n.quorum.Term()
+	if err := n.quorum.Barrier(); err != nil { // waits until all entries of earlier terms are applied
+		return
+	}
+	n.log.Info("became leader", zap.Uint64("term", term))
+	err := n.newLeader(term, stop).run(ctx)
+	if errors.Is(err, context.Canceled) { // a requested shutdown is not an error
+		err = nil
+	}
+	n.log.Info("no longer leader", zap.Uint64("term", term), zap.Error(err))
+}
+
+func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
+	return &leader[T]{
+		n: n, term: term, endTerm: stop, lastTickDeadline: -1,
+		workers:    map[string]*workerSession{},
+		leaseClock: leaseClock{lastTick: time.Now()},
+		tasks: taskState[T]{
+			timeSpent: map[string]time.Duration{}, reassignments: map[string]int{}, timeout: initialTaskTimeout,
+		},
+		joiningClients:    map[uint32]protocol.Member{},
+		downloadedRound:   map[uint32]uint64{},
+		proposedRound:     map[uint32]uint64{},
+		assignmentLatency: map[uint32]int64{},
+		earlyUpdates:      map[clientRound]*update{},
+		oversized:         oversizeTracker{},
+		clientsToNotify:   map[uint32]bool{},
+		clockOffsets:      map[clockOwner]*clockOffset{},
+		updates:           make(chan *update, 64),
+		calls:             make(chan func(), 64),
+		wake:              make(chan struct{}, 1),
+		windowSealed:      make(chan struct{}, 1),
+		clientHosts:       make(clientHosts, n.cfg.Run.Clients.Count),
+		proposer:          newBatchProposer(n.quorum.Propose),
+		bufferQuota:       newBufferQuota(n.modelBytes()),
+	}
+}
+
+// run initialises the term, subscribes to workers' messages, and runs the leader loop until ctx is
+// done or an error occurs.
+func (l *leader[T]) run(ctx context.Context) error {
+	n := l.n
+	defer l.close()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer l.endTerm(nil)
+	wg.Go(func() { l.awaitProposals(ctx) })
+	if n.problem != nil {
+		wg.Go(func() { l.runEvaluationLoop(ctx) })
+	}
+	if n.cfg.Run.Combines() {
+		wg.Go(func() { l.runAggregationProgram(ctx) })
+	}
+	wg.Go(func() { n.quorum.Lead(ctx) })
+	n.mu.Lock()
+	n.leader.Store(l)
+	s := n.state
+	needsGenesis, needsResume := s.Genesis == nil, s.ResumeIsDue()
+	l.startProposed, l.windowCountAtStart = s.Ledger.Started(), s.Ledger.Mark()
+	l.failures.Sound = s.Ledger.Version() > 0
+	n.mu.Unlock()
+	if needsGenesis { // the run needs its id before any worker can join
+		genesis := withRandomIdentity(s.Identity())
+		genesis.Rules = ledger.Rules(n.quorum.Format() - replica.LogFormat)
+		if err := l.proposer.proposeAndWait(genesis); err != nil {
+			return err
+		}
+	}
+	if needsResume { // resume first, so that no worker is told that the run has stopped
+		if err := l.proposer.proposeAndWait(replica.Resume{Config: n.cfg.Run.Shared()}); err != nil {
+			return err
+		}
+	}
+	l.subjects = n.subjects.For(n.runID())
+	s = l.look()
+	l.restoreSessions(s)
+	n.evalQueue.enqueueIfDue(s) // an earlier leader may have left an evaluation unfinished
+	n.mu.Unlock()
+	in := newUpdateReceiver(ctx, l)
+	for _, s := range []struct {
+		subject string
+		handle  func(transport.Message)
+	}{
+		{l.subjects.Updates(), in.handleFrame},
+		{l.subjects.Hello(), l.heartbeatHandler(ctx)},
+		{l.subjects.Result(), l.resultHandler(ctx)},
+		{l.subjects.Control(), l.controlHandler(ctx)},
+	} {
+		subscription, err := n.subscribeRateLimited(s.subject, "", s.handle)
+		if err != nil {
+			return err
+		}
+		defer subscription.Close()
+	}
+	return l.loop(ctx)
+}
+
+// close ends the term after all of its goroutines have exited. Entries applied afterwards are no
+// longer reported to this leader.
+func (l *leader[T]) close() {
+	l.n.mu.Lock()
+	defer l.n.mu.Unlock()
+	l.n.leader.Store(nil)
+	l.n.alarms.Resign()
+	l.n.evalQueue.reset(l.n.state.Model)
+}
+
+// loop is the leader's event loop. It handles updates, queued calls and timers, and proposes
+// entries, until ctx is done or a proposal fails.
+func (l *leader[T]) loop(ctx context.Context) error {
+	heartbeat := time.NewTicker(protocol.BeatEvery)
+	defer heartbeat.Stop()
+	l.sendHeartbeat()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		next, err := l.step(ctx)
+		if err == nil {
+			err = l.proposer.flush(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		timer.Reset(next)
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case u := <-l.updates:
+			err = l.handleUpdate(ctx, u)
+			for len(l.updates) > 0 && err == nil { // drain the queue, so that these updates share a batch
+				err = l.handleUpdate(ctx, <-l.updates)
+			}
+		case call := <-l.calls:
+			call()
+		case <-heartbeat.C:
+			l.sendHeartbeatIfDue()
+			l.sampleOwnClock()
+			err = l.expireLeases(ctx)
+			l.checkOverdueRounds()
+		case <-l.wake:
+		case <-timer.C:
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// awaitProposals waits for each proposed batch to be applied, and ends the term if a batch fails.
+func (l *leader[T]) awaitProposals(ctx context.Context) {
+	for {
+		select {
+		case f := <-l.proposer.futures:
+			if err := f.Error(); err != nil {
+				l.endTerm(err)
+				return
+			}
+			l.proposer.markDone()
+			l.wakeLoop()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// nextTimestamp returns the run time for the next command; the result never decreases. A new leader
+// continues from the time in the log and then follows only its own clock, so replication latency is
+// not lost from the run time.
+func (l *leader[T]) nextTimestamp() int64 {
+	s := l.look()
+	defer l.n.mu.Unlock()
+	switch ledger := s.Ledger; {
+	case !ledger.Started() || ledger.Stopped() != "":
+		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
+	case l.n.hasFixedDurations():
+		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
+	case l.runStartTime.IsZero():
+		l.lastTimestamp = max(l.lastTimestamp, l.n.runTime())
+		l.runStartTime = time.Now().Add(-time.Duration(l.lastTimestamp))
+	default:
+		l.lastTimestamp = max(l.lastTimestamp, int64(time.Since(l.runStartTime)))
+	}
+	return l.lastTimestamp
+}
+
+func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error {
+	return l.flushAndPropose(ctx, replica.Command(c))
+}
+
+// step runs one iteration of the leader's work: it notifies workers of decisions and proposes all
+// entries that are ready. It returns the delay until the next iteration is due.
+func (l *leader[T]) step(ctx context.Context) (time.Duration, error) {
+	l.notifyWorkers()
+	if s := l.look(); s.Waits() { // new entries would only queue behind the aggregation program
+		l.n.mu.Unlock()
+		return time.Hour, nil
+	}
+	l.n.mu.Unlock()
+	if err := l.completePendingJoins(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.assignTask(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.registerClients(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.proposePendingEntries(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.stopIfAllClientsFail(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.proposeFinishIfDone(ctx); err != nil {
+		return 0, err
+	}
+	if l.n.hasFixedDurations() {
+		return time.Hour, l.proposeInOrder(ctx)
+	}
+	if err := l.proposeEarlyUpdates(ctx); err != nil {
+		return 0, err
+	}
+	untilFlush, err := l.preAggregate(ctx)
+	if err != nil {
+		return 0, err
+	}
+	untilTick, err := l.proposeTickIfDue(ctx, l.nextTimestamp())
+	return min(untilFlush, untilTick), err
+}
+
+// proposeTickIfDue proposes a Tick command if the window's deadline has passed. Otherwise it
+// returns the time until the deadline.
+func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Duration, error) {
+	s := l.look()
+	due, started := s.Ledger.Due(), s.Ledger.Started()
+	l.n.mu.Unlock()
+	switch {
+	case !started || due == aggregate.Never || due == l.lastTickDeadline:
+		return time.Hour, nil
+	case due > now:
+		return time.Duration(due - now), nil
+	}
+	l.lastTickDeadline = due
+	return time.Hour, l.proposeCommand(ctx, ledger.Command{Kind: ledger.Tick, Time: now})
+}
+
+// proposePendingEntries proposes the digests and clock offsets collected since the last call.
+func (l *leader[T]) proposePendingEntries(ctx context.Context) error {
+	entries := l.pendingEntries
+	l.pendingEntries = nil
+	for _, x := range entries {
+		if err := l.proposer.add(ctx, x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// proposeFinishIfDone proposes the Finish entry once the run has stopped and its final model has
+// been evaluated.
+func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
+	s := l.look()
+	evaluated := s.Problem == nil || l.n.evalQueue.isEvaluated(s.Model.Newest().Number)
+	canFinish := s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator())
+	l.n.mu.Unlock()
+	if canFinish && !evaluated {
+		l.n.log.Warn("skipping the final evaluation: no workers are left")
+	}
+	if !canFinish {
+		return nil
+	}
+	l.finishProposed = true
+	l.queueFinalClockOffsets()
+	if err := l.proposePendingEntries(ctx); err != nil {
+		return err
+	}
+	return l.flushAndPropose(ctx, replica.Finish{})
+}
+
+// hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker is
+// connected although the term's first lease period has passed.
+func (l *leader[T]) hasNoEvaluator() bool {
+	return l.n.problem == nil && len(l.workers) == 0 && l.leaseClock.now >= protocol.Lease
+}
+
+// wakeLoop wakes the leader loop without blocking.
+func (l *leader[T]) wakeLoop() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// runOnLoop queues do to run on the leader loop, unless the term ends first.
+func (l *leader[T]) runOnLoop(ctx context.Context, do func()) {
+	select {
+	case l.calls <- do:
+	case <-ctx.Done():
+	}
+}

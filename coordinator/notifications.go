@@ -1,0 +1,89 @@
+package coordinator
+
+import (
+	"slices"
+
+	"weir/protocol"
+)
+
+// notifyWorkers notifies workers of the decisions applied since the last call: it sends the state
+// of each affected client, and a heartbeat if the run has stopped.
+func (l *leader[T]) notifyWorkers() {
+	s := l.look()
+	notes := map[*workerSession][]protocol.Note{}
+	for client := range l.clientsToNotify {
+		if host := l.clientHosts.get(client); host != nil {
+			notes[host] = append(notes[host], s.Note(client))
+		}
+	}
+	newest := l.n.signedVersion()
+	l.n.mu.Unlock()
+	clear(l.clientsToNotify)
+	for host, hostNotes := range notes {
+		for chunk := range slices.Chunk(hostNotes, protocol.MaxClients) {
+			l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: chunk})
+		}
+	}
+	if l.mustAnnounceStop {
+		l.mustAnnounceStop = false
+		l.sendHeartbeat()
+	}
+}
+
+// sendClientState sends a client's state to its worker. Any goroutine may call it.
+func (l *leader[T]) sendClientState(client uint32) {
+	host := l.clientHosts.get(client)
+	if host == nil {
+		return
+	}
+	l.n.mu.Lock()
+	notes := protocol.Notes{Newest: l.n.signedVersion(), Clients: []protocol.Note{l.n.state.Note(client)}}
+	l.n.mu.Unlock()
+	l.sendNotifications(host, notes)
+}
+
+func (l *leader[T]) sendNotifications(to *workerSession, notes protocol.Notes) {
+	l.n.publish(l.subjects.Worker(to.name, to.process), protocol.Encode(notes))
+}
+
+// newHeartbeat builds the leader's heartbeat message.
+func (n *node[T]) newHeartbeat(term uint64) protocol.Beat {
+	b := protocol.Beat{
+		Evaluating: n.needsFinalEvaluation(), Newest: n.signedVersion(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
+		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
+		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
+	}
+	if best, ok := n.state.Best(); ok {
+		b.Best = best.Version + 1
+	}
+	return b
+}
+
+// needsFinalEvaluation reports whether the run has stopped and a worker still has to evaluate the
+// final model.
+func (n *node[T]) needsFinalEvaluation() bool {
+	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" &&
+		!n.evalQueue.isEvaluated(n.state.Model.Newest().Number)
+}
+
+// maxSkippedHeartbeats is the number of heartbeats skipped between two that are sent, once all
+// workers know the leader. Sending every heartbeat would use a seventh of a 64 kbit/s link.
+const maxSkippedHeartbeats = 3
+
+// sendHeartbeatIfDue sends a heartbeat unless this one can be skipped. None are skipped with
+// local.pipeline, because pipelined clients learn of new versions from heartbeats.
+func (l *leader[T]) sendHeartbeatIfDue() {
+	l.skippedHeartbeats++
+	if l.skippedHeartbeats > maxSkippedHeartbeats || l.leaseClock.now < protocol.Lease || l.n.cfg.Run.Local.Pipeline > 0 {
+		l.skippedHeartbeats = 0
+		l.sendHeartbeat()
+	}
+}
+
+// sendHeartbeat sends the leader's heartbeat to all workers.
+func (l *leader[T]) sendHeartbeat() {
+	l.n.mu.Lock()
+	b := l.n.newHeartbeat(l.term)
+	l.n.mu.Unlock()
+	l.n.publish(l.n.subjects.Beat(), protocol.Encode(b))
+}
