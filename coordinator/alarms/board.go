@@ -1,7 +1,6 @@
-// Package alarms names what goes wrong while a run goes on: a client, a link or a disk that has
-// become slower than it was, a round that does not end, a client that is passed over, a figure that
-// falls. A node tells its Board what it sees, and the Board decides what is unusual, in words that
-// name the next step.
+// Package alarms detects anomalies in a run: a client, link or disk that has slowed down, a round
+// that hangs, a client that is never selected, or an accuracy that drops. The node reports its
+// observations to a Board, which raises and clears alarms. Each alarm's text suggests a next step.
 package alarms
 
 import (
@@ -20,90 +19,94 @@ import (
 	"go.uber.org/zap"
 )
 
-// Board has what a node has noticed while the run goes on: its own disk and keys, and what it sees
-// as the leader. They are not replicated, and a new leader begins with none.
+// Board holds a node's alarms and the statistics behind them: about its own disk and certificate,
+// and about clients while it is the leader. Alarms are not replicated, so a new leader starts with
+// none.
 type Board struct {
 	cfg    *config.Config
 	log    *zap.Logger
-	advice nextSteps
+	advice adviceTexts
 
-	mu        sync.Mutex // guards what follows
-	raised    map[subject]string
-	disk      pace
-	staleness pace
-	clients   map[uint32]*paces
-	steps     int    // of the newest round
-	turns     uint64 // assignments so far
-	next      uint32 // the client that is looked at with the next assignment
+	mu                sync.Mutex          // guards the fields below
+	active            map[alarmKey]string // text of each active alarm
+	diskLatency       slowdownDetector
+	staleness         slowdownDetector
+	clients           map[uint32]*clientStats
+	localSteps        int    // local steps in the most recently reported round
+	assignmentCount   uint64 // total assignments to all clients
+	lastCheckedClient uint32 // the client most recently checked for starvation
 
-	longest   time.Duration     // round of any client
-	versioned time.Duration     // when the newest version was made, on the clock of leases
-	awaited   map[uint32]string // for whom the run stands still, by client
-	lower     int               // newest evaluations that are far below the best
+	longestRound      time.Duration     // longest round of any client
+	lastCommitTime    time.Duration     // lease-clock time of the newest commit
+	blockingClients   map[uint32]string // descriptions of the clients that the run is stalled on
+	lowAccuracyStreak int               // consecutive evaluations far below the best accuracy
 }
 
-// subject is what an alarm is about. The client is 0 where the kind has no clients.
-type subject struct {
+// alarmKey identifies an alarm. The client is 0 for kinds that do not concern a client.
+type alarmKey struct {
 	kind   string
 	client uint32
 }
 
-// New returns the board of a node.
+// New returns a Board without alarms.
 func New(c *config.Config, log *zap.Logger) *Board {
-	a := &Board{cfg: c, log: log, raised: map[subject]string{}, clients: map[uint32]*paces{}, awaited: map[uint32]string{}}
-	once := func(separator string, of func(config.Config) string) func() string {
-		return sync.OnceValue(func() string { return advice.After(separator, of(*c)) })
+	a := &Board{cfg: c, log: log, active: map[alarmKey]string{}, clients: map[uint32]*clientStats{}, blockingClients: map[uint32]string{}}
+	memoise := func(separator string, advise func(config.Config) string) func() string {
+		return sync.OnceValue(func() string { return advice.After(separator, advise(*c)) })
 	}
-	a.advice = nextSteps{
-		waitLess:  once("; ", func(c config.Config) string { return advice.WaitLess(c, a.steps) }),
-		spareSlow: once(", or ", func(c config.Config) string { return advice.SpareSlow(c, a.steps) }),
-		sendLess:  once("; ", advice.SendLess), hearLate: once(": ", advice.HearLate), selectAll: once(": ", advice.SelectAll),
-		fresher: once(": ", advice.Fresher), steady: once("; ", advice.Steady),
+	a.advice = adviceTexts{
+		reduceWaiting:      memoise("; ", func(c config.Config) string { return advice.WaitLess(c, a.localSteps) }),
+		relieveSlowClients: memoise(", or ", func(c config.Config) string { return advice.SpareSlow(c, a.localSteps) }),
+		reduceTraffic:      memoise("; ", advice.SendLess),
+		acceptLateUpdates:  memoise(": ", advice.HearLate),
+		selectAllClients:   memoise(": ", advice.SelectAll),
+		reduceStaleness:    memoise(": ", advice.Fresher),
+		stabiliseTraining:  memoise("; ", advice.Steady),
 	}
 	return a
 }
 
-// nextSteps end the texts of alarms. Each takes milliseconds to choose, and so is chosen once. The
-// caller holds the lock.
-type nextSteps struct {
-	waitLess, spareSlow, sendLess, hearLate, selectAll, fresher, steady func() string
+// adviceTexts provides the advice appended to alarm texts. Each text takes milliseconds to compute,
+// so it is memoised. Callers must hold Board.mu.
+type adviceTexts struct {
+	reduceWaiting, relieveSlowClients, reduceTraffic, acceptLateUpdates, selectAllClients, reduceStaleness, stabiliseTraining func() string
 }
 
-// Resign forgets what only a leader can know.
+// Resign clears the alarms and statistics that only a leader maintains.
 func (a *Board) Resign() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.raised, func(s subject, _ string) bool { return !slices.Contains(web.OfNodes, s.kind) })
-	a.clients, a.staleness, a.turns = map[uint32]*paces{}, pace{}, 0
-	a.longest, a.versioned, a.awaited, a.lower = 0, 0, map[uint32]string{}, 0
+	maps.DeleteFunc(a.active, func(s alarmKey, _ string) bool { return !slices.Contains(web.OfNodes, s.kind) })
+	a.clients, a.staleness, a.assignmentCount = map[uint32]*clientStats{}, slowdownDetector{}, 0
+	a.longestRound, a.lastCommitTime, a.blockingClients, a.lowAccuracyStreak = 0, 0, map[uint32]string{}, 0
 }
 
-// set raises an alarm, or ends it if on is false. The caller holds the lock.
-func (a *Board) set(s subject, on bool, format string, args ...any) {
-	was, known := a.raised[s]
+// setAlarmLocked raises an alarm, or clears it if active is false.
+func (a *Board) setAlarmLocked(key alarmKey, active bool, format string, args ...any) {
+	text, known := a.active[key]
 	switch {
-	case on && !known:
-		a.raised[s] = plain(fmt.Sprintf(format, args...))
-		a.log.Warn(a.raised[s], zap.String("alarm", s.kind))
-	case !on && known:
-		delete(a.raised, s)
-		a.log.Info("over: "+was, zap.String("alarm", s.kind))
+	case active && !known:
+		a.active[key] = normaliseSpaces(fmt.Sprintf(format, args...))
+		a.log.Warn(a.active[key], zap.String("alarm", key.kind))
+	case !active && known:
+		delete(a.active, key)
+		a.log.Info("resolved: "+text, zap.String("alarm", key.kind))
 	}
 }
 
-// plain has ordinary spaces between figures and units.
-func plain(text string) string { return strings.ReplaceAll(text, "\u00a0", " ") }
+// normaliseSpaces replaces the non-breaking spaces between numbers and units with ordinary spaces.
+func normaliseSpaces(text string) string { return strings.ReplaceAll(text, "\u00a0", " ") }
 
-// List returns the alarms, those of a kind together.
+// List returns the active alarms, sorted by kind and client. A long list is truncated.
 func (a *Board) List() []web.Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := slices.SortedFunc(maps.Keys(a.raised), func(x, y subject) int {
+	all := slices.SortedFunc(maps.Keys(a.active), func(x, y alarmKey) int {
 		return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.client, y.client))
 	})
 	var shown []web.Alarm
-	for _, s := range all[:min(len(all), mostAlarms)] {
-		shown = append(shown, web.Alarm{Kind: s.kind, Text: a.raised[s]})
+	for _, s := range all[:min(len(all), maxListedAlarms)] {
+		shown = append(shown, web.Alarm{Kind: s.kind, Text: a.active[s]})
 	}
 	if more := len(all) - len(shown); more > 0 {
 		shown = append(shown, web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
@@ -111,12 +114,12 @@ func (a *Board) List() []web.Alarm {
 	return shown
 }
 
-// Counts is the number of alarms by kind.
+// Counts returns the number of active alarms of each kind.
 func (a *Board) Counts() map[string]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	n := map[string]int{}
-	for s := range a.raised {
+	for s := range a.active {
 		n[s.kind]++
 	}
 	return n

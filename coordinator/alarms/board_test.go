@@ -33,7 +33,7 @@ func load(t testing.TB, text string) config.Config {
 }
 
 // A policy that starves clients is named: one that never selects them, and one for which their
-// updates come too late. So is staleness that grows.
+// updates have arrived too late. So is staleness that grows.
 func TestAlarmsNameTheStarved(t *testing.T) {
 	cfg := load(t, "clients: {count: 20}\nlocal: {steps: 2}\naggregate: {kind: fedbuff, size: 4}\nstaleness: {max: 20}\nselection: {kind: oort}")
 	s, err := replica.New[float64](cfg, nil)
@@ -68,10 +68,10 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 	for _, e := range said.All() {
 		got = append(got, e.Message)
 	}
-	idle := "client 2 is free and was not selected while the others had 20 turns each: selection.kind=random selects everybody"
-	late := "client 1's updates come too late to count since round 0: a larger staleness.max counts them, or local.steps_by_speed=2 gives slow clients less to do"
-	stale := "updates are stale by 8 versions since version 40, and were by 2: clients.concurrency=5 makes them newer"
-	if want := []string{idle, "over: " + idle, late, "over: " + late, stale, "over: " + stale}; !slices.Equal(got, want) {
+	idle := "client 2 is available but was not selected while the others were selected 20 times each: selection.kind=random selects everybody"
+	late := "client 1's updates have arrived too late to count since round 0: a larger staleness.max counts them, or local.steps_by_speed=2 gives slow clients less to do"
+	stale := "mean staleness has risen to 8 versions since version 40 (was 2): clients.concurrency=5 makes them newer"
+	if want := []string{idle, "resolved: " + idle, late, "resolved: " + late, stale, "resolved: " + stale}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	if left := a.List(); left != nil {
@@ -108,7 +108,7 @@ func TestAlarmsNameWhatFalls(t *testing.T) {
 	a.Left("node-1", 800e6)
 	all := a.List()
 	if len(all) != 2 || !strings.HasPrefix(all[0].Text, "the disk of node-1 has 800 MB left") ||
-		!strings.HasPrefix(all[1].Text, "test accuracy fell to 0.3 by version 7, and was 0.73") {
+		!strings.HasPrefix(all[1].Text, "test accuracy fell to 0.3 by version 7, from a best of 0.73") {
 		t.Errorf("%v", all)
 	}
 	a.Evaluated("test_accuracy", 8, .7, .73)
@@ -142,8 +142,8 @@ func TestHungClientByItsOwnRounds(t *testing.T) {
 	a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+50*time.Minute)
 	a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+time.Hour)
 	all := a.List()
-	if len(all) != 1 || !strings.HasPrefix(all[0].Text, "client 3 on w has been at work for 1h0m0s, usually ") ||
-		!strings.HasSuffix(all[0].Text, "; 4 others wait for it: see the machine of w") ||
+	if len(all) != 1 || !strings.HasPrefix(all[0].Text, "client 3 on w has been training for 1h0m0s, usually ") ||
+		!strings.HasSuffix(all[0].Text, "; 4 other clients are waiting for it: check the machine of w") ||
 		!slices.Equal(a.Holdups(), []string{"client 3 on w"}) {
 		t.Errorf("%v, the run waits for %q", all, a.Holdups())
 	}

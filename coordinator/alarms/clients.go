@@ -12,117 +12,120 @@ import (
 )
 
 const (
-	leastTime   = 10 * time.Millisecond // shorter durations count as this long: they depend on chance
-	passedOver  = 20                    // turns of everybody else, on average, that a free client may miss
-	mostAlarms  = 10                    // shown
-	renewWithin = 30 * 24 * time.Hour   // of a certificate's expiry
+	minMeasuredDuration      = 10 * time.Millisecond // shorter durations are mostly noise and are rounded up to this
+	maxMissedSelections      = 20                    // average assignments per client that an idle client may miss before an alarm
+	maxListedAlarms          = 10                    // List summarises any further alarms
+	certificateExpiryWarning = 30 * 24 * time.Hour   // how long before expiry the alarm is raised
 )
 
-// paces is what the leader remembers of a client: 224 bytes.
-type paces struct {
-	rounds
-	work, link pace
-	turn       uint64 // Board.turns when it last had or did not want one
-	lost       int8   // scored as in pace: updates that came too late
+// clientStats holds the leader's statistics for one client, in 224 bytes.
+type clientStats struct {
+	roundStats
+	computeTime, transferTime slowdownDetector
+	lastAssignment            uint64 // Board.assignmentCount when the client was last assigned or unavailable
+	lateScore                 int8   // rises with each late update, like slowdownDetector.score
 }
 
-func (a *Board) client(id uint32) *paces {
+func (a *Board) clientStatsLocked(id uint32) *clientStats {
 	w := a.clients[id]
 	if w == nil {
-		w = &paces{turn: a.turns}
+		w = &clientStats{lastAssignment: a.assignmentCount}
 		a.clients[id] = w
 	}
 	return w
 }
 
-// slower describes a slow subject. A value of its pace counts unit times.
-func slower(p *pace, unit float64) string {
-	now, before := float64(p.now), p.before()
-	return fmt.Sprintf("%.1fx longer since round %d (%s, was %s)", now/before, p.since, chart.Time(now*unit), chart.Time(before*unit))
+// describeSlowdown describes a slowdown for an alarm text. The detector's values are multiplied by
+// unit for display.
+func describeSlowdown(p *slowdownDetector, unit float64) string {
+	now, before := float64(p.slowMean), p.baselineMedian()
+	return fmt.Sprintf("%.1fx longer since round %d (%s, was %s)",
+		now/before, p.slowSinceRound, chart.Time(now*unit), chart.Time(before*unit))
 }
 
-// Measured takes the durations of a round whose update has arrived: of the work, and of the
-// transfers.
+// Measured records the compute and transfer times of a finished round, and raises or clears the
+// slow-client and slow-link alarms.
 func (a *Board) Measured(client uint32, worker string, seq uint64, r *protocol.Report, transfers time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	w, steps := a.client(client), float64(max(1, r.Steps)) // rounds need not have equally many
-	a.steps = int(steps)
-	work := max(time.Duration(r.Computed), leastTime).Seconds() / steps
-	if w.work.add(seq, work) {
-		a.set(subject{web.SlowClient, client}, w.work.slow, "client %d takes %s: see the machine of %s%s", client,
-			slower(&w.work, steps), worker, a.advice.waitLess())
+	w, steps := a.clientStatsLocked(client), float64(max(1, r.Steps)) // normalise per step, since rounds may differ in length
+	a.localSteps = int(steps)
+	work := max(time.Duration(r.Computed), minMeasuredDuration).Seconds() / steps
+	if w.computeTime.addSample(seq, work) {
+		a.setAlarmLocked(alarmKey{web.SlowClient, client}, w.computeTime.isSlow, "client %d takes %s: check the machine of %s%s", client,
+			describeSlowdown(&w.computeTime, steps), worker, a.advice.reduceWaiting())
 	}
-	if w.link.add(seq, max(transfers, leastTime).Seconds()) {
-		a.set(subject{web.SlowLink, client}, w.link.slow, "client %d's transfers take %s: see the link and the machine of %s%s",
-			client, slower(&w.link, 1), worker, a.advice.sendLess())
+	if w.transferTime.addSample(seq, max(transfers, minMeasuredDuration).Seconds()) {
+		a.setAlarmLocked(alarmKey{web.SlowLink, client}, w.transferTime.isSlow, "client %d's transfers take %s: check the network link and the machine of %s%s",
+			client, describeSlowdown(&w.transferTime, 1), worker, a.advice.reduceTraffic())
 	}
 }
 
-// Decided takes a decision on a client's round: whether its update came too late to count.
+// Decided records whether a client's update arrived too late to count, and raises or clears the
+// late-client alarm.
 func (a *Board) Decided(client uint32, seq uint64, why ledger.Reason) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	w := a.client(client)
-	was := w.lost
+	w := a.clientStatsLocked(client)
+	was := w.lateScore
 	if why == ledger.TooOld || why == ledger.RoundOver {
-		w.lost = min(w.lost+1, slowScore)
+		w.lateScore = min(w.lateScore+1, alarmScore)
 	} else {
-		w.lost = max(w.lost-2, 0)
+		w.lateScore = max(w.lateScore-2, 0)
 	}
-	if w.lost == was || w.lost > 0 && w.lost < slowScore {
+	if w.lateScore == was || w.lateScore > 0 && w.lateScore < alarmScore {
 		return
 	}
-	a.set(subject{web.LateClient, client}, w.lost > 0, "client %d's updates come too late to count since round %d%s%s",
-		client, seq-slowScore+1, a.advice.hearLate(), a.advice.spareSlow())
+	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateScore > 0, "client %d's updates have arrived too late to count since round %d%s%s",
+		client, seq-alarmScore+1, a.advice.acceptLateUpdates(), a.advice.relieveSlowClients())
 }
 
-// Failed takes a decided round: whether the program that trains failed in it, and why. The alarm
-// ends with the client's next sound round.
-func (a *Board) Failed(id uint32, seq uint64, why string, sound bool) {
+// Failed raises the failing-client alarm if why, the reason for a failed round, is not empty. The
+// client's next successful round clears the alarm.
+func (a *Board) Failed(id uint32, seq uint64, why string, succeeded bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if why != "" || sound {
-		a.set(subject{web.Failing, id}, why != "",
-			"client %d failed in round %d: %s; after %d such rounds in a row the run goes on without it", id, seq, why, client.MostFailed)
+	if why != "" || succeeded {
+		a.setAlarmLocked(alarmKey{web.Failing, id}, why != "",
+			"client %d failed in round %d: %s; it is excluded from the run after %d consecutive failures", id, seq, why, client.MostFailed)
 	}
 }
 
-// Assigned takes a client's turn. It also looks at another client, all in their order, so that none
-// is passed over unnoticed.
+// Assigned records that a client was selected. It also checks one other client, round-robin, for
+// starvation.
 func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.turns++
-	a.client(client).turn = a.turns
-	a.set(subject{web.IdleClient, client}, false, "")
-	a.next = (a.next + 1) % uint32(l.Clients())
-	at, w := l.Standing(a.next), a.client(a.next)
-	if !at.Present || at.Awaited || at.Waiting {
-		w.turn = a.turns
+	a.assignmentCount++
+	a.clientStatsLocked(client).lastAssignment = a.assignmentCount
+	a.setAlarmLocked(alarmKey{web.IdleClient, client}, false, "")
+	a.lastCheckedClient = (a.lastCheckedClient + 1) % uint32(l.Clients())
+	state, w := l.Standing(a.lastCheckedClient), a.clientStatsLocked(a.lastCheckedClient)
+	if !state.Present || state.Awaited || state.Waiting {
+		w.lastAssignment = a.assignmentCount
 	}
-	if missed := (a.turns - w.turn) / uint64(l.Clients()); missed >= passedOver {
-		a.set(subject{web.IdleClient, a.next}, true,
-			"client %d is free and was not selected while the others had %d turns each%s",
-			a.next, missed, a.advice.selectAll())
+	if missed := (a.assignmentCount - w.lastAssignment) / uint64(l.Clients()); missed >= maxMissedSelections {
+		a.setAlarmLocked(alarmKey{web.IdleClient, a.lastCheckedClient}, true,
+			"client %d is available but was not selected while the others were selected %d times each%s",
+			a.lastCheckedClient, missed, a.advice.selectAllClients())
 	}
 }
 
-// Oversized names a client whose updates are too large, on its worker; or ends that without a
-// worker.
-func (a *Board) Oversized(client uint32, worker string, count int, out bool) {
+// Oversized raises the alarm for a client whose updates exceed the norm bound. An empty worker name
+// clears the alarm.
+func (a *Board) Oversized(client uint32, worker string, count int, excluded bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	about := subject{web.LargeUpdates, client}
-	if worker == "" || out {
-		a.set(about, false, "")
+	key := alarmKey{web.LargeUpdates, client}
+	if worker == "" || excluded {
+		a.setAlarmLocked(key, false, "")
 	}
 	if worker == "" {
 		return
 	}
-	what := "see its data and its trainer"
-	if out {
-		what = "the run goes on without it until " + worker + " is started again"
+	what := "check its data and its trainer"
+	if excluded {
+		what = "the client is excluded until " + worker + " is restarted"
 	}
-	a.set(about, true, "client %d on %s: %d updates were refused as too large (aggregate.max_norm): %s", client, worker, count, what)
+	a.setAlarmLocked(key, true, "client %d on %s: %d updates were refused as too large (aggregate.max_norm): %s", client, worker, count, what)
 }

@@ -7,35 +7,37 @@ import (
 	"weir/report/chart"
 )
 
-// Synced takes the mean duration of the disk's syncs over some seconds.
+// Synced records the mean fsync latency of the last few seconds, and raises or clears the slow-disk
+// alarm.
 func (a *Board) Synced(node string, version uint64, took time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.disk.add(version, max(took, leastTime).Seconds()) {
+	if !a.diskLatency.addSample(version, max(took, minMeasuredDuration).Seconds()) {
 		return
 	}
-	a.set(subject{kind: web.SlowDisk}, a.disk.slow,
-		"the disk of %s syncs %.0fx slower since version %d (%s, was %s): see what else writes to it",
-		node, float64(a.disk.now)/a.disk.before(), a.disk.since, chart.Time(float64(a.disk.now)), chart.Time(a.disk.before()))
+	a.setAlarmLocked(alarmKey{kind: web.SlowDisk}, a.diskLatency.isSlow,
+		"the disk of %s syncs %.0fx slower since version %d (%s, was %s): check what else is writing to it",
+		node, float64(a.diskLatency.slowMean)/a.diskLatency.baselineMedian(), a.diskLatency.slowSinceRound,
+		chart.Time(float64(a.diskLatency.slowMean)), chart.Time(a.diskLatency.baselineMedian()))
 }
 
-// Dated takes the time that is left until a node's certificate expires. A running node keeps its
-// certificate, so the alarm ends with a restart.
+// Dated raises an alarm if the node's certificate expires soon. A running node never reloads its
+// certificate, so only a restart clears the alarm.
 func (a *Board) Dated(node string, left time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{kind: web.ExpiringKeys}, left < renewWithin,
-		"the certificate of %s expires in %d days: weir keys add CLUSTER --renew %s makes another; copy every file that it lists, also to the other nodes, and restart this one",
+	a.setAlarmLocked(alarmKey{kind: web.ExpiringKeys}, left < certificateExpiryWarning,
+		"the certificate of %s expires in %d days: renew it with weir keys add CLUSTER --renew %s, copy every listed file (also to the other nodes), and restart this node",
 		node, max(0, int(left/(24*time.Hour))), node)
 }
 
-// leastFree is the space on a node's disk below which people are told.
-const leastFree = 1 << 30
+// minFreeDiskBytes is the free disk space below which the full-disk alarm is raised.
+const minFreeDiskBytes = 1 << 30
 
-// Left takes the space that is left on a node's disk; 0 is unknown.
+// Left raises or clears the full-disk alarm for the given free bytes; 0 means unknown.
 func (a *Board) Left(node string, free uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{kind: web.FullDisk}, free > 0 && free < leastFree,
-		"the disk of %s has %s left: make room there; a node whose disk is full stands still until there is some", node, chart.Size(float64(free)))
+	a.setAlarmLocked(alarmKey{kind: web.FullDisk}, free > 0 && free < minFreeDiskBytes,
+		"the disk of %s has %s left: free some space; a node stalls while its disk is full", node, chart.Size(float64(free)))
 }

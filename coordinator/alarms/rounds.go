@@ -10,143 +10,145 @@ import (
 	"weir/report/chart"
 )
 
-// A client whose round never ends sends nothing, so no message can tell that something is wrong.
-// The leader therefore looks at all open rounds again and again, a part of them with every beat.
+// A hung client sends nothing, so no message reveals the problem. The leader therefore polls the
+// open rounds, checking a batch of clients on every heartbeat tick.
 
-// rounds is what a leader remembers of a client's rounds, each from its assignment until its update
-// has come.
-type rounds struct {
-	seq     uint64        // the newest one
-	since   time.Duration // when it was assigned, on the clock of leases
-	count   uint32        // that ended
-	usual   float32       // seconds that a round takes, on average
-	longest float32       // seconds; long rounds are forgotten over time
+// roundStats tracks the durations of a client's rounds, each measured from the assignment to the
+// arrival of the update.
+type roundStats struct {
+	seq             uint64        // number of the newest round
+	assignedAt      time.Duration // lease-clock time at which that round was assigned
+	completedRounds uint32        // number of completed rounds
+	meanSeconds     float32       // exponential moving average of the round duration
+	maxSeconds      float32       // maximum round duration, decaying towards the mean
 }
 
-// A round is overdue after so many times the client's longest one, but not before the least time.
-// While fewer than fewRounds are known, or only those of others, it may take longer.
+// A round is overdue after a multiple of the client's longest round, but not before a minimum time.
+// The more lenient warm-up limits apply until the client has completed warmupRounds rounds.
 const (
-	overdue      = 5
-	leastOverdue = 10 * time.Second
-	fewRounds    = 3
-	overdueFirst = 10
-	leastFirst   = 30 * time.Second
+	overdueFactor        = 5
+	minOverdueTime       = 10 * time.Second
+	warmupRounds         = 3
+	warmupOverdueFactor  = 10
+	warmupMinOverdueTime = 30 * time.Second
 )
 
-func (r *rounds) end(after time.Duration) {
-	took := float32(after.Seconds())
-	if r.count++; r.count == 1 {
-		r.usual = took
+func (r *roundStats) recordRound(duration time.Duration) {
+	took := float32(duration.Seconds())
+	if r.completedRounds++; r.completedRounds == 1 {
+		r.meanSeconds = took
 	}
-	r.usual += (took - r.usual) / 8
-	r.longest = max(took, r.longest-(r.longest-r.usual)/32)
+	r.meanSeconds += (took - r.meanSeconds) / 8
+	r.maxSeconds = max(took, r.maxSeconds-(r.maxSeconds-r.meanSeconds)/32)
 }
 
-// limit is how long the client's present round may take; 0 if there is nothing to compare it with.
-// Last is the client's last round as the log knows it, others the longest round of anybody.
-func (r *rounds) limit(last, others time.Duration) time.Duration {
-	like := max(time.Duration(float64(r.longest)*1e9), last)
+// overdueThreshold returns how long the client's current round may take, or 0 if there is no basis
+// for comparison. The argument last is the duration of the client's last round according to the
+// log, and others is the longest round of any client.
+func (r *roundStats) overdueThreshold(last, others time.Duration) time.Duration {
+	reference := max(time.Duration(float64(r.maxSeconds)*1e9), last)
 	switch {
-	case r.count >= fewRounds:
-		return max(leastOverdue, overdue*like)
-	case like > 0:
-		return max(leastFirst, overdueFirst*like)
+	case r.completedRounds >= warmupRounds:
+		return max(minOverdueTime, overdueFactor*reference)
+	case reference > 0:
+		return max(warmupMinOverdueTime, warmupOverdueFactor*reference)
 	case others > 0:
-		return max(leastFirst, overdueFirst*others)
+		return max(warmupMinOverdueTime, warmupOverdueFactor*others)
 	}
 	return 0
 }
 
-// Opened notes that a client has been given a round.
+// Opened records that a round was assigned to a client.
 func (a *Board) Opened(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if r := &a.client(id).rounds; r.seq != seq {
-		r.seq, r.since = seq, now
+	if r := &a.clientStatsLocked(id).roundStats; r.seq != seq {
+		r.seq, r.assignedAt = seq, now
 	}
 }
 
-// Arrived notes that a client's round is over.
+// Arrived records that a client's update has arrived, which completes its round.
 func (a *Board) Arrived(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := &a.client(id).rounds
-	if r.seq != seq { // it began under an earlier leader
+	r := &a.clientStatsLocked(id).roundStats
+	if r.seq != seq { // the round started under an earlier leader
 		return
 	}
-	r.end(now - r.since)
-	a.longest = max(a.longest, now-r.since)
+	r.recordRound(now - r.assignedAt)
+	a.longestRound = max(a.longestRound, now-r.assignedAt)
 }
 
-// Moved notes that a version was made.
+// Moved records that a version was committed, so the run is not stalled.
 func (a *Board) Moved(now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.versioned = now
+	a.lastCommitTime = now
 }
 
-// Holdups names the clients for which the run stands still.
+// Holdups lists the clients that the run is stalled on.
 func (a *Board) Holdups() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var names []string
-	for _, id := range slices.Sorted(maps.Keys(a.awaited)) {
-		names = append(names, a.awaited[id])
+	for _, id := range slices.Sorted(maps.Keys(a.blockingClients)) {
+		names = append(names, a.blockingClients[id])
 	}
 	return names
 }
 
-// OpenRound is a round whose update has not come.
+// OpenRound describes a round whose update has not arrived yet.
 type OpenRound struct {
 	Client  uint32
 	Worker  string
-	Works   bool          // the client has its model
-	Last    time.Duration // of the client's last round, as the log knows it; 0 if unknown
-	Waiting int           // updates that have come for the next version
+	Works   bool          // the client has downloaded its base model and is training
+	Last    time.Duration // duration of the client's last round according to the log; 0 if unknown
+	Waiting int           // updates that are already waiting in the open window
 }
 
-// Punctual ends the alarm about a client's open round.
+// Punctual clears the hung-client alarm for a client.
 func (a *Board) Punctual(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set(subject{web.HungClient, id}, false, "")
-	delete(a.awaited, id)
+	a.setAlarmLocked(alarmKey{web.HungClient, id}, false, "")
+	delete(a.blockingClients, id)
 }
 
-// Lasts raises an alarm if a round is open for much longer than usual. Its text is kept up to date.
+// Lasts raises the hung-client alarm if a round has been open much longer than usual, and refreshes
+// the alarm's text on every call.
 func (a *Board) Lasts(o OpenRound, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r, about := &a.client(o.Client).rounds, subject{web.HungClient, o.Client}
-	limit, open := r.limit(o.Last, a.longest), now-r.since
-	if limit == 0 || open < limit {
-		a.set(about, false, "")
-		delete(a.awaited, o.Client)
+	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}
+	limit, elapsed := r.overdueThreshold(o.Last, a.longestRound), now-r.assignedAt
+	if limit == 0 || elapsed < limit {
+		a.setAlarmLocked(key, false, "")
+		delete(a.blockingClients, o.Client)
 		return
 	}
 	who := fmt.Sprintf("client %d on %s", o.Client, o.Worker)
-	text := who + " has been at work for " + open.Round(time.Second).String()
-	next := "see the machine of " + o.Worker
+	text := who + " has been training for " + elapsed.Round(time.Second).String()
+	next := "check the machine of " + o.Worker
 	switch {
 	case !o.Works:
-		text = who + " has waited for the model for " + open.Round(time.Second).String()
-		next = "see the link of " + o.Worker
+		text = who + " has been waiting for the model for " + elapsed.Round(time.Second).String()
+		next = "check the network link of " + o.Worker
 	case a.cfg.Uses("problem.timeout"):
-		next = "if its trainer hangs, end that process, and the round begins anew; problem.timeout does so by itself"
+		next = "if its trainer hangs, kill that process to restart the round; problem.timeout does this automatically"
 	}
 	switch {
-	case r.count > 0:
-		text += ", usually " + chart.Time(float64(r.usual))
+	case r.completedRounds > 0:
+		text += ", usually " + chart.Time(float64(r.meanSeconds))
 	case o.Last > 0:
 		text += ", its last round took " + chart.Time(o.Last.Seconds())
 	default:
-		text += " in its first round, and the others' rounds take up to " + chart.Time(a.longest.Seconds())
+		text += " in its first round, and the others' rounds take up to " + chart.Time(a.longestRound.Seconds())
 	}
-	delete(a.awaited, o.Client)
-	if o.Waiting > 0 && now-a.versioned >= limit { // the run stands still
-		text += fmt.Sprintf("; %d others wait for it", o.Waiting)
-		a.awaited[o.Client] = who
+	delete(a.blockingClients, o.Client)
+	if o.Waiting > 0 && now-a.lastCommitTime >= limit { // the run is stalled
+		text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
+		a.blockingClients[o.Client] = who
 	}
-	a.set(about, true, "%s: %s", text, next)
-	a.raised[about] = plain(text + ": " + next)
+	a.setAlarmLocked(key, true, "%s: %s", text, next)
+	a.active[key] = normaliseSpaces(text + ": " + next)
 }

@@ -7,35 +7,39 @@ import (
 	"weir/report/chart"
 )
 
-// Committed takes the mean staleness of a version's updates, once every client can have had a turn.
+// Committed records the mean staleness of a version's updates, and raises or clears the
+// stale-updates alarm. Early versions are ignored until every client has had a chance to be
+// selected.
 func (a *Board) Committed(version uint64, staleness float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.turns < passedOver*uint64(len(a.clients)) || !a.staleness.add(version, 1+staleness) {
+	if a.assignmentCount < maxMissedSelections*uint64(len(a.clients)) || !a.staleness.addSample(version, 1+staleness) {
 		return
 	}
-	a.set(subject{kind: web.StaleUpdates}, a.staleness.slow,
-		"updates are stale by %s versions since version %d, and were by %s%s",
-		chart.Number(float64(a.staleness.now)-1), a.staleness.since, chart.Number(a.staleness.before()-1),
-		a.advice.fresher())
+	a.setAlarmLocked(alarmKey{kind: web.StaleUpdates}, a.staleness.isSlow,
+		"mean staleness has risen to %s versions since version %d (was %s)%s",
+		chart.Number(float64(a.staleness.slowMean)-1), a.staleness.slowSinceRound, chart.Number(a.staleness.baselineMedian()-1),
+		a.advice.reduceStaleness())
 }
 
-// An accuracy has fallen once so many evaluations in a row are below this part of the best one.
+// The accuracy alarm is raised when this many consecutive evaluations fall below this fraction of
+// the best accuracy.
 const (
-	fallen      = 0.75
-	fallenTimes = 3
+	accuracyDropRatio       = 0.75
+	accuracyDropEvaluations = 3
 )
 
-// Evaluated takes the accuracy of a version, and the best of the run.
+// Evaluated compares a version's accuracy with the run's best, and raises or clears the accuracy
+// alarm.
 func (a *Board) Evaluated(metric string, version uint64, value, best float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if value >= fallen*best {
-		a.lower = 0
-	} else if a.lower++; a.lower < fallenTimes {
+	if value >= accuracyDropRatio*best {
+		a.lowAccuracyStreak = 0
+	} else if a.lowAccuracyStreak++; a.lowAccuracyStreak < accuracyDropEvaluations {
 		return
 	}
-	a.set(subject{kind: web.WorseFigure}, a.lower > 0,
-		"%s fell to %s by version %d, and was %s: checkpoint.best=%s keeps the best model%s",
-		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.steady())
+	a.setAlarmLocked(alarmKey{kind: web.WorseFigure}, a.lowAccuracyStreak > 0,
+		"%s fell to %s by version %d, from a best of %s: checkpoint.best=%s keeps the best model%s",
+		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.stabiliseTraining())
 }

@@ -40,9 +40,9 @@ func TestPace(t *testing.T) {
 		r := rand.New(rand.NewPCG(1, 2))
 		took := func(factor float64) float64 { return factor * math.Exp(vary(r)) }
 		for range 300 {
-			var p pace
+			var p slowdownDetector
 			for round := range uint64(1000) {
-				if p.add(round, took(1)) {
+				if p.addSample(round, took(1)) {
 					t.Errorf("%s: slow after %d calm rounds", name, round)
 				}
 			}
@@ -51,9 +51,9 @@ func TestPace(t *testing.T) {
 			continue
 		}
 		for range 30 {
-			var p pace
+			var p slowdownDetector
 			for round := range uint64(100) {
-				p.add(round, took(1))
+				p.addSample(round, took(1))
 			}
 			var turns []uint64
 			since := uint64(0)
@@ -62,9 +62,9 @@ func TestPace(t *testing.T) {
 				if round >= 120 {
 					factor = 1
 				}
-				if p.add(round, took(factor)) {
-					if p.slow {
-						since = p.since
+				if p.addSample(round, took(factor)) {
+					if p.isSlow {
+						since = p.slowSinceRound
 					}
 					turns = append(turns, round)
 				}
@@ -77,8 +77,8 @@ func TestPace(t *testing.T) {
 }
 
 func BenchmarkPace(b *testing.B) {
-	var p pace
+	var p slowdownDetector
 	for i := range b.N {
-		p.add(uint64(i), 1+float64(i%7))
+		p.addSample(uint64(i), 1+float64(i%7))
 	}
 }
