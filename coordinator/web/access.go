@@ -15,49 +15,50 @@ import (
 	"time"
 )
 
-// Access control. In a cluster with keys, other nodes show their certificate, and the operator
-// shows the token that `weir keys` made. A program sends the token in the Authorization header. A
-// browser sends it once, as ?token=, and gets a cookie that expires. Without keys, everybody who
-// can reach the listener has access: the users of the machine, or of a network where all are
-// trusted.
+// Access control. In a cluster with keys, other nodes authenticate with their TLS certificate, and
+// the operator with the token created by `weir keys`. A program sends the token in the
+// Authorization header. A browser sends it once, as ?token=, and receives a session cookie. Without
+// keys, anyone who can reach the listener has access: the users of the machine, or of a trusted
+// network.
 
 const (
-	tokenCookie = "weir"
-	cookieLife  = 12 * time.Hour
+	tokenCookie    = "weir"
+	cookieLifetime = 12 * time.Hour
 )
 
-// guard checks the credentials of requests.
-func (c *Config) guard(inside http.Handler) http.Handler {
+// requireAuth wraps a handler so that it serves only authenticated requests.
+func (c *Config) requireAuth(next http.Handler) http.Handler {
 	if c.Keys == nil {
-		return c.addressed(inside)
+		return c.requireKnownHost(next)
 	}
-	cookies := newCookies()
+	signer := newCookieSigner()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		users := c.Keys.Users
-		if shown := r.URL.Query().Get("token"); users.Operator(shown) {
+		if token := r.URL.Query().Get("token"); users.Operator(token) {
 			http.SetCookie(w, &http.Cookie{
-				Name: tokenCookie, Value: cookies.make(users.Token(), time.Now()), Path: "/", MaxAge: int(cookieLife / time.Second),
+				Name: tokenCookie, Value: signer.issue(users.Token(), time.Now()), Path: "/", MaxAge: int(cookieLifetime / time.Second),
 				HttpOnly: true, Secure: true, SameSite: http.SameSiteLaxMode,
 			})
-			http.Redirect(w, r, r.URL.Path, http.StatusSeeOther) // the token leaves the address bar
+			http.Redirect(w, r, r.URL.Path, http.StatusSeeOther) // removes the token from the address bar
 			return
 		}
 		bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-		kept, err := r.Cookie(tokenCookie)
+		cookie, err := r.Cookie(tokenCookie)
 		if r.TLS != nil && users.Node(*r.TLS) == nil || users.Operator(bearer) ||
-			err == nil && cookies.good(kept.Value, users.Token(), time.Now()) {
-			inside.ServeHTTP(w, r)
+			err == nil && signer.isValid(cookie.Value, users.Token(), time.Now()) {
+			next.ServeHTTP(w, r)
 			return
 		}
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		answerText(w, http.StatusUnauthorized,
-			"this needs the token in http.token, of the operator's folder of keys: as ?token=..., or as Authorization: Bearer ...")
+		writeText(w, http.StatusUnauthorized,
+			"authentication required: send the token from http.token in the operator's key folder as ?token=... or as Authorization: Bearer ...")
 	})
 }
 
-// addressed answers only requests for a name of this machine. Otherwise a foreign site could read
-// the run through a visitor's browser, by DNS rebinding.
-func (c *Config) addressed(inside http.Handler) http.Handler {
+// requireKnownHost rejects requests whose Host header is neither an IP address nor a known host
+// name. This prevents DNS rebinding, by which another website could read the run through a
+// visitor's browser.
+func (c *Config) requireKnownHost(next http.Handler) http.Handler {
 	names := []string{"localhost"}
 	if name, err := os.Hostname(); err == nil {
 		names = append(names, strings.ToLower(name))
@@ -73,19 +74,19 @@ func (c *Config) addressed(inside http.Handler) http.Handler {
 			host = name
 		}
 		if net.ParseIP(strings.Trim(host, "[]")) == nil && !slices.Contains(names, strings.ToLower(host)) {
-			answerText(w, http.StatusMisdirectedRequest,
-				"no node of this run is called "+strconv.Quote(host)+": ask by its address, or by its host in the cluster file")
+			writeText(w, http.StatusMisdirectedRequest,
+				"unknown host "+strconv.Quote(host)+": use the node's IP address, or its host name from the cluster file")
 			return
 		}
-		inside.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	})
 }
 
-// harden sets security headers: no frames, no content sniffing.
-func harden(inside http.Handler) http.Handler {
+// withSecurityHeaders adds security headers that forbid framing and content sniffing.
+func withSecurityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{
-			"Content-Security-Policy":      "frame-ancestors 'none'; base-uri 'none'; form-action 'self'", // the page itself says the rest
+			"Content-Security-Policy":      "frame-ancestors 'none'; base-uri 'none'; form-action 'self'", // the page sets the rest
 			"X-Frame-Options":              "DENY",
 			"X-Content-Type-Options":       "nosniff",
 			"Cross-Origin-Resource-Policy": "same-origin",
@@ -93,35 +94,36 @@ func harden(inside http.Handler) http.Handler {
 		} {
 			w.Header().Set(name, value)
 		}
-		inside.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	})
 }
 
-// cookies replace the token in browsers. They are valid for this process, until they expire or the
-// operator's token changes.
-type cookies struct{ key []byte }
+// cookieSigner issues and verifies the HMAC-signed session cookies that replace the token in
+// browsers. A cookie is valid only for this process, until it expires or the operator's token
+// changes.
+type cookieSigner struct{ key []byte }
 
-func newCookies() cookies {
-	c := cookies{make([]byte, 32)}
+func newCookieSigner() cookieSigner {
+	c := cookieSigner{make([]byte, 32)}
 	rand.Read(c.key) //nolint:errcheck // never fails
 	return c
 }
 
-// make returns a cookie for a request with a valid token.
-func (c cookies) make(token string, now time.Time) string {
-	until := strconv.FormatInt(now.Add(cookieLife).Unix(), 10)
+// issue returns a cookie value for a request with a valid token.
+func (c cookieSigner) issue(token string, now time.Time) string {
+	until := strconv.FormatInt(now.Add(cookieLifetime).Unix(), 10)
 	return until + "." + c.sign(until, token)
 }
 
-func (c cookies) sign(until, token string) string {
+func (c cookieSigner) sign(until, token string) string {
 	mac := hmac.New(sha256.New, c.key)
 	mac.Write([]byte(until + "\n" + token))
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// good reports whether a cookie is valid for the token.
-func (c cookies) good(shown, token string, now time.Time) bool {
-	until, signature, _ := strings.Cut(shown, ".")
-	ends, err := strconv.ParseInt(until, 10, 64)
-	return err == nil && now.Unix() < ends && hmac.Equal([]byte(signature), []byte(c.sign(until, token)))
+// isValid reports whether a cookie is unexpired and was signed for token.
+func (c cookieSigner) isValid(cookie, token string, now time.Time) bool {
+	until, signature, _ := strings.Cut(cookie, ".")
+	expiry, err := strconv.ParseInt(until, 10, 64)
+	return err == nil && now.Unix() < expiry && hmac.Equal([]byte(signature), []byte(c.sign(until, token)))
 }

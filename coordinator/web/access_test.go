@@ -17,7 +17,7 @@ import (
 // Where others can reach a node, all but its health wants the token: in a header, once in the
 // address, or as the cookie that the address brought.
 func TestAccess(t *testing.T) {
-	inside := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerText(w, http.StatusOK, "inside") })
+	inside := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "inside") })
 	dir := filepath.Join(t.TempDir(), "keys")
 	if _, err := keys.Make(dir, config.Cluster{Nodes: []config.Node{{ID: "node-1", Host: "127.0.0.1"}}}, time.Hour); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestAccess(t *testing.T) {
 	}
 	cfg := Config{Keys: folder("node-1")}
 	right := folder("operator").Token
-	server := httptest.NewTLSServer(cfg.guard(inside))
+	server := httptest.NewTLSServer(cfg.requireAuth(inside))
 	defer server.Close()
 	client := server.Client()
 	client.Jar, _ = cookiejar.New(nil)
@@ -78,26 +78,26 @@ func TestAccess(t *testing.T) {
 
 // A cookie is good for hours, for one token, at the node that made it.
 func TestCookies(t *testing.T) {
-	c, now := newCookies(), time.Now()
-	cookie := c.make("token", now)
+	c, now := newCookieSigner(), time.Now()
+	cookie := c.issue("token", now)
 	for _, test := range []struct {
 		name, token string
 		at          time.Duration
-		c           cookies
+		c           cookieSigner
 		want        bool
 	}{
 		{"now", "token", 0, c, true},
-		{"shortly before the end", "token", cookieLife - 2*time.Second, c, true},
-		{"after the end", "token", cookieLife + time.Second, c, false},
+		{"shortly before the end", "token", cookieLifetime - 2*time.Second, c, true},
+		{"after the end", "token", cookieLifetime + time.Second, c, false},
 		{"when the operator has another token", "other", 0, c, false},
-		{"at another node", "token", 0, newCookies(), false},
+		{"at another node", "token", 0, newCookieSigner(), false},
 	} {
-		if got := test.c.good(cookie, test.token, now.Add(test.at)); got != test.want {
+		if got := test.c.isValid(cookie, test.token, now.Add(test.at)); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
 	}
-	later := fmt.Sprint(now.Add(9*cookieLife).Unix()) + cookie[strings.Index(cookie, "."):]
-	if c.good(later, "token", now) {
+	later := fmt.Sprint(now.Add(9*cookieLifetime).Unix()) + cookie[strings.Index(cookie, "."):]
+	if c.isValid(later, "token", now) {
 		t.Error("the end can be changed")
 	}
 }
@@ -106,14 +106,14 @@ func TestCookies(t *testing.T) {
 // taken for another type.
 func TestHostsAndFrames(t *testing.T) {
 	cfg := Config{Members: []Member{{ID: "a", URL: "http://One.example.org:8080"}}}
-	inside := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerText(w, http.StatusOK, "inside") })
+	inside := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "inside") })
 	for host, want := range map[string]int{
 		"127.0.0.1:8080": 200, "[::1]:8080": 200, "10.0.0.1": 200, "localhost:8080": 200, "one.example.org:9999": 200,
 		"evil.example.org:8080": 421, "one.example.org.evil.net": 421, "": 421,
 	} {
 		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 		r.Host = host
-		harden(cfg.guard(inside)).ServeHTTP(w, r)
+		withSecurityHeaders(cfg.requireAuth(inside)).ServeHTTP(w, r)
 		if w.Code != want {
 			t.Errorf("%q: %d, want %d", host, w.Code, want)
 		}

@@ -10,19 +10,19 @@ import (
 	"strings"
 )
 
-// Browse selects the clients that a status shows: by filter, order and page.
+// Browse selects the clients that a status shows, by filter, sort order and page.
 type Browse struct {
-	Find string // words that must all match a client: its number, the start of its state, or a part of its worker's name
-	Sort string // one of the keys of orders; after a -, from the largest
-	Page int    // from 1
+	Find string // search words; each must match a client's id, a prefix of its state, or part of its worker's name
+	Sort string // a key of sortOrders; a leading - sorts in descending order
+	Page int    // starts at 1
 }
 
-// pageRows is the number of clients on a page.
-const pageRows = 25
+// clientsPerPage is the number of clients on a page.
+const clientsPerPage = 25
 
-// orders has the columns by which clients can be sorted. Ties keep the order of their numbers; NaN,
-// a missing value, sorts below all others.
-var orders = map[string]func(a, b *ClientStatus) int{
+// sortOrders maps each sortable column to its comparison function. Ties stay in id order, and NaN
+// (a missing value) sorts first.
+var sortOrders = map[string]func(a, b *ClientStatus) int{
 	"client":    func(a, b *ClientStatus) int { return cmp.Compare(a.ID, b.ID) },
 	"state":     func(a, b *ClientStatus) int { return cmp.Compare(a.State, b.State) },
 	"worker":    func(a, b *ClientStatus) int { return cmp.Compare(a.Worker, b.Worker) },
@@ -34,11 +34,11 @@ var orders = map[string]func(a, b *ClientStatus) int{
 
 // Validate returns an error for an unknown column.
 func (b Browse) Validate() error {
-	if b.Sort == "" || orders[strings.TrimPrefix(b.Sort, "-")] != nil {
+	if b.Sort == "" || sortOrders[strings.TrimPrefix(b.Sort, "-")] != nil {
 		return nil
 	}
-	return fmt.Errorf("%q: must be %s, or one of them after a - for the largest first", b.Sort,
-		strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
+	return fmt.Errorf("%q: must be %s, with a leading - for descending order", b.Sort,
+		strings.Join(slices.Sorted(maps.Keys(sortOrders)), ", "))
 }
 
 // Of returns the matching clients, sorted.
@@ -50,10 +50,10 @@ func (b Browse) Of(all []ClientStatus) []ClientStatus {
 			found = append(found, all[i])
 		}
 	}
-	column, largest := strings.CutPrefix(b.Sort, "-")
-	if order := orders[column]; order != nil {
+	column, descending := strings.CutPrefix(b.Sort, "-")
+	if order := sortOrders[column]; order != nil {
 		slices.SortStableFunc(found, func(x, y ClientStatus) int {
-			if largest {
+			if descending {
 				return order(&y, &x)
 			}
 			return order(&x, &y)
@@ -71,25 +71,25 @@ func (c *ClientStatus) matches(words []string) bool {
 	return true
 }
 
-// browsing reads a Browse from the address of a page, and ignores invalid parts.
-func browsing(q url.Values) Browse {
+// parseClientQuery parses the client filter from a URL query, ignoring invalid parameters.
+func parseClientQuery(q url.Values) Browse {
 	b := Browse{Find: q.Get("find"), Sort: q.Get("sort")}
-	b.Page, _ = strconv.Atoi(q.Get("page")) //nolint:errcheck // then it is the first
+	b.Page, _ = strconv.Atoi(q.Get("page")) //nolint:errcheck // an invalid number selects the first page
 	if b.Validate() != nil {
 		b.Sort = ""
 	}
 	return b
 }
 
-// Part returns the range of the rows on the page, out of the given number.
+// Part returns the index range of the current page, given the number of matching clients.
 func (b Browse) Part(found int) (first, end int) {
-	pages := max(1, (found+pageRows-1)/pageRows)
-	first = (min(max(b.Page, 1), pages) - 1) * pageRows
-	return first, min(first+pageRows, found)
+	pages := max(1, (found+clientsPerPage-1)/clientsPerPage)
+	first = (min(max(b.Page, 1), pages) - 1) * clientsPerPage
+	return first, min(first+clientsPerPage, found)
 }
 
-// link is the address of a Browse.
-func (b Browse) link() string {
+// relativeURL returns the relative URL that selects b.
+func (b Browse) relativeURL() string {
 	q := url.Values{}
 	for name, value := range map[string]string{"find": b.Find, "sort": b.Sort} {
 		if value != "" {
@@ -102,9 +102,9 @@ func (b Browse) link() string {
 	return "?" + q.Encode() + "#clients"
 }
 
-// sorted is the Browse after a click on a column: numbers in descending order, words in ascending
-// order, and reversed by the next click.
-func (b Browse) sorted(column string) Browse {
+// toggleSort returns the selection after a click on a column header. Numeric columns sort
+// descending first, the others ascending first, and a second click reverses the order.
+func (b Browse) toggleSort(column string) Browse {
 	b.Page = 0
 	first, second := "-"+column, column
 	if column == "client" || column == "state" || column == "worker" {

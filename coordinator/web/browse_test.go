@@ -33,7 +33,7 @@ func TestBrowse(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := []uint32{}
-		for _, found := range browsing(q).Of(all) {
+		for _, found := range parseClientQuery(q).Of(all) {
 			got = append(got, found.ID)
 		}
 		if fmt.Sprint(got) != c.want {

@@ -1,10 +1,10 @@
-// Package web serves the HTTP pages of a coordinator node: the live page, the state of the run as
-// JSON, metrics for Prometheus, and health checks. It takes values from the node (Node) and knows
-// nothing of raft, the ledger or NATS. OpenTelemetry collectors read the metrics for Prometheus, so
-// weir needs no exporter.
+// Package web serves a coordinator node's HTTP endpoints: the live dashboard page, the run's status
+// as JSON, Prometheus metrics, and health checks. It reads all values through the Node interface
+// and knows nothing of raft, the ledger or NATS. OpenTelemetry collectors can scrape Prometheus
+// metrics, so weir needs no separate exporter.
 //
-// Neighbours requests the state of the other nodes. Asker requests the status of a cluster from
-// outside, as weir status does.
+// The package also has the HTTP clients with which a node polls the other nodes (peers.go), and
+// with which weir status queries a cluster from outside (client.go).
 package web
 
 import (
@@ -16,32 +16,33 @@ import (
 	"weir/record"
 )
 
-// Node provides the values that the site shows. Its methods may be called concurrently.
+// Node provides the values that the HTTP endpoints serve. Its methods may be called concurrently.
 type Node interface {
-	// Started is closed when the node takes part in the run. Only Starting is called before.
+	// Started returns a channel that is closed once the node has started. Until then, only the
+	// startup step is requested.
 	Started() <-chan struct{}
-	// Starting says what the node does until then, such as "reads its log".
+	// Starting describes the current startup step, such as "is reading its log".
 	Starting() string
 	// Ready returns why the node is not ready, or nil.
 	Ready(ctx context.Context) error
-	// Status is the state of the cluster and the run.
+	// Status returns the status of the cluster and the run.
 	Status(ctx context.Context) Status
-	// Report is this node's part of the state.
+	// Report returns the status that this node shares with the other nodes.
 	Report() Report
-	// SoFar has the data of the live page's charts.
+	// SoFar returns the history and summary for the live page's charts.
 	SoFar() (*record.History, record.Summary)
-	// Measures has the values of the metrics.
+	// Measures returns the current values of the Prometheus metrics.
 	Measures() Measures
 }
 
 // Member is a node of the cluster.
 type Member struct {
 	ID   string
-	Raft string // address of its raft, host:port
-	URL  string // of its HTTP server; empty for none
+	Raft string // raft address, as host:port
+	URL  string // base URL of its HTTP server; empty if it has none
 }
 
-// Config configures the site of a node.
+// Config configures a node's HTTP server.
 type Config struct {
 	Node    string // name of the node
 	Members []Member

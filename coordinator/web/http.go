@@ -15,7 +15,7 @@ import (
 	"weir/internal/json"
 )
 
-// The paths; docs/metrics.md says what they are for.
+// The endpoints' paths, documented in docs/metrics.md.
 const (
 	healthPath  = "/healthz"
 	readyPath   = "/readyz"
@@ -24,8 +24,8 @@ const (
 	metricsPath = "/metrics"
 )
 
-// goodbye is the time for unfinished answers when the node ends.
-const goodbye = time.Second
+// shutdownTimeout is how long in-flight requests may take to finish when the node shuts down.
+const shutdownTimeout = time.Second
 
 // Serve serves HTTP at l until ctx is done.
 func Serve(ctx context.Context, l net.Listener, n Node, c Config) {
@@ -47,45 +47,45 @@ func Serve(ctx context.Context, l net.Listener, n Node, c Config) {
 	}()
 	select {
 	case <-ended:
-		c.Log.Error("HTTP ended; the node goes on without it", zap.Error(cause))
+		c.Log.Error("HTTP server failed; the node continues without it", zap.Error(cause))
 		return
 	case <-ctx.Done():
 	}
-	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), goodbye)
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	if err := s.Shutdown(within); err != nil {
+	if err := s.Shutdown(shutdownCtx); err != nil {
 		err = errors.Join(err, s.Close())
-		c.Log.Debug("HTTP ended with answers under way", zap.Error(err))
+		c.Log.Debug("HTTP server shut down with requests in flight", zap.Error(err))
 	}
 	<-ended
 }
 
-// handler serves everything that the node shows. Health checks need no credentials.
+// handler routes all of the node's endpoints. Health checks need no credentials.
 func (c *Config) handler(n Node) http.Handler {
 	guarded := http.NewServeMux()
-	guarded.HandleFunc("GET "+statusPath, func(w http.ResponseWriter, r *http.Request) { answerJSON(w, n.Status(r.Context())) })
-	guarded.HandleFunc("GET "+nodePath, func(w http.ResponseWriter, _ *http.Request) { answerJSON(w, n.Report()) })
+	guarded.HandleFunc("GET "+statusPath, func(w http.ResponseWriter, r *http.Request) { writeJSON(w, n.Status(r.Context())) })
+	guarded.HandleFunc("GET "+nodePath, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, n.Report()) })
 
 	guarded.Handle("GET "+metricsPath, metricsHandler(n))
-	guarded.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { answerHTML(w, live(n, r).Write) })
-	guarded.HandleFunc("GET /main", func(w http.ResponseWriter, r *http.Request) { answerHTML(w, live(n, r).WriteMain) })
+	guarded.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { writeHTML(w, buildLivePage(n, r).Write) })
+	guarded.HandleFunc("GET /main", func(w http.ResponseWriter, r *http.Request) { writeHTML(w, buildLivePage(n, r).WriteMain) })
 
 	all := http.NewServeMux()
-	all.HandleFunc("GET "+healthPath, func(w http.ResponseWriter, _ *http.Request) { answerText(w, http.StatusOK, "up") })
+	all.HandleFunc("GET "+healthPath, func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "up") })
 	all.HandleFunc("GET "+readyPath, func(w http.ResponseWriter, r *http.Request) {
 		if err := n.Ready(r.Context()); err != nil {
-			answerText(w, http.StatusServiceUnavailable, err.Error())
+			writeText(w, http.StatusServiceUnavailable, err.Error())
 			return
 		}
-		answerText(w, http.StatusOK, "ready")
+		writeText(w, http.StatusOK, "ready")
 	})
-	all.Handle("/", c.guard(guarded))
-	return harden(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	all.Handle("/", c.requireAuth(guarded))
+	return withSecurityHeaders(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != healthPath {
 			select {
 			case <-n.Started():
-			case <-time.After(startsWithin):
-				answerText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.Starting())
+			case <-time.After(startupWaitTimeout):
+				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.Starting())
 				return
 			}
 		}
@@ -93,17 +93,17 @@ func (c *Config) handler(n Node) http.Handler {
 	}))
 }
 
-func answerText(w http.ResponseWriter, status int, text string) {
+func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	fmt.Fprintln(w, text)
 }
 
-func answerJSON(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		answerText(w, http.StatusInternalServerError, err.Error())
+		writeText(w, http.StatusInternalServerError, err.Error())
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -111,10 +111,10 @@ func answerJSON(w http.ResponseWriter, v any) {
 	_, _ = w.Write(append(text, '\n')) //nolint:errcheck // the requester has disconnected
 }
 
-func answerHTML(w http.ResponseWriter, page func(io.Writer) error) {
+func writeHTML(w http.ResponseWriter, page func(io.Writer) error) {
 	var text bytes.Buffer
 	if err := page(&text); err != nil {
-		answerText(w, http.StatusInternalServerError, err.Error())
+		writeText(w, http.StatusInternalServerError, err.Error())
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -122,5 +122,5 @@ func answerHTML(w http.ResponseWriter, page func(io.Writer) error) {
 	_, _ = w.Write(text.Bytes()) //nolint:errcheck // the requester has disconnected
 }
 
-// startsWithin is the time for which a request waits for a starting node.
-const startsWithin = time.Second
+// startupWaitTimeout is how long a request waits for a node that is still starting.
+const startupWaitTimeout = time.Second

@@ -12,68 +12,68 @@ import (
 	"weir/staleness"
 )
 
-// Measures has the values of a node's metrics. To add a metric, add its value here, where the node
-// sets it, a line to metrics, and one to docs/metrics.md.
+// Measures holds the current values of a node's Prometheus metrics. To add a metric, add a field
+// here, set it in the node, and add a line to metrics and to docs/metrics.md.
 type Measures struct {
-	Syncs     int                 // writes of raft's to the disk
-	SyncTime  time.Duration       // of all of them
-	SyncTimes map[float64]float64 // seconds by quantile, of the newest thousand
-	Syncing   time.Duration       // of the present write; 0 for none
+	Syncs     int                 // number of raft's disk syncs
+	SyncTime  time.Duration       // total duration of all syncs
+	SyncTimes map[float64]float64 // sync latency in seconds by quantile, over the last thousand syncs
+	Syncing   time.Duration       // duration of the sync in progress; 0 if there is none
 	Election  time.Duration       // election timeout
-	Hangs     bool                // the disk hangs: what follows is missing, since reading it could wait for the disk
+	Hangs     bool                // the disk has hung; the fields below are unset, because reading them could block
 
-	Run        Status // without nodes and clients
+	Run        Status // without the lists of nodes and clients
 	Node       NodeStatus
-	Clients    map[string]int // by state
+	Clients    map[string]int // number of clients in each state
 	Staleness  staleness.Histogram
-	Committed  uint64            // newest entry of the log that is known to be committed
-	Refusals   map[string]uint64 // messages by reason
+	Committed  uint64            // raft's commit index
+	Refusals   map[string]uint64 // rejected messages by reason
 	Verdicts   map[Verdict]uint64
 	ClockJumps uint64
-	Expires    time.Time      // of the node's certificate; zero without one
-	Alarms     map[string]int // by kind
-	Free       uint64         // bytes on the node's disk; 0 if unknown
+	Expires    time.Time      // expiry of the node's certificate; zero without a certificate
+	Alarms     map[string]int // number of active alarms of each kind
+	Free       uint64         // free bytes on the node's disk; 0 if unknown
 }
 
-// Verdict is a verdict on an update with its reason.
+// Verdict holds the labels under which the ledger's decision on an update is counted.
 type Verdict struct{ Verdict, Reason string }
 
-// metric is a metric and how its values follow from the measures.
+// metric pairs a Prometheus descriptor with the function that reads the metric's values.
 type metric struct {
-	desc *prometheus.Desc
-	read func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric)
+	desc    *prometheus.Desc
+	collect func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric)
 }
 
-// The metrics, in the order of docs/metrics.md, which says what each means.
+// metrics lists the metrics in the order of docs/metrics.md, which documents them.
 var metrics = []metric{
-	gauges("run_info", "Which run this is, and which node.", func(m *Measures, set set) { set(1, m.Run.Run, m.Run.Node) }, "run", "node"),
-	gauge("run_time_seconds", "How long the run has been going on.", func(m *Measures) float64 { return m.Run.Time }),
-	gauge("run_done_ratio", "How much of the run is over, by the nearest of its bounds.", func(m *Measures) float64 { return m.Run.Done }),
-	gauge("run_over", "Whether the run has stopped.", func(m *Measures) float64 { return one(m.Run.Stopped != "") }),
-	counter("versions_total", "Versions that were committed.", func(m *Measures) uint64 { return m.Run.Version }),
-	counters("updates_total", "Updates in the log by what the ledger decided, as this process applied them.", func(m *Measures, set set) {
+	labelledGauge("run_info", "Names of the run and of this node.", func(m *Measures, set emitFunc) { set(1, m.Run.Run, m.Run.Node) }, "run", "node"),
+	gauge("run_time_seconds", "Time elapsed since the run started.", func(m *Measures) float64 { return m.Run.Time }),
+	gauge("run_done_ratio", "Progress towards the nearest stop condition.", func(m *Measures) float64 { return m.Run.Done }),
+	gauge("run_over", "Whether the run has stopped.", func(m *Measures) float64 { return boolToFloat(m.Run.Stopped != "") }),
+	counter("versions_total", "Committed model versions.", func(m *Measures) uint64 { return m.Run.Version }),
+	labelledCounter("updates_total", "Updates applied by this process, by the ledger's verdict and reason.", func(m *Measures, set emitFunc) {
 		for by, n := range m.Verdicts {
 			set(float64(n), by.Verdict, by.Reason)
 		}
 	}, "verdict", "reason"),
-	counter("updates_committed_total", "Updates that are in the model.", func(m *Measures) uint64 { return m.Run.Updates.Committed }),
-	gauge("window_updates", "Updates in the open window.", func(m *Measures) float64 { return float64(m.Run.Window) }),
-	{describe("update_staleness_versions", "How stale the admitted updates were."), readStaleness},
-	counter("received_bytes_total", "Bytes of updates that clients sent.", func(m *Measures) uint64 { return m.Run.BytesUp }),
-	counter("sent_bytes_total", "Bytes that brought versions to clients.", func(m *Measures) uint64 { return m.Run.BytesDown }),
-	gauge("train_loss", "Mean loss at which the newest version's updates were trained.",
+	counter("updates_committed_total", "Updates aggregated into the model.", func(m *Measures) uint64 { return m.Run.Updates.Committed }),
+	gauge("window_updates", "Updates in the open aggregation window.", func(m *Measures) float64 { return float64(m.Run.Window) }),
+	{newDescriptor("update_staleness_versions", "Staleness of admitted updates, in versions."), collectStaleness},
+	counter("received_bytes_total", "Bytes of updates received from clients.", func(m *Measures) uint64 { return m.Run.BytesUp }),
+	counter("sent_bytes_total", "Bytes of model versions sent to clients.", func(m *Measures) uint64 { return m.Run.BytesDown }),
+	gauge("train_loss", "Mean training loss of the newest version's updates.",
 		func(m *Measures) float64 { return m.Run.TrainLoss }),
-	gauges("evaluation", "The newest evaluation.", func(m *Measures, set set) {
+	labelledGauge("evaluation", "Metrics of the newest evaluation.", func(m *Measures, set emitFunc) {
 		for name, value := range m.Run.Metrics {
 			set(value, name)
 		}
 	}, "metric"),
-	gauges("clients", "Clients by what they do.", func(m *Measures, set set) {
+	labelledGauge("clients", "Number of clients in each state.", func(m *Measures, set emitFunc) {
 		for _, state := range []string{Absent, Joined, Idle, Working, Waiting} {
 			set(float64(m.Clients[state]), state)
 		}
 	}, "state"),
-	gauges("alarms", "What has gone wrong while the run goes on.", func(m *Measures, set set) {
+	labelledGauge("alarms", "Number of active alarms of each kind.", func(m *Measures, set emitFunc) {
 		for _, kind := range []string{
 			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, Failing, LargeUpdates, StaleUpdates, WorseFigure, FullDisk,
 			ExpiringKeys,
@@ -81,60 +81,60 @@ var metrics = []metric{
 			set(float64(m.Alarms[kind]), kind)
 		}
 	}, "kind"),
-	counters("refusals_total", "Messages that this process turned away while it led or served.", func(m *Measures, set set) {
+	labelledCounter("refusals_total", "Messages rejected by this process, by reason.", func(m *Measures, set emitFunc) {
 		for reason, n := range m.Refusals {
 			set(float64(n), reason)
 		}
 	}, "reason"),
-	counter("clock_jumps_total", "How often the machine's clock was set.", func(m *Measures) uint64 { return m.ClockJumps }),
+	counter("clock_jumps_total", "Jumps of the system clock.", func(m *Measures) uint64 { return m.ClockJumps }),
 	gauge("certificate_expiry_timestamp_seconds", "When the node's certificate expires.", func(m *Measures) float64 {
 		if m.Expires.IsZero() {
 			return math.NaN()
 		}
 		return float64(m.Expires.Unix())
 	}),
-	gauge("disk_free_bytes", "Space on the disk of the node's folder.", func(m *Measures) float64 {
+	gauge("disk_free_bytes", "Free space on the disk that holds the node's folder.", func(m *Measures) float64 {
 		if m.Free == 0 {
 			return math.NaN()
 		}
 		return float64(m.Free)
 	}),
-	gauges("raft_role", "1 for the node's role, 0 for the others.", func(m *Measures, set set) {
+	labelledGauge("raft_role", "1 for the node's role, 0 for the others.", func(m *Measures, set emitFunc) {
 		for _, role := range []string{RoleLeader, RoleFollower, RoleCandidate, RoleLearner} {
-			set(one(role == m.Node.Role), role)
+			set(boolToFloat(role == m.Node.Role), role)
 		}
 	}, "role"),
-	gauge("raft_term", "Raft's term.", func(m *Measures) float64 { return float64(m.Node.Term) }),
-	gauge("raft_last_contact_seconds", "Time since the leader was heard; 0 on the leader.", func(m *Measures) float64 {
+	gauge("raft_term", "Current raft term.", func(m *Measures) float64 { return float64(m.Node.Term) }),
+	gauge("raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", func(m *Measures) float64 {
 		if m.Node.LastContact < 0 {
 			return math.NaN()
 		}
 		return float64(m.Node.LastContact) / 1e3
 	}),
-	gauge("raft_applied_index", "The newest entry of the log that was applied here.",
+	gauge("raft_applied_index", "Index of the last log entry applied on this node.",
 		func(m *Measures) float64 { return float64(m.Node.Applied) }),
-	gauge("raft_commit_index", "The newest entry of the log that this node knows to be committed.",
+	gauge("raft_commit_index", "Index of the last log entry that this node knows to be committed.",
 		func(m *Measures) float64 { return float64(m.Committed) }),
-	gauge("log_since_snapshot_bytes", "How much the log grew since the last snapshot.",
+	gauge("log_since_snapshot_bytes", "Bytes appended to the log since the last snapshot.",
 		func(m *Measures) float64 { return float64(m.Node.LogBytes) }),
 }
 
-// diskMetrics are the metrics that are available while the disk hangs, too.
+// diskMetrics are the metrics that remain available while the disk hangs.
 var diskMetrics = []metric{
-	{describe("log_sync_seconds", "How long raft's writes to the disk took, the quantiles over the newest thousand."), readSyncs},
+	{newDescriptor("log_sync_seconds", "Latency of raft's disk syncs; quantiles cover the last thousand."), collectSyncLatency},
 	gauge("log_sync_pending_seconds", "How long the node has been waiting for its disk.",
 		func(m *Measures) float64 { return m.Syncing.Seconds() }),
 	gauge("raft_election_timeout_seconds", "How long a candidate waits for votes.",
 		func(m *Measures) float64 { return m.Election.Seconds() }),
 }
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newDescriptor(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("weir_"+name, help, labels, nil)
 }
 
-// gauge is a metric with one value; NaN is none.
+// gauge defines a gauge without labels. A NaN value is omitted.
 func gauge(name, help string, value func(*Measures) float64) metric {
-	return gauges(name, help, func(m *Measures, set set) {
+	return labelledGauge(name, help, func(m *Measures, set emitFunc) {
 		if v := value(m); !math.IsNaN(v) {
 			set(v)
 		}
@@ -142,42 +142,42 @@ func gauge(name, help string, value func(*Measures) float64) metric {
 }
 
 func counter(name, help string, value func(*Measures) uint64) metric {
-	return counters(name, help, func(m *Measures, set set) { set(float64(value(m))) })
+	return labelledCounter(name, help, func(m *Measures, set emitFunc) { set(float64(value(m))) })
 }
 
-// set sets the value for the given labels.
-type set func(v float64, labels ...string)
+// emitFunc emits one sample with the given label values.
+type emitFunc func(v float64, labels ...string)
 
-func gauges(name, help string, read func(*Measures, set), labels ...string) metric {
-	return labelled(prometheus.GaugeValue, name, help, read, labels)
+func labelledGauge(name, help string, read func(*Measures, emitFunc), labels ...string) metric {
+	return newMetric(prometheus.GaugeValue, name, help, read, labels)
 }
 
-func counters(name, help string, read func(*Measures, set), labels ...string) metric {
-	return labelled(prometheus.CounterValue, name, help, read, labels)
+func labelledCounter(name, help string, read func(*Measures, emitFunc), labels ...string) metric {
+	return newMetric(prometheus.CounterValue, name, help, read, labels)
 }
 
-func labelled(kind prometheus.ValueType, name, help string, read func(*Measures, set), labels []string) metric {
-	return metric{describe(name, help, labels...), func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func newMetric(kind prometheus.ValueType, name, help string, read func(*Measures, emitFunc), labels []string) metric {
+	return metric{newDescriptor(name, help, labels...), func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
 		read(m, func(v float64, labels ...string) { to <- prometheus.MustNewConstMetric(d, kind, v, labels...) })
 	}}
 }
 
-func one(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-func readSyncs(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func collectSyncLatency(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstSummary(d, uint64(m.Syncs), m.SyncTime.Seconds(), m.SyncTimes)
 }
 
-// stalenessBounds are the upper bounds of the histogram's buckets, in versions; below the ledger's
-// own last bin.
+// stalenessBounds are the upper bounds of the histogram's buckets, in versions. All are below the
+// last bin of the ledger's own histogram.
 var stalenessBounds = []int{0, 1, 2, 3, 5, 8, 13, 21, 34, 55, 89, 144, 233}
 
-func readStaleness(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func collectStaleness(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
 	buckets := map[float64]uint64{}
 	var below uint64
 	next := 0
@@ -190,7 +190,7 @@ func readStaleness(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric)
 	to <- prometheus.MustNewConstHistogram(d, m.Staleness.Total(), float64(m.Staleness.Sum), buckets)
 }
 
-// metricsHandler shows the node to Prometheus.
+// metricsHandler serves the node's metrics to Prometheus.
 func metricsHandler(n Node) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
@@ -201,10 +201,11 @@ func metricsHandler(n Node) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
 }
 
-// exporter reads the node's values at every scrape, so that nothing is counted twice.
-type exporter struct{ measures func() Measures }
+// exporter is a prometheus.Collector that reads the node's own counters at every scrape, so that no
+// second set of counters is needed.
+type exporter struct{ readValues func() Measures }
 
-// Describe names every metric.
+// Describe sends the descriptor of every metric.
 func (exporter) Describe(to chan<- *prometheus.Desc) {
 	for _, of := range [][]metric{metrics, diskMetrics} {
 		for _, m := range of {
@@ -215,12 +216,12 @@ func (exporter) Describe(to chan<- *prometheus.Desc) {
 
 // Collect reads all metrics, or only diskMetrics while the disk hangs.
 func (x exporter) Collect(to chan<- prometheus.Metric) {
-	now := x.measures()
+	now := x.readValues()
 	shown := diskMetrics
 	if !now.Hangs {
 		shown = append(shown[:len(shown):len(shown)], metrics...)
 	}
 	for _, m := range shown {
-		m.read(&now, m.desc, to)
+		m.collect(&now, m.desc, to)
 	}
 }

@@ -8,32 +8,33 @@ import (
 // Status is the state of the cluster and the run as one node knows it.
 type Status struct {
 	Run     string   `json:"run"`
-	Data    string   `json:"data,omitempty"` // what the workers read, once the nodes know it
+	Data    string   `json:"data,omitempty"` // the workers' data source, once known
 	Node    string   `json:"node"`           // the node that reports this
 	Version uint64   `json:"version"`
 	Leader  string   `json:"leader"` // empty without a leader
 	Time    float64  `json:"time_seconds"`
-	Done    float64  `json:"done"` // fraction of the run that is over
+	Done    float64  `json:"done"` // completed fraction of the run
 	Stopped string   `json:"stopped,omitempty"`
-	Waiting int      `json:"waiting,omitzero"`       // clients that the run waits for before it starts; known to the leader
-	Awaits  []string `json:"waits_for,omitempty"`    // who keeps the run from going on; known to the leader
-	Model   float64  `json:"initial_model,omitzero"` // share of the initial model that the nodes have received, until it is whole
+	Waiting int      `json:"waiting,omitzero"`       // clients still needed to start the run; from the leader
+	Awaits  []string `json:"waits_for,omitempty"`    // workers or clients that the run is stalled on; from the leader
+	Model   float64  `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
 	Window  int      `json:"window"`                 // updates in the open window
 
 	Updates   record.UpdateCounts `json:"updates"`
 	BytesUp   uint64              `json:"bytes_up"`
 	BytesDown uint64              `json:"bytes_down"`
-	TrainLoss float64             `json:"train_loss"`        // of the newest version's updates, where they were computed
-	Staleness float64             `json:"staleness"`         // of the newest version's updates, on average
-	Metrics   map[string]float64  `json:"metrics,omitempty"` // of the newest evaluation
+	TrainLoss float64             `json:"train_loss"`        // mean training loss of the newest version's updates
+	Staleness float64             `json:"staleness"`         // mean staleness of the newest version's updates
+	Metrics   map[string]float64  `json:"metrics,omitempty"` // results of the newest evaluation
 	Alarms    []Alarm             `json:"alarms"`
 	Nodes     []NodeStatus        `json:"nodes"`
-	Workers   []WorkerStatus      `json:"workers"`       // known to the leader
-	States    map[string]int      `json:"client_states"` // how many clients are in each
+	Workers   []WorkerStatus      `json:"workers"`       // from the leader
+	States    map[string]int      `json:"client_states"` // number of clients in each state
 	Clients   []ClientStatus      `json:"clients"`
 }
 
-// HasLoss reports whether clients may have losses. Those of a game have none.
+// HasLoss reports whether clients report a training loss. Clients of a game-theoretic problem do
+// not.
 func (s *Status) HasLoss() bool {
 	for name := range s.Metrics {
 		if problem.Proves(name) {
@@ -43,13 +44,13 @@ func (s *Status) HasLoss() bool {
 	return true
 }
 
-// Alarm tells what has gone wrong while the run goes on, and what to do about it.
+// Alarm describes a problem in a run, and what to do about it.
 type Alarm struct {
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 }
 
-// The kinds of alarms: docs/cluster.md#alarms.
+// The kinds of alarms, documented in docs/cluster.md#alarms.
 const (
 	HungClient   = "hung client"
 	SlowClient   = "slow client"
@@ -66,7 +67,7 @@ const (
 	MoreAlarms   = "more"
 )
 
-// OfNodes are the kinds of alarms that every node raises, and not only a leader.
+// OfNodes lists the kinds of alarms that every node raises, not only the leader.
 var OfNodes = []string{SlowDisk, FullDisk, ExpiringKeys}
 
 // NodeStatus is the state of one node.
@@ -76,22 +77,22 @@ type NodeStatus struct {
 	PID         int    `json:"pid"`
 	Build       string `json:"build"`
 	Raft        string `json:"raft"`
-	HTTP        string `json:"http"` // the URL at which it shows itself
+	HTTP        string `json:"http"` // base URL of the node's HTTP server
 	Version     uint64 `json:"version"`
-	Digest      string `json:"digest"` // of the newest version that was digested, DigestAt
+	Digest      string `json:"digest"` // model digest of version DigestAt
 	DigestAt    uint64 `json:"digest_version"`
-	LastContact int64  `json:"last_contact_ms"` // since it heard the leader, or since a node that is gone was heard; -1 for never
+	LastContact int64  `json:"last_contact_ms"` // since contact with the leader, or with this node if it is gone; -1 for never
 	Term        uint64 `json:"term"`
 	Applied     uint64 `json:"applied_index"`
-	LogBytes    int64  `json:"log_bytes"` // since the last snapshot
-	Finished    bool   `json:"finished"`  // the run is over and its record is here
+	LogBytes    int64  `json:"log_bytes"` // log growth since the last snapshot
+	Finished    bool   `json:"finished"`  // the run has finished and this node has written its record
 
-	Sync     float64 `json:"disk_sync_ms"`        // 99th percentile of raft's newest writes to the disk
+	Sync     float64 `json:"disk_sync_ms"`        // 99th percentile of recent disk sync latencies
 	Election float64 `json:"election_timeout_ms"` // how long a candidate waits for votes
 }
 
-// Contact is the number of seconds since a follower heard the leader, or since a node that is gone
-// was heard. It returns false where that is unknown, and for a leader.
+// Contact returns the seconds since a follower last heard from the leader, or since an unreachable
+// node last responded. It returns false if that is unknown, and for a leader.
 func (n *NodeStatus) Contact() (ago float64, known bool) {
 	return float64(n.LastContact) / 1e3, n.LastContact >= 0 && (n.Role == RoleFollower || n.Role == RoleGone)
 }
@@ -100,26 +101,27 @@ func (n *NodeStatus) Contact() (ago float64, known bool) {
 type WorkerStatus struct {
 	ID      string   `json:"id"`
 	Process string   `json:"process"`        // process id and machine
-	Gone    bool     `json:"gone"`           // it ended without leaving the run
-	Joined  float64  `json:"joined_seconds"` // since it joined the run
+	Gone    bool     `json:"gone"`           // the worker disconnected without leaving the run
+	Joined  float64  `json:"joined_seconds"` // time since the worker joined the run
 	Clients []uint32 `json:"clients"`
 }
 
 // ClientStatus is the state of one client.
 type ClientStatus struct {
 	ID        uint32  `json:"id"`
-	Worker    string  `json:"worker"`    // known to the leader
+	Worker    string  `json:"worker"`    // name of the hosting worker; from the leader
 	State     string  `json:"state"`     // absent, joined, idle, working, waiting
-	Staleness uint64  `json:"staleness"` // versions since the one that its latest round was given out at
-	Updates   uint64  `json:"updates"`   // committed
+	Staleness uint64  `json:"staleness"` // versions committed since the client's latest round was assigned
+	Updates   uint64  `json:"updates"`   // number of committed updates
 	LastLoss  float64 `json:"last_loss"`
-	Blocked   float64 `json:"blocked_fraction"` // of the time in which it could have computed, the part that the network took
+	Blocked   float64 `json:"blocked_fraction"` // share of the available compute time spent waiting for the network
 }
 
-// Report is a node's state for the other nodes, with what only a leader knows.
+// Report is the status that a node shares with the other nodes. A leader's report includes what
+// only the leader knows.
 type Report struct {
 	Node    NodeStatus     `json:"node"`
-	Time    float64        `json:"time_seconds,omitzero"` // this and what follows: from a leader
+	Time    float64        `json:"time_seconds,omitzero"` // only a leader sets the fields from Time to Workers
 	Done    float64        `json:"done,omitzero"`
 	Waiting int            `json:"waiting,omitzero"`
 	Awaits  []string       `json:"waits_for,omitempty"`
@@ -127,7 +129,7 @@ type Report struct {
 	Alarms  []Alarm        `json:"alarms,omitempty"`
 }
 
-// Learn adds what only the leader knows, and how far the run is if this node is behind.
+// Learn merges the leader's report into s, including the run's progress if this node lags behind.
 func (s *Status) Learn(r *Report) {
 	if r.Node.Version > s.Version {
 		s.Version, s.Time, s.Done = r.Node.Version, max(s.Time, r.Time), max(s.Done, r.Done)
@@ -142,7 +144,8 @@ func (s *Status) Learn(r *Report) {
 	}
 }
 
-// On notes the worker that hosts a client.
+// On records the worker that hosts a client, and marks the client as joined if the run has not
+// started.
 func (c *ClientStatus) On(worker string, started bool) {
 	c.Worker = worker
 	if c.State == Absent && !started {
@@ -156,17 +159,17 @@ const (
 	RoleFollower  = "follower"
 	RoleCandidate = "candidate"
 	RoleLearner   = "learner"  // receives the log, and has no vote yet
-	RoleGone      = "gone"     // does not answer
-	RoleCutOff    = "cut off"  // answers, and the other nodes do not hear it
-	RoleStarting  = "starting" // reads its log, or waits for the other nodes
-	RoleUnknown   = "unknown"  // its HTTP address is not known, as that of a node that was added and has not answered
+	RoleGone      = "gone"     // unreachable
+	RoleCutOff    = "cut off"  // responds to the operator, but is partitioned from the other nodes
+	RoleStarting  = "starting" // reading its log, or waiting for the other nodes
+	RoleUnknown   = "unknown"  // HTTP address unknown, as for a newly added node that has not responded yet
 )
 
 // The states of a client.
 const (
 	Absent  = "absent"
-	Joined  = "joined" // its worker is there, and the run has not started
+	Joined  = "joined" // its worker is connected, but the run has not started
 	Idle    = "idle"
 	Working = "working"
-	Waiting = "waiting" // for its update's window to close
+	Waiting = "waiting" // its update is waiting for the window to close
 )

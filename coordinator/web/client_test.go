@@ -39,7 +39,7 @@ func TestNewestStatus(t *testing.T) {
 		{ID: "node-3", Role: RoleGone},
 		{ID: "node-4", Role: RoleGone},
 	}}
-	starting := says(t, nil, "node-3 is starting: it reads its log")
+	starting := says(t, nil, "node-3 is starting: it is reading its log")
 	a := NewAsker([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, "")}, "", nil)
 	defer a.Close()
 	s, err := a.Newest(t.Context())

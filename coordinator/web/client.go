@@ -1,0 +1,141 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Asker is an HTTP client that fetches a cluster's status from any node that responds.
+type Asker struct {
+	urls          []string
+	token         string
+	client        *http.Client
+	lastResponder int // index of the node that responded last, which is tried first
+}
+
+// statusRequestTimeout is the timeout of a request to one node.
+const statusRequestTimeout = 2 * time.Second
+
+// ErrToken is wrapped by the error that Status returns if the token is missing or wrong.
+var ErrToken = errors.New("the node requires the run's token")
+
+// NewAsker returns a client for the nodes at urls. The token may be empty. A nil TLS configuration
+// trusts the system's certificate authorities.
+func NewAsker(urls []string, token string, t *tls.Config) *Asker {
+	return NewAskerOver(urls, token, &http.Transport{TLSClientConfig: t})
+}
+
+// NewAskerOver returns a client that uses a custom transport, such as a tunnel through a service.
+func NewAskerOver(urls []string, token string, t http.RoundTripper) *Asker {
+	return &Asker{urls: urls, token: token, client: &http.Client{Timeout: statusRequestTimeout, Transport: t}}
+}
+
+// Close closes idle connections.
+func (a *Asker) Close() { a.client.CloseIdleConnections() }
+
+// Status returns the status from the first node that responds. If none does, the error includes
+// each node's error.
+func (a *Asker) Status(ctx context.Context) (Status, error) {
+	var errs []error
+	for i := range a.urls {
+		at := (a.lastResponder + i) % len(a.urls)
+		s, err := a.fetchStatus(ctx, a.urls[at])
+		if err == nil {
+			a.lastResponder = at
+			return s, nil
+		}
+		if errors.Is(err, ErrToken) {
+			return Status{}, err
+		}
+		errs = append(errs, err)
+	}
+	return Status{}, noResponseError(errs)
+}
+
+func noResponseError(errs []error) error {
+	return errors.Join(append([]error{errors.New("no node answers")}, errs...)...)
+}
+
+// fetchStatus fetches the status from one node.
+func (a *Asker) fetchStatus(ctx context.Context, url string) (s Status, err error) {
+	err = getJSON(ctx, a.client, url+statusPath, a.token, &s)
+	if answer := (*httpError)(nil); errors.As(err, &answer) && answer.status == http.StatusUnauthorized {
+		err = errors.Join(ErrToken, err)
+	}
+	return s, err
+}
+
+// Newest queries all nodes and returns the most up-to-date status, because a node that is
+// partitioned or has just started may lag. Such nodes are marked as cut off or starting in the
+// result.
+func (a *Asker) Newest(ctx context.Context) (Status, error) {
+	answers, errs := make([]Status, len(a.urls)), make([]error, len(a.urls))
+	var wg sync.WaitGroup
+	for i, url := range a.urls {
+		wg.Go(func() { answers[i], errs[i] = a.fetchStatus(ctx, url) })
+	}
+	wg.Wait()
+	var best *Status
+	for i := range answers {
+		if errors.Is(errs[i], ErrToken) {
+			return Status{}, errs[i]
+		}
+		if errs[i] == nil && (best == nil || answers[i].isNewerThan(best)) {
+			best = &answers[i]
+		}
+	}
+	if best == nil {
+		return Status{}, noResponseError(errs)
+	}
+	for i := range best.Nodes {
+		n := &best.Nodes[i]
+		for j := range answers {
+			best.mergeSelfReport(n, &answers[j], errs[j])
+		}
+	}
+	return *best, nil
+}
+
+// isNewerThan reports whether s is more up to date than o: by knowing a leader, then by term, then
+// by version.
+func (s *Status) isNewerThan(o *Status) bool {
+	if known := s.Leader != ""; known != (o.Leader != "") {
+		return known
+	}
+	return cmp.Or(cmp.Compare(s.reporterTerm(), o.reporterTerm()), cmp.Compare(s.Version, o.Version)) > 0
+}
+
+// reporterTerm returns the raft term of the node that reported s.
+func (s *Status) reporterTerm() uint64 {
+	for i := range s.Nodes {
+		if s.Nodes[i].ID == s.Node {
+			return s.Nodes[i].Term
+		}
+	}
+	return 0
+}
+
+// mergeSelfReport updates a node that the other nodes cannot reach with that node's own response.
+func (s *Status) mergeSelfReport(n *NodeStatus, own *Status, err error) {
+	if n.Role != RoleGone && n.Role != RoleUnknown {
+		return
+	}
+	if answer := (*httpError)(nil); errors.As(err, &answer) && strings.HasPrefix(answer.body, n.ID+" is starting") {
+		n.Role = RoleStarting
+	}
+	if err != nil || own.Node != n.ID {
+		return
+	}
+	for i := range own.Nodes {
+		if own.Nodes[i].ID == n.ID {
+			*n = own.Nodes[i]
+			n.Role = RoleCutOff
+		}
+	}
+}
