@@ -9,24 +9,24 @@ import (
 	"weir/replica"
 )
 
-// Recorder appends the run's entries to a recorded log, in files of package raftlog. Indices count
-// the applied entries from 1. A node that receives a snapshot has a gap; its next file starts after
-// it.
+// Recorder appends the run's entries to a recorded log, in the file format of package raftlog.
+// Indices count the applied entries from 1. Restoring a snapshot leaves a gap, and the next file
+// starts after that gap.
 type Recorder struct {
-	Format uint32 // of the log of the run
+	Format uint32 // the run's log format number
 
-	dir  string
-	last uint64        // newest entry that is here or came in a snapshot; 0 for none
-	file *raftlog.File // nil until there is an entry for it
+	dir       string
+	lastIndex uint64        // newest entry that is recorded or covered by a snapshot; 0 if none
+	file      *raftlog.File // nil until the first entry is appended
 }
 
-// formats are the formats of logs that this build reads.
-var formats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}
+// logFormats is the range of log formats that this build can read.
+var logFormats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}
 
-const segmentSize = 1 << 30 // bytes after which a new file begins
+const maxSegmentBytes = 1 << 30 // a new file is started beyond this size
 
-// Record continues the log in dir after its last complete entry. Raft repeats what a crash
-// has cut off.
+// Record opens the recorded log in dir for appending after its last complete entry. Raft reapplies
+// any entries that a crash has truncated.
 func Record(dir string) (*Recorder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("coordinator: recording frames: %w", err)
@@ -37,36 +37,38 @@ func Record(dir string) (*Recorder, error) {
 		return r, err
 	}
 	newest := files[len(files)-1]
-	f, tail, err := raftlog.Open(newest, formats, func(raftlog.Record) error { return nil })
+	f, tail, err := raftlog.Open(newest, logFormats, func(raftlog.Record) error { return nil })
 	if err != nil {
-		return nil, fmt.Errorf("coordinator: cannot continue the recorded log: %w: move %s away and start again; weir replay reads the missing entries from other nodes' logs", err, newest)
+		return nil, fmt.Errorf("coordinator: cannot append to the recorded log: %w: move %s elsewhere and restart; weir replay can read the missing entries from other nodes' logs", err, newest)
 	}
-	r.file, r.last = f, tail.Last
+	r.file, r.lastIndex = f, tail.Last
 	return r, f.Cut()
 }
 
-// Append appends an entry, unless it is there already: raft repeats entries after a restart.
+// Append appends an entry unless it is already recorded, because raft reapplies entries after a
+// restart.
 func (r *Recorder) Append(index uint64, entry replica.Logged) error {
-	if index <= r.last {
+	if index <= r.lastIndex {
 		return nil
 	}
-	err := r.turn(index)
+	err := r.rotateIfNeeded(index)
 	if err == nil {
 		err = r.file.Append(entry.Bytes, entry.Frame)
 	}
 	if err == nil {
-		err = r.file.Flush() // a killed node loses nothing that it applied
+		err = r.file.Flush() // so that killing the process loses no applied entry
 	}
 	if err != nil {
 		return fmt.Errorf("coordinator: recording frames: %w", err)
 	}
-	r.last = index
+	r.lastIndex = index
 	return nil
 }
 
-// turn begins a new file if the entry does not follow the last one.
-func (r *Recorder) turn(index uint64) error {
-	if r.file != nil && index == r.file.Last()+1 && r.file.Size() <= segmentSize {
+// rotateIfNeeded starts a new file if the current file is full or index does not follow its last
+// entry.
+func (r *Recorder) rotateIfNeeded(index uint64) error {
+	if r.file != nil && index == r.file.Last()+1 && r.file.Size() <= maxSegmentBytes {
 		return nil
 	}
 	if err := r.Close(); err != nil {
@@ -77,25 +79,25 @@ func (r *Recorder) turn(index uint64) error {
 	return err
 }
 
-// Syncing returns a function that syncs all entries so far while others are appended. Raft may then
-// delete its copy.
+// Syncing returns a function that syncs all entries appended so far, and may run concurrently with
+// Append. Afterwards raft may compact its own log.
 func (r *Recorder) Syncing() (func() error, error) {
 	if r.file == nil {
 		return func() error { return nil }, nil
 	}
 	sync, err := r.file.Syncing()
 	return func() error {
-		if err := sync(); !errors.Is(err, os.ErrClosed) { // closed files are synced
+		if err := sync(); !errors.Is(err, os.ErrClosed) { // Close has already synced the file
 			return err
 		}
 		return nil
 	}, err
 }
 
-// Skip leaves out the entries up to index, which a snapshot has replaced, unless they are there.
-func (r *Recorder) Skip(index uint64) { r.last = max(r.last, index) }
+// Skip marks the entries up to index as covered by a snapshot, so that they are not recorded.
+func (r *Recorder) Skip(index uint64) { r.lastIndex = max(r.lastIndex, index) }
 
-// Close syncs and closes the newest file. The next entry begins another.
+// Close syncs and closes the current file. A later Append starts a new file.
 func (r *Recorder) Close() error {
 	if r.file == nil {
 		return nil

@@ -17,42 +17,42 @@ import (
 type Result struct {
 	Entries  uint64 `json:"entries"`
 	Versions uint64 `json:"versions"`
-	Checked  uint64 `json:"checked"` // versions whose digest the log has
-	Updates  uint64 `json:"updates"` // that were committed
+	Checked  uint64 `json:"checked"` // versions verified against a digest in the log
+	Updates  uint64 `json:"updates"` // number of committed updates
 	Digest   string `json:"model_digest"`
 	Stopped  string `json:"stopped_by"`
 }
 
-// ErrContradiction is wrapped by errors of Run for logs that contradict themselves.
-var ErrContradiction = errors.New("the recorded log contradicts itself")
+// ErrContradiction is wrapped by the error that Run returns for an inconsistent log.
+var ErrContradiction = errors.New("the recorded log is inconsistent")
 
-// Run rebuilds every version of a run from its recorded log. It fails at the first digest that
-// differs, and at the first time that decreases. Folders are those of nodes of one run, or copies;
-// entries that one of them lacks are read from another. Progress may be nil.
+// Run rebuilds every version of a run from its recorded log. It fails at the first digest mismatch
+// or decreasing timestamp. The folders belong to nodes of one run, or are copies; entries missing
+// from one folder are read from another. The progress callback may be nil.
 func Run(ctx context.Context, cfg config.Config, folders []string, progress func(Result)) (Result, error) {
 	if cfg.Problem.Float64() {
-		return run[float64](ctx, cfg, folders, progress)
+		return replayLog[float64](ctx, cfg, folders, progress)
 	}
-	return run[float32](ctx, cfg, folders, progress)
+	return replayLog[float32](ctx, cfg, folders, progress)
 }
 
-func run[T vec.Float](ctx context.Context, cfg config.Config, folders []string, progress func(Result)) (Result, error) {
+func replayLog[T vec.Float](ctx context.Context, cfg config.Config, folders []string, progress func(Result)) (Result, error) {
 	s, err := replica.New[T](cfg, nil)
 	if err != nil {
 		return Result{}, err
 	}
-	s.AllowResume() // the config of a run that was continued has its last stop conditions
+	s.AllowResume() // a resumed run's config has its latest stop conditions
 	r := replayer[T]{state: s, digests: map[uint64]string{}}
 	err = Read(folders, func(index uint64, entry []byte) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		made := r.Versions
-		if err := r.take(entry); err != nil {
+		versionsBefore := r.Versions
+		if err := r.applyEntry(entry); err != nil {
 			return fmt.Errorf("entry %d: %w", index, err)
 		}
 		r.Entries = index
-		if progress != nil && r.Versions != made {
+		if progress != nil && r.Versions != versionsBefore {
 			progress(r.Result)
 		}
 		return nil
@@ -66,16 +66,16 @@ func run[T vec.Float](ctx context.Context, cfg config.Config, folders []string, 
 type replayer[T vec.Float] struct {
 	Result
 	state   *replica.State[T]
-	digests map[uint64]string // of the versions that it made
+	digests map[uint64]string // digest of each rebuilt version
 }
 
-func (r *replayer[T]) take(entry []byte) error {
-	return r.state.ApplyLogged(replica.Logged{Bytes: entry}, r.check)
+func (r *replayer[T]) applyEntry(entry []byte) error {
+	return r.state.ApplyLogged(replica.Logged{Bytes: entry}, r.verifyEffect)
 }
 
-func (r *replayer[T]) check(e *replica.Effect) error {
+func (r *replayer[T]) verifyEffect(e *replica.Effect) error {
 	if e.Fell > 0 {
-		return fmt.Errorf("%w: time falls by %v", ErrContradiction, time.Duration(e.Fell))
+		return fmt.Errorf("%w: the timestamp decreases by %v", ErrContradiction, time.Duration(e.Fell))
 	}
 	if e.Version != nil {
 		r.Versions = e.Version.Version
@@ -83,11 +83,11 @@ func (r *replayer[T]) check(e *replica.Effect) error {
 	}
 	if d := e.Digest; d != nil {
 		r.Checked++
-		switch made, known := r.digests[d.Version]; {
+		switch rebuilt, known := r.digests[d.Version]; {
 		case !known:
-			return fmt.Errorf("%w: it has a digest of version %d, and makes %d versions before", ErrContradiction, d.Version, r.Versions)
-		case made != d.Digest:
-			return fmt.Errorf("%w: version %d is %.12s, and %.12s by the log", ErrContradiction, d.Version, made, d.Digest)
+			return fmt.Errorf("%w: it has a digest of version %d after only %d versions", ErrContradiction, d.Version, r.Versions)
+		case rebuilt != d.Digest:
+			return fmt.Errorf("%w: version %d has digest %.12s when replayed, but %.12s in the log", ErrContradiction, d.Version, rebuilt, d.Digest)
 		}
 	}
 	return nil
