@@ -1,30 +1,32 @@
-// Package service is the list of a service: its members, its runs, and which run begins where.
+// Package service is the replicated state machine of a weir service: its members, its queue of
+// runs, and the scheduler that decides which run starts where.
 //
-// A run stays what it is without a service: processes of weir coordinator and weir worker for one
-// config. The service adds the list, which its servers replicate, and on every machine a process
-// that makes what runs there equal to the list.
+// A run is the same as without a service: weir coordinator and weir worker processes for one
+// config. The service adds the service state (State), which its servers replicate, and on every
+// machine a reconcile loop that makes the local processes match that state.
 //
-// The list is a value. A Command makes the next list from it, with neither clock nor files, so
-// all servers have the same. What machines report stays out of the log: they repeat it every
-// second, and a new leader has it again at once. Plan turns list and reports into the next command.
+// The state is an immutable value. A Command derives the next state without a clock or files, so
+// all servers agree. Machine reports stay out of the raft log: machines repeat them every second,
+// so a new leader has them again at once. Plan turns state and reports into the next command.
 //
-// # Rules
+// # Invariants
 //
-//   - Orders are a list (View), never messages. None can be lost, and a new process needs no
-//     memory.
-//   - Every run that waits says for whom. Stop works in every state.
-//   - A site checks code, and what leaves it, by itself. From a server it takes addresses, the
-//     numbers of its clients, and the name of a build that it has.
-//   - Nothing is installed at run time. A run keeps the build that began it, so an upgrade ends
-//     none.
+//   - Machines receive the desired state (View), never individual orders. No order can be lost,
+//     and a restarted process needs no history.
+//   - Every waiting run reports what it waits for. Stop works in every state.
+//   - A site checks code and outgoing data itself. From a server it accepts only addresses, the
+//     IDs of its clients, and the name of a build that it already has.
+//   - Nothing is installed at run time. A run keeps the build that started it, so an upgrade
+//     terminates no run.
 //
 // # Packages
 //
-// Package server replicates the list, answers requests and keeps the nodes of runs. Package agent
-// is its counterpart at a site. Both ask through package member, keep processes with package
-// keeper, and get a run's files as package bundle has packed them.
+// Package server replicates the state, serves requests and supervises the nodes of runs. Package
+// agent is its counterpart at a site. Both send requests through package member, use the same
+// process supervisor, and receive a run's files in the format of package bundle.
 //
-// Each run has processes of its own, since one crash, memory limit or upgrade would else end all
-// runs. The list is in the raft of package quorum, and not in JetStream: that took 4 to 9 s for a
-// new leader, and would be a second consensus system, with its own rules for lost folders.
+// Each run has its own processes, since otherwise one crash, memory limit or upgrade would
+// terminate all runs. The state is replicated by the raft of package quorum, not by JetStream:
+// JetStream took 4 to 9 s to elect a leader, and would be a second consensus system, with its own
+// rules for lost folders.
 package service

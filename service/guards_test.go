@@ -6,7 +6,7 @@ import (
 )
 
 func admitPerson(w *world, name, key string) Member {
-	m, i := Member{Name: name, Role: Submitter, Key: key}, Invitation{Name: name, Role: Submitter, Secret: "s", Until: w.scene.Now}
+	m, i := Member{Name: name, Role: Submitter, Key: key}, Invitation{Name: name, Role: Submitter, Secret: "s", Until: w.liveness.Now}
 	w.must(Command{Kind: Invite, Invitation: i})
 	w.must(Command{Kind: Admit, Member: m, Invitation: i})
 	return m
@@ -47,9 +47,9 @@ func TestRunsBelongToKeys(t *testing.T) {
 
 func TestOthersReadNoErrorOfASite(t *testing.T) {
 	const cell = "record 4711"
-	refusing := tally{refusing: []string{"a"}, why: cell}
-	several := tally{refusing: []string{"a", "b"}, why: cell}
-	retrying := tally{retrying: []string{"a"}, retryReason: cell}
+	refusing := siteTally{refusing: []string{"a"}, refusalReason: cell}
+	several := siteTally{refusing: []string{"a", "b"}, refusalReason: cell}
+	retrying := siteTally{retrying: []string{"a"}, retryReason: cell}
 	for _, s := range []Shown{
 		{Run: Run{State: Queued}, Waits: refusing.String()},
 		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + several.String()},

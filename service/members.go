@@ -12,60 +12,60 @@ type Role string
 
 // The roles.
 const (
-	Server    Role = "server" // keeps the list and the nodes of runs; its key also invites, and opens every run
-	Site      Role = "site"   // trains
-	Submitter Role = "submit" // a person: submits runs, and opens these
+	Server    Role = "server" // replicates the state and hosts nodes; its key may also invite, and access every run
+	Site      Role = "site"   // a machine that trains
+	Submitter Role = "submit" // a person, who submits runs and may access only those
 )
 
-// Member is a machine or a person. Members know each other by their keys.
+// Member is a machine or a person in a service. Members authenticate each other by public key.
 type Member struct {
 	Name string `json:"name"`
 	Role Role   `json:"role"`
 	Key  string `json:"key"`  // fingerprint of its public key
-	Cert []byte `json:"cert"` // with that key, signed by itself; DER
+	Cert []byte `json:"cert"` // self-signed certificate for that key, in DER
 
-	Host  string `json:"host,omitempty"`  // of a server, as others call it
-	Port  int    `json:"port,omitempty"`  // for HTTPS: all that sites and people need
-	Ports int    `json:"ports,omitempty"` // the first of those between servers
+	Host  string `json:"host,omitempty"`  // a server's host name, as other members reach it
+	Port  int    `json:"port,omitempty"`  // a server's HTTPS port, the only port that sites and people need
+	Ports int    `json:"ports,omitempty"` // first port of the range used between servers
 
-	Works bool `json:"works,omitzero"` // the machine has reported, and a server has its vote: runs may use it
-	Own   bool `json:"own,omitzero"`   // the site is one client of a run, with data of its own
+	Works bool `json:"works,omitzero"` // active: the machine has reported (and votes, if a server), so runs may use it
+	Own   bool `json:"own,omitzero"`   // the site has its own data, and is exactly one client of a run
 }
 
-// PortsOfANode is the number of ports of a run's node. The first ones of a server are those of the
-// list, and those of each slot follow.
+// PortsOfANode is the number of ports that one node uses. A server's port range begins with the
+// ports of the service's own raft node, followed by those of each run slot.
 const PortsOfANode = 4
 
-// Invitation lets one key become a member.
+// Invitation is a single-use token that lets one key become a member.
 type Invitation struct {
 	Name   string `json:"name"`
 	Role   Role   `json:"role"`
-	Secret string `json:"secret"` // its SHA-256
-	Until  int64  `json:"until"`
+	Secret string `json:"secret"` // SHA-256 of the secret
+	Until  int64  `json:"until"`  // expiry, in Unix milliseconds
 }
 
-// Others is the name that a site's cluster file has for all other sites.
+// Others is the placeholder worker name that stands for all other sites in a site's cluster file.
 const Others = "others"
 
-var name = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9-]{0,62}$`)
+var namePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9-]{0,62}$`)
 
-// CheckName returns an error unless a member or a service can have the name. It is also one of a
-// folder, and of a node or a worker.
+// CheckName returns an error unless text is a valid name for a member or a service. The name is
+// also used for a folder, and as the ID of a node or a worker.
 func CheckName(text string) error {
-	if !name.MatchString(text) {
-		return fmt.Errorf("%q: a name has letters, digits and -, and at most 63 of them", text)
+	if !namePattern.MatchString(text) {
+		return fmt.Errorf("invalid name %q: use at most 63 letters, digits and -, and do not begin with -", text)
 	}
 	if slices.Contains([]string{Others, "operator", "authority"}, text) {
-		return fmt.Errorf("%q has a meaning in cluster files: take another name", text)
+		return fmt.Errorf("the name %q is reserved in cluster files; choose another name", text)
 	}
 	return nil
 }
 
-// ErrInvitation is the error for a secret that admits nobody.
-var ErrInvitation = errors.New("this invitation was used, or is older than a day: ask for another, which weir invite makes")
+// ErrInvitation is returned for a secret that matches no valid invitation.
+var ErrInvitation = errors.New("this invitation was used already or has expired (after one day); ask for a new one from weir invite")
 
-// invite replaces an earlier invitation of the same name. One for a member replaces its key, once
-// it is used.
+// invite adds an invitation, replacing any earlier one with the same name. An invitation for an
+// existing member replaces that member's key when it is redeemed.
 func (l *List) invite(i Invitation, now int64) error {
 	if err := CheckName(i.Name); err != nil {
 		return err
@@ -74,13 +74,13 @@ func (l *List) invite(i Invitation, now int64) error {
 	m, known := l.Member(i.Name)
 	switch {
 	case l.Name == Local:
-		return errors.New("this service is the queue of one machine: weir serve --host NAME begins one that others can join")
+		return errors.New("this service is the queue of one machine; to create one that others can join, run weir serve --host NAME")
 	case !slices.Contains([]Role{Server, Site, Submitter}, i.Role):
 		return fmt.Errorf("role %q: must be site, submit or server", i.Role)
 	case known && m.Role != i.Role:
-		return fmt.Errorf("%s is a member with the role %s: add --role %s for a new key, or take another name", m.Name, m.Role, m.Role)
+		return fmt.Errorf("%s is already a member with role %s; add --role %s to replace its key, or choose another name", m.Name, m.Role, m.Role)
 	case len(l.Members)+len(l.Invitations) >= MostMembers:
-		return fmt.Errorf("a service has at most %d members: revoke some", MostMembers)
+		return fmt.Errorf("the service has reached its limit of %d members; remove some with weir members --revoke NAME", MostMembers)
 	}
 	l.Invitations = append(l.Invitations, i)
 	return nil
@@ -92,23 +92,23 @@ func (l *List) admit(m Member, secret string, now int64) error {
 		return ErrInvitation
 	}
 	if role := l.Invitations[i].Role; role != m.Role {
-		with := map[Role]string{Server: "weir serve --join", Site: "weir join", Submitter: "weir login"}
-		return fmt.Errorf("this invitation is for the role %s: give it to %s", role, with[role])
+		commandByRole := map[Role]string{Server: "weir serve --join", Site: "weir join", Submitter: "weir login"}
+		return fmt.Errorf("this invitation is for the role %s; use it with %s", role, commandByRole[role])
 	}
 	l.Invitations = slices.Delete(l.Invitations, i, i+1)
 	l.Members = slices.DeleteFunc(l.Members, func(o Member) bool { return o.Name == m.Name })
 	m.Works = false
 	l.Members = append(l.Members, m)
 	if len(l.With(Server)) > MostServers {
-		return fmt.Errorf("a service has at most %d servers", MostServers)
+		return fmt.Errorf("a service can have at most %d servers", MostServers)
 	}
 	return nil
 }
 
-func (l *List) describe(m Member) error {
+func (l *List) markActive(m Member) error {
 	i := slices.IndexFunc(l.Members, func(o Member) bool { return o.Name == m.Name })
 	if i < 0 {
-		return ErrCommand
+		return fmt.Errorf("%w %s: %s is not a member", ErrCommand, Describe, m.Name)
 	}
 	l.Members[i].Works, l.Members[i].Own = true, m.Own
 	return nil
@@ -120,42 +120,42 @@ func (l *List) revoke(name string) error {
 	l.Invitations = slices.DeleteFunc(l.Invitations, func(i Invitation) bool { return i.Name == name })
 	switch {
 	case len(l.Members)+len(l.Invitations) == before:
-		return fmt.Errorf("%s is no member: weir members lists them", name)
-	case len(l.working(Server)) == 0:
-		return fmt.Errorf("%s is the only server", name)
+		return fmt.Errorf("%s is not a member; weir members lists the members", name)
+	case len(l.activeNames(Server)) == 0:
+		return fmt.Errorf("cannot revoke %s: it is the only server", name)
 	}
 	return nil
 }
 
-// maxRevoked bounds the revoked keys that a list remembers.
-const maxRevoked = 10 * MostMembers
+// maxRevokedKeys bounds the number of revoked keys that the state remembers.
+const maxRevokedKeys = 10 * MostMembers
 
-// recordRevoked remembers the keys of those earlier members that are no member's any more.
+// recordRevoked adds to l.Revoked the keys of earlier members that no current member has.
 func (l *List) recordRevoked(earlier []Member) {
 	for _, m := range earlier {
 		if _, stays := l.Holder(m.Key); !stays {
-			l.Revoked = append(slices.Clip(l.Revoked[max(0, len(l.Revoked)+1-maxRevoked):]), m.Key)
+			l.Revoked = append(slices.Clip(l.Revoked[max(0, len(l.Revoked)+1-maxRevokedKeys):]), m.Key)
 		}
 	}
 }
 
-// CheckKey returns an error for a key that was revoked or replaced. A copy of it may be in other
-// hands, so no invitation admits it again.
+// CheckKey returns an error for a key that was revoked or replaced. Such a key may be compromised,
+// so no invitation admits it again.
 func (l *List) CheckKey(key string) error {
 	if slices.Contains(l.Revoked, key) {
-		return errors.New("this key was revoked: remove key.pem from the member's folder, and use the invitation again")
+		return errors.New("this key was revoked; remove key.pem from the member's folder and use the invitation again")
 	}
 	return nil
 }
 
 // Member finds a member by its name.
 func (l *List) Member(name string) (Member, bool) {
-	return first(l.Members, func(m Member) bool { return m.Name == name })
+	return findFirst(l.Members, func(m Member) bool { return m.Name == name })
 }
 
-// Holder finds the member with a key.
+// Holder finds a member by the fingerprint of its key.
 func (l *List) Holder(key string) (Member, bool) {
-	return first(l.Members, func(m Member) bool { return m.Key == key })
+	return findFirst(l.Members, func(m Member) bool { return m.Key == key })
 }
 
 // With returns the members that have a role.
@@ -163,8 +163,8 @@ func (l *List) With(role Role) []Member {
 	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.Role != role })
 }
 
-// working returns the names of the machines with a role that runs may use.
-func (l *List) working(role Role) (names []string) {
+// activeNames returns the names of the active machines with a role. Runs may use only these.
+func (l *List) activeNames(role Role) (names []string) {
 	for _, m := range l.Members {
 		if m.Role == role && m.Works {
 			names = append(names, m.Name)
@@ -173,8 +173,8 @@ func (l *List) working(role Role) (names []string) {
 	return names
 }
 
-func first[T any](all []T, is func(T) bool) (found T, there bool) {
-	if i := slices.IndexFunc(all, is); i >= 0 {
+func findFirst[T any](all []T, match func(T) bool) (found T, ok bool) {
+	if i := slices.IndexFunc(all, match); i >= 0 {
 		return all[i], true
 	}
 	return found, false

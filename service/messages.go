@@ -2,71 +2,72 @@ package service
 
 import "strings"
 
-// The messages between members are JSON. Readers ignore unknown fields, so that a build understands
-// the next one.
+// Members exchange JSON messages. Readers ignore unknown fields, so that an older build can read
+// the messages of a newer one.
 
-// Report is what a machine tells the leader, every second and whenever it changes.
+// Report is the status that a machine sends to the leader, every second and on every change.
 type Report struct {
-	Runs    int               `json:"runs"`           // that it takes at the same time
-	Share   int               `json:"share,omitzero"` // of a site: its GPUs, or else its cores
-	Own     bool              `json:"own,omitzero"`
-	Learns  bool              `json:"learns,omitzero"` // the server has no vote yet
-	Builds  []string          `json:"builds"`          // that it can start, its present one first
-	Answers map[uint64]Answer `json:"answers"`         // by run
+	Runs    int               `json:"runs"`            // the machine's limit of concurrent runs
+	Share   int               `json:"share,omitzero"`  // a site's capacity weight: its number of GPUs, or else of cores
+	Own     bool              `json:"own,omitzero"`    // the site has its own data
+	Learns  bool              `json:"learns,omitzero"` // the server is a raft learner: it has no vote yet
+	Builds  []string          `json:"builds"`          // the builds that the machine can start, the current one first
+	Answers map[uint64]Answer `json:"answers"`         // the machine's status for each run, by run number
 }
 
-// Say is the gist of an answer.
+// Say is a machine's status for one run.
 type Say string
 
-// What a machine says to a run. A site says nothing while it fetches and checks the bundle.
+// The statuses. A site reports none while it downloads and verifies the bundle.
 const (
-	Ready     Say = "ready"     // the site would take part, or does
-	Reviewing Say = "reviewing" // a person at the site has to allow it
+	Ready     Say = "ready"     // the site is willing to take part, or already does
+	Reviewing Say = "reviewing" // a person at the site must approve the program
 	Paused    Say = "paused"    // the site starts no new run until its site.yaml is valid again
-	No        Say = "no"        // the machine refuses, or its process cannot work
-	Over      Say = "over"      // the server has the run's end
+	No        Say = "no"        // the machine refuses the run, or its process cannot start
+	Over      Say = "over"      // the run has finished on this server
 )
 
-// Answer is a machine's part of a report for one run.
+// Answer is a machine's status for one run, with details. It is part of a Report.
 type Answer struct {
 	Say   Say    `json:"say"`
-	Why   string `json:"why,omitempty"`   // with No the reason, with Over the result, with Ready why the worker is retried
-	Key   string `json:"key,omitempty"`   // with Ready: of the site's worker
-	State State  `json:"state,omitempty"` // with Over
-	Long  bool   `json:"long,omitzero"`   // with Over: the other nodes have had time to end too
+	Why   string `json:"why,omitempty"`   // reason if refused; result if finished; if ready, why the worker restarts
+	Key   string `json:"key,omitempty"`   // if ready: the public key of the site's worker
+	State State  `json:"state,omitempty"` // if finished: the run's final state
+	Long  bool   `json:"long,omitzero"`   // if finished: the grace period for the other nodes to finish has passed
 }
 
-// View is the part of the list that concerns a member.
+// View is the part of the service state that one member may see: its desired state.
 type View struct {
 	ID       string   `json:"id"`
 	Name     string   `json:"name"`
 	Revision uint64   `json:"revision"`
 	Servers  []Member `json:"servers"`
-	Runs     []Run    `json:"runs"` // that are not over
+	Runs     []Run    `json:"runs"` // the unfinished runs
 }
 
-// The most that a machine is asked to fetch ahead, of runs that wait.
+// Limits on the queued runs whose bundles a machine is asked to prefetch.
 const (
-	mostOffers  = 100
-	mostOffered = 1e9 // bytes
+	maxPrefetchRuns  = 100
+	maxPrefetchBytes = 1e9
 )
 
-// View returns what concerns a member. A site sees only the runs that ask it, and only its own
-// seat.
+// View returns the part of the state that concerns a member. A site sees only the runs that it is
+// invited to, and only its own assignment.
 func (l *List) View(m Member) View {
 	v := View{ID: l.ID, Name: l.Name, Revision: l.Revision, Servers: l.With(Server)}
-	offers, offered := 0, int64(0)
+	prefetchRuns, prefetchBytes := 0, int64(0)
 	for _, r := range l.Runs {
 		if r.State.Over() {
 			continue
 		}
-		if seat, asked := r.Seat(m.Name); m.Role == Site && asked {
-			r.Seats = []Seat{seat}
+		if assignment, invited := r.Seat(m.Name); m.Role == Site && invited {
+			r.Seats = []Seat{assignment}
 		} else if m.Role != Server {
 			continue
 		}
 		if r.State == Queued {
-			if offers, offered = offers+1, offered+r.Size; offers > mostOffers || offered > mostOffered {
+			prefetchRuns, prefetchBytes = prefetchRuns+1, prefetchBytes+r.Size
+			if prefetchRuns > maxPrefetchRuns || prefetchBytes > maxPrefetchBytes {
 				continue
 			}
 		}
@@ -77,45 +78,45 @@ func (l *List) View(m Member) View {
 
 // Server finds a server by its name.
 func (v *View) Server(name string) (Member, bool) {
-	return first(v.Servers, func(m Member) bool { return m.Name == name })
+	return findFirst(v.Servers, func(m Member) bool { return m.Name == name })
 }
 
-// Shown is a run as people see it.
+// Shown is a run with its live status, as listed for users.
 type Shown struct {
 	Run       `json:",inline"`
-	Waits     string `json:"waits,omitempty"`    // for whom it waits, or which sites take no part
-	Undecided bool   `json:"undecided,omitzero"` // answers are about to come
+	Waits     string `json:"waits,omitempty"`    // what the run waits for, or which sites are not taking part
+	Undecided bool   `json:"undecided,omitzero"` // machines are still expected to answer
 	Progress  string `json:"progress,omitempty"`
 }
 
 // Redact removes what only the run's owner may read. Errors of sites and trainers can quote data.
 func (s *Shown) Redact() {
-	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason follows a parenthesis
+	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason is in parentheses
 	s.Result, _, _ = strings.Cut(s.Result, " (")
 	if s.State == Failed {
 		s.Result = ""
 	}
 }
 
-// Present is a member as people see it.
+// Present is a member with its live status, as listed for users.
 type Present struct {
 	Member `json:",inline"`
-	Says   string `json:"says,omitempty"`  // leads, follows, is here, is away, is invited
-	Build  string `json:"build,omitempty"` // of its service process
+	Says   string `json:"says,omitempty"`  // status: leads, joins, here, away or invited
+	Build  string `json:"build,omitempty"` // the build of the member's service process
 }
 
-// Submission asks for a run, whose bundle a server has.
+// Submission is the request to queue a run whose bundle was already uploaded to a server.
 type Submission struct {
 	Bundle    string   `json:"bundle"`
 	Signature []byte   `json:"signature"`
-	Sites     []string `json:"sites,omitempty"` // all if empty
+	Sites     []string `json:"sites,omitempty"` // the sites to invite; empty means all
 }
 
-// Application asks to become a member. Its key is that of the connection.
+// Application is the request to become a member. The new member's key is the TLS client key.
 type Application struct {
 	Member `json:",inline"`
 	Secret string `json:"secret"`
 }
 
-// LogsAtOnce is the most that an answer has of a run's logs, in bytes.
+// LogsAtOnce limits the bytes of a run's logs in one response.
 const LogsAtOnce = 256 << 10

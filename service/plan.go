@@ -9,114 +9,117 @@ import (
 	"weir/internal/words"
 )
 
-// Times of a plan, in milliseconds.
+// Timeouts of the scheduler, in milliseconds.
 const (
-	awayAfter    = 5_000   // a machine that has not reported for so long is not waited for
-	answerWithin = 10_000  // a run waits so long for sites without which it could begin
-	MoveAfter    = 600_000 // the clients of a site that shares its data move when it is away for so long
+	offlineTimeoutMillis = 5_000   // a machine that has not reported for this long counts as offline
+	answerTimeoutMillis  = 10_000  // how long a run waits for sites that it could start without
+	MoveAfter            = 600_000 // the clients of a shared-data site are reassigned after it is offline this long
 )
 
-// Scene is what a leader knows besides the list.
+// Scene is the leader's unreplicated knowledge of the machines: their latest reports.
 type Scene struct {
-	Now   int64
-	Since int64            // when it began to lead
-	Heard map[string]Heard // by machine
+	Now   int64            // current time in Unix milliseconds
+	Since int64            // when this server became leader
+	Heard map[string]Heard // the latest report, by machine name
 }
 
-// Heard is a machine's newest report.
+// Heard is a machine's latest report, with its arrival time in Unix milliseconds.
 type Heard struct {
 	Report
 	At int64
 }
 
-// silence is the time since a machine has reported, as far as this leader knows.
-func (s *Scene) silence(machine string) int64 { return s.Now - max(s.Heard[machine].At, s.Since) }
+// silentMillis returns the time since a machine's last report, at most since this leader started.
+func (s *Scene) silentMillis(machine string) int64 { return s.Now - max(s.Heard[machine].At, s.Since) }
 
-// Away reports whether a machine has been silent for too long to wait for it.
-func (s *Scene) Away(machine string) bool { return s.silence(machine) > awayAfter }
+// Away reports whether a machine has been silent for longer than offlineTimeoutMillis.
+func (s *Scene) Away(machine string) bool { return s.silentMillis(machine) > offlineTimeoutMillis }
 
-// Plan is what follows from a list and a scene.
+// Plan is the scheduler's decision for a service state and the machines' reports.
 type Plan struct {
-	Next      *Command          // nil while nothing is to be done
-	Waits     map[uint64]string // by run: for whom it waits, or which sites take no part
-	Undecided map[uint64]bool   // by run: answers are about to come
+	Next      *Command          // the command to propose; nil if there is nothing to do
+	Waits     map[uint64]string // by run: what it waits for, or which sites are not taking part
+	Undecided map[uint64]bool   // by run: machines are still expected to answer
 }
 
-// planner makes a plan.
+// planner holds the working state while a Plan is computed.
 type planner struct {
 	Plan
 	*List
 	*Scene
-	members map[string]bool
-	holders map[string][]uint64 // by machine: the runs that are at work there, or next in turn
-	slots   [Slots + 1]bool
+	isMember     map[string]bool
+	reservations map[string][]uint64 // by machine: the runs that are active there, or next in line
+	slotInUse    [Slots + 1]bool
 }
 
-// Plan decides what happens next.
+// Plan is the scheduler: it decides the next command, and explains why each run waits.
 //
-// The oldest run begins first. A run begins when the sites that are ready have enough of its
-// clients, and all of them have room. Until they have, no younger run passes it there. A run that
-// waits for a person, or for a site that is away, holds no site.
+// Runs start in order of submission. A run starts when the ready sites cover enough of its clients
+// and all have spare capacity. Until then no later run overtakes it at those sites. A run that
+// waits for a review or for an offline site reserves no site.
 func (l *List) Plan(s *Scene) Plan {
-	p := planner{List: l, Scene: s, members: map[string]bool{}, holders: map[string][]uint64{}}
+	p := planner{List: l, Scene: s, isMember: map[string]bool{}, reservations: map[string][]uint64{}}
 	p.Waits, p.Undecided = map[uint64]string{}, map[uint64]bool{}
 	for _, m := range l.Members {
-		p.members[m.Name] = true
+		p.isMember[m.Name] = true
 		if h, heard := s.Heard[m.Name]; heard && !h.Learns && (!m.Works || m.Own != h.Own) {
-			p.do(Command{Kind: Describe, Member: Member{Name: m.Name, Own: h.Own}})
+			p.propose(Command{Kind: Describe, Member: Member{Name: m.Name, Own: h.Own}})
 		}
 	}
 	for _, r := range l.Runs {
 		if r.State.Works() {
-			p.slots[r.Slot] = true
-			p.hold(r.Number, r.Servers...)
-			p.hold(r.Number, sitesOf(r.Seats, func(s Seat) bool { return s.Key != "" })...)
+			p.slotInUse[r.Slot] = true
+			p.reserve(r.Number, r.Servers...)
+			p.reserve(r.Number, selectSites(r.Seats, func(s Seat) bool { return s.Key != "" })...)
 		}
 	}
 	for _, r := range l.Runs {
-		if r.State.Works() && !p.ends(&r) && r.State == Running {
-			p.reseat(&r)
+		if r.State.Works() && !p.finishIfEnded(&r) && r.State == Running {
+			p.rebalance(&r)
 		}
 	}
 	for _, r := range l.Runs {
 		if r.State == Queued {
-			p.begin(&r)
+			p.scheduleRun(&r)
 		}
 	}
 	return p.Plan
 }
 
-// do makes a command the next one, unless there is one.
-func (p *planner) do(c Command) {
+// propose makes c the plan's next command, unless the plan already has one.
+func (p *planner) propose(c Command) {
 	if p.Next == nil {
 		p.Next = &c
 	}
 }
 
-func (p *planner) hold(run uint64, machines ...string) {
+func (p *planner) reserve(run uint64, machines ...string) {
 	for _, m := range machines {
-		p.holders[m] = append(p.holders[m], run)
+		p.reservations[m] = append(p.reservations[m], run)
 	}
 }
 
-func (p *planner) full(machine string) bool { return len(p.holders[machine]) >= p.Heard[machine].Runs }
-
-// here returns those of the machines that are members and not away.
-func (p *planner) here(machines []string) []string {
-	return slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return !p.members[m] || p.Away(m) })
+func (p *planner) isAtCapacity(machine string) bool {
+	return len(p.reservations[machine]) >= p.Heard[machine].Runs
 }
 
-// ends ends a run whose nodes have ended, or cannot work.
-func (p *planner) ends(r *Run) bool {
+// filterOnline returns those of the machines that are members and not offline.
+func (p *planner) filterOnline(machines []string) []string {
+	return slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return !p.isMember[m] || p.Away(m) })
+}
+
+// finishIfEnded proposes to finish a run whose nodes have ended or cannot work. It reports whether
+// the run has ended, even if the command must still wait for the other servers.
+func (p *planner) finishIfEnded(r *Run) bool {
 	var end Answer
 	failure := "too many of its servers have left the service"
-	here, over := p.here(r.Servers), 0
-	lost := count(r.Servers, func(name string) bool { return !p.members[name] })
-	silent := len(here)
-	for _, name := range here {
+	online, finished := p.filterOnline(r.Servers), 0
+	lost := countMatching(r.Servers, func(name string) bool { return !p.isMember[name] })
+	silent := len(online)
+	for _, name := range online {
 		switch a := p.Heard[name].Answers[r.Number]; a.Say {
 		case Over:
-			if over, silent = over+1, silent-1; end.Say == "" || a.Long {
+			if finished, silent = finished+1, silent-1; end.Say == "" || a.Long {
 				end = a
 			}
 		case No:
@@ -124,82 +127,85 @@ func (p *planner) ends(r *Run) bool {
 		}
 	}
 	switch {
-	case over > 0 && (silent == 0 || end.Long):
-	case over == 0 && 2*lost >= len(r.Servers):
+	case finished > 0 && (silent == 0 || end.Long):
+	case finished == 0 && 2*lost >= len(r.Servers):
 		end = Answer{State: Failed, Why: failure}
 	default:
-		return over > 0
+		return finished > 0
 	}
-	switch t := p.tally(r); {
-	case len(r.Servers) == 0: // see failUnbegun
-		end.Why = cmp.Or(t.describeRefusals(), "its sites have refused it")
+	switch t := p.tallySites(r); {
+	case len(r.Servers) == 0: // see failQueuedRun
+		end.Why = cmp.Or(t.describeRefusals(), "its sites refused it")
 	case end.State == Stopped && r.isRefused(&t):
 		end.State, end.Why = Failed, strings.TrimSuffix(t.describeRefusals()+"; "+end.Why, "; ")
 	case end.State != Failed && len(t.refusing) > 0:
 		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
 	}
-	p.do(Command{Kind: End, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
+	p.propose(Command{Kind: End, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
 	return true
 }
 
-// begin places a run that waits, or says for whom it does.
-func (p *planner) begin(r *Run) {
-	t, servers := p.tally(r), p.working(Server)
+// scheduleRun starts a queued run if it can, and otherwise records what the run waits for.
+func (p *planner) scheduleRun(r *Run) {
+	t, servers := p.tallySites(r), p.activeNames(Server)
 	if !p.hasOwner(r) {
-		p.do(Command{Kind: Stop, Run: Run{Number: r.Number}})
+		p.propose(Command{Kind: Stop, Run: Run{Number: r.Number}})
 		return
 	}
-	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= answerWithin {
-		p.failUnbegun(r)
+	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= answerTimeoutMillis {
+		p.failQueuedRun(r)
 		return
 	}
-	here := p.here(servers)
-	unheard := slices.ContainsFunc(here, func(name string) bool { return p.Heard[name].At == 0 })
-	p.Undecided[r.Number] = len(here) == 0 || unheard || len(t.silent) > 0 && p.Now-max(r.Submitted, p.Since) < answerWithin
-	if enough := r.covered(t.ready) >= r.Least || len(r.Seats) == 0; !enough || p.Undecided[r.Number] {
+	online := p.filterOnline(servers)
+	awaitsReports := slices.ContainsFunc(online, func(name string) bool { return p.Heard[name].At == 0 })
+	p.Undecided[r.Number] = len(online) == 0 || awaitsReports ||
+		len(t.unanswered) > 0 && p.Now-max(r.Submitted, p.Since) < answerTimeoutMillis
+	if enough := r.countCoveredClients(t.ready) >= r.Least || len(r.Seats) == 0; !enough || p.Undecided[r.Number] {
 		p.Waits[r.Number] = cmp.Or(t.String(), "for the servers")
-		if p.Undecided[r.Number] { // it keeps its turn
-			p.hold(r.Number, slices.Concat(t.ready, t.silent)...)
+		if p.Undecided[r.Number] { // the run keeps its place in the queue
+			p.reserve(r.Number, slices.Concat(t.ready, t.unanswered)...)
 		} else {
-			p.Waits[r.Number] += r.lacks(&t)
+			p.Waits[r.Number] += r.describeShortfall(&t)
 		}
 		return
 	}
-	build, lacking := p.build(here, t.ready)
+	build, lacking := p.chooseBuild(online, t.ready)
 	if ready := slices.DeleteFunc(slices.Clone(t.ready), func(s string) bool { return slices.Contains(lacking, s) }); len(lacking) > 0 {
-		if len(ready)+len(lacking) > len(t.ready) || r.covered(ready) < r.Least { // a server lacks it, or too many sites
+		if len(ready)+len(lacking) > len(t.ready) || r.countCoveredClients(ready) < r.Least { // a server or too many sites lack the build
 			p.Waits[r.Number] = fmt.Sprintf("for %s to be upgraded to %s", words.Some(lacking), build)
 			return
 		}
 		t.ready = ready
 	}
-	slot := p.slot(r.Number)
-	if p.Waits[r.Number] = p.behind(here, t.ready, slot); p.Waits[r.Number] == "" {
-		p.do(Command{Kind: Place, Run: Run{Number: r.Number, Servers: servers, Slot: slot, Build: build, Seats: p.seat(r, t.ready)}})
+	slot := p.findFreeSlot(r.Number)
+	if p.Waits[r.Number] = p.describeBlockingRuns(online, t.ready, slot); p.Waits[r.Number] == "" {
+		placed := Run{Number: r.Number, Servers: servers, Slot: slot, Build: build, Seats: p.initialAssignments(r, t.ready)}
+		p.propose(Command{Kind: Place, Run: placed})
 	}
-	if p.Waits[r.Number] == "" || slices.ContainsFunc(here, p.full) { // else it leaves the servers to runs at other sites
-		p.hold(r.Number, here...)
+	if p.Waits[r.Number] == "" || slices.ContainsFunc(online, p.isAtCapacity) { // otherwise runs at other sites may use the servers
+		p.reserve(r.Number, online...)
 	}
-	p.hold(r.Number, t.ready...)
+	p.reserve(r.Number, t.ready...)
 }
 
-// hasOwner reports whether the key that submitted a run is still a member's.
+// hasOwner reports whether the key that submitted a run still belongs to a member.
 func (p *planner) hasOwner(r *Run) bool {
 	m, known := p.Member(r.By)
 	return r.By == "" || known && r.Opens(m)
 }
 
-// failUnbegun fails a queued run. It places the run on no server, which the next plan ends: the
-// servers of 0.2.0 accept End only for a run that has been placed.
-func (p *planner) failUnbegun(r *Run) {
-	p.do(Command{Kind: Place, Run: Run{Number: r.Number, Seats: r.Seats}})
+// failQueuedRun fails a queued run. It places the run on no server, and the next plan finishes it:
+// the servers of 0.2.0 accept CmdFinish only for a run that has been placed.
+func (p *planner) failQueuedRun(r *Run) {
+	p.propose(Command{Kind: Place, Run: Run{Number: r.Number, Seats: r.Seats}})
 }
 
-// behind says behind which runs the newest one waits, and is empty if there is room for it.
-func (p *planner) behind(servers, sites []string, slot int) string {
-	full := slices.DeleteFunc(slices.Clone(sites), func(name string) bool { return !p.full(name) })
+// describeBlockingRuns names the runs that use the capacity which a queued run needs. It returns an
+// empty string if there is enough capacity.
+func (p *planner) describeBlockingRuns(servers, sites []string, slot int) string {
+	full := slices.DeleteFunc(slices.Clone(sites), func(name string) bool { return !p.isAtCapacity(name) })
 	where := "at " + words.Some(full)
-	if i := slices.IndexFunc(servers, p.full); i >= 0 {
+	if i := slices.IndexFunc(servers, p.isAtCapacity); i >= 0 {
 		full, where = servers[i:i+1], fmt.Sprintf("(%s at a time)", words.Count(p.Heard[servers[i]].Runs, "run"))
 	} else if slot == 0 {
 		full, where = servers[:1], fmt.Sprintf("(%s at a time)", words.Count(Slots, "run"))
@@ -207,39 +213,39 @@ func (p *planner) behind(servers, sites []string, slot int) string {
 	if len(full) == 0 {
 		return ""
 	}
-	var before []string
+	var blocking []string
 	var numbers []uint64
 	for _, name := range full {
-		numbers = append(numbers, p.holders[name]...)
+		numbers = append(numbers, p.reservations[name]...)
 	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
-		before = append(before, Address(p.Name, number))
+		blocking = append(blocking, Address(p.Name, number))
 	}
-	return "behind " + words.Some(before) + " " + where
+	return "behind " + words.Some(blocking) + " " + where
 }
 
-// slot returns a free slot, or 0. Successive runs get different ones: the nodes of the last run may
-// have their ports for a moment longer.
-func (p *planner) slot(number uint64) int {
+// findFreeSlot returns a free slot, or 0. Successive runs get different slots, because the nodes of
+// the previous run may hold their ports for a moment longer.
+func (p *planner) findFreeSlot(number uint64) int {
 	for i := range uint64(Slots) {
-		if slot := int((number+i)%Slots) + 1; !p.slots[slot] {
+		if slot := int((number+i)%Slots) + 1; !p.slotInUse[slot] {
 			return slot
 		}
 	}
 	return 0
 }
 
-// build returns the newest build that all machines have. If there is none, it is the first
-// server's, and the others are those that lack it.
-func (p *planner) build(servers, sites []string) (string, []string) {
-	lacks := func(build string) []string {
+// chooseBuild returns the newest build that all machines have. If there is none, it returns the
+// first server's current build and the machines that lack it.
+func (p *planner) chooseBuild(servers, sites []string) (string, []string) {
+	machinesWithout := func(build string) []string {
 		return slices.DeleteFunc(slices.Concat(servers, sites), func(m string) bool { return slices.Contains(p.Heard[m].Builds, build) })
 	}
 	builds := p.Heard[servers[0]].Builds
-	if i := slices.IndexFunc(builds, func(b string) bool { return len(lacks(b)) == 0 }); i >= 0 {
+	if i := slices.IndexFunc(builds, func(b string) bool { return len(machinesWithout(b)) == 0 }); i >= 0 {
 		return builds[i], nil
 	}
-	newest, _ := first(builds, func(string) bool { return true })
-	return newest, lacks(newest)
+	newest, _ := findFirst(builds, func(string) bool { return true })
+	return newest, machinesWithout(newest)
 }

@@ -10,66 +10,66 @@ import (
 	"weir/internal/words"
 )
 
-// State is where a run is in its life. It only moves on, in the order below.
+// State is the lifecycle state of a run. It only advances, in the order below.
 type State string
 
 // The states of a run.
 const (
 	Queued   State = "queued"
 	Running  State = "running"
-	Stopping State = "stopping" // it was asked to end, and its processes may still be there
+	Stopping State = "stopping" // the run was asked to stop, and its processes may still be alive
 	Done     State = "done"
 	Stopped  State = "stopped"
 	Failed   State = "failed"
 )
 
-// Over reports whether nothing more happens to the run.
+// Over reports whether the state is final.
 func (s State) Over() bool { return s == Done || s == Stopped || s == Failed }
 
-// Works reports whether processes may work on the run.
+// Works reports whether the run may have live processes.
 func (s State) Works() bool { return s == Running || s == Stopping }
 
-// Run is one run of the list. Times are in Unix milliseconds, and 0 before they come.
+// Run is one run in the queue. Times are in Unix milliseconds, and 0 until the event happens.
 type Run struct {
-	Number    uint64 `json:"run"` // from 1; no two runs ever have the same
+	Number    uint64 `json:"run"` // starts at 1, and is never reused
 	Name      string `json:"name"`
 	By        string `json:"by"`
-	ByKey     string `json:"by_key,omitempty"` // of a person; empty for a server, and in runs of 0.2.0
+	ByKey     string `json:"by_key,omitempty"` // the submitter's key; empty for a server, and in runs of 0.2.0
 	State     State  `json:"state"`
-	Result    string `json:"result,omitempty"` // of a run that is over: what it reached, or why it failed
+	Result    string `json:"result,omitempty"` // what a finished run achieved, or why it failed
 	Submitted int64  `json:"submitted"`
 	Began     int64  `json:"began,omitzero"`
 	Ended     int64  `json:"ended,omitzero"`
 
-	Bundle    string `json:"bundle"`              // SHA-256 of its config and files; no two runs have the same
-	Size      int64  `json:"size"`                // of the bundle, in bytes
-	Signer    []byte `json:"signer,omitempty"`    // certificate of By, until the run is over
-	Signature []byte `json:"signature,omitempty"` // of Bundle, likewise
+	Bundle    string `json:"bundle"`              // SHA-256 of the run's config and files; unique among runs
+	Size      int64  `json:"size"`                // bundle size in bytes
+	Signer    []byte `json:"signer,omitempty"`    // the submitter's certificate; cleared when the run finishes
+	Signature []byte `json:"signature,omitempty"` // the submitter's signature of Bundle; cleared likewise
 
 	Clients int    `json:"clients,omitzero"` // clients.count
-	Least   int    `json:"least,omitzero"`   // clients with which it begins
-	Seats   []Seat `json:"seats,omitempty"`  // of the sites that are asked
+	Least   int    `json:"least,omitzero"`   // minimum number of clients needed to start
+	Seats   []Seat `json:"seats,omitempty"`  // one assignment for each invited site
 
-	Servers []string `json:"servers,omitempty"` // that have its nodes
-	Slot    int      `json:"slot,omitzero"`     // from 1: decides their ports
-	Build   string   `json:"build,omitempty"`   // of all its processes
+	Servers []string `json:"servers,omitempty"` // the servers that host the run's nodes
+	Slot    int      `json:"slot,omitzero"`     // starts at 1, and selects the nodes' ports
+	Build   string   `json:"build,omitempty"`   // the build that all processes of the run use
 }
 
-// Seat is a site's part in a run.
+// Seat is the assignment of a run's clients to one site.
 type Seat struct {
 	Site    string `json:"site"`
-	Own     bool   `json:"own,omitzero"`      // it has one client for the whole run, also while it is away
-	Clients []Span `json:"clients,omitempty"` // that it hosts
-	Key     string `json:"key,omitempty"`     // of its worker, made for this run; empty while it takes no part
+	Own     bool   `json:"own,omitzero"`      // the site has its own data: one fixed client, even while it is offline
+	Clients []Span `json:"clients,omitempty"` // the clients that the site hosts
+	Key     string `json:"key,omitempty"`     // per-run key of the site's worker; empty while the site is not taking part
 }
 
-// Span is a range of clients.
+// Span is a contiguous range of client IDs.
 type Span struct {
 	First int `json:"first"`
 	Count int `json:"count"`
 }
 
-// IDs lists the clients of a seat.
+// IDs returns the IDs of the clients assigned to the site.
 func (s Seat) IDs() (ids []uint32) {
 	for _, span := range s.Clients {
 		for i := range span.Count {
@@ -79,45 +79,48 @@ func (s Seat) IDs() (ids []uint32) {
 	return ids
 }
 
-// Address is what people call a run of the service with a name.
+// Address returns the name by which users refer to a run, such as team:17.
 func Address(service string, number uint64) string {
 	return service + ":" + strconv.FormatUint(number, 10)
 }
 
-// Seats returns the seats of the named sites, or of all.
-func (l *List) Seats(sites []string) (seats []Seat, err error) {
-	all := l.working(Site)
+// Seats returns empty assignments for the named sites, or for all active sites if none is named.
+func (l *List) Seats(sites []string) (assignments []Seat, err error) {
+	all := l.activeNames(Site)
 	if len(all) == 0 && l.Name != Local {
-		return nil, errors.New("no site has joined yet: weir invite NAME, on a server, prints the command for one")
+		return nil, errors.New("no site has joined yet; run weir invite NAME on a server to invite one")
 	}
 	for _, name := range sites {
 		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("%s is no site of %s, which has %s", name, l.Name, strings.Join(all, ", "))
+			return nil, fmt.Errorf("%s is not a site of %s; the sites are %s", name, l.Name, strings.Join(all, ", "))
 		}
 	}
 	for _, m := range l.With(Site) {
 		if m.Works && (len(sites) == 0 || slices.Contains(sites, m.Name)) {
-			seats = append(seats, Seat{Site: m.Name, Own: m.Own})
+			assignments = append(assignments, Seat{Site: m.Name, Own: m.Own})
 		}
 	}
-	return seats, nil
+	return assignments, nil
 }
 
-// Owners counts the seats with data of their own.
-func Owners(seats []Seat) int { return count(seats, func(s Seat) bool { return s.Own }) }
+// Owners counts the assignments of sites that have their own data.
+func Owners(assignments []Seat) int {
+	return countMatching(assignments, func(s Seat) bool { return s.Own })
+}
 
-// submit adds a run. Its sites with data of their own get the first clients.
+// submit queues a run. Sites that have their own data get the lowest client IDs.
 func (l *List) submit(r Run, now int64) error {
 	own := Owners(r.Seats)
-	switch _, again := l.Bundled(r.Bundle); {
-	case again:
-		return nil // the answer was lost
-	case count(l.Runs, func(r Run) bool { return r.State == Queued }) >= MostWaiting:
+	switch _, isDuplicate := l.Bundled(r.Bundle); {
+	case isDuplicate:
+		return nil // a retry after a lost response
+	case countMatching(l.Runs, func(r Run) bool { return r.State == Queued }) >= MostWaiting:
 		return ErrFull
 	case own > 0 && own == len(r.Seats) && r.Clients != own:
-		return fmt.Errorf("clients.count is %d, and each of %s is one client: set clients.count=%d", r.Clients, words.Count(own, "site"), own)
+		return fmt.Errorf("clients.count is %d, but the run has %s with one client each: set clients.count=%d",
+			r.Clients, words.Count(own, "site"), own)
 	case own < len(r.Seats) && r.Clients <= own:
-		return fmt.Errorf("clients.count is %d: must be more than the %s with data of their own", r.Clients, words.Count(own, "site"))
+		return fmt.Errorf("clients.count is %d: must exceed the %s with their own data", r.Clients, words.Count(own, "site"))
 	}
 	r.Seats, own = slices.Clone(r.Seats), 0
 	for i := range r.Seats {
@@ -132,8 +135,8 @@ func (l *List) submit(r Run, now int64) error {
 	return nil
 }
 
-// advance applies a command to a run of the list.
-func (l *List) advance(c *Command) error {
+// applyToRun applies a command that changes an existing run.
+func (l *List) applyToRun(c *Command) error {
 	i := slices.IndexFunc(l.Runs, func(r Run) bool { return r.Number == c.Run.Number })
 	if i < 0 {
 		return ErrUnknown
@@ -147,18 +150,18 @@ func (l *List) advance(c *Command) error {
 	case c.Kind == Deal && r.State == Running:
 		r.Seats = to.Seats
 	case c.Kind == Stop && r.State == Queued:
-		r.end(Stopped, "", c.Time)
+		r.finish(Stopped, "", c.Time)
 	case c.Kind == Stop:
 		r.State = Stopping
 	case c.Kind == End && r.State.Works() && to.State.Over():
-		r.end(to.State, to.Result, c.Time)
+		r.finish(to.State, to.Result, c.Time)
 	default:
-		return ErrCommand
+		return fmt.Errorf("%w %s to run %d in state %s", ErrCommand, c.Kind, r.Number, r.State)
 	}
 	return nil
 }
 
-func (r *Run) end(state State, result string, now int64) {
+func (r *Run) finish(state State, result string, now int64) {
 	r.State, r.Result, r.Ended = state, result, now
 	r.Signer, r.Signature, r.Seats = nil, nil, slices.Clone(r.Seats)
 	for i, s := range r.Seats {
@@ -166,9 +169,9 @@ func (r *Run) end(state State, result string, now int64) {
 	}
 }
 
-// forget removes the oldest runs that are over, where there are too many.
-func (l *List) forget() {
-	excess := count(l.Runs, func(r Run) bool { return r.State.Over() }) - MostOver
+// pruneFinishedRuns removes the oldest finished runs beyond MaxFinishedRuns.
+func (l *List) pruneFinishedRuns() {
+	excess := countMatching(l.Runs, func(r Run) bool { return r.State.Over() }) - MostOver
 	l.Runs = slices.DeleteFunc(l.Runs, func(r Run) bool {
 		if excess <= 0 || !r.State.Over() {
 			return false
@@ -180,28 +183,28 @@ func (l *List) forget() {
 
 // Find returns the run with a number.
 func (l *List) Find(number uint64) (Run, bool) {
-	return first(l.Runs, func(r Run) bool { return r.Number == number })
+	return findFirst(l.Runs, func(r Run) bool { return r.Number == number })
 }
 
-// Bundled returns the run of a bundle.
+// Bundled finds the run whose bundle has the given digest.
 func (l *List) Bundled(digest string) (Run, bool) {
-	return first(l.Runs, func(r Run) bool { return r.Bundle == digest })
+	return findFirst(l.Runs, func(r Run) bool { return r.Bundle == digest })
 }
 
-// Seat returns a site's part in the run.
+// Seat returns a site's assignment in the run, and false if the site was not invited.
 func (r *Run) Seat(site string) (Seat, bool) {
-	return first(r.Seats, func(s Seat) bool { return s.Site == site })
+	return findFirst(r.Seats, func(s Seat) bool { return s.Site == site })
 }
 
-// Opens reports whether a member may read the run's page, logs and record, and stop it. A
-// name can be given to another person, so the key decides.
+// Opens reports whether a member may read the run's page, logs and record, and stop the run. A
+// name can be reassigned to another person, so the key decides.
 func (r *Run) Opens(m Member) bool {
 	return m.Role == Server || m.Role == Submitter && m.Name == r.By && (r.ByKey == "" || r.ByKey == m.Key)
 }
 
-func count[T any](all []T, is func(T) bool) (n int) {
+func countMatching[T any](all []T, match func(T) bool) (n int) {
 	for _, each := range all {
-		if is(each) {
+		if match(each) {
 			n++
 		}
 	}

@@ -48,18 +48,18 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// world is a list with its leader's scene, and machines that report every second unless they are
-// off.
+// world simulates a service: its state, its leader's liveness data, and machines that report every
+// second unless they are off.
 type world struct {
 	List
-	scene    Scene
+	liveness Scene
 	machines map[string]*Report
 	off      map[string]bool
 	plan     Plan
 }
 
 func newWorld(name string) *world {
-	w := &world{scene: Scene{Now: 1e6, Heard: map[string]Heard{}}, machines: map[string]*Report{}, off: map[string]bool{}}
+	w := &world{liveness: Scene{Now: 1e6, Heard: map[string]Heard{}}, machines: map[string]*Report{}, off: map[string]bool{}}
 	w.must(Command{Kind: Found, ID: "id", Name: name, Member: Member{Name: "srv1", Role: Server}})
 	w.machines["srv1"] = &Report{Runs: 10, Builds: []string{"1"}, Answers: map[uint64]Answer{}}
 	w.settle()
@@ -67,7 +67,7 @@ func newWorld(name string) *world {
 }
 
 func (w *world) apply(c Command) (err error) {
-	c.Time = w.scene.Now
+	c.Time = w.liveness.Now
 	w.List, err = w.Apply(c)
 	return err
 }
@@ -82,13 +82,13 @@ func (w *world) must(c Command) {
 func (w *world) settle() {
 	for name, r := range w.machines {
 		if !w.off[name] {
-			heard := Heard{*r, w.scene.Now}
+			heard := Heard{*r, w.liveness.Now}
 			heard.Answers = maps.Clone(r.Answers)
-			w.scene.Heard[name] = heard
+			w.liveness.Heard[name] = heard
 		}
 	}
 	for range 1000 {
-		if w.plan = w.Plan(&w.scene); w.plan.Next == nil {
+		if w.plan = w.Plan(&w.liveness); w.plan.Next == nil {
 			return
 		}
 		w.must(*w.plan.Next)
@@ -116,7 +116,7 @@ func (w *world) do(line string) error {
 		} else if len(f) > 2 {
 			r.Share = number(2)
 		}
-		i := Invitation{Name: m.Name, Role: m.Role, Secret: "s", Until: w.scene.Now}
+		i := Invitation{Name: m.Name, Role: m.Role, Secret: "s", Until: w.liveness.Now}
 		w.machines[m.Name] = r
 		return errors.Join(w.apply(Command{Kind: Invite, Invitation: i}), w.apply(Command{Kind: Admit, Member: m, Invitation: i}))
 	case "runs":
@@ -137,9 +137,9 @@ func (w *world) do(line string) error {
 	case "stop":
 		return w.apply(Command{Kind: Stop, Run: Run{Number: uint64(number(1))}})
 	case "wait":
-		w.scene.Now += 1000 * int64(number(1))
+		w.liveness.Now += 1000 * int64(number(1))
 	case "leader":
-		w.scene.Since, w.scene.Heard = w.scene.Now, map[string]Heard{}
+		w.liveness.Since, w.liveness.Heard = w.liveness.Now, map[string]Heard{}
 	default:
 		for _, name := range f[2:] {
 			a := Answer{Say: Say(f[1]), Key: "key of " + name, Why: "why"}
@@ -250,11 +250,11 @@ func TestLaws(t *testing.T) {
 					placed++
 				}
 			}
-			if broken := w.broken(); broken != "" {
+			if broken := w.findViolation(); broken != "" {
 				t.Fatalf("seed %d: after %s %s:\n%s", seed, line, broken, strings.Join(w.lines(), "\n"))
 			}
 			text, _ := json.Marshal(w.List)
-			if w.List = (List{}); json.Unmarshal(text, &w.List) != nil || w.Plan(&w.scene).Next != nil {
+			if w.List = (List{}); json.Unmarshal(text, &w.List) != nil || w.Plan(&w.liveness).Next != nil {
 				t.Fatalf("seed %d: after %s the list is another one in JSON", seed, line)
 			}
 		}
@@ -264,8 +264,8 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-// broken names a law that the list breaks.
-func (w *world) broken() string {
+// findViolation names an invariant that the state violates, or returns an empty string.
+func (w *world) findViolation() string {
 	load, slots := map[string]int{}, map[int]bool{}
 	for _, r := range w.Runs {
 		if r.State == Queued && w.plan.Waits[r.Number] == "" {
@@ -301,7 +301,7 @@ func TestTheListIsBounded(t *testing.T) {
 	if err := w.apply(Command{Kind: Submit}); !errors.Is(err, ErrFull) {
 		t.Errorf("one more run: %v", err)
 	}
-	if v := w.View(w.Members[0]); len(v.Runs) != mostOffers {
+	if v := w.View(w.Members[0]); len(v.Runs) != maxPrefetchRuns {
 		t.Errorf("a view has %d runs", len(v.Runs))
 	}
 	for n := uint64(1); n <= MostWaiting+1; n++ {
@@ -318,7 +318,7 @@ func TestTheListIsBounded(t *testing.T) {
 // An invitation admits one key, under its name and role, for its time.
 func TestInvitations(t *testing.T) {
 	w := newWorld("team")
-	i := Invitation{Name: "ada", Role: Submitter, Secret: "s", Until: w.scene.Now + 1}
+	i := Invitation{Name: "ada", Role: Submitter, Secret: "s", Until: w.liveness.Now + 1}
 	admits := func(m Member, secret string) bool {
 		return w.apply(Command{Kind: Admit, Member: m, Invitation: Invitation{Secret: secret}}) == nil
 	}
@@ -339,7 +339,7 @@ func TestInvitations(t *testing.T) {
 		t.Error("the replaced key stays")
 	}
 	w.must(Command{Kind: Invite, Invitation: i})
-	if w.scene.Now += 2; admits(ada, "s") {
+	if w.liveness.Now += 2; admits(ada, "s") {
 		t.Error("an old invitation is good")
 	}
 	for _, name := range []string{"", "../x", "a.b", "a_b", "operator", Others} {

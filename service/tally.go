@@ -9,25 +9,25 @@ import (
 	"weir/internal/words"
 )
 
-// tally has the sites of a run by what they say.
-type tally struct {
-	ready, reviewing, silent, away []string
-	refusing, paused               []string
-	retrying                       []string // those of ready whose worker has failed, and is started again
-	why, retryReason               string   // of the first that refuses, and of the first that retries
-	of                             int
+// siteTally groups the sites of a run by their status.
+type siteTally struct {
+	ready, reviewing, unanswered, offline []string
+	refusing, paused                      []string
+	retrying                              []string // ready sites whose worker has failed and is being restarted
+	refusalReason, retryReason            string   // the reasons given by the first refusing and the first retrying site
+	totalSites                            int
 }
 
-func (p *planner) tally(r *Run) (t tally) {
-	t.of = len(r.Seats)
+func (p *planner) tallySites(r *Run) (t siteTally) {
+	t.totalSites = len(r.Seats)
 	for _, s := range r.Seats {
 		h := p.Heard[s.Site]
 		a := h.Answers[r.Number]
 		switch {
-		case !p.members[s.Site]:
+		case !p.isMember[s.Site]:
 			a = Answer{Say: No, Why: "it has left the service"}
 		case p.Away(s.Site):
-			t.away = append(t.away, s.Site)
+			t.offline = append(t.offline, s.Site)
 			continue
 		case a.Say == Ready && r.Build != "" && !slices.Contains(h.Builds, r.Build):
 			a = Answer{Say: No, Why: "it lacks the run's build, " + r.Build}
@@ -43,41 +43,44 @@ func (p *planner) tally(r *Run) (t tally) {
 		case Reviewing:
 			t.reviewing = append(t.reviewing, s.Site)
 		case No:
-			t.refusing, t.why = append(t.refusing, s.Site), cmp.Or(t.why, a.Why)
+			t.refusing, t.refusalReason = append(t.refusing, s.Site), cmp.Or(t.refusalReason, a.Why)
 		default:
-			t.silent = append(t.silent, s.Site)
+			t.unanswered = append(t.unanswered, s.Site)
 		}
 	}
 	return t
 }
 
 // String names the sites that are not ready.
-func (t *tally) String() string {
+func (t *siteTally) String() string {
+	// RunStatus.Redact cuts at the first parenthesis, so every reason must be in parentheses.
 	var parts []string
-	say := func(sites []string, one, several string) {
+	addGroup := func(sites []string, one, several string) {
 		if len(sites) == 1 {
 			parts = append(parts, sites[0]+" "+one)
 		} else if len(sites) > 1 {
 			parts = append(parts, words.Some(sites)+" "+several)
 		}
 	}
-	say(t.reviewing, "reviews a new program", "review a new program")
-	say(t.silent, "fetches the files", "fetch the files")
-	say(t.paused, "has an invalid site.yaml", "have an invalid site.yaml")
-	say(t.away, "is away", "are away")
-	say(t.retrying, "restarts its worker ("+t.retryReason+")", "restart their workers (the first: "+t.retryReason+")")
-	say(t.refusing, "says no ("+t.why+")", "say no (the first: "+t.why+")")
+	addGroup(t.reviewing, "is reviewing a new program", "are reviewing a new program")
+	addGroup(t.unanswered, "is downloading the files", "are downloading the files")
+	addGroup(t.paused, "has an invalid site.yaml", "have an invalid site.yaml")
+	addGroup(t.offline, "is offline", "are offline")
+	addGroup(t.retrying, "is restarting its worker ("+t.retryReason+")", "are restarting their workers (first reason: "+t.retryReason+")")
+	addGroup(t.refusing, "refused the run ("+t.refusalReason+")", "refused the run (first reason: "+t.refusalReason+")")
 	return strings.Join(parts, "; ")
 }
 
-// describeRefusals names the sites that say no, with the reason of the first.
-func (t *tally) describeRefusals() string { return (&tally{refusing: t.refusing, why: t.why}).String() }
+// describeRefusals names the refusing sites, with the reason of the first.
+func (t *siteTally) describeRefusals() string {
+	return (&siteTally{refusing: t.refusing, refusalReason: t.refusalReason}).String()
+}
 
-// lacks says how many sites are ready, and what would let the run begin with them.
-func (r *Run) lacks(t *tally) string {
-	text := fmt.Sprintf("; %d of %s ready", len(t.ready), words.Count(t.of, "site"))
-	if n := r.covered(t.ready); n > 0 && r.covered(slices.Concat(t.ready, t.reviewing, t.silent)) < r.Least {
-		text += fmt.Sprintf(" (submit with --set clients.minimum=%d to begin with these)", n)
+// describeShortfall says how many sites are ready, and which setting would start the run with them.
+func (r *Run) describeShortfall(t *siteTally) string {
+	text := fmt.Sprintf("; %d of %s ready", len(t.ready), words.Count(t.totalSites, "site"))
+	if n := r.countCoveredClients(t.ready); n > 0 && r.countCoveredClients(slices.Concat(t.ready, t.reviewing, t.unanswered)) < r.Least {
+		text += fmt.Sprintf(" (submit with --set clients.minimum=%d to start with these)", n)
 	}
 	return text
 }
