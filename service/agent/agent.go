@@ -1,9 +1,9 @@
-// Package agent is a site of a service: it dials out, answers the runs that ask it, and keeps a
-// worker for each that it takes part in.
+// Package agent runs at a site of a service. It connects outward to the servers, answers the runs
+// that invite the site, and supervises a worker for each run that the site takes part in.
 //
-// The agent trusts no server with its machine. It checks the submitter's signature, and that the
-// bundle is the signed one, before it unpacks anything. Command and config come from the bundle,
-// and the site's own file says whether they run, in which jail, and what may leave.
+// The agent does not trust the servers with its machine. Before it unpacks a bundle, it verifies
+// the submitter's signature and the bundle's digest. Command and config come from the bundle; the
+// site's own site.yaml decides whether they run, in which sandbox, and what data may leave.
 package agent
 
 import (
@@ -32,151 +32,153 @@ import (
 
 // Config has the inputs of an agent.
 type Config struct {
-	Dir  string // which the caller has locked
+	Dir  string // the site's folder, which the caller has locked
 	Link *member.Link
 	Log  *zap.Logger
-	// Ready is called once, when the service has answered.
+	// Ready is called once, when the service first responds.
 	Ready func()
 }
 
-// agent is a running agent. One goroutine uses it.
+// agent is the state of a running agent. Only the reconcile goroutine uses it.
 type agent struct {
 	Config
-	me      string
-	site    Site
-	text    []byte // of the site's file, as it was read last
-	invalid bool   // that text is; site has the last valid rules
-	keeper  *keeper.Keeper
-	offers  map[uint64]*offer
-	logs    *logs
-	wake    chan struct{}
-	fetched chan fetched // holds the end of the only download
-	busy    uint64       // run whose bundle is being downloaded, or 0
-	tasks   sync.WaitGroup
-	ready   sync.Once
+	siteName        string
+	site            Site
+	siteYAML        []byte // content of site.yaml when it was last read
+	siteInvalid     bool   // siteYAML is invalid; site keeps the last valid settings
+	supervisor      *keeper.Keeper
+	offers          map[uint64]*offer
+	logUploader     *logUploader
+	wake            chan struct{}
+	downloadResults chan downloadResult // receives the result of the single download in progress
+	downloadingRun  uint64              // run whose bundle is being downloaded, or 0
+	tasks           sync.WaitGroup
+	readyOnce       sync.Once
 }
 
 const (
-	rulesFile     = "rules.json"            // of a run's worker
-	admittedAfter = 1300 * time.Millisecond // nodes that are at work take a new key within a second
+	workerPolicyFile    = "rules.json"            // the site's settings for a run's worker
+	keyPropagationDelay = 1300 * time.Millisecond // running nodes accept a new worker key within a second
 )
 
-// Run works for the service until ctx is done, and leaves the workers alone then. It ends them if
-// the site is revoked.
+// Run runs the site's reconcile loop until ctx is done, and then leaves the workers running. It
+// terminates the workers only if the site is revoked.
 func Run(ctx context.Context, c Config) (err error) {
 	a := &agent{
-		Config: c, me: c.Link.Card().Me.Name, offers: map[uint64]*offer{}, wake: make(chan struct{}, 1),
-		fetched: make(chan fetched, 1),
+		Config: c, siteName: c.Link.Card().Me.Name, offers: map[uint64]*offer{}, wake: make(chan struct{}, 1),
+		downloadResults: make(chan downloadResult, 1),
 	}
-	if err := a.reread(); err != nil {
+	if err := a.reloadSite(); err != nil {
 		return err
 	}
-	if a.keeper, err = keeper.Open(c.Dir, a.me, a.wake); err != nil {
+	if a.supervisor, err = keeper.Open(c.Dir, a.siteName, a.wake); err != nil {
 		return err
 	}
 	for _, run := range keeper.With(c.Dir, member.Submitted) {
 		a.offers[run] = new(offer)
-		a.offers[run].Review, _ = readReview(c.Dir, run) //nolint:errcheck // then it is fetched again
+		a.offers[run].Review, _ = readReview(c.Dir, run) //nolint:errcheck // on error the bundle is downloaded again
 	}
 	defer a.tasks.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	a.logs = &logs{link: c.Link, dir: c.Dir, runs: map[uint64]bool{}}
-	a.tasks.Go(func() { a.logs.send(ctx) })
-	err = c.Link.Follow(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.tend(ctx, v) })
+	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, runs: map[uint64]bool{}}
+	a.tasks.Go(func() { a.logUploader.uploadLoop(ctx) })
+	err = c.Link.Follow(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
-		a.keeper.EndAll()
+		a.supervisor.EndAll()
 	}
 	return err
 }
 
-// reread reads the site's file if it has changed. After an invalid one the last valid rules stay,
-// for the runs that the site already works on.
-func (a *agent) reread() error {
+// reloadSite reloads site.yaml if it has changed. If the file is invalid, the last valid settings
+// stay in effect for the runs that the site already takes part in.
+func (a *agent) reloadSite() error {
 	text, err := config.ReadFile(filepath.Join(a.Dir, SiteFile))
-	if a.text != nil && bytes.Equal(text, a.text) {
+	if a.siteYAML != nil && bytes.Equal(text, a.siteYAML) {
 		return nil
 	}
-	a.text, a.invalid = append([]byte{}, text...), true
+	a.siteYAML, a.siteInvalid = append([]byte{}, text...), true
 	if err != nil {
 		return err
 	}
-	if len(bytes.TrimSpace(text)) == 0 { // as for a moment while an editor saves it
-		return fmt.Errorf("%s is empty: remove it, and weir join writes a new one", filepath.Join(a.Dir, SiteFile))
+	if len(bytes.TrimSpace(text)) == 0 { // an editor may truncate the file briefly while saving it
+		return fmt.Errorf("%s is empty; remove it so that weir join writes a new one", filepath.Join(a.Dir, SiteFile))
 	}
-	site, err := readSite(a.Dir, text)
+	site, err := parseSite(a.Dir, text)
 	if err != nil {
 		return err
 	}
-	a.site, a.invalid = site, false
+	a.site, a.siteInvalid = site, false
 	for _, o := range a.offers {
-		o.judged, o.failure = false, nil
+		o.configChecked, o.workerErr = false, nil
 	}
 	return nil
 }
 
-func (a *agent) tend(ctx context.Context, v *service.View) service.Report {
-	a.ready.Do(a.Ready)
-	if err := a.reread(); err != nil {
-		a.Log.Error("invalid site.yaml: no new run starts here; for running ones the rules of before stay in force", zap.Error(err))
+// reconcile starts and stops workers to match the view, and returns the site's report.
+func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
+	a.readyOnce.Do(a.Ready)
+	if err := a.reloadSite(); err != nil {
+		a.Log.Error("invalid site.yaml; keeping the previous settings for running runs, and starting no new run", zap.Error(err))
 	}
-	a.collect()
+	a.collectDownload()
 	report := service.Report{
-		Runs: a.site.Runs, Share: a.site.share(), Own: a.site.Data == "own", Builds: a.keeper.Builds, Answers: map[uint64]service.Answer{},
+		Runs: a.site.Runs, Share: a.site.capacityWeight(), Own: a.site.Data == "own", Builds: a.supervisor.Builds,
+		Answers: map[uint64]service.Answer{},
 	}
-	wanted, asked := map[uint64]bool{}, map[uint64]bool{}
+	wanted, invited := map[uint64]bool{}, map[uint64]bool{}
 	for _, r := range v.Runs {
-		if asked[r.Number] = true; a.offers[r.Number] == nil {
+		if invited[r.Number] = true; a.offers[r.Number] == nil {
 			a.offers[r.Number] = new(offer)
 		}
 		o := a.offers[r.Number]
-		answer := a.answer(ctx, v, &r, o)
-		if seat, _ := r.Seat(a.me); answer.Say == service.Ready && r.State.Works() && seat.Key == answer.Key {
+		answer := a.answerRun(ctx, v, &r, o)
+		if assignment, _ := r.Seat(a.siteName); answer.Say == service.Ready && r.State.Works() && assignment.Key == answer.Key {
 			if time.Now().After(o.restartAt) {
-				a.noteResult(r.Number, o, a.work(v, &r, o))
-				wanted[r.Number] = o.failure == nil && o.restartAt.IsZero()
+				a.recordWorkerResult(r.Number, o, a.ensureWorker(v, &r, o))
+				wanted[r.Number] = o.workerErr == nil && o.restartAt.IsZero()
 			}
 		} else if r.State.Works() {
-			o.late = time.Now()
+			o.lastExcludedAt = time.Now()
 		}
 		if answer.Say != "" {
 			report.Answers[r.Number] = answer
 		}
-		a.tell(&r, o, answer)
+		a.logAnswerChange(&r, o, answer)
 	}
-	a.keeper.EndOthers(wanted)
-	a.logs.follow(wanted, a.site.Logs)
+	a.supervisor.EndOthers(wanted)
+	a.logUploader.setRuns(wanted, a.site.Logs)
 	for run, o := range a.offers {
-		if !wanted[run] && !a.keeper.Has(run) {
+		if !wanted[run] && !a.supervisor.Has(run) {
 			o.Place = 0
-			if !asked[run] && run != a.busy {
-				a.tidy(run)
+			if !invited[run] && run != a.downloadingRun {
+				a.cleanUpRun(run)
 			}
 		}
 	}
 	return report
 }
 
-// Delays of the restart of a worker that has trained and then failed.
+// Exponential backoff for restarting a worker that has trained and then failed.
 const (
 	minRestartDelay = 2 * time.Second
 	maxRestartDelay = time.Minute
 )
 
-// noteResult records whether a run's worker could be kept. The failure of a worker that has trained
-// in this run may pass, as when the data come late after a reboot: the site counts as away, and the
-// worker is started again. Any other failure is final until the site's rules change.
-func (a *agent) noteResult(run uint64, o *offer, err error) {
+// recordWorkerResult records the result of ensureWorker. If the worker has already trained in this
+// run, a failure may be transient, as when data are mounted late after a reboot: the site counts as
+// offline, and the worker is restarted. Any other failure is final until site.yaml changes.
+func (a *agent) recordWorkerResult(run uint64, o *offer, err error) {
 	o.restartAt = time.Time{}
 	switch {
 	case err == nil:
 		if time.Since(o.restartedAt) > maxRestartDelay {
 			o.restartCause, o.restartDelay = nil, 0
-		} else if a.trainedSince(run, o.restartedAt) {
+		} else if a.hasTrainedSince(run, o.restartedAt) {
 			o.restartCause = nil
 		}
-	case errors.Is(err, errAssignment) || !a.trainedSince(run, time.Time{}):
-		o.failure = err
+	case errors.Is(err, errAssignment) || !a.hasTrainedSince(run, time.Time{}):
+		o.workerErr = err
 	default:
 		o.restartDelay = min(max(minRestartDelay, 2*o.restartDelay), maxRestartDelay)
 		o.restartCause, o.restartAt = err, time.Now().Add(o.restartDelay)
@@ -184,45 +186,47 @@ func (a *agent) noteResult(run uint64, o *offer, err error) {
 	}
 }
 
-// trainedSince reports whether the worker of a run has saved a client's round after a time.
-func (a *agent) trainedSince(run uint64, since time.Time) bool {
+// hasTrainedSince reports whether a run's worker has saved a client's round after the given time.
+func (a *agent) hasTrainedSince(run uint64, since time.Time) bool {
 	dir := filepath.Join(keeper.Folder(a.Dir, run), member.State)
-	files, _ := fs.Glob(os.DirFS(dir), "client-*.state") //nolint:errcheck // a valid pattern
+	files, _ := fs.Glob(os.DirFS(dir), "client-*.state") //nolint:errcheck // the pattern is valid
 	return slices.ContainsFunc(files, func(name string) bool {
 		info, err := os.Stat(filepath.Join(dir, name))
 		return err == nil && info.ModTime().After(since)
 	})
 }
 
-// tell logs an answer that is new.
-func (a *agent) tell(r *service.Run, o *offer, answer service.Answer) {
-	if answer == o.told {
+// logAnswerChange logs the site's answer to a run if it differs from the one logged last.
+func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer) {
+	if answer == o.loggedAnswer {
 		return
 	}
-	o.told = answer
+	o.loggedAnswer = answer
 	log := a.Log.With(zap.Uint64("run", r.Number), zap.String("name", r.Name), zap.String("by", r.By))
 	switch answer.Say {
 	case service.Reviewing:
-		log.Warn("a run waits for your review: weir allow shows it")
+		log.Warn("a run is waiting for your review; run weir allow to see it")
 	case service.No:
-		log.Warn("this site says no to a run", zap.String("why", answer.Why), zap.NamedError("worker", o.failure))
+		log.Warn("this site refused a run", zap.String("why", answer.Why), zap.NamedError("worker", o.workerErr))
 	case service.Ready:
 		if o.restartCause != nil {
-			log.Warn("the worker of a run has failed; starting it again", zap.Error(o.restartCause))
+			log.Warn("a run's worker failed; restarting it", zap.Error(o.restartCause))
 		} else {
 			log.Info("this site is ready for a run")
 		}
 	}
 }
 
-// work keeps the worker of a run, once the site has room for it. An error is for good.
-func (a *agent) work(v *service.View, r *service.Run, o *offer) error {
-	seat, _ := r.Seat(a.me)
-	if err := fits(seat, r, o.cfg.Clients.Count, a.site.Data == "own"); err != nil {
+// ensureWorker keeps a run's worker running, once the site has capacity for it. It returns an error
+// if the assignment is invalid or the supervisor has given up on the worker.
+func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
+	assignment, _ := r.Seat(a.siteName)
+	if err := validateAssignment(assignment, r, o.cfg.Clients.Count, a.site.Data == "own"); err != nil {
 		return err
 	}
-	p := a.keeper.Process(r.Number)
-	if !p.Alive && (r.State == service.Stopping || time.Since(o.late) < admittedAfter || a.keeper.Alive() >= a.site.Runs) {
+	p := a.supervisor.Process(r.Number)
+	if !p.Alive && (r.State == service.Stopping || time.Since(o.lastExcludedAt) < keyPropagationDelay ||
+		a.supervisor.Alive() >= a.site.Runs) {
 		return nil
 	}
 	if o.Place == 0 {
@@ -237,60 +241,60 @@ func (a *agent) work(v *service.View, r *service.Run, o *offer) error {
 			return err
 		}
 	}
-	if o.revision != v.Revision {
-		o.job, o.revision = a.job(v, r, o, p.Dir), v.Revision
+	if o.jobRevision != v.Revision {
+		o.job, o.jobRevision = a.buildWorkerJob(v, r, o, p.Dir), v.Revision
 	}
 	return p.Keep(o.job)
 }
 
-// errAssignment is wrapped by the error for clients that a site must not host.
+// errAssignment marks an assignment of clients that the site must not host.
 var errAssignment = errors.New("the service's assignment is invalid")
 
-// fits checks the numbers that a site takes from a server.
-func fits(seat service.Seat, r *service.Run, clients int, own bool) error {
+// validateAssignment checks the client IDs that a server assigned against the signed config.
+func validateAssignment(assignment service.Seat, r *service.Run, clients int, hasOwnData bool) error {
 	n := 0
-	for _, span := range seat.Clients {
+	for _, span := range assignment.Clients {
 		if span.First < 0 || span.Count < 1 || span.First >= clients || span.Count > clients-span.First {
-			return fmt.Errorf("%w: it names clients that the run does not have", errAssignment)
+			return fmt.Errorf("%w: it names client IDs that the run does not have", errAssignment)
 		}
 		n += span.Count
 	}
-	if r.Clients != clients || n > clients || own && n != 1 {
-		return fmt.Errorf("%w: it gives this site other clients than it hosts", errAssignment)
+	if r.Clients != clients || n > clients || hasOwnData && n != 1 {
+		return fmt.Errorf("%w: its number of clients does not match the run's config or the data setting in site.yaml", errAssignment)
 	}
 	return nil
 }
 
-func (a *agent) job(v *service.View, r *service.Run, o *offer, dir string) keeper.Job {
-	rules, _ := json.Indent(a.site.rules(o.Place - 1)) //nolint:errcheck // plain values
+func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir string) keeper.Job {
+	policy, _ := json.Indent(a.site.workerPolicy(o.Place - 1)) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
 	job := keeper.Job{
 		Build: r.Build, Env: append(os.Environ(), env...),
 		Files: map[string][]byte{
-			member.ClusterFile: member.Cluster(v, r, true), rulesFile: rules,
-			".env": fmt.Appendln(nil, strings.Join(env, "\n"), a.site.Datasets), // so that a change starts the worker again
+			member.ClusterFile: member.Cluster(v, r, true), workerPolicyFile: policy,
+			".env": fmt.Appendln(nil, strings.Join(env, "\n"), a.site.Datasets), // so that a change restarts the worker
 		},
 		Args: []string{
-			"worker", "--id", a.me, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile), "--cluster", member.ClusterFile,
-			"--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.State), "--data", a.site.Datasets, "--rules", rulesFile,
-			"--drain", "0s",
+			"worker", "--id", a.siteName, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile),
+			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.State),
+			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s",
 		},
 	}
 	a.Link.KeysFor(v, r, keys.Worker, member.KeysFolder, job.Files)
 	return job
 }
 
-// tidy removes the files and keys of a run that is over. Logs and the clients' states stay.
-func (a *agent) tidy(run uint64) {
+// cleanUpRun removes the files and keys of a finished run. Logs and client states stay.
+func (a *agent) cleanUpRun(run uint64) {
 	delete(a.offers, run)
 	dir := keeper.Folder(a.Dir, run)
-	gone := []string{member.Submitted, member.KeysFolder, pendingFile, bundleFile, bundleFile + ".part", ".env"}
-	if _, err := os.Stat(filepath.Join(dir, keeper.Logs)); err != nil { // it never ran here
-		gone = []string{"."}
+	toRemove := []string{member.Submitted, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
+	if _, err := os.Stat(filepath.Join(dir, keeper.Logs)); err != nil { // the run never had a worker here
+		toRemove = []string{"."}
 	}
-	for _, name := range gone {
+	for _, name := range toRemove {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
-			a.Log.Warn("cannot tidy the folder of a run", zap.Error(err))
+			a.Log.Warn("cannot clean up the folder of a finished run", zap.Error(err))
 		}
 	}
 }

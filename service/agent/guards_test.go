@@ -50,26 +50,29 @@ func TestASiteChecksWhatAServerOffers(t *testing.T) {
 		{"no signature", func(_ *agent, r *service.Run) { r.Signature = nil }, service.No, "signature"},
 		{"signature of another key", func(_ *agent, r *service.Run) { r.Signature = signRun(t, eve, unpacked).Signature }, service.No, "signature"},
 		{"signature of other files", func(_ *agent, r *service.Run) { r.Signature = signRun(t, ada, other).Signature }, service.No, "signature"},
-		{"another name", func(_ *agent, r *service.Run) { r.By = "ben" }, service.No, "somebody else's"},
-		{"a key that is not trusted", func(_ *agent, r *service.Run) { *r = signRun(t, eve, unpacked) }, service.No, "not among those"},
-		{"a path as the digest", func(_ *agent, r *service.Run) { *r = signRun(t, ada, "../key.pem") }, service.No, "somebody else's"},
-		{"other files under the number", func(_ *agent, r *service.Run) { *r = signRun(t, ada, other) }, service.No, "other files"},
-		{"own data dealt as shared", func(_ *agent, r *service.Run) { r.Seats[0].Own = false }, service.No, "shares its data no more"},
-		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.invalid = true }, service.Paused, ""},
+		{"another name", func(_ *agent, r *service.Run) { r.By = "ben" }, service.No, "does not match the run's submitter"},
+		{"a key that is not trusted", func(_ *agent, r *service.Run) { *r = signRun(t, eve, unpacked) }, service.No, "is not listed under from"},
 		{
-			"invalid site.yaml during the run", func(a *agent, r *service.Run) { a.invalid, r.Seats[0].Key = true, "worker" },
+			"a path as the digest", func(_ *agent, r *service.Run) { *r = signRun(t, ada, "../key.pem") },
+			service.No, "does not match the run's submitter",
+		},
+		{"other files under the number", func(_ *agent, r *service.Run) { *r = signRun(t, ada, other) }, service.No, "a different bundle"},
+		{"own data dealt as shared", func(_ *agent, r *service.Run) { r.Seats[0].Own = false }, service.No, "no longer has shared data"},
+		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.siteInvalid = true }, service.Paused, ""},
+		{
+			"invalid site.yaml during the run", func(a *agent, r *service.Run) { a.siteInvalid, r.Seats[0].Key = true, "worker" },
 			service.Ready, "",
 		},
 	} {
 		trusted := keys.Fingerprint(ada.Leaf)
 		a := &agent{
-			Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}, me: "a",
+			Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}, siteName: "a",
 			site: Site{From: []string{"ada:" + trusted}, Programs: "any", Data: "own"},
 		}
 		r := signRun(t, ada, unpacked)
 		c.change(a, &r)
-		o := &offer{Review: Review{ID: "id", Key: trusted, Bundle: unpacked}, judged: true, key: "worker"}
-		if got := a.answer(t.Context(), nil, &r, o); got.Say != c.say || !strings.Contains(got.Why, c.why) {
+		o := &offer{Review: Review{ID: "id", Key: trusted, Bundle: unpacked}, configChecked: true, workerKey: "worker"}
+		if got := a.answerRun(t.Context(), nil, &r, o); got.Say != c.say || !strings.Contains(got.Why, c.why) {
 			t.Errorf("%s: got %+v, want %s with %q", c.name, got, c.say, c.why)
 		}
 	}
@@ -90,13 +93,13 @@ func TestASiteHostsOnlyClientsThatItMay(t *testing.T) {
 		{"more than there are", []service.Span{{First: 0, Count: 4}, {First: 0, Count: 4}}, 4, false, false},
 		{"another count than the signed config's", []service.Span{{First: 0, Count: 1}}, 5, false, false},
 	} {
-		a := &agent{me: "a", site: Site{Data: map[bool]string{true: "own", false: "shared"}[c.own]}}
+		a := &agent{siteName: "a", site: Site{Data: map[bool]string{true: "own", false: "shared"}[c.own]}}
 		r := service.Run{Clients: c.runClients, Seats: []service.Seat{{Site: "a", Clients: c.spans}}}
-		err := fits(r.Seats[0], &r, 4, c.own)
+		err := validateAssignment(r.Seats[0], &r, 4, c.own)
 		if !c.valid { // through the caller, which must refuse before it starts a worker
 			o := new(offer)
 			o.cfg.Clients.Count = 4
-			err = a.work(nil, &r, o)
+			err = a.ensureWorker(nil, &r, o)
 		}
 		if errors.Is(err, errAssignment) == c.valid {
 			t.Errorf("%s: %v", c.name, err)
@@ -107,7 +110,7 @@ func TestASiteHostsOnlyClientsThatItMay(t *testing.T) {
 func TestOnlyAWorkerThatHasTrainedIsRestarted(t *testing.T) {
 	a, failure := &agent{Config: Config{Dir: t.TempDir()}}, errors.New("the data are not there")
 	var untrained, trained offer
-	if a.noteResult(1, &untrained, failure); untrained.failure == nil {
+	if a.recordWorkerResult(1, &untrained, failure); untrained.workerErr == nil {
 		t.Error("a worker that never started is tried again")
 	}
 	state := filepath.Join(keeper.Folder(a.Dir, 1), member.State)
@@ -115,9 +118,9 @@ func TestOnlyAWorkerThatHasTrainedIsRestarted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 20 {
-		a.noteResult(1, &trained, failure)
+		a.recordWorkerResult(1, &trained, failure)
 	}
-	if trained.failure != nil || trained.restartCause == nil || trained.restartDelay != maxRestartDelay {
+	if trained.workerErr != nil || trained.restartCause == nil || trained.restartDelay != maxRestartDelay {
 		t.Errorf("after twenty failures: %+v", trained)
 	}
 }

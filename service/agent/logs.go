@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	sentFile  = ".sent" // in the folder of a run: the bytes of each log that are dealt with
-	sendEvery = time.Second
-	sendMost  = 64 << 10 // bytes of one log at a time, which a thin link has room for
+	logOffsetsFile    = ".sent" // in a run's folder: how many bytes of each log have been processed
+	logUploadInterval = time.Second
+	maxLogUploadBytes = 64 << 10 // per log and upload; small enough for a slow link
 )
 
-// logs sends the servers what a site lets submitters read. A site takes no requests.
-type logs struct {
+// logUploader pushes to the servers the log lines that the site lets submitters read. The servers
+// cannot pull them, because a site accepts no connections.
+type logUploader struct {
 	link *member.Link
 	dir  string
 
 	mu    sync.Mutex
 	level string
-	runs  map[uint64]bool // whether its worker is wanted; one that is not stays for its last lines
+	runs  map[uint64]bool // by run: whether its worker should run; false entries get one last upload
 }
 
-// follow sets the runs whose workers are wanted, and the site's rule.
-func (l *logs) follow(wanted map[uint64]bool, level string) {
+// setRuns sets the runs whose workers should be running, and the logs setting of site.yaml.
+func (l *logUploader) setRuns(wanted map[uint64]bool, level string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.level = level
@@ -44,9 +45,9 @@ func (l *logs) follow(wanted map[uint64]bool, level string) {
 	maps.Copy(l.runs, wanted)
 }
 
-// send sends new lines until ctx is done.
-func (l *logs) send(ctx context.Context) {
-	tick := time.NewTicker(sendEvery)
+// uploadLoop uploads new log lines periodically until ctx is done.
+func (l *logUploader) uploadLoop(ctx context.Context) {
+	tick := time.NewTicker(logUploadInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -59,60 +60,60 @@ func (l *logs) send(ctx context.Context) {
 		maps.DeleteFunc(l.runs, func(_ uint64, wanted bool) bool { return !wanted })
 		l.mu.Unlock()
 		for run := range runs {
-			l.sendOf(ctx, run, level)
+			l.uploadRunLogs(ctx, run, level)
 		}
 	}
 }
 
-// sendOf sends the new lines of a run: those of its worker, and with all also those of its
-// trainers.
-func (l *logs) sendOf(ctx context.Context, run uint64, level string) {
+// uploadRunLogs uploads the new log lines of a run's worker. At level "all" it also uploads those
+// of the run's trainers.
+func (l *logUploader) uploadRunLogs(ctx context.Context, run uint64, level string) {
 	dir := keeper.Folder(l.dir, run)
-	sent := map[string]int64{}
-	if text, err := os.ReadFile(filepath.Join(dir, sentFile)); err == nil {
-		json.Unmarshal(text, &sent) //nolint:errcheck // then lines come twice
+	offsets := map[string]int64{}
+	if text, err := os.ReadFile(filepath.Join(dir, logOffsetsFile)); err == nil {
+		json.Unmarshal(text, &offsets) //nolint:errcheck // at worst, lines are uploaded twice
 	}
-	before := maps.Clone(sent)
-	var news []byte
+	before := maps.Clone(offsets)
+	var newLines []byte
 	for _, folder := range []string{keeper.Logs, member.State + "/trainers"} {
-		entries, _ := os.ReadDir(filepath.Join(dir, folder)) //nolint:errcheck // there are none yet
+		entries, _ := os.ReadDir(filepath.Join(dir, folder)) //nolint:errcheck // the folder may not exist yet
 		for _, e := range entries {
 			name := folder + "/" + e.Name()
-			if len(news) < sendMost {
-				lines := linesAfter(filepath.Join(dir, name), sent[name])
-				sent[name] += int64(len(lines))
+			if len(newLines) < maxLogUploadBytes {
+				lines := readLinesFrom(filepath.Join(dir, name), offsets[name])
+				offsets[name] += int64(len(lines))
 				if level == "all" {
-					news = append(news, lines...)
+					newLines = append(newLines, lines...)
 				} else if level == "errors" && folder == keeper.Logs {
-					news = append(news, errorsOf(lines)...)
+					newLines = append(newLines, dropInfoLines(lines)...)
 				}
 			}
 		}
 	}
-	if maps.Equal(sent, before) || len(news) > 0 && l.link.Ask(ctx, fmt.Sprintf("/runs/%d/log", run), news, nil) != nil {
+	if maps.Equal(offsets, before) || len(newLines) > 0 && l.link.Ask(ctx, fmt.Sprintf("/runs/%d/log", run), newLines, nil) != nil {
 		return
 	}
-	if text, err := json.Marshal(sent); err == nil {
-		atomicfile.SwapBytes(filepath.Join(dir, sentFile), text) //nolint:errcheck // as above
+	if text, err := json.Marshal(offsets); err == nil {
+		atomicfile.SwapBytes(filepath.Join(dir, logOffsetsFile), text) //nolint:errcheck // at worst, lines are uploaded twice
 	}
 }
 
-// linesAfter returns whole lines of a file from a place on, or a part of a very long one.
-func linesAfter(path string, from int64) []byte {
+// readLinesFrom returns complete lines of a file from a byte offset, or part of an overlong line.
+func readLinesFrom(path string, offset int64) []byte {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	text, _ := io.ReadAll(io.NewSectionReader(f, from, sendMost)) //nolint:errcheck // what there is
-	if end := bytes.LastIndexByte(text, '\n') + 1; end > 0 || len(text) < sendMost {
+	text, _ := io.ReadAll(io.NewSectionReader(f, offset, maxLogUploadBytes)) //nolint:errcheck // a partial read is fine
+	if end := bytes.LastIndexByte(text, '\n') + 1; end > 0 || len(text) < maxLogUploadBytes {
 		return text[:end]
 	}
 	return text
 }
 
-// errorsOf leaves out the lines of a worker's log that only inform.
-func errorsOf(lines []byte) (kept []byte) {
+// dropInfoLines returns the lines of a worker's log without those at level info.
+func dropInfoLines(lines []byte) (kept []byte) {
 	for line := range bytes.Lines(lines) {
 		if _, rest, _ := bytes.Cut(line, []byte("\t")); !bytes.HasPrefix(rest, []byte("info\t")) {
 			kept = append(kept, line...)

@@ -20,98 +20,99 @@ import (
 )
 
 const (
-	bundleFile = "bundle.tar" // in the folder of a run, until it is unpacked
-	fetchAgain = 5 * time.Second
+	bundleFile         = "bundle.tar" // the downloaded bundle in a run's folder, until it is unpacked
+	downloadRetryDelay = 5 * time.Second
 )
 
-// offer is a run that asks this site.
+// offer is the site's state for a run that it is invited to.
 type offer struct {
-	Review // without an ID until its files are here
+	Review // its ID is empty until the bundle is unpacked
 
-	signer  string // key whose signature fits, of the bundle signed
-	signed  string
-	retry   time.Time // of a download that failed
-	unfit   error     // why its files cannot be had
-	judged  bool      // by the site's present rules
-	refusal error     // of that
-	cfg     config.Config
-	key     string // of its worker
+	signerKey       string    // fingerprint of the key whose signature was verified
+	signedDigest    string    // digest of the bundle that this signature covers
+	downloadRetryAt time.Time // when a failed download is retried
+	bundleErr       error     // why the bundle cannot be downloaded or unpacked
+	configChecked   bool      // the config was checked against the current site.yaml
+	configErr       error     // the result of that check
+	cfg             config.Config
+	workerKey       string // public key of the run's worker
 
-	late     time.Time // when the run was last seen at work without this site
-	job      keeper.Job
-	revision uint64 // of the view that the job was made for
-	failure  error  // of its worker, which is tried again when the site's rules change
-	told     service.Answer
+	lastExcludedAt time.Time // when the run was last seen active without this site
+	job            keeper.Job
+	jobRevision    uint64 // revision of the view that job was built for
+	workerErr      error  // the worker's final failure; cleared when site.yaml changes
+	loggedAnswer   service.Answer
 
-	restartCause error         // why a worker that had trained has failed; nil once it trains again
+	restartCause error         // why a worker that had trained failed; nil once it trains again
 	restartDelay time.Duration // doubles with each such failure
-	restartAt    time.Time     // when it is started again; zero unless it waits for that
-	restartedAt  time.Time     // the same of its last restart
+	restartAt    time.Time     // when the worker is restarted; zero unless a restart is pending
+	restartedAt  time.Time     // time of the latest restart
 }
 
-// answer returns what the site says to a run. It says nothing before it has the files.
-func (a *agent) answer(ctx context.Context, v *service.View, r *service.Run, o *offer) service.Answer {
-	no := func(err error) service.Answer { return service.Answer{Say: service.No, Why: err.Error()} }
+// answerRun decides the site's status for a run, and starts the bundle's download if necessary. The
+// status is empty until the bundle is unpacked.
+func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, o *offer) service.Answer {
+	refuse := func(err error) service.Answer { return service.Answer{Say: service.No, Why: err.Error()} }
 	if err := a.checkSignature(r, o); err != nil {
-		return no(err)
+		return refuse(err)
 	}
 	if o.ID == "" {
-		a.fetch(ctx, r, o)
-		if o.unfit != nil {
-			return no(o.unfit)
+		a.startDownload(ctx, r, o)
+		if o.bundleErr != nil {
+			return refuse(o.bundleErr)
 		}
 		return service.Answer{}
 	}
-	if !o.judged {
-		o.judged, o.refusal, o.revision = true, a.judge(r, o), 0
-		o.key = a.Link.KeysFor(v, r, keys.Worker, "", map[string][]byte{}).Key
+	if !o.configChecked {
+		o.configChecked, o.configErr, o.jobRevision = true, a.checkConfig(r, o), 0
+		o.workerKey = a.Link.KeysFor(v, r, keys.Worker, "", map[string][]byte{}).Key
 	}
-	seat, _ := r.Seat(a.me)
-	trusted := a.site.trusts(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
-	pending := o.refusal == nil && !trusted && !o.allowed(a.Dir)
-	a.mark(r.Number, pending)
+	assignment, _ := r.Seat(a.siteName)
+	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
+	pending := o.configErr == nil && !trusted && !o.isApproved(a.Dir)
+	a.setReviewPending(r.Number, pending)
 	switch {
-	case o.refusal != nil:
-		return no(o.refusal)
-	case o.Bundle != r.Bundle || o.Key != o.signer:
-		return no(errors.New("this site has other files under the run's number"))
-	case a.site.Data == "own" && !seat.Own:
-		return no(errors.New("this site shares its data no more: submit the run again"))
+	case o.configErr != nil:
+		return refuse(o.configErr)
+	case o.Bundle != r.Bundle || o.Key != o.signerKey:
+		return refuse(errors.New("this site has a different bundle for this run number"))
+	case a.site.Data == "own" && !assignment.Own:
+		return refuse(errors.New("this site no longer has shared data; submit the run again"))
 	case pending && a.site.Programs == "known":
-		return no(errors.New("this site runs only programs that it has allowed"))
+		return refuse(errors.New("this site runs only programs that it has already approved"))
 	case pending:
 		return service.Answer{Say: service.Reviewing}
-	case o.failure != nil && a.site.Logs == "none":
-		return no(errors.New("its worker fails; the site keeps the reason"))
-	case o.failure != nil:
-		return no(o.failure)
-	case a.invalid && seat.Key != o.key: // the intended rules may be stricter than the last valid ones
+	case o.workerErr != nil && a.site.Logs == "none":
+		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
+	case o.workerErr != nil:
+		return refuse(o.workerErr)
+	case a.siteInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
 		return service.Answer{Say: service.Paused}
 	case o.restartCause != nil && a.site.Logs == "none":
-		return service.Answer{Say: service.Ready, Key: o.key, Why: "the site keeps the reason"}
+		return service.Answer{Say: service.Ready, Key: o.workerKey, Why: "the site does not disclose the reason"}
 	case o.restartCause != nil:
-		return service.Answer{Say: service.Ready, Key: o.key, Why: o.restartCause.Error()}
+		return service.Answer{Say: service.Ready, Key: o.workerKey, Why: o.restartCause.Error()}
 	}
-	return service.Answer{Say: service.Ready, Key: o.key}
+	return service.Answer{Say: service.Ready, Key: o.workerKey}
 }
 
-// checkSignature returns an error unless somebody whose runs count has signed the run's bundle.
+// checkSignature returns an error unless a submitter whom the site accepts has signed the bundle.
 func (a *agent) checkSignature(r *service.Run, o *offer) error {
-	if o.signed != r.Bundle || o.signer == "" {
+	if o.signedDigest != r.Bundle || o.signerKey == "" {
 		cert, err := keys.Signer(r.Signer, r.Bundle, r.Signature)
 		if err != nil || !bundle.IsDigest(r.Bundle) || cert.Subject.CommonName != r.By {
-			return cmp.Or(err, errors.New("the signature is somebody else's"))
+			return cmp.Or(err, errors.New("the signature does not match the run's submitter or bundle"))
 		}
-		o.signer, o.signed = keys.Fingerprint(cert), r.Bundle
+		o.signerKey, o.signedDigest = keys.Fingerprint(cert), r.Bundle
 	}
-	if len(a.site.From) > 0 && !a.site.trusts(o.signer) {
-		return fmt.Errorf("%s:%s is not among those whose runs it takes", r.By, o.signer)
+	if len(a.site.From) > 0 && !a.site.isTrusted(o.signerKey) {
+		return fmt.Errorf("submitter %s:%s is not listed under from in site.yaml", r.By, o.signerKey)
 	}
 	return nil
 }
 
-// judge returns an error if a run's config asks for more than the site gives.
-func (a *agent) judge(r *service.Run, o *offer) (err error) {
+// checkConfig loads a run's config, and returns an error if it needs files that the site withholds.
+func (a *agent) checkConfig(r *service.Run, o *offer) (err error) {
 	dir := filepath.Join(keeper.Folder(a.Dir, r.Number), member.Submitted)
 	if o.cfg, err = bundle.Load(dir); err != nil {
 		return err
@@ -119,47 +120,47 @@ func (a *agent) judge(r *service.Run, o *offer) (err error) {
 	return bundle.Confined(o.cfg, filepath.Join(dir, bundle.Folder), a.site.Datasets)
 }
 
-// mark tells weir allow whether a run lacks a review.
-func (a *agent) mark(run uint64, pending bool) {
-	path := filepath.Join(keeper.Folder(a.Dir, run), pendingFile)
+// setReviewPending creates or removes the marker file by which weir allow finds pending reviews.
+func (a *agent) setReviewPending(run uint64, pending bool) {
+	path := filepath.Join(keeper.Folder(a.Dir, run), pendingReviewFile)
 	var err error
-	if _, none := os.Stat(path); pending && none != nil {
+	if _, statErr := os.Stat(path); pending && statErr != nil {
 		err = os.WriteFile(path, nil, 0o600)
-	} else if !pending && none == nil {
+	} else if !pending && statErr == nil {
 		err = os.Remove(path)
 	}
 	if err != nil {
-		a.Log.Debug("cannot mark a review", zap.Error(err))
+		a.Log.Debug("cannot update the marker file of a pending review", zap.Error(err))
 	}
 }
 
-// fetched is the end of a download.
-type fetched struct {
-	review Review
-	err    error
-	again  bool // it may succeed the next time
+// downloadResult is the result of downloading and unpacking a bundle.
+type downloadResult struct {
+	review    Review
+	err       error
+	retryable bool // the download failed, and may succeed next time
 }
 
-// fetch brings and unpacks the bundle of a run in the background, one at a time.
-func (a *agent) fetch(ctx context.Context, r *service.Run, o *offer) {
-	if a.busy != 0 || time.Now().Before(o.retry) || r.Number == 0 {
+// startDownload downloads and unpacks a run's bundle in the background, one bundle at a time.
+func (a *agent) startDownload(ctx context.Context, r *service.Run, o *offer) {
+	if a.downloadingRun != 0 || time.Now().Before(o.downloadRetryAt) || r.Number == 0 {
 		return
 	}
-	a.busy = r.Number
-	f := fetched{review: Review{Run: r.Number, Name: r.Name, By: r.By, Key: o.signer, Bundle: r.Bundle}}
+	a.downloadingRun = r.Number
+	f := downloadResult{review: Review{Run: r.Number, Name: r.Name, By: r.By, Key: o.signerKey, Bundle: r.Bundle}}
 	dir := keeper.Folder(a.Dir, r.Number)
 	a.tasks.Go(func() {
 		f.err = cmp.Or(os.MkdirAll(dir, 0o700), a.Link.Fetch(ctx, f.review.Bundle, filepath.Join(dir, bundleFile)))
-		if f.again = f.err != nil; !f.again {
-			f.err = unpack(dir, &f.review)
+		if f.retryable = f.err != nil; !f.retryable {
+			f.err = unpackBundle(dir, &f.review)
 		}
-		a.fetched <- f
+		a.downloadResults <- f
 		keeper.Signal(a.wake)
 	})
 }
 
-// unpack unpacks a bundle that is the signed one, and writes down what it would run.
-func unpack(dir string, r *Review) error {
+// unpackBundle unpacks a verified bundle, and records the code that it would run for review.
+func unpackBundle(dir string, r *Review) error {
 	file, to := filepath.Join(dir, bundleFile), filepath.Join(dir, member.Submitted)
 	if err := cmp.Or(os.RemoveAll(to), bundle.Open(file, to, bundle.Program), os.Remove(file)); err != nil {
 		return err
@@ -169,7 +170,7 @@ func unpack(dir string, r *Review) error {
 		r.Code, err = bundle.CodeOf(&cfg, to)
 	}
 	if err == nil {
-		err = r.identify()
+		err = r.computeID()
 	}
 	if err != nil {
 		return err
@@ -177,20 +178,20 @@ func unpack(dir string, r *Review) error {
 	return r.write(filepath.Join(dir, offerFile))
 }
 
-// collect takes over a download that has ended.
-func (a *agent) collect() {
+// collectDownload applies the result of a finished download, if there is one.
+func (a *agent) collectDownload() {
 	select {
-	case f := <-a.fetched:
-		o := a.offers[a.busy]
-		a.busy = 0
+	case f := <-a.downloadResults:
+		o := a.offers[a.downloadingRun]
+		a.downloadingRun = 0
 		switch {
 		case f.err == nil:
-			o.Review, o.unfit = f.review, nil
-		case f.again && !errors.Is(f.err, member.ErrDigest):
-			a.Log.Warn("the files of a run have not come yet", zap.Uint64("run", f.review.Run), zap.Error(f.err))
-			o.retry = time.Now().Add(fetchAgain)
-		default: // a server may have been mended by then, or the disk
-			o.unfit, o.retry = f.err, time.Now().Add(time.Minute)
+			o.Review, o.bundleErr = f.review, nil
+		case f.retryable && !errors.Is(f.err, member.ErrDigest):
+			a.Log.Warn("cannot download a run's bundle; will retry", zap.Uint64("run", f.review.Run), zap.Error(f.err))
+			o.downloadRetryAt = time.Now().Add(downloadRetryDelay)
+		default: // retry later: the server or the local disk may have been repaired by then
+			o.bundleErr, o.downloadRetryAt = f.err, time.Now().Add(time.Minute)
 		}
 	default:
 	}

@@ -17,27 +17,27 @@ import (
 	"weir/service/member"
 )
 
-// A review is of a program and of the key that signed it. The agent writes it down when it has
-// unpacked a bundle, before anything has run that could change the files.
+// A review covers a program and the key that signed it. The agent records it right after unpacking
+// a bundle, before anything has run that could modify the files.
 const (
-	offerFile     = "offer.json" // in the folder of a run
-	pendingFile   = ".review"    // beside it, while the run lacks a review
-	allowedFolder = "allowed"    // of the site: a copy of each review that a person has allowed
+	offerFile         = "offer.json" // in a run's folder: the Review as JSON
+	pendingReviewFile = ".review"    // in a run's folder: a marker that exists while the review is pending
+	approvalsFolder   = "allowed"    // in the site's folder: a copy of each approved review
 )
 
-// Review is what a site is asked to run.
+// Review describes the code that a site is asked to run, for a person to approve.
 type Review struct {
-	ID     string      `json:"id"` // of Key and Code
+	ID     string      `json:"id"` // hash of Key and Code
 	Run    uint64      `json:"run"`
 	Name   string      `json:"name"`
 	By     string      `json:"by"`
 	Key    string      `json:"key"`
 	Bundle string      `json:"bundle"`
 	Code   bundle.Code `json:"code"`
-	Place  int         `json:"place,omitzero"` // among the site's runs, from 1, once it has one
+	Place  int         `json:"place,omitzero"` // the site's slot for the run, from 1; 0 until it has one
 }
 
-func (r *Review) identify() error {
+func (r *Review) computeID() error {
 	text, err := json.Marshal([]any{r.Key, r.Code})
 	sum := sha256.Sum256(text)
 	r.ID = hex.EncodeToString(sum[:10])
@@ -60,35 +60,35 @@ func readReview(dir string, run uint64) (r Review, err error) {
 	return r, err
 }
 
-// Files is the folder in which the files of a review lie, for a person to read.
+// Files returns the folder that holds the files to review, for a person to read.
 func (r *Review) Files(dir string) string {
 	return filepath.Join(keeper.Folder(dir, r.Run), member.Submitted, bundle.Folder)
 }
 
-func (r *Review) allowedFile(dir string) string {
-	return filepath.Join(dir, allowedFolder, r.ID+".json")
+func (r *Review) approvalPath(dir string) string {
+	return filepath.Join(dir, approvalsFolder, r.ID+".json")
 }
 
-func (r *Review) allowed(dir string) bool {
-	_, err := os.Stat(r.allowedFile(dir))
+func (r *Review) isApproved(dir string) bool {
+	_, err := os.Stat(r.approvalPath(dir))
 	return err == nil
 }
 
-// Pending lists the reviews for which runs wait at the site in dir, the oldest first.
+// Pending lists the reviews that runs are waiting for at the site in dir, oldest first.
 func Pending(dir string) (all []Review, err error) {
-	for _, run := range slices.Sorted(slices.Values(keeper.With(dir, pendingFile))) {
+	for _, run := range slices.Sorted(slices.Values(keeper.With(dir, pendingReviewFile))) {
 		r, err := readReview(dir, run)
-		if err != nil && !errors.Is(err, os.ErrNotExist) { // it was stopped just now
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // the file is missing if the run was just stopped
 			return nil, err
 		}
-		if err == nil && !r.allowed(dir) && !slices.ContainsFunc(all, func(o Review) bool { return o.ID == r.ID }) {
+		if err == nil && !r.isApproved(dir) && !slices.ContainsFunc(all, func(o Review) bool { return o.ID == r.ID }) {
 			all = append(all, r)
 		}
 	}
 	return all, nil
 }
 
-// Allow allows a pending review, and returns the file whose removal takes that back.
+// Allow approves a pending review. Removing the returned file withdraws the approval.
 func Allow(dir, id string) (string, error) {
 	all, err := Pending(dir)
 	if err != nil {
@@ -96,7 +96,7 @@ func Allow(dir, id string) (string, error) {
 	}
 	i := slices.IndexFunc(all, func(r Review) bool { return r.ID == id })
 	if i < 0 {
-		return "", fmt.Errorf("%s: no run waits for such a review: weir allow shows those that do, with the whole command", id)
+		return "", fmt.Errorf("no pending review has the ID %s; run weir allow without arguments to list pending reviews", id)
 	}
-	return all[i].allowedFile(dir), all[i].write(all[i].allowedFile(dir))
+	return all[i].approvalPath(dir), all[i].write(all[i].approvalPath(dir))
 }
