@@ -1,8 +1,8 @@
-// Package bundle packs all that a submitted run needs, and unpacks it.
+// Package bundle packs and unpacks the archive with everything that a submitted run needs.
 //
-// A bundle is a tar: order.json, config.yaml, and the user's files in files/. Its SHA-256 is its
-// name, and what its submitter signs. On the user's own machine, what git ignores stays where it
-// is, and the run finds it through links.
+// A bundle is a tar archive of order.json, config.yaml, and the user's files under files/. Its
+// SHA-256 is its name, and is what the submitter signs. For a run on the user's own machine, files
+// that git ignores are not copied: the run reaches them through symbolic links.
 package bundle
 
 import (
@@ -22,64 +22,64 @@ import (
 	"weir/record"
 )
 
-// Bundle is a bundle that is about to be written.
+// Bundle lists the contents of an archive that has not been written yet.
 type Bundle struct {
-	Order  Order
-	Files  []File
-	config []byte
-	named  []namedFile
-	// LeftOut names the files and folders that Travel has removed.
+	Order      Order
+	Files      []File
+	config     []byte
+	referenced []referencedFile
+	// LeftOut names the files and folders that PrepareForSites has excluded.
 	LeftOut []string
 }
 
-// namedFile is a file that the config names.
-type namedFile struct{ key, name string }
+// referencedFile is a file that a config key refers to.
+type referencedFile struct{ key, name string }
 
-// Order says how the process of a run on the user's own machine is started.
+// Order holds the options for starting a run's process on the user's own machine.
 type Order struct {
-	Nonce string   `json:"nonce"` // so that a bundle which comes twice is the same submission
+	Nonce string   `json:"nonce"` // makes each submission's digest unique, so a repeated digest is a retry
 	Sim   bool     `json:"sim,omitzero"`
 	Data  string   `json:"data,omitempty"` // folder of the named data sets
-	Env   []string `json:"env,omitempty"`  // of the shell that submitted the run, so that its programs are found
+	Env   []string `json:"env,omitempty"`  // environment of the submitting shell, so that the run finds its programs
 }
 
-// File is a file of a bundle, or a link to one that is left out.
+// File is a file in a bundle, or a symbolic link to a file that is not copied.
 type File struct {
-	Name string // in Folder, with slashes
-	Size int64
-	Link bool
-	path string // here
+	Name       string // slash-separated path relative to FilesFolder
+	Size       int64
+	Link       bool
+	sourcePath string // path on the submitting machine
 }
 
-// The names in a bundle, and its limits.
+// File names in a bundle, and size limits.
 const (
 	OrderFile = "order.json"
 	Folder    = "files"
 
-	largest   = 100e6          // bytes of the user's files
-	Largest   = largest + 50e6 // bytes of the tar
-	mostFiles = 10_000
+	maxContentBytes = 100e6                  // total size of the user's files
+	Largest         = maxContentBytes + 50e6 // size of the whole tar archive
+	maxFiles        = 10_000
 )
 
-// Write writes the bundle.
+// Write writes the bundle as a tar archive.
 func (b *Bundle) Write(w io.Writer) error {
 	text, err := json.Marshal(b.Order)
 	if err != nil {
 		return err
 	}
 	out := tar.NewWriter(w)
-	if err := errors.Join(put(out, OrderFile, text), put(out, record.ConfigFile, b.config)); err != nil {
+	if err := errors.Join(writeTarEntry(out, OrderFile, text), writeTarEntry(out, record.ConfigFile, b.config)); err != nil {
 		return err
 	}
 	for _, f := range b.Files {
 		if err := f.write(out); err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
+			return fmt.Errorf("%s: %w", f.sourcePath, err)
 		}
 	}
 	return out.Close()
 }
 
-func put(out *tar.Writer, name string, content []byte) error {
+func writeTarEntry(out *tar.Writer, name string, content []byte) error {
 	err := out.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(content))})
 	if err == nil {
 		_, err = out.Write(content)
@@ -90,9 +90,9 @@ func put(out *tar.Writer, name string, content []byte) error {
 func (f File) write(out *tar.Writer) error {
 	name := path.Join(Folder, f.Name)
 	if f.Link {
-		return out.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: f.path})
+		return out.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: f.sourcePath})
 	}
-	in, err := os.Open(f.path)
+	in, err := os.Open(f.sourcePath)
 	if err != nil {
 		return err
 	}
@@ -107,35 +107,35 @@ func (f File) write(out *tar.Writer) error {
 	return err
 }
 
-// Take says what Unpack takes from a tar.
+// Take selects which entries Unpack extracts from an archive.
 type Take int
 
-// From the least to the most.
+// The modes, from the most to the least restrictive.
 const (
-	Config  Take = iota // the order and the config, for nodes
+	Config  Take = iota // only order.json and the config, for nodes
 	Program             // also the user's files, for a site
-	Links               // also links, for the user's own machine
-	Record              // any files, of any size
+	Links               // also symbolic links, for the user's own machine
+	Record              // any regular files of any size, for a run's record
 )
 
-// Unpack writes the files of a tar into a folder, and to disk.
-func Unpack(from io.Reader, to string, take Take) error {
-	root, err := os.OpenRoot(to) // no name leads out of it
+// Unpack extracts a tar archive into a folder, and syncs the files to disk.
+func Unpack(from io.Reader, to string, mode Take) error {
+	root, err := os.OpenRoot(to) // prevents path traversal out of the folder
 	if err != nil {
 		return err
 	}
 	defer root.Close()
 	in := tar.NewReader(from)
-	for files, size := 0, int64(0); take != Config || files < 2; files++ {
+	for files, size := 0, int64(0); mode != Config || files < 2; files++ {
 		h, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err == nil {
-			if size += min(h.Size, Largest+1); take != Record && (size > Largest || files > mostFiles+2) {
-				err = errors.New("they are more than a run may have")
+			if size += min(h.Size, Largest+1); mode != Record && (size > Largest || files > maxFiles+2) {
+				err = fmt.Errorf("the bundle exceeds the limit of %d files or %d bytes", maxFiles, int64(Largest))
 			} else {
-				err = extract(root, h, in, take)
+				err = extractEntry(root, h, in, mode)
 			}
 		}
 		if err != nil {
@@ -143,25 +143,25 @@ func Unpack(from io.Reader, to string, take Take) error {
 		}
 	}
 	var group errgroup.Group
-	group.SetLimit(32) // disks sync many at once as fast as one
+	group.SetLimit(32) // a disk syncs many files concurrently as fast as one
 	err = filepath.WalkDir(to, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type()&fs.ModeSymlink == 0 {
-			group.Go(func() error { return atomicfile.SyncDir(path) }) // does the same for files
+			group.Go(func() error { return atomicfile.SyncDir(path) }) // SyncDir also syncs regular files
 		}
 		return err
 	})
 	return errors.Join(err, group.Wait())
 }
 
-func extract(root *os.Root, h *tar.Header, in io.Reader, take Take) error {
+func extractEntry(root *os.Root, h *tar.Header, in io.Reader, mode Take) error {
 	name := filepath.FromSlash(h.Name)
-	inside, _ := filepath.Rel(Folder, name) //nolint:errcheck // then it is not local
-	link := h.Typeflag == tar.TypeSymlink && take == Links
+	inside, _ := filepath.Rel(Folder, name) //nolint:errcheck // on error the result is empty, which IsLocal rejects
+	link := h.Typeflag == tar.TypeSymlink && mode == Links
 	switch {
 	case h.Typeflag == tar.TypeDir:
 		return nil
-	case h.Typeflag != tar.TypeReg && !link, take != Record && name != OrderFile && name != record.ConfigFile && !filepath.IsLocal(inside):
-		return fmt.Errorf("%q has no place among them", h.Name)
+	case h.Typeflag != tar.TypeReg && !link, mode != Record && name != OrderFile && name != record.ConfigFile && !filepath.IsLocal(inside):
+		return fmt.Errorf("archive entry %q has a path or file type that is not allowed", h.Name)
 	}
 	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
@@ -177,8 +177,8 @@ func extract(root *os.Root, h *tar.Header, in io.Reader, take Take) error {
 	return errors.Join(err, f.Close())
 }
 
-// Open unpacks the bundle in a file into a new folder, whole or not at all.
-func Open(file, to string, take Take) error {
+// Open unpacks a bundle file into a new folder, atomically.
+func Open(file, to string, mode Take) error {
 	in, err := os.Open(file)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func Open(file, to string, take Take) error {
 	part := to + ".part"
 	err = errors.Join(os.RemoveAll(part), os.MkdirAll(filepath.Join(part, Folder), 0o700))
 	if err == nil {
-		err = Unpack(in, part, take)
+		err = Unpack(in, part, mode)
 	}
 	if err == nil {
 		err = os.Rename(part, to)
@@ -195,7 +195,7 @@ func Open(file, to string, take Take) error {
 	return errors.Join(err, os.RemoveAll(part), atomicfile.SyncDir(filepath.Dir(to)))
 }
 
-// ReadOrder reads the order of an unpacked bundle.
+// ReadOrder reads order.json from an unpacked bundle.
 func ReadOrder(folder string) (o Order, err error) {
 	text, err := os.ReadFile(filepath.Join(folder, OrderFile))
 	if err == nil {

@@ -13,7 +13,7 @@ func tarOf(t testing.TB, entries ...tar.Header) string {
 	t.Helper()
 	var text strings.Builder
 	out := tar.NewWriter(&text)
-	if err := put(out, OrderFile, []byte(`{"name": "x"}`)); err != nil {
+	if err := writeTarEntry(out, OrderFile, []byte(`{"name": "x"}`)); err != nil {
 		t.Fatal(err)
 	}
 	for _, h := range entries {
@@ -81,12 +81,12 @@ func TestAForeignConfigIsConfined(t *testing.T) {
 	for text, want := range map[string]string{
 		"problem: {dataset: 'csv:files/a.csv'}":                        "",
 		"problem: {dataset: 'csv:/srv/data/a.csv'}":                    "",
-		"problem: {dataset: 'csv:/srv/data/../a.csv'}":                 "/srv/a.csv is neither",
-		"problem: {dataset: 'csv:/srv/data/a.csv, csv:/srv/database'}": "/srv/database is neither",
+		"problem: {dataset: 'csv:/srv/data/../a.csv'}":                 "/srv/a.csv is outside both",
+		"problem: {dataset: 'csv:/srv/data/a.csv, csv:/srv/database'}": "/srv/database is outside both",
 		"problem: {start: ../keys/nats.seed}":                          "problem.start: ",
 		"problem: {kind: program, command: [x], folder: /}":            "problem.folder: ",
 		"clients: {file: /etc/passwd}":                                 "names another file",
-		"aggregate: {kind: program, command: [x]}":                     "servers run nobody's program",
+		"aggregate: {kind: program, command: [x]}":                     "servers do not run user programs",
 	} {
 		write(t, filepath.Join(dir, "config.yaml"), text)
 		cfg, err := Load(dir)
@@ -115,8 +115,8 @@ func TestLargeBundles(t *testing.T) {
 	if err := os.Truncate(large, 101e6); err != nil { // takes no space
 		t.Fatal(err)
 	}
-	_, err := choose(dir, []string{"."})
-	if err == nil || !strings.Contains(err.Error(), "The largest are weights.bin (101 MB), train.py (7 B). What .gitignore") {
+	_, err := selectFiles(dir, []string{"."})
+	if err == nil || !strings.Contains(err.Error(), "The largest are weights.bin (101 MB), train.py (7 B). List files in .gitignore") {
 		t.Error(err)
 	}
 	write(t, filepath.Join(dir, ".gitignore"), "*.bin\n")
@@ -125,7 +125,7 @@ func TestLargeBundles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, top := range []string{dir, linked} {
-		files, err := choose(top, []string{"."})
+		files, err := selectFiles(top, []string{"."})
 		if err != nil || len(files) != 3 || files[1].Link || !files[2].Link {
 			t.Errorf("%+v, %v", files, err)
 		}

@@ -26,8 +26,8 @@ func TestWhatTravelsToSites(t *testing.T) {
 		{set: "seed=1", travels: ".gitignore start.safetensors t.py"},
 		{set: "problem.start=" + dir + "/start.safetensors", travels: ".gitignore start.safetensors t.py"},
 		{set: "problem.command=[dotenv, -f, .env, run, python, t.py]", travels: ".env .gitignore start.safetensors t.py"},
-		{set: "problem.start=" + dir + "/runs/first-1/model.safetensors", refused: "problem.start: runs/first-1/model.safetensors does not travel"},
-		{set: "problem.start=" + dir + "/ignored.safetensors", refused: "problem.start: ignored.safetensors does not travel"},
+		{set: "problem.start=" + dir + "/runs/first-1/model.safetensors", refused: "problem.start: runs/first-1/model.safetensors is not sent to the sites"},
+		{set: "problem.start=" + dir + "/ignored.safetensors", refused: "problem.start: ignored.safetensors is not sent to the sites"},
 	} {
 		file := filepath.Join(dir, "run.yaml")
 		cfg, err := config.Load(file, []string{c.set})

@@ -18,10 +18,10 @@ import (
 	"weir/record"
 )
 
-// A bundle from another machine is somebody else's: its config must not make this machine read or
-// run anything before that is allowed.
+// A bundle from another machine is untrusted: its config must not make this machine read or run
+// anything before the site has approved it.
 
-// IsDigest reports whether a text can be the name of a bundle, and so of a file.
+// IsDigest reports whether a string is a hex SHA-256, and so safe as the file name of a bundle.
 var IsDigest = regexp.MustCompile(`^[0-9a-f]{64}$`).MatchString
 
 // Digest returns the SHA-256 of a file.
@@ -36,20 +36,21 @@ func Digest(path string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// Travels returns an error if a config cannot run on the machines of others.
+// Travels returns an error if a config uses features that cannot run on a service's machines.
 func Travels(cfg *config.Config) error {
 	switch {
 	case cfg.Combines():
-		return cfg.Fault("aggregate.kind", "servers run nobody's program: take a built-in policy, or run it with weir up")
+		return cfg.Fault("aggregate.kind", "servers do not run user programs: choose a built-in policy, or use weir up")
 	case cfg.Evaluate.By == "node":
 		return cfg.Fault("evaluate.by", "servers have no data: must be worker or clients")
 	case cfg.Clients.File != "":
-		return cfg.Fault("clients.file", "sites are real machines: leave it out")
+		return cfg.Fault("clients.file", "simulated client profiles do not apply to real sites: remove this key")
 	}
 	return nil
 }
 
-// Load loads the config of a foreign bundle that was unpacked into folder. It reads no other file.
+// Load loads the config of an untrusted bundle that was unpacked into folder. It reads no other
+// file.
 func Load(folder string) (config.Config, error) {
 	path := filepath.Join(folder, record.ConfigFile)
 	cfg, err := config.LoadAlone(path)
@@ -59,7 +60,7 @@ func Load(folder string) (config.Config, error) {
 	return cfg, err
 }
 
-// Confined returns an error if a config names a file outside of some folders.
+// Confined returns an error if a config refers to a file outside the given folders.
 func Confined(cfg config.Config, folders ...string) (err error) {
 	check := func(key, path string) string {
 		inside := slices.ContainsFunc(folders, func(folder string) bool {
@@ -67,11 +68,11 @@ func Confined(cfg config.Config, folders ...string) (err error) {
 			return err == nil && filepath.IsLocal(name)
 		})
 		if !inside && err == nil {
-			err = fmt.Errorf("%s: %s is neither among the run's files nor among the site's data sets", key, path)
+			err = fmt.Errorf("%s: %s is outside both the run's files and the site's datasets folder", key, path)
 		}
 		return path
 	}
-	move(&cfg, check)
+	rewritePaths(&cfg, check)
 	if reads, is := cfg.Problem.Config.(problem.Reads); is {
 		for _, path := range reads.Files() {
 			check("problem", path)
@@ -80,15 +81,15 @@ func Confined(cfg config.Config, folders ...string) (err error) {
 	return err
 }
 
-// Code is what a bundle would run: all that a site reviews. Settings, such as a learning rate or
-// problem.args, are no part of it.
+// Code identifies the program that a bundle would run; a site reviews exactly this. Settings, such
+// as a learning rate or problem.args, are not part of it.
 type Code struct {
-	Command []string `json:"command,omitempty"` // none for a built-in model
-	Folder  string   `json:"folder,omitempty"`  // in which it starts, among the files
+	Command []string `json:"command,omitempty"` // empty for a built-in model
+	Folder  string   `json:"folder,omitempty"`  // working directory, relative to the bundle's files
 	Files   []Listed `json:"files,omitempty"`
 }
 
-// Listed is a file of a program.
+// Listed identifies one file of a program by name, size and SHA-256.
 type Listed struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
