@@ -14,23 +14,23 @@ const (
 	ClusterFile = "cluster.yaml"
 	KeysFolder  = "keys"
 	Submitted   = "submitted" // the unpacked bundle
-	State       = "state"     // the folder of the node or the worker
+	State       = "state"     // the data folder of the run's node or worker
 )
 
-// NodeOf returns the node of a run on a server. Slot 0 is the server's own list.
+// NodeOf returns the addresses of a server's node in a run slot. Slot 0 is the service's own raft.
 func NodeOf(server service.Member, slot int) config.Node {
 	first := server.Ports + slot*service.PortsOfANode
 	return config.Node{ID: server.Name, Host: server.Host, Raft: first, NATS: first + 1, Routes: first + 2, HTTP: first + 3}
 }
 
-// Cluster returns a run's cluster file for a server or a site. A site reaches the nodes through
-// their gates, and learns nothing of the other sites.
-func Cluster(v *service.View, r *service.Run, gated bool) []byte {
+// Cluster returns a run's cluster file for a server or a site. A site reaches the nodes through the
+// servers' HTTPS tunnels, and learns nothing about the other sites.
+func Cluster(v *service.View, r *service.Run, tunnelled bool) []byte {
 	var nodes, workers []map[string]any
-	for _, server := range serversOf(v, r) {
+	for _, server := range serversOfRun(v, r) {
 		n := NodeOf(server, r.Slot)
 		node := map[string]any{"id": n.ID, "host": n.Host, "raft": n.Raft, "nats": n.NATS, "routes": n.Routes, "http": n.HTTP}
-		if gated {
+		if tunnelled {
 			node["gate"] = fmt.Sprintf("%s/runs/%d/gate", URL(server), r.Number)
 		}
 		nodes = append(nodes, node)
@@ -54,11 +54,11 @@ func Cluster(v *service.View, r *service.Run, gated bool) []byte {
 		}
 	}
 	add(service.Others, rest)
-	text, _ := json.Indent(map[string]any{"nodes": nodes, "workers": workers}) //nolint:errcheck // plain values; JSON is YAML
+	text, _ := json.Indent(map[string]any{"nodes": nodes, "workers": workers}) //nolint:errcheck // always encodes; JSON is valid YAML
 	return text
 }
 
-func serversOf(v *service.View, r *service.Run) (servers []service.Member) {
+func serversOfRun(v *service.View, r *service.Run) (servers []service.Member) {
 	for _, name := range r.Servers {
 		if server, still := v.Server(name); still {
 			servers = append(servers, server)
@@ -67,10 +67,11 @@ func serversOf(v *service.View, r *service.Run) (servers []service.Member) {
 	return servers
 }
 
-// KeysFor returns the member as a user of a run, and adds its files of keys, in a folder, to files.
+// KeysFor derives the member's credentials for a role in a run. It adds the key files to files,
+// under folder, and returns the matching user.
 func (l *Link) KeysFor(v *service.View, r *service.Run, role keys.Role, folder string, files map[string][]byte) keys.User {
 	var nodes [][]byte
-	for _, server := range serversOf(v, r) {
+	for _, server := range serversOfRun(v, r) {
 		nodes = append(nodes, server.Cert)
 	}
 	user, own := l.Key.For(fmt.Sprint(v.ID, " ", r.Number), role, nodes)

@@ -19,15 +19,15 @@ import (
 	"weir/service"
 )
 
-// Invitation is the text that weir invite prints: https://HOST:PORT/#NAME.SECRET.KEY, where KEY is
-// the server's.
+// Invitation is the URL that weir invite prints: https://HOST:PORT/#NAME.SECRET.KEY, where KEY is
+// the fingerprint of the server's key.
 type Invitation struct {
 	Name   string
 	Secret string
 	Server service.Member
 }
 
-// NewInvitation draws an invitation to a server's service.
+// NewInvitation returns an invitation to a server's service, with a random secret.
 func NewInvitation(name string, server service.Member) Invitation {
 	return Invitation{name, strings.ToLower(rand.Text()), server}
 }
@@ -36,26 +36,26 @@ func (i Invitation) String() string {
 	return fmt.Sprintf("%s/#%s.%s.%s", URL(i.Server), i.Name, i.Secret, i.Server.Key)
 }
 
-// UnmarshalText reads an invitation.
+// UnmarshalText parses an invitation URL.
 func (i *Invitation) UnmarshalText(text []byte) error {
-	parts := invitation.FindStringSubmatch(strings.TrimSpace(string(text)))
+	parts := invitationPattern.FindStringSubmatch(strings.TrimSpace(string(text)))
 	if parts == nil || service.CheckName(parts[3]) != nil {
-		return errors.New("must be the whole invitation that weir invite has printed, in quotes: 'https://HOST:PORT/#NAME.SECRET.KEY'")
+		return errors.New("must be the whole invitation that weir invite printed, in quotes: 'https://HOST:PORT/#NAME.SECRET.KEY'")
 	}
-	port, _ := strconv.Atoi(parts[2]) //nolint:errcheck // five digits
+	port, _ := strconv.Atoi(parts[2]) //nolint:errcheck // the pattern allows only one to five digits
 	*i = Invitation{parts[3], parts[4], service.Member{Host: strings.Trim(parts[1], "[]"), Port: port, Key: parts[5]}}
 	return nil
 }
 
-var invitation = regexp.MustCompile(`^https://([\w.-]+|\[[0-9a-fA-F:]+\]):(\d{1,5})/#([\w-]+)\.(\w+)\.([0-9a-f]{32})$`)
+var invitationPattern = regexp.MustCompile(`^https://([\w.-]+|\[[0-9a-fA-F:]+\]):(\d{1,5})/#([\w-]+)\.(\w+)\.([0-9a-f]{32})$`)
 
-// Hash is what the list has of a secret: 128 random bits, which need no salt.
+// Hash returns the SHA-256 that is stored in place of a secret. 128 random bits need no salt.
 func Hash(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
 }
 
-// Greet asks the server of an invitation for the name of its service, and for the other servers.
+// Greet asks the inviting server for the name of its service and the list of servers.
 func (i Invitation) Greet(ctx context.Context) (v service.View, err error) {
 	l := newLink("", nil, Card{Service: "the service", Servers: []service.Member{i.Server}})
 	defer l.Close()
@@ -65,11 +65,11 @@ func (i Invitation) Greet(ctx context.Context) (v service.View, err error) {
 	return v, service.CheckName(v.Name)
 }
 
-// Join makes dir the folder of a new member, unless the invitation has done so before.
+// Join redeems an invitation and makes dir the new member's folder. Repeating it is harmless.
 func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Link, error) {
-	was, err := ReadCard(dir)
-	if err == nil && was.Invitation == Hash(i.Secret) {
-		if err := activateKey(dir, i); err != nil { // the last process may have ended just before
+	existing, err := ReadCard(dir)
+	if err == nil && existing.Invitation == Hash(i.Secret) {
+		if err := activateKey(dir, i); err != nil { // the previous process may have died just before this step
 			return nil, err
 		}
 		return Open(dir)
@@ -80,11 +80,11 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 	if err != nil {
 		return nil, err
 	}
-	if was.ID != "" && (was.ID != v.ID || was.Me.Name != i.Name) {
-		return nil, fmt.Errorf("%s belongs to %s of another invitation: move it away, or name another folder in WEIR_SERVICE", dir, was.Me.Name)
+	if existing.ID != "" && (existing.ID != v.ID || existing.Me.Name != i.Name) {
+		return nil, fmt.Errorf("%s already belongs to member %s from another invitation; move it, or set WEIR_SERVICE to another folder", dir, existing.Me.Name)
 	}
 	me.Name = i.Name
-	key, err := ownKey(dir, i.pendingKeyFile(), &me)
+	key, err := loadOrCreateKey(dir, i.pendingKeyFile(), &me)
 	if err != nil {
 		return nil, err
 	}
@@ -94,18 +94,18 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 		return nil, err
 	}
 	card.Servers, card.Revision = v.Servers, v.Revision
-	if err := l.store(card); err != nil {
+	if err := l.saveMembership(card); err != nil {
 		return nil, err
 	}
 	return l, activateKey(dir, i)
 }
 
-// pendingKeyFile names the new key that an invitation is to admit. Every invitation gets a key of
-// its own, since the folder's present one may have been copied. That one stays until the new one
-// is admitted, and a repeated attempt shows the same new key.
+// pendingKeyFile names the file of the new key that an invitation will admit. Every invitation gets
+// a new key, since the folder's current key may be compromised. The current key stays until the new
+// one is admitted, and a retry presents the same new key.
 func (i Invitation) pendingKeyFile() string { return fmt.Sprintf("key-%.16s.pem", Hash(i.Secret)) }
 
-// activateKey makes the key that an invitation has admitted the member's, unless it is already.
+// activateKey makes the admitted pending key the member's key, unless that was already done.
 func activateKey(dir string, i Invitation) error {
 	err := os.Rename(filepath.Join(dir, i.pendingKeyFile()), filepath.Join(dir, keyFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -1,9 +1,9 @@
-// Package member is a member's link to its service: its key, the servers that it trusts, and its
-// requests to them.
+// Package member is the client side of a service: a member's key, the servers that it trusts, and
+// its requests to them.
 //
-// Everything is HTTPS on one port, and goes through the proxy that HTTPS_PROXY names. Both ends
-// show their key. A member learns the key of one server from its invitation, and those of the
-// others from that one.
+// All traffic is HTTPS on one port, and goes through the proxy in HTTPS_PROXY. Both ends present
+// their key (mutual TLS with pinned keys). A member learns one server's key from its invitation,
+// and the other servers' keys from that server.
 package member
 
 import (
@@ -30,38 +30,38 @@ import (
 
 // The files of a member's folder.
 const (
-	cardFile = "member.json"
-	keyFile  = "key.pem"
+	membershipFile = "member.json"
+	keyFile        = "key.pem"
 )
 
-// Card is what a member knows of its service before it asks.
+// Card is the content of member.json: a member's identity, and the servers of its service.
 type Card struct {
-	Service    string           `json:"service"` // its name
+	Service    string           `json:"service"` // name of the service
 	ID         string           `json:"id"`
 	Me         service.Member   `json:"me"`
 	Servers    []service.Member `json:"servers"`
-	Revision   uint64           `json:"revision"`             // of the list that had these servers
-	Invitation string           `json:"invitation,omitempty"` // SHA-256 of the secret that admitted it
+	Revision   uint64           `json:"revision"`             // revision of the service state that Servers came from
+	Invitation string           `json:"invitation,omitempty"` // SHA-256 of the secret that admitted the member
 }
 
-// Link is a member's link. Its methods may be called concurrently.
+// Link is a member's connection to its service. Its methods may be called concurrently.
 type Link struct {
 	Key *keys.Own
-	// Transport reaches the servers, and nobody else.
+	// Transport connects only to the service's servers: it pins their keys.
 	Transport *http.Transport
 
-	dir     string
-	card    atomic.Pointer[Card]
-	writing sync.Mutex   // of the card
-	last    atomic.Int64 // counts up to the server that answered last, which is asked first
+	dir             string
+	membership      atomic.Pointer[Card]
+	writeMu         sync.Mutex   // serialises updates of membership
+	preferredServer atomic.Int64 // index, modulo the number of servers, of the server that responded last; it is tried first
 }
 
-// ErrNone is the error for a folder that is no member's.
-var ErrNone = errors.New("no member of a service has this folder")
+// ErrNone is returned for a folder that has no member.json.
+var ErrNone = errors.New("this folder does not belong to a member of a service")
 
-// ReadCard reads the card in a member's folder.
+// ReadCard reads member.json from a member's folder.
 func ReadCard(dir string) (c Card, err error) {
-	path := filepath.Join(dir, cardFile)
+	path := filepath.Join(dir, membershipFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, ErrNone
@@ -74,7 +74,7 @@ func ReadCard(dir string) (c Card, err error) {
 	return c, nil
 }
 
-// Open opens the link of the member whose folder is dir.
+// Open returns the link of the member whose folder is dir.
 func Open(dir string) (*Link, error) {
 	card, err := ReadCard(dir)
 	if err != nil {
@@ -89,25 +89,27 @@ func Open(dir string) (*Link, error) {
 
 func newLink(dir string, key *keys.Own, card Card) *Link {
 	l := &Link{Key: key, dir: dir}
-	l.card.Store(&card)
-	l.Transport = &http.Transport{DialContext: dial, TLSClientConfig: l.TLS(), TLSHandshakeTimeout: handshake, MaxIdleConnsPerHost: 4}
+	l.membership.Store(&card)
+	l.Transport = &http.Transport{
+		DialContext: dial, TLSClientConfig: l.TLS(), TLSHandshakeTimeout: tlsHandshakeTimeout, MaxIdleConnsPerHost: 4,
+	}
 	proxy.Configure(l.Transport)
 	return l
 }
 
-// Found makes dir the folder of a service's first server, or gives that another port.
+// Found makes dir the folder of a service's first server, or updates that server's port.
 func Found(dir, name, id string, me service.Member) (*Link, error) {
-	key, err := ownKey(dir, keyFile, &me)
+	key, err := loadOrCreateKey(dir, keyFile, &me)
 	if err != nil {
 		return nil, err
 	}
 	card := Card{Service: name, ID: id, Me: me, Servers: []service.Member{me}}
 	l := newLink(dir, key, card)
-	return l, l.store(card)
+	return l, l.saveMembership(card)
 }
 
-// ownKey makes a member's key in a file of its folder, unless the file has one.
-func ownKey(dir, file string, me *service.Member) (*keys.Own, error) {
+// loadOrCreateKey loads or creates a member's key file in dir, and records the key in me.
+func loadOrCreateKey(dir, file string, me *service.Member) (*keys.Own, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -118,44 +120,44 @@ func ownKey(dir, file string, me *service.Member) (*keys.Own, error) {
 	return key, err
 }
 
-// Card returns what the member knows now.
-func (l *Link) Card() Card { return *l.card.Load() }
+// Card returns the member's current identity and list of servers.
+func (l *Link) Card() Card { return *l.membership.Load() }
 
-// Learn takes over the servers of a view that is newer than those before.
+// Learn adopts the list of servers from a view, if the view is newer than the stored list.
 func (l *Link) Learn(v *service.View) error {
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	card := l.Card()
-	if v.Name == service.Local || v.Revision <= card.Revision { // the port of a local one is not in its list
+	if v.Name == service.Local || v.Revision <= card.Revision { // the state of a local service lacks its current port
 		return nil
 	}
 	same := reflect.DeepEqual(card.Servers, v.Servers)
 	card.Servers, card.Revision = v.Servers, v.Revision
 	if same {
-		l.card.Store(&card)
+		l.membership.Store(&card)
 		return nil
 	}
-	return l.store(card)
+	return l.saveMembership(card)
 }
 
-func (l *Link) store(card Card) error {
-	l.card.Store(&card)
+func (l *Link) saveMembership(card Card) error {
+	l.membership.Store(&card)
 	text, err := json.Indent(card)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteBytes(filepath.Join(l.dir, cardFile), text)
+	return atomicfile.WriteBytes(filepath.Join(l.dir, membershipFile), text)
 }
 
-// TLS is the configuration of connections whose other end is a server.
+// TLS returns the TLS configuration for connections whose peer must be one of the servers.
 func (l *Link) TLS() *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert,
-		InsecureSkipVerify: true, // no authority vouches for a server: its key itself is known
+		InsecureSkipVerify: true, // there is no certificate authority: VerifyConnection pins the servers' keys
 		VerifyConnection: func(s tls.ConnectionState) error {
 			key := keys.Fingerprint(s.PeerCertificates[0])
-			if !slices.ContainsFunc(l.card.Load().Servers, func(m service.Member) bool { return m.Key == key }) {
-				return errors.New("the key there is that of no server of this service: does a proxy open the connection?")
+			if !slices.ContainsFunc(l.membership.Load().Servers, func(m service.Member) bool { return m.Key == key }) {
+				return errors.New("the peer's key does not belong to any server of this service; is a proxy intercepting TLS?")
 			}
 			return nil
 		},
@@ -166,7 +168,7 @@ func (l *Link) TLS() *tls.Config {
 	return c
 }
 
-// URL is the address of a server.
+// URL returns the base URL of a server.
 func URL(server service.Member) string {
 	return "https://" + net.JoinHostPort(server.Host, strconv.Itoa(server.Port))
 }
