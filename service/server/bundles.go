@@ -25,26 +25,26 @@ import (
 )
 
 const (
-	bundlesFolder = "bundles"
-	sweepEvery    = 100       // rounds of chores
-	unlistedFor   = time.Hour // a bundle that no run has stays so long, since its run may be about to come
+	bundlesFolder   = "bundles"
+	ticksPerSweep   = 100       // maintenance ticks between two garbage collections of bundles
+	orphanBundleTTL = time.Hour // a bundle without a run is kept this long, since its submission may follow
 )
 
-func (s *server) bundleFile(digest string) string {
+func (s *server) bundlePath(digest string) string {
 	return filepath.Join(s.Dir, bundlesFolder, digest)
 }
 
-var errName = errors.New("the name of a bundle is its SHA-256")
+var errBundleName = errors.New("invalid bundle name: must be the bundle's SHA-256 in hex")
 
-// receive writes a bundle to disk as it comes.
-func (s *server) receive(c *call) (any, error) {
+// handleUploadBundle streams an uploaded bundle to disk, and verifies its digest.
+func (s *server) handleUploadBundle(c *apiCall) (any, error) {
 	digest := c.PathValue("digest")
 	if !bundle.IsDigest(digest) {
-		return nil, errName
+		return nil, errBundleName
 	}
-	c.allow(longestTransfer)
+	c.setTimeout(transferTimeout)
 	body, sum := http.MaxBytesReader(c.w, c.Body, bundle.Largest), sha256.New()
-	err := cmp.Or(os.MkdirAll(filepath.Dir(s.bundleFile(digest)), 0o700), atomicfile.Write(s.bundleFile(digest), func(w io.Writer) error {
+	err := cmp.Or(os.MkdirAll(filepath.Dir(s.bundlePath(digest)), 0o700), atomicfile.Write(s.bundlePath(digest), func(w io.Writer) error {
 		if _, err := io.Copy(w, io.TeeReader(body, sum)); err != nil {
 			return err
 		}
@@ -54,56 +54,57 @@ func (s *server) receive(c *call) (any, error) {
 		return nil
 	}))
 	if errors.Is(err, syscall.ENOSPC) {
-		rest, _ := io.Copy(io.Discard, body) //nolint:errcheck // at least so much
-		err = fmt.Errorf("the disk of %s is full: make room for %s more in %s", s.me.Name, words.Bytes(uint64(max(rest, 1<<20))), s.Dir)
+		rest, _ := io.Copy(io.Discard, body) //nolint:errcheck // a lower bound is enough
+		err = fmt.Errorf("the disk of %s is full; free at least %s in %s", s.self.Name, words.Bytes(uint64(max(rest, 1<<20))), s.Dir)
 	}
 	return nil, err
 }
 
-// send sends a bundle to a server, to its submitter, or to a site that its run asks.
-func (s *server) send(c *call) (any, error) {
+// handleDownloadBundle sends a bundle to a server, to its submitter, or to a site invited to its
+// run.
+func (s *server) handleDownloadBundle(c *apiCall) (any, error) {
 	digest := c.PathValue("digest")
-	r, _ := c.list.Bundled(digest)
-	_, asked := r.Seat(c.from.Name)
-	missing := lacks("%s has no such files for %s", s.me.Name, c.from.Name)
-	if !bundle.IsDigest(digest) || !r.Opens(c.from) && (!asked || r.State.Over()) {
+	r, _ := c.state.Bundled(digest)
+	_, invited := r.Seat(c.caller.Name)
+	missing := newNotFoundError("%s has no such bundle for %s", s.self.Name, c.caller.Name)
+	if !bundle.IsDigest(digest) || !r.Opens(c.caller) && (!invited || r.State.Over()) {
 		return nil, missing
 	}
-	f, err := os.Open(s.bundleFile(digest))
+	f, err := os.Open(s.bundlePath(digest))
 	if err != nil {
 		return nil, missing
 	}
 	defer f.Close()
-	from, _ := strconv.ParseInt(c.URL.Query().Get("from"), 10, 64) //nolint:errcheck // then from the start
+	from, _ := strconv.ParseInt(c.URL.Query().Get("from"), 10, 64) //nolint:errcheck // an invalid offset means 0
 	if _, err := f.Seek(from, io.SeekStart); err != nil {
 		return nil, err
 	}
-	c.allow(longestTransfer)
+	c.setTimeout(transferTimeout)
 	return c.stream(func(w io.Writer) error { _, err := io.Copy(w, f); return err })
 }
 
-// stream writes an answer of any size. After an error the member sees that it is incomplete.
-func (c *call) stream(write func(io.Writer) error) (any, error) {
+// stream writes a response of any size. On error it aborts, so the client sees the truncation.
+func (c *apiCall) stream(write func(io.Writer) error) (any, error) {
 	if write(c.w) != nil {
 		panic(http.ErrAbortHandler)
 	}
-	return answered{}, nil
+	return responseWritten{}, nil
 }
 
-// copy has this server fetch a bundle.
-func (s *server) copy(c *call) (any, error) {
-	c.allow(longestTransfer)
-	return s.have(c.Context(), c.PathValue("digest"))
+// handleReplicateBundle makes this server download a bundle from another server.
+func (s *server) handleReplicateBundle(c *apiCall) (any, error) {
+	c.setTimeout(transferTimeout)
+	return s.ensureBundle(c.Context(), c.PathValue("digest"))
 }
 
-// have returns the size of a bundle, once this server has it.
-func (s *server) have(ctx context.Context, digest string) (int64, error) {
+// ensureBundle downloads a bundle unless this server has it, and returns its size in bytes.
+func (s *server) ensureBundle(ctx context.Context, digest string) (int64, error) {
 	if !bundle.IsDigest(digest) {
-		return 0, errName
+		return 0, errBundleName
 	}
-	path := s.bundleFile(digest)
+	path := s.bundlePath(digest)
 	if _, err := os.Stat(path); err != nil {
-		_, err, _ = s.copying.Do(digest, func() (any, error) {
+		_, err, _ = s.bundleDownloads.Do(digest, func() (any, error) {
 			return nil, cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), s.Link.Fetch(ctx, digest, path))
 		})
 		if err != nil {
@@ -117,57 +118,58 @@ func (s *server) have(ctx context.Context, digest string) (int64, error) {
 	return info.Size(), nil
 }
 
-// spread returns when a majority of the servers has a bundle. The others go on fetching it.
-func (s *server) spread(ctx context.Context, digest string) error {
+// replicateBundle returns when a majority of the servers has a bundle. The others keep downloading
+// it in the background.
+func (s *server) replicateBundle(ctx context.Context, digest string) error {
 	var servers []service.Member
-	for _, m := range s.current().With(service.Server) {
-		if m.Works || m.Name == s.me.Name {
+	for _, m := range s.currentState().With(service.Server) {
+		if m.Works || m.Name == s.self.Name {
 			servers = append(servers, m)
 		}
 	}
 	results := make(chan error, len(servers))
 	for _, m := range servers {
-		if m.Name == s.me.Name {
+		if m.Name == s.self.Name {
 			results <- nil
 			continue
 		}
-		go func() { // until the server answers, or its connection stalls
+		go func() { // ends when the server responds or its connection times out
 			results <- s.Link.AskAt(context.WithoutCancel(ctx), m, "/bundles/"+digest, true, nil)
 		}()
 	}
-	var faults []error
+	var errs []error
 	for copies := 0; 2*copies <= len(servers); {
 		if err := <-results; err == nil {
 			copies++
-		} else if faults = append(faults, err); 2*len(faults) >= len(servers) {
-			return refusal{http.StatusServiceUnavailable, fmt.Errorf("too few servers can keep the run's files: %w",
-				errors.Join(faults...))}
+		} else if errs = append(errs, err); 2*len(errs) >= len(servers) {
+			return httpError{http.StatusServiceUnavailable, fmt.Errorf("cannot store the run's bundle on a majority of the servers: %w",
+				errors.Join(errs...))}
 		}
 	}
 	return nil
 }
 
-// copyBundles fetches the bundles that this server lacks, of runs that are not over. With sweep it
-// also removes those that no run needs.
-func (s *server) copyBundles(ctx context.Context, sweep bool) {
-	list := s.current()
-	for _, r := range list.Runs {
+// syncBundles downloads the missing bundles of unfinished runs. With sweep it also removes the
+// bundles that belong to no run.
+func (s *server) syncBundles(ctx context.Context, sweep bool) {
+	state := s.currentState()
+	for _, r := range state.Runs {
 		if r.State.Over() {
 			continue
 		}
-		if _, err := s.have(ctx, r.Bundle); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot copy the files of a run", zap.Uint64("run", r.Number), zap.Error(err))
+		if _, err := s.ensureBundle(ctx, r.Bundle); err != nil && ctx.Err() == nil {
+			s.Log.Warn("cannot download a run's bundle from another server", zap.Uint64("run", r.Number), zap.Error(err))
 			break
 		}
 	}
-	if status := s.quorum.Status(); !sweep || status.Leader == "" || list.Revision < s.Link.Card().Revision {
-		return // the list may be an old one
+	if status := s.quorum.Status(); !sweep || status.Leader == "" || state.Revision < s.Link.Card().Revision {
+		return // this replica of the state may be stale
 	}
-	entries, _ := os.ReadDir(filepath.Join(s.Dir, bundlesFolder)) //nolint:errcheck // there are none yet
+	entries, _ := os.ReadDir(filepath.Join(s.Dir, bundlesFolder)) //nolint:errcheck // the folder may not exist yet
 	for _, e := range entries {
-		_, listed := list.Bundled(e.Name())
-		if info, err := e.Info(); err == nil && !listed && time.Since(info.ModTime()) > unlistedFor {
-			os.RemoveAll(s.bundleFile(e.Name())) //nolint:errcheck // the next sweep tries again
+		_, listed := state.Bundled(e.Name())
+		if info, err := e.Info(); err == nil && !listed && time.Since(info.ModTime()) > orphanBundleTTL {
+			os.RemoveAll(s.bundlePath(e.Name())) //nolint:errcheck // the next sweep tries again
 		}
 	}
 }

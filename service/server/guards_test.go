@@ -22,7 +22,7 @@ func TestAPassOpensOnePageForATime(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, ada, now := &server{Config: Config{Link: link}}, service.Member{Name: "ada", Key: "first"}, time.Unix(1000, 0)
-	pass := s.pass("1", ada, 2000)
+	pass := s.makeAccessToken("1", ada, 2000)
 	for _, c := range []struct {
 		name, run, pass, key string
 		now                  time.Time
@@ -35,20 +35,20 @@ func TestAPassOpensOnePageForATime(t *testing.T) {
 		{"after the key was replaced", "1", pass, "second", now, false},
 	} {
 		list := &service.List{Members: []service.Member{{Name: "ada", Key: c.key}}}
-		if _, valid := s.checkPass(list, c.run, c.pass, c.now); valid != c.valid {
+		if _, valid := s.checkAccessToken(list, c.run, c.pass, c.now); valid != c.valid {
 			t.Errorf("%s: valid is %t", c.name, valid)
 		}
 	}
 }
 
 func TestTheLogStaysUntilTheResultIsOnDisk(t *testing.T) {
-	h := &host{server: &server{Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}}}
+	h := &runHost{server: &server{Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}}}
 	dir := keeper.Folder(h.Dir, 1)
 	log, result := filepath.Join(dir, member.State, "raft"), filepath.Join(dir, recordFolder)
 	if err := errors.Join(os.MkdirAll(log, 0o700), os.MkdirAll(result, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	h.tidy(1)
+	h.cleanUpRun(1)
 	if _, err := os.Stat(log); err != nil {
 		t.Errorf("without a summary: %v", err)
 	}
@@ -56,7 +56,7 @@ func TestTheLogStaysUntilTheResultIsOnDisk(t *testing.T) {
 	if err = errors.Join(err, os.WriteFile(filepath.Join(result, "summary.json"), text, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	h.tidy(1)
+	h.cleanUpRun(1)
 	if _, err := os.Stat(log); err == nil {
 		t.Error("the log of a finished run stays")
 	}

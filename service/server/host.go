@@ -27,72 +27,75 @@ import (
 )
 
 const (
-	recordFolder   = member.State + "/run" // in the folder of a run
+	recordFolder   = member.State + "/run" // relative to a run's folder
 	operatorFolder = "operator"
 
-	stragglers   = 10 * time.Second // that the other nodes have to end once this one has
-	orderWithin  = 10 * time.Second // until nodes that take no order to stop are ended by a signal
-	finishWithin = time.Minute      // and those that have taken it
-	stoppedBy    = "weir stop"
+	finishGracePeriod   = 10 * time.Second // how long the other nodes get to finish after this one has
+	stopRequestTimeout  = 10 * time.Second // nodes that do not accept a stop request in this time are terminated by a signal
+	gracefulStopTimeout = time.Minute      // the same for nodes that have accepted the request
+	userStopReason      = "weir stop"
 )
 
-// host keeps this server's processes of runs. One goroutine uses it.
-type host struct {
+// runHost supervises this server's processes of runs. Only the reconcile goroutine uses it.
+type runHost struct {
 	*server
-	keeper    *keeper.Keeper
-	runs      map[uint64]*hosted
-	ready     sync.Once
-	forgotten uint64 // revision of the view whose secrets were removed
+	supervisor      *keeper.Keeper
+	runs            map[uint64]*hostedRun
+	readyOnce       sync.Once
+	cleanedRevision uint64 // revision of the last view that removeSecrets processed
 }
 
-// hosted is what a host remembers of a run. A new host does without.
-type hosted struct {
-	job      keeper.Job
-	revision uint64 // of the view that the job was made for
-	end      service.Answer
-	ended    time.Time
-	stopping time.Time
-	ordering atomic.Bool // an order to stop is on its way
-	ordered  atomic.Bool // the nodes have taken it
+// hostedRun is a runHost's in-memory state for one run. It need not survive a restart.
+type hostedRun struct {
+	job             keeper.Job
+	jobRevision     uint64 // revision of the view that job was built for
+	finalAnswer     service.Answer
+	finishedAt      time.Time
+	stopRequestedAt time.Time
+	stopInFlight    atomic.Bool // a stop request is in flight
+	stopAccepted    atomic.Bool // the nodes have accepted the stop request
 }
 
-// host follows the list until ctx is done.
-func (s *server) host(ctx context.Context) (err error) {
+// hostRuns runs the server's reconcile loop until ctx is done.
+func (s *server) hostRuns(ctx context.Context) (err error) {
 	wake := make(chan struct{}, 1)
-	h := &host{server: s, runs: map[uint64]*hosted{}}
-	name := s.me.Name
-	if s.local {
+	h := &runHost{server: s, runs: map[uint64]*hostedRun{}}
+	name := s.self.Name
+	if s.isLocal {
 		name = "weir"
 	}
-	if h.keeper, err = keeper.Open(s.Dir, name, wake); err != nil {
+	if h.supervisor, err = keeper.Open(s.Dir, name, wake); err != nil {
 		return err
 	}
-	err = s.Link.Follow(ctx, s.Log, wake, func(v *service.View) service.Report { return h.tend(ctx, v) })
+	err = s.Link.Follow(ctx, s.Log, wake, func(v *service.View) service.Report { return h.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
-		h.keeper.EndAll()
+		h.supervisor.EndAll()
 	}
 	return err
 }
 
-func (h *host) tend(ctx context.Context, v *service.View) service.Report {
-	report := service.Report{Runs: h.Runs, Learns: !h.quorum.Status().Votes, Builds: h.keeper.Builds, Answers: map[uint64]service.Answer{}}
-	if me, _ := v.Server(h.me.Name); me.Works {
-		h.ready.Do(h.Ready)
+// reconcile starts and stops processes to match the view, and returns the server's report.
+func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report {
+	report := service.Report{
+		Runs: h.Runs, Learns: !h.quorum.Status().Votes, Builds: h.supervisor.Builds, Answers: map[uint64]service.Answer{},
+	}
+	if me, _ := v.Server(h.self.Name); me.Works {
+		h.readyOnce.Do(h.Ready)
 	}
 	wanted := map[uint64]bool{}
 	for _, r := range v.Runs {
-		if !r.State.Works() || !slices.Contains(r.Servers, h.me.Name) {
+		if !r.State.Works() || !slices.Contains(r.Servers, h.self.Name) {
 			continue
 		}
 		if wanted[r.Number] = true; h.runs[r.Number] == nil {
-			h.runs[r.Number] = new(hosted)
+			h.runs[r.Number] = new(hostedRun)
 		}
 		var a service.Answer
 		var err error
-		if p := h.keeper.Process(r.Number); h.local {
-			a = h.whole(&r, p)
+		if p := h.supervisor.Process(r.Number); h.isLocal {
+			a = h.reconcileLocalRun(&r, p)
 		} else {
-			a, err = h.node(ctx, v, &r, p)
+			a, err = h.reconcileNode(ctx, v, &r, p)
 		}
 		if err != nil {
 			a = service.Answer{Say: service.No, Why: err.Error()}
@@ -101,85 +104,88 @@ func (h *host) tend(ctx context.Context, v *service.View) service.Report {
 			report.Answers[r.Number] = a
 		}
 	}
-	maps.DeleteFunc(h.runs, func(number uint64, _ *hosted) bool { return !wanted[number] })
-	for _, number := range h.keeper.EndOthers(wanted) {
-		h.tidy(number)
+	maps.DeleteFunc(h.runs, func(number uint64, _ *hostedRun) bool { return !wanted[number] })
+	for _, number := range h.supervisor.EndOthers(wanted) {
+		h.cleanUpRun(number)
 	}
-	if h.local {
-		h.forgetSecrets(v)
+	if h.isLocal {
+		h.removeSecrets(v)
 	}
 	return report
 }
 
-// unpacked unpacks the bundle of a run, and reports whether it is there yet.
-func (h *host) unpacked(r *service.Run, dir string) (bool, error) {
+// ensureUnpacked unpacks a run's bundle if necessary, and reports whether the files are available.
+func (h *runHost) ensureUnpacked(r *service.Run, dir string) (bool, error) {
 	to := filepath.Join(dir, member.Submitted)
 	if _, err := os.Stat(to); err == nil {
 		return true, nil
 	}
-	if _, err := os.Stat(h.bundleFile(r.Bundle)); err != nil {
-		return false, nil // it is being copied
+	if _, err := os.Stat(h.bundlePath(r.Bundle)); err != nil {
+		return false, nil // the bundle is still being downloaded
 	}
-	err := bundle.Open(h.bundleFile(r.Bundle), to, h.takes())
+	err := bundle.Open(h.bundlePath(r.Bundle), to, h.unpackMode())
 	return err == nil, err
 }
 
-// node keeps this server's node of a run. The node stays until the list says that the run is over,
-// so that nodes and workers that were away hear of the end.
-func (h *host) node(ctx context.Context, v *service.View, r *service.Run, p *keeper.Process) (a service.Answer, err error) {
-	own := h.runs[r.Number]
-	if own.ended.IsZero() {
+// reconcileNode keeps this server's node of a run running. The node stays until the service state
+// marks the run as finished, so that nodes and workers that were offline learn of the end.
+func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service.Run, p *keeper.Process) (a service.Answer, err error) {
+	hosted := h.runs[r.Number]
+	if hosted.finishedAt.IsZero() {
 		if s, ended, _ := record.ReadSummary(filepath.Join(p.Dir, recordFolder)); ended {
-			own.end, own.ended = endOf(&s), time.Now()
-			if own.end.State != service.Failed && s.Versions > 0 {
-				own.end.Why += describeAbsentSites(r, &s)
+			hosted.finalAnswer, hosted.finishedAt = answerFromSummary(&s), time.Now()
+			if hosted.finalAnswer.State != service.Failed && s.Versions > 0 {
+				hosted.finalAnswer.Why += describeAbsentSites(r, &s)
 			}
-		} else if r.State == service.Stopping && h.deaf(ctx, r, p) {
-			if p.End() {
-				return service.Answer{Say: service.Over, State: service.Stopped, Long: true}, nil
+		} else if r.State == service.Stopping {
+			h.requestStop(ctx, r, p)
+			if h.hasStopTimedOut(r) {
+				if p.End() {
+					return service.Answer{Say: service.Over, State: service.Stopped, Long: true}, nil
+				}
+				return a, nil
 			}
-			return a, nil
 		}
 	}
-	if own.revision != v.Revision {
-		if there, err := h.unpacked(r, p.Dir); !there {
+	if hosted.jobRevision != v.Revision {
+		if unpacked, err := h.ensureUnpacked(r, p.Dir); !unpacked {
 			return a, err
 		}
-		if own.job, err = h.job(v, r, p.Dir); err != nil {
+		if hosted.job, err = h.buildNodeJob(v, r, p.Dir); err != nil {
 			return a, err
 		}
-		own.revision = v.Revision
+		hosted.jobRevision = v.Revision
 	}
-	if err = p.Keep(own.job); own.ended.IsZero() {
+	if err = p.Keep(hosted.job); hosted.finishedAt.IsZero() {
 		return a, err
 	}
-	own.end.Long = time.Since(own.ended) > stragglers
-	return own.end, nil
+	hosted.finalAnswer.Long = time.Since(hosted.finishedAt) > finishGracePeriod
+	return hosted.finalAnswer, nil
 }
 
-// endOf is the answer for a run with a summary.
-func endOf(s *record.Summary) service.Answer {
+// answerFromSummary returns the final status of a run that has written its summary.
+func answerFromSummary(s *record.Summary) service.Answer {
 	switch {
 	case s.Error != "":
 		return service.Answer{Say: service.Over, State: service.Failed, Why: s.Error}
-	case s.StoppedBy == stoppedBy:
+	case s.StoppedBy == userStopReason:
 		return service.Answer{Say: service.Over, State: service.Stopped, Why: fmt.Sprint("after version ", s.Versions)}
 	}
 	return service.Answer{Say: service.Over, State: service.Done, Why: fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy)}
 }
 
-// describeAbsentSites names the sites that had clients in a run and have no share in its model. It
-// is empty if there is none.
+// describeAbsentSites names the sites that had clients in a run but contributed nothing to its
+// model. It returns an empty string if there are none.
 func describeAbsentSites(r *service.Run, s *record.Summary) string {
 	shares := s.Bias.Share
-	if len(shares) == 0 { // a summary has none for very many clients
+	if len(shares) == 0 { // a summary omits the shares if there are very many clients
 		return ""
 	}
 	var absent []string
-	for _, seat := range r.Seats {
-		ids := seat.IDs()
+	for _, assignment := range r.Seats {
+		ids := assignment.IDs()
 		if len(ids) > 0 && !slices.ContainsFunc(ids, func(id uint32) bool { return int(id) < len(shares) && shares[id] > 0 }) {
-			absent = append(absent, seat.Site)
+			absent = append(absent, assignment.Site)
 		}
 	}
 	if absent == nil {
@@ -188,12 +194,12 @@ func describeAbsentSites(r *service.Run, s *record.Summary) string {
 	return fmt.Sprintf("; %d of %s, without %s", len(r.Seats)-len(absent), words.Count(len(r.Seats), "site"), words.Some(absent))
 }
 
-// job describes the node of a run.
-func (h *host) job(v *service.View, r *service.Run, dir string) (keeper.Job, error) {
+// buildNodeJob returns the command line and files of this server's node of a run.
+func (h *runHost) buildNodeJob(v *service.View, r *service.Run, dir string) (keeper.Job, error) {
 	job := keeper.Job{
 		Build: r.Build, Files: map[string][]byte{}, Live: map[string][]byte{member.ClusterFile: member.Cluster(v, r, false)},
 		Args: []string{
-			"coordinator", "--id", h.me.Name, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile), "--stay",
+			"coordinator", "--id", h.self.Name, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile), "--stay",
 			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.State),
 		},
 	}
@@ -208,7 +214,7 @@ func (h *host) job(v *service.View, r *service.Run, dir string) (keeper.Job, err
 	}
 	others := map[string][]byte{}
 	for _, m := range v.Servers {
-		if m.Name != h.me.Name && slices.Contains(r.Servers, m.Name) {
+		if m.Name != h.self.Name && slices.Contains(r.Servers, m.Name) {
 			others[m.Name] = m.Cert
 		}
 	}
@@ -217,36 +223,42 @@ func (h *host) job(v *service.View, r *service.Run, dir string) (keeper.Job, err
 	return job, err
 }
 
-// deaf orders the nodes of a run to stop, again and again, and reports whether they have had their
-// time.
-func (h *host) deaf(ctx context.Context, r *service.Run, p *keeper.Process) bool {
-	own := h.runs[r.Number]
-	if own.stopping.IsZero() {
-		own.stopping = time.Now()
+// requestStop asks the nodes of a run to stop, in the background. Each call retries until the nodes
+// have accepted the request.
+func (h *runHost) requestStop(ctx context.Context, r *service.Run, p *keeper.Process) {
+	hosted := h.runs[r.Number]
+	if hosted.stopRequestedAt.IsZero() {
+		hosted.stopRequestedAt = time.Now()
 	}
-	if !own.ordered.Load() && own.ordering.CompareAndSwap(false, true) {
-		node, _ := h.ownNode(r) //nolint:errcheck // the run is at work here
-		order, dir := protocol.Control{Name: r.Name, Stop: stoppedBy}, filepath.Join(p.Dir, operatorFolder)
+	if !hosted.stopAccepted.Load() && hosted.stopInFlight.CompareAndSwap(false, true) {
+		node, _ := h.localNode(r) //nolint:errcheck // the run is active on this server
+		order, dir := protocol.Control{Name: r.Name, Stop: userStopReason}, filepath.Join(p.Dir, operatorFolder)
 		h.tasks.Go(func() {
-			defer own.ordering.Store(false)
-			within, cancel := context.WithTimeout(ctx, orderWithin/4)
+			defer hosted.stopInFlight.Store(false)
+			requestCtx, cancel := context.WithTimeout(ctx, stopRequestTimeout/4)
 			defer cancel()
 			operator, err := keys.Load(dir)
 			if err == nil {
-				err = transport.Order(within, config.Cluster{Run: "run", Nodes: []config.Node{node}}, operator, order)
+				err = transport.Order(requestCtx, config.Cluster{Run: "run", Nodes: []config.Node{node}}, operator, order)
 			}
-			own.ordered.Store(err == nil)
-			h.Log.Debug("ordered a run to stop", zap.Error(err))
+			hosted.stopAccepted.Store(err == nil)
+			h.Log.Debug("sent a stop request to a run", zap.Error(err))
 		})
 	}
-	waited := time.Since(own.stopping)
-	return waited > finishWithin || waited > orderWithin && !own.ordered.Load()
 }
 
-// tidy removes what only the node of a run needed. The record and the logs stay. Without a summary
-// the node has not written the final model, so its log and snapshots stay too.
-func (h *host) tidy(run uint64) {
-	if h.local {
+// hasStopTimedOut reports whether the nodes of a run have had enough time to stop since the first
+// requestStop.
+func (h *runHost) hasStopTimedOut(r *service.Run) bool {
+	hosted := h.runs[r.Number]
+	waited := time.Since(hosted.stopRequestedAt)
+	return waited > gracefulStopTimeout || waited > stopRequestTimeout && !hosted.stopAccepted.Load()
+}
+
+// cleanUpRun removes the files that only a run's node needed. The record and the logs stay. Without
+// a summary the node has not written the final model, so its raft log and snapshots stay too.
+func (h *runHost) cleanUpRun(run uint64) {
+	if h.isLocal {
 		return
 	}
 	dir := keeper.Folder(h.Dir, run)
@@ -256,7 +268,7 @@ func (h *host) tidy(run uint64) {
 	}
 	for _, name := range unneeded {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
-			h.Log.Warn("cannot tidy the folder of a run", zap.Error(err))
+			h.Log.Warn("cannot clean up the folder of a finished run", zap.Error(err))
 		}
 	}
 }

@@ -21,59 +21,59 @@ import (
 
 // Limits of requests.
 const (
-	longestRequest  = 1 << 20 // bytes of JSON
-	requestWithin   = time.Minute
-	longestTransfer = 12 * time.Hour // of a bundle or a record, on a thin link
+	maxRequestBytes = 1 << 20 // limit for a JSON request
+	requestTimeout  = time.Minute
+	transferTimeout = 12 * time.Hour // long enough for a bundle or a record on a slow link
 )
 
-// route is a request that a server answers, and who may send it.
+// route is an HTTP endpoint with its access rules.
 type route struct {
-	pattern string
-	leader  bool           // only the leader answers
-	roles   []service.Role // nil for everybody, also without a key
-	handle  func(*call) (any, error)
+	pattern    string
+	leaderOnly bool           // only the leader serves this route
+	roles      []service.Role // the permitted roles; nil allows everybody, even without a key
+	handle     func(*apiCall) (any, error)
 }
 
 func (s *server) routes() []route {
 	servers, sites := []service.Role{service.Server}, []service.Role{service.Site}
 	people, machines := append(servers, service.Submitter), append(sites, service.Server)
 	return []route{
-		{"GET /healthz", false, nil, func(*call) (any, error) { return "up", nil }},
-		{"GET /servers", false, nil, s.greet},
-		{"POST /members", true, nil, s.admit},
-		{"GET /members", true, people, s.members},
-		{"POST /invitations", true, servers, s.invite},
-		{"POST /members/{name}/revoke", true, servers, s.revoke},
-		{"GET /view", true, machines, s.view},
-		{"POST /view", true, machines, s.view},
+		{"GET /healthz", false, nil, func(*apiCall) (any, error) { return "up", nil }},
+		{"GET /servers", false, nil, s.handleListServers},
+		{"POST /members", true, nil, s.handleJoin},
+		{"GET /members", true, people, s.handleListMembers},
+		{"POST /invitations", true, servers, s.handleInvite},
+		{"POST /members/{name}/revoke", true, servers, s.handleRevoke},
+		{"GET /view", true, machines, s.handleView},
+		{"POST /view", true, machines, s.handleView},
 
-		{"PUT /bundles/{digest}", false, people, s.receive},
-		{"POST /bundles/{digest}", false, servers, s.copy},
-		{"GET /bundles/{digest}", false, append(sites, people...), s.send},
+		{"PUT /bundles/{digest}", false, people, s.handleUploadBundle},
+		{"POST /bundles/{digest}", false, servers, s.handleReplicateBundle},
+		{"GET /bundles/{digest}", false, append(sites, people...), s.handleDownloadBundle},
 
-		{"POST /runs", true, people, s.submit},
-		{"GET /runs", true, people, s.runs},
-		{"GET /runs/{run}", true, people, s.run},
-		{"POST /runs/{run}/stop", true, people, s.stop},
-		{"GET /runs/{run}/record", false, people, s.record},
-		{"POST /runs/{run}/logs", false, people, s.logs},
-		{"POST /runs/{run}/log", false, sites, s.siteLog},
-		{"GET /runs/{run}/live/{path...}", false, people, s.live},
-		{"GET /runs/{run}/page", false, people, s.pageAddress},
-		{"GET /runs/{run}/page/{pass}/{path...}", false, nil, s.page},
-		{"GET /runs/{run}/gate", false, nil, s.gate},
+		{"POST /runs", true, people, s.handleSubmit},
+		{"GET /runs", true, people, s.handleListRuns},
+		{"GET /runs/{run}", true, people, s.handleGetRun},
+		{"POST /runs/{run}/stop", true, people, s.handleStopRun},
+		{"GET /runs/{run}/record", false, people, s.handleDownloadRecord},
+		{"POST /runs/{run}/logs", false, people, s.handleReadLogs},
+		{"POST /runs/{run}/log", false, sites, s.handleAppendSiteLog},
+		{"GET /runs/{run}/live/{path...}", false, people, s.handleLiveProxy},
+		{"GET /runs/{run}/page", false, people, s.handlePageURL},
+		{"GET /runs/{run}/page/{pass}/{path...}", false, nil, s.handlePage},
+		{"GET /runs/{run}/gate", false, nil, s.handleTunnel},
 	}
 }
 
-// listen answers requests until ctx is done.
-func (s *server) listen(ctx context.Context) error {
+// serveHTTP serves HTTPS requests until ctx is done.
+func (s *server) serveHTTP(ctx context.Context) error {
 	mux := http.NewServeMux()
 	for _, r := range s.routes() {
-		mux.Handle(r.pattern, s.handler(r))
+		mux.Handle(r.pattern, s.newHandler(r))
 	}
 	h := http.Server{
 		Handler: mux, BaseContext: func(net.Listener) context.Context { return ctx },
-		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: requestWithin, WriteTimeout: requestWithin, IdleTimeout: requestWithin,
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: requestTimeout,
 		MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0), // anybody can cause a failed handshake
 	}
 	defer context.AfterFunc(ctx, func() { h.Close() })()
@@ -86,37 +86,37 @@ func (s *server) listen(ctx context.Context) error {
 	return err
 }
 
-// call is a request.
-type call struct {
+// apiCall is one HTTP request, with its caller and the service state.
+type apiCall struct {
 	*http.Request
-	w    http.ResponseWriter
-	list *service.List  // when it came
-	from service.Member // without a name for a stranger
+	w      http.ResponseWriter
+	state  *service.List  // the service state when the request arrived
+	caller service.Member // has no name if the caller is not a member
 }
 
-// refusal is an error with its HTTP status. Other errors are conflicts.
-type refusal struct {
+// httpError is an error with an HTTP status. Any other error is sent as 409 Conflict.
+type httpError struct {
 	status int
 	error
 }
 
-// lacks is the error for what another server may have.
-func lacks(format string, args ...any) error {
-	return refusal{http.StatusNotFound, fmt.Errorf(format, args...)}
+// newNotFoundError returns a 404 error, which makes the client try the next server.
+func newNotFoundError(format string, args ...any) error {
+	return httpError{http.StatusNotFound, fmt.Errorf(format, args...)}
 }
 
-// answered is the result of a handler that has written its answer itself.
-type answered struct{}
+// responseWritten is the result of a handler that has written its own response.
+type responseWritten struct{}
 
-func (s *server) handler(r route) http.HandlerFunc {
+func (s *server) newHandler(r route) http.HandlerFunc {
 	return func(w http.ResponseWriter, request *http.Request) {
-		c := &call{Request: request, w: w}
+		c := &apiCall{Request: request, w: w}
 		var result any
-		err := s.check(c, r)
+		err := s.authorise(c, r)
 		if err == nil {
 			result, err = r.handle(c)
 		}
-		if _, written := result.(answered); written {
+		if _, written := result.(responseWritten); written {
 			return
 		}
 		var text []byte
@@ -124,74 +124,75 @@ func (s *server) handler(r route) http.HandlerFunc {
 			text, err = json.Marshal(result)
 		}
 		if err != nil {
-			var refused refusal
+			var refused httpError
 			errors.As(err, &refused)
 			http.Error(w, err.Error(), cmp.Or(refused.status, http.StatusConflict))
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Write(text) //nolint:errcheck // the member has gone, and asks again
+		w.Write(text) //nolint:errcheck // the client has disconnected, and will retry
 	}
 }
 
-// check finds out who calls, and whether they may. Only the leader turns a key away for good: the
-// list of another server may not have it yet.
-func (s *server) check(c *call, r route) error {
+// authorise identifies the caller and checks its role. Only the leader rejects an unknown key
+// permanently, because a follower's state may not have the key yet.
+func (s *server) authorise(c *apiCall, r route) error {
 	s.mu.Lock()
-	list, leads := s.list, s.scene != nil
+	state, isLeader := s.state, s.liveness != nil
 	s.mu.Unlock()
-	c.list = &list
-	if shown := c.TLS.PeerCertificates; len(shown) > 0 {
-		c.from, _ = list.Holder(keys.Fingerprint(shown[0]))
+	c.state = &state
+	if certs := c.TLS.PeerCertificates; len(certs) > 0 {
+		c.caller, _ = state.Holder(keys.Fingerprint(certs[0]))
 	}
-	known := c.from.Name != ""
+	known := c.caller.Name != ""
 	switch {
-	case !leads && (r.leader || r.roles != nil && !known):
-		return errFollows
-	case r.roles == nil || slices.Contains(r.roles, c.from.Role):
+	case !isLeader && (r.leaderOnly || r.roles != nil && !known):
+		return errNotLeader
+	case r.roles == nil || slices.Contains(r.roles, c.caller.Role):
 		return nil
 	case !known:
-		return refusal{http.StatusForbidden, fmt.Errorf("this key is no member of %s: ask for an invitation", list.Name)}
+		return httpError{http.StatusForbidden, fmt.Errorf("this key does not belong to a member of %s; ask for an invitation", state.Name)}
 	}
-	return refusal{http.StatusForbidden, fmt.Errorf("%s has the role %s, and this is for %v", c.from.Name, c.from.Role, r.roles)}
+	return httpError{http.StatusForbidden, fmt.Errorf("%s has the role %s, but this request needs one of %v",
+		c.caller.Name, c.caller.Role, r.roles)}
 }
 
-// read reads the request's JSON.
-func (c *call) read(into any) error {
-	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.Body, longestRequest))
+// readJSON decodes the request body.
+func (c *apiCall) readJSON(into any) error {
+	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.Body, maxRequestBytes))
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(text, into)
 }
 
-// allow gives a transfer time; 0 is no limit.
-func (c *call) allow(d time.Duration) {
+// setTimeout sets the read and write deadlines of the request's connection; 0 means no limit.
+func (c *apiCall) setTimeout(d time.Duration) {
 	var until time.Time
 	if d > 0 {
 		until = time.Now().Add(d)
 	}
 	control := http.NewResponseController(c.w)
-	control.SetReadDeadline(until)  //nolint:errcheck // the connection is closed
-	control.SetWriteDeadline(until) //nolint:errcheck // the same
+	control.SetReadDeadline(until)  //nolint:errcheck // fails only if the connection is closed
+	control.SetWriteDeadline(until) //nolint:errcheck // fails only if the connection is closed
 }
 
-// named returns the run that the request's path names.
-func (c *call) named() (service.Run, error) {
-	number, _ := strconv.ParseUint(c.PathValue("run"), 10, 64) //nolint:errcheck // no run has 0
-	r, there := c.list.Find(number)
-	if !there {
-		return r, lacks("%v", service.ErrUnknown)
+// findRun returns the run whose number is in the request's path.
+func (c *apiCall) findRun() (service.Run, error) {
+	number, _ := strconv.ParseUint(c.PathValue("run"), 10, 64) //nolint:errcheck // an invalid number gives 0, which matches no run
+	r, found := c.state.Find(number)
+	if !found {
+		return r, newNotFoundError("%v", service.ErrUnknown)
 	}
 	return r, nil
 }
 
-// own is named for a run that the caller may open.
-func (c *call) own() (service.Run, error) {
-	r, err := c.named()
-	if err == nil && !r.Opens(c.from) {
-		err = refusal{http.StatusForbidden, fmt.Errorf("%s is a run of %s, and you are %s", service.Address(c.list.Name, r.Number),
-			r.By, c.from.Name)}
+// findAccessibleRun is like findRun, but fails unless the caller may access the run.
+func (c *apiCall) findAccessibleRun() (service.Run, error) {
+	r, err := c.findRun()
+	if err == nil && !r.Opens(c.caller) {
+		err = httpError{http.StatusForbidden, fmt.Errorf("access denied: %s is a run of %s, and you are %s",
+			service.Address(c.state.Name, r.Number), r.By, c.caller.Name)}
 	}
 	return r, err
 }

@@ -15,8 +15,8 @@ import (
 // The local service has no sites. The process of a run is weir up or weir sim, with the environment
 // of the shell that submitted it.
 
-// whole keeps the process of a local run.
-func (h *host) whole(r *service.Run, p *keeper.Process) (a service.Answer) {
+// reconcileLocalRun keeps the single process of a local run running, and returns the run's status.
+func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a service.Answer) {
 	stopping := r.State == service.Stopping
 	if p.Alive {
 		if stopping {
@@ -24,13 +24,13 @@ func (h *host) whole(r *service.Run, p *keeper.Process) (a service.Answer) {
 		}
 		return a
 	}
-	if a = outcome(p, stopping); a.Say != "" {
+	if a = readLocalOutcome(p, stopping); a.Say != "" {
 		return a
 	}
 	job := keeper.Job{Build: r.Build}
-	_, err := h.unpacked(r, p.Dir)
+	_, err := h.ensureUnpacked(r, p.Dir)
 	if err == nil {
-		job.Args, job.Env, err = command(p.Dir)
+		job.Args, job.Env, err = prepareLocalCommand(p.Dir)
 	}
 	if err == nil {
 		err = p.Keep(job)
@@ -41,17 +41,17 @@ func (h *host) whole(r *service.Run, p *keeper.Process) (a service.Answer) {
 	return a
 }
 
-// outcome says how a run ended whose process has. It says nothing if the run can go on.
-func outcome(p *keeper.Process, stopping bool) service.Answer {
-	s, ended, unread := record.ReadSummary(p.Dir)
+// readLocalOutcome returns the status of a run whose process has exited; empty if it can resume.
+func readLocalOutcome(p *keeper.Process, stopping bool) service.Answer {
+	s, ended, summaryErr := record.ReadSummary(p.Dir)
 	ended = ended && s.StoppedBy != "interrupt"
-	_, unreported := os.Stat(filepath.Join(p.Dir, record.ReportFile))
+	_, reportErr := os.Stat(filepath.Join(p.Dir, record.ReportFile))
 	switch {
-	case unread != nil:
-		return service.Answer{Say: service.Over, State: service.Failed, Why: unread.Error()}
-	case ended && unreported != nil && !p.Exited && !stopping: // it was killed while it collected the record
+	case summaryErr != nil:
+		return service.Answer{Say: service.Over, State: service.Failed, Why: summaryErr.Error()}
+	case ended && reportErr != nil && !p.Exited && !stopping: // the process was killed while collecting the record
 	case ended:
-		return endOf(&s)
+		return answerFromSummary(&s)
 	case stopping:
 		return service.Answer{Say: service.Over, State: service.Stopped}
 	case p.Exited:
@@ -60,8 +60,9 @@ func outcome(p *keeper.Process, stopping bool) service.Answer {
 	return service.Answer{}
 }
 
-// command returns how the run in dir starts. One that had begun goes on.
-func command(dir string) (args, env []string, err error) {
+// prepareLocalCommand returns the arguments and environment that start or resume the run in dir.
+// For a fresh start it first removes the leftovers of an earlier attempt.
+func prepareLocalCommand(dir string) (args, env []string, err error) {
 	order, err := bundle.ReadOrder(filepath.Join(dir, member.Submitted))
 	if err != nil {
 		return nil, nil, err
@@ -75,7 +76,7 @@ func command(dir string) (args, env []string, err error) {
 			return append(args, "--resume", dir), order.Env, nil
 		}
 	}
-	entries, err := os.ReadDir(dir) // of a process that was killed before the run had begun
+	entries, err := os.ReadDir(dir) // leftovers of a process that was killed before the run started
 	for _, e := range entries {
 		if name := e.Name(); name != member.Submitted && name != keeper.Logs && name[0] != '.' {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
@@ -84,19 +85,20 @@ func command(dir string) (args, env []string, err error) {
 	return append(args, filepath.Join(dir, member.Submitted, record.ConfigFile), "--out", dir), order.Env, err
 }
 
-// forgetSecrets removes the environments of the runs that are over, once for each view.
-func (h *host) forgetSecrets(v *service.View) {
-	list := h.current()
-	if h.forgotten == v.Revision || list.Revision < v.Revision {
+// removeSecrets deletes the stored environment variables of finished runs, which may hold secrets.
+// It does so once for each view.
+func (h *runHost) removeSecrets(v *service.View) {
+	state := h.currentState()
+	if h.cleanedRevision == v.Revision || state.Revision < v.Revision {
 		return
 	}
-	h.forgotten = v.Revision
-	entries, _ := os.ReadDir(filepath.Join(h.Dir, bundlesFolder)) //nolint:errcheck // there are none yet
+	h.cleanedRevision = v.Revision
+	entries, _ := os.ReadDir(filepath.Join(h.Dir, bundlesFolder)) //nolint:errcheck // the folder may not exist yet
 	for _, e := range entries {
-		if r, _ := list.Bundled(e.Name()); r.State.Over() {
+		if r, _ := state.Bundled(e.Name()); r.State.Over() {
 			order := filepath.Join(keeper.Folder(h.Dir, r.Number), member.Submitted, bundle.OrderFile)
-			os.Remove(order)                  //nolint:errcheck // it had not begun
-			os.Remove(h.bundleFile(r.Bundle)) //nolint:errcheck // the next view tries
+			os.Remove(order)                  //nolint:errcheck // missing if the run never started
+			os.Remove(h.bundlePath(r.Bundle)) //nolint:errcheck // retried with the next view
 		}
 	}
 }

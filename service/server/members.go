@@ -16,39 +16,39 @@ import (
 )
 
 const (
-	invitationLife = 24 * time.Hour
-	longestWait    = 20 * time.Second // for a change of the list; less than a member's connection may stall
+	invitationLifetime = 24 * time.Hour
+	longPollTimeout    = 20 * time.Second // must be shorter than the idle timeout of a member's connection
 )
 
-// greet tells the name of the service and its servers.
-func (s *server) greet(c *call) (any, error) {
-	if c.list.ID == "" {
-		return nil, errFollows
+// handleListServers returns the name of the service and its servers.
+func (s *server) handleListServers(c *apiCall) (any, error) {
+	if c.state.ID == "" {
+		return nil, errNotLeader
 	}
-	return c.list.View(service.Member{}), nil
+	return c.state.View(service.Member{}), nil
 }
 
-func (s *server) invite(c *call) (any, error) {
+func (s *server) handleInvite(c *apiCall) (any, error) {
 	var i service.Invitation
-	if err := c.read(&i); err != nil {
+	if err := c.readJSON(&i); err != nil {
 		return nil, err
 	}
-	i.Until = time.Now().Add(invitationLife).UnixMilli()
+	i.Until = time.Now().Add(invitationLifetime).UnixMilli()
 	return nil, s.propose(service.Command{Kind: service.Invite, Invitation: i})
 }
 
-// admit makes the key of the connection a member.
-func (s *server) admit(c *call) (any, error) {
+// handleJoin redeems an invitation: it makes the connection's client key a member.
+func (s *server) handleJoin(c *apiCall) (any, error) {
 	var a service.Application
-	if err := c.read(&a); err != nil {
+	if err := c.readJSON(&a); err != nil {
 		return nil, err
 	}
-	shown := c.TLS.PeerCertificates
-	if len(shown) == 0 || shown[0].Subject.CommonName != a.Name {
-		return nil, errors.New("the connection must show the new member's key")
+	certs := c.TLS.PeerCertificates
+	if len(certs) == 0 || certs[0].Subject.CommonName != a.Name {
+		return nil, errors.New("the TLS client certificate is missing or does not match the new member's name")
 	}
-	m := service.Member{Name: a.Name, Role: a.Role, Key: keys.Fingerprint(shown[0]), Cert: shown[0].Raw}
-	if err := c.list.CheckKey(m.Key); err != nil {
+	m := service.Member{Name: a.Name, Role: a.Role, Key: keys.Fingerprint(certs[0]), Cert: certs[0].Raw}
+	if err := c.state.CheckKey(m.Key); err != nil {
 		return nil, err
 	}
 	if a.Role == service.Server {
@@ -59,22 +59,22 @@ func (s *server) admit(c *call) (any, error) {
 	}
 	admit := service.Command{Kind: service.Admit, Time: time.Now().UnixMilli(), Member: m}
 	admit.Invitation.Secret = member.Hash(a.Secret)
-	_, err := c.list.Apply(admit) // a stranger causes no entry of the log
-	if err == nil && (c.from.Name == "" || c.from.Name == m.Name) {
+	_, err := c.state.Apply(admit) // a dry run, so that an invalid invitation causes no log entry
+	if err == nil && (c.caller.Name == "" || c.caller.Name == m.Name) {
 		err = s.propose(admit)
-	} else if c.from.Name == m.Name && c.from.Role == m.Role { // the answer was lost
+	} else if c.caller.Name == m.Name && c.caller.Role == m.Role { // a retry after a lost response
 		err = nil
 	} else if err == nil {
-		err = fmt.Errorf("this is the key of %s", c.from.Name)
+		err = fmt.Errorf("this key already belongs to member %s", c.caller.Name)
 	}
-	return s.current().View(service.Member{}), err
+	return s.currentState().View(service.Member{}), err
 }
 
-// revoke removes a member. A server leaves raft first, while it still counts for the majority.
-func (s *server) revoke(c *call) (any, error) {
+// handleRevoke removes a member. A server leaves raft first, while it still counts for the quorum.
+func (s *server) handleRevoke(c *apiCall) (any, error) {
 	name := c.PathValue("name")
-	if name == s.me.Name {
-		return nil, fmt.Errorf("%s leads: end its weir serve, and revoke it on another server", name)
+	if name == s.self.Name {
+		return nil, fmt.Errorf("cannot revoke %s while it is the leader; stop its weir serve, and revoke it on another server", name)
 	}
 	if slices.ContainsFunc(s.quorum.Members(), func(m quorum.Member) bool { return m.ID == name }) {
 		if err := s.quorum.Remove(c.Context(), name); err != nil {
@@ -84,73 +84,73 @@ func (s *server) revoke(c *call) (any, error) {
 	return nil, s.propose(service.Command{Kind: service.Revoke, Name: name})
 }
 
-func (s *server) members(*call) (any, error) {
+func (s *server) handleListMembers(*apiCall) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.scene == nil {
-		return nil, errFollows
+	if s.liveness == nil {
+		return nil, errNotLeader
 	}
-	s.scene.Now = time.Now().UnixMilli()
+	s.liveness.Now = time.Now().UnixMilli()
 	var all []service.Present
-	for _, m := range s.list.Members {
+	for _, m := range s.state.Members {
 		p := service.Present{Member: m}
-		if builds := s.scene.Heard[m.Name].Builds; len(builds) > 0 {
+		if builds := s.liveness.Heard[m.Name].Builds; len(builds) > 0 {
 			p.Build = builds[0]
 		}
 		switch {
 		case m.Role == service.Submitter:
-		case m.Name == s.me.Name:
+		case m.Name == s.self.Name:
 			p.Says = "leads"
 		case !m.Works:
 			p.Says = "joins"
-		case s.scene.Away(m.Name):
+		case s.liveness.Away(m.Name):
 			p.Says = "away"
 		default:
 			p.Says = "here"
 		}
 		all = append(all, p)
 	}
-	for _, i := range s.list.Invitations {
-		if i.Until > s.scene.Now {
+	for _, i := range s.state.Invitations {
+		if i.Until > s.liveness.Now {
 			all = append(all, service.Present{Member: service.Member{Name: i.Name, Role: i.Role}, Says: "invited"})
 		}
 	}
 	return all, nil
 }
 
-// view answers with a machine's view if that is newer than the one it has. It first hears the
-// machine's report, or else waits for a change.
-func (s *server) view(c *call) (any, error) {
-	after, _ := strconv.ParseUint(c.URL.Query().Get("after"), 10, 64) //nolint:errcheck // then it has none
-	wait := longestWait
+// handleView returns a machine's view if it is newer than the machine's revision. A POST records
+// the machine's report and returns at once; a GET long-polls for a change.
+func (s *server) handleView(c *apiCall) (any, error) {
+	after, _ := strconv.ParseUint(c.URL.Query().Get("after"), 10, 64) //nolint:errcheck // 0 means that the machine has no view
+	wait := longPollTimeout
 	if c.Method == http.MethodPost {
 		var r service.Report
-		if err := c.read(&r); err != nil {
+		if err := c.readJSON(&r); err != nil {
 			return nil, err
 		}
-		for number, a := range r.Answers { // they go into the list, and onto terminals
+		for number, a := range r.Answers { // sanitise: answers end up in the state and on terminals
 			a.Why, a.Key = fmt.Sprintf("%.300s", a.Why), keys.WorkerKey(a.Key)
 			r.Answers[number] = a
 		}
 		r.Share = min(r.Share, 1<<16)
-		s.hear(c.from.Name, r)
+		s.recordReport(c.caller.Name, r)
 		wait = 0
 	}
-	for late := time.After(wait); ; {
+	for timeout := time.After(wait); ; {
 		s.mu.Lock()
-		list, leads, changed := s.list, s.scene != nil, s.changed
+		state, isLeader, changed := s.state, s.liveness != nil, s.changed
 		s.mu.Unlock()
-		if _, still := list.Holder(c.from.Key); !leads || !still { // the next request is told
-			return nil, errFollows
-		} else if list.Revision > after {
-			return list.View(c.from), nil
+		if _, isMember := state.Holder(c.caller.Key); !isLeader || !isMember { // a revoked member's retry gets the final error
+			return nil, errNotLeader
+		} else if state.Revision > after {
+			return state.View(c.caller), nil
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-timeout:
 			return service.View{}, nil
 		case <-c.Context().Done():
-			return nil, errFollows
+			return nil, errNotLeader
 		}
 	}
 }

@@ -19,77 +19,77 @@ import (
 	"weir/service/bundle"
 )
 
-// submit lists a run, once a majority of the servers has its bundle.
-func (s *server) submit(c *call) (any, error) {
-	var asked service.Submission
-	if err := c.read(&asked); err != nil {
+// handleSubmit queues a run, once a majority of the servers has its bundle.
+func (s *server) handleSubmit(c *apiCall) (any, error) {
+	var submission service.Submission
+	if err := c.readJSON(&submission); err != nil {
 		return nil, err
 	}
-	if _, err := keys.Signer(c.from.Cert, asked.Bundle, asked.Signature); err != nil {
+	if _, err := keys.Signer(c.caller.Cert, submission.Bundle, submission.Signature); err != nil {
 		return nil, err
 	}
-	c.allow(longestTransfer)
-	size, err := s.have(c.Context(), asked.Bundle)
+	c.setTimeout(transferTimeout)
+	size, err := s.ensureBundle(c.Context(), submission.Bundle)
 	if err != nil {
-		return nil, refusal{http.StatusGone, err} // it is to be sent again
+		return nil, httpError{http.StatusGone, err} // tells the client to upload the bundle again
 	}
-	r := service.Run{By: c.from.Name, Bundle: asked.Bundle, Size: size, Signer: c.from.Cert, Signature: asked.Signature}
-	if c.from.Role == service.Submitter {
-		r.ByKey = c.from.Key
+	r := service.Run{By: c.caller.Name, Bundle: submission.Bundle, Size: size, Signer: c.caller.Cert, Signature: submission.Signature}
+	if c.caller.Role == service.Submitter {
+		r.ByKey = c.caller.Key
 	}
-	if r.Seats, err = c.list.Seats(asked.Sites); err != nil {
+	if r.Seats, err = c.state.Seats(submission.Sites); err != nil {
 		return nil, err
 	}
-	cfg, err := s.configOf(asked.Bundle)
+	cfg, err := s.loadBundleConfig(submission.Bundle)
 	if err != nil {
 		return nil, err
 	}
 	r.Name, r.Clients, r.Least = cfg.Name, cfg.Clients.Count, cmp.Or(cfg.Clients.Minimum, cfg.Clients.Count)
-	if err := s.spread(c.Context(), asked.Bundle); err != nil {
+	if err := s.replicateBundle(c.Context(), submission.Bundle); err != nil {
 		return nil, err
 	}
 	if err := s.propose(service.Command{Kind: service.Submit, Run: r}); err != nil {
 		return nil, err
 	}
-	r, _ = s.current().Bundled(asked.Bundle)
+	r, _ = s.currentState().Bundled(submission.Bundle)
 	return r.Number, nil
 }
 
-// configOf reads the config of a bundle.
-func (s *server) configOf(digest string) (config.Config, error) {
+// loadBundleConfig reads the config of a stored bundle.
+func (s *server) loadBundleConfig(digest string) (config.Config, error) {
 	dir, err := os.MkdirTemp(filepath.Join(s.Dir, bundlesFolder), "config-")
 	if err != nil {
 		return config.Config{}, err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // else the next sweep does
+	defer os.RemoveAll(dir) //nolint:errcheck // the next sweep removes leftovers
 	to := filepath.Join(dir, "bundle")
-	if err := bundle.Open(s.bundleFile(digest), to, s.takes()); err != nil {
+	if err := bundle.Open(s.bundlePath(digest), to, s.unpackMode()); err != nil {
 		return config.Config{}, err
 	}
-	if s.local {
+	if s.isLocal {
 		return config.Load(filepath.Join(to, record.ConfigFile), nil)
 	}
 	return bundle.Load(to)
 }
 
-// takes is what this server needs of a bundle.
-func (s *server) takes() bundle.Take {
-	if s.local {
+// unpackMode returns which parts of a bundle this server needs.
+func (s *server) unpackMode() bundle.Take {
+	if s.isLocal {
 		return bundle.Links
 	}
 	return bundle.Config
 }
 
-// confirmed returns the list and its plan, with every change that was acknowledged before the call.
-func (s *server) confirmed() (service.List, service.Plan, error) {
+// readLinearizable returns the state and its plan, including every change acknowledged so far.
+func (s *server) readLinearizable() (service.List, service.Plan, error) {
 	if s.quorum.Confirm() != nil {
-		return service.List{}, service.Plan{}, errFollows
+		return service.List{}, service.Plan{}, errNotLeader
 	}
-	return s.decide()
+	return s.computePlan()
 }
 
-// shown returns a run as a member may see it.
-func shown(r service.Run, plan *service.Plan, reader service.Member) service.Shown {
+// buildRunStatus returns a run's status, redacted unless the reader may access the run.
+func buildRunStatus(r service.Run, plan *service.Plan, reader service.Member) service.Shown {
 	r.Signer, r.Signature, r.Seats = nil, nil, nil
 	begins := r.State == service.Queued && plan.Waits[r.Number] == ""
 	s := service.Shown{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
@@ -99,56 +99,56 @@ func shown(r service.Run, plan *service.Plan, reader service.Member) service.Sho
 	return s
 }
 
-func (s *server) run(c *call) (any, error) {
-	list, plan, err := s.confirmed()
+func (s *server) handleGetRun(c *apiCall) (any, error) {
+	state, plan, err := s.readLinearizable()
 	if err != nil {
 		return nil, err
 	}
-	c.list = &list
-	r, err := c.named()
+	c.state = &state
+	r, err := c.findRun()
 	if err != nil {
-		return nil, service.ErrUnknown // and no other server knows better
+		return nil, service.ErrUnknown // not a 404: no other server can know the run
 	}
-	return shown(r, &plan, c.from), nil
+	return buildRunStatus(r, &plan, c.caller), nil
 }
 
-// progressWithin is the time that nodes have to say how far their runs are.
-const progressWithin = time.Second
+// progressTimeout is how long nodes may take to report the progress of their runs.
+const progressTimeout = time.Second
 
-func (s *server) runs(c *call) (any, error) {
-	list, plan, err := s.confirmed()
+func (s *server) handleListRuns(c *apiCall) (any, error) {
+	state, plan, err := s.readLinearizable()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), progressWithin)
+	ctx, cancel := context.WithTimeout(c.Context(), progressTimeout)
 	defer cancel()
-	all := make([]service.Shown, len(list.Runs))
-	var asking sync.WaitGroup
-	for i, r := range list.Runs {
-		all[i] = shown(r, &plan, c.from)
+	all := make([]service.Shown, len(state.Runs))
+	var queries sync.WaitGroup
+	for i, r := range state.Runs {
+		all[i] = buildRunStatus(r, &plan, c.caller)
 		if r.State == service.Running {
-			asking.Go(func() { all[i].Progress = s.progress(ctx, &r) })
+			queries.Go(func() { all[i].Progress = s.queryProgress(ctx, &r) })
 		}
 	}
-	asking.Wait()
+	queries.Wait()
 	return all, nil
 }
 
-// progress says how far a run is; empty if this server's node does not answer.
-func (s *server) progress(ctx context.Context, r *service.Run) string {
+// queryProgress describes a run's progress; it is empty if this server's node does not respond.
+func (s *server) queryProgress(ctx context.Context, r *service.Run) string {
 	at, err := s.nodeURL(r)
 	if err != nil {
 		return ""
 	}
-	status, err := web.NewAskerOver([]string{at.String()}, "", s.toNodes()).Status(ctx)
+	status, err := web.NewAskerOver([]string{at.String()}, "", s.nodeTransport()).Status(ctx)
 	if err != nil {
 		return ""
 	}
 	return fmt.Sprintf("%.0f%%, version %d", 100*status.Done, status.Version)
 }
 
-func (s *server) stop(c *call) (any, error) {
-	r, err := c.own()
+func (s *server) handleStopRun(c *apiCall) (any, error) {
+	r, err := c.findAccessibleRun()
 	if err != nil {
 		return nil, err
 	}

@@ -1,12 +1,13 @@
-// Package server is a server of a service: it replicates the list, answers the members' requests,
-// and keeps one node of each run.
+// Package server is a server of a service: it replicates the service state, serves the members'
+// requests, and supervises one node of each run.
 //
-// Its folder has the list (list/, the raft of package quorum), the bundles (bundles/), a folder for
-// each run (runs/) and the builds that runs use (builds/). All but its key (member.json, key.pem)
-// may be lost: it gets list and bundles from the others, and its nodes get their runs.
+// Its folder holds the raft log of the state (list/, see package quorum), the bundles (bundles/), a
+// folder for each run (runs/) and the builds that runs use (builds/). Everything but its identity
+// (member.json, key.pem) may be lost: the server recovers state and bundles from the other servers,
+// and its nodes recover their runs from the other nodes.
 //
-// The leader decides (service.Plan). A server takes its own orders from the leader, as a site does,
-// and not from its copy of the list: while that is read from the log, it passes through old states.
+// The leader schedules runs (service.Plan). Like a site, a server gets its desired state from the
+// leader, not from its own replica: a replica passes through old states while it replays the log.
 package server
 
 import (
@@ -34,69 +35,69 @@ import (
 
 // Config has the inputs of a server.
 type Config struct {
-	Dir  string       // which the caller has locked
-	Link *member.Link // of the server itself
+	Dir  string       // the server's folder, which the caller has locked
+	Link *member.Link // the server's own identity as a member
 	HTTP net.Listener // Run closes it
-	Runs int          // at work at the same time
+	Runs int          // maximum number of concurrent runs
 	Log  *zap.Logger
-	// Ready is called once, when the server is a working member.
+	// Ready is called once, when the server has become an active member.
 	Ready func()
 }
 
 // server is a running server.
 type server struct {
 	Config
-	me      service.Member
-	local   bool // runs are whole on this machine
-	quorum  *quorum.Server
-	fail    context.CancelCauseFunc
-	tasks   sync.WaitGroup
-	copying singleflight.Group // of bundles
-	plan    chan struct{}      // tells the leader that list or scene have changed
-	due     chan struct{}      // asks for a snapshot
-	gates   chan struct{}      // has a token for each open one
+	self            service.Member
+	isLocal         bool // single-machine service: each run is one local process
+	quorum          *quorum.Server
+	fail            context.CancelCauseFunc
+	tasks           sync.WaitGroup
+	bundleDownloads singleflight.Group // deduplicates concurrent downloads of a bundle
+	replan          chan struct{}      // wakes the leader when the state or a machine's report has changed
+	snapshotDue     chan struct{}      // requests a raft snapshot
+	tunnelSlots     chan struct{}      // semaphore with one token for each open tunnel
 
-	mu      sync.Mutex
-	list    service.List
-	scene   *service.Scene // nil unless this server leads
-	changed chan struct{}  // closed at the next change of the list, or of who leads
+	mu       sync.Mutex
+	state    service.List
+	liveness *service.Scene // nil unless this server is the leader
+	changed  chan struct{}  // closed at the next change of state or leadership
 }
 
 const (
-	listFolder    = "list"
-	snapshotEvery = 256     // changes
-	logSegment    = 1 << 20 // bytes
+	raftFolder          = "list"
+	commandsPerSnapshot = 256     // applied commands between two snapshots
+	logSegmentBytes     = 1 << 20 // size of one raft log segment
 )
 
-// Run serves until ctx is done, or the server cannot go on. The processes of runs stay.
+// Run serves until ctx is done or a fatal error occurs. The processes of runs keep running.
 func Run(ctx context.Context, c Config) error {
 	defer c.HTTP.Close()
-	card := c.Link.Card()
+	membership := c.Link.Card()
 	s := &server{
-		Config: c, me: card.Me, local: card.Service == service.Local, changed: make(chan struct{}),
-		plan: make(chan struct{}, 1), due: make(chan struct{}, 1), gates: make(chan struct{}, mostGates),
+		Config: c, self: membership.Me, isLocal: membership.Service == service.Local, changed: make(chan struct{}),
+		replan: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), tunnelSlots: make(chan struct{}, maxTunnels),
 	}
 	ctx, s.fail = context.WithCancelCause(ctx)
 	defer s.fail(nil)
-	own := member.NodeOf(s.me, 0)
-	peers, err := quorum.ListenPeers(net.JoinHostPort(own.Bind(), strconv.Itoa(own.Raft)), c.Link.TLS(), c.Log)
+	raftNode := member.NodeOf(s.self, 0)
+	peers, err := quorum.ListenPeers(net.JoinHostPort(raftNode.Bind(), strconv.Itoa(raftNode.Raft)), c.Link.TLS(), c.Log)
 	if err != nil {
-		return fmt.Errorf("%w (does another service use this port? --ports sets it)", err)
+		return fmt.Errorf("%w (if another service uses this port, choose other ports with --ports)", err)
 	}
 	defer peers.Close()
 	q := quorum.Config{
-		Node: s.me.Name, Dir: filepath.Join(c.Dir, listFolder), Run: "service " + card.Service, Network: peers,
-		Joins: len(card.Servers) > 1, Formats: queueFormats,
-		Log: c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegment,
+		Node: s.self.Name, Dir: filepath.Join(c.Dir, raftFolder), Run: "service " + membership.Service, Network: peers,
+		Joins: len(membership.Servers) > 1, Formats: queueFormats,
+		Log: c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegmentBytes,
 	}
-	for _, m := range card.Servers {
+	for _, m := range membership.Servers {
 		q.Members = append(q.Members, quorum.Member{ID: m.Name, Raft: member.NodeOf(m, 0).RaftAddr()})
 	}
 	if s.quorum, err = quorum.Open(q); err != nil {
 		return err
 	}
 	if err = s.quorum.Prepare(ctx); err == nil {
-		err = errors.Join(s.quorum.Began(card.ID), s.quorum.Start(s))
+		err = errors.Join(s.quorum.Began(membership.ID), s.quorum.Start(s))
 	}
 	if err == nil {
 		s.serve(ctx)
@@ -108,11 +109,11 @@ func Run(ctx context.Context, c Config) error {
 	return errors.Join(err, s.quorum.Close())
 }
 
-// serve runs all parts of the server, and waits for them.
+// serve runs all background loops of the server, and waits for them to end.
 func (s *server) serve(ctx context.Context) {
-	for _, part := range []func(context.Context) error{s.listen, s.leads, s.host, s.chores, s.quorum.KeepPlace} {
+	for _, loop := range []func(context.Context) error{s.serveHTTP, s.watchLeadership, s.hostRuns, s.runMaintenance, s.quorum.KeepPlace} {
 		s.tasks.Go(func() {
-			if err := part(ctx); err != nil {
+			if err := loop(ctx); err != nil {
 				s.fail(err)
 			}
 		})
@@ -124,56 +125,56 @@ func (s *server) serve(ctx context.Context) {
 	s.tasks.Wait()
 }
 
-// chores does what is due from time to time.
-func (s *server) chores(ctx context.Context) error {
+// runMaintenance takes snapshots, tunes raft timeouts and replicates bundles until ctx is done.
+func (s *server) runMaintenance(ctx context.Context) error {
 	tick := time.NewTicker(quorum.AskEvery)
 	defer tick.Stop()
 	for n := 0; ; n++ {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-s.due:
+		case <-s.snapshotDue:
 			if err := s.quorum.Snapshot(); err != nil {
-				s.Log.Warn("no snapshot was taken of the list", zap.Error(err))
+				s.Log.Warn("cannot take a snapshot of the service state", zap.Error(err))
 			}
 		case <-tick.C:
 			s.quorum.FitTimeouts(ctx)
-			s.copyBundles(ctx, n%sweepEvery == 0)
+			s.syncBundles(ctx, n%ticksPerSweep == 0)
 		}
 	}
 }
 
-// current returns the list as this server has it.
-func (s *server) current() *service.List {
+// currentState returns this server's replica of the service state.
+func (s *server) currentState() *service.List {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.list
+	l := s.state
 	return &l
 }
 
-// announce wakes those who wait for a change. The caller holds the lock.
-func (s *server) announce() {
+// notifyChangeLocked wakes everything that waits for a change. The caller holds s.mu.
+func (s *server) notifyChangeLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-	keeper.Signal(s.plan)
+	keeper.Signal(s.replan)
 }
 
-// become makes a list the present one.
-func (s *server) become(l service.List) {
+// setState replaces the server's replica of the service state.
+func (s *server) setState(l service.List) {
 	if err := s.Link.Learn(&service.View{Name: l.Name, Revision: l.Revision, Servers: l.With(service.Server)}); err != nil {
-		s.Log.Warn("cannot note the other servers", zap.Error(err))
+		s.Log.Warn("cannot save the service's list of servers", zap.Error(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.list = l
-	s.announce()
-	if l.Revision%snapshotEvery == 0 {
-		keeper.Signal(s.due)
+	s.state = l
+	s.notifyChangeLocked()
+	if l.Revision%commandsPerSnapshot == 0 {
+		keeper.Signal(s.snapshotDue)
 	}
 }
 
-func errFormat(format int) error {
-	return fmt.Errorf("the service's list has format %d, and this build reads %d: start the newer weir", format, service.Format)
+func newFormatError(format int) error {
+	return fmt.Errorf("the service state has format %d, but this build reads format %d; use the newer weir", format, service.Format)
 }
 
 // Apply implements raft.FSM. Its result is the command's error, or nil.
@@ -181,33 +182,33 @@ func (s *server) Apply(e *raft.Log) any {
 	var c service.Command
 	err := json.Unmarshal(e.Data, &c)
 	if err == nil && c.Format != service.Format {
-		err = errFormat(c.Format)
+		err = newFormatError(c.Format)
 	}
 	if err != nil {
 		s.fail(err)
 		return err
 	}
-	next, err := s.current().Apply(c)
+	next, err := s.currentState().Apply(c)
 	if err != nil {
 		return err
 	}
-	s.become(next)
+	s.setState(next)
 	return nil
 }
 
-// stored is a snapshot of the list.
-type stored struct {
+// stateSnapshot is a raft snapshot of the service state.
+type stateSnapshot struct {
 	Format int          `json:"format"`
 	List   service.List `json:"list"`
 }
 
 // Snapshot implements raft.FSM.
 func (s *server) Snapshot() (raft.FSMSnapshot, error) {
-	return &stored{service.Format, *s.current()}, nil
+	return &stateSnapshot{service.Format, *s.currentState()}, nil
 }
 
 // Persist implements raft.FSMSnapshot.
-func (st *stored) Persist(to raft.SnapshotSink) error {
+func (st *stateSnapshot) Persist(to raft.SnapshotSink) error {
 	text, err := json.Marshal(st)
 	if err == nil {
 		_, err = to.Write(text)
@@ -219,20 +220,20 @@ func (st *stored) Persist(to raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot.
-func (*stored) Release() {}
+func (*stateSnapshot) Release() {}
 
 // Restore implements raft.FSM.
 func (s *server) Restore(from io.ReadCloser) error {
-	var st stored
+	var st stateSnapshot
 	text, err := io.ReadAll(from)
 	if err == nil {
 		err = json.Unmarshal(text, &st)
 	}
 	if err == nil && st.Format != service.Format {
-		err = errFormat(st.Format)
+		err = newFormatError(st.Format)
 	}
 	if err == nil {
-		s.become(st.List)
+		s.setState(st.List)
 	}
 	return err
 }
