@@ -34,7 +34,7 @@ func TestCancelledWorkStops(t *testing.T) {
 	}
 	for name, more := range map[string]time.Duration{"at work": time.Minute, "on its way": 0} {
 		t.Run(name, func(t *testing.T) {
-			inRun(t, set, func(t *testing.T, r *rig) {
+			inRun(t, set, func(t *testing.T, r *testCluster) {
 				var mu sync.Mutex
 				var from []uint64
 				r.toy.takes, r.toy.more = time.Second, more

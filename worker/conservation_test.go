@@ -25,36 +25,36 @@ import (
 	"weir/vec"
 )
 
-// life is one run in which much goes wrong: frames, notes and answers are lost, doubled and late,
-// leaders change, updates arrive damaged, workers are killed between any two steps and come back
-// with their folders.
-type life struct {
+// faultScenario is one run in which much goes wrong: frames, notes and answers are lost, doubled
+// and late, leaders change, updates arrive damaged, workers are killed between any two steps and
+// come back with their folders.
+type faultScenario struct {
 	t       *testing.T
 	cfg     config.Config
 	seed    uint64
 	network *transporttest.Memory
-	leader  *leader
+	leader  *fakeLeader
 	codec   *compress.Codec[float64]
 	dirs    map[string]string
 
 	mu      sync.Mutex
 	mortal  bool
 	steps   map[string]uint64    // how often each was reached
-	died    map[step]int         // how often a worker was killed there
+	died    map[crashPoint]int   // how often a worker was killed there
 	latest  map[uint32][]float64 // by client: what its work under way came to
 	done    map[uint32][]float64 // by client: the sum of all work that reached its file
 	restart int
 }
 
 // chances are how likely a worker is killed at a step.
-var chances = map[step]float64{worked: .03, encoded: .03, written: .05, published: .02, settled: .03}
+var chances = map[crashPoint]float64{afterTraining: .03, afterEncoding: .03, afterSave: .05, afterPublish: .02, afterOutcome: .03}
 
-// dies decides the fate of a worker at a step, by chance but always the same, and keeps account of
-// the work.
-func (f *life) dies(at step, client uint32) bool {
+// shouldCrash decides the fate of a worker at a step, by chance but always the same, and keeps
+// account of the work.
+func (f *faultScenario) shouldCrash(at crashPoint, client uint32) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if at == written {
+	if at == afterSave {
 		vec.Add(f.done[client], f.latest[client])
 	}
 	key := fmt.Sprint(at, client)
@@ -67,23 +67,23 @@ func (f *life) dies(at step, client uint32) bool {
 	return true
 }
 
-func (f *life) worked(r problem.Round, delta []float64) {
+func (f *faultScenario) worked(r problem.Round, delta []float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.latest[uint32(r.Client)] = slices.Clone(delta)
 }
 
 // work hosts clients until the run stops, whatever happens to the worker.
-func (f *life) work(name string, clients []uint32) {
-	random := rand.New(rand.NewPCG(f.seed, number(name)))
-	p := &toy{clients: f.cfg.Clients.Count, dim: f.codec.Dim(), takes: 300 * time.Millisecond, worked: f.worked}
+func (f *faultScenario) work(name string, clients []uint32) {
+	random := rand.New(rand.NewPCG(f.seed, hashName(name)))
+	p := &toyProblem{clients: f.cfg.Clients.Count, dim: f.codec.Dim(), takes: 300 * time.Millisecond, worked: f.worked}
 	for starts := 0; ; starts++ {
 		ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Second+time.Duration(random.ExpFloat64()*float64(20*time.Second)))
 		conn := f.network.Connect(name)
 		cfg := Config{
 			Name: name, Clients: clients, Dir: f.dirs[name], Run: f.cfg, Subjects: transport.NewSubjects(f.cfg.Name), Conn: conn, Cores: 2,
-			Log: logger(f.t), dies: f.dies,
-			process: fmt.Sprint(name, starts),
+			Log: logger(f.t), shouldCrash: f.shouldCrash,
+			processID: fmt.Sprint(name, starts),
 		}
 		w, err := newWorker(cfg, problem.Problem[float64](p))
 		if err == nil {
@@ -94,7 +94,7 @@ func (f *life) work(name string, clients []uint32) {
 		switch {
 		case err == nil:
 			return
-		case !errors.Is(err, errDied) && !errors.Is(err, context.DeadlineExceeded):
+		case !errors.Is(err, errSimulatedCrash) && !errors.Is(err, context.DeadlineExceeded):
 			f.t.Errorf("worker %s: %v", name, err)
 			return
 		}
@@ -107,7 +107,7 @@ func (f *life) work(name string, clients []uint32) {
 
 // disturb has the nodes take turns in leading, and cuts workers off for longer and shorter than
 // their lease, until stop.
-func (f *life) disturb(stop <-chan struct{}) {
+func (f *faultScenario) disturb(stop <-chan struct{}) {
 	random := rand.New(rand.NewPCG(f.seed, 2))
 	pause := func(mean time.Duration) bool {
 		select {
@@ -138,7 +138,7 @@ func (f *life) disturb(stop <-chan struct{}) {
 	}
 }
 
-func (f *life) live() {
+func (f *faultScenario) live() {
 	var workers sync.WaitGroup
 	workers.Go(func() { f.work("a", []uint32{0, 2}) })
 	workers.Go(func() { f.work("b", []uint32{1}) })
@@ -159,7 +159,7 @@ func (f *life) live() {
 
 // found adds up where a client's work went: what was decoded with a weight, and what its file
 // holds; nil is no file.
-func (f *life) found(client uint32, s *saved[float64]) []float64 {
+func (f *faultScenario) found(client uint32, s *savedClient[float64]) []float64 {
 	found := make([]float64, f.codec.Dim())
 	mirror := f.codec.NewMirror()
 	add := func(update []byte, weight float64) {
@@ -206,13 +206,13 @@ func (f *life) found(client uint32, s *saved[float64]) []float64 {
 }
 
 // sent says whether a decoded update is in a client's outbox.
-func (s *saved[T]) sent(a admit) bool {
+func (s *savedClient[T]) sent(a admit) bool {
 	return slices.ContainsFunc(s.Pending, func(u *client.Update) bool { return u.Seq == a.seq && bytes.Equal(u.Frames, a.update) })
 }
 
 // state is what a client's file holds; nil if it is older than what the ledger has decoded, since
 // nothing in it counts then.
-func (f *life) state(client uint32, dir string) *saved[float64] {
+func (f *faultScenario) state(client uint32, dir string) *savedClient[float64] {
 	s, err := loadState(f.codec, dir, string(f.cfg.Shared()), client)
 	if err != nil {
 		f.t.Fatal(err)
@@ -224,7 +224,7 @@ func (f *life) state(client uint32, dir string) *saved[float64] {
 }
 
 // account compares one client's work with where it went.
-func (f *life) account(client uint32, dir string) {
+func (f *faultScenario) account(client uint32, dir string) {
 	found := f.found(client, f.state(client, dir))
 	norm := math.Sqrt(vec.Norm2(f.done[client]))
 	for j, want := range f.done[client] {
@@ -277,7 +277,7 @@ func TestNothingIsLostAndNothingTwice(t *testing.T) {
 var lives = flag.Uint64("lives", 2, "lives of a worker under each rule, half of them in rounds, in the test that nothing is lost")
 
 // conservesEventfully checks lives until one has had enough commits and faults. Their numbers
-// depend on the order of goroutines too; the law must hold in every life.
+// depend on the order of goroutines too; the law must hold in every scenario.
 func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) {
 	for range 5 {
 		var eventful bool
@@ -290,7 +290,7 @@ func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config),
 }
 
 func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) (eventful bool) {
-	f := newLife(t, seed, rule, pipeline, dim)
+	f := newFaultScenario(t, seed, rule, pipeline, dim)
 	defer f.leader.close()
 	f.live()
 	f.leader.do(func() {
@@ -305,9 +305,9 @@ func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline,
 	return eventful
 }
 
-// newLife is a run that workers may join, with a leader that damages updates and has little
-// patience.
-func newLife(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) *life {
+// newFaultScenario is a run that workers may join, with a leader that damages updates and has
+// little patience.
+func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) *faultScenario {
 	cfg := testConfig(t, func(c *config.Config) {
 		rule(&c.Compress)
 		c.Local.Pipeline = pipeline
@@ -324,9 +324,9 @@ func newLife(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, d
 	}
 	network := transporttest.NewMemory(seed,
 		transporttest.Faults{Latency: 20 * time.Millisecond, Jitter: 80 * time.Millisecond, Loss: .1, Duplicate: .1})
-	f := &life{
+	f := &faultScenario{
 		t: t, cfg: cfg, seed: seed, network: network, codec: codec, mortal: true,
-		dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}, steps: map[string]uint64{}, died: map[step]int{},
+		dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}, steps: map[string]uint64{}, died: map[crashPoint]int{},
 		latest: map[uint32][]float64{}, done: map[uint32][]float64{},
 	}
 	for i := range cfg.Clients.Count {
@@ -334,7 +334,7 @@ func newLife(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, d
 	}
 	x := make([]float64, dim)
 	fill(x, 1)
-	f.leader = newLeader(t, cfg, x, network, seed)
+	f.leader = newFakeLeader(t, cfg, x, network, seed)
 	f.leader.lease, f.leader.damaged = 3*time.Second, .1
 	return f
 }

@@ -23,7 +23,7 @@ func TestDiverged(t *testing.T) {
 		"update": func(_ *problem.Report, delta []float64) { delta[3] = math.Inf(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inRun(t, alone, func(t *testing.T, r *rig) {
+			inRun(t, alone, func(t *testing.T, r *testCluster) {
 				rounds, to := 0, math.MaxInt
 				r.toy.spoil = func(_ int, report *problem.Report, delta []float64) {
 					if rounds++; rounds >= 4 && rounds <= to {
@@ -52,7 +52,7 @@ func TestDiverged(t *testing.T) {
 // The others of a worker go on without a client that is set aside, also in rounds, and nobody waits
 // for it.
 func TestOneDiverges(t *testing.T) {
-	inRun(t, func(c *config.Config) { c.Aggregate.Policy = aggregate.FedAvg{} }, func(t *testing.T, r *rig) {
+	inRun(t, func(c *config.Config) { c.Aggregate.Policy = aggregate.FedAvg{} }, func(t *testing.T, r *testCluster) {
 		r.toy.spoil = func(client int, report *problem.Report, _ []float64) {
 			if client == 1 {
 				report.Loss = math.Inf(1)
@@ -76,12 +76,13 @@ func TestAnUpdateThatOverflowsIsVoid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := pool[float32]{codec: codec, dir: t.TempDir(), dies: func(step, uint32) bool { return false }}
-	round := &task[float32]{client: 1, seq: 7, base: &version[float32]{}}
-	err = p.encode(t.Context(), codec.NewEncoder(), round,
-		orders[float32]{state: saved[float32]{Client: client.Client[float32]{Memory: codec.NewMemory(0)}}}, []float32{0, 1e20, 0})
-	if err != nil || !round.void || round.made.Report.Void != 7 {
-		t.Errorf("void: %v, error: %v", round.void, err)
+	p := trainingPool[float32]{codec: codec, dir: t.TempDir(), shouldCrash: func(crashPoint, uint32) bool { return false }}
+	round := &roundJob[float32]{client: 1, seq: 7, base: &modelVersion[float32]{}}
+	err = p.encodeAndSave(t.Context(), codec.NewEncoder(), round,
+		encodeInput[float32]{state: savedClient[float32]{Client: client.Client[float32]{Memory: codec.NewMemory(0)}}},
+		[]float32{0, 1e20, 0})
+	if err != nil || !round.invalid || round.update.Report.Void != 7 {
+		t.Errorf("void: %v, error: %v", round.invalid, err)
 	}
 }
 
@@ -97,7 +98,7 @@ func TestWhatDoesNotOverflowIsEncoded(t *testing.T) {
 			}
 			memory, encoder := codec.NewMemory(0), codec.NewEncoder()
 			delta := slices.Repeat([]float32{1e17}, 20)
-			for round := uint64(1); round < 300 && !overflows(memory, delta); round++ {
+			for round := uint64(1); round < 300 && !wouldOverflow(memory, delta); round++ {
 				if _, _, err := encoder.Encode(nil, compress.ID{Seq: round}, memory, delta); err != nil {
 					t.Errorf("%s, growing by %v: %v", name, growth, err)
 					break

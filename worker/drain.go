@@ -6,37 +6,37 @@ import (
 	"go.uber.org/zap"
 )
 
-// A worker that is told to end finishes the rounds that its clients are at, and delivers them. A
-// client that has done so leaves the run at once, so it gets no other round meanwhile.
+// Graceful shutdown: a worker that is asked to exit finishes and delivers the rounds in progress.
+// Each client leaves the run as soon as it has done so, and is assigned no further round.
 
-// drain begins that, and returns false if there is nothing to finish.
-func (w *worker[T]) drain() bool {
+// startDrain begins a graceful shutdown. It returns false if there is nothing to finish.
+func (w *worker[T]) startDrain() bool {
 	if w.Drain <= 0 {
 		return false
 	}
-	w.until, w.finishing = w.now().Add(w.Drain), slices.Clone(w.clients)
-	if w.drained() {
+	w.drainDeadline, w.drainingClients = w.now().Add(w.Drain), slices.Clone(w.clients)
+	if w.advanceDrain() {
 		return false
 	}
-	w.Log.Info("finishing the rounds under way before this worker ends", zap.Duration("at most", w.Drain))
-	w.at(w.until)
+	w.Log.Info("finishing the rounds in progress before shutting down", zap.Duration("at most", w.Drain))
+	w.wakeLoopAt(w.drainDeadline)
 	return true
 }
 
-// drained reports whether all clients have delivered their rounds, or the time for that is over. A
-// client that still waits for its model has done no work.
-func (w *worker[T]) drained() bool {
-	before := len(w.finishing)
-	w.finishing = slices.DeleteFunc(w.finishing, func(c *member[T]) bool {
-		c.left = (c.round == nil || !c.round.working) && !c.encoding && c.Due() == nil
-		return c.left
+// advanceDrain lets the clients that have delivered their rounds leave the run. It reports whether
+// all have left or the drain has timed out. A client still waiting for its model leaves at once.
+func (w *worker[T]) advanceDrain() bool {
+	before := len(w.drainingClients)
+	w.drainingClients = slices.DeleteFunc(w.drainingClients, func(c *hostedClient[T]) bool {
+		c.hasLeft = (c.round == nil || !c.round.inPool) && !c.encoding && c.Due() == nil
+		return c.hasLeft
 	})
-	all := len(w.finishing) == 0
-	if len(w.finishing) < before {
-		w.hurry()
+	all := len(w.drainingClients) == 0
+	if len(w.drainingClients) < before {
+		w.expediteHeartbeat()
 	}
-	if late := !w.now().Before(w.until); late && !all {
-		w.Log.Warn("not all rounds were finished in time: a longer --drain waits for them")
+	if late := !w.now().Before(w.drainDeadline); late && !all {
+		w.Log.Warn("drain timed out before all rounds were finished; use a longer --drain to wait for them")
 		return true
 	}
 	return all

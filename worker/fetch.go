@@ -15,57 +15,60 @@ import (
 	"weir/vec"
 )
 
-// A download has as many bytes under way as its link carries in a second or two. So hellos do not
-// wait long behind them on a thin link, and timeouts follow progress instead of size.
+// Downloads use a congestion window: as many bytes are in flight as the link carries in a second or
+// two. So heartbeats are not delayed for long on a slow link, and timeouts depend on progress
+// instead of on the model's size.
 const (
-	leastPiece   = 4 << 10 // half a second at 64 kbit/s
-	leastWindow  = 2 * leastPiece
-	mostPiece    = compress.MaxFrame
-	piecesAtOnce = 4
+	minPieceBytes   = 4 << 10 // half a second at 64 kbit/s
+	minWindowBytes  = 2 * minPieceBytes
+	maxPieceBytes   = compress.MaxFrame
+	piecesPerWindow = 4
 
-	quickly = 250 * time.Millisecond // the window grows when a piece comes within this time,
-	slowly  = 2 * time.Second        // and shrinks when it takes longer than this
+	fastPieceTime = 250 * time.Millisecond // the window grows when a piece arrives within this time
+	slowPieceTime = 2 * time.Second        // the window shrinks when a piece takes longer than this
 
-	leastTimeout = 2 * time.Second // after which a piece is requested again; more where pieces take long
-	mostTimeout  = 10 * time.Second
+	minPieceTimeout = 2 * time.Second // a piece is requested again after this time, or later on a slow link
+	maxPieceTimeout = 10 * time.Second
 )
 
-// errGone is returned when a node no longer has what it offered.
-var errGone = errors.New("the node has dropped the version meanwhile")
+// errVersionGone is returned when a node no longer has the version that it offered.
+var errVersionGone = errors.New("the node dropped the version during the download")
 
-// link sizes the requests of downloads, and counts what comes.
-type link struct {
-	window int           // bytes that are requested at the same time
-	got    int           // bytes since the window grew: a link may carry the first ones faster than the rest
-	usual  time.Duration // that a piece takes, on average
-	came   atomic.Int64
-	all    []byte // of the last download: new memory for each costs as much as its transfer
+// downloadLink is the flow control of model downloads: it adapts window, piece size and timeout.
+type downloadLink struct {
+	windowBytes      int           // the congestion window: bytes requested at the same time
+	bytesSinceResize int           // received since the window changed; a link may carry an initial burst faster
+	avgPieceTime     time.Duration // exponential moving average (EMA) of the time per piece
+	totalBytes       atomic.Int64
+	buffer           []byte // reused between downloads: allocating it costs as much as the transfer
 
-	mu       sync.Mutex
-	received time.Time          // when the last answer arrived
-	pending  context.Context    //nolint:containedctx // ends the requests in flight; nil without any
-	expire   context.CancelFunc // cancels pending
+	mu             sync.Mutex
+	lastResponseAt time.Time          // when the last response arrived
+	inFlightCtx    context.Context    //nolint:containedctx // cancels the requests in flight; nil if there are none
+	cancelInFlight context.CancelFunc // cancels inFlightCtx
 }
 
 // errOutage ends a request that was sent while the network was down.
 var errOutage = fmt.Errorf("the request was sent during an outage: %w", context.DeadlineExceeded)
 
-// request sends a request that ends after the timeout, or with errOutage at expireRequests.
-func (l *link) request(ctx context.Context, conn transport.Conn, subject string, data []byte, timeout time.Duration) ([]byte, error) {
+// request sends a request. It fails after the timeout, or with errOutage on expireRequests.
+func (l *downloadLink) request(
+	ctx context.Context, conn transport.Conn, subject string, data []byte, timeout time.Duration,
+) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	l.mu.Lock()
-	if l.pending == nil {
-		l.pending, l.expire = context.WithCancel(context.Background())
+	if l.inFlightCtx == nil {
+		l.inFlightCtx, l.cancelInFlight = context.WithCancel(context.Background())
 	}
-	pending := l.pending
+	pending := l.inFlightCtx
 	l.mu.Unlock()
 	defer context.AfterFunc(pending, cancel)()
 	answer, err := conn.Request(ctx, subject, data)
 	switch {
 	case err == nil:
 		l.mu.Lock()
-		l.received = time.Now()
+		l.lastResponseAt = time.Now()
 		l.mu.Unlock()
 	case errors.Is(err, context.Canceled) && pending.Err() != nil:
 		err = errOutage
@@ -73,161 +76,172 @@ func (l *link) request(ctx context.Context, conn transport.Conn, subject string,
 	return answer, err
 }
 
-// lastAnswer returns the time at which the last request was answered.
-func (l *link) lastAnswer() time.Time {
+// lastResponseTime returns when the last response arrived.
+func (l *downloadLink) lastResponseTime() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.received
+	return l.lastResponseAt
 }
 
 // expireRequests makes the requests in flight time out now.
-func (l *link) expireRequests() {
+func (l *downloadLink) expireRequests() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending != nil {
-		l.expire()
-		l.pending = nil
+	if l.inFlightCtx != nil {
+		l.cancelInFlight()
+		l.inFlightCtx = nil
 	}
 }
 
-// failed adapts the link to a request that failed after time t. Timeouts during an outage say
-// nothing about the link's speed, so the timeout returns to its minimum afterwards.
-func (l *link) failed(err error, t time.Duration) {
-	if l.took(0, t); errors.Is(err, errOutage) {
-		l.usual = 0
+// recordFailure adapts the link to a request that failed after time t. Timeouts during an outage
+// say nothing about the link's speed, so the timeout returns to its minimum afterwards.
+func (l *downloadLink) recordFailure(err error, t time.Duration) {
+	if l.recordPiece(0, t); errors.Is(err, errOutage) {
+		l.avgPieceTime = 0
 	}
 }
 
-// timeout is that of a request.
-func (l *link) timeout() time.Duration { return min(leastTimeout+4*l.usual, mostTimeout) }
+// requestTimeout returns the timeout for the next request.
+func (l *downloadLink) requestTimeout() time.Duration {
+	return min(minPieceTimeout+4*l.avgPieceTime, maxPieceTimeout)
+}
 
-// size is that of the next piece.
-func (l *link) size() int { return min(max(l.window/piecesAtOnce, leastPiece), mostPiece) }
+// pieceSize returns the size in bytes of the next piece to request.
+func (l *downloadLink) pieceSize() int {
+	return min(max(l.windowBytes/piecesPerWindow, minPieceBytes), maxPieceBytes)
+}
 
-// full reports whether no other piece may be requested while so many are.
-func (l *link) full(open int) bool { return open > 0 && (open+1)*l.size() > max(l.window, leastWindow) }
+// isWindowFull reports whether the window forbids another request besides those in flight.
+func (l *downloadLink) isWindowFull(inFlight int) bool {
+	return inFlight > 0 && (inFlight+1)*l.pieceSize() > max(l.windowBytes, minWindowBytes)
+}
 
-// took learns from the time that a piece took.
-func (l *link) took(size int, t time.Duration) {
-	l.came.Add(int64(size))
-	l.got += size
-	l.usual += (t - l.usual) / 4
-	l.window = max(l.window, leastWindow)
+// recordPiece updates the average piece time and the window after a piece of size bytes took t.
+func (l *downloadLink) recordPiece(size int, t time.Duration) {
+	l.totalBytes.Add(int64(size))
+	l.bytesSinceResize += size
+	l.avgPieceTime += (t - l.avgPieceTime) / 4
+	l.windowBytes = max(l.windowBytes, minWindowBytes)
 	switch {
-	case t > slowly:
-		l.window, l.got = max(l.window/2, leastWindow), 0
-	case t < quickly && l.got >= 2*l.window:
-		l.window, l.got = min(2*l.window, piecesAtOnce*mostPiece), 0
+	case t > slowPieceTime:
+		l.windowBytes, l.bytesSinceResize = max(l.windowBytes/2, minWindowBytes), 0
+	case t < fastPieceTime && l.bytesSinceResize >= 2*l.windowBytes:
+		l.windowBytes, l.bytesSinceResize = min(2*l.windowBytes, piecesPerWindow*maxPieceBytes), 0
 	}
 }
 
-// progress is what a link had carried at some time.
-type progress struct {
+// downloadProgress is the total number of bytes that a link had received at a point in time.
+type downloadProgress struct {
 	at    time.Time
 	bytes int64
 }
 
-// lookForStarved warns once a client has waited long for a model, and says when that is over.
-func (w *worker[T]) lookForStarved(now time.Time) {
-	for len(w.starved) > 0 && !w.starved[0].waits() {
-		w.starved[0].starves = false
-		w.starved = w.starved[1:]
+// warnOfSlowDownload warns once a client has waited long for a model, and logs when the wait ends.
+func (w *worker[T]) warnOfSlowDownload(now time.Time) {
+	for len(w.awaitingModel) > 0 && !w.awaitingModel[0].isAwaitingModel() {
+		w.awaitingModel[0].inModelQueue = false
+		w.awaitingModel = w.awaitingModel[1:]
 	}
-	long := len(w.starved) > 0 && now.Sub(w.starved[0].round.began) >= longAlone
+	long := len(w.awaitingModel) > 0 && now.Sub(w.awaitingModel[0].round.startedAt) >= stallWarningDelay
 	switch {
-	case long && !w.hungry:
-		w.Log.Warn(w.starving(w.starved[0], now))
-	case !long && w.hungry:
-		w.Log.Info("a model has come")
+	case long && !w.warnedSlowDownload:
+		w.Log.Warn(w.describeSlowDownload(w.awaitingModel[0], now))
+	case !long && w.warnedSlowDownload:
+		w.Log.Info("the delayed model download has finished")
 	}
-	w.hungry = long
+	w.warnedSlowDownload = long
 }
 
-func (w *worker[T]) starving(c *member[T], now time.Time) string {
-	rate := float64(w.reader.link.came.Load()-w.fetched.bytes) / now.Sub(w.fetched.at).Seconds()
-	return fmt.Sprintf("client %d has waited %v for a model: its link carries %.2g Mbit/s now, and a model has %.2g MB", c.id,
-		now.Sub(c.round.began).Round(time.Second), rate*8/1e6, float64(w.reader.dense)/1e6)
+func (w *worker[T]) describeSlowDownload(c *hostedClient[T], now time.Time) string {
+	rate := float64(w.reader.link.totalBytes.Load()-w.downloadStart.bytes) / now.Sub(w.downloadStart.at).Seconds()
+	return fmt.Sprintf("client %d has waited %v for a model: the download runs at %.2g Mbit/s, and a model is %.2g MB", c.id,
+		now.Sub(c.round.startedAt).Round(time.Second), rate*8/1e6, float64(w.reader.fullModelBytes)/1e6)
 }
 
-// download is one attempt to get a newer version.
+// download is one attempt to get a newer model version.
 type download[T vec.Float] struct {
-	base *version[T] // the newest version held, or nil
-	into *version[T]
-	want protocol.Want
+	base   *modelVersion[T] // the newest version that the worker has, or nil
+	target *modelVersion[T]
+	want   protocol.Want
 
-	bytes  int
-	sizes  []int
-	behind bool          // the node does not have the version yet, or not for this worker
-	wait   time.Duration // until it has
-	err    error
+	bytes      int
+	deltaSizes []int
+	nodeBehind bool          // the node does not have the version yet, or may not give it to this worker yet
+	retryAfter time.Duration // how long until it does
+	err        error
 }
 
-// fetch requests a version from any node and decodes it. The transfer takes at least pace(bytes).
-func (r *reader[T]) fetch(ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T], pace func(int) time.Duration) {
+// fetch downloads and decodes a version from any node. The transfer takes at least pace(bytes).
+func (r *modelReader[T]) fetch(
+	ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T], pace func(int) time.Duration,
+) {
 	began := time.Now()
 	d.err = func() error {
-		offer, first, err := r.ask(ctx, conn, s, d.want)
+		offer, first, err := r.requestOffer(ctx, conn, s, d.want)
 		if err != nil {
 			return err
 		}
-		if d.behind = offer.Behind || offer.Version < d.want.AtLeast || offer.Version < d.want.Have; d.behind {
-			d.wait = time.Duration(offer.Wait)
+		if d.nodeBehind = offer.Behind || offer.Version < d.want.AtLeast || offer.Version < d.want.Have; d.nodeBehind {
+			d.retryAfter = time.Duration(offer.Wait)
 			return nil
 		}
-		if err := r.check(offer, d.want.Have); err != nil {
+		if err := r.checkOffer(offer, d.want.Have); err != nil {
 			return err
 		}
-		of := source{conn, s.FetchFrom(offer.Node), protocol.Part{Have: d.want.Have, Version: offer.Version, Whole: offer.Whole}}
-		get := r.link.pieces
+		from := downloadSource{conn, s.FetchFrom(offer.Node), protocol.Part{Have: d.want.Have, Version: offer.Version, Whole: offer.Whole}}
+		get := r.link.downloadPieces
 		if !offer.Pieces {
-			get = r.link.parts
+			get = r.link.downloadParts
 		}
-		frames, err := get(ctx, of, offer.Bytes, first)
+		frames, err := get(ctx, from, offer.Bytes, first)
 		if err == nil && len(frames) < offer.Bytes {
-			err = errGone
+			err = errVersionGone
 		}
 		if err != nil {
 			return err
 		}
 		d.bytes = offer.Bytes
-		d.sizes, err = r.read(d.into.X, d.base, offer, frames)
-		d.into.Number = offer.Version
+		d.deltaSizes, err = r.decode(d.target.X, d.base, offer, frames)
+		d.target.Number = offer.Version
 		return err
 	}()
-	if rest := pace(d.bytes) - time.Since(began); d.err == nil && !d.behind && rest > 0 {
+	if rest := pace(d.bytes) - time.Since(began); d.err == nil && !d.nodeBehind && rest > 0 {
 		d.err = sleep(ctx, rest)
 	}
 }
 
-// ask sends a Want to any node.
-func (r *reader[T]) ask(ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want) (protocol.Offer, []byte, error) {
-	w.Most = r.link.size()
+// requestOffer asks any node for a version, and returns its offer and the first bytes.
+func (r *modelReader[T]) requestOffer(
+	ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want,
+) (protocol.Offer, []byte, error) {
+	w.Most = r.link.pieceSize()
 	began := time.Now()
-	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.timeout())
+	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.requestTimeout())
 	if err != nil {
-		r.link.failed(err, time.Since(began))
+		r.link.recordFailure(err, time.Since(began))
 		return protocol.Offer{}, nil, err
 	}
 	offer, first, err := protocol.DecodeOffer(answer)
-	r.link.took(len(first), time.Since(began))
+	r.link.recordPiece(len(first), time.Since(began))
 	return offer, first, err
 }
 
-// source is where a node serves a version.
-type source struct {
+// downloadSource identifies the node and the version to download.
+type downloadSource struct {
 	conn    transport.Conn
 	subject string
 	part    protocol.Part
 }
 
-func (l *link) get(ctx context.Context, s source, p protocol.Part, timeout time.Duration) ([]byte, error) {
+func (l *downloadLink) requestPart(ctx context.Context, s downloadSource, p protocol.Part, timeout time.Duration) ([]byte, error) {
 	p.Have, p.Version, p.Whole = s.part.Have, s.part.Version, s.part.Whole
 	return l.request(ctx, s.conn, s.subject, protocol.Encode(p), timeout)
 }
 
-// pieces downloads size bytes, of which first has the first ones. What does not come in time is
-// requested again, for as long as anything comes. The result is valid until the next call.
-func (l *link) pieces(ctx context.Context, from source, size int, first []byte) ([]byte, error) {
+// downloadPieces downloads size bytes with concurrent range requests; first holds the bytes already
+// received. Pieces that time out are retried as long as the download makes progress. The result is
+// valid until the next call.
+func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, size int, first []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
@@ -236,48 +250,48 @@ func (l *link) pieces(ctx context.Context, from source, size int, first []byte) 
 		took time.Duration
 		err  error
 	}
-	answers := make(chan answer, piecesAtOnce)
-	open := 0
+	answers := make(chan answer, piecesPerWindow)
+	inFlight := 0
 	get := func(p protocol.Part) {
-		open++
-		timeout := l.timeout()
-		go func() { // ends by its timeout at the latest, and is waited for
+		inFlight++
+		timeout := l.requestTimeout()
+		go func() { // ends by its timeout at the latest; the loop below waits for it
 			began := time.Now()
-			b, err := l.get(ctx, from, p, timeout)
+			b, err := l.requestPart(ctx, from, p, timeout)
 			answers <- answer{p, b, time.Since(began), err}
 		}()
 	}
 	if len(first) > size {
-		return nil, fmt.Errorf("%w: %d bytes and more, of the %d it announced", errOffer, len(first), size)
+		return nil, fmt.Errorf("%w: received at least %d bytes, but %d were announced", errInvalidOffer, len(first), size)
 	}
-	l.all = slices.Grow(l.all[:0], size)
-	all := l.all[:size]
-	next, progress := copy(all, first), time.Now()
+	l.buffer = slices.Grow(l.buffer[:0], size)
+	all := l.buffer[:size]
+	next, lastProgress := copy(all, first), time.Now()
 	var failed error
-	for open > 0 || next < size && failed == nil {
-		if failed == nil && next < size && !l.full(open) {
-			p := protocol.Part{From: next, Most: min(l.size(), size-next)}
+	for inFlight > 0 || next < size && failed == nil {
+		if failed == nil && next < size && !l.isWindowFull(inFlight) {
+			p := protocol.Part{From: next, Most: min(l.pieceSize(), size-next)}
 			next += p.Most
 			get(p)
 			continue
 		}
 		a := <-answers
-		open--
+		inFlight--
 		switch {
 		case failed != nil:
-		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(progress) < protocol.Stalled:
-			l.failed(a.err, a.took)
+		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(lastProgress) < protocol.Stalled:
+			l.recordFailure(a.err, a.took)
 			get(a.Part)
 		case a.err != nil:
 			failed = a.err
 		case len(a.b) == 0:
-			failed = errGone
+			failed = errVersionGone
 		case len(a.b) != a.Most:
-			failed = fmt.Errorf("%w: %d bytes instead of %d", errOffer, len(a.b), a.Most)
+			failed = fmt.Errorf("%w: received %d bytes instead of %d", errInvalidOffer, len(a.b), a.Most)
 		default:
 			copy(all[a.From:], a.b)
-			progress = time.Now()
-			l.took(a.Most, a.took)
+			lastProgress = time.Now()
+			l.recordPiece(a.Most, a.took)
 		}
 		if failed != nil {
 			cancel()
@@ -286,18 +300,18 @@ func (l *link) pieces(ctx context.Context, from source, size int, first []byte) 
 	return all, failed
 }
 
-// parts downloads one part after the other, until there is none or most bytes have come. First is
-// part 0, or empty. Nodes of the first release take no notice of From and Most, and send whole
-// frames.
-func (l *link) parts(ctx context.Context, from source, most int, first []byte) (all []byte, err error) {
+// downloadParts downloads parts sequentially, until the node has no more or maxBytes have arrived.
+// The argument first is part 0, or empty. Nodes of the first release ignore From and Most, and send
+// whole frames.
+func (l *downloadLink) downloadParts(ctx context.Context, from downloadSource, maxBytes int, first []byte) (all []byte, err error) {
 	all = first
-	for k := min(len(first), 1); len(all) < most; k++ {
+	for k := min(len(first), 1); len(all) < maxBytes; k++ {
 		began := time.Now()
-		b, err := l.get(ctx, from, protocol.Part{Part: k, From: len(all), Most: l.size()}, mostTimeout)
+		b, err := l.requestPart(ctx, from, protocol.Part{Part: k, From: len(all), Most: l.pieceSize()}, maxPieceTimeout)
 		if err != nil || len(b) == 0 {
 			return all, err
 		}
-		l.took(len(b), time.Since(began))
+		l.recordPiece(len(b), time.Since(began))
 		all = append(all, b...)
 	}
 	return all, nil

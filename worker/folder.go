@@ -14,33 +14,33 @@ import (
 	"weir/transport"
 )
 
-// folder identifies the owner of a worker's folder.
-type folder struct {
+// folderInfo is the content of worker.json, which ties a worker's folder to a run.
+type folderInfo struct {
 	Run string // the run's id, once the worker has joined
-	// Rules are those of the run. The folders of 0.1.0 and 0.2.0 lack them.
+	// Rules is the run's semantics version. The folders of 0.1.0 and 0.2.0 lack it.
 	Rules *ledger.Rules `json:",omitzero"`
-	// Processes are the processes that have worked in the folder, the newest first. The folder is
-	// locked, so they ran one after another. They let a leader tell a restarted worker from another
-	// worker of the same name.
+	// Processes lists the processes that have used the folder, newest first. The folder is locked,
+	// so they ran one after another. The list lets a leader tell a restarted worker from another
+	// worker with the same name.
 	Processes []string
 }
 
-// mostProcesses is the number of restarts without contact to a leader after which a worker must
-// wait for a lease.
-const mostProcesses = 16
+// maxPastProcesses limits folderInfo.Processes. A worker that restarts more often without reaching
+// a leader must wait for its old lease to expire.
+const maxPastProcesses = 16
 
-func folderPath(dir string) string { return filepath.Join(dir, "worker.json") }
+func folderInfoPath(dir string) string { return filepath.Join(dir, "worker.json") }
 
-// readFolder reads the file of a worker's folder. An unreadable file is ignored.
-func readFolder(dir string) (f folder) {
-	if b, err := os.ReadFile(folderPath(dir)); err != nil || json.Unmarshal(b, &f) != nil {
-		return folder{}
+// readFolderInfo reads worker.json. An unreadable file counts as empty.
+func readFolderInfo(dir string) (f folderInfo) {
+	if b, err := os.ReadFile(folderInfoPath(dir)); err != nil || json.Unmarshal(b, &f) != nil {
+		return folderInfo{}
 	}
 	return f
 }
 
-// possibleRules returns the rules that the folder's run may have; of a new folder, the given ones.
-func (f *folder) possibleRules(fresh ledger.Rules) []ledger.Rules {
+// possibleRules returns the semantics versions that the folder's run may have; fresh if it is new.
+func (f *folderInfo) possibleRules(fresh ledger.Rules) []ledger.Rules {
 	switch {
 	case f.Rules != nil:
 		return []ledger.Rules{*f.Rules}
@@ -51,7 +51,7 @@ func (f *folder) possibleRules(fresh ledger.Rules) []ledger.Rules {
 }
 
 // recordRun records the run that the worker has joined.
-func (f *folder) recordRun(dir, run string, rules ledger.Rules) error {
+func (f *folderInfo) recordRun(dir, run string, rules ledger.Rules) error {
 	if f.Run == run && f.Rules != nil {
 		return nil
 	}
@@ -59,20 +59,20 @@ func (f *folder) recordRun(dir, run string, rules ledger.Rules) error {
 	return f.write(dir)
 }
 
-// openFolder adds this process to the worker's folder.
-func openFolder(dir, process string) (folder, error) {
-	f := readFolder(dir)
-	f.Processes = append([]string{process}, f.Processes[:min(len(f.Processes), mostProcesses)]...)
+// registerProcess records this process in worker.json, and returns the file's content.
+func registerProcess(dir, process string) (folderInfo, error) {
+	f := readFolderInfo(dir)
+	f.Processes = append([]string{process}, f.Processes[:min(len(f.Processes), maxPastProcesses)]...)
 	return f, f.write(dir)
 }
 
-func (f *folder) write(dir string) error {
-	return atomicfile.SwapBytes(folderPath(dir), protocol.Encode(f))
+func (f *folderInfo) write(dir string) error {
+	return atomicfile.SwapBytes(folderInfoPath(dir), protocol.Encode(f))
 }
 
-// newProcess returns a unique name for this process: machine and process id for people, whom
-// protocol.Place shows them, and a random number.
-func newProcess() string {
+// newProcessID returns a unique ID for this process: host name, process ID and a random number.
+// protocol.Place shows the first two to users.
+func newProcessID() string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown"

@@ -16,21 +16,24 @@ import (
 // folder it goes on: no round is left out, none is decoded twice, and a round that was published
 // once is never published in other bytes.
 func TestKilledAfterAnyStep(t *testing.T) {
-	for at, name := range []string{worked: "worked", encoded: "encoded", written: "written", published: "published", settled: "settled"} {
+	names := []string{
+		afterTraining: "worked", afterEncoding: "encoded", afterSave: "written", afterPublish: "published", afterOutcome: "settled",
+	}
+	for at, name := range names {
 		for _, nth := range []int{1, 3} {
 			for pipeline := range 2 {
 				t.Run(fmt.Sprintf("%s %d pipeline %d", name, nth, pipeline), func(t *testing.T) {
-					inRun(t, func(c *config.Config) { alone(c); c.Local.Pipeline = pipeline }, func(t *testing.T, r *rig) {
+					inRun(t, func(c *config.Config) { alone(c); c.Local.Pipeline = pipeline }, func(t *testing.T, r *testCluster) {
 						reached := 0
 						die := func(c *Config) {
-							c.dies = func(s step, _ uint32) bool {
-								if s == step(at) {
+							c.shouldCrash = func(s crashPoint, _ uint32) bool {
+								if s == crashPoint(at) {
 									reached++
 								}
-								return s == step(at) && reached == nth
+								return s == crashPoint(at) && reached == nth
 							}
 						}
-						if err := r.host(t.Context(), t, die); !errors.Is(err, errDied) {
+						if err := r.host(t.Context(), t, die); !errors.Is(err, errSimulatedCrash) {
 							t.Fatalf("it ended with %v", err)
 						}
 						if err := r.host(t.Context(), t, nil); err != nil {
@@ -46,7 +49,7 @@ func TestKilledAfterAnyStep(t *testing.T) {
 
 // A disk that takes nothing stops its clients until it does.
 func TestFullDisk(t *testing.T) {
-	inRun(t, alone, func(t *testing.T, r *rig) {
+	inRun(t, alone, func(t *testing.T, r *testCluster) {
 		r.toy.takes = time.Second
 		go func() {
 			time.Sleep(2500 * time.Millisecond)
@@ -79,7 +82,7 @@ func TestLostFolder(t *testing.T) {
 				c.Compress.Compressor = compress.TopK{Share: compress.Share{K: 3, Values: compress.FP32}}
 				c.Compress.Feedback = compress.EControl{ServerMemory: compress.ServerMemory{Memory: memory, Budget: 1e9}}
 			}
-			inRun(t, set, func(t *testing.T, r *rig) {
+			inRun(t, set, func(t *testing.T, r *testCluster) {
 				r.toy.takes = time.Second
 				ctx, cancel := context.WithTimeout(t.Context(), 4500*time.Millisecond)
 				defer cancel()

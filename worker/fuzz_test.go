@@ -40,7 +40,7 @@ func FuzzState(f *testing.F) {
 			f.Fatal(err)
 		}
 		kinds = append(kinds, kind{string(cfg.YAML()), codec})
-		s := saved[float64]{
+		s := savedClient[float64]{
 			Client: client.Client[float64]{Over: 3, Memory: codec.NewMemory(1)},
 			newest: protocol.Newest{Version: 9, Proof: "0123456789abcdef"},
 		}
@@ -93,8 +93,8 @@ func (n *node) Request(_ context.Context, subject string, _ []byte) ([]byte, err
 	return n.part, nil
 }
 
-// mended gives frames checksums that are right, so that what is in them counts.
-func mended(frames []byte) []byte {
+// withValidChecksums gives frames checksums that are right, so that what is in them counts.
+func withValidChecksums(frames []byte) []byte {
 	frames = slices.Clone(frames)
 	for rest := frames; ; {
 		n := compress.SizeOf(rest)
@@ -114,7 +114,7 @@ func FuzzOffer(f *testing.F) {
 	cfg := testConfig(f, func(c *config.Config) {
 		c.Compress.Down.Compressor = compress.TopK{Share: compress.Share{K: 3, Values: compress.FP32}}
 	})
-	r, err := newReader[float64](cfg, dim)
+	r, err := newModelReader[float64](cfg, dim)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func FuzzOffer(f *testing.F) {
 		}
 		return b
 	}
-	whole, first, second := frames(r.whole, 0), frames(r.changes, 5), frames(r.changes, 6)
+	whole, first, second := frames(r.fullCodec, 0), frames(r.deltaCodec, 5), frames(r.deltaCodec, 6)
 	f.Add(false, protocol.Encode(protocol.Offer{Node: "n", Version: 9, Whole: true, Parts: 1, Bytes: len(whole)}), whole, []byte{})
 	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 6, Parts: 2, Bytes: len(first) + len(second)}), first, second)
 	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 4, Behind: true}), []byte{}, []byte{})
@@ -135,21 +135,21 @@ func FuzzOffer(f *testing.F) {
 			return
 		}
 		head := binary.LittleEndian.AppendUint16(nil, uint16(len(offer)))
-		n := &node{offer: slices.Concat(head, offer, mended(first)), part: mended(second), fetch: subjects.Fetch()}
-		d := download[float64]{into: versionOf(0, make([]float64, dim))}
+		n := &node{offer: slices.Concat(head, offer, withValidChecksums(first)), part: withValidChecksums(second), fetch: subjects.Fetch()}
+		d := download[float64]{target: versionOf(0, make([]float64, dim))}
 		if holds {
 			d.base, d.want.Have = versionOf(4, make([]float64, dim)), 5
 		}
 		r.fetch(t.Context(), n, subjects, &d, func(int) time.Duration { return 0 })
-		if d.err != nil || d.behind {
+		if d.err != nil || d.nodeBehind {
 			return
 		}
 		taken := 0
-		for _, size := range d.sizes {
+		for _, size := range d.deltaSizes {
 			taken += size
 		}
-		if d.sizes != nil && (taken != d.bytes || 4+uint64(len(d.sizes)) != d.into.Number) {
-			t.Errorf("version %d of %d bytes, in %d steps of %d bytes", d.into.Number, d.bytes, len(d.sizes), taken)
+		if d.deltaSizes != nil && (taken != d.bytes || 4+uint64(len(d.deltaSizes)) != d.target.Number) {
+			t.Errorf("version %d of %d bytes, in %d steps of %d bytes", d.target.Number, d.bytes, len(d.deltaSizes), taken)
 		}
 	})
 }

@@ -15,19 +15,20 @@ import (
 	"weir/transport"
 )
 
-// A run keeps the rules and defaults that it began with, and a worker needs them before it opens
-// its problem: they say how the data are read. So the worker starts with its best guess, and starts
-// again when its folder or the leader shows that the run began otherwise. Leaders and folders of
-// 0.1.0 and 0.2.0 do not always name the rules; the worker then tries those of both releases.
+// A run keeps the semantics version (ledger.Rules) and the defaults that it started with. A worker
+// needs both before it opens its problem, because they determine how the data are read. So the
+// worker starts with its best guess, and restarts if its folder or the leader shows that the guess
+// was wrong. Leaders and folders of 0.1.0 and 0.2.0 do not always state the semantics version; the
+// worker then tries the versions of both releases.
 
-// releasedRules are the rules of runs whose leader or folder may not name them, the newest first.
+// releasedRules are the semantics versions to try if a run does not state its own, newest first.
 var releasedRules = []ledger.Rules{ledger.RulesV3, ledger.FirstRules}
 
-// mismatchError wraps an error that other rules or defaults may cure.
+// mismatchError wraps an error that another semantics version or other defaults may resolve.
 type mismatchError struct {
 	err    error
-	config []byte         // of the run, if it was learned
-	rules  []ledger.Rules // that the run may have; nil if nothing was learned
+	config []byte         // the run's config, if known
+	rules  []ledger.Rules // the semantics versions that the run may have; nil if unknown
 
 	onlyRules bool // the leader has accepted the worker's config and problem
 }
@@ -36,7 +37,7 @@ func (e *mismatchError) Error() string { return e.err.Error() }
 
 func (e *mismatchError) Unwrap() error { return e.err }
 
-// possibleRules returns the rules that the run of a leader's heartbeat may have.
+// possibleRules returns the semantics versions that a leader's heartbeat allows for its run.
 func possibleRules(b *protocol.Beat) []ledger.Rules {
 	if b.RunRules == nil {
 		return releasedRules
@@ -44,7 +45,7 @@ func possibleRules(b *protocol.Beat) []ledger.Rules {
 	return []ledger.Rules{*b.RunRules}
 }
 
-// wrapRefusal returns the error of a worker that the leader has refused.
+// wrapRefusal turns a refusal into a mismatchError if the leader sent its config or problem.
 func wrapRefusal(err error, s *protocol.Sync) error {
 	if s.Config == "" && s.Problem == nil {
 		return err
@@ -52,31 +53,31 @@ func wrapRefusal(err error, s *protocol.Sync) error {
 	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat)}
 }
 
-// checkRules returns an error if the worker follows other rules than the run.
+// checkRules returns an error if the worker's semantics version differs from the run's.
 func (c *Config) checkRules(run ledger.Rules) error {
 	if run == c.Run.Rules() {
 		return nil
 	}
-	why := fmt.Sprintf("the run has rules %d, which this build cannot follow: use the build of its nodes", run)
+	why := fmt.Sprintf("the run uses semantics version %d, which this build does not support; use the same build as its nodes", run)
 	return &mismatchError{err: &RefusedError{c.Name, why}, rules: []ledger.Rules{run}, onlyRules: true}
 }
 
-// runSearch chooses the configs with which a worker tries to take part in its run.
+// runSearch enumerates the candidate configs with which a worker tries to join its run.
 type runSearch struct {
-	own     config.Config // as the user wrote it
-	inherit bool          // unwritten keys take the run's values
-	config  []byte        // of the run; nil while unknown
-	rules   []ledger.Rules
-	tried   []string
+	userConfig     config.Config // the config as the user wrote it
+	inherit        bool          // keys that the user did not set take the run's values
+	runConfig      []byte        // the run's config; nil while unknown
+	candidateRules []ledger.Rules
+	tried          []string
 }
 
 // nextConfig returns a config that has not been tried, and false if none is left.
 func (s *runSearch) nextConfig() (next config.Config, found bool) {
-	for _, rules := range s.rules {
-		next = s.own.UnderRules(rules)
-		if s.inherit && len(s.config) > 0 {
+	for _, rules := range s.candidateRules {
+		next = s.userConfig.UnderRules(rules)
+		if s.inherit && len(s.runConfig) > 0 {
 			var err error
-			if next, err = s.own.Inherit(s.config, rules); err != nil {
+			if next, err = s.userConfig.Inherit(s.runConfig, rules); err != nil {
 				continue
 			}
 		}
@@ -88,14 +89,15 @@ func (s *runSearch) nextConfig() (next config.Config, found bool) {
 	return next, false
 }
 
-// maxAttempts bounds the configs that a worker tries: two sets of rules, each with the worker's
-// config, its folder's and the leader's, and the newest rules.
-const maxAttempts = 7
+// maxJoinAttempts bounds the configs that a worker tries: two semantics versions, each with the
+// worker's config, its folder's and the leader's, plus the newest semantics version.
+const maxJoinAttempts = 7
 
-// joinRun calls work with the rules and, if inherit is set, the defaults of the worker's run.
+// joinRun calls work with candidate configs until one matches the run's semantics version and, if
+// inherit is set, the run's defaults.
 func joinRun(cfg Config, inherit bool, work func(Config) error) error {
-	folder := readFolder(cfg.Dir)
-	search := runSearch{own: cfg.Run, inherit: inherit, rules: folder.possibleRules(cfg.Run.Rules())}
+	folder := readFolderInfo(cfg.Dir)
+	search := runSearch{userConfig: cfg.Run, inherit: inherit, candidateRules: folder.possibleRules(cfg.Run.Rules())}
 	cfg.Run, _ = search.nextConfig()
 	var reported error
 	for attempt := 1; ; attempt++ {
@@ -104,33 +106,33 @@ func joinRun(cfg Config, inherit bool, work func(Config) error) error {
 		if !errors.As(err, &mismatch) {
 			return err
 		}
-		// An error under rules that were only a second guess says less than the one before.
-		if reported == nil || cfg.Run.Rules() == search.rules[0] && !mismatch.onlyRules {
+		// An error under a fallback semantics version is less informative than the previous error.
+		if reported == nil || cfg.Run.Rules() == search.candidateRules[0] && !mismatch.onlyRules {
 			reported = err
 		}
 		if mismatch.rules != nil {
-			search.rules = mismatch.rules
+			search.candidateRules = mismatch.rules
 		}
 		if len(mismatch.config) > 0 {
-			search.config = mismatch.config
+			search.runConfig = mismatch.config
 		}
 		next, found := search.nextConfig()
-		if !found || attempt == maxAttempts {
+		if !found || attempt == maxJoinAttempts {
 			return reported
 		}
 		if cfg.Log != nil {
-			cfg.Log.Info("starting again with the rules and defaults of the run", zap.Uint8("rules", uint8(next.Rules())),
-				zap.Strings("inherited", config.Differences(next.Shared(), search.own.UnderRules(next.Rules()).Shared())))
+			cfg.Log.Info("restarting with the run's semantics version and defaults", zap.Uint8("rules", uint8(next.Rules())),
+				zap.Strings("inherited", config.Differences(next.Shared(), search.userConfig.UnderRules(next.Rules()).Shared())))
 		}
 		cfg.Run = next
 	}
 }
 
-// heartbeatWait is how long a worker that cannot open its problem listens for a leader.
-const heartbeatWait = 6 * protocol.BeatEvery
+// leaderDiscoveryTimeout is how long a worker that cannot open its problem listens for a leader.
+const leaderDiscoveryTimeout = 6 * protocol.BeatEvery
 
-// wrapOpenError returns the error of a problem that did not open. It may open under the rules of an
-// earlier release, if a leader has such a run.
+// wrapOpenError wraps the error of a problem that failed to open. If a leader's run has the
+// semantics version of an earlier release, the problem may open under that version.
 func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 	if ctx.Err() != nil || cfg.Conn == nil {
 		return err
@@ -139,23 +141,23 @@ func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 		return &mismatchError{err: err}
 	}
 	beats := make(chan protocol.Beat, 1)
-	subscription, deaf := cfg.Conn.Subscribe(cfg.Subjects.By(cfg.Name).Beat(), "", func(m transport.Message) {
+	subscription, subscribeErr := cfg.Conn.Subscribe(cfg.Subjects.By(cfg.Name).Beat(), "", func(m transport.Message) {
 		var b protocol.Beat
 		if protocol.Decode(m.Data, &b) == nil {
 			select {
 			case beats <- b:
-			default: // one is enough
+			default: // one heartbeat is enough
 			}
 		}
 	})
-	if deaf != nil {
+	if subscribeErr != nil {
 		return err
 	}
 	defer subscription.Close()
 	select {
 	case b := <-beats:
 		return &mismatchError{err: err, rules: possibleRules(&b)}
-	case <-time.After(heartbeatWait):
+	case <-time.After(leaderDiscoveryTimeout):
 	case <-ctx.Done():
 	}
 	return &mismatchError{err: err}

@@ -54,8 +54,8 @@ func TestAWorkerFindsTheRulesAndDefaultsOfItsRun(t *testing.T) {
 }
 
 func TestOnlyADamagedFileMayBeRemoved(t *testing.T) {
-	for cause, removable := range map[error]bool{errDamaged: true, errOtherRun: false, errors.New("it has 3 coordinates"): false} {
-		if err := adviseOnState("client-0.state", cause); strings.Contains(err.Error(), "remove") != removable {
+	for cause, removable := range map[error]bool{errCorrupt: true, errOtherRun: false, errors.New("it has 3 coordinates"): false} {
+		if err := addStateAdvice("client-0.state", cause); strings.Contains(err.Error(), "remove") != removable {
 			t.Errorf("%v", err)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func TestWaitsForItsPlace(t *testing.T) {
 	for name, free := range map[string]bool{"given up": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
-			inRun(t, alone, func(t *testing.T, r *rig) {
+			inRun(t, alone, func(t *testing.T, r *testCluster) {
 				r.leader.do(func() { r.leader.taken = "the name w belongs to process 1" })
 				began := time.Now()
 				ended := make(chan error)
@@ -43,7 +43,7 @@ func TestWaitsForItsPlace(t *testing.T) {
 
 // A run that does not want the worker says why.
 func TestRefused(t *testing.T) {
-	inRun(t, nil, func(t *testing.T, r *rig) {
+	inRun(t, nil, func(t *testing.T, r *testCluster) {
 		r.leader.do(func() { r.leader.refusal = "local.lr: 0.1 here, 0.2 in the run" })
 		var refused *RefusedError
 		if err := r.host(t.Context(), t, nil); !errors.As(err, &refused) || refused.Why != "local.lr: 0.1 here, 0.2 in the run" {
@@ -60,7 +60,7 @@ func TestRefused(t *testing.T) {
 // A worker that is asked to end leaves the run, and what it had under way is settled by the next
 // one of its folder.
 func TestLeavesAndComesBack(t *testing.T) {
-	inRun(t, nil, func(t *testing.T, r *rig) {
+	inRun(t, nil, func(t *testing.T, r *testCluster) {
 		r.toy.takes = time.Second
 		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
 		defer cancel()
@@ -91,7 +91,7 @@ func TestLeavesAndComesBack(t *testing.T) {
 
 // The run's end is believed when nobody answers any more.
 func TestStopsWithoutAnAnswer(t *testing.T) {
-	inRun(t, alone, func(t *testing.T, r *rig) {
+	inRun(t, alone, func(t *testing.T, r *testCluster) {
 		r.network.CutOneWay("w", "node-1")
 		go func() {
 			time.Sleep(time.Second)
@@ -101,7 +101,7 @@ func TestStopsWithoutAnAnswer(t *testing.T) {
 		if err := r.host(t.Context(), t, nil); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took < time.Second+stopPatience || took > 2*time.Second+stopPatience {
+		if took := time.Since(began); took < time.Second+finalOutcomeTimeout || took > 2*time.Second+finalOutcomeTimeout {
 			t.Errorf("it took %v", took)
 		}
 	})

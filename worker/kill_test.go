@@ -64,10 +64,10 @@ func TestKills(t *testing.T) {
 		}
 		every = 10 * time.Second
 	}
-	k := newKills(t, killed+fmt.Sprintf("stop: {time: %s}\n", length+5*time.Second))
-	k.rage(length, every)
-	committed := k.toldIsTrue()
-	k.nothingIsLost(committed)
+	k := newKillTest(t, killed+fmt.Sprintf("stop: {time: %s}\n", length+5*time.Second))
+	k.killRepeatedly(length, every)
+	committed := k.checkReportedCommits()
+	k.checkNothingIsLost(committed)
 	if out, err := exec.Command(k.weir, "replay", k.dir).CombinedOutput(); err != nil {
 		t.Errorf("replay: %v\n%s", err, out)
 	}
@@ -93,8 +93,8 @@ func TestMemorySurvivesKills_Long(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := newKills(t, fmt.Sprintf(remembered, file))
-	k.rage(12*time.Second, 3*time.Second)
+	k := newKillTest(t, fmt.Sprintf(remembered, file))
+	k.killRepeatedly(12*time.Second, 3*time.Second)
 	text, err := os.ReadFile(filepath.Join(k.dir, "summary.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -112,8 +112,8 @@ func TestMemorySurvivesKills_Long(t *testing.T) {
 	}
 }
 
-// rage runs the config to its end, and kills processes for the given time.
-func (k *kills) rage(length, every time.Duration) {
+// killRepeatedly runs the config to its end, and kills processes for the given time.
+func (k *killTest) killRepeatedly(length, every time.Duration) {
 	k.start()
 	k.await(1)
 	var gaps []time.Duration
@@ -138,8 +138,8 @@ func (k *kills) rage(length, every time.Duration) {
 	k.t.Logf("killed %d leaders; until the next commit: median %v, longest %v", len(gaps), gaps[len(gaps)/2], gaps[len(gaps)-1])
 }
 
-// kills is a run on real processes.
-type kills struct {
+// killTest is a run on real processes.
+type killTest struct {
 	t    *testing.T
 	weir string // the binary
 	dir  string // of the run
@@ -148,9 +148,9 @@ type kills struct {
 	done chan error
 }
 
-func newKills(t *testing.T, text string) *kills {
+func newKillTest(t *testing.T, text string) *killTest {
 	dir := t.TempDir()
-	k := &kills{t: t, weir: filepath.Join(dir, "weir"), dir: filepath.Join(dir, "run"), file: filepath.Join(dir, "kills.yaml")}
+	k := &killTest{t: t, weir: filepath.Join(dir, "weir"), dir: filepath.Join(dir, "run"), file: filepath.Join(dir, "kills.yaml")}
 	if out, err := exec.Command("go", "build", "-o", k.weir, "weir/cmd/weir").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -160,11 +160,11 @@ func newKills(t *testing.T, text string) *kills {
 	return k
 }
 
-func (k *kills) start() {
+func (k *killTest) start() {
 	k.launch("up", k.file, "--out", k.dir, "--record", "frames", "--keep", "-q", "--log-level", "debug")
 }
 
-func (k *kills) launch(args ...string) {
+func (k *killTest) launch(args ...string) {
 	k.up = exec.Command(k.weir, args...)
 	log, err := os.OpenFile(filepath.Join(filepath.Dir(k.dir), "up.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
 	if err != nil {
@@ -182,7 +182,7 @@ func (k *kills) launch(args ...string) {
 }
 
 // restart kills everything at once, and goes on with what is on disk.
-func (k *kills) restart() {
+func (k *killTest) restart() {
 	before := k.status().Version
 	if err := k.up.Process.Kill(); err != nil { // its children die with it
 		k.t.Fatal(err)
@@ -197,7 +197,7 @@ func (k *kills) restart() {
 }
 
 // finish waits for the end of the run, for as long as it makes progress: a busy machine is slow.
-func (k *kills) finish() {
+func (k *killTest) finish() {
 	for version := uint64(0); ; {
 		select {
 		case err := <-k.done:
@@ -216,7 +216,7 @@ func (k *kills) finish() {
 	}
 }
 
-func (k *kills) where() (at struct {
+func (k *killTest) where() (at struct {
 	HTTP []string       `json:"http"`
 	PIDs map[string]int `json:"pids"`
 },
@@ -229,7 +229,7 @@ func (k *kills) where() (at struct {
 }
 
 // status is what the newest of the nodes says.
-func (k *kills) status() (newest web.Status) {
+func (k *killTest) status() (newest web.Status) {
 	for _, url := range k.where().HTTP {
 		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/status.json", nil)
@@ -249,7 +249,7 @@ func (k *kills) status() (newest web.Status) {
 }
 
 // await waits for a version after this one.
-func (k *kills) await(version uint64) uint64 {
+func (k *killTest) await(version uint64) uint64 {
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(20 * time.Millisecond) {
 		if s := k.status(); s.Version > version {
 			return s.Version
@@ -259,7 +259,7 @@ func (k *kills) await(version uint64) uint64 {
 	return 0
 }
 
-func (k *kills) kill(name string) bool {
+func (k *killTest) kill(name string) bool {
 	pid := k.where().PIDs[name]
 	p, err := os.FindProcess(pid)
 	return pid != 0 && err == nil && p.Kill() == nil
@@ -267,7 +267,7 @@ func (k *kills) kill(name string) bool {
 
 // killLeader kills the leader and says how long it took until the others committed again, by the
 // run's record: what an observer of the log sees.
-func (k *kills) killLeader() (time.Duration, bool) {
+func (k *killTest) killLeader() (time.Duration, bool) {
 	leader := k.status().Leader
 	for began := time.Now(); leader == "" && time.Since(began) < time.Minute; time.Sleep(20 * time.Millisecond) {
 		leader = k.status().Leader // an election takes long on a busy machine
@@ -287,9 +287,9 @@ type updateID struct {
 	seq    uint64
 }
 
-// toldIsTrue holds what workers logged as committed against the ledger's record, and returns what
-// is committed.
-func (k *kills) toldIsTrue() map[updateID]bool {
+// checkReportedCommits holds what workers logged as committed against the ledger's record, and
+// returns what is committed.
+func (k *killTest) checkReportedCommits() map[updateID]bool {
 	committed := map[updateID]uint64{}
 	for _, row := range k.rows("updates.csv") {
 		version := number64(row["version"])
@@ -324,7 +324,7 @@ func (k *kills) toldIsTrue() map[updateID]bool {
 }
 
 // logged reads what the workers said of their updates.
-func (k *kills) logged(do func(message string, id updateID, version uint64)) {
+func (k *killTest) logged(do func(message string, id updateID, version uint64)) {
 	files, err := filepath.Glob(filepath.Join(k.dir, "logs", "worker-*.log"))
 	if err != nil || len(files) != 8 {
 		k.t.Fatal(files, err)
@@ -354,8 +354,8 @@ func (k *kills) logged(do func(message string, id updateID, version uint64)) {
 	}
 }
 
-// nothingIsLost adds up what was committed, what clients owe, and what is in their outboxes.
-func (k *kills) nothingIsLost(committed map[updateID]bool) {
+// checkNothingIsLost adds up what was committed, what clients owe, and what is in their outboxes.
+func (k *killTest) checkNothingIsLost(committed map[updateID]bool) {
 	cfg, err := config.Load(filepath.Join(k.dir, "config.yaml"), nil)
 	if err != nil {
 		k.t.Fatal(err)
@@ -423,7 +423,7 @@ func add(codec *compress.Codec[float32], y []float32, update []byte) {
 }
 
 // model reads the run's model.safetensors.
-func (k *kills) model() []float32 {
+func (k *killTest) model() []float32 {
 	b, err := os.ReadFile(filepath.Join(k.dir, "model.safetensors"))
 	if err != nil {
 		k.t.Fatal(err)
@@ -435,7 +435,7 @@ func (k *kills) model() []float32 {
 }
 
 // rows reads a CSV file of the run.
-func (k *kills) rows(name string) (rows []map[string]string) {
+func (k *killTest) rows(name string) (rows []map[string]string) {
 	f, err := os.Open(filepath.Join(k.dir, name))
 	if err != nil {
 		k.t.Fatal(err)

@@ -17,9 +17,9 @@ import (
 	"weir/transport/transporttest"
 )
 
-// leader stands for a whole coordinator: a ledger that decides, in front of it nodes that take
+// fakeLeader stands for a whole coordinator: a ledger that decides, in front of it nodes that take
 // turns in leading it. What a node has gathered of an update is gone with it.
-type leader struct {
+type fakeLeader struct {
 	t        *testing.T
 	cfg      config.Config
 	network  *transporttest.Memory
@@ -37,12 +37,12 @@ type leader struct {
 	machine   *ledger.Machine[float64]
 	down      *compress.Codec[float64]
 	encoder   *compress.Encoder[float64]
-	published []edition
+	published []publishedVersion
 
 	conn    transport.Conn
 	node    string
 	term    uint64
-	clients []*seat
+	clients []*clientState
 	started bool
 
 	mute     bool             // whether no frame is acknowledged, and nothing told unasked but beats
@@ -57,8 +57,8 @@ type leader struct {
 	counts struct{ void, refused, late, committed int }
 }
 
-// seat is what the leader knows of a client.
-type seat struct {
+// clientState is what the leader knows of a client.
+type clientState struct {
 	worker    string
 	process   string
 	heard     time.Time
@@ -86,7 +86,7 @@ type admit struct {
 	update  []byte
 }
 
-func newLeader(t *testing.T, cfg config.Config, start []float64, network *transporttest.Memory, seed uint64) *leader {
+func newFakeLeader(t *testing.T, cfg config.Config, start []float64, network *transporttest.Memory, seed uint64) *fakeLeader {
 	t.Helper()
 	machine, err := ledger.NewMachine(cfg.Ledger(), cfg.Compress, cfg.Outer.Optimiser, start)
 	if err != nil {
@@ -96,16 +96,16 @@ func newLeader(t *testing.T, cfg config.Config, start []float64, network *transp
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &leader{
+	l := &fakeLeader{
 		t: t, cfg: cfg, network: network, subjects: transport.NewSubjects(cfg.Name).For("run"), random: rand.New(rand.NewPCG(seed, 1)),
 		lease: protocol.Lease, lastBeat: true, heldAt: map[uint32]map[uint64]time.Duration{},
 		arrived: map[uint32][]uint32{}, verbatim: map[string][]byte{},
 		work: make(chan func()), done: make(chan struct{}), gone: make(chan struct{}),
 		began: time.Now(), machine: machine, down: down, encoder: down.NewEncoder(),
-		published: []edition{{x: slices.Clone(start)}},
+		published: []publishedVersion{{x: slices.Clone(start)}},
 	}
 	for range cfg.Clients.Count {
-		l.clients = append(l.clients, &seat{})
+		l.clients = append(l.clients, &clientState{})
 	}
 	l.takeOver()
 	go l.run()
@@ -113,14 +113,14 @@ func newLeader(t *testing.T, cfg config.Config, start []float64, network *transp
 }
 
 // close ends the leader.
-func (l *leader) close() {
+func (l *fakeLeader) close() {
 	close(l.done)
 	<-l.gone
 	l.conn.Close()
 }
 
 // do runs f where all state may be touched, and waits for it.
-func (l *leader) do(f func()) {
+func (l *fakeLeader) do(f func()) {
 	over := make(chan struct{})
 	select {
 	case l.work <- func() { f(); close(over) }:
@@ -130,7 +130,7 @@ func (l *leader) do(f func()) {
 	}
 }
 
-func (l *leader) run() {
+func (l *fakeLeader) run() {
 	defer close(l.gone)
 	beat := time.NewTicker(protocol.BeatEvery)
 	defer beat.Stop()
@@ -154,7 +154,7 @@ func (l *leader) run() {
 }
 
 // takeOver makes another node lead.
-func (l *leader) takeOver() {
+func (l *fakeLeader) takeOver() {
 	old := l.conn
 	l.term++
 	l.node = fmt.Sprintf("node-%d", l.term)
@@ -188,13 +188,13 @@ func (l *leader) takeOver() {
 	l.beat()
 }
 
-func (l *leader) beatNow() protocol.Beat {
+func (l *fakeLeader) beatNow() protocol.Beat {
 	b := protocol.Beat{Newest: protocol.Newest{Version: l.machine.Ledger.Version()}, Run: "run", Node: l.node, Term: l.term}
 	b.Stopped = l.machine.Ledger.Stopped()
 	return b
 }
 
-func (l *leader) beat() {
+func (l *fakeLeader) beat() {
 	b := l.beatNow()
 	if !l.lastBeat {
 		b.Stopped = ""
@@ -202,14 +202,14 @@ func (l *leader) beat() {
 	l.send(l.subjects.Beat(), b)
 }
 
-func (l *leader) send(subject string, v any) {
+func (l *fakeLeader) send(subject string, v any) {
 	if err := l.conn.Publish(subject, protocol.Encode(v)); err != nil {
 		l.t.Error(err)
 	}
 }
 
 // expire gives up the clients of workers that were not heard for their lease.
-func (l *leader) expire() {
+func (l *fakeLeader) expire() {
 	for id, s := range l.clients {
 		if s.present && time.Since(s.heard) > l.lease {
 			l.leave(uint32(id), s)
@@ -217,7 +217,7 @@ func (l *leader) expire() {
 	}
 }
 
-func (l *leader) leave(id uint32, s *seat) {
+func (l *fakeLeader) leave(id uint32, s *clientState) {
 	s.present = false
 	if s.awaited {
 		l.counts.void++
@@ -226,7 +226,7 @@ func (l *leader) leave(id uint32, s *seat) {
 	l.tell(ledger.Command{Kind: ledger.Leave, Client: id})
 }
 
-func (l *leader) hello(m transport.Message) {
+func (l *fakeLeader) hello(m transport.Message) {
 	var h protocol.Hello
 	if err := protocol.Decode(m.Data, &h); err != nil {
 		l.t.Error(err)
@@ -275,7 +275,7 @@ func (l *leader) hello(m transport.Message) {
 }
 
 // frame gathers one frame of an update, and admits the update when it is whole.
-func (l *leader) frame(m transport.Message) {
+func (l *fakeLeader) frame(m transport.Message) {
 	id, process, ok := l.subjects.UpdateFrom(m.Subject)
 	f, err := protocol.DecodeFrame(m.Data)
 	if !ok || err != nil {
@@ -336,7 +336,7 @@ func (l *leader) frame(m transport.Message) {
 	l.admit(id, s, frame.Header, update, report)
 }
 
-func (l *leader) admit(id uint32, s *seat, h compress.Header, update []byte, report *protocol.Report) {
+func (l *fakeLeader) admit(id uint32, s *clientState, h compress.Header, update []byte, report *protocol.Report) {
 	sent := update
 	if l.random.Float64() < l.damaged {
 		sent = slices.Clone(update)
@@ -364,7 +364,7 @@ func (l *leader) admit(id uint32, s *seat, h compress.Header, update []byte, rep
 
 // outcome tells what became of an update, and remembers the last two that were decoded and the last
 // that was not.
-func (l *leader) outcome(id uint32, o protocol.Outcome) {
+func (l *fakeLeader) outcome(id uint32, o protocol.Outcome) {
 	l.note(protocol.Note{Client: id, Outcomes: []protocol.Outcome{o}})
 	if o.Verdict == ledger.Duplicate {
 		return
@@ -401,7 +401,7 @@ func (l *leader) outcome(id uint32, o protocol.Outcome) {
 }
 
 // standing is all there is to know of a client.
-func (l *leader) standing(id uint32) protocol.Note {
+func (l *fakeLeader) standing(id uint32) protocol.Note {
 	s := l.clients[id]
 	n := protocol.Note{Client: id, Seq: s.seq, Base: s.base, Awaited: s.awaited, Outcomes: slices.Clone(s.outcomes), Epoch: s.epoch}
 	if !l.mute {
@@ -411,7 +411,7 @@ func (l *leader) standing(id uint32) protocol.Note {
 }
 
 // note tells news of a client, now and then with all else there is to know.
-func (l *leader) note(n protocol.Note) {
+func (l *fakeLeader) note(n protocol.Note) {
 	if l.mute {
 		return
 	}
@@ -423,13 +423,13 @@ func (l *leader) note(n protocol.Note) {
 	l.send(l.subjects.Worker(s.worker, s.process), protocol.Notes{Clients: []protocol.Note{n}})
 }
 
-func (l *leader) tell(c ledger.Command) {
+func (l *fakeLeader) tell(c ledger.Command) {
 	c.Time = int64(time.Since(l.began))
 	l.follow(l.machine.Apply(c, nil))
 }
 
 // follow tells the workers what was decided.
-func (l *leader) follow(d *ledger.Decision) {
+func (l *fakeLeader) follow(d *ledger.Decision) {
 	if d.Commit != nil {
 		l.publish(d.Commit.Version)
 		for _, e := range d.Commit.Updates {

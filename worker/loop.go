@@ -26,86 +26,86 @@ import (
 // worker is a running worker. The event loop owns its fields.
 type worker[T vec.Float] struct {
 	Config
-	trainer *zap.Logger // what the program that trains does wrong
-	yaml    string      // the run's configuration
-	digest  string      // and its digest
-	solves  string      // the digest of the problem's description
-	problem problem.Problem[T]
-	codec   *compress.Codec[T]
-	reader  *reader[T]
-	fleet   *fleet.Fleet
-	cycles  []int64 // cycle times by client, in nanoseconds; 0 is unknown
-	fastest float64 // pace of the run's fastest client, where steps go by speed; 0 is unknown
-	uptake  float64 // compress.Encoder.Uptake, by the rules that the leader has named
-	exact   bool    // clients.durations: a round starts from exactly the base that was assigned
+	trainerLog          *zap.Logger // for errors and warnings about the trainer program
+	configYAML          string      // the run's config
+	configDigest        string      // digest of configYAML
+	problemDigest       string      // digest of the problem's description
+	problem             problem.Problem[T]
+	codec               *compress.Codec[T]
+	reader              *modelReader[T]
+	fleet               *fleet.Fleet
+	cycleNanos          []int64 // expected cycle time by client; 0 is unknown
+	runFastestStepNanos float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
+	emaCoefficient      float64 // compress.Encoder.Uptake under the run's semantics version
+	exactBase           bool    // with clients.durations, a round starts from exactly its assigned base version
 
-	folder   folder
-	subjects transport.Subjects // of the worker's run; zero while the run is not known
-	newest   protocol.Newest    // the newest version that the worker has heard of
-	term     uint64             // of the last leader that answered a hello; only it gets updates
-	heardAt  time.Time          // when the run's leader was last heard
-	taken    time.Time          // when this leader first said that another process has the worker's name; or zero
+	folder            folderInfo
+	subjects          transport.Subjects // the subjects of the worker's run; zero while the run is unknown
+	newest            protocol.Newest    // the newest version that the worker has heard of
+	leaderTerm        uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
+	lastLeaderContact time.Time          // when the last message from the run's leader arrived
+	nameTakenSince    time.Time          // when this leader first said that another process has the worker's name; or zero
 
-	clients []*member[T] // ascending
-	byID    map[uint32]*member[T]
-	ready   []*member[T] // clients with a frame to publish; they take turns
-	due     alarms[T]    // of clients, see wakeAt
-	starved []*member[T] // clients whose rounds wait for a model, the first one for longest
-	models  models[T]
-	needed  uint64 // 1 + the lowest version that satisfies all clients, or 0
-	beat    protocol.Beat
-	missing int       // number of clients that the run waits for before it starts
-	joined  time.Time // zero until the leader lets it in
-	over    bool      // the run has stopped, and all outcomes are known or no longer awaited
-	slow    bool      // the warning that this machine is slower than the emulated one was logged
+	clients              []*hostedClient[T] // sorted by ID
+	clientsByID          map[uint32]*hostedClient[T]
+	sendQueue            []*hostedClient[T] // clients with a frame to publish, served in order
+	wakeups              wakeupHeap[T]      // see wakeClientAt
+	awaitingModel        []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
+	models               modelCache[T]
+	neededVersionPlusOne uint64        // 1 + the lowest version that satisfies all clients, or 0
+	leaderBeat           protocol.Beat // the leader's latest heartbeat
+	missingClients       int           // number of clients that the run waits for before it starts
+	joinedAt             time.Time     // zero until the leader admits the worker
+	finished             bool          // the run has stopped, and all outcomes are known or no longer awaited
+	warnedSlowMachine    bool          // the warning that this machine is slower than the emulated one was logged
 
-	task  protocol.Task // that the leader has given to this worker
-	tasks chan attended[T]
-	busy  bool // with a task
-	kept  *stateStore
+	currentTask protocol.Task // the latest task from the leader
+	taskResults chan taskResult[T]
+	taskRunning bool // a task from the leader is in progress
+	stateStore  *stateStore
 
-	pool      pool[T]
-	inbox     chan any // protocol.Beat, protocol.Notes
-	outgoing  chan message
-	greetings chan *greeting
-	greeting  context.CancelFunc // cancels the pending hello; nil without one
-	downloads chan *download[T]
-	fetching  bool
-	fetched   progress // when the present download began
-	hungry    bool     // the warning that a client waits long for a model was logged
+	pool               trainingPool[T]
+	inbox              chan any // protocol.Beat, protocol.Notes
+	outgoing           chan outgoingFrame
+	heartbeatResults   chan *heartbeatExchange
+	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
+	downloadResults    chan *download[T]
+	downloading        bool
+	downloadStart      downloadProgress // the link's progress when the current download began
+	warnedSlowDownload bool             // the warning that a client waits long for a model was logged
 
-	timer        *time.Timer
-	wake         time.Time // when timer fires; zero when nothing is due
-	helloAt      time.Time
-	helloBackoff backoff
-	from         uint32            // the first client in the next hello
-	hellos       int               // that are to follow each other without a pause
-	greets       time.Duration     // that the answer to a hello takes, on average
-	clock        protocol.Exchange // the last hello and its answer
-	alone        time.Time         // when hellos began to go unanswered; zero otherwise
-	deaf, dry    time.Time         // when the server of Conn began to leave hellos and downloads without an answer; or zero
-	lag          time.Duration     // from when frames are written until the leader says that it has them, on average
-	writing      atomic.Bool       // a frame is being written to the connection
-	wrote        atomic.Int64      // when that last ended, in nanoseconds since 1970
-	last         *member[T]        // whose frame was handed over last
-	told         bool              // the warning about missing answers was logged
-	fetchAt      time.Time
-	fetchBackoff backoff
-	patience     time.Time    // when the worker stops waiting for the last outcomes of a stopped run
-	until        time.Time    // when a worker that was told to end does so at the latest; zero before
-	finishing    []*member[T] // clients whose rounds it still waits for then
-	failures     client.Failures
-	ownSizes     bool // protocol.Hello.OwnSizes
+	timer                                 *time.Timer
+	timerDeadline                         time.Time // when timer fires; zero when nothing is due
+	nextHeartbeatAt                       time.Time
+	heartbeatBackoff                      backoff
+	heartbeatCursor                       uint32            // ID of the first client in the next heartbeat
+	urgentHeartbeats                      int               // heartbeats still to be sent without a pause
+	heartbeatRTT                          time.Duration     // exponential moving average (EMA) of a heartbeat's round-trip time
+	clockSample                           protocol.Exchange // timestamps of the last heartbeat, for clock synchronisation
+	unansweredSince                       time.Time         // when heartbeats began to go unanswered; zero otherwise
+	heartbeatFailSince, downloadFailSince time.Time         // when heartbeats and downloads began to fail on Conn's current server; or zero
+	avgAckDelay                           time.Duration     // EMA of the time from writing frames to their acknowledgement
+	writingFrame                          atomic.Bool       // a frame is being written to the connection
+	lastWriteUnixNanos                    atomic.Int64      // when the last write ended
+	lastSender                            *hostedClient[T]  // the client whose frame was passed to the publisher last
+	warnedNoLeader                        bool              // the warning about unanswered heartbeats was logged
+	nextDownloadAt                        time.Time
+	downloadBackoff                       backoff
+	outcomeDeadline                       time.Time          // when the worker stops waiting for the last outcomes of a stopped run
+	drainDeadline                         time.Time          // when a draining worker exits at the latest; zero unless it is draining
+	drainingClients                       []*hostedClient[T] // the clients whose rounds the drain still waits for
+	failures                              client.Failures
+	ownSizes                              bool // protocol.Hello.OwnSizes
 
-	life context.Context // of all goroutines //nolint:containedctx // ends with run
-	end  context.CancelFunc
-	all  sync.WaitGroup
+	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
 }
 
-// stopPatience is the time for which the worker asks for outcomes after the end of the run.
-const stopPatience = 5 * time.Second
+// finalOutcomeTimeout is how long the worker waits for outstanding outcomes after the run stops.
+const finalOutcomeTimeout = 5 * time.Second
 
-func start[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
+func runWorker[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
 	w, err := newWorker(cfg, p)
 	if err != nil {
 		return err
@@ -123,112 +123,114 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		cfg.Bulk = cfg.Conn
 	}
 	cfg.Subjects = cfg.Subjects.By(cfg.Name)
-	if cfg.dies == nil {
-		cfg.dies = func(step, uint32) bool { return false }
+	if cfg.shouldCrash == nil {
+		cfg.shouldCrash = func(crashPoint, uint32) bool { return false }
 	}
 	codec, err := compress.NewCodec[T](cfg.Run.Compress, d.Dim, cfg.Run.Seed)
 	if err != nil {
 		return nil, err
 	}
-	reader, err := newReader[T](cfg.Run, d.Dim)
+	reader, err := newModelReader[T](cfg.Run, d.Dim)
 	if err != nil {
 		return nil, err
 	}
 	n := len(cfg.Clients)
-	random := rand.New(rand.NewPCG(cfg.Run.Seed, number(cfg.Name)))
+	random := rand.New(rand.NewPCG(cfg.Run.Seed, hashName(cfg.Name)))
 	w := &worker[T]{
-		Config: cfg, trainer: cfg.Log.Named(TrainerLog),
-		yaml: string(cfg.Run.Shared()), digest: cfg.Run.Digest(), solves: d.Digest(), problem: p, codec: codec, reader: reader,
-		exact: len(cfg.Run.Clients.Durations) > 0,
-		fleet: cfg.Run.Fleet(d),
-		byID:  make(map[uint32]*member[T], n),
-		models: models[T]{
-			dim: d.Dim, dense: reader.dense, remember: cfg.Run.Local.Start == "predicted",
-			directed: cfg.Run.Selection.Directed(),
+		Config: cfg, trainerLog: cfg.Log.Named(TrainerLog),
+		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
+		problem: p, codec: codec, reader: reader,
+		exactBase:   len(cfg.Run.Clients.Durations) > 0,
+		fleet:       cfg.Run.Fleet(d),
+		clientsByID: make(map[uint32]*hostedClient[T], n),
+		models: modelCache[T]{
+			dim: d.Dim, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
+			trackDirection: cfg.Run.Selection.Directed(),
 		},
-		inbox: make(chan any, 64+4*n), outgoing: make(chan message), greetings: make(chan *greeting, 1),
-		downloads:    make(chan *download[T], 1),
-		helloBackoff: backoff{random: random}, fetchBackoff: backoff{random: random},
+		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame), heartbeatResults: make(chan *heartbeatExchange, 1),
+		downloadResults:  make(chan *download[T], 1),
+		heartbeatBackoff: backoff{random: random}, downloadBackoff: backoff{random: random},
 	}
-	w.tasks = make(chan attended[T], 1)
-	w.pool = pool[T]{
-		codec: codec, dir: cfg.Dir, run: w.yaml, undo: cfg.Run.Staleness.Cutoff > 0, log: cfg.Log, dies: cfg.dies, rules: cfg.Rules,
-		queue: make(chan *task[T], n), results: make(chan *task[T], 2*n),
+	w.taskResults = make(chan taskResult[T], 1)
+	w.pool = trainingPool[T]{
+		codec: codec, dir: cfg.Dir, configYAML: w.configYAML, keepUndoState: cfg.Run.Staleness.Cutoff > 0,
+		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules,
+		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 	}
 	if !d.Unweighted {
-		w.pool.sizes = d.Samples
+		w.pool.clientSamples = d.Samples
 	}
-	if err := w.restore(); err != nil {
+	if err := w.restoreClients(); err != nil {
 		return nil, err
 	}
-	w.kept = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, reached: w.newest.Version}
+	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, checkedVersion: w.newest.Version}
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
 	}
-	w.cycles = make([]int64, d.Clients()) // 0: the ledger measures the cycle times
-	if cfg.Emulate || w.exact {
-		if w.cycles, err = fleet.ExpectedCycles[T](w.fleet, cfg.Run.Compress, d.Dim); err != nil {
+	w.cycleNanos = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
+	if cfg.Emulate || w.exactBase {
+		if w.cycleNanos, err = fleet.ExpectedCycles[T](w.fleet, cfg.Run.Compress, d.Dim); err != nil {
 			return nil, err
 		}
 	}
 	return w, nil
 }
 
-// restore reads the clients' state.
-func (w *worker[T]) restore() error {
+// restoreClients reads worker.json and the clients' state files.
+func (w *worker[T]) restoreClients() error {
 	var err error
-	if w.folder, err = openFolder(w.Dir, cmp.Or(w.process, newProcess())); err != nil {
+	if w.folder, err = registerProcess(w.Dir, cmp.Or(w.processID, newProcessID())); err != nil {
 		return err
 	}
 	if w.folder.Run != "" {
 		w.subjects = w.Subjects.For(w.folder.Run)
 	}
 	for _, id := range slices.Sorted(slices.Values(w.Clients)) {
-		c := &member[T]{id: id}
-		s, err := loadState(w.codec, w.Dir, w.yaml, id)
+		c := &hostedClient[T]{id: id}
+		s, err := loadState(w.codec, w.Dir, w.configYAML, id)
 		if err != nil {
 			return err
 		}
 		if s != nil {
 			c.Client = s.Client
-			w.learnNewest(s.newest)
+			w.recordNewestVersion(s.newest)
 			if n := len(c.Pending); n > 0 { // these rounds are not run again, and need no base
-				c.held = c.Pending[n-1].Seq
+				c.baseAcquiredSeq = c.Pending[n-1].Seq
 			}
 		}
 		c.Codec, c.Pipeline = w.codec, w.Run.Local.Pipeline
 		w.clients = append(w.clients, c)
-		w.byID[id] = c
+		w.clientsByID[id] = c
 	}
 	return nil
 }
 
-// run starts the goroutines, works, and ends them.
+// run starts the goroutines, runs the event loop, and shuts the worker down.
 func (w *worker[T]) run(ctx context.Context) error {
-	w.life, w.end = context.WithCancel(context.WithoutCancel(ctx))
-	defer w.end()
-	for range min(w.Cores, len(w.clients)) { // each holds vectors, and a client has one round at a time
-		w.all.Go(func() { w.pool.serve(w.life, w.problem.Operator()) })
+	w.ctx, w.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	defer w.cancel()
+	for range min(w.Cores, len(w.clients)) { // no more than clients: each goroutine holds vectors, and a client runs one round at a time
+		w.goroutines.Go(func() { w.pool.runJobs(w.ctx, w.problem.Operator()) })
 	}
-	w.all.Go(func() { w.publish(w.life) })
+	w.goroutines.Go(func() { w.publishFrames(w.ctx) })
 	w.timer = time.NewTimer(time.Hour)
 	defer w.timer.Stop()
 	subscriptions, err := w.subscribe()
 	if err == nil {
-		err = w.loop(ctx)
+		err = w.runEventLoop(ctx)
 	}
-	w.end()
+	w.cancel()
 	for _, s := range subscriptions {
 		s.Close() //nolint:errcheck // nothing depends on it
 	}
-	w.all.Wait()
-	w.kept.writes.Wait()
-	if errors.Is(err, errDied) {
+	w.goroutines.Wait()
+	w.stateStore.writes.Wait()
+	if errors.Is(err, errSimulatedCrash) {
 		return err
 	}
-	w.leave()
-	return errors.Join(err, w.save())
+	w.leaveRun()
+	return errors.Join(err, w.saveClients())
 }
 
 // subscribe subscribes to the leader's messages.
@@ -238,12 +240,12 @@ func (w *worker[T]) subscribe() ([]transport.Subscription, error) {
 		s, err := w.Conn.Subscribe(subject, "", func(m transport.Message) {
 			v, err := decode(m.Data)
 			if err != nil {
-				w.Log.Debug("message not understood", zap.String("subject", m.Subject), zap.Error(err))
+				w.Log.Debug("cannot decode a message from the leader", zap.String("subject", m.Subject), zap.Error(err))
 				return
 			}
 			select {
 			case w.inbox <- v:
-			case <-w.life.Done():
+			case <-w.ctx.Done():
 			}
 		})
 		if err == nil {
@@ -264,111 +266,111 @@ func (w *worker[T]) subscribe() ([]transport.Subscription, error) {
 	return all, err
 }
 
-// loop handles events until the run is over.
-func (w *worker[T]) loop(ctx context.Context) error {
-	w.heardAt = w.now()
-	w.greet()
-	told := ctx.Done()
-	for !w.over {
-		if !w.until.IsZero() && w.drained() {
+// runEventLoop handles events until the run has finished or ctx is done.
+func (w *worker[T]) runEventLoop(ctx context.Context) error {
+	w.lastLeaderContact = w.now()
+	w.sendHeartbeat()
+	shutdown := ctx.Done()
+	for !w.finished {
+		if !w.drainDeadline.IsZero() && w.advanceDrain() {
 			return ctx.Err()
 		}
-		message, out := w.upNext()
+		frame, out := w.nextFrame()
 		var err error
 		select {
-		case <-told:
-			if told = nil; !w.drain() {
+		case <-shutdown:
+			if shutdown = nil; !w.startDrain() {
 				return ctx.Err()
 			}
 		case m := <-w.inbox:
-			err = w.hear(m)
-		case g := <-w.greetings:
-			err = w.greeted(g)
-		case d := <-w.downloads:
-			err = w.downloaded(d)
+			err = w.handleMessage(m)
+		case g := <-w.heartbeatResults:
+			err = w.handleHeartbeatResult(g)
+		case d := <-w.downloadResults:
+			err = w.handleDownloadResult(d)
 		case t := <-w.pool.results:
-			err = w.worked(t)
-		case a := <-w.tasks:
-			err = w.attended(a)
-		case out <- message:
-			err = w.handedOver()
+			err = w.handleJobResult(t)
+		case a := <-w.taskResults:
+			err = w.handleTaskResult(a)
+		case out <- frame:
+			err = w.recordFrameSent()
 		case <-w.timer.C:
-			err = w.lookAround()
+			err = w.handleTimer()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	w.Log.Info("the run has stopped", zap.String("by", w.beat.Stopped), zap.Uint64("version", w.beat.Version))
+	w.Log.Info("the run has stopped", zap.String("by", w.leaderBeat.Stopped), zap.Uint64("version", w.leaderBeat.Version))
 	return nil
 }
 
 func (w *worker[T]) now() time.Time { return time.Now() }
 
-// at wakes the loop at t or earlier.
-func (w *worker[T]) at(t time.Time) {
-	if w.wake.IsZero() || t.Before(w.wake) {
-		w.wake = t
+// wakeLoopAt makes the event loop's timer fire at t or earlier.
+func (w *worker[T]) wakeLoopAt(t time.Time) {
+	if w.timerDeadline.IsZero() || t.Before(w.timerDeadline) {
+		w.timerDeadline = t
 		w.timer.Reset(time.Until(t))
 	}
 }
 
-// wakeAt has the loop advance c at t.
-func (w *worker[T]) wakeAt(c *member[T], t time.Time) {
-	if c.wake.IsZero() || t.Before(c.wake) {
-		c.wake = t
-		heap.Push(&w.due, alarm[T]{t, c})
+// wakeClientAt makes the event loop advance client c at t or earlier.
+func (w *worker[T]) wakeClientAt(c *hostedClient[T], t time.Time) {
+	if c.wakeAt.IsZero() || t.Before(c.wakeAt) {
+		c.wakeAt = t
+		heap.Push(&w.wakeups, wakeup[T]{t, c})
 	}
-	w.at(t)
+	w.wakeLoopAt(t)
 }
 
-// lookAround handles what is due.
-func (w *worker[T]) lookAround() error {
-	w.wake = time.Time{}
+// handleTimer handles everything that is due: client wakeups, heartbeats, downloads and deadlines.
+func (w *worker[T]) handleTimer() error {
+	w.timerDeadline = time.Time{}
 	now := w.now()
-	w.lookForStarved(now)
-	for len(w.due) > 0 && !now.Before(w.due[0].at) {
-		a := heap.Pop(&w.due).(alarm[T])
-		if a.of.wake != a.at { // it was brought forward
+	w.warnOfSlowDownload(now)
+	for len(w.wakeups) > 0 && !now.Before(w.wakeups[0].at) {
+		a := heap.Pop(&w.wakeups).(wakeup[T])
+		if a.client.wakeAt != a.at { // a stale entry: the wakeup was moved earlier
 			continue
 		}
-		a.of.wake = time.Time{}
-		if err := w.advance(a.of); err != nil {
+		a.client.wakeAt = time.Time{}
+		if err := w.advanceClient(a.client); err != nil {
 			return err
 		}
 	}
-	if len(w.due) > 0 {
-		w.at(w.due[0].at)
+	if len(w.wakeups) > 0 {
+		w.wakeLoopAt(w.wakeups[0].at)
 	}
-	if w.greeting == nil && !now.Before(w.helloAt) {
-		w.greet()
+	if w.cancelHeartbeat == nil && !now.Before(w.nextHeartbeatAt) {
+		w.sendHeartbeat()
 	}
-	if w.greeting == nil {
-		w.at(w.helloAt)
+	if w.cancelHeartbeat == nil {
+		w.wakeLoopAt(w.nextHeartbeatAt)
 	}
-	w.fetch()
-	if w.beat.Stopped != "" {
-		w.over = w.over || !now.Before(w.patience)
-		w.at(w.patience)
+	w.startDownloadIfNeeded()
+	if w.leaderBeat.Stopped != "" {
+		w.finished = w.finished || !now.Before(w.outcomeDeadline)
+		w.wakeLoopAt(w.outcomeDeadline)
 	}
 	return nil
 }
 
-// hear handles a message from the leader.
-func (w *worker[T]) hear(m any) error {
+// handleMessage handles a heartbeat or a notification from the leader.
+func (w *worker[T]) handleMessage(m any) error {
 	switch m := m.(type) {
 	case protocol.Beat:
-		ours, err := w.ours(m)
-		if ours {
+		isOwnRun, err := w.bindToRun(m)
+		if isOwnRun {
 			w.retryAfterOutage()
-			w.hearBeat(m)
+			w.handleLeaderHeartbeat(m)
 		}
 		return err
 	case protocol.Notes:
-		w.learnNewest(m.Newest)
-		w.attend(m.Task)
+		w.recordNewestVersion(m.Newest)
+		w.startTask(m.Task)
 		for _, n := range m.Clients {
-			if err := w.hearNote(n, nil); err != nil {
+			if err := w.handleClientNote(n, nil); err != nil {
 				return err
 			}
 		}
@@ -376,35 +378,36 @@ func (w *worker[T]) hear(m any) error {
 	return nil
 }
 
-// minOutage is the time without any message after which the network counts as having been down. A
-// leader sends a beat at least every second.
-const minOutage = 3 * time.Second
+// minOutageDuration is the time without any message after which the network counts as having been
+// down. A leader sends a heartbeat at least every second.
+const minOutageDuration = 3 * time.Second
 
-// retryAfterOutage repeats all requests at once if a beat has ended an outage. Their timeouts have
-// grown meanwhile, to as much as ten seconds, and the whole run may be waiting for this worker.
+// retryAfterOutage retries all requests at once if a leader heartbeat has ended an outage. Their
+// timeouts have grown meanwhile, to as much as ten seconds, and the whole run may be waiting.
 func (w *worker[T]) retryAfterOutage() {
 	now := w.now()
-	if now.Sub(later(w.heardAt, w.reader.link.lastAnswer())) < minOutage {
+	if now.Sub(laterTime(w.lastLeaderContact, w.reader.link.lastResponseTime())) < minOutageDuration {
 		return
 	}
 	w.reader.link.expireRequests()
-	w.fetchBackoff.reset()
-	w.fetchAt, w.dry, w.deaf = time.Time{}, time.Time{}, time.Time{} // the server that is connected works
-	if w.greeting != nil {
-		w.greeting()
+	w.downloadBackoff.reset()
+	// The connected server works, so no failover is needed.
+	w.nextDownloadAt, w.downloadFailSince, w.heartbeatFailSince = time.Time{}, time.Time{}, time.Time{}
+	if w.cancelHeartbeat != nil {
+		w.cancelHeartbeat()
 	}
-	w.hurry()
+	w.expediteHeartbeat()
 	for _, c := range w.clients {
-		if c.sent > c.acked {
-			c.tries, c.resend = 0, now
-			w.wakeAt(c, now)
+		if c.sentFrames > c.ackedFrames {
+			c.resendCount, c.resendAt = 0, now
+			w.wakeClientAt(c, now)
 		}
 	}
 }
 
-// ours reports whether a beat is of the worker's run; the first beat decides which that is. The
-// error says that this run is gone and another one has its name.
-func (w *worker[T]) ours(b protocol.Beat) (bool, error) {
+// bindToRun binds the worker to the run of the first leader heartbeat, and reports whether b is
+// from that run. It returns an error if that run is gone and another run has taken its name.
+func (w *worker[T]) bindToRun(b protocol.Beat) (bool, error) {
 	known := w.subjects != transport.Subjects{}
 	switch {
 	case !known && b.Listening:
@@ -414,108 +417,110 @@ func (w *worker[T]) ours(b protocol.Beat) (bool, error) {
 		return true, nil
 	case w.subjects == w.Subjects.For(b.Run):
 		return true, nil
-	case b.Listening || w.now().Sub(w.heardAt) < protocol.Lease:
+	case b.Listening || w.now().Sub(w.lastLeaderContact) < protocol.Lease:
 		return false, nil
 	}
 	return false, fmt.Errorf(
-		"%w: %s is the folder of another run, which nobody leads, than the one that %s leads: give every run a name or --dir of its own",
+		"%w: %s belongs to an earlier run that has no leader, not to the run that %s leads; give every run its own name or --dir",
 		ErrState, w.Dir, b.Node)
 }
 
-// learnNewest remembers the newest version that the worker has heard of.
-func (w *worker[T]) learnNewest(v protocol.Newest) {
+// recordNewestVersion remembers the newest model version that the worker has heard of.
+func (w *worker[T]) recordNewestVersion(v protocol.Newest) {
 	if v.Version > w.newest.Version && v.Proof != "" {
 		w.newest = v
 	}
 }
 
-// hearBeat handles a beat: it follows a change of leader.
-func (w *worker[T]) hearBeat(b protocol.Beat) {
-	w.learnNewest(b.Newest)
-	w.heardAt = w.now()
-	if b.Term < w.beat.Term {
+// handleLeaderHeartbeat applies a leader's heartbeat, and handles leader failover and the run's
+// end.
+func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
+	w.recordNewestVersion(b.Newest)
+	w.lastLeaderContact = w.now()
+	if b.Term < w.leaderBeat.Term {
 		return
 	}
-	other := b.Term != w.beat.Term || b.Node != w.beat.Node
-	stopped := w.beat.Stopped == "" && b.Stopped != "" || w.beat.Evaluating && !b.Evaluating
-	if w.beat.Stopped != "" {
-		b.Stopped = w.beat.Stopped
+	leaderChanged := b.Term != w.leaderBeat.Term || b.Node != w.leaderBeat.Node
+	stopped := w.leaderBeat.Stopped == "" && b.Stopped != "" || w.leaderBeat.Evaluating && !b.Evaluating
+	if w.leaderBeat.Stopped != "" {
+		b.Stopped = w.leaderBeat.Stopped
 	}
-	b.Version = max(b.Version, w.beat.Version)
-	newBest := b.Best > w.beat.Best
-	if w.beat = b; newBest {
-		w.keepBestStates()
+	b.Version = max(b.Version, w.leaderBeat.Version)
+	newBest := b.Best > w.leaderBeat.Best
+	if w.leaderBeat = b; newBest {
+		w.saveBestStates()
 	}
-	if other {
-		w.Log.Info("leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
-		w.taken = time.Time{}
+	if leaderChanged {
+		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
+		w.nameTakenSince = time.Time{}
 		for _, c := range w.clients {
-			c.again()
-			w.wakeAt(c, w.now())
+			c.resetSendState()
+			w.wakeClientAt(c, w.now())
 		}
 	}
 	if stopped || b.Evaluating {
-		w.patience = w.now().Add(stopPatience)
-		w.at(w.patience)
+		w.outcomeDeadline = w.now().Add(finalOutcomeTimeout)
+		w.wakeLoopAt(w.outcomeDeadline)
 	}
-	if other && w.greeting != nil {
-		w.greeting() // the old leader no longer answers
+	if leaderChanged && w.cancelHeartbeat != nil {
+		w.cancelHeartbeat() // the old leader will not respond
 	}
-	if other || stopped {
-		w.hurry()
+	if leaderChanged || stopped {
+		w.expediteHeartbeat()
 	}
-	w.prefetch(b.Version)
+	w.prefetchVersion(b.Version)
 }
 
-// hearNote handles news of a client. Asked is the time of the request, or nil.
-func (w *worker[T]) hearNote(n protocol.Note, asked *time.Time) error {
-	c := w.byID[n.Client]
-	if c == nil || asked == nil && !c.synced { // its file has not been compared with the ledger yet
+// handleClientNote handles the leader's notification about a client. If the note is part of a
+// heartbeat response, requestedAt is when that heartbeat was sent; otherwise it is nil.
+func (w *worker[T]) handleClientNote(n protocol.Note, requestedAt *time.Time) error {
+	c := w.clientsByID[n.Client]
+	if c == nil || requestedAt == nil && !c.synced { // its saved state has not been compared with the ledger yet
 		return nil
 	}
-	if err := w.learn(c, n, asked != nil); err != nil {
+	if err := w.applyNote(c, n, requestedAt != nil); err != nil {
 		return err
 	}
 	var at time.Time
-	if asked != nil {
-		at = *asked
+	if requestedAt != nil {
+		at = *requestedAt
 	}
-	w.acknowledge(c, n, at)
-	w.prefetch(c.Base)
-	return w.advance(c)
+	w.applyAck(c, n, at)
+	w.prefetchVersion(c.Base)
+	return w.advanceClient(c)
 }
 
-// advance continues a client as far as possible.
-func (w *worker[T]) advance(c *member[T]) error {
-	if err := w.settle(c); err != nil {
+// advanceClient drives a client's state machine as far as possible: outcomes, training, sending.
+func (w *worker[T]) advanceClient(c *hostedClient[T]) error {
+	if err := w.applyOutcomes(c); err != nil {
 		return err
 	}
 	if w.failures.Aside(c.id) && c.round == nil && len(c.Pending) == 0 {
-		w.setAside(c)
+		w.excludeClient(c)
 		return nil
 	}
-	w.work(c)
-	w.send(c)
-	c.account(w.now())
+	w.startRound(c)
+	w.scheduleSend(c)
+	c.updateBlockedTime(w.now())
 	return nil
 }
 
-// save writes the clients whose files are behind, so that the folder is up to date at the end.
-func (w *worker[T]) save() error {
-	for len(w.pool.results) > 0 { // done while the worker was about to end
-		if t := <-w.pool.results; t.made != nil || t.err != nil {
-			w.finish(t) //nolint:errcheck // an error of work that was cancelled
+// saveClients writes every client state file that is out of date, before the worker exits.
+func (w *worker[T]) saveClients() error {
+	for len(w.pool.results) > 0 { // rounds that finished during the shutdown
+		if t := <-w.pool.results; t.update != nil || t.err != nil {
+			w.finishJob(t) //nolint:errcheck // the error of a cancelled round does not matter
 		}
 	}
-	faults := []error{w.saveFinalStates()}
+	errs := []error{w.saveFinalStates()}
 	for _, c := range w.clients {
-		if !c.unsaved || c.spoiled || c.encoding || c.Memory == nil {
+		if !c.unsaved || c.memoryInvalid || c.encoding || c.Memory == nil {
 			continue
 		}
-		state := saved[T]{c.Client, w.newest}
-		if err := state.save(w.Dir, w.yaml, c.id); err != nil {
-			faults = append(faults, fmt.Errorf("client %d: writing its state: %w", c.id, err))
+		state := savedClient[T]{c.Client, w.newest}
+		if err := state.save(w.Dir, w.configYAML, c.id); err != nil {
+			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

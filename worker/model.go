@@ -12,101 +12,101 @@ import (
 	"weir/vec"
 )
 
-// version is a reference-counted model on this worker. Its vector does not change.
-type version[T vec.Float] struct {
+// modelVersion is a reference-counted, immutable version of the global model.
+type modelVersion[T vec.Float] struct {
 	ledger.Version[T]
-	toward selection.Direction[T] // in which the model moved up to here; nil if not used
-	held   int
+	direction selection.Direction[T] // the direction in which the model moved to this version; nil if unused
+	refCount  int
 }
 
-// models has the versions on this worker: the newest, shared by all clients, and older ones that
-// rounds started from.
-type models[T vec.Float] struct {
-	newest *version[T] // nil before the first
-	before *version[T] // the newest before that one, where rounds start from predictions
-	spare  []*version[T]
-	dim    int
-	dense  int // bytes of a model that is downloaded whole
+// modelCache holds the model versions on this worker: the newest, shared by all clients, and older
+// ones that rounds still use as their base.
+type modelCache[T vec.Float] struct {
+	newest         *modelVersion[T] // nil before the first download
+	previous       *modelVersion[T] // the previous newest version, kept only for predicted starts
+	freeList       []*modelVersion[T]
+	dim            int
+	fullModelBytes int // size of a full model download
 
-	remember bool // keep before
-	directed bool // selection compares updates with the model's direction
+	keepPrevious   bool // keep the previous version, for predicted starts
+	trackDirection bool // selection compares updates with the model's direction
 
-	sizes     []int // by version, oldest first: bytes of the frames that led to it
-	unclaimed int   // downloaded bytes that no round has accounted for yet
+	deltaSizes      []int // by version, oldest first: bytes of the delta frames that produced it
+	unreportedBytes int   // downloaded bytes that no round has accounted for yet
 }
 
-// maxSizes limits the history of sizes. A client further behind would download the whole model.
-const maxSizes = 4096
+// maxDeltaSizes limits the history of sizes. A client further behind would download the full model.
+const maxDeltaSizes = 4096
 
-// hold adds a reference to v, which release removes.
-func (m *models[T]) hold(v *version[T]) *version[T] {
-	v.held++
+// retain adds a reference to v, which release removes.
+func (m *modelCache[T]) retain(v *modelVersion[T]) *modelVersion[T] {
+	v.refCount++
 	return v
 }
 
-func (m *models[T]) release(v *version[T]) {
-	if v.held--; v.held == 0 {
-		m.spare = append(m.spare, v)
+func (m *modelCache[T]) release(v *modelVersion[T]) {
+	if v.refCount--; v.refCount == 0 {
+		m.freeList = append(m.freeList, v)
 	}
 }
 
-// drop gives back a blank version after a failed download.
-func (m *models[T]) drop(v *version[T]) { m.spare = append(m.spare, v) }
+// recycle returns an unused buffer from allocate after a failed download.
+func (m *modelCache[T]) recycle(v *modelVersion[T]) { m.freeList = append(m.freeList, v) }
 
-// blank returns a version to download into; pass it to add or drop.
-func (m *models[T]) blank() *version[T] {
-	if n := len(m.spare); n > 0 {
-		v := m.spare[n-1]
-		m.spare = m.spare[:n-1]
+// allocate returns a buffer to download a version into; pass it to add or recycle.
+func (m *modelCache[T]) allocate() *modelVersion[T] {
+	if n := len(m.freeList); n > 0 {
+		v := m.freeList[n-1]
+		m.freeList = m.freeList[:n-1]
 		return v
 	}
-	return &version[T]{Version: ledger.Version[T]{X: make([]T, m.dim)}}
+	return &modelVersion[T]{Version: ledger.Version[T]{X: make([]T, m.dim)}}
 }
 
 // add makes a downloaded version the newest.
-func (m *models[T]) add(d *download[T]) {
-	d.into.toward = nil
-	if m.directed && m.newest != nil { // skipped versions count as one movement
-		d.into.toward = m.newest.toward.Moved(m.newest.X, d.into.X)
+func (m *modelCache[T]) add(d *download[T]) {
+	d.target.direction = nil
+	if m.trackDirection && m.newest != nil { // skipped versions count as one movement
+		d.target.direction = m.newest.direction.Moved(m.newest.X, d.target.X)
 	}
 	old := m.newest
-	if m.remember {
-		old, m.before = m.before, m.newest
+	if m.keepPrevious {
+		old, m.previous = m.previous, m.newest
 	}
 	if old != nil {
 		m.release(old)
 	}
-	if d.sizes == nil {
-		m.sizes = m.sizes[:0]
+	if d.deltaSizes == nil {
+		m.deltaSizes = m.deltaSizes[:0]
 	}
-	m.sizes = append(m.sizes, d.sizes...)
-	m.sizes = m.sizes[max(0, len(m.sizes)-maxSizes):]
-	m.unclaimed += d.bytes
-	m.newest = m.hold(d.into)
+	m.deltaSizes = append(m.deltaSizes, d.deltaSizes...)
+	m.deltaSizes = m.deltaSizes[max(0, len(m.deltaSizes)-maxDeltaSizes):]
+	m.unreportedBytes += d.bytes
+	m.newest = m.retain(d.target)
 }
 
-// bytesSince is the size of the download that brings a client from version have to the newest: the
-// frames, or the whole model if that is smaller or have is 0.
-func (m *models[T]) bytesSince(have uint64) int {
+// downloadBytesSince returns the size of the download that brings a client from version have-1 to
+// the newest: the deltas, or the full model if that is smaller or have is 0.
+func (m *modelCache[T]) downloadBytesSince(have uint64) int {
 	missing := m.newest.Number + 1 - have
-	if have == 0 || missing > uint64(len(m.sizes)) {
-		return m.dense
+	if have == 0 || missing > uint64(len(m.deltaSizes)) {
+		return m.fullModelBytes
 	}
 	total := 0
-	for _, n := range m.sizes[len(m.sizes)-int(missing):] {
+	for _, n := range m.deltaSizes[len(m.deltaSizes)-int(missing):] {
 		total += n
 	}
-	return min(total, m.dense)
+	return min(total, m.fullModelBytes)
 }
 
-// reader decodes downloads.
-type reader[T vec.Float] struct {
-	whole, changes *compress.Codec[T]
-	dense          int
-	link           link
+// modelReader downloads and decodes model versions.
+type modelReader[T vec.Float] struct {
+	fullCodec, deltaCodec *compress.Codec[T]
+	fullModelBytes        int
+	link                  downloadLink
 }
 
-func newReader[T vec.Float](c config.Config, dim int) (*reader[T], error) {
+func newModelReader[T vec.Float](c config.Config, dim int) (*modelReader[T], error) {
 	whole, err := compress.NewWhole[T](dim)
 	if err != nil {
 		return nil, err
@@ -116,55 +116,55 @@ func newReader[T vec.Float](c config.Config, dim int) (*reader[T], error) {
 		return nil, err
 	}
 	dense := whole.Fragments()*compress.HeaderSize + dim*vec.Size[T]()
-	return &reader[T]{whole: whole, changes: changes, dense: dense}, nil
+	return &modelReader[T]{fullCodec: whole, deltaCodec: changes, fullModelBytes: dense}, nil
 }
 
-var errOffer = errors.New("a node offers what cannot be")
+var errInvalidOffer = errors.New("invalid model download from a node")
 
-// check validates an offer before memory is allocated for it.
-func (r *reader[T]) check(o protocol.Offer, have uint64) error {
+// checkOffer validates an offer before memory is allocated for it.
+func (r *modelReader[T]) checkOffer(o protocol.Offer, have uint64) error {
 	const slack = 1 << 20 // frames of many versions may be slightly larger than the whole model
 	switch {
-	case o.Bytes < 0 || o.Bytes > 2*r.dense+slack:
-		return fmt.Errorf("%w: %d bytes, a model has %d", errOffer, o.Bytes, r.dense)
+	case o.Bytes < 0 || o.Bytes > 2*r.fullModelBytes+slack:
+		return fmt.Errorf("%w: it announces %d bytes, but a full model has %d", errInvalidOffer, o.Bytes, r.fullModelBytes)
 	case !o.Whole && have == 0:
-		return fmt.Errorf("%w: changes to a model that is not held", errOffer)
+		return fmt.Errorf("%w: it offers a delta, but this worker has no base version", errInvalidOffer)
 	}
 	return nil
 }
 
-// read decodes version o.Version into x, from the offer's frames and the version before. It returns
-// the sizes of the versions' frames, nil for a whole model. After an error x is undefined.
-func (r *reader[T]) read(x []T, base *version[T], o protocol.Offer, all []byte) (sizes []int, err error) {
+// decode decodes version o.Version into x, from the offer's frames and the base version. It returns
+// the size of each version's delta, or nil for a full model. After an error x is undefined.
+func (r *modelReader[T]) decode(x []T, base *modelVersion[T], o protocol.Offer, all []byte) (sizes []int, err error) {
 	if o.Whole {
-		return nil, r.readWhole(x, all)
+		return nil, r.decodeFull(x, all)
 	}
 	copy(x, base.X)
-	frames := frameReader[T]{codec: r.changes, rest: all}
+	frames := frameReader[T]{codec: r.deltaCodec, rest: all}
 	for v := base.Number + 1; v <= o.Version; v++ {
 		size := 0
-		for i := range r.changes.Fragments() {
+		for i := range r.deltaCodec.Fragments() {
 			f, err := frames.next()
 			if err != nil {
 				return nil, fmt.Errorf("version %d: %w", v, err)
 			}
 			if f.Seq != v || int(f.Fragment) != i {
-				return nil, fmt.Errorf("%w: frame %d of version %d stands where frame %d of %d belongs", errOffer, f.Fragment, f.Seq, i, v)
+				return nil, fmt.Errorf("%w: got frame %d of version %d, expected frame %d of version %d", errInvalidOffer, f.Fragment, f.Seq, i, v)
 			}
-			r.changes.Add(x, 1, f)
+			r.deltaCodec.Add(x, 1, f)
 			size += compress.HeaderSize + int(f.Payload)
 		}
 		sizes = append(sizes, size)
 	}
-	return sizes, frames.end()
+	return sizes, frames.checkEnd()
 }
 
-// readWhole decodes a model frame by frame, so that each is in the processor's cache once it is
-// verified.
-func (r *reader[T]) readWhole(x []T, all []byte) error {
-	frames := frameReader[T]{codec: r.whole, rest: all}
+// decodeFull decodes a full model frame by frame, so that each frame is still in the CPU cache
+// after its checksum is verified.
+func (r *modelReader[T]) decodeFull(x []T, all []byte) error {
+	frames := frameReader[T]{codec: r.fullCodec, rest: all}
 	var first compress.ID
-	for i := range r.whole.Fragments() {
+	for i := range r.fullCodec.Fragments() {
 		f, err := frames.next()
 		if err != nil {
 			return err
@@ -173,16 +173,16 @@ func (r *reader[T]) readWhole(x []T, all []byte) error {
 			first = f.ID
 		}
 		if int(f.Fragment) != i || f.ID != first {
-			return fmt.Errorf("%w: frame %d of a model stands where frame %d belongs", errOffer, f.Fragment, i)
+			return fmt.Errorf("%w: got frame %d of a model, expected frame %d of the same model", errInvalidOffer, f.Fragment, i)
 		}
-		lo, hi := r.whole.Bounds(i)
+		lo, hi := r.fullCodec.Bounds(i)
 		clear(x[lo:hi])
-		r.whole.Add(x, 1, f)
+		r.fullCodec.Add(x, 1, f)
 	}
-	return frames.end()
+	return frames.checkEnd()
 }
 
-// frameReader verifies frames, one after another.
+// frameReader parses and verifies consecutive frames.
 type frameReader[T vec.Float] struct {
 	codec *compress.Codec[T]
 	rest  []byte
@@ -193,10 +193,10 @@ func (r *frameReader[T]) next() (f compress.Frame, err error) {
 	return f, err
 }
 
-// end returns an error if there is more.
-func (r *frameReader[T]) end() error {
+// checkEnd returns an error if bytes remain after the last frame.
+func (r *frameReader[T]) checkEnd() error {
 	if len(r.rest) > 0 {
-		return fmt.Errorf("%w: there is more after its last frame", errOffer)
+		return fmt.Errorf("%w: extra bytes after the last frame", errInvalidOffer)
 	}
 	return nil
 }

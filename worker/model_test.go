@@ -19,13 +19,13 @@ import (
 )
 
 // versions makes a reader and a few versions, whole and as changes, of a model of two fragments.
-func versions(t *testing.T) (r *reader[float64], models [][]float64, changes [][]byte, whole func(version int) []byte) {
+func versions(t *testing.T) (r *modelReader[float64], models [][]float64, changes [][]byte, whole func(version int) []byte) {
 	t.Helper()
 	cfg := testConfig(t, func(c *config.Config) {
 		c.Compress.Down.Compressor = compress.TopK{Share: compress.Share{K: 3, Values: compress.FP32}}
 	})
 	const dim = 40_000 // of which a dense frame holds 32,760
-	r, err := newReader[float64](cfg, dim)
+	r, err := newModelReader[float64](cfg, dim)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func versions(t *testing.T) (r *reader[float64], models [][]float64, changes [][
 	for v := 1; v <= 3; v++ {
 		delta := make([]float64, dim)
 		delta[v], delta[2*v], delta[dim-1] = 1, -.5, float64(v)
-		frames, _, err := r.changes.NewEncoder().Encode(nil, compress.ID{Seq: uint64(v)}, nil, delta)
+		frames, _, err := r.deltaCodec.NewEncoder().Encode(nil, compress.ID{Seq: uint64(v)}, nil, delta)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +45,7 @@ func versions(t *testing.T) (r *reader[float64], models [][]float64, changes [][
 		models, changes = append(models, x), append(changes, frames)
 	}
 	return r, models, changes, func(v int) []byte {
-		frames, _, err := r.whole.NewEncoder().Encode(nil, compress.ID{}, nil, models[v])
+		frames, _, err := r.fullCodec.NewEncoder().Encode(nil, compress.ID{}, nil, models[v])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,22 +53,22 @@ func versions(t *testing.T) (r *reader[float64], models [][]float64, changes [][
 	}
 }
 
-func versionOf(number uint64, x []float64) *version[float64] {
-	return &version[float64]{Version: ledger.Version[float64]{Number: number, X: x}}
+func versionOf(number uint64, x []float64) *modelVersion[float64] {
+	return &modelVersion[float64]{Version: ledger.Version[float64]{Number: number, X: x}}
 }
 
 func TestReadVersions(t *testing.T) {
 	r, models, changes, whole := versions(t)
 	base := versionOf(0, models[0])
 	x := make([]float64, len(models[0]))
-	sizes, err := r.read(x, base, protocol.Offer{Version: 3}, slices.Concat(changes...))
+	sizes, err := r.decode(x, base, protocol.Offer{Version: 3}, slices.Concat(changes...))
 	if err != nil || !slices.Equal(x, models[3]) {
 		t.Errorf("three versions of changes lead elsewhere: %v", err)
 	}
 	if want := []int{len(changes[1]), len(changes[2]), len(changes[3])}; !slices.Equal(sizes, want) {
 		t.Errorf("got sizes %v, want %v", sizes, want)
 	}
-	if sizes, err = r.read(x, nil, protocol.Offer{Version: 2, Whole: true}, whole(2)); err != nil || sizes != nil ||
+	if sizes, err = r.decode(x, nil, protocol.Offer{Version: 2, Whole: true}, whole(2)); err != nil || sizes != nil ||
 		!slices.Equal(x, models[2]) {
 		t.Errorf("the whole model is another: %v", err)
 	}
@@ -85,7 +85,7 @@ func TestReadVersions(t *testing.T) {
 		"half a model":   {protocol.Offer{Version: 2, Whole: true}, whole(2)[:len(whole(2))/2]},
 		"not a model":    {protocol.Offer{Version: 1, Whole: true}, changes[1]},
 	} {
-		if _, err := r.read(x, base, c.o, c.b); err == nil {
+		if _, err := r.decode(x, base, c.o, c.b); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -105,7 +105,7 @@ func TestOffersThatCannotBe(t *testing.T) {
 		{protocol.Offer{Version: 1, Bytes: 200}, 0, false},
 		{protocol.Offer{Version: 1, Bytes: 200}, 1, true},
 	} {
-		if err := r.check(c.o, c.have); (err == nil) != c.ok || err != nil && !errors.Is(err, errOffer) {
+		if err := r.checkOffer(c.o, c.have); (err == nil) != c.ok || err != nil && !errors.Is(err, errInvalidOffer) {
 			t.Errorf("%+v: %v", c.o, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestOffersThatCannotBe(t *testing.T) {
 // Pieces are asked for several at a time and put together in order. One that is lost is asked for
 // again; whatever else is wrong ends the attempt.
 func TestPieces(t *testing.T) {
-	const size = 7*leastWindow + 100
+	const size = 7*minWindowBytes + 100
 	model := make([]byte, size)
 	for i := range model {
 		model[i] = byte(i * i >> 8)
@@ -165,8 +165,8 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				from := source{conn, subjects.By("w").FetchFrom("node"), protocol.Part{}}
-				got, err := new(link).pieces(t.Context(), from, size, model[:10])
+				from := downloadSource{conn, subjects.By("w").FetchFrom("node"), protocol.Part{}}
+				got, err := new(downloadLink).downloadPieces(t.Context(), from, size, model[:10])
 				switch {
 				case c.fault == "" && (err != nil || !bytes.Equal(got, model)):
 					t.Errorf("not the model: %v", err)
@@ -181,7 +181,7 @@ func TestPieces(t *testing.T) {
 // A link of 64 kbit/s carries a model in pieces that take about a second each, and a fast one in
 // large ones. Both are used nearly in full.
 func TestPiecesFitTheLink(t *testing.T) {
-	for rate, most := range map[int]time.Duration{8_000: slowly, 125_000: slowly, 100_000_000: quickly} {
+	for rate, most := range map[int]time.Duration{8_000: slowPieceTime, 125_000: slowPieceTime, 100_000_000: fastPieceTime} {
 		synctest.Test(t, func(t *testing.T) {
 			line := make(chan struct{}, 1) // a mutex would stop the test's clock
 			longest, requests := time.Duration(0), 0
@@ -196,8 +196,8 @@ func TestPiecesFitTheLink(t *testing.T) {
 				return make([]byte, p.Most)
 			}}
 			const size = 4 << 20
-			began, l := time.Now(), new(link)
-			_, err := l.pieces(t.Context(), source{conn: conn}, size, nil)
+			began, l := time.Now(), new(downloadLink)
+			_, err := l.downloadPieces(t.Context(), downloadSource{conn: conn}, size, nil)
 			took, ideal := time.Since(began), time.Duration(size)*time.Second/time.Duration(rate)
 			if err != nil || longest > most || took > ideal*11/10+2*time.Second {
 				t.Errorf("%d bytes/s: %d pieces, the slowest in %v, all in %v of %v: %v", rate, requests, longest, took, ideal, err)

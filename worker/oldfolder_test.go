@@ -31,7 +31,7 @@ func TestOldFolder(t *testing.T) {
 			t.Run(fmt.Sprintf("%s pipeline %d", rule, pipeline), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
-					f := newLife(t, uint64(pipeline), rules[rule], pipeline, 20)
+					f := newFaultScenario(t, uint64(pipeline), rules[rule], pipeline, 20)
 					defer f.leader.close()
 					f.mortal = false
 					f.restoreAgainAndAgain(restores)
@@ -41,7 +41,7 @@ func TestOldFolder(t *testing.T) {
 	}
 }
 
-func (f *life) restoreAgainAndAgain(restores int) {
+func (f *faultScenario) restoreAgainAndAgain(restores int) {
 	random := rand.New(rand.NewPCG(f.seed, 3))
 	dir := f.dirs["a"]
 	var copies []string
@@ -54,7 +54,7 @@ func (f *life) restoreAgainAndAgain(restores int) {
 		kept := f.t.TempDir()
 		copyFolder(f.t, kept, dir)
 		copies = append(copies, kept)
-		if err := <-killed; !errors.Is(err, errDied) {
+		if err := <-killed; !errors.Is(err, errSimulatedCrash) {
 			f.t.Fatal(err)
 		}
 		f.leader.do(func() {
@@ -95,16 +95,16 @@ func (f *life) restoreAgainAndAgain(restores int) {
 }
 
 // host hosts all clients until the process dies, at the first step after its death is due.
-func (f *life) host(process string, death time.Time) error {
+func (f *faultScenario) host(process string, death time.Time) error {
 	conn := f.network.Connect("a")
 	defer conn.Close()
 	cfg := Config{
 		Name: "a", Clients: []uint32{0, 1, 2}, Dir: f.dirs["a"], Run: f.cfg, Subjects: transport.NewSubjects(f.cfg.Name),
 		Conn: conn, Cores: 2,
-		Log: logger(f.t), process: process,
-		dies: func(at step, client uint32) bool { return f.dies(at, client) || time.Now().After(death) },
+		Log: logger(f.t), processID: process,
+		shouldCrash: func(at crashPoint, client uint32) bool { return f.shouldCrash(at, client) || time.Now().After(death) },
 	}
-	p := &toy{clients: f.cfg.Clients.Count, dim: f.codec.Dim(), takes: 300 * time.Millisecond, worked: f.worked}
+	p := &toyProblem{clients: f.cfg.Clients.Count, dim: f.codec.Dim(), takes: 300 * time.Millisecond, worked: f.worked}
 	w, err := newWorker(cfg, problem.Problem[float64](p))
 	if err != nil {
 		return err

@@ -17,91 +17,91 @@ import (
 	"weir/vec"
 )
 
-// task is one round in the pool, which owns it until it is done, except while it waits for its
-// orders.
-type task[T vec.Float] struct {
-	client  uint32
-	seq     uint64
-	base    *version[T]
-	ctx     context.Context // ends with the round, also if that is cancelled
-	round   problem.Round
-	density float64        // chosen by the ledger; 0 is as configured
-	uptake  float64        // by the rules of the run
-	orders  chan orders[T] // one, when the work is done; closed if it is not wanted
+// roundJob is one round in the pool. The pool owns it until it is done, except while it waits for
+// its encodeInput.
+type roundJob[T vec.Float] struct {
+	client         uint32
+	seq            uint64
+	base           *modelVersion[T]
+	ctx            context.Context // done when the round ends or is cancelled
+	round          problem.Round
+	density        float64             // sparsification density chosen by the ledger; 0 uses the config
+	emaCoefficient float64             // EMA coefficient of the update memory, under the run's semantics version
+	encodeInput    chan encodeInput[T] // receives one value after training; closed if the result is not wanted
 
-	predict func(start []T) // nil for a round that starts from its base
-	before  *version[T]     // the version that predict needs, or nil
-	work    []T             // the result of the round, for later predictions
+	predict  func(start []T)  // nil for a round that starts from its base
+	previous *modelVersion[T] // the earlier version that predict needs, or nil
+	delta    []T              // a copy of the round's delta, for later predictions
 
-	report problem.Report
-	undo   *client.Before[T]
-	void   bool             // it failed, or its loss or update is not finite, or too large to encode
-	fault  *problem.Failure // why it failed, or nil
-	began  time.Time        // when a core was free for it
-	took   time.Duration
-	made   *client.Update // nil until the update is on disk
-	err    error
+	report       problem.Report
+	undo         *client.Before[T]
+	invalid      bool             // the round failed, or its loss or update is not finite or too large to encode
+	failure      *problem.Failure // why the round failed, or nil
+	startedAt    time.Time        // when a core started the round
+	trainingTime time.Duration
+	update       *client.Update // nil until the update is on disk
+	err          error
 }
 
-// orders are the client's state for encoding a round.
-type orders[T vec.Float] struct {
-	state  saved[T]
+// encodeInput is the client's state that the pool needs to encode a round's update.
+type encodeInput[T vec.Float] struct {
+	state  savedClient[T]
 	report protocol.Report // the fields that the event loop knows
 }
 
-// pool does rounds of local work, one for each core, encodes the updates and writes them to disk.
-type pool[T vec.Float] struct {
-	codec *compress.Codec[T]
-	dir   string
-	run   string // the run's configuration, YAML
-	undo  bool   // rounds may be cancelled: keep the client's state of before
-	rules Rules
-	sizes []int // of the clients' data; nil if nobody has stated them
-	log   *zap.Logger
-	dies  func(step, uint32) bool
+// trainingPool runs rounds of local training, one per core, and encodes and saves their updates.
+type trainingPool[T vec.Float] struct {
+	codec         *compress.Codec[T]
+	dir           string
+	configYAML    string // the run's config
+	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
+	policy        Rules
+	clientSamples []int // each client's number of samples; nil if the problem does not state them
+	log           *zap.Logger
+	shouldCrash   func(crashPoint, uint32) bool
 
-	values atomic.Bool // statistics are sent as values, by the rules that the leader has named
+	statisticsAsValues atomic.Bool // the run's semantics version sends statistics as values, not as deltas
 
-	queue   chan *task[T] // has room for every client's task: each client has one at most
-	results chan *task[T] // each task twice: after the work, and with made or err
+	queue   chan *roundJob[T] // has room for one job per client, which is the maximum
+	results chan *roundJob[T] // each job arrives twice: after training, and after encoding
 }
 
-// serve works until ctx is done.
-func (p *pool[T]) serve(ctx context.Context, operator problem.Operator[T]) {
+// runJobs trains and encodes queued rounds until ctx is done.
+func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator[T]) {
 	encoder := p.codec.NewEncoder()
 	delta := make([]T, p.codec.Dim())
 	var start []T
 	for {
-		var t *task[T]
+		var t *roundJob[T]
 		select {
 		case <-ctx.Done():
 			return
 		case t = <-p.queue:
 		}
-		t.began = time.Now()
+		t.startedAt = time.Now()
 		x := t.base.X
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
-			if p.values.Load() { // a predicted variance could be negative
+			if p.statisticsAsValues.Load() { // a predicted variance could be negative
 				copy(p.codec.Statistics(start), p.codec.Statistics(x))
 			}
 			x = start
 		}
 		t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
-		t.took = time.Since(t.began)
+		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil {
-			t.err = mayLeave(&p.rules, p.countDistinct(t.round.Client, &t.report), delta)
+			t.err = checkEgressLimits(&p.policy, p.maxDistinctSamples(t.round.Client, &t.report), delta)
 		}
 		if t.predict != nil {
-			t.work = slices.Clone(delta)
+			t.delta = slices.Clone(delta)
 		}
-		if errors.As(t.err, &t.fault) {
+		if errors.As(t.err, &t.failure) {
 			t.report, t.err = problem.Report{}, nil
 		}
-		t.void = t.fault != nil || t.err == nil && !finite(t.report.Loss, t.report.RMS)
-		if t.err == nil && p.dies(worked, t.client) {
-			t.err = errDied
+		t.invalid = t.failure != nil || t.err == nil && !allFinite(t.report.Loss, t.report.RMS)
+		if t.err == nil && p.shouldCrash(afterTraining, t.client) {
+			t.err = errSimulatedCrash
 		}
 		if t.err != nil {
 			p.results <- t
@@ -111,18 +111,18 @@ func (p *pool[T]) serve(ctx context.Context, operator problem.Operator[T]) {
 		select {
 		case <-ctx.Done():
 			return
-		case o, wanted := <-t.orders:
+		case o, wanted := <-t.encodeInput:
 			if !wanted {
 				continue
 			}
-			t.err = p.encode(ctx, encoder, t, o, delta)
+			t.err = p.encodeAndSave(ctx, encoder, t, o, delta)
 			p.results <- t
 		}
 	}
 }
 
-// finite reports whether all values are finite.
-func finite(values ...float64) bool {
+// allFinite reports whether no value is NaN or infinite.
+func allFinite(values ...float64) bool {
 	for _, v := range values {
 		if v-v != 0 {
 			return false
@@ -131,78 +131,83 @@ func finite(values ...float64) bool {
 	return true
 }
 
-// overflows says whether an update is too large to be encoded: squares of its values, or of what
-// the client's memory would hold, are infinite in the run's arithmetic. The factor leaves room for
-// what the encoding itself adds.
-func overflows[T vec.Float](m *compress.Memory[T], delta []T) bool {
+// wouldOverflow reports whether an update is too large to encode: the squares of its values, or of
+// the client's resulting feedback memory, are infinite in the run's float type. The factor leaves
+// headroom for what the encoding itself adds.
+func wouldOverflow[T vec.Float](m *compress.Memory[T], delta []T) bool {
 	norm := 0.0
 	for _, x := range [][]T{delta, m.Owed(), m.Estimate()} {
 		norm += math.Sqrt(vec.Norm2(x))
 	}
-	return !finite(float64(T(4 * norm * norm)))
+	return !allFinite(float64(T(4 * norm * norm)))
 }
 
-// encode encodes the update and writes the client's file.
-func (p *pool[T]) encode(ctx context.Context, encoder *compress.Encoder[T], t *task[T], o orders[T], delta []T) error {
-	t.void = t.void || overflows(o.state.Memory, delta)
-	if p.undo {
-		t.undo = &client.Before[T]{Memory: o.state.Memory.Clone(), State: o.state.State}
+// encodeAndSave encodes the update and writes the client's state file.
+func (p *trainingPool[T]) encodeAndSave(
+	ctx context.Context, encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
+) error {
+	t.invalid = t.invalid || wouldOverflow(input.state.Memory, delta)
+	if p.keepUndoState {
+		t.undo = &client.Before[T]{Memory: input.state.Memory.Clone(), State: input.state.State}
 	}
-	made, err := p.update(encoder, t, o, delta)
+	update, err := p.encodeUpdate(encoder, t, input, delta)
 	if err != nil {
 		return err
 	}
-	if p.dies(encoded, t.client) {
-		return errDied
+	if p.shouldCrash(afterEncoding, t.client) {
+		return errSimulatedCrash
 	}
-	o.state.Made(made)
-	if !t.void {
-		o.state.State = t.report.State
+	input.state.Made(update)
+	if !t.invalid {
+		input.state.State = t.report.State
 	}
-	if err := p.write(ctx, t.client, &o.state); err != nil {
+	if err := p.saveWithRetry(ctx, t.client, &input.state); err != nil {
 		return err
 	}
-	if p.dies(written, t.client) {
-		return errDied
+	if p.shouldCrash(afterSave, t.client) {
+		return errSimulatedCrash
 	}
-	t.made = made
+	t.update = update
 	return nil
 }
 
-// update encodes a round's update, which advances the client's feedback memory.
-func (p *pool[T]) update(encoder *compress.Encoder[T], t *task[T], o orders[T], delta []T) (*client.Update, error) {
-	u := &client.Update{Seq: t.seq, Base: t.base.Number, Report: o.report}
-	if t.void {
+// encodeUpdate encodes a round's update, which advances the client's feedback memory.
+func (p *trainingPool[T]) encodeUpdate(
+	encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
+) (*client.Update, error) {
+	u := &client.Update{Seq: t.seq, Base: t.base.Number, Report: input.report}
+	if t.invalid {
 		u.Report.Void = t.seq
-		if t.fault != nil {
-			u.Report.Failure = p.rules.tell(t.fault)
+		if t.failure != nil {
+			u.Report.Failure = p.policy.describeFailure(t.failure)
 		}
 		return u, nil
 	}
-	encoder.Density, encoder.Uptake = t.density, t.uptake
-	if p.values.Load() {
+	encoder.Density, encoder.Uptake = t.density, t.emaCoefficient
+	if p.statisticsAsValues.Load() {
 		encoder.Base = t.base.X
 	}
-	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, o.state.Memory, delta)
+	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, input.state.Memory, delta)
 	if err != nil {
 		return nil, err
 	}
 	u.Frames, u.Report.Report = frames, t.report
-	if cosine := t.base.toward.Cosine(delta); !math.IsNaN(cosine) {
+	if cosine := t.base.direction.Cosine(delta); !math.IsNaN(cosine) {
 		u.Report.Cosine = &cosine
 	}
 	u.Report.Norm, u.Report.Contraction, u.Report.ErrorNorm, u.Report.Eta = stats.Norm, stats.Contraction, stats.ErrorNorm, stats.Eta
 	return u, nil
 }
 
-// write retries until it succeeds: a full disk stops a client and not the run.
-func (p *pool[T]) write(ctx context.Context, client uint32, s *saved[T]) error {
+// saveWithRetry retries with backoff until it succeeds: a full disk stalls a client, not the run.
+func (p *trainingPool[T]) saveWithRetry(ctx context.Context, client uint32, s *savedClient[T]) error {
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
-		err := s.save(p.dir, p.run, client)
+		err := s.save(p.dir, p.configYAML, client)
 		if err == nil {
 			return nil
 		}
-		p.log.Error("state not written, trying again", zap.Uint32("client", client), zap.Duration("in", wait), zap.Error(err))
+		p.log.Error("cannot write the client's state file; retrying",
+			zap.Uint32("client", client), zap.Duration("in", wait), zap.Error(err))
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)

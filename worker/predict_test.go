@@ -23,7 +23,7 @@ func TestRoundsStartFromPredictions(t *testing.T) {
 		c.Outer = config.Outer{Optimiser: outer.CO2{LR: .9, Momentum: .6, Penalty: "constant", Clip: "none"}}
 		c.Stop.Versions = 12
 	}
-	inRun(t, set, func(t *testing.T, r *rig) {
+	inRun(t, set, func(t *testing.T, r *testCluster) {
 		var mu sync.Mutex
 		deltas, starts := map[uint64][]float64{}, map[uint64][]float64{} // by the round's seed
 		r.toy.takes = time.Second

@@ -16,310 +16,312 @@ import (
 	"weir/transport"
 )
 
-// work starts a client's next round if possible, and passes it to the pool once its base is held.
-func (w *worker[T]) work(c *member[T]) {
+// startRound starts a client's next round if possible, and queues it once its base is available.
+func (w *worker[T]) startRound(c *hostedClient[T]) {
 	now := w.now()
 	if c.round == nil {
-		if now.Before(c.busy) {
-			w.wakeAt(c, c.busy)
+		if now.Before(c.busyUntil) {
+			w.wakeClientAt(c, c.busyUntil)
 			return
 		}
-		if w.beat.Stopped != "" || w.failures.Aside(c.id) || !w.until.IsZero() {
+		if w.leaderBeat.Stopped != "" || w.failures.Aside(c.id) || !w.drainDeadline.IsZero() {
 			return
 		}
 		seq, ok := c.Begin()
 		if !ok {
 			return
 		}
-		c.round = &round[T]{began: now}
+		c.round = &activeRound[T]{startedAt: now}
 		if seq == c.Seq { // any base will do for a round that is not assigned yet
-			c.round.atLeast = c.Base
+			c.round.minBaseVersion = c.Base
 		}
 	}
 	r := c.round
 	switch {
-	case r.working, !w.until.IsZero(), r.base == nil && !w.hold(c, r):
+	case r.inPool, !w.drainDeadline.IsZero(), r.base == nil && !w.acquireBase(c, r):
 		return
-	case now.Before(r.heldAt):
-		w.wakeAt(c, r.heldAt)
+	case now.Before(r.baseReadyAt):
+		w.wakeClientAt(c, r.baseReadyAt)
 		return
 	}
-	r.working = true
-	if c.held = c.Working; w.exact {
-		w.hurry() // everybody waits for this
+	r.inPool = true
+	if c.baseAcquiredSeq = c.Working; w.exactBase {
+		w.expediteHeartbeat() // the whole run waits until this client has its base
 	}
-	t := &task[T]{
-		client: c.id, seq: c.Working, base: r.base, uptake: w.uptake, orders: make(chan orders[T], 1),
+	t := &roundJob[T]{
+		client: c.id, seq: c.Working, base: r.base, emaCoefficient: w.emaCoefficient, encodeInput: make(chan encodeInput[T], 1),
 		round: problem.Round{
 			Client: int(c.id), Number: c.Working, Version: r.base.Number,
 			Seed: fleet.Round(w.Run.Seed, c.id, c.Working), State: c.State,
 		},
 	}
-	t.round.Epochs, t.round.Steps = w.amount(c)
-	t.ctx, r.cancel = context.WithCancel(w.life)
+	t.round.Epochs, t.round.Steps = w.computeWorkload(c)
+	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {
 		t.density = c.Density
 	}
-	if w.models.remember {
-		w.predict(c, t)
+	if w.models.keepPrevious {
+		w.preparePrediction(c, t)
 	}
 	w.pool.queue <- t
 }
 
-// predict has a round start where the client expects the model to be.
-func (w *worker[T]) predict(c *member[T], t *task[T]) {
+// preparePrediction makes a round start from the client's prediction of the global model.
+func (w *worker[T]) preparePrediction(c *hostedClient[T], t *roundJob[T]) {
 	var before *ledger.Version[T]
-	if v := w.models.before; v != nil && v.Number < t.base.Number {
-		t.before = w.models.hold(v)
+	if v := w.models.previous; v != nil && v.Number < t.base.Number {
+		t.previous = w.models.retain(v)
 		before = &v.Version
 	}
 	t.predict = c.Prediction(w.Run.Outer.Optimiser, &t.base.Version, before)
 }
 
-// amount is the work of a client's next round where that depends on the client's speed: the passes
-// over its data within a time budget, or its steps. Both are 0 elsewhere. An emulated machine has
-// the speed of the config. A real one has that of its last round, and starts with one pass or with
-// all steps.
-func (w *worker[T]) amount(c *member[T]) (epochs float64, steps int) {
+// computeWorkload returns the work of a client's next round where that depends on the client's
+// speed: its epochs under a time budget, or its steps. Otherwise both are 0. An emulated machine
+// has the configured speed. A real machine has the speed of its last round, and starts with one
+// epoch or with all steps.
+func (w *worker[T]) computeWorkload(c *hostedClient[T]) (epochs float64, steps int) {
 	budget, steps := float64(w.Run.Local.Budget), w.Run.Local.StepsBySpeed
 	switch {
-	case w.Emulate || w.exact:
+	case w.Emulate || w.exactBase:
 		return w.fleet.Epochs(c.id), w.fleet.Steps(c.id)
-	case budget > 0 && c.pace > 0:
-		return budget / c.pace, 0
+	case budget > 0 && c.paceNanos > 0:
+		return budget / c.paceNanos, 0
 	case budget > 0:
 		return 1, 0
-	case steps > 0 && c.pace > 0 && w.fastest > 0:
-		return 0, fleet.StepsBySpeed(steps, w.fastest, c.pace)
+	case steps > 0 && c.paceNanos > 0 && w.runFastestStepNanos > 0:
+		return 0, fleet.StepsBySpeed(steps, w.runFastestStepNanos, c.paceNanos)
 	}
 	return 0, steps
 }
 
-// measure records how fast a client has worked.
-func (c *member[T]) measure(t *task[T]) {
-	took := float64(max(1, t.took))
+// recordSpeed records a client's training time per epoch or per step.
+func (c *hostedClient[T]) recordSpeed(t *roundJob[T]) {
+	took := float64(max(1, t.trainingTime))
 	switch {
 	case t.round.Epochs > 0:
-		c.pace = took / t.round.Epochs
+		c.paceNanos = took / t.round.Epochs
 	case t.round.Steps > 0 && t.report.Steps > 0:
-		c.pace = took / float64(t.report.Steps)
+		c.paceNanos = took / float64(t.report.Steps)
 	}
 }
 
-// hold takes the newest version as the base of a round if it is new enough. With a pipeline every
-// version is, since newer ones are downloaded in the background.
-func (w *worker[T]) hold(c *member[T], r *round[T]) bool {
+// acquireBase takes the newest version as a round's base if it is new enough, and otherwise starts
+// a download. With a pipeline any version will do, since newer ones download in the background.
+func (w *worker[T]) acquireBase(c *hostedClient[T], r *activeRound[T]) bool {
 	newest := w.models.newest
-	ahead := w.Run.Local.Pipeline > 0 && !w.exact
-	if newest == nil || newest.Number < r.atLeast && !ahead {
-		if !c.starves {
-			c.starves = true
-			w.starved = append(w.starved, c)
+	pipelined := w.Run.Local.Pipeline > 0 && !w.exactBase
+	if newest == nil || newest.Number < r.minBaseVersion && !pipelined {
+		if !c.inModelQueue {
+			c.inModelQueue = true
+			w.awaitingModel = append(w.awaitingModel, c)
 		}
-		w.need(r.atLeast)
+		w.requireVersion(r.minBaseVersion)
 		return false
 	}
-	if w.exact && newest.Number > r.atLeast && c.Working == c.Seq {
-		w.Log.Warn("the base of a round is gone: this run will not be that of the simulator",
-			zap.Uint32("client", c.id), zap.Uint64("round", c.Working), zap.Uint64("base", r.atLeast), zap.Uint64("instead", newest.Number))
+	if w.exactBase && newest.Number > r.minBaseVersion && c.Working == c.Seq {
+		w.Log.Warn("the assigned base version is no longer available; this run will differ from its simulation",
+			zap.Uint32("client", c.id), zap.Uint64("round", c.Working), zap.Uint64("base", r.minBaseVersion),
+			zap.Uint64("instead", newest.Number))
 	}
-	r.base, r.heldAt = w.models.hold(newest), w.now()
-	r.downloaded, w.models.unclaimed = w.models.unclaimed, 0
-	if w.Emulate && !ahead {
-		if at := r.began.Add(time.Duration(w.fleet.Down(c.id, c.Working, w.models.bytesSince(c.have)))); at.After(r.heldAt) {
-			r.heldAt = at
+	r.base, r.baseReadyAt = w.models.retain(newest), w.now()
+	r.downloadedBytes, w.models.unreportedBytes = w.models.unreportedBytes, 0
+	if w.Emulate && !pipelined {
+		bytes := w.models.downloadBytesSince(c.lastBasePlusOne)
+		if at := r.startedAt.Add(time.Duration(w.fleet.Down(c.id, c.Working, bytes))); at.After(r.baseReadyAt) {
+			r.baseReadyAt = at
 		}
 	}
 	return true
 }
 
-// worked handles a finished step of a task.
-func (w *worker[T]) worked(t *task[T]) error {
-	c := w.byID[t.client]
-	if c.Cancelled() && !c.encoding && !errors.Is(t.err, errDied) {
-		return w.drop(c, t)
+// handleJobResult handles a job that the pool has finished training or encoding.
+func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
+	c := w.clientsByID[t.client]
+	if c.Cancelled() && !c.encoding && !errors.Is(t.err, errSimulatedCrash) {
+		return w.discardRound(c, t)
 	}
 	if t.err == nil && !c.encoding {
-		c.measure(t)
-		w.order(c, t)
+		c.recordSpeed(t)
+		w.requestEncoding(c, t)
 		return nil
 	}
-	if err := w.finish(t); err != nil {
+	if err := w.finishJob(t); err != nil {
 		return err
 	}
-	return w.advance(c)
+	return w.advanceClient(c)
 }
 
-// drop ends a cancelled round whose update was not made. Its work is not wanted, done or not.
-func (w *worker[T]) drop(c *member[T], t *task[T]) error {
+// discardRound ends a cancelled round whose update was not encoded, and discards its result.
+func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 	w.Log.Debug("cancelled", zap.Uint32("client", c.id), zap.Uint64("round", t.seq), zap.Uint64("base", t.base.Number))
 	if t.err == nil {
-		close(t.orders)
+		close(t.encodeInput)
 	}
 	c.round.cancel()
-	w.models.unclaimed += c.round.downloaded
-	c.have = t.base.Number + 1
+	w.models.unreportedBytes += c.round.downloadedBytes
+	c.lastBasePlusOne = t.base.Number + 1
 	w.models.release(t.base)
 	c.round = nil
 	c.Abandon()
-	return w.advance(c)
+	return w.advanceClient(c)
 }
 
-// order lets the pool encode a round, with the client's present memory.
-func (w *worker[T]) order(c *member[T], t *task[T]) {
-	w.keepPeriodicStates(max(w.newest.Version, t.base.Number))
+// requestEncoding hands the client's current feedback memory to the pool, to encode a round.
+func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
+	w.savePeriodicStates(max(w.newest.Version, t.base.Number))
 	c.encoding = true
 	r := c.round
 	report := protocol.Report{
-		Waited: int64(r.heldAt.Sub(r.began)), Computed: int64(t.took), Blocked: int64(c.blocked), Downloaded: r.downloaded,
-		Returned: c.returned,
+		Waited: int64(r.baseReadyAt.Sub(r.startedAt)), Computed: int64(t.trainingTime), Blocked: int64(c.blockedTime),
+		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
 	}
 	if w.Emulate { // an emulated machine has a core for each client
 		report.Computed = max(report.Computed, w.fleet.Compute(c.id, t.seq))
 	}
 	if !w.Emulate {
-		report.Queued = int64(t.began.Sub(r.heldAt))
+		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
 	}
 	c.Follow()
-	state := saved[T]{c.Client, w.newest}
-	state.Pending = slices.Clip(state.Pending) // the pool adds the new one to its copy
-	t.orders <- orders[T]{state, report}
-	c.blocked, c.returned = 0, 0
+	state := savedClient[T]{c.Client, w.newest}
+	state.Pending = slices.Clip(state.Pending) // the pool appends the new update to its own copy
+	t.encodeInput <- encodeInput[T]{state, report}
+	c.blockedTime, c.returnedUpdates = 0, 0
 }
 
-// finish takes over the result of a task.
-func (w *worker[T]) finish(t *task[T]) error {
-	c := w.byID[t.client]
+// finishJob applies the result of a completed job to its client.
+func (w *worker[T]) finishJob(t *roundJob[T]) error {
+	c := w.clientsByID[t.client]
 	r, wasEncoding := c.round, c.encoding
 	w.models.release(t.base)
-	if t.before != nil {
-		w.models.release(t.before)
+	if t.previous != nil {
+		w.models.release(t.previous)
 	}
 	r.cancel()
 	c.round, c.encoding, c.Before = nil, false, t.undo
 	if t.err != nil {
-		c.spoiled = wasEncoding
-		if errors.Is(t.err, errDied) {
+		c.memoryInvalid = wasEncoding
+		if errors.Is(t.err, errSimulatedCrash) {
 			return t.err
 		}
 		return fmt.Errorf("client %d, round %d: %w", c.id, t.seq, t.err)
 	}
-	w.failures.Note(c.id, t.void)
-	c.fault = t.fault
-	if t.fault != nil {
-		w.trainer.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(t.fault))
+	w.failures.Note(c.id, t.invalid)
+	c.lastFailure = t.failure
+	if t.failure != nil {
+		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(t.failure))
 	}
-	if !t.void && t.predict != nil {
-		c.Remember(t.seq, t.work)
+	if !t.invalid && t.predict != nil {
+		c.Remember(t.seq, t.delta)
 	}
 	w.Log.Debug("made", zap.Uint32("client", c.id), zap.Uint64("round", t.seq), zap.Uint64("base", t.base.Number),
-		zap.Int("bytes", len(t.made.Frames)))
-	c.Made(t.made)
-	if !t.void {
+		zap.Int("bytes", len(t.update.Frames)))
+	c.Made(t.update)
+	if !t.invalid {
 		c.State = t.report.State
 	}
-	c.have = t.base.Number + 1
+	c.lastBasePlusOne = t.base.Number + 1
 	c.unsaved = false
 	if w.Emulate {
-		w.pad(c, r.heldAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))))
-		if c.busy.After(c.uplink) {
-			c.uplink = c.busy
+		w.padRound(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))))
+		if c.busyUntil.After(c.uplinkFreeAt) {
+			c.uplinkFreeAt = c.busyUntil
 		}
-		c.uplink = c.uplink.Add(time.Duration(w.fleet.Up(c.id, t.seq, len(t.made.Frames))))
-		t.made.Ready = c.uplink.UnixNano()
+		c.uplinkFreeAt = c.uplinkFreeAt.Add(time.Duration(w.fleet.Up(c.id, t.seq, len(t.update.Frames))))
+		t.update.Ready = c.uplinkFreeAt.UnixNano()
 	}
 	return nil
 }
 
-// pad extends a round to its duration on the emulated machine.
-func (w *worker[T]) pad(c *member[T], until time.Time) {
-	if late := w.now().Sub(until); late > 0 && !w.slow {
-		w.slow = true
+// padRound extends a round to the duration that it would have on the emulated machine.
+func (w *worker[T]) padRound(c *hostedClient[T], until time.Time) {
+	if late := w.now().Sub(until); late > 0 && !w.warnedSlowMachine {
+		w.warnedSlowMachine = true
 		w.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
 	}
-	c.busy = until
+	c.busyUntil = until
 }
 
-// need requests a version at least as new as this one.
-func (w *worker[T]) need(number uint64) {
-	w.needed = max(w.needed, number+1)
-	w.fetch()
+// requireVersion requests a download of this version or a newer one.
+func (w *worker[T]) requireVersion(number uint64) {
+	w.neededVersionPlusOne = max(w.neededVersionPlusOne, number+1)
+	w.startDownloadIfNeeded()
 }
 
-// prefetch downloads a published version for clients with a pipeline. Other clients request the
-// version that they need.
-func (w *worker[T]) prefetch(version uint64) {
+// prefetchVersion downloads a published version for pipelined clients. Other clients request only
+// the version that they need.
+func (w *worker[T]) prefetchVersion(version uint64) {
 	if w.Run.Local.Pipeline > 0 {
-		w.need(version)
+		w.requireVersion(version)
 	}
 }
 
-// fetch starts a download if one is needed and none is running.
-func (w *worker[T]) fetch() {
+// startDownloadIfNeeded starts a download if one is needed and none is running.
+func (w *worker[T]) startDownloadIfNeeded() {
 	newest := w.models.newest
-	if w.fetching || newest != nil && newest.Number+1 >= w.needed || w.needed == 0 {
+	if w.downloading || newest != nil && newest.Number+1 >= w.neededVersionPlusOne || w.neededVersionPlusOne == 0 {
 		return
 	}
-	if w.now().Before(w.fetchAt) {
-		w.at(w.fetchAt)
+	if w.now().Before(w.nextDownloadAt) {
+		w.wakeLoopAt(w.nextDownloadAt)
 		return
 	}
-	w.fetching = true
-	w.fetched = progress{w.now(), w.reader.link.came.Load()}
-	d := &download[T]{into: w.models.blank(), want: protocol.Want{AtLeast: w.needed - 1}}
+	w.downloading = true
+	w.downloadStart = downloadProgress{w.now(), w.reader.link.totalBytes.Load()}
+	d := &download[T]{target: w.models.allocate(), want: protocol.Want{AtLeast: w.neededVersionPlusOne - 1}}
 	if newest != nil {
-		d.base, d.want.Have = w.models.hold(newest), newest.Number+1
+		d.base, d.want.Have = w.models.retain(newest), newest.Number+1
 	}
-	pace := func(int) time.Duration { return 0 } // every client waits for its own
-	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.exact {
+	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBase emulates each client's download
+	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.exactBase {
 		pace = func(bytes int) time.Duration { return time.Duration(w.fleet.Down(w.Clients[0], d.want.AtLeast, bytes)) }
 	}
 	subjects := w.subjects
-	w.all.Go(func() {
-		w.reader.fetch(w.life, w.Conn, subjects, d, pace)
-		w.downloads <- d // never blocks: the buffer holds the only download
+	w.goroutines.Go(func() {
+		w.reader.fetch(w.ctx, w.Conn, subjects, d, pace)
+		w.downloadResults <- d // never blocks: the buffer holds the only download
 	})
 }
 
-// downloaded handles the end of a download.
-func (w *worker[T]) downloaded(d *download[T]) error {
-	w.fetching = false
+// handleDownloadResult handles a finished download, and resumes the clients that waited for it.
+func (w *worker[T]) handleDownloadResult(d *download[T]) error {
+	w.downloading = false
 	if d.base != nil {
 		w.models.release(d.base)
 	}
-	if d.err != nil || d.behind {
-		w.models.drop(d.into)
-		wait := max(d.wait, behindWait)
+	if d.err != nil || d.nodeBehind {
+		w.models.recycle(d.target)
+		wait := max(d.retryAfter, nodeBehindRetryDelay)
 		if d.err != nil {
-			wait = w.fetchBackoff.next()
+			wait = w.downloadBackoff.next()
 		}
-		w.fetchAt = w.now().Add(wait)
+		w.nextDownloadAt = w.now().Add(wait)
 		switch {
 		case errors.Is(d.err, transport.ErrClosed):
 			return d.err
-		case errors.Is(d.err, errOffer):
-			w.Log.Warn("no version downloaded", zap.Error(d.err))
+		case errors.Is(d.err, errInvalidOffer):
+			w.Log.Warn("model download failed; retrying", zap.Error(d.err))
 		case d.err != nil:
-			w.Log.Debug("no version downloaded", zap.Error(d.err))
+			w.Log.Debug("model download failed; retrying", zap.Error(d.err))
 		}
-		if d.wait == 0 && !errors.Is(d.err, errGone) {
-			w.moveOn(w.Conn, &w.dry)
+		if d.retryAfter == 0 && !errors.Is(d.err, errVersionGone) {
+			w.failOverIfStalled(w.Conn, &w.downloadFailSince)
 		}
-		w.fetch()
+		w.startDownloadIfNeeded()
 		return nil
 	}
-	w.fetchBackoff.reset()
-	w.dry = time.Time{}
+	w.downloadBackoff.reset()
+	w.downloadFailSince = time.Time{}
 	w.models.add(d)
-	w.attend(w.task)
-	starved := w.starved
-	w.starved = nil
-	for _, c := range starved {
-		c.starves = false
-		if err := w.advance(c); err != nil {
+	w.startTask(w.currentTask)
+	waiting := w.awaitingModel
+	w.awaitingModel = nil
+	for _, c := range waiting {
+		c.inModelQueue = false
+		if err := w.advanceClient(c); err != nil {
 			return err
 		}
 	}
-	w.fetch()
+	w.startDownloadIfNeeded()
 	return nil
 }

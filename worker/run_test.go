@@ -27,9 +27,9 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// toy is a problem whose work is quick and never the same: delta = (x - c_i)/10 + noise of the
-// round.
-type toy struct {
+// toyProblem is a problem whose work is quick and never the same: delta = (x - c_i)/10 + noise of
+// the round.
+type toyProblem struct {
 	clients, dim int
 	takes        time.Duration
 	more         time.Duration                          // that each client takes than the one before
@@ -38,7 +38,7 @@ type toy struct {
 	spoil        func(client int, report *problem.Report, delta []float64)
 }
 
-func (p *toy) Describe() *problem.Description {
+func (p *toyProblem) Describe() *problem.Description {
 	d := &problem.Description{Dim: p.dim}
 	for i := range p.clients {
 		d.Samples = append(d.Samples, 1+i)
@@ -46,18 +46,18 @@ func (p *toy) Describe() *problem.Description {
 	return d
 }
 
-func (p *toy) Start(x []float64) error {
+func (p *toyProblem) Start(x []float64) error {
 	fill(x, 1)
 	return nil
 }
 
-func (p *toy) Operator() problem.Operator[float64] { return p }
+func (p *toyProblem) Operator() problem.Operator[float64] { return p }
 
-func (p *toy) Evaluate(context.Context, []float64, problem.Each) (problem.Metrics, error) {
+func (p *toyProblem) Evaluate(context.Context, []float64, problem.Each) (problem.Metrics, error) {
 	return nil, nil
 }
 
-func (p *toy) Work(ctx context.Context, r problem.Round, x, delta []float64) (problem.Report, error) {
+func (p *toyProblem) Work(ctx context.Context, r problem.Round, x, delta []float64) (problem.Report, error) {
 	takes := p.takes + time.Duration(r.Client)*p.more
 	if p.begins != nil {
 		p.begins(r)
@@ -111,24 +111,24 @@ func logger(t *testing.T) *zap.Logger {
 	return zaptest.NewLogger(t)
 }
 
-// rig is a run in virtual time: a network, a leader, a problem.
-type rig struct {
+// testCluster is a run in virtual time: a network, a leader, a problem.
+type testCluster struct {
 	cfg     config.Config
 	network *transporttest.Memory
-	leader  *leader
-	toy     *toy
+	leader  *fakeLeader
+	toy     *toyProblem
 	dir     string
 }
 
 // inRun sets up a run and hands it to test.
-func inRun(t *testing.T, set func(*config.Config), test func(t *testing.T, r *rig)) {
+func inRun(t *testing.T, set func(*config.Config), test func(t *testing.T, r *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{cfg: testConfig(t, set), network: transporttest.NewMemory(1, transporttest.Faults{}), dir: t.TempDir()}
-		r.toy = &toy{clients: r.cfg.Clients.Count, dim: 20}
+		r := &testCluster{cfg: testConfig(t, set), network: transporttest.NewMemory(1, transporttest.Faults{}), dir: t.TempDir()}
+		r.toy = &toyProblem{clients: r.cfg.Clients.Count, dim: 20}
 		x := make([]float64, r.toy.dim)
-		fill(x, 1) // as toy.Start does
-		r.leader = newLeader(t, r.cfg, x, r.network, 1)
+		fill(x, 1) // as toyProblem.Start does
+		r.leader = newFakeLeader(t, r.cfg, x, r.network, 1)
 		defer r.leader.close()
 		test(t, r)
 	})
@@ -140,7 +140,7 @@ func alone(c *config.Config) {
 }
 
 // host hosts all clients on one worker until it ends; adapt may change it.
-func (r *rig) host(ctx context.Context, t *testing.T, adapt func(*Config)) error {
+func (r *testCluster) host(ctx context.Context, t *testing.T, adapt func(*Config)) error {
 	t.Helper()
 	conn := r.network.Connect("w")
 	defer conn.Close()
@@ -156,11 +156,11 @@ func (r *rig) host(ctx context.Context, t *testing.T, adapt func(*Config)) error
 	if err := cfg.Validate(); err != nil {
 		t.Error(err)
 	}
-	return start(ctx, cfg, problem.Problem[float64](r.toy))
+	return runWorker(ctx, cfg, problem.Problem[float64](r.toy))
 }
 
 // wantRounds wants the rounds of every client to be decoded from 1 to the last, each once.
-func (r *rig) wantRounds(t *testing.T, last uint64) {
+func (r *testCluster) wantRounds(t *testing.T, last uint64) {
 	t.Helper()
 	r.leader.do(func() {
 		next := map[uint32]uint64{}
@@ -180,7 +180,7 @@ func (r *rig) wantRounds(t *testing.T, last uint64) {
 
 // One worker, one client, nothing goes wrong.
 func TestAClientWorksUntilTheRunStops(t *testing.T) {
-	inRun(t, alone, func(t *testing.T, r *rig) {
+	inRun(t, alone, func(t *testing.T, r *testCluster) {
 		r.toy.takes = time.Second
 		if err := r.host(t.Context(), t, nil); err != nil {
 			t.Fatal(err)

@@ -9,16 +9,16 @@ import (
 	"weir/protocol"
 )
 
-// message is a frame to publish.
-type message struct {
+// outgoingFrame is a frame to publish.
+type outgoingFrame struct {
 	client  uint32
 	subject string
 	frame   protocol.Frame
 }
 
-// publish publishes the loop's messages until ctx is done. A failed message is resent like a lost
-// one.
-func (w *worker[T]) publish(ctx context.Context) {
+// publishFrames publishes the event loop's frames until ctx is done. A frame that fails is resent
+// like a lost frame.
+func (w *worker[T]) publishFrames(ctx context.Context) {
 	var b []byte
 	for {
 		select {
@@ -26,68 +26,69 @@ func (w *worker[T]) publish(ctx context.Context) {
 			return
 		case m := <-w.outgoing:
 			b = protocol.AppendFrame(b[:0], m.frame)
-			w.writing.Store(true)
+			w.writingFrame.Store(true)
 			if err := w.Bulk.Publish(m.subject, b); err != nil {
-				w.Log.Debug("not published", zap.Uint32("client", m.client), zap.Error(err))
+				w.Log.Debug("cannot publish a frame", zap.Uint32("client", m.client), zap.Error(err))
 			}
-			w.wrote.Store(w.now().UnixNano())
-			w.writing.Store(false)
+			w.lastWriteUnixNanos.Store(w.now().UnixNano())
+			w.writingFrame.Store(false)
 		}
 	}
 }
 
 const (
-	resendAcked = 5 * protocol.ResendAfter // the timeout after which a fully acknowledged update is resent
-	mostTries   = 4                        // resends without an answer, after which another server is tried
+	ackedResendTimeout    = 5 * protocol.ResendAfter // a fully acknowledged update without an outcome is resent after this time
+	resendsBeforeFailover = 4                        // unanswered resends after which another server is tried
 )
 
-// resendAfter is how long the worker waits for the leader to acknowledge frames of c: longer on a
-// thin link, and longer each time.
-func (w *worker[T]) resendAfter(c *member[T]) time.Duration {
-	return (protocol.ResendAfter + 2*w.lag) << min(c.tries, 2)
+// resendTimeout returns the retransmission timeout for c's frames. It grows with the measured
+// acknowledgement delay, and backs off exponentially.
+func (w *worker[T]) resendTimeout(c *hostedClient[T]) time.Duration {
+	return (protocol.ResendAfter + 2*w.avgAckDelay) << min(c.resendCount, 2)
 }
 
-// written is when the last frame of c that was handed over had been written to the connection. A
-// thin link takes long for that.
-func (w *worker[T]) written(c *member[T]) time.Time {
+// lastWriteTime returns when c's latest frame was completely written to the connection. On a slow
+// link that is long after the event loop passed it on.
+func (w *worker[T]) lastWriteTime(c *hostedClient[T]) time.Time {
 	switch {
-	case c != w.last:
-		return c.wrote
-	case w.writing.Load():
+	case c != w.lastSender:
+		return c.lastWriteAt
+	case w.writingFrame.Load():
 		return w.now()
 	}
-	return time.Unix(0, w.wrote.Load())
+	return time.Unix(0, w.lastWriteUnixNanos.Load())
 }
 
-// heardOf records that the leader has acknowledged frames of c.
-func (w *worker[T]) heardOf(c *member[T], now time.Time) {
-	if !c.since.IsZero() {
-		w.lag += (now.Sub(later(c.since, w.written(c))) - w.lag) / 4
+// recordAck updates the average acknowledgement delay, and resets c's resend counter.
+func (w *worker[T]) recordAck(c *hostedClient[T], now time.Time) {
+	if !c.ackExpectedSince.IsZero() {
+		w.avgAckDelay += (now.Sub(laterTime(c.ackExpectedSince, w.lastWriteTime(c))) - w.avgAckDelay) / 4
 	}
-	c.since, c.tries = time.Time{}, 0
+	c.ackExpectedSince, c.resendCount = time.Time{}, 0
 }
 
-func later(a, b time.Time) time.Time {
+func laterTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
 	}
 	return a
 }
 
-// send publishes an update as far as the window allows.
-func (w *worker[T]) send(c *member[T]) {
+// scheduleSend queues c's next update for publishing, as far as the send window allows. After a
+// timeout it resends from the first unacknowledged frame (go-back-N).
+func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 	now := w.now()
-	if u := c.Due(); u != nil && u.Seq <= c.delivered {
-		if at := c.ackedAt.Add(resendAcked); now.Before(at) {
-			w.wakeAt(c, at)
+	if u := c.Due(); u != nil && u.Seq <= c.deliveredSeq {
+		if at := c.ackedAt.Add(ackedResendTimeout); now.Before(at) {
+			w.wakeClientAt(c, at)
 		} else {
-			c.again()
+			c.resetSendState()
 		}
 	}
-	u := c.ToSend(c.delivered)
+	u := c.ToSend(c.deliveredSeq)
 	if u != c.sending {
-		w.heardOf(c, now)
-		c.sending, c.frames, c.sent, c.acked, c.resend = u, nil, 0, 0, time.Time{}
+		w.recordAck(c, now)
+		c.sending, c.frames, c.sentFrames, c.ackedFrames, c.resendAt = u, nil, 0, 0, time.Time{}
 	}
 	if u == nil {
 		return
@@ -96,91 +97,93 @@ func (w *worker[T]) send(c *member[T]) {
 		c.frames = u.Split()
 	}
 	if ready := time.Unix(0, u.Ready); now.Before(ready) {
-		w.wakeAt(c, ready)
+		w.wakeClientAt(c, ready)
 		return
 	}
-	if c.sent > c.acked {
-		if c.resend = later(c.resend, w.written(c).Add(w.resendAfter(c))); now.Before(c.resend) {
-			w.wakeAt(c, c.resend)
+	if c.sentFrames > c.ackedFrames {
+		if c.resendAt = laterTime(c.resendAt, w.lastWriteTime(c).Add(w.resendTimeout(c))); now.Before(c.resendAt) {
+			w.wakeClientAt(c, c.resendAt)
 		} else {
-			c.sent = c.acked
-			if c.tries++; c.tries%mostTries == 0 {
+			c.sentFrames = c.ackedFrames
+			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
 				w.Bulk.Move()
 			}
 		}
 	}
-	if !c.queued && c.mayPublish() {
-		c.queued = true
-		w.ready = append(w.ready, c)
+	if !c.inSendQueue && c.canPublish() {
+		c.inSendQueue = true
+		w.sendQueue = append(w.sendQueue, c)
 	}
 }
 
-// mayPublish reports whether the window allows another frame.
-func (c *member[T]) mayPublish() bool {
-	return c.sending != nil && c.sent < len(c.frames) && c.sent < c.acked+protocol.MaxInFlight
+// canPublish reports whether c has an unsent frame that fits into the send window.
+func (c *hostedClient[T]) canPublish() bool {
+	return c.sending != nil && c.sentFrames < len(c.frames) && c.sentFrames < c.ackedFrames+protocol.MaxInFlight
 }
 
-// upNext is the next frame to publish. One update follows the other, so that the first arrives
-// early.
-func (w *worker[T]) upNext() (message, chan<- message) {
-	for len(w.ready) > 0 && w.term == w.beat.Term {
-		if c := w.ready[0]; c.mayPublish() {
-			f := protocol.Frame{Bytes: c.frames[c.sent]}
-			if c.sent == 0 {
+// nextFrame returns the next frame and the channel to send it on, which is nil if there is no
+// frame. Updates are not interleaved, so that the first arrives early.
+func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
+	for len(w.sendQueue) > 0 && w.leaderTerm == w.leaderBeat.Term {
+		if c := w.sendQueue[0]; c.canPublish() {
+			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
+			if c.sentFrames == 0 {
 				f.Report = &c.sending.Report
 			}
-			return message{client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f}, w.outgoing
+			return outgoingFrame{client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f}, w.outgoing
 		}
-		w.ready[0].queued = false
-		w.ready = w.ready[1:]
+		w.sendQueue[0].inSendQueue = false
+		w.sendQueue = w.sendQueue[1:]
 	}
-	return message{}, nil
+	return outgoingFrame{}, nil
 }
 
-// handedOver records that the frame of upNext was published.
-func (w *worker[T]) handedOver() error {
-	c, now := w.ready[0], w.now()
-	if w.last != nil && w.last != c {
-		w.last.wrote = time.Unix(0, w.wrote.Load())
+// recordFrameSent records that the publisher has taken the frame from nextFrame.
+func (w *worker[T]) recordFrameSent() error {
+	c, now := w.sendQueue[0], w.now()
+	if w.lastSender != nil && w.lastSender != c {
+		w.lastSender.lastWriteAt = time.Unix(0, w.lastWriteUnixNanos.Load())
 	}
-	w.last = c
-	c.sent++
-	c.resend = now.Add(w.resendAfter(c))
-	if c.since.IsZero() {
-		c.since = now
+	w.lastSender = c
+	c.sentFrames++
+	c.resendAt = now.Add(w.resendTimeout(c))
+	if c.ackExpectedSince.IsZero() {
+		c.ackExpectedSince = now
 	}
 	if c.sending.Seq > c.Seq {
-		c.resend, c.since = now.Add(resendAcked), time.Time{} // the leader has no reason to answer before it awaits this
+		c.resendAt, c.ackExpectedSince = now.Add(ackedResendTimeout), time.Time{} // the leader acknowledges only assigned rounds
 	}
-	w.wakeAt(c, c.resend)
-	if w.dies(published, c.id) {
-		return errDied
+	w.wakeClientAt(c, c.resendAt)
+	if w.shouldCrash(afterPublish, c.id) {
+		return errSimulatedCrash
 	}
 	return nil
 }
 
-// acknowledge records how much of the update the leader holds. Asked is the time of the request, or
-// zero for an unrequested message.
-func (w *worker[T]) acknowledge(c *member[T], n protocol.Note, asked time.Time) {
+// applyAck records how many frames of the update the leader has. For a heartbeat response,
+// requestedAt is when the heartbeat was sent; for a pushed notification it is zero.
+func (w *worker[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt time.Time) {
 	now := w.now()
 	if c.sending == nil || n.AckSeq != c.sending.Seq {
 		return
 	}
 	received := min(int(n.Received), len(c.frames))
 	switch {
-	case received > c.acked:
-		w.heardOf(c, now)
-		c.acked, c.ackedAt, c.resend = received, now, now.Add(w.resendAfter(c))
-		if c.sent = max(c.sent, received); c.sent > received {
-			c.since = now
+	case received > c.ackedFrames:
+		w.recordAck(c, now)
+		c.ackedFrames, c.ackedAt, c.resendAt = received, now, now.Add(w.resendTimeout(c))
+		if c.sentFrames = max(c.sentFrames, received); c.sentFrames > received {
+			c.ackExpectedSince = now
 		}
 		if received == len(c.frames) {
-			c.delivered = c.sending.Seq
+			c.deliveredSeq = c.sending.Seq
 		}
-	case received < c.acked && (asked.IsZero() || asked.After(c.ackedAt)): // the leader has lost some
-		c.acked, c.sent = received, received
+	case received < c.ackedFrames && (requestedAt.IsZero() || requestedAt.After(c.ackedAt)): // the leader has lost frames
+		c.ackedFrames, c.sentFrames = received, received
 	}
 }
 
-// again resends everything: a new leader holds nothing.
-func (c *member[T]) again() { c.sent, c.acked, c.delivered, c.tries, c.since = 0, 0, 0, 0, time.Time{} }
+// resetSendState makes the client resend everything, because a new leader has none of its frames.
+func (c *hostedClient[T]) resetSendState() {
+	c.sentFrames, c.ackedFrames, c.deliveredSeq, c.resendCount, c.ackExpectedSince = 0, 0, 0, 0, time.Time{}
+}

@@ -19,14 +19,14 @@ import (
 // heard, and from its start to another leader.
 func TestLargeUpdatesGoInWindows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{
+		r := &testCluster{
 			cfg: testConfig(t, alone), network: transporttest.NewMemory(1, transporttest.Faults{Latency: time.Millisecond}),
 			dir: t.TempDir(),
 		}
 		r.cfg.Stop.Versions = 1
-		r.toy = &toy{clients: 1, dim: 700_000, takes: time.Second} // 22 frames
+		r.toy = &toyProblem{clients: 1, dim: 700_000, takes: time.Second} // 22 frames
 		x := make([]float64, r.toy.dim)
-		r.leader = newLeader(t, r.cfg, x, r.network, 1)
+		r.leader = newFakeLeader(t, r.cfg, x, r.network, 1)
 		defer r.leader.close()
 		var over sync.WaitGroup
 		over.Go(func() {
@@ -97,7 +97,7 @@ func (a *asked) Request(ctx context.Context, subject string, data []byte) ([]byt
 // With a connection for updates they all go over it and nothing else does, so that no hello waits
 // behind them.
 func TestUpdatesOnTheirOwnConnection(t *testing.T) {
-	inRun(t, alone, func(t *testing.T, r *rig) {
+	inRun(t, alone, func(t *testing.T, r *testCluster) {
 		bulk := &asked{Conn: r.network.Connect("w"), subjects: map[string]int{}}
 		defer bulk.Close()
 		var conn *asked
@@ -138,7 +138,7 @@ func TestPipelineOverlaps(t *testing.T) {
 			cfg.Clients.Speed = fleet.Speed{Distribution: speed.Fixed{Median: config.Duration(3 * time.Second)}}
 			cfg.Clients.Link = fleet.Link{Latency: config.Duration(c.up)}
 		}
-		inRun(t, set, func(t *testing.T, r *rig) {
+		inRun(t, set, func(t *testing.T, r *testCluster) {
 			if err := r.host(t.Context(), t, func(c *Config) { c.Emulate = true }); err != nil {
 				t.Fatal(err)
 			}
@@ -164,7 +164,7 @@ func TestPipelineFollowsVersions(t *testing.T) {
 		alone(cfg)
 		cfg.Local.Pipeline, cfg.Stop.Versions = 1, 40
 	}
-	inRun(t, set, func(t *testing.T, r *rig) {
+	inRun(t, set, func(t *testing.T, r *testCluster) {
 		r.toy.takes = 20 * time.Millisecond
 		if err := r.host(t.Context(), t, nil); err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 	"weir/vec"
 )
 
-// A client's file holds its state as of its last round, little-endian:
+// A client's state file holds its state as of its last round, little-endian:
 //
 //	magic "weir client", format version, the run's configuration (length in 4 bytes, YAML)
 //	client (4 bytes), settled (8), the newest version that was heard of (8), its proof (length in 1, bytes)
@@ -28,16 +28,16 @@ import (
 //	memory as Memory.Append appends it (to the end)
 //	CRC-32C of all before it (4)
 const (
-	stateMagic   = "weir client"
-	stateVersion = 3
+	stateMagic         = "weir client"
+	stateFormatVersion = 3
 )
 
-// ErrState is returned by Run for a client's file that is damaged or belongs to another run.
-var ErrState = errors.New("worker: state on disk does not fit")
+// ErrState is returned by Run for saved state that is corrupt or belongs to another run.
+var ErrState = errors.New("worker: cannot use the saved client state")
 
-// saved is the content of a client's file.
-type saved[T vec.Float] struct {
-	client.Client[T] // Over, Pending, Memory and State
+// savedClient is the content of a client's state file.
+type savedClient[T vec.Float] struct {
+	client.Client[T] // only Over, Pending, Memory and State are saved
 	newest           protocol.Newest
 }
 
@@ -45,13 +45,13 @@ func statePath(dir string, client uint32) string {
 	return filepath.Join(dir, fmt.Sprintf("client-%d.state", client))
 }
 
-// write writes a client's file. Frames and memories are long, so they are not gathered first. They
-// are written while their checksum has them in the cache.
-func (s *saved[T]) write(file io.Writer, run string, client uint32) error {
+// writeTo serialises the client's state. Frames and feedback memory are large, so they are streamed
+// without a copy, and written while checksumming still has them in the CPU cache.
+func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint32) error {
 	le := binary.LittleEndian
-	head := append([]byte(stateMagic), stateVersion)
-	head = le.AppendUint32(head, uint32(len(run)))
-	head = append(head, run...)
+	head := append([]byte(stateMagic), stateFormatVersion)
+	head = le.AppendUint32(head, uint32(len(configYAML)))
+	head = append(head, configYAML...)
 	head = le.AppendUint32(head, client)
 	head = le.AppendUint64(head, s.Over)
 	head = le.AppendUint64(head, s.newest.Version)
@@ -84,8 +84,8 @@ func (s *saved[T]) write(file io.Writer, run string, client uint32) error {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ReadClient reads a client's file, for audits that add what it holds to what was committed. It
-// returns nil if there is none.
+// ReadClient reads a client's state file, for audits that add its pending updates and residual to
+// what was committed. It returns nil if there is no file.
 func ReadClient[T vec.Float](cfg Config, codec *compress.Codec[T], id uint32) (*client.Client[T], error) {
 	s, err := loadState(codec, cfg.Dir, string(cfg.Run.Shared()), id)
 	if s == nil {
@@ -94,37 +94,37 @@ func ReadClient[T vec.Float](cfg Config, codec *compress.Codec[T], id uint32) (*
 	return &s.Client, nil
 }
 
-// loadState reads a client's file, and returns nil if there is none.
-func loadState[T vec.Float](codec *compress.Codec[T], dir, run string, client uint32) (*saved[T], error) {
+// loadState reads a client's state file, and returns nil if there is none.
+func loadState[T vec.Float](codec *compress.Codec[T], dir, configYAML string, client uint32) (*savedClient[T], error) {
 	path := statePath(dir, client)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil //nolint:nilnil // a client that is new here
+		return nil, nil //nolint:nilnil // a new client has no file
 	}
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseState(codec, b, run, client)
+	s, err := parseState(codec, b, configYAML, client)
 	if err != nil {
-		return nil, adviseOnState(path, err)
+		return nil, addStateAdvice(path, err)
 	}
 	return s, nil
 }
 
 var (
-	errOtherRun = errors.New("it is of another run, or of this one with another config")
-	errDamaged  = errors.New("it is damaged")
+	errOtherRun = errors.New("the file belongs to another run, or to this run with a different config")
+	errCorrupt  = errors.New("the file is corrupt")
 )
 
-// adviseOnState adds the next step to the error of a client's file. Only a damaged file may be
+// addStateAdvice adds a next step to the error about a state file. Only a corrupt file may be
 // removed: an intact one holds work that another build or config can still deliver.
-func adviseOnState(path string, err error) error {
+func addStateAdvice(path string, err error) error {
 	advice := "the file is intact: start the worker with the data, the trainer and the build that wrote it"
 	switch {
 	case errors.Is(err, errOtherRun):
-		advice = "correct the config; for a new run, give it a name or --dir of its own"
-	case errors.Is(err, errDamaged):
-		advice = "bring the file back from a copy, or remove it: the client then begins anew, and what it had not sent is lost"
+		advice = "correct the config, or give a new run its own name or --dir"
+	case errors.Is(err, errCorrupt):
+		advice = "restore the file from a backup, or remove it: the client then starts afresh and loses its unsent updates"
 	}
 	mismatch := &mismatchError{err: fmt.Errorf("%w: %s: %w: %s", ErrState, path, err, advice)}
 	if cause := (*mismatchError)(nil); errors.As(err, &cause) {
@@ -133,72 +133,73 @@ func adviseOnState(path string, err error) error {
 	return mismatch
 }
 
-func parseState[T vec.Float](codec *compress.Codec[T], b []byte, run string, id uint32) (*saved[T], error) {
+func parseState[T vec.Float](codec *compress.Codec[T], b []byte, configYAML string, id uint32) (*savedClient[T], error) {
 	le := binary.LittleEndian
 	if len(b) < len(stateMagic)+1 || string(b[:len(stateMagic)]) != stateMagic {
-		return nil, fmt.Errorf("%w: it is no client's state", errDamaged)
+		return nil, fmt.Errorf("%w: it lacks the header of a client state file", errCorrupt)
 	}
 	// The checksum is computed as if the file had this build's format. If it matches although the
-	// format number differs, that number is damaged. If neither matches, another build wrote the file.
-	header, body := append([]byte(stateMagic), stateVersion), len(b)-4
+	// format number differs, that number is corrupt. If neither matches, another build wrote the
+	// file.
+	header, body := append([]byte(stateMagic), stateFormatVersion), len(b)-4
 	matches := body >= len(header) &&
 		le.Uint32(b[body:]) == crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, b[len(header):body])
 	switch format := b[len(stateMagic)]; {
-	case format != stateVersion && !matches:
-		return nil, fmt.Errorf("its format is %d, this build writes %d", format, stateVersion)
-	case format != stateVersion || !matches:
-		return nil, fmt.Errorf("%w: its checksum is wrong", errDamaged)
+	case format != stateFormatVersion && !matches:
+		return nil, fmt.Errorf("the file has format %d, but this build uses format %d", format, stateFormatVersion)
+	case format != stateFormatVersion || !matches:
+		return nil, fmt.Errorf("%w: checksum mismatch", errCorrupt)
 	}
 	r := stateReader{rest: b[len(stateMagic)+1 : body]}
-	stored := r.take(int(r.uint32()))
-	if differs := config.DifferencesExceptStop(stored, []byte(run)); len(differs) > 0 {
+	stored := r.readBytes(int(r.uint32()))
+	if differs := config.DifferencesExceptStop(stored, []byte(configYAML)); len(differs) > 0 {
 		return nil, &mismatchError{err: fmt.Errorf("%w: %s", errOtherRun, differs[0]), config: stored}
 	}
 	if other := r.uint32(); other != id {
-		return nil, fmt.Errorf("it is of client %d", other)
+		return nil, fmt.Errorf("the file belongs to client %d", other)
 	}
-	s := &saved[T]{Client: client.Client[T]{Codec: codec, Over: r.uint64()}, newest: protocol.Newest{Version: r.uint64()}}
-	s.newest.Proof = string(r.take(int(r.byte())))
+	s := &savedClient[T]{Client: client.Client[T]{Codec: codec, Over: r.uint64()}, newest: protocol.Newest{Version: r.uint64()}}
+	s.newest.Proof = string(r.readBytes(int(r.byte())))
 	for range r.byte() {
 		u := &client.Update{Seq: r.uint64(), Base: r.uint64()}
-		if err := protocol.Decode(r.take(int(r.uint32())), &u.Report); err != nil {
+		if err := protocol.Decode(r.readBytes(int(r.uint32())), &u.Report); err != nil {
 			return nil, err
 		}
-		if u.Frames = r.take(int(r.uint32())); u.Report.Void == 0 {
+		if u.Frames = r.readBytes(int(r.uint32())); u.Report.Void == 0 {
 			if _, err := codec.Check(u.Frames); err != nil {
 				return nil, err
 			}
 		}
 		s.Made(u)
 	}
-	s.State = slices.Clone(r.take(int(r.uint64()))) // the file's other bytes are not kept in memory
+	s.State = slices.Clone(r.readBytes(int(r.uint64()))) // a copy, so that the file's buffer can be freed
 	var err error
 	s.Memory, err = codec.RestoreMemory(r.rest)
 	return s, err
 }
 
-// stateReader reads values, and zeros past the end. The checksum was verified before.
+// stateReader decodes little-endian values, and yields zeros past the end of its verified input.
 type stateReader struct{ rest []byte }
 
-func (r *stateReader) take(n int) []byte {
+func (r *stateReader) readBytes(n int) []byte {
 	n = max(0, min(n, len(r.rest)))
 	b := r.rest[:n:n]
 	r.rest = r.rest[n:]
 	return b
 }
 
-func (r *stateReader) number(size int) (v uint64) {
-	for i, b := range r.take(size) {
+func (r *stateReader) readUint(size int) (v uint64) {
+	for i, b := range r.readBytes(size) {
 		v |= uint64(b) << (8 * i)
 	}
 	return v
 }
 
-func (r *stateReader) byte() uint8    { return uint8(r.number(1)) }
-func (r *stateReader) uint32() uint32 { return uint32(r.number(4)) }
-func (r *stateReader) uint64() uint64 { return r.number(8) }
+func (r *stateReader) byte() uint8    { return uint8(r.readUint(1)) }
+func (r *stateReader) uint32() uint32 { return uint32(r.readUint(4)) }
+func (r *stateReader) uint64() uint64 { return r.readUint(8) }
 
-// save replaces a client's file atomically.
-func (s *saved[T]) save(dir, run string, client uint32) error {
-	return atomicfile.Swap(statePath(dir, client), func(w io.Writer) error { return s.write(w, run, client) })
+// save replaces a client's state file atomically.
+func (s *savedClient[T]) save(dir, configYAML string, client uint32) error {
+	return atomicfile.Swap(statePath(dir, client), func(w io.Writer) error { return s.writeTo(w, configYAML, client) })
 }

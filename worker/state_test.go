@@ -20,7 +20,7 @@ import (
 )
 
 // someState is a client's state after two rounds under a rule with every kind of memory.
-func someState(t *testing.T, random *rapid.T) (config.Config, *compress.Codec[float64], saved[float64]) {
+func someState(t *testing.T, random *rapid.T) (config.Config, *compress.Codec[float64], savedClient[float64]) {
 	cfg := testConfig(t, func(c *config.Config) {
 		c.Compress.Compressor, c.Compress.Feedback = compress.TopK{Share: compress.Share{K: 2, Values: compress.FP32}},
 			compress.EControl{Eta: 0.25, ServerMemory: compress.PerClient}
@@ -29,7 +29,7 @@ func someState(t *testing.T, random *rapid.T) (config.Config, *compress.Codec[fl
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := saved[float64]{Client: client.Client[float64]{
+	s := savedClient[float64]{Client: client.Client[float64]{
 		Codec: codec, Over: rapid.Uint64Max(1<<40).Draw(random, "over"),
 		Memory: codec.NewMemory(3),
 	}}
@@ -47,9 +47,9 @@ func someState(t *testing.T, random *rapid.T) (config.Config, *compress.Codec[fl
 }
 
 // fileOf is the file of client 2.
-func fileOf(t testing.TB, run string, s saved[float64]) []byte {
+func fileOf(t testing.TB, run string, s savedClient[float64]) []byte {
 	var b bytes.Buffer
-	if err := s.write(&b, run, 2); err != nil {
+	if err := s.writeTo(&b, run, 2); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()

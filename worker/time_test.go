@@ -17,7 +17,7 @@ func TestEmulatedTimes(t *testing.T) {
 		c.Clients.Speed = fleet.Speed{Distribution: speed.Fixed{Median: config.Duration(3 * time.Second)}}
 		c.Clients.Link = fleet.Link{Up: 1000, Down: 2000, Latency: config.Duration(40 * time.Millisecond)}
 	}
-	inRun(t, set, func(t *testing.T, r *rig) {
+	inRun(t, set, func(t *testing.T, r *testCluster) {
 		r.toy.takes = time.Second
 		if err := r.host(t.Context(), t, func(c *Config) { c.Emulate = true }); err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func TestTimeBudgetIsMeasured(t *testing.T) {
 		alone(cfg)
 		cfg.Local.Epochs, cfg.Local.Steps, cfg.Local.Budget = 0, 0, config.Duration(3*time.Second)
 	}
-	inRun(t, set, func(t *testing.T, r *rig) {
+	inRun(t, set, func(t *testing.T, r *testCluster) {
 		r.toy.takes = 500 * time.Millisecond
 		if err := r.host(t.Context(), t, nil); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestHeldIsToldAtOnce(t *testing.T) {
 		c.Clients.Durations = []float64{1, 2, 4}
 		c.Stop.Versions = 5
 	}
-	inRun(t, set, func(t *testing.T, r *rig) {
+	inRun(t, set, func(t *testing.T, r *testCluster) {
 		r.toy.takes = 300 * time.Millisecond
 		if err := r.host(t.Context(), t, nil); err != nil {
 			t.Fatal(err)

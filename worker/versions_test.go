@@ -8,14 +8,14 @@ import (
 	"weir/transport"
 )
 
-// edition is one version as clients get it.
-type edition struct {
+// publishedVersion is one version as clients get it.
+type publishedVersion struct {
 	x      []float64
 	frames []byte
 }
 
 // publish encodes a version for the clients, as the server's error feedback has it.
-func (l *leader) publish(number uint64) {
+func (l *fakeLeader) publish(number uint64) {
 	last := l.published[number-1].x
 	gap := make([]float64, len(last))
 	for i, x := range l.machine.Model.Newest().X {
@@ -35,11 +35,11 @@ func (l *leader) publish(number uint64) {
 		l.down.Add(next, 1, f)
 		rest = after
 	}
-	l.published = append(l.published, edition{next, frames})
+	l.published = append(l.published, publishedVersion{next, frames})
 }
 
 // offer is what a node has for somebody who holds the version before have: parts of one frame each.
-func (l *leader) offer(have uint64) (protocol.Offer, [][]byte) {
+func (l *fakeLeader) offer(have uint64) (protocol.Offer, [][]byte) {
 	newest := uint64(len(l.published) - 1)
 	o := protocol.Offer{Node: l.node, Version: newest, Whole: have == 0 || newest-have+1 > 3}
 	var all []byte
@@ -73,7 +73,7 @@ func (l *leader) offer(have uint64) (protocol.Offer, [][]byte) {
 	return o, parts
 }
 
-func (l *leader) want(m transport.Message) {
+func (l *fakeLeader) want(m transport.Message) {
 	var w protocol.Want
 	if err := protocol.Decode(m.Data, &w); err != nil {
 		l.t.Error(err)
@@ -92,9 +92,9 @@ func (l *leader) want(m transport.Message) {
 }
 
 // pieces says whether this leader serves pieces: every other one is of the first release.
-func (l *leader) pieces() bool { return l.term%2 == 1 }
+func (l *fakeLeader) pieces() bool { return l.term%2 == 1 }
 
-func (l *leader) part(m transport.Message) {
+func (l *fakeLeader) part(m transport.Message) {
 	var p protocol.Part
 	if err := protocol.Decode(m.Data, &p); err != nil {
 		l.t.Error(err)
@@ -113,7 +113,7 @@ func (l *leader) part(m transport.Message) {
 	l.reply(m, parts[p.Part])
 }
 
-func (l *leader) reply(m transport.Message, b []byte) {
+func (l *fakeLeader) reply(m transport.Message, b []byte) {
 	if err := l.conn.Publish(m.Reply, b); err != nil {
 		l.t.Error(err)
 	}

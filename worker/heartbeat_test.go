@@ -17,22 +17,22 @@ func TestHellosNameEveryClient(t *testing.T) {
 	for i := range cfg.Clients.Count {
 		own.Clients = append(own.Clients, uint32(cfg.Clients.Count-1-i))
 	}
-	w, err := newWorker(own, problem.Problem[float64](&toy{clients: cfg.Clients.Count, dim: 2}))
+	w, err := newWorker(own, problem.Problem[float64](&toyProblem{clients: cfg.Clients.Count, dim: 2}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for parts, want := range map[bool]int{false: 1, true: 3} {
-		w.beat.Parts = parts
+		w.leaderBeat.Parts = parts
 		next, hellos := uint32(0), 0
 		for done := false; !done; hellos++ {
-			h := w.hello(false)
+			h := w.buildHeartbeat(false)
 			for _, m := range h.Clients {
 				if m.Client != next || !h.Covers(next) {
 					t.Fatalf("client %d is named after %d, in a hello from %d until %d", m.Client, next, h.From, h.Until)
 				}
 				next++
 			}
-			w.from, done = h.Until, h.Until == 0
+			w.heartbeatCursor, done = h.Until, h.Until == 0
 		}
 		if hellos != want || next != uint32(cfg.Clients.Count) {
 			t.Errorf("%d hellos name %d clients", hellos, next)

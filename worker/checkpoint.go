@@ -1,0 +1,161 @@
+package worker
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"go.uber.org/zap"
+
+	"weir/config"
+	"weir/problem"
+	"weir/record"
+)
+
+// Client states never leave their worker, so each worker checkpoints the states that belong to the
+// model versions that the run keeps. A worker cannot tell whether an evaluation will be the best or
+// the last. So it saves the states of every evaluation before it reports the metrics. It removes
+// them once the leader's heartbeat shows that a later version was evaluated and another is the
+// best.
+
+// maxUndecidedVersions bounds the versions whose states wait for that heartbeat. A leader of
+// release 0.2.0 or earlier never sends it.
+const maxUndecidedVersions = 8
+
+// stateStore saves the clients' states by version in the worker's folder. A failure is logged and
+// the run continues: a full disk must not end it.
+type stateStore struct {
+	dir string
+	run *config.Config
+	log *zap.Logger
+	mu  sync.Mutex // guards the folder
+
+	// The event loop owns the following fields.
+	checkedVersion uint64         // the newest version that was checked for checkpoint.every
+	writes         sync.WaitGroup // the single background write in progress
+}
+
+// saveOnce saves the states for a version unless it already has some, and returns the saved states.
+// So a repeated evaluation measures the same states, whichever result the leader accepts.
+func (s *stateStore) saveOnce(version uint64, states record.States) record.States {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	saved, err := record.ReadKeptStates(s.dir, version)
+	if err == nil {
+		return saved
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = record.KeepStates(s.dir, version, states)
+	}
+	if err != nil {
+		s.log.Error("cannot save client states; this version's checkpoint will lack them", zap.Uint64("version", version), zap.Error(err))
+	}
+	return states
+}
+
+// prune removes the states that no kept model can need. Its arguments come from protocol.Beat.
+func (s *stateStore) prune(best, evaluated uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kept := func(version uint64) bool { return version+1 == best || s.isPeriodic(version) }
+	undecided := slices.DeleteFunc(record.VersionsWithStates(s.dir), func(version uint64) bool {
+		return kept(version) || version+1 < evaluated
+	})
+	if slices.Sort(undecided); evaluated == 0 {
+		undecided = undecided[max(0, len(undecided)-maxUndecidedVersions):]
+	}
+	needed := func(version uint64) bool { return kept(version) || slices.Contains(undecided, version) }
+	if err := record.PruneStates(s.dir, needed); err != nil {
+		s.log.Warn("cannot remove old client states", zap.Error(err))
+	}
+}
+
+// isPeriodic reports whether checkpoint.every keeps a version.
+func (s *stateStore) isPeriodic(version uint64) bool {
+	every := uint64(s.run.Checkpoint.Every.Versions)
+	return every > 0 && version > 0 && version%every == 0
+}
+
+// writeInBackground starts write once the previous write has finished. Waiting bounds the states
+// that are held in memory.
+func (s *stateStore) writeInBackground(write func()) {
+	s.writes.Wait()
+	s.writes.Go(write)
+}
+
+// clientStates returns the current states of the clients that have one. A state is replaced and
+// never modified in place, so the result stays valid.
+func (w *worker[T]) clientStates() record.States {
+	states := record.States{}
+	for _, c := range w.clients {
+		if len(c.State) > 0 {
+			states[c.id] = c.State
+		}
+	}
+	return states
+}
+
+// savePeriodicStates saves the states for the versions up to newest that checkpoint.every keeps. It
+// runs before a round changes a state, so a version's states include no round based on that
+// version.
+func (w *worker[T]) savePeriodicStates(newest uint64) {
+	s, every := w.stateStore, uint64(w.Run.Checkpoint.Every.Versions)
+	if every == 0 || newest/every <= s.checkedVersion/every {
+		return
+	}
+	first, states := (s.checkedVersion/every+1)*every, w.clientStates()
+	if s.checkedVersion = newest; len(states) > 0 {
+		s.writeInBackground(func() {
+			for version := first; version <= newest; version += every {
+				s.saveOnce(version, states)
+			}
+		})
+	}
+}
+
+// saveBestStates saves the states for a new best version, unless the clients evaluate. The metrics
+// then do not depend on the states, and only now is the version known to be the best.
+func (w *worker[T]) saveBestStates() {
+	best, evaluated := w.leaderBeat.Best, w.leaderBeat.Evaluated
+	if best <= 1 || w.Run.Evaluate.By == "clients" {
+		return
+	}
+	if states := w.clientStates(); len(states) > 0 {
+		w.stateStore.writeInBackground(func() {
+			w.stateStore.saveOnce(best-1, states)
+			w.stateStore.prune(best, evaluated)
+		})
+	}
+}
+
+// prepareValidations checkpoints the clients' states for a version, and returns one request each.
+func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation {
+	states := a.w.stateStore.saveOnce(version, a.states)
+	a.w.stateStore.prune(a.leaderBeat.Best, min(a.leaderBeat.Evaluated, version+1))
+	all := make([]problem.Validation, len(a.w.clients))
+	for i, c := range a.w.clients {
+		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id]}
+	}
+	return all
+}
+
+// saveFinalStates writes the clients' states after the run has stopped. If rounds finished after
+// the clients evaluated the final model, the evaluated states are written.
+func (w *worker[T]) saveFinalStates() (err error) {
+	defer w.stateStore.writes.Wait()
+	states := w.clientStates()
+	if w.leaderBeat.Stopped == "" || len(states) == 0 {
+		return nil
+	}
+	w.savePeriodicStates(w.leaderBeat.Version)
+	if w.Run.Evaluate.By == "clients" || w.Run.Checkpoint.Best != "" {
+		w.stateStore.writes.Wait()
+		states = w.stateStore.saveOnce(w.leaderBeat.Version, states)
+		w.stateStore.prune(w.leaderBeat.Best, w.leaderBeat.Evaluated)
+	}
+	for client, state := range states {
+		err = errors.Join(err, record.WriteState(w.Dir, client, state))
+	}
+	return err
+}

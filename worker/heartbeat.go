@@ -1,0 +1,344 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"weir/config"
+	"weir/internal/build"
+	"weir/ledger"
+	"weir/problem/program"
+	"weir/protocol"
+	"weir/transport"
+)
+
+// Retry delays and heartbeat timeouts.
+const (
+	minRetryDelay        = 100 * time.Millisecond
+	maxRetryDelay        = time.Second
+	nodeBehindRetryDelay = 10 * time.Millisecond // a node that lacks a version usually gets it soon
+
+	minHeartbeatTimeout = 2 * time.Second  // grows with the round-trip time
+	maxHeartbeatTimeout = 6 * time.Second  // must be shorter than a lease
+	stallWarningDelay   = 20 * time.Second // how long the worker waits for a leader or a model before it warns
+	failoverTimeout     = 3 * time.Second  // without success for this long, another server is tried; grows with the round-trip time
+	leaveTimeout        = time.Second
+
+	maxHeartbeatsPerInterval = 10 // limits the heartbeats per interval of a worker whose clients need several
+)
+
+// backoff is exponential backoff with jitter, from minRetryDelay to maxRetryDelay.
+type backoff struct {
+	delay  time.Duration
+	random *rand.Rand
+}
+
+func (b *backoff) reset() { b.delay = 0 }
+
+func (b *backoff) next() time.Duration {
+	b.delay = min(max(minRetryDelay, 2*b.delay), maxRetryDelay)
+	return b.delay/2 + time.Duration(b.random.Float64()*float64(b.delay))
+}
+
+// heartbeatExchange is one worker heartbeat (protocol.Hello) and the leader's response.
+type heartbeatExchange struct {
+	sentAt       time.Time
+	nextClientID uint32 // Hello.Until
+	answeredAt   time.Time
+	answer       protocol.Sync
+	err          error
+}
+
+// sendHeartbeat sends a heartbeat in the background, unless one is still in flight.
+func (w *worker[T]) sendHeartbeat() {
+	if w.cancelHeartbeat != nil {
+		return
+	}
+	now := w.now()
+	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatParts(), maxHeartbeatsPerInterval)))
+	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
+	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leaderBeat.Node == "" {
+		w.wakeLoopAt(w.nextHeartbeatAt)
+		w.recordMissedHeartbeat(transport.ErrNoAnswer)
+		return
+	}
+	next := w.buildHeartbeat(false)
+	g := &heartbeatExchange{sentAt: now, nextClientID: next.Until}
+	hello, subject := protocol.Encode(next), w.subjects.Hello()
+	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeatRTT, maxHeartbeatTimeout))
+	w.cancelHeartbeat = cancel
+	w.goroutines.Go(func() {
+		defer cancel()
+		answer, err := w.Conn.Request(ctx, subject, hello)
+		g.answeredAt = w.now()
+		if err == nil {
+			err = protocol.Decode(answer, &g.answer)
+		}
+		g.err = err
+		w.heartbeatResults <- g // never blocks: the buffer holds the only heartbeat in flight
+	})
+}
+
+// heartbeatParts returns the number of heartbeats needed to list all clients. A leader of the first
+// release needs them in a single heartbeat, as far as they fit.
+func (w *worker[T]) heartbeatParts() int {
+	if !w.leaderBeat.Parts {
+		return 1
+	}
+	return 1 + (len(w.clients)-1)/protocol.MaxClients
+}
+
+// expediteHeartbeat reports all clients to the leader as soon as no heartbeat is in flight.
+func (w *worker[T]) expediteHeartbeat() {
+	w.urgentHeartbeats = w.heartbeatParts()
+	if w.cancelHeartbeat != nil {
+		w.urgentHeartbeats++
+	}
+	w.nextHeartbeatAt = w.now()
+	w.wakeLoopAt(w.nextHeartbeatAt)
+}
+
+// backOffHeartbeat delays the next heartbeat, unless expediteHeartbeat has asked for it.
+func (w *worker[T]) backOffHeartbeat() {
+	if now := w.now(); w.nextHeartbeatAt.After(now) {
+		w.nextHeartbeatAt = now.Add(w.heartbeatBackoff.next())
+	}
+}
+
+// buildHeartbeat returns the worker's next heartbeat, and notes each listed client's current round.
+func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
+	if w.heartbeatParts() == 1 {
+		w.heartbeatCursor = 0
+	}
+	hello := protocol.Hello{
+		Newest: w.newest, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
+		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.ownSizes, From: w.heartbeatCursor, Step: w.fastestStepNanos(),
+		Rules: ledger.NewestRules,
+	}
+	if w.joinedAt.IsZero() {
+		hello.Config, hello.Build = w.configDigest, build.Version()
+	} else {
+		hello.Joined = int64(w.now().Sub(w.joinedAt))
+	}
+	first, _ := slices.BinarySearchFunc(w.clients, w.heartbeatCursor, func(c *hostedClient[T], id uint32) int {
+		return cmp.Compare(c.id, id)
+	})
+	for _, c := range w.clients[first:] {
+		if c.hasLeft && !leaving {
+			continue
+		}
+		if w.leaderBeat.Parts && len(hello.Clients) == protocol.MaxClients {
+			hello.Until = c.id
+			break
+		}
+		c.seqAtHeartbeat = c.Seq
+		hello.Clients = append(hello.Clients, protocol.Member{
+			Client: c.id, Samples: uint64(w.problem.Describe().Samples[c.id]), Cycle: w.cycleNanos[c.id], Held: c.baseAcquiredSeq,
+		})
+	}
+	return hello
+}
+
+// fastestStepNanos returns the step time of the fastest client here, if local.steps_by_speed is
+// set. It returns 0 if the time is unknown.
+func (w *worker[T]) fastestStepNanos() (fastest float64) {
+	if w.Run.Local.StepsBySpeed == 0 {
+		return 0
+	}
+	for _, c := range w.clients {
+		if c.paceNanos > 0 && (fastest == 0 || c.paceNanos < fastest) {
+			fastest = c.paceNanos
+		}
+	}
+	return fastest
+}
+
+// handleHeartbeatResult handles the leader's response to a heartbeat, or its failure.
+func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
+	w.cancelHeartbeat()
+	w.cancelHeartbeat = nil
+	w.heartbeatRTT += (w.now().Sub(g.sentAt) - w.heartbeatRTT) / 4
+	defer func() { w.wakeLoopAt(w.nextHeartbeatAt) }()
+	switch {
+	case errors.Is(g.err, transport.ErrClosed):
+		return g.err
+	case g.err != nil:
+		w.backOffHeartbeat()
+		w.recordMissedHeartbeat(g.err)
+		return nil
+	case g.answer.Refused != "" && (w.adoptLegacyDigest(&g.answer) || w.declareOwnSizes(&g.answer)):
+		w.expediteHeartbeat()
+		return nil
+	case g.answer.Refused != "":
+		return wrapRefusal(&RefusedError{w.Name, w.explainRefusal(&g.answer)}, &g.answer)
+	case g.answer.Taken != "":
+		return w.handleNameCollision(g.answer.Taken)
+	case g.answer.Term < w.leaderBeat.Term: // a response from a deposed leader
+		w.backOffHeartbeat()
+		return nil
+	}
+	if err := w.checkRules(g.answer.Rules); err != nil {
+		return err
+	}
+	w.heartbeatBackoff.reset()
+	w.recordLeaderContact()
+	w.nameTakenSince = time.Time{}
+	w.handleLeaderHeartbeat(g.answer.Beat)
+	w.leaderTerm = g.answer.Term
+	if w.joinedAt.IsZero() {
+		w.joinedAt = w.now()
+		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules); err != nil {
+			return err
+		}
+		w.Log.Info("joined the run", zap.String("leader", w.leaderBeat.Node), zap.Uint64("version", w.leaderBeat.Version),
+			zap.Int("clients", len(w.clients)))
+	}
+	if g.answer.Rival != "" {
+		w.Log.Warn("a second process tried to join under this worker's name, and was refused",
+			zap.String("process", protocol.Place(g.answer.Rival)))
+	}
+	for _, c := range w.clients {
+		c.Debts = g.answer.Rules == ledger.FirstRules
+	}
+	rules := w.Run.Ledger()
+	w.emaCoefficient = rules.Uptake()
+	w.pool.statisticsAsValues.Store(rules.Rules.AveragesValues())
+	w.runFastestStepNanos = g.answer.Step
+	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
+	for _, n := range g.answer.Clients {
+		if err := w.handleClientNote(n, &g.sentAt); err != nil {
+			return err
+		}
+	}
+	w.startTask(g.answer.Task)
+	w.heartbeatCursor = g.nextClientID
+	if w.urgentHeartbeats = max(w.urgentHeartbeats-1, 0); w.urgentHeartbeats > 0 {
+		w.nextHeartbeatAt = w.now()
+		return nil
+	}
+	if missing := g.answer.Waiting; missing != w.missingClients {
+		w.missingClients = missing
+		w.Log.Info("waiting for the clients of other workers", zap.Int("missing", missing))
+	}
+	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating // the responses carried every client's final outcomes
+	return nil
+}
+
+// adoptLegacyDigest switches to the problem digest of a leader of the first release, which refuses
+// the worker's digest although the problem is the same. It reports whether the digest changed.
+func (w *worker[T]) adoptLegacyDigest(s *protocol.Sync) bool {
+	if s.Problem == nil || !strings.HasPrefix(w.problem.Describe().Digest(), s.Problem.Digest()) {
+		return false
+	}
+	before := w.problemDigest
+	w.problemDigest = s.Problem.FirstDigest()
+	return w.problemDigest != before
+}
+
+// declareOwnSizes lets a trainer with its own data take part. Such a trainer knows only the data
+// sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
+// reports whether the worker should retry with the new declaration.
+func (w *worker[T]) declareOwnSizes(s *protocol.Sync) bool {
+	own := *w.problem.Describe()
+	_, isProgram := w.Run.Problem.Config.(program.Config)
+	if s.Problem == nil || w.ownSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
+		return false
+	}
+	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
+		return false
+	}
+	w.Log.Info("this worker's data sizes differ from those in the run's problem description; weighting its clients by their own sizes")
+	w.problemDigest, w.ownSizes = own.Digest(), true
+	return true
+}
+
+// explainRefusal returns why the leader refused the worker, with the first difference it can find.
+func (w *worker[T]) explainRefusal(s *protocol.Sync) string {
+	if s.Config != "" {
+		if _, err := w.Run.Inherit([]byte(s.Config), w.Run.Rules()); err != nil { // the error names a key that the worker's config sets
+			return s.Refused + ": " + err.Error()
+		}
+		if differs := config.Differences([]byte(s.Config), []byte(w.configYAML)); len(differs) > 0 {
+			return s.Refused + ": " + differs[0]
+		}
+	}
+	if s.Problem != nil {
+		return s.Refused + ": " + w.problem.Describe().Difference(s.Problem)
+	}
+	return s.Refused
+}
+
+// handleNameCollision waits while the leader says that another process holds this worker's name.
+// That process may be dead: the leader notices only when its lease expires, and every new leader
+// restarts the lease.
+func (w *worker[T]) handleNameCollision(holder string) error {
+	switch now := w.now(); {
+	case w.nameTakenSince.IsZero():
+		w.nameTakenSince = now
+		w.Log.Warn("another process holds this worker's name; waiting for its lease to expire", zap.String("why", holder))
+	case now.Sub(w.nameTakenSince) > protocol.Lease+2*minHeartbeatTimeout:
+		return &RefusedError{w.Name, holder + ", which is still running; stop it, or give this worker its own name and clients"}
+	}
+	return nil
+}
+
+// recordMissedHeartbeat records an unanswered heartbeat, and warns once none has been answered for
+// stallWarningDelay. The worker keeps retrying until it is stopped.
+func (w *worker[T]) recordMissedHeartbeat(err error) {
+	w.Log.Debug("no response to heartbeat", zap.Error(err))
+	now := w.now()
+	if w.unansweredSince.IsZero() {
+		w.unansweredSince = now
+	}
+	w.failOverIfStalled(w.Conn, &w.heartbeatFailSince)
+	if !w.warnedNoLeader && now.Sub(w.unansweredSince) >= stallWarningDelay {
+		w.warnedNoLeader = true
+		w.Log.Warn("no leader is responding; retrying. Stop this worker if the run has finished", zap.String("run", w.Subjects.Run()),
+			zap.Duration("since", now.Sub(w.unansweredSince)), zap.Error(err))
+	}
+}
+
+// recordLeaderContact ends a period of unanswered heartbeats.
+func (w *worker[T]) recordLeaderContact() {
+	if w.warnedNoLeader {
+		w.Log.Info("the leader is responding again")
+	}
+	w.unansweredSince, w.warnedNoLeader, w.heartbeatFailSince = time.Time{}, false, time.Time{}
+}
+
+// failOverIfStalled records a failure, and switches to another server after failoverTimeout.
+func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
+	switch now := w.now(); {
+	case since.IsZero():
+		*since = now
+	case now.Sub(*since) >= failoverTimeout+4*w.heartbeatRTT:
+		*since = now
+		c.Move()
+	}
+}
+
+// leaveRun tells the leader that the worker is exiting.
+func (w *worker[T]) leaveRun() {
+	if w.joinedAt.IsZero() || w.leaderBeat.Stopped != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	_, err := w.Conn.Request(ctx, w.subjects.Hello(), protocol.Encode(w.buildHeartbeat(true)))
+	w.Log.Info("left the run", zap.Error(err))
+}
+
+// hashName hashes a name into a random seed.
+func hashName(name string) (n uint64) {
+	for _, b := range []byte(name) {
+		n = n*31 + uint64(b)
+	}
+	return n
+}

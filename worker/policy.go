@@ -1,0 +1,70 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+
+	"weir/internal/json"
+	"weir/problem"
+	"weir/vec"
+)
+
+// Rules holds the restrictions that a machine's owner puts on its worker, whatever the run's config
+// says. The worker sits between trainer and network, so they hold for any trainer.
+type Rules struct {
+	Wrap    []string `json:"wrap,omitempty"`    // sandbox: a prefix for the trainer's command
+	Devices []string `json:"devices,omitempty"` // GPUs; overrides problem.devices
+	Samples int      `json:"samples,omitzero"`  // updates from fewer samples are not sent
+	Norm    float64  `json:"norm,omitzero"`     // updates with a larger norm are not sent; 0 is no limit
+	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
+}
+
+// ReadRules reads a site policy from a JSON file. An empty path gives the zero policy.
+func ReadRules(path string) (r Rules, err error) {
+	if path == "" {
+		return r, nil
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	return r, err
+}
+
+// errWithheld marks the failure of a round whose update violates the site's egress limits.
+var errWithheld = errors.New("the site's egress limits block the update")
+
+// maxDistinctSamples returns an upper bound on the distinct samples in a client's round. A report
+// counts a sample once for each use, so it can be far above the size of the client's data.
+func (p *trainingPool[T]) maxDistinctSamples(client int, report *problem.Report) int {
+	if p.clientSamples == nil {
+		return report.Samples
+	}
+	return min(report.Samples, p.clientSamples[client])
+}
+
+// checkEgressLimits returns a failure for an update that must not leave the site. The argument
+// distinct is an upper bound on the distinct samples that the round used.
+func checkEgressLimits[T vec.Float](r *Rules, distinct int, delta []T) error {
+	var why string
+	switch {
+	case distinct < r.Samples:
+		why = fmt.Sprintf("it was trained on fewer than %d samples (leaves.samples)", r.Samples)
+	case r.Norm > 0 && math.Sqrt(vec.Norm2(delta)) > r.Norm:
+		why = fmt.Sprintf("its norm is above %g (leaves.norm)", r.Norm)
+	default:
+		return nil
+	}
+	err := fmt.Errorf("%w: %s", errWithheld, why)
+	return &problem.Failure{What: err.Error(), Err: err}
+}
+
+// describeFailure returns the text of a failure that the site discloses to the run.
+func (r *Rules) describeFailure(f *problem.Failure) string {
+	if r.Silent && !errors.Is(f, errWithheld) {
+		return "the trainer failed; its site does not disclose the reason"
+	}
+	return f.What
+}
