@@ -39,7 +39,7 @@ func TestCancelledRoundsLeaveNoTrace(t *testing.T) {
 						}
 						k.Learn(protocol.Note{Seq: seq, Awaited: true})
 						before := &Before[float64]{k.Memory.Clone(), k.State}
-						if !make1(t, k, delta) {
+						if !makeUpdate(t, k, delta) {
 							t.Fatalf("round %d does not begin", seq)
 						}
 						k.Before, k.State = before, []byte{byte(seq)}
@@ -62,7 +62,7 @@ func TestCancelledUpdateOfAnEarlierProcessReturns(t *testing.T) {
 	c := Client[float64]{Codec: codec, Memory: codec.NewMemory(0), Seq: 1, Awaited: true}
 	delta := make([]float64, dim)
 	delta[3] = 5
-	make1(t, &c, delta)
+	makeUpdate(t, &c, delta)
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{outcome(1, ledger.Refused, ledger.TooOld)}})
 	if n := settleAll(t, &c); n != 1 || c.Memory.Owed()[3] != 5 {
 		t.Errorf("%d updates returned, %v is owed", n, c.Memory.Owed())

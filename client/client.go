@@ -1,29 +1,28 @@
-// Package client is one client's half of the protocol: which round the client works on next, which
-// of its updates are pending, and what becomes of them. It takes values and returns values. Package
-// worker drives it with goroutines, files and messages, package simulate with a virtual clock.
+// Package client is the state machine of one client: which round it trains next, which of its
+// updates are pending, and how their outcomes are applied. It is pure: package worker drives it
+// with goroutines, files and messages, and package simulate with a virtual clock.
 //
 // # Rounds
 //
-// The ledger assigns a client one round after another. An update is pending from when it is made
+// The ledger assigns a client one round after another. An update is pending from when it is encoded
 // until its outcome is final. A client begins a round while at most local.pipeline of its updates
-// are pending: without a pipeline only a round that is assigned, with one also the round after it.
+// are pending. Without a pipeline it begins only an assigned round; with one, also the next round.
 //
 // # Outcomes
 //
-// Outcomes may become known in any order. They are applied to the pending updates oldest first:
+// Outcomes may arrive in any order. They are applied to the pending updates oldest first:
 //
-//	committed        the update is forgotten
-//	late             decoded with weight 0: it returns to the client's error memory (Codec.Expire), or
-//	                 is forgotten where the feedback rule keeps no debts: the client's next round, from
-//	                 a newer model, asks for the same change again
-//	refused or void  never decoded: it returns too (Codec.Return)
-//	too large        refused for its size: it is forgotten, with all that the client owes
-//	cancelled        the round leaves no trace: the client's state is that of before
+//	committed        the update is dropped from the pending list
+//	late             decoded with weight 0: it returns to the client's residual (Codec.Expire), or
+//	                 is discarded if the error feedback rule keeps no residual: the client's next
+//	                 round, from a newer model, computes the same change again
+//	refused or void  never decoded: it also returns to the residual (Codec.Return)
+//	too large        refused for its norm: it is discarded, with the client's whole residual
+//	cancelled        the round leaves no trace: the client's previous state is restored
 //
-// Where the feedback rule needs updates in order, all later ones return with a refused one, and
-// their rounds are repeated. So at any moment the committed updates, the pending updates and the
-// error memory add up to all work that the client has done, but for what was forgotten and
-// cancelled.
+// If the error feedback rule needs updates in order, all later updates return with a refused one,
+// and their rounds are repeated. So at any moment the committed updates, the pending updates and
+// the residual add up to all of the client's work, except what was discarded or cancelled.
 package client
 
 import (
@@ -36,51 +35,51 @@ import (
 	"weir/vec"
 )
 
-// Client is one client. The zero value with a Codec is a new one.
+// Client is the protocol state of one client. The zero value with a Codec is a new client.
 type Client[T vec.Float] struct {
 	Codec    *compress.Codec[T]
-	Pipeline int // updates that may be pending while the client works: local.pipeline
-	// Debts makes every late update, and every one that is too large, return to the memory, as in
-	// runs with ledger.FirstRules.
+	Pipeline int // local.pipeline: how many updates may be pending while the client trains
+	// Debts returns every late or oversized update to the residual, as runs with ledger.FirstRules
+	// do.
 	Debts bool
-	// Ordinary tells that the client's data are no reason for updates far above the others'.
+	// Ordinary is set if the size of the client's data cannot explain unusually large updates.
 	Ordinary bool
 
-	Memory  *compress.Memory[T] // includes every pending update; nil until the client needs one
+	Memory  *compress.Memory[T] // error feedback state, including every pending update; nil until needed
 	Pending []*Update           // oldest first
-	Over    uint64              // rounds up to this one are over, and never worked again
+	Over    uint64              // rounds up to this one are finished, and are never trained again
 	Working uint64              // the round in progress, or 0
 
-	// The newest round that the ledger has assigned.
+	// The newest round that the ledger has assigned, and its base version.
 	Seq, Base uint64
-	Awaited   bool    // the ledger waits for its update
-	Density   float64 // of the update; 0 is as configured
+	Awaited   bool    // the ledger is waiting for that round's update
+	Density   float64 // sparsification density of that update; 0 uses the config
 
-	epoch uint32 // the client's feedback epoch at the server
+	serverEpoch uint32 // the client's feedback epoch at the server
 
-	Recent []Work[T] // see Remember
+	Recent []Work[T] // recent deltas for predicted starts; see Remember
 
-	State []byte // what the client's next round of local work needs: problem.Report.State
+	State []byte // the trainer's state for the client's next round: problem.Report.State
 
-	// Before is what a cancelled round leaves behind; nil where no round can be cancelled, and once
-	// the process was restarted. An update that was cancelled then returns to the memory.
+	// Before is the undo state that a cancelled round restores. It is nil if rounds cannot be
+	// cancelled, and after a restart; a cancelled update then returns to the residual.
 	Before *Before[T]
 
-	outcomes map[uint64]protocol.Outcome // of rounds that are not over
+	outcomes map[uint64]protocol.Outcome // the known outcomes of unfinished rounds, by sequence number
 }
 
-// Before is the state of a client before its newest update.
+// Before is the undo state of a client: its state before its newest update.
 type Before[T vec.Float] struct {
 	Memory *compress.Memory[T]
 	State  []byte
 }
 
-// Update is a client's update. It does not change while it is pending.
+// Update is a client's encoded model update. It does not change while it is pending.
 type Update struct {
 	Seq, Base uint64
 	Report    protocol.Report
-	Frames    []byte // concatenated; empty for a void round
-	Ready     int64  // when it may be sent, by the sender's clock
+	Frames    []byte // the concatenated frames; empty for a void (failed) round
+	Ready     int64  // the earliest time to send the update, by the sender's clock
 }
 
 // Split returns the update's frames one by one. A void round has a single, empty frame.
@@ -96,7 +95,7 @@ func (u *Update) Split() (frames [][]byte) {
 	return frames
 }
 
-// Newest is the newest round that is pending, in progress or over.
+// Newest returns the newest round that is pending, in progress or finished.
 func (c *Client[T]) Newest() uint64 {
 	switch n := len(c.Pending); {
 	case c.Working > 0:
@@ -107,8 +106,8 @@ func (c *Client[T]) Newest() uint64 {
 	return c.Over
 }
 
-// Begin begins the client's next round, if there is one to work on now. The round is in progress
-// until Made or Abandon.
+// Begin starts the client's next round, if it may train one now. The round is in progress until
+// Made or Abandon is called.
 func (c *Client[T]) Begin() (seq uint64, ok bool) {
 	newest := c.Newest()
 	c.Follow()
@@ -123,29 +122,29 @@ func (c *Client[T]) Begin() (seq uint64, ok bool) {
 	return c.Working, c.Working > 0
 }
 
-// Follow restarts the feedback memory if the server has restarted its memory of all clients, and no
-// update from before is pending. Right before an update is encoded it saves a round that began
-// earlier: the server could not decode that update.
+// Follow resets the feedback memory if the server has reset its update memory and no earlier update
+// is pending. Calling it right before encoding rescues a round that began before the reset, whose
+// update the server could otherwise not decode.
 func (c *Client[T]) Follow() {
-	if c.Codec.Mean() && c.Memory != nil && len(c.Pending) == 0 && c.epoch > c.Memory.Epoch() {
-		c.Memory.Restart(c.epoch)
+	if c.Codec.Mean() && c.Memory != nil && len(c.Pending) == 0 && c.serverEpoch > c.Memory.Epoch() {
+		c.Memory.Restart(c.serverEpoch)
 	}
 }
 
-// Abandon ends the round in progress if its outcome is known already, and reports whether it is.
+// Abandon ends the round in progress if its outcome is already final, and reports whether it did.
 func (c *Client[T]) Abandon() bool {
 	o, known := c.outcomes[c.Working]
 	if known = known && o.Settled(); known {
-		if len(c.Pending) == 0 { // else Settle passes it
-			c.end(c.Working)
+		if len(c.Pending) == 0 { // otherwise Settle advances past the round
+			c.finishRoundsUpTo(c.Working)
 		}
 		c.Working = 0
 	}
 	return known
 }
 
-// end records that all rounds up to seq are over.
-func (c *Client[T]) end(seq uint64) {
+// finishRoundsUpTo records that all rounds up to seq are finished.
+func (c *Client[T]) finishRoundsUpTo(seq uint64) {
 	c.Over = max(c.Over, seq)
 	maps.DeleteFunc(c.outcomes, func(seq uint64, _ protocol.Outcome) bool { return seq <= c.Over })
 }
@@ -153,15 +152,15 @@ func (c *Client[T]) end(seq uint64) {
 // Cancelled reports whether the round in progress was cancelled.
 func (c *Client[T]) Cancelled() bool { return c.Working > 0 && c.outcomes[c.Working].Cancelled() }
 
-// Made ends the round in progress: its update is pending.
+// Made ends the round in progress, and adds its update to the pending updates.
 func (c *Client[T]) Made(u *Update) {
 	c.Pending = append(c.Pending, u)
 	c.Working = 0
 }
 
-// ToSend returns the next pending update that the leader accepts, if the leader holds all updates
-// up to round delivered. That is the update that the ledger waits for, or with a pipeline one after
-// it.
+// ToSend returns the next pending update that the leader would accept, given that the leader has
+// all updates up to round delivered. That is the update that the ledger waits for, or with a
+// pipeline a later one. It returns nil if there is none.
 func (c *Client[T]) ToSend(delivered uint64) *Update {
 	for _, u := range c.Pending {
 		_, known := c.outcomes[u.Seq]
@@ -176,7 +175,7 @@ func (c *Client[T]) ToSend(delivered uint64) *Update {
 	return nil
 }
 
-// Due is the pending update that the ledger waits for, or nil.
+// Due returns the pending update that the ledger is waiting for, or nil.
 func (c *Client[T]) Due() *Update {
 	if u := c.ToSend(0); u != nil && u.Seq == c.Seq {
 		return u
@@ -184,15 +183,15 @@ func (c *Client[T]) Due() *Update {
 	return nil
 }
 
-// Learn takes in news of the client. News may come repeatedly and in any order.
+// Learn applies a notification from the leader. Notifications may be duplicated or reordered.
 func (c *Client[T]) Learn(n protocol.Note) {
 	switch {
 	case n.Seq > c.Seq:
 		c.Seq, c.Base, c.Awaited, c.Density = n.Seq, n.Base, n.Awaited, n.Density
 	case n.Seq == c.Seq:
-		c.Awaited = c.Awaited && n.Awaited // once it is over, it stays so
+		c.Awaited = c.Awaited && n.Awaited // a finished round never becomes awaited again
 	}
-	c.epoch = max(c.epoch, n.Epoch)
+	c.serverEpoch = max(c.serverEpoch, n.Epoch)
 	for _, o := range n.Outcomes {
 		c.learnOutcome(o)
 	}
@@ -202,16 +201,16 @@ func (c *Client[T]) learnOutcome(o protocol.Outcome) {
 	old, known := c.outcomes[o.Seq]
 	switch {
 	case o.Seq <= c.Over || known && old.Settled():
-		return // old news
+		return // the outcome is already final
 	case o.Verdict == ledger.Duplicate || known && o.Verdict != ledger.Admitted:
-		return // news of a copy
+		return // the outcome of a resent duplicate
 	case o.Reason == ledger.UnknownClient:
-		return // the ledger took the client for gone; the next Sync has the consequences
+		return // the ledger had dropped the client; the next Sync reports the consequences
 	}
-	c.decide(o)
+	c.recordOutcome(o)
 }
 
-func (c *Client[T]) decide(o protocol.Outcome) {
+func (c *Client[T]) recordOutcome(o protocol.Outcome) {
 	if c.outcomes == nil {
 		c.outcomes = map[uint64]protocol.Outcome{}
 	}
@@ -219,41 +218,41 @@ func (c *Client[T]) decide(o protocol.Outcome) {
 	c.Awaited = c.Awaited && o.Seq != c.Seq
 }
 
-// Sync takes in complete news: an assigned round that is neither awaited nor has an outcome is
-// void.
+// Sync applies a complete notification, as in a heartbeat response. An assigned round that is
+// neither awaited nor has an outcome is void, and counts as refused.
 func (c *Client[T]) Sync(n protocol.Note) {
 	c.Learn(n)
-	over := newestOver(n)
-	if c.Newest() == c.Over { // nothing of this client is among the rounds that are over
-		c.Over = max(c.Over, over)
+	lastFinished := lastFinishedRound(n)
+	if c.Newest() == c.Over { // no update is pending and no round is in progress
+		c.Over = max(c.Over, lastFinished)
 	}
-	void := func(seq uint64) {
-		if _, known := c.outcomes[seq]; !known && seq > c.Over && seq <= over {
-			c.decide(protocol.Outcome{Seq: seq, Verdict: ledger.Refused})
+	markVoid := func(seq uint64) {
+		if _, known := c.outcomes[seq]; !known && seq > c.Over && seq <= lastFinished {
+			c.recordOutcome(protocol.Outcome{Seq: seq, Verdict: ledger.Refused})
 		}
 	}
 	for _, u := range c.Pending {
-		void(u.Seq)
+		markVoid(u.Seq)
 	}
-	void(c.Working)
+	markVoid(c.Working)
 }
 
-// newestOver is the newest round that may be over.
-func newestOver(n protocol.Note) uint64 {
+// lastFinishedRound returns the newest round that a notification allows to be finished.
+func lastFinishedRound(n protocol.Note) uint64 {
 	if n.Awaited {
 		return n.Seq - 1
 	}
 	return n.Seq
 }
 
-// Settled is an update that is no longer pending.
+// Settled is an update that is no longer pending, with its final outcome.
 type Settled struct {
 	Update   *Update
 	Outcome  protocol.Outcome
-	Returned int // updates that went back into the memory: this one, and maybe those after it
+	Returned int // updates returned to the residual: this one, and possibly later ones
 }
 
-// Settle applies the outcome of the oldest pending update. It returns nil while that is not final.
+// Settle applies the outcome of the oldest pending update. It returns nil until that is final.
 func (c *Client[T]) Settle() (*Settled, error) {
 	if len(c.Pending) == 0 {
 		return nil, nil //nolint:nilnil // nothing to settle
@@ -261,48 +260,48 @@ func (c *Client[T]) Settle() (*Settled, error) {
 	u := c.Pending[0]
 	o, known := c.outcomes[u.Seq]
 	if !known || !o.Settled() {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nothing to settle yet
 	}
-	c.end(u.Seq)
+	c.finishRoundsUpTo(u.Seq)
 	before := c.Before
-	c.Before = nil // where rounds can be cancelled, no other update is pending
+	c.Before = nil // if rounds can be cancelled, no other update is pending
 	if o.Verdict == ledger.Admitted {
 		c.Pending = c.Pending[1:]
-		c.committed(u.Seq, o.Version)
+		c.markRecentCommitted(u.Seq, o.Version)
 		return &Settled{Update: u, Outcome: o}, nil
 	}
 	if o.Cancelled() && before != nil {
 		c.Pending, c.Memory, c.State = nil, before.Memory, before.State
 		return &Settled{Update: u, Outcome: o}, nil
 	}
-	returned, err := c.takeBack(u, o)
+	returned, err := c.returnToResidual(u, o)
 	return &Settled{u, o, returned}, err
 }
 
-// takeBack returns the oldest pending update to the memory, with those after it if they cannot be
-// decoded without it.
-func (c *Client[T]) takeBack(u *Update, o protocol.Outcome) (returned int, err error) {
-	back, later := c.Pending[:1], c.Pending[1:]
-	void := u.Report.Void > 0 // there is nothing to return
+// returnToResidual returns the oldest pending update to the error feedback residual, together with
+// any later updates that cannot be decoded without it.
+func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned int, err error) {
+	returning, later := c.Pending[:1], c.Pending[1:]
+	void := u.Report.Void > 0 // a void update has no content to return
 	if o.Verdict == ledger.Refused && !void && c.Codec.Ordered() {
-		back, later = c.Pending, nil
+		returning, later = c.Pending, nil
 	}
 	c.Pending = later
-	c.forget(back)
+	c.dropRecent(returning)
 	late := o.Verdict == ledger.Late
-	if void || late && (c.Codec.Mean() || !c.Codec.Owes() && !c.Debts) { // Mean weighs it all the same
+	if void || late && (c.Codec.Mean() || !c.Codec.Owes() && !c.Debts) { // the update memory counts a late update anyway
 		return 0, nil
 	}
 	if c.Memory == nil {
 		c.Memory = c.Codec.NewMemory(0)
 	}
 	if late {
-		return 1, c.Codec.Expire(c.Memory, u.Frames, frames(later)...)
+		return 1, c.Codec.Expire(c.Memory, u.Frames, collectFrames(later)...)
 	}
 	if o.Reason == ledger.TooLarge && c.Debts {
 		c.Memory.RaiseCaution()
 	}
-	err = c.Codec.Return(c.Memory, frames(back)...)
+	err = c.Codec.Return(c.Memory, collectFrames(returning)...)
 	if o.Reason == ledger.TooLarge && !c.Debts {
 		if c.Memory.Refused(); c.Ordinary {
 			c.Codec.Insist(c.Memory)
@@ -310,13 +309,13 @@ func (c *Client[T]) takeBack(u *Update, o protocol.Outcome) (returned int, err e
 		return 0, err
 	}
 	if o.Reason == ledger.OutOfStep && c.Codec.Mean() {
-		c.Memory.Restart(max(c.epoch, c.Memory.Epoch()+1))
+		c.Memory.Restart(max(c.serverEpoch, c.Memory.Epoch()+1))
 	}
-	return len(back), err
+	return len(returning), err
 }
 
-// frames returns the frames of the updates that are not void.
-func frames(updates []*Update) (all [][]byte) {
+// collectFrames returns the frames of the updates that are not void.
+func collectFrames(updates []*Update) (all [][]byte) {
 	for _, u := range updates {
 		if u.Report.Void == 0 {
 			all = append(all, u.Frames)
@@ -325,16 +324,16 @@ func frames(updates []*Update) (all [][]byte) {
 	return all
 }
 
-// Recognise compares the client's saved state with the ledger at the first contact of a process,
-// and reports whether the feedback memory is lost. The saved state is older than the ledger if it
-// was restored from a copy, or if the machine lost power. Other updates have then followed the
-// saved ones, so none of the saved ones may be resent. The ledger is older after a rescue. In both
-// cases a new memory begins, in a new feedback epoch. With Codec.Mean its first update restarts the
-// server's memory.
+// Recognise reconciles the client's saved state with the ledger at a process's first contact, and
+// reports whether the feedback memory is lost. The saved state is older than the ledger if it was
+// restored from a backup, or if the machine lost power. Other updates have then followed the saved
+// ones, so none of the saved ones may be resent. The ledger is older if the nodes were recovered
+// from an earlier state. In both cases the client starts a new feedback memory in a new feedback
+// epoch. With Codec.Mean, its first update then resets the server's update memory.
 func (c *Client[T]) Recognise(n protocol.Note) (lost bool) {
-	over := newestOver(n)
-	ahead := c.Over > over || c.Newest() > over+1+uint64(c.Pipeline)
-	if c.Memory != nil && !ahead && !c.outgrown(n.Outcomes) {
+	lastFinished := lastFinishedRound(n)
+	ahead := c.Over > lastFinished || c.Newest() > lastFinished+1+uint64(c.Pipeline)
+	if c.Memory != nil && !ahead && !c.isBehindLedger(n.Outcomes) {
 		return false
 	}
 	epoch := n.Epoch
@@ -354,8 +353,8 @@ func (c *Client[T]) Recognise(n protocol.Note) (lost bool) {
 	return lost
 }
 
-// outgrown reports whether the ledger has decoded an update that the client does not know.
-func (c *Client[T]) outgrown(outcomes []protocol.Outcome) bool {
+// isBehindLedger reports whether the ledger has decoded an update that the client does not know.
+func (c *Client[T]) isBehindLedger(outcomes []protocol.Outcome) bool {
 	return slices.ContainsFunc(outcomes, func(o protocol.Outcome) bool {
 		return o.Verdict.Decoded() && o.Seq > c.Over && !slices.ContainsFunc(c.Pending, func(u *Update) bool {
 			return u.Seq == o.Seq && protocol.Checksum(u.Frames) == o.Sum

@@ -123,7 +123,7 @@ func TestSettle(t *testing.T) {
 			k := Client[float64]{Codec: newCodec(t, cfg), Pipeline: 1, Over: 4, Seq: 5, Awaited: true}
 			k.Memory = k.Codec.NewMemory(0)
 			for range 2 {
-				make1(t, &k, make([]float64, dim))
+				makeUpdate(t, &k, make([]float64, dim))
 			}
 			got := want{}
 			for range 2 { // the same news again change nothing
@@ -151,8 +151,8 @@ type fataler interface {
 	Fatal(...any)
 }
 
-// make1 has the client do its next round, if there is one.
-func make1(t fataler, c *Client[float64], delta []float64) bool {
+// makeUpdate has the client do its next round, if there is one.
+func makeUpdate(t fataler, c *Client[float64], delta []float64) bool {
 	t.Helper()
 	seq, ok := c.Begin()
 	if !ok {
@@ -248,7 +248,7 @@ func TestNothingIsLost(t *testing.T) {
 				for range rapid.IntRange(1, 60).Draw(t, "steps") {
 					if rapid.Bool().Draw(t, "works") {
 						delta := rapid.SliceOfN(rapid.Float64Range(-1, 1), dim, dim).Draw(t, "delta")
-						if make1(t, &c, delta) {
+						if makeUpdate(t, &c, delta) {
 							vec.Add(work, delta)
 						}
 						continue
@@ -321,7 +321,7 @@ func TestNextUpdateAfterOneThatWasTooLarge(t *testing.T) {
 	delta[0], delta[1] = 3, 4
 	for reason, want := range map[ledger.Reason]float64{ledger.TooLarge: 2.5, ledger.BadFrame: 10} {
 		c := Client[float64]{Codec: codec, Memory: codec.NewMemory(0), Seq: 1, Awaited: true}
-		make1(t, &c, delta)
+		makeUpdate(t, &c, delta)
 		c.Learn(protocol.Note{Outcomes: []protocol.Outcome{outcome(1, ledger.Refused, reason)}})
 		settleAll(t, &c)
 		if _, stats, err := codec.NewEncoder().Encode(nil, compress.ID{Seq: 2}, c.Memory, delta); err != nil || stats.Norm != want {

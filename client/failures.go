@@ -1,21 +1,21 @@
 package client
 
-// MostFailed is the number of a client's successive failed rounds after which it is set aside.
+// MostFailed is the maximum number of consecutive failed rounds; the client is then excluded.
 const MostFailed = 3
 
-// enough is the number of clients that must fail, and none succeed, before the run ends for it.
-const enough = 10
+// minClientsToAbort is how many clients must fail, while none succeeds, before the run is aborted.
+const minClientsToAbort = 10
 
-// Failures says what becomes of clients whose rounds fail: the program that trains has raised an
-// error, or the loss or the update is not a number. Simulations, workers and leaders ask it, so all
-// go on without such a client alike.
+// Failures tracks failed rounds, and decides when to exclude a client or abort the run. A round
+// fails if the trainer raises an error, or if its loss or update is not finite. Simulations,
+// workers and leaders all use Failures, so they exclude the same clients.
 type Failures struct {
-	Row   map[uint32]int // by client: failed rounds since its last sound one
-	Total int
-	Sound bool // some round was
+	Row   map[uint32]int // consecutive failed rounds, by client
+	Total int            // failed rounds of all clients
+	Sound bool           // at least one round has succeeded
 }
 
-// Note records how a round has ended.
+// Note records whether a client's round failed or succeeded.
 func (f *Failures) Note(client uint32, failed bool) {
 	if !failed {
 		f.Sound = true
@@ -29,15 +29,15 @@ func (f *Failures) Note(client uint32, failed bool) {
 	f.Total++
 }
 
-// Aside reports whether the run should go on without a client.
+// Aside reports whether a client is excluded from the run because its rounds keep failing.
 func (f *Failures) Aside(client uint32) bool { return f.Row[client] >= MostFailed }
 
-// Hopeless reports whether a run of so many clients gets nowhere. Either many have failed, and none
-// has had a sound round, so the fault is not theirs: a typo, or data that are missing for all. Or
-// every client is set aside.
+// Hopeless reports whether a run with this many clients should be aborted. Either many clients have
+// failed and none has succeeded, which points to a common cause such as a typo or missing data, or
+// every client is excluded.
 func (f *Failures) Hopeless(clients int) bool {
 	if !f.Sound {
-		return f.Total >= MostFailed && len(f.Row) >= min(enough, clients)
+		return f.Total >= MostFailed && len(f.Row) >= min(minClientsToAbort, clients)
 	}
 	if len(f.Row) < clients {
 		return false
