@@ -19,7 +19,7 @@ func attached(t *testing.T, how string) (*exec.Cmd, *Attached) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	memory, err := newMemory()
+	memory, err := newSharedMemory()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func BenchmarkRounds(b *testing.B) {
 			x := filled(dim)
 			next := make(chan struct{})
 			var all sync.WaitGroup
-			for range slots {
+			for range slotsPerProcess {
 				all.Go(func() {
 					delta := filled(dim)
 					for range next {

@@ -9,25 +9,25 @@ import (
 	"weir/vec"
 )
 
-// window is the part of the message combine that describes the updates, a column for each of their
-// properties.
-type window struct {
-	At        int       `json:"at"`  // offset of the first update; the others follow without a gap
-	Dim       int       `json:"dim"` // numbers in each update
-	Client    []int     `json:"client"`
-	Samples   []int     `json:"samples"`
-	Staleness []int     `json:"staleness"`
-	Weight    []float64 `json:"weight"`
-	Report    []report  `json:"report"`
+// updateBatch is the part of a combine request that describes the buffered updates, with one list
+// for each of their properties.
+type updateBatch struct {
+	At        int           `json:"at"`  // byte offset of the first update in shared memory; the others follow without gaps
+	Dim       int           `json:"dim"` // numbers in each update
+	Client    []int         `json:"client"`
+	Samples   []int         `json:"samples"`
+	Staleness []int         `json:"staleness"`
+	Weight    []float64     `json:"weight"`
+	Report    []roundReport `json:"report"`
 
-	changes          [][]byte
-	trained, withAll int // numbers in an update without and with the statistics
-	width            int // bytes of a number
+	deltas               [][]byte
+	trainedDim, totalDim int // numbers in an update without and with the statistics
+	bytesPerNumber       int // 4 or 8
 }
 
-// report is a problem.Report with the names of the message done.
-type report struct {
-	Loss    float64 `json:"loss"` // null if nobody measured it
+// roundReport is a problem.Report with the field names of the protocol's done message.
+type roundReport struct {
+	Loss    float64 `json:"loss"` // null if the loss was not measured
 	RMS     float64 `json:"rms"`
 	Samples int     `json:"samples"`
 	Steps   int     `json:"steps"`
@@ -38,48 +38,48 @@ type report struct {
 
 // Combine implements problem.Combiner.
 func (p *Pool[T]) Combine(w problem.Window[T]) (next []T, state []byte, err error) {
-	m := &window{trained: len(w.X), withAll: len(w.X) + len(w.Statistics), width: vec.Size[T]()}
+	m := &updateBatch{trainedDim: len(w.X), totalDim: len(w.X) + len(w.Statistics), bytesPerNumber: vec.Size[T]()}
 	for _, u := range w.Updates {
 		m.Client, m.Samples = append(m.Client, u.Client), append(m.Samples, u.Samples)
 		m.Staleness, m.Weight = append(m.Staleness, u.Staleness), append(m.Weight, u.Weight)
-		r := report{u.Report.TrainLoss(), u.Report.RMS, u.Report.Samples, u.Report.Steps, u.Report.ESS, map[string]float64{}}
+		r := roundReport{u.Report.TrainLoss(), u.Report.RMS, u.Report.Samples, u.Report.Steps, u.Report.ESS, map[string]float64{}}
 		for _, own := range u.Report.Metrics {
 			r.Metrics[own.Name] = own.Value
 		}
 		m.Report = append(m.Report, r)
-		m.changes = append(m.changes, vec.Bytes(u.Change[:m.withAll]))
+		m.deltas = append(m.deltas, vec.Bytes(u.Change[:m.totalDim]))
 	}
 	r := request{Op: "combine", Version: w.Version, Updates: m}
 	putModel := func(slot []byte) {
-		x := view[T](slot) // it ends before the statistics if the program does not know of them
+		x := asVector[T](slot) // the slot excludes the statistics if the program does not handle them
 		copy(x[copy(x, w.X):], w.Statistics)
 	}
-	err = p.ask(context.Background(), r, w.State, putModel, func(slot []byte, a *answer) error {
-		next, state = slices.Clone(view[T](slot)[:m.Dim]), a.state
-		return p.finite(next, "returned a value that is not a number")
+	err = p.callWithRetry(context.Background(), r, w.State, putModel, func(slot []byte, a *response) error {
+		next, state = slices.Clone(asVector[T](slot)[:m.Dim]), a.state
+		return p.checkFinite(next, "returned a value that is not a number")
 	})
 	return next, state, err
 }
 
-// lay puts a window's updates into shared memory, behind the slots.
-func (s *session) lay(w *window) error {
-	if s.streams {
-		return broken("combines updates without shared memory: its hello must say so")
+// writeUpdates copies a batch of updates into shared memory, after the slots.
+func (s *session) writeUpdates(w *updateBatch) error {
+	if s.streamsVectors {
+		return newProtocolError(`cannot aggregate updates without shared memory: its hello must have "vectors": "shared"`)
 	}
 	page := os.Getpagesize()
-	w.At = (len(s.mapped) + page - 1) / page * page
-	if w.Dim = w.trained; s.statistics {
-		w.Dim = w.withAll
+	w.At = (len(s.slotMemory) + page - 1) / page * page
+	if w.Dim = w.trainedDim; s.wantsStatistics {
+		w.Dim = w.totalDim
 	}
-	size := len(w.changes) * w.Dim * w.width
-	if size > len(s.updates) {
-		if err := s.memory.extend(&s.updates, w.At, size); err != nil {
-			return &Error{What: "gets no memory: " + err.Error()}
+	size := len(w.deltas) * w.Dim * w.bytesPerNumber
+	if size > len(s.updateMemory) {
+		if err := s.memory.growRegion(&s.updateMemory, w.At, size); err != nil {
+			return &Error{What: "could not be given shared memory: " + err.Error()}
 		}
 	}
-	to := s.updates
-	for _, change := range w.changes {
-		to = to[copy(to, change[:w.Dim*w.width]):]
+	to := s.updateMemory
+	for _, change := range w.deltas {
+		to = to[copy(to, change[:w.Dim*w.bytesPerNumber]):]
 	}
 	return nil
 }

@@ -11,60 +11,60 @@ import (
 // Config says how to run the program.
 type Config struct {
 	Command   []string      // the program and its arguments
-	Dir       string        // its working folder; empty is the current one
+	Dir       string        // the working directory; empty uses the current one
 	Env       []string      // NAME=VALUE, in addition to the environment of this process
-	Processes int           // 0 is one a device, or else one a core
-	Threads   int           // of each process; 0 divides the cores among them
-	Devices   []string      // GPUs, as CUDA_VISIBLE_DEVICES names them. The processes take turns
-	Timeout   time.Duration // the longest answer; a process that takes longer is replaced. 0 is no limit
-	Retries   int           // how often a round is repeated whose process crashed or hung
+	Processes int           // 0 starts one process per device, or else one per core
+	Threads   int           // threads per process; 0 divides the cores among the processes
+	Devices   []string      // GPUs as named in CUDA_VISIBLE_DEVICES, assigned to the processes round-robin
+	Timeout   time.Duration // limit for one request; a process that exceeds it is replaced. 0 is no limit
+	Retries   int           // how often a round is retried after its process crashed or hung
 	Logs      string        // folder for the output of process N, in N.log; empty keeps no logs
-	Print     func(string)  // gets each line that the program prints, besides the log; may be nil
-	Warn      func(error)   // told of rounds that seem to hang, if there is no Timeout; may be nil
+	Print     func(string)  // receives each line that the program prints, in addition to the log; may be nil
+	Warn      func(error)   // receives warnings, such as of rounds that seem to hang; may be nil
 
-	// Isolate gives each client a process of its own, instead of Processes. It starts with the
-	// client's first round, or at once if it has to say how much data the client has.
+	// Isolate gives each client its own process, and overrides Processes. The process starts with
+	// the client's first round, or at once if it must report the size of the client's data.
 	Isolate bool
-	Hosted  []uint32 // with Isolate: the clients of this machine; nil is all
+	Hosted  []uint32 // with Isolate: the clients on this machine; nil means all
 
-	// Attached is a running program that speaks the protocol, instead of Command.
+	// Attached is an already running program to use instead of starting Command.
 	Attached *Attached
 }
 
-// Attached has the descriptors that connect this process with the program that started it.
+// Attached holds the descriptors that connect this process to the trainer that started it.
 type Attached struct {
 	Socket, Memory uintptr
 }
 
-// processes is the number of processes, at least 1.
-func (c *Config) processes() int {
+// processCount returns the number of processes to start, at least 1.
+func (c *Config) processCount() int {
 	switch {
 	case c.Attached != nil:
 		return 1
 	case c.Processes > 0:
 		return c.Processes
-	case len(c.Devices) > 0: // each process takes memory of its own on its device
+	case len(c.Devices) > 0: // each process needs its own memory on its device
 		return len(c.Devices)
 	}
 	return runtime.GOMAXPROCS(0)
 }
 
-// threads is the number of threads of each process. Results may differ between thread counts.
-func (c *Config) threads() int {
+// threadCount returns the threads per process. Results may differ between thread counts.
+func (c *Config) threadCount() int {
 	if c.Threads > 0 {
 		return c.Threads
 	}
-	return max(1, runtime.GOMAXPROCS(0)/c.processes())
+	return max(1, runtime.GOMAXPROCS(0)/c.processCount())
 }
 
-// environment is that of process number.
+// environment returns the environment variables for the process with the given number.
 func (c *Config) environment(number int) []string {
 	env := slices.Concat(gpuMemoryDefaults(), os.Environ(), []string{"WEIR_TRAINER=1", "PYTHONUNBUFFERED=1"})
 	for _, name := range []string{"OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS"} {
-		env = append(env, fmt.Sprint(name, "=", c.threads()))
+		env = append(env, fmt.Sprint(name, "=", c.threadCount()))
 	}
 	if n := len(c.Devices); n > 0 {
-		env = append(env, visibleDevices+"="+c.Devices[number%n])
+		env = append(env, visibleDevicesVar+"="+c.Devices[number%n])
 	}
 	return append(env, c.Env...)
 }

@@ -37,7 +37,7 @@ func TestProcesses(t *testing.T) {
 		{Config{Devices: []string{"0"}}, 1, cores},
 		{Config{Processes: 4, Attached: &Attached{}, Threads: 2}, 1, 2},
 	} {
-		if p, threads := want.c.processes(), want.c.threads(); p != want.processes || threads != want.threads {
+		if p, threads := want.c.processCount(), want.c.threadCount(); p != want.processes || threads != want.threads {
 			t.Errorf("%+v: %d processes of %d threads: want %d of %d", want.c, p, threads, want.processes, want.threads)
 		}
 	}

@@ -11,31 +11,31 @@ import (
 	"weir/vec"
 )
 
-// maxDim is the largest number of parameters.
+// maxDim is the maximum number of model parameters.
 const maxDim = 1 << 28
 
-// description is what a program says of the model that it trains.
-type description struct {
-	Float   int                 `json:"float"` // bits
+// modelDescription is a program's description of the model that it trains.
+type modelDescription struct {
+	Float   int                 `json:"float"` // bits per number: 32 or 64
 	Dim     int                 `json:"dim"`
 	Tensors []tensor            `json:"tensors"`
-	Saved   map[string][]string `json:"saved"` // names in the model's file, by tensor
-	Samples samples             `json:"samples"`
-	Own     int                 `json:"own"` // samples of the client that an isolated process is for; instead of Samples
-	// Unweighted tells that nobody said how much data the clients have. Samples is 1 for all.
-	Unweighted bool     `json:"unweighted"`
-	Metrics    []metric `json:"metrics"`
-	Start      startUse `json:"start"`
+	Saved   map[string][]string `json:"saved"` // each tensor's names in the saved model file
+	Samples sampleCounts        `json:"samples"`
+	Own     int                 `json:"own"` // samples of an isolated process's own client; replaces Samples
+	// Unweighted is set if the clients' data sizes are unknown. Every client then counts as 1.
+	Unweighted bool          `json:"unweighted"`
+	Metrics    []metricSpec  `json:"metrics"`
+	Start      warmStartInfo `json:"start"`
 }
 
-// startUse says what a program has taken from problem.start, besides the tensors that travel.
-type startUse struct {
+// warmStartInfo says what a program has loaded from problem.start, besides the federated tensors.
+type warmStartInfo struct {
 	Loaded  []string `json:"loaded"`
 	Missing []string `json:"missing"` // frozen parameters that the file lacks
-	Digest  string   `json:"digest"`  // of the loaded values
+	Digest  string   `json:"digest"`  // digest of the loaded values
 }
 
-// tensor is a problem.Tensor with the protocol's names.
+// tensor is a problem.Tensor with the protocol's field names.
 type tensor struct {
 	Name  string       `json:"name"`
 	Shape []int        `json:"shape"`
@@ -43,20 +43,20 @@ type tensor struct {
 	Role  problem.Role `json:"role"`
 }
 
-type metric struct {
+type metricSpec struct {
 	Name    string `json:"name"`
 	Larger  bool   `json:"larger"`
 	Neutral bool   `json:"neutral"`
 }
 
-// Model is the part of a description that weir tells a program which combines updates.
+// Model is the model layout that weir sends to a program that aggregates updates.
 type Model struct {
-	Float   int      `json:"float"` // bits
+	Float   int      `json:"float"` // bits per number: 32 or 64
 	Dim     int      `json:"dim"`
 	Tensors []tensor `json:"tensors"`
 }
 
-// ModelOf returns the tensors of a problem. A problem without tensors has one.
+// ModelOf returns the model layout of a problem. A problem without tensors gets a single flat one.
 func ModelOf[T vec.Float](p *problem.Description) *Model {
 	m := &Model{Float: 8 * vec.Size[T](), Dim: p.Dim}
 	for _, t := range p.Tensors {
@@ -77,22 +77,22 @@ func (m *Model) withoutStatistics() *Model {
 	return &Model{Float: m.Float, Dim: m.Tensors[i].At, Tensors: m.Tensors[:i]}
 }
 
-// samples has the number of samples of each client. A program may write one number for all.
-type samples []int
+// sampleCounts holds the number of samples of each client. A program may send one number for all.
+type sampleCounts []int
 
 // UnmarshalJSON reads a number or a list.
-func (s *samples) UnmarshalJSON(b []byte) error {
+func (s *sampleCounts) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] != '[' {
 		var all int
 		err := json.Unmarshal(b, &all)
-		*s = samples{all}
+		*s = sampleCounts{all}
 		return err
 	}
 	return json.Unmarshal(b, (*[]int)(s))
 }
 
-// problem returns the description as runs know it, or what is wrong with it.
-func (d *description) problem(clients int) (*problem.Description, error) {
+// toProblemDescription validates the description, and converts it for the rest of weir.
+func (d *modelDescription) toProblemDescription(clients int) (*problem.Description, error) {
 	if d.Float != 32 && d.Float != 64 {
 		return nil, fmt.Errorf("float is %d: must be 32 or 64", d.Float)
 	}
@@ -106,8 +106,8 @@ func (d *description) problem(clients int) (*problem.Description, error) {
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
 	switch {
 	case d.Own < 0:
-		return nil, fmt.Errorf("own is %d samples: must be at least 1", d.Own)
-	case d.Own > 0: // the pool collects them
+		return nil, fmt.Errorf("own is %d: the number of samples must be at least 1", d.Own)
+	case d.Own > 0: // the pool collects the sizes from each client's process
 		p.Private, p.Samples = true, make([]int, clients)
 	case d.Unweighted || len(d.Samples) == 0:
 		p.Unweighted, p.Samples = true, slices.Repeat([]int{1}, clients)
@@ -124,20 +124,20 @@ func (d *description) problem(clients int) (*problem.Description, error) {
 		p.Tensors = append(p.Tensors, problem.Tensor{Name: t.Name, Shape: t.Shape, At: t.At, Role: t.Role})
 	}
 	for _, m := range d.Metrics {
-		again := slices.ContainsFunc(p.Measures, func(other problem.Measure) bool { return other.Name == m.Name })
-		if again || !problem.MetricName.MatchString(m.Name) {
-			return nil, fmt.Errorf("metric %q: its name must be unique, of letters, digits and _", m.Name)
+		isDuplicate := slices.ContainsFunc(p.Measures, func(other problem.Measure) bool { return other.Name == m.Name })
+		if isDuplicate || !problem.MetricName.MatchString(m.Name) {
+			return nil, fmt.Errorf("metric %q: its name must be unique, and consist of letters, digits and _", m.Name)
 		}
 		if m.Neutral && len(p.Measures) == 0 {
-			return nil, fmt.Errorf("metric %s: the first one judges the run, so it must be better up or down", m.Name)
+			return nil, fmt.Errorf("metric %s: the first metric ranks the run's models, so it cannot be neutral: declare it as up or down", m.Name)
 		}
 		p.Measures = append(p.Measures, problem.Measure{Name: m.Name, Larger: m.Larger, Neutral: m.Neutral, Range: "(,)"})
 	}
 	return p, p.Check()
 }
 
-// at names element i of a vector.
-func at(p *problem.Description, i int) string {
+// describeElement names the tensor and position of element i of the parameter vector.
+func describeElement(p *problem.Description, i int) string {
 	for _, t := range p.Tensors {
 		if i >= t.At && i < t.At+t.Size() {
 			return fmt.Sprintf("tensor %s, element %d", t.Name, i-t.At)

@@ -52,14 +52,14 @@ func TestDescriptions(t *testing.T) {
 		},
 		{
 			`"float": 32, "dim": 1, "tensors": [{"name": "a", "shape": [1], "at": 0}], "samples": 1, "metrics": [{"name": "a b"}]`,
-			`metric "a b": its name must be unique, of letters, digits and _`,
+			`metric "a b": its name must be unique, and consist of letters, digits and _`,
 		},
 	} {
-		var d description
+		var d modelDescription
 		if err := json.Unmarshal([]byte("{"+c.text+"}"), &d); err != nil {
 			t.Fatal(err)
 		}
-		p, err := d.problem(2)
+		p, err := d.toProblemDescription(2)
 		if c.want == "" && (err != nil || len(p.Samples) != 2) || c.want != "" && (err == nil || err.Error() != c.want) {
 			t.Errorf("%s: got %v, want %s", c.text, err, c.want)
 		}
@@ -71,18 +71,18 @@ func FuzzDescription(f *testing.F) {
 	f.Add([]byte(`{"float": 32, "dim": 6, "tensors": [{"name": "a", "shape": [2, 2], "role": "param", "at": 1}], "samples": [1, 2]}`))
 	f.Add([]byte(`{"samples": null, "tensors": [{"shape": [0, 4294967296]}]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var d describe
+		var d describeMessage
 		if json.Unmarshal(b, &d) != nil {
 			return
 		}
-		p, err := d.problem(2)
+		p, err := d.toProblemDescription(2)
 		if err != nil {
 			return
 		}
 		if len(p.Samples) != 2 || p.Dim < 1 || p.Dim > maxDim {
 			t.Errorf("%s is taken for a description", b)
 		}
-		at(p, 0)
-		at(p, p.Dim-1)
+		describeElement(p, 0)
+		describeElement(p, p.Dim-1)
 	})
 }

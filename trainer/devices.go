@@ -10,20 +10,20 @@ import (
 	"weir/problem"
 )
 
-// visibleDevices is the variable by which a scheduler or the user allots GPUs to a process.
-const visibleDevices = "CUDA_VISIBLE_DEVICES"
+// visibleDevicesVar is the variable by which a scheduler or the user allots GPUs to a process.
+const visibleDevicesVar = "CUDA_VISIBLE_DEVICES"
 
 // resolveDevices maps the configured devices into the inherited CUDA_VISIBLE_DEVICES, so that no
 // trainer gets a GPU that was not allotted. A list that names only allotted GPUs stays as it is.
 // Otherwise numbers count within the inherited list, as they do in CUDA.
 func (c *Config) resolveDevices() error {
-	inherited, set := os.LookupEnv(visibleDevices)
+	inherited, set := os.LookupEnv(visibleDevicesVar)
 	if !set || len(c.Devices) == 0 || c.Attached != nil {
 		return nil
 	}
 	if inherited == "" || inherited == "-1" {
 		if c.Warn != nil {
-			c.Warn(fmt.Errorf("%s=%s hides all GPUs, so trainers get none of problem.devices", visibleDevices, inherited))
+			c.Warn(fmt.Errorf("%s=%s hides all GPUs, so trainers get none of problem.devices", visibleDevicesVar, inherited))
 		}
 		c.Devices = slices.Repeat([]string{inherited}, len(c.Devices))
 		return nil
@@ -44,7 +44,7 @@ func (c *Config) resolveDevices() error {
 			case err != nil || index < 0: // a UUID cannot be compared with numbers; -1 is no GPU
 			case index >= len(allotted):
 				return problem.Fault("problem.devices", "GPU %d is outside %s=%s: use numbers from 0 to %d, or unset the variable",
-					index, visibleDevices, inherited, len(allotted)-1)
+					index, visibleDevicesVar, inherited, len(allotted)-1)
 			default:
 				names[j] = allotted[index]
 			}

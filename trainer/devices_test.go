@@ -27,13 +27,13 @@ func TestDevicesStayWithinTheInheritedOnes(t *testing.T) {
 		{"", "0 1", " "},
 		{"4,5", "0 2", "GPU 2 is outside CUDA_VISIBLE_DEVICES=4,5"},
 	} {
-		t.Setenv(visibleDevices, c.inherited)
+		t.Setenv(visibleDevicesVar, c.inherited)
 		config := Config{Devices: strings.Fields(c.devices)}
 		if err := config.resolveDevices(); err != nil {
 			if !strings.Contains(err.Error(), c.want) || !strings.Contains(c.want, "outside") {
 				t.Errorf("%+v: %v", c, err)
 			}
-		} else if got := variable(&config, 0, visibleDevices) + " " + variable(&config, 1, visibleDevices); got != c.want {
+		} else if got := variable(&config, 0, visibleDevicesVar) + " " + variable(&config, 1, visibleDevicesVar); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

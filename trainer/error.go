@@ -6,27 +6,27 @@ import (
 	"strings"
 )
 
-// ErrUnsupported matches the error of a program that has ended the run, because it does something
-// that would give a wrong result. Starting it again does not help.
+// ErrUnsupported matches the error of a program that aborted the run because it does something
+// that would give a wrong result. Restarting the program does not help.
 var ErrUnsupported = errors.New("the program does something that is not supported")
 
-var errClosed = errors.New("the trainers are closed")
+var errPoolClosed = errors.New("the pool of trainer processes is closed")
 
-// Error is what went wrong with a program.
+// Error describes a failure of a trainer program.
 type Error struct {
-	What    string // one line that begins with a verb: was killed
+	What    string // one line that begins with a verb, such as "was killed"
 	Details string // a traceback, or the end of the program's output
 
-	again bool // another process may succeed
-	fatal bool // the process has ended with it, and so does the pool
+	retryable bool // another process may succeed
+	fatal     bool // the error ends the process and the whole pool
 
-	unsupported bool // the program has sent it for no slot, which ends the run
+	unsupported bool // the program reported the error for no slot, which aborts the run
 }
 
 // Is reports whether the error matches ErrUnsupported.
 func (e *Error) Is(target error) bool { return e.unsupported && target == ErrUnsupported }
 
-// Error has the details on further lines.
+// Error returns the summary line, followed by the indented details.
 func (e *Error) Error() string {
 	text := "the program " + e.What
 	if e.Details != "" {
@@ -35,19 +35,19 @@ func (e *Error) Error() string {
 	return text
 }
 
-// broken returns the error of a program that does not follow the protocol.
-func broken(format string, args ...any) *Error {
+// newProtocolError returns the error for a program that violates the protocol.
+func newProtocolError(format string, args ...any) *Error {
 	return &Error{What: fmt.Errorf(format, args...).Error()}
 }
 
-// as returns the program's own error.
-func (c *complaint) as() *Error {
+// toError converts the error that a program reported.
+func (c *reportedError) toError() *Error {
 	return &Error{What: "failed: " + c.Error, Details: c.Traceback}
 }
 
-// as returns the program's own error, which may end the run.
-func (a *answer) as() *Error {
-	e := a.complaint.as()
+// toError converts the error that a program reported. An error for slot -1 aborts the run.
+func (a *response) toError() *Error {
+	e := a.reportedError.toError()
 	e.unsupported = a.Slot < 0
 	return e
 }

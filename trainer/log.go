@@ -12,22 +12,22 @@ import (
 	"unicode"
 )
 
-// log has the output of a program.
-type log struct {
-	file  *os.File
-	name  string // empty for a log that nobody can open
-	begin int64  // of the program's own part: the one before it wrote into the same file
+// processLog is the file that captures a trainer process's output.
+type processLog struct {
+	file        *os.File
+	path        string // empty for an anonymous temporary file
+	startOffset int64  // where this process's output begins; earlier processes wrote to the same file
 }
 
-// openLog opens the log of process number. Without a folder the log has no name, and goes with the
-// process.
-func openLog(folder string, number int) (*log, error) {
+// openLog opens the log of the process with the given number. Without a folder it uses an unlinked
+// temporary file, which disappears with the process.
+func openLog(folder string, number int) (*processLog, error) {
 	if folder == "" {
 		f, err := os.CreateTemp("", "weir-trainer-*.log")
 		if err != nil {
 			return nil, err
 		}
-		return &log{file: f}, os.Remove(f.Name())
+		return &processLog{file: f}, os.Remove(f.Name())
 	}
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return nil, err
@@ -38,80 +38,79 @@ func openLog(folder string, number int) (*log, error) {
 		return nil, err
 	}
 	begin, err := f.Seek(0, io.SeekEnd)
-	return &log{f, name, begin}, err
+	return &processLog{f, name, begin}, err
 }
 
-// Bounds of a log. A program that writes more than mostLog loses the middle of it. Tests shorten
-// them.
+// Size limits of a log. A log longer than maxLogBytes loses its middle. Tests lower these values.
 var (
-	mostLog  int64 = 64 << 20
-	partLog  int64 = 4 << 20 // that is kept of the beginning, and of the end
-	watchLog       = 5 * time.Second
+	maxLogBytes      int64 = 64 << 20
+	keptLogBytes     int64 = 4 << 20 // kept at both the beginning and the end
+	logCheckInterval       = 5 * time.Second
 )
 
-// bound keeps the log short until the program has ended.
-func (l *log) bound(ended <-chan struct{}) {
+// limitSize periodically truncates an oversized log until the program has exited.
+func (l *processLog) limitSize(ended <-chan struct{}) {
 	for {
 		select {
 		case <-ended:
 			return
-		case <-time.After(watchLog):
-			_ = l.cut() // it is tried again
+		case <-time.After(logCheckInterval):
+			_ = l.truncateMiddle() // retried at the next check
 		}
 	}
 }
 
-// cut removes the middle of a log that is too long. The program appends to the same file: what it
-// writes during the cut is lost too.
-func (l *log) cut() error {
+// truncateMiddle removes the middle of a log that is too long. The program appends to the same
+// file, so whatever it writes meanwhile is lost too.
+func (l *processLog) truncateMiddle() error {
 	end, err := l.file.Seek(0, io.SeekEnd)
-	if err != nil || end <= mostLog {
+	if err != nil || end <= maxLogBytes {
 		return err
 	}
-	last := make([]byte, partLog)
-	if _, err := l.file.ReadAt(last, end-partLog); err != nil {
+	last := make([]byte, keptLogBytes)
+	if _, err := l.file.ReadAt(last, end-keptLogBytes); err != nil {
 		return err
 	}
-	if err := l.file.Truncate(partLog); err != nil {
+	if err := l.file.Truncate(keptLogBytes); err != nil {
 		return err
 	}
-	l.begin = min(l.begin, partLog)
-	_, err = fmt.Fprintf(l.file, "\n[weir has removed %d bytes here]\n%s", end-2*partLog, last)
+	l.startOffset = min(l.startOffset, keptLogBytes)
+	_, err = fmt.Fprintf(l.file, "\n[weir has removed %d bytes here]\n%s", end-2*keptLogBytes, last)
 	return err
 }
 
 // tail returns the last lines of the program's output.
-func (l *log) tail() string {
+func (l *processLog) tail() string {
 	const lines = 20
 	all := l.readLines(8 << 10)
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// reasonPrefix begins a line in which a process that has no socket, such as a launcher's child,
-// says why the trainer cannot run.
+// reasonPrefix marks a log line in which a process without the socket, such as a launcher's child,
+// explains why the trainer cannot run.
 const reasonPrefix = "weir cannot run this trainer: "
 
-// maxLine is the length in bytes up to which a program's reason or warning is shown.
-const maxLine = 400
+// maxReasonBytes is the length to which a program's reason or warning is truncated.
+const maxReasonBytes = 400
 
 // findReason returns the text after reasonPrefix in the end of the output, or an empty string.
-func (l *log) findReason() string {
+func (l *processLog) findReason() string {
 	for _, line := range l.readLines(64 << 10) {
 		if _, reason, found := strings.Cut(line, reasonPrefix); found {
-			reason, _, _ = strings.Cut(reason, reasonPrefix) // several children write at once
-			return clean([]byte(reason[:min(len(reason), maxLine)]))
+			reason, _, _ = strings.Cut(reason, reasonPrefix) // several children may write to the same line
+			return sanitiseLine([]byte(reason[:min(len(reason), maxReasonBytes)]))
 		}
 	}
 	return ""
 }
 
 // readLines returns the lines in the last bytes of the program's output.
-func (l *log) readLines(bytes int64) []string {
+func (l *processLog) readLines(bytes int64) []string {
 	end, err := l.file.Seek(0, io.SeekEnd)
 	if err != nil {
 		return nil
 	}
-	from := max(l.begin, end-bytes)
+	from := max(l.startOffset, end-bytes)
 	b := make([]byte, max(0, end-from))
 	if _, err := l.file.ReadAt(b, from); err != nil && !errors.Is(err, io.EOF) {
 		return nil
@@ -119,9 +118,9 @@ func (l *log) readLines(bytes int64) []string {
 	return strings.Split(strings.TrimSpace(strings.ToValidUTF8(string(b), "?")), "\n")
 }
 
-// echo returns a pipe whose content goes into the log, and line by line to print. Once the program
-// has ended, done waits for the rest: not for ever, since a stranger may hold the pipe.
-func (l *log) echo(print func(string)) (pipe *os.File, done func(), err error) {
+// teeOutput returns a pipe whose content goes to the log, and line by line to print. After the
+// program exits, done waits for the rest, with a timeout since another process may hold the pipe.
+func (l *processLog) teeOutput(print func(string)) (pipe *os.File, done func(), err error) {
 	in, pipe, err := os.Pipe()
 	if err != nil {
 		return nil, nil, err
@@ -130,43 +129,43 @@ func (l *log) echo(print func(string)) (pipe *os.File, done func(), err error) {
 	go func() {
 		defer close(ended)
 		defer in.Close()
-		_, _ = io.Copy(&lines{to: l.file, print: print}, in) // the program does without its log
+		_, _ = io.Copy(&lineWriter{dest: l.file, print: print}, in) // a log error must not stop the program
 	}()
 	return pipe, func() {
-		_ = in.SetReadDeadline(time.Now().Add(graceTime)) // it may be closed
+		_ = in.SetReadDeadline(time.Now().Add(gracePeriod)) // fails only if the pipe is already closed
 		<-ended
 	}, nil
 }
 
-// lines writes a program's output to its log, and hands on each line.
-type lines struct {
-	to    io.Writer
-	print func(string)
-	begun []byte // a line without its end
+// lineWriter writes a program's output to its log, and passes each line to print.
+type lineWriter struct {
+	dest        io.Writer
+	print       func(string)
+	partialLine []byte // the last line, while it is incomplete
 }
 
-// longestLine is the length from which a line is handed on in parts.
-const longestLine = 8 << 10
+// maxLineBytes is the length above which a line is passed on in pieces.
+const maxLineBytes = 8 << 10
 
-func (l *lines) Write(b []byte) (int, error) {
-	l.begun = append(l.begun, b...)
+func (l *lineWriter) Write(b []byte) (int, error) {
+	l.partialLine = append(l.partialLine, b...)
 	for {
-		end := bytes.IndexByte(l.begun, '\n')
+		end := bytes.IndexByte(l.partialLine, '\n')
 		switch {
 		case end >= 0:
-			l.print(clean(l.begun[:end]))
-			l.begun = l.begun[end+1:]
-		case len(l.begun) > longestLine:
-			l.print(clean(l.begun))
-			l.begun = nil
+			l.print(sanitiseLine(l.partialLine[:end]))
+			l.partialLine = l.partialLine[end+1:]
+		case len(l.partialLine) > maxLineBytes:
+			l.print(sanitiseLine(l.partialLine))
+			l.partialLine = nil
 		default:
-			return l.to.Write(b)
+			return l.dest.Write(b)
 		}
 	}
 }
 
-// clean removes what could change more of a terminal than a line.
-func clean(line []byte) string {
+// sanitiseLine removes control characters and invalid UTF-8, which could disturb a terminal.
+func sanitiseLine(line []byte) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\t' {
 			return -1

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// memfd returns a file that lies in memory alone. The program cannot cut off what this process
-// uses.
-func memfd() (*os.File, error) {
+// createMemfd returns an anonymous in-memory file. It is sealed against shrinking, so the program
+// cannot truncate memory that this process has mapped.
+func createMemfd() (*os.File, error) {
 	fd, err := unix.MemfdCreate("weir", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|unix.MFD_NOEXEC_SEAL)
 	if errors.Is(err, unix.EINVAL) { // Linux before 6.3 lacks the flag; later ones may demand it
 		fd, err = unix.MemfdCreate("weir", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
@@ -24,7 +24,7 @@ func memfd() (*os.File, error) {
 	return f, nil
 }
 
-// fallocate is appendZeros without the writing.
+// fallocate reserves space like appendZeros, but without writing.
 func fallocate(f *os.File, size int64) error {
 	for {
 		if err := unix.Fallocate(int(f.Fd()), 0, 0, size); !errors.Is(err, unix.EINTR) {

@@ -7,6 +7,6 @@ import (
 	"os"
 )
 
-func memfd() (*os.File, error) { return nil, errors.ErrUnsupported }
+func createMemfd() (*os.File, error) { return nil, errors.ErrUnsupported }
 
 func fallocate(*os.File, int64) error { return errors.ErrUnsupported }

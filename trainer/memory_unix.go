@@ -12,43 +12,44 @@ import (
 	"weir/internal/childproc"
 )
 
-// memory is a file that this process and a program both map.
-type memory struct{ *os.File }
+// sharedMemory is a file that both this process and a trainer program map.
+type sharedMemory struct{ *os.File }
 
-// newMemory returns memory of size 0: a memfd, or else a file without a name.
-func newMemory() (memory, error) {
+// newSharedMemory returns empty shared memory: a memfd, or else an unlinked temporary file.
+func newSharedMemory() (sharedMemory, error) {
 	if !childproc.Portable() {
-		f, err := memfd()
-		return memory{f}, err
+		f, err := createMemfd()
+		return sharedMemory{f}, err
 	}
 	f, err := os.CreateTemp("", "weir-trainer-*.memory")
 	if err != nil {
-		return memory{}, err
+		return sharedMemory{}, err
 	}
 	if err := os.Remove(f.Name()); err != nil {
-		return memory{}, errors.Join(err, f.Close())
+		return sharedMemory{}, errors.Join(err, f.Close())
 	}
-	return memory{f}, nil
+	return sharedMemory{f}, nil
 }
 
-// share makes room for bytes behind an offset, and maps them.
-func (m memory) share(at, bytes int) ([]byte, error) {
+// mapRegion reserves and maps the given number of bytes, starting at an offset.
+func (m sharedMemory) mapRegion(offset, bytes int) ([]byte, error) {
 	reserve := fallocate
 	if childproc.Portable() {
 		reserve = appendZeros
 	}
-	// Memory that is missing must be an error here, and not a SIGBUS at the first access.
-	if err := reserve(m.File, int64(at+bytes)); err != nil {
-		return nil, fmt.Errorf("no room for %d bytes of shared memory: %w", bytes, err)
+	// Reserve the space first, so that a shortage is an error here and not a SIGBUS on first
+	// access.
+	if err := reserve(m.File, int64(offset+bytes)); err != nil {
+		return nil, fmt.Errorf("reserving %d bytes of shared memory: %w", bytes, err)
 	}
-	b, err := unix.Mmap(int(m.Fd()), int64(at), bytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	b, err := unix.Mmap(int(m.Fd()), int64(offset), bytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
-		return nil, fmt.Errorf("shared memory of %d bytes: %w", bytes, err)
+		return nil, fmt.Errorf("mapping %d bytes of shared memory: %w", bytes, err)
 	}
 	return b, nil
 }
 
-// appendZeros lets a file grow to a size, without holes.
+// appendZeros grows a file to a size by writing zeros, so that it has no holes.
 func appendZeros(f *os.File, size int64) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -61,18 +62,18 @@ func appendZeros(f *os.File, size int64) error {
 	return err
 }
 
-// extend replaces a part that begins at an offset by a longer one.
-func (m memory) extend(part *[]byte, at, bytes int) error {
-	b, err := m.share(at, bytes)
+// growRegion replaces a mapped region by a longer one at the same offset.
+func (m sharedMemory) growRegion(region *[]byte, offset, bytes int) error {
+	b, err := m.mapRegion(offset, bytes)
 	if err == nil {
-		unmap(*part)
-		*part = b
+		unmap(*region)
+		*region = b
 	}
 	return err
 }
 
 func unmap(mapped []byte) {
 	if mapped != nil {
-		_ = unix.Munmap(mapped) // it was mapped here
+		_ = unix.Munmap(mapped) // cannot fail for a region that mapRegion returned
 	}
 }

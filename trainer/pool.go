@@ -15,86 +15,87 @@ import (
 
 // pool is a Pool without its type parameter.
 type pool struct {
-	config Config
-	run    Run
-	float  int // bits
+	config    Config
+	run       Run
+	floatBits int // bits per number: 32 or 64
 
-	all  sync.WaitGroup
-	over chan struct{} // closed when fatal is set
-	told sync.Map      // kinds of warnings that a person has had
+	goroutines    sync.WaitGroup
+	done          chan struct{} // closed when fatalErr is set
+	shownWarnings sync.Map      // the kinds of warnings that were already shown
 
-	mu          sync.Mutex
-	change      *sync.Cond // a slot is free, a process has come, or the pool is over
-	sessions    []*session // of the running processes
-	kept        []bool     // by number: the process runs, or is started again
-	description *problem.Description
-	median      time.Duration  // of rounds; see learn
-	crashes     map[string]int // by the work that was asked for, before any of it was done; -1 after that
-	relayed     []string       // first words of the program's own warnings
-	fatal       error          // no more requests
+	mu              sync.Mutex
+	stateChanged    *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
+	sessions        []*session // one for each running process
+	supervised      []bool     // by process number: superviseProcess is running
+	description     *problem.Description
+	medianRoundTime time.Duration  // a running estimate; see updateMedian
+	crashesByOp     map[string]int // by op: crashes before the first response to that op; -1 afterwards
+	relayedSubjects []string       // first words of the program's warnings that were shown
+	fatalErr        error          // why the pool accepts no more requests, or nil
 }
 
-// finish ends the pool. The first reason counts.
-func (p *pool) finish(why error) {
+// shutDown makes the pool refuse further requests. Only the first reason is kept.
+func (p *pool) shutDown(why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.fatal == nil {
-		p.fatal = why
-		close(p.over)
-		p.change.Broadcast()
+	if p.fatalErr == nil {
+		p.fatalErr = why
+		close(p.done)
+		p.stateChanged.Broadcast()
 	}
 }
 
-// isOver returns why there are no more requests, or nil.
-func (p *pool) isOver() error {
+// shutdownReason returns why the pool accepts no more requests, or nil.
+func (p *pool) shutdownReason() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.fatal
+	return p.fatalErr
 }
 
-// isFirst reports whether no process has described its model yet.
-func (p *pool) isFirst() bool {
+// isUndescribed reports whether no process has described its model yet.
+func (p *pool) isUndescribed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.description == nil
 }
 
-// add adds a new process, and reports whether the pool still needs it.
-func (p *pool) add(s *session) bool {
+// addSession adds a new process, and reports whether the pool still needs it.
+func (p *pool) addSession(s *session) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sessions = append(p.sessions, s)
-	return p.fatal == nil
+	return p.fatalErr == nil
 }
 
-// remove removes a process that has ended.
-func (p *pool) remove(s *session) {
+// removeSession removes a process that has exited.
+func (p *pool) removeSession(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sessions = slices.DeleteFunc(p.sessions, func(other *session) bool { return other == s })
-	s.first = s.oldest()
+	s.requestAtExit = s.oldestRequestLocked()
 }
 
-// oldest is the order of the request that the process works on. The caller holds the pool's lock.
-func (s *session) oldest() uint64 {
-	oldest := s.sent
+// oldestRequestLocked returns the sequence number of the oldest unanswered request, which the
+// process is working on. The caller holds the pool's lock.
+func (s *session) oldestRequestLocked() uint64 {
+	oldest := s.requestsSent
 	for i := range s.slots {
-		if s.slots[i].asked != "" {
-			oldest = min(oldest, s.slots[i].order)
+		if s.slots[i].pendingOp != "" {
+			oldest = min(oldest, s.slots[i].requestSeq)
 		}
 	}
 	return oldest
 }
 
-// agree compares a description with that of the processes before.
-func (p *pool) agree(float int, d *problem.Description) error {
+// registerDescription stores the first description, and checks that later processes agree with it.
+func (p *pool) registerDescription(floatBits int, d *problem.Description) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if float != p.float {
-		return broken("trains with numbers of %d bits: set problem.dtype: float%d", float, float)
+	if floatBits != p.floatBits {
+		return newProtocolError("trains with %d-bit floats, but the config does not: set problem.dtype: float%d", floatBits, floatBits)
 	}
 	if p.description == nil {
-		d.Rounds = slots * p.config.processes()
+		d.Rounds = slotsPerProcess * p.config.processCount()
 		if p.config.Isolate { // a client has one round at a time
 			d.Rounds = cmp.Or(len(p.config.Hosted), p.run.Clients)
 		}
@@ -102,221 +103,223 @@ func (p *pool) agree(float int, d *problem.Description) error {
 		return nil
 	}
 	if why := d.Difference(p.description); why != "" {
-		return broken("describes another problem than the process before: %s", why)
+		return newProtocolError("describes a different problem than its previous process: %s", why)
 	}
 	return nil
 }
 
-// count notes how much data an isolated client has.
-func (p *pool) count(client, samples int) error {
+// recordClientSamples records the data size of an isolated client.
+func (p *pool) recordClientSamples(client, samples int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.description.Private {
 		return nil
 	}
 	if !p.config.Isolate {
-		return broken("describes the samples of its own client, and works for all: set problem.isolate, or describe those of all")
+		return newProtocolError("reports the samples of only one client, but trains all clients: set problem.isolate, or report the samples of all")
 	}
 	switch own := &p.description.Samples[client]; *own {
 	case 0:
 		*own = samples
 	case samples:
 	default:
-		return broken("has %d samples of client %d, and had %d before: the data of a client must stay the same in a run",
+		return newProtocolError("reports %d samples for client %d, but reported %d before: a client's data must not change during a run",
 			samples, client, *own)
 	}
 	return nil
 }
 
-// admit lets a process have requests.
-func (p *pool) admit(s *session) {
+// markReady makes a process available for requests.
+func (p *pool) markReady(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.ready = true
-	p.change.Broadcast()
+	p.stateChanged.Broadcast()
 }
 
-// launch starts process number, unless it has been.
-func (p *pool) launch(number int) {
-	if !p.kept[number] {
-		p.kept[number] = true
-		p.all.Go(func() { p.keep(number) })
+// launchLocked starts the process with the given number unless it is already supervised.
+func (p *pool) launchLocked(number int) {
+	if !p.supervised[number] {
+		p.supervised[number] = true
+		p.goroutines.Go(func() { p.superviseProcess(number) })
 	}
 }
 
-// take returns a free slot of the process with the fewest requests, among those that may have this
-// one.
-func (p *pool) take(ctx context.Context, r *request) (*session, int, error) {
-	own := p.config.Isolate && (r.Op == "work" || r.Op == "validate") // only the client's process will do
+// acquireSlot waits for a free slot, and takes it from the least loaded process that may serve the
+// request.
+func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, error) {
+	needsOwnProcess := p.config.Isolate && (r.Op == "work" || r.Op == "validate") // only the client's own process may serve it
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, 0, err
 		}
-		if p.fatal != nil {
-			return nil, 0, p.fatal
+		if p.fatalErr != nil {
+			return nil, 0, p.fatalErr
 		}
-		if own {
-			p.launch(r.Client)
+		if needsOwnProcess {
+			p.launchLocked(r.Client)
 		}
 		var best *session
 		for _, s := range p.sessions {
-			if s.ready && s.busy < slots && (best == nil || s.busy < best.busy) && (!own || s.number == r.Client) {
+			if s.ready && s.busySlots < slotsPerProcess && (best == nil || s.busySlots < best.busySlots) &&
+				(!needsOwnProcess || s.number == r.Client) {
 				best = s
 			}
 		}
 		if best != nil {
-			i := slices.IndexFunc(best.slots[:], func(s slot) bool { return !s.used })
-			best.slots[i].used = true
-			best.busy++
+			i := slices.IndexFunc(best.slots[:], func(s slot) bool { return !s.inUse })
+			best.slots[i].inUse = true
+			best.busySlots++
 			best.callers.Add(1)
 			return best, i, nil
 		}
-		p.wait(ctx)
+		p.waitLocked(ctx)
 	}
 }
 
-// wait waits for a change or for the end of ctx.
-func (p *pool) wait(ctx context.Context) {
+// waitLocked waits for a change of the pool's state, or until ctx is done. The caller holds p.mu.
+func (p *pool) waitLocked(ctx context.Context) {
 	stop := context.AfterFunc(ctx, func() {
-		p.mu.Lock() // so that the wait has begun
+		p.mu.Lock() // ensures that Wait has begun before the broadcast
 		defer p.mu.Unlock()
-		p.change.Broadcast()
+		p.stateChanged.Broadcast()
 	})
 	defer stop()
-	p.change.Wait()
+	p.stateChanged.Wait()
 }
 
-// begin notes a request, and returns the median time of a round.
-func (p *pool) begin(s *session, slot *slot, op string) (median time.Duration) {
+// beginRequest records a request and starts its timeout. It returns the median time of a round.
+func (p *pool) beginRequest(s *session, slot *slot, op string) (median time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	slot.asked, slot.order, slot.began = op, s.sent, time.Now()
-	slot.limit = s.within(p.config.Timeout*time.Duration(s.busy), "has not answered for")
-	s.sent++
-	return p.median
+	slot.pendingOp, slot.requestSeq, slot.startedAt = op, s.requestsSent, time.Now()
+	slot.watchdog = s.startWatchdog(p.config.Timeout*time.Duration(s.busySlots), "has not answered for")
+	s.requestsSent++
+	return p.medianRoundTime
 }
 
-// learn moves the median a little towards the time of a round, which leads to the median.
-func (p *pool) learn(took time.Duration) {
+// updateMedian nudges the estimate towards a round's duration, and so converges to the median.
+func (p *pool) updateMedian(took time.Duration) {
 	switch {
-	case p.median == 0:
-		p.median = took
-	case took > p.median:
-		p.median += p.median / 16
+	case p.medianRoundTime == 0:
+		p.medianRoundTime = took
+	case took > p.medianRoundTime:
+		p.medianRoundTime += p.medianRoundTime / 16
 	default:
-		p.median -= p.median / 16
+		p.medianRoundTime -= p.medianRoundTime / 16
 	}
 }
 
-// deliver hands an answer to the one who waits for it.
-func (p *pool) deliver(s *session, a *answer) {
+// deliverResponse passes a response to the waiting caller, or frees the slot if the caller gave up.
+func (p *pool) deliverResponse(s *session, a *response) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	slot := &s.slots[a.Slot]
-	halt(slot.limit)
-	p.crashes[slot.asked] = -1
-	if slot.asked == "work" {
-		p.learn(time.Since(slot.began))
+	stopTimer(slot.watchdog)
+	p.crashesByOp[slot.pendingOp] = -1
+	if slot.pendingOp == "work" {
+		p.updateMedian(time.Since(slot.startedAt))
 	}
-	slot.asked = ""
-	if slot.left {
-		p.free(s, slot)
+	slot.pendingOp = ""
+	if slot.abandoned {
+		p.releaseSlotLocked(s, slot)
 		return
 	}
-	slot.answer <- a
+	slot.response <- a
 }
 
-// leave gives up a request. Its slot is free when the answer comes.
-func (p *pool) leave(s *session, slot *slot) {
+// abandonRequest gives up a request. Its slot is freed when the response arrives.
+func (p *pool) abandonRequest(s *session, slot *slot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if slot.asked != "" {
-		slot.left = true
+	if slot.pendingOp != "" {
+		slot.abandoned = true
 		return
 	}
-	<-slot.answer
-	p.free(s, slot)
+	<-slot.response
+	p.releaseSlotLocked(s, slot)
 }
 
-// release frees a slot.
-func (p *pool) release(s *session, slot *slot) {
+// releaseSlot frees a slot.
+func (p *pool) releaseSlot(s *session, slot *slot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.free(s, slot)
+	p.releaseSlotLocked(s, slot)
 }
 
-func (p *pool) free(s *session, slot *slot) {
-	slot.used, slot.left = false, false
-	s.busy--
-	p.change.Broadcast()
+func (p *pool) releaseSlotLocked(s *session, slot *slot) {
+	slot.inUse, slot.abandoned = false, false
+	s.busySlots--
+	p.stateChanged.Broadcast()
 }
 
-// ask does a request, and repeats it when the process crashes or hangs.
-func (p *pool) ask(ctx context.Context, r request, state []byte, put func([]byte), take func([]byte, *answer) error) error {
+// callWithRetry runs a request, and retries it if the process crashes or hangs.
+func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill func([]byte), consume func([]byte, *response) error) error {
 	for failures := 0; ; {
-		s, i, err := p.take(ctx, &r)
+		s, i, err := p.acquireSlot(ctx, &r)
 		if err != nil {
 			return err
 		}
-		err = s.ask(ctx, i, r, state, put, take)
+		err = s.call(ctx, i, r, state, fill, consume)
 		s.callers.Done()
-		died, ok := err.(*Error) //nolint:errorlint // it is not wrapped
-		if !ok || !died.again {
+		exitErr, ok := err.(*Error) //nolint:errorlint // it is not wrapped
+		if !ok || !exitErr.retryable {
 			return err
 		}
-		if over := p.isOver(); over != nil {
-			return over
+		if reason := p.shutdownReason(); reason != nil {
+			return reason
 		}
-		// The other requests of the process are not to blame: programs work on one after the other.
-		if s.slots[i].order != s.first {
+		// Programs handle requests in order, so only the oldest request counts as the crash's
+		// cause.
+		if s.slots[i].requestSeq != s.requestAtExit {
 			continue
 		}
-		if failures++; failures > p.config.Retries || p.inVain(r.Op) {
+		if failures++; failures > p.config.Retries || p.recordCrash(r.Op) {
 			if failures > 1 {
 				return fmt.Errorf("after %d attempts: %w", failures, err)
 			}
 			return err
 		}
-		p.warn("repeats "+r.Op, "%s is repeated, since %s", r.what(), problem.Brief(died.Error()))
+		p.warnOnce("repeats "+r.Op, "retrying %s, because %s", r.describeWork(), problem.Brief(exitErr.Error()))
 	}
 }
 
-// inVain counts a crash, and reports whether repeating is no use: none of such work was ever done,
-// and all of it together has had its repeats.
-func (p *pool) inVain(op string) bool {
+// recordCrash counts a crash during an op, and reports whether to give up: no request with this op
+// has ever been answered, and together they have used up the retries.
+func (p *pool) recordCrash(op string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.crashes[op] < 0 {
+	if p.crashesByOp[op] < 0 {
 		return false
 	}
-	p.crashes[op]++
-	return p.crashes[op] > p.config.Retries
+	p.crashesByOp[op]++
+	return p.crashesByOp[op] > p.config.Retries
 }
 
-// warn tells a person, once for each kind of warning.
-func (p *pool) warn(kind, format string, args ...any) {
-	if _, told := p.told.LoadOrStore(kind, true); !told && p.config.Warn != nil {
+// warnOnce warns the user, once for each kind of warning.
+func (p *pool) warnOnce(kind, format string, args ...any) {
+	if _, told := p.shownWarnings.LoadOrStore(kind, true); !told && p.config.Warn != nil {
 		p.config.Warn(fmt.Errorf(format, args...))
 	}
 }
 
-// maxRelayed is the number of a program's own warnings that a person is told.
-const maxRelayed = 8
+// maxRelayedWarnings limits how many of a program's own warnings are shown.
+const maxRelayedWarnings = 8
 
-// relay tells a person of a program's warning, once for each first word: that names the subject, and
-// every process has the same to say of it.
-func (p *pool) relay(warning string) {
-	warning = clean([]byte(warning[:min(len(warning), maxLine)]))
+// relayWarning shows a program's warning to the user. Every process sends the same warnings, so
+// they are deduplicated by their first word, which names the subject.
+func (p *pool) relayWarning(warning string) {
+	warning = sanitiseLine([]byte(warning[:min(len(warning), maxReasonBytes)]))
 	subject, _, _ := strings.Cut(warning, " ")
 	p.mu.Lock()
-	tell := len(p.relayed) < maxRelayed && !slices.Contains(p.relayed, subject)
-	if tell {
-		p.relayed = append(p.relayed, subject)
+	isNew := len(p.relayedSubjects) < maxRelayedWarnings && !slices.Contains(p.relayedSubjects, subject)
+	if isNew {
+		p.relayedSubjects = append(p.relayedSubjects, subject)
 	}
 	p.mu.Unlock()
-	if tell && p.config.Warn != nil {
+	if isNew && p.config.Warn != nil {
 		p.config.Warn(errors.New(warning))
 	}
 }

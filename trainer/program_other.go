@@ -9,27 +9,27 @@ import (
 	"time"
 )
 
-// program exists where processes inherit sockets.
+// program is a stub: trainers need a system on which child processes inherit sockets.
 type program struct {
-	conn   *net.UnixConn
-	memory memory
-	log    *log
-	cmd    *os.Process
-	exited chan struct{}
-	killed bool
-	status int
+	conn       *net.UnixConn
+	memory     sharedMemory
+	log        *processLog
+	cmd        *os.Process
+	exited     chan struct{}
+	killed     bool
+	exitStatus int
 }
 
-func start(*Config, int) (*program, error) {
+func startProgram(*Config, int) (*program, error) {
 	return nil, errors.New("trainers need Linux or macOS: on Windows, run weir in WSL")
 }
 
-func (*program) wait() string      { return "" }
-func (*program) close(...[]byte)   {}
-func (*program) end(time.Duration) {}
-func (*program) endHung()          {}
+func (*program) wait() string            { return "" }
+func (*program) close(...[]byte)         {}
+func (*program) terminate(time.Duration) {}
+func (*program) terminateHung()          {}
 
-type memory struct{}
+type sharedMemory struct{}
 
-func (memory) share(int, int) ([]byte, error) { return nil, errors.ErrUnsupported }
-func (memory) extend(*[]byte, int, int) error { return errors.ErrUnsupported }
+func (sharedMemory) mapRegion(int, int) ([]byte, error) { return nil, errors.ErrUnsupported }
+func (sharedMemory) growRegion(*[]byte, int, int) error { return errors.ErrUnsupported }

@@ -18,42 +18,43 @@ import (
 	"weir/internal/childproc"
 )
 
-// program is a running program, with this process's ends of its channels.
+// program is a running trainer process, with this process's ends of its socket and shared memory.
 type program struct {
 	conn   *net.UnixConn
-	memory memory
-	log    *log // nil for an attached program
+	memory sharedMemory
+	log    *processLog // nil for an attached program
 
-	cmd     *exec.Cmd          // nil for an attached program
-	process *childproc.Process // likewise
-	printed func()             // returns when its output is handed on
-	exited  chan struct{}      // closed at its end
-	once    sync.Once          // of an attached program's end
+	cmd           *exec.Cmd          // nil for an attached program
+	process       *childproc.Process // nil for an attached program
+	waitForOutput func()             // returns when all of the program's output has been forwarded
+	exited        chan struct{}      // closed when the program has exited
+	exitOnce      sync.Once          // closes exited for an attached program
 
-	killed bool // by a signal; valid when wait has returned
-	status int  // likewise: with which it has ended by itself
+	killed     bool // the program was killed by a signal; valid after wait returns
+	exitStatus int  // the exit status otherwise; valid after wait returns
 }
 
-// start starts process number. The caller must be locked to its thread until wait returns.
-func start(c *Config, number int) (*program, error) {
+// startProgram starts the process with the given number. The caller must stay locked to its OS
+// thread until wait returns.
+func startProgram(c *Config, number int) (*program, error) {
 	if c.Attached != nil {
-		return attach(c.Attached)
+		return attachProgram(c.Attached)
 	}
-	p := &program{exited: make(chan struct{}), printed: func() {}}
+	p := &program{exited: make(chan struct{}), waitForOutput: func() {}}
 	pair, err := socketPair()
 	if err != nil {
 		return nil, fmt.Errorf("socketpair: %w", err)
 	}
-	theirs := os.NewFile(uintptr(pair[1]), "socket")
-	defer theirs.Close()
-	if p.conn, err = connect(pair[0]); err != nil {
+	childSocket := os.NewFile(uintptr(pair[1]), "socket")
+	defer childSocket.Close()
+	if p.conn, err = connFromDescriptor(pair[0]); err != nil {
 		return nil, err
 	}
-	if p.memory, err = newMemory(); err != nil {
+	if p.memory, err = newSharedMemory(); err != nil {
 		return nil, errors.Join(fmt.Errorf("shared memory: %w", err), p.conn.Close())
 	}
 	if p.log, err = openLog(c.Logs, number); err == nil {
-		err = p.run(c, number, theirs)
+		err = p.spawn(c, number, childSocket)
 	}
 	if err != nil {
 		p.close()
@@ -62,22 +63,22 @@ func start(c *Config, number int) (*program, error) {
 	return p, nil
 }
 
-// run starts the process, with its end of the socket.
-func (p *program) run(c *Config, number int, socket *os.File) (err error) {
+// spawn starts the child process, and passes it its end of the socket.
+func (p *program) spawn(c *Config, number int, socket *os.File) (err error) {
 	p.cmd = exec.Command(c.Command[0], c.Command[1:]...)
 	p.cmd.Dir, p.cmd.Env = c.Dir, c.environment(number)
 	p.cmd.Stdout, p.cmd.Stderr = p.log.file, p.log.file
 	p.cmd.ExtraFiles = []*os.File{socket, p.memory.File} // descriptors 3 and 4
 	if c.Print != nil {
 		var out *os.File
-		if out, p.printed, err = p.log.echo(c.Print); err != nil {
+		if out, p.waitForOutput, err = p.log.teeOutput(c.Print); err != nil {
 			return err
 		}
 		defer out.Close()
 		p.cmd.Stdout = out
 	}
 	if p.process, err = childproc.Start(p.cmd); err != nil {
-		return fmt.Errorf("cannot start %s: %w", strings.Join(c.Command, " "), bare(err))
+		return fmt.Errorf("cannot start %s: %w", strings.Join(c.Command, " "), stripPath(err))
 	}
 	return nil
 }
@@ -94,23 +95,23 @@ func socketPair() ([2]int, error) {
 	return pair, err
 }
 
-// attach uses the channels of the program that started this process.
-func attach(a *Attached) (*program, error) {
-	conn, err := connect(int(a.Socket))
+// attachProgram connects to the trainer program that started this process.
+func attachProgram(a *Attached) (*program, error) {
+	conn, err := connFromDescriptor(int(a.Socket))
 	if err != nil {
 		return nil, err
 	}
 	unix.CloseOnExec(int(a.Memory))
-	return &program{conn: conn, memory: memory{File: os.NewFile(a.Memory, "memory")}, exited: make(chan struct{})}, nil
+	return &program{conn: conn, memory: sharedMemory{File: os.NewFile(a.Memory, "memory")}, exited: make(chan struct{})}, nil
 }
 
-// connect takes over a descriptor.
-func connect(socket int) (*net.UnixConn, error) {
+// connFromDescriptor takes ownership of a socket descriptor.
+func connFromDescriptor(socket int) (*net.UnixConn, error) {
 	f := os.NewFile(uintptr(socket), "socket")
 	if f == nil {
 		return nil, fmt.Errorf("descriptor %d: not open", socket)
 	}
-	defer f.Close() // FileConn has its own
+	defer f.Close() // FileConn duplicates the descriptor
 	conn, err := net.FileConn(f)
 	if err != nil {
 		return nil, fmt.Errorf("descriptor %d: %w", socket, err)
@@ -122,8 +123,8 @@ func connect(socket int) (*net.UnixConn, error) {
 	return c, nil
 }
 
-// bare is an error without the name of the file, which the message has already.
-func bare(err error) error {
+// stripPath removes the file name from an error, because the message already has it.
+func stripPath(err error) error {
 	var path *os.PathError
 	var command *exec.Error
 	switch {
@@ -135,31 +136,31 @@ func bare(err error) error {
 	return err
 }
 
-// wait returns how the program has ended: a part of a sentence.
+// wait waits for the program to exit, and describes how it did, as a phrase for Error.What.
 func (p *program) wait() string {
 	if p.cmd == nil {
 		<-p.exited
 		return "has closed its connection"
 	}
-	_ = p.process.Wait() // the state has the result
-	p.printed()
+	_ = p.process.Wait() // ProcessState has the result
+	p.waitForOutput()
 	close(p.exited)
-	_ = p.conn.CloseRead() // the reader gets what was sent, and then an end, whoever else holds the socket
+	_ = p.conn.CloseRead() // the reader gets the remaining data and then EOF, even if a child holds the socket
 	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	p.killed = status.Signaled()
 	switch {
 	case status.Signal() == syscall.SIGKILL:
 		return "was killed (signal 9): out of memory?"
 	case status.Signaled():
-		return fmt.Sprintf("was ended by signal %d, %v", status.Signal(), status.Signal())
+		return fmt.Sprintf("was terminated by signal %d, %v", status.Signal(), status.Signal())
 	}
-	if p.status = status.ExitStatus(); p.status == 128+int(syscall.SIGKILL) { // as a sandbox or a shell reports it
-		return fmt.Sprintf("ended with status %d, as after signal 9: out of memory?", p.status)
+	if p.exitStatus = status.ExitStatus(); p.exitStatus == 128+int(syscall.SIGKILL) { // how a sandbox or a shell reports SIGKILL
+		return fmt.Sprintf("ended with status %d, as after signal 9: out of memory?", p.exitStatus)
 	}
-	return fmt.Sprintf("ended with status %d", p.status)
+	return fmt.Sprintf("ended with status %d", p.exitStatus)
 }
 
-// close releases what this process holds of the program, with its mapped memory.
+// close releases the program's log, socket and shared memory, and unmaps the given regions.
 func (p *program) close(mapped ...[]byte) {
 	for _, part := range mapped {
 		unmap(part)
@@ -168,24 +169,24 @@ func (p *program) close(mapped ...[]byte) {
 		p.log.file.Close()
 	}
 	p.memory.Close()
-	p.conn.Close() // perhaps again
+	p.conn.Close() // may already be closed
 }
 
-// stackTime is the time that a program has to write its stacks.
-const stackTime = time.Second
+// stackDumpTimeout is how long a hung program gets to write its stack traces.
+const stackDumpTimeout = time.Second
 
-// end ends the program: after a time, and in the end by force. It returns when it has ended. It may
-// be called several times at once.
-func (p *program) end(after time.Duration) {
+// terminate sends SIGTERM after a delay and SIGKILL after gracePeriod more, and returns when the
+// program has exited. It may be called concurrently.
+func (p *program) terminate(after time.Duration) {
 	if p.cmd == nil {
 		p.conn.Close()
-		p.once.Do(func() { close(p.exited) })
+		p.exitOnce.Do(func() { close(p.exited) })
 		return
 	}
 	for _, step := range []struct {
 		time.Duration
 		unix.Signal
-	}{{after, unix.SIGTERM}, {graceTime, unix.SIGKILL}} {
+	}{{after, unix.SIGTERM}, {gracePeriod, unix.SIGKILL}} {
 		select {
 		case <-p.exited:
 			return
@@ -196,10 +197,10 @@ func (p *program) end(after time.Duration) {
 	<-p.exited
 }
 
-// endHung ends a program that hangs. Python writes its stacks into the log before.
-func (p *program) endHung() {
+// terminateHung terminates a hung program, after asking Python to dump its stacks into the log.
+func (p *program) terminateHung() {
 	if p.cmd != nil {
-		p.process.Signal(unix.SIGUSR1) // to its group: the command may be a sandbox or a shell
+		p.process.Signal(unix.SIGUSR1) // sent to the process group, since the command may be a sandbox or a shell
 	}
-	p.end(stackTime)
+	p.terminate(stackDumpTimeout)
 }

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if faketrainer.Started() {
 		play(os.Args[1], os.Args[2:])
 	}
-	graceTime = time.Second
+	gracePeriod = time.Second
 	goleak.VerifyTestMain(m)
 }
 
@@ -99,7 +99,7 @@ func play(how string, args []string) {
 	case "killed":
 		panic(syscall.Kill(os.Getpid(), syscall.SIGKILL))
 	case "huge":
-		p.Hello = message{"text": string(make([]byte, maxMessage))}
+		p.Hello = message{"text": string(make([]byte, maxMessageBytes))}
 	case "overlaps":
 		p.Describe["tensors"].([]any)[1].(message)["at"] = 0
 	case "changes":

@@ -12,125 +12,127 @@ import (
 	"time"
 )
 
-// slots is the number of vectors that a process has: one to work on, and the next.
-const slots = 2
+// slotsPerProcess is the number of vectors per process: one in use, and one for the next request.
+const slotsPerProcess = 2
 
-// helloTime is how long a program may take to say hello. Large libraries load for a minute.
-const helloTime = 5 * time.Minute
+// helloTimeout is how long a program may take to send hello. Large libraries load for a minute.
+const helloTimeout = 5 * time.Minute
 
-// graceTime is how long a program may take to end by itself, and again after SIGTERM. Tests shorten
+// gracePeriod is how long a program gets to exit by itself, and again after SIGTERM. Tests shorten
 // it.
-var graceTime = 5 * time.Second
+var gracePeriod = 5 * time.Second
 
-// session is the conversation with one process.
+// session is the protocol state of one trainer process.
 type session struct {
 	*program
 	pool   *pool
-	number int // of the process; that of its client if clients are isolated
+	number int // the process number, which is the client ID if clients are isolated
 
-	personal bool   // its clients' states are sent with validate, too
-	streams  bool   // vectors travel on the socket, and slots are private memory
-	mapped   []byte // the shared memory; nil if vectors are streamed
-	updates  []byte // what follows it there: a window's updates, if this program combines them
-	slots    [slots]slot
+	validatesWithState bool   // client states are also sent with validate requests
+	streamsVectors     bool   // vectors are sent over the socket, and slots are private memory
+	slotMemory         []byte // the slots' shared memory; nil if vectors are streamed
+	updateMemory       []byte // the shared memory after the slots, for the updates that the program aggregates
+	slots              [slotsPerProcess]slot
 
-	statistics bool // it gets statistics with the updates that it combines
+	wantsStatistics bool // the updates to aggregate include statistics
 
-	writing sync.Mutex     // held while a message is sent
-	callers sync.WaitGroup // who may use the slots
+	writeMu sync.Mutex     // held while a message is sent
+	callers sync.WaitGroup // the callers that may be using the slots
 
-	ended chan struct{} // closed when no more answers come
-	why   *Error        // valid when ended is closed
-	first uint64        // likewise: order of the request that the process worked on at its end
+	ended         chan struct{} // closed when no more responses can arrive
+	exitErr       *Error        // valid once ended is closed
+	requestAtExit uint64        // the request in progress at the exit; valid once ended is closed
 
 	// Guarded by the pool's lock:
-	greeted bool // it has said hello
-	ready   bool // it has described its model
-	busy    int  // slots in use
-	sent    uint64
-	blamed  *Error // why the process is being ended; nil if it ends by itself
+	helloReceived bool // the process has sent hello
+	ready         bool // the process has described its model
+	busySlots     int  // number of slots in use
+	requestsSent  uint64
+	killReason    *Error // why weir is terminating the process; nil if it exits by itself
 }
 
-// fence follows each slot in shared memory, and shows whether a program wrote past it.
-const fence = "weir end"
+// canary follows each slot in shared memory, to detect a program that writes past the slot.
+const canary = "weir end"
 
-// slot is room for one vector.
+// slot is the buffer for one vector, with the state of the request that uses it.
 type slot struct {
-	bytes  []byte
-	fence  []byte       // nil if vectors are streamed
-	cancel []byte       // one, not 0 if the answer is not wanted; likewise nil
-	answer chan *answer // has room for one
+	bytes      []byte
+	canary     []byte         // nil if vectors are streamed
+	cancelFlag []byte         // a one-byte flag, non-zero if the request is cancelled; nil if vectors are streamed
+	response   chan *response // capacity 1
 
 	// Guarded by the pool's lock:
-	used  bool
-	asked string // the request that has no answer yet; empty if there is none
-	left  bool   // nobody waits for the answer
-	order uint64 // of the request among those of the process
-	began time.Time
-	limit *time.Timer // ends the process if there is no answer, also if nobody waits for it
+	inUse      bool
+	pendingOp  string // op of the unanswered request; empty if there is none
+	abandoned  bool   // no caller is waiting for the response
+	requestSeq uint64 // sequence number of the request within its process
+	startedAt  time.Time
+	watchdog   *time.Timer // terminates the process if it does not respond, even to an abandoned request
 }
 
-// converse reads what the process says until its end.
-func (s *session) converse() {
+// readMessages performs the handshake, and then reads the process's responses until it exits.
+func (s *session) readMessages() {
 	in := bufio.NewReaderSize(s.conn, 64<<10)
-	err := s.greet(in)
+	err := s.handshake(in)
 	if err == nil {
-		err = s.listen(in)
+		err = s.dispatchResponses(in)
 	}
-	if fault := new(Error); errors.As(err, &fault) {
-		s.blame(fault)
+	if programErr := new(Error); errors.As(err, &programErr) {
+		s.setKillReason(programErr)
 	} else if s.cmd != nil {
 		select {
 		case <-s.exited:
-		case <-time.After(graceTime):
-			s.blame(&Error{What: "has closed its connection, and goes on", again: true})
+		case <-time.After(gracePeriod):
+			s.setKillReason(&Error{What: "has closed its connection, but is still running", retryable: true})
 		}
 	}
-	s.end(0)
+	s.terminate(0)
 }
 
-// blame sets why the process is being ended. The first reason counts.
-func (s *session) blame(e *Error) {
+// setKillReason records why the process is being terminated. Only the first reason is kept.
+func (s *session) setKillReason(e *Error) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	if s.blamed == nil {
-		s.blamed = e
+	if s.killReason == nil {
+		s.killReason = e
 	}
 }
 
-// within ends the process after a time, unless the timer is stopped. Zero is never.
-func (s *session) within(limit time.Duration, what string) *time.Timer {
+// startWatchdog terminates the process after limit, unless the timer is stopped. 0 is no limit.
+func (s *session) startWatchdog(limit time.Duration, what string) *time.Timer {
 	if limit == 0 {
 		return nil
 	}
 	return time.AfterFunc(limit, func() {
-		s.blame(&Error{What: what + " " + limit.String(), again: true})
-		s.endHung()
+		s.setKillReason(&Error{What: what + " " + limit.String(), retryable: true})
+		s.terminateHung()
 	})
 }
 
-// late is how many times the median a round may take before a person is told, if there is no
-// timeout. It is not told of rounds below shortest, which tests shorten: all machines pause.
-const late = 20
+// slowRoundFactor is how many times the median a round may take before the user is warned, if there
+// is no timeout.
+const slowRoundFactor = 20
 
-var shortest = 10 * time.Second
+// minSlowRoundTime is the least duration that causes a warning, since any machine may pause. Tests
+// shorten it.
+var minSlowRoundTime = 10 * time.Second
 
-// suspect warns after a time that a client's round seems to hang, unless the timer is stopped.
-func (p *pool) suspect(client int, after time.Duration) *time.Timer {
+// startSlowRoundWarning returns a timer that warns that a client's round seems to hang.
+func (p *pool) startSlowRoundWarning(client int, after time.Duration) *time.Timer {
 	if p.config.Timeout > 0 || p.config.Warn == nil {
 		return nil
 	}
 	return time.AfterFunc(after, func() {
 		p.config.Warn(fmt.Errorf(
-			"a round of client %d has taken %v, at least %d times as long as most: does the trainer hang? problem.timeout would end it",
-			client, after.Round(time.Millisecond), late))
+			"a round of client %d has taken %v, at least %d times the median: is the trainer hanging? Set problem.timeout to limit rounds",
+			client, after.Round(time.Millisecond), slowRoundFactor))
 	})
 }
 
-// wonder warns after a time that setup is not done, or the request in a slot, unless the timer is
-// stopped. It is for the first work of its kind: nobody knows yet how long it takes. A person who
-// debugs the trainer takes any time.
-func (s *session) wonder(what string, slot *slot) *time.Timer {
+// startSlowRequestWarning returns a timer that warns if the request in a slot, or setup if slot is
+// nil, takes long. It is for work whose usual duration is unknown. An attached trainer gets no
+// warning, since the user may be debugging it.
+func (s *session) startSlowRequestWarning(what string, slot *slot) *time.Timer {
 	p := s.pool
 	if p.config.Timeout > 0 || p.config.Attached != nil {
 		return nil
@@ -139,156 +141,156 @@ func (s *session) wonder(what string, slot *slot) *time.Timer {
 	if p.run.Model != nil {
 		who, key = "the program", "aggregate.timeout"
 	}
-	kind, after := "setup", 3*shortest
-	tell := func() {
-		p.warn(kind, "%s has not ended for %v: if %s hangs, %s ends it, and its log says where", what, after, who, key)
+	kind, after := "setup", 3*minSlowRoundTime
+	warn := func() {
+		p.warnOnce(kind, "%s has not finished after %v: if %s is hanging, set %s to terminate it; its log then shows where", what, after, who, key)
 	}
 	if slot == nil {
-		return time.AfterFunc(after, tell)
+		return time.AfterFunc(after, warn)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	order := slot.order
-	kind = slot.asked
+	order := slot.requestSeq
+	kind = slot.pendingOp
 	var t *time.Timer
 	t = time.AfterFunc(after, func() {
 		p.mu.Lock()
-		open, begun := slot.asked != "" && slot.order == order, s.oldest() == order
-		if open && !begun { // the program is still at other work
+		pending, begun := slot.pendingOp != "" && slot.requestSeq == order, s.oldestRequestLocked() == order
+		if pending && !begun { // the program is still busy with an earlier request
 			t.Reset(after)
 		}
 		p.mu.Unlock()
-		if open && begun {
-			tell()
+		if pending && begun {
+			warn()
 		}
 	})
 	return t
 }
 
-func halt(t *time.Timer) {
+func stopTimer(t *time.Timer) {
 	if t != nil {
 		t.Stop()
 	}
 }
 
-// greet does everything up to the first request.
-func (s *session) greet(in *bufio.Reader) error {
-	if err := s.hello(in); err != nil {
+// handshake runs the protocol up to the first request: hello, welcome, describe and memory.
+func (s *session) handshake(in *bufio.Reader) error {
+	if err := s.readHello(in); err != nil {
 		return err
 	}
-	hi := welcome{Op: "welcome", Run: s.pool.run}
+	welcome := welcomeMessage{Op: "welcome", Run: s.pool.run}
 	if s.pool.config.Isolate {
-		hi.Client = &s.number
+		welcome.Client = &s.number
 	}
-	if hi.Model != nil && !s.statistics {
-		hi.Model = hi.Model.withoutStatistics()
+	if welcome.Model != nil && !s.wantsStatistics {
+		welcome.Model = welcome.Model.withoutStatistics()
 	}
-	if err := s.send(context.Background(), hi, nil, nil); err != nil {
+	if err := s.send(context.Background(), welcome, nil, nil); err != nil {
 		return err
 	}
-	var d describe
-	limit := s.within(s.pool.config.Timeout, "has not described its model for")
-	slow := s.wonder("setup", nil)
-	err := read(in, &d)
-	halt(limit)
-	halt(slow)
+	var d describeMessage
+	limit := s.startWatchdog(s.pool.config.Timeout, "has not described its model for")
+	slow := s.startSlowRequestWarning("setup", nil)
+	err := readMessage(in, &d)
+	stopTimer(limit)
+	stopTimer(slow)
 	switch {
 	case err != nil:
 		return err
 	case d.Error != "":
-		return d.as()
+		return d.toError()
 	case d.Op != "describe":
-		return broken("sent %q: must be describe", d.Op)
+		return newProtocolError("sent %q, but the protocol expects describe", d.Op)
 	}
-	p, err := d.problem(s.pool.run.Clients)
+	p, err := d.toProblemDescription(s.pool.run.Clients)
 	if err != nil {
-		return broken("describes its model wrongly: %w", err)
+		return newProtocolError("sent an invalid model description: %w", err)
 	}
-	if err := s.pool.agree(d.Float, p); err != nil {
+	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}
-	if err := s.pool.count(s.number, d.Own); err != nil {
+	if err := s.pool.recordClientSamples(s.number, d.Own); err != nil {
 		return err
 	}
-	if err := s.furnish(d.Dim * d.Float / 8); err != nil {
+	if err := s.allocateSlots(d.Dim * d.Float / 8); err != nil {
 		return err
 	}
-	s.pool.admit(s)
+	s.pool.markReady(s)
 	return nil
 }
 
-// hello reads the first message.
-func (s *session) hello(in *bufio.Reader) error {
-	var h hello
-	limit := s.within(max(helloTime, s.pool.config.Timeout), "has not said hello for")
-	err := read(in, &h)
-	halt(limit)
+// readHello reads and validates the program's first message.
+func (s *session) readHello(in *bufio.Reader) error {
+	var h helloMessage
+	limit := s.startWatchdog(max(helloTimeout, s.pool.config.Timeout), "has not sent hello for")
+	err := readMessage(in, &h)
+	stopTimer(limit)
 	switch {
 	case err != nil:
 		return err
 	case h.Error != "":
-		return h.as()
+		return h.toError()
 	case h.Op != "hello" || h.Protocol < 1:
-		return broken("sent %q first: must be hello, with the version of the protocol", h.Op)
+		return newProtocolError("sent %q first, but the protocol expects hello with a protocol version", h.Op)
 	case h.Protocol != protocolVersion:
-		return broken("speaks version %d of the protocol, and this weir version %d: install the same version of both",
+		return newProtocolError("uses protocol version %d, but this weir uses version %d: install the same version of both",
 			h.Protocol, protocolVersion)
 	case h.Vectors != "shared" && h.Vectors != "stream":
-		return broken("wants vectors as %q: must be shared or stream", h.Vectors)
+		return newProtocolError("requested vectors as %q: must be shared or stream", h.Vectors)
 	}
-	s.streams, s.personal, s.statistics = h.Vectors == "stream", h.Personal, h.Statistics
+	s.streamsVectors, s.validatesWithState, s.wantsStatistics = h.Vectors == "stream", h.Personal, h.Statistics
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	s.greeted = true
+	s.helloReceived = true
 	return nil
 }
 
-// furnish makes the slots, for vectors of the given size in bytes.
-func (s *session) furnish(vector int) error {
-	page := max(4096, os.Getpagesize()) // what follows the slots is mapped by itself
-	step := (vector + len(fence) + 1 + page - 1) / page * page
-	m := room{Op: "memory", Slots: make([]int, slots)}
-	if !s.streams {
+// allocateSlots creates the slots for vectors of the given size, and tells the program about them.
+func (s *session) allocateSlots(vectorBytes int) error {
+	page := max(4096, os.Getpagesize()) // page-aligned, since the region after the slots is mapped separately
+	stride := (vectorBytes + len(canary) + 1 + page - 1) / page * page
+	m := memoryMessage{Op: "memory", Slots: make([]int, slotsPerProcess)}
+	if !s.streamsVectors {
 		var err error
-		m.Bytes = slots * step
-		if s.mapped, err = s.memory.share(0, m.Bytes); err != nil {
-			return &Error{What: "gets no memory: " + err.Error()}
+		m.Bytes = slotsPerProcess * stride
+		if s.slotMemory, err = s.memory.mapRegion(0, m.Bytes); err != nil {
+			return &Error{What: "could not be given shared memory: " + err.Error()}
 		}
 	}
 	for i := range s.slots {
-		s.slots[i].answer = make(chan *answer, 1)
-		if s.streams {
-			s.slots[i].bytes = make([]byte, vector)
+		s.slots[i].response = make(chan *response, 1)
+		if s.streamsVectors {
+			s.slots[i].bytes = make([]byte, vectorBytes)
 		} else {
-			m.Slots[i] = i * step
-			s.slots[i].bytes = s.mapped[i*step:][:vector:vector]
-			s.slots[i].fence = s.mapped[i*step+vector:][:len(fence)]
-			copy(s.slots[i].fence, fence)
-			m.Cancel = append(m.Cancel, i*step+vector+len(fence))
-			s.slots[i].cancel = s.mapped[m.Cancel[i]:][:1]
+			m.Slots[i] = i * stride
+			s.slots[i].bytes = s.slotMemory[i*stride:][:vectorBytes:vectorBytes]
+			s.slots[i].canary = s.slotMemory[i*stride+vectorBytes:][:len(canary)]
+			copy(s.slots[i].canary, canary)
+			m.Cancel = append(m.Cancel, i*stride+vectorBytes+len(canary))
+			s.slots[i].cancelFlag = s.slotMemory[m.Cancel[i]:][:1]
 		}
 	}
 	return s.send(context.Background(), m, nil, nil)
 }
 
-// listen hands answers to those who wait for them.
-func (s *session) listen(in *bufio.Reader) error {
+// dispatchResponses reads responses and passes them to the waiting callers.
+func (s *session) dispatchResponses(in *bufio.Reader) error {
 	for {
-		a := &answer{Loss: unmeasured}
-		if err := read(in, a); err != nil {
+		a := &response{Loss: unmeasuredLoss}
+		if err := readMessage(in, a); err != nil {
 			return err
 		}
-		asked, err := s.expects(a)
+		op, err := s.matchRequest(a)
 		if err != nil {
 			return err
 		}
-		if s.streams && (asked == "start" || asked == "work") && a.Op != "failed" {
+		if s.streamsVectors && (op == "start" || op == "work") && a.Op != "failed" {
 			if _, err := io.ReadFull(in, s.slots[a.Slot].bytes); err != nil {
 				return err
 			}
 		}
-		if a.State < 0 || a.State > maxState {
-			return broken("sent a state of %d bytes: must be at most %d", a.State, maxState)
+		if a.State < 0 || a.State > maxStateBytes {
+			return newProtocolError("sent a client state of %d bytes: must be at most %d", a.State, maxStateBytes)
 		}
 		if a.State > 0 {
 			a.state = make([]byte, a.State)
@@ -297,43 +299,43 @@ func (s *session) listen(in *bufio.Reader) error {
 			}
 		}
 		if a.Warning != "" {
-			s.pool.relay(a.Warning)
+			s.pool.relayWarning(a.Warning)
 		}
-		s.pool.deliver(s, a)
+		s.pool.deliverResponse(s, a)
 	}
 }
 
-// expects returns the request that a answers.
-func (s *session) expects(a *answer) (asked string, err error) {
+// matchRequest returns the op of the request that a response answers, or a protocol error.
+func (s *session) matchRequest(a *response) (op string, err error) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	if a.Slot >= 0 && a.Slot < slots {
-		asked = s.slots[a.Slot].asked
+	if a.Slot >= 0 && a.Slot < slotsPerProcess {
+		op = s.slots[a.Slot].pendingOp
 	}
 	switch {
-	case a.Op == "failed" && asked == "":
-		return "", a.as()
-	case asked == "":
-		return "", broken("sent %q for slot %d, about which nothing was asked", a.Op, a.Slot)
-	case a.Op != "failed" && a.Op != answers[asked]:
-		return "", broken("sent %q: must be %s, the answer to %s", a.Op, answers[asked], asked)
+	case a.Op == "failed" && op == "":
+		return "", a.toError()
+	case op == "":
+		return "", newProtocolError("sent %q for slot %d, which has no pending request", a.Op, a.Slot)
+	case a.Op != "failed" && a.Op != responseOps[op]:
+		return "", newProtocolError("sent %q, but the protocol expects %s in response to %s", a.Op, responseOps[op], op)
 	}
-	return asked, nil
+	return op, nil
 }
 
-// send sends a message, and what follows it.
+// send sends a message, followed by an optional vector and client state.
 func (s *session) send(ctx context.Context, message any, vector, state []byte) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	return s.write(ctx, message, vector, state)
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	return s.sendLocked(ctx, message, vector, state)
 }
 
-// write is send for a caller that holds s.writing. If ctx ends meanwhile, so does the conversation:
-// half a message would confuse the program.
-func (s *session) write(ctx context.Context, message any, vector, state []byte) error {
-	b, err := frame(message)
+// sendLocked is send for a caller that holds s.writeMu. If ctx ends meanwhile, it closes the
+// connection, since the program could not recover from a partial message.
+func (s *session) sendLocked(ctx context.Context, message any, vector, state []byte) error {
+	b, err := encodeMessage(message)
 	if err != nil {
-		return &Error{What: "cannot be told: " + err.Error()}
+		return &Error{What: "could not be sent a message: " + err.Error()}
 	}
 	stop := context.AfterFunc(ctx, func() { s.conn.Close() })
 	defer stop()
@@ -345,66 +347,68 @@ func (s *session) write(ctx context.Context, message any, vector, state []byte) 
 	return err
 }
 
-// ask sends a request about a slot and waits for the answer. Put fills the slot before, and take
-// reads it after.
-func (s *session) ask(ctx context.Context, i int, r request, state []byte, put func([]byte), take func([]byte, *answer) error) error {
+// call sends a request for slot i and waits for the response. It calls fill to write the slot
+// before the request, and consume to read the slot after the response.
+func (s *session) call(
+	ctx context.Context, i int, r request, state []byte, fill func([]byte), consume func([]byte, *response) error,
+) error {
 	slot := &s.slots[i]
-	if put != nil {
-		put(slot.bytes)
+	if fill != nil {
+		fill(slot.bytes)
 	}
 	if r.Updates != nil {
-		if err := s.lay(r.Updates); err != nil {
-			s.pool.release(s, slot)
+		if err := s.writeUpdates(r.Updates); err != nil {
+			s.pool.releaseSlot(s, slot)
 			return err
 		}
 	}
-	clear(slot.cancel)
-	if r.Op == "validate" && !s.personal {
+	clear(slot.cancelFlag)
+	if r.Op == "validate" && !s.validatesWithState {
 		state = nil
 	}
 	r.Slot, r.State = i, len(state)
 	var vector []byte
-	if s.streams && put != nil {
+	if s.streamsVectors && fill != nil {
 		vector = slot.bytes
 	}
-	s.writing.Lock() // the program works in the order of the requests, and may die of one
-	median := s.pool.begin(s, slot, r.Op)
-	err := s.write(ctx, r, vector, state)
-	s.writing.Unlock()
+	s.writeMu.Lock() // sequence numbers must match the send order, to attribute a crash to a request
+	median := s.pool.beginRequest(s, slot, r.Op)
+	err := s.sendLocked(ctx, r, vector, state)
+	s.writeMu.Unlock()
 	if err != nil {
-		s.conn.Close() // so converse ends
+		s.conn.Close() // makes readMessages return
 	}
 	if r.Op == "work" && median > 0 {
-		defer halt(s.pool.suspect(r.Client, max(shortest, late*median)))
+		defer stopTimer(s.pool.startSlowRoundWarning(r.Client, max(minSlowRoundTime, slowRoundFactor*median)))
 	} else if r.Op != "start" {
-		defer halt(s.wonder(r.what(), slot))
+		defer stopTimer(s.startSlowRequestWarning(r.describeWork(), slot))
 	}
 	select {
-	case a := <-slot.answer:
-		return s.finish(slot, a, take)
+	case a := <-slot.response:
+		return s.consumeResponse(slot, a, consume)
 	case <-ctx.Done():
-		for i := range slot.cancel {
-			slot.cancel[i] = 1
+		for i := range slot.cancelFlag {
+			slot.cancelFlag[i] = 1
 		}
-		s.pool.leave(s, slot)
+		s.pool.abandonRequest(s, slot)
 		return ctx.Err()
 	case <-s.ended:
 	}
 	select {
-	case a := <-slot.answer: // its last
-		return s.finish(slot, a, take)
+	case a := <-slot.response: // the response arrived just before the exit
+		return s.consumeResponse(slot, a, consume)
 	default:
-		return s.why
+		return s.exitErr
 	}
 }
 
-func (s *session) finish(slot *slot, a *answer, take func([]byte, *answer) error) error {
-	defer s.pool.release(s, slot)
+func (s *session) consumeResponse(slot *slot, a *response, consume func([]byte, *response) error) error {
+	defer s.pool.releaseSlot(s, slot)
 	if a.Op == "failed" {
-		return a.as()
+		return a.toError()
 	}
-	if slot.fence != nil && string(slot.fence) != fence {
-		return broken("wrote past its slot: a vector has %d bytes there", len(slot.bytes))
+	if slot.canary != nil && string(slot.canary) != canary {
+		return newProtocolError("wrote past its slot: a vector has %d bytes there", len(slot.bytes))
 	}
-	return take(slot.bytes, a)
+	return consume(slot.bytes, a)
 }

@@ -98,7 +98,7 @@ func TestRoundsAreRepeated(t *testing.T) {
 			if _, delta, err := work(t, p, 1); err != nil || delta[0] != 2 {
 				t.Error(delta, err)
 			}
-			if err := <-told; !strings.HasPrefix(err.Error(), "round 7 of client 1 is repeated, since the program ") {
+			if err := <-told; !strings.HasPrefix(err.Error(), "retrying round 7 of client 1, because the program ") {
 				t.Error(err)
 			}
 			if took := time.Since(began); took > 15*time.Second {
@@ -143,12 +143,12 @@ func TestIsolate(t *testing.T) {
 func TestErrorsOfRounds(t *testing.T) {
 	for how, want := range map[string]string{
 		"dies":        "after 3 attempts: the program was killed (signal 9): out of memory?; its log: LOG/0.log\n  last words",
-		"hangs up":    "after 3 attempts: the program has closed its connection, and goes on",
+		"hangs up":    "after 3 attempts: the program has closed its connection, but is still running",
 		"fails":       "the program failed: ValueError: no luck\n  Traceback:\n    line 3",
 		"unsupported": "the program failed: stem.weight has changed",
 		"past":        "the program wrote past its slot: a vector has 20 bytes there",
-		"wrong slot":  `the program sent "done" for slot 9, about which nothing was asked`,
-		"garbage":     "the program sent a message that cannot be read",
+		"wrong slot":  `the program sent "done" for slot 9, which has no pending request`,
+		"garbage":     "the program sent a message that cannot be decoded",
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
@@ -169,9 +169,9 @@ func TestErrorsAtTheStart(t *testing.T) {
 	for how, want := range map[string]string{
 		"silent":   "the program ended with status 3: no trainer at all; its log: LOG/0.log\n  no trainer at all",
 		"killed":   "the program was killed (signal 9): out of memory?; its log: LOG/0.log",
-		"old":      "the program speaks version 7 of the protocol, and this weir version 1: install the same version of both",
+		"old":      "the program uses protocol version 7, but this weir uses version 1: install the same version of both",
 		"huge":     "the program sent a message of ",
-		"overlaps": "the program describes its model wrongly: tensor mean, of shape [] at 0, does not fit between its neighbours in a vector of 5",
+		"overlaps": "the program sent an invalid model description: tensor mean, of shape [] at 0, does not fit between its neighbours in a vector of 5",
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
@@ -190,9 +190,9 @@ func TestProgramThatDoesNotRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for command, want := range map[string]string{
-		script:              "the program does not run: cannot start " + script + ": permission denied",
-		"no-such-trainer x": "the program does not run: cannot start no-such-trainer x: executable file not found in $PATH",
-		"./no/such":         "the program does not run: cannot start ./no/such: no such file or directory",
+		script:              "the program could not be run: cannot start " + script + ": permission denied",
+		"no-such-trainer x": "the program could not be run: cannot start no-such-trainer x: executable file not found in $PATH",
+		"./no/such":         "the program could not be run: cannot start ./no/such: no such file or directory",
 	} {
 		_, err := Open[float32](context.Background(), Config{Command: strings.Fields(command)}, Run{Clients: 3})
 		if err == nil || err.Error() != want {
@@ -205,7 +205,7 @@ func TestProgramThatDoesNotRun(t *testing.T) {
 func TestAnotherModel(t *testing.T) {
 	p := must(t, Config{Processes: 1, Retries: 3}, "changes", filepath.Join(t.TempDir(), "mark"))
 	_, _, err := work(t, p, 1)
-	want := "the program describes another problem than the process before: tensor 1 is weight [4 1], and weight [4] in the run"
+	want := "the program describes a different problem than its previous process: tensor 1 is weight [4 1], and weight [4] in the run"
 	if err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Error(err)
 	}
@@ -277,7 +277,7 @@ func TestCancelledRoundStops(t *testing.T) {
 func TestCancelledRoundHangs(t *testing.T) {
 	t.Parallel()
 	p := must(t, Config{Processes: 1, Timeout: time.Second, Retries: 1}, "hangs", filepath.Join(t.TempDir(), "mark"))
-	for range slots {
+	for range slotsPerProcess {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		if _, err := p.Work(ctx, problem.Round{Client: 1}, make([]float32, 5), make([]float32, 5)); !errors.Is(err,
 			context.DeadlineExceeded) {
@@ -302,7 +302,7 @@ func TestCloseAtWork(t *testing.T) {
 	}()
 	time.Sleep(200 * time.Millisecond)
 	p.Close()
-	if err := <-failed; !errors.Is(err, errClosed) {
+	if err := <-failed; !errors.Is(err, errPoolClosed) {
 		t.Error(err)
 	}
 }
@@ -341,8 +341,8 @@ func TestNotANumber(t *testing.T) {
 
 // Without a timeout a person is told of a round that takes much longer than others.
 func TestRoundThatSeemsToHang(t *testing.T) {
-	defer func(d time.Duration) { shortest = d }(shortest)
-	shortest = 100 * time.Millisecond
+	defer func(d time.Duration) { minSlowRoundTime = d }(minSlowRoundTime)
+	minSlowRoundTime = 100 * time.Millisecond
 	told := make(chan error, 10)
 	p := must(t, Config{Processes: 1, Warn: func(err error) { told <- err }}, "slow")
 	for _, client := range []int{0, 0, 1} {
@@ -357,8 +357,8 @@ func TestRoundThatSeemsToHang(t *testing.T) {
 
 // A log keeps its beginning and its end.
 func TestLongLog(t *testing.T) {
-	defer func(most, part int64) { mostLog, partLog = most, part }(mostLog, partLog)
-	mostLog, partLog = 100, 10
+	defer func(most, part int64) { maxLogBytes, keptLogBytes = most, part }(maxLogBytes, keptLogBytes)
+	maxLogBytes, keptLogBytes = 100, 10
 	l, err := openLog(t.TempDir(), 0)
 	if err != nil {
 		t.Fatal(err)
@@ -372,10 +372,10 @@ func TestLongLog(t *testing.T) {
 		if _, err := l.file.WriteString(c.says); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.cut(); err != nil {
+		if err := l.truncateMiddle(); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(l.name); err != nil || string(got) != c.want {
+		if got, err := os.ReadFile(l.path); err != nil || string(got) != c.want {
 			t.Errorf("%q, %v, want %q", got, err, c.want)
 		}
 	}

@@ -1,0 +1,94 @@
+package trainer
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/problem"
+)
+
+// baseRestartDelay is the delay before restarting a process that failed to start. It doubles each
+// time.
+const baseRestartDelay = 100 * time.Millisecond
+
+// superviseProcess runs the process with the given number, and restarts it until the pool ends.
+func (p *pool) superviseProcess(number int) {
+	runtime.LockOSThread() // see childproc.Start
+	defer runtime.UnlockOSThread()
+	for failures := 0; ; {
+		s, exitErr := p.runProcess(number)
+		if s != nil && s.ready {
+			failures = 0
+		} else {
+			failures++
+		}
+		cannotStart := p.isUndescribed() && (s == nil || !s.killed) // the program itself cannot start
+		if cannotStart || !exitErr.retryable || failures > p.config.Retries {
+			p.shutDown(exitErr)
+		}
+		select {
+		case <-p.done:
+			return
+		case <-time.After(baseRestartDelay << failures >> 1):
+		}
+	}
+}
+
+// runProcess runs one process from start to exit, and returns why it exited.
+func (p *pool) runProcess(number int) (*session, *Error) {
+	program, err := startProgram(&p.config, number)
+	if err != nil {
+		return nil, &Error{What: "could not be run: " + err.Error()}
+	}
+	s := &session{program: program, pool: p, number: number, ended: make(chan struct{})}
+	if !p.addSession(s) {
+		p.goroutines.Go(func() { s.terminate(0) })
+	}
+	var goroutines sync.WaitGroup
+	goroutines.Go(s.readMessages)
+	if s.log != nil {
+		goroutines.Go(func() { s.log.limitSize(s.exited) })
+	}
+	exitDescription := s.wait()
+	goroutines.Wait()
+	p.removeSession(s)
+	s.exitErr = s.explainExit(exitDescription)
+	close(s.ended)
+	s.callers.Wait()
+	for i := range s.slots {
+		stopTimer(s.slots[i].watchdog)
+	}
+	s.close(s.slotMemory, s.updateMemory)
+	return s, s.exitErr
+}
+
+// explainExit returns why the process exited, with the end of its log.
+func (s *session) explainExit(exitDescription string) *Error {
+	e, output, reason := s.killReason, "", ""
+	if s.log != nil {
+		output, reason = s.log.tail(), s.log.findReason()
+	}
+	if e == nil {
+		e = &Error{What: exitDescription, retryable: s.cmd != nil}
+		last := problem.Brief(output[strings.LastIndex(output, "\n")+1:])
+		switch {
+		case reason != "" && (s.exitStatus != 0 || s.killed): // the rest of the log is only a launcher's reaction
+			e.What, e.retryable = "cannot run: "+reason, false
+		case s.exitStatus != 0 && last != "":
+			e.What += ": " + last
+		case !s.helloReceived && !s.killed:
+			e.What += " before sending hello: does it call weir.serve or weir.join?"
+		}
+	}
+	if s.log != nil && s.log.path != "" {
+		e.What += fmt.Sprintf("; its log: %s", s.log.path)
+	}
+	if e.Details == "" {
+		e.Details = output
+	}
+	e.fatal = !e.retryable
+	return e
+}
