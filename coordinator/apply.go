@@ -20,67 +20,69 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	defer n.mu.Unlock()
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
-			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntry)
+			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
 		}); err != nil &&
 			n.fatalErr == nil {
-			n.failFatally(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
+			n.failFatallyLocked(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
 		}
 	}
 	n.bytesSinceSnapshot += int64(len(l.Extensions) + len(l.Data))
-	if n.isSnapshotDue() {
+	if n.isSnapshotDueLocked() {
 		select {
 		case n.snapshotRequests <- struct{}{}:
 		default:
 		}
 	}
-	n.publishStatus()
+	n.publishStatusLocked()
 	return nil
 }
 
-// applyBytes applies one encoded entry. Any error is fatal for the node.
-func (n *node[T]) applyBytes(entry []byte) error { return n.applyEntry(replica.Logged{Bytes: entry}) }
+// applyBytesLocked applies one encoded entry. Any error is fatal for the node.
+func (n *node[T]) applyBytesLocked(entry []byte) error {
+	return n.applyEntryLocked(replica.Logged{Bytes: entry})
+}
 
-func (n *node[T]) applyEntry(entry replica.Logged) error {
+func (n *node[T]) applyEntryLocked(entry replica.Logged) error {
 	if n.logRecorder != nil {
 		if err := n.logRecorder.Append(n.state.Entries+1, entry); err != nil {
 			return err
 		}
 	}
-	before, wasStarted, now := n.state.Time, n.state.Ledger.Started(), n.runTime()
+	before, wasStarted, now := n.state.Time, n.state.Ledger.Started(), n.runTimeLocked()
 	hadGenesis := n.state.Genesis != nil
 	err := n.state.ApplyLogged(entry, func(e *replica.Effect) error {
 		if n.state.Time != before || !wasStarted {
 			n.stateUpdatedAt = time.Now().Add(-time.Duration(max(0, now-n.state.Time))) // run time also advances during an election
 		}
-		return n.handleEffect(e)
+		return n.handleEffectLocked(e)
 	})
 	if hadGenesis {
 		return err
 	}
-	return n.reconcileConfig(n.state.Genesis, err)
+	return n.reconcileConfigLocked(n.state.Genesis, err)
 }
 
-// handleEffect updates the node's caches, counters and record after an entry is applied, and passes
-// the effect to the leader.
-func (n *node[T]) handleEffect(e *replica.Effect) error {
+// handleEffectLocked updates the node's caches, counters and record after an entry is applied, and
+// passes the effect to the leader.
+func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	if e.Kind == replica.GenesisEntry {
 		if err := n.quorum.Began(n.state.Genesis.Run); err != nil {
 			return err
 		}
-		n.signalGenesis()
+		n.signalGenesisLocked()
 	}
 	if e.Kind == replica.AdmissionEntry && e.Decision != nil {
 		n.counters.countVerdict(e.Decision)
 	}
 	if e.Opened {
-		n.sizeForModel()
+		n.sizeForModelLocked()
 	}
 	if e.Version != nil {
 		n.versionsSinceSnapshot++
 		n.deltas.add(e.Version.Version, n.state.Model.Frames(n.deltas.takeSpareBuffer()))
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
 			zap.Float64("loss", e.Version.TrainLoss))
-		n.scheduleDigest(e.Version.Version)
+		n.scheduleDigestLocked(e.Version.Version)
 	}
 	if e.Digest != nil {
 		if err := n.digestChecker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
@@ -91,7 +93,7 @@ func (n *node[T]) handleEffect(e *replica.Effect) error {
 		return err
 	}
 	if e.Finished {
-		if err := n.finishRun(); err != nil {
+		if err := n.finishRunLocked(); err != nil {
 			return err
 		}
 	}
@@ -100,16 +102,16 @@ func (n *node[T]) handleEffect(e *replica.Effect) error {
 	}
 	if l := n.leader.Load(); l != nil {
 		if e.Version != nil || e.Opened || e.Decision != nil && e.Decision.Stopped != "" {
-			n.evalQueue.enqueueIfDue(n.state)
+			n.evalQueue.enqueueIfDueLocked(n.state)
 		}
-		l.queueEffect(e)
+		l.queueEffectLocked(e)
 	}
 	return n.fatalErr
 }
 
-// finishRun writes the final record and report, unless the run is about to be resumed.
-func (n *node[T]) finishRun() error {
-	n.publishStatus()
+// finishRunLocked writes the final record and report, unless the run is about to be resumed.
+func (n *node[T]) finishRunLocked() error {
+	n.publishStatusLocked()
 	if n.state.ResumeIsDue() {
 		return nil
 	}
@@ -121,12 +123,12 @@ func (n *node[T]) finishRun() error {
 	return err
 }
 
-// signalGenesis unblocks the goroutines that are waiting for the run's id.
-func (n *node[T]) signalGenesis() {
+// signalGenesisLocked unblocks the goroutines that are waiting for the run's id.
+func (n *node[T]) signalGenesisLocked() {
 	select {
 	case <-n.genesisApplied:
 	default:
-		n.publishStatus()
+		n.publishStatusLocked()
 		close(n.genesisApplied)
 	}
 }
@@ -143,8 +145,8 @@ func (n *node[T]) recoverPanic(do func() error) (err error) {
 	return do()
 }
 
-// failFatally shuts the node down because it can no longer apply the log or write its record.
-func (n *node[T]) failFatally(err error) {
+// failFatallyLocked shuts the node down because it can no longer apply the log or write its record.
+func (n *node[T]) failFatallyLocked(err error) {
 	if errors.Is(err, syscall.ENOSPC) {
 		err = fmt.Errorf("%w: make room in %s and restart this node; the other nodes keep running", err, n.cfg.Dir)
 	}
@@ -155,6 +157,6 @@ func (n *node[T]) failFatally(err error) {
 		}
 	}
 	n.fatalErr = err
-	n.publishStatus()
+	n.publishStatusLocked()
 	n.fail(err)
 }

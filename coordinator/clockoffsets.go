@@ -28,18 +28,18 @@ type clockOffset struct {
 	nextLogTime int64
 }
 
-// toRunTime converts the local time t to run time. It returns 0 if run time does not currently
-// follow this leader's clock.
-func (l *leader[T]) toRunTime(t time.Time) int64 {
+// toRunTimeLocked converts the local time t to run time. It returns 0 if run time does not
+// currently follow this leader's clock.
+func (l *leader[T]) toRunTimeLocked(t time.Time) int64 {
 	if l.runStartTime.IsZero() || l.n.hasFixedDurations() || l.n.state.Ledger.Stopped() != "" {
 		return 0
 	}
 	return max(0, int64(t.Sub(l.runStartTime)))
 }
 
-// addClockSample refines a machine's clock offset with one request-reply sample, and queues the
-// estimate for the log when due.
-func (l *leader[T]) addClockSample(who clockOwner, e protocol.Exchange) {
+// addClockSampleLocked refines a machine's clock offset with one request-reply sample, and queues
+// the estimate for the log when due.
+func (l *leader[T]) addClockSampleLocked(who clockOwner, e protocol.Exchange) {
 	if e.Time <= 0 {
 		return
 	}
@@ -78,9 +78,11 @@ func (l *leader[T]) warnIfClockSkewed(c *clockOffset) {
 func (l *leader[T]) sampleOwnClock() {
 	now := time.Now()
 	wallNanos := l.n.cfg.wallClock(now).UnixNano()
-	l.look()
+	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
-	l.addClockSample(clockOwner{name: l.n.cfg.Node}, protocol.Exchange{Time: l.toRunTime(now), Sent: wallNanos, Heard: wallNanos})
+	l.processEventsLocked()
+	sample := protocol.Exchange{Time: l.toRunTimeLocked(now), Sent: wallNanos, Heard: wallNanos}
+	l.addClockSampleLocked(clockOwner{name: l.n.cfg.Node}, sample)
 }
 
 // queueFinalClockOffsets queues the final estimate of every clock for the log.

@@ -75,14 +75,14 @@ func (d *digestChecker) newestLocal() replica.Digest {
 	return d.localDigests[len(d.localDigests)-1]
 }
 
-// scheduleDigest hashes the newest version if a digest is due. When frames are recorded, it hashes
-// every version synchronously. Otherwise it queues the version for the background goroutine, or
-// skips it if the queue is full.
-func (n *node[T]) scheduleDigest(version uint64) {
+// scheduleDigestLocked hashes the newest version if a digest is due. When frames are recorded, it
+// hashes every version synchronously. Otherwise it queues the version for the background goroutine,
+// or skips it if the queue is full.
+func (n *node[T]) scheduleDigestLocked(version uint64) {
 	model := n.state.Model
 	switch {
 	case n.logRecorder != nil:
-		n.recordDigest(replica.Digest{Version: version, Digest: model.Digest()})
+		n.recordDigestLocked(replica.Digest{Version: version, Digest: model.Digest()})
 	case version%uint64(n.cfg.Run.Coordinator.CheckpointEvery) == 0:
 		job := digestJob[T]{model.Hold(model.Newest())}
 		select {
@@ -103,18 +103,18 @@ func (n *node[T]) runDigestLoop(ctx context.Context) {
 			x := replica.Digest{Version: job.version.Number, Digest: ledger.Digest(job.version.X)}
 			n.mu.Lock()
 			n.state.Model.Release(job.version)
-			n.recordDigest(x)
-			n.publishStatus()
+			n.recordDigestLocked(x)
+			n.publishStatusLocked()
 			n.mu.Unlock()
 		}
 	}
 }
 
-// recordDigest checks a locally computed digest against the leader's. The leader also queues it for
-// the log.
-func (n *node[T]) recordDigest(x replica.Digest) {
+// recordDigestLocked checks a locally computed digest against the leader's. The leader also queues
+// it for the log.
+func (n *node[T]) recordDigestLocked(x replica.Digest) {
 	if err := n.digestChecker.addLocal(x); err != nil {
-		n.failFatally(err)
+		n.failFatallyLocked(err)
 		return
 	}
 	if l := n.leader.Load(); l != nil {

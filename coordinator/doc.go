@@ -35,6 +35,9 @@
 // the same lock (events.go), so its own state never contradicts the replicated state. Other
 // goroutines read only the table of client hosts.
 //
+// A function whose name ends in Locked must be called with a mutex held: node.mu, unless its
+// comment names another. No function returns with a mutex that it has locked.
+//
 // The rate limiter, the buffer quota, the counters and the alarms (package alarms) are shared
 // between goroutines and have their own locks.
 //

@@ -39,8 +39,8 @@ func newCachedDownload(p protocol.Part, frames []byte) *cachedDownload {
 	return &cachedDownload{Part: p, frames: frames, readers: map[string]*downloadProgress{}}
 }
 
-// find returns the cache entry that contains part p, or nil.
-func (k *downloadCache) find(p protocol.Part) *cachedDownload {
+// findLocked returns the cache entry that contains part p, or nil. The caller must hold k.mu.
+func (k *downloadCache) findLocked(p protocol.Part) *cachedDownload {
 	for _, s := range k.entries {
 		if s.Version == p.Version && s.Whole == p.Whole && (s.Whole || s.Have == p.Have) {
 			return s
@@ -49,10 +49,10 @@ func (k *downloadCache) find(p protocol.Part) *cachedDownload {
 	return nil
 }
 
-// evictAndAllocate evicts entries until size bytes fit, and returns a buffer for them. Idle entries
-// are evicted first. If all entries are in use, the older half is spared, so that every download
-// eventually completes and new downloads can still start.
-func (k *downloadCache) evictAndAllocate(size, modelBytes int) (buf []byte) {
+// evictAndAllocateLocked evicts entries until size bytes fit, and returns a buffer for them. Idle
+// entries are evicted first. If all entries are in use, the older half is spared, so that every
+// download eventually completes and new downloads can still start. The caller must hold k.mu.
+func (k *downloadCache) evictAndAllocateLocked(size, modelBytes int) (buf []byte) {
 	now, limit := time.Now(), max(maxCachedModels*modelBytes, minCacheBytes)
 	used, idle := size, 1
 	for _, s := range k.entries {
@@ -86,8 +86,9 @@ func (k *downloadCache) evictAndAllocate(size, modelBytes int) (buf []byte) {
 	return buf
 }
 
-// add inserts an entry. The caller has reserved its space with evictAndAllocate.
-func (k *downloadCache) add(p protocol.Part, frames []byte) *cachedDownload {
+// addLocked inserts an entry. The caller has reserved its space with evictAndAllocateLocked, and
+// must hold k.mu.
+func (k *downloadCache) addLocked(p protocol.Part, frames []byte) *cachedDownload {
 	s := newCachedDownload(p, frames)
 	k.entries = append(k.entries, s)
 	return s

@@ -16,12 +16,12 @@ func TestBegunDownloadsEnd(t *testing.T) {
 		var k downloadCache
 		get := func(version uint64, worker string, bytes int) bool {
 			p := protocol.Part{Version: version, Whole: true}
-			s := k.find(p)
+			s := k.findLocked(p)
 			if s == nil && bytes > 0 {
 				return false
 			}
 			if s == nil {
-				s = k.add(p, k.evictAndAllocate(size, size)[:size])
+				s = k.addLocked(p, k.evictAndAllocateLocked(size, size)[:size])
 				s.startDownload(worker, 0)
 			}
 			s.continueDownload(worker, bytes)

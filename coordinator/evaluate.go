@@ -21,17 +21,17 @@ func newEvaluationQueue[T vec.Float]() evaluationQueue[T] {
 	return evaluationQueue[T]{lastQueuedVersion: -1, lastEvaluatedVersion: -1, versionQueued: make(chan struct{}, 1)}
 }
 
-// takeVersion returns the version being evaluated, promoting the waiting version if necessary. It
-// returns nil if the queue is empty.
-func (e *evaluationQueue[T]) takeVersion() *ledger.Version[T] {
+// takeVersionLocked returns the version being evaluated, promoting the waiting version if
+// necessary. It returns nil if the queue is empty.
+func (e *evaluationQueue[T]) takeVersionLocked() *ledger.Version[T] {
 	if e.current == nil {
 		e.current, e.next = e.next, nil
 	}
 	return e.current
 }
 
-// enqueueIfDue queues the newest version if its evaluation is due.
-func (e *evaluationQueue[T]) enqueueIfDue(s *replica.State[T]) {
+// enqueueIfDueLocked queues the newest version if its evaluation is due.
+func (e *evaluationQueue[T]) enqueueIfDueLocked(s *replica.State[T]) {
 	row := s.Journal.Newest()
 	why := s.Ledger.Stopped()
 	stopped := why != ""
@@ -59,13 +59,13 @@ func (e *evaluationQueue[T]) enqueueIfDue(s *replica.State[T]) {
 	}
 }
 
-// isEvaluated reports whether the version's evaluation has been proposed or committed.
-func (e *evaluationQueue[T]) isEvaluated(version uint64) bool {
+// isEvaluatedLocked reports whether the version's evaluation has been proposed or committed.
+func (e *evaluationQueue[T]) isEvaluatedLocked(version uint64) bool {
 	return e.lastEvaluatedVersion >= int64(version)
 }
 
-// cancelAll cancels the current and the waiting evaluation, and releases their versions.
-func (e *evaluationQueue[T]) cancelAll(model *ledger.Model[T]) {
+// cancelAllLocked cancels the current and the waiting evaluation, and releases their versions.
+func (e *evaluationQueue[T]) cancelAllLocked(model *ledger.Model[T]) {
 	for _, v := range []*ledger.Version[T]{e.current, e.next} {
 		if v != nil {
 			model.Release(v)
@@ -74,8 +74,8 @@ func (e *evaluationQueue[T]) cancelAll(model *ledger.Model[T]) {
 	e.current, e.next = nil, nil
 }
 
-// reset empties the queue at the end of a term.
-func (e *evaluationQueue[T]) reset(model *ledger.Model[T]) {
-	e.cancelAll(model)
+// resetLocked empties the queue at the end of a term.
+func (e *evaluationQueue[T]) resetLocked(model *ledger.Model[T]) {
+	e.cancelAllLocked(model)
 	e.lastQueuedVersion, e.lastEvaluatedVersion = -1, -1
 }

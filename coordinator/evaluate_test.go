@@ -40,7 +40,7 @@ func TestServesTheVersionToEvaluate(t *testing.T) {
 	l := newTestLeader(t, loadConfig(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
 	applyUpdates(t, l.n)
 	l.n.mu.Lock()
-	v := l.n.evalQueue.takeVersion()
+	v := l.n.evalQueue.takeVersionLocked()
 	l.n.mu.Unlock()
 	for range 5 {
 		applyUpdates(t, l.n)

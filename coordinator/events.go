@@ -27,27 +27,35 @@ type appliedEffect struct {
 	appliedAt time.Time
 }
 
-// look locks the node's state for the loop, and has it take in what has happened since it last
-// looked.
-func (l *leader[T]) look() *replica.State[T] {
+// withState calls do with node.mu held, after processing the pending events. Only the leader loop
+// may call it.
+func (l *leader[T]) withState(do func(s *replica.State[T])) {
 	l.n.mu.Lock()
+	defer l.n.mu.Unlock()
+	do(l.processEventsLocked())
+}
+
+// processEventsLocked drains the pending events and returns the replicated state, with which the
+// leader's own state is then consistent. Processing an event can raise alarms, queue notifications
+// and exclude a client. Only the leader loop may call it.
+func (l *leader[T]) processEventsLocked() *replica.State[T] {
 	for i := range l.pendingEvents.effects {
-		l.processEffect(&l.pendingEvents.effects[i])
+		l.processEffectLocked(&l.pendingEvents.effects[i])
 	}
 	for _, d := range l.pendingEvents.digests {
 		l.pendingEntries = append(l.pendingEntries, d)
 	}
 	for _, a := range l.pendingEvents.clockSamples {
-		l.addClockSample(clockOwner{name: a.Node},
-			protocol.Exchange{Time: l.toRunTime(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
+		l.addClockSampleLocked(clockOwner{name: a.Node},
+			protocol.Exchange{Time: l.toRunTimeLocked(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
 	}
 	l.pendingEvents = pendingEvents{}
 	return l.n.state
 }
 
-// queueEffect queues the effect of an applied entry for the leader loop. It makes a deep copy,
-// because e is only valid until the next entry.
-func (l *leader[T]) queueEffect(e *replica.Effect) {
+// queueEffectLocked queues the effect of an applied entry for the leader loop. It makes a deep
+// copy, because e is only valid until the next entry.
+func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 	clone := appliedEffect{*e, time.Now()}
 	if e.Version != nil {
 		v := *e.Version
@@ -73,8 +81,8 @@ func (l *leader[T]) queueEffect(e *replica.Effect) {
 	}
 }
 
-// processEffect updates the leader's state and alarms for one applied entry.
-func (l *leader[T]) processEffect(e *appliedEffect) {
+// processEffectLocked updates the leader's state and alarms for one applied entry.
+func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if e.Kind == replica.AdmissionEntry {
 		delete(l.proposedRound, e.Client)
 	}
@@ -91,7 +99,7 @@ func (l *leader[T]) processEffect(e *appliedEffect) {
 		}
 	}
 	if e.Version != nil {
-		l.notifyMemoryReset()
+		l.notifyMemoryResetLocked()
 	}
 	d := e.Decision
 	if d == nil {
@@ -105,7 +113,7 @@ func (l *leader[T]) processEffect(e *appliedEffect) {
 		l.clientsToNotify[e.Command.Client] = true
 		l.n.alarms.Arrived(e.Command.Client, e.Command.Seq, l.leaseClock.read())
 		l.n.alarms.Decided(e.Command.Client, e.Command.Seq, d.Reason)
-		l.checkOversized(e.Command.Client, d.Reason)
+		l.checkOversizedLocked(e.Command.Client, d.Reason)
 		l.recordRoundResult(&e.Command)
 		l.n.alarms.Failed(e.Command.Client, e.Command.Seq, roundFailureReason(&e.Command), d.Verdict == ledger.Admitted)
 		if d.Verdict == ledger.Refused && e.Command.Fault == ledger.None { // invalid updates were already counted on receipt
@@ -137,9 +145,9 @@ func (l *leader[T]) processEffect(e *appliedEffect) {
 	}
 }
 
-// checkOversized raises an alarm for a client whose updates keep exceeding the norm bound, and
-// eventually excludes the client from the run.
-func (l *leader[T]) checkOversized(client uint32, why ledger.Reason) {
+// checkOversizedLocked raises an alarm for a client whose updates keep exceeding the norm bound,
+// and eventually excludes the client from the run.
+func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	x, forgiven := l.oversized.recordDecision(client, why)
 	if forgiven {
 		l.n.alarms.Oversized(client, "", 0, false)
@@ -159,9 +167,9 @@ func (l *leader[T]) checkOversized(client uint32, why ledger.Reason) {
 	}
 }
 
-// notifyMemoryReset notifies all clients if the newest version reset the update memory. Their
+// notifyMemoryResetLocked notifies all clients if the newest version reset the update memory. Their
 // rounds in progress still count.
-func (l *leader[T]) notifyMemoryReset() {
+func (l *leader[T]) notifyMemoryResetLocked() {
 	s := l.n.state
 	if epoch := s.Model.Cursor(0).Epoch; s.Model.Codec().Mean() && epoch != l.memoryEpoch {
 		l.memoryEpoch = epoch

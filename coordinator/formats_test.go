@@ -43,11 +43,11 @@ func TestReadsEarlierBuilds(t *testing.T) {
 	from := rest.state.Entries
 	err = replay.Read([]string{writtenLog}, func(index uint64, entry []byte) error {
 		if index > from {
-			if err := rest.applyBytes(entry); err != nil {
+			if err := rest.applyBytesLocked(entry); err != nil {
 				return err
 			}
 		}
-		return whole.applyBytes(entry)
+		return whole.applyBytesLocked(entry)
 	})
 	if err != nil || from == 0 {
 		t.Fatalf("from entry %d: %v", from, err)

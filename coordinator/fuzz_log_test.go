@@ -86,11 +86,11 @@ func FuzzEntries(f *testing.F) {
 			if i == int(snapshotAfter) {
 				two = restored(t, one)
 			}
-			if one.applyBytes(entry) != nil {
+			if one.applyBytesLocked(entry) != nil {
 				return // the node ends
 			}
 			if two != nil {
-				if err := two.applyBytes(entry); err != nil {
+				if err := two.applyBytesLocked(entry); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -148,7 +148,7 @@ func FuzzReplay(f *testing.F) {
 		n.logRecorder = r
 		digests := map[uint64]string{0: n.state.Model.Digest()}
 		for _, entry := range entriesIn(log) {
-			if n.applyBytes(entry) != nil {
+			if n.applyBytesLocked(entry) != nil {
 				break
 			}
 			digests[n.state.Entries] = n.state.Model.Digest()

@@ -68,7 +68,7 @@ func newTestNode(tb testing.TB, cfg config.Config) *node[float32] {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n.setState(s)
+	n.setStateLocked(s)
 	if n.quorum, err = quorum.Open(quorum.Config{Node: "node-1", Formats: logFormats, Log: n.log}); err != nil {
 		tb.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 	applyRunStart(tb, n)
 	l := n.newLeader(1, func(error) {})
 	l.subjects, l.startProposed, l.windowCountAtStart = n.subjects.For("1a"), true, n.state.Ledger.Mark()
-	l.restoreSessions(n.state)
+	l.restoreSessionsLocked(n.state)
 	for i := range uint32(cfg.Clients.Count) {
 		host := l.workers[fuzzedWorker]
 		l.clientHosts.set(i, host)

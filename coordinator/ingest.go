@@ -247,7 +247,7 @@ func (in *updateReceiver[T]) rejectOverQuota(host *workerSession, client uint32,
 func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.Frame, u *update) {
 	n := in.l.n
 	n.mu.Lock()
-	note, newest := n.state.Note(f.Client), n.signedVersion()
+	note, newest := n.state.Note(f.Client), n.signedVersionLocked()
 	n.mu.Unlock()
 	note.AckSeq = f.Seq
 	if u != nil && u.seq == f.Seq {

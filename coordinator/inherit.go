@@ -45,10 +45,10 @@ func hasVersions(dir string) bool {
 	return header && lines.Scan()
 }
 
-// reconcileConfig merges the user's config with the run's genesis entry, and returns a
+// reconcileConfigLocked merges the user's config with the run's genesis entry, and returns a
 // *RestartError if the result differs from the node's config. The argument err is the result of
 // applying the genesis entry.
-func (n *node[T]) reconcileConfig(g *replica.Genesis, err error) error {
+func (n *node[T]) reconcileConfigLocked(g *replica.Genesis, err error) error {
 	if n.cfg.Written == nil || g == nil || err != nil && !errors.Is(err, replica.ErrOtherRun) {
 		return err
 	}

@@ -49,7 +49,7 @@ type leader[T vec.Float] struct {
 	oversized           oversizeTracker
 	failures            failureTracker
 	clientsToNotify     map[uint32]bool             // clients whose worker needs a notification
-	memoryEpoch         uint32                      // feedback epoch of the update memory; see notifyMemoryReset
+	memoryEpoch         uint32                      // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop    bool                        // the run has stopped, and a heartbeat must announce that
 	pendingEntries      []replica.Entry             // digests and clock offsets waiting to be proposed
 	clockOffsets        map[clockOwner]*clockOffset // clock offsets of workers and nodes
@@ -185,10 +185,10 @@ func (l *leader[T]) run(ctx context.Context) error {
 		}
 	}
 	l.subjects = n.subjects.For(n.runID())
-	s = l.look()
-	l.restoreSessions(s)
-	n.evalQueue.enqueueIfDue(s) // an earlier leader may have left an evaluation unfinished
-	n.mu.Unlock()
+	l.withState(func(s *replica.State[T]) {
+		l.restoreSessionsLocked(s)
+		n.evalQueue.enqueueIfDueLocked(s) // an earlier leader may have left an evaluation unfinished
+	})
 	in := newUpdateReceiver(ctx, l)
 	for _, s := range []struct {
 		subject string
@@ -215,7 +215,7 @@ func (l *leader[T]) close() {
 	defer l.n.mu.Unlock()
 	l.n.leader.Store(nil)
 	l.n.alarms.Resign()
-	l.n.evalQueue.reset(l.n.state.Model)
+	l.n.evalQueue.resetLocked(l.n.state.Model)
 }
 
 // loop is the leader's event loop. It handles updates, queued calls and timers, and proposes
@@ -280,15 +280,16 @@ func (l *leader[T]) awaitProposals(ctx context.Context) {
 // continues from the time in the log and then follows only its own clock, so replication latency is
 // not lost from the run time.
 func (l *leader[T]) nextTimestamp() int64 {
-	s := l.look()
+	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
+	s := l.processEventsLocked()
 	switch ledger := s.Ledger; {
 	case !ledger.Started() || ledger.Stopped() != "":
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
 	case l.n.hasFixedDurations():
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
 	case l.runStartTime.IsZero():
-		l.lastTimestamp = max(l.lastTimestamp, l.n.runTime())
+		l.lastTimestamp = max(l.lastTimestamp, l.n.runTimeLocked())
 		l.runStartTime = time.Now().Add(-time.Duration(l.lastTimestamp))
 	default:
 		l.lastTimestamp = max(l.lastTimestamp, int64(time.Since(l.runStartTime)))
@@ -304,11 +305,11 @@ func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error 
 // entries that are ready. It returns the delay until the next iteration is due.
 func (l *leader[T]) step(ctx context.Context) (time.Duration, error) {
 	l.notifyWorkers()
-	if s := l.look(); s.Waits() { // new entries would only queue behind the aggregation program
-		l.n.mu.Unlock()
+	var sealed bool
+	l.withState(func(s *replica.State[T]) { sealed = s.Waits() })
+	if sealed { // new entries would only queue behind the aggregation program
 		return time.Hour, nil
 	}
-	l.n.mu.Unlock()
 	if err := l.completePendingJoins(ctx); err != nil {
 		return 0, err
 	}
@@ -344,9 +345,9 @@ func (l *leader[T]) step(ctx context.Context) (time.Duration, error) {
 // proposeTickIfDue proposes a Tick command if the window's deadline has passed. Otherwise it
 // returns the time until the deadline.
 func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Duration, error) {
-	s := l.look()
-	due, started := s.Ledger.Due(), s.Ledger.Started()
-	l.n.mu.Unlock()
+	var due int64
+	var started bool
+	l.withState(func(s *replica.State[T]) { due, started = s.Ledger.Due(), s.Ledger.Started() })
 	switch {
 	case !started || due == aggregate.Never || due == l.lastTickDeadline:
 		return time.Hour, nil
@@ -372,10 +373,11 @@ func (l *leader[T]) proposePendingEntries(ctx context.Context) error {
 // proposeFinishIfDone proposes the Finish entry once the run has stopped and its final model has
 // been evaluated.
 func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
-	s := l.look()
-	evaluated := s.Problem == nil || l.n.evalQueue.isEvaluated(s.Model.Newest().Number)
-	canFinish := s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator())
-	l.n.mu.Unlock()
+	var evaluated, canFinish bool
+	l.withState(func(s *replica.State[T]) {
+		evaluated = s.Problem == nil || l.n.evalQueue.isEvaluatedLocked(s.Model.Newest().Number)
+		canFinish = s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator())
+	})
 	if canFinish && !evaluated {
 		l.n.log.Warn("skipping the final evaluation: no workers are left")
 	}

@@ -33,8 +33,8 @@ type versionProof struct {
 	genesis *replica.Genesis
 }
 
-// signedVersion returns the newest version number with its HMAC proof.
-func (n *node[T]) signedVersion() protocol.Newest {
+// signedVersionLocked returns the newest version number with its HMAC proof.
+func (n *node[T]) signedVersionLocked() protocol.Newest {
 	v, genesis := n.state.Ledger.Version(), n.state.Genesis
 	if genesis == nil {
 		return protocol.Newest{Version: v}

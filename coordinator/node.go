@@ -180,7 +180,7 @@ func (n *node[T]) openStorage() (err error) {
 	if err != nil {
 		return err
 	}
-	n.setState(s)
+	n.setStateLocked(s)
 	n.quorum, err = quorum.Open(n.quorumConfig())
 	return err
 }
@@ -203,15 +203,17 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	}
 }
 
-// setState replaces the replicated state, at startup or after restoring a snapshot.
-func (n *node[T]) setState(s *replica.State[T]) {
+// setStateLocked replaces the replicated state, at startup or after restoring a snapshot. At
+// startup the lock is not needed, because no other goroutine uses the state yet.
+func (n *node[T]) setStateLocked(s *replica.State[T]) {
 	n.state, n.stateUpdatedAt = s, time.Now()
-	n.sizeForModel()
-	n.publishStatus()
+	n.sizeForModelLocked()
+	n.publishStatusLocked()
 }
 
-// sizeForModel sizes the node's buffers and memory limit for the model, once the problem is known.
-func (n *node[T]) sizeForModel() {
+// sizeForModelLocked sizes the node's buffers and memory limit for the model, once the problem is
+// known.
+func (n *node[T]) sizeForModelLocked() {
 	if n.state.Problem == nil {
 		return
 	}
@@ -371,8 +373,9 @@ func (n *node[T]) publish(subject string, data []byte) {
 	}
 }
 
-// runTime returns the current run time in nanoseconds. It does not advance before the run starts.
-func (n *node[T]) runTime() int64 {
+// runTimeLocked returns the current run time in nanoseconds. It does not advance before the run
+// starts.
+func (n *node[T]) runTimeLocked() int64 {
 	if !n.state.Ledger.Started() {
 		return n.state.Time
 	}

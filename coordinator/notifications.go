@@ -4,20 +4,22 @@ import (
 	"slices"
 
 	"weir/protocol"
+	"weir/replica"
 )
 
 // notifyWorkers notifies workers of the decisions applied since the last call: it sends the state
 // of each affected client, and a heartbeat if the run has stopped.
 func (l *leader[T]) notifyWorkers() {
-	s := l.look()
 	notes := map[*workerSession][]protocol.Note{}
-	for client := range l.clientsToNotify {
-		if host := l.clientHosts.get(client); host != nil {
-			notes[host] = append(notes[host], s.Note(client))
+	var newest protocol.Newest
+	l.withState(func(s *replica.State[T]) {
+		for client := range l.clientsToNotify {
+			if host := l.clientHosts.get(client); host != nil {
+				notes[host] = append(notes[host], s.Note(client))
+			}
 		}
-	}
-	newest := l.n.signedVersion()
-	l.n.mu.Unlock()
+		newest = l.n.signedVersionLocked()
+	})
 	clear(l.clientsToNotify)
 	for host, hostNotes := range notes {
 		for chunk := range slices.Chunk(hostNotes, protocol.MaxClients) {
@@ -37,7 +39,7 @@ func (l *leader[T]) sendClientState(client uint32) {
 		return
 	}
 	l.n.mu.Lock()
-	notes := protocol.Notes{Newest: l.n.signedVersion(), Clients: []protocol.Note{l.n.state.Note(client)}}
+	notes := protocol.Notes{Newest: l.n.signedVersionLocked(), Clients: []protocol.Note{l.n.state.Note(client)}}
 	l.n.mu.Unlock()
 	l.sendNotifications(host, notes)
 }
@@ -46,10 +48,10 @@ func (l *leader[T]) sendNotifications(to *workerSession, notes protocol.Notes) {
 	l.n.publish(l.subjects.Worker(to.name, to.process), protocol.Encode(notes))
 }
 
-// newHeartbeat builds the leader's heartbeat message.
-func (n *node[T]) newHeartbeat(term uint64) protocol.Beat {
+// newHeartbeatLocked builds the leader's heartbeat message.
+func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
 	b := protocol.Beat{
-		Evaluating: n.needsFinalEvaluation(), Newest: n.signedVersion(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
+		Evaluating: n.needsFinalEvaluationLocked(), Newest: n.signedVersionLocked(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
 		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
 		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
 	}
@@ -59,11 +61,11 @@ func (n *node[T]) newHeartbeat(term uint64) protocol.Beat {
 	return b
 }
 
-// needsFinalEvaluation reports whether the run has stopped and a worker still has to evaluate the
-// final model.
-func (n *node[T]) needsFinalEvaluation() bool {
+// needsFinalEvaluationLocked reports whether the run has stopped and a worker still has to evaluate
+// the final model.
+func (n *node[T]) needsFinalEvaluationLocked() bool {
 	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" &&
-		!n.evalQueue.isEvaluated(n.state.Model.Newest().Number)
+		!n.evalQueue.isEvaluatedLocked(n.state.Model.Newest().Number)
 }
 
 // maxSkippedHeartbeats is the number of heartbeats skipped between two that are sent, once all
@@ -83,7 +85,7 @@ func (l *leader[T]) sendHeartbeatIfDue() {
 // sendHeartbeat sends the leader's heartbeat to all workers.
 func (l *leader[T]) sendHeartbeat() {
 	l.n.mu.Lock()
-	b := l.n.newHeartbeat(l.term)
+	b := l.n.newHeartbeatLocked(l.term)
 	l.n.mu.Unlock()
 	l.n.publish(l.n.subjects.Beat(), protocol.Encode(b))
 }

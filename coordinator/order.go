@@ -52,8 +52,9 @@ func (l *leader[T]) proposeInOrder(ctx context.Context) error {
 // Events that were due earlier then get that later timestamp, because a log with decreasing
 // timestamps cannot be replayed.
 func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
-	s := l.look()
+	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
+	s := l.processEventsLocked()
 	if !s.Ledger.Started() || s.Ledger.Stopped() != "" || s.Journal.Awaits() || s.Waits() {
 		return nil, false, 0
 	}

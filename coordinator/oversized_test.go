@@ -15,7 +15,7 @@ func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	l.clientHosts.set(0, &workerSession{name: "worker-1", process: "first"})
 	decide := func(times int, why ledger.Reason) (alarm string) {
 		for range times {
-			l.checkOversized(0, why)
+			l.checkOversizedLocked(0, why)
 		}
 		for _, a := range l.n.alarms.List() {
 			alarm += a.Text

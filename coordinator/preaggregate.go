@@ -49,8 +49,9 @@ func (l *leader[T]) shouldPreAggregate(u *update) bool {
 	if l.preAggregator.disabled || l.n.logRecorder != nil || l.n.hasFixedDurations() || u.fault != ledger.None {
 		return false
 	}
-	s := l.look()
+	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
+	s := l.processEventsLocked()
 	dense, window := s.Model.Dense(), l.n.cfg.Run.InFlight()
 	if row := s.Journal.Newest(); row != nil && row.Version > 0 {
 		window = row.Updates
@@ -67,8 +68,7 @@ func (l *leader[T]) preAggregate(ctx context.Context) (time.Duration, error) {
 		if len(f.queuedUpdates) == 0 || !l.proposer.isIdle() {
 			return time.Hour, nil
 		}
-		l.look().Fork(&f.sum)
-		l.n.mu.Unlock()
+		l.withState(func(s *replica.State[T]) { s.Fork(&f.sum) })
 		f.flushDeadline = time.Now().Add(maxBufferDelay)
 		if len(f.queuedUpdates[0].frames) > 1 {
 			f.flushDeadline = time.Now().Add(maxMultiFrameBufferDelay)

@@ -59,7 +59,8 @@ type rateLimiter struct {
 	buckets map[string]*tokenBucket
 }
 
-func (b *rateLimiter) bucket(worker string) *tokenBucket {
+// bucketLocked returns a worker's bucket, creating it if necessary. The caller must hold b.mu.
+func (b *rateLimiter) bucketLocked(worker string) *tokenBucket {
 	k := b.buckets[worker]
 	if k == nil {
 		if len(b.buckets) == maxBuckets {
@@ -83,7 +84,7 @@ func (b *rateLimiter) isBanned(worker string) bool {
 func (b *rateLimiter) ban(worker string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	k, now := b.bucket(worker), time.Now()
+	k, now := b.bucketLocked(worker), time.Now()
 	isNew := now.After(k.bannedUntil)
 	k.spentTokens, k.bannedUntil = 0, now.Add(protocol.BarredFor)
 	return isNew
@@ -93,14 +94,14 @@ func (b *rateLimiter) ban(worker string) bool {
 func (b *rateLimiter) setClientCount(worker string, clients int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.bucket(worker).clientCount = clients
+	b.bucketLocked(worker).clientCount = clients
 }
 
 // charge takes cost tokens from a worker's bucket, and reports whether the bucket is exhausted.
 func (b *rateLimiter) charge(worker string, cost float64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	k, now := b.bucket(worker), time.Now()
+	k, now := b.bucketLocked(worker), time.Now()
 	capacity := float64(bucketBaseTokens + bucketTokensPerClient*k.clientCount)
 	k.spentTokens = max(0, k.spentTokens-capacity*now.Sub(k.lastCharge).Seconds()/bucketRefillTime.Seconds()) + cost
 	k.lastCharge = now
@@ -113,7 +114,7 @@ func (b *rateLimiter) charge(worker string, cost float64) bool {
 func (b *rateLimiter) throttleDownload(worker string, version uint64, bytes, modelBytes int) (wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	k, now := b.bucket(worker), time.Now()
+	k, now := b.bucketLocked(worker), time.Now()
 	if k.downloadVersion != version {
 		k.downloadVersion, k.downloadedBytes = version, 0
 	}

@@ -84,9 +84,9 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 		o.Version = version
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	s := n.deltaDownload(want, version, dense)
+	s := n.deltaDownloadLocked(want, version, dense)
 	if s == nil {
-		s = n.fullModelDownload(version)
+		s = n.fullModelDownloadLocked(version)
 	}
 	if s == nil { // another version was committed just now
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
@@ -114,9 +114,9 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	}
 	n.downloads.mu.Lock()
 	defer n.downloads.mu.Unlock()
-	s := n.downloads.find(want)
+	s := n.downloads.findLocked(want)
 	if s == nil && want.Whole {
-		s = n.fullModelDownload(want.Version)
+		s = n.fullModelDownloadLocked(want.Version)
 	}
 	if s == nil {
 		return []byte{}, uselessMessageCost
@@ -134,15 +134,15 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	return slices.Clone(bytes), s.continueDownload(worker, len(bytes))
 }
 
-// deltaDownload returns the delta from the worker's version to the given version, or nil if the
-// delta is no longer available or is larger than the full model. The delta is cached unless it fits
-// into the first reply. The caller must hold n.downloads.mu, and must not hold n.mu.
-func (n *node[T]) deltaDownload(want protocol.Want, version uint64, dense int) *cachedDownload {
+// deltaDownloadLocked returns the delta from the worker's version to the given version, or nil if
+// the delta is no longer available or is larger than the full model. The delta is cached unless it
+// fits into the first reply. The caller must hold n.downloads.mu, and must not hold n.mu.
+func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense int) *cachedDownload {
 	if want.Have == 0 {
 		return nil
 	}
 	p := protocol.Part{Have: want.Have, Version: version}
-	if s := n.downloads.find(p); s != nil {
+	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
 	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // pinned buffers are not reused
@@ -163,19 +163,19 @@ func (n *node[T]) deltaDownload(want protocol.Want, version uint64, dense int) *
 	if size <= min(cmp.Or(want.Most, maxPartBytes), maxPartBytes) {
 		return newCachedDownload(p, slices.Concat(deltas...))
 	}
-	frames := n.downloads.evictAndAllocate(size, dense)
+	frames := n.downloads.evictAndAllocateLocked(size, dense)
 	for _, s := range deltas {
 		frames = append(frames, s...)
 	}
-	return n.downloads.add(p, frames)
+	return n.downloads.addLocked(p, frames)
 }
 
-// fullModelDownload returns the encoded full model of a version that is cached, is the newest, or
-// is being evaluated; otherwise it returns nil. The caller must hold n.downloads.mu, and must not
-// hold n.mu.
-func (n *node[T]) fullModelDownload(version uint64) *cachedDownload {
+// fullModelDownloadLocked returns the encoded full model of a version that is cached, is the
+// newest, or is being evaluated; otherwise it returns nil. The caller must hold n.downloads.mu, and
+// must not hold n.mu.
+func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 	p := protocol.Part{Version: version, Whole: true}
-	if s := n.downloads.find(p); s != nil {
+	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
 	n.mu.Lock()
@@ -188,11 +188,11 @@ func (n *node[T]) fullModelDownload(version uint64) *cachedDownload {
 		return nil
 	}
 	dense := n.state.Model.Dense()
-	frames, err := compress.AppendWhole(n.downloads.evictAndAllocate(dense, dense), v.Number, v.X)
+	frames, err := compress.AppendWhole(n.downloads.evictAndAllocateLocked(dense, dense), v.Number, v.X)
 	if err != nil { // the model is not finite, so the run is about to stop
 		return nil
 	}
-	return n.downloads.add(p, frames)
+	return n.downloads.addLocked(p, frames)
 }
 
 // splitIntoParts splits frames into parts at frame boundaries, and returns part k and the number of

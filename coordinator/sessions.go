@@ -26,9 +26,9 @@ func (l *leader[T]) isLeaseExpired(w *workerSession) bool {
 	return l.leaseClock.now-w.lastHeartbeat >= protocol.Lease
 }
 
-// restoreSessions rebuilds the worker sessions from the replicated state at the start of a term.
-// Each session gets a fresh lease.
-func (l *leader[T]) restoreSessions(s *replica.State[T]) {
+// restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a
+// term. Each session gets a fresh lease.
+func (l *leader[T]) restoreSessionsLocked(s *replica.State[T]) {
 	for _, name := range slices.Sorted(maps.Keys(s.Holders)) {
 		l.workers[name] = &workerSession{name: name, process: s.Holders[name], windowCount: l.windowCountAtStart}
 	}
@@ -129,9 +129,10 @@ func (l *leader[T]) registerReturnedClients(ctx context.Context) error {
 
 // checkOverdueRounds checks the next batch of clients, round-robin, for overdue rounds.
 func (l *leader[T]) checkOverdueRounds() {
-	s, now := l.look(), l.leaseClock.now
+	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
-	runTime, clients := l.toRunTime(time.Now()), s.Ledger.Clients()
+	s, now := l.processEventsLocked(), l.leaseClock.now
+	runTime, clients := l.toRunTimeLocked(time.Now()), s.Ledger.Clients()
 	for range min(maxClientsPerLock, clients) {
 		l.lastCheckedClient = (l.lastCheckedClient + 1) % uint32(clients)
 		clientState := s.Ledger.Standing(l.lastCheckedClient)

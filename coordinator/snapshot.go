@@ -68,7 +68,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 		n.mu.Unlock()
 	}
 	n.bytesSinceSnapshot, n.versionsSinceSnapshot = 0, 0
-	n.publishStatus()
+	n.publishStatusLocked()
 	return f, nil
 }
 
@@ -202,21 +202,21 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err = n.restoreRecord(head.Rows, in)
+	err = n.restoreRecordLocked(head.Rows, in)
 	if err == nil {
-		err = n.restoreState(&head, model)
+		err = n.restoreStateLocked(&head, model)
 	}
 	if err == nil && n.logRecorder != nil {
 		n.logRecorder.Skip(head.Entries)
 	}
 	if err != nil {
-		n.failFatally(err)
+		n.failFatallyLocked(err)
 		return n.fatalErr // includes advice on how to recover
 	}
 	return nil
 }
 
-func (n *node[T]) restoreRecord(present bool, in io.Reader) error {
+func (n *node[T]) restoreRecordLocked(present bool, in io.Reader) error {
 	if n.runRecord == nil || !present {
 		return nil
 	}
@@ -228,12 +228,12 @@ func (n *node[T]) restoreRecord(present bool, in io.Reader) error {
 	return nil
 }
 
-func (n *node[T]) restoreState(head *replica.Snapshot, model []byte) error {
+func (n *node[T]) restoreStateLocked(head *replica.Snapshot, model []byte) error {
 	s, err := n.newState(nil)
 	if err != nil {
 		return err
 	}
-	if err := n.reconcileConfig(head.Genesis, s.Restore(head, model)); err != nil {
+	if err := n.reconcileConfigLocked(head.Genesis, s.Restore(head, model)); err != nil {
 		return err
 	}
 	if s.Genesis != nil {
@@ -242,13 +242,13 @@ func (n *node[T]) restoreState(head *replica.Snapshot, model []byte) error {
 		}
 	}
 	err = s.Journal.Record(n.newJournalSink())
-	n.setState(s)
+	n.setStateLocked(s)
 	err = errors.Join(err, n.checkpointer.reset(n.runRecord, n.state))
 	if s.Genesis != nil {
-		n.signalGenesis()
+		n.signalGenesisLocked()
 	}
 	if s.Finished {
-		err = errors.Join(err, n.finishRun())
+		err = errors.Join(err, n.finishRunLocked())
 	}
 	return err
 }
@@ -263,8 +263,8 @@ const (
 	rebuildBytesPerLogByte = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
 )
 
-// isSnapshotDue reports whether enough log has accumulated for a new snapshot.
-func (n *node[T]) isSnapshotDue() bool {
+// isSnapshotDueLocked reports whether enough log has accumulated for a new snapshot.
+func (n *node[T]) isSnapshotDueLocked() bool {
 	if n.state.Waits() {
 		return false
 	}
@@ -284,7 +284,7 @@ func (n *node[T]) runSnapshotLoop(ctx context.Context) {
 		case <-n.snapshotRequests:
 		}
 		n.mu.Lock()
-		due := n.isSnapshotDue()
+		due := n.isSnapshotDueLocked()
 		n.mu.Unlock()
 		if !due { // the request was made just before the previous snapshot started
 			continue

@@ -143,15 +143,15 @@ func (n *node[T]) clientStatuses() []web.ClientStatus {
 	for first := 0; first < len(all); first += maxClientsPerLock {
 		n.mu.Lock()
 		for i := first; i < min(first+maxClientsPerLock, len(all)); i++ {
-			all[i] = n.clientStatus(uint32(i))
+			all[i] = n.clientStatusLocked(uint32(i))
 		}
 		n.mu.Unlock()
 	}
 	return all
 }
 
-// clientStatus returns the status of one client.
-func (n *node[T]) clientStatus(id uint32) web.ClientStatus {
+// clientStatusLocked returns the status of one client.
+func (n *node[T]) clientStatusLocked(id uint32) web.ClientStatus {
 	clientState, k := n.state.Ledger.Standing(id), n.state.Clients[id]
 	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
 	if clientState.Seq > 0 {

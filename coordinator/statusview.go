@@ -42,8 +42,8 @@ func (s *statusView) matchesProblem(digest string) bool {
 		slices.ContainsFunc(s.problemDigests, func(own string) bool { return strings.HasPrefix(digest, own) })
 }
 
-// publishStatus publishes a new statusView of the current state.
-func (n *node[T]) publishStatus() {
+// publishStatusLocked publishes a new statusView of the current state.
+func (n *node[T]) publishStatusLocked() {
 	l, j, digest := n.state.Ledger, n.state.Journal, n.digestChecker.newestLocal()
 	s := &statusView{
 		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, problemDigests: n.problemDigests, started: l.Started(),

@@ -35,7 +35,7 @@ type taskState[T vec.Float] struct {
 	initialModelFrames int                                 // frames of the initial model proposed so far
 	initialModelDone   bool                                // no more frames of the initial model are accepted
 	failedEvaluation   uint64                              // Task.Evaluate of the evaluation that has already failed once
-	workersReconnected bool                                // see updateWorkersReconnected
+	workersReconnected bool                                // see updateWorkersReconnectedLocked
 
 	lastProgress time.Duration // lease-clock time of the assignment or of the latest result
 	timeout      time.Duration // doubles on every reassignment (exponential backoff)
@@ -54,24 +54,27 @@ func (t *taskState[T]) cancelInitialModel() {
 
 // selectTask returns the task that a worker should perform now, or the zero Task if there is none.
 func (l *leader[T]) selectTask() protocol.Task {
-	n, s := l.n, l.look()
+	n := l.n
+	n.mu.Lock()
 	defer n.mu.Unlock()
+	s := l.processEventsLocked()
 	switch {
 	case s.Problem == nil:
 		return protocol.Task{Describe: !l.tasks.initialModelDone && s.Ledger.Stopped() == ""}
-	case n.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !l.updateWorkersReconnected(s)): // wait for missing clients
+	case n.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !l.updateWorkersReconnectedLocked(s)): // wait for missing clients
 	case n.problem == nil:
-		if v := n.evalQueue.takeVersion(); v != nil {
+		if v := n.evalQueue.takeVersionLocked(); v != nil {
 			return protocol.Task{Evaluate: v.Number + 1}
 		}
 	}
 	return protocol.Task{}
 }
 
-// updateWorkersReconnected records and reports whether the workers of all present clients have
-// reconnected to this leader, or a lease period has passed. Without this wait, an evaluation after
-// a restart or failover would cover only the first workers but be reported as covering all clients.
-func (l *leader[T]) updateWorkersReconnected(s *replica.State[T]) bool {
+// updateWorkersReconnectedLocked records and reports whether the workers of all present clients
+// have reconnected to this leader, or a lease period has passed. Without this wait, an evaluation
+// after a restart or failover would cover only the first workers but be reported as covering all
+// clients.
+func (l *leader[T]) updateWorkersReconnectedLocked(s *replica.State[T]) bool {
 	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
 		for i := range uint32(s.Ledger.Clients()) {
 			if s.Ledger.Standing(i).Present && l.clientHosts.get(i) == nil {
@@ -103,9 +106,8 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 			continue
 		}
 		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgress = nil, nil, 0, l.leaseClock.read()
-		l.look()
-		notes := protocol.Notes{Newest: l.n.signedVersion(), Task: t.Task}
-		l.n.mu.Unlock()
+		var notes protocol.Notes
+		l.withState(func(*replica.State[T]) { notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Task: t.Task} })
 		l.sendNotifications(w, notes)
 	}
 	return l.mergeEvaluationResults(ctx)
@@ -218,8 +220,7 @@ func (l *leader[T]) handleFailedEvaluation(ctx context.Context, w *workerSession
 		clear(t.assignees)
 		return l.assignTask(ctx)
 	}
-	l.n.evalQueue.cancelAll(l.look().Model)
-	l.n.mu.Unlock()
+	l.withState(func(s *replica.State[T]) { l.n.evalQueue.cancelAllLocked(s.Model) })
 	failure := replica.Failure(fmt.Sprintf("evaluating version %d: %s", t.Evaluate-1, why))
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: failure})
 }
@@ -344,7 +345,7 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 		}
 		for {
 			n.mu.Lock()
-			v := n.evalQueue.takeVersion()
+			v := n.evalQueue.takeVersionLocked()
 			n.mu.Unlock()
 			if v == nil {
 				break
@@ -372,17 +373,17 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metrics) error {
 	n, e := l.n, &l.n.evalQueue
 	m := replica.Evaluation{Metrics: metrics, Time: l.nextTimestamp()}
-	s := l.look()
-	if n.hasFixedDurations() {
-		m.Time = s.Time
-	}
-	m.Version = e.current.Number
-	if n.runRecord != nil && n.cfg.Run.Checkpoint.Best != "" {
-		n.checkpointer.adoptCandidate(e.current)
-	} else {
-		s.Model.Release(e.current)
-	}
-	e.current, e.lastEvaluatedVersion = nil, max(e.lastEvaluatedVersion, int64(m.Version))
-	n.mu.Unlock()
+	l.withState(func(s *replica.State[T]) {
+		if n.hasFixedDurations() {
+			m.Time = s.Time
+		}
+		m.Version = e.current.Number
+		if n.runRecord != nil && n.cfg.Run.Checkpoint.Best != "" {
+			n.checkpointer.adoptCandidate(e.current)
+		} else {
+			s.Model.Release(e.current)
+		}
+		e.current, e.lastEvaluatedVersion = nil, max(e.lastEvaluatedVersion, int64(m.Version))
+	})
 	return l.proposeOrEndTerm(ctx, m)
 }

@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"weir/ledger"
+	"weir/replica"
 )
 
 // handleUpdate handles a complete update: it proposes the update, buffers it if it is early, or
 // drops it if it is a duplicate or obsolete.
 func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	n := l.n
-	clientState := l.look().Ledger.Standing(u.client)
-	n.mu.Unlock()
+	var clientState ledger.Standing
+	l.withState(func(s *replica.State[T]) { clientState = s.Ledger.Standing(u.client) })
 	host, buffered := l.clientHosts.get(u.client), false
 	defer func() {
 		if !buffered {
@@ -43,18 +44,23 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 // proposeEarlyUpdates proposes buffered early updates whose round is now assigned, and drops those
 // of clients that have left.
 func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
-	s := l.look()
-	var ready []*update
-	for r, u := range l.earlyUpdates {
-		if clientState := s.Ledger.Standing(r.client); clientState.Seq >= u.seq || !clientState.Present {
-			delete(l.earlyUpdates, r)
-			if clientState.Awaited && clientState.Seq == u.seq {
-				ready = append(ready, u)
+	var removed, ready []*update
+	l.withState(func(s *replica.State[T]) {
+		for r, u := range l.earlyUpdates {
+			if clientState := s.Ledger.Standing(r.client); clientState.Seq >= u.seq || !clientState.Present {
+				delete(l.earlyUpdates, r)
+				if clientState.Awaited && clientState.Seq == u.seq {
+					ready = append(ready, u)
+				}
+				removed = append(removed, u)
 			}
-			defer l.bufferQuota.release(u) // no effect if the pre-aggregator has taken over the quota
 		}
-	}
-	l.n.mu.Unlock()
+	})
+	defer func() {
+		for _, u := range removed {
+			l.bufferQuota.release(u) // no effect if the pre-aggregator has taken over the quota
+		}
+	}()
 	for _, u := range ready {
 		if err := l.timestampAndPropose(ctx, u); err != nil {
 			return err
@@ -105,7 +111,7 @@ func (l *leader[T]) estimateTransferTime(u *update, now int64) time.Duration {
 	if l.n.cfg.Run.Local.Pipeline > 0 {
 		return time.Duration(r.Blocked)
 	}
-	assigned := l.look().Clients[u.client].Assigned
-	l.n.mu.Unlock()
+	var assigned int64
+	l.withState(func(s *replica.State[T]) { assigned = s.Clients[u.client].Assigned })
 	return time.Duration(now - assigned - r.Logged - r.Queued - r.Computed)
 }

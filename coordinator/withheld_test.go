@@ -96,7 +96,7 @@ func TestBegunUpdatesAreCharged(t *testing.T) {
 		frame := compress.Frame{Header: compress.Header{ID: compress.ID{Seq: 1, Base: base}, Fragments: 4}}
 		in.appendFrame(mallory, &frame, protocol.Frame{Report: &protocol.Report{}}, frameBytesPerToken)
 	}
-	if spent := l.n.rateLimiter.bucket(mallory.name).spentTokens; spent < times {
+	if spent := l.n.rateLimiter.bucketLocked(mallory.name).spentTokens; spent < times {
 		t.Errorf("%d updates in vain cost %g", times, spent)
 	}
 }

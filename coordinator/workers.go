@@ -77,7 +77,7 @@ func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Syn
 	}
 	n.log.Warn("worker refused", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.String("why", s.Refused))
 	n.mu.Lock()
-	s.Beat = n.newHeartbeat(l.term)
+	s.Beat = n.newHeartbeatLocked(l.term)
 	n.mu.Unlock()
 	l.replyToHeartbeat(reply, s)
 }
@@ -116,9 +116,12 @@ func (l *leader[T]) replyToHeartbeat(reply string, s protocol.Sync) {
 // name, the reply carries the state of its clients.
 func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, reply string) error {
 	n := l.n
-	ownerProcess := l.look().Holders[h.Worker]
-	s := protocol.Sync{Beat: n.newHeartbeat(l.term), Rules: n.state.Genesis.Rules}
-	n.mu.Unlock()
+	var ownerProcess string
+	var s protocol.Sync
+	l.withState(func(state *replica.State[T]) {
+		ownerProcess = state.Holders[h.Worker]
+		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: state.Genesis.Rules}
+	})
 	isOwner := ownerProcess == h.Process
 	other, what := l.findConflictingSession(h)
 	switch {
@@ -151,8 +154,9 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 // state added.
 func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sync {
 	n := l.n
-	state := l.look()
+	n.mu.Lock()
 	defer n.mu.Unlock()
+	state := l.processEventsLocked()
 	w := l.workers[h.Worker]
 	if w == nil || w.process != h.Process { // the session expired, but no other process has taken the name
 		w = &workerSession{name: h.Worker, process: h.Process}
@@ -163,9 +167,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.nanosSinceJoin.Store(h.Joined)
 	s.Rival, w.unreportedDuplicate = w.unreportedDuplicate, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
-		l.addClockSample(clockOwner{w.name, w.process}, h.Clock)
+		l.addClockSampleLocked(clockOwner{w.name, w.process}, h.Clock)
 	}
-	s.Time = l.toRunTime(time.Now())
+	s.Time = l.toRunTimeLocked(time.Now())
 	w.lastReplyTime = s.Time
 	l.dropUnhostedClients(w, h)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
@@ -196,7 +200,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCount = state.Ledger.Mark()
-	s.Waiting, s.Task, s.Step = l.countMissingClients(state), l.assignedTask(w), l.fastestStepTime()
+	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.assignedTask(w), l.fastestStepTime()
 	return s
 }
 
@@ -258,8 +262,8 @@ func (n *node[T]) rejectionReason(h *protocol.Hello) string {
 	return ""
 }
 
-// countMissingClients returns how many more clients must join before the run can start.
-func (l *leader[T]) countMissingClients(s *replica.State[T]) int {
+// countMissingClientsLocked returns how many more clients must join before the run can start.
+func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 	if s.Ledger.Started() {
 		return 0
 	}
@@ -277,12 +281,13 @@ func (l *leader[T]) countMissingClients(s *replica.State[T]) int {
 // starts, because the ledger numbers clients without gaps. The client's data counts only once it
 // joins.
 func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int64) error {
-	s := l.look()
-	samples, mark := uint64(1), s.Ledger.Mark()
-	if !s.Problem.Private {
-		samples = uint64(s.Problem.Samples[id])
-	}
-	l.n.mu.Unlock()
+	var samples, mark uint64
+	l.withState(func(s *replica.State[T]) {
+		samples, mark = 1, s.Ledger.Mark()
+		if !s.Problem.Private {
+			samples = uint64(s.Problem.Samples[id])
+		}
+	})
 	for _, c := range []ledger.Command{
 		{Kind: ledger.Register, Time: now, Client: id, Samples: samples},
 		{Kind: ledger.Leave, Time: now, Client: id, Seq: mark},
@@ -298,9 +303,22 @@ func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int
 // expireLeases removes from the run the clients of workers whose lease has expired, and the clients
 // that no worker has claimed.
 func (l *leader[T]) expireLeases(ctx context.Context) error {
-	n := l.n
 	l.leaseClock.tick()
-	s := l.look()
+	var leave []clientLastSeen
+	l.withState(func(s *replica.State[T]) { leave = l.removeExpiredSessionsLocked(s) })
+	for _, g := range leave {
+		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount}
+		if err := l.proposeCommand(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeExpiredSessionsLocked deletes the sessions whose lease has expired, and returns the clients
+// that must leave the run.
+func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLastSeen {
+	n := l.n
 	gone := l.departedClients
 	l.departedClients = nil
 	for name, w := range l.workers {
@@ -336,14 +354,7 @@ func (l *leader[T]) expireLeases(ctx context.Context) error {
 			leave = append(leave, g)
 		}
 	}
-	n.mu.Unlock()
-	for _, g := range leave {
-		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount}
-		if err := l.proposeCommand(ctx, c); err != nil {
-			return err
-		}
-	}
-	return nil
+	return leave
 }
 
 // registerClients proposes the registration of connected clients in id order, and starts the run
@@ -356,28 +367,14 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	if len(l.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
 		return nil
 	}
-	clientCount, s := n.cfg.Run.Clients.Count, l.look()
-	missing, nameIsUnique, problemAgreed, fleet := l.countMissingClients(s), n.nameIsUnique, s.Problem != nil, s.Fleet
-	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
-		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
-	}
-	l.missingClientCount.Store(int64(missing))
-	if missing > 0 || !nameIsUnique || !problemAgreed {
-		n.mu.Unlock()
+	n.mu.Lock()
+	s := l.processEventsLocked()
+	ready, absent, ok := l.planRegistrationLocked(s)
+	fleet := s.Fleet
+	n.mu.Unlock()
+	if !ok {
 		return nil
 	}
-	var ready []protocol.Member
-	absent := map[uint32]bool{}
-	for i := range uint32(clientCount) {
-		m, joins := l.joiningClients[i]
-		switch present := s.Ledger.Standing(i).Present; {
-		case joins && !present:
-			ready = append(ready, m)
-		case !present && !l.startProposed:
-			ready, absent[i] = append(ready, protocol.Member{Client: i}), true
-		}
-	}
-	n.mu.Unlock()
 	clear(l.joiningClients)
 	now := l.nextTimestamp()
 	for _, m := range ready {
@@ -399,6 +396,32 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 		return nil
 	}
 	l.startProposed = true
-	n.log.Info("starting", zap.Int("clients", clientCount-len(absent)), zap.Int("may still come", len(absent)))
+	n.log.Info("starting", zap.Int("clients", n.cfg.Run.Clients.Count-len(absent)), zap.Int("may still come", len(absent)))
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Start, Time: now})
+}
+
+// planRegistrationLocked updates the count of missing clients, and returns the clients to register
+// in id order. Those marked as absent have not joined in time for the start. The result ok is false
+// while the run must still wait.
+func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protocol.Member, absent map[uint32]bool, ok bool) {
+	n := l.n
+	missing, nameIsUnique, problemAgreed := l.countMissingClientsLocked(s), n.nameIsUnique, s.Problem != nil
+	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
+		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
+	}
+	l.missingClientCount.Store(int64(missing))
+	if missing > 0 || !nameIsUnique || !problemAgreed {
+		return nil, nil, false
+	}
+	absent = map[uint32]bool{}
+	for i := range uint32(n.cfg.Run.Clients.Count) {
+		m, joins := l.joiningClients[i]
+		switch present := s.Ledger.Standing(i).Present; {
+		case joins && !present:
+			ready = append(ready, m)
+		case !present && !l.startProposed:
+			ready, absent[i] = append(ready, protocol.Member{Client: i}), true
+		}
+	}
+	return ready, absent, true
 }
