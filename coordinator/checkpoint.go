@@ -42,7 +42,7 @@ func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T]) error
 
 // saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says
 // whether the run keeps its best model.
-func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State[T], e *replica.Effect, best bool) error {
+func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State[T], e *replica.Effect, keepBest bool) error {
 	if rec == nil {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State
 			return err
 		}
 	}
-	if !best {
+	if !keepBest {
 		return nil
 	}
 	if e.Version != nil && s.Journal.AwaitsNewest() || e.Opened {

@@ -209,7 +209,7 @@ func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m
 	if _, err := l.n.subscribeRateLimited("", "", handle); err != nil {
 		t.Fatal(err)
 	}
-	l.n.cfg.Conn.(*outbox).handle(m) //nolint:forcetypeassert // see fuzzedNode
+	l.n.cfg.Conn.(*outbox).handle(m) //nolint:forcetypeassert // see newTestNode
 	for len(l.calls)+len(l.updates) > 0 {
 		select {
 		case call := <-l.calls:
@@ -230,7 +230,7 @@ func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m
 	if l.n.fatalErr != nil {
 		t.Fatal(l.n.fatalErr)
 	}
-	for _, m := range l.n.cfg.Conn.(*outbox).sent { //nolint:forcetypeassert // see fuzzedNode
+	for _, m := range l.n.cfg.Conn.(*outbox).sent { //nolint:forcetypeassert // see newTestNode
 		if len(m.data) > protocol.MaxMessage {
 			t.Errorf("a message of %d bytes on %s", len(m.data), m.subject)
 		}
@@ -435,7 +435,7 @@ func FuzzControl(f *testing.F) {
 			Subject: l.subjects.By("operator").Control(), Reply: "_INBOX.operator.1",
 			Data: data,
 		})
-		sent := l.n.cfg.Conn.(*outbox).sent //nolint:forcetypeassert // see fuzzedNode
+		sent := l.n.cfg.Conn.(*outbox).sent //nolint:forcetypeassert // see newTestNode
 		var reply protocol.Reply
 		if len(sent) == 0 || protocol.Decode(sent[0].data, &reply) != nil {
 			t.Fatalf("%s is answered with %v", data, sent)

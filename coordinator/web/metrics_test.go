@@ -17,7 +17,7 @@ func TestStalenessBuckets(t *testing.T) {
 	}
 	x := exporter{func() Measures { return Measures{Staleness: age} }}
 	err := testutil.CollectAndCompare(x, strings.NewReader(`
-# HELP weir_update_staleness_versions How stale the admitted updates were.
+# HELP weir_update_staleness_versions Staleness of admitted updates, in versions.
 # TYPE weir_update_staleness_versions histogram
 weir_update_staleness_versions_bucket{le="0"} 2
 weir_update_staleness_versions_bucket{le="1"} 3
