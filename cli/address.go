@@ -16,48 +16,48 @@ import (
 	"weir/service/member"
 )
 
-// The user's folder of services is that of a server. These folders in it belong to other members.
+// The service folder holds a server's state. These subfolders hold the state of the other roles.
 const (
 	siteFolder   = "site"
-	loginsFolder = "logins" // one for each service
+	loginsFolder = "logins" // has a subfolder for each service that the user is logged in to
 )
 
-// serviceFolder is the user's folder of services.
+// serviceFolder returns the folder with the user's service state: $WEIR_SERVICE, or else ~/.weir.
 func serviceFolder() (string, error) {
 	if dir := os.Getenv("WEIR_SERVICE"); dir != "" {
 		return filepath.Abs(dir)
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", usage("where is the service's folder? Name it in WEIR_SERVICE: %v", err)
+		return "", usageErrorf("cannot locate the service folder; set WEIR_SERVICE: %v", err)
 	}
 	return filepath.Join(home, ".weir"), nil
 }
 
-var address = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9-]*:\w*$`)
+var serviceAddressPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9-]*:\w*$`)
 
-// isAddress reports whether an argument names a service, as team:, or one of its runs, as team:17.
-// A folder of that name wins.
-func isAddress(arg string) bool {
+// isServiceAddress reports whether arg names a service, such as team:, or one of its runs, such as
+// team:17. An existing file or folder of the same name takes precedence.
+func isServiceAddress(arg string) bool {
 	_, err := os.Stat(arg)
-	return err != nil && address.MatchString(arg)
+	return err != nil && serviceAddressPattern.MatchString(arg)
 }
 
 var errNoService = errors.New("no service is running here: start it with weir serve")
 
-// linkTo opens the user's link to the service with a name, or to the only one if that is empty. The
-// server on this machine is also called local.
-func linkTo(name string) (*member.Link, error) {
+// connectToService opens the user's connection to the named service. An empty name selects the only
+// known service. The name "local" always refers to the server on this machine.
+func connectToService(name string) (*member.Link, error) {
 	dir, err := serviceFolder()
 	if err != nil {
 		return nil, err
 	}
 	name = strings.TrimSuffix(name, ":")
 	folders, names := map[string]string{}, []string(nil)
-	logins, _ := os.ReadDir(filepath.Join(dir, loginsFolder)) //nolint:errcheck // there are none
+	logins, _ := os.ReadDir(filepath.Join(dir, loginsFolder)) //nolint:errcheck // a missing folder means no logins
 	for _, e := range logins {
 		login := filepath.Join(dir, loginsFolder, e.Name())
-		if _, err := member.ReadCard(login); !errors.Is(err, member.ErrNone) { // else its invitation was refused
+		if _, err := member.ReadCard(login); !errors.Is(err, member.ErrNone) { // a rejected login leaves no membership file
 			folders[e.Name()], names = login, append(names, e.Name())
 		}
 	}
@@ -67,11 +67,11 @@ func linkTo(name string) (*member.Link, error) {
 	folders[service.Local] = dir
 	switch {
 	case name == "" && len(names) > 1:
-		return nil, usage("which service? Name one with --to: %s:", strings.Join(names, ": or "))
+		return nil, usageErrorf("you are logged in to several services; choose one with --to: %s:", strings.Join(names, ": or "))
 	case name == "":
 		name = append(names, service.Local)[0]
 	case folders[name] == "":
-		return nil, usage("%s: no such folder, and you are not logged in to such a service: weir login takes an invitation", name)
+		return nil, usageErrorf("%s: no such folder, and you are not logged in to a service of that name: use weir login with an invitation", name)
 	}
 	l, err := member.Open(folders[name])
 	if errors.Is(err, member.ErrNone) {
@@ -85,42 +85,42 @@ func linkTo(name string) (*member.Link, error) {
 	return l, nil
 }
 
-// found is a run of a service.
-type found struct {
+// serviceRun is a submitted run as its service last reported it, with the connection to refresh it.
+type serviceRun struct {
 	service.Shown
 	link *member.Link
 }
 
-// find looks up the run with an address.
-func find(ctx context.Context, address string) (*found, error) {
+// findServiceRun looks up a run by its address, such as team:17.
+func findServiceRun(ctx context.Context, address string) (*serviceRun, error) {
 	name, text, _ := strings.Cut(address, ":")
 	number, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return nil, usage("%s: must have a run's number, such as %s:1; weir runs %s: lists them", address, name, name)
+		return nil, usageErrorf("%s: must have a run's number, such as %s:1; weir runs %s: lists them", address, name, name)
 	}
-	f := &found{Shown: service.Shown{Run: service.Run{Number: number}}}
-	if f.link, err = linkTo(name); err != nil {
+	f := &serviceRun{Shown: service.Shown{Run: service.Run{Number: number}}}
+	if f.link, err = connectToService(name); err != nil {
 		return nil, err
 	}
 	err = f.refresh(ctx)
 	if refused := (*member.Refusal)(nil); errors.As(err, &refused) {
-		return nil, usage("%s: %v; weir runs %s: lists them", address, err, name)
+		return nil, usageErrorf("%s: %v; weir runs %s: lists them", address, err, name)
 	}
 	return f, err
 }
 
-func (f *found) refresh(ctx context.Context) error {
+func (f *serviceRun) refresh(ctx context.Context) error {
 	var now service.Shown
-	if err := f.link.Ask(ctx, f.path(""), nil, &now); err != nil {
+	if err := f.link.Ask(ctx, f.apiPath(""), nil, &now); err != nil {
 		return err
 	}
 	f.Shown = now
 	return nil
 }
 
-// await asks for the run until a condition holds.
-func (f *found) await(ctx context.Context, holds func() bool) error {
-	for wait := followEvery / 16; !holds(); wait = min(2*wait, followEvery) {
+// pollUntil refreshes the run, with exponential backoff, until condition returns true.
+func (f *serviceRun) pollUntil(ctx context.Context, condition func() bool) error {
+	for wait := followInterval / 16; !condition(); wait = min(2*wait, followInterval) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -133,31 +133,32 @@ func (f *found) await(ctx context.Context, holds func() bool) error {
 	return nil
 }
 
-// path is that of a request about the run.
-func (f *found) path(what string) string { return fmt.Sprint("/runs/", f.Number, what) }
+// apiPath returns the URL path of the run in the service's API, with suffix appended.
+func (f *serviceRun) apiPath(suffix string) string { return fmt.Sprint("/runs/", f.Number, suffix) }
 
-func (f *found) address() string { return service.Address(f.link.Card().Service, f.Number) }
+func (f *serviceRun) address() string { return service.Address(f.link.Card().Service, f.Number) }
 
-// detail says for whom a queued run waits, how far one is that is at work, or what became of it.
-func (f *found) detail() string {
+// stateDetail returns what a queued run is waiting for, the progress of a running run, or the
+// result of a finished run.
+func (f *serviceRun) stateDetail() string {
 	if !f.State.Works() {
 		return f.Result + f.Waits
 	}
-	parts := []string{f.Progress, "for " + seconds(max(0, time.Since(time.UnixMilli(f.Began)).Seconds())), f.Waits}
+	parts := []string{f.Progress, "for " + formatSeconds(max(0, time.Since(time.UnixMilli(f.Began)).Seconds())), f.Waits}
 	return strings.Trim(strings.Join(parts, ", "), ", ")
 }
 
-// says is the run's state in a line.
-func (f *found) says() string {
-	return printable(f.address() + " " + f.after(string(f.State)))
+// statusLine returns the run's address, state and details on one line.
+func (f *serviceRun) statusLine() string {
+	return sanitize(f.address() + " " + f.withDetail(string(f.State)))
 }
 
-// after returns a word with the run's details.
-func (f *found) after(word string) string {
-	if detail := f.detail(); strings.HasPrefix(detail, "behind ") || strings.HasPrefix(detail, "for ") {
-		return word + " " + detail
+// withDetail appends the run's stateDetail to prefix, with a colon where the grammar needs one.
+func (f *serviceRun) withDetail(prefix string) string {
+	if detail := f.stateDetail(); strings.HasPrefix(detail, "behind ") || strings.HasPrefix(detail, "for ") {
+		return prefix + " " + detail
 	} else if detail != "" {
-		return word + ": " + detail
+		return prefix + ": " + detail
 	}
-	return word
+	return prefix
 }

@@ -200,7 +200,7 @@ func besiege(t *testing.T, run string, clients int) *siege {
 	for client := 4; client < clients; client++ {
 		s.own = append(s.own, uint32(client))
 	}
-	text, err := localCluster(3, 3, 6)
+	text, err := newLocalClusterFile(3, 3, 6)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +303,7 @@ func (s *siege) under(attack func(*mallory), do func(context.Context)) (largest 
 	}
 	do(ctx)
 	for _, n := range s.nodes {
-		largest = max(largest, memory(s.all[n].Process.Pid, "VmRSS:"))
+		largest = max(largest, processMemory(s.all[n].Process.Pid, "VmRSS:"))
 	}
 	return largest
 }

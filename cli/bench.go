@@ -25,24 +25,24 @@ import (
 type benchCmd struct {
 	Sim       benchSimCmd       `cmd:"" help:"Measure the speed and memory of the simulator."`
 	Compress  benchCompressCmd  `cmd:"" help:"Measure the speed and size of compression."`
-	Path      benchPathCmd      `cmd:"" help:"Measure every stage of an update on its way to the next version."`
+	Path      benchPathCmd      `cmd:"" help:"Measure every stage of an update, from the client to the next model version."`
 	Waterfill benchWaterfillCmd `cmd:"" help:"Measure the speed of water-filling."`
-	Ingest    benchIngestCmd    `cmd:"" help:"Measure how many updates a second a cluster commits."`
+	Ingest    benchIngestCmd    `cmd:"" help:"Measure how many updates per second a cluster commits."`
 	Selection benchSelectionCmd `cmd:"" help:"Measure client selection among a million clients."`
-	Trainer   benchTrainerCmd   `cmd:"" help:"Measure what weir adds to the work of other programs."`
+	Trainer   benchTrainerCmd   `cmd:"" help:"Measure the overhead that weir adds to external trainers."`
 }
 
 type benchSimCmd struct {
 	JSON bool `name:"json" help:"Print the results as JSON."`
 	Reps int  `default:"3" help:"Number of runs of each case; the median is reported (default ${default})."`
-	// Case and Images are set for the process of a single run.
+	// Case and Images are passed to the child process that measures a single run.
 	Case   string `hidden:""`
 	Images string `hidden:""`
 }
 
 func (benchSimCmd) Help() string {
-	return `Each case is a whole run with local steps, compression, admission and aggregation. A client takes one step on 20 samples,
-if the case does not say otherwise. Every run has its own process, which measures its peak memory and its processor time.
+	return `Each case is a complete run with local steps, compression, admission and aggregation. A client takes one step on 20
+samples, unless the case says otherwise. Every run has its own process, so that its peak memory and CPU time can be measured.
 
 Example:
   weir bench sim --json`
@@ -56,11 +56,11 @@ type simResult struct {
 	UpdatesPerSecond     float64 `json:"updates_per_second"`
 	EventsPerSecond      float64 `json:"events_per_second"`
 	PeakRSSBytes         uint64  `json:"peak_rss_bytes"` // 0 if the system does not report it
-	WallSeconds          float64 `json:"wall_seconds"`   // of the run itself, without reading its data
-	CPUSeconds           float64 `json:"cpu_seconds"`    // processor time of its process; 0 if the system does not report it
+	WallSeconds          float64 `json:"wall_seconds"`   // excludes the time to read the data
+	CPUSeconds           float64 `json:"cpu_seconds"`    // CPU time of the process; 0 if the system does not report it
 }
 
-// simCase is a run to be measured; images is the folder of its data.
+// simCase is one simulator benchmark. Its config function takes the folder of the image data.
 type simCase struct {
 	name   string
 	config func(images string) config.Config
@@ -68,27 +68,27 @@ type simCase struct {
 
 var simCases = []simCase{
 	{"logistic 7,850", func(images string) config.Config {
-		return benchLearning(images, network.Logistic{}, 4000)
+		return learningConfig(images, network.Logistic{}, 4000)
 	}},
 	{"mlp 159,010", func(images string) config.Config {
-		return benchLearning(images, network.MLP{Hidden: []int{200}, Activation: network.ReLU}, 400)
+		return learningConfig(images, network.MLP{Hidden: []int{200}, Activation: network.ReLU}, 400)
 	}},
 	{"mlp 1,863,690", func(images string) config.Config {
-		return benchLearning(images, network.MLP{Hidden: []int{1024, 1024}, Activation: network.ReLU}, 40)
+		return learningConfig(images, network.MLP{Hidden: []int{1024, 1024}, Activation: network.ReLU}, 40)
 	}},
 	{"mlp 101,770, 600 samples a client", func(images string) config.Config {
-		c := benchLearning(images, network.MLP{Hidden: []int{128}, Activation: network.ReLU}, 20)
-		c.Clients.Count, c.Clients.Concurrency = benchClients*benchSamples/600, 10
+		c := learningConfig(images, network.MLP{Hidden: []int{128}, Activation: network.ReLU}, 20)
+		c.Clients.Count, c.Clients.Concurrency = benchClients*benchSamplesPerClient/600, 10
 		c.Local.Steps, c.Local.Batch = 19, 32
 		return c
 	}},
 	{"mlp 101,770, 10,000 clients at work", func(images string) config.Config {
-		c := benchLearning(images, network.MLP{Hidden: []int{128}, Activation: network.ReLU}, 2, "aggregate.kind=fedavg")
-		c.Clients.Count, c.Clients.Concurrency = benchClients*benchSamples, benchClients*benchSamples
+		c := learningConfig(images, network.MLP{Hidden: []int{128}, Activation: network.ReLU}, 2, "aggregate.kind=fedavg")
+		c.Clients.Count, c.Clients.Concurrency = benchClients*benchSamplesPerClient, benchClients*benchSamplesPerClient
 		return c
 	}},
 	{"none, 1,000,000 clients, 10,000 in flight", func(string) config.Config {
-		c := published("aggregate.kind=fedavg")
+		c := publishedPolicyConfig("aggregate.kind=fedavg")
 		c.Problem = config.Problem{Config: none.Config{}}
 		c.Clients.Count, c.Clients.Concurrency = 1_000_000, 10_000
 		c.Stop.Versions = 200
@@ -97,28 +97,29 @@ var simCases = []simCase{
 	}},
 }
 
-// published returns the defaults for a published policy, without the server's memory of updates.
-func published(policy ...string) config.Config {
+// publishedPolicyConfig returns the default config of a published policy, which has no update
+// memory.
+func publishedPolicyConfig(policy ...string) config.Config {
 	c, err := config.New(policy...)
 	if err != nil {
-		panic(err) // not reached: a policy of weir's own
+		panic(err) // unreachable: callers pass only built-in policies
 	}
 	return c
 }
 
-// benchLearning is a run in which every client takes one step on all of its 20 samples. The policy
-// is fedbuff, or another that is given.
-func benchLearning(images string, model network.Model, versions int, policy ...string) config.Config {
+// learningConfig returns a run in which every client takes one step on all of its 20 samples. The
+// policy defaults to fedbuff.
+func learningConfig(images string, model network.Model, versions int, policy ...string) config.Config {
 	if len(policy) == 0 {
 		policy = []string{"aggregate.kind=fedbuff", "aggregate.size=10"}
 	}
-	c := published(policy...)
+	c := publishedPolicyConfig(policy...)
 	l := learn.DefaultConfig()
 	l.Dataset, l.Model.Model, l.Partition.Rule = dataset.Name("idx:"+images), model, partition.IID{}
 	c.Problem.Config = l
 	c.Clients.Count, c.Clients.Concurrency = benchClients, 30
-	c.Local.Epochs, c.Local.Steps, c.Local.Batch = 0, 1, benchSamples
-	c.Local.LR = 0.001 // noise cannot be learned: the model is only to stay finite
+	c.Local.Epochs, c.Local.Steps, c.Local.Batch = 0, 1, benchSamplesPerClient
+	c.Local.LR = 0.001 // the data is noise; a small rate just keeps the model finite
 	c.Stop.Versions, c.Evaluate.Every.Versions = versions, versions
 	return c
 }
@@ -126,7 +127,7 @@ func benchLearning(images string, model network.Model, versions int, policy ...s
 // Run measures every case and prints a table or JSON.
 func (c *benchSimCmd) Run(ctx context.Context, term terminal) error {
 	if c.Case != "" {
-		return c.once(ctx, term)
+		return c.runCase(ctx, term)
 	}
 	images, err := writeBenchImages()
 	defer os.RemoveAll(images) //nolint:errcheck // a temporary folder
@@ -136,7 +137,7 @@ func (c *benchSimCmd) Run(ctx context.Context, term terminal) error {
 	c.Images = images
 	results := make([]simResult, 0, len(simCases))
 	for _, k := range simCases {
-		r, err := c.median(ctx, k.name, term)
+		r, err := c.measureMedian(ctx, k.name, term)
 		if err != nil {
 			return fmt.Errorf("case %s: %w", k.name, err)
 		}
@@ -149,14 +150,14 @@ func (c *benchSimCmd) Run(ctx context.Context, term terminal) error {
 	fmt.Fprintln(table, "parameters\tclient steps/s\tupdates/s\tevents/s\tpeak memory\twall\tCPU\t  case\t")
 	for _, r := range results {
 		fmt.Fprintf(table, "%d\t%.0f\t%.0f\t%.0f\t%s\t%s\t%s\t  %s\t\n", r.Params, r.ClientStepsPerSecond, r.UpdatesPerSecond,
-			r.EventsPerSecond, words.Bytes(r.PeakRSSBytes), seconds(r.WallSeconds), seconds(r.CPUSeconds), r.Name)
+			r.EventsPerSecond, words.Bytes(r.PeakRSSBytes), formatSeconds(r.WallSeconds), formatSeconds(r.CPUSeconds), r.Name)
 	}
 	return table.Flush()
 }
 
-// median runs a case several times, each in its own process, and returns the run of median
-// duration.
-func (c *benchSimCmd) median(ctx context.Context, name string, term terminal) (simResult, error) {
+// measureMedian runs a case several times, each in its own process, and returns the run with the
+// median duration.
+func (c *benchSimCmd) measureMedian(ctx context.Context, name string, term terminal) (simResult, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return simResult{}, err
@@ -178,11 +179,11 @@ func (c *benchSimCmd) median(ctx context.Context, name string, term terminal) (s
 	return runs[len(runs)/2], nil
 }
 
-// once runs the case that c names.
-func (c *benchSimCmd) once(ctx context.Context, term terminal) error {
+// runCase runs the case c.Case in this process and prints its result as JSON.
+func (c *benchSimCmd) runCase(ctx context.Context, term terminal) error {
 	at := slices.IndexFunc(simCases, func(k simCase) bool { return k.name == c.Case })
 	if at < 0 {
-		return usage("no case called %q", c.Case)
+		return usageErrorf("unknown benchmark case %q", c.Case)
 	}
 	cfg := simCases[at].config(c.Images)
 	if err := cfg.Validate(); err != nil {
@@ -207,33 +208,33 @@ func (c *benchSimCmd) once(ctx context.Context, term terminal) error {
 
 // peakRSS returns the peak resident memory of this process in bytes, or 0 if the system does not
 // report it.
-func peakRSS() uint64 { return memory(os.Getpid(), "VmHWM:") }
+func peakRSS() uint64 { return processMemory(os.Getpid(), "VmHWM:") }
 
-// memory returns a process's memory from /proc, in bytes, or 0 if there is no such process or no
-// /proc.
-func memory(pid int, field string) (bytes uint64) {
-	return amount(fmt.Sprintf("/proc/%d/status", pid), field)
+// processMemory returns a field of /proc/PID/status in bytes, or 0 if there is no such process or
+// no /proc.
+func processMemory(pid int, field string) (bytes uint64) {
+	return readProcBytes(fmt.Sprintf("/proc/%d/status", pid), field)
 }
 
-// cpuTime returns the processor time that a process has used, or 0 if there is no such process or
-// no /proc.
+// cpuTime returns the CPU time that a process has used, or 0 if there is no such process or no
+// /proc.
 func cpuTime(pid int) time.Duration {
-	const tick = 10 * time.Millisecond // of the times in /proc, on every Linux
+	const tick = 10 * time.Millisecond // unit of the times in /proc, on every Linux
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
 	}
 	var user, system time.Duration
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])) // after the program's name
-	fmt.Sscan(strings.Join(fields[11:13], " "), &user, &system)                         //nolint:errcheck // 0 then
+	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])) // skips the command name
+	fmt.Sscan(strings.Join(fields[11:13], " "), &user, &system)                         //nolint:errcheck // on failure the times stay 0
 	return (user + system) * tick
 }
 
-// availableMemory is what new processes can have, in bytes, or 0 if the system does not report it.
-func availableMemory() uint64 { return amount("/proc/meminfo", "MemAvailable:") }
+// availableMemory returns the bytes available to new processes, or 0 if the system does not say.
+func availableMemory() uint64 { return readProcBytes("/proc/meminfo", "MemAvailable:") }
 
-// amount reads a number of bytes from a file in /proc (Linux).
-func amount(file, field string) (bytes uint64) {
+// readProcBytes reads a field in kB from a file in Linux's /proc, and returns it in bytes.
+func readProcBytes(file, field string) (bytes uint64) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return 0
@@ -241,7 +242,7 @@ func amount(file, field string) (bytes uint64) {
 	for line := range strings.Lines(string(text)) {
 		if value, found := strings.CutPrefix(line, field); found {
 			var kib uint64
-			fmt.Sscanf(value, "%d kB", &kib) //nolint:errcheck // 0 then
+			fmt.Sscanf(value, "%d kB", &kib) //nolint:errcheck // on failure the size stays 0
 			return kib << 10
 		}
 	}

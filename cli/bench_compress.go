@@ -11,12 +11,12 @@ type benchCompressCmd struct {
 }
 
 func (benchCompressCmd) Help() string {
-	return `Each case encodes whole updates of one client from a Gaussian vector, on one thread: feedback rule, compressor, frames
-and checksums. Topk and randk send 1% of the coordinates, with values as fp32 or int8; int8, int4 and sign alone send
-every coordinate. The feedback rule is none unless the case names one.
+	return `Each case encodes complete updates of one client from a Gaussian vector, on one thread: error feedback, compressor, frames
+and checksums. Topk and randk send 1% of the coordinates (sparsification), with values as fp32 or int8; int8, int4 and sign
+alone send every coordinate (quantization). There is no error feedback unless the case names a rule.
 
-  gbps_input      size of the vector, 4n bytes, by the median time: 10^9 bytes a second
-  ratio           4n by the size of the update
+  gbps_input      size of the vector, 4n bytes, divided by the median time, in 10^9 bytes per second
+  ratio           compression ratio: 4n divided by the size of the update
   bits_per_index  cost of each index in a sparse update
 
 Targets for the default n:
@@ -30,30 +30,30 @@ Example:
   weir bench compress --json`
 }
 
-// encoding is a way to encode updates.
+// encoding is a named combination of a compressor and an error feedback rule.
 type encoding struct {
 	name       string
 	compressor compress.Compressor
 	feedback   compress.Feedback
 }
 
-// hundredth sends 1% of the coordinates.
-func hundredth(values compress.Values) compress.Share {
+// onePercent returns the sparsification settings that send 1% of the coordinates.
+func onePercent(values compress.Values) compress.Share {
 	return compress.Share{Density: 0.01, Values: values}
 }
 
 var encodings = []encoding{
-	{"topk 1% fp32 econtrol", compress.TopK{Share: hundredth(compress.FP32)}, compress.EControl{ServerMemory: compress.PerClient}},
-	{"topk 1% int8 econtrol", compress.TopK{Share: hundredth(compress.Int8)}, compress.EControl{ServerMemory: compress.PerClient}},
-	{"topk 1% int8 ec", compress.TopK{Share: hundredth(compress.Int8)}, compress.EC{Beta: 1}},
+	{"topk 1% fp32 econtrol", compress.TopK{Share: onePercent(compress.FP32)}, compress.EControl{ServerMemory: compress.PerClient}},
+	{"topk 1% int8 econtrol", compress.TopK{Share: onePercent(compress.Int8)}, compress.EControl{ServerMemory: compress.PerClient}},
+	{"topk 1% int8 ec", compress.TopK{Share: onePercent(compress.Int8)}, compress.EC{Beta: 1}},
 	{"int8", compress.Quant{Values: compress.Int8}, compress.None{}},
 	{"int4", compress.Quant{Values: compress.Int4}, compress.None{}},
 	{"sign", compress.Sign{}, compress.None{}},
-	{"randk 1% int8", compress.RandK{Share: hundredth(compress.Int8)}, compress.None{}},
+	{"randk 1% int8", compress.RandK{Share: onePercent(compress.Int8)}, compress.None{}},
 }
 
-// codec returns the codec for updates of n values.
-func (e encoding) codec(n int) (*compress.Codec[float32], error) {
+// newCodec returns the encoding's codec for updates of n values.
+func (e encoding) newCodec(n int) (*compress.Codec[float32], error) {
 	cfg := compress.DefaultConfig()
 	cfg.Compressor, cfg.Feedback = e.compressor, e.feedback
 	return compress.NewCodec[float32](cfg, n, 1)
@@ -61,7 +61,7 @@ func (e encoding) codec(n int) (*compress.Codec[float32], error) {
 
 // Run measures every encoding and prints a table or JSON.
 func (c *benchCompressCmd) Run(ctx context.Context, term terminal) error {
-	cases, err := compressCases(c.noise())
+	cases, err := compressCases(c.gaussianVector())
 	if err != nil {
 		return err
 	}
@@ -69,21 +69,21 @@ func (c *benchCompressCmd) Run(ctx context.Context, term terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.print(term, results)
+	return c.printResults(term, results)
 }
 
-// compressCases returns cases that encode g, each with its own client.
-func compressCases(g []float32) ([]vectorCase, error) {
+// compressCases returns a case for each encoding of gradient, each with its own client state.
+func compressCases(gradient []float32) ([]vectorCase, error) {
 	cases := make([]vectorCase, 0, len(encodings))
 	for _, e := range encodings {
-		codec, err := e.codec(len(g))
+		codec, err := e.newCodec(len(gradient))
 		if err != nil {
 			return nil, err
 		}
 		encoder, memory, id := codec.NewEncoder(), codec.NewMemory(0), compress.ID{}
 		cases = append(cases, vectorCase{name: e.name, codec: codec, run: func(c *vectorCase) (err error) {
 			id.Seq++
-			c.update, _, err = encoder.Encode(c.update[:0], id, memory, g)
+			c.update, _, err = encoder.Encode(c.update[:0], id, memory, gradient)
 			return err
 		}})
 	}

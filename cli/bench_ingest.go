@@ -29,18 +29,18 @@ import (
 
 type benchIngestCmd struct {
 	JSON   bool          `name:"json" help:"Print the results as JSON."`
-	Nodes  []int         `default:"3,1" help:"Numbers of coordinator nodes, one series each (default ${default})."`
+	Nodes  []int         `default:"3,1" help:"Cluster sizes to measure, in coordinator nodes (default ${default})."`
 	Length time.Duration `default:"5s" help:"Duration of each case (default ${default})."`
 }
 
 func (benchIngestCmd) Help() string {
-	return `Starts coordinator nodes, each a process of its own, and eight clients without local work. Each client sends its next
-update as soon as the ledger awaits it, and one ahead. An update counts when it is committed: verified, replicated to a
-majority's disks and applied, with its client informed.
+	return `Starts coordinator nodes, each in its own process, and eight clients that do no training. Each client sends its next
+update as soon as the ledger expects it, and pipelines one more. An update counts when it is committed: verified, written to
+the disks of a majority, applied, and acknowledged to its client.
 
-Latency is measured from the first byte of an update until then. The column cpu is the processor time of all nodes for
-each update, and without the clients: it depends less on what else the machine does. Memory is that of the largest node at the end, and with
---json also half way: it should not grow with the length of the run.
+Latency is measured from the first byte of an update to that acknowledgement. The column cpu is the CPU time of all nodes per
+update, excluding the clients; it is less sensitive to other load on the machine. Memory is the resident size of the largest
+node at the end, and with --json also halfway: it should not grow with the length of the run.
 
 Example:
   weir bench ingest --json`
@@ -48,19 +48,19 @@ Example:
 
 // ingestCase describes the updates that the clients send.
 type ingestCase struct {
-	name     string
-	dim      int
-	compress func(*compress.Config)
+	name           string
+	params         int
+	setCompression func(*compress.Config)
 }
 
 var ingestCases = []ingestCase{
 	{"10,000 parameters, dense", 10_000, func(*compress.Config) {}},
 	{"1,000,000 parameters, top-k 1% in 8 bits", 1_000_000, func(c *compress.Config) {
-		c.Compressor = compress.TopK{Share: hundredth(compress.Int8)}
+		c.Compressor = compress.TopK{Share: onePercent(compress.Int8)}
 	}},
 	{"1,000,000 parameters, dense", 1_000_000, func(*compress.Config) {}},
 	{"25,000,000 parameters, top-k 1% in 8 bits", 25_000_000, func(c *compress.Config) {
-		c.Compressor = compress.TopK{Share: hundredth(compress.Int8)}
+		c.Compressor = compress.TopK{Share: onePercent(compress.Int8)}
 	}},
 }
 
@@ -71,13 +71,13 @@ type ingestResult struct {
 	Nodes            int     `json:"nodes"`
 	Clients          int     `json:"clients"`
 	UpdatesPerSecond float64 `json:"updates_per_second"`
-	BytesPerSecond   float64 `json:"bytes_per_second"` // of frames
+	BytesPerSecond   float64 `json:"bytes_per_second"` // counts the bytes of frames
 	P50              float64 `json:"p50_ms"`
 	P99              float64 `json:"p99_ms"`
-	CPU              float64 `json:"cpu_ms"` // processor time of all nodes for each update
+	CPU              float64 `json:"cpu_ms"` // CPU time of all nodes per update
 	Updates          int     `json:"updates"`
 	Resent           int     `json:"resent"` // updates that were lost in transit: 0, unless the machine stalled
-	// Memory of the largest node halfway through and at the end, and the most that it may take.
+	// The memory of the largest node halfway through and at the end, and its computed upper bound.
 	MemoryHalf uint64 `json:"memory_half_bytes"`
 	MemoryEnd  uint64 `json:"memory_end_bytes"`
 	MemoryMost int64  `json:"memory_most_bytes"`
@@ -90,16 +90,16 @@ const ingestClients = 8
 func (k ingestCase) config() config.Config {
 	c := config.Default()
 	c.Name = "ingest"
-	c.Problem = config.Problem{Config: none.Config{Dim: k.dim}}
+	c.Problem = config.Problem{Config: none.Config{Dim: k.params}}
 	c.Clients.Count, c.Clients.Concurrency = ingestClients, 0
 	c.Local.Pipeline = 1
 	c.Aggregate.Policy, c.Aggregate.Weights, c.Aggregate.Memory = aggregate.FedBuff{Size: ingestClients}, aggregate.Identical{},
 		aggregate.NoMemory{}
-	c.Compress.Feedback = compress.EC{Beta: 1}                       // the default needs the server's memory of updates
-	c.Evaluate.Every.Versions, c.Evaluate.By = 1_000_000_000, "node" // the clients have no problem to describe
+	c.Compress.Feedback = compress.EC{Beta: 1}                       // the default rule needs an update memory
+	c.Evaluate.Every.Versions, c.Evaluate.By = 1_000_000_000, "node" // the load generator cannot evaluate
 	c.Coordinator.CheckpointEvery = 1000
 	c.Stop.Versions = 1_000_000_000
-	k.compress(&c.Compress)
+	k.setCompression(&c.Compress)
 	return c
 }
 
@@ -128,7 +128,7 @@ func (c *benchIngestCmd) Run(ctx context.Context, term terminal) error {
 	return table.Flush()
 }
 
-// measure runs one case on a cluster of its own.
+// measure runs one case on a new cluster.
 func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (ingestResult, error) {
 	dir, err := os.MkdirTemp("", "weir-ingest-*")
 	if err != nil {
@@ -141,7 +141,7 @@ func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (
 	}
 	ctx, end := context.WithCancel(ctx)
 	group, ctx := errgroup.WithContext(ctx)
-	defer group.Wait() //nolint:errcheck // its error is told below
+	defer group.Wait() //nolint:errcheck // a failure cancels ctx, whose cause is returned below
 	defer end()
 	all, err := newSupervisor(filepath.Join(dir, "logs"))
 	if err != nil {
@@ -156,28 +156,28 @@ func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (
 		return ingestResult{}, err
 	}
 	defer conn.Close()
-	l, err := newLoad(conn, cluster.Run, cfg)
+	l, err := newLoadGenerator(conn, cluster.Run, cfg)
 	if err != nil {
 		return ingestResult{}, err
 	}
-	l.memory = func() uint64 { return largest(all.running()) }
-	l.cpu = func() time.Duration { return together(all.running()) }
+	l.maxNodeMemory = func() uint64 { return maxResidentBytes(all.running()) }
+	l.nodeCPUTime = func() time.Duration { return totalCPUTime(all.running()) }
 	r, err := l.run(ctx, c.Length)
-	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.dim, nodes, ingestClients
-	r.MemoryMost = coordinator.Memory(cfg, k.dim)
+	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.params, nodes, ingestClients
+	r.MemoryMost = coordinator.Memory(cfg, k.params)
 	return r, err
 }
 
-// largest returns the resident memory of the largest of these processes, in bytes.
-func largest(pids map[string]int) (bytes uint64) {
+// maxResidentBytes returns the resident memory of the largest of these processes.
+func maxResidentBytes(pids map[string]int) (bytes uint64) {
 	for _, pid := range pids {
-		bytes = max(bytes, memory(pid, "VmRSS:"))
+		bytes = max(bytes, processMemory(pid, "VmRSS:"))
 	}
 	return bytes
 }
 
-// together returns the processor time that these processes have used.
-func together(pids map[string]int) (used time.Duration) {
+// totalCPUTime returns the CPU time that these processes have used together.
+func totalCPUTime(pids map[string]int) (used time.Duration) {
 	for _, pid := range pids {
 		used += cpuTime(pid)
 	}
@@ -188,7 +188,7 @@ func together(pids map[string]int) (used time.Duration) {
 func startNodes(ctx context.Context, group *errgroup.Group, all *supervisor, dir string, cfg config.Config,
 	nodes int,
 ) (config.Cluster, error) {
-	text, err := localCluster(nodes, 1, cfg.Clients.Count)
+	text, err := newLocalClusterFile(nodes, 1, cfg.Clients.Count)
 	if err != nil {
 		return config.Cluster{}, err
 	}
@@ -215,34 +215,34 @@ func startNodes(ctx context.Context, group *errgroup.Group, all *supervisor, dir
 	return cluster, nil
 }
 
-// load is eight clients that send as fast as the protocol allows.
-type load struct {
-	conn     transport.Conn
-	subjects transport.Subjects
-	config   string
-	clients  [ingestClients]sender
-	notes    chan protocol.Notes
+// loadGenerator hosts eight clients that send updates as fast as the protocol allows.
+type loadGenerator struct {
+	conn         transport.Conn
+	subjects     transport.Subjects
+	configDigest string
+	clients      [ingestClients]loadClient
+	notes        chan protocol.Notes
 
-	memory func() uint64        // of the largest node, in bytes
-	cpu    func() time.Duration // that all nodes have used
+	maxNodeMemory func() uint64        // returns the bytes resident in the largest node
+	nodeCPUTime   func() time.Duration // returns the CPU time used by all nodes
 
-	measuring bool
-	done      int
-	resent    int
-	bytes     int
-	latencies []time.Duration
+	measuring        bool
+	committedUpdates int
+	resentUpdates    int
+	committedBytes   int
+	latencies        []time.Duration
 }
 
-// sender is a client without work: it sends the same update repeatedly, under new sequence numbers.
-type sender struct {
+// loadClient does no training: it sends the same update repeatedly, under new sequence numbers.
+type loadClient struct {
 	client.Client[float32]
-	update []byte
-	sent   uint64 // newest round
+	update      []byte
+	lastSentSeq uint64 // sequence number of the last update sent
 }
 
-func newLoad(conn transport.Conn, run string, cfg config.Config) (*load, error) {
-	l := &load{
-		conn: conn, subjects: transport.NewSubjects(run).By("worker-1"), config: cfg.Digest(),
+func newLoadGenerator(conn transport.Conn, run string, cfg config.Config) (*loadGenerator, error) {
+	l := &loadGenerator{
+		conn: conn, subjects: transport.NewSubjects(run).By("worker-1"), configDigest: cfg.Digest(),
 		notes: make(chan protocol.Notes, 1024),
 	}
 	dim := cfg.Problem.Config.(none.Config).Dim
@@ -257,24 +257,24 @@ func newLoad(conn transport.Conn, run string, cfg config.Config) (*load, error) 
 		if err != nil {
 			return nil, err
 		}
-		l.clients[i] = sender{Client: client.Client[float32]{Codec: codec, Pipeline: cfg.Local.Pipeline}, update: update}
+		l.clients[i] = loadClient{Client: client.Client[float32]{Codec: codec, Pipeline: cfg.Local.Pipeline}, update: update}
 	}
 	return l, nil
 }
 
-// ingestProcess is the process name under which the load joins the run.
-const ingestProcess = "bench"
+// ingestProcessName is the process name under which the load generator joins the run.
+const ingestProcessName = "bench"
 
-// warmUp is how long a case runs before the measurement begins.
-const warmUp = time.Second
+// ingestWarmUp is how long a case runs before the measurement begins.
+const ingestWarmUp = time.Second
 
-func (l *load) run(ctx context.Context, length time.Duration) (ingestResult, error) {
+func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestResult, error) {
 	leader, err := l.subjects.Await(ctx, l.conn)
 	if err != nil {
 		return ingestResult{}, err
 	}
 	l.subjects = l.subjects.For(leader.Run)
-	subscription, err := l.conn.Subscribe(l.subjects.Worker("worker-1", ingestProcess), "", func(m transport.Message) {
+	subscription, err := l.conn.Subscribe(l.subjects.Worker("worker-1", ingestProcessName), "", func(m transport.Message) {
 		var notes protocol.Notes
 		if protocol.Decode(m.Data, &notes) == nil {
 			l.notes <- notes
@@ -289,11 +289,11 @@ func (l *load) run(ctx context.Context, length time.Duration) (ingestResult, err
 	if err := l.join(ctx); err != nil {
 		return ingestResult{}, err
 	}
-	if err := l.describe(ctx); err != nil {
+	if err := l.describeProblem(ctx); err != nil {
 		return ingestResult{}, err
 	}
 	began, used := time.Now(), time.Duration(0)
-	start, half, end := time.After(warmUp), time.After(warmUp+length/2), time.After(warmUp+length)
+	start, half, end := time.After(ingestWarmUp), time.After(ingestWarmUp+length/2), time.After(ingestWarmUp+length)
 	var memoryHalf uint64
 	for {
 		select {
@@ -301,30 +301,31 @@ func (l *load) run(ctx context.Context, length time.Duration) (ingestResult, err
 			return ingestResult{}, context.Cause(ctx)
 		case notes := <-l.notes:
 			for _, n := range notes.Clients {
-				l.learn(n)
+				l.handleNote(n)
 			}
 		case <-hello.C:
-			// then another node is about to lead
-			if err := l.hello(ctx); err != nil && !errors.Is(err, transport.ErrNoAnswer) && !errors.Is(err, context.DeadlineExceeded) {
+			// No answer means that a leader election is in progress, which is not an error.
+			err := l.sendHeartbeat(ctx)
+			if err != nil && !errors.Is(err, transport.ErrNoAnswer) && !errors.Is(err, context.DeadlineExceeded) {
 				return ingestResult{}, err
 			}
 		case <-start:
-			l.measuring, began, used = true, time.Now(), l.cpu()
+			l.measuring, began, used = true, time.Now(), l.nodeCPUTime()
 		case <-half:
-			memoryHalf = l.memory()
+			memoryHalf = l.maxNodeMemory()
 		case <-end:
-			r := l.result(time.Since(began))
-			r.CPU = float64(l.cpu()-used) / 1e6 / float64(max(1, r.Updates))
-			r.MemoryHalf, r.MemoryEnd = memoryHalf, l.memory()
+			r := l.summarize(time.Since(began))
+			r.CPU = float64(l.nodeCPUTime()-used) / 1e6 / float64(max(1, r.Updates))
+			r.MemoryHalf, r.MemoryEnd = memoryHalf, l.maxNodeMemory()
 			return r, nil
 		}
 	}
 }
 
-// join says hello until a leader answers.
-func (l *load) join(ctx context.Context) error {
+// join sends heartbeats until a leader answers.
+func (l *loadGenerator) join(ctx context.Context) error {
 	for ctx.Err() == nil {
-		if l.hello(ctx) == nil {
+		if l.sendHeartbeat(ctx) == nil {
 			return nil
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -332,8 +333,8 @@ func (l *load) join(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// describe gives the run its problem when the leader asks for it.
-func (l *load) describe(ctx context.Context) error {
+// describeProblem waits for the leader to request the problem description, and sends it.
+func (l *loadGenerator) describeProblem(ctx context.Context) error {
 	for asked := false; !asked; {
 		select {
 		case <-ctx.Done():
@@ -343,7 +344,7 @@ func (l *load) describe(ctx context.Context) error {
 		}
 	}
 	var err error
-	result := protocol.Result{Process: ingestProcess, Task: protocol.Task{Describe: true}}
+	result := protocol.Result{Process: ingestProcessName, Task: protocol.Task{Describe: true}}
 	dim := l.clients[0].Codec.Dim()
 	return errors.Join(worker.Describe(none.New(ingestClients, dim).Describe(), make([]float32, dim), result, func(r protocol.Result) bool {
 		for {
@@ -351,13 +352,13 @@ func (l *load) describe(ctx context.Context) error {
 			if !errors.Is(err, transport.ErrNoAnswer) {
 				return err == nil
 			}
-			time.Sleep(50 * time.Millisecond) // another node is about to lead
+			time.Sleep(50 * time.Millisecond) // a leader election is in progress
 		}
 	}), err)
 }
 
-func (l *load) hello(ctx context.Context) error {
-	h := protocol.Hello{Worker: "worker-1", Process: ingestProcess, Config: l.config}
+func (l *loadGenerator) sendHeartbeat(ctx context.Context) error {
+	h := protocol.Hello{Worker: "worker-1", Process: ingestProcessName, Config: l.configDigest}
 	for i := range l.clients {
 		h.Clients = append(h.Clients, protocol.Member{Client: uint32(i), Samples: 1, Cycle: int64(10 * time.Millisecond)})
 	}
@@ -372,39 +373,39 @@ func (l *load) hello(ctx context.Context) error {
 		return err
 	}
 	if s.Refused != "" {
-		return fmt.Errorf("refused: %s", s.Refused)
+		return fmt.Errorf("the leader rejected the benchmark's worker: %s", s.Refused)
 	}
 	for _, n := range s.Clients {
-		l.learn(n)
+		l.handleNote(n)
 	}
 	return nil
 }
 
-// learn counts what was committed and sends what may be sent.
-func (l *load) learn(n protocol.Note) {
+// handleNote counts a client's committed updates, and sends the updates that the note allows.
+func (l *loadGenerator) handleNote(n protocol.Note) {
 	k := &l.clients[n.Client]
 	k.Learn(n)
-	for s, _ := k.Settle(); s != nil; s, _ = k.Settle() { // what is refused shows in the result
+	for s, _ := k.Settle(); s != nil; s, _ = k.Settle() { // refused updates lower the measured rate
 		if l.measuring && s.Outcome.Verdict == ledger.Admitted {
-			l.done++
+			l.committedUpdates++
 			l.latencies = append(l.latencies, time.Since(time.Unix(0, s.Update.Ready)))
-			l.bytes += len(s.Update.Frames)
+			l.committedBytes += len(s.Update.Frames)
 		}
 	}
 	for seq, ok := k.Begin(); ok; seq, ok = k.Begin() {
 		k.Made(&client.Update{Seq: seq, Base: k.Base, Frames: k.update})
 	}
-	if u := k.Due(); u != nil && u.Seq <= k.sent && time.Since(time.Unix(0, u.Ready)) > protocol.ResendAfter {
-		l.resent++
-		k.sent = u.Seq - 1
+	if u := k.Due(); u != nil && u.Seq <= k.lastSentSeq && time.Since(time.Unix(0, u.Ready)) > protocol.ResendAfter {
+		l.resentUpdates++
+		k.lastSentSeq = u.Seq - 1
 	}
-	for u := k.ToSend(k.sent); u != nil; u = k.ToSend(k.sent) {
-		k.sent = u.Seq
-		l.send(n.Client, u)
+	for u := k.ToSend(k.lastSentSeq); u != nil; u = k.ToSend(k.lastSentSeq) {
+		k.lastSentSeq = u.Seq
+		l.sendUpdate(n.Client, u)
 	}
 }
 
-func (l *load) send(id uint32, u *client.Update) {
+func (l *loadGenerator) sendUpdate(id uint32, u *client.Update) {
 	u.Ready = time.Now().UnixNano()
 	report := protocol.Report{Contraction: 0.1}
 	report.Samples, report.Steps = 1, 1
@@ -414,12 +415,12 @@ func (l *load) send(id uint32, u *client.Update) {
 		if i == 0 {
 			m.Report = &report
 		}
-		// what is lost ends the measurement in silence: seen at once
-		_ = l.conn.Publish(l.subjects.Update(id, ingestProcess), protocol.AppendFrame(nil, m))
+		// A failed publish needs no handling: it stalls the client, which shows in the result.
+		_ = l.conn.Publish(l.subjects.Update(id, ingestProcessName), protocol.AppendFrame(nil, m))
 	}
 }
 
-func (l *load) result(took time.Duration) ingestResult {
+func (l *loadGenerator) summarize(took time.Duration) ingestResult {
 	slices.SortFunc(l.latencies, func(a, b time.Duration) int { return cmp.Compare(a, b) })
 	at := func(q float64) float64 {
 		if len(l.latencies) == 0 {
@@ -428,7 +429,7 @@ func (l *load) result(took time.Duration) ingestResult {
 		return l.latencies[int(q*float64(len(l.latencies)-1))].Seconds() * 1e3
 	}
 	return ingestResult{
-		UpdatesPerSecond: float64(l.done) / took.Seconds(), BytesPerSecond: float64(l.bytes) / took.Seconds(), P50: at(0.5), P99: at(0.99),
-		Updates: l.done, Resent: l.resent,
+		UpdatesPerSecond: float64(l.committedUpdates) / took.Seconds(), BytesPerSecond: float64(l.committedBytes) / took.Seconds(),
+		P50: at(0.5), P99: at(0.99), Updates: l.committedUpdates, Resent: l.resentUpdates,
 	}
 }

@@ -22,26 +22,26 @@ type benchPathCmd struct {
 }
 
 func (benchPathCmd) Help() string {
-	return `Takes updates of n float32 from the local model to the next version, on one thread, through the functions that a run
-calls. An update is read and written many times on its way. docs/benchmarks.md#passes counts every pass.
+	return `Takes updates of n float32 values from the local model to the next version, on one thread, through the functions that a
+real run calls. An update is read and written many times on the way; docs/benchmarks.md#passes counts every pass.
 
-  difference  what a client's work has changed
-  make        feedback, selection and encoding in a simulation, which needs no bytes to send
+  difference  subtracting the trained model from its base
+  make        error feedback, selection and encoding in a simulation, which needs no wire format
   encode      the same on a worker, with frames and checksums
-  log         the log of a node, with its sync to the disk; TMPDIR=/dev/shm excludes the disk
-  verify      checksums, sizes, indices and values
-  norm        the norm of the update, on which the verdict depends
-  add         into the sum of the window, where a sparse update waits for the version
-  version     the outer step
-  digest      SHA-256 of a version: all of them with --record frames, else one in ten
-  publish     frames of a version, for the workers
+  log         appending to a node's raft log, with fsync; TMPDIR=/dev/shm excludes the disk
+  verify      checking checksums, sizes, indices and values
+  norm        computing the norm of the update, which admission depends on
+  add         adding to the aggregation buffer, where a sparse update is queued until the version
+  version     the step of the outer optimiser
+  digest      SHA-256 of a version: every version with --record frames, otherwise one in ten
+  publish     encoding a version as frames for the workers
 
 The columns:
 
-  bytes    least that the stage has to read and write: its floor
-  share    of the time of all stages
-  of axpy  these bytes a second, relative to those of y += a*x in the same run; * marks a stage that
-           takes more than 1.5 times as long as axpy would for its floor
+  bytes    minimum number of bytes that the stage must read and write
+  share    fraction of the time of all stages
+  of axpy  throughput for these bytes, relative to y += a*x in the same run; * marks a stage that
+           takes more than 1.5 times as long as axpy would for the same bytes
 
 Targets for the default n:
 
@@ -52,8 +52,8 @@ Example:
   weir bench path --n 1000000`
 }
 
-// pathKinds are the kinds of updates, with their configs.
-var pathKinds = []struct {
+// pathCases are the kinds of update to measure, each with its config overrides.
+var pathCases = []struct {
 	name string
 	sets []string
 }{
@@ -65,27 +65,27 @@ var pathKinds = []struct {
 	}},
 }
 
-// stageResult is the result of one stage of an update's way.
+// stageResult is the measurement of one stage of the update path.
 type stageResult struct {
 	Name   string  `json:"name"`
 	Stage  string  `json:"stage"`
 	N      int     `json:"n"`
 	NS     int64   `json:"ns"`      // median
 	BestNS int64   `json:"best_ns"` // far below the median when the machine had other work
-	Bytes  int     `json:"bytes"`   // least that it has to read and write
-	Share  float64 `json:"share"`   // of the time of all stages
-	OfAxpy float64 `json:"of_axpy"` // these bytes a second over those of axpy; 0 where there are none
+	Bytes  int     `json:"bytes"`   // minimum that the stage must read and write
+	Share  float64 `json:"share"`   // fraction of the time of all stages
+	OfAxpy float64 `json:"of_axpy"` // throughput relative to axpy; 0 if Bytes is 0
 }
 
-// slow reports whether a stage takes more than 1.5 times as long as axpy would for its floor.
-func (r *stageResult) slow() bool { return r.Bytes > 0 && r.OfAxpy < 1/1.5 }
+// isSlow reports whether a stage takes more than 1.5 times as long as axpy would for its Bytes.
+func (r *stageResult) isSlow() bool { return r.Bytes > 0 && r.OfAxpy < 1/1.5 }
 
 // Run measures every kind of update and prints a table or JSON.
 func (c *benchPathCmd) Run(ctx context.Context, term terminal) error {
 	var all []stageResult
-	delta := c.noise()
-	for _, k := range pathKinds {
-		results, err := c.follow(ctx, term, k.sets, delta)
+	delta := c.gaussianVector()
+	for _, k := range pathCases {
+		results, err := c.measurePath(ctx, term, k.sets, delta)
 		if err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
@@ -101,24 +101,24 @@ func (c *benchPathCmd) Run(ctx context.Context, term terminal) error {
 	fmt.Fprintln(table, "median\tbest\tbytes\tshare\tof axpy\t  stage")
 	for _, r := range all {
 		mark := ""
-		if r.slow() {
+		if r.isSlow() {
 			mark = " *"
 		}
 		fmt.Fprintf(table, "%.2f ms\t%.2f ms\t%s\t%.0f%%\t%s\t  %s: %s%s\n",
-			float64(r.NS)/1e6, float64(r.BestNS)/1e6, words.Bytes(uint64(r.Bytes)), 100*r.Share, known("%.2f", r.OfAxpy), r.Name,
+			float64(r.NS)/1e6, float64(r.BestNS)/1e6, words.Bytes(uint64(r.Bytes)), 100*r.Share, formatOrDash("%.2f", r.OfAxpy), r.Name,
 			r.Stage, mark)
 	}
 	return table.Flush()
 }
 
-// follow measures the stages of one kind of update.
-func (c *benchPathCmd) follow(ctx context.Context, term terminal, sets []string, delta []float32) ([]stageResult, error) {
+// measurePath measures the stages of one kind of update.
+func (c *benchPathCmd) measurePath(ctx context.Context, term terminal, sets []string, delta []float32) ([]stageResult, error) {
 	dir, err := os.MkdirTemp("", "weir-bench-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary folder
-	w, err := newWay(sets, delta, dir)
+	w, err := newUpdatePath(sets, delta, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -135,13 +135,13 @@ func (c *benchPathCmd) follow(ctx context.Context, term terminal, sets []string,
 	return compareStages(stages, times, len(w.update)), nil
 }
 
-// compareStages relates the stages to the first one, axpy, and leaves that out. Update is the size
-// of an encoded update.
-func compareStages(stages []stage, times []vectorResult, update int) []stageResult {
+// compareStages relates each stage to the first one, axpy, and omits axpy from the result.
+// updateBytes is the size of an encoded update.
+func compareStages(stages []stage, times []vectorResult, updateBytes int) []stageResult {
 	results := make([]stageResult, len(stages))
 	var total int64
 	for i, t := range times {
-		bytes := int(stages[i].vectors*float64(4*t.N)) + stages[i].updates*update
+		bytes := int(stages[i].minVectors*float64(4*t.N)) + stages[i].minUpdates*updateBytes
 		results[i] = stageResult{Stage: t.Name, N: t.N, NS: t.NS, BestNS: t.BestNS, Bytes: bytes}
 		if i > 0 {
 			total += t.NS
@@ -154,28 +154,28 @@ func compareStages(stages []stage, times []vectorResult, update int) []stageResu
 	return results[1:]
 }
 
-// stage is a part of an update's way. Its floor is the least number of vectors and of encoded
-// updates that it has to read and write.
+// stage is one step of the update path. It must read and write at least minVectors vectors and
+// minUpdates encoded updates, which gives a lower bound on its memory traffic.
 type stage struct {
-	name    string
-	vectors float64
-	updates int
-	run     func() error
+	name       string
+	minVectors float64
+	minUpdates int
+	run        func() error
 }
 
-// way has what an update passes on its way from a client's model to the next version.
-type way struct {
-	delta  []float32
-	model  *ledger.Model[float32]
-	log    *raftlog.Log
-	last   uint64 // entry of the log
-	dense  bool   // updates are not compressed
-	seq    uint64
-	update []byte // of the newest round
-	frames []compress.Frame
+// updatePath holds the state that an update passes through from a client to the next version.
+type updatePath struct {
+	delta        []float32
+	model        *ledger.Model[float32]
+	log          *raftlog.Log
+	lastLogIndex uint64 // index of the last log entry
+	dense        bool   // updates are not compressed
+	seq          uint64
+	update       []byte // the most recently encoded update
+	frames       []compress.Frame
 }
 
-func newWay(sets []string, delta []float32, dir string) (*way, error) {
+func newUpdatePath(sets []string, delta []float32, dir string) (*updatePath, error) {
 	cfg, err := config.New(sets...)
 	if err != nil {
 		return nil, err
@@ -184,18 +184,18 @@ func newWay(sets []string, delta []float32, dir string) (*way, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := raftlog.OpenLog(dir, raftlog.Formats{Newest: replica.NewestLogFormat}, logSegment, nil)
-	return &way{delta: delta, model: m.Model, log: log, dense: cfg.Compress.Lossless()}, err
+	log, err := raftlog.OpenLog(dir, raftlog.Formats{Newest: replica.NewestLogFormat}, logSegmentBytes, nil)
+	return &updatePath{delta: delta, model: m.Model, log: log, dense: cfg.Compress.Lossless()}, err
 }
 
 const (
-	benchWeight = 0.5
-	logSegment  = 64 << 20 // bytes of a file of the log, as on a node
-	logAtOnce   = 8        // entries that a node stores with one sync
+	benchUpdateWeight = 0.5
+	logSegmentBytes   = 64 << 20 // size of a log segment file, as on a node
+	entriesPerSync    = 8        // log entries that a node stores with one fsync
 )
 
 // stages returns axpy and the stages, in the order in which an update passes them.
-func (w *way) stages() []stage {
+func (w *updatePath) stages() []stage {
 	codec := w.model.Codec()
 	worker, simulator := codec.NewEncoder(), codec.NewEncoder()
 	workers, simulators := codec.NewMemory(0), codec.NewMemory(0)
@@ -204,17 +204,17 @@ func (w *way) stages() []stage {
 	change, sum := make([]float32, len(w.delta)), make([]float32, len(w.delta))
 	encode, codes, norm, add, copies := 1.0, 1, 0.0, 2.0, 1
 	if w.dense {
-		codes = 0 // a simulation shares the values, and verifying them gives the norm
+		codes = 0 // a simulation does not copy the values, and verification yields the norm
 	}
 	if codec.Ordered() {
-		encode = 4         // it also reads the estimate, and changes the error
-		add, copies = 0, 2 // the update waits for the version
+		encode = 4         // encoding also reads the estimate, and updates the residual
+		add, copies = 0, 2 // the update is queued until the next version
 	}
 	if codec.Mirrored() {
 		norm, add, copies = 1, 3, 1
 	}
 	return []stage{
-		{"axpy", 3, 0, func() error { vec.Axpy(sum, benchWeight, w.delta); return nil }},
+		{"axpy", 3, 0, func() error { vec.Axpy(sum, benchUpdateWeight, w.delta); return nil }},
 		{"difference", 3, 0, func() error { vec.Change(change, w.model.Newest().X, sum); return nil }},
 		{"make", encode, codes, func() error {
 			_, err := simulator.Make(&made, compress.ID{Seq: w.seq}, simulators, w.delta)
@@ -225,13 +225,13 @@ func (w *way) stages() []stage {
 			w.update, _, err = worker.Encode(nil, compress.ID{Seq: w.seq}, workers, w.delta)
 			return err
 		}},
-		{"log", 0, 2, w.store},
-		{"verify", 0, 1, w.verify},
+		{"log", 0, 2, w.appendToLog},
+		{"verify", 0, 1, w.verifyUpdate},
 		{"norm", norm, codes, func() error { w.model.Norm(w.frames); return nil }},
-		{"add", add, copies, func() error { w.model.Decode(w.frames, benchWeight, 1); return nil }},
+		{"add", add, copies, func() error { w.model.Decode(w.frames, benchUpdateWeight, 1); return nil }},
 		{"version", 4, 0, func() error {
-			base := w.model.Hold(w.model.Newest()) // as clients do
-			w.model.Commit(benchWeight, 1, 1)
+			base := w.model.Hold(w.model.Newest()) // clients hold their base version too
+			w.model.Commit(benchUpdateWeight, 1, 1)
 			w.model.Release(base)
 			return nil
 		}},
@@ -243,28 +243,28 @@ func (w *way) stages() []stage {
 	}
 }
 
-// store writes the update's frames to the log, and removes them.
-func (w *way) store() error {
+// appendToLog writes the update's frames to the log, and then truncates the log.
+func (w *updatePath) appendToLog() error {
 	var entries []*raft.Log
 	for rest := w.update; len(rest) > 0; {
 		n := compress.SizeOf(rest)
-		w.last++
-		entries = append(entries, &raft.Log{Index: w.last, Data: rest[:n]})
-		if rest = rest[n:]; len(entries) == logAtOnce || len(rest) == 0 {
+		w.lastLogIndex++
+		entries = append(entries, &raft.Log{Index: w.lastLogIndex, Data: rest[:n]})
+		if rest = rest[n:]; len(entries) == entriesPerSync || len(rest) == 0 {
 			if err := w.log.StoreLogs(entries); err != nil {
 				return err
 			}
 			entries = entries[:0]
 		}
 	}
-	return w.log.DeletePrefix(w.last)
+	return w.log.DeletePrefix(w.lastLogIndex)
 }
 
-// verify checks the update, as followers and replays do.
-func (w *way) verify() error {
+// verifyUpdate checks the update, as followers and replays do.
+func (w *updatePath) verifyUpdate() error {
 	frames, why := w.model.Check(ledger.Command{Kind: ledger.Admit, Seq: w.seq}, w.update)
 	if why != ledger.None {
-		return fmt.Errorf("update %d: %v", w.seq, why)
+		return fmt.Errorf("update %d failed verification: %v", w.seq, why)
 	}
 	w.frames = frames
 	return nil

@@ -26,12 +26,12 @@ type benchSelectionCmd struct {
 }
 
 func (benchSelectionCmd) Help() string {
-	return `Each case drives the ledger on one thread, with all clients registered and free. The time is that of the last update of a
-round, which closes the round and selects the clients of the next. Losses and cosines are drawn from a fixed seed.
+	return `Each case drives the ledger on one thread, with all clients registered and idle. It times the last update of a round, which
+closes the round and samples the clients of the next. Losses and cosines are drawn from a fixed seed.
 
-  digest  of all selected clients in order: the same on every machine
+  digest  hash of all selected clients in order, which is the same on every machine
 
-The target is 150 ms a round at the default size.
+The target is 150 ms per round at the default size.
 
 Example:
   weir bench selection --json`
@@ -47,15 +47,15 @@ type selectionResult struct {
 	Digest  string `json:"digest"`
 }
 
-// Run measures every way to choose and prints a table or JSON.
+// Run measures every selection rule and prints a table or JSON.
 func (c *benchSelectionCmd) Run(ctx context.Context, term terminal) error {
 	if c.Clients < 1 || c.Clients > 1<<24 || c.Chosen < 1 || c.Chosen > c.Clients || c.Rounds < 1 {
-		return usage("--clients must be 1 to %d, --chosen 1 to --clients, --rounds at least 1", 1<<24)
+		return usageErrorf("--clients must be 1 to %d, --chosen 1 to --clients, --rounds at least 1", 1<<24)
 	}
 	var results []selectionResult
 	for _, kind := range selection.Rules.Names() {
 		if kind == "all" {
-			continue // it chooses nobody in particular
+			continue // this rule makes no choice to measure
 		}
 		fmt.Fprintf(term.err, "%s: %d rounds\n", kind, c.Rounds)
 		r, err := c.measure(ctx, kind)
@@ -75,7 +75,7 @@ func (c *benchSelectionCmd) Run(ctx context.Context, term terminal) error {
 	return table.Flush()
 }
 
-// measure times the rounds of one kind.
+// measure times the rounds of one selection rule.
 func (c *benchSelectionCmd) measure(ctx context.Context, kind string) (selectionResult, error) {
 	rule, err := selection.Rules.Get(kind)
 	if err != nil {

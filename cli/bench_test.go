@@ -41,7 +41,7 @@ func TestBenchCompressAsJSON(t *testing.T) {
 func benchJSON(t *testing.T, args ...string) []map[string]any {
 	t.Helper()
 	var out strings.Builder
-	if got := run(append([]string{"bench"}, append(args, "--json")...), terminal{out: &out, err: io.Discard}); got != exitDone {
+	if got := run(append([]string{"bench"}, append(args, "--json")...), terminal{out: &out, err: io.Discard}); got != exitOK {
 		t.Fatalf("bench %s: exit status %d", args[0], got)
 	}
 	var results []map[string]any
@@ -100,7 +100,7 @@ func expectedSize(name string) (ratio, bitsPerIndex float64) {
 
 // What is timed allocates nothing, so that no collector's work is in the figures.
 func TestBenchedWorkAllocatesNothing(t *testing.T) {
-	g := (&vectorFlags{N: 30_000}).noise()
+	g := (&vectorFlags{N: 30_000}).gaussianVector()
 	cases, err := compressCases(g)
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +119,9 @@ func TestBenchedWorkAllocatesNothing(t *testing.T) {
 
 // A stage is marked when axpy would read and write its floor in less than two thirds of its time.
 func TestOfAxpy(t *testing.T) {
-	stages := []stage{{name: "axpy", vectors: 3}, {name: "digest", vectors: 1}, {name: "add", vectors: 2, updates: 1}, {name: "norm"}}
+	stages := []stage{
+		{name: "axpy", minVectors: 3}, {name: "digest", minVectors: 1}, {name: "add", minVectors: 2, minUpdates: 1}, {name: "norm"},
+	}
 	times := []vectorResult{{N: 1000, NS: 12_000}, {N: 1000, NS: 8000}, {N: 1000, NS: 12_000}, {N: 1000, NS: 20_000}}
 	for i, want := range []stageResult{
 		{N: 1000, NS: 8000, Bytes: 4000, Share: .2, OfAxpy: .5},
@@ -127,8 +129,8 @@ func TestOfAxpy(t *testing.T) {
 		{N: 1000, NS: 20_000, Share: .5},
 	} {
 		got := compareStages(stages, times, 1000)[i]
-		if got != want || got.slow() != (i == 0) {
-			t.Errorf("%s: %+v, marked %v, want %+v", stages[i+1].name, got, got.slow(), want)
+		if got != want || got.isSlow() != (i == 0) {
+			t.Errorf("%s: %+v, marked %v, want %+v", stages[i+1].name, got, got.isSlow(), want)
 		}
 	}
 }
@@ -137,7 +139,7 @@ func TestOfAxpy(t *testing.T) {
 func TestBenchSelectionAsJSON(t *testing.T) {
 	var out strings.Builder
 	args := []string{"bench", "selection", "--json", "--clients", "2000", "--chosen", "50", "--rounds", "4"}
-	if got := run(args, terminal{out: &out, err: io.Discard}); got != exitDone {
+	if got := run(args, terminal{out: &out, err: io.Discard}); got != exitOK {
 		t.Fatalf("exit status %d", got)
 	}
 	var results []selectionResult

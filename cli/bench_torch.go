@@ -19,21 +19,21 @@ import (
 )
 
 //go:embed bench_torch.py
-var torchTrainer string
+var torchTrainerSource string
 
-// torchRounds is the number of rounds that are timed at once. Start and end count little in so
-// many: a simulated run first takes memory for all clients at work, and one of two processes ends
-// first.
+// torchRounds is the number of rounds in one timing. It is large enough to amortise start-up and
+// shutdown: a simulated run first allocates memory for all active clients, and one of two processes
+// finishes first.
 const torchRounds = 1000
 
-// torchBench has the same torch trainer twice: in one process and in two.
+// torchBench holds two pools of the same torch trainer, with one process and with two.
 type torchBench struct {
-	one, two *trainer.Pool[float32]
+	oneProcess, twoProcesses *trainer.Pool[float32]
 }
 
-func openTorch(ctx context.Context, python string, widths []int) (*torchBench, error) {
+func openTorchBench(ctx context.Context, python string, widths []int) (*torchBench, error) {
 	open := func(processes int) (*trainer.Pool[float32], error) {
-		c := trainer.Config{Command: []string{cmp.Or(python, "python3"), "-c", torchTrainer}, Processes: processes, Threads: 1}
+		c := trainer.Config{Command: []string{cmp.Or(python, "python3"), "-c", torchTrainerSource}, Processes: processes, Threads: 1}
 		return trainer.Open[float32](ctx, c, trainer.Run{
 			Name: "bench", Kind: "sim", Clients: benchClients, Args: map[string]any{"widths": widths}, Local: map[string]any{"epochs": 1},
 		})
@@ -50,11 +50,11 @@ func openTorch(ctx context.Context, python string, widths []int) (*torchBench, e
 }
 
 func (b *torchBench) close() {
-	b.one.Close() //nolint:errcheck // returns nil
-	b.two.Close() //nolint:errcheck // returns nil
+	b.oneProcess.Close()   //nolint:errcheck // returns nil
+	b.twoProcesses.Close() //nolint:errcheck // returns nil
 }
 
-// measure times all cases by turns.
+// measure times all cases, interleaved so that other load on the machine affects them equally.
 func (b *torchBench) measure(ctx context.Context, reps int) ([]trainerResult, error) {
 	cases := []struct {
 		name      string
@@ -62,11 +62,11 @@ func (b *torchBench) measure(ctx context.Context, reps int) ([]trainerResult, er
 		run       func(context.Context, *torchRun) error
 		wall, cpu []time.Duration
 	}{
-		{name: "torch, bare loop", pool: b.one, run: bareLoop},
-		{name: "torch, one process", pool: b.one, run: rounds},
-		{name: "torch, two processes", pool: b.two, run: rounds},
-		{name: "torch, one process, simulated", pool: b.one, run: simulated},
-		{name: "torch, two processes, simulated", pool: b.two, run: simulated},
+		{name: "torch, bare loop", pool: b.oneProcess, run: runBareLoop},
+		{name: "torch, one process", pool: b.oneProcess, run: runRounds},
+		{name: "torch, two processes", pool: b.twoProcesses, run: runRounds},
+		{name: "torch, one process, simulated", pool: b.oneProcess, run: runSimulated},
+		{name: "torch, two processes, simulated", pool: b.twoProcesses, run: runSimulated},
 	}
 	for rep := -1; rep < reps; rep++ {
 		for i := range cases {
@@ -76,7 +76,7 @@ func (b *torchBench) measure(ctx context.Context, reps int) ([]trainerResult, er
 				return nil, err
 			}
 			if took := time.Since(began); rep >= 0 {
-				c.wall, c.cpu = append(c.wall, took/time.Duration(run.steps)), append(c.cpu, run.cpu())
+				c.wall, c.cpu = append(c.wall, took/time.Duration(run.steps)), append(c.cpu, run.cpuPerStep())
 			}
 		}
 	}
@@ -85,12 +85,12 @@ func (b *torchBench) measure(ctx context.Context, reps int) ([]trainerResult, er
 	for i, c := range cases {
 		r := &results[i]
 		r.Name, r.N = c.name, c.pool.Dim
-		r.NS, r.BestNS = spread(c.wall)
-		median, _ := spread(c.cpu)
+		r.NS, r.BestNS = medianAndMin(c.wall)
+		median, _ := medianAndMin(c.cpu)
 		switch cpu := float64(median); {
 		case i == 0:
 			bareCPU = cpu
-		case c.pool == b.one:
+		case c.pool == b.oneProcess:
 			r.OfBare, r.CPUOfBare = float64(results[0].NS)/float64(r.NS), bareCPU/cpu
 		default:
 			r.OfOne = float64(results[i-1].NS) / float64(r.NS)
@@ -99,15 +99,15 @@ func (b *torchBench) measure(ctx context.Context, reps int) ([]trainerResult, er
 	return results, nil
 }
 
-// torchRun counts the steps of a trainer. The loss that the trainer reports is its processor time so
-// far, in seconds.
+// torchRun wraps a trainer to count its steps. The benchmark's trainer reports its cumulative CPU
+// time, in seconds, in place of a loss.
 type torchRun struct {
 	problem.Problem[float32]
 
-	mu          sync.Mutex
-	steps       int
-	first, last float64
-	before      int // steps up to first
+	mu                              sync.Mutex
+	steps                           int
+	firstCPUSeconds, lastCPUSeconds float64
+	stepsAtFirstReport              int // steps completed when firstCPUSeconds was reported
 }
 
 // Operator implements problem.Problem.
@@ -119,20 +119,20 @@ func (r *torchRun) Work(ctx context.Context, round problem.Round, x, delta []flo
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.steps += report.Steps
-	if r.first == 0 {
-		r.first, r.before = report.Loss, r.steps
+	if r.firstCPUSeconds == 0 {
+		r.firstCPUSeconds, r.stepsAtFirstReport = report.Loss, r.steps
 	}
-	r.last = max(r.last, report.Loss)
+	r.lastCPUSeconds = max(r.lastCPUSeconds, report.Loss)
 	return report, err
 }
 
-// cpu is the processor time of a step, if there is one process.
-func (r *torchRun) cpu() time.Duration {
-	return time.Duration(1e9 * (r.last - r.first) / float64(max(1, r.steps-r.before)))
+// cpuPerStep returns the CPU time of one step. It is only meaningful with a single process.
+func (r *torchRun) cpuPerStep() time.Duration {
+	return time.Duration(1e9 * (r.lastCPUSeconds - r.firstCPUSeconds) / float64(max(1, r.steps-r.stepsAtFirstReport)))
 }
 
-// bareLoop takes all steps in one round, after one that reads the clock.
-func bareLoop(ctx context.Context, r *torchRun) error {
+// runBareLoop takes all steps in a single round, after a one-step round that reads the CPU clock.
+func runBareLoop(ctx context.Context, r *torchRun) error {
 	x, delta := make([]float32, r.Describe().Dim), make([]float32, r.Describe().Dim)
 	for _, steps := range []float64{1, torchRounds} {
 		if _, err := r.Work(ctx, problem.Round{Epochs: steps}, x, delta); err != nil {
@@ -142,8 +142,8 @@ func bareLoop(ctx context.Context, r *torchRun) error {
 	return nil
 }
 
-// rounds takes one step a round, with as many rounds at once as the trainer asks for.
-func rounds(ctx context.Context, r *torchRun) error {
+// runRounds takes one step per round, with as many concurrent rounds as the trainer asks for.
+func runRounds(ctx context.Context, r *torchRun) error {
 	var all errgroup.Group
 	x := make([]float32, r.Describe().Dim)
 	var next atomic.Int64
@@ -161,10 +161,10 @@ func rounds(ctx context.Context, r *torchRun) error {
 	return all.Wait()
 }
 
-// simulated is a run whose clients take one step a round.
-func simulated(ctx context.Context, r *torchRun) error {
+// runSimulated runs a simulation whose clients take one step per round.
+func runSimulated(ctx context.Context, r *torchRun) error {
 	c := config.Default()
-	c.Problem.Config = opened{r}
+	c.Problem.Config = preopenedProblem{r}
 	c.Clients.Count, c.Clients.Concurrency = benchClients, 30
 	c.Aggregate.Policy = aggregate.FedBuff{Size: 10}
 	c.Stop.Versions = torchRounds / 10
@@ -173,14 +173,14 @@ func simulated(ctx context.Context, r *torchRun) error {
 	return err
 }
 
-// opened is a problem that is open already, and stays open after a run.
-type opened struct{ *torchRun }
+// preopenedProblem is a problem.Config for a problem that is already open, and outlives the run.
+type preopenedProblem struct{ *torchRun }
 
 // Open implements problem.Config.
-func (o opened) Open(context.Context, problem.Run) (any, error) { return o.torchRun, nil }
+func (o preopenedProblem) Open(context.Context, problem.Run) (any, error) { return o.torchRun, nil }
 
 // Float64 implements problem.Config.
-func (opened) Float64() bool { return false }
+func (preopenedProblem) Float64() bool { return false }
 
 // Measures implements problem.Config.
-func (opened) Measures() []problem.Measure { return nil }
+func (preopenedProblem) Measures() []problem.Measure { return nil }

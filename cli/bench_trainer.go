@@ -17,25 +17,25 @@ import (
 
 type benchTrainerCmd struct {
 	JSON   bool   `name:"json" help:"Print the results as JSON."`
-	N      []int  `name:"n" default:"25000000,124000000" help:"Lengths of the vectors that are handed over, in float32 values (default ${default})."`
+	N      []int  `name:"n" default:"25000000,124000000" help:"Model sizes to hand over to a trainer, in float32 values (default ${default})."`
 	Reps   int    `default:"15" help:"Number of repetitions of each case; the median is reported (default ${default})."`
 	Torch  bool   `default:"true" negatable:"" help:"Measure rounds of a torch trainer."`
-	Python string `placeholder:"PROGRAM" help:"A Python with torch and the package weir, for the rounds of a torch trainer (default: python3, if it has them)."`
-	// Play makes this process a trainer of so many parameters that does nothing.
+	Python string `placeholder:"PROGRAM" help:"Python interpreter with torch and weir installed, for the torch trainer (default: python3, if it has them)."`
+	// Play turns this process into a no-op trainer with that many parameters.
 	Play int `hidden:""`
 }
 
 func (benchTrainerCmd) Help() string {
-	return `A hand-over is a round of a trainer that does nothing: from the model in weir to the model in the trainer, and from the
-trained model to the difference in weir. Vectors for which there is no memory are left out.
+	return `A hand-over is a round of a no-op trainer: weir passes the model to the trainer, and computes the update from the model that
+comes back. Sizes that exceed the available memory are skipped.
 
 A torch trainer takes one step on 20 samples in each round. The bare loop takes the same steps in the same process,
-without weir. "Simulated" is a whole run, which also encodes and aggregates every update.
+without weir. "Simulated" is a complete run, which also encodes and aggregates every update.
 
-  of_memcpy    time by that of one copy of the vector; target: at most 4
-  of_bare      rounds a second by those of the bare loop; target: .85 at 7,850 parameters, .90 at 159,010
-  cpu_of_bare  the same by the trainer's processor time, which other programs on the machine disturb less
-  of_one       rounds a second by those of one process; target: 1.7 on two cores
+  of_memcpy    time relative to one copy of the vector; target: at most 4
+  of_bare      rounds per second relative to the bare loop; target: .85 at 7,850 parameters, .90 at 159,010
+  cpu_of_bare  the same by the trainer's CPU time, which is less sensitive to other load on the machine
+  of_one       rounds per second relative to one process; target: 1.7 on two cores
 
 Example:
   weir bench trainer --json`
@@ -61,7 +61,7 @@ const maxTrainerValues = 1 << 28
 type trainerResult struct {
 	Name      string  `json:"name"`
 	N         int     `json:"n"`       // parameters
-	NS        int64   `json:"ns"`      // of a round, median
+	NS        int64   `json:"ns"`      // median duration of a round
 	BestNS    int64   `json:"best_ns"` // far below the median when the machine had other work
 	OfMemcpy  float64 `json:"of_memcpy,omitzero"`
 	OfBare    float64 `json:"of_bare,omitzero"`
@@ -72,24 +72,26 @@ type trainerResult struct {
 // Run measures every case and prints a table or JSON.
 func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 	if c.Play > 0 {
-		return play(c.Play)
+		return runNoopTrainer(c.Play)
 	}
 	var results []trainerResult
 	for _, n := range c.N {
-		// The model, the difference, a trainer's two slots, and as much for others.
+		// The model, the update and the trainer's two slots make four vectors; double that for
+		// headroom.
 		if need, free := 8*4*uint64(n), availableMemory(); free > 0 && need > free {
-			fmt.Fprintf(term.err, "hand-over of %d values: left out, it needs %s of memory and there are %s\n", n, words.Bytes(need), words.Bytes(free))
+			fmt.Fprintf(term.err, "skipping the hand-over of %d values: it needs %s of memory, but only %s is available\n",
+				n, words.Bytes(need), words.Bytes(free))
 			continue
 		}
 		fmt.Fprintf(term.err, "hand-over of %d values, repetitions: %d\n", n, c.Reps)
-		r, err := c.handOver(ctx, n)
+		r, err := c.measureHandOver(ctx, n)
 		if err != nil {
 			return err
 		}
 		results = append(results, r)
 	}
 	if c.Torch {
-		torch, err := c.torch(ctx, term)
+		torch, err := c.measureTorch(ctx, term)
 		if err != nil {
 			return err
 		}
@@ -113,8 +115,8 @@ func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 	return table.Flush()
 }
 
-// handOver measures the rounds of a trainer that does nothing, by turns with copies of its vector.
-func (c *benchTrainerCmd) handOver(ctx context.Context, n int) (trainerResult, error) {
+// measureHandOver times the rounds of a no-op trainer, interleaved with plain copies of its vector.
+func (c *benchTrainerCmd) measureHandOver(ctx context.Context, n int) (trainerResult, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return trainerResult{}, err
@@ -126,7 +128,7 @@ func (c *benchTrainerCmd) handOver(ctx context.Context, n int) (trainerResult, e
 		return trainerResult{}, err
 	}
 	defer pool.Close() //nolint:errcheck // returns nil
-	// Both are written, since the pages of untouched memory are all the same one.
+	// Fill both vectors: untouched pages all map to the same zero page, which would be too fast.
 	x, delta := slices.Repeat([]float32{1}, n), slices.Repeat([]float32{2}, n)
 	var copies, rounds []time.Duration
 	for rep := -2; rep < c.Reps; rep++ {
@@ -141,23 +143,23 @@ func (c *benchTrainerCmd) handOver(ctx context.Context, n int) (trainerResult, e
 		}
 	}
 	r := trainerResult{Name: "hand-over", N: n}
-	r.NS, r.BestNS = spread(rounds)
-	one, _ := spread(copies)
+	r.NS, r.BestNS = medianAndMin(rounds)
+	one, _ := medianAndMin(copies)
 	r.OfMemcpy = float64(r.NS) / float64(one)
 	return r, nil
 }
 
-// spread returns the median and the least of some times, in nanoseconds.
-func spread(times []time.Duration) (median, best int64) {
+// medianAndMin sorts times, and returns their median and minimum in nanoseconds.
+func medianAndMin(times []time.Duration) (median, best int64) {
 	slices.Sort(times)
 	return max(1, int64(times[len(times)/2])), max(1, int64(times[0]))
 }
 
-// torch measures the rounds of torch trainers. Without --python there need not be any.
-func (c *benchTrainerCmd) torch(ctx context.Context, term terminal) ([]trainerResult, error) {
+// measureTorch times the rounds of torch trainers. Without --python, a missing torch is no error.
+func (c *benchTrainerCmd) measureTorch(ctx context.Context, term terminal) ([]trainerResult, error) {
 	var results []trainerResult
 	for _, widths := range [][]int{{784, 10}, {784, 200, 10}} {
-		b, err := openTorch(ctx, c.Python, widths)
+		b, err := openTorchBench(ctx, c.Python, widths)
 		if missing := new(trainer.Error); c.Python == "" && errors.As(err, &missing) {
 			fmt.Fprintf(term.err, "torch trainers: left out; --python names a Python with torch and the package weir\n%v\n", err)
 			return nil, nil
@@ -165,7 +167,7 @@ func (c *benchTrainerCmd) torch(ctx context.Context, term terminal) ([]trainerRe
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(term.err, "torch trainers of %d parameters, repetitions: %d\n", b.one.Dim, c.Reps)
+		fmt.Fprintf(term.err, "torch trainers of %d parameters, repetitions: %d\n", b.oneProcess.Dim, c.Reps)
 		r, err := b.measure(ctx, c.Reps)
 		b.close()
 		if err != nil {

@@ -4,4 +4,4 @@ package cli
 
 import "errors"
 
-func play(int) error { return errors.New("trainers need Linux or macOS") }
+func runNoopTrainer(int) error { return errors.New("trainers need Linux or macOS") }

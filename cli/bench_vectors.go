@@ -13,14 +13,14 @@ import (
 	"weir/compress"
 )
 
-// vectorFlags are the flags of the benchmarks on one long vector.
+// vectorFlags are the flags shared by the benchmarks that work on one long vector.
 type vectorFlags struct {
 	JSON bool `name:"json" help:"Print the results as JSON."`
 	N    int  `name:"n" default:"25000000" help:"Length of the vector, in float32 values (default ${default})."`
 	Reps int  `default:"15" help:"Number of repetitions of each case; the median is reported (default ${default})."`
 }
 
-// maxBenchValues bounds --n: the cases together hold up to 90 bytes a value.
+// maxBenchValues limits --n, since the cases together allocate up to 90 bytes per value.
 const maxBenchValues = 1_000_000_000
 
 // Validate is called by the parser of the command line.
@@ -34,9 +34,9 @@ func (f *vectorFlags) Validate() error {
 	return nil
 }
 
-// noise returns the vector that the cases encode: n independent Gaussian values, the same in
-// every run.
-func (f *vectorFlags) noise() []float32 {
+// gaussianVector returns the vector that the cases encode: n independent Gaussian values from a
+// fixed seed.
+func (f *vectorFlags) gaussianVector() []float32 {
 	random := rand.New(rand.NewPCG(1, 2))
 	x := make([]float32, f.N)
 	for i := range x {
@@ -45,12 +45,12 @@ func (f *vectorFlags) noise() []float32 {
 	return x
 }
 
-// vectorCase is work to be timed. Run works on buffers that it keeps, and allocates nothing once
+// vectorCase is an operation to time. Its run function reuses buffers, and allocates nothing once
 // they have grown.
 type vectorCase struct {
 	name   string
-	codec  *compress.Codec[float32] // nil where nothing is encoded
-	update []byte                   // the update that run makes
+	codec  *compress.Codec[float32] // nil if the case encodes nothing
+	update []byte                   // the output of run
 	run    func(*vectorCase) error
 }
 
@@ -59,15 +59,15 @@ type vectorResult struct {
 	Name         string  `json:"name"`
 	N            int     `json:"n"`
 	Threads      int     `json:"threads"`
-	GBpsInput    float64 `json:"gbps_input"`     // 4n bytes in the median time, 10^9 bytes a second
-	Ratio        float64 `json:"ratio"`          // 4n over the bytes of the update
-	BitsPerIndex float64 `json:"bits_per_index"` // 0 where no indices are sent
+	GBpsInput    float64 `json:"gbps_input"`     // 4n bytes divided by the median time, in GB/s
+	Ratio        float64 `json:"ratio"`          // compression ratio: 4n divided by the update's size
+	BitsPerIndex float64 `json:"bits_per_index"` // 0 if no indices are sent
 	NS           int64   `json:"ns"`             // median
 	BestNS       int64   `json:"best_ns"`        // far below the median when the machine had other work
 }
 
-// measure times every case. The cases take turns, so that other load on the machine affects all of
-// them alike.
+// measure times every case. The cases are interleaved, so that other load on the machine affects
+// them equally.
 func (f *vectorFlags) measure(ctx context.Context, term terminal, cases []vectorCase) ([]vectorResult, error) {
 	fmt.Fprintf(term.err, "%d cases, repetitions: %d\n", len(cases), f.Reps)
 	times := make([][]time.Duration, len(cases))
@@ -77,7 +77,7 @@ func (f *vectorFlags) measure(ctx context.Context, term terminal, cases []vector
 	const warmUp = 2 // a client's later updates differ from its first
 	for rep := -warmUp; rep < f.Reps; rep++ {
 		if rep == 0 {
-			runtime.GC() // which has nothing to do from here on
+			runtime.GC() // nothing allocates after this, so no collection is timed
 		}
 		for i := range cases {
 			if ctx.Err() != nil {
@@ -112,8 +112,8 @@ func (c *vectorCase) result(n int, median, best time.Duration) vectorResult {
 	return r
 }
 
-// bitsPerIndex returns the size of an index in a sparse update, from its payload without the values
-// (FORMAT.md of package compress). Other updates have no indices.
+// bitsPerIndex returns the mean size of an index in a sparse update: the payload minus the values
+// (see FORMAT.md in package compress). It returns 0 for other updates, which have no indices.
 func bitsPerIndex(codec *compress.Codec[float32], update []byte) float64 {
 	var size, count int
 	for rest := update; len(rest) > 0; {
@@ -124,15 +124,15 @@ func bitsPerIndex(codec *compress.Codec[float32], update []byte) float64 {
 		k := int(f.Count)
 		values := 4 * k
 		if f.Values == compress.Int8 {
-			values = k + 4*((k+255)/256) // a scale for every 256
+			values = k + 4*((k+255)/256) // one 4-byte scale for every 256 values
 		}
 		size, count, rest = size+int(f.Payload)-values, count+k, after
 	}
 	return 8 * float64(size) / float64(max(count, 1))
 }
 
-// print writes a table for people, or JSON.
-func (f *vectorFlags) print(term terminal, results []vectorResult) error {
+// printResults prints the results as a table, or as JSON.
+func (f *vectorFlags) printResults(term terminal, results []vectorResult) error {
 	if f.JSON {
 		return printJSON(term.out, results)
 	}
@@ -140,13 +140,13 @@ func (f *vectorFlags) print(term terminal, results []vectorResult) error {
 	fmt.Fprintln(table, "median\tbest\tGB/s of input\tratio\tbits/index\t  case")
 	for _, r := range results {
 		fmt.Fprintf(table, "%.2f ms\t%.2f ms\t%.2f\t%.1f\t%s\t  %s\n",
-			float64(r.NS)/1e6, float64(r.BestNS)/1e6, r.GBpsInput, r.Ratio, known("%.2f", r.BitsPerIndex), r.Name)
+			float64(r.NS)/1e6, float64(r.BestNS)/1e6, r.GBpsInput, r.Ratio, formatOrDash("%.2f", r.BitsPerIndex), r.Name)
 	}
 	return table.Flush()
 }
 
-// known formats a figure, or a dash for 0: there is none.
-func known(format string, v float64) string {
+// formatOrDash formats v, or returns a dash if v is 0, which stands for "not applicable".
+func formatOrDash(format string, v float64) string {
 	if v == 0 {
 		return "–"
 	}

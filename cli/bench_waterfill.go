@@ -23,57 +23,57 @@ water-filling and residual of every user. A fill is one water-filling of 4,096 c
 
 Targets on two cores:
 
-  sweep   20 a second, 50 ms
+  sweep   20 per second, 50 ms
   fill    150 us
 
 Example:
   weir bench waterfill --json`
 }
 
-// waterfillBench is the result of one case.
-type waterfillBench struct {
+// waterfillResult is the result of one water-filling case.
+type waterfillBenchResult struct {
 	Name      string  `json:"name"`
 	Cores     int     `json:"cores"`
 	NS        int64   `json:"ns"` // median
 	BestNS    int64   `json:"best_ns"`
-	PerSecond float64 `json:"per_second"` // by the median
+	PerSecond float64 `json:"per_second"` // reciprocal of the median time
 }
 
 // Run measures every case and prints a table or JSON.
 func (c *benchWaterfillCmd) Run(ctx context.Context, term terminal) error {
 	if c.Reps < 1 {
-		return usage("--reps=%d: must be at least 1", c.Reps)
+		return usageErrorf("--reps=%d: must be at least 1", c.Reps)
 	}
 	fmt.Fprintf(term.err, "3 cases, repetitions: %d\n", c.Reps)
-	sweeps, err := c.sweeps(ctx)
+	sweeps, err := c.timeSweeps(ctx)
 	if err != nil {
 		return err
 	}
-	results := []waterfillBench{
-		summarize("sweep 1,000 x 1,024, 20 neighbours", runtime.GOMAXPROCS(0), sweeps),
-		summarize("fill 4,096", 1, c.fills(false)),
-		summarize("fill 4,096 with masks", 1, c.fills(true)),
+	results := []waterfillBenchResult{
+		summarizeTimings("sweep 1,000 x 1,024, 20 neighbours", runtime.GOMAXPROCS(0), sweeps),
+		summarizeTimings("fill 4,096", 1, c.timeFills(false)),
+		summarizeTimings("fill 4,096 with masks", 1, c.timeFills(true)),
 	}
 	if c.JSON {
 		return printJSON(term.out, results)
 	}
 	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "median\tbest\ta second\tcores\t  case\t")
+	fmt.Fprintln(table, "median\tbest\tper second\tcores\t  case\t")
 	for _, r := range results {
 		fmt.Fprintf(table, "%.1f us\t%.1f us\t%s\t%d\t  %s\t\n", float64(r.NS)/1e3, float64(r.BestNS)/1e3,
-			figure(r.PerSecond), r.Cores, r.Name)
+			formatNumber(r.PerSecond), r.Cores, r.Name)
 	}
 	return table.Flush()
 }
 
-func summarize(name string, cores int, times []time.Duration) waterfillBench {
+func summarizeTimings(name string, cores int, times []time.Duration) waterfillBenchResult {
 	slices.Sort(times)
 	median := times[len(times)/2]
-	return waterfillBench{Name: name, Cores: cores, NS: int64(median), BestNS: int64(times[0]), PerSecond: 1 / median.Seconds()}
+	return waterfillBenchResult{Name: name, Cores: cores, NS: int64(median), BestNS: int64(times[0]), PerSecond: 1 / median.Seconds()}
 }
 
-// sweeps times the iterations of a game that is far from converged.
-func (c *benchWaterfillCmd) sweeps(ctx context.Context) ([]time.Duration, error) {
+// timeSweeps times the iterations of a game that is far from converged.
+func (c *benchWaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, error) {
 	g, err := waterfill.Generator{Kind: waterfill.Rayleigh, Users: 1000, Carriers: 1024, Cross: 1, Neighbours: 20, Seed: 1}.Draw()
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (c *benchWaterfillCmd) sweeps(ctx context.Context) ([]time.Duration, error)
 	opt := waterfill.DefaultOptions()
 	opt.Max = c.Reps + 1
 	opt.Observe = func(s waterfill.Step) {
-		if s.Iteration > 1 { // the first sweep finds nothing in the cache
+		if s.Iteration > 1 { // the first sweep runs with a cold cache
 			times = append(times, time.Since(last))
 		}
 		last = time.Now()
@@ -92,8 +92,8 @@ func (c *benchWaterfillCmd) sweeps(ctx context.Context) ([]time.Duration, error)
 	return times, err
 }
 
-// fills times single water-fillings, on floors that are new each time.
-func (c *benchWaterfillCmd) fills(masked bool) []time.Duration {
+// timeFills times single water-fillings, each on freshly drawn noise levels.
+func (c *benchWaterfillCmd) timeFills(masked bool) []time.Duration {
 	const carriers, each = 4096, 50
 	r := rand.New(rand.NewPCG(1, 1))
 	insr, p := make([]float64, carriers), make([]float64, carriers)

@@ -16,19 +16,19 @@ import (
 )
 
 type calibrateCmd struct {
-	Dirs []string `arg:"" name:"run" help:"Folders of runs of the same clients."`
-	Out  string   `short:"o" default:"measured.yaml" placeholder:"FILE" help:"File for the machines (default: ${default})."`
+	Dirs []string `arg:"" name:"run" help:"Run folders, all with the same clients."`
+	Out  string   `short:"o" default:"measured.yaml" placeholder:"FILE" help:"Output file for the measured machines (default: ${default})."`
 }
 
 func (calibrateCmd) Help() string {
-	return `Each client's machine is what its rounds were like: how long it worked, how long transfers took, how often it
-dropped out. Any config can use the file instead of clients.speed and clients.link:
+	return `Builds a profile of each client's machine from its recorded rounds: compute time, transfer time and dropout rate. Any
+config can use the resulting file instead of clients.speed and clients.link:
 
   clients: {file: measured.yaml}
 
-A simulation with the seed of the run repeats the recorded times. Other seeds draw other times of the same machines.
+A simulation with the run's seed repeats the recorded times. Other seeds sample new times from the same profiles.
 
-Runs that send updates of different sizes show the bandwidth, too: give one with and one without compression.
+Bandwidth can only be estimated from updates of different sizes: give one run with compression and one without.
 
 Examples:
 
@@ -52,20 +52,20 @@ func (c *calibrateCmd) Run(term terminal) error {
 	}
 	text := fmt.Sprintf("# The machines of the clients of %s, as weir calibrate measured them.\n"+
 		"# Use them in any config: clients: {file: %s}\n"+
-		"# A round is [seconds before the work, of the work, after it]; what a bandwidth explains is not in it.\n",
+		"# A round is [seconds before, during, after the local work], excluding the time that bandwidth explains.\n",
 		strings.Join(c.Dirs, ", "), c.Out)
 	if err := atomicfile.WriteBytes(c.Out, append([]byte(text), machines...)); err != nil {
 		return err
 	}
-	return c.tell(term, runs, found)
+	return c.printCalibration(term, runs, found)
 }
 
-// tell prints what the machines are like.
-func (c *calibrateCmd) tell(term terminal, runs []*record.Loaded, found *measure.Calibration) error {
+// printCalibration prints a summary of the measured machines, and warns about unreliable input.
+func (c *calibrateCmd) printCalibration(term terminal, runs []*record.Loaded, found *measure.Calibration) error {
 	machines := found.Machines.Clients
 	fmt.Fprintf(term.out, "%d machines from %d rounds\n", len(machines), found.Rounds)
 	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "  CLIENTS\tLEAST\tMEDIAN\tMOST")
+	fmt.Fprintln(table, "  CLIENTS\tMIN\tMEDIAN\tMAX")
 	row := func(name string, write func(float64) string, value func(m *fleet.Machine) float64) {
 		all := make([]float64, len(machines))
 		for i := range machines {
@@ -75,7 +75,7 @@ func (c *calibrateCmd) tell(term terminal, runs []*record.Loaded, found *measure
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\n", name, write(all[0]), write(all[len(all)/2]), write(all[len(all)-1]))
 	}
 	for part, name := range []string{"time before the work", "time of the work", "time after it"} {
-		row(name, seconds, func(m *fleet.Machine) float64 { return m.Typical()[part] })
+		row(name, formatSeconds, func(m *fleet.Machine) float64 { return m.Typical()[part] })
 	}
 	rate := func(v float64) string {
 		if v == 0 {
@@ -90,8 +90,8 @@ func (c *calibrateCmd) tell(term terminal, runs []*record.Loaded, found *measure
 	}
 	warn := func(format string, args ...any) { fmt.Fprintf(term.err, "weir: warning: "+format+"\n", args...) }
 	if !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
-		warn("updates of other sizes will take as long, since those of %s do not show the bandwidth: add a run with another compress.kind",
-			sizes(found.Up))
+		warn("predictions ignore the size of updates, since those of %s do not show the bandwidth: add a run with another compress.kind",
+			formatSizeRange(found.Up))
 	}
 	if c, err := report.Compare(runs, nil); err == nil {
 		for _, r := range c.Runs {
@@ -103,20 +103,21 @@ func (c *calibrateCmd) tell(term terminal, runs []*record.Loaded, found *measure
 	for _, l := range runs {
 		switch {
 		case l.Summary.Kind == "sim":
-			warn("%s was simulated, so these are no real machines: take the folder that weir up named for those of a cluster", l.Dir)
+			warn("%s was simulated, so these are no real machines: to measure a cluster, pass the run folder that weir up printed", l.Dir)
 		case l.Emulated():
-			fmt.Fprintf(term.out, "the rounds of %s took as long as clients.speed says; those of workers started by hand take what they need\n", l.Dir)
+			fmt.Fprintf(term.out, "the round times of %s were emulated from clients.speed; start workers with weir worker for real times\n",
+				l.Dir)
 		}
 	}
 	if len(found.Unseen) > 0 {
-		warn("%d clients finished no round, and their machines are guesses: measure a longer run", len(found.Unseen))
+		warn("%d clients finished no round, so their profiles are estimates: measure a longer run", len(found.Unseen))
 	}
 	_, err := fmt.Fprintf(term.out, "next: weir predict %s %s\n", c.Out, filepath.Join(c.Dirs[0], "config.yaml"))
 	return err
 }
 
-// sizes writes a range of sizes.
-func sizes(s measure.Sizes) string {
+// formatSizeRange formats a range of sizes, or a single size if both ends print the same.
+func formatSizeRange(s measure.Sizes) string {
 	if least, most := words.Bytes(uint64(s.Least)), words.Bytes(uint64(s.Most)); least != most {
 		return least + " to " + most
 	}

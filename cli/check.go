@@ -20,20 +20,21 @@ import (
 
 type checkCmd struct {
 	Trainer []string `arg:"" passthrough:"" placeholder:"CONFIG|PROGRAM" help:"A config, or a trainer with its arguments."`
-	dataFolder
+	dataFlag
 }
 
 func (checkCmd) Help() string {
-	return `Rounds must depend on their arguments alone: clients work in any order, and a round is repeated after a crash. The check
-does the same round in two processes, and again after other rounds and an evaluation. It says
+	return `Checks that a trainer is deterministic. A round must depend only on its arguments, since clients run in any order and a
+round is repeated after a crash. The check runs the same round in two processes, and again after other rounds and an
+evaluation. It reports
 
-  which tensor differs, and whether something random has no seed or a client's state is kept outside its state
-  which tensor becomes something that is not a number
-  whether a round leaves the model, or a part of it, as it was
-  which tensor of a torch model changes but is not saved, also in a round at the end of the run
+  which tensor differs, and whether the cause is unseeded randomness or client state kept outside client.state
+  which tensor becomes NaN or infinite
+  whether a round leaves the model, or a part of it, unchanged
+  which tensor of a torch model changes but is not saved, including in a round at the end of the run
   which metric depends on earlier rounds, so that the saved model would not reproduce it
 
-The exit status is 1 if something is wrong. A program alone has ten clients, and the default section local.
+The exit status is 1 if a check fails. Without a config, the program gets ten clients and the default local settings.
 
 Examples:
   weir check train.yaml --set local.lr=0.01
@@ -44,7 +45,7 @@ Examples:
 func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 	cfg := config.Default()
 	if name := c.Trainer[0]; slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)) {
-		flags := flag.NewFlagSet("", flag.ContinueOnError) // what follows a program is its own, so kong has left them
+		flags := flag.NewFlagSet("", flag.ContinueOnError) // kong passes these arguments through unparsed
 		flags.SetOutput(io.Discard)
 		var sets []string
 		flags.Func("set", "", func(set string) error {
@@ -54,7 +55,7 @@ func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 		flags.StringVar(&c.Data, "data", c.Data, "")
 		err := flags.Parse(c.Trainer[1:])
 		if err != nil || flags.NArg() > 0 {
-			return usage("%s: after a config come only --set KEY=VALUE and --data DIR", strings.Join(c.Trainer[1:], " "))
+			return usageErrorf("%s: after a config come only --set KEY=VALUE and --data DIR", strings.Join(c.Trainer[1:], " "))
 		}
 		if cfg, err = config.Load(name, sets); err != nil {
 			return err
@@ -69,25 +70,26 @@ func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 	}
 	on := problem.Machine{Data: c.Data, Warn: func(err error) { fmt.Fprintf(term.err, "warning: %v\n", err) }}
 	if cfg.Problem.Float64() {
-		return check[float64](ctx, cfg, on, term.out)
+		return checkDeterminism[float64](ctx, cfg, on, term.out)
 	}
-	return check[float32](ctx, cfg, on, term.out)
+	return checkDeterminism[float32](ctx, cfg, on, term.out)
 }
 
-// check opens a problem twice, so that a trainer has two processes, and compares their rounds.
-func check[T vec.Float](ctx context.Context, cfg config.Config, on problem.Machine, out io.Writer) error {
-	var both [2]checked[T]
+// checkDeterminism opens a problem twice, so that a trainer has two processes, and compares their
+// rounds.
+func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on problem.Machine, out io.Writer) error {
+	var both [2]trainerInstance[T]
 	for i := range both {
 		p, err := config.Open[T](ctx, cfg, on)
 		if err != nil {
 			return err
 		}
-		defer problem.Close(p) //nolint:errcheck // only its rounds count
-		both[i] = checked[T]{problem: p, Description: *p.Describe()}
+		defer problem.Close(p) //nolint:errcheck // only the rounds are being checked
+		both[i] = trainerInstance[T]{problem: p, Description: *p.Describe()}
 		if len(both[i].Tensors) == 0 {
 			both[i].Tensors = []problem.Tensor{{Name: "x", Shape: []int{both[i].Dim}}}
 		}
-		if both[i].start, err = problem.Initial(p); err != nil {
+		if both[i].initialModel, err = problem.Initial(p); err != nil {
 			return err
 		}
 	}
@@ -98,110 +100,111 @@ func check[T vec.Float](ctx context.Context, cfg config.Config, on problem.Machi
 	}
 	fmt.Fprintf(out, "%d tensors: %d parameters, %d averaged statistics; %d clients\n", len(p.Tensors), sizes[problem.Param],
 		sizes[problem.Mean], p.Clients())
-	if at := p.difference(p.start, other.start); at != "" {
-		return wrong(out, "the initial model is another one in a new process: %s. Does something random have no seed?", at)
+	if at := p.diffTensors(p.initialModel, other.initialModel); at != "" {
+		return failCheck(out, "the initial model is another one in a new process: %s. Does something random have no seed?", at)
 	}
 	began := time.Now()
-	first, err := p.work(ctx, 0, nil)
+	first, err := p.runRound(ctx, 0, nil)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "a round takes %s; loss %.4g, samples: %d, steps: %d\n", seconds(time.Since(began).Seconds()), first.Loss,
+	fmt.Fprintf(out, "a round takes %s; loss %.4g, samples: %d, steps: %d\n", formatSeconds(time.Since(began).Seconds()), first.Loss,
 		first.Samples, first.Steps)
-	if err := p.moved(first, out); err != nil {
+	if err := p.checkTrained(first, out); err != nil {
 		return err
 	}
-	again, err := other.work(ctx, 0, nil)
+	again, err := other.runRound(ctx, 0, nil)
 	if err != nil {
 		return err
 	}
-	if at := p.between(first, again); at != "" {
-		return wrong(out, "the same round gives another result in a new process: %s. Does something random have no seed?", at)
+	if at := p.diffResults(first, again); at != "" {
+		return failCheck(out, "the same round gives another result in a new process: %s. Does something random have no seed?", at)
 	}
 	client := min(1, p.Clients()-1)
-	second, err := p.work(ctx, client, nil)
+	second, err := p.runRound(ctx, client, nil)
 	if err != nil {
 		return err
 	}
-	if _, err := p.work(ctx, 0, first.State); err != nil {
+	if _, err := p.runRound(ctx, 0, first.State); err != nil {
 		return err
 	}
-	metrics, err := p.problem.Evaluate(ctx, p.start, problem.Sequential)
+	metrics, err := p.problem.Evaluate(ctx, p.initialModel, problem.Sequential)
 	if err != nil {
 		return err
 	}
 	for _, m := range metrics {
 		fmt.Fprintf(out, "%s of the initial model: %.4g\n", m.Name, m.Value)
 	}
-	if again, err = p.work(ctx, 0, nil); err != nil {
+	if again, err = p.runRound(ctx, 0, nil); err != nil {
 		return err
 	}
-	if at := p.between(first, again); at != "" {
-		return wrong(out, "the same round gives another result after other rounds: %s. What a client must remember belongs into its state",
+	if at := p.diffResults(first, again); at != "" {
+		return failCheck(out, "the same round gives another result after other rounds: %s. Keep what a client must remember in client.state",
 			at)
 	}
 	fmt.Fprintln(out, "the same round gives the same result, in two processes and after other rounds")
-	if err := p.workLate(ctx, cfg, client, second.State, out); err != nil {
+	if err := p.checkLateRound(ctx, cfg, client, second.State, out); err != nil {
 		return err
 	}
 	return p.compareMetrics(ctx, &other, first, out)
 }
 
-// lateVersion stands for the end of a run whose config has no stop.versions.
-const lateVersion = 1000
+// defaultLastVersion stands in for the end of a run whose config has no stop.versions.
+const defaultLastVersion = 1000
 
-// workLate does a round at the end of the run, by when a trainer may have unfrozen layers. Only
-// what would end the run counts: the round's number, model and state do not belong together.
-func (c *checked[T]) workLate(ctx context.Context, cfg config.Config, client int, state []byte, out io.Writer) error {
-	version := uint64(lateVersion)
+// checkLateRound runs a round at the end of the run, when a trainer may have unfrozen layers. Only
+// fatal errors fail the check, since the round's number, model and state are not consistent.
+func (c *trainerInstance[T]) checkLateRound(ctx context.Context, cfg config.Config, client int, state []byte, out io.Writer) error {
+	version := uint64(defaultLastVersion)
 	if cfg.Stop.Versions > 0 {
 		version = uint64(cfg.Stop.Versions) - 1
 	}
 	round := problem.Round{Client: client, Number: version + 1, Version: version, Seed: version, State: state}
-	_, err := c.problem.Operator().Work(ctx, round, c.start, make([]T, c.Dim))
+	_, err := c.problem.Operator().Work(ctx, round, c.initialModel, make([]T, c.Dim))
 	if failure := new(problem.Failure); errors.As(err, &failure) {
 		fmt.Fprintf(out, "a round at version %d could not be checked: %s\n", version, failure.What)
 	} else if err != nil {
-		return wrong(out, "in a round at version %d %v", version, err)
+		return failCheck(out, "in a round at version %d %v", version, err)
 	}
 	return nil
 }
 
-// measure evaluates the model after a round.
-func (c *checked[T]) measure(ctx context.Context, r result[T]) (problem.Metrics, error) {
-	x := slices.Clone(c.start)
+// evaluateAfter evaluates the model that results from a round.
+func (c *trainerInstance[T]) evaluateAfter(ctx context.Context, r roundResult[T]) (problem.Metrics, error) {
+	x := slices.Clone(c.initialModel)
 	for i := range x {
 		x[i] -= r.delta[i]
 	}
 	return c.problem.Evaluate(ctx, x, problem.Sequential)
 }
 
-// measureRepeatable is measure without the metrics that differ when it is repeated, such as a
-// duration.
-func (c *checked[T]) measureRepeatable(ctx context.Context, r result[T]) (problem.Metrics, error) {
-	once, err := c.measure(ctx, r)
+// evaluateDeterministic is evaluateAfter without the metrics that differ between two evaluations,
+// such as a duration.
+func (c *trainerInstance[T]) evaluateDeterministic(ctx context.Context, r roundResult[T]) (problem.Metrics, error) {
+	once, err := c.evaluateAfter(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	twice, err := c.measure(ctx, r)
+	twice, err := c.evaluateAfter(ctx, r)
 	return slices.DeleteFunc(once, func(m problem.Metric) bool { return !slices.Contains(twice, m) }), err
 }
 
-// compareMetrics checks that two processes which have done different rounds measure a model alike.
-func (c *checked[T]) compareMetrics(ctx context.Context, other *checked[T], r result[T], out io.Writer) error {
+// compareMetrics checks that two processes get the same metrics for a model, although they have
+// run different rounds.
+func (c *trainerInstance[T]) compareMetrics(ctx context.Context, other *trainerInstance[T], r roundResult[T], out io.Writer) error {
 	const tolerance = 1e-4 // relative: evaluations on a GPU differ in their last digits
-	fresh, err := other.measureRepeatable(ctx, r)
+	fresh, err := other.evaluateDeterministic(ctx, r)
 	if err != nil {
 		return err
 	}
-	metrics, err := c.measure(ctx, r)
+	metrics, err := c.evaluateAfter(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, m := range metrics {
 		for _, f := range fresh {
 			if m.Name == f.Name && math.Abs(m.Value-f.Value) > tolerance*math.Abs(f.Value) {
-				return wrong(out, "the same model has %s %.6g after one round, and %.6g after several: "+
+				return failCheck(out, "the same model has %s %.6g after one round, and %.6g after several: "+
 					"the trainer learns something outside the model, which would not be saved", m.Name, f.Value, m.Value)
 			}
 		}
@@ -209,47 +212,48 @@ func (c *checked[T]) compareMetrics(ctx context.Context, other *checked[T], r re
 	return nil
 }
 
-// wrong prints what is wrong with a trainer, and returns the error for it.
-func wrong(out io.Writer, format string, args ...any) error {
+// failCheck prints a failed check, and returns the error that ends the command.
+func failCheck(out io.Writer, format string, args ...any) error {
 	fmt.Fprintf(out, "WRONG: "+format+"\n", args...)
-	return errSilent
+	return errAlreadyReported
 }
 
-// checked is one of the processes that are compared.
-type checked[T vec.Float] struct {
+// trainerInstance is one of the two trainer processes that are compared.
+type trainerInstance[T vec.Float] struct {
 	problem.Description
-	problem problem.Problem[T]
-	start   []T
+	problem      problem.Problem[T]
+	initialModel []T
 }
 
-// result is what a round has returned.
-type result[T vec.Float] struct {
+// roundResult is the report and the update that a round returned.
+type roundResult[T vec.Float] struct {
 	problem.Report
 	delta []T
 }
 
-// work does a round from the initial model: the client's first one, or the one after state.
-func (c *checked[T]) work(ctx context.Context, client int, state []byte) (r result[T], err error) {
+// runRound trains from the initial model. It is the client's first round if state is nil, and
+// otherwise its second.
+func (c *trainerInstance[T]) runRound(ctx context.Context, client int, state []byte) (r roundResult[T], err error) {
 	round := problem.Round{Client: client, Number: 1, Seed: uint64(client) + 1, State: state}
 	if state != nil {
 		round.Number++
 	}
 	r.delta = make([]T, c.Dim)
-	r.Report, err = c.problem.Operator().Work(ctx, round, c.start, r.delta)
+	r.Report, err = c.problem.Operator().Work(ctx, round, c.initialModel, r.delta)
 	if err != nil {
 		err = fmt.Errorf("client %d: %w", client, err)
 	}
 	return r, err
 }
 
-// moved checks that a round has trained the model.
-func (c *checked[T]) moved(r result[T], out io.Writer) error {
+// checkTrained checks that a round changed the model's parameters, and left them finite.
+func (c *trainerInstance[T]) checkTrained(r roundResult[T], out io.Writer) error {
 	var still []string
 	trained := 0
 	for _, t := range c.Tensors {
 		delta := r.delta[t.At:][:t.Size()]
 		if !vec.Finite(delta) {
-			return wrong(out, "tensor %s is not a number after a round: the training diverged", t.Name)
+			return failCheck(out, "tensor %s is not a number after a round: the training diverged", t.Name)
 		}
 		if t.Role != problem.Param {
 			continue
@@ -261,20 +265,20 @@ func (c *checked[T]) moved(r result[T], out io.Writer) error {
 	}
 	switch {
 	case math.IsNaN(r.Loss):
-		return wrong(out, "the loss of a round is not a number: the training diverged")
+		return failCheck(out, "the loss of a round is not a number: the training diverged")
 	case !slices.ContainsFunc(r.delta, func(v T) bool { return v != 0 }):
-		return wrong(out, "a round leaves the model as it was: does the optimiser have the model's parameters?")
+		return failCheck(out, "a round leaves the model as it was: does the optimiser have the model's parameters?")
 	case trained > 0 && len(still) == trained:
-		return wrong(out, "a round changes statistics only: does the optimiser have the model's parameters?")
+		return failCheck(out, "a round changes statistics only: does the optimiser have the model's parameters?")
 	case len(still) > 0:
 		fmt.Fprintf(out, "a round leaves these tensors as they were: %s\n", strings.Join(still, ", "))
 	}
 	return nil
 }
 
-// between says how the results of a round differ, or is empty.
-func (c *checked[T]) between(a, b result[T]) string {
-	switch at := c.difference(a.delta, b.delta); {
+// diffResults describes how two results of a round differ, or returns "" if they are equal.
+func (c *trainerInstance[T]) diffResults(a, b roundResult[T]) string {
+	switch at := c.diffTensors(a.delta, b.delta); {
 	case at != "":
 		return at
 	case !slices.Equal(a.State, b.State):
@@ -286,15 +290,15 @@ func (c *checked[T]) between(a, b result[T]) string {
 	return ""
 }
 
-// difference names the first tensor in which two vectors differ, or is empty.
-func (c *checked[T]) difference(a, b []T) string {
+// diffTensors describes the first tensor in which two vectors differ, or returns "".
+func (c *trainerInstance[T]) diffTensors(a, b []T) string {
 	for _, t := range c.Tensors {
-		most := 0.
+		maxDiff := 0.
 		for i := t.At; i < t.At+t.Size(); i++ {
-			most = max(most, math.Abs(float64(a[i]-b[i])))
+			maxDiff = max(maxDiff, math.Abs(float64(a[i]-b[i])))
 		}
-		if most > 0 {
-			return fmt.Sprintf("tensor %s differs by up to %.2g", t.Name, most)
+		if maxDiff > 0 {
+			return fmt.Sprintf("tensor %s differs by up to %.2g", t.Name, maxDiff)
 		}
 	}
 	return ""

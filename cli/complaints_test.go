@@ -14,7 +14,7 @@ import (
 func TestComplaints(t *testing.T) {
 	var c complaints
 	var lines strings.Builder
-	log := logFlags{}.newLog(&lines, false).With(zap.String("worker", "worker-1"))
+	log := logFlags{}.newLogger(&lines, false).With(zap.String("worker", "worker-1"))
 	said := func(say func(*zap.Logger)) string {
 		lines.Reset()
 		say(log.Named(worker.TrainerLog))

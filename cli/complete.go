@@ -17,7 +17,7 @@ type completionCmd struct {
 }
 
 func (completionCmd) Help() string {
-	return `The script completes commands, flags, config files, and the keys and values of --set. Load it where the shell starts.
+	return `The script completes commands, flags, config files, and the keys and values of --set. Load it in your shell's startup file.
 
 Examples:
   echo 'source <(weir completion bash)' >> ~/.bashrc
@@ -25,10 +25,10 @@ Examples:
   weir completion fish > ~/.config/fish/completions/weir.fish`
 }
 
-// completions are shell scripts that call weir complete, which prints a line for each candidate:
-// the word, a tab, and its description. A word that ends in / or = is incomplete, so no space
-// follows it.
-var completions = map[string]string{
+// completionScripts has a script for each shell. The scripts call weir complete, which prints a
+// line for each candidate: the word, a tab, and its description. A word that ends in / or = is
+// incomplete, so no space follows it.
+var completionScripts = map[string]string{
 	// Bash also splits words at = and :, and replaces only the text after the last of them.
 	"bash": `_weir() {
 	local line="${COMP_LINE:0:COMP_POINT}" word start IFS=$'\n'
@@ -61,9 +61,9 @@ compdef _weir weir
 `,
 }
 
-// Run prints the script of a shell.
+// Run prints the completion script for the chosen shell.
 func (c *completionCmd) Run(term terminal) error {
-	_, err := fmt.Fprint(term.out, completions[c.Shell])
+	_, err := fmt.Fprint(term.out, completionScripts[c.Shell])
 	return err
 }
 
@@ -78,28 +78,28 @@ func (c *completeCmd) Run(parsed *kong.Context, term terminal) error {
 		words = append(words, "")
 	}
 	last, shown := words[len(words)-1], map[string]bool{}
-	for _, w := range fitting(parsed.Model.Node, words[1:]) {
-		if strings.HasPrefix(w.text, last) && !shown[w.text] { // several kinds may have a key
-			fmt.Fprintf(term.out, "%s\t%s\n", w.text, w.about)
+	for _, w := range completeLastWord(parsed.Model.Node, words[1:]) {
+		if strings.HasPrefix(w.text, last) && !shown[w.text] { // several kinds may share a key
+			fmt.Fprintf(term.out, "%s\t%s\n", w.text, w.description)
 			shown[w.text] = true
 		}
 	}
 	return nil
 }
 
-// word is a candidate, with its description.
-type word struct{ text, about string }
+// completion is a candidate word, with its description.
+type completion struct{ text, description string }
 
-// fitting lists the candidates for the last word.
-func fitting(node *kong.Node, words []string) []word {
-	var value *kong.Value // of the flag before
+// completeLastWord lists the candidates for the last of the words on a command line.
+func completeLastWord(node *kong.Node, words []string) []completion {
+	var value *kong.Value // set if the previous word is a flag that takes a value
 	position := 0
 	for _, w := range words[:len(words)-1] {
 		switch {
 		case value != nil:
 			value = nil
 		case strings.HasPrefix(w, "-"):
-			if f := flagOf(node, w); f != nil && !f.IsBool() {
+			if f := findFlag(node, w); f != nil && !f.IsBool() {
 				value = f.Value
 			}
 		default:
@@ -116,45 +116,45 @@ func fitting(node *kong.Node, words []string) []word {
 	}
 	last := words[len(words)-1]
 	name, given, hasValue := strings.Cut(last, "=")
-	switch f := flagOf(node, name); {
+	switch f := findFlag(node, name); {
 	case value != nil:
-		return valuesOf(value, last)
+		return completeValue(value, last)
 	case hasValue && f != nil: // --flag=value
-		all := valuesOf(f.Value, given)
+		all := completeValue(f.Value, given)
 		for i := range all {
 			all[i].text = name + "=" + all[i].text
 		}
 		return all
 	case strings.HasPrefix(last, "-"):
-		return flags(node)
+		return completeFlag(node)
 	case len(node.Children) > 0:
-		return commandsOf(node)
-	case len(node.Positional) > 0: // the last one may take several
-		return valuesOf(node.Positional[min(position, len(node.Positional)-1)], last)
+		return completeCommand(node)
+	case len(node.Positional) > 0: // the last positional argument may repeat
+		return completeValue(node.Positional[min(position, len(node.Positional)-1)], last)
 	}
 	return nil
 }
 
-func commandsOf(node *kong.Node) []word {
-	var all []word
+func completeCommand(node *kong.Node) []completion {
+	var all []completion
 	for _, n := range node.Children {
 		if !n.Hidden {
-			all = append(all, word{n.Name, n.Help})
+			all = append(all, completion{n.Name, n.Help})
 		}
 	}
 	return all
 }
 
-func flags(node *kong.Node) []word {
-	var all []word
+func completeFlag(node *kong.Node) []completion {
+	var all []completion
 	for _, f := range slices.Concat(node.AllFlags(true)...) {
-		all = append(all, word{"--" + f.Name, f.Help})
+		all = append(all, completion{"--" + f.Name, f.Help})
 	}
 	return all
 }
 
-// flagOf finds a flag as it is written, --out or -q.
-func flagOf(node *kong.Node, written string) *kong.Flag {
+// findFlag looks up a flag as it is typed, such as --out or -q.
+func findFlag(node *kong.Node, written string) *kong.Flag {
 	for _, f := range slices.Concat(node.AllFlags(false)...) {
 		if written == "--"+f.Name || f.Short != 0 && written == "-"+string(f.Short) {
 			return f
@@ -163,69 +163,69 @@ func flagOf(node *kong.Node, written string) *kong.Flag {
 	return nil
 }
 
-// valuesOf lists the candidates for the value of a flag or argument, given its beginning.
-func valuesOf(v *kong.Value, begun string) []word {
-	var all []word
+// completeValue lists the candidates for the value of a flag or argument, given its prefix.
+func completeValue(v *kong.Value, prefix string) []completion {
+	var all []completion
 	switch {
 	case v.Enum != "":
 		for _, name := range v.EnumSlice() {
-			all = append(all, word{name, ""})
+			all = append(all, completion{name, ""})
 		}
 	case v.Name == "set":
-		return settings(begun)
+		return completeOverride(prefix)
 	case v.Name == "key" || v.Name == "section":
 		for _, k := range reference.Keys() {
-			all = append(all, word{k.Name, k.Doc})
+			all = append(all, completion{k.Name, k.Doc})
 		}
 	case v.Name == "dataset":
 		for _, d := range dataSets {
-			all = append(all, word{d.name, d.about})
+			all = append(all, completion{d.name, d.description})
 		}
 	case v.Name == "config" || v.Name == "cluster":
-		return files(begun, ".yaml", ".yml")
+		return completePath(prefix, ".yaml", ".yml")
 	default:
-		return files(begun, "")
+		return completePath(prefix, "")
 	}
 	return all
 }
 
-// settings lists the keys for --set, or the values of the key that is already there.
-func settings(begun string) []word {
-	key, _, valued := strings.Cut(begun, "=")
-	var all []word
+// completeOverride lists the config keys for --set, or the values of a key that is already typed.
+func completeOverride(prefix string) []completion {
+	key, _, valued := strings.Cut(prefix, "=")
+	var all []completion
 	for _, k := range reference.Keys() {
 		switch {
 		case k.IsSection():
 		case !valued:
-			all = append(all, word{k.Name + "=", k.Doc})
+			all = append(all, completion{k.Name + "=", k.Doc})
 		case k.Name != key:
 		case k.Options == nil:
-			all = append(all, word{key + "=" + k.Default, "the default"})
+			all = append(all, completion{key + "=" + k.Default, "the default"})
 		default:
 			for _, o := range k.Options {
-				all = append(all, word{key + "=" + o.Name, o.Doc})
+				all = append(all, completion{key + "=" + o.Name, o.Doc})
 			}
 		}
 	}
 	return all
 }
 
-// files lists the folders, and the files with one of the endings, in the folder of an incomplete
-// path.
-func files(begun string, endings ...string) []word {
-	dir, _ := filepath.Split(begun)
-	entries, err := os.ReadDir(filepath.Clean(dir)) // . for none
+// completePath lists the subfolders, and the files with one of the suffixes, in the folder of an
+// incomplete path.
+func completePath(prefix string, suffixes ...string) []completion {
+	dir, _ := filepath.Split(prefix)
+	entries, err := os.ReadDir(filepath.Clean(dir)) // Clean turns "" into "."
 	if err != nil {
 		return nil
 	}
-	var all []word
+	var all []completion
 	for _, e := range entries {
 		switch {
 		case strings.HasPrefix(e.Name(), "."):
 		case e.IsDir():
-			all = append(all, word{dir + e.Name() + "/", ""})
-		case slices.ContainsFunc(endings, func(end string) bool { return strings.HasSuffix(e.Name(), end) }):
-			all = append(all, word{dir + e.Name(), ""})
+			all = append(all, completion{dir + e.Name() + "/", ""})
+		case slices.ContainsFunc(suffixes, func(end string) bool { return strings.HasSuffix(e.Name(), end) }):
+			all = append(all, completion{dir + e.Name(), ""})
 		}
 	}
 	return all

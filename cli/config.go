@@ -24,20 +24,20 @@ type configListCmd struct {
 }
 
 func (configListCmd) Help() string {
-	return `The kinds that a key chooses among stand below it. A key that only some kinds have names them first.
+	return `The allowed values of a key are listed below it. If a key applies only to some kinds, its description names them first.
 
 Examples:
   weir config list
   weir config list staleness`
 }
 
-// Run prints one line a key.
+// Run prints one line per key.
 func (c *configListCmd) Run(term terminal) error {
 	if c.Page {
 		_, err := io.WriteString(term.out, reference.Page())
 		return err
 	}
-	keys, err := below(c.Section)
+	keys, err := lookUpKeys(c.Section)
 	if err != nil {
 		return err
 	}
@@ -57,11 +57,12 @@ func (c *configListCmd) Run(term terminal) error {
 	return table.Flush()
 }
 
-// below lists the keys with a name and those below it.
-func below(name string) ([]reference.Key, error) {
+// lookUpKeys returns the named key and all keys nested in it. For an unknown name, the error
+// suggests the right key.
+func lookUpKeys(name string) ([]reference.Key, error) {
 	keys := reference.Below(name)
 	if len(keys) == 0 {
-		return nil, usage("%s: %s", name, config.Suggest(name))
+		return nil, usageErrorf("%s: %s", name, config.Suggest(name))
 	}
 	return keys, nil
 }
@@ -77,15 +78,15 @@ func (configExplainCmd) Help() string {
   weir config explain local.batch`
 }
 
-// Run prints all that is known about a key, for each meaning that it has.
+// Run prints the full description of a key, once for each kind that defines it.
 func (c *configExplainCmd) Run(term terminal) error {
-	keys, err := below(c.Key)
+	keys, err := lookUpKeys(c.Key)
 	if err != nil {
 		return err
 	}
 	var below []string
 	keys = slices.DeleteFunc(keys, func(k reference.Key) bool {
-		if k.Name != c.Key && !slices.Contains(below, k.Name) { // kinds may share one
+		if k.Name != c.Key && !slices.Contains(below, k.Name) { // several kinds may share a key
 			below = append(below, k.Name)
 		}
 		return k.Name != c.Key

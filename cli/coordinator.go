@@ -24,22 +24,22 @@ import (
 
 type coordinatorCmd struct {
 	clusterFlags
-	Dir string `placeholder:"DIR" help:"Folder for the node's log, snapshots and record; one for each run (default: nodes/RUN/NAME)."`
-	dataFolder
-	Stay   bool   `help:"Show the run after its end, until Ctrl-C or SIGTERM. Where finished processes are started again, as on Kubernetes, this keeps the result available."`
-	Resume bool   `help:"Give the run in --dir the stop conditions of this config, and continue it if it has finished. For all nodes at once."`
+	Dir string `placeholder:"DIR" help:"Folder for the node's log, snapshots and record; each run needs its own (default: nodes/RUN/NAME)."`
+	dataFlag
+	Stay   bool   `help:"Keep serving the run's pages after it finishes, until Ctrl-C or SIGTERM. Useful where finished processes are restarted, as on Kubernetes."`
+	Resume bool   `help:"Apply this config's stop conditions to the run in --dir, and resume it if it has finished. Pass it to all nodes together."`
 	Record string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
 }
 
 func (coordinatorCmd) Help() string {
-	return `Coordinator nodes replicate the run's log and model by raft. One of them leads, and the others take over when it is
-lost. Start every node that the cluster file names, in any order.
+	return `Coordinator nodes replicate the run's log and model with raft. One of them is the leader, and another takes over if it
+fails. Start every node that the cluster file names, in any order.
 
-A node that was killed continues when it is started again with the same --dir. A node whose folder is lost is started
-with an empty one: it gets a copy from the others.
+A node that was killed resumes when it is restarted with the same --dir. If a node's folder is lost, start the node with an
+empty one: it copies the state from the others.
 
-The node embeds a NATS server, unless the cluster file names an existing one, and shows the run on its http port. It
-ends with the run, unless --stay is set. Ctrl-C or SIGTERM ends it cleanly before.
+The node embeds a NATS server, unless the cluster file names an external one, and serves the run's live page on its http port.
+It exits when the run finishes, unless --stay is set. Ctrl-C or SIGTERM shuts it down cleanly.
 
 To add a node to a running cluster, name it in the cluster file, start it, and run weir nodes add.
 
@@ -49,9 +49,9 @@ Examples:
   weir coordinator --config run.yaml --cluster cluster.yaml --id node-2 --record frames`
 }
 
-// Run runs one node until the run is over.
+// Run runs one node until the run has finished.
 func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
-	cfg, cluster, folder, err := c.open()
+	cfg, cluster, folder, err := c.load()
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
 	node := coordinator.Config{
 		Node: c.ID, Dir: c.Dir, Data: c.Data, Run: coordinator.InheritFromFolder(cfg, c.Dir), Written: &cfg,
 		Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
-		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: c.newLog(term.err, c.JSONLog), OwnProcess: true,
+		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: c.newLogger(term.err, c.JSONLog), OwnProcess: true,
 	}
 	for _, w := range cluster.Warnings() {
 		node.Log.Warn(w.Error())
@@ -81,10 +81,10 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 	defer stop()
 	at, known := cluster.Node(c.ID)
 	if !known {
-		return usage("--id %s: %s names no such node", c.ID, c.Cluster)
+		return usageErrorf("--id %s: %s names no such node", c.ID, c.Cluster)
 	}
 	log := node.Log
-	private(node.Dir)
+	restrictToOwner(node.Dir)
 	node.Timeouts = quorum.Timeouts{
 		Heartbeat: time.Duration(cluster.Timeouts.Heartbeat),
 		Election:  time.Duration(cluster.Timeouts.Election),
@@ -94,14 +94,14 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 		node.Members = append(node.Members, quorum.Member{ID: n.ID, Raft: n.RaftAddr(), HTTP: n.HTTPAddr()})
 	}
 	if node.HTTP, err = net.Listen("tcp", net.JoinHostPort(at.Bind(), strconv.Itoa(at.HTTP))); err != nil {
-		return fmt.Errorf("%s: http: %w%s", c.ID, err, busy(err, "http"))
+		return fmt.Errorf("%s: http: %w%s", c.ID, err, portInUseHint(err, "http"))
 	}
 	if folder != nil {
 		node.HTTP, node.Keys = tls.NewListener(node.HTTP, folder.Web()), folder
 	}
 	peers, err := quorum.ListenPeers(net.JoinHostPort(at.Bind(), strconv.Itoa(at.Raft)), folder.Peer(), log)
 	if err != nil {
-		return fmt.Errorf("%s: raft: %w%s", c.ID, err, busy(err, "raft"))
+		return fmt.Errorf("%s: raft: %w%s", c.ID, err, portInUseHint(err, "raft"))
 	}
 	defer peers.Close()
 	node.Raft = peers
@@ -109,46 +109,47 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 	if cluster.NATS.URL == "" {
 		dial.Server, err = transport.StartServer(ctx, transport.ServerConfig{Cluster: cluster, Node: c.ID, Keys: folder, Log: log})
 		if err != nil {
-			return fmt.Errorf("%w%s", err, busy(err, "nats, routes"))
+			return fmt.Errorf("%w%s", err, portInUseHint(err, "nats, routes"))
 		}
 		defer dial.Server.Close()
 		node.Bar = dial.Server.Bar
 	}
 	if folder != nil {
-		go folder.Users.Follow(ctx, func(err error) { admit(err, dial.Server, log) })
+		go folder.Users.Follow(ctx, func(err error) { reloadUsers(err, dial.Server, log) })
 	}
 	if node.Conn, err = transport.Dial(ctx, dial); err != nil {
-		return unlessLeaving(err)
+		return ignoreCanceled(err)
 	}
 	defer node.Conn.Close()
 	log.Info("node starts", zap.String("node", c.ID), zap.String("build", build.Version()), zap.String("raft", at.RaftAddr()),
 		zap.String("http", at.HTTPAddr()))
-	return unlessLeaving(coordinator.Run(ctx, node))
+	return ignoreCanceled(coordinator.Run(ctx, node))
 }
 
-// admit applies a new list of users to the server. Err is the error of reading the list, if any.
-func admit(err error, server *transport.Server, log *zap.Logger) {
+// reloadUsers applies a changed users.json to the NATS server. err is the error of reading the
+// file.
+func reloadUsers(err error, server *transport.Server, log *zap.Logger) {
 	if err == nil && server != nil {
 		err = server.Admit()
 	}
 	if err != nil {
-		log.Warn("cannot apply the new list of users", zap.Error(err))
+		log.Warn("cannot apply the new users.json", zap.Error(err))
 		return
 	}
 	log.Info("applied the new users.json; removed users no longer have access")
 }
 
-// busy returns a hint for a port that is in use, or an empty string. It searches the text of err,
-// since the NATS server's error is only text.
-func busy(err error, key string) string {
+// portInUseHint returns a hint if err says that a port is in use, or else "". It searches the text
+// of err, since the NATS server's error has no type.
+func portInUseHint(err error, key string) string {
 	if strings.Contains(err.Error(), "address already in use") {
-		return " (does another node or run use this port? the cluster file sets it: " + key + ")"
+		return " (another node or run may be using this port; change it in the cluster file: " + key + ")"
 	}
 	return ""
 }
 
-// open reads what every process of a cluster reads: the config, the cluster file, and its keys.
-func (c *clusterFlags) open() (config.Config, config.Cluster, *keys.Folder, error) {
+// load reads what every process of a cluster needs: the config, the cluster file, and its keys.
+func (c *clusterFlags) load() (config.Config, config.Cluster, *keys.Folder, error) {
 	cfg, err := config.Load(c.Config, c.Set)
 	if err != nil {
 		return cfg, config.Cluster{}, nil, err
@@ -162,10 +163,10 @@ func (c *clusterFlags) open() (config.Config, config.Cluster, *keys.Folder, erro
 	}
 	folder, err := keys.Open(c.Keys, c.Insecure, cluster)
 	if err != nil {
-		return cfg, cluster, nil, usage("%v", err)
+		return cfg, cluster, nil, usageErrorf("%v", err)
 	}
 	if folder != nil && folder.Name != c.ID {
-		return cfg, cluster, nil, usage("--keys %s: has the keys of %s, this is %s", c.Keys, folder.Name, c.ID)
+		return cfg, cluster, nil, usageErrorf("--keys %s: has the keys of %s, this is %s", c.Keys, folder.Name, c.ID)
 	}
 	return cfg, cluster, folder, nil
 }

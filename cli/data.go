@@ -21,28 +21,29 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// dataFolder is the flag of every command that reads data sets.
-type dataFolder struct {
+// dataFlag is the --data flag of every command that reads data sets.
+type dataFlag struct {
 	Data string `env:"WEIR_DATA" default:"data" placeholder:"DIR" help:"Folder of the data sets (default: data)."`
 }
 
-// again is the flag for a command that continues or repeats this one; empty where it is not needed.
-func (d dataFolder) again() string {
+// repeatDataFlag returns the --data flag for a suggested follow-up command, or "" if none is
+// needed.
+func (d dataFlag) repeatDataFlag() string {
 	if d.Data == "data" || d.Data == os.Getenv("WEIR_DATA") {
 		return ""
 	}
-	return " --data " + quoted(d.Data)
+	return " --data " + shellQuote(d.Data)
 }
 
 type dataCmd struct {
-	List  dataListCmd  `cmd:"" help:"List the known data sets, and which are downloaded."`
+	List  dataListCmd  `cmd:"" help:"List the known data sets, and whether they are downloaded."`
 	Get   dataGetCmd   `cmd:"" help:"Download a data set and verify its checksum."`
 	Show  dataShowCmd  `cmd:"" help:"Show what weir reads from a file, before a run."`
-	Split dataSplitCmd `cmd:"" help:"Divide labelled samples among clients."`
+	Split dataSplitCmd `cmd:"" help:"Partition labelled samples among clients (IID or non-IID)."`
 }
 
 type dataListCmd struct {
-	dataFolder
+	dataFlag
 	Verify bool `help:"Verify the files' checksums."`
 }
 
@@ -51,15 +52,15 @@ func (dataListCmd) Help() string {
   weir data list --data datasets --verify`
 }
 
-// Run prints one line a data set, and one a format of other files.
+// Run prints a line for each known data set, and a line for each supported file format.
 func (c *dataListCmd) Run(term terminal) error {
 	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tSIZE\tHERE\tLICENCE\tCONTENT")
 	var damaged error
 	for _, d := range dataSets {
-		state, err := d.state(c.Data, c.Verify)
+		state, err := d.downloadState(c.Data, c.Verify)
 		damaged = errors.Join(damaged, err)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", d.name, words.Bytes(d.size()), state, d.licence, d.about)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", d.name, words.Bytes(d.totalBytes()), state, d.licence, d.description)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -72,16 +73,16 @@ func (c *dataListCmd) Run(term terminal) error {
 	return errors.Join(damaged, table.Flush())
 }
 
-// state says whether a data set is here; with verify, whether it is intact.
-func (d dataSet) state(dir string, verify bool) (string, error) {
+// downloadState returns whether the data set is in dir. With verify it also checks the checksums.
+func (d dataSet) downloadState(dir string, verify bool) (string, error) {
 	var damaged error
 	for _, f := range d.files {
-		path, err := f.find(filepath.Join(dir, d.name))
+		path, err := f.findIn(filepath.Join(dir, d.name))
 		if err != nil {
 			return "no", nil
 		}
 		if verify {
-			damaged = errors.Join(damaged, f.check(path))
+			damaged = errors.Join(damaged, f.verifyFile(path))
 		}
 	}
 	switch {
@@ -93,17 +94,17 @@ func (d dataSet) state(dir string, verify bool) (string, error) {
 	return "yes", nil
 }
 
-// size returns the total size of the uncompressed files.
-func (d dataSet) size() uint64 {
+// totalBytes returns the total size of the uncompressed files.
+func (d dataSet) totalBytes() uint64 {
 	var total int64
 	for _, f := range d.files {
-		total += f.size
+		total += f.sizeBytes
 	}
 	return uint64(total)
 }
 
-// find returns the path of the file in dir, uncompressed or compressed.
-func (f dataFile) find(dir string) (string, error) {
+// findIn returns the path of the file in dir, uncompressed or compressed.
+func (f dataFile) findIn(dir string) (string, error) {
 	path := filepath.Join(dir, f.name)
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
@@ -112,22 +113,22 @@ func (f dataFile) find(dir string) (string, error) {
 	return path + ".gz", err
 }
 
-// check compares the file at path with its checksum.
-func (f dataFile) check(path string) error {
+// verifyFile compares the file at path with its published checksum.
+func (f dataFile) verifyFile(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close() //nolint:errcheck // nothing was written
-	if err := f.compare(file, strings.HasSuffix(path, ".gz")); err != nil {
+	if err := f.verifyContent(file, strings.HasSuffix(path, ".gz")); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
 }
 
-// compare reads a file's content, which may be compressed, and checks that it is what was
-// published.
-func (f dataFile) compare(r io.Reader, compressed bool) error {
+// verifyContent reads a file's content, which may be compressed, and compares its size and checksum
+// with the published ones.
+func (f dataFile) verifyContent(r io.Reader, compressed bool) error {
 	if compressed {
 		unzipped, err := gzip.NewReader(r)
 		if err != nil {
@@ -136,11 +137,11 @@ func (f dataFile) compare(r io.Reader, compressed bool) error {
 		r = unzipped
 	}
 	sum := sha256.New()
-	n, err := io.Copy(sum, io.LimitReader(r, f.size+1))
+	n, err := io.Copy(sum, io.LimitReader(r, f.sizeBytes+1))
 	if err != nil {
 		return err
 	}
-	if got := hex.EncodeToString(sum.Sum(nil)); n != f.size || got != f.sha256 {
+	if got := hex.EncodeToString(sum.Sum(nil)); n != f.sizeBytes || got != f.sha256 {
 		return fmt.Errorf("is not the published file: sha256 %s, want %s", got, f.sha256)
 	}
 	return nil
@@ -148,12 +149,12 @@ func (f dataFile) compare(r io.Reader, compressed bool) error {
 
 type dataGetCmd struct {
 	Name string `arg:"" name:"dataset" help:"Name of the data set, from weir data list."`
-	dataFolder
+	dataFlag
 	Quiet bool `short:"q" help:"Show no progress."`
 }
 
 func (dataGetCmd) Help() string {
-	return `Files that are here and intact are not downloaded again.
+	return `Files that are already present and have the right checksum are not downloaded again.
 
 Example:
   weir data get fashion-mnist`
@@ -174,8 +175,8 @@ func (c *dataGetCmd) Run(ctx context.Context, term terminal) error {
 		shown = io.Discard
 	}
 	for _, f := range set.files {
-		if path, err := f.find(dir); err == nil && f.check(path) == nil {
-			fmt.Fprintf(shown, "%s is here and intact\n", path)
+		if path, err := f.findIn(dir); err == nil && f.verifyFile(path) == nil {
+			fmt.Fprintf(shown, "%s is already downloaded and verified\n", path)
 			continue
 		}
 		if err := f.download(ctx, dir, shown); err != nil {
@@ -194,12 +195,12 @@ func findDataSet(name string) (dataSet, error) {
 		}
 		names = append(names, d.name)
 	}
-	return dataSet{}, usage("no data set called %q: weir knows %s", name, strings.Join(names, ", "))
+	return dataSet{}, usageErrorf("no data set called %q: weir knows %s", name, strings.Join(names, ", "))
 }
 
-// download fetches the file into dir: whole and checked, or not at all.
+// download fetches the file into dir atomically: the file appears only after it is verified.
 func (f dataFile) download(ctx context.Context, dir string, shown io.Writer) error {
-	response, err := fetch(ctx, f.url)
+	response, err := httpGet(ctx, f.url)
 	if err != nil {
 		return err
 	}
@@ -210,24 +211,24 @@ func (f dataFile) download(ctx context.Context, dir string, shown io.Writer) err
 		return err
 	}
 	defer os.Remove(part.Name()) //nolint:errcheck // gone once renamed
-	bar := downloadBar(shown, filepath.Base(path), response.ContentLength)
-	limited := io.LimitReader(response.Body, f.size+1<<20) // compressed files are smaller than their content
+	bar := newDownloadBar(shown, filepath.Base(path), response.ContentLength)
+	limited := io.LimitReader(response.Body, f.sizeBytes+1<<20) // compressed files are smaller than their content
 	if _, err := io.Copy(io.MultiWriter(part, bar), limited); err != nil {
 		return errors.Join(err, part.Close())
 	}
 	if _, err := part.Seek(0, io.SeekStart); err != nil {
 		return errors.Join(err, part.Close())
 	}
-	err = f.compare(part, strings.HasSuffix(path, ".gz"))
+	err = f.verifyContent(part, strings.HasSuffix(path, ".gz"))
 	if err := errors.Join(err, part.Chmod(0o644), part.Sync(), part.Close()); err != nil {
 		return err
 	}
 	return os.Rename(part.Name(), path)
 }
 
-// downloadBar shows the progress of the download of a file of size bytes; size is -1 if the server
-// does not report it.
-func downloadBar(out io.Writer, name string, size int64) io.Writer {
+// newDownloadBar shows the progress of the download of a file of size bytes; size is -1 if the
+// server does not report it.
+func newDownloadBar(out io.Writer, name string, size int64) io.Writer {
 	if !isTerminal(out) {
 		fmt.Fprintf(out, "downloading %s\n", name)
 		return io.Discard
@@ -237,18 +238,18 @@ func downloadBar(out io.Writer, name string, size int64) io.Writer {
 		progressbar.OptionOnCompletion(func() { fmt.Fprintln(out) }))
 }
 
-func fetch(ctx context.Context, url string) (*http.Response, error) {
+func httpGet(ctx context.Context, url string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
 	client := &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 20 * time.Second, ResponseHeaderTimeout: 30 * time.Second,
-		DisableCompression: true, // the checksum is that of the file as it is published
+		DisableCompression: true, // the checksum applies to the bytes as published
 	}}
 	response, err := client.Do(request)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the method and the address, which the caller names
+		return nil, errors.Unwrap(err) // drops the method and the URL, which the caller reports
 	}
 	if response.StatusCode != http.StatusOK {
 		return nil, errors.Join(errors.New("the server answered "+response.Status), response.Body.Close())

@@ -15,38 +15,38 @@ import (
 
 type dataShowCmd struct {
 	File string   `arg:"" help:"A table or another data set, a config (.yaml), or a name that weir data list shows."`
-	Set  []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of the config, such as problem.label=sick. May be repeated."`
-	dataFolder
+	Set  []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as problem.label=sick. May be repeated."`
+	dataFlag
 }
 
 func (dataShowCmd) Help() string {
-	return `Prints the line about the data with which a run begins. For a table it says what each column is used for, and shows
-the first rows.
+	return `Prints the summary of the data that a run prints at its start. For a table it also shows how each column is used, and the
+first rows.
 
 Examples:
   weir data show patients.csv
   weir data show patients.csv --set problem.label=diagnosis --set problem.missing=mean`
 }
 
-// shownColumns is the number of a table's columns that are printed.
-const shownColumns = 50
+// maxShownColumns limits how many of a table's columns are printed.
+const maxShownColumns = 50
 
 // Run prints what a run would read.
 func (c *dataShowCmd) Run(term terminal) error {
-	cfg, err := c.config()
+	cfg, err := c.loadConfig()
 	if err != nil {
 		return err
 	}
 	own, learns := cfg.Problem.Config.(learn.Config)
 	if !learns {
-		return usage("%s: its problem.kind reads no data set", c.File)
+		return usageErrorf("%s: this problem.kind reads no data set; weir data show needs problem.kind learn", c.File)
 	}
 	set, err := own.Read(problem.Run{Seed: cfg.Seed, Machine: problem.Machine{Data: c.Data}})
 	if err != nil && c.isConfig() {
 		return cfg.Fault("problem.dataset", "%w", err)
 	} else if err != nil {
-		path, _ := filepath.Abs(c.File) // as errors of its lines begin
-		return usage("%s: %v", c.File, strings.TrimPrefix(err.Error(), path+": "))
+		path, _ := filepath.Abs(c.File) // parse errors begin with the absolute path
+		return usageErrorf("%s: %v", c.File, strings.TrimPrefix(err.Error(), path+": "))
 	}
 	fmt.Fprintln(term.out, learn.Summary(set, nil))
 	if len(set.Columns) == 0 {
@@ -55,20 +55,20 @@ func (c *dataShowCmd) Run(term terminal) error {
 	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nCOLUMN\tUSED AS\tFIRST ROWS")
 	for i, column := range set.Columns {
-		if i == shownColumns {
+		if i == maxShownColumns {
 			fmt.Fprintf(table, "and %d more\n", len(set.Columns)-i)
 			break
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", oneLine(column.Name), oneLine(column.Use), oneLine(strings.Join(column.First, " | ")))
+		fmt.Fprintf(table, "%s\t%s\t%s\n", collapseWhitespace(column.Name), collapseWhitespace(column.Use), collapseWhitespace(strings.Join(column.First, " | ")))
 	}
 	return table.Flush()
 }
 
-// oneLine keeps a text from breaking the table.
-func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
+// collapseWhitespace replaces tabs and newlines in s, which would break the table.
+func collapseWhitespace(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// suffixForms are the formats of files by the ends of their names. Others are tables.
-var suffixForms = map[string]string{".npz": "npz:", ".libsvm": "libsvm:", ".svm": "libsvm:"}
+// formatsByExtension maps file extensions to data set formats. Any other file is read as CSV.
+var formatsByExtension = map[string]string{".npz": "npz:", ".libsvm": "libsvm:", ".svm": "libsvm:"}
 
 // isConfig reports whether the argument is a config.
 func (c *dataShowCmd) isConfig() bool {
@@ -76,15 +76,15 @@ func (c *dataShowCmd) isConfig() bool {
 	return suffix == ".yaml" || suffix == ".yml"
 }
 
-// config returns the config that the argument names, or one for the data set that it names.
-func (c *dataShowCmd) config() (config.Config, error) {
+// loadConfig loads the argument if it is a config, or else builds a config that reads it as data.
+func (c *dataShowCmd) loadConfig() (config.Config, error) {
 	if c.isConfig() {
 		return config.Load(c.File, c.Set)
 	}
 	suffix := strings.ToLower(filepath.Ext(strings.TrimSuffix(c.File, ".gz")))
 	name := c.File
 	if _, missing := os.Stat(name); missing == nil || !strings.Contains(name, ":") && strings.ContainsAny(name, "./*") {
-		name = cmp.Or(suffixForms[suffix], "csv:") + name
+		name = cmp.Or(formatsByExtension[suffix], "csv:") + name
 	}
 	return config.New(append([]string{"problem.dataset='" + strings.ReplaceAll(name, "'", "''") + "'"}, c.Set...)...)
 }

@@ -1,24 +1,25 @@
 package cli
 
-// dataSet is a public data set that weir can download. Its files lie in a folder of its name.
+// dataSet is a public data set that weir can download. Its files are stored in a folder of its
+// name.
 type dataSet struct {
-	name    string
-	about   string
-	licence string
-	files   []dataFile
+	name        string
+	description string
+	licence     string
+	files       []dataFile
 }
 
 // dataFile is one file of a data set. It may be stored uncompressed, or compressed with .gz added
 // to its name.
 type dataFile struct {
-	name   string // uncompressed
-	url    string // ends in .gz when the download is compressed
-	size   int64  // uncompressed bytes
-	sha256 string // of the uncompressed file, in hex
+	name      string // name of the uncompressed file
+	url       string // ends in .gz when the download is compressed
+	sizeBytes int64  // uncompressed bytes
+	sha256    string // hex checksum of the uncompressed file
 }
 
-// dataSets are the data sets of `weir data`, with their publishers' own addresses. Every checksum
-// is that of the uncompressed file.
+// dataSets are the data sets that `weir data` knows, with their publishers' own URLs. Checksums
+// apply to the uncompressed files.
 var dataSets = []dataSet{
 	{"fashion-mnist", "60,000 + 10,000 images 28x28 of clothing, 10 classes (Xiao et al. 2017)", "MIT", idxFiles(
 		"http://fashion-mnist.s3-website.eu-central-1.amazonaws.com/",
@@ -35,11 +36,11 @@ var dataSets = []dataSet{
 		"ff7bcfd416de33731a308c3f266cc351222c34898ecbeaf847f06e48f7ec33f2",
 	)},
 	{"a9a", "32,561 + 16,281 rows of the census, 123 binary features, 2 classes (UCI Adult)", "CC BY 4.0", []dataFile{
-		{"a9a", libsvm + "a9a", 2329875, "f5d5ffd8d865ff41328e7ee043e4b020816914ff6843ff15b98905ddbedce906"},
-		{"a9a.t", libsvm + "a9a.t", 1164628, "1f448a153f0320399a7e40836eb207655b0bde0f21fc941cc472193daa9f5de9"},
+		{"a9a", libsvmBaseURL + "a9a", 2329875, "f5d5ffd8d865ff41328e7ee043e4b020816914ff6843ff15b98905ddbedce906"},
+		{"a9a.t", libsvmBaseURL + "a9a.t", 1164628, "1f448a153f0320399a7e40836eb207655b0bde0f21fc941cc472193daa9f5de9"},
 	}},
 	{"w8a", "49,749 rows of web pages, 300 binary features, 2 classes (Platt 1998)", "none stated", []dataFile{
-		{"w8a", libsvm + "w8a", 3478238, "6a9fa8fd5f524303240a5db07d4b3d4a51e8b7b4b20a914105d8e3e8c81640f2"},
+		{"w8a", libsvmBaseURL + "w8a", 3478238, "6a9fa8fd5f524303240a5db07d4b3d4a51e8b7b4b20a914105d8e3e8c81640f2"},
 	}},
 	{"shakespeare", "1,115,394 characters of plays; the speakers are natural clients (Karpathy 2015)", "public domain", []dataFile{{
 		"input.txt", "https://raw.githubusercontent.com/karpathy/char-rnn/master/data/tinyshakespeare/input.txt",
@@ -47,12 +48,12 @@ var dataSets = []dataSet{
 	}}},
 }
 
-const libsvm = "https://www.csie.ntu.edu.tw/~cjlin/libsvmtools/datasets/binary/"
+const libsvmBaseURL = "https://www.csie.ntu.edu.tw/~cjlin/libsvmtools/datasets/binary/"
 
-// idxFiles are the four files of MNIST and of those that share its format, with their checksums.
+// idxFiles returns the four files of a data set in MNIST's idx format, with their checksums.
 func idxFiles(base, trainImages, trainLabels, testImages, testLabels string) []dataFile {
 	file := func(name string, size int64, sum string) dataFile {
-		return dataFile{name: name, url: base + name + ".gz", size: size, sha256: sum}
+		return dataFile{name: name, url: base + name + ".gz", sizeBytes: size, sha256: sum}
 	}
 	return []dataFile{
 		file("train-images-idx3-ubyte", 16+60000*28*28, trainImages),

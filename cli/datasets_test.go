@@ -31,7 +31,7 @@ func TestPublishedAddresses(t *testing.T) {
 	var table strings.Builder
 	for _, d := range dataSets {
 		for _, f := range d.files {
-			fmt.Fprintf(&table, "%s/%s %s %d %s\n", d.name, f.name, f.url, f.size, f.sha256)
+			fmt.Fprintf(&table, "%s/%s %s %d %s\n", d.name, f.name, f.url, f.sizeBytes, f.sha256)
 		}
 	}
 	const want = "4d846d43e46120821f995a643de4fa0a3f549d92c2878b4a6d3768943c28c064"

@@ -18,22 +18,22 @@ import (
 	"weir/problem"
 )
 
-// digestsFile has the digests of the files that a run's problem is read from, by path.
+// digestsFile records the digests of a run's input files, so that --resume can detect changes.
 const digestsFile = "data.json"
 
-// digests are the digests of files, by path. Each file is read once.
-type digests map[string]string
+// fileDigests maps paths to SHA-256 digests. It serves as a cache, so each file is read only once.
+type fileDigests map[string]string
 
-// of returns the digests of the files that the problem of a config is read from.
-func (d digests) of(cfg config.Config) digests {
-	found := digests{}
+// hashInputs returns the digests of the files that the config's problem reads.
+func (d fileDigests) hashInputs(cfg config.Config) fileDigests {
+	found := fileDigests{}
 	reads, is := cfg.Problem.Config.(problem.Reads)
 	if !is {
 		return found
 	}
 	for _, path := range reads.Files() {
 		if _, known := d[path]; !known {
-			d[path] = fileDigest(path)
+			d[path] = hashFile(path)
 		}
 		if d[path] != "" {
 			found[path] = d[path]
@@ -42,9 +42,9 @@ func (d digests) of(cfg config.Config) digests {
 	return found
 }
 
-// fileDigest returns the digest of a file. It is empty for one that cannot be read: if the run
-// needs the file, it says why.
-func fileDigest(path string) string {
+// hashFile returns the SHA-256 digest of a file, or "" if the file cannot be read. If the run needs
+// the file, the run reports that error itself.
+func hashFile(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
@@ -57,9 +57,9 @@ func fileDigest(path string) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// save writes the digests for a run that begins in dir.
-func (d digests) save(dir string, cfg config.Config) error {
-	own := d.of(cfg)
+// save writes the digests of the input files into dir, the folder of a new run.
+func (d fileDigests) save(dir string, cfg config.Config) error {
+	own := d.hashInputs(cfg)
 	if len(own) == 0 {
 		return nil
 	}
@@ -70,19 +70,19 @@ func (d digests) save(dir string, cfg config.Config) error {
 	return atomicfile.WriteBytes(filepath.Join(dir, digestsFile), text)
 }
 
-// changed returns the name of a file that has changed since the run in dir began, or is empty.
-func (d digests) changed(dir string, cfg config.Config) (string, error) {
+// findChanged returns the name of an input file that changed since the run in dir began, or "".
+func (d fileDigests) findChanged(dir string, cfg config.Config) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, digestsFile))
 	if errors.Is(err, fs.ErrNotExist) { // the problem has no files
 		return "", nil
 	} else if err != nil {
 		return "", err
 	}
-	var before digests
+	var before fileDigests
 	if err := json.Unmarshal(text, &before); err != nil {
 		return "", fmt.Errorf("%s: %w", filepath.Join(dir, digestsFile), err)
 	}
-	now := d.of(cfg)
+	now := d.hashInputs(cfg)
 	all := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(all)
 	for _, file := range all {

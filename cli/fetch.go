@@ -16,12 +16,12 @@ import (
 )
 
 type fetchCmd struct {
-	Address string `arg:"" name:"run" help:"Address of a run that is over, such as team:17."`
+	Address string `arg:"" name:"run" help:"Address of a finished run, such as team:17."`
 	Out     string `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 }
 
 func (fetchCmd) Help() string {
-	return `Copies a run of a service into a folder like those of weir up and weir sim, which weir report, calibrate and predict take.
+	return `Downloads a run from a service into an ordinary run folder, which weir report, calibrate and predict accept.
 
 Example:
 
@@ -30,32 +30,32 @@ Example:
 
 // Run copies the run's folder.
 func (c *fetchCmd) Run(ctx context.Context, term terminal) error {
-	f, err := find(ctx, c.Address)
+	f, err := findServiceRun(ctx, c.Address)
 	if err != nil {
 		return err
 	}
 	if !f.State.Over() || f.Began == 0 {
-		return usage("%s: there is nothing to fetch", f.says())
+		return usageErrorf("%s: there is nothing to fetch", f.statusLine())
 	}
-	folder, err := newFolder(c.Out, runsFolder, filepath.Base(f.Name))
+	folder, err := createRunFolder(c.Out, runsFolder, filepath.Base(f.Name))
 	if err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(folder.Dir, record.ConfigFile)); err == nil {
-		return errors.Join(usage("--out %s: holds a run: choose another", c.Out), folder.Close())
+		return errors.Join(usageErrorf("--out %s: already holds a run: choose another folder", c.Out), folder.Close())
 	}
-	if err := f.fetch(ctx, folder.Dir); err != nil {
-		return errors.Join(turnedDown(err), folder.Remove())
+	if err := f.download(ctx, folder.Dir); err != nil {
+		return errors.Join(refusalAsUsageError(err), folder.Remove())
 	}
 	fmt.Fprintln(term.out, folder.Dir)
 	return folder.Close()
 }
 
-// fetch puts the record of a run into a folder. One from other machines gets its files beside it,
-// where its config finds them, the logs of all machines, and its report.
-func (f *found) fetch(ctx context.Context, dir string) error {
+// download copies the record of a run into dir. For a run of a remote service it also downloads the
+// submitted files, which the config refers to, and the logs of all machines, and writes the report.
+func (f *serviceRun) download(ctx context.Context, dir string) error {
 	part := filepath.Join(dir, ".part")
-	defer os.RemoveAll(part) //nolint:errcheck // what was wanted has moved
+	defer os.RemoveAll(part) //nolint:errcheck // the wanted files have been moved out
 	get := func(path string, take bundle.Take) error {
 		err := f.link.Any(ctx, func(server service.Member, _ int) error {
 			body, err := f.link.Send(ctx, server, http.MethodGet, path, nil)
@@ -68,7 +68,7 @@ func (f *found) fetch(ctx context.Context, dir string) error {
 			}
 			return bundle.Unpack(body, part, take)
 		})
-		came, _ := os.ReadDir(part) //nolint:errcheck // then err says why
+		came, _ := os.ReadDir(part) //nolint:errcheck // if this fails, err has the cause
 		for _, e := range came {
 			if err == nil && e.Name() != bundle.OrderFile {
 				err = os.Rename(filepath.Join(part, e.Name()), filepath.Join(dir, e.Name()))
@@ -76,9 +76,9 @@ func (f *found) fetch(ctx context.Context, dir string) error {
 		}
 		return err
 	}
-	err := get(f.path("/record?whole"), bundle.Record)
+	err := get(f.apiPath("/record?whole"), bundle.Record)
 	if member.Refused(err, http.StatusNotFound) {
-		err = get(f.path("/record"), bundle.Record)
+		err = get(f.apiPath("/record"), bundle.Record)
 	}
 	if err != nil || f.link.Card().Service == service.Local {
 		return err
@@ -86,7 +86,7 @@ func (f *found) fetch(ctx context.Context, dir string) error {
 	if err := get("/bundles/"+f.Bundle, bundle.Program); err != nil {
 		return err
 	}
-	if _, err := newMirror(f, dir).update(ctx); err != nil {
+	if _, err := newLogMirror(f, dir).update(ctx); err != nil {
 		return err
 	}
 	loaded, err := record.Open(dir)

@@ -41,7 +41,7 @@ func TestHonestUpdatesAreNotTooLarge(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.Seeds = seeds
-			configs, err := (&sweepCmd{File: file}).configs(s)
+			configs, err := (&sweepCmd{File: file}).expandConfigs(s)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	_ "embed" // for the first trainer
+	_ "embed" // for the starter files
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,36 +16,36 @@ import (
 	"weir/config"
 )
 
-// The trainer that weir init writes, and its config.
+// The starter trainer that weir init writes, and its config.
 var (
 	//go:embed start/train.py
-	firstTrainer string
+	starterTrainer string
 	//go:embed start/train.yaml
-	firstConfig string
+	starterConfig string
 )
 
 type initCmd struct {
-	Dir string `arg:"" optional:"" default:"." name:"folder" help:"Folder for the files; the present one by default."`
+	Dir string `arg:"" optional:"" default:"." name:"folder" help:"Folder for the files (default: ., the current folder)."`
 }
 
 func (initCmd) Help() string {
-	return `Writes a config that runs at once, and a model of your own in PyTorch with its config. Files that are there stay as they are.
+	return `Writes a ready-to-run config, and a PyTorch trainer with its config for you to edit. Existing files are never overwritten.
 
 Example:
 
   weir init digits`
 }
 
-// Run writes the files, all or none.
+// Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term terminal) error {
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
-	self, _ := os.Executable() //nolint:errcheck // without it, the commands are those on PATH
-	trainConfig := strings.Replace(firstConfig, "[python,", "["+pythonCommand(self)+",", 1)
-	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": firstTrainer, "train.yaml": trainConfig}
+	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
+	trainConfig := strings.Replace(starterConfig, "[python,", "["+pythonCommand(self)+",", 1)
+	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": starterTrainer, "train.yaml": trainConfig}
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
 		if _, err := os.Lstat(in(name)); !errors.Is(err, fs.ErrNotExist) {
-			return usage("%s is there already, and stays as it is: weir init FOLDER writes into another folder", in(name))
+			return usageErrorf("%s is there already, and stays as it is: weir init FOLDER writes into another folder", in(name))
 		}
 	}
 	if err := os.MkdirAll(c.Dir, 0o777); err != nil {
@@ -63,18 +63,18 @@ next: %[4]s sim %[1]s    a built-in model
 	return err
 }
 
-// pythonCommand returns, as a YAML value, the Python that has the package weir. pip installs the
-// program self beside that interpreter, which is not on PATH unless its environment is activated.
-// A plain name is preferred where it works, since the config then serves other machines too.
+// pythonCommand returns, as a YAML value, the Python interpreter that has the package weir. pip
+// installs the executable self beside that interpreter, which is not on PATH unless its environment
+// is activated. A plain name is preferred where it works, since the config is then portable.
 func pythonCommand(self string) string {
 	names := []string{"python", "python3"}
-	if target, err := filepath.EvalSymlinks(self); err == nil { // pipx links to the program
+	if target, err := filepath.EvalSymlinks(self); err == nil { // pipx installs a symlink to the executable
 		for _, name := range names {
 			beside, err := exec.LookPath(filepath.Join(filepath.Dir(target), name))
 			if err != nil {
 				continue
 			}
-			// Folders are compared: the interpreters of all environments link to the same file.
+			// Compare folders, since the interpreters of all environments link to the same file.
 			if found, err := exec.LookPath(name); err == nil && isSameFile(filepath.Dir(found), filepath.Dir(beside)) {
 				return name
 			}
@@ -89,12 +89,12 @@ func pythonCommand(self string) string {
 	return names[0]
 }
 
-// weirCommand returns the word that starts the program self in a shell.
+// weirCommand returns the shell word that starts the executable self.
 func weirCommand(self string) string {
 	if found, err := exec.LookPath("weir"); self == "" || err == nil && isSameFile(found, self) {
 		return "weir"
 	}
-	return quoted(self)
+	return shellQuote(self)
 }
 
 func isSameFile(a, b string) bool {

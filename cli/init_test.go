@@ -18,7 +18,7 @@ func TestInitWritesWhatTheManualShows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"train.py": firstTrainer, "train.yaml": firstConfig} {
+	for name, text := range map[string]string{"train.py": starterTrainer, "train.yaml": starterConfig} {
 		if !strings.Contains(string(page), " "+name+"\n"+text+"```") {
 			t.Errorf("python/README.md has another %s", name)
 		}

@@ -14,18 +14,18 @@ import (
 )
 
 type joinCmd struct {
-	Invitation member.Invitation `arg:"" optional:"" help:"What weir invite has printed, in quotes; only the first time."`
+	Invitation member.Invitation `arg:"" optional:"" help:"The invitation printed by weir invite, in quotes; needed only the first time."`
 	logFlags
 }
 
 func (joinCmd) Help() string {
-	return `Makes this machine a site of a service, and stays: it starts a worker for each run that the site takes part in. It only
-dials out, to one port, and through the proxy that HTTPS_PROXY names.
+	return `Makes this machine a site of a service, and keeps running: it starts a worker for each run that the site takes part in. It
+makes only outbound connections, to one port, through the proxy in HTTPS_PROXY if that is set.
 
-The first time it writes site.yaml, in ~/.weir/site or in site/ of the folder that WEIR_SERVICE names. That file says whose
-programs run, in which jail, and what may leave. At first nothing runs before you allow it, with weir allow.
+The first time, it writes site.yaml in ~/.weir/site, or in $WEIR_SERVICE/site. That file sets whose programs may run, in which
+sandbox, and what data may leave the site. By default nothing runs until you approve it with weir allow.
 
-Ctrl-C or SIGTERM ends it, and not the workers: the next weir join takes them back.
+Ctrl-C or SIGTERM stops this command but not its workers: the next weir join adopts them.
 
 Examples:
 
@@ -33,35 +33,35 @@ Examples:
   weir join`
 }
 
-func folderOfSite() (string, error) {
+func siteFolderPath() (string, error) {
 	dir, err := serviceFolder()
 	return filepath.Join(dir, siteFolder), err
 }
 
-// Run is a site until it is told to end.
+// Run runs the site's agent until ctx is cancelled.
 func (c *joinCmd) Run(ctx context.Context, term terminal) error {
-	dir, err := folderOfSite()
+	dir, err := siteFolderPath()
 	if err != nil {
 		return err
 	}
-	folder, err := takeService(dir, "weir join already works in %s: another site needs another folder, in WEIR_SERVICE")
+	folder, err := lockServiceFolder(dir, "weir join is already running in %s: for a second site, set WEIR_SERVICE to another folder")
 	if err != nil {
 		return err
 	}
-	defer folder.Close() //nolint:errcheck // the end of the process releases it too
-	a := agent.Config{Dir: dir, Log: c.newLog(term.err, false)}
+	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
+	a := agent.Config{Dir: dir, Log: c.newLogger(term.err, false)}
 	if c.Invitation.Name != "" {
 		a.Link, err = member.Join(ctx, dir, c.Invitation, service.Member{Role: service.Site})
 	} else if a.Link, err = member.Open(dir); errors.Is(err, member.ErrNone) {
-		return usage("this machine is no site yet: give the invitation that weir invite NAME prints on a server")
+		return usageErrorf("this machine has not joined a service yet: pass the invitation that weir invite NAME prints on a server")
 	}
 	if err != nil {
-		return turnedDown(err)
+		return refusalAsUsageError(err)
 	}
 	if first, err := agent.WriteSite(dir); err != nil {
 		return err
 	} else if first {
-		fmt.Fprintf(term.err, "weir: wrote %s: nothing runs here before you allow it\n", filepath.Join(dir, agent.SiteFile))
+		fmt.Fprintf(term.err, "weir: wrote %s: nothing runs here until you approve it with weir allow\n", filepath.Join(dir, agent.SiteFile))
 	}
 	card := a.Link.Card()
 	a.Ready = func() { fmt.Fprintf(term.err, "weir: %s is connected to %s\n", card.Me.Name, card.Service) }
@@ -69,14 +69,14 @@ func (c *joinCmd) Run(ctx context.Context, term terminal) error {
 }
 
 type allowCmd struct {
-	ID string `arg:"" optional:"" name:"review" help:"The review to allow, as weir allow shows it."`
+	ID string `arg:"" optional:"" name:"review" help:"ID of the review to approve, as listed by weir allow."`
 }
 
 func (allowCmd) Help() string {
-	return `Run it at a site. It shows the programs that wait for a review: who has signed them, the command, and the files.
+	return `Run it at a site. It lists the programs that are waiting for review, with their signer, command and files.
 
-What you allow runs from then on whenever the same person submits it, with any settings and problem.args. Any change of a
-file or of the command needs a new review.
+An approved program runs whenever the same person submits it again, with any settings and problem.args. Any change to a file
+or to the command needs a new review.
 
 Examples:
 
@@ -84,41 +84,41 @@ Examples:
   weir allow 3fa9c2d07be1465a90cd`
 }
 
-// Run shows the reviews, or allows one.
+// Run lists the pending reviews, or approves one.
 func (c *allowCmd) Run(term terminal) error {
-	dir, err := folderOfSite()
+	dir, err := siteFolderPath()
 	if err != nil {
 		return err
 	}
 	if _, err := member.ReadCard(dir); err != nil {
-		return usage("this machine is no site, for this user and WEIR_SERVICE: %s: %v", dir, err)
+		return usageErrorf("this user has not joined a service as a site (check WEIR_SERVICE): %s: %v", dir, err)
 	}
 	if c.ID != "" {
 		file, err := agent.Allow(dir, c.ID)
 		if err != nil {
-			return usage("%v", err)
+			return usageErrorf("%v", err)
 		}
-		_, err = fmt.Fprintf(term.out, "allowed; to take it back, remove %s\n", file)
+		_, err = fmt.Fprintf(term.out, "allowed; to revoke the approval, remove %s\n", file)
 		return err
 	}
 	all, err := agent.Pending(dir)
 	if err == nil && len(all) == 0 {
-		_, err = fmt.Fprintln(term.out, "no run waits for a review")
+		_, err = fmt.Fprintln(term.out, "no run is waiting for review")
 	}
 	for _, r := range all {
-		err = errors.Join(err, printColumns(term.out, reviewRows(dir, &r)))
+		err = errors.Join(err, printColumns(term.out, formatReview(dir, &r)))
 	}
 	return err
 }
 
-func reviewRows(dir string, r *agent.Review) [][]string {
+func formatReview(dir string, r *agent.Review) [][]string {
 	rows := [][]string{{"run", fmt.Sprint(r.Run, ", ", r.Name)}, {"signed by", r.By + ":" + r.Key}}
 	if len(r.Code.Command) == 0 {
 		rows = append(rows, []string{"command", "none: built-in models, on the data sets of " + agent.SiteFile})
 	} else {
 		var command []string
 		for _, word := range r.Code.Command {
-			command = append(command, quoted(word))
+			command = append(command, shellQuote(word))
 		}
 		rows = append(rows, []string{"command", strings.Join(command, " ")}, []string{"files in", r.Files(dir)})
 	}

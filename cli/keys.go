@@ -14,17 +14,17 @@ import (
 )
 
 type keysCmd struct {
-	Make keysMakeCmd `cmd:"" help:"Make a certificate authority, and a folder of keys for each node and worker."`
-	Add  keysAddCmd  `cmd:"" help:"Add, revoke and renew keys after a change of the cluster file."`
+	Make keysMakeCmd `cmd:"" help:"Create a certificate authority, and a key folder for each node and worker."`
+	Add  keysAddCmd  `cmd:"" help:"Add, revoke and renew keys after the cluster file has changed."`
 	Show keysShowCmd `cmd:"" help:"List the keys and their expiry dates."`
 }
 
 func (keysCmd) Help() string {
-	return `A cluster that others can reach needs keys. Make them once, on any machine, and copy each folder to its machine.
-All connections are encrypted.
+	return `A cluster that is reachable from other machines needs keys. Create them once, on any machine, and copy each folder to its
+machine. All connections are then encrypted.
 
-A node has a certificate, by which everybody recognises it. A worker has a key that allows it to send updates of its
-own clients only. The operator has a key for commands to the run, and a token for the nodes' web pages.
+A node has a certificate that identifies it. A worker has a key that lets it send updates for its own clients only. The
+operator has a key for controlling the run, and a token for the nodes' web pages.
 
   weir keys make cluster.yaml
   ssh 10.0.0.1 mkdir -p keys && scp -r keys/node-1 10.0.0.1:keys/      (and so on: make prints the list)
@@ -33,34 +33,34 @@ own clients only. The operator has a key for commands to the run, and a token fo
 Keep keys/authority safe: whoever has it can join the cluster as a node.`
 }
 
-// keysOut has the flags that all commands for keys share.
-type keysOut struct {
+// keysOutputFlags are the flags that all weir keys commands share.
+type keysOutputFlags struct {
 	Out  string `default:"keys" placeholder:"DIR" help:"Folder for the keys (default: keys)."`
 	JSON bool   `name:"json" help:"Print the result as JSON."`
 }
 
-// keysFor has the flags of the commands that make keys for a cluster.
-type keysFor struct {
+// keysClusterFlags are the flags of the commands that create keys for a cluster.
+type keysClusterFlags struct {
 	Cluster string `arg:"" name:"cluster" help:"The cluster file: nodes, workers and their addresses."`
-	keysOut
+	keysOutputFlags
 	Days int `default:"730" help:"Days until the certificates expire (default: 730)."`
 }
 
-// maxDays is the approximate lifetime of the authority itself.
-const maxDays = 3650
+// maxCertificateDays is the approximate lifetime of the certificate authority itself.
+const maxCertificateDays = 3650
 
-func (c keysFor) read(term terminal) (config.Cluster, time.Duration, error) {
-	if c.Days < 1 || c.Days > maxDays {
-		return config.Cluster{}, 0, usage("--days: must be between 1 and %d", maxDays)
+func (c keysClusterFlags) loadCluster(term terminal) (config.Cluster, time.Duration, error) {
+	if c.Days < 1 || c.Days > maxCertificateDays {
+		return config.Cluster{}, 0, usageErrorf("--days: must be between 1 and %d", maxCertificateDays)
 	}
 	cluster, err := config.LoadCluster(c.Cluster)
 	if err == nil {
-		warn(term, cluster)
+		printWarnings(term, cluster)
 	}
 	return cluster, time.Duration(c.Days) * 24 * time.Hour, err
 }
 
-type keysMakeCmd struct{ keysFor }
+type keysMakeCmd struct{ keysClusterFlags }
 
 func (keysMakeCmd) Help() string {
 	return `Existing files are never overwritten. An example of a cluster file:
@@ -77,9 +77,9 @@ Example:
   weir keys make cluster.yaml --out keys`
 }
 
-// Run makes keys for the nodes, the workers and the operator.
+// Run creates keys for the nodes, the workers and the operator.
 func (c *keysMakeCmd) Run(term terminal) error {
-	cluster, life, err := c.read(term)
+	cluster, life, err := c.loadCluster(term)
 	if err != nil {
 		return err
 	}
@@ -87,22 +87,22 @@ func (c *keysMakeCmd) Run(term terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.print(term, made)
+	return c.printCreated(term, made)
 }
 
 type keysAddCmd struct {
-	keysFor
+	keysClusterFlags
 	Renew []string `placeholder:"ID" help:"Renew the keys of these nodes or workers."`
 }
 
 func (keysAddCmd) Help() string {
-	return `Reads the cluster file again. New nodes and workers get a folder, and every node a new users.json: copy it over the old
-one. Nodes read it every second and need no restart.
+	return `Reads the cluster file again. New nodes and workers get a key folder, and every node gets a new users.json: copy it over the
+old one. Nodes reload it every second and need no restart.
 
 To revoke keys, remove their owner from the cluster file, or use --renew for an owner that stays, and copy users.json to
-every node. Nodes then close the old keys' connections and refuse them. When a node is removed, the operator gets new
-keys too, since that node knew the token. A renewed node is refused by the others until it restarts with its new folder,
-so renew one node at a time. A node whose address has changed in the cluster file is renewed by itself.
+every node. Nodes then disconnect and refuse the old keys. When a node is removed, the operator gets new keys too, since that
+node knew the token. The other nodes refuse a renewed node until it restarts with its new folder, so renew one node at a
+time. A node whose address has changed in the cluster file is renewed automatically.
 
 Examples:
 
@@ -113,27 +113,27 @@ Examples:
 
 // Run updates the folders to match the cluster file.
 func (c *keysAddCmd) Run(term terminal) error {
-	cluster, life, err := c.read(term)
+	cluster, life, err := c.loadCluster(term)
 	if err != nil {
 		return err
 	}
 	made, err := keys.Add(c.Out, cluster, life, c.Renew)
 	if err != nil {
-		return atHome(c.Out, err)
+		return withAuthorityHint(c.Out, err)
 	}
-	return c.print(term, made)
+	return c.printCreated(term, made)
 }
 
-// atHome adds a hint to the error of a missing authority.
-func atHome(dir string, err error) error {
+// withAuthorityHint adds a hint to err if the certificate authority is missing from dir.
+func withAuthorityHint(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return usage("%s: there is no authority here: name the folder that `weir keys make` made with --out (%v)", dir, err)
+		return usageErrorf("%s: there is no authority here: set --out to the folder that `weir keys make` created (%v)", dir, err)
 	}
 	return err
 }
 
-// print lists what was made and where to copy it.
-func (c keysFor) print(term terminal, made []keys.Made) error {
+// printCreated lists the created key folders, and where to copy each.
+func (c keysClusterFlags) printCreated(term terminal, made []keys.Made) error {
 	if c.JSON {
 		return printJSON(term.out, map[string]any{"authority": filepath.Join(c.Out, "authority"), "folders": made})
 	}
@@ -161,7 +161,7 @@ func (c keysFor) print(term terminal, made []keys.Made) error {
 		}
 		fmt.Fprintf(table, "%s\t%s%s\n", what, where, until)
 	}
-	fmt.Fprintf(table, "%s\tstays here: who has it can join the cluster\n", filepath.Join(c.Out, "authority"))
+	fmt.Fprintf(table, "%s\tstays here; keep it secret, since it grants access to the cluster\n", filepath.Join(c.Out, "authority"))
 	if err := table.Flush(); err != nil {
 		return err
 	}
@@ -169,23 +169,24 @@ func (c keysFor) print(term terminal, made []keys.Made) error {
 	return nil
 }
 
-// printExample shows the commands for one node.
-func (c keysFor) printExample(out io.Writer, made []keys.Made) {
+// printExample prints the commands that copy the keys of one node.
+func (c keysClusterFlags) printExample(out io.Writer, made []keys.Made) {
 	for _, m := range made {
 		if m.Role == keys.Node && !m.Changed && !m.Removed {
-			fmt.Fprintf(out, "\nFor example, and each process then gets its own folder with --keys:\n  ssh %[2]s mkdir -p keys && scp -r %[1]s %[2]s:keys/\n", m.Folder, m.Host)
+			fmt.Fprintf(out, "\nCopy each folder as in this example, and pass it to its process with --keys:\n"+
+				"  ssh %[2]s mkdir -p keys && scp -r %[1]s %[2]s:keys/\n", m.Folder, m.Host)
 			return
 		}
 	}
 }
 
-type keysShowCmd struct{ keysOut }
+type keysShowCmd struct{ keysOutputFlags }
 
 // Run lists the owners of keys.
 func (c *keysShowCmd) Run(term terminal) error {
 	all, err := keys.List(c.Out)
 	if err != nil {
-		return atHome(c.Out, err)
+		return withAuthorityHint(c.Out, err)
 	}
 	if c.JSON {
 		return printJSON(term.out, all)

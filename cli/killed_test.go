@@ -164,7 +164,7 @@ func TestASimulationOnAFullDisk(t *testing.T) {
 	run := filepath.Join(disk, "run")
 	out, err := process(dir, "sim", "long.yaml", "--quiet", "--out", run).CombinedOutput()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != exitFailed ||
+	if !errors.As(err, &exit) || exit.ExitCode() != exitFailure ||
 		!strings.Contains(string(out), "make room there; go on with: weir sim --resume "+run) {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -2,22 +2,22 @@ package cli
 
 import "strings"
 
-// tex makes LaTeX's special characters plain text.
-var tex = strings.NewReplacer(
+// latexEscaper escapes LaTeX's special characters.
+var latexEscaper = strings.NewReplacer(
 	`\`, `\textbackslash{}`, `{`, `\{`, `}`, `\}`, `$`, `\$`, `&`, `\&`, `#`, `\#`, `%`, `\%`, `_`, `\_`,
 	`~`, `\textasciitilde{}`, `^`, `\textasciicircum{}`, `<`, `\textless{}`, `>`, `\textgreater{}`, `|`, `\textbar{}`,
-	`[`, `{[}`, `*`, `{*}`, // either would belong to the line break before it
+	`[`, `{[}`, `*`, `{*}`, // LaTeX would parse these as part of a preceding \\
 	`±`, `$\pm$`, `×`, `$\times$`, `−`, `$-$`, `µ`, `$\mu$`, "\n", " ",
 )
 
-// latex writes a table for the package booktabs. Its first row has the names of the columns, and
-// becomes the first column: a page is too narrow for all figures side by side.
-func latex(rows [][]string) string {
+// formatLaTeX formats a booktabs table. The first row has the column names. The table is
+// transposed, since a page is too narrow for all metrics side by side.
+func formatLaTeX(rows [][]string) string {
 	var b strings.Builder
 	b.WriteString(`\begin{tabular}{l` + strings.Repeat("r", len(rows)-1) + "}\n\\toprule\n")
-	for i, row := range turned(rows) {
+	for i, row := range transpose(rows) {
 		for j, cell := range row {
-			row[j] = tex.Replace(cell)
+			row[j] = latexEscaper.Replace(cell)
 		}
 		b.WriteString(strings.Join(row, " & ") + " \\\\\n")
 		if i == 0 {

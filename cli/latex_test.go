@@ -3,7 +3,7 @@ package cli
 import "testing"
 
 func TestLaTeXKeepsTextAsText(t *testing.T) {
-	got := latex([][]string{{"run", "test_accuracy", "[bytes]"}, {`a&b \input{x}`, "84% ± 1", "3 MB"}})
+	got := formatLaTeX([][]string{{"run", "test_accuracy", "[bytes]"}, {`a&b \input{x}`, "84% ± 1", "3 MB"}})
 	want := `\begin{tabular}{lr}
 \toprule
 run & a\&b \textbackslash{}input\{x\} \\
@@ -19,7 +19,7 @@ test\_accuracy & 84\% $\pm$ 1 \\
 }
 
 func TestMarkdownKeepsTextInItsCell(t *testing.T) {
-	if got, want := markdown([][]string{{"run"}, {"a|b"}}), "| run |\n|---|\n| a\\|b |\n"; got != want {
+	if got, want := formatMarkdown([][]string{{"run"}, {"a|b"}}), "| run |\n|---|\n| a\\|b |\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -22,7 +22,7 @@ type runsCmd struct {
 }
 
 func (runsCmd) Help() string {
-	return `Runs that have not ended go on, or can: the list says how.
+	return `For each unfinished run, the list shows whether it is still running, or else the command that resumes it.
 
 Examples:
 
@@ -31,48 +31,48 @@ Examples:
   weir runs local:`
 }
 
-// listed is a run in the list.
-type listed struct {
+// runListing is one row of the output of weir runs.
+type runListing struct {
 	Dir       string    `json:"dir"`
 	Kind      string    `json:"kind,omitempty"` // sim or cluster
 	Began     time.Time `json:"began"`
 	Versions  uint64    `json:"versions"`
-	Seconds   float64   `json:"seconds"` // of the run's own time
+	Seconds   float64   `json:"seconds"` // duration on the run's own clock
 	Metric    string    `json:"metric,omitempty"`
 	Best      float64   `json:"best"`
 	Final     float64   `json:"final"`
-	Proof     string    `json:"proof,omitempty"`     // the metric that proves whether the run came to rest
-	Unsettled bool      `json:"unsettled,omitempty"` // it did not
+	Proof     string    `json:"proof,omitempty"`     // the metric that shows whether the run converged
+	Unsettled bool      `json:"unsettled,omitempty"` // the run did not converge
 	StoppedBy string    `json:"stopped_by,omitempty"`
-	Next      string    `json:"next,omitempty"` // how a run goes on that has not ended
+	Next      string    `json:"next,omitempty"` // for an unfinished run: the command that resumes it, or that it is running
 }
 
 // Run lists the runs.
 func (c *runsCmd) Run(ctx context.Context, term terminal) error {
-	if isAddress(c.Dir) {
-		return c.queue(ctx, term)
+	if isServiceAddress(c.Dir) {
+		return c.listServiceRuns(ctx, term)
 	}
 	entries, err := os.ReadDir(c.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return usage("%s: no such folder: weir sim configs/quickstart.yaml makes a first run, and weir runs local: lists the queue", c.Dir)
+		return usageErrorf("%s: no such folder: weir sim configs/quickstart.yaml makes a first run, and weir runs local: lists the queue", c.Dir)
 	} else if err != nil {
 		return err
 	}
-	runs := []listed{}
+	runs := []runListing{}
 	for _, e := range entries {
 		dir := filepath.Join(c.Dir, e.Name())
 		config, err := os.Stat(filepath.Join(dir, "config.yaml"))
 		if err != nil {
-			continue // no run, or a sweep of several
+			continue // not a run folder; it may hold a sweep
 		}
-		r, err := list(dir)
+		r, err := readRunListing(dir)
 		if err != nil {
 			return err
 		}
 		r.Began = config.ModTime()
 		runs = append(runs, r)
 	}
-	slices.SortStableFunc(runs, func(a, b listed) int { return a.Began.Compare(b.Began) })
+	slices.SortStableFunc(runs, func(a, b runListing) int { return a.Began.Compare(b.Began) })
 	if c.JSON {
 		return printJSON(term.out, runs)
 	}
@@ -87,27 +87,27 @@ func (c *runsCmd) Run(ctx context.Context, term terminal) error {
 		best := "-"
 		switch {
 		case r.Unsettled:
-			best = fmt.Sprintf("%s %s at the end, not at rest", r.Metric, figure(r.Final))
+			best = fmt.Sprintf("%s %s at the end, not at rest", r.Metric, formatNumber(r.Final))
 		case r.Proof != "":
-			best = fmt.Sprintf("%s %s at the end", r.Metric, figure(r.Final))
+			best = fmt.Sprintf("%s %s at the end", r.Metric, formatNumber(r.Final))
 		case r.Metric != "":
-			best = r.Metric + " " + figure(r.Best)
+			best = r.Metric + " " + formatNumber(r.Best)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", r.Versions, seconds(r.Seconds), best, r.StoppedBy)
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", r.Versions, formatSeconds(r.Seconds), best, r.StoppedBy)
 	}
 	return table.Flush()
 }
 
-// queue lists the runs of a service.
-func (c *runsCmd) queue(ctx context.Context, term terminal) error {
+// listServiceRuns lists the runs of a service.
+func (c *runsCmd) listServiceRuns(ctx context.Context, term terminal) error {
 	name, _, _ := strings.Cut(c.Dir, ":")
-	l, err := linkTo(name)
+	l, err := connectToService(name)
 	if err != nil {
 		return err
 	}
 	var runs []service.Shown
 	if err := l.Ask(ctx, "/runs", nil, &runs); err != nil {
-		return turnedDown(err)
+		return refusalAsUsageError(err)
 	}
 	if c.JSON {
 		return printJSON(term.out, runs)
@@ -116,16 +116,16 @@ func (c *runsCmd) queue(ctx context.Context, term terminal) error {
 	if first < 0 {
 		first = len(runs)
 	}
-	older := max(0, first-20) // which people have seen
+	older := max(0, first-20) // hides all but the 20 finished runs before the first unfinished one
 	rows := [][]string{{"RUN", "NAME", "BY", "SUBMITTED", "STATE", ""}}
 	for _, r := range runs[older:] {
-		f := found{r, l}
+		f := serviceRun{r, l}
 		rows = append(rows, []string{
 			f.address(), r.Name, r.By, time.UnixMilli(r.Submitted).Format("2 Jan 15:04"), string(r.State),
-			f.detail(),
+			f.stateDetail(),
 		})
 	}
-	if l.Card().Service == service.Local { // which has one user
+	if l.Card().Service == service.Local { // the local queue has one user, so drop the column BY
 		for i, row := range rows {
 			rows[i] = slices.Delete(row, 2, 3)
 		}
@@ -133,13 +133,13 @@ func (c *runsCmd) queue(ctx context.Context, term terminal) error {
 	if err := printColumns(term.out, rows); err != nil || older == 0 {
 		return err
 	}
-	_, err = fmt.Fprintf(term.out, "and %d older runs, which --json lists\n", older)
+	_, err = fmt.Fprintf(term.out, "%d older runs are not shown; --json lists all\n", older)
 	return err
 }
 
-func list(dir string) (listed, error) {
+func readRunListing(dir string) (runListing, error) {
 	s, ended, err := record.ReadSummary(dir)
-	r := listed{Dir: dir, Kind: s.Kind, Versions: s.Versions, Seconds: s.VirtualSeconds, StoppedBy: s.StoppedBy}
+	r := runListing{Dir: dir, Kind: s.Kind, Versions: s.Versions, Seconds: s.VirtualSeconds, StoppedBy: s.StoppedBy}
 	if names := s.Headlines(); len(names) > 0 {
 		r.Metric, r.Best, r.Final = names[0], s.Metrics[names[0]].Best, s.Metrics[names[0]].Final
 		r.Proof, r.Unsettled = s.Proof(), s.Unsettled()
@@ -157,6 +157,6 @@ func list(dir string) (listed, error) {
 	if record.OnCluster(dir) {
 		command = "up"
 	}
-	r.Next = fmt.Sprintf("go on with: weir %s --resume %s", command, quoted(dir))
+	r.Next = fmt.Sprintf("go on with: weir %s --resume %s", command, shellQuote(dir))
 	return r, nil
 }

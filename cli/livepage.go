@@ -8,31 +8,31 @@ import (
 	"weir/report"
 )
 
-// renewEvery is the shortest time between two pages of a simulation that goes on.
-const renewEvery = 5 * time.Second
+// livePageInterval is the minimum time between two rewrites of a running simulation's report.
+const livePageInterval = 5 * time.Second
 
-// livePage keeps the report of a simulation up to date while it runs, for at most 2% of the time.
+// livePage keeps the report of a running simulation up to date, using at most 2% of the time.
 type livePage struct {
-	rec  *record.Run
-	show *progress
-	due  time.Time
-	told bool
+	rec         *record.Run
+	progress    *progress
+	nextRefresh time.Time
+	announced   bool
 }
 
 func newLivePage(rec *record.Run, show *progress) *livePage {
-	return &livePage{rec: rec, show: show, due: time.Now().Add(renewEvery)}
+	return &livePage{rec: rec, progress: show, nextRefresh: time.Now().Add(livePageInterval)}
 }
 
-// renew writes the page if it is due. A failure costs this page alone: what keeps the record from
-// being written ends the run anyway.
-func (l *livePage) renew() {
+// refresh rewrites the page if it is due. Errors are ignored: they only lose this one page, and an
+// error that also affects the record ends the run anyway.
+func (l *livePage) refresh() {
 	began := time.Now()
-	if began.Before(l.due) {
+	if began.Before(l.nextRefresh) {
 		return
 	}
-	if l.rec.Flush() == nil && report.WriteRunning(l.rec.Dir) == nil && !l.told {
-		l.told = true
-		l.show.printed(filepath.Join(l.rec.Dir, record.ReportFile) + " follows the run: open it in a browser")
+	if l.rec.Flush() == nil && report.WriteRunning(l.rec.Dir) == nil && !l.announced {
+		l.announced = true
+		l.progress.printLine(filepath.Join(l.rec.Dir, record.ReportFile) + " is updated during the run: open it in a browser")
 	}
-	l.due = time.Now().Add(max(renewEvery, 50*time.Since(began)))
+	l.nextRefresh = time.Now().Add(max(livePageInterval, 50*time.Since(began)))
 }

@@ -14,13 +14,13 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// localCluster returns a cluster file for this machine, with ports that are free now.
-func localCluster(nodes, workers, clients int) ([]byte, error) {
-	ports, err := freePorts(make([]int, 4*nodes))
+// newLocalClusterFile returns a cluster file for this machine, with ports that are currently free.
+func newLocalClusterFile(nodes, workers, clients int) ([]byte, error) {
+	ports, err := findFreePorts(make([]int, 4*nodes))
 	if err != nil {
 		return nil, err
 	}
-	text := []byte("# Which process of this run is where: made by weir up.\nnodes:\n")
+	text := []byte("# The processes of this run and their addresses, written by weir up.\nnodes:\n")
 	for i := range nodes {
 		p := ports[4*i:]
 		text = fmt.Appendf(text, "  - {id: node-%d, host: 127.0.0.1, raft: %d, nats: %d, routes: %d, http: %d}\n", i+1,
@@ -33,27 +33,27 @@ func localCluster(nodes, workers, clients int) ([]byte, error) {
 	return text, nil
 }
 
-var portSetting = regexp.MustCompile(`\b(raft|nats|routes|http): \d+`)
+var portSettingPattern = regexp.MustCompile(`\b(raft|nats|routes|http): \d+`)
 
-// freshPorts replaces the ports in a cluster file that other processes have taken since. The nodes
-// still find each other, since they read the addresses from the file.
-func freshPorts(path string) error {
+// replaceBusyPorts rewrites a cluster file, replacing the ports that other processes now use. The
+// nodes still find each other, since they read the addresses from the file.
+func replaceBusyPorts(path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	text := string(b)
 	var ports []int
-	for _, setting := range portSetting.FindAllString(text, -1) {
+	for _, setting := range portSettingPattern.FindAllString(text, -1) {
 		_, number, _ := strings.Cut(setting, ": ")
-		port, _ := strconv.Atoi(number) //nolint:errcheck // digits; one that is too large is not free
+		port, _ := strconv.Atoi(number) //nolint:errcheck // only digits match; a port that is out of range is replaced
 		ports = append(ports, port)
 	}
-	free, err := freePorts(ports)
+	free, err := findFreePorts(ports)
 	if err != nil || slices.Equal(free, ports) {
 		return err
 	}
-	return atomicfile.WriteBytes(path, []byte(portSetting.ReplaceAllStringFunc(text, func(setting string) string {
+	return atomicfile.WriteBytes(path, []byte(portSettingPattern.ReplaceAllStringFunc(text, func(setting string) string {
 		key, _, _ := strings.Cut(setting, ":")
 		port := free[0]
 		free = free[1:]
@@ -61,41 +61,41 @@ func freshPorts(path string) error {
 	})))
 }
 
-// Nodes get ports below those that systems give to outgoing connections. Such a connection could
-// take the port of a node that is about to restart.
+// Nodes get ports below the ephemeral port range. Otherwise an outgoing connection could take the
+// port of a node that is about to restart.
 const (
 	firstPort = 10_000
 	portCount = 22_000
 )
 
-// portsTried counts up from a random start, so two clusters of one process get different ports.
-var portsTried atomic.Uint32
+// portCursor counts up from a random start, so two clusters in one process get different ports.
+var portCursor atomic.Uint32
 
-func init() { portsTried.Store(rand.Uint32N(portCount)) }
+func init() { portCursor.Store(rand.Uint32N(portCount)) }
 
-// freePorts returns the wanted ports, with a free one for each that is in use or 0.
-func freePorts(wanted []int) ([]int, error) {
+// findFreePorts returns the wanted ports, replacing each that is in use or 0 with a free port.
+func findFreePorts(wanted []int) ([]int, error) {
 	free := make([]int, len(wanted))
 	for i, port := range wanted {
-		l, err := listenAt(port)
+		l, err := listenOnFreePort(port)
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // all at the end, so that no port comes twice
+		defer l.Close() // held until the function returns, so that no port is chosen twice
 		free[i] = l.Addr().(*net.TCPAddr).Port
 	}
 	return free, nil
 }
 
-// listenAt listens on a port, or on another if it is in use or 0.
-func listenAt(port int) (l net.Listener, err error) {
+// listenOnFreePort listens on the given port, or on another one if it is in use or 0.
+func listenOnFreePort(port int) (l net.Listener, err error) {
 	for range portCount {
 		if port > 0 {
 			if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
 				return l, nil
 			}
 		}
-		port = firstPort + int(portsTried.Add(1)%portCount)
+		port = firstPort + int(portCursor.Add(1)%portCount)
 	}
 	return nil, err
 }

@@ -7,13 +7,13 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// logFlags are the flags of commands whose processes log.
+// logFlags are the flags of the commands that write a log.
 type logFlags struct {
-	LogLevel string `enum:"debug,info,warn,error," default:"" placeholder:"LEVEL" help:"Least important messages to log: debug, info, warn or error (default: warn on a terminal, info elsewhere)."`
+	LogLevel string `enum:"debug,info,warn,error," default:"" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error (default: warn on a terminal, info elsewhere)."`
 }
 
-// newLog returns the log of a long-running process, as text or as JSON.
-func (f logFlags) newLog(out io.Writer, asJSON bool) *zap.Logger {
+// newLogger returns the logger of a long-running process, which writes text or JSON.
+func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 	level := zapcore.InfoLevel
 	encoding := zap.NewProductionEncoderConfig()
 	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
@@ -25,7 +25,7 @@ func (f logFlags) newLog(out io.Writer, asJSON bool) *zap.Logger {
 		level = zapcore.WarnLevel
 	}
 	if f.LogLevel != "" {
-		level, _ = zapcore.ParseLevel(f.LogLevel) //nolint:errcheck // the flag takes no other
+		level, _ = zapcore.ParseLevel(f.LogLevel) //nolint:errcheck // the flag's enum allows only valid levels
 	}
 	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(out)), level))
 }

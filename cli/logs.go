@@ -15,11 +15,11 @@ import (
 )
 
 type logsCmd struct {
-	Dir     string   `arg:"" name:"run" help:"Folder of a run that weir up has made, or the address of one of a service, such as team:17."`
+	Dir     string   `arg:"" name:"run" help:"Folder of a run started by weir up, or the address of a submitted run, such as team:17."`
 	Members []string `arg:"" optional:"" name:"member" help:"Show only these nodes and workers, such as node-1 worker-2."`
-	Follow  bool     `short:"f" help:"Go on with new lines until the run ends."`
+	Follow  bool     `short:"f" help:"Keep printing new lines until the run finishes."`
 
-	queued bool // the run is one of a service, whose logs may still come
+	isServiceRun bool // the run belongs to a service, so its logs may appear later
 }
 
 func (logsCmd) Help() string {
@@ -31,8 +31,8 @@ Examples:
   weir logs runs/quickstart-1 node-1 node-2 --follow`
 }
 
-// followEvery is the time between two looks for new lines.
-const followEvery = 200 * time.Millisecond
+// followInterval is the time between two polls for new log lines.
+const followInterval = 200 * time.Millisecond
 
 // Run prints the logs.
 func (c *logsCmd) Run(ctx context.Context, term terminal) error {
@@ -40,22 +40,22 @@ func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 		free, err := dirlock.Free(c.Dir)
 		return !free, err
 	}
-	if isAddress(c.Dir) {
-		f, err := find(ctx, c.Dir)
+	if isServiceAddress(c.Dir) {
+		f, err := findServiceRun(ctx, c.Dir)
 		if err != nil {
 			return err
 		}
 		if f.Began == 0 && (!c.Follow || f.State.Over()) {
-			return usage("%s", f.says())
+			return usageErrorf("%s", f.statusLine())
 		}
 		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {
 			return err
 		}
 		defer os.RemoveAll(c.Dir) //nolint:errcheck // in the system's temporary folder
-		m := newMirror(f, c.Dir)
-		c.queued, works = true, func() (bool, error) { return m.update(ctx) }
+		m := newLogMirror(f, c.Dir)
+		c.isServiceRun, works = true, func() (bool, error) { return m.update(ctx) }
 	}
-	var logs []*memberLog
+	var logs []*processLog
 	defer func() {
 		for _, l := range logs {
 			l.file.Close() //nolint:errcheck // nothing was written
@@ -63,20 +63,20 @@ func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 	}()
 	out := bufio.NewWriter(term.out)
 	for {
-		working, err := works() // before the last look, which then sees everything
+		working, err := works() // checked before reading, so that the last read misses nothing
 		if err == nil {
-			logs, err = c.open(logs)
+			logs, err = c.openNewLogs(logs)
 		}
 		if err != nil {
-			return unlessLeaving(err)
+			return ignoreCanceled(err)
 		}
 		width := 0
 		for _, l := range logs {
 			width = max(width, len(l.name))
 		}
 		last := !c.Follow || !working
-		for l := earliest(logs, last); l != nil; l = earliest(logs, last) {
-			fmt.Fprintf(out, "%-*s  %s\n", width, l.name, strings.Map(harmless, strings.TrimRight(l.line, "\r\n")))
+		for l := nextLogByTime(logs, last); l != nil; l = nextLogByTime(logs, last) {
+			fmt.Fprintf(out, "%-*s  %s\n", width, l.name, strings.Map(maskControlRune, strings.TrimRight(l.line, "\r\n")))
 			l.line = ""
 		}
 		if err := out.Flush(); err != nil || last {
@@ -85,13 +85,13 @@ func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(followEvery):
+		case <-time.After(followInterval):
 		}
 	}
 }
 
-// open opens the logs of the members that have come since the others were opened.
-func (c *logsCmd) open(logs []*memberLog) ([]*memberLog, error) {
+// openNewLogs appends the log files that have appeared since the last call.
+func (c *logsCmd) openNewLogs(logs []*processLog) ([]*processLog, error) {
 	paths, err := filepath.Glob(filepath.Join(c.Dir, "logs", "*.log"))
 	if err != nil {
 		return logs, err
@@ -100,64 +100,64 @@ func (c *logsCmd) open(logs []*memberLog) ([]*memberLog, error) {
 	for _, path := range paths {
 		names = append(names, strings.TrimSuffix(filepath.Base(path), ".log"))
 	}
-	if len(paths) == 0 && !c.queued {
-		return logs, usage("%s: has no logs: only runs of weir up have", c.Dir)
+	if len(paths) == 0 && !c.isServiceRun {
+		return logs, usageErrorf("%s: has no logs: only runs of weir up have", c.Dir)
 	}
 	for _, m := range c.Members {
-		if !slices.Contains(names, m) && !(c.queued && c.Follow) {
-			return logs, usage("%s: must be one of %s", m, strings.Join(names, ", "))
+		if !slices.Contains(names, m) && !(c.isServiceRun && c.Follow) {
+			return logs, usageErrorf("%s: must be one of %s", m, strings.Join(names, ", "))
 		}
 	}
 	for i, path := range paths {
 		if len(c.Members) > 0 && !slices.Contains(c.Members, names[i]) ||
-			slices.ContainsFunc(logs, func(l *memberLog) bool { return l.name == names[i] }) {
+			slices.ContainsFunc(logs, func(l *processLog) bool { return l.name == names[i] }) {
 			continue
 		}
 		f, err := os.Open(path)
 		if err != nil {
 			return logs, err
 		}
-		logs = append(logs, &memberLog{name: names[i], file: f, reader: bufio.NewReader(f)})
+		logs = append(logs, &processLog{name: names[i], file: f, reader: bufio.NewReader(f)})
 	}
 	return logs, nil
 }
 
-// memberLog is the log of one process.
-type memberLog struct {
-	name   string
-	file   *os.File
-	reader *bufio.Reader
-	line   string // the next one, perhaps incomplete
-	time   time.Time
+// processLog reads the log file of one node or worker.
+type processLog struct {
+	name     string
+	file     *os.File
+	reader   *bufio.Reader
+	line     string // the next line to print, which may be incomplete
+	lineTime time.Time
 }
 
-// next reads a line unless there is one. It reports whether there is a complete one or, at the end
-// of a log that is not written any more, any.
-func (l *memberLog) next(last bool) bool {
+// readLine fills l.line, and reports whether it holds a complete line. With final, which says that
+// the log is no longer written, an incomplete line counts too.
+func (l *processLog) readLine(final bool) bool {
 	if !strings.HasSuffix(l.line, "\n") {
-		more, _ := l.reader.ReadString('\n') //nolint:errcheck // the end of what is written so far
+		more, _ := l.reader.ReadString('\n') //nolint:errcheck // EOF only means that no more is written yet
 		l.line += more
 		stamp, _, _ := strings.Cut(l.line, "\t")
 		if at, err := time.Parse(time.RFC3339Nano, stamp); err == nil {
-			l.time = at // else it belongs to the line before, such as a stack trace
+			l.lineTime = at // a line without a timestamp, such as a stack trace, keeps the previous time
 		}
 	}
-	return strings.HasSuffix(l.line, "\n") || last && l.line != ""
+	return strings.HasSuffix(l.line, "\n") || final && l.line != ""
 }
 
-// earliest returns the log with the earliest next line, or nil.
-func earliest(logs []*memberLog, last bool) *memberLog {
-	var first *memberLog
+// nextLogByTime returns the log whose next line is the earliest, or nil if no log has a line.
+func nextLogByTime(logs []*processLog, final bool) *processLog {
+	var first *processLog
 	for _, l := range logs {
-		if l.next(last) && (first == nil || l.time.Before(first.time)) {
+		if l.readLine(final) && (first == nil || l.lineTime.Before(first.lineTime)) {
 			first = l
 		}
 	}
 	return first
 }
 
-// harmless replaces control characters but for tabs: the log of a site must not move the cursor.
-func harmless(r rune) rune {
+// maskControlRune replaces control characters except tabs, so a site's log cannot move the cursor.
+func maskControlRune(r rune) rune {
 	if unicode.IsControl(r) && r != '\t' {
 		return '?'
 	}

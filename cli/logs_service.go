@@ -13,24 +13,24 @@ import (
 	"weir/service/keeper"
 )
 
-// mirror copies the logs of a service's run into a folder, as they grow. Each server has that of
-// its node, and what sites have sent to it.
-type mirror struct {
-	run *found
-	dir string
-	has map[string]map[string]int64 // by server and log: bytes
+// logMirror copies the logs of a submitted run into a local folder as they grow. Each server has
+// the log of its own node, and the logs that sites have sent to it.
+type logMirror struct {
+	run     *serviceRun
+	dir     string
+	offsets map[string]map[string]int64 // bytes already copied, by server and log name
 }
 
-func newMirror(run *found, dir string) *mirror {
-	return &mirror{run, dir, map[string]map[string]int64{}}
+func newLogMirror(run *serviceRun, dir string) *logMirror {
+	return &logMirror{run, dir, map[string]map[string]int64{}}
 }
 
-// mirrorWithin is the time that a server has for its new lines. The logs of one that is away are
-// left out.
-const mirrorWithin = 10 * time.Second
+// logFetchTimeout limits one request for new log lines. The logs of an unreachable server are
+// skipped.
+const logFetchTimeout = 10 * time.Second
 
-// update copies what is new, and reports whether the run goes on.
-func (m *mirror) update(ctx context.Context) (bool, error) {
+// update copies the new lines from all servers, and reports whether the run is still unfinished.
+func (m *logMirror) update(ctx context.Context) (bool, error) {
 	if err := errors.Join(m.run.refresh(ctx), os.MkdirAll(filepath.Join(m.dir, keeper.Logs), 0o700)); err != nil {
 		return false, err
 	}
@@ -38,11 +38,11 @@ func (m *mirror) update(ctx context.Context) (bool, error) {
 	faults := make([]error, len(servers))
 	var all sync.WaitGroup
 	for i, server := range servers {
-		if m.has[server.Name] == nil {
-			m.has[server.Name] = map[string]int64{}
+		if m.offsets[server.Name] == nil {
+			m.offsets[server.Name] = map[string]int64{}
 		}
-		has := m.has[server.Name]
-		all.Go(func() { faults[i] = m.copy(ctx, server, has) })
+		has := m.offsets[server.Name]
+		all.Go(func() { faults[i] = m.copyFromServer(ctx, server, has) })
 	}
 	all.Wait()
 	for _, fault := range faults {
@@ -50,14 +50,14 @@ func (m *mirror) update(ctx context.Context) (bool, error) {
 			return !m.run.State.Over(), nil
 		}
 	}
-	return false, turnedDown(faults[0])
+	return false, refusalAsUsageError(faults[0])
 }
 
-func (m *mirror) copy(ctx context.Context, server service.Member, has map[string]int64) error {
+func (m *logMirror) copyFromServer(ctx context.Context, server service.Member, offsets map[string]int64) error {
 	for more := true; more; {
 		var news map[string][]byte
-		within, cancel := context.WithTimeout(ctx, mirrorWithin)
-		err := m.run.link.AskAt(within, server, m.run.path("/logs"), has, &news)
+		within, cancel := context.WithTimeout(ctx, logFetchTimeout)
+		err := m.run.link.AskAt(within, server, m.run.apiPath("/logs"), offsets, &news)
 		cancel()
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func (m *mirror) copy(ctx context.Context, server service.Member, has map[string
 			if err != nil {
 				return fmt.Errorf("copying a log: %w", err)
 			}
-			has[name], size = has[name]+int64(len(text)), size+len(text)
+			offsets[name], size = offsets[name]+int64(len(text)), size+len(text)
 		}
 		more = size >= service.LogsAtOnce
 	}

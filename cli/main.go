@@ -1,9 +1,9 @@
-// Package cli is the command line of weir. A program of another module that imports kinds of its
-// own and calls Main is a weir with these kinds.
+// Package cli is the command line of weir. To build a weir with custom algorithms, write a program
+// that imports the packages that register them, and calls Main.
 //
-// Results go to stdout, progress and errors to stderr. With --json stdout holds one JSON document
-// and nothing else. An error names what is wrong and what would be right. Exit status: 0 done, 1
-// failed or interrupted, 2 the command line or the config is wrong.
+// Results go to stdout, progress and errors to stderr. With --json, stdout holds one JSON document
+// and nothing else. An error says what is wrong and what would be right. The exit status is 0 for
+// success, 1 for a failure or an interrupt, and 2 for an invalid command line or config.
 package cli
 
 import (
@@ -28,59 +28,59 @@ import (
 )
 
 const (
-	exitDone   = 0
-	exitFailed = 1
-	exitWrong  = 2
+	exitOK      = 0
+	exitFailure = 1
+	exitUsage   = 2
 )
 
-// commands are all commands of weir, one file each, in the groups of --help.
+// commands lists the subcommands of weir, each in its own file, grouped as in --help.
 type commands struct {
-	Init   initCmd   `cmd:"" group:"runs" help:"Write a config that runs, and a model of your own to change."`
+	Init   initCmd   `cmd:"" group:"runs" help:"Write a starter config, and a PyTorch trainer to edit."`
 	Sim    simCmd    `cmd:"" group:"runs" help:"Simulate a run on a virtual clock."`
 	Sweep  sweepCmd  `cmd:"" group:"runs" help:"Compare configs, or values of a key, over several seeds."`
 	Report reportCmd `cmd:"" group:"runs" help:"Make a report of one run, or compare several."`
-	Runs   runsCmd   `cmd:"" group:"runs" help:"List the runs in a folder, and those that can go on."`
+	Runs   runsCmd   `cmd:"" group:"runs" help:"List the runs in a folder, and how to resume unfinished ones."`
 	Trace  traceCmd  `cmd:"" group:"runs" help:"Write a timeline of every round for Perfetto or OpenTelemetry."`
 	Config configCmd `cmd:"" group:"runs" help:"List and explain every key of a config."`
 	Data   dataCmd   `cmd:"" group:"runs" help:"List, check and download data sets."`
-	Check  checkCmd  `cmd:"" group:"runs" help:"Check that a trainer's rounds can be repeated."`
+	Check  checkCmd  `cmd:"" group:"runs" help:"Check that a trainer's rounds are reproducible."`
 
 	Up     upCmd     `cmd:"" group:"cluster" help:"Run a whole cluster on this machine."`
-	Status statusCmd `cmd:"" group:"cluster" help:"Show a running cluster, and who slows it down."`
+	Status statusCmd `cmd:"" group:"cluster" help:"Show the state of a running cluster, and its stragglers."`
 	Top    topCmd    `cmd:"" group:"cluster" help:"Show a running cluster live in the terminal."`
 	Logs   logsCmd   `cmd:"" group:"cluster" help:"Show the logs of a cluster on this machine."`
-	Stop   stopCmd   `cmd:"" group:"cluster" help:"End a run on this machine, as Ctrl-C does."`
+	Stop   stopCmd   `cmd:"" group:"cluster" help:"Stop a run on this machine cleanly, as Ctrl-C does."`
 
-	Serve   serveCmd   `cmd:"" group:"queue" help:"Keep a queue of runs, for this machine or for a team."`
+	Serve   serveCmd   `cmd:"" group:"queue" help:"Serve a queue of runs, for this machine or for a team."`
 	Submit  submitCmd  `cmd:"" group:"queue" help:"Add a run to the queue."`
-	Fetch   fetchCmd   `cmd:"" group:"queue" help:"Copy a run of the queue into a folder."`
+	Fetch   fetchCmd   `cmd:"" group:"queue" help:"Download a finished run from the queue into a folder."`
 	Invite  inviteCmd  `cmd:"" group:"queue" help:"Invite a site, a person or a server to a team's service."`
-	Login   loginCmd   `cmd:"" group:"queue" help:"Take a person's invitation, to submit runs."`
-	Join    joinCmd    `cmd:"" group:"queue" help:"Take a site's invitation, and train for the service."`
-	Allow   allowCmd   `cmd:"" group:"queue" help:"Review the programs that are to run at this site."`
+	Login   loginCmd   `cmd:"" group:"queue" help:"Log in to a service with an invitation, to submit runs."`
+	Join    joinCmd    `cmd:"" group:"queue" help:"Join a service as a site, and train for its runs."`
+	Allow   allowCmd   `cmd:"" group:"queue" help:"Review and approve the programs submitted to this site."`
 	Members membersCmd `cmd:"" group:"queue" help:"List the members of a service, or revoke one."`
 
 	Coordinator coordinatorCmd `cmd:"" group:"machines" help:"Run one coordinator node of a cluster."`
 	Worker      workerCmd      `cmd:"" group:"machines" help:"Run one worker of a cluster, which hosts clients."`
 	Nodes       nodesCmd       `cmd:"" group:"machines" help:"Add and remove coordinator nodes, or stop the run."`
-	Keys        keysCmd        `cmd:"" group:"machines" help:"Make keys and certificates for the machines of a cluster."`
+	Keys        keysCmd        `cmd:"" group:"machines" help:"Create keys and certificates for the machines of a cluster."`
 	Replay      replayCmd      `cmd:"" group:"machines" help:"Rebuild a run from its recorded log, and compare the digests."`
 
 	Calibrate calibrateCmd `cmd:"" group:"predict" help:"Measure the clients' machines, from the record of a run."`
-	Predict   predictCmd   `cmd:"" group:"predict" help:"Compare configs on measured machines, or tell what would save time."`
-	Tune      tuneCmd      `cmd:"" group:"predict" help:"Search the settings that reach a target first."`
+	Predict   predictCmd   `cmd:"" group:"predict" help:"Compare configs on measured machines, or find the bottleneck."`
+	Tune      tuneCmd      `cmd:"" group:"predict" help:"Search for the hyperparameters that reach a target soonest."`
 
 	Waterfill  waterfillCmd  `cmd:"" group:"more" help:"Solve a power control game by iterative water-filling."`
 	Bench      benchCmd      `cmd:"" group:"more" help:"Measure how fast weir is on this machine."`
-	Completion completionCmd `cmd:"" group:"more" help:"Print a script with which a shell completes weir commands."`
+	Completion completionCmd `cmd:"" group:"more" help:"Print a shell completion script."`
 	Man        manCmd        `cmd:"" group:"more" help:"Print the manual page."`
 	Complete   completeCmd   `cmd:"" hidden:""`
 
 	Version kong.VersionFlag `help:"Show the version of this binary."`
 }
 
-// groups are the headings of the commands in --help.
-var groups = []kong.Group{
+// commandGroups are the headings of the commands in --help.
+var commandGroups = []kong.Group{
 	{Key: "runs", Title: "Simulate and compare:"},
 	{Key: "cluster", Title: "Run and watch a cluster:"},
 	{Key: "queue", Title: "Queue runs:"},
@@ -89,25 +89,25 @@ var groups = []kong.Group{
 	{Key: "more", Title: "More:"},
 }
 
-// terminal has the output streams of a command.
+// terminal holds the output streams of a command.
 type terminal struct {
 	out, err io.Writer
 }
 
-// usageError is a fault of the command line that the parser cannot detect.
+// usageError is an error in the command line that the parser cannot detect.
 type usageError struct{ text string }
 
 func (e usageError) Error() string { return e.text }
 
-func usage(format string, args ...any) error { return usageError{fmt.Sprintf(format, args...)} }
+func usageErrorf(format string, args ...any) error { return usageError{fmt.Sprintf(format, args...)} }
 
-// errSilent ends a command with status 1 when it has already printed the reason.
-var errSilent = errors.New("said")
+// errAlreadyReported ends a command with status 1 after the command has printed the reason itself.
+var errAlreadyReported = errors.New("error already reported")
 
-// Main runs weir with the arguments of the process, and ends the process.
+// Main runs weir with the arguments of the process, and then exits the process.
 func Main() {
 	if len(os.Args) > 1 && slices.Contains([]string{"coordinator", "worker", "up"}, os.Args[1]) {
-		relaxTimers()
+		reexecWithTimerSlack()
 	}
 	os.Exit(run(os.Args[1:], terminal{out: os.Stdout, err: os.Stderr}))
 }
@@ -119,8 +119,8 @@ func newParser(term terminal) *kong.Kong {
 		kong.Description("Asynchronous and federated training, simulated or on a cluster.\n\n"+
 			"Start with:\n  weir sim configs/quickstart.yaml"),
 		kong.Writers(term.out, term.err),
-		kong.Vars{"version": version()},
-		kong.ExplicitGroups(groups),
+		kong.Vars{"version": versionString()},
+		kong.ExplicitGroups(commandGroups),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
 	)
 	parser.Model.HelpFlag.Help = "Show this help."
@@ -128,15 +128,15 @@ func newParser(term terminal) *kong.Kong {
 }
 
 func run(args []string, term terminal) int {
-	parsed, err := newParser(term).Parse(usual(args))
+	parsed, err := newParser(term).Parse(expandAliases(args))
 	if err != nil {
 		command := "weir"
 		if fault := (*kong.ParseError)(nil); errors.As(err, &fault) && fault.Context.Selected() != nil {
 			command = fault.Context.Selected().FullPath()
 		}
-		text := noValue.ReplaceAllString(err.Error(), "needs a value")
+		text := missingValuePattern.ReplaceAllString(err.Error(), "needs a value")
 		fmt.Fprintf(term.err, "weir: %s (%s --help shows what there is)\n", text, command)
-		return exitWrong
+		return exitUsage
 	}
 	ctx := catchSignals()
 	parsed.BindTo(ctx, (*context.Context)(nil))
@@ -144,18 +144,19 @@ func run(args []string, term terminal) int {
 	go func() { ended <- parsed.Run(term) }()
 	select {
 	case err = <-ended:
-	case <-ctx.deaf:
+	case <-ctx.unobserved:
 		err = context.Canceled
 	}
-	return status(err, term)
+	return reportError(err, term)
 }
 
-// noValue is the parser's text for a flag at the end of the line.
-var noValue = regexp.MustCompile(`expected .* value but got "EOL" .*`)
+// missingValuePattern matches kong's error for a flag whose value is missing at the end of the
+// line.
+var missingValuePattern = regexp.MustCompile(`expected .* value but got "EOL" .*`)
 
-// usual understands what people type who know other programs: weir, weir help sim, weir version,
-// weir -v.
-func usual(args []string) []string {
+// expandAliases accepts the conventions of other programs: weir without arguments, weir help sim,
+// weir version and weir -v.
+func expandAliases(args []string) []string {
 	if len(args) == 0 {
 		return []string{"--help"}
 	}
@@ -168,34 +169,34 @@ func usual(args []string) []string {
 	return args
 }
 
-// status prints an error and returns the exit status for it.
-func status(err error, term terminal) int {
+// reportError prints err, if there is one, and returns the exit status for it.
+func reportError(err error, term terminal) int {
 	var fault *config.Error
 	var wrong usageError
 	switch {
 	case err == nil:
-		return exitDone
-	case errors.Is(err, errSilent):
-		return exitFailed
+		return exitOK
+	case errors.Is(err, errAlreadyReported):
+		return exitFailure
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(term.err, "weir: interrupted")
-		return exitFailed
+		return exitFailure
 	case errors.As(err, &fault):
-		fmt.Fprintln(term.err, err) // begins with the file and the line
-		return exitWrong
-	case errors.As(err, &wrong), unfit(err):
+		fmt.Fprintln(term.err, err) // the message begins with the file and the line
+		return exitUsage
+	case errors.As(err, &wrong), isPermanentError(err):
 		fmt.Fprintf(term.err, "weir: %v\n", err)
-		return exitWrong
+		return exitUsage
 	default:
 		fmt.Fprintf(term.err, "weir: %v\n", err)
-		return exitFailed
+		return exitFailure
 	}
 }
 
-// unfit reports whether a node or a worker would fail again with the same config and folder, so
-// that a supervisor must not start it again. Where another process works in the folder, it may:
-// that one may be about to end.
-func unfit(err error) bool {
+// isPermanentError reports whether a node or a worker would fail again with the same config and
+// folder, so that a supervisor must not restart it. A folder that another process has locked is not
+// a permanent error, since that process may be about to exit.
+func isPermanentError(err error) bool {
 	var folder *quorum.FolderError
 	var refused *worker.RefusedError
 	var unopened *worker.OpenError
@@ -213,7 +214,7 @@ func printJSON(out io.Writer, v any) error {
 	return err
 }
 
-// version describes the binary.
-func version() string {
+// versionString describes the binary: its build, Go version and platform.
+func versionString() string {
 	return fmt.Sprintf("%s, %s %s/%s", build.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

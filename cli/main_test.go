@@ -127,14 +127,14 @@ func waitFor(ts *testscript.TestScript, neg bool, args []string) {
 // A supervisor does not start a process again that ends with status 2.
 func TestStatusOfUnfitProcesses(t *testing.T) {
 	for want, errs := range map[int][]error{
-		exitWrong: {
+		exitUsage: {
 			&worker.RefusedError{}, fmt.Errorf("client 3: %w", worker.ErrState),
 			errors.Join(errors.New("x"), &quorum.FolderError{Err: quorum.ErrRemoved}), transport.ErrNoKeys, transport.ErrKeys,
 		},
-		exitFailed: {errors.New("disk full"), dirlock.ErrTaken},
+		exitFailure: {errors.New("disk full"), dirlock.ErrTaken},
 	} {
 		for _, err := range errs {
-			if got := status(err, terminal{err: io.Discard}); got != want {
+			if got := reportError(err, terminal{err: io.Discard}); got != want {
 				t.Errorf("%v: status %d, want %d", err, got, want)
 			}
 		}

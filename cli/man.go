@@ -10,7 +10,7 @@ import (
 type manCmd struct{}
 
 func (manCmd) Help() string {
-	return `The page has the help of every command. Examples:
+	return `The page contains the help of every command. Examples:
 
   weir man | man -l -
   weir man > /usr/local/share/man/man1/weir.1`
@@ -44,12 +44,12 @@ weir \- asynchronous and federated training, simulated or on a cluster
 		if err := traced.PrintUsage(false); err != nil {
 			return err
 		}
-		fmt.Fprintf(term.out, ".SS %s\n.nf\n%s.fi\n", path, verbatim.Replace("\n" + help.String())[1:])
+		fmt.Fprintf(term.out, ".SS %s\n.nf\n%s.fi\n", path, roffEscaper.Replace("\n" + help.String())[1:])
 		help.Reset()
 	}
 	return nil
 }
 
-// verbatim keeps text as it is in a manual page: backslashes, hyphens, and dots and quotes that
-// begin a line.
-var verbatim = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
+// roffEscaper escapes the characters that roff would interpret: backslashes, hyphens, and dots and
+// quotes at the start of a line.
+var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")

@@ -14,14 +14,14 @@ import (
 
 type inviteCmd struct {
 	Name string       `arg:"" help:"Name of the new member: letters, digits and -."`
-	Role service.Role `default:"site" enum:"site,submit,server" help:"site trains, submit is a person who submits runs, server keeps the service (default: ${default})."`
+	Role service.Role `default:"site" enum:"site,submit,server" help:"Role of the member: site trains, submit is a person who submits runs, server hosts the service (default: ${default})."`
 }
 
 func (inviteCmd) Help() string {
-	return `Run it on a server. It prints the command for the new member, which is good once, for a day: send it as you would a
-password. The member makes its own key, which never leaves its machine.
+	return `Run it on a server. It prints the command for the new member. The invitation in it can be used once and expires after a
+day; treat it like a password. The member generates its own key, which never leaves its machine.
 
-An invitation for a member replaces its key, once it is used. weir members lists them, and revokes one.
+Inviting an existing member replaces that member's key when the invitation is used. weir members lists and revokes members.
 
 Examples:
 
@@ -32,42 +32,42 @@ Examples:
 
 // Run prints an invitation.
 func (c *inviteCmd) Run(ctx context.Context, term terminal) error {
-	l, err := linkTo(service.Local)
+	l, err := connectToService(service.Local)
 	if errors.Is(err, errNoService) {
-		return usage("this machine is no server: invite on one, or begin a service here with weir serve --host NAME")
+		return usageErrorf("no server is running on this machine: run weir invite on a server, or start one with weir serve --host NAME")
 	} else if err != nil {
 		return err
 	}
 	i := member.NewInvitation(c.Name, l.Card().Me)
 	if err := l.Ask(ctx, "/invitations", service.Invitation{Name: c.Name, Role: c.Role, Secret: member.Hash(i.Secret)}, nil); err != nil {
-		return turnedDown(err)
+		return refusalAsUsageError(err)
 	}
 	command := map[service.Role]string{service.Site: "join", service.Submitter: "login", service.Server: "serve --host HOST --join"}
 	_, err = fmt.Fprintf(term.out, "weir %s '%s'\n", command[c.Role], i)
 	return err
 }
 
-// turnedDown makes a fault of the command line of what a server refuses.
-func turnedDown(err error) error {
+// refusalAsUsageError turns a server's refusal into a usage error. Other errors pass through.
+func refusalAsUsageError(err error) error {
 	if r := (*member.Refusal)(nil); errors.As(err, &r) {
 		lines := strings.Split(r.Text, "\n")
 		for i := range lines {
-			lines[i] = printable(lines[i])
+			lines[i] = sanitize(lines[i])
 		}
-		return usage("%s", strings.Join(lines, "\n"))
+		return usageErrorf("%s", strings.Join(lines, "\n"))
 	}
 	return err
 }
 
 type membersCmd struct {
-	Service string `name:"to" placeholder:"SERVICE:" help:"The service, where you have several, such as team:."`
-	Revoke  string `placeholder:"NAME" help:"Remove a member, or an invitation. Only on a server."`
+	Service string `name:"to" placeholder:"SERVICE:" help:"The service, such as team:, if you are logged in to several."`
+	Revoke  string `placeholder:"NAME" help:"Revoke a member or an invitation. Works only on a server."`
 	JSON    bool   `name:"json" help:"Print the list as JSON."`
 }
 
 func (membersCmd) Help() string {
-	return `Lists the servers, sites and people of a service. A revoked key opens nothing any more: a site leaves its runs, and its
-workers end.
+	return `Lists the servers, sites and people of a service. A revoked member loses all access: a site leaves its runs, and its
+workers stop.
 
 Examples:
 
@@ -77,20 +77,20 @@ Examples:
 
 // Run lists the members, or revokes one.
 func (c *membersCmd) Run(ctx context.Context, term terminal) error {
-	l, err := linkTo(c.Service)
+	l, err := connectToService(c.Service)
 	if err != nil {
 		return err
 	}
 	if c.Revoke != "" {
 		if err := l.Await(ctx, "/members/"+url.PathEscape(c.Revoke)+"/revoke", true, nil); err != nil {
-			return turnedDown(err)
+			return refusalAsUsageError(err)
 		}
-		_, err := fmt.Fprintf(term.out, "%s is no member of %s any more\n", c.Revoke, l.Card().Service)
+		_, err := fmt.Fprintf(term.out, "%s is no longer a member of %s\n", c.Revoke, l.Card().Service)
 		return err
 	}
 	var all []service.Present
 	if err := l.Ask(ctx, "/members", nil, &all); err != nil {
-		return turnedDown(err)
+		return refusalAsUsageError(err)
 	}
 	if c.JSON {
 		return printJSON(term.out, all)
@@ -99,7 +99,7 @@ func (c *membersCmd) Run(ctx context.Context, term terminal) error {
 	for _, m := range all {
 		build, more := "", ""
 		if m.Build != "" {
-			build = shortBuild(m.Build)
+			build = abbreviateBuild(m.Build)
 		}
 		if m.Host != "" {
 			more = member.URL(m.Member)
@@ -112,19 +112,19 @@ func (c *membersCmd) Run(ctx context.Context, term terminal) error {
 }
 
 type loginCmd struct {
-	Invitation member.Invitation `arg:"" help:"What weir invite NAME --role submit has printed, in quotes."`
+	Invitation member.Invitation `arg:"" help:"The invitation printed by weir invite NAME --role submit, in quotes."`
 }
 
 func (loginCmd) Help() string {
-	return `Makes your key, in ~/.weir, and has the service take it. From then on weir submit signs your runs with it and sends them
-there. Connections go through the proxy that HTTPS_PROXY names.
+	return `Generates your key in ~/.weir, and registers it with the service. From then on, weir submit signs your runs with that key
+and sends them to the service. Connections go through the proxy in HTTPS_PROXY if that is set.
 
 Example:
 
   weir login 'https://srv1.example.org:443/#ada.SECRET.KEY'`
 }
 
-// Run makes the user a member.
+// Run registers the user as a member who may submit runs.
 func (c *loginCmd) Run(ctx context.Context, term terminal) error {
 	dir, err := serviceFolder()
 	if err != nil {
@@ -137,9 +137,10 @@ func (c *loginCmd) Run(ctx context.Context, term terminal) error {
 	umask(0o077)
 	l, err := member.Join(ctx, filepath.Join(dir, loginsFolder, v.Name), c.Invitation, service.Member{Role: service.Submitter})
 	if err != nil {
-		return turnedDown(err)
+		return refusalAsUsageError(err)
 	}
 	me := l.Card().Me
-	_, err = fmt.Fprintf(term.out, "you are %s of %s, and sites know you as %s:%s; weir submit CONFIG adds a run\n", me.Name, v.Name, me.Name, me.Key)
+	_, err = fmt.Fprintf(term.out, "logged in as %s to %s; sites know you as %s:%s; weir submit CONFIG adds a run\n",
+		me.Name, v.Name, me.Name, me.Key)
 	return err
 }

@@ -21,7 +21,7 @@ func TestNodesMove(t *testing.T) {
 	for _, name := range all {
 		m.kill(name)
 	}
-	text, err := localCluster(3, 2, 4)
+	text, err := newLocalClusterFile(3, 2, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestNodesMove(t *testing.T) {
 	m.commits(10)
 
 	// One node moves while the others run. Without one of these, the run needs it.
-	if text, err = localCluster(3, 2, 4); err != nil {
+	if text, err = newLocalClusterFile(3, 2, 4); err != nil {
 		t.Fatal(err)
 	}
 	was, err := os.ReadFile(m.path("cluster.yaml"))
@@ -114,7 +114,7 @@ func TestRescue(t *testing.T) {
 		}
 	}
 	out, err := m.weir("nodes", "rescue", left, "--dir", m.path(left))
-	if err != nil || !strings.Contains(out, left+" decides alone") {
+	if err != nil || !strings.Contains(out, left+" is now the only voter") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	m.start(left)

@@ -14,18 +14,18 @@ import (
 
 type nodesCmd struct {
 	Add    nodesAddCmd    `cmd:"" help:"Add a new coordinator node to the run."`
-	Remove nodesRemoveCmd `cmd:"" help:"Remove a coordinator node for good."`
-	Rescue nodesRescueCmd `cmd:"" help:"Continue with one node after the folders of a majority are lost."`
+	Remove nodesRemoveCmd `cmd:"" help:"Remove a coordinator node permanently."`
+	Rescue nodesRescueCmd `cmd:"" help:"Recover from one node after a majority has lost its data."`
 	Stop   nodesStopCmd   `cmd:"" help:"Stop the run. Every node writes its record."`
-	Retire nodesRetireCmd `cmd:"" help:"Take a client that will not return out of the run."`
+	Retire nodesRetireCmd `cmd:"" help:"Remove a client that will not return from the run."`
 }
 
-// operatorFlags are the flags of an operator's orders.
+// operatorFlags are the flags of the commands with which an operator controls a run.
 type operatorFlags struct {
 	Config   string `required:"" placeholder:"F" help:"The config of the run, a YAML file."`
 	Cluster  string `required:"" placeholder:"F" help:"The cluster file: nodes, workers and their addresses."`
-	Keys     string `placeholder:"DIR" help:"The operator's folder of keys, made by weir keys."`
-	Insecure bool   `help:"Run without keys on addresses that others can reach."`
+	Keys     string `placeholder:"DIR" help:"The operator's key folder, created by weir keys."`
+	Insecure bool   `help:"Allow running without keys on addresses that other machines can reach."`
 }
 
 type nodesAddCmd struct {
@@ -34,8 +34,8 @@ type nodesAddCmd struct {
 }
 
 func (nodesAddCmd) Help() string {
-	return `First name the node in the cluster file, make its keys with weir keys add, and start it. The leader then sends it a
-copy of the run. The node votes once it has caught up.
+	return `First add the node to the cluster file, create its keys with weir keys add, and start it. The leader then sends it a
+snapshot of the run. The node becomes a voter once it has caught up.
 
 Example:
 
@@ -44,9 +44,9 @@ Example:
 
 // Run adds a node.
 func (c *nodesAddCmd) Run(ctx context.Context, term terminal) error {
-	return c.order(ctx, term, c.ID+" is added", func(cluster config.Cluster) (protocol.Control, error) {
+	return c.sendControl(ctx, term, c.ID+" is added", func(cluster config.Cluster) (protocol.Control, error) {
 		if _, known := cluster.Node(c.ID); !known {
-			return protocol.Control{}, usage("%s names no node %s: add it there first", c.Cluster, c.ID)
+			return protocol.Control{}, usageErrorf("%s has no node %s: add it to that file first", c.Cluster, c.ID)
 		}
 		return protocol.Control{Add: c.ID}, nil
 	})
@@ -59,7 +59,7 @@ type nodesRemoveCmd struct {
 
 // Run removes a node.
 func (c *nodesRemoveCmd) Run(ctx context.Context, term terminal) error {
-	return c.order(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
+	return c.sendControl(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Remove: c.ID}, nil
 	})
 }
@@ -70,20 +70,20 @@ type nodesRescueCmd struct {
 }
 
 func (nodesRescueCmd) Help() string {
-	return `A majority of the nodes decides what is committed. When the folders of a majority are lost for good, the others cannot
-know what was committed, and the run stands still. Then choose the node with the newest log (weir status shows each node's
-version, of a gone one that of its last contact), stop every node, and run this command: the chosen node decides alone
-from then on.
+	return `Raft needs a majority of the nodes to commit. If a majority loses its folders permanently, the remaining nodes cannot know
+what was committed, and the run stalls. To recover, choose the node with the newest log (weir status shows each node's
+version, or for an unreachable node its version at the last contact), stop every node, and run this command. The chosen node
+then forms a cluster on its own.
 
-Updates that only the lost folders held are lost. Start the chosen node, then the others with empty folders: they get
-a copy and a vote. Never start another of the old folders again.
+Updates that only the lost folders held are lost. Start the chosen node, and then the others with empty folders: they copy
+its state and become voters. Never start a node from any other old folder again.
 
 Example:
 
   weir nodes rescue node-1 --dir nodes/quickstart/node-1`
 }
 
-// Run rescues a run.
+// Run makes one node the only voter of its cluster.
 func (c *nodesRescueCmd) Run(term terminal) error {
 	umask(0o077)
 	r, err := coordinator.Rescue(c.Dir, c.ID)
@@ -91,21 +91,21 @@ func (c *nodesRescueCmd) Run(term terminal) error {
 		return err
 	}
 	if r.Lost > 0 {
-		fmt.Fprintf(term.out, "%d entries or more that the other nodes had committed are lost\n", r.Lost)
+		fmt.Fprintf(term.out, "at least %d log entries that the other nodes had committed are lost\n", r.Lost)
 	}
 	_, err = fmt.Fprintf(term.out,
-		"%s decides alone from now on, with the log up to entry %d: start it, then the other nodes with empty folders\n", r.Node, r.Last)
+		"%s is now the only voter, with the log up to entry %d: start it, then the other nodes with empty folders\n", r.Node, r.Last)
 	return err
 }
 
 type nodesStopCmd struct {
 	operatorFlags
-	Why string `default:"by hand" help:"The reason, for the record (default ${default})."`
+	Why string `default:"by hand" help:"The reason to store in the run's record (default ${default})."`
 }
 
 // Run stops the run.
 func (c *nodesStopCmd) Run(ctx context.Context, term terminal) error {
-	return c.order(ctx, term, "the run stops", func(config.Cluster) (protocol.Control, error) {
+	return c.sendControl(ctx, term, "the run is stopping", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Stop: c.Why}, nil
 	})
 }
@@ -116,8 +116,8 @@ type nodesRetireCmd struct {
 }
 
 func (nodesRetireCmd) Help() string {
-	return `A client that is away keeps its share of the model: its data still counts, and with aggregate.memory mean its last update
-too. Once it is retired, neither does. It may take part again later, as a new client.
+	return `An offline client keeps its share of the model: its data still counts, and with aggregate.memory mean so does its last
+update. Once the client is retired, neither counts. It may rejoin later as a new client.
 
 Example:
 
@@ -126,16 +126,18 @@ Example:
 
 // Run retires a client.
 func (c *nodesRetireCmd) Run(ctx context.Context, term terminal) error {
-	return c.order(ctx, term, fmt.Sprintf("client %d is retired", c.Client), func(config.Cluster) (protocol.Control, error) {
+	return c.sendControl(ctx, term, fmt.Sprintf("client %d is retired", c.Client), func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Retire: &c.Client}, nil
 	})
 }
 
-// orderTimeout limits an order, including a change of leader in the meantime.
-const orderTimeout = 15 * time.Second
+// controlTimeout limits a control request, including any leader election in the meantime.
+const controlTimeout = 15 * time.Second
 
-// order sends an order to the leader, and prints done once the order was carried out.
-func (c *operatorFlags) order(ctx context.Context, term terminal, done string, of func(config.Cluster) (protocol.Control, error)) error {
+// sendControl sends the request made by build to the leader, and prints success once it is applied.
+func (c *operatorFlags) sendControl(ctx context.Context, term terminal, success string,
+	build func(config.Cluster) (protocol.Control, error),
+) error {
 	cfg, err := config.Load(c.Config, nil)
 	if err != nil {
 		return err
@@ -149,18 +151,18 @@ func (c *operatorFlags) order(ctx context.Context, term terminal, done string, o
 	}
 	folder, err := keys.Open(c.Keys, c.Insecure, cluster)
 	if err != nil {
-		return usage("%v", err)
+		return usageErrorf("%v", err)
 	}
-	order, err := of(cluster)
+	order, err := build(cluster)
 	if err != nil {
 		return err
 	}
 	order.Name = cfg.Name
-	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
 	if err := transport.Order(ctx, cluster, folder, order); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(term.out, done)
+	_, err = fmt.Fprintln(term.out, success)
 	return err
 }

@@ -54,7 +54,7 @@ type machine struct {
 func newMachines(t *testing.T) *machines {
 	t.Helper()
 	m := &machines{t: t, dir: t.TempDir(), all: map[string]*machine{}}
-	text, err := localCluster(3, 2, 4)
+	text, err := newLocalClusterFile(3, 2, 4)
 	if err != nil {
 		t.Fatal(err)
 	}

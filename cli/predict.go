@@ -15,24 +15,24 @@ import (
 )
 
 type predictCmd struct {
-	Machines string   `arg:"" help:"Measured machines, a file of weir calibrate."`
+	Machines string   `arg:"" help:"File of measured machines, written by weir calibrate."`
 	Configs  []string `arg:"" name:"config" help:"Configs to compare on these machines."`
-	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of every config. May be repeated."`
-	Over     []string `sep:"none" xor:"over" placeholder:"KEY=A,B" help:"Compare these values of a key, too, such as aggregate.kind=fedavg,fedbuff. Several keys, apart by spaces, make all combinations."`
-	WhatIf   bool     `name:"what-if" xor:"over" help:"Say how much sooner the target would be reached with one thing about the machines changed."`
-	Target   string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this (default: stop.target, or what all runs reach)."`
+	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one key in every config. May be repeated."`
+	Over     []string `sep:"none" xor:"over" placeholder:"KEY=A,B" help:"Also compare these values of a key, such as aggregate.kind=fedavg,fedbuff. Several keys, separated by spaces, form a grid."`
+	WhatIf   bool     `name:"what-if" xor:"over" help:"Show how much sooner the target would be reached after each single improvement to the machines."`
+	Target   string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this value (default: stop.target, or a value that all runs reach)."`
 	Seeds    int      `default:"5" placeholder:"N" help:"Simulations of each config (default: ${default})."`
-	dataFolder
+	dataFlag
 	Quiet bool   `short:"q" help:"Print no progress."`
-	JSON  bool   `name:"json" help:"Print the comparison as JSON. A page is written only with --out."`
-	Out   string `placeholder:"FILE" help:"File for the page (default: predicted.html)."`
+	JSON  bool   `name:"json" help:"Print the comparison as JSON. The HTML report is then written only with --out."`
+	Out   string `placeholder:"FILE" help:"File for the HTML report (default: predicted.html)."`
 }
 
 func (predictCmd) Help() string {
-	return `Simulates each config on the machines that weir calibrate measured, several times, and compares them by time to a
-target, aggregation bias and bytes. Values are medians, with the least and the most in brackets. The simulations of a
-config differ in the machines' times, in the selection of clients and in the order of their samples. A target is reached
-between two evaluations, so the least time is that of the one before.
+	return `Simulates each config several times on the machines that weir calibrate measured, and compares the configs by time to a
+target, aggregation bias and bytes. Values are medians, with the minimum and maximum in brackets. The simulations of a config
+differ in the machines' times, in client sampling and in the order of the samples. A target is reached between two
+evaluations, so the minimum time is the time of the earlier one.
 
 Examples:
 
@@ -44,24 +44,24 @@ Examples:
 
 // Run compares the configs.
 func (c *predictCmd) Run(ctx context.Context, term terminal) error {
-	all, err := c.candidates()
+	all, err := c.loadCandidates()
 	if err != nil {
 		return err
 	}
 	if c.Seeds < 1 {
-		return usage("--seeds %d: must be at least 1", c.Seeds)
+		return usageErrorf("--seeds %d: must be at least 1", c.Seeds)
 	}
 	p := measure.Predictor{Draws: c.Seeds, Machine: problem.Machine{Data: c.Data}}
 	if p.Target, err = parseTarget(c.Target); err != nil {
 		return err
 	}
-	if err := reachable(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
+	if err := validateTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
 		return err
 	}
 	progress := newProgress(term.err, all[0].Config, c.Quiet)
-	p.Progress = progress.several(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
+	p.Progress = progress.trackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
 	found, err := p.Predict(ctx, all)
-	progress.done()
+	progress.clearLine()
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (c *predictCmd) Run(ctx context.Context, term terminal) error {
 	}
 	show := printPredictions
 	if c.WhatIf {
-		show = printChanges
+		show = printWhatIf
 	}
 	if err := show(term, found); err != nil {
 		return err
@@ -87,19 +87,19 @@ func (c *predictCmd) Run(ctx context.Context, term terminal) error {
 	return err
 }
 
-// candidates reads the configs, and makes those of --over.
-func (c *predictCmd) candidates() (all []measure.Candidate, err error) {
-	over, err := parseOver(c.Over)
+// loadCandidates loads the configs, each with its variants from --over.
+func (c *predictCmd) loadCandidates() (all []measure.Candidate, err error) {
+	over, err := parseGrid(c.Over)
 	if err != nil {
 		return nil, err
 	}
-	sets, err := onMachines(c.Machines, c.Set, c.Over)
+	sets, err := withMeasuredMachines(c.Machines, c.Set, c.Over)
 	if err != nil {
 		return nil, err
 	}
-	names := label(c.Configs)
+	names := labelConfigs(c.Configs)
 	for i, path := range c.Configs {
-		some, err := combine(path, sets, over)
+		some, err := loadVariants(path, sets, over)
 		if err != nil {
 			return nil, err
 		}
@@ -112,48 +112,48 @@ func (c *predictCmd) candidates() (all []measure.Candidate, err error) {
 		}
 	}
 	if c.WhatIf {
-		return c.changes(all)
+		return c.whatIfCandidates(all)
 	}
 	return all, nil
 }
 
-// changes returns the config on its machines, and on changed ones.
-func (c *predictCmd) changes(all []measure.Candidate) ([]measure.Candidate, error) {
+// whatIfCandidates returns the single config on the measured machines, and on improved machines.
+func (c *predictCmd) whatIfCandidates(all []measure.Candidate) ([]measure.Candidate, error) {
 	if len(all) > 1 {
-		return nil, usage("--what-if: looks at one config at a time: give one")
+		return nil, usageErrorf("--what-if: looks at one config at a time: give one")
 	}
 	clients := all[0].Config.Clients
 	if n := len(clients.Machines.Clients); clients.Count != n {
-		return nil, usage("clients.count %d: must be %d with --what-if, as in %s", clients.Count, n, c.Machines)
+		return nil, usageErrorf("clients.count %d: must be %d with --what-if, as in %s", clients.Count, n, c.Machines)
 	}
 	return measure.WhatIf(all[0]), nil
 }
 
-// parseTarget reads --target; nil is none.
+// parseTarget parses --target, and returns nil if it is empty.
 func parseTarget(text string) (*report.Target, error) {
 	if text == "" {
 		return nil, nil
 	}
 	t, err := report.ParseTarget(text)
 	if err != nil {
-		return nil, usage("--target: %v", err)
+		return nil, usageErrorf("--target: %v", err)
 	}
 	return &t, nil
 }
 
-// label names configs by their files, with the folders where names are equal.
-func label(paths []string) []string {
+// labelConfigs names configs by their file names, or by their paths if any names collide.
+func labelConfigs(paths []string) []string {
 	names := make([]string, len(paths))
 	for i, path := range paths {
 		names[i] = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	}
-	if slices.ContainsFunc(names, func(n string) bool { return count(names, n) > 1 }) {
+	if slices.ContainsFunc(names, func(n string) bool { return countOccurrences(names, n) > 1 }) {
 		return paths
 	}
 	return names
 }
 
-func count(names []string, name string) (n int) {
+func countOccurrences(names []string, name string) (n int) {
 	for _, other := range names {
 		if other == name {
 			n++
@@ -164,14 +164,14 @@ func count(names []string, name string) (n int) {
 
 func printPredictions(term terminal, f *report.Forecast) error {
 	rows := [][]string{{
-		"CONFIG", "TO " + f.Target.Metric + " " + figure(f.Target.Value), "BYTES UP", "BIAS", "STALENESS", "UPDATES/S",
+		"CONFIG", "TO " + f.Target.Metric + " " + formatNumber(f.Target.Value), "BYTES UP", "BIAS", "STALENESS", "UPDATES/S",
 		"VERSIONS", "LAST FIVE",
 	}}
 	for _, p := range f.Predictions {
 		size := func(v float64) string { return words.Bytes(uint64(v)) }
 		row := []string{
-			p.Name, p.Seconds.Text(seconds), p.BytesUp.Text(size), p.Bias.Text(figure), p.Staleness.Text(figure),
-			p.Updates.Text(figure), p.Versions.Text(figure), p.Final.Text(figure),
+			p.Name, p.Seconds.Text(formatSeconds), p.BytesUp.Text(size), p.Bias.Text(formatNumber), p.Staleness.Text(formatNumber),
+			p.Updates.Text(formatNumber), p.Versions.Text(formatNumber), p.Final.Text(formatNumber),
 		}
 		if p.Efficient {
 			row[0] += " *"
@@ -194,15 +194,15 @@ func printPredictions(term terminal, f *report.Forecast) error {
 	return err
 }
 
-// printChanges prints what changes of the machines would have saved.
-func printChanges(term terminal, f *report.Forecast) error {
-	rows := [][]string{{"CHANGE", "TO " + f.Target.Metric + " " + figure(f.Target.Value), "SAVED"}}
+// printWhatIf prints how much time each improvement to the machines would have saved.
+func printWhatIf(term terminal, f *report.Forecast) error {
+	rows := [][]string{{"CHANGE", "TO " + f.Target.Metric + " " + formatNumber(f.Target.Value), "SAVED"}}
 	for _, p := range f.Predictions {
 		saved := ""
 		if p.Saved != nil {
-			saved = p.Saved.Text(seconds)
+			saved = p.Saved.Text(formatSeconds)
 		}
-		rows = append(rows, []string{p.Name, p.Seconds.Text(seconds), saved})
+		rows = append(rows, []string{p.Name, p.Seconds.Text(formatSeconds), saved})
 	}
 	if err := printRows(term, rows); err != nil {
 		return err
@@ -212,6 +212,7 @@ func printChanges(term terminal, f *report.Forecast) error {
 }
 
 func printRows(term terminal, rows [][]string) error {
-	_, err := fmt.Fprint(term.out, firstFit(terminalWidth(term.out), aligned(rows), aligned(turned(rows)), oneByOne(rows)))
+	text := chooseLayout(terminalWidth(term.out), formatAligned(rows), formatAligned(transpose(rows)), formatStacked(rows))
+	_, err := fmt.Fprint(term.out, text)
 	return err
 }

@@ -20,25 +20,25 @@ import (
 	"weir/simulate"
 )
 
-// linesEvery is the shortest time between progress lines without a terminal. A test sets it.
-var linesEvery = 3 * time.Second
+// progressLineInterval is the minimum time between progress lines when there is no terminal.
+var progressLineInterval = 3 * time.Second
 
-// progress shows the progress of a run: a line that changes on a terminal, a line every few seconds
-// elsewhere.
+// progress displays the progress of a run. On a terminal it redraws one line; elsewhere it prints a
+// line every few seconds.
 type progress struct {
-	out   io.Writer // nil shows nothing
-	err   io.Writer // for messages that are always shown
-	name  string
-	began time.Time // when the run was first heard of, and the fraction that was done then
-	from  float64
-	last  time.Time
+	out           io.Writer // nil disables the progress display
+	errOut        io.Writer // receives the messages that are shown even with --quiet
+	runName       string
+	startTime     time.Time // time of the first update
+	startFraction float64   // fraction of the run that was done at startTime
+	lastPrintTime time.Time
 }
 
-// redrawEvery is the time between two changes of the line on a terminal.
-const redrawEvery = 100 * time.Millisecond
+// redrawInterval is the minimum time between two redraws of the line on a terminal.
+const redrawInterval = 100 * time.Millisecond
 
 func newProgress(out io.Writer, cfg config.Config, quiet bool) *progress {
-	p := &progress{out: out, err: out, last: time.Now(), name: cfg.Name}
+	p := &progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
 	if quiet {
 		p.out = nil
 	}
@@ -50,13 +50,14 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// show is called after every version of a simulated run.
-func (p *progress) show(at simulate.Progress) {
-	p.say(at.Done, func() string { return line(at) })
+// showVersion is called after every version of a simulated run.
+func (p *progress) showVersion(at simulate.Progress) {
+	p.update(at.Done, func() string { return formatSimProgress(at) })
 }
 
-// several shows the progress of several simulations. Weight is the share of a full one in the work.
-func (p *progress) several(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
+// trackSimulations returns a callback that shows the combined progress of several simulations.
+// weight returns the fraction of the total work that one complete simulation makes up.
+func (p *progress) trackSimulations(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
 	type one struct {
 		name string
 		draw int
@@ -66,80 +67,81 @@ func (p *progress) several(weight func(measure.Candidate) float64) func(measure.
 		now := at.Done * weight(c)
 		sum += now - done[one{c.Name, draw}]
 		done[one{c.Name, draw}] = now
-		p.say(sum, func() string { return c.Name + "  " + line(at) })
+		p.update(sum, func() string { return c.Name + "  " + formatSimProgress(at) })
 	}
 }
 
-// say shows the finished fraction of the run and a text, unless progress is off.
-func (p *progress) say(done float64, text func() string) {
-	if p.began.IsZero() {
-		p.began, p.from = time.Now(), done
+// update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
+func (p *progress) update(done float64, text func() string) {
+	if p.startTime.IsZero() {
+		p.startTime, p.startFraction = time.Now(), done
 	}
-	since := time.Since(p.last)
-	if p.out == nil || since < min(redrawEvery, linesEvery) {
+	since := time.Since(p.lastPrintTime)
+	if p.out == nil || since < min(redrawInterval, progressLineInterval) {
 		return
 	}
 	width := terminalWidth(p.out)
 	switch {
-	case width > 0 && since >= redrawEvery:
-		p.last = time.Now()
+	case width > 0 && since >= redrawInterval:
+		p.lastPrintTime = time.Now()
 		left := ""
-		if spent := p.last.Sub(p.began); spent > time.Second && done > p.from {
-			rest := time.Duration((1 - done) / (done - p.from) * float64(spent))
+		if spent := p.lastPrintTime.Sub(p.startTime); spent > time.Second && done > p.startFraction {
+			rest := time.Duration((1 - done) / (done - p.startFraction) * float64(spent))
 			left = fmt.Sprintf("  %v left", rest.Round(time.Second))
 		}
-		redraw(p.out, width, fmt.Sprintf("%.0f%%%s  %s", 100*done, left, text()))
-	case width == 0 && since >= max(linesEvery, min(p.last.Sub(p.began)/20, time.Minute)): // logs of long runs stay short
-		p.last = time.Now()
-		fmt.Fprintf(p.out, "%s: %.0f%%  %s\n", p.name, 100*done, text())
+		redrawLine(p.out, width, fmt.Sprintf("%.0f%%%s  %s", 100*done, left, text()))
+	case width == 0 && since >= max(progressLineInterval, min(p.lastPrintTime.Sub(p.startTime)/20, time.Minute)):
+		// The interval grows with the age of the run, so that the logs of long runs stay short.
+		p.lastPrintTime = time.Now()
+		fmt.Fprintf(p.out, "%s: %.0f%%  %s\n", p.runName, 100*done, text())
 	}
 }
 
-// note prints a message that stays on the screen.
-func (p *progress) note(text string) {
-	p.done()
-	fmt.Fprintf(p.err, "weir: %s\n", text)
+// printNotice prints a message that stays on the screen, even if progress is off.
+func (p *progress) printNotice(text string) {
+	p.clearLine()
+	fmt.Fprintf(p.errOut, "weir: %s\n", text)
 }
 
-// printed shows a line that a trainer has printed, unless progress is off.
-func (p *progress) printed(line string) {
+// printLine prints a line, such as a trainer's output, unless progress is off.
+func (p *progress) printLine(line string) {
 	if p.out != nil {
-		p.done()
+		p.clearLine()
 		fmt.Fprintln(p.out, line)
 	}
 }
 
-// policy prints the first line of a run, unless progress is off.
-func (p *progress) policy(cfg config.Config) {
+// printPolicy prints the run's aggregation policy, unless progress is off.
+func (p *progress) printPolicy(cfg config.Config) {
 	if p.out != nil {
 		fmt.Fprintf(p.out, "policy: %s\n", cfg.Policy())
 	}
 }
 
-// data prints what the run has read, unless progress is off.
-func (p *progress) data(text string) {
+// printDataSummary prints a description of the run's data, unless progress is off.
+func (p *progress) printDataSummary(text string) {
 	if p.out == nil || text == "" {
 		return
 	}
-	p.done()
+	p.clearLine()
 	fmt.Fprintf(p.out, "data: %s\n", text)
 }
 
-// done clears the line.
-func (p *progress) done() {
+// clearLine erases the progress line on a terminal.
+func (p *progress) clearLine() {
 	if width := terminalWidth(p.out); width > 0 {
-		redraw(p.out, width, "")
+		redrawLine(p.out, width, "")
 	}
 }
 
-// redraw replaces the text of the line.
-func redraw(out io.Writer, width int, text string) {
-	text = fit(text, width-1) // at the last column some terminals begin another line
+// redrawLine replaces the text of the terminal's current line.
+func redrawLine(out io.Writer, width int, text string) {
+	text = truncateFields(text, width-1) // some terminals wrap at the last column
 	fmt.Fprintf(out, "\r%s%s\r", text, strings.Repeat(" ", max(0, width-1-ansi.StringWidth(text))))
 }
 
-// fit leaves out the last figures that do not fit. They are two spaces apart.
-func fit(text string, width int) string {
+// truncateFields drops trailing fields until text fits into width. Two spaces separate fields.
+func truncateFields(text string, width int) string {
 	for ansi.StringWidth(text) > width {
 		end := strings.LastIndex(text, "  ")
 		if end < 0 {
@@ -150,7 +152,7 @@ func fit(text string, width int) string {
 	return text
 }
 
-// terminalWidth returns the present number of columns of a terminal, and 0 for anything else.
+// terminalWidth returns the current number of columns of a terminal, and 0 for any other writer.
 func terminalWidth(w io.Writer) int {
 	if !isTerminal(w) {
 		return 0
@@ -161,26 +163,26 @@ func terminalWidth(w io.Writer) int {
 	return 80
 }
 
-// line describes the newest version.
-func line(at simulate.Progress) string {
+// formatSimProgress describes the newest version of a simulation.
+func formatSimProgress(at simulate.Progress) string {
 	r := at.Row
 	loss, measured := r.Metrics.Get("loss")
 	if !measured {
 		loss = r.TrainLoss
 	}
-	return fmt.Sprintf("version %d  %s virtual", r.Version, seconds(r.Time)) + learnt(loss, r.Metrics.Get) +
-		fmt.Sprintf("  staleness %s  %s up", figure(r.StalenessMean), words.Bytes(r.BytesUp))
+	return fmt.Sprintf("version %d  %s virtual", r.Version, formatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
+		fmt.Sprintf("  staleness %s  %s up", formatNumber(r.StalenessMean), words.Bytes(r.BytesUp))
 }
 
-// learnt describes a model: its loss, unless it is NaN, and its accuracy, with the data that it was
-// measured on where that is not the test data. A game has neither.
-func learnt(loss float64, metric func(name string) (float64, bool)) (text string) {
+// formatModelMetrics describes a model by its loss, unless that is NaN, and its accuracy, naming
+// the split unless it is the test data. A water-filling game shows residual and sum rate instead.
+func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) (text string) {
 	if residual, isGame := metric("residual"); isGame {
 		rate, _ := metric("sum_rate")
-		return fmt.Sprintf("  residual %s  sum rate %s", figure(residual), figure(rate))
+		return fmt.Sprintf("  residual %s  sum rate %s", formatNumber(residual), formatNumber(rate))
 	}
 	if !math.IsNaN(loss) {
-		text += "  loss " + figure(loss)
+		text += "  loss " + formatNumber(loss)
 	}
 	for _, name := range problem.Accuracies() {
 		if v, measured := metric(name); measured && !math.IsNaN(v) {
@@ -190,11 +192,11 @@ func learnt(loss float64, metric func(name string) (float64, bool)) (text string
 	return text
 }
 
-// clusterLine describes the state of a cluster.
-func clusterLine(s web.Status) string {
+// formatClusterProgress describes the state of a cluster in one line.
+func formatClusterProgress(s web.Status) string {
 	switch {
 	case s.Leader == "":
-		return "the nodes elect a leader"
+		return "electing a leader"
 	case s.Waiting > 0 && len(s.Awaits) > 0:
 		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, words.Some(s.Awaits))
 	case s.Waiting > 0:
@@ -204,7 +206,7 @@ func clusterLine(s web.Status) string {
 				absent = append(absent, c.ID)
 			}
 		}
-		if len(absent) != s.Waiting { // only some clients are shown
+		if len(absent) != s.Waiting { // the status lists only some of the clients
 			return fmt.Sprintf("waiting for %d clients", s.Waiting)
 		}
 		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, config.NewClientIDs(absent))
@@ -221,7 +223,7 @@ func clusterLine(s web.Status) string {
 	}
 	stale := ""
 	if !math.IsNaN(s.Staleness) {
-		stale = "  staleness " + figure(s.Staleness)
+		stale = "  staleness " + formatNumber(s.Staleness)
 	}
 	up := 0
 	for _, n := range s.Nodes {
@@ -229,28 +231,29 @@ func clusterLine(s web.Status) string {
 			up++
 		}
 	}
-	return awaited(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, seconds(s.Time)) + learnt(loss, metric) + stale +
+	return formatAwaited(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, formatSeconds(s.Time)) +
+		formatModelMetrics(loss, metric) + stale +
 		fmt.Sprintf("  %s up  %s leads, %d of %d nodes", words.Bytes(s.BytesUp), s.Leader, up, len(s.Nodes))
 }
 
-// awaited says for whom the run stands still; empty for nobody.
-func awaited(who []string) string {
+// formatAwaited names the participants that block the run, or returns "" if there are none.
+func formatAwaited(who []string) string {
 	if len(who) == 0 {
 		return ""
 	}
 	return "waits for " + words.Some(who) + "  "
 }
 
-// figure writes a measured value with three significant digits.
-func figure(v float64) string { return strconv.FormatFloat(v, 'g', 3, 64) }
+// formatNumber formats a measured value with three significant digits.
+func formatNumber(v float64) string { return strconv.FormatFloat(v, 'g', 3, 64) }
 
-// seconds writes a span of time: 340ms, 12.3s, 4m5s, 3h12m.
-func seconds(s float64) string {
+// formatSeconds formats a duration in seconds, such as 340ms, 12.3s, 4m05s or 3h12m.
+func formatSeconds(s float64) string {
 	switch d := time.Duration(s * float64(time.Second)); {
 	case s < 0:
-		return "-" + seconds(-s)
+		return "-" + formatSeconds(-s)
 	case s >= 1e9:
-		return figure(s) + "s"
+		return formatNumber(s) + "s"
 	case d >= time.Hour:
 		return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
 	case d >= time.Minute:

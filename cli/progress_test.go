@@ -13,18 +13,18 @@ func TestProgressFits(t *testing.T) {
 	for width, want := range map[int]string{
 		80: text, 36: text, 35: "42%  7s left  version 1234", 26: "42%  7s left  version 1234", 25: "42%  7s left", 3: "42%", 2: "4…",
 	} {
-		if got := fit(text, width); got != want {
+		if got := truncateFields(text, width); got != want {
 			t.Errorf("%d columns: %q, want %q", width, got, want)
 		}
 	}
-	if got := fit("模型  version 3", 4); got != "模型" {
+	if got := truncateFields("模型  version 3", 4); got != "模型" {
 		t.Errorf("wide letters: %q", got)
 	}
 }
 
 // A run that has lost its leader had one before.
 func TestProgressWithoutALeader(t *testing.T) {
-	if got := clusterLine(web.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
+	if got := formatClusterProgress(web.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
 		t.Errorf("at version 12 without a leader: %q", got)
 	}
 }

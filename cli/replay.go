@@ -17,8 +17,8 @@ import (
 )
 
 type replayCmd struct {
-	Dir string `arg:"" help:"A run's folder made with --record frames, a node's --dir, or a folder of scripts/cluster collect."`
-	dataFolder
+	Dir string `arg:"" help:"A run folder recorded with --record frames, a node's --dir, or a folder written by scripts/cluster collect."`
+	dataFlag
 	JSON bool `name:"json" help:"Print the result as JSON."`
 }
 
@@ -34,7 +34,7 @@ Example:
 
 // Run replays a run.
 func (c *replayCmd) Run(ctx context.Context, term terminal) error {
-	run, logs, err := c.find()
+	run, logs, err := c.findLogs()
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 	}
 	last := time.Now()
 	r, err := replay.Run(ctx, cfg, logs, func(at replay.Result) {
-		if time.Since(last) >= linesEvery {
+		if time.Since(last) >= progressLineInterval {
 			last = time.Now()
 			fmt.Fprintf(term.err, "version %d, %d of %d digests checked\n", at.Versions, at.Checked, at.Versions)
 		}
@@ -57,7 +57,7 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := compare(r, run); err != nil {
+	if err := compareWithSummary(r, run); err != nil {
 		return err
 	}
 	if c.JSON {
@@ -71,34 +71,34 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 	return err
 }
 
-// find looks for the logs that nodes recorded, and for the folder of the run's record.
-func (c *replayCmd) find() (run string, logs []string, err error) {
+// findLogs returns the folder of the run's record, and the folders of the logs that nodes recorded.
+func (c *replayCmd) findLogs() (run string, logs []string, err error) {
 	for _, place := range []struct{ run, logs string }{
-		{".", "ledger/*"},                 // of weir up
-		{".", "nodes/*/ledger"},           // of weir up, before its end
+		{".", "ledger/*"},                 // a finished weir up
+		{".", "nodes/*/ledger"},           // an unfinished weir up
 		{"run", "ledger"},                 // a node's folder
-		{"state/*/run", "state/*/ledger"}, // of scripts/cluster collect
-		{"nodes/*/run", "nodes/*/ledger"}, // of scripts/lab
+		{"state/*/run", "state/*/ledger"}, // written by scripts/cluster collect
+		{"nodes/*/run", "nodes/*/ledger"}, // written by scripts/lab
 	} {
 		runs, logs := c.glob(place.run+"/config.yaml"), c.glob(place.logs)
 		if len(runs) > 0 && len(logs) > 0 {
 			return filepath.Dir(runs[0]), logs, nil
 		}
 	}
-	return "", nil, usage("%s holds no run with a log: record a run's with --record frames", c.Dir)
+	return "", nil, usageErrorf("%s has no recorded log: start the run with --record frames", c.Dir)
 }
 
 // glob returns the paths in the folder that match pattern. The folder's own name is not a pattern.
 func (c *replayCmd) glob(pattern string) []string {
-	names, _ := fs.Glob(os.DirFS(c.Dir), path.Clean(pattern)) // our patterns are valid
+	names, _ := fs.Glob(os.DirFS(c.Dir), path.Clean(pattern)) // the patterns are constant and valid
 	for i, name := range names {
 		names[i] = filepath.Join(c.Dir, name)
 	}
 	return names
 }
 
-// compare compares the replayed model with the run's summary, if there is one.
-func compare(r replay.Result, dir string) error {
+// compareWithSummary checks the replayed model against the run's summary, if there is one.
+func compareWithSummary(r replay.Result, dir string) error {
 	run, err := record.Open(dir)
 	if err != nil || run.Summary.ModelDigest == "" || run.Summary.ModelDigest == r.Digest {
 		return nil //nolint:nilerr // an unfinished run has no summary
@@ -107,5 +107,6 @@ func compare(r replay.Result, dir string) error {
 		return fmt.Errorf("%w: it ends with version %d, the run with version %d: was it recorded to its end?", replay.ErrContradiction,
 			r.Versions, run.Summary.Versions)
 	}
-	return fmt.Errorf("%w: it makes the model %.12s, the run ended with %.12s", replay.ErrContradiction, r.Digest, run.Summary.ModelDigest)
+	return fmt.Errorf("%w: the replay produces model %.12s, but the run ended with %.12s",
+		replay.ErrContradiction, r.Digest, run.Summary.ModelDigest)
 }

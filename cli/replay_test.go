@@ -47,7 +47,7 @@ func TestReplayFindsTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		run, logs, err := (&replayCmd{Dir: dir}).find()
+		run, logs, err := (&replayCmd{Dir: dir}).findLogs()
 		if (err != nil) != (test.run == "") {
 			t.Errorf("%s: %v", name, err)
 			continue

@@ -13,17 +13,17 @@ import (
 )
 
 type reportCmd struct {
-	Dirs   []string `arg:"" name:"dir" help:"Folders of runs. The others are compared with the first; runs that differ only in their seeds are pooled."`
-	Target string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this, such as test_accuracy=0.75."`
-	JSON   bool     `name:"json" xor:"form" help:"Print the comparison as JSON. A page is written only with --out."`
-	CSV    bool     `name:"csv" xor:"form" help:"Print a row for each run as CSV, for spreadsheets. A page is written only with --out."`
-	LaTeX  bool     `name:"latex" xor:"form" help:"Print the table for LaTeX, with booktabs. A page is written only with --out."`
-	Out    string   `placeholder:"FILE" help:"File for the page (default: DIR/report.html for one run, compare.html for several)."`
+	Dirs   []string `arg:"" name:"dir" help:"Run folders. The first is the baseline; runs that differ only in their seeds are pooled."`
+	Target string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this value, such as test_accuracy=0.75."`
+	JSON   bool     `name:"json" xor:"form" help:"Print the comparison as JSON. The HTML report is then written only with --out."`
+	CSV    bool     `name:"csv" xor:"form" help:"Print a row for each run as CSV. The HTML report is then written only with --out."`
+	LaTeX  bool     `name:"latex" xor:"form" help:"Print the table as LaTeX, for booktabs. The HTML report is then written only with --out."`
+	Out    string   `placeholder:"FILE" help:"File for the HTML report (default: DIR/report.html for one run, compare.html for several)."`
 }
 
 func (reportCmd) Help() string {
 	return `The report is one HTML file that opens offline. It shows loss and accuracy against time and bytes, staleness,
-participation and aggregation bias. A run that is still going, or was killed, is shown up to its last version.
+participation and aggregation bias. A run that is still running, or was killed, is shown up to its last version.
 
 Examples:
 
@@ -32,26 +32,26 @@ Examples:
   weir report runs/fashion-* --csv > fashion.csv`
 }
 
-// Run compares the runs and writes their page.
+// Run compares the runs and writes their HTML report.
 func (c *reportCmd) Run(term terminal) error {
 	var target *report.Target
 	if c.Target != "" {
 		t, err := report.ParseTarget(c.Target)
 		if err != nil {
-			return usage("--target: %v", err)
+			return usageErrorf("--target: %v", err)
 		}
 		target = &t
 	}
-	comparison, one, err := c.compare(target)
+	comparison, one, err := c.writeComparison(target)
 	if err != nil {
 		return err
 	}
-	page := c.page()
+	page := c.outputPath()
 	if c.JSON {
 		return printJSON(term.out, comparison)
 	}
 	if c.LaTeX {
-		_, err := io.WriteString(term.out, latex(comparison.Table()))
+		_, err := io.WriteString(term.out, formatLaTeX(comparison.Table()))
 		return err
 	}
 	if c.CSV {
@@ -62,8 +62,8 @@ func (c *reportCmd) Run(term terminal) error {
 		return csv.NewWriter(term.out).WriteAll(rows)
 	}
 	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.Trouble() == "" || r.Unsettled != "") {
-		if j, err := ended(one); err == nil { // else an earlier build wrote the config
-			return j.tell(term, one, false, false)
+		if j, err := loadFinishedRun(one); err == nil { // this fails for a config that an earlier build wrote
+			return j.printSummary(term, one, false, false)
 		}
 	}
 	if err := printComparison(term.out, comparison); err != nil {
@@ -73,9 +73,9 @@ func (c *reportCmd) Run(term terminal) error {
 	return err
 }
 
-// compare reads the runs, and writes their page. If there is only one, it returns that, too.
-func (c *reportCmd) compare(target *report.Target) (found report.Comparison, one *record.Loaded, err error) {
-	page := c.page()
+// writeComparison reads the runs and writes their report. A single run is also returned as single.
+func (c *reportCmd) writeComparison(target *report.Target) (found report.Comparison, single *record.Loaded, err error) {
+	page := c.outputPath()
 	if len(c.Dirs) == 1 {
 		runs, err := openRuns(c.Dirs)
 		if err != nil {
@@ -86,7 +86,7 @@ func (c *reportCmd) compare(target *report.Target) (found report.Comparison, one
 		}
 		return found, runs[0], err
 	}
-	if err := areThere(c.Dirs); err != nil {
+	if err := checkFoldersExist(c.Dirs); err != nil {
 		return found, nil, err
 	}
 	runs, err := report.Read(c.Dirs)
@@ -99,11 +99,11 @@ func (c *reportCmd) compare(target *report.Target) (found report.Comparison, one
 	return found, nil, err
 }
 
-// areThere refuses folders that do not exist.
-func areThere(dirs []string) error {
+// checkFoldersExist returns a usage error for the first folder that does not exist.
+func checkFoldersExist(dirs []string) error {
 	for _, dir := range dirs {
 		if _, err := os.Stat(dir); err != nil {
-			return usage("%s: no such folder: want that of a run", dir)
+			return usageErrorf("%s: no such folder: want that of a run", dir)
 		}
 	}
 	return nil
@@ -111,7 +111,7 @@ func areThere(dirs []string) error {
 
 // openRuns reads the runs in the folders.
 func openRuns(dirs []string) ([]*record.Loaded, error) {
-	if err := areThere(dirs); err != nil {
+	if err := checkFoldersExist(dirs); err != nil {
 		return nil, err
 	}
 	runs := make([]*record.Loaded, len(dirs))
@@ -124,8 +124,8 @@ func openRuns(dirs []string) ([]*record.Loaded, error) {
 	return runs, nil
 }
 
-// page returns the path of the page, empty if none is to be written.
-func (c *reportCmd) page() string {
+// outputPath returns the path of the HTML report, or "" if none is to be written.
+func (c *reportCmd) outputPath() string {
 	switch {
 	case c.Out != "" || c.JSON || c.CSV || c.LaTeX:
 		return c.Out
@@ -136,7 +136,7 @@ func (c *reportCmd) page() string {
 	}
 }
 
-// printComparison prints one line a figure, and the runs that did not end normally.
+// printComparison prints one line per metric, and lists the runs that did not end normally.
 func printComparison(out io.Writer, c report.Comparison) error {
 	rows := c.Table()
 	if err := printSideBySide(out, rows); err != nil {

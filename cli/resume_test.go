@@ -26,7 +26,7 @@ func (i interrupter) Write(b []byte) (int, error) {
 }
 
 func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
-	linesEvery = 0
+	progressLineInterval = 0
 	dir := t.TempDir()
 	config := filepath.Join(dir, "small.yaml")
 	err := os.WriteFile(config, []byte("problem: {model: {kind: logistic}}\nclients: {count: 12, concurrency: 6}\nstop: {versions: 12}\n"+
@@ -37,20 +37,20 @@ func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 	}
 	whole, parts := filepath.Join(dir, "whole"), filepath.Join(dir, "parts")
 	quiet := terminal{out: io.Discard, err: io.Discard}
-	if got := run([]string{"sim", config, "--out", whole}, quiet); got != exitDone {
+	if got := run([]string{"sim", config, "--out", whole}, quiet); got != exitOK {
 		t.Fatalf("the whole run: exit status %d", got)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	first := simCmd{Config: config, Out: parts}
 	err = first.Run(ctx, terminal{out: io.Discard, err: interrupter{"version 5 ", cancel}})
-	if !errors.Is(err, errSilent) {
+	if !errors.Is(err, errAlreadyReported) {
 		t.Fatalf("the interrupted run: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(parts, "checkpoint.bin")); err != nil {
 		t.Fatal(err)
 	}
-	if got := run([]string{"sim", "--resume", parts}, quiet); got != exitDone {
+	if got := run([]string{"sim", "--resume", parts}, quiet); got != exitOK {
 		t.Fatalf("the resumed run: exit status %d", got)
 	}
 	if want, got := digest(t, whole), digest(t, parts); got != want {
@@ -70,7 +70,7 @@ func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 		{config, "--out", ended, "--set", "stop.versions=7"},
 		{"--resume", ended, "--set", "stop.versions=12"},
 	} {
-		if got := run(append([]string{"sim"}, args...), quiet); got != exitDone {
+		if got := run(append([]string{"sim"}, args...), quiet); got != exitOK {
 			t.Fatalf("%v: exit status %d", args, got)
 		}
 	}

@@ -23,54 +23,54 @@ import (
 	"weir/report"
 )
 
-// job is a run that is about to start or to be resumed.
-type job struct {
-	cfg     config.Config
-	dir     string
-	command string          // runs the config again
-	data    string          // the flag --data of further commands, or empty
-	folder  *dirlock.Folder // dir, claimed by this process
-	rec     *record.Run
-	resumed bool
-	sweeps  bool // it is one of a sweep's runs
+// localRun is a run in a folder on this machine: new, resumed, or finished and being summarised.
+type localRun struct {
+	cfg        config.Config
+	dir        string
+	command    string          // the command line that runs the config again
+	dataFlag   string          // the --data flag for follow-up commands, or ""
+	folderLock *dirlock.Folder // this process's lock on dir
+	rec        *record.Run
+	resumed    bool
+	inSweep    bool // the run is part of a sweep
 }
 
-// ended returns the job of a run that is over.
-func ended(l *record.Loaded) (*job, error) {
+// loadFinishedRun returns the localRun for the record of a finished run.
+func loadFinishedRun(l *record.Loaded) (*localRun, error) {
 	command, path := "up", filepath.Join(l.Dir, record.ConfigFile)
 	if l.Summary.Kind == "sim" {
 		command = "sim"
 	}
 	cfg, err := config.Load(path, nil)
-	return &job{cfg: cfg, dir: l.Dir, command: repeat(command, path, nil)}, err
+	return &localRun{cfg: cfg, dir: l.Dir, command: formatCommand(command, path, nil)}, err
 }
 
-// repeat is the command that runs a config again, with the same settings.
-func repeat(command, path string, sets []string) string {
-	text := "weir " + command + " " + quoted(path)
+// formatCommand returns the command line that runs a config with the given overrides.
+func formatCommand(command, path string, sets []string) string {
+	text := "weir " + command + " " + shellQuote(path)
 	for _, set := range sets {
-		text += " --set " + quoted(set)
+		text += " --set " + shellQuote(set)
 	}
 	return text
 }
 
-var plain = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+var shellSafePattern = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// quoted is a word as a shell wants it.
-func quoted(word string) string {
-	if plain.MatchString(word) {
+// shellQuote quotes a word for a POSIX shell, if it needs quoting.
+func shellQuote(word string) string {
+	if shellSafePattern.MatchString(word) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// newFolder makes the folder of a new run: out, or else the next of NAME-1, NAME-2, ... in parent.
-// Runs that start at the same time get different folders.
-func newFolder(out, parent, name string) (*dirlock.Folder, error) {
+// createRunFolder creates and locks the folder of a new run: out, or else the next of NAME-1,
+// NAME-2, ... in parent. Runs that start at the same time get different folders.
+func createRunFolder(out, parent, name string) (*dirlock.Folder, error) {
 	if out != "" {
 		folder, err := dirlock.Take(out)
 		if errors.Is(err, dirlock.ErrTaken) || errors.Is(err, syscall.ENOTDIR) {
-			return nil, usage("--out %v: choose another", err)
+			return nil, usageErrorf("--out %v: choose another", err)
 		}
 		return folder, err
 	}
@@ -78,7 +78,7 @@ func newFolder(out, parent, name string) (*dirlock.Folder, error) {
 		return nil, err
 	}
 	for {
-		dir, err := nextFolder(parent, name)
+		dir, err := nextRunFolder(parent, name)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func newFolder(out, parent, name string) (*dirlock.Folder, error) {
 			return nil, err
 		}
 		folder, err := dirlock.Take(dir)
-		if !errors.Is(err, dirlock.ErrTaken) { // by an --out of the same name
+		if !errors.Is(err, dirlock.ErrTaken) { // a run with --out of the same name may have locked it first
 			return folder, err
 		}
 	}
@@ -96,20 +96,20 @@ func newFolder(out, parent, name string) (*dirlock.Folder, error) {
 
 const runsFolder = "runs"
 
-// reopenFolder claims the folder of a run that is to be resumed. It refuses a run that is over or
-// still in progress, and one whose data has changed. Sets are those of the config.
-func reopenFolder(dir string, cfg config.Config, sets []string) (*dirlock.Folder, error) {
+// lockFolderForResume locks the folder of a run that is to be resumed with the given overrides. It
+// rejects a run that has finished, is still running, or whose input files have changed.
+func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock.Folder, error) {
 	folder, err := dirlock.Take(dir)
 	if errors.Is(err, dirlock.ErrTaken) {
-		return nil, usage("--resume %s: the run is still going on: another process works in its folder", dir)
+		return nil, usageErrorf("--resume %s: the run is still going on: another process has locked its folder", dir)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err = over(dir, cfg.Stop, sets); err == nil {
+	if err = checkResumable(dir, cfg.Stop, sets); err == nil {
 		var file string
-		if file, err = (digests{}).changed(dir, cfg); file != "" {
-			err = usage("--resume %s: %s has changed since the run began: restore it, or begin another run with %s", dir, file,
+		if file, err = (fileDigests{}).findChanged(dir, cfg); file != "" {
+			err = usageErrorf("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
 				filepath.Join(dir, "config.yaml"))
 		}
 	}
@@ -119,17 +119,17 @@ func reopenFolder(dir string, cfg config.Config, sets []string) (*dirlock.Folder
 	return folder, nil
 }
 
-// over refuses to resume a run that has ended, or that its stop conditions would end at once. Sets
-// may have changed those.
-func over(dir string, stop config.Stop, sets []string) error {
+// checkResumable rejects a run that has finished, or that its stop conditions would end at once.
+// The overrides may have changed those conditions.
+func checkResumable(dir string, stop config.Stop, sets []string) error {
 	by, err := record.StoppedBy(dir)
 	if err != nil || by == "" && len(sets) == 0 {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, record.ReportFile)); err != nil && record.OnCluster(dir) {
-		return nil // killed while it collected the record, whose last file is the report
+		return nil // killed while collecting the record, since the report is written last
 	}
-	s, _, err := record.ReadSummary(dir) // a killed run has none
+	s, _, err := record.ReadSummary(dir) // a killed run has no summary
 	if err != nil {
 		return err
 	}
@@ -140,36 +140,36 @@ func over(dir string, stop config.Stop, sets []string) error {
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
 	case by == "diverged" || record.OnCluster(dir) && by != "" && !isStopCondition(by):
-		next = "begin another with its " + filepath.Join(dir, record.ConfigFile)
+		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
 	case stop.Time > 0 && stop.Time.Seconds() <= s.VirtualSeconds:
 		next = fmt.Sprintf("go on to a later time, such as --set stop.time=%v", 2*stop.Time)
 	case !changed:
-		next = fmt.Sprintf("to go on, change stop.%s with --set", by)
+		next = fmt.Sprintf("to resume it, change stop.%s with --set", by)
 	default:
 		return nil
 	}
-	return usage("--resume %s: %s; %s", dir, state, next)
+	return usageErrorf("--resume %s: %s; %s", dir, state, next)
 }
 
-// nextFolder is the first of parent/name-1, parent/name-2, ... past all that exist.
-func nextFolder(parent, name string) (string, error) {
+// nextRunFolder returns parent/name-N, where N is one more than the highest number in use.
+func nextRunFolder(parent, name string) (string, error) {
 	entries, err := os.ReadDir(parent)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", err
 	}
 	last := 0
 	for _, e := range entries {
-		if n, ok := folderNumber(e.Name(), name); ok {
+		if n, ok := parseFolderNumber(e.Name(), name); ok {
 			last = max(last, n)
 		}
 	}
 	return filepath.Join(parent, name+"-"+strconv.Itoa(last+1)), nil
 }
 
-// folderNumber is the N of a folder called name-N.
-func folderNumber(folder, name string) (int, bool) {
+// parseFolderNumber returns the N of a folder called name-N.
+func parseFolderNumber(folder, name string) (int, bool) {
 	if len(folder) <= len(name)+1 || folder[:len(name)+1] != name+"-" {
 		return 0, false
 	}
@@ -177,15 +177,15 @@ func folderNumber(folder, name string) (int, bool) {
 	return n, err == nil && n > 0
 }
 
-// warn prints the settings of a config or a cluster file that are valid but probably disappointing.
-func warn(term terminal, cfg interface{ Warnings() []error }) {
+// printWarnings prints the warnings of a config or a cluster file: valid but doubtful settings.
+func printWarnings(term terminal, cfg interface{ Warnings() []error }) {
 	for _, w := range cfg.Warnings() {
 		fmt.Fprintf(term.err, "weir: warning: %v\n", w)
 	}
 }
 
-// tell prints the results of the run and suggests the next command.
-func (j *job) tell(term terminal, l *record.Loaded, quiet, asJSON bool) error {
+// printSummary prints the results of the run and suggests the next command.
+func (j *localRun) printSummary(term terminal, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
 	for _, w := range s.Warnings {
 		fmt.Fprintf(term.err, "weir: warning: %s\n", w)
@@ -203,29 +203,30 @@ func (j *job) tell(term terminal, l *record.Loaded, quiet, asJSON bool) error {
 		return err
 	}
 	out := term.out
-	span := seconds(s.WallSeconds)
+	span := formatSeconds(s.WallSeconds)
 	if s.Kind == "sim" {
-		span = fmt.Sprintf("%s of virtual time (%s here)", seconds(s.VirtualSeconds), span)
+		span = fmt.Sprintf("%s of virtual time (%s here)", formatSeconds(s.VirtualSeconds), span)
 	}
 	fmt.Fprintf(out, "%s: %s in %s, stopped by %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.StoppedBy)
 	for _, name := range s.Headlines() {
 		m := s.Metrics[name]
 		if s.Proof() != "" {
-			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n", name, figure(m.Final), figure(m.Best), m.AtBestVersion)
+			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n",
+				name, formatNumber(m.Final), formatNumber(m.Best), m.AtBestVersion)
 			continue
 		}
 		fmt.Fprintf(out, "  %-19s best %s at version %d, final %s, mean of the last %s %s\n",
-			name, figure(m.Best), m.AtBestVersion, figure(m.Final), newest(m), figure(m.Last10Mean))
+			name, formatNumber(m.Best), m.AtBestVersion, formatNumber(m.Final), formatLast10Count(m), formatNumber(m.Last10Mean))
 	}
 	for _, name := range s.Measures {
 		if m := s.Metrics[name]; m.Neutral {
-			fmt.Fprintf(out, "  %-19s final %s\n", name, figure(m.Final))
+			fmt.Fprintf(out, "  %-19s final %s\n", name, formatNumber(m.Final))
 		}
 	}
 	for _, name := range s.Headlines() {
 		if c, each := s.ByClient[name]; each {
-			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client", figure(c.Worst), figure(c.Median),
-				figure(c.Best), figure(c.Deviation))
+			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
+				formatNumber(c.Worst), formatNumber(c.Median), formatNumber(c.Best), formatNumber(c.Deviation))
 			break
 		}
 	}
@@ -236,9 +237,9 @@ func (j *job) tell(term terminal, l *record.Loaded, quiet, asJSON bool) error {
 		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
 	}
 	fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
-	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", figure(s.Staleness.Mean), s.Staleness.Max)
+	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", formatNumber(s.Staleness.Mean), s.Staleness.Max)
 	if s.WindowSeconds > 0 {
-		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", seconds(s.WindowSeconds))
+		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", formatSeconds(s.WindowSeconds))
 	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].Waited() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].Waited())
@@ -248,68 +249,68 @@ func (j *job) tell(term terminal, l *record.Loaded, quiet, asJSON bool) error {
 		shows = "the residual beside the certified rate, water levels, who disturbs whom, and who computed when"
 	}
 	_, isBlock := j.cfg.Aggregate.Weights.(aggregate.Block)
-	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // else nothing is averaged, or nobody knows
-		fmt.Fprintf(out, "  %-19s %s (0: clients count by their data; 1: not at all)\n", "bias", figure(s.Bias.TotalVariation))
+	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // block weights average nothing, and NaN means unknown
+		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", formatNumber(s.Bias.TotalVariation))
 	}
 	fmt.Fprintf(out, "%s shows %s\n", filepath.Join(j.dir, "report.html"), shows)
 	fact, next := report.Unrest(l)
 	if fact != "" {
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
-	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" { // these messages say what to do
-		fmt.Fprintln(out, "next: "+cmp.Or(next, j.next()))
+	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" { // these two cases print their own next step
+		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestNextCommand()))
 	}
 	return nil
 }
 
-// newest is the number of evaluations in a metric's Last10Mean.
-func newest(m record.Metric) string {
+// formatLast10Count returns how many evaluations a metric's Last10Mean averages.
+func formatLast10Count(m record.Metric) string {
 	if m.Evaluations >= 10 {
 		return "ten"
 	}
 	return strconv.Itoa(m.Evaluations)
 }
 
-// next suggests a command that uses the run: the comparison with an earlier run that solved the
-// same problem in another way, or else a second run to compare it with.
-func (j *job) next() string {
-	siblings := earlier(j.dir, j.cfg.Name)
+// suggestNextCommand suggests a comparison with an earlier run that solved the same problem in
+// another way, or else a second run to compare this run with.
+func (j *localRun) suggestNextCommand() string {
+	siblings := listEarlierRuns(j.dir, j.cfg.Name)
 	for _, dir := range slices.Backward(siblings) {
-		if comparable(dir, j.dir) {
-			return "weir report " + quoted(dir) + " " + quoted(j.dir)
+		if areComparable(dir, j.dir) {
+			return "weir report " + shellQuote(dir) + " " + shellQuote(j.dir)
 		}
 	}
 	own, other := aggregate.Policies.NameOf(j.cfg.Aggregate.Policy), "fedavg"
 	if own == other {
 		other = "fedfix"
 	}
-	if !j.cfg.Accepts("aggregate.kind=" + other) { // a setting needs this policy
-		return fmt.Sprint(j.command, " --set seed=", j.cfg.Seed+1, j.data)
+	if !j.cfg.Accepts("aggregate.kind=" + other) { // another setting requires the current policy
+		return fmt.Sprint(j.command, " --set seed=", j.cfg.Seed+1, j.dataFlag)
 	}
 	const flag = " --set aggregate.kind="
-	return strings.Replace(j.command, flag+own, "", 1) + flag + other + j.data
+	return strings.Replace(j.command, flag+own, "", 1) + flag + other + j.dataFlag
 }
 
-// comparable reports whether two runs solved the same problem for as long, both simulated or both
-// on a cluster, with different configs.
-func comparable(a, b string) bool {
+// areComparable reports whether two runs have the same problem and stop conditions but different
+// configs, and are both simulated or both on a cluster.
+func areComparable(a, b string) bool {
 	first, err := config.Load(filepath.Join(a, record.ConfigFile), nil)
 	second, err2 := config.Load(filepath.Join(b, record.ConfigFile), nil)
 	return errors.Join(err, err2) == nil && record.OnCluster(a) == record.OnCluster(b) && first.Stop == second.Stop &&
 		reflect.DeepEqual(first.Problem, second.Problem) && string(first.YAML()) != string(second.YAML())
 }
 
-// earlier lists the folders of the same name with smaller numbers, in order.
-func earlier(dir, name string) []string {
+// listEarlierRuns lists the sibling folders of dir with the same name and a lower number, in order.
+func listEarlierRuns(dir, name string) []string {
 	parent := filepath.Dir(dir)
-	own, ok := folderNumber(filepath.Base(dir), name)
+	own, ok := parseFolderNumber(filepath.Base(dir), name)
 	entries, err := os.ReadDir(parent)
 	if !ok || err != nil {
 		return nil
 	}
 	var numbers []int
 	for _, e := range entries {
-		if n, ok := folderNumber(e.Name(), name); ok && n < own {
+		if n, ok := parseFolderNumber(e.Name(), name); ok && n < own {
 			numbers = append(numbers, n)
 		}
 	}

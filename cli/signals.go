@@ -8,44 +8,44 @@ import (
 	"syscall"
 )
 
-// signals is the context of a command. It ends with the first signal, and a command that listens to
-// it ends its work cleanly. One that has never asked for Done cannot notice, since it is still
-// reading a file for example: deaf says so, and the process ends at once. So it does at the second
-// signal.
-type signals struct {
-	context.Context //nolint:containedctx // this is one
-	listens         sync.Once
-	heard           chan struct{} // closed when somebody listens
-	deaf            chan struct{} // closed when a signal came before
+// signalContext is the context of a command. The first termination signal cancels it, so that the
+// command can shut down cleanly. A command that has never called Done cannot notice, for example
+// because it is still reading a file. In that case unobserved is closed, and the process exits at
+// once. A second signal always exits at once.
+type signalContext struct {
+	context.Context //nolint:containedctx // this type is itself a context
+	observeOnce     sync.Once
+	observed        chan struct{} // closed by the first call of Done
+	unobserved      chan struct{} // closed if a signal arrives before any call of Done
 }
 
-// Done is that of a context.
-func (s *signals) Done() <-chan struct{} {
-	s.listens.Do(func() { close(s.heard) })
+// Done implements context.Context, and records that the command watches for cancellation.
+func (s *signalContext) Done() <-chan struct{} {
+	s.observeOnce.Do(func() { close(s.observed) })
 	return s.Context.Done()
 }
 
-// catchSignals catches the signals that ask a process to end.
-func catchSignals() *signals {
+// catchSignals returns a context that SIGINT, SIGTERM and SIGHUP cancel.
+func catchSignals() *signalContext {
 	ends := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP, and it must stay ignored
 		ends = append(ends, syscall.SIGHUP)
 	}
 	came := make(chan os.Signal, 2)
 	signal.Notify(came, ends...)
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &signals{Context: ctx, heard: make(chan struct{}), deaf: make(chan struct{})}
+	s := &signalContext{Context: ctx, observed: make(chan struct{}), unobserved: make(chan struct{})}
 	go func() {
 		<-came
 		cancel()
 		select {
-		case <-s.heard:
+		case <-s.observed:
 		default:
-			close(s.deaf)
+			close(s.unobserved)
 		}
-		second := exitFailed
+		second := exitFailure
 		if number, known := (<-came).(syscall.Signal); known {
-			second = 128 + int(number) // as shells report it
+			second = 128 + int(number) // the shell's convention for death by a signal
 		}
 		os.Exit(second)
 	}()

@@ -20,12 +20,12 @@ import (
 
 type simCmd struct {
 	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file; or quickstart, which is built in."`
-	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of the config, such as stop.versions=10. May be repeated."`
+	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
-	dataFolder
+	dataFlag
 	Quiet  bool   `short:"q" help:"Print only the run's folder, and no progress."`
 	JSON   bool   `name:"json" help:"Print the run's summary as JSON."`
-	Resume string `placeholder:"DIR" help:"Continue the run in DIR; takes no CONFIG. One that is over needs a later end, such as --set stop.versions=2000."`
+	Resume string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000."`
 	Attach []int  `hidden:"" help:"Descriptors of a socket and of shared memory: the program that started weir does the clients' work (trainer/PROTOCOL.md)."`
 }
 
@@ -33,7 +33,7 @@ func (simCmd) Help() string {
 	return `The clients' speed and network are simulated; the training is real. The run's folder gets
 report.html, summary.json, versions.csv, updates.csv and the model. The same config and seed give the same model.
 
-Ctrl-C ends a run cleanly, and --resume continues it. A run that was killed continues from its last checkpoint
+Ctrl-C stops a run cleanly, and --resume continues it. A run that was killed resumes from its last checkpoint
 (checkpoint.every).
 
 Examples:
@@ -47,79 +47,80 @@ Examples:
 
 // Run simulates one config.
 func (c *simCmd) Run(ctx context.Context, term terminal) error {
-	j, err := c.open()
+	j, err := c.openRun()
 	if err != nil {
 		return err
 	}
-	j.command, j.data = repeat("sim", cmp.Or(c.Config, filepath.Join(j.dir, "config.yaml")), c.Set), c.again()
-	warn(term, j.cfg)
+	j.command, j.dataFlag = formatCommand("sim", cmp.Or(c.Config, filepath.Join(j.dir, "config.yaml")), c.Set), c.repeatDataFlag()
+	printWarnings(term, j.cfg)
 	p := newProgress(term.err, j.cfg, c.Quiet)
-	p.policy(j.cfg)
+	p.printPolicy(j.cfg)
 	live := newLivePage(j.rec, p)
 	loaded, result, err := j.simulate(ctx, simulate.Options{
-		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.printed},
-		Opened:  func(d *problem.Description) { p.data(d.Source()) },
+		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.printLine},
+		Opened:  func(d *problem.Description) { p.printDataSummary(d.Source()) },
 		Progress: func(at simulate.Progress) {
-			p.show(at)
-			live.renew()
+			p.showVersion(at)
+			live.refresh()
 		},
-		Warn: func(err error) { p.note(err.Error()) },
+		Warn: func(err error) { p.printNotice(err.Error()) },
 	})
-	p.done()
+	p.clearLine()
 	if loaded == nil {
 		return err
 	}
-	if c.Resume != "" { // its config has the settings
-		j.command = repeat("sim", filepath.Join(j.dir, "config.yaml"), nil)
+	if c.Resume != "" { // the stored config already includes the overrides
+		j.command = formatCommand("sim", filepath.Join(j.dir, "config.yaml"), nil)
 	}
-	if err := j.tell(term, loaded, c.Quiet, c.JSON); err != nil {
+	if err := j.printSummary(term, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		fmt.Fprintf(term.err, "weir: interrupted after version %d; %s\n", result.Summary.Versions, j.goOn(result.Saved))
-		return errSilent
+		fmt.Fprintf(term.err, "weir: interrupted after version %d; %s\n", result.Summary.Versions, j.resumeHint(result.Saved))
+		return errAlreadyReported
 	case err != nil:
 		fmt.Fprintf(term.err, "weir: %v; its record is in %s\n", err, j.dir)
-		return errSilent
+		return errAlreadyReported
 	}
 	return nil
 }
 
-// simulate runs a job and completes its folder. It returns the run also with a
-// *simulate.DivergedError and with context.Canceled; after any other error there is none.
-func (j *job) simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
-	defer j.folder.Close() //nolint:errcheck // the end of the process releases it too
-	ctx, end := j.folder.Until(ctx)
+// simulate runs the simulation and completes its folder. It returns the record even with a
+// *simulate.DivergedError or context.Canceled; with any other error the record is nil.
+func (j *localRun) simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
+	defer j.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
+	ctx, end := j.folderLock.Until(ctx)
 	defer end()
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.dir, "trainers"), opt.Warn
 	opt.Rows, opt.Sync, opt.Keep = j.rec, j.rec.Sync, j.rec.Keep
-	opt.Checkpoint, opt.Resume = j.checkpoint(), j.resumed
+	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	result, err := simulate.Run(ctx, j.cfg, opt)
 	if result.Summary.Kind == "" { // the run did not start or resume
 		return nil, result, j.abandon(err)
 	}
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
-	states := keepStates(j.dir, result.States) // before the summary, which says that the folder is complete
+	states := writeClientStates(j.dir, result.States) // must precede the summary, which marks the folder as complete
 	loaded, finish := report.Finish(j.rec, result.Summary, result.Model)
 	finish = cmp.Or(finish, states)
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
 		if !failed {
 			err = finish
 		}
-		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.dir, room(err), j.goOn(result.Saved))
+		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.dir, diskFullHint(err), j.resumeHint(result.Saved))
 	}
-	if diverged != nil || !interrupted && (j.sweeps || size(j.checkpoint()) > keptCheckpoint) { // nobody goes on with it
-		if err := os.Remove(j.checkpoint()); err != nil && !errors.Is(err, os.ErrNotExist) {
+	// Delete a checkpoint that cannot be resumed, or that is too costly to keep.
+	if diverged != nil || !interrupted && (j.inSweep || fileSize(j.checkpointPath()) > maxKeptCheckpointBytes) {
+		if err := os.Remove(j.checkpointPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, result, err
 		}
 	}
 	return loaded, result, err
 }
 
-// keepStates writes the clients' states of the final model.
-func keepStates(dir string, states [][]byte) error {
+// writeClientStates writes the client states that belong to the final model.
+func writeClientStates(dir string, states [][]byte) error {
 	for i, state := range states {
 		if state != nil {
 			if err := record.WriteState(dir, uint32(i), state); err != nil {
@@ -131,12 +132,12 @@ func keepStates(dir string, states [][]byte) error {
 }
 
 const (
-	checkpointFile = "checkpoint.bin"
-	keptCheckpoint = 1 << 30 // bytes, at most, of that of a finished run
+	checkpointFile         = "checkpoint.bin"
+	maxKeptCheckpointBytes = 1 << 30 // larger checkpoints are deleted when the run finishes
 )
 
-// size is that of a file, and 0 if there is none.
-func size(path string) int64 {
+// fileSize returns the size of a file in bytes, or 0 if it does not exist.
+func fileSize(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
 		return 0
@@ -144,19 +145,19 @@ func size(path string) int64 {
 	return info.Size()
 }
 
-// checkpoint returns the path of the simulation's checkpoint.
-func (j *job) checkpoint() string { return filepath.Join(j.dir, checkpointFile) }
+// checkpointPath returns the path of the simulation's checkpoint.
+func (j *localRun) checkpointPath() string { return filepath.Join(j.dir, checkpointFile) }
 
-// goOn returns a hint on how to continue an unfinished simulation.
-func (j *job) goOn(saved bool) string {
+// resumeHint returns a hint on how to continue an unfinished simulation.
+func (j *localRun) resumeHint(saved bool) string {
 	if saved {
-		return "go on with: weir sim --resume " + quoted(j.dir) + j.data
+		return "go on with: weir sim --resume " + shellQuote(j.dir) + j.dataFlag
 	}
-	return "it has no checkpoint: begin again with: " + repeat("sim", filepath.Join(j.dir, "config.yaml"), nil) + j.data
+	return "it has no checkpoint: restart it with: " + formatCommand("sim", filepath.Join(j.dir, "config.yaml"), nil) + j.dataFlag
 }
 
-// room returns a hint for a full disk.
-func room(err error) string {
+// diskFullHint returns a hint if err is caused by a full disk or quota, or else "".
+func diskFullHint(err error) string {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return ": make room there"
 	}
@@ -164,95 +165,95 @@ func room(err error) string {
 }
 
 // abandon closes the record of a run that did not start, and removes its files. A run that could
-// not be resumed stays as it is.
-func (j *job) abandon(err error) error {
+// not be resumed is left unchanged.
+func (j *localRun) abandon(err error) error {
 	if !j.resumed {
-		os.Remove(filepath.Join(j.dir, digestsFile)) //nolint:errcheck // it may not be there
-		return errors.Join(err, j.rec.Abandon(), j.folder.Remove())
+		os.Remove(filepath.Join(j.dir, digestsFile)) //nolint:errcheck // the file may not exist
+		return errors.Join(err, j.rec.Abandon(), j.folderLock.Remove())
 	}
-	by, _ := record.StoppedBy(j.dir) // it was read before
+	by, _ := record.StoppedBy(j.dir) // already read without error by checkResumable
 	s, _, _ := record.ReadSummary(j.dir)
 	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
 	case nothing && by != "":
-		err = usage("--resume %s: the run has no checkpoint, as those that an earlier weir or a sweep ended, and very large ones: begin again with: %s",
-			j.dir, j.command+j.data)
+		err = usageErrorf("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
+			j.dir, j.command+j.dataFlag)
 	case nothing && s.StoppedBy == "error":
-		err = usage("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
-			j.dir, j.command+j.data)
+		err = usageErrorf("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
+			j.dir, j.command+j.dataFlag)
 	case nothing:
-		err = usage("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
+		err = usageErrorf("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
 			j.dir, j.cfg.Checkpoint.Every.Time, filepath.Join(j.dir, "config.yaml"))
 	}
 	return errors.Join(err, j.rec.Close())
 }
 
-// open reads the config and prepares the run's folder.
-func (c *simCmd) open() (*job, error) {
+// openRun loads the config and prepares the run's folder, for a new or a resumed run.
+func (c *simCmd) openRun() (*localRun, error) {
 	if c.Resume != "" {
-		return c.reopen()
+		return c.reopenRun()
 	}
 	if c.Config == "" {
-		return nil, usage("which config? Try: weir sim quickstart")
+		return nil, usageErrorf("which config? Try: weir sim quickstart")
 	}
 	cfg, err := config.Load(c.Config, c.Set)
 	if err != nil {
 		return nil, err
 	}
-	folder, err := newFolder(c.Out, runsFolder, cfg.Name)
+	folder, err := createRunFolder(c.Out, runsFolder, cfg.Name)
 	if err != nil {
 		return nil, err
 	}
-	return begin(cfg, folder)
+	return beginRun(cfg, folder)
 }
 
-// begin begins the record of a new run in its folder.
-func begin(cfg config.Config, folder *dirlock.Folder) (*job, error) {
+// beginRun creates the record of a new run in its folder.
+func beginRun(cfg config.Config, folder *dirlock.Folder) (*localRun, error) {
 	rec, err := record.Create(folder.Dir, cfg.Written())
 	if errors.Is(err, record.ErrHoldsRun) {
-		err = usage("%v", err)
+		err = usageErrorf("%v", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, folder.Remove())
 	}
-	if err := (digests{}).save(folder.Dir, cfg); err != nil {
+	if err := (fileDigests{}).save(folder.Dir, cfg); err != nil {
 		return nil, errors.Join(err, rec.Abandon(), folder.Remove())
 	}
-	return &job{cfg: cfg, dir: folder.Dir, folder: folder, rec: rec}, nil
+	return &localRun{cfg: cfg, dir: folder.Dir, folderLock: folder, rec: rec}, nil
 }
 
-// reopen resumes a run with its own config, in which only the end may change: else it would be
-// another run.
-func (c *simCmd) reopen() (*job, error) {
+// reopenRun resumes a run with its stored config. Only the stop conditions may change, since any
+// other change would make it a different run.
+func (c *simCmd) reopenRun() (*localRun, error) {
 	if c.Config != "" || c.Out != "" {
-		return nil, usage("--resume continues a run with its own config: leave out CONFIG and --out")
+		return nil, usageErrorf("--resume continues a run with its own config: leave out CONFIG and --out")
 	}
-	if err := checkResumeSets(c.Set); err != nil {
+	if err := checkResumeOverrides(c.Set); err != nil {
 		return nil, err
 	}
-	return resume(c.Resume, c.Set)
+	return resumeRun(c.Resume, c.Set)
 }
 
-// checkResumeSets refuses settings of a resumed run that are not stop conditions.
-func checkResumeSets(sets []string) error {
+// checkResumeOverrides rejects overrides other than stop conditions.
+func checkResumeOverrides(sets []string) error {
 	for _, set := range sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return usage("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
+			return usageErrorf("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
 		}
 	}
 	return nil
 }
 
-// resume reopens the record of a simulation. Sets change what ends it.
-func resume(dir string, sets []string) (*job, error) {
+// resumeRun reopens the record of a simulation. The overrides change its stop conditions.
+func resumeRun(dir string, sets []string) (*localRun, error) {
 	path := filepath.Join(dir, "config.yaml")
 	cfg, err := config.LoadRun(path, sets)
 	if err != nil {
 		return nil, err
 	}
 	if record.OnCluster(dir) {
-		return nil, usage("--resume %s: this is the run of a cluster: weir up --resume %s", dir, dir)
+		return nil, usageErrorf("--resume %s: this is the run of a cluster: weir up --resume %s", dir, dir)
 	}
-	folder, err := reopenFolder(dir, cfg, sets)
+	folder, err := lockFolderForResume(dir, cfg, sets)
 	if err != nil {
 		return nil, err
 	}
@@ -263,5 +264,5 @@ func resume(dir string, sets []string) (*job, error) {
 	if len(sets) > 0 {
 		rec.Config = cfg.Written()
 	}
-	return &job{cfg: cfg, dir: dir, folder: folder, rec: rec, resumed: true}, nil
+	return &localRun{cfg: cfg, dir: dir, folderLock: folder, rec: rec, resumed: true}, nil
 }

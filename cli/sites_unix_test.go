@@ -128,7 +128,7 @@ func TestStrangersOfAService(t *testing.T) {
 	m.must("cleo", "login", used)
 	m.refuses("this invitation was used", "eve", "login", used)
 	m.must("srv1", "members", "--revoke", "b")
-	if m.running["b"].Wait(); m.running["b"].ProcessState.ExitCode() != exitWrong || len(processesOf(filepath.Join(m.dir, "b")+"/")) > 0 { //nolint:errcheck // the state has it
+	if m.running["b"].Wait(); m.running["b"].ProcessState.ExitCode() != exitUsage || len(processesOf(filepath.Join(m.dir, "b")+"/")) > 0 { //nolint:errcheck // the state has it
 		t.Errorf("b: %v", m.running["b"].ProcessState)
 	}
 	m.shows("team:2", "b says no (it has left the service)")

@@ -11,14 +11,14 @@ import (
 )
 
 type dataSplitCmd struct {
-	Partition string `arg:"" help:"How to divide them, as problem.partition in a config."`
+	Partition string `arg:"" help:"The partition scheme, written as problem.partition in a config."`
 	Clients   int    `default:"100" help:"Number of clients (default ${default})."`
 	Seed      uint64 `default:"1" help:"Seed of the run (default ${default})."`
 }
 
 func (dataSplitCmd) Help() string {
-	return `Reads the samples' labels from standard input, one a line: numbers or words. Prints a JSON list of sample numbers for each
-client: the partition of the problem learn, for trainers that load their own data.
+	return `Reads the samples' labels from standard input, one per line, as numbers or words. Prints a JSON list of sample indices for
+each client. It is the partition that problem.kind learn uses, for trainers that load their own data.
 
 Example:
   weir data split '{kind: dirichlet, alpha: 0.1}' --clients 100 < labels.txt`
@@ -32,7 +32,7 @@ func (c *dataSplitCmd) Run(term terminal) error {
 	}
 	labels, err := dataset.ReadLabels(os.Stdin)
 	if err != nil {
-		return usage("labels: %v", err)
+		return usageErrorf("labels: %v", err)
 	}
 	p, err := cfg.Problem.Config.(learn.Config).Partition.Split(labels, c.Clients, c.Seed)
 	if err != nil {

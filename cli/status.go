@@ -25,65 +25,65 @@ import (
 	"weir/service/member"
 )
 
-// askFlags select the cluster to query, and the credentials for it.
-type askFlags struct {
-	At        []string `placeholder:"URL" help:"Address of a coordinator node, such as http://10.0.0.1:8080. All that are given are asked, and what the newest leader's side says is shown."`
-	Folder    string   `arg:"" optional:"" name:"run" help:"Folder of a run that weir up has started on this machine, or the address of one of a service, such as team:17."`
-	Dir       string   `hidden:"" help:"The same, as earlier versions wanted it."`
-	Keys      string   `placeholder:"DIR" help:"The operator's or a node's folder of keys, for a cluster with keys."`
+// queryFlags select the cluster to query, and the credentials for it.
+type queryFlags struct {
+	At        []string `placeholder:"URL" help:"Address of a coordinator node, such as http://10.0.0.1:8080. If several are given, all are queried, and the view of the most recent leader is shown."`
+	Folder    string   `arg:"" optional:"" name:"run" help:"Folder of a run started by weir up on this machine, or the address of a submitted run, such as team:17."`
+	Dir       string   `hidden:"" help:"The run's folder; kept for compatibility with earlier releases."`
+	Keys      string   `placeholder:"DIR" help:"The operator's or a node's key folder, for a cluster with keys."`
 	TokenFile string   `placeholder:"F" help:"File with the HTTP token, instead of the one in --keys."`
 }
 
-// first returns a client for the nodes that the flags select, and the status that they give. For a
-// run of a service it also returns the address of its live page.
-func (f askFlags) first(ctx context.Context) (a *web.Asker, s web.Status, page string, err error) {
-	if isAddress(f.Folder) && len(f.At) == 0 {
-		return firstAt(ctx, f.Folder)
+// connect returns a client for the nodes that the flags select, and their current status. For a
+// submitted run it also returns the URL of the run's live page.
+func (f queryFlags) connect(ctx context.Context) (a *web.Asker, s web.Status, page string, err error) {
+	if isServiceAddress(f.Folder) && len(f.At) == 0 {
+		return connectToServiceRun(ctx, f.Folder)
 	}
-	if a, err = f.asker(); err == nil {
+	if a, err = f.newClient(); err == nil {
 		s, err = a.Newest(ctx)
 	}
-	return a, s, "", explain(err)
+	return a, s, "", withCredentialsHint(err)
 }
 
-// startsWithin is the time for which the status of a service's run is waited for, since its nodes
-// may be starting.
-const startsWithin = 10 * time.Second
+// runStartTimeout limits the wait for the first status of a submitted run, whose nodes may still be
+// starting.
+const runStartTimeout = 10 * time.Second
 
-func firstAt(ctx context.Context, address string) (a *web.Asker, s web.Status, page string, err error) {
-	f, err := find(ctx, address)
+func connectToServiceRun(ctx context.Context, address string) (a *web.Asker, s web.Status, page string, err error) {
+	f, err := findServiceRun(ctx, address)
 	if err != nil {
 		return nil, s, "", err
 	}
 	card := f.link.Card()
 	if !f.Opens(card.Me) {
-		return nil, s, "", usage("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
+		return nil, s, "", usageErrorf("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
 	}
 	var urls []string
 	for _, server := range card.Servers {
-		urls = append(urls, member.URL(server)+f.path("/live"))
+		urls = append(urls, member.URL(server)+f.apiPath("/live"))
 	}
 	a, began := web.NewAskerOver(urls, "", f.link.Transport), time.Now()
 	var unanswered error
-	err = f.await(ctx, func() bool {
+	err = f.pollUntil(ctx, func() bool {
 		if !f.State.Works() {
-			return f.State.Over() || !f.Undecided || time.Since(began) > startsWithin
+			return f.State.Over() || !f.Undecided || time.Since(began) > runStartTimeout
 		}
 		s, unanswered = a.Newest(ctx)
-		return unanswered == nil || time.Since(began) > startsWithin
+		return unanswered == nil || time.Since(began) > runStartTimeout
 	})
 	if err == nil && !f.State.Works() {
-		err = usage("%s", f.says())
+		err = usageErrorf("%s", f.statusLine())
 	}
 	if err = cmp.Or(err, unanswered); err == nil {
-		f.link.Ask(ctx, f.path("/page"), nil, &page) //nolint:errcheck // the status does without
+		f.link.Ask(ctx, f.apiPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
 	}
 	return a, s, page, err
 }
 
-// asker returns a client for the nodes that the flags select.
-func (f askFlags) asker() (*web.Asker, error) {
-	urls, err := f.urls()
+// newClient returns a status client for the nodes that the flags select.
+func (f queryFlags) newClient() (*web.Asker, error) {
+	urls, err := f.nodeURLs()
 	if err != nil {
 		return nil, err
 	}
@@ -92,30 +92,30 @@ func (f askFlags) asker() (*web.Asker, error) {
 	if f.Keys != "" {
 		folder, err := keys.Load(f.Keys)
 		if err != nil {
-			return nil, usage("--keys: %v", err)
+			return nil, usageErrorf("--keys: %v", err)
 		}
 		token, trust = folder.Token, folder.Client()
 	}
 	if f.TokenFile != "" {
 		text, err := os.ReadFile(f.TokenFile)
 		if err != nil {
-			return nil, usage("--token-file: %v", err)
+			return nil, usageErrorf("--token-file: %v", err)
 		}
 		token = strings.TrimSpace(string(text))
 	}
 	return web.NewAsker(urls, token, trust), nil
 }
 
-// urls returns the addresses of the nodes.
-func (f askFlags) urls() ([]string, error) {
+// nodeURLs returns the HTTP addresses of the nodes.
+func (f queryFlags) nodeURLs() ([]string, error) {
 	run := cmp.Or(f.Folder, f.Dir)
 	switch {
 	case run != "" && len(f.At) > 0:
-		return nil, usage("%s is a run on this machine, --at names nodes anywhere: give one of them", run)
+		return nil, usageErrorf("%s is a run on this machine, --at names nodes anywhere: give one of them", run)
 	case run != "":
-		return readCluster(run)
+		return readNodeURLs(run)
 	case len(f.At) == 0:
-		return nil, usage("which cluster? The folder of a run that weir up started here, or --at URL for any other")
+		return nil, usageErrorf("which cluster? The folder of a run that weir up started here, or --at URL for any other")
 	}
 	var urls []string
 	for _, at := range f.At {
@@ -127,64 +127,64 @@ func (f askFlags) urls() ([]string, error) {
 	return urls, nil
 }
 
-// readCluster reads the addresses of the nodes of a run on this machine.
-func readCluster(dir string) ([]string, error) {
+// readNodeURLs reads the HTTP addresses of the nodes of a run on this machine.
+func readNodeURLs(dir string) ([]string, error) {
 	path := filepath.Join(dir, "cluster.json")
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(dir, "summary.json")); err == nil {
-			return nil, usage("%s: that run is over: weir report %s shows what it came to", dir, dir)
+			return nil, usageErrorf("%s: that run is over: weir report %s shows its results", dir, dir)
 		}
-		return nil, usage("%s: no cluster is running there: give the folder of a run that weir up is running", dir)
+		return nil, usageErrorf("%s: no cluster is running there: give the folder of a run that weir up is running", dir)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var c clusterFile
+	var c clusterInfo
 	if err := json.Unmarshal(text, &c); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if len(c.HTTP) == 0 {
-		return nil, fmt.Errorf("%s: names no node", path)
+		return nil, fmt.Errorf("%s: lists no node addresses", path)
 	}
 	return c.HTTP, nil
 }
 
-// explain adds a hint to the error of missing keys, or of a missing or wrong token.
-func explain(err error) error {
+// withCredentialsHint adds a hint to an error caused by missing keys, or a missing or wrong token.
+func withCredentialsHint(err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return fmt.Errorf("%w\n(the cluster has keys: name the operator's or a node's folder with --keys)", err)
+		return fmt.Errorf("%w\n(the cluster uses keys: pass the operator's or a node's key folder with --keys)", err)
 	}
 	if errors.Is(err, web.ErrToken) {
-		return fmt.Errorf("%w\n(--token-file names it: http.token in the operator's or a node's folder of keys)", err)
+		return fmt.Errorf("%w\n(pass the token with --token-file: it is http.token in the operator's or a node's key folder)", err)
 	}
 	return err
 }
 
-// lookFlags select the clients to show.
-type lookFlags struct {
+// clientFilterFlags filter and sort the clients to show.
+type clientFilterFlags struct {
 	Find string `placeholder:"WORDS" help:"Show only clients with this number, state or worker, such as 'idle worker-2'."`
 	Sort string `placeholder:"COLUMN" help:"Sort clients by client, state, worker, staleness, updates, loss or blocked; --sort=-COLUMN puts the largest first."`
 }
 
-func (f lookFlags) look() (web.Browse, error) {
+func (f clientFilterFlags) parseFilter() (web.Browse, error) {
 	look := web.Browse{Find: f.Find, Sort: f.Sort}
 	if err := look.Validate(); err != nil {
-		return look, usage("--sort: %v", err)
+		return look, usageErrorf("--sort: %v", err)
 	}
 	return look, nil
 }
 
 type statusCmd struct {
-	askFlags
-	lookFlags
+	queryFlags
+	clientFilterFlags
 	Page int  `default:"1" help:"Page of clients to show (default ${default})."`
 	JSON bool `name:"json" help:"Print the state as JSON."`
 }
 
 func (statusCmd) Help() string {
-	return `Shows the newest version, the leader, the nodes and the clients. Any node can answer. Name all of them, and the command
-also tells a node that is cut off or starting from one that is gone.
+	return `Shows the newest version, the leader, the nodes and the clients. Any node can answer. If you name all nodes, the command can
+also distinguish a node that is partitioned or starting from a node that is down.
 
 Examples:
 
@@ -196,12 +196,12 @@ Examples:
 
 // Run queries the cluster once.
 func (c *statusCmd) Run(ctx context.Context, term terminal) error {
-	look, err := c.look()
+	look, err := c.parseFilter()
 	if err != nil {
 		return err
 	}
 	look.Page = c.Page
-	asker, s, page, err := c.first(ctx)
+	asker, s, page, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -213,22 +213,22 @@ func (c *statusCmd) Run(ctx context.Context, term terminal) error {
 	if err := printStatus(term.out, s, look); err != nil || page == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(term.out, "\nlive page:", printable(page))
+	_, err = fmt.Fprintln(term.out, "\nlive page:", sanitize(page))
 	return err
 }
 
-// printStatus prints a status for people.
-func printStatus(out io.Writer, s web.Status, look web.Browse) error {
+// printStatus prints a status as human-readable tables.
+func printStatus(out io.Writer, s web.Status, filter web.Browse) error {
 	all := len(s.Clients)
-	found := look.Of(s.Clients)
-	first, end := look.Part(len(found))
-	lines := append([]string{printable(s.Run + ": " + headline(s))}, alarmLines(s)...)
+	found := filter.Of(s.Clients)
+	first, end := filter.Part(len(found))
+	lines := append([]string{sanitize(s.Run + ": " + formatHeadline(s))}, alarmLines(s)...)
 	s.Clients = found[first:end]
-	lines = append(append(lines, ""), columns(nodeRows(s))...)
+	lines = append(append(lines, ""), formatColumns(nodeRows(s))...)
 	if len(s.Workers) > 0 {
-		lines = append(append(lines, ""), columns(workerRows(s))...)
+		lines = append(append(lines, ""), formatColumns(workerRows(s))...)
 	}
-	lines = append(append(lines, ""), columns(clientRows(s))...)
+	lines = append(append(lines, ""), formatColumns(clientRows(s))...)
 	if end-first < all {
 		lines = append(lines, "", fmt.Sprintf("clients %d-%d of %d found; there are %d: --page, --find and --sort show others",
 			min(first+1, end), end, len(found), all))
@@ -237,8 +237,8 @@ func printStatus(out io.Writer, s web.Status, look web.Browse) error {
 	return err
 }
 
-// columns returns the rows as lines with aligned cells.
-func columns(rows [][]string) []string {
+// formatColumns returns the rows as lines with aligned cells.
+func formatColumns(rows [][]string) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
@@ -246,24 +246,24 @@ func columns(rows [][]string) []string {
 			if i > 0 {
 				fmt.Fprint(table, "\t")
 			}
-			fmt.Fprint(table, printable(cell))
+			fmt.Fprint(table, sanitize(cell))
 		}
 		fmt.Fprintln(table)
 	}
-	_ = table.Flush() // to memory
+	_ = table.Flush() // writing to memory cannot fail
 	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
 }
 
 // printColumns prints rows with aligned cells.
 func printColumns(out io.Writer, rows [][]string) (err error) {
-	for _, line := range columns(rows) {
+	for _, line := range formatColumns(rows) {
 		_, err = fmt.Fprintln(out, strings.TrimRight(line, " "))
 	}
 	return err
 }
 
-// printable replaces unprintable characters, so that text from the network cannot move the cursor.
-func printable(text string) string {
+// sanitize replaces unprintable characters, so that text from the network cannot move the cursor.
+func sanitize(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return '?'
@@ -272,20 +272,20 @@ func printable(text string) string {
 	}, text)
 }
 
-// headline describes the state of the run in one line.
-func headline(s web.Status) string {
+// formatHeadline describes the state of the run in one line.
+func formatHeadline(s web.Status) string {
 	switch {
 	case s.Stopped != "":
-		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, seconds(s.Time))
+		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, formatSeconds(s.Time))
 	case s.Leader != "" && s.Waiting == 0:
-		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, clusterLine(s))
+		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, formatClusterProgress(s))
 	}
-	return clusterLine(s)
+	return formatClusterProgress(s)
 }
 
 func alarmLines(s web.Status) (lines []string) {
 	for _, a := range s.Alarms {
-		lines = append(lines, printable("! "+a.Text))
+		lines = append(lines, sanitize("! "+a.Text))
 	}
 	return lines
 }
@@ -294,19 +294,19 @@ func nodeRows(s web.Status) [][]string {
 	rows := [][]string{{"NODE", "ROLE", "VERSION", "DIGEST", "LAST CONTACT", "DISK", "BUILD", "PID", "HTTP"}}
 	for _, n := range s.Nodes {
 		version, pid, digest, contact, disk := "-", "-", "-", "-", "-"
-		if n.PID > 0 { // it has reported
+		if n.PID > 0 { // the node has reported at least once
 			version, pid = fmt.Sprint(n.Version), fmt.Sprint(n.PID)
 		}
 		if n.Digest != "" {
 			digest = fmt.Sprintf("%.12s of %d", n.Digest, n.DigestAt)
 		}
 		if ago, known := n.Contact(); known {
-			contact = seconds(ago) + " ago"
+			contact = formatSeconds(ago) + " ago"
 		}
 		if n.Sync > 0 {
-			disk = seconds(n.Sync / 1e3)
+			disk = formatSeconds(n.Sync / 1e3)
 		}
-		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, shortBuild(n.Build), pid, n.HTTP})
+		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, abbreviateBuild(n.Build), pid, n.HTTP})
 	}
 	return rows
 }
@@ -318,13 +318,14 @@ func workerRows(s web.Status) [][]string {
 			rows = append(rows, []string{w.ID, w.Process, "gone", "-"})
 			continue
 		}
-		rows = append(rows, []string{w.ID, w.Process, seconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()})
+		rows = append(rows, []string{w.ID, w.Process, formatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()})
 	}
 	return rows
 }
 
-// shortBuild is the commit of a build, with a + if files had changed, or else its version.
-func shortBuild(version string) string {
+// abbreviateBuild returns a build's short commit hash, with a + if the tree was modified. A build
+// without a commit is shown by its version.
+func abbreviateBuild(version string) string {
 	_, commit, known := strings.Cut(version, " commit ")
 	if !known {
 		return cmp.Or(strings.TrimPrefix(version, "weir "), "-")
@@ -344,7 +345,7 @@ func clientRows(s web.Status) [][]string {
 			worker = "-"
 		}
 		if !math.IsNaN(c.LastLoss) {
-			loss = figure(c.LastLoss)
+			loss = formatNumber(c.LastLoss)
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(c.ID), c.State, worker, fmt.Sprint(c.Staleness), fmt.Sprint(c.Updates), loss, fmt.Sprintf("%.1f%%", 100*c.Blocked),

@@ -107,7 +107,7 @@ func serve(t *testing.T, token string) string {
 // whole as JSON. weir top prints the same where there is no terminal.
 func TestStatusOfACluster(t *testing.T) {
 	dir := t.TempDir()
-	text, err := json.Marshal(clusterFile{HTTP: []string{"http://127.0.0.1:1", serve(t, "")}})
+	text, err := json.Marshal(clusterInfo{HTTP: []string{"http://127.0.0.1:1", serve(t, "")}})
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "cluster.json"), text, 0o666)
 	}
@@ -156,7 +156,7 @@ func TestStatusShowsTheToken(t *testing.T) {
 		t.Errorf("with the token: exit status %d, %s", code, out.String())
 	}
 	code := run([]string{"status", "--at", url}, terminal{out: io.Discard, err: &complaint})
-	if code != exitFailed || !strings.Contains(complaint.String(), "--token-file names it") {
+	if code != exitFailure || !strings.Contains(complaint.String(), "pass the token with --token-file") {
 		t.Errorf("without it: exit status %d, %s", code, complaint.String())
 	}
 }
@@ -196,7 +196,7 @@ func TestStatusOfThousands(t *testing.T) {
 func TestStatusOfAWaitingRun(t *testing.T) {
 	s := shown()
 	s.Waiting, s.Clients[3].State = 2, web.Absent
-	if text := headline(s); text != "waiting for 2 clients: 2-3" {
+	if text := formatHeadline(s); text != "waiting for 2 clients: 2-3" {
 		t.Error(text)
 	}
 }
@@ -205,7 +205,7 @@ func TestStatusOfAWaitingRun(t *testing.T) {
 func TestStatusBeforeTheFirstVersion(t *testing.T) {
 	s := shown()
 	s.Version, s.Staleness = 0, math.NaN()
-	if text := headline(s); strings.Contains(text, "NaN") || strings.Contains(text, "staleness") {
+	if text := formatHeadline(s); strings.Contains(text, "NaN") || strings.Contains(text, "staleness") {
 		t.Error(text)
 	}
 }
@@ -219,7 +219,7 @@ func TestTopScreen(t *testing.T) {
 		return next
 	}
 	screen.Update(tea.WindowSizeMsg{Width: 60, Height: 14})
-	lines := screen.lines()
+	lines := screen.renderLines()
 	if len(lines) != 14 || lines[1] != "["+strings.Repeat("#", 23)+strings.Repeat(" ", 35)+"]" ||
 		lines[3] != "! client 1 takes 4.1x longer" || lines[13] != "q quits  clients 1-2 of 4" {
 		t.Errorf("%d lines: %q", len(lines), lines)
@@ -232,24 +232,25 @@ func TestTopScreen(t *testing.T) {
 	for range 9 {
 		press('j')
 	}
-	if lines = screen.lines(); lines[13] != "q quits  clients 3-4 of 4" || !strings.HasPrefix(lines[12], "3 ") {
+	if lines = screen.renderLines(); lines[13] != "q quits  clients 3-4 of 4" || !strings.HasPrefix(lines[12], "3 ") {
 		t.Errorf("at the end: %q", lines)
 	}
 	for range 9 {
 		press('k')
 	}
-	if lines = screen.lines(); !strings.HasPrefix(lines[11], "0 ") {
+	if lines = screen.renderLines(); !strings.HasPrefix(lines[11], "0 ") {
 		t.Errorf("at the beginning again: %q", lines)
 	}
 
-	screen.Update(answered{err: errors.New("no node answers\nbecause")})
-	if lines = screen.lines(); lines[2] != "no node answers; this is what was last heard" || !strings.Contains(lines[0], "version 12") {
+	screen.Update(statusMsg{err: errors.New("no node answers\nbecause")})
+	if lines = screen.renderLines(); lines[2] != "no node answers; showing the last known status" ||
+		!strings.Contains(lines[0], "version 12") {
 		t.Errorf("nobody answers: %q", lines)
 	}
 	later := shown()
 	later.Version = 13
-	screen.Update(answered{status: later})
-	if lines = screen.lines(); lines[2] != "" || !strings.Contains(lines[0], "version 13") {
+	screen.Update(statusMsg{status: later})
+	if lines = screen.renderLines(); lines[2] != "" || !strings.Contains(lines[0], "version 13") {
 		t.Errorf("somebody answers: %q", lines)
 	}
 	if next := press('q'); next == nil || next() != tea.Quit() {

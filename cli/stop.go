@@ -11,12 +11,12 @@ import (
 )
 
 type stopCmd struct {
-	Runs []string `arg:"" name:"run" help:"Folders of runs that weir sim, up or sweep works in, or addresses of runs of a service, such as team:17."`
+	Runs []string `arg:"" name:"run" help:"Folders in which weir sim, up or sweep is running, or addresses of submitted runs, such as team:17."`
 }
 
 func (stopCmd) Help() string {
-	return `Does what Ctrl-C does in the terminal of the run: it ends cleanly, keeps its record, and can be resumed. The command
-returns when the run has ended. weir nodes stop ends the run of a cluster of several machines.
+	return `Has the same effect as Ctrl-C in the run's terminal: the run stops cleanly, keeps its record, and can be resumed. The
+command returns when the run has stopped. For a cluster on several machines, use weir nodes stop.
 
 Examples:
 
@@ -24,11 +24,11 @@ Examples:
   weir stop runs/asynchrony                a sweep`
 }
 
-// Run ends the runs, one after another.
+// Run stops the runs, one after another.
 func (c *stopCmd) Run(ctx context.Context, term terminal) error {
 	for _, dir := range c.Runs {
-		if isAddress(dir) {
-			said, err := stopAt(ctx, dir)
+		if isServiceAddress(dir) {
+			said, err := stopServiceRun(ctx, dir)
 			if err != nil {
 				return err
 			}
@@ -36,21 +36,21 @@ func (c *stopCmd) Run(ctx context.Context, term terminal) error {
 			continue
 		}
 		if _, err := os.Stat(dir); err != nil {
-			return usage("%s: no such folder: weir runs lists all runs", dir)
+			return usageErrorf("%s: no such folder: weir runs lists all runs", dir)
 		}
-		if ofCluster(dir) {
-			return usage("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM that process alone",
+		if isClusterProcessFolder(dir) {
+			return usageErrorf("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM stops only that process",
 				dir)
 		}
 		err := dirlock.End(ctx, dir)
 		if errors.Is(err, dirlock.ErrFree) {
-			return usage("%s: is not running", dir)
+			return usageErrorf("%s: is not running", dir)
 		} else if err != nil {
 			return err
 		}
 		text := dir + " has ended"
-		if _, err := os.Stat(filepath.Join(dir, "config.yaml")); err == nil { // not a sweep
-			run, err := list(dir)
+		if _, err := os.Stat(filepath.Join(dir, "config.yaml")); err == nil { // a sweep's folder has no config.yaml
+			run, err := readRunListing(dir)
 			if err != nil {
 				return err
 			}
@@ -63,8 +63,8 @@ func (c *stopCmd) Run(ctx context.Context, term terminal) error {
 	return nil
 }
 
-// ofCluster reports whether a process of a cluster works in dir, or has its record there.
-func ofCluster(dir string) bool {
+// isClusterProcessFolder reports whether dir is the folder of a node or worker, or a node's record.
+func isClusterProcessFolder(dir string) bool {
 	for _, file := range []string{"node.json", "worker.json", "../node.json"} {
 		if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
 			return true
@@ -73,20 +73,20 @@ func ofCluster(dir string) bool {
 	return false
 }
 
-// stopAt stops a run of a service, and waits until it is over.
-func stopAt(ctx context.Context, address string) (string, error) {
-	f, err := find(ctx, address)
+// stopServiceRun stops a submitted run, waits until it has stopped, and returns a line to print.
+func stopServiceRun(ctx context.Context, address string) (string, error) {
+	f, err := findServiceRun(ctx, address)
 	if err != nil {
 		return "", err
 	}
 	if f.State.Over() {
-		return "", usage("%s", f.says())
+		return "", usageErrorf("%s", f.statusLine())
 	}
-	if err := f.link.Ask(ctx, f.path("/stop"), true, nil); err != nil {
-		return "", turnedDown(err)
+	if err := f.link.Ask(ctx, f.apiPath("/stop"), true, nil); err != nil {
+		return "", refusalAsUsageError(err)
 	}
-	if err := f.await(ctx, func() bool { return f.State.Over() }); err != nil || f.Began == 0 {
-		return f.says(), err
+	if err := f.pollUntil(ctx, func() bool { return f.State.Over() }); err != nil || f.Began == 0 {
+		return f.statusLine(), err
 	}
-	return f.says() + "; weir fetch " + address + " brings its record", nil
+	return f.statusLine() + "; weir fetch " + address + " brings its record", nil
 }

@@ -67,7 +67,7 @@ func (s *supervisor) keep(ctx context.Context, name string, nice int, args ...st
 			return nil
 		}
 		var exit *exec.ExitError
-		if errors.As(err, &exit) && exit.ExitCode() == exitWrong {
+		if errors.As(err, &exit) && exit.ExitCode() == exitUsage {
 			return fmt.Errorf("%s: %s", name, s.last(name))
 		}
 		if short++; time.Since(began) > shortLife || diskFull(s.last(name)) { // which the user must fix

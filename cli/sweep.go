@@ -30,22 +30,22 @@ import (
 
 type sweepCmd struct {
 	File  string   `arg:"" help:"The sweep, a YAML file, or the config of one run."`
-	Set   []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of every config. May be repeated."`
-	Over  []string `sep:"none" placeholder:"KEY=A,B" help:"Run every config with each of these values. With several keys, with all combinations."`
+	Set   []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one key in every config. May be repeated."`
+	Over  []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: run every config with each of these values. Several keys give all combinations."`
 	Seeds int      `placeholder:"N" help:"Runs of each config, with seeds 1 to N (default: the file's, or 3)."`
-	Out   string   `placeholder:"DIR" help:"Folder for the sweep (default: runs/NAME, after the file)."`
-	dataFolder
+	Out   string   `placeholder:"DIR" help:"Folder for the sweep (default: runs/NAME, named after the file)."`
+	dataFlag
 	Quiet bool `short:"q" help:"Print no progress."`
 	JSON  bool `name:"json" help:"Print the comparison as JSON."`
 }
 
 func (sweepCmd) Help() string {
-	return `Simulates several configs with several seeds, on all cores, and compares them. It prints the figures in which
-they differ, as means ± standard errors over the seeds, and writes report.html with the curves. In a file or a pipe the
-table is Markdown; table.tex has it for LaTeX.
+	return `Simulates several configs with several seeds, on all cores, and compares them. It prints the metrics in which they
+differ, as means ± standard errors over the seeds, and writes report.html with the curves. If the output is a file or a pipe,
+the table is Markdown; table.tex has it as LaTeX.
 
-The runs' folders stay. The same command continues an interrupted sweep, and repeats no finished run whose config and
-data are still the same.
+The run folders are kept. The same command resumes an interrupted sweep, and skips every finished run whose config and data
+are unchanged.
 
 Examples:
 
@@ -53,7 +53,7 @@ Examples:
   weir sweep mine.yaml --over "aggregate.size=3,10 outer.lr=0.1,0.3" --seeds 5
   weir sweep configs/experiments/asynchrony-10.yaml --data datasets
 
-A sweep of different configs is a file such as this; only runs is needed:
+To sweep over different configs, write a file such as this; only runs is required:
 
   title: Two policies
   seeds: 5
@@ -68,34 +68,34 @@ A sweep of different configs is a file such as this; only runs is needed:
     - {title: At equal bytes, of: bytes, run: fedavg, at: 100, runs: [fedavg, "fedbuff, aggregate.size=3"]}`
 }
 
-// sweep is the file of a sweep.
-type sweep struct {
+// sweepSpec is the content of a sweep's YAML file.
+type sweepSpec struct {
 	Title    string           `yaml:"title"`
 	Seeds    int              `yaml:"seeds" range:"[1,1000000]"`
 	Metric   string           `yaml:"metric"`
 	Target   float64          `yaml:"target" range:"(,)"`
-	Runs     []sweepRun       `yaml:"runs" example:"[{config: mine.yaml}]"`
-	Budgets  []report.Budget  `yaml:"budgets" example:"[{of: bytes, run: a, at: 100, runs: [a, b]}]"` // further tables
-	Pictures []report.Picture `yaml:"pictures" example:"[{file: accuracy.svg, against: time}]"`       // in the sweep's folder
+	Runs     []sweepRunSpec   `yaml:"runs" example:"[{config: mine.yaml}]"`
+	Budgets  []report.Budget  `yaml:"budgets" example:"[{of: bytes, run: a, at: 100, runs: [a, b]}]"` // each adds a table of the runs at equal cost
+	Pictures []report.Picture `yaml:"pictures" example:"[{file: accuracy.svg, against: time}]"`       // written into the sweep's folder
 }
 
-type sweepRun struct {
+type sweepRunSpec struct {
 	Name   string   `yaml:"name"`
-	Config string   `yaml:"config"` // relative to the sweep
+	Config string   `yaml:"config"` // path relative to the sweep's file
 	Set    []string `yaml:"set" example:"[outer.lr=0.3]"`
-	Over   string   `yaml:"over"` // as --over
+	Over   string   `yaml:"over"` // same syntax as --over
 }
 
-// readSweep reads a sweep. A config is a sweep of one run.
-func readSweep(path string) (sweep, error) {
+// readSweep reads a sweep's file. An ordinary config is treated as a sweep of one run.
+func readSweep(path string) (sweepSpec, error) {
 	text, err := config.ReadFile(path)
 	if err != nil {
-		return sweep{}, usage("%s: %v", path, err)
+		return sweepSpec{}, usageErrorf("%s: %v", path, err)
 	}
-	s := sweep{Title: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), Seeds: 3, Target: math.NaN()}
+	s := sweepSpec{Title: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), Seeds: 3, Target: math.NaN()}
 	places, err := config.Decode(path, text, &s)
 	if !places.Has("runs") {
-		return sweep{Title: s.Title, Seeds: 3, Target: math.NaN(), Runs: []sweepRun{{Config: filepath.Base(path)}}}, nil
+		return sweepSpec{Title: s.Title, Seeds: 3, Target: math.NaN(), Runs: []sweepRunSpec{{Config: filepath.Base(path)}}}, nil
 	}
 	if err != nil {
 		return s, err
@@ -118,8 +118,8 @@ func readSweep(path string) (sweep, error) {
 	return s, errors.Join(faults...)
 }
 
-// goal is what the runs are compared by; nil leaves it to the report.
-func (s sweep) goal() *report.Target {
+// target returns the target by which the runs are compared, or nil to let the report choose one.
+func (s sweepSpec) target() *report.Target {
 	if s.Metric == "" {
 		return nil
 	}
@@ -133,39 +133,39 @@ func (c *sweepCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	if s.Seeds = cmp.Or(c.Seeds, s.Seeds); s.Seeds < 1 {
-		return usage("--seeds %d: must be at least 1", s.Seeds)
+		return usageErrorf("--seeds %d: must be at least 1", s.Seeds)
 	}
-	configs, err := c.configs(s)
+	configs, err := c.expandConfigs(s)
 	if err != nil {
 		return err
 	}
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))))
 	folder, err := dirlock.Take(dir)
 	if errors.Is(err, dirlock.ErrTaken) {
-		return usage("%v", err)
+		return usageErrorf("%v", err)
 	} else if err != nil {
 		return err
 	}
-	defer folder.Close() //nolint:errcheck // the end of the process releases it too
+	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
 	ctx, end := folder.Until(ctx)
 	defer end()
-	runs, err := c.simulate(ctx, term, configs, dir)
+	runs, err := c.simulateAll(ctx, term, configs, dir)
 	if errors.Is(err, context.Canceled) {
 		fmt.Fprintln(term.err, "weir: interrupted; the same command continues the sweep")
-		return errSilent
+		return errAlreadyReported
 	} else if err != nil {
 		return err
 	}
-	return c.publish(term, s, runs, dir)
+	return c.writeResults(term, s, runs, dir)
 }
 
-// configs are those of all runs: with the first seed, then with the second, and so on. Equal ones
-// run once.
-func (c *sweepCmd) configs(s sweep) (all []config.Config, err error) {
+// expandConfigs returns the configs of all runs, ordered by seed. Duplicates are dropped, so each
+// distinct config runs once.
+func (c *sweepCmd) expandConfigs(s sweepSpec) (all []config.Config, err error) {
 	seen := map[string]bool{}
 	for seed := 1; seed <= s.Seeds; seed++ {
 		for _, r := range s.Runs {
-			grid, err := parseOver(append([]string{r.Over}, c.Over...))
+			grid, err := parseGrid(append([]string{r.Over}, c.Over...))
 			if err != nil {
 				return nil, err
 			}
@@ -178,9 +178,9 @@ func (c *sweepCmd) configs(s sweep) (all []config.Config, err error) {
 				sets = append(sets, "name="+r.Name)
 			}
 			for _, own := range grid {
-				found, err := combine(path, sets, [][]string{own}) // the config as it is, and with own
+				found, err := loadVariants(path, sets, [][]string{own}) // the last variant has this grid point's overrides
 				if err == nil && seed == 1 {
-					err = s.measured(path, slices.Concat(sets, found[len(found)-1].sets))
+					err = s.validateMetric(path, slices.Concat(sets, found[len(found)-1].overrides))
 				}
 				if err != nil {
 					return nil, err
@@ -196,65 +196,65 @@ func (c *sweepCmd) configs(s sweep) (all []config.Config, err error) {
 	return all, nil
 }
 
-// measured refuses a metric that a config cannot have as its target, since it has no such metric.
-func (s sweep) measured(path string, sets []string) error {
+// validateMetric rejects the sweep's metric if the config does not measure it.
+func (s sweepSpec) validateMetric(path string, sets []string) error {
 	if s.Metric == "" {
 		return nil
 	}
 	value := s.Target
 	if math.IsNaN(value) {
-		value = 1 // in the range of every metric
+		value = 1 // 1 is a valid target for every metric
 	}
 	_, err := config.Load(path, append(sets, fmt.Sprintf("stop.target={metric: %s, value: %g}", s.Metric, value)))
 	if fault := (*config.Error)(nil); errors.As(err, &fault) {
-		return usage("metric %s, target %g: %s: %v", s.Metric, value, path, fault.Err)
+		return usageErrorf("metric %s, target %g: %s: %v", s.Metric, value, path, fault.Err)
 	}
 	return err
 }
 
-// mostAtOnce bounds the memory for simulations side by side. Each uses several cores already.
-const mostAtOnce = 4
+// maxParallelSimulations bounds the memory of a sweep. Each simulation already uses several cores.
+const maxParallelSimulations = 4
 
-// simulate runs the configs, several at once, except those that ran before.
-func (c *sweepCmd) simulate(ctx context.Context, term terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
-	earlier, changed, rules, err := runsIn(dir)
+// simulateAll runs the configs in parallel, and reuses the results of earlier invocations.
+func (c *sweepCmd) simulateAll(ctx context.Context, term terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
+	earlier, changed, rules, err := scanSweepFolder(dir)
 	if err != nil {
 		return nil, err
 	}
-	p := &sweepProgress{show: newProgress(term.err, config.Config{Name: dir}, c.Quiet), done: make([]float64, len(configs))}
-	defer p.show.done()
+	p := &sweepProgress{display: newProgress(term.err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs))}
+	defer p.display.clearLine()
 	runs := make([]*record.Loaded, len(configs))
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(min(runtime.GOMAXPROCS(0), mostAtOnce))
-	if _, trains := configs[0].Problem.Config.(program.Config); trains { // on as many cores as it likes
+	group.SetLimit(min(runtime.GOMAXPROCS(0), maxParallelSimulations))
+	if _, trains := configs[0].Problem.Config.(program.Config); trains { // an external trainer may use all cores itself
 		group.SetLimit(1)
 	}
 	if rules != ledger.NewestRules {
-		p.say(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for today's, choose another --out",
+		p.printNotice(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for the current ones, choose another --out",
 			dir, rules))
 	}
 	told := map[string]bool{}
 	for i, cfg := range configs {
-		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // else that release had no such config
+		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // this fails if that release did not support the config
 			cfg = kept
 		}
 		old := earlier[string(cfg.YAML())]
 		if file := changed[string(cfg.YAML())]; old == "" && file != "" && !told[file] {
 			told[file] = true
-			p.say(fmt.Errorf("%s has changed: its runs begin again", file))
+			p.printNotice(fmt.Errorf("%s has changed: its runs begin again", file))
 		}
-		run, j, err := open(cfg, dir, old)
+		run, j, err := openSweepRun(cfg, dir, old)
 		group.Go(func() error {
 			if j != nil {
-				j.data, j.sweeps = c.again(), true
+				j.dataFlag, j.inSweep = c.repeatDataFlag(), true
 				run, err = p.simulate(running, j, c.Data, i)
 			}
 			if err != nil {
 				return err
 			}
-			run.Updates, run.Commits = nil, nil // most of its memory, for figures that a sweep does not show
+			run.Updates, run.Commits = nil, nil // frees the bulk of the record, which a sweep does not show
 			runs[i] = run
-			p.at(i, cfg, simulate.Progress{Done: 1, Row: record.VersionRow{Version: run.Summary.Versions}})
+			p.update(i, cfg, simulate.Progress{Done: 1, Row: record.VersionRow{Version: run.Summary.Versions}})
 			return nil
 		})
 		if running.Err() != nil {
@@ -264,46 +264,46 @@ func (c *sweepCmd) simulate(ctx context.Context, term terminal, configs []config
 	return runs, cmp.Or(group.Wait(), ctx.Err())
 }
 
-// open returns the run of a config if the folder old has it, or else what is left to do: the rest
-// of the unfinished run in old, or a new run.
-func open(cfg config.Config, dir, old string) (*record.Loaded, *job, error) {
-	if old == "" {
-		folder, err := newFolder("", dir, cfg.Name)
+// openSweepRun returns the record in existingDir if that run has finished. Otherwise it returns the
+// run to simulate: the unfinished run in existingDir, or a new run if existingDir is "".
+func openSweepRun(cfg config.Config, dir, existingDir string) (*record.Loaded, *localRun, error) {
+	if existingDir == "" {
+		folder, err := createRunFolder("", dir, cfg.Name)
 		if err != nil {
 			return nil, nil, err
 		}
-		j, err := begin(cfg, folder)
+		j, err := beginRun(cfg, folder)
 		return nil, j, err
 	}
-	by, err := record.StoppedBy(old)
+	by, err := record.StoppedBy(existingDir)
 	if err != nil {
 		return nil, nil, err
 	}
 	if by == "" {
-		j, err := resume(old, nil)
+		j, err := resumeRun(existingDir, nil)
 		return nil, j, err
 	}
-	run, err := record.Open(old)
+	run, err := record.Open(existingDir)
 	return run, nil, err
 }
 
-// runsIn finds the runs in a sweep's folder that are finished or can be continued, by their
-// configs. For runs of other data it returns the name of a file that has changed since. The
-// rules are the oldest of these runs: all runs of a sweep follow them, so that they can be compared.
-func runsIn(dir string) (found, changed map[string]string, rules ledger.Rules, err error) {
+// scanSweepFolder maps the configs of the finished and resumable runs in dir to their folders. For
+// a run whose data has changed, changed has the name of the changed file instead. rules is the
+// oldest semantics version of the runs found; the whole sweep follows it, to stay comparable.
+func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger.Rules, err error) {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, nil, 0, err
 	}
 	found, changed, rules = map[string]string{}, map[string]string{}, ledger.NewestRules
-	now := digests{}
+	now := fileDigests{}
 	for _, f := range folders {
 		own := filepath.Join(dir, f.Name())
 		cfg, err := config.LoadRun(filepath.Join(own, record.ConfigFile), nil)
 		if err != nil {
-			continue // no run, or one of another version of weir
+			continue // not a run, or written by an incompatible version of weir
 		}
-		file, err := now.changed(own, cfg)
+		file, err := now.findChanged(own, cfg)
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -319,23 +319,23 @@ func runsIn(dir string) (found, changed map[string]string, rules ledger.Rules, e
 	return found, changed, rules, nil
 }
 
-// publish writes the report and the pictures, and prints the tables.
-func (c *sweepCmd) publish(term terminal, s sweep, runs []*record.Loaded, dir string) error {
-	comparison, err := report.Compare(runs, s.goal())
+// writeResults writes the report and the charts, and prints the tables.
+func (c *sweepCmd) writeResults(term terminal, s sweepSpec, runs []*record.Loaded, dir string) error {
+	comparison, err := report.Compare(runs, s.target())
 	if err != nil {
 		return err
 	}
 	page := filepath.Join(dir, record.ReportFile)
-	if err := s.writePage(page, runs); err != nil {
+	if err := s.writeReport(page, runs); err != nil {
 		return err
 	}
-	if err := atomicfile.WriteBytes(filepath.Join(dir, "table.tex"), []byte(latex(comparison.Table()))); err != nil {
+	if err := atomicfile.WriteBytes(filepath.Join(dir, "table.tex"), []byte(formatLaTeX(comparison.Table()))); err != nil {
 		return err
 	}
 	if c.JSON {
 		err = printJSON(term.out, comparison)
 	} else {
-		err = s.print(term, comparison, runs)
+		err = s.printTables(term, comparison, runs)
 	}
 	if err != nil {
 		return err
@@ -355,10 +355,10 @@ func (c *sweepCmd) publish(term terminal, s sweep, runs []*record.Loaded, dir st
 	return nil
 }
 
-// writePage reads the runs again, one at a time: what they waited for takes their updates.
-func (s sweep) writePage(path string, runs []*record.Loaded) error {
+// writeReport reloads the runs one at a time, since the analysis of waiting needs their updates.
+func (s sweepSpec) writeReport(path string, runs []*record.Loaded) error {
 	if len(runs) == 1 {
-		return report.WriteFile(path, runs, s.goal())
+		return report.WriteFile(path, runs, s.target())
 	}
 	var dirs []string
 	for _, r := range runs {
@@ -368,21 +368,21 @@ func (s sweep) writePage(path string, runs []*record.Loaded) error {
 	if err != nil {
 		return err
 	}
-	comparison, err := read.Compare(s.goal())
+	comparison, err := read.Compare(s.target())
 	if err != nil {
 		return err
 	}
 	return read.WriteFile(path, comparison)
 }
 
-// print prints the tables.
-func (s sweep) print(term terminal, comparison report.Comparison, runs []*record.Loaded) error {
+// printTables prints the main comparison, and a table for each budget.
+func (s sweepSpec) printTables(term terminal, comparison report.Comparison, runs []*record.Loaded) error {
 	seeds := "1 seed"
 	if s.Seeds > 1 {
 		seeds = fmt.Sprintf("%d seeds; mean ± standard error", s.Seeds)
 	}
 	fmt.Fprintf(term.out, "%s (%s)\n\n", s.Title, seeds)
-	if err := printFigures(term.out, comparison.Table()); err != nil {
+	if err := printMetricTable(term.out, comparison.Table()); err != nil {
 		return err
 	}
 	for _, caution := range comparison.Cautions() {
@@ -394,24 +394,24 @@ func (s sweep) print(term terminal, comparison report.Comparison, runs []*record
 			return err
 		}
 		fmt.Fprintf(term.out, "\n%s\n\n", b.Title)
-		if err := printFigures(term.out, table); err != nil {
+		if err := printMetricTable(term.out, table); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// printFigures prints a table for people on a terminal, and as Markdown elsewhere.
-func printFigures(out io.Writer, rows [][]string) error {
+// printMetricTable prints aligned columns on a terminal, and Markdown elsewhere.
+func printMetricTable(out io.Writer, rows [][]string) error {
 	if isTerminal(out) {
 		return printSideBySide(out, rows)
 	}
-	_, err := io.WriteString(out, markdown(rows))
+	_, err := io.WriteString(out, formatMarkdown(rows))
 	return err
 }
 
-// markdown writes a table whose first row has the names of the columns.
-func markdown(rows [][]string) string {
+// formatMarkdown formats a table whose first row has the column names.
+func formatMarkdown(rows [][]string) string {
 	var b strings.Builder
 	for i, row := range rows {
 		for _, cell := range row {
@@ -425,48 +425,48 @@ func markdown(rows [][]string) string {
 	return b.String()
 }
 
-// sweepProgress shows the progress of simulations side by side.
+// sweepProgress shows the combined progress of parallel simulations.
 type sweepProgress struct {
-	mu   sync.Mutex
-	show *progress
-	done []float64 // by run, from 0 to 1
+	mu            sync.Mutex
+	display       *progress
+	fractionsDone []float64 // progress of each run, from 0 to 1
 }
 
-func (p *sweepProgress) at(i int, cfg config.Config, at simulate.Progress) {
+func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done[i] = at.Done
+	p.fractionsDone[i] = at.Done
 	sum, over := 0.0, 0
-	for _, d := range p.done {
+	for _, d := range p.fractionsDone {
 		sum += d
 		if d == 1 {
 			over++
 		}
 	}
-	p.show.say(sum/float64(len(p.done)), func() string {
-		return fmt.Sprintf("%d of %d runs  %s, seed %d: version %d", over, len(p.done), cfg.Name, cfg.Seed, at.Row.Version)
+	p.display.update(sum/float64(len(p.fractionsDone)), func() string {
+		return fmt.Sprintf("%d of %d runs  %s, seed %d: version %d", over, len(p.fractionsDone), cfg.Name, cfg.Seed, at.Row.Version)
 	})
 }
 
-// simulate runs the job of run i. A run that diverges is a result, too.
-func (p *sweepProgress) simulate(ctx context.Context, j *job, data string, i int) (*record.Loaded, error) {
+// simulate runs run i of the sweep. Divergence counts as a result, not as an error.
+func (p *sweepProgress) simulate(ctx context.Context, j *localRun, data string, i int) (*record.Loaded, error) {
 	run, _, err := j.simulate(ctx, simulate.Options{
-		Machine: problem.Machine{Data: data}, Progress: func(at simulate.Progress) { p.at(i, j.cfg, at) }, Warn: p.say,
+		Machine: problem.Machine{Data: data}, Progress: func(at simulate.Progress) { p.update(i, j.cfg, at) }, Warn: p.printNotice,
 	})
 	if diverged := (*simulate.DivergedError)(nil); errors.As(err, &diverged) {
-		p.say(fmt.Errorf("%s: %w", j.dir, err))
+		p.printNotice(fmt.Errorf("%s: %w", j.dir, err))
 		err = nil
 	}
 	if err == nil {
 		for _, warning := range run.Summary.Warnings {
-			p.say(fmt.Errorf("%s: warning: %s", j.dir, warning))
+			p.printNotice(fmt.Errorf("%s: warning: %s", j.dir, warning))
 		}
 	}
 	return run, err
 }
 
-func (p *sweepProgress) say(err error) {
+func (p *sweepProgress) printNotice(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.show.note(err.Error())
+	p.display.printNotice(err.Error())
 }

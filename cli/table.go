@@ -10,9 +10,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// firstFit returns the first layout that fits into width columns, or else the last. A width of 0 is
-// unlimited: the output is not a terminal.
-func firstFit(width int, layouts ...string) string {
+// chooseLayout returns the first layout that fits into width columns, or else the last. A width of
+// 0 means unlimited, for output that is not a terminal.
+func chooseLayout(width int, layouts ...string) string {
 	for _, text := range layouts {
 		wide := slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool { return ansi.StringWidth(line) > width })
 		if width == 0 || !wide {
@@ -22,19 +22,19 @@ func firstFit(width int, layouts ...string) string {
 	return layouts[len(layouts)-1]
 }
 
-// aligned writes a table as lines with aligned cells.
-func aligned(rows [][]string) string {
+// formatAligned formats a table as lines with aligned cells.
+func formatAligned(rows [][]string) string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintln(table, strings.Join(row, "\t"))
 	}
-	_ = table.Flush() // to memory
+	_ = table.Flush() // writing to memory cannot fail
 	return text.String()
 }
 
-// turned makes columns of rows.
-func turned(rows [][]string) [][]string {
+// transpose swaps the rows and columns of a table.
+func transpose(rows [][]string) [][]string {
 	columns := make([][]string, len(rows[0]))
 	for i := range columns {
 		for _, row := range rows {
@@ -44,22 +44,22 @@ func turned(rows [][]string) [][]string {
 	return columns
 }
 
-// oneByOne writes each row of a table, whose first has the heads, as a table of its own.
-func oneByOne(rows [][]string) string {
+// formatStacked formats each row of a table as a separate list. The first row has the headers.
+func formatStacked(rows [][]string) string {
 	var text strings.Builder
 	for _, row := range rows[1:] {
-		figures := turned([][]string{rows[0][1:], row[1:]})
+		figures := transpose([][]string{rows[0][1:], row[1:]})
 		for i := range figures {
 			figures[i][0] = "  " + figures[i][0]
 		}
-		text.WriteString(row[0] + "\n" + aligned(figures))
+		text.WriteString(row[0] + "\n" + formatAligned(figures))
 	}
 	return text.String()
 }
 
-// printSideBySide prints a table whose columns are the rows of figures, as far as they fit.
+// printSideBySide prints a table transposed, or stacked if that is too wide for the terminal.
 func printSideBySide(out io.Writer, figures [][]string) error {
 	figures[0][0] = ""
-	_, err := io.WriteString(out, firstFit(terminalWidth(out), aligned(turned(figures)), oneByOne(figures)))
+	_, err := io.WriteString(out, chooseLayout(terminalWidth(out), formatAligned(transpose(figures)), formatStacked(figures)))
 	return err
 }

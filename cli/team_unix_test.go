@@ -137,7 +137,7 @@ func (m *team) must(name string, args ...string) string {
 func (m *team) refuses(complaint, name string, args ...string) {
 	m.t.Helper()
 	c := m.command(name, args...)
-	if out, _ := c.CombinedOutput(); c.ProcessState.ExitCode() != exitWrong || !strings.Contains(string(out), complaint) {
+	if out, _ := c.CombinedOutput(); c.ProcessState.ExitCode() != exitUsage || !strings.Contains(string(out), complaint) {
 		m.t.Errorf("%s: weir %v: status %d, want 2 and %q:\n%s", name, args, c.ProcessState.ExitCode(), complaint, out)
 	}
 }

@@ -9,17 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how much later than asked the kernel may wake a thread. Go's own timers are no more
-// precise.
+// timerSlack is how late the kernel may wake a thread. Go's own timers are no more precise than
+// this.
 const timerSlack = time.Millisecond
 
-// relaxTimers starts this process anew, with the same number, so that the kernel may wake its
+// reexecWithTimerSlack re-executes this process, keeping its PID, so that the kernel may wake its
 // threads up to timerSlack late.
 //
-// A thread of Go's runtime looks after the others every 20 us while a process alternates between
-// work and waiting, as nodes do. With small updates that took a fifth of their processor time. A
-// thread inherits the slack of the one that started it, and this thread starts before main.
-func relaxTimers() {
+// The Go runtime's sysmon thread wakes every 20 us while a process alternates between work and
+// waiting, as nodes do. With small updates that costs a fifth of a node's CPU time. A thread
+// inherits its slack from its creator, and sysmon starts before main, so only an exec can change
+// it.
+func reexecWithTimerSlack() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	relaxed := func() bool {
@@ -29,7 +30,7 @@ func relaxTimers() {
 	if relaxed() || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) != nil {
 		return
 	}
-	if !relaxed() { // under a real-time policy threads have none, and the next process would not either
+	if !relaxed() { // real-time threads have no slack, so re-executing would loop forever
 		return
 	}
 	if self, err := os.Executable(); err == nil {

@@ -2,4 +2,4 @@
 
 package cli
 
-func relaxTimers() {} // only Linux has a setting for it
+func reexecWithTimerSlack() {} // only Linux has timer slack

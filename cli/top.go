@@ -14,8 +14,8 @@ import (
 )
 
 type topCmd struct {
-	askFlags
-	lookFlags
+	queryFlags
+	clientFilterFlags
 }
 
 func (topCmd) Help() string {
@@ -28,13 +28,13 @@ Examples:
   weir top --at https://10.0.0.1:8080 --at https://10.0.0.2:8080 --keys keys/operator`
 }
 
-// Run shows the cluster until it is told to stop.
+// Run shows the cluster until the user quits.
 func (c *topCmd) Run(ctx context.Context, term terminal) error {
-	look, err := c.look()
+	look, err := c.parseFilter()
 	if err != nil {
 		return err
 	}
-	asker, first, _, err := c.first(ctx)
+	asker, first, _, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,48 +42,48 @@ func (c *topCmd) Run(ctx context.Context, term terminal) error {
 	if !isTerminal(term.out) || !isTerminal(os.Stdin) {
 		return printStatus(term.out, first, look)
 	}
-	screen := &topScreen{ctx: ctx, asker: asker, look: look}
-	screen.take(first)
+	screen := &topScreen{ctx: ctx, client: asker, filter: look}
+	screen.setStatus(first)
 	_, err = tea.NewProgram(screen, tea.WithContext(ctx), tea.WithOutput(term.out), tea.WithoutSignalHandler()).Run()
 	if ctx.Err() != nil {
-		return nil // Ctrl-C is a way to leave, too
+		return nil // Ctrl-C is a normal way to quit
 	}
 	return err
 }
 
-// topEvery is the time between two queries of the cluster.
-const topEvery = time.Second
+// topRefreshInterval is the time between two queries of the cluster.
+const topRefreshInterval = time.Second
 
 // topScreen is the state of weir top's screen. One goroutine updates and draws it.
 type topScreen struct {
-	ctx    context.Context //nolint:containedctx // of the program that owns it
-	asker  *web.Asker
-	look   web.Browse
-	status web.Status // with the clients that are looked at
-	err    error      // of the last query; the status is then out of date
-	width  int
-	height int
-	first  int // index of the first client shown
-	room   int // number of clients that fit
+	ctx            context.Context //nolint:containedctx // Bubble Tea's callbacks take no context
+	client         *web.Asker
+	filter         web.Browse
+	status         web.Status // holds only the clients that pass the filter
+	err            error      // error of the last query; if set, status is stale
+	width          int
+	height         int
+	scrollOffset   int // index of the first client shown
+	visibleClients int // number of clients that fit on the screen
 }
 
-// answered is the result of one query.
-type answered struct {
+// statusMsg carries the result of one status query.
+type statusMsg struct {
 	status web.Status
 	err    error
 }
 
-// Init asks for the next status.
-func (s *topScreen) Init() tea.Cmd { return s.ask() }
+// Init schedules the next status query.
+func (s *topScreen) Init() tea.Cmd { return s.scheduleQuery() }
 
-func (s *topScreen) ask() tea.Cmd {
-	return tea.Tick(topEvery, func(time.Time) tea.Msg {
-		status, err := s.asker.Newest(s.ctx)
-		return answered{status, err}
+func (s *topScreen) scheduleQuery() tea.Cmd {
+	return tea.Tick(topRefreshInterval, func(time.Time) tea.Msg {
+		status, err := s.client.Newest(s.ctx)
+		return statusMsg{status, err}
 	})
 }
 
-// Update takes a key, the screen's size, or an answer.
+// Update handles a key press, a change of the window size, or a statusMsg.
 func (s *topScreen) Update(m tea.Msg) (tea.Model, tea.Cmd) {
 	switch m := m.(type) {
 	case tea.WindowSizeMsg:
@@ -93,66 +93,66 @@ func (s *topScreen) Update(m tea.Msg) (tea.Model, tea.Cmd) {
 		case "q", "ctrl+c", "esc":
 			return s, tea.Quit
 		case "down", "j":
-			s.move(1)
+			s.scroll(1)
 		case "up", "k":
-			s.move(-1)
+			s.scroll(-1)
 		case "pgdown", "space":
-			s.move(max(1, s.room-1))
+			s.scroll(max(1, s.visibleClients-1))
 		case "pgup":
-			s.move(-max(1, s.room-1))
+			s.scroll(-max(1, s.visibleClients-1))
 		case "home":
-			s.first = 0
+			s.scrollOffset = 0
 		case "end":
-			s.move(len(s.status.Clients))
+			s.scroll(len(s.status.Clients))
 		}
-	case answered:
+	case statusMsg:
 		if s.err = m.err; m.err == nil {
-			s.take(m.status)
+			s.setStatus(m.status)
 		}
-		return s, s.ask()
+		return s, s.scheduleQuery()
 	}
 	return s, nil
 }
 
-func (s *topScreen) take(status web.Status) {
-	status.Clients = s.look.Of(status.Clients)
+func (s *topScreen) setStatus(status web.Status) {
+	status.Clients = s.filter.Of(status.Clients)
 	s.status = status
 }
 
-// move scrolls by a number of clients.
-func (s *topScreen) move(by int) {
-	s.first = min(max(s.first+by, 0), max(0, len(s.status.Clients)-max(1, s.room)))
+// scroll moves the client list by a number of rows.
+func (s *topScreen) scroll(by int) {
+	s.scrollOffset = min(max(s.scrollOffset+by, 0), max(0, len(s.status.Clients)-max(1, s.visibleClients)))
 }
 
 // View draws the screen.
 func (s *topScreen) View() tea.View {
-	v := tea.NewView(strings.Join(s.lines(), "\n"))
+	v := tea.NewView(strings.Join(s.renderLines(), "\n"))
 	v.AltScreen = true
 	return v
 }
 
-// lines returns the lines that fit on the screen.
-func (s *topScreen) lines() []string {
+// renderLines returns the lines that fit on the screen.
+func (s *topScreen) renderLines() []string {
 	at := s.status
-	lines := []string{printable(at.Run + ": " + headline(at)), bar(at.Done, min(s.width, 60)), ""}
+	lines := []string{sanitize(at.Run + ": " + formatHeadline(at)), renderProgressBar(at.Done, min(s.width, 60)), ""}
 	if s.err != nil {
 		reason, _, _ := strings.Cut(s.err.Error(), "\n")
-		lines[2] = printable(reason + "; this is what was last heard")
+		lines[2] = sanitize(reason + "; showing the last known status")
 	}
 	if alarms := alarmLines(at); alarms != nil {
 		lines = append(append(lines, alarms...), "")
 	}
 	nodes := nodeRows(at)
-	for i, row := range nodes { // the address comes early: other figures may be cut
+	for i, row := range nodes { // moves the address forward, since the last columns may be cut off
 		last := len(row) - 1
 		nodes[i] = slices.Insert(row[:last:last], 1, row[last])
 	}
-	lines = append(append(lines, columns(nodes)...), "")
-	s.room = max(0, s.height-len(lines)-2)
-	first, all := min(s.first, max(0, len(at.Clients)-s.room)), len(at.Clients)
-	at.Clients = at.Clients[first:min(first+s.room, all)]
+	lines = append(append(lines, formatColumns(nodes)...), "")
+	s.visibleClients = max(0, s.height-len(lines)-2)
+	first, all := min(s.scrollOffset, max(0, len(at.Clients)-s.visibleClients)), len(at.Clients)
+	at.Clients = at.Clients[first:min(first+s.visibleClients, all)]
 	shown := len(at.Clients)
-	lines = append(lines, columns(clientRows(at))...)
+	lines = append(lines, formatColumns(clientRows(at))...)
 	lines = append(lines, fmt.Sprintf("q quits  clients %d-%d of %d", first+min(1, shown), first+shown, all))
 	for i, line := range lines {
 		if letters := []rune(line); len(letters) > s.width {
@@ -162,8 +162,8 @@ func (s *topScreen) lines() []string {
 	return lines
 }
 
-// bar draws how much is done.
-func bar(done float64, width int) string {
+// renderProgressBar draws a progress bar for the finished fraction done.
+func renderProgressBar(done float64, width int) string {
 	inside := max(0, width-2)
 	full := min(inside, int(done*float64(inside)))
 	return "[" + strings.Repeat("#", full) + strings.Repeat(" ", inside-full) + "]"

@@ -24,9 +24,9 @@ type traceCmd struct {
 func (traceCmd) Help() string {
 	return `The trace opens in Perfetto: open https://ui.perfetto.dev and drop the file on the page. It stays on this machine.
 
-Every client has a track with its rounds: download, compute and upload. Updates that did not count say why. Select a
-round to see two arrows, from the version that it started from, and to the version that has its update. Select a version
-to see all updates in it.
+Every client has a track with its rounds: download, compute and upload. An update that was not used shows the reason. Select
+a round to see two arrows: from the version that it started from, and to the version that includes its update. Select a
+version to see all of its updates.
 
 Examples:
 
@@ -38,7 +38,7 @@ Examples:
 // Run writes the trace of a run.
 func (c *traceCmd) Run(ctx context.Context, term terminal) error {
 	if _, err := os.Stat(c.Dir); err != nil {
-		return usage("%s: no such folder: want that of a run", c.Dir)
+		return usageErrorf("%s: no such folder: want that of a run", c.Dir)
 	}
 	run, err := record.Open(c.Dir)
 	if err != nil {
@@ -49,11 +49,11 @@ func (c *traceCmd) Run(ctx context.Context, term terminal) error {
 		if err != nil {
 			return fmt.Errorf("sending the trace: %w", err)
 		}
-		_, err = fmt.Fprintf(term.out, "%d spans sent: look for the service weir; every version is a trace\n", spans)
+		_, err = fmt.Fprintf(term.out, "%d spans sent under the service name weir; each version is one trace\n", spans)
 		return err
 	}
 	cluster, err := config.LoadCluster(filepath.Join(c.Dir, record.ClusterFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // only weir up leaves one
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // only runs of weir up have a cluster file
 		return err
 	}
 	path := c.Out

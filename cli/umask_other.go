@@ -2,4 +2,4 @@
 
 package cli
 
-func umask(int) {} // the folder's owner decides
+func umask(int) {} // these systems have no umask

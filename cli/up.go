@@ -24,27 +24,27 @@ import (
 
 type upCmd struct {
 	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file."`
-	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Change one key of the config, such as stop.versions=10. May be repeated."`
+	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
-	dataFolder
-	Workers      int    `placeholder:"N" help:"Number of worker processes; each hosts a part of the clients (default: 8; for trainers one a GPU, or else one a core)."`
+	dataFlag
+	Workers      int    `placeholder:"N" help:"Number of worker processes; each hosts a share of the clients (default: 8; for trainers one per GPU, or else one per core)."`
 	Coordinators int    `placeholder:"N" help:"Number of coordinator nodes (default: coordinator.nodes of the config)."`
 	Record       string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
 	Keep         bool   `help:"Keep the folders of the nodes and workers after the run."`
 	Quiet        bool   `short:"q" help:"Print only the run's folder, and no progress."`
 	JSON         bool   `name:"json" help:"Print the run's summary as JSON."`
-	Resume       string `placeholder:"DIR" help:"Continue the run in DIR; takes no CONFIG. One that is over needs a later end, such as --set stop.versions=2000."`
+	Resume       string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000."`
 	logFlags
 }
 
 func (upCmd) Help() string {
-	return `Starts coordinator nodes and workers, each a process of its own, and waits for the run to end. The nodes replicate the
-run by raft, and messages go through NATS. The run's folder has the same files as that of weir sim.
+	return `Starts coordinator nodes and workers, each in its own process, and waits for the run to finish. The nodes replicate the
+run with raft, and messages go through NATS. The run folder has the same files as with weir sim.
 
-Rounds take as long as clients.speed says, and transfers as long as clients.link says, both in real time. With
+Rounds are slowed down to match clients.speed, and transfers to match clients.link, both in real time. With
 clients.durations time is simulated, and the cluster makes the same decisions as weir sim.
 
-A process that dies is restarted and continues. Ctrl-C ends the run cleanly, and --resume continues it.
+A process that crashes is restarted and resumes. Ctrl-C stops the run cleanly, and --resume continues it.
 
 Examples:
 
@@ -56,72 +56,75 @@ Examples:
   weir up --resume runs/quickstart-1 --set stop.versions=2000`
 }
 
-// upRun is the run of a cluster on this machine.
-type upRun struct {
+// clusterRun is a run on a local cluster, as weir up starts it.
+type clusterRun struct {
 	*upCmd
-	cfg     config.Config
-	dir     string
-	folder  *dirlock.Folder // dir, claimed by this process
-	cluster config.Cluster
-	all     *supervisor
-	ended   bool // an earlier process was killed while it collected the run's record
+	cfg             config.Config
+	dir             string
+	folderLock      *dirlock.Folder // this process's lock on dir
+	cluster         config.Cluster
+	supervisor      *supervisor
+	alreadyFinished bool // the run finished earlier, but its record may not be collected yet
 }
 
-// Run brings a cluster up and waits for its run to end.
+// Run starts a local cluster and waits for its run to finish.
 func (c *upCmd) Run(ctx context.Context, term terminal) error {
-	r, err := c.open()
+	r, err := c.openRun()
 	if err != nil {
 		return err
 	}
-	defer r.folder.Close() //nolint:errcheck // the end of the process releases it too
-	ctx, end := r.folder.Until(ctx)
+	defer r.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
+	ctx, end := r.folderLock.Until(ctx)
 	defer end()
-	warn(term, r.cfg)
-	warn(term, r.cluster)
+	printWarnings(term, r.cfg)
+	printWarnings(term, r.cluster)
 	p := newProgress(term.err, r.cfg, c.Quiet)
-	p.policy(r.cfg)
-	r.all.note = p.note
-	if !r.ended {
+	p.printPolicy(r.cfg)
+	r.supervisor.note = p.printNotice
+	if !r.alreadyFinished {
 		err = r.run(ctx, p)
 	}
-	p.done()
+	p.clearLine()
 	if ctx.Err() != nil {
-		fmt.Fprintf(term.err, "weir: interrupted; go on with: weir up --resume %s%s\n", quoted(r.dir), c.again())
-		return errSilent
+		fmt.Fprintf(term.err, "weir: interrupted; go on with: weir up --resume %s%s\n", shellQuote(r.dir), c.repeatDataFlag())
+		return errAlreadyReported
 	}
 	if err != nil {
-		return fmt.Errorf("%w (%s has what every process said)", err, r.all.logs)
+		return fmt.Errorf("%w (the logs of all processes are in %s)", err, r.supervisor.logs)
 	}
-	loaded, err := r.collect()
+	loaded, err := r.collectResults()
 	if err != nil {
 		return err
 	}
-	j := &job{cfg: r.cfg, dir: r.dir, command: repeat("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set), data: c.again()}
-	if c.Resume != "" { // its config has the settings
-		j.command = repeat("up", filepath.Join(r.dir, record.ConfigFile), nil)
+	j := &localRun{
+		cfg: r.cfg, dir: r.dir, dataFlag: c.repeatDataFlag(),
+		command: formatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
 	}
-	if err := j.tell(term, loaded, c.Quiet, c.JSON); err != nil {
+	if c.Resume != "" { // the stored config already includes the overrides
+		j.command = formatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
+	}
+	if err := j.printSummary(term, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
 	if summary := loaded.Summary; summary.StoppedBy == "diverged" || summary.StoppedBy == "error" {
-		fmt.Fprintf(term.err, "weir: %s%sits record is in %s\n", summary.Error, after(summary.Error), r.dir)
-		return errSilent
+		fmt.Fprintf(term.err, "weir: %s%sits record is in %s\n", summary.Error, separatorAfter(summary.Error), r.dir)
+		return errAlreadyReported
 	}
 	return nil
 }
 
-// open prepares the run's folder, with its config and its cluster file.
-func (c *upCmd) open() (*upRun, error) {
-	r := &upRun{upCmd: c, dir: c.Resume}
+// openRun prepares the run's folder, with its config and its cluster file.
+func (c *upCmd) openRun() (*clusterRun, error) {
+	r := &clusterRun{upCmd: c, dir: c.Resume}
 	path := filepath.Join(c.Resume, "config.yaml")
 	if c.Resume == "" {
 		if c.Config == "" {
-			return nil, usage("which config? Try: weir up quickstart")
+			return nil, usageErrorf("which config? Try: weir up quickstart")
 		}
 		path = c.Config
 	} else if c.Config != "" || c.Out != "" {
-		return nil, usage("--resume continues a run with its own config: leave out CONFIG and --out")
-	} else if err := checkResumeSets(c.Set); err != nil {
+		return nil, usageErrorf("--resume continues a run with its own config: leave out CONFIG and --out")
+	} else if err := checkResumeOverrides(c.Set); err != nil {
 		return nil, err
 	}
 	var err error
@@ -137,47 +140,47 @@ func (c *upCmd) open() (*upRun, error) {
 		return nil, err
 	}
 	if r.cluster, err = config.LoadCluster(filepath.Join(r.dir, record.ClusterFile)); err == nil {
-		r.all, err = newSupervisor(filepath.Join(r.dir, "logs"))
+		r.supervisor, err = newSupervisor(filepath.Join(r.dir, "logs"))
 	}
 	if err == nil && c.Resume != "" && len(c.Set) > 0 {
-		err = r.changeStop()
+		err = r.applyStopOverrides()
 	}
 	if err != nil {
-		return nil, errors.Join(err, r.folder.Close())
+		return nil, errors.Join(err, r.folderLock.Close())
 	}
 	return r, nil
 }
 
-// ledgerFolder has the logs of a recorded run. It exists from the start, since recording belongs to
-// the run and not to the command that resumes it.
+// ledgerFolder holds the logs of a recorded run. It is created at the start, since recording is a
+// property of the run and not of the command that resumes it.
 const ledgerFolder = "ledger"
 
-func (r *upRun) create() error {
+func (r *clusterRun) create() error {
 	nodes := r.Coordinators
 	if nodes == 0 {
 		nodes = r.cfg.Coordinator.Nodes
 	}
 	if nodes < 1 {
-		return usage("--coordinators %d: must be at least 1", nodes)
+		return usageErrorf("--coordinators %d: must be at least 1", nodes)
 	}
 	clients := r.cfg.Clients.Count
 	switch {
 	case r.Workers < 0 || r.Workers > clients:
-		return usage("--workers %d: must be from 1 to %d, one for each client (clients.count)", r.Workers, clients)
+		return usageErrorf("--workers %d: must be from 1 to %d, one for each client (clients.count)", r.Workers, clients)
 	case r.Workers == 0:
-		r.Workers = defaultWorkers(&r.cfg)
+		r.Workers = defaultWorkerCount(&r.cfg)
 	}
-	cluster, err := localCluster(nodes, r.Workers, clients)
+	cluster, err := newLocalClusterFile(nodes, r.Workers, clients)
 	if err != nil {
 		return err
 	}
-	if r.folder, err = newFolder(r.Out, runsFolder, r.cfg.Name); err != nil {
+	if r.folderLock, err = createRunFolder(r.Out, runsFolder, r.cfg.Name); err != nil {
 		return err
 	}
-	r.dir = r.folder.Dir
+	r.dir = r.folderLock.Dir
 	err = record.Begin(r.dir, r.cfg.Written())
 	if errors.Is(err, record.ErrHoldsRun) {
-		return errors.Join(usage("%v", err), r.folder.Close())
+		return errors.Join(usageErrorf("%v", err), r.folderLock.Close())
 	}
 	if err == nil && r.Record != "" {
 		err = os.Mkdir(filepath.Join(r.dir, ledgerFolder), 0o700)
@@ -186,58 +189,58 @@ func (r *upRun) create() error {
 		err = atomicfile.WriteBytes(filepath.Join(r.dir, record.ClusterFile), cluster)
 	}
 	if err == nil {
-		err = (digests{}).save(r.dir, r.cfg)
+		err = (fileDigests{}).save(r.dir, r.cfg)
 	}
 	if err != nil { // the run has not started
 		for _, made := range []string{"config.yaml", digestsFile, ledgerFolder} {
-			os.Remove(filepath.Join(r.dir, made)) //nolint:errcheck // it may not be there
+			os.Remove(filepath.Join(r.dir, made)) //nolint:errcheck // the file may not exist
 		}
-		return errors.Join(err, r.folder.Remove())
+		return errors.Join(err, r.folderLock.Remove())
 	}
 	return nil
 }
 
-// reopen resumes a run with its own config.
-func (r *upRun) reopen() (err error) {
+// reopen prepares to resume a run with its stored config.
+func (r *clusterRun) reopen() (err error) {
 	if !record.OnCluster(r.dir) {
-		return usage("--resume %s: this is no run of a cluster: weir sim --resume %s", r.dir, r.dir)
+		return usageErrorf("--resume %s: this run is a simulation: use weir sim --resume %s", r.dir, r.dir)
 	}
-	if r.folder, err = reopenFolder(r.dir, r.cfg, r.Set); err != nil {
+	if r.folderLock, err = lockFolderForResume(r.dir, r.cfg, r.Set); err != nil {
 		return err
 	}
 	by, err := record.StoppedBy(r.dir)
-	r.ended = by != ""
-	s, _, _ := record.ReadSummary(r.dir) // StoppedBy has its error
+	r.alreadyFinished = by != ""
+	s, _, _ := record.ReadSummary(r.dir) // StoppedBy has already returned any error
 	switch {
 	case err != nil:
 	case s.StoppedBy == "error":
-		err = usage("--resume %s: the run has failed: correct the error in its summary.json, and begin another with its %s", r.dir,
+		err = usageErrorf("--resume %s: the run has failed: fix the error shown in its summary.json, and start a new run from %s", r.dir,
 			filepath.Join(r.dir, record.ConfigFile))
-	case recorded(r.dir):
+	case isRecorded(r.dir):
 		r.Record = "frames"
 		err = os.MkdirAll(filepath.Join(r.dir, ledgerFolder), 0o700)
 	case r.Record != "":
-		err = usage("--record: the log of %s was not kept from the beginning, so that it could not be replayed", r.dir)
+		err = usageErrorf("--record: %s was started without --record, so its log would be incomplete and could not be replayed", r.dir)
 	}
 	if err == nil {
-		err = freshPorts(filepath.Join(r.dir, record.ClusterFile))
+		err = replaceBusyPorts(filepath.Join(r.dir, record.ClusterFile))
 	}
 	if err != nil {
-		return errors.Join(err, r.folder.Close())
+		return errors.Join(err, r.folderLock.Close())
 	}
 	return nil
 }
 
-// recorded reports whether the log of the run in dir is kept. Its ledgerFolder is empty until the
-// end, and copies of the run may lack it.
-func recorded(dir string) bool {
+// isRecorded reports whether the run in dir records its log. Its ledgerFolder is empty until the
+// run finishes, and may be missing from copies of the run.
+func isRecorded(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, ledgerFolder))
 	nodes, _ := fs.Glob(os.DirFS(dir), "nodes/*/"+ledgerFolder) // the pattern is valid
 	return err == nil || len(nodes) > 0
 }
 
-// run keeps all processes running until await returns, or until a worker fails for good.
-func (r *upRun) run(ctx context.Context, p *progress) error {
+// run supervises all processes until waitForNodes returns, or until a worker fails permanently.
+func (r *clusterRun) run(ctx context.Context, p *progress) error {
 	group, ctx := errgroup.WithContext(ctx)
 	workers, endWorkers := context.WithCancel(ctx)
 	shared := []string{
@@ -248,7 +251,7 @@ func (r *upRun) run(ctx context.Context, p *progress) error {
 		shared = append(shared, "--log-level", r.LogLevel)
 	}
 	nodes, endNodes := context.WithCancel(ctx)
-	ended := make(chan ending, len(r.cluster.Nodes))
+	ended := make(chan nodeExit, len(r.cluster.Nodes))
 	for _, n := range r.cluster.Nodes {
 		args := append([]string{"coordinator", "--id", n.ID, "--dir", filepath.Join(r.dir, "nodes", n.ID)}, shared...)
 		if r.Record != "" {
@@ -258,7 +261,7 @@ func (r *upRun) run(ctx context.Context, p *progress) error {
 			args = append(args, "--resume")
 		}
 		group.Go(func() error {
-			ended <- ending{n.ID, r.all.keep(nodes, n.ID, 0, args...)}
+			ended <- nodeExit{n.ID, r.supervisor.keep(nodes, n.ID, 0, args...)}
 			return nil
 		})
 	}
@@ -266,34 +269,34 @@ func (r *upRun) run(ctx context.Context, p *progress) error {
 		dir := filepath.Join(r.dir, "workers", w.ID)
 		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--emulate", "--drain", "0s"}, shared...)
 		args = append(args, trainerFlags(&r.cfg, i, len(r.cluster.Workers))...)
-		group.Go(func() error { return r.all.keep(workers, w.ID, 5, args...) })
+		group.Go(func() error { return r.supervisor.keep(workers, w.ID, 5, args...) })
 	}
 	watching, endWatch := context.WithCancel(ctx)
 	group.Go(func() error {
-		r.watch(watching, p)
+		r.watchProgress(watching, p)
 		return nil
 	})
 	group.Go(func() error {
 		defer endWatch()
 		defer endWorkers()
 		defer endNodes()
-		return r.await(ended, p)
+		return r.waitForNodes(ended, p)
 	})
 	return group.Wait()
 }
 
-// ending is the final result of a node's process.
-type ending struct {
+// nodeExit is the final result of a node's process, after any restarts.
+type nodeExit struct {
 	node string
 	err  error
 }
 
-// stragglers is the time that the other nodes have to finish once the first has finished.
-const stragglers = 10 * time.Second
+// lateNodeTimeout is how long the other nodes may take to finish after the first has finished.
+const lateNodeTimeout = 10 * time.Second
 
-// await waits for the nodes to finish. A minority may be lost, and nodes may be late. The user is
-// told, and the run's result is that of the other nodes.
-func (r *upRun) await(ended <-chan ending, p *progress) error {
+// waitForNodes waits for the nodes to finish. It tolerates a failed minority, and nodes that finish
+// late: it notifies the user, and the result comes from the other nodes.
+func (r *clusterRun) waitForNodes(ended <-chan nodeExit, p *progress) error {
 	var late <-chan time.Time
 	out := map[string]bool{}
 	lost := 0
@@ -304,17 +307,17 @@ func (r *upRun) await(ended <-chan ending, p *progress) error {
 			var given *lostError
 			switch {
 			case e.err == nil && late == nil:
-				late = time.After(stragglers)
+				late = time.After(lateNodeTimeout)
 			case errors.As(e.err, &given) && 2*(lost+1) < len(r.cluster.Nodes):
 				lost++
-				p.note("the run goes on without " + e.err.Error())
+				p.printNotice("the run continues without a node: " + e.err.Error())
 			case e.err != nil:
 				return e.err
 			}
 		case <-late:
 			for _, n := range r.cluster.Nodes {
 				if !out[n.ID] {
-					p.note(fmt.Sprintf("%s did not finish with the other nodes: see %s", n.ID, r.all.log(n.ID)))
+					p.printNotice(fmt.Sprintf("%s did not finish with the other nodes: see %s", n.ID, r.supervisor.log(n.ID)))
 				}
 			}
 			return nil
@@ -323,41 +326,41 @@ func (r *upRun) await(ended <-chan ending, p *progress) error {
 	return nil
 }
 
-// watchEvery is the time between two queries of the run's progress.
-const watchEvery = 250 * time.Millisecond
+// statusPollInterval is the time between two queries of the run's progress.
+const statusPollInterval = 250 * time.Millisecond
 
-// clusterFile has the addresses and the ids of a run's processes, for other programs.
-type clusterFile struct {
+// clusterInfo is the content of cluster.json: the addresses and PIDs of a run's processes.
+type clusterInfo struct {
 	HTTP []string       `json:"http"`
 	PIDs map[string]int `json:"pids"`
 }
 
-// watch keeps cluster.json and the progress up to date.
-func (r *upRun) watch(ctx context.Context, p *progress) {
-	var at clusterFile
+// watchProgress keeps cluster.json and the progress display up to date.
+func (r *clusterRun) watchProgress(ctx context.Context, p *progress) {
+	var at clusterInfo
 	for _, n := range r.cluster.Nodes {
 		at.HTTP = append(at.HTTP, "http://"+n.HTTPAddr())
 	}
 	asker := web.NewAsker(at.HTTP, "", nil)
 	defer asker.Close()
-	tick := time.NewTicker(watchEvery)
+	tick := time.NewTicker(statusPollInterval)
 	defer tick.Stop()
 	told, data := p.out == nil, ""
 	for {
-		at.PIDs = r.all.running()
+		at.PIDs = r.supervisor.running()
 		if text, err := json.Marshal(at); err == nil {
 			_ = atomicfile.SwapBytes(filepath.Join(r.dir, "cluster.json"), append(text, '\n'))
 		}
 		if s, err := asker.Status(ctx); err == nil {
 			if !told {
 				told = true
-				p.note("the run's live page is " + at.HTTP[0] + ", and its folder " + r.dir)
+				p.printNotice("the run's live page is " + at.HTTP[0] + ", and its folder " + r.dir)
 			}
 			if s.Data != data {
 				data = s.Data
-				p.data(data)
+				p.printDataSummary(data)
 			}
-			p.say(s.Done, func() string { return clusterLine(s) })
+			p.update(s.Done, func() string { return formatClusterProgress(s) })
 		}
 		select {
 		case <-ctx.Done():
@@ -367,16 +370,16 @@ func (r *upRun) watch(ctx context.Context, p *progress) {
 	}
 }
 
-// collect moves the record of one node and the clients' states into the run's folder, puts the files
-// of the processes away, and returns the run.
-func (r *upRun) collect() (*record.Loaded, error) {
-	if err := r.agree(); err != nil {
+// collectResults moves the record of one node and the clients' states into the run's folder, cleans
+// up the processes' folders, and returns the record.
+func (r *clusterRun) collectResults() (*record.Loaded, error) {
+	if err := r.checkModelsAgree(); err != nil {
 		return nil, err
 	}
 	if err := r.moveRecord(); err != nil {
 		return nil, err
 	}
-	for _, other := range r.records() {
+	for _, other := range r.nodeRecordDirs() {
 		if err := record.Gather(other, r.dir); err != nil {
 			return nil, err
 		}
@@ -390,10 +393,10 @@ func (r *upRun) collect() (*record.Loaded, error) {
 		return nil, err
 	}
 	if err := r.saveCheckpoint(); err != nil {
-		return nil, fmt.Errorf("keeping the state from which the run can continue: %w", err)
+		return nil, fmt.Errorf("saving the checkpoint for --resume: %w", err)
 	}
-	if !r.Keep { // before the report is written, which needs space
-		if err := r.clear(); err != nil {
+	if !r.Keep { // frees disk space before the report is written
+		if err := r.removeProcessFolders(); err != nil {
 			return nil, err
 		}
 	}
@@ -405,22 +408,22 @@ func (r *upRun) collect() (*record.Loaded, error) {
 }
 
 // moveRecord moves the record of one node into the run's folder.
-func (r *upRun) moveRecord() error {
-	if r.ended {
+func (r *clusterRun) moveRecord() error {
+	if r.alreadyFinished {
 		return nil
 	}
 	var last error
-	for _, from := range r.records() {
+	for _, from := range r.nodeRecordDirs() {
 		if _, last = os.Stat(filepath.Join(from, "summary.json")); last == nil {
 			return record.Move(from, r.dir)
 		}
 	}
-	return fmt.Errorf("no node left a record: %w", last)
+	return fmt.Errorf("no node wrote a complete record of the run: %w", last)
 }
 
-// records returns the folders of the nodes' records. Those with the best model come first: a node
-// that was away when it was made has none.
-func (r *upRun) records() (folders []string) {
+// nodeRecordDirs returns the folders of the nodes' records. Records that have the best model come
+// first, since a node that was offline at that version lacks it.
+func (r *clusterRun) nodeRecordDirs() (folders []string) {
 	var others []string
 	for _, n := range r.cluster.Nodes {
 		dir := filepath.Join(r.dir, "nodes", n.ID, "run")
@@ -433,13 +436,13 @@ func (r *upRun) records() (folders []string) {
 	return append(folders, others...)
 }
 
-// clear removes the files of the processes. Other files may lie beside them: --out may name a
-// folder in which weir coordinator and weir worker keep theirs. Those of the workers stay if the
-// run has failed: its error may name the log of a trainer.
-func (r *upRun) clear() error {
+// removeProcessFolders removes the folders of this run's processes, and nothing else: --out may
+// name a folder that weir coordinator and weir worker also use. The workers' folders are kept if
+// the run failed, since its error may refer to a trainer's log.
+func (r *clusterRun) removeProcessFolders() error {
 	s, _, unread := record.ReadSummary(r.dir)
 	failed := unread == nil && s.StoppedBy == "error"
-	err := os.RemoveAll(filepath.Join(r.dir, "cluster.json")) // which may be gone already
+	err := os.RemoveAll(filepath.Join(r.dir, "cluster.json")) // the file may already be gone
 	for _, n := range r.cluster.Nodes {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir, "nodes", n.ID)))
 	}
@@ -449,19 +452,19 @@ func (r *upRun) clear() error {
 		}
 	}
 	for _, name := range []string{"nodes", "workers"} {
-		os.Remove(filepath.Join(r.dir, name)) //nolint:errcheck // it stays where it is not empty
+		os.Remove(filepath.Join(r.dir, name)) //nolint:errcheck // a folder that is not empty stays
 	}
 	return err
 }
 
-// agree checks that all nodes that finished the run have the same model.
-func (r *upRun) agree() error {
+// checkModelsAgree checks that all nodes that finished the run have the same model.
+func (r *clusterRun) checkModelsAgree() error {
 	digest, first := "", ""
 	for _, n := range r.cluster.Nodes {
 		run, err := record.Open(filepath.Join(r.dir, "nodes", n.ID, "run"))
 		switch {
 		case err != nil || run.Summary.ModelDigest == "":
-			continue // it did not finish
+			continue // this node did not finish
 		case digest == "":
 			digest, first = run.Summary.ModelDigest, n.ID
 		case digest != run.Summary.ModelDigest:
@@ -473,21 +476,22 @@ func (r *upRun) agree() error {
 
 // collectLogs moves the recorded logs of all nodes into the run's folder. One log may not be
 // enough, since the log of a node that received a snapshot has a gap.
-func (r *upRun) collectLogs() error {
+func (r *clusterRun) collectLogs() error {
 	if r.Record == "" {
 		return nil
 	}
 	for _, n := range r.cluster.Nodes {
 		err := os.Rename(filepath.Join(r.dir, "nodes", n.ID, ledgerFolder), filepath.Join(r.dir, ledgerFolder, n.ID))
-		if err != nil && !errors.Is(err, os.ErrNotExist) { // a node that never started has none
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a node that never started has no log
 			return err
 		}
 	}
 	return nil
 }
 
-// after separates an error from what follows it: one with details has lines of its own.
-func after(text string) string {
+// separatorAfter returns the separator between an error and a following hint: a line break if the
+// error has several lines.
+func separatorAfter(text string) string {
 	if strings.Contains(text, "\n") {
 		return "\n  "
 	}

@@ -9,25 +9,25 @@ import (
 	"weir/problem/program"
 )
 
-// defaultWorkers is the number of workers that weir up starts without --workers.
-func defaultWorkers(cfg *config.Config) int {
+// defaultWorkerCount returns the number of workers that weir up starts without --workers.
+func defaultWorkerCount(cfg *config.Config) int {
 	workers := 8
-	if p, is := cfg.Problem.Config.(program.Config); is && p.Processes == 0 { // each starts a process that may be large
-		workers = trainerProcesses(&p)
+	if p, is := cfg.Problem.Config.(program.Config); is && p.Processes == 0 { // each starts a trainer, which may be large
+		workers = defaultTrainerProcesses(&p)
 	}
 	return min(workers, cfg.Clients.Count)
 }
 
-// trainerProcesses is the number of trainer processes on this machine, where the config has none.
-func trainerProcesses(p *program.Config) int {
+// defaultTrainerProcesses returns the number of trainer processes if the config does not set it.
+func defaultTrainerProcesses(p *program.Config) int {
 	if len(p.Devices) > 0 {
 		return len(p.Devices)
 	}
 	return runtime.GOMAXPROCS(0)
 }
 
-// trainerFlags returns the flags that give one of this machine's workers its share of the cores or
-// GPUs. Each worker's processes begin at the device after the last one of the worker before.
+// trainerFlags returns the flags that give a worker its share of this machine's cores or GPUs.
+// Devices are assigned round-robin: each worker starts after the previous worker's last device.
 func trainerFlags(cfg *config.Config, worker, workers int) (flags []string) {
 	p, is := cfg.Problem.Config.(program.Config)
 	if !is {
@@ -35,11 +35,11 @@ func trainerFlags(cfg *config.Config, worker, workers int) (flags []string) {
 	}
 	first := worker * p.Processes
 	if p.Processes == 0 {
-		total := max(workers, trainerProcesses(&p))
+		total := max(workers, defaultTrainerProcesses(&p))
 		first = worker * total / workers
 		flags = []string{"--processes", strconv.Itoa((worker+1)*total/workers - first)}
 	}
-	if len(p.Devices) == 0 || p.Isolate { // an isolated client's number chooses its device
+	if len(p.Devices) == 0 || p.Isolate { // with isolation, the client's number selects the device
 		return flags
 	}
 	first %= len(p.Devices)

@@ -11,12 +11,12 @@ import (
 	"weir/record"
 )
 
-// checkpointFolder has the folders of the nodes and workers of a finished run, from which --resume
-// continues it. With --keep they stay in their places, and it is empty.
+// checkpointFolder holds the folders of the nodes and workers of a finished run, so that --resume
+// can continue it. With --keep they stay in place, and this folder is empty.
 const checkpointFolder = "checkpoint"
 
 // processFolders lists the folders of the run's nodes and workers, relative to the run's folder.
-func (r *upRun) processFolders() (folders []string) {
+func (r *clusterRun) processFolders() (folders []string) {
 	for _, n := range r.cluster.Nodes {
 		folders = append(folders, filepath.Join("nodes", n.ID))
 	}
@@ -26,14 +26,14 @@ func (r *upRun) processFolders() (folders []string) {
 	return folders
 }
 
-// isStopCondition reports whether a run was stopped by a key of the section stop.
+// isStopCondition reports whether stoppedBy names a key of the config's stop section.
 func isStopCondition(stoppedBy string) bool {
 	return stoppedBy == "versions" || stoppedBy == "time" || stoppedBy == "target" || stoppedBy == "patience"
 }
 
-// saveCheckpoint keeps what a run needs to continue with later stop conditions, unless that is more
-// than a finished simulation would keep.
-func (r *upRun) saveCheckpoint() error {
+// saveCheckpoint keeps the state that the run needs to resume with later stop conditions, unless it
+// exceeds maxKeptCheckpointBytes, as for a simulation.
+func (r *clusterRun) saveCheckpoint() error {
 	if by, err := record.StoppedBy(r.dir); err != nil || !isStopCondition(by) {
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *upRun) saveCheckpoint() error {
 	if r.Keep {
 		return os.MkdirAll(checkpoint, 0o700)
 	}
-	for _, records := range r.records() { // the snapshot has the rows, and the run's folder the models
+	for _, records := range r.nodeRecordDirs() { // redundant: the snapshot has the rows, the run folder the models
 		if err := os.RemoveAll(records); err != nil {
 			return err
 		}
@@ -50,14 +50,14 @@ func (r *upRun) saveCheckpoint() error {
 	for _, name := range r.processFolders() {
 		total += folderSize(filepath.Join(r.dir, name))
 	}
-	if total == 0 || total > keptCheckpoint {
+	if total == 0 || total > maxKeptCheckpointBytes {
 		return nil
 	}
 	return r.moveProcessFolders(r.dir, checkpoint)
 }
 
-// moveProcessFolders moves those of the processes' folders that exist.
-func (r *upRun) moveProcessFolders(from, to string) error {
+// moveProcessFolders moves the folders of the nodes and workers, skipping any that do not exist.
+func (r *clusterRun) moveProcessFolders(from, to string) error {
 	for _, name := range r.processFolders() {
 		if _, err := os.Stat(filepath.Join(from, name)); errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -74,27 +74,27 @@ func (r *upRun) moveProcessFolders(from, to string) error {
 }
 
 func folderSize(dir string) (total int64) {
-	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error { // what cannot be read counts as 0
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error { // unreadable entries count as 0
 		if err == nil && !d.IsDir() {
-			total += size(path)
+			total += fileSize(path)
 		}
 		return nil
 	})
 	return total
 }
 
-// changeStop gives a resumed run the stop conditions of --set. A finished run becomes an interrupted
-// one. Every step can be repeated until record.Unfinish removes the summary.
-func (r *upRun) changeStop() error {
+// applyStopOverrides gives a resumed run the stop conditions of --set, and turns a finished run
+// into an interrupted one. Every step is idempotent until record.Unfinish removes the summary.
+func (r *clusterRun) applyStopOverrides() error {
 	checkpoint := filepath.Join(r.dir, checkpointFolder)
-	if r.ended {
+	if r.alreadyFinished {
 		if _, err := os.Stat(filepath.Join(r.dir, record.ReportFile)); err != nil {
-			return usage("--resume %s: the run's record is not collected yet: run weir up --resume %s without --set first", r.dir, quoted(r.dir))
+			return usageErrorf("--resume %s: the run's record is not collected yet: run weir up --resume %s without --set first", r.dir, shellQuote(r.dir))
 		}
 		if _, err := os.Stat(checkpoint); err != nil {
-			return usage("--resume %s: the run has no checkpoint, as those that an earlier weir ended, and very large ones without --keep: "+
-				"begin another from its model: %s", r.dir,
-				repeat("up", filepath.Join(r.dir, record.ConfigFile),
+			return usageErrorf("--resume %s: the run has no checkpoint, since it is from an older release, or very large and run without --keep: "+
+				"warm-start a new run from its model: %s", r.dir,
+				formatCommand("up", filepath.Join(r.dir, record.ConfigFile),
 					[]string{"problem.start=" + filepath.Join(r.dir, "model.safetensors")}))
 		}
 	}
@@ -108,9 +108,9 @@ func (r *upRun) changeStop() error {
 	if err == nil {
 		err = atomicfile.WriteBytes(filepath.Join(r.dir, record.ConfigFile), r.cfg.Written())
 	}
-	if err == nil && r.ended {
-		r.ended = false
-		err = record.Unfinish(r.dir, r.records())
+	if err == nil && r.alreadyFinished {
+		r.alreadyFinished = false
+		err = record.Unfinish(r.dir, r.nodeRecordDirs())
 	}
 	if err != nil {
 		return fmt.Errorf("continuing the run: %w", err)

@@ -22,11 +22,11 @@ import (
 type waterfillCmd struct {
 	Game     string  `arg:"" name:"game" help:"The channel, a JSON file. With --draw it is written first."`
 	Schedule string  `enum:"sequential,simultaneous,async" default:"simultaneous" help:"Order in which users respond: sequential, simultaneous or async (default ${default})."`
-	Relax    float64 `default:"1" placeholder:"L" help:"Relaxation: the part of the way to a best response, above 0 and at most 1 (default ${default})."`
-	Tol      float64 `default:"1e-12" placeholder:"T" help:"Tolerance: the game has settled when every user is this close to its best response, as a part of the largest power budget (default ${default})."`
-	Max      int     `name:"iterations" default:"10000" placeholder:"N" help:"Largest number of iterations (default ${default})."`
+	Relax    float64 `default:"1" placeholder:"L" help:"Relaxation: the fraction of the step towards the best response, above 0 and at most 1 (default ${default})."`
+	Tol      float64 `default:"1e-12" placeholder:"T" help:"Tolerance: the game has converged when every user is this close to its best response, as a fraction of the largest power budget (default ${default})."`
+	Max      int     `name:"iterations" default:"10000" placeholder:"N" help:"Maximum number of iterations (default ${default})."`
 	Seed     uint64  `default:"1" placeholder:"S" help:"Random seed (default ${default})."`
-	Delay    int     `default:"10" placeholder:"N" help:"async: largest age of a measurement, in updates (default ${default})."`
+	Delay    int     `default:"10" placeholder:"N" help:"async: maximum age of a measurement, in updates (default ${default})."`
 	Pause    float64 `placeholder:"P" help:"async: probability that a user pauses after an update (default 0)."`
 	Noise    float64 `placeholder:"E" help:"Euclidean norm of the error of every measurement of noise and interference, in received power divided by the user's own gain (default 0)."`
 	Measured float64 `default:"1" placeholder:"P" help:"Share of the carriers that a user measures before an update (default ${default})."`
@@ -37,14 +37,14 @@ type waterfillCmd struct {
 	Users      int     `default:"8" placeholder:"Q" help:"--draw: number of users (default ${default})."`
 	Carriers   int     `default:"16" placeholder:"K" help:"--draw: number of carriers (default ${default})."`
 	Cross      float64 `default:"0.002" placeholder:"G" help:"--draw rayleigh or taps: mean gain between different users; a user's own is 1 (default ${default})."`
-	Neighbours int     `placeholder:"N" help:"--draw: number of other users that a receiver hears (default: all)."`
+	Neighbours int     `placeholder:"N" help:"--draw: number of other users that interfere with each receiver (default: all)."`
 }
 
 func (waterfillCmd) Help() string {
-	return `Users spread their power over carriers. Each responds to the interference that it measures, until nobody gains by a
-change: a Nash equilibrium. The certificate says before the game whether every schedule must converge, and how fast. The
-error bound limits the distance to the equilibrium afterwards. If the powers cycle or do not settle, the exit status is 1,
-and the command searches for settings with which they do.
+	return `Users allocate their power across carriers. Each plays its best response to the interference that it measures, until no user
+gains by a change: a Nash equilibrium. The certificate shows in advance whether every schedule must converge, and how fast.
+The error bound limits the final distance to the equilibrium. If the powers cycle or do not converge, the exit status is 1,
+and the command searches for settings with which they converge.
 
 GAME is JSON: {"gain": [Q][Q][K], "noise": [Q][K], "budget": [Q]}, with gain by receiver, transmitter and carrier.
 Optional are "mask": [Q][K] (null for no bound) and "start": [Q][K]. docs/waterfilling.md explains the result.
@@ -56,29 +56,29 @@ Examples:
   weir waterfill game.json --relax 0.5 --out runs/game`
 }
 
-// waterfillResult is what --json prints.
-type waterfillResult struct {
+// gameResult is the outcome of a water-filling game, as --json prints it.
+type gameResult struct {
 	Power       [][]float64 `json:"power"`     // [Q][K]
-	RateBits    []float64   `json:"rate_bits"` // [Q], a channel use
+	RateBits    []float64   `json:"rate_bits"` // [Q], in bits per channel use
 	SumRate     float64     `json:"sum_rate"`
 	Iterations  int         `json:"iterations"`
 	Converged   bool        `json:"converged"`
 	CycleLength int         `json:"cycle_length"` // 0: no cycle was seen
-	Residual    float64     `json:"residual"`     // a part of the largest power budget
+	Residual    float64     `json:"residual"`     // as a fraction of the largest power budget
 	ErrorBound  *float64    `json:"error_bound"`  // null: not certified
 	Certificate struct {
 		Rho       float64   `json:"rho"`
 		Certified bool      `json:"certified"`
-		AsyncRate *float64  `json:"async_rate"` // these are null where it is not certified
+		AsyncRate *float64  `json:"async_rate"` // this and the next two are null if not certified
 		Weights   []float64 `json:"weights"`
 		SGNMargin *float64  `json:"sgn_margin"`
 	} `json:"certificate"`
-	SettlesWith *float64 `json:"settles_with,omitempty"` // largest relaxation that was seen to settle; 0: none was
-	Next        string   `json:"next,omitempty"`         // what settles, where it did not
-	Saturated   []int    `json:"saturated,omitempty"`    // users whose masks hold no more than their budgets
+	SettlesWith *float64 `json:"settles_with,omitempty"` // largest relaxation that converged; 0 if none did
+	Next        string   `json:"next,omitempty"`         // advice for a game that did not converge
+	Saturated   []int    `json:"saturated,omitempty"`    // users whose masks sum to at most their budgets
 }
 
-// Validate refuses flags that would have no effect.
+// Validate rejects flags that would have no effect.
 func (c *waterfillCmd) Validate(parsed *kong.Context) error {
 	for _, at := range parsed.Path {
 		switch {
@@ -88,7 +88,7 @@ func (c *waterfillCmd) Validate(parsed *kong.Context) error {
 		case c.Draw == "" && slices.Contains([]string{"users", "carriers", "cross", "neighbours"}, at.Flag.Name):
 			return fmt.Errorf("--%s: needs --draw", at.Flag.Name)
 		case c.Draw == waterfill.Cells && at.Flag.Name == "cross":
-			return errors.New("--cross: needs --draw rayleigh or taps: distances decide between cells")
+			return errors.New("--cross: needs --draw rayleigh or taps: with cells, the gains follow from the distances")
 		}
 	}
 	return nil
@@ -101,32 +101,32 @@ func (c *waterfillCmd) Run(ctx context.Context, term terminal) error {
 		Measurement: waterfill.Measurement{Noise: c.Noise, Share: c.Measured},
 	}
 	if err := opt.Validate(); err != nil {
-		return usage("--%v", strings.ReplaceAll(err.Error(), "\n", "\n  --"))
+		return usageErrorf("--%v", strings.ReplaceAll(err.Error(), "\n", "\n  --"))
 	}
 	if c.Measured == 0 {
-		return usage("--measured: 0: must be above 0 and at most 1")
+		return usageErrorf("--measured: 0: must be above 0 and at most 1")
 	}
-	g, err := c.open(term)
+	g, err := c.loadGame(term)
 	if err != nil {
 		return err
 	}
 	if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil {
 		return err
 	}
-	watch := &watcher{out: term.err, last: time.Now(), max: c.Max}
+	watch := &gameProgress{out: term.err, lastPrintTime: time.Now(), maxIterations: c.Max}
 	var page *report.Play
-	opt.Observe = watch.show
+	opt.Observe = watch.observeStep
 	if c.Out != "" {
 		page = report.NewPlay(strings.TrimSuffix(filepath.Base(c.Game), ".json"), g, opt)
-		opt.Observe = func(s waterfill.Step) { watch.show(s); page.Add(s) }
+		opt.Observe = func(s waterfill.Step) { watch.observeStep(s); page.Add(s) }
 	}
 	played, err := waterfill.Solve(ctx, g, opt)
 	if err != nil {
 		return err
 	}
-	result := describePlay(g, played, opt.Certificate)
+	result := newGameResult(g, played, opt.Certificate)
 	if !played.Converged {
-		if err := c.advise(ctx, g, opt, watch, &result); err != nil {
+		if err := c.suggestSettings(ctx, g, opt, watch, &result); err != nil {
 			return err
 		}
 	}
@@ -138,17 +138,19 @@ func (c *waterfillCmd) Run(ctx context.Context, term terminal) error {
 	if c.JSON {
 		err = printJSON(term.out, result)
 	} else {
-		err = c.tell(term.out, g, result)
+		err = c.printResult(term.out, g, result)
 	}
 	if err == nil && !played.Converged {
-		err = errSilent
+		err = errAlreadyReported
 	}
 	return err
 }
 
-// advise finds settings with which a game settles that did not. It promises only what the
-// certificate proves or what was tried.
-func (c *waterfillCmd) advise(ctx context.Context, g *waterfill.Game, opt waterfill.Options, watch *watcher, r *waterfillResult) error {
+// suggestSettings searches for settings with which a game that did not converge does converge. It
+// suggests only what the certificate proves, or what it has tried.
+func (c *waterfillCmd) suggestSettings(ctx context.Context, g *waterfill.Game, opt waterfill.Options, watch *gameProgress,
+	r *gameResult,
+) error {
 	opt.Observe = nil
 	if c.Noise > 0 || c.Measured < 1 {
 		opt.Measurement = waterfill.Measurement{}
@@ -158,7 +160,7 @@ func (c *waterfillCmd) advise(ctx context.Context, g *waterfill.Game, opt waterf
 			return err
 		case exact.Converged && c.Noise > 0:
 			r.Next = fmt.Sprintf("without --noise it settles: measurements are wrong by %v, so the residual stays around %s", c.Noise,
-				figure(watch.late/float64(watch.n)))
+				formatNumber(watch.lateResidualSum/float64(watch.lateResidualCount)))
 			return nil
 		case exact.Converged:
 			r.Next = "--measured 1 settles"
@@ -175,7 +177,7 @@ func (c *waterfillCmd) advise(ctx context.Context, g *waterfill.Game, opt waterf
 		played, err := waterfill.Solve(ctx, g, opt)
 		if err == nil && played.Converged {
 			ways = append(ways, fmt.Sprintf("%s settles, at a sum rate of %s", flag,
-				figure(describePlay(g, played, opt.Certificate).SumRate)))
+				formatNumber(newGameResult(g, played, opt.Certificate).SumRate)))
 		}
 		return err
 	}
@@ -186,7 +188,7 @@ func (c *waterfillCmd) advise(ctx context.Context, g *waterfill.Game, opt waterf
 			return err
 		}
 	}
-	relax, err := waterfill.LargestRelaxation(ctx, g, opt, watch.trying)
+	relax, err := waterfill.LargestRelaxation(ctx, g, opt, watch.observeRelaxation)
 	if err != nil {
 		return err
 	}
@@ -206,19 +208,19 @@ func (c *waterfillCmd) advise(ctx context.Context, g *waterfill.Game, opt waterf
 	return nil
 }
 
-// open reads the game, or draws it first.
-func (c *waterfillCmd) open(term terminal) (*waterfill.Game, error) {
+// loadGame reads the game's file. With --draw it generates the file first.
+func (c *waterfillCmd) loadGame(term terminal) (*waterfill.Game, error) {
 	if c.Draw != "" {
-		if err := c.draw(term); err != nil {
+		if err := c.generateGame(term); err != nil {
 			return nil, err
 		}
 	}
 	g, err := waterfill.Read(c.Game)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, usage("%s: %v (--draw rayleigh makes a game there)", c.Game, err)
+		return nil, usageErrorf("%s: %v (--draw rayleigh makes a game there)", c.Game, err)
 	case err != nil:
-		return nil, usage("%s: %v", c.Game, err)
+		return nil, usageErrorf("%s: %v", c.Game, err)
 	}
 	for _, q := range g.Saturated() {
 		fmt.Fprintf(term.err, "%s: budget[%d] is not below what mask[%d] holds: user %d sends at its mask\n", c.Game, q, q, q)
@@ -226,20 +228,20 @@ func (c *waterfillCmd) open(term terminal) (*waterfill.Game, error) {
 	return g, nil
 }
 
-// drawnDigits is the number of digits of a gain in the file of a drawn game.
-const drawnDigits = 6
+// generatedGainDigits is the number of significant digits of a gain in a generated game's file.
+const generatedGainDigits = 6
 
-// mostDrawn is the largest number of gains in the file of a drawn game: about 600 MB.
-const mostDrawn = 1 << 26
+// maxGeneratedGains limits the number of gains in a generated game's file, to about 600 MB.
+const maxGeneratedGains = 1 << 26
 
-func (c *waterfillCmd) draw(term terminal) error {
-	if gains := float64(c.Users) * float64(c.Users) * float64(c.Carriers); gains > mostDrawn {
-		return usage(
+func (c *waterfillCmd) generateGame(term terminal) error {
+	if gains := float64(c.Users) * float64(c.Users) * float64(c.Carriers); gains > maxGeneratedGains {
+		return usageErrorf(
 			"--draw: %d users on %d carriers have %.3g gains: must be at most %.3g",
 			c.Users,
 			c.Carriers,
 			gains,
-			float64(mostDrawn),
+			float64(maxGeneratedGains),
 		)
 	}
 	generator := waterfill.Generator{
@@ -247,13 +249,13 @@ func (c *waterfillCmd) draw(term terminal) error {
 	}
 	g, err := generator.Draw()
 	if err != nil {
-		return usage("--draw: %v", err)
+		return usageErrorf("--draw: %v", err)
 	}
 	f, err := os.OpenFile(c.Game, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
-		return usage("--draw: %v: choose the name of a new file", err)
+		return usageErrorf("--draw: %v: choose the name of a new file", err)
 	}
-	_, err = f.Write(g.AppendJSON(nil, drawnDigits))
+	_, err = f.Write(g.AppendJSON(nil, generatedGainDigits))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
@@ -261,8 +263,8 @@ func (c *waterfillCmd) draw(term terminal) error {
 	return nil
 }
 
-func describePlay(g *waterfill.Game, played *waterfill.Result, c *certificate.Certificate) waterfillResult {
-	r := waterfillResult{
+func newGameResult(g *waterfill.Game, played *waterfill.Result, c *certificate.Certificate) gameResult {
+	r := gameResult{
 		Iterations: played.Iteration, Converged: played.Converged, CycleLength: played.CycleLength, Residual: played.Residual,
 		Saturated: g.Saturated(),
 	}
@@ -283,35 +285,35 @@ func describePlay(g *waterfill.Game, played *waterfill.Result, c *certificate.Ce
 	return r
 }
 
-// tell prints how play ended.
-func (c *waterfillCmd) tell(out io.Writer, g *waterfill.Game, r waterfillResult) error {
+// printResult prints the certificate, how the game ended, and a table of the users.
+func (c *waterfillCmd) printResult(out io.Writer, g *waterfill.Game, r gameResult) error {
 	k := r.Certificate
 	if k.Certified {
 		fmt.Fprintf(out, "certified: rho %s is below 1, so every schedule reaches the one equilibrium, by a factor of %s a cycle\n",
-			figure(k.Rho), figure(*k.AsyncRate))
+			formatNumber(k.Rho), formatNumber(*k.AsyncRate))
 	} else {
 		fmt.Fprintf(out, "not certified: rho %s is not below 1, which proves nothing: it may settle, cycle, or have several equilibria\n",
-			figure(k.Rho))
+			formatNumber(k.Rho))
 	}
 	switch {
 	case r.Converged:
-		fmt.Fprintf(out, "settled after %d iterations: residual %s", r.Iterations, figure(r.Residual))
+		fmt.Fprintf(out, "settled after %d iterations: residual %s", r.Iterations, formatNumber(r.Residual))
 		if r.ErrorBound != nil {
-			fmt.Fprintf(out, ", at most %s from the equilibrium in the certificate's norm", figure(*r.ErrorBound))
+			fmt.Fprintf(out, ", at most %s from the equilibrium in the certificate's norm", formatNumber(*r.ErrorBound))
 		}
 		fmt.Fprintln(out)
 	case r.CycleLength > 0:
-		fmt.Fprintf(out, "goes round in a cycle of %d iterations: residual %s\n", r.CycleLength, figure(r.Residual))
+		fmt.Fprintf(out, "goes round in a cycle of %d iterations: residual %s\n", r.CycleLength, formatNumber(r.Residual))
 	default:
-		fmt.Fprintf(out, "did not settle in %d iterations: residual %s\n", r.Iterations, figure(r.Residual))
+		fmt.Fprintf(out, "did not settle in %d iterations: residual %s\n", r.Iterations, formatNumber(r.Residual))
 	}
 	if r.Next != "" {
 		fmt.Fprintln(out, "next: "+r.Next)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "user\tbits a use\tcarriers in use\ttotal power\t")
+	fmt.Fprintln(table, "user\tbits per use\tcarriers in use\ttotal power\t")
 	for q, p := range r.Power {
-		if q == shownUsers {
+		if q == maxShownUsers {
 			fmt.Fprintf(table, "...\t\t\t\t\n")
 			break
 		}
@@ -319,9 +321,10 @@ func (c *waterfillCmd) tell(out io.Writer, g *waterfill.Game, r waterfillResult)
 		for _, v := range p {
 			power += v
 		}
-		fmt.Fprintf(table, "%d\t%s\t%d of %d\t%s\t\n", q, figure(r.RateBits[q]), len(waterfill.InUse(p)), g.Carriers, figure(power))
+		fmt.Fprintf(table, "%d\t%s\t%d of %d\t%s\t\n",
+			q, formatNumber(r.RateBits[q]), len(waterfill.InUse(p)), g.Carriers, formatNumber(power))
 	}
-	fmt.Fprintf(table, "sum\t%s\t\t\t\n", figure(r.SumRate))
+	fmt.Fprintf(table, "sum\t%s\t\t\t\n", formatNumber(r.SumRate))
 	if err := table.Flush(); err != nil {
 		return err
 	}
@@ -334,33 +337,33 @@ func (c *waterfillCmd) tell(out io.Writer, g *waterfill.Game, r waterfillResult)
 	return err
 }
 
-// shownUsers is how many users the table lists.
-const shownUsers = 20
+// maxShownUsers limits how many users the table lists.
+const maxShownUsers = 20
 
-// watcher prints the progress of play every few seconds.
-type watcher struct {
-	out  io.Writer
-	last time.Time
-	max  int
+// gameProgress prints the progress of a game every few seconds.
+type gameProgress struct {
+	out           io.Writer
+	lastPrintTime time.Time
+	maxIterations int
 
-	late float64 // sum of the residuals in the later half of play
-	n    int     // their number
+	lateResidualSum   float64 // sum of the residuals in the second half of the iterations
+	lateResidualCount int     // number of residuals in lateResidualSum
 }
 
-func (w *watcher) show(s waterfill.Step) {
-	if 2*s.Iteration >= w.max {
-		w.late += s.Residual
-		w.n++
+func (w *gameProgress) observeStep(s waterfill.Step) {
+	if 2*s.Iteration >= w.maxIterations {
+		w.lateResidualSum += s.Residual
+		w.lateResidualCount++
 	}
-	if time.Since(w.last) >= linesEvery {
-		w.last = time.Now()
-		fmt.Fprintf(w.out, "iteration %d of at most %d: residual %s\n", s.Iteration, w.max, figure(s.Residual))
+	if time.Since(w.lastPrintTime) >= progressLineInterval {
+		w.lastPrintTime = time.Now()
+		fmt.Fprintf(w.out, "iteration %d of at most %d: residual %s\n", s.Iteration, w.maxIterations, formatNumber(s.Residual))
 	}
 }
 
-func (w *watcher) trying(relax float64) {
-	if time.Since(w.last) >= linesEvery {
-		w.last = time.Now()
-		fmt.Fprintf(w.out, "does it settle with --relax %s?\n", figure(relax))
+func (w *gameProgress) observeRelaxation(relax float64) {
+	if time.Since(w.lastPrintTime) >= progressLineInterval {
+		w.lastPrintTime = time.Now()
+		fmt.Fprintf(w.out, "checking convergence with --relax %s\n", formatNumber(relax))
 	}
 }
