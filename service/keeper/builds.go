@@ -17,42 +17,43 @@ import (
 	"weir/internal/build"
 )
 
-// A run keeps the build that began it. So a keeper starts copies, which stay when the program is
-// replaced: builds/DIGEST/weir, with the build's name beside it. No path is made of a name as it
-// came.
+// A run stays on the build that started it. A Keeper therefore starts copies of weir, which survive
+// an upgrade of the installed binary: builds/DIGEST/weir, with the build's name in a file beside
+// it. The name is hashed because it comes from the network, and must not be used in a path.
 
 const (
-	buildsFolder = "builds"
-	nameFile     = "name"
-	keptBuilds   = 3 // of those that no process uses
+	buildsFolder  = "builds"
+	buildNameFile = "name"
+	maxKeptBuilds = 3 // older builds are removed while no process is running
 )
 
-// Build is the name of this program's build.
+// Build is the name of this binary's build.
 var Build = build.Version()
 
-func (k *Keeper) folderOf(build string) string {
+func (k *Keeper) buildFolder(build string) string {
 	sum := sha256.Sum256([]byte(build))
 	return filepath.Join(k.dir, buildsFolder, hex.EncodeToString(sum[:8]))
 }
 
-func (k *Keeper) program(build string) (string, error) {
+func (k *Keeper) executablePath(build string) (string, error) {
 	if !slices.Contains(k.Builds, build) {
-		return "", fmt.Errorf("this machine lacks the run's build, %s", build)
+		return "", fmt.Errorf("the run needs build %s, which is not installed on this machine", build)
 	}
-	return filepath.Join(k.folderOf(build), "weir"), nil
+	return filepath.Join(k.buildFolder(build), "weir"), nil
 }
 
-// keepBuild copies this program, lists all builds, and removes old ones while nothing runs.
-func (k *Keeper) keepBuild() error {
-	own := k.folderOf(Build)
-	err := cmp.Or(os.MkdirAll(own, 0o700), copySelf(filepath.Join(own, "weir")))
+// updateBuilds saves a copy of this binary, lists all saved builds in k.Builds, and removes the
+// oldest ones if no process is running.
+func (k *Keeper) updateBuilds() error {
+	own := k.buildFolder(Build)
+	err := cmp.Or(os.MkdirAll(own, 0o700), copyExecutable(filepath.Join(own, "weir")))
 	if err == nil {
-		err = atomicfile.WriteBytes(filepath.Join(own, nameFile), []byte(Build+"\n"))
+		err = atomicfile.WriteBytes(filepath.Join(own, buildNameFile), []byte(Build+"\n"))
 	}
 	if err != nil {
-		return fmt.Errorf("keeping a copy of weir: %w", err)
+		return fmt.Errorf("saving a copy of the weir binary: %w", err)
 	}
-	names, _ := fs.Glob(os.DirFS(k.dir), buildsFolder+"/*/"+nameFile) //nolint:errcheck // the pattern is valid
+	names, _ := fs.Glob(os.DirFS(k.dir), buildsFolder+"/*/"+buildNameFile) //nolint:errcheck // the pattern is valid
 	started := map[string]int64{}
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(k.dir, name))
@@ -63,15 +64,16 @@ func (k *Keeper) keepBuild() error {
 	}
 	slices.SortFunc(k.Builds, func(a, b string) int { return cmp.Compare(started[b], started[a]) })
 	k.Builds = slices.Insert(k.Builds, 0, Build)
-	for len(k.Builds) > keptBuilds && len(k.all) == 0 {
-		err = errors.Join(err, os.RemoveAll(k.folderOf(k.Builds[keptBuilds])))
-		k.Builds = slices.Delete(k.Builds, keptBuilds, keptBuilds+1)
+	for len(k.Builds) > maxKeptBuilds && len(k.processes) == 0 {
+		err = errors.Join(err, os.RemoveAll(k.buildFolder(k.Builds[maxKeptBuilds])))
+		k.Builds = slices.Delete(k.Builds, maxKeptBuilds, maxKeptBuilds+1)
 	}
 	return err
 }
 
-// copySelf copies this program, unless the copy is there. Builds with changes have the same name.
-func copySelf(to string) error {
+// copyExecutable copies this binary unless the copy is up to date. It compares size and
+// modification time, since all builds of a modified tree have the same name.
+func copyExecutable(to string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err

@@ -1,8 +1,9 @@
-// Package keeper keeps one process going for each run of a machine, beyond the life of its caller.
+// Package keeper supervises one detached process for each run on a machine. The processes outlive
+// the server or agent that started them.
 //
-// A run's process has a session of its own, and has the run's log file locked through its standard
-// output. So the next keeper sees whether it is still there, at every moment from its start to its
-// end. A keeper has no goroutine that decides: its caller says again and again what should be.
+// A run's process has its own session, and holds a lock on the run's log file through its standard
+// output. The next Keeper can therefore tell at any moment whether the process is still running. A
+// Keeper has no control goroutine: its caller's reconcile loop repeatedly states what should run.
 package keeper
 
 import (
@@ -13,42 +14,42 @@ import (
 )
 
 const (
-	// Logs is the folder of the logs, in that of a run.
+	// Logs is the subfolder of a run's folder that holds the logs.
 	Logs = "logs"
 
 	runsFolder = "runs"
-	pidFile    = ".pid" // there from before the start until after the end; the process itself writes its id
+	pidFile    = ".pid" // created before the start, removed after the exit; the process writes its own PID
 )
 
-// Keeper keeps the processes of a machine. One goroutine uses it.
+// Keeper supervises the run processes of a machine. It is not safe for concurrent use.
 type Keeper struct {
-	Builds []string // that it can start, the present one first
+	Builds []string // the builds that the Keeper can start, the current one first
 
-	dir  string
-	log  string // name of each run's log
-	wake chan<- struct{}
-	all  map[uint64]*Process
+	dir       string
+	logName   string // file name of each run's log
+	wake      chan<- struct{}
+	processes map[uint64]*Process
 }
 
-// Open returns the keeper of the runs in a member's folder, with the processes that earlier ones
-// have started. It keeps a copy of this program. Wake gets a signal when a process ends, unless it
-// has one.
+// Open returns the Keeper for the runs in a member's folder, and adopts the processes that earlier
+// Keepers started. It saves a copy of this binary. When a process exits, the Keeper does a
+// non-blocking send on wake.
 func Open(dir, name string, wake chan<- struct{}) (*Keeper, error) {
-	k := &Keeper{dir: dir, log: name + ".log", wake: wake, all: map[uint64]*Process{}}
+	k := &Keeper{dir: dir, logName: name + ".log", wake: wake, processes: map[uint64]*Process{}}
 	for _, number := range With(dir, pidFile) {
 		k.Process(number)
 	}
-	return k, k.keepBuild()
+	return k, k.updateBuilds()
 }
 
-// Folder is the folder of a run, in that of a member.
+// Folder returns the folder of a run within the member's folder dir.
 func Folder(dir string, run uint64) string {
 	return filepath.Join(dir, runsFolder, strconv.FormatUint(run, 10))
 }
 
-// With lists the runs in a member's folder that have a file.
+// With lists the runs in a member's folder whose own folder contains the given file.
 func With(dir, file string) (runs []uint64) {
-	entries, _ := os.ReadDir(filepath.Join(dir, runsFolder)) //nolint:errcheck // there are none yet
+	entries, _ := os.ReadDir(filepath.Join(dir, runsFolder)) //nolint:errcheck // a missing folder means no runs
 	for _, e := range entries {
 		if number, err := strconv.ParseUint(e.Name(), 10, 64); err == nil {
 			if _, err := os.Stat(filepath.Join(Folder(dir, number), file)); err == nil {
@@ -59,23 +60,23 @@ func With(dir, file string) (runs []uint64) {
 	return runs
 }
 
-// Process returns the process of a run, as it is now.
+// Process returns the process of a run, after polling its state.
 func (k *Keeper) Process(run uint64) *Process {
-	p := k.all[run]
+	p := k.processes[run]
 	if p == nil {
-		p = &Process{Dir: Folder(k.dir, run), keeper: k, Alive: true} // until it is seen
-		k.all[run] = p
+		p = &Process{Dir: Folder(k.dir, run), keeper: k, Alive: true} // assumed alive until polled
+		k.processes[run] = p
 	}
-	p.look()
+	p.poll()
 	return p
 }
 
-// Has reports whether a process of a run may still be there.
-func (k *Keeper) Has(run uint64) bool { return k.all[run] != nil }
+// Has reports whether the Keeper tracks a process for the run, which may still be running.
+func (k *Keeper) Has(run uint64) bool { return k.processes[run] != nil }
 
-// Alive is the number of processes that were there at the last look.
+// Alive returns the number of processes that were running when they were last polled.
 func (k *Keeper) Alive() (n int) {
-	for _, p := range k.all {
+	for _, p := range k.processes {
 		if p.Alive {
 			n++
 		}
@@ -83,25 +84,25 @@ func (k *Keeper) Alive() (n int) {
 	return n
 }
 
-// EndOthers ends the processes of all runs but the wanted ones, and returns the runs whose process
-// has ended by now.
+// EndOthers asks the processes of all runs except the wanted ones to stop, and returns the runs
+// whose process has exited by now.
 func (k *Keeper) EndOthers(wanted map[uint64]bool) (gone []uint64) {
-	for run := range k.all {
+	for run := range k.processes {
 		if wanted[run] {
 			continue
 		}
 		if p := k.Process(run); p.End() {
-			os.Remove(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // else the next keeper looks again
-			delete(k.all, run)
+			os.Remove(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // a leftover file only makes the next Keeper poll again
+			delete(k.processes, run)
 			gone = append(gone, run)
 		}
 	}
 	return gone
 }
 
-// EndAll ends all processes, and waits for that.
+// EndAll stops all processes, and waits until they have exited.
 func (k *Keeper) EndAll() {
-	for k.EndOthers(nil); len(k.all) > 0; k.EndOthers(nil) {
+	for k.EndOthers(nil); len(k.processes) > 0; k.EndOthers(nil) {
 		time.Sleep(restartAfter)
 	}
 }

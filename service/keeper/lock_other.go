@@ -7,6 +7,6 @@ import (
 	"syscall"
 )
 
-func lock(*os.File) bool { return true }
+func tryLock(*os.File) bool { return true }
 
-func ownSession() *syscall.SysProcAttr { return nil }
+func newSessionAttr() *syscall.SysProcAttr { return nil }

@@ -7,9 +7,11 @@ import (
 	"syscall"
 )
 
-// lock locks an open file, and reports whether it could. The lock belongs to all who have inherited
-// the file, and ends with the last of them.
-func lock(f *os.File) bool { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil }
+// tryLock takes an exclusive flock on an open file, and reports whether it succeeded. All processes
+// that inherit the file share the lock, which is released when the last of them closes the file.
+func tryLock(f *os.File) bool {
+	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil
+}
 
-// ownSession lets a process outlive the service and its terminal.
-func ownSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+// newSessionAttr starts a process in its own session, so it outlives the service and its terminal.
+func newSessionAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

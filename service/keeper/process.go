@@ -24,102 +24,102 @@ const (
 	killedSoon   = 2 * time.Second // a process that is killed so soon after its start gets a strike
 	failedSoon   = time.Minute     // and one that fails so soon
 	mostStrikes  = 10
-	endWithin    = time.Minute // from SIGTERM to SIGKILL
+	stopTimeout  = time.Minute // from SIGTERM to SIGKILL
 	exitWrong    = 2           // status of a process that would fail again
 )
 
-// Job says how to run the process of a run.
+// Job describes how to run the process of a run.
 type Job struct {
 	Build string
 	Args  []string
 	Env   []string
-	Files map[string][]byte // by name in the run's folder; the process is started again when they change
-	Live  map[string][]byte // likewise, but the process goes on
+	Files map[string][]byte // contents by name in the run's folder; a change restarts the process
+	Live  map[string][]byte // like Files, but a change does not restart the process
 }
 
-// Process is the process of a run.
+// Process is the supervised process of one run, across its restarts.
 type Process struct {
 	Dir    string
 	Alive  bool
-	Exited bool // the last one has ended by itself and with an error, as far as this keeper saw
+	Exited bool // the last process exited by itself with an error, as far as this Keeper saw
 
-	keeper  *Keeper
-	ended   chan *os.ProcessState // of a child; nil for a process that an earlier keeper started
-	began   time.Time
-	asked   time.Time // to end
-	next    time.Time // earliest start
-	strikes int
-	failure error
+	keeper          *Keeper
+	exited          chan *os.ProcessState // receives a child's exit; nil for a process adopted from an earlier Keeper
+	startTime       time.Time
+	stopRequestTime time.Time // when SIGTERM was sent; zero if it was not
+	nextStartTime   time.Time // the backoff forbids a restart before this time
+	strikes         int
+	permanentErr    error
 }
 
-// Log is the file with the output of the process.
-func (p *Process) Log() string { return filepath.Join(p.Dir, Logs, p.keeper.log) }
+// Log returns the path of the file that receives the process's output.
+func (p *Process) Log() string { return filepath.Join(p.Dir, Logs, p.keeper.logName) }
 
-// look finds out whether the process is still there.
-func (p *Process) look() {
+// poll updates Alive, and handles the exit of a child.
+func (p *Process) poll() {
 	if !p.Alive {
 		return
 	}
-	if p.ended == nil {
+	if p.exited == nil {
 		log, err := os.Open(p.Log())
-		p.Alive = err == nil && !lock(log) || err != nil && !errors.Is(err, fs.ErrNotExist)
+		p.Alive = err == nil && !tryLock(log) || err != nil && !errors.Is(err, fs.ErrNotExist)
 		log.Close()
 		return
 	}
 	select {
-	case state := <-p.ended:
-		p.Alive, p.ended = false, nil
-		if p.asked.IsZero() {
-			p.count(state)
+	case state := <-p.exited:
+		p.Alive, p.exited = false, nil
+		if p.stopRequestTime.IsZero() {
+			p.handleExit(state)
 		}
 	default:
 	}
 }
 
-// count decides from the end of a process whether and when it is started again.
-func (p *Process) count(state *os.ProcessState) {
-	lived, said := time.Since(p.began), LastWords(p.Log())
+// handleExit decides whether and when a process that has exited is restarted.
+func (p *Process) handleExit(state *os.ProcessState) {
+	lived, said := time.Since(p.startTime), LastWords(p.Log())
 	full := strings.Contains(said, syscall.ENOSPC.Error()) // which the user must mend
 	p.Exited = state.ExitCode() > 0 && !full
 	if p.strikes++; full || state.Success() || lived > failedSoon || lived > killedSoon && !p.Exited {
 		p.strikes = 1
 	}
-	p.next = time.Now().Add(min(restartAfter<<(p.strikes-1), restartLast))
+	p.nextStartTime = time.Now().Add(min(restartAfter<<(p.strikes-1), restartLast))
 	switch {
 	case state.Success() || full: // it has seen the run's end, which the list will soon have, or was sent a signal
-		p.next = time.Now().Add(restartLast)
+		p.nextStartTime = time.Now().Add(restartLast)
 	case state.ExitCode() == exitWrong:
-		p.failure = errors.New(said)
+		p.permanentErr = errors.New(said)
 	case p.strikes >= mostStrikes:
-		p.failure = fmt.Errorf("its process died %d times in a row (%v): %s", p.strikes, state, said)
+		p.permanentErr = fmt.Errorf("its process died %d times in a row (%v): %s", p.strikes, state, said)
 	}
 }
 
-// Keep writes the job's files, and starts the process unless it is there or has just died. An error
-// is for good.
+// Keep writes the job's files, and starts the process unless it is running or in backoff. An error
+// is permanent.
 func (p *Process) Keep(job Job) error {
-	if p.failure != nil {
-		return p.failure
+	if p.permanentErr != nil {
+		return p.permanentErr
 	}
-	changed, err := p.write(job.Files)
+	changed, err := p.syncFiles(job.Files)
 	if err == nil {
-		_, err = p.write(job.Live)
+		_, err = p.syncFiles(job.Live)
 	}
 	switch {
 	case err != nil:
-	case p.Alive && (changed || !p.asked.IsZero()):
+	case p.Alive && (changed || !p.stopRequestTime.IsZero()):
 		p.End()
-	case !p.Alive && time.Now().After(p.next):
+	case !p.Alive && time.Now().After(p.nextStartTime):
 		err = p.start(&job)
 	}
-	if !p.Alive && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.ETXTBSY) { // these pass
-		p.failure = err
+	if !p.Alive && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.ETXTBSY) { // these errors are transient
+		p.permanentErr = err
 	}
-	return p.failure
+	return p.permanentErr
 }
 
-// write writes the files that differ, and reports whether there were any.
-func (p *Process) write(files map[string][]byte) (changed bool, err error) {
+// syncFiles writes the files whose content differs, and reports whether there were any.
+func (p *Process) syncFiles(files map[string][]byte) (changed bool, err error) {
 	for name, content := range files {
 		path := filepath.Join(p.Dir, name)
 		if was, err := os.ReadFile(path); err == nil && bytes.Equal(was, content) {
@@ -134,7 +134,7 @@ func (p *Process) write(files map[string][]byte) (changed bool, err error) {
 }
 
 func (p *Process) start(job *Job) error {
-	program, err := p.keeper.program(job.Build)
+	program, err := p.keeper.executablePath(job.Build)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(p.Log()), 0o700)
 	}
@@ -145,8 +145,8 @@ func (p *Process) start(job *Job) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the process has it locked then, and nobody else
-	if !lock(log) {   // a child of the last one has it for a moment
+	defer log.Close()  // from then on only the child holds the lock
+	if !tryLock(log) { // a child of the previous process still holds the lock; retry later
 		return nil
 	}
 	pid := filepath.Join(p.Dir, pidFile)
@@ -154,21 +154,21 @@ func (p *Process) start(job *Job) error {
 		return err
 	}
 	c := exec.Command("/bin/sh", append([]string{"-c", `echo $$ >"$0"; exec "$@"`, pid, program}, job.Args...)...)
-	c.Dir, c.Env, c.Stdout, c.Stderr, c.SysProcAttr = p.Dir, job.Env, log, log, ownSession()
+	c.Dir, c.Env, c.Stdout, c.Stderr, c.SysProcAttr = p.Dir, job.Env, log, log, newSessionAttr()
 	if err := c.Start(); err != nil {
 		return err
 	}
 	ended := make(chan *os.ProcessState, 1)
-	p.Alive, p.Exited, p.ended, p.began, p.asked = true, false, ended, time.Now(), time.Time{}
-	go func() { // ends with the process, or with this one
-		c.Wait() //nolint:errcheck // the state has it
+	p.Alive, p.Exited, p.exited, p.startTime, p.stopRequestTime = true, false, ended, time.Now(), time.Time{}
+	go func() { // runs until the child or this process exits
+		c.Wait() //nolint:errcheck // ProcessState has the result
 		ended <- c.ProcessState
 		Signal(p.keeper.wake)
 	}()
 	return nil
 }
 
-// Signal gives a channel a signal, unless it has one.
+// Signal does a non-blocking send on c, to wake the goroutine that waits on it.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -176,30 +176,31 @@ func Signal(c chan<- struct{}) {
 	}
 }
 
-// End asks the process to end, kills one that does not, and reports whether it is gone.
+// End sends SIGTERM, and SIGKILL once stopTimeout has passed. It reports whether the process is
+// gone.
 func (p *Process) End() bool {
 	switch {
 	case !p.Alive:
 		return true
-	case p.asked.IsZero() && p.signal(syscall.SIGTERM):
-		p.asked = time.Now()
-	case !p.asked.IsZero() && time.Since(p.asked) > endWithin:
-		p.signal(syscall.SIGKILL)
+	case p.stopRequestTime.IsZero() && p.sendSignal(syscall.SIGTERM):
+		p.stopRequestTime = time.Now()
+	case !p.stopRequestTime.IsZero() && time.Since(p.stopRequestTime) > stopTimeout:
+		p.sendSignal(syscall.SIGKILL)
 	}
 	return false
 }
 
-func (p *Process) signal(s syscall.Signal) bool {
-	text, _ := os.ReadFile(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // then there is no number
+func (p *Process) sendSignal(s syscall.Signal) bool {
+	text, _ := os.ReadFile(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // then Atoi fails below
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || pid <= 1 { // it is about to write it
+	if err != nil || pid <= 1 { // the process has not written its PID yet
 		return false
 	}
 	process, err := os.FindProcess(pid)
 	return err == nil && process.Signal(s) == nil
 }
 
-// LastWords returns the last line in a log that is not a detail of the one before.
+// LastWords returns the last line of a log, skipping indented continuation lines, for display.
 func LastWords(path string) (last string) {
 	const tail = 1 << 16
 	f, err := os.Open(path)
@@ -207,8 +208,8 @@ func LastWords(path string) (last string) {
 		return err.Error()
 	}
 	defer f.Close()
-	f.Seek(-tail, io.SeekEnd)                      //nolint:errcheck // a shorter one is read from its start
-	text, _ := io.ReadAll(io.LimitReader(f, tail)) //nolint:errcheck // what there is
+	f.Seek(-tail, io.SeekEnd)                      //nolint:errcheck // a shorter file is read from its start
+	text, _ := io.ReadAll(io.LimitReader(f, tail)) //nolint:errcheck // a partial read is good enough
 	for line := range strings.Lines(string(text)) {
 		if !strings.HasPrefix(line, "  ") {
 			last = line
