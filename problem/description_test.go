@@ -9,7 +9,7 @@ import (
 // Workers that lack the test part, for example, would report another accuracy.
 func TestAWorkerWithOtherDataIsTold(t *testing.T) {
 	one, run := Description{Data: "a9a, 32 rows", Content: "1"}, Description{Data: "a9a, 32 + 16 rows", Content: "2"}
-	want := "its data has other rows, labels or another order than that of the run: copy the run's files to this machine"
+	want := "the local data differs from the run's in rows, labels or order: copy the run's files to this machine"
 	if got := one.Difference(&run); one.Digest() == run.Digest() || got != want {
 		t.Error(got)
 	}

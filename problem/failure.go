@@ -5,21 +5,21 @@ import (
 	"unicode"
 )
 
-// Failure is an error of one round of local work, or of one evaluation: the program that trains has
-// raised it, or has crashed. The round does not count, and others may succeed.
+// Failure is a recoverable error in one round of local training or one evaluation: the trainer
+// raised an exception or crashed. The round is discarded, and other rounds may still succeed.
 type Failure struct {
-	What string // one line for people
-	Err  error  // with all details, such as a traceback
+	What string // one-line summary for display
+	Err  error  // the full error, with details such as a traceback
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// mostBrief is the length of Brief's longest text, in bytes.
-const mostBrief = 200
+// maxBriefBytes is the maximum length of the text that Brief returns.
+const maxBriefBytes = 200
 
-// Brief returns the first line of a text that a program has written, without control characters.
+// Brief returns the first line of a program's output, truncated and without control characters.
 func Brief(text string) string {
 	text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
 	text = strings.Map(func(r rune) rune {
@@ -28,8 +28,8 @@ func Brief(text string) string {
 		}
 		return r
 	}, text)
-	if len(text) > mostBrief {
-		text = strings.ToValidUTF8(text[:mostBrief-len("…")], "") + "…"
+	if len(text) > maxBriefBytes {
+		text = strings.ToValidUTF8(text[:maxBriefBytes-len("…")], "") + "…"
 	}
 	return text
 }

@@ -9,71 +9,72 @@ import (
 	"weir/kind"
 )
 
-// Config has the settings of one kind of problem. Its tagged fields are keys of the section
-// problem.
+// Config holds the settings of one kind of problem. Its tagged fields are the config keys in the
+// section "problem".
 type Config interface {
 	// Open returns the problem: a Problem[float32] or a Problem[float64]. A *kind.Fault names the
-	// invalid key, such as problem.file or clients.count. The end of ctx ends the opening only.
+	// invalid key, such as problem.file or clients.count. Cancelling ctx aborts only the opening.
 	Open(ctx context.Context, r Run) (any, error)
 	// Float64 reports whether the problem's arithmetic is float64, not float32.
 	Float64() bool
-	// Measures are the metrics that may end a run or head a report, the most important first.
+	// Measures returns the metrics usable as stop targets and report headlines, most important
+	// first.
 	Measures() []Measure
 }
 
-// Kinds is the table of all kinds of problems. Each package below this one adds its kind, and other
-// modules may add more.
+// Kinds is the registry of problem kinds. Each subpackage registers its own kind, and other modules
+// may add more.
 var Kinds = kind.NewTable[Config]("problem")
 
-// StepKeys are the config's keys for kinds of problems whose clients train in steps.
+// StepKeys lists the config keys used by the problem kinds whose clients take gradient steps.
 var StepKeys = []string{
 	"local.optimizer", "local.lr", "local.batch", "local.epochs", "local.steps", "local.steps_by_speed", "local.budget",
 	"local.schedule",
 }
 
-// ByBlock is a Config that reports whether each client owns a part of the vector that no other
-// client changes.
+// ByBlock is a Config that may use block-coordinate updates: each client owns a block of the
+// parameter vector that no other client changes.
 type ByBlock interface{ OwnsBlocks() bool }
 
-// HoldsOut is a Config whose problem is a ByClient.
+// HoldsOut marks a Config whose problem supports federated evaluation, by implementing ByClient.
 type HoldsOut interface{ HoldsOut() }
 
 // Reads is a Config whose problem is read from files.
 type Reads interface {
-	// Files returns their paths. Folders among them do not matter, and some may be missing.
+	// Files returns the input paths. Folders among them are ignored, and some paths may not exist.
 	Files() []string
 }
 
-// Planned is a Config whose rounds use a number of samples that is known before they begin.
+// Planned is a Config that can predict how many samples a round will process.
 type Planned interface {
-	// Plan returns the number of samples that a round of a client with n samples uses, counted once
-	// for each use.
+	// Plan returns the number of samples processed in one round by a client with n samples,
+	// counting repeats.
 	Plan(l Local, n int, r Round) int
 }
 
-// Run has the settings of a run that its problem depends on.
+// Run holds the run settings that a problem depends on.
 type Run struct {
 	Name       string
 	Clients    int
 	Seed       uint64
 	Local      Local
 	Validation bool   // evaluate on a part of the training data that is held out from the clients
-	Target     string // metric that ends the run, or empty
-	Best       string // metric whose best model is kept, or empty
+	Target     string // name of the early-stopping metric, or empty
+	Best       string // name of the metric that selects the best checkpoint, or empty
 	Schedule   Schedule
 	Rules      Rules
-	// Start is the path of problem.start, for what a problem takes from it besides the initial model:
-	// frozen tensors, or the preprocessing of its data. It is empty in runs of earlier rules, and a
-	// cluster's worker may lack the file: see Description.StartDigest.
+	// Start is the path of the warm-start file, problem.start. A problem reads frozen tensors or
+	// its preprocessing from that file. Start is empty in runs with older Rules, and a worker in a
+	// cluster may lack the file: see Description.StartDigest.
 	Start string
 	Machine
 }
 
-// Schedule returns the factor of Local.LR in a round that starts from a version. It is nil if the
-// rate is constant.
+// Schedule is a learning rate schedule: it returns the multiplier of Local.LR for a round that
+// starts from the given model version. It is nil if the learning rate is constant.
 type Schedule func(version uint64) float64
 
-// Of returns the learning rate lr at a version.
+// Of returns the learning rate lr, scaled for the given model version.
 func (s Schedule) Of(lr float64, version uint64) float64 {
 	if s == nil {
 		return lr
@@ -81,40 +82,40 @@ func (s Schedule) Of(lr float64, version uint64) float64 {
 	return lr * s(version)
 }
 
-// Machine is what a problem finds on the machine that opens it.
+// Machine holds the local settings of the machine that opens a problem.
 type Machine struct {
 	Data    string       // folder of the named data sets
-	Shared  *sync.Map    // data sets that several runs of a process have in common; nil keeps none
-	Logs    string       // folder for the output of trainers; empty keeps none
-	Print   func(string) // gets what trainers print, line by line; may be nil
-	Warn    func(error)  // told what a person should look at; may be nil
-	Cluster bool         // the run is a cluster's, and not a simulation
-	// Hosted are the clients whose rounds are worked on here; none stands for all.
+	Shared  *sync.Map    // cache of data sets shared by the runs of one process; nil disables caching
+	Logs    string       // folder for trainer logs; empty disables them
+	Print   func(string) // receives the trainers' output line by line; may be nil
+	Warn    func(error)  // receives warnings for the user; may be nil
+	Cluster bool         // true in a cluster run, false in a simulation
+	// Hosted lists the clients that train on this machine; empty means all clients.
 	Hosted []uint32
-	// Processes is the number of a trainer's processes here; 0 is as the config says.
+	// Processes overrides the configured number of trainer processes on this machine, unless 0.
 	Processes int
-	// Devices are the GPUs of trainers here; nil is as the config says.
+	// Devices overrides the configured GPUs of the trainers on this machine, unless nil.
 	Devices []string
-	// Wrap stands before the command of every trainer here, such as a jail.
+	// Wrap is a command prefix for every trainer on this machine, such as a sandbox.
 	Wrap []string
-	// Attached are the descriptors of a socket and of shared memory, if this process was started by
-	// a trainer (trainer/PROTOCOL.md).
+	// Attached holds the file descriptors of a socket and of shared memory, if a trainer started
+	// this process (trainer/PROTOCOL.md).
 	Attached []int
 }
 
-// Local are the settings of a client's local work.
+// Local holds the hyperparameters of a client's local training.
 type Local struct {
 	LR          float64 `json:"lr"`
 	Momentum    float64 `json:"momentum"`
 	WeightDecay float64 `json:"weight_decay"`
-	Clip        float64 `json:"clip"`   // largest norm of a step's gradient; 0 is no bound
-	Prox        float64 `json:"prox"`   // mu of FedProx
-	Batch       int     `json:"batch"`  // samples of a step; 0 is all of the client's
-	Epochs      float64 `json:"epochs"` // passes over the client's data in a round
-	Steps       int     `json:"steps"`  // instead of Epochs, if above 0
+	Clip        float64 `json:"clip"`   // gradient clipping: maximum gradient norm; 0 disables clipping
+	Prox        float64 `json:"prox"`   // proximal coefficient mu of FedProx
+	Batch       int     `json:"batch"`  // batch size; 0 means all of the client's samples
+	Epochs      float64 `json:"epochs"` // local epochs per round
+	Steps       int     `json:"steps"`  // local steps per round; overrides Epochs if above 0
 }
 
-// Close releases what an open problem holds besides memory.
+// Close releases an open problem's resources, if the problem is an io.Closer.
 func Close(opened any) error {
 	if c, ok := opened.(io.Closer); ok {
 		return c.Close()
@@ -122,7 +123,7 @@ func Close(opened any) error {
 	return nil
 }
 
-// Fault returns a *kind.Fault for a key.
+// Fault returns a validation error, a *kind.Fault, for a config key.
 func Fault(key, format string, args ...any) error {
 	return &kind.Fault{Key: key, Err: fmt.Errorf(format, args...)}
 }

@@ -27,44 +27,44 @@ func (m Metrics) Get(name string) (float64, bool) {
 	return 0, false
 }
 
-// MostReported limits the metrics in the report of a round, and the names of all of them in a run.
+// MostReported is the maximum number of metrics per round report, and of metric names per run.
 const MostReported = 32
 
-// MetricName matches the names of metrics that programs choose. They become columns and keys.
+// MetricName matches valid names for trainer-defined metrics, which become columns and keys.
 var MetricName = regexp.MustCompile(`^[A-Za-z0-9_]{1,64}$`)
 
-// CheckReported returns the first fault of the metrics in a round's report.
+// CheckReported validates the metrics in a round's report, and returns the first error.
 func (m Metrics) CheckReported() error {
 	if len(m) > MostReported {
-		return fmt.Errorf("%d metrics: must be at most %d", len(m), MostReported)
+		return fmt.Errorf("%d metrics reported: must be at most %d", len(m), MostReported)
 	}
 	for _, v := range m {
 		if !MetricName.MatchString(v.Name) {
-			return fmt.Errorf("the metric %q: its name must be short, of letters, digits and _", Brief(v.Name))
+			return fmt.Errorf("invalid metric name %q: must be 1 to 64 letters, digits or underscores", Brief(v.Name))
 		}
 		if math.IsNaN(v.Value) || math.IsInf(v.Value, 0) {
-			return fmt.Errorf("the metric %s: must be a number", v.Name)
+			return fmt.Errorf("the metric %s: must be a finite number", v.Name)
 		}
 	}
 	return nil
 }
 
-// Measure declares a metric that a kind of problem measures.
+// Measure declares a metric: its name, direction and range.
 type Measure struct {
-	Name   string // empty for the metrics that a problem declares when it is opened
-	Larger bool   // larger is better; the same in all kinds of problems that measure it
-	Range  string // of the values, such as (0,1]; empty for those that are never negative
-	// Neutral tells that neither direction is better, as for a norm: no value is the best.
+	Name   string // empty as a placeholder for metrics that are declared only when the problem is opened
+	Larger bool   // larger is better; all problem kinds with this metric must agree
+	Range  string // interval of valid values, such as (0,1]; empty means non-negative
+	// Neutral is true if neither direction is better, as for a norm, so there is no best value.
 	Neutral bool `json:",omitzero"`
-	Proof   bool // one value proves how good the model is, and 0 is the best: a run is judged by its end
+	Proof   bool // a convergence certificate, such as a residual: 0 is best, and a run is judged by its final value
 }
 
-// Settled is the largest value of a metric that is proof at which a run has come to rest, unless
-// its target says otherwise.
+// Settled is the convergence tolerance for metrics with Proof set, unless the run's target gives
+// another.
 const Settled = 1e-6
 
-// TargetMean is the number of evaluations whose mean is compared with a target of a metric: five,
-// since an accuracy swings by points from one version to the next, or one that is proof.
+// TargetMean returns how many evaluations are averaged before a metric is compared with its target:
+// five, since accuracy fluctuates by points between versions, or one for a metric with Proof set.
 func TargetMean(metric string) int {
 	if Proves(metric) {
 		return 1
@@ -72,18 +72,18 @@ func TargetMean(metric string) int {
 	return 5
 }
 
-// Proves reports whether one value of a metric proves how good the model is.
+// Proves reports whether a metric is a convergence certificate: see Measure.Proof.
 func Proves(metric string) bool {
-	return declares(func(m Measure) bool { return m.Name == metric && m.Proof })
+	return hasMeasure(func(m Measure) bool { return m.Name == metric && m.Proof })
 }
 
-// declares reports whether a kind of problem declares such a measure.
-func declares(such func(Measure) bool) bool {
-	return slices.ContainsFunc(Kinds.All(), func(c Config) bool { return slices.ContainsFunc(c.Measures(), such) })
+// hasMeasure reports whether any problem kind declares a metric that satisfies matches.
+func hasMeasure(matches func(Measure) bool) bool {
+	return slices.ContainsFunc(Kinds.All(), func(c Config) bool { return slices.ContainsFunc(c.Measures(), matches) })
 }
 
-// Headlines returns the names of the metrics to show first: those that should grow, such as an
-// accuracy, and then the others. Metrics of one kind of problem keep their order.
+// Headlines returns the names of the metrics to show first: those to maximise, such as accuracy,
+// and then the others. Metrics of one problem kind keep their order.
 func Headlines() (names []string) {
 	for _, larger := range []bool{true, false} {
 		for _, c := range Kinds.All() {
@@ -97,17 +97,17 @@ func Headlines() (names []string) {
 	return names
 }
 
-// Accuracies returns the names of the metrics that are shares of correct predictions.
+// Accuracies returns the names of the accuracy metrics.
 func Accuracies() []string {
 	return slices.DeleteFunc(Headlines(), func(name string) bool { return !strings.HasSuffix(name, "accuracy") })
 }
 
-// LargerIsBetter reports whether a metric should grow, as accuracies and rates do.
+// LargerIsBetter reports whether a metric is to be maximised, as accuracies and rates are.
 func LargerIsBetter(metric string) bool {
-	return declares(func(m Measure) bool { return m.Name == metric && m.Larger })
+	return hasMeasure(func(m Measure) bool { return m.Name == metric && m.Larger })
 }
 
-// LargerIsBetter reports whether a metric of the problem should grow.
+// LargerIsBetter reports whether a metric of the problem is to be maximised.
 func (d *Description) LargerIsBetter(metric string) bool {
 	if d != nil {
 		for _, m := range d.Measures {

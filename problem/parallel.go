@@ -5,18 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// Parallel returns an Each on so many cores.
+// Parallel returns an Each that runs on at most the given number of goroutines.
 func Parallel(cores int) Each {
 	return func(parts int, do func(part int)) {
 		var next atomic.Int64
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range min(parts, cores) {
-			all.Go(func() {
+			wg.Go(func() {
 				for i := int(next.Add(1)) - 1; i < parts; i = int(next.Add(1)) - 1 {
 					do(i)
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 	}
 }

@@ -2,25 +2,25 @@ package problem
 
 import "strconv"
 
-// Rules tells a problem which rules its run began with (ledger.Rules), so that a resumed run reads
+// Rules is the semantics version that a run began with (ledger.Rules), so that a resumed run reads
 // its data and runs its trainer as it did at its start. The zero value stands for a new run.
 type Rules struct {
-	number uint8
-	known  bool
+	version uint8
+	isSet   bool
 }
 
-// newestRules is the number of the newest rules that changed what a problem does.
-const newestRules = 4
+// latestSemanticsVersion is the latest semantics version that changed a problem's behaviour.
+const latestSemanticsVersion = 4
 
-// RulesNumbered returns the rules with the given number.
+// RulesNumbered returns the semantics version with the given number.
 func RulesNumbered(number uint8) Rules { return Rules{number, true} }
 
-// Number is 0 for a run that weir 0.1.0 began, 3 for one of 0.2.0, and larger for later ones.
+// Number returns 0 for a run started by weir 0.1.0, 3 for 0.2.0, and more for later releases.
 func (r Rules) Number() int {
-	if !r.known {
-		return newestRules
+	if !r.isSet {
+		return latestSemanticsVersion
 	}
-	return int(r.number)
+	return int(r.version)
 }
 
 // MarshalJSON implements json.Marshaler.

@@ -6,53 +6,53 @@ import (
 	"slices"
 )
 
-// ByClient is a Problem that also measures a model on each client's own held-out data.
+// ByClient is a Problem that supports federated evaluation, on each client's own held-out data.
 type ByClient[T Float] interface {
 	Problem[T]
-	// EvaluateClient returns the metrics of x on a client's data, and the number of samples behind
-	// them, which is 0 if the client holds out none. A metric that its data do not tell is missing.
+	// EvaluateClient returns the metrics of x on a client's held-out data, and the number of
+	// held-out samples, which may be 0. A metric that cannot be computed from that data is omitted.
 	EvaluateClient(ctx context.Context, client int, x []T) (Metrics, int, error)
 }
 
-// Validation is what is measured on a client's own held-out data, besides the model.
+// Validation is a request to evaluate a model on one client's held-out data.
 type Validation struct {
 	Client  int
-	Version uint64 // of the model
-	State   []byte // what the client's last round returned, as in Round
+	Version uint64 // version of the model to evaluate
+	State   []byte // client state returned by the previous round, as in Round
 }
 
-// Personal is a ByClient whose clients have a part of the model, or anything else that a
-// measurement needs, in their state.
+// Personal is a ByClient with personalisation: evaluation needs the client's state, which holds
+// part of the model, for example.
 type Personal[T Float] interface {
 	// Validate is EvaluateClient with the client's state.
 	Validate(ctx context.Context, v Validation, x []T) (Metrics, int, error)
 }
 
-// Dated is a Problem whose evaluations know the version that they measure.
+// Dated is a Problem whose evaluation also receives the model's version number.
 type Dated[T Float] interface {
 	EvaluateVersion(ctx context.Context, version uint64, x []T, each Each) (Metrics, error)
 }
 
-// Evaluate measures a version.
+// Evaluate evaluates the model x, passing its version number if p is Dated.
 func Evaluate[T Float](ctx context.Context, p Problem[T], version uint64, x []T, each Each) (Metrics, error) {
-	if dated, is := p.(Dated[T]); is {
+	if dated, ok := p.(Dated[T]); ok {
 		return dated.EvaluateVersion(ctx, version, x, each)
 	}
 	return p.Evaluate(ctx, x, each)
 }
 
-// Own has the metrics of a model on one client's own data.
+// Own holds the metrics of a model on one client's held-out data.
 type Own struct {
 	Client  int
-	Samples int // behind the metrics; 0 if the client holds out none
+	Samples int // number of samples evaluated; 0 if the client has no held-out data
 	Metrics Metrics
 }
 
-// Validate measures x on the held-out data of clients. P must be a ByClient.
+// Validate evaluates x on the held-out data of the given clients. p must implement ByClient.
 func Validate[T Float](ctx context.Context, p Problem[T], clients []Validation, x []T, each Each) ([]Own, error) {
-	by, ok := p.(ByClient[T])
+	byClient, ok := p.(ByClient[T])
 	if !ok {
-		return nil, fmt.Errorf("%T: its clients hold out no data", p)
+		return nil, fmt.Errorf("problem %T does not support evaluation on the clients' held-out data", p)
 	}
 	personal, _ := p.(Personal[T])
 	all, errs := make([]Own, len(clients)), make([]error, len(clients))
@@ -62,7 +62,7 @@ func Validate[T Float](ctx context.Context, p Problem[T], clients []Validation, 
 		if personal != nil {
 			own.Metrics, own.Samples, errs[i] = personal.Validate(ctx, v, x)
 		} else {
-			own.Metrics, own.Samples, errs[i] = by.EvaluateClient(ctx, v.Client, x)
+			own.Metrics, own.Samples, errs[i] = byClient.EvaluateClient(ctx, v.Client, x)
 		}
 	})
 	for _, err := range errs {
@@ -73,7 +73,7 @@ func Validate[T Float](ctx context.Context, p Problem[T], clients []Validation, 
 	return all, nil
 }
 
-// SumOf returns the sum of clients' metrics, which can be added to those of others.
+// SumOf returns the sample-weighted sum of the clients' metrics, to which more can be added.
 func SumOf(all []Own) (sum Weighted) {
 	for i := range all {
 		sum.Add(all[i].Metrics, all[i].Samples)
@@ -81,53 +81,53 @@ func SumOf(all []Own) (sum Weighted) {
 	return sum
 }
 
-// EvaluateClients measures x on the held-out data of some clients, or of all for nil. P must be a
-// ByClient. The metrics are means weighted by the number of samples, which it returns too.
+// EvaluateClients evaluates x on the held-out data of the given clients, or of all if clients is
+// nil. It returns the sample-weighted mean metrics and the sample count. p must implement ByClient.
 func EvaluateClients[T Float](ctx context.Context, p Problem[T], clients []uint32, x []T, each Each) (Metrics, int, error) {
-	var of []Validation
+	var requests []Validation
 	for _, client := range clients {
-		of = append(of, Validation{Client: int(client)})
+		requests = append(requests, Validation{Client: int(client)})
 	}
 	for i := 0; clients == nil && i < p.Describe().Clients(); i++ {
-		of = append(of, Validation{Client: i})
+		requests = append(requests, Validation{Client: i})
 	}
-	all, err := Validate(ctx, p, of, x, each)
+	all, err := Validate(ctx, p, requests, x, each)
 	sum := SumOf(all)
-	return sum.Mean(), sum.samples, err
+	return sum.Mean(), sum.totalSamples, err
 }
 
-// Weighted is a weighted mean of metrics, each over those who have measured it.
+// Weighted accumulates a weighted mean of each metric, over the clients that reported that metric.
 type Weighted struct {
-	sum     Metrics
-	weights []int // by metric
-	samples int   // of all who have measured anything
+	weightedSums Metrics
+	weights      []int // total weight of each metric in sum
+	totalSamples int   // total sample count of all clients added
 }
 
-// Add adds metrics with a weight. Those without samples tell nothing.
+// Add adds metrics weighted by their sample count. Metrics with no samples are ignored.
 func (w *Weighted) Add(m Metrics, samples int) {
 	if samples == 0 {
 		return
 	}
-	w.samples += samples
+	w.totalSamples += samples
 	for _, v := range m {
-		i := slices.IndexFunc(w.sum, func(known Metric) bool { return known.Name == v.Name })
+		i := slices.IndexFunc(w.weightedSums, func(known Metric) bool { return known.Name == v.Name })
 		if i < 0 {
-			i = len(w.sum)
-			w.sum, w.weights = append(w.sum, Metric{Name: v.Name}), append(w.weights, 0)
+			i = len(w.weightedSums)
+			w.weightedSums, w.weights = append(w.weightedSums, Metric{Name: v.Name}), append(w.weights, 0)
 		}
-		w.sum[i].Value += v.Value * float64(samples)
+		w.weightedSums[i].Value += v.Value * float64(samples)
 		w.weights[i] += samples
 	}
 }
 
-// Mean is the mean of what was added. It is empty, not nil, if nothing was measured.
+// Mean returns the weighted mean of each metric. It is empty, not nil, if nothing was added.
 func (w *Weighted) Mean() Metrics {
-	mean := make(Metrics, len(w.sum))
-	for i, v := range w.sum {
+	mean := make(Metrics, len(w.weightedSums))
+	for i, v := range w.weightedSums {
 		mean[i] = Metric{Name: v.Name, Value: v.Value / float64(w.weights[i])}
 	}
 	return mean
 }
 
-// Weights has the weight behind each metric of the mean.
+// Weights returns the total weight of each metric, in the order of Mean.
 func (w *Weighted) Weights() []int { return w.weights }
