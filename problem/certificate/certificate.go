@@ -12,33 +12,33 @@ import (
 type Certificate struct {
 	Rho       float64   // spectral radius of the matrix
 	Certified bool      // every schedule converges to the only equilibrium
-	Rate      float64   // contraction factor of a cycle in the weighted norm, < 1; 1 if not certified
-	Weights   []float64 // x, at least 1 each; nil when not certified
+	Rate      float64   // contraction factor per cycle in the weighted norm, < 1; 1 if not certified
+	Weights   []float64 // weights x of the norm, each at least 1; nil when not certified
 
 	Margin float64 // alpha*, the small-gain margin; 0 when not certified
-	Step   float64 // gradient steps below this are safe, by the small-gain theorem; 0 when not certified
+	Step   float64 // step size bound for gradient play, from the small-gain theorem; 0 when not certified
 }
 
-// Of certifies the game whose best responses have the Lipschitz matrix l: square, finite, not
-// negative, and 0 on the diagonal.
+// Of computes the certificate of the game whose best responses have the Lipschitz matrix l. The
+// matrix must be square, finite and non-negative, with a zero diagonal.
 func Of(l *mat.Dense) (*Certificate, error) {
-	if err := check(l); err != nil {
+	if err := checkLipschitzMatrix(l); err != nil {
 		return nil, err
 	}
 	c := &Certificate{Rho: SpectralRadius(l), Rate: 1}
-	x, ok := resolvent(l)
+	x, ok := solveResolvent(l)
 	if !ok {
 		return c, nil
 	}
-	// The rate is taken from l itself, not from 1 - 1/max(x): it holds for this x, however x was
-	// rounded.
+	// Compute the rate from l itself, not as 1 - 1/max(x), so that the bound holds regardless of
+	// rounding errors in x.
 	rate := weightedNorm(l, x)
 	if !(rate < 1) {
 		return c, nil
 	}
 	c.Certified, c.Rate, c.Weights = true, rate, x
 	n := len(x)
-	if y, ok := resolvent(mat.DenseCopyOf(l.T())); ok {
+	if y, ok := solveResolvent(mat.DenseCopyOf(l.T())); ok {
 		w, mu := make([]float64, n), make([]float64, n)
 		for i := range w {
 			w[i], mu[i] = y[i]/x[i], 1
@@ -48,16 +48,16 @@ func Of(l *mat.Dense) (*Certificate, error) {
 	return c, nil
 }
 
-func check(l *mat.Dense) error {
+func checkLipschitzMatrix(l *mat.Dense) error {
 	n, columns := l.Dims()
 	if n != columns {
-		return fmt.Errorf("a Lipschitz matrix has a row and a column for each player: this one is %d x %d", n, columns)
+		return fmt.Errorf("the Lipschitz matrix must be square, with a row and a column for each player: it is %d x %d", n, columns)
 	}
 	for i := range n {
 		for j := range n {
 			v := l.At(i, j)
 			if !(v >= 0) || math.IsInf(v, 0) || i == j && v != 0 {
-				return fmt.Errorf("the Lipschitz constant [%d][%d] is %v: must be a number that is not negative, and 0 on the diagonal", i,
+				return fmt.Errorf("the Lipschitz constant [%d][%d] is %v: must be finite and non-negative, and 0 on the diagonal", i,
 					j, v)
 			}
 		}
@@ -65,9 +65,9 @@ func check(l *mat.Dense) error {
 	return nil
 }
 
-// resolvent solves (I - l) x = 1. The solution is positive exactly when rho(l) < 1, and then at
-// least 1.
-func resolvent(l *mat.Dense) (x []float64, positive bool) {
+// solveResolvent solves (I - l) x = 1. The solution is positive if and only if rho(l) < 1, and its
+// entries are then at least 1.
+func solveResolvent(l *mat.Dense) (x []float64, positive bool) {
 	n, _ := l.Dims()
 	a := mat.NewDense(n, n, nil)
 	a.Scale(-1, l)
@@ -79,7 +79,7 @@ func resolvent(l *mat.Dense) (x []float64, positive bool) {
 	var factor mat.LU
 	factor.Factorize(a)
 	solution := mat.NewVecDense(n, nil)
-	if !usable(factor.SolveVecTo(solution, false, one)) {
+	if !isSolved(factor.SolveVecTo(solution, false, one)) {
 		return nil, false
 	}
 	for i := range n {
@@ -90,10 +90,10 @@ func resolvent(l *mat.Dense) (x []float64, positive bool) {
 	return solution.RawVector().Data, true
 }
 
-// usable reports whether a system was solved; the caller checks the accuracy.
-func usable(err error) bool {
-	condition, ill := err.(mat.Condition) //nolint:errorlint // gonum returns it as it is
-	return err == nil || ill && !math.IsInf(float64(condition), 0)
+// isSolved reports whether a solve succeeded, even if ill-conditioned; the caller checks accuracy.
+func isSolved(err error) bool {
+	condition, illConditioned := err.(mat.Condition) //nolint:errorlint // gonum does not wrap this error
+	return err == nil || illConditioned && !math.IsInf(float64(condition), 0)
 }
 
 // weightedNorm is ||l||_{inf,x} = max_i (l x)_i / x_i for positive x: an upper bound on rho(l)

@@ -1,15 +1,15 @@
-// Package certificate checks, before a game is played, whether best responses are certain to
-// converge, and how fast. The equations are in docs/algorithms.md#convergence-certificate.
+// Package certificate checks in advance whether best-response dynamics are guaranteed to converge,
+// and how fast. The equations are in docs/algorithms.md#convergence-certificate.
 //
-// Player i's best response T_i depends on what the others play. L is its Lipschitz matrix:
+// Player i's best response T_i depends on the others' strategies. L is its Lipschitz matrix:
 //
 //	||T_i(x) - T_i(y)|| <= sum_j L_ij ||x_j - y_j||,   L_ij >= 0
 //
-// If the spectral radius rho(L) is below 1, there is one equilibrium, and every schedule reaches it
-// from any start: sequential, simultaneous, or in any order with old information, as long as every
-// player keeps playing (Bertsekas and Tsitsiklis 1989, section 6.2; Scutari, Palomar and Barbarossa
-// 2008 for water-filling). With x = (I - L)^{-1} 1 the joint map contracts by 1 - 1/max(x) in the
-// norm
+// If the spectral radius rho(L) is below 1, the equilibrium is unique, and every schedule reaches
+// it from any start: sequential, simultaneous, or asynchronous with stale information, as long as
+// every player keeps playing (Bertsekas and Tsitsiklis 1989, section 6.2; Scutari, Palomar and
+// Barbarossa 2008 for water-filling). With x = (I - L)^{-1} 1 the joint map contracts by
+// 1 - 1/max(x) in the norm
 //
 //	||p||_{inf,x} = max_i ||p_i|| / x_i.
 //

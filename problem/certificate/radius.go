@@ -10,13 +10,13 @@ import (
 	"gonum.org/v1/gonum/mat"
 )
 
-// SpectralRadius is rho(l) of a matrix without negative entries: the largest of its irreducible
-// parts, the strongly connected components.
+// SpectralRadius returns rho(l) of a non-negative matrix: the maximum over its irreducible blocks,
+// which are the strongly connected components.
 func SpectralRadius(l *mat.Dense) float64 {
 	largest := 0.0
-	for _, part := range components(l) {
+	for _, part := range stronglyConnectedComponents(l) {
 		if len(part) > 1 {
-			largest = max(largest, perron(restrict(l, part)))
+			largest = max(largest, perronRoot(submatrix(l, part)))
 		} else {
 			largest = max(largest, l.At(part[0], part[0]))
 		}
@@ -24,7 +24,7 @@ func SpectralRadius(l *mat.Dense) float64 {
 	return largest
 }
 
-func components(l *mat.Dense) [][]int {
+func stronglyConnectedComponents(l *mat.Dense) [][]int {
 	n, _ := l.Dims()
 	g := simple.NewDirectedGraph()
 	for i := range n {
@@ -49,7 +49,7 @@ func components(l *mat.Dense) [][]int {
 	return parts
 }
 
-func restrict(l *mat.Dense, part []int) *mat.Dense {
+func submatrix(l *mat.Dense, part []int) *mat.Dense {
 	m := mat.NewDense(len(part), len(part), nil)
 	for a, i := range part {
 		for b, j := range part {
@@ -59,13 +59,13 @@ func restrict(l *mat.Dense, part []int) *mat.Dense {
 	return m
 }
 
-// perron is the Perron root of an irreducible matrix, by Noda's iteration (Numerische Mathematik
-// 17, 1971): inverse iteration, shifted by the upper bound max_i (l x)_i / x_i. The root always
-// lies between the smallest and the largest ratio.
-func perron(l *mat.Dense) float64 {
+// perronRoot computes the Perron root of an irreducible matrix by Noda's iteration (Numerische
+// Mathematik 17, 1971): inverse iteration, shifted by the upper bound max_i (l x)_i / x_i. The root
+// always lies between the smallest and the largest ratio.
+func perronRoot(l *mat.Dense) float64 {
 	const (
-		steps = 50
-		close = 1e-14
+		maxIterations = 50
+		tolerance     = 1e-14
 	)
 	n, _ := l.Dims()
 	x := make([]float64, n)
@@ -74,7 +74,7 @@ func perron(l *mat.Dense) float64 {
 	}
 	lx := mat.NewVecDense(n, nil)
 	best := 0.0
-	for step := range steps {
+	for step := range maxIterations {
 		lx.MulVec(l, mat.NewVecDense(n, x))
 		low, high := lx.AtVec(0)/x[0], lx.AtVec(0)/x[0]
 		for i := range x {
@@ -84,10 +84,10 @@ func perron(l *mat.Dense) float64 {
 		if step > 0 && !(high < best) { // rounding prevents further progress
 			break
 		}
-		if best = high; high-low <= close*high {
+		if best = high; high-low <= tolerance*high {
 			break
 		}
-		next, ok := inverseStep(l, high, x)
+		next, ok := inverseIterationStep(l, high, x)
 		if !ok {
 			break
 		}
@@ -96,9 +96,9 @@ func perron(l *mat.Dense) float64 {
 	return best
 }
 
-// inverseStep is (shift I - l)^{-1} x, scaled to a largest entry of 1. It fails if rounding leaves
-// no positive vector.
-func inverseStep(l *mat.Dense, shift float64, x []float64) ([]float64, bool) {
+// inverseIterationStep returns (shift I - l)^{-1} x, scaled to a largest entry of 1. It returns
+// false if the result is not positive because of rounding.
+func inverseIterationStep(l *mat.Dense, shift float64, x []float64) ([]float64, bool) {
 	n := len(x)
 	a := mat.NewDense(n, n, nil)
 	a.Scale(-1, l)
@@ -108,7 +108,7 @@ func inverseStep(l *mat.Dense, shift float64, x []float64) ([]float64, bool) {
 	var factor mat.LU
 	factor.Factorize(a)
 	next := mat.NewVecDense(n, nil)
-	if !usable(factor.SolveVecTo(next, false, mat.NewVecDense(n, x))) {
+	if !isSolved(factor.SolveVecTo(next, false, mat.NewVecDense(n, x))) {
 		return nil, false
 	}
 	y := next.RawVector().Data

@@ -13,8 +13,8 @@ import (
 //	margin = 1/2 lmin(D^-1/2 C D^-1/2),   C_ii = 2 w_i mu_i,   C_ij = -(w_i l_ij + w_j l_ji),   D = diag(w),
 //
 // where that is positive, and gradient steps shorter than step = 2 margin / beta^2 then converge;
-// beta is the norm of D^1/2 H D^-1/2 for H with mu on its diagonal and l off it. A margin that is
-// not positive has the step 0.
+// beta is the norm of D^1/2 H D^-1/2 for H with mu on its diagonal and l off the diagonal. If the
+// margin is not positive, step is 0.
 func SmallGain(mu []float64, l *mat.Dense, w []float64) (margin, step float64) {
 	n := len(mu)
 	c := mat.NewSymDense(n, nil)
