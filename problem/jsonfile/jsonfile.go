@@ -12,12 +12,12 @@ import (
 	"weir/internal/json"
 )
 
-// maxBytes is the largest size of a problem file. It bounds the memory for reading one.
-const maxBytes = 768 << 20
+// maxFileBytes is the maximum size of a problem file. It bounds the memory used for reading.
+const maxFileBytes = 768 << 20
 
-// open returns the file at path, unless it is too long. Its errors do not name the file; the caller
-// identifies it.
-func open(path string) (*os.File, error) {
+// openFile opens the file at path, and rejects it if it exceeds maxFileBytes. Errors omit the file
+// name, which the caller adds.
+func openFile(path string) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		var p *os.PathError
@@ -26,48 +26,48 @@ func open(path string) (*os.File, error) {
 		}
 		return nil, err
 	}
-	if info, err := f.Stat(); err != nil || info.Size() > maxBytes {
+	if info, err := f.Stat(); err != nil || info.Size() > maxFileBytes {
 		f.Close()
-		return nil, errors.Join(err, fmt.Errorf("is longer than %d MiB", maxBytes>>20))
+		return nil, errors.Join(err, fmt.Errorf("is longer than %d MiB", maxFileBytes>>20))
 	}
 	return f, nil
 }
 
 // Read returns the bytes of the file at path.
 func Read(path string) ([]byte, error) {
-	f, err := open(path)
+	f, err := openFile(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(bom.Reader(f), maxBytes+1))
+	text, err := io.ReadAll(io.LimitReader(bom.Reader(f), maxFileBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > maxBytes { // it has grown, or is no regular file
-		return nil, fmt.Errorf("is longer than %d MiB", maxBytes>>20)
+	if len(text) > maxFileBytes { // the file has grown, or is not a regular file
+		return nil, fmt.Errorf("is longer than %d MiB", maxFileBytes>>20)
 	}
 	return text, nil
 }
 
-// Load decodes the file at path, a single JSON document, into v. It reads no more than it takes to
-// find a fault. Example is a valid document, which errors show.
+// Load decodes the file at path, a single JSON document, into v. It stops reading at the first
+// error. example is a valid document to show in error messages.
 func Load(path string, v any, example string) error {
-	f, err := open(path)
+	f, err := openFile(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return decode(&text{file: f, Reader: bom.Reader(f)}, v, example)
+	return decode(&utf8File{file: f, Reader: bom.Reader(f)}, v, example)
 }
 
-// text is a file in UTF-8 without a byte order mark.
-type text struct {
+// utf8File is a seekable reader that yields a file as UTF-8 without a byte order mark.
+type utf8File struct {
 	io.Reader
 	file *os.File
 }
 
-func (t *text) Seek(offset int64, whence int) (int64, error) {
+func (t *utf8File) Seek(offset int64, whence int) (int64, error) {
 	at, err := t.file.Seek(offset, whence)
 	t.Reader = bom.Reader(t.file)
 	return at, err
