@@ -10,29 +10,29 @@ import (
 	"weir/problem/learn/partition"
 )
 
-// Config has the settings of the problem kind learn.
+// Config holds the settings of the problem kind learn.
 type Config struct {
-	Dataset      dataset.Name `yaml:"dataset" doc:"synthetic, a name or FORMAT:PATH; weir data list shows names and formats"`
-	Label        string       `yaml:"label" example:"diagnosis" doc:"of a table: the column with the classes; by default the one called label, class or target, or the last"`
-	Owners       string       `yaml:"clients" example:"hospital" doc:"of a table: the column that says whose a row is; by default the one called client"`
-	Missing      string       `yaml:"missing" before:"refuse" options:"refuse,drop,mean" doc:"what becomes of missing values in a table: an error, their rows are left out, or the mean of the column"`
-	Categories   string       `yaml:"categories" before:"refuse" options:"refuse,columns,drop" doc:"what becomes of a table's columns with words: an error, a column for each word, or they are left out"`
-	Model        Model        `yaml:"model" doc:"the network to train"`
-	Partition    Partition    `yaml:"partition" doc:"how the data is divided among the clients"`
-	ClassWeights string       `yaml:"class_weights" before:"equal" options:"equal,balanced" doc:"of the samples in the objective: equal, or balanced, so that a rare class counts as much as a frequent one"`
-	L2           float64      `yaml:"l2" doc:"adds l2/2 ||x||^2 to every client's objective"`
+	Dataset      dataset.Name `yaml:"dataset" doc:"data set: synthetic, a name or FORMAT:PATH; weir data list shows names and formats"`
+	Label        string       `yaml:"label" example:"diagnosis" doc:"label column of a table; by default the column named label, class or target, or else the last"`
+	Owners       string       `yaml:"clients" example:"hospital" doc:"client column of a table, which assigns each row to a client; by default the column named client"`
+	Missing      string       `yaml:"missing" before:"refuse" options:"refuse,drop,mean" doc:"missing values in a table: report an error, drop their rows, or impute the column mean"`
+	Categories   string       `yaml:"categories" before:"refuse" options:"refuse,columns,drop" doc:"categorical columns of a table: report an error, one-hot encode them, or drop them"`
+	Model        Model        `yaml:"model" doc:"model architecture"`
+	Partition    Partition    `yaml:"partition" doc:"data partition among the clients, IID or non-IID"`
+	ClassWeights string       `yaml:"class_weights" before:"equal" options:"equal,balanced" doc:"class weights in the loss: equal for all samples, or balanced, so that a rare class counts as much as a frequent one"`
+	L2           float64      `yaml:"l2" doc:"L2 regularisation: adds l2/2 ||x||^2 to every client's objective"`
 }
 
-const balanced = "balanced" // class weights
+const balancedWeights = "balanced" // a value of Config.ClassWeights
 
 // Model chooses the network to train.
 type Model struct {
-	network.Model `yaml:"kind" doc:"the network to train"`
+	network.Model `yaml:"kind" doc:"model architecture"`
 }
 
 // Partition chooses how the data is divided among the clients.
 type Partition struct {
-	partition.Rule `yaml:"kind" doc:"how the data is divided"`
+	partition.Rule `yaml:"kind" doc:"data partition scheme, IID or non-IID"`
 }
 
 // DefaultConfig trains a small network on generated data.
@@ -72,25 +72,26 @@ func (c Config) Files() []string {
 	return files
 }
 
-// maxParams is the largest number of parameters, as for trainers: 1 GB.
+// maxParams is the maximum number of parameters, the same as for trainers: 1 GB of float32.
 const maxParams = 1 << 28
 
-// network returns the model's network for the data.
-func (m Model) network(set *dataset.Set) (*network.Network, error) {
+// buildNetwork builds the model's network for the shape of the data set.
+func (m Model) buildNetwork(set *dataset.Set) (*network.Network, error) {
 	const key = "problem.model.kind"
-	fits := func(m network.Model) bool {
+	supportsData := func(m network.Model) bool {
 		_, ofText := m.(network.OfText)
 		return ofText == (set.Symbols > 0)
 	}
-	if !fits(m.Model) {
-		return nil, problem.Fault(key, "the data set %s has %s: must be %s", set.Name, set.Unit, kind.Or(network.Models.Such(fits)))
+	if !supportsData(m.Model) {
+		return nil, problem.Fault(key, "does not support the data set %s, which has %s: must be %s",
+			set.Name, set.Unit, kind.Or(network.Models.Such(supportsData)))
 	}
 	n, err := m.New(set)
 	if err != nil {
 		return nil, problem.Fault(key, "%w", err)
 	}
 	if n.Params > maxParams {
-		return nil, problem.Fault("problem.model", "%s has %d parameters: at most %d are possible", n.Name, n.Params, maxParams)
+		return nil, problem.Fault("problem.model", "%s has %d parameters: the limit is %d", n.Name, n.Params, maxParams)
 	}
 	n.Sparse = set.Sparse
 	return n, nil

@@ -12,22 +12,22 @@ import (
 	"weir/vec"
 )
 
-// maxGradientParts limits the memory of a full gradient: a vector of float64 for each part.
+// maxGradientParts limits the memory of a full-batch gradient: each part needs a float64 vector.
 const maxGradientParts = 64
 
 // evaluator is the scratch memory of one part of an evaluation.
 type evaluator struct {
-	pass    *network.Pass
-	numbers []int32
-	grad    []float32
+	pass          *network.Pass
+	sampleIndices []int32
+	grad          []float32
 }
 
-func (p *Problem) evaluator() *evaluator {
+func (p *Problem) getEvaluator() *evaluator {
 	if e, ok := p.evaluators.Get().(*evaluator); ok {
 		return e
 	}
 	chunk := p.network.Chunk()
-	return &evaluator{pass: p.network.NewPass(chunk), numbers: make([]int32, chunk)}
+	return &evaluator{pass: p.network.NewPass(chunk), sampleIndices: make([]int32, chunk)}
 }
 
 // Evaluate measures the loss (mean cross-entropy) and the accuracy. The accuracy's name says what
@@ -40,63 +40,63 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 		test = p.set.Train
 	}
 	chunk := p.network.Chunk()
-	scores := make([]score, (test.Len()+chunk-1)/chunk)
+	scores := make([]evalTotals, (test.Len()+chunk-1)/chunk)
 	var gradients [][]float64
-	if p.convex {
-		gradients = make([][]float64, min(maxGradientParts, (len(p.deal.All())+chunk-1)/chunk))
+	if p.isConvex {
+		gradients = make([][]float64, min(maxGradientParts, (len(p.partition.All())+chunk-1)/chunk))
 	}
 	each(len(scores)+len(gradients), func(part int) {
-		e := p.evaluator()
+		e := p.getEvaluator()
 		defer p.evaluators.Put(e)
 		if part < len(scores) {
-			scores[part] = e.score(x, test, part*chunk, min((part+1)*chunk, test.Len()))
+			scores[part] = e.evaluateRange(x, test, part*chunk, min((part+1)*chunk, test.Len()))
 			return
 		}
 		part -= len(scores)
-		all := p.deal.All()
+		all := p.partition.All()
 		low, high := part*len(all)/len(gradients), (part+1)*len(all)/len(gradients)
-		gradients[part] = e.gradient(x, p.set.Train, all[low:high])
+		gradients[part] = e.gradientSum(x, p.set.Train, all[low:high])
 	})
-	var sum score
+	var sum evalTotals
 	for _, s := range scores {
 		sum.loss += s.loss
-		sum.right += s.right
+		sum.correct += s.correct
 	}
 	metrics := problem.Metrics{
 		{Name: "loss", Value: sum.loss / float64(test.Len())},
-		{Name: p.metric, Value: float64(sum.right) / float64(test.Len())},
+		{Name: p.metric, Value: float64(sum.correct) / float64(test.Len())},
 	}
-	if p.convex {
-		metrics = append(metrics, problem.Metric{Name: "grad_norm", Value: p.norm(x, gradients)})
+	if p.isConvex {
+		metrics = append(metrics, problem.Metric{Name: "grad_norm", Value: p.gradientNorm(x, gradients)})
 	}
 	return metrics, nil
 }
 
-// score is the sum of the losses of some samples, and the number of correct predictions.
-type score struct {
-	loss  float64
-	right int
+// evalTotals holds the summed loss and the number of correct predictions over some samples.
+type evalTotals struct {
+	loss    float64
+	correct int
 }
 
-func (e *evaluator) score(x []float32, from dataset.Samples, low, high int) score {
-	numbers := e.numbers[:high-low]
+func (e *evaluator) evaluateRange(x []float32, from dataset.Samples, low, high int) evalTotals {
+	numbers := e.sampleIndices[:high-low]
 	for i := range numbers {
 		numbers[i] = int32(low + i)
 	}
-	load(e.pass, from, numbers)
-	loss, right := e.pass.Forward(x, high-low)
-	return score{loss, right}
+	loadBatch(e.pass, from, numbers)
+	loss, correct := e.pass.Forward(x, high-low)
+	return evalTotals{loss, correct}
 }
 
-// gradient is the sum of the gradients of some samples' losses.
-func (e *evaluator) gradient(x []float32, from dataset.Samples, samples []int32) []float64 {
+// gradientSum returns the sum of the loss gradients of the given samples.
+func (e *evaluator) gradientSum(x []float32, from dataset.Samples, samples []int32) []float64 {
 	if e.grad == nil {
 		e.grad = make([]float32, len(x))
 	}
 	sum := make([]float64, len(x))
 	for len(samples) > 0 {
-		n := min(len(samples), len(e.numbers))
-		load(e.pass, from, samples[:n])
+		n := min(len(samples), len(e.sampleIndices))
+		loadBatch(e.pass, from, samples[:n])
 		e.pass.Forward(x, n)
 		e.pass.Backward(x, e.grad, 1, 0)
 		for i, v := range e.grad {
@@ -107,9 +107,9 @@ func (e *evaluator) gradient(x []float32, from dataset.Samples, samples []int32)
 	return sum
 }
 
-// norm is the norm of the mean of all samples' gradients plus l2 x.
-func (p *Problem) norm(x []float32, parts [][]float64) float64 {
-	total := float64(len(p.deal.All()))
+// gradientNorm returns the norm of the mean gradient over all samples plus l2 x.
+func (p *Problem) gradientNorm(x []float32, parts [][]float64) float64 {
+	total := float64(len(p.partition.All()))
 	squares := 0.0
 	for i, v := range x {
 		sum := 0.0
@@ -127,7 +127,7 @@ func (p *Problem) norm(x []float32, parts [][]float64) float64 {
 // lambda_max(X^T X)/n times 1/4 for two classes and 1/2 for more (Boehning 1992), plus l2, with a
 // relative error of 1e-6.
 func (p *Problem) Smoothness() float64 {
-	all := p.deal.All()
+	all := p.partition.All()
 	inputs := p.network.Params / p.network.Outputs // the features, and 1 for a bias
 	v, product, row := make([]float32, inputs), make([]float64, inputs), make([]float32, inputs)
 	row[inputs-1] = 1

@@ -18,8 +18,8 @@ import (
 	"weir/problem/learn/partition"
 )
 
-// backwards runs the parts in reverse order, all at the same time.
-func backwards(parts int, do func(part int)) {
+// eachInReverse runs the parts in reverse order, all at the same time.
+func eachInReverse(parts int, do func(part int)) {
 	var all sync.WaitGroup
 	for i := parts - 1; i >= 0; i-- {
 		all.Go(func() { do(i) })
@@ -33,7 +33,7 @@ func TestEvaluationDoesNotDependOnTheOrderOfItsParts(t *testing.T) {
 		c.Model.Model = model
 		p := open(t, c, "")
 		x := randomModel(p, 1)
-		if one, other := evaluate(p, x, problem.Sequential), evaluate(p, x, backwards); !slices.Equal(one, other) {
+		if one, other := evaluate(p, x, problem.Sequential), evaluate(p, x, eachInReverse); !slices.Equal(one, other) {
 			t.Errorf("%T: %v and %v", model, one, other)
 		}
 	}
@@ -69,7 +69,7 @@ func TestEvaluationByAPlainProgram(t *testing.T) {
 func plainGradientNorm(p *Problem, x []float32) float64 {
 	features, outputs := p.set.Features, p.network.Outputs
 	g, row, z := make([]float64, len(x)), make([]float32, features), make([]float64, outputs)
-	for _, s := range p.deal.All() {
+	for _, s := range p.partition.All() {
 		p.set.Train.Read(row, int(s))
 		y := p.set.Train.Label(int(s))
 		for k := range z {
@@ -103,7 +103,7 @@ func plainGradientNorm(p *Problem, x []float32) float64 {
 	}
 	squares := 0.0
 	for i := range g {
-		v := g[i]/float64(len(p.deal.All())) + p.l2*float64(x[i])
+		v := g[i]/float64(len(p.partition.All())) + p.l2*float64(x[i])
 		squares += v * v
 	}
 	return math.Sqrt(squares)
@@ -120,9 +120,9 @@ func TestGradientNormByAPlainProgram(t *testing.T) {
 	}
 }
 
-// rare has two classes, of which one has a tenth of the samples, and a feature that hardly tells
+// openImbalanced has two classes, of which one has a tenth of the samples, and a feature that hardly tells
 // them apart.
-func rare(t *testing.T, change func(*setup)) *Problem {
+func openImbalanced(t *testing.T, change func(*setup)) *Problem {
 	t.Helper()
 	var text strings.Builder
 	text.WriteString("client,a,label\n")
@@ -144,7 +144,7 @@ func rare(t *testing.T, change func(*setup)) *Problem {
 // the other.
 func TestInterceptAndClassWeights(t *testing.T) {
 	for weights, least := range map[string]float64{"equal": 0.9, "balanced": 0.3} {
-		p := rare(t, func(c *setup) { c.ClassWeights = weights })
+		p := openImbalanced(t, func(c *setup) { c.ClassWeights = weights })
 		x := make([]float32, p.Dim)
 		if want := plainGradientNorm(p, x); weights == "equal" {
 			if got, _ := evaluate(p, x, problem.Sequential).Get("grad_norm"); p.Dim != 2 || math.Abs(got/want-1) > 1e-6 {
@@ -160,10 +160,10 @@ func TestInterceptAndClassWeights(t *testing.T) {
 
 // Where the clients are given, a sixth of each one's samples is held out.
 func TestValidationOfGivenClients(t *testing.T) {
-	p := rare(t, func(c *setup) { c.Partition.Rule, c.Validation = partition.Natural{}, true })
+	p := openImbalanced(t, func(c *setup) { c.Partition.Rule, c.Validation = partition.Natural{}, true })
 	held := p.set.Test.Len()
 	if !slices.Equal(p.Samples, []int{42, 42, 42, 42}) || held != 32 || p.metric != "validation_accuracy" ||
-		len(p.deal.All()) != p.set.Train.Len() {
+		len(p.partition.All()) != p.set.Train.Len() {
 		t.Errorf("clients have %v of %d samples, %d are held out for %s", p.Samples, p.set.Train.Len(), held, p.metric)
 	}
 }
@@ -208,7 +208,7 @@ func TestEvaluationOfHeldOutData(t *testing.T) {
 	if _, is := metrics.Get("test_accuracy"); is {
 		t.Error("it is called a test accuracy")
 	}
-	if have, want := len(p.deal.All()), len(whole.deal.All())-p.set.Test.Len(); have != want {
+	if have, want := len(p.partition.All()), len(whole.partition.All())-p.set.Test.Len(); have != want {
 		t.Errorf("clients have %d samples, want %d", have, want)
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"weir/problem/learn/partition"
 )
 
-// Random streams: each use of the run's seed has its own.
+// Random streams: each use of the run's seed draws from a separate stream.
 const (
-	startStream = iota + 0x1ea41
+	initStream = iota + 0x1ea41
 	partitionStream
-	workStream
-	splitStream
+	trainingStream
+	validationStream
 )
 
 // Problem is a data set divided among clients, and a network to train on it. It implements
@@ -26,16 +26,16 @@ const (
 type Problem struct {
 	problem.Description
 
-	set      *dataset.Set
-	network  *network.Network
-	deal     *partition.Partition
-	seed     uint64
-	local    problem.Local
-	schedule problem.Schedule
-	l2       float64
-	convex   bool
-	metric   string // name of the accuracy
-	batch    int    // largest number of samples in a pass
+	set          *dataset.Set
+	network      *network.Network
+	partition    *partition.Partition
+	seed         uint64
+	local        problem.Local
+	schedule     problem.Schedule
+	l2           float64
+	isConvex     bool
+	metric       string // name of the accuracy metric
+	maxBatchSize int    // maximum number of samples in one forward pass
 
 	evaluators sync.Pool // of *evaluator
 }
@@ -48,18 +48,18 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) { return c.o
 
 func (c Config) open(r problem.Run) (*Problem, error) {
 	p := &Problem{seed: r.Seed, local: r.Local, schedule: r.Schedule, l2: c.L2}
-	_, p.convex = c.Model.Model.(network.Convex)
+	_, p.isConvex = c.Model.Model.(network.Convex)
 	var err error
 	if p.set, err = c.Read(r); err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}
-	if r.Cluster { // whose machines may have other copies
+	if r.Cluster { // the machines of a cluster may have different copies of the data
 		p.Content = p.set.Digest()
 	}
-	if err := p.adapt(&r); err != nil {
+	if err := p.applyStartPreprocessing(&r); err != nil {
 		return nil, err
 	}
-	if err := p.divide(c.Partition, r); err != nil {
+	if err := p.partitionData(c.Partition, r); err != nil {
 		return nil, err
 	}
 	switch {
@@ -70,31 +70,31 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	default:
 		p.metric = "test_accuracy"
 	}
-	if err := errors.Join(p.measures("stop.target.metric", r.Target), p.measures("checkpoint.best", r.Best)); err != nil {
+	if err := errors.Join(p.checkMetric("stop.target.metric", r.Target), p.checkMetric("checkpoint.best", r.Best)); err != nil {
 		return nil, err
 	}
-	if p.network, err = c.Model.network(p.set); err != nil {
+	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
 		return nil, err
 	}
-	if c.ClassWeights == balanced {
-		p.network.Weights = p.weights()
+	if c.ClassWeights == balancedWeights {
+		p.network.Weights = p.balancedClassWeights()
 	}
-	p.Dim, p.Tensors, p.Samples = p.network.Params, p.network.Tensors(), make([]int, p.deal.Clients())
+	p.Dim, p.Tensors, p.Samples = p.network.Params, p.network.Tensors(), make([]int, p.partition.Clients())
 	largest := 0
 	for i := range p.Samples {
-		p.Samples[i] = p.deal.Size(i)
+		p.Samples[i] = p.partition.Size(i)
 		largest = max(largest, p.Samples[i])
 	}
 	p.Data, p.Preprocessing = Summary(p.set, p.Samples), &p.set.Preprocessing
 	if p.local.Batch > 0 {
 		largest = min(largest, p.local.Batch)
 	}
-	p.batch = min(largest, p.network.Chunk())
+	p.maxBatchSize = min(largest, p.network.Chunk())
 	return p, nil
 }
 
-// measures refuses the accuracy on a part that the data set lacks, as the value of a key.
-func (p *Problem) measures(key, metric string) error {
+// checkMetric rejects a config key that names the accuracy on a split that is not evaluated.
+func (p *Problem) checkMetric(key, metric string) error {
 	switch {
 	case !strings.HasSuffix(metric, "accuracy") || metric == p.metric:
 		return nil
@@ -102,7 +102,7 @@ func (p *Problem) measures(key, metric string) error {
 		return problem.Fault(key,
 			"%s has no test part: must be train_accuracy, or validation_accuracy with evaluate.split: validation", p.set.Name)
 	}
-	return problem.Fault(key, "must be %s: that is what %s is measured by", p.metric, p.set.Name)
+	return problem.Fault(key, "must be %s, the only accuracy that this run measures on %s", p.metric, p.set.Name)
 }
 
 // Read reads the data set of a run.
@@ -111,46 +111,47 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	if m, ofText := c.Model.Model.(network.OfText); ofText {
 		context = m.ContextLength()
 	}
-	return openSet(string(c.Dataset), dataset.Options{
+	return openCachedSet(string(c.Dataset), dataset.Options{
 		Folder: r.Data, Seed: r.Seed, Context: context, Label: c.Label, Clients: c.Owners, Missing: c.Missing, Categories: c.Categories,
 		FirstReader: r.Rules.Number() == 0, Unchecked: r.Rules.Number() < 4,
 	}, r.Shared)
 }
 
-// divide divides the samples among the clients, and holds some out for validation: of all samples,
-// or of each client's where the partition is given.
-func (p *Problem) divide(by Partition, r problem.Run) (err error) {
-	_, given := by.Rule.(partition.Whole)
-	if r.Validation && !given {
-		p.set = p.set.HoldOut(r.Seed, splitStream)
+// partitionData divides the samples among the clients, and holds out a validation split. The split
+// is drawn from all samples, or from each client's samples if the partition is predefined.
+func (p *Problem) partitionData(scheme Partition, r problem.Run) (err error) {
+	_, predefined := scheme.Rule.(partition.Whole)
+	if r.Validation && !predefined {
+		p.set = p.set.HoldOut(r.Seed, validationStream)
 	}
-	if p.deal, err = by.split(p.set, r.Clients, r.Seed); err != nil || !r.Validation || !given {
+	if p.partition, err = scheme.splitSet(p.set, r.Clients, r.Seed); err != nil || !r.Validation || !predefined {
 		return err
 	}
-	rest, held := p.deal.HoldOut(dataset.HeldOut, rand.New(rand.NewPCG(r.Seed, splitStream)))
+	rest, held := p.partition.HoldOut(dataset.HeldOut, rand.New(rand.NewPCG(r.Seed, validationStream)))
 	if len(held) == 0 {
-		return problem.Fault("evaluate.split", "must be test: no client has the 3 samples of which one can be held out")
+		return problem.Fault("evaluate.split", "must be test: a validation split needs a client with at least 3 samples")
 	}
-	p.set, p.deal = p.set.Without(held), rest
+	p.set, p.partition = p.set.Without(held), rest
 	return nil
 }
 
-// weights gives all classes the same weight in the objective: n samples of k classes count n/k for
-// each class.
-func (p *Problem) weights() []float32 {
+// balancedClassWeights gives all classes the same weight in the objective: with n samples and k
+// classes, each class has the total weight n/k.
+func (p *Problem) balancedClassWeights() []float32 {
 	counts := make([]int, p.set.Classes)
-	for _, sample := range p.deal.All() {
+	for _, sample := range p.partition.All() {
 		counts[p.set.Train.Label(int(sample))]++
 	}
 	weights := make([]float32, len(counts))
 	for class, n := range counts {
-		weights[class] = float32(float64(len(p.deal.All())) / float64(len(counts)*max(1, n)))
+		weights[class] = float32(float64(len(p.partition.All())) / float64(len(counts)*max(1, n)))
 	}
 	return weights
 }
 
-// openSet opens a data set, unless another run has opened it. Nobody changes a set.
-func openSet(name string, o dataset.Options, shared *sync.Map) (*dataset.Set, error) {
+// openCachedSet opens a data set, or reuses another run's copy. Sharing is safe: sets are
+// immutable.
+func openCachedSet(name string, o dataset.Options, shared *sync.Map) (*dataset.Set, error) {
 	if shared == nil {
 		return dataset.Open(name, o)
 	}
@@ -171,7 +172,7 @@ func openSet(name string, o dataset.Options, shared *sync.Map) (*dataset.Set, er
 // Start writes the network's initial parameters into x: drawn from the seed, or zeros for logistic
 // regression.
 func (p *Problem) Start(x []float32) error {
-	p.network.Start(x, rand.New(rand.NewPCG(p.seed, startStream)))
+	p.network.Start(x, rand.New(rand.NewPCG(p.seed, initStream)))
 	return nil
 }
 

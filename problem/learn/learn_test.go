@@ -57,13 +57,13 @@ func TestOpenSaysWhichKeyIsWrong(t *testing.T) {
 	prose := dataset.Name("text:" + write("prose.txt", strings.Repeat("all work and no play. ", 100)))
 	play := dataset.Name("text:" + write("play.txt", "JACK:\n"+strings.Repeat("all work and no play. ", 100)))
 	for want, change := range map[string]func(*setup){
-		`problem.dataset: must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`:             func(c *setup) { c.Dataset = "mnst" },
-		`problem.dataset: neither DIR/w8a/w8a nor DIR/w8a/w8a.gz is there; get it with: weir data get w8a (or say where data sets lie: --data DIR or WEIR_DATA)`: func(c *setup) { c.Dataset = "w8a" },
-		`problem.model.kind: the data set prose.txt has characters: must be char`:                                                                                func(c *setup) { c.Dataset = prose },
-		`problem.model.kind: the data set synthetic has samples: must be logistic, mlp or cnn`:                                                                   func(c *setup) { c.Model.Model = char },
-		`problem.model.kind: needs images of at least 16x16; synthetic has smaller ones or none: try mlp`:                                                        func(c *setup) { c.Model.Model = network.CNN{} },
-		`problem.partition.kind: synthetic has no natural owners of its samples: must be another kind, or a table with a column called client`:                   func(c *setup) { c.Partition.Rule = partition.Natural{} },
-		`clients.count: must be at most 1, the owners of the characters in play.txt`: func(c *setup) {
+		`problem.dataset: must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`:           func(c *setup) { c.Dataset = "mnst" },
+		`problem.dataset: neither DIR/w8a/w8a nor DIR/w8a/w8a.gz exists; get it with: weir data get w8a (or set the data folder with --data DIR or WEIR_DATA)`: func(c *setup) { c.Dataset = "w8a" },
+		`problem.model.kind: does not support the data set prose.txt, which has characters: must be char`:                                                      func(c *setup) { c.Dataset = prose },
+		`problem.model.kind: does not support the data set synthetic, which has samples: must be logistic, mlp or cnn`:                                         func(c *setup) { c.Model.Model = char },
+		`problem.model.kind: needs images of at least 16x16 pixels, which synthetic does not have: try mlp`:                                                    func(c *setup) { c.Model.Model = network.CNN{} },
+		`problem.partition.kind: synthetic has no natural owners of its samples: must be another kind, or a table with a column called client`:                 func(c *setup) { c.Partition.Rule = partition.Natural{} },
+		`clients.count: must be at most 1, the number of natural owners of the characters in play.txt`: func(c *setup) {
 			c.Dataset, c.Model.Model, c.Partition.Rule = play, char, partition.Natural{}
 		},
 		`clients.count: too few samples: there are 10000 for 10001 clients in synthetic`: func(c *setup) { c.Clients = 10001 },
@@ -73,13 +73,13 @@ func TestOpenSaysWhichKeyIsWrong(t *testing.T) {
 		`problem.partition.file: no such file or directory`: func(c *setup) {
 			c.Partition = Partition{partition.File{Path: kind.Path(filepath.Join(dir, "none.json"))}}
 		},
-		`clients.count: must be 2, the clients in DIR/two.json`: func(c *setup) {
+		`clients.count: must be 2, the number of clients in DIR/two.json`: func(c *setup) {
 			c.Partition = Partition{partition.File{Path: kind.Path(write("two.json", "[[1],[2]]"))}}
 		},
 		`problem.partition.file: client 0: sample 10000: must be a whole number between 0 and 9999`: func(c *setup) {
 			c.Partition, c.Clients = Partition{partition.File{Path: kind.Path(write("far.json", "[[10000]]"))}}, 1
 		},
-		`problem.partition.file: must be a JSON list of a list of sample numbers for each client: line 1: is an object: must be a list`: func(c *setup) {
+		`problem.partition.file: must be a JSON list with one list of sample indices for each client: line 1: is an object: must be a list`: func(c *setup) {
 			c.Partition = Partition{partition.File{Path: kind.Path(write("map.json", "{}"))}}
 		},
 	} {

@@ -14,63 +14,63 @@ import (
 	"weir/vec"
 )
 
-// operator is local SGD. It holds the memory for one batch, and one or two vectors where a step
-// needs its whole gradient.
-type operator struct {
-	p        *Problem
-	pass     *network.Pass
-	source   *rand.PCG
-	random   *rand.Rand // of source
-	order    []int32    // the client's samples, in the order of this pass over them
-	grad     []float32
-	velocity []float32
-	lr       float64 // of this round
+// sgdOperator runs local SGD. It holds the buffers for one batch, plus gradient and momentum
+// vectors if the optimiser needs them.
+type sgdOperator struct {
+	p          *Problem
+	pass       *network.Pass
+	source     *rand.PCG
+	random     *rand.Rand // draws from source
+	epochOrder []int32    // the client's sample indices, shuffled for the current epoch
+	grad       []float32
+	velocity   []float32
+	lr         float64 // learning rate of the current round
 }
 
 // Operator returns a new operator.
 func (p *Problem) Operator() problem.Operator[float32] {
 	source := new(rand.PCG)
-	return &operator{p: p, pass: p.network.NewPass(p.batch), source: source, random: rand.New(source)}
+	return &sgdOperator{p: p, pass: p.network.NewPass(p.maxBatchSize), source: source, random: rand.New(source)}
 }
 
-// Work trains the model on the client's data. Delta holds the local model until the end.
-func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
-	samples := o.p.deal.Of(r.Client)
-	todo := plan(o.p.local, len(samples), r)
-	o.source.Seed(r.Seed, workStream)
+// Work trains the model on the client's data. Until the end, delta holds the local model.
+func (o *sgdOperator) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
+	samples := o.p.partition.Of(r.Client)
+	todo := planRound(o.p.local, len(samples), r)
+	o.source.Seed(r.Seed, trainingStream)
 	o.lr = o.p.schedule.Of(o.p.local.LR, r.Version)
-	o.prepare()
+	o.resetMomentum()
 	w := delta
-	single := (todo.steps == 1 || todo.samples <= todo.batch) && o.direct(todo.batch) && o.p.local.Prox == 0
+	single := (todo.maxSteps == 1 || todo.maxSamples <= todo.batchSize) && o.canUpdateInPlace(todo.batchSize) && o.p.local.Prox == 0
 	if !single {
 		copy(w, x)
 	}
 
 	var report problem.Report
-	var rest []int32 // the samples left in this pass over the data
-	for todo.steps > 0 && todo.samples > 0 {
+	var rest []int32 // samples remaining in the current epoch
+	for todo.maxSteps > 0 && todo.maxSamples > 0 {
 		if err := ctx.Err(); err != nil {
 			return problem.Report{}, err
 		}
 		if len(rest) == 0 {
-			o.order = append(o.order[:0], samples...)
-			rest = o.order
+			o.epochOrder = append(o.epochOrder[:0], samples...)
+			rest = o.epochOrder
 		}
-		n := min(todo.batch, todo.samples, len(rest))
-		if n < len(samples) { // else all of them, in any order
-			draw(rest, n, o.random)
+		n := min(todo.batchSize, todo.maxSamples, len(rest))
+		if n < len(samples) { // a full batch needs no shuffling
+			drawBatch(rest, n, o.random)
 		}
 		var loss, squares float64
 		if single {
-			loss, squares = o.only(x, delta, rest[:n])
+			loss, squares = o.singleStep(x, delta, rest[:n])
 		} else {
 			loss, squares = o.step(w, x, rest[:n])
 		}
 		report.Loss += loss
 		report.RMS += squares
 		rest = rest[n:]
-		todo.steps--
-		todo.samples -= n
+		todo.maxSteps--
+		todo.maxSamples -= n
 		report.Steps++
 		report.Samples += n
 	}
@@ -82,44 +82,44 @@ func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float32
 	return report, nil
 }
 
-// work limits a round: it ends at the first bound reached.
-type work struct{ batch, steps, samples int }
+// roundLimits holds a round's batch size and limits. The round ends at the first limit reached.
+type roundLimits struct{ batchSize, maxSteps, maxSamples int }
 
 // Plan implements problem.Planned.
 func (Config) Plan(l problem.Local, n int, r problem.Round) int {
-	todo := plan(l, n, r)
-	if todo.samples < math.MaxInt {
-		return todo.samples
+	todo := planRound(l, n, r)
+	if todo.maxSamples < math.MaxInt {
+		return todo.maxSamples
 	}
-	pass := (n + todo.batch - 1) / todo.batch // steps of one pass over the data, whose last batch is smaller
-	return todo.steps/pass*n + todo.steps%pass*todo.batch
+	pass := (n + todo.batchSize - 1) / todo.batchSize // steps per epoch; the last batch may be smaller
+	return todo.maxSteps/pass*n + todo.maxSteps%pass*todo.batchSize
 }
 
-// plan is the work for a client with n samples: what the round says, or the configured amount.
-func plan(l problem.Local, n int, r problem.Round) work {
-	w := work{batch: n, steps: math.MaxInt, samples: math.MaxInt}
+// planRound returns the limits for a client with n samples: from r if set, else from the config.
+func planRound(l problem.Local, n int, r problem.Round) roundLimits {
+	w := roundLimits{batchSize: n, maxSteps: math.MaxInt, maxSamples: math.MaxInt}
 	if l.Batch > 0 {
-		w.batch = min(n, int(l.Batch))
+		w.batchSize = min(n, int(l.Batch))
 	}
 	if steps := cmp.Or(r.Steps, l.Steps); steps > 0 && r.Epochs == 0 {
-		w.steps = steps
+		w.maxSteps = steps
 		return w
 	}
 	epochs := cmp.Or(r.Epochs, l.Epochs)
-	w.samples = max(1, int(math.Round(min(epochs*float64(n), 1<<53))))
+	w.maxSamples = max(1, int(math.Round(min(epochs*float64(n), 1<<53))))
 	return w
 }
 
-// draw moves n random samples to the front: the first n steps of a Fisher-Yates shuffle.
-func draw(samples []int32, n int, random *rand.Rand) {
+// drawBatch moves n random samples to the front: the first n steps of a Fisher-Yates shuffle.
+func drawBatch(samples []int32, n int, random *rand.Rand) {
 	for i := range n {
 		j := i + random.IntN(len(samples)-i)
 		samples[i], samples[j] = samples[j], samples[i]
 	}
 }
 
-// prepare allocates what the configured step needs, and clears the momentum.
-func (o *operator) prepare() {
+// resetMomentum zeroes the momentum buffer, allocating it on first use, if momentum is enabled.
+func (o *sgdOperator) resetMomentum() {
 	if o.p.local.Momentum == 0 {
 		return
 	}
@@ -130,9 +130,9 @@ func (o *operator) prepare() {
 }
 
 // step takes one step of SGD on w. It returns the sums of the samples' losses before the step, and
-// of their squares. X is the round's base model.
-func (o *operator) step(w, x []float32, samples []int32) (loss, squares float64) {
-	if l := o.p.local; o.direct(len(samples)) {
+// of their squares. x is the round's base model.
+func (o *sgdOperator) step(w, x []float32, samples []int32) (loss, squares float64) {
+	if l := o.p.local; o.canUpdateInPlace(len(samples)) {
 		loss, alpha, beta := o.forward(w, samples)
 		o.pass.Backward(w, w, alpha, beta)
 		if l.Prox != 0 {
@@ -143,37 +143,37 @@ func (o *operator) step(w, x []float32, samples []int32) (loss, squares float64)
 	if o.grad == nil {
 		o.grad = make([]float32, len(w))
 	}
-	loss, squares = o.gradient(w, samples)
-	o.descend(w, x)
+	loss, squares = o.accumulateGradient(w, samples)
+	o.applyGradient(w, x)
 	return loss, squares
 }
 
-// only is step for a round of a single step: it writes x - w into delta in the same pass.
-func (o *operator) only(x, delta []float32, samples []int32) (loss, squares float64) {
+// singleStep is step for a round with only one step: it writes x - w to delta in the same pass.
+func (o *sgdOperator) singleStep(x, delta []float32, samples []int32) (loss, squares float64) {
 	loss, alpha, beta := o.forward(x, samples)
 	o.pass.Change(x, delta, alpha, beta)
 	return loss, o.pass.Squares
 }
 
-// direct reports whether a step needs no vector for its gradient.
-func (o *operator) direct(samples int) bool {
-	return o.p.local.Momentum == 0 && o.p.local.Clip == 0 && samples <= o.p.batch
+// canUpdateInPlace reports whether a step can update the weights without a gradient buffer.
+func (o *sgdOperator) canUpdateInPlace(samples int) bool {
+	return o.p.local.Momentum == 0 && o.p.local.Clip == 0 && samples <= o.p.maxBatchSize
 }
 
 // forward returns the sum of the samples' losses, and the factors of a step: beta*w + alpha*g.
-func (o *operator) forward(w []float32, samples []int32) (loss float64, alpha, beta float32) {
+func (o *sgdOperator) forward(w []float32, samples []int32) (loss float64, alpha, beta float32) {
 	l := o.p.local
-	load(o.pass, o.p.set.Train, samples)
+	loadBatch(o.pass, o.p.set.Train, samples)
 	loss, _ = o.pass.Forward(w, len(samples))
 	return loss, float32(-o.lr / float64(len(samples))), float32(1 - o.lr*(o.p.l2+l.WeightDecay+l.Prox))
 }
 
-// gradient writes the mean gradient of the samples' losses into o.grad, in parts.
-func (o *operator) gradient(w []float32, samples []int32) (loss, squares float64) {
+// accumulateGradient writes the mean gradient of the samples' losses to o.grad, in micro-batches.
+func (o *sgdOperator) accumulateGradient(w []float32, samples []int32) (loss, squares float64) {
 	alpha, beta := 1/float32(len(samples)), float32(0)
 	for len(samples) > 0 {
-		n := min(len(samples), o.p.batch)
-		load(o.pass, o.p.set.Train, samples[:n])
+		n := min(len(samples), o.p.maxBatchSize)
+		loadBatch(o.pass, o.p.set.Train, samples[:n])
 		sum, _ := o.pass.Forward(w, n)
 		o.pass.Backward(w, o.grad, alpha, beta)
 		loss += sum
@@ -183,10 +183,10 @@ func (o *operator) gradient(w []float32, samples []int32) (loss, squares float64
 	return loss, squares
 }
 
-// descend takes a step along the gradient in o.grad. In this order: l2 and the proximal term mu (w
-// - x) of FedProx (docs/algorithms.md#local-training), clipping, weight decay, momentum, as in
-// torch.optim.SGD.
-func (o *operator) descend(w, x []float32) {
+// applyGradient takes a step along the gradient in o.grad. It applies, in this order: l2 and the
+// FedProx term mu (w - x) (docs/algorithms.md#local-training), gradient clipping, weight decay and
+// momentum, as in torch.optim.SGD.
+func (o *sgdOperator) applyGradient(w, x []float32) {
 	l, g := o.p.local, o.grad
 	if decay := o.p.l2 + l.Prox; decay != 0 {
 		axpy(float32(decay), w, g)
@@ -213,8 +213,8 @@ func axpy(a float32, x, y []float32) {
 	blas32.Axpy(a, blas32.Vector{N: len(x), Inc: 1, Data: x}, blas32.Vector{N: len(y), Inc: 1, Data: y})
 }
 
-// load puts samples into a pass.
-func load(pass *network.Pass, from dataset.Samples, samples []int32) {
+// loadBatch copies the samples' features and labels into the input buffers of pass.
+func loadBatch(pass *network.Pass, from dataset.Samples, samples []int32) {
 	width := len(pass.X) / len(pass.Y)
 	for i, s := range samples {
 		if pass.Rows != nil {

@@ -115,7 +115,7 @@ func TestAPassTakesEverySampleOnce(t *testing.T) {
 		var taken []int32
 		for len(rest) > 0 {
 			k := min(n+1, len(rest))
-			draw(rest, k, random)
+			drawBatch(rest, k, random)
 			taken, rest = append(taken, rest[:k]...), rest[k:]
 		}
 		if slices.IsSorted(taken) {
@@ -168,8 +168,8 @@ func plainSteps(p *Problem, client int, x []float32) []float64 {
 		for i, v := range w {
 			moved[i] = float32(v)
 		}
-		e := p.evaluator()
-		g := e.gradient(moved, p.set.Train, p.deal.Of(client))
+		e := p.getEvaluator()
+		g := e.gradientSum(moved, p.set.Train, p.partition.Of(client))
 		norm := 0.0
 		for i := range g {
 			g[i] = g[i]/float64(p.Samples[client]) + p.l2*w[i] + l.Prox*(w[i]-float64(x[i]))

@@ -7,23 +7,23 @@ import (
 	"weir/problem/learn/partition"
 )
 
-// Split divides samples of which only the labels are known. Clients get those that they get from a
-// data set with these labels.
+// Split partitions samples given only their labels. The result is the same as for a data set with
+// these labels.
 func (p Partition) Split(labels []uint16, clients int, seed uint64) (*partition.Partition, error) {
-	set := &dataset.Set{Name: "the labels", Train: onlyLabels(labels)}
+	set := &dataset.Set{Name: "the labels", Train: labelOnlySamples(labels)}
 	for _, label := range labels {
 		set.Classes = max(set.Classes, int(label)+1)
 	}
-	return p.split(set, clients, seed)
+	return p.splitSet(set, clients, seed)
 }
 
-func (p Partition) split(set *dataset.Set, clients int, seed uint64) (*partition.Partition, error) {
+func (p Partition) splitSet(set *dataset.Set, clients int, seed uint64) (*partition.Partition, error) {
 	return p.Deal(set, clients, rand.New(rand.NewPCG(seed, partitionStream)))
 }
 
-// onlyLabels are samples without features.
-type onlyLabels []uint16
+// labelOnlySamples implements dataset.Samples with labels but no features.
+type labelOnlySamples []uint16
 
-func (l onlyLabels) Len() int              { return len(l) }
-func (l onlyLabels) Label(i int) int       { return int(l[i]) }
-func (onlyLabels) Read(_ []float32, _ int) {}
+func (l labelOnlySamples) Len() int              { return len(l) }
+func (l labelOnlySamples) Label(i int) int       { return int(l[i]) }
+func (labelOnlySamples) Read(_ []float32, _ int) {}

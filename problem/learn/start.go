@@ -10,8 +10,8 @@ import (
 	"weir/problem"
 )
 
-// adapt preprocesses the data as the model of problem.start was trained, if its file says how.
-func (p *Problem) adapt(r *problem.Run) error {
+// applyStartPreprocessing applies the preprocessing saved in the problem.start model, if any.
+func (p *Problem) applyStartPreprocessing(r *problem.Run) error {
 	m, err := safetensors.OpenOptional(r.Start, r.Cluster)
 	if err != nil {
 		return problem.Fault("problem.start", "%w", err)
@@ -20,11 +20,11 @@ func (p *Problem) adapt(r *problem.Run) error {
 	if len(text) == 0 {
 		return nil
 	}
-	var how problem.Preprocessing
-	if err := json.Unmarshal(text, &how); err != nil {
+	var preprocessing problem.Preprocessing
+	if err := json.Unmarshal(text, &preprocessing); err != nil {
 		return problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
 	}
-	set, unused, err := p.set.Adapt(how)
+	set, unused, err := p.set.Adapt(preprocessing)
 	if err != nil {
 		return problem.Fault("problem.start", "the model %w", err)
 	}

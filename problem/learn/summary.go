@@ -11,10 +11,10 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// Summary describes a data set, with its test part after a plus sign, and how much of it the
-// clients have, if there are any.
+// Summary describes a data set in one line, with the size of its test split after a plus sign. If
+// clients holds sample counts, it also describes their distribution.
 func Summary(set *dataset.Set, clients []int) string {
-	english := message.NewPrinter(language.English) // 60,000
+	english := message.NewPrinter(language.English) // formats thousands as in 60,000
 	text := set.Name + ", " + english.Sprint(set.Train.Len())
 	if set.Test != nil {
 		text += english.Sprintf(" + %d", set.Test.Len())
@@ -28,7 +28,7 @@ func Summary(set *dataset.Set, clients []int) string {
 	}
 	text += english.Sprintf(", %d classes", set.Classes)
 	if set.Column != "" {
-		text += " in column " + labels(set.Column, set.Preprocessing.Classes)
+		text += " in column " + formatLabels(set.Column, set.Preprocessing.Classes)
 	}
 	for _, note := range set.Notes {
 		text += "; " + note
@@ -48,11 +48,11 @@ func Summary(set *dataset.Set, clients []int) string {
 	return text
 }
 
-// labels names a column and its first labels, on one line.
-func labels(column string, classes []string) string {
-	const most = 5
-	text := column + ": " + strings.Join(classes[:min(most, len(classes))], ", ")
-	if len(classes) > most {
+// formatLabels lists a column's name and its first class labels on one line.
+func formatLabels(column string, classes []string) string {
+	const maxShown = 5
+	text := column + ": " + strings.Join(classes[:min(maxShown, len(classes))], ", ")
+	if len(classes) > maxShown {
 		text += ", ..."
 	}
 	return strings.Join(strings.Fields(text), " ")
