@@ -41,9 +41,9 @@ func TestAdaptAppliesTheModelsPreprocessing(t *testing.T) {
 		}
 	}
 	for want, other := range map[string]problem.Preprocessing{
-		"takes the column weight, which": {Columns: []string{"weight"}},
-		"has no class well":              {Classes: []string{"sick", "dead"}},
-		"has 2 means and 0 scales":       {Columns: []string{"age"}, Mean: []float64{1, 2}},
+		"expects the column weight, which": {Columns: []string{"weight"}},
+		"has no class well":                {Classes: []string{"sick", "dead"}},
+		"has 2 means and 0 scales":         {Columns: []string{"age"}, Mean: []float64{1, 2}},
 	} {
 		if _, _, err := set.Adapt(other); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

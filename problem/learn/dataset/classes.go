@@ -9,51 +9,51 @@ import (
 )
 
 const (
-	maxClasses = 1 << 12
-	fewClasses = 32 // are classes also if each has one sample
+	maxClasses    = 1 << 12
+	minClassLimit = 32 // up to this many distinct labels count as classes, even with one sample each
 )
 
-// labelled are the labels of the samples in a file.
-type labelled[T cmp.Ordered] struct {
+// fileLabels holds the labels of the samples in one file.
+type fileLabels[T cmp.Ordered] struct {
 	path   string
 	labels []T
 }
 
-// classify returns the class of each sample, and the labels of the classes. A class is the place of
-// a label among the training labels in increasing order: of -1 and +1, +1 is class 1.
-func classify[T cmp.Ordered](train, test labelled[T]) (ofTrain, ofTest []uint16, classes []string, err error) {
+// encodeLabels returns the class index of each sample, and the class names. A class index is the
+// label's rank among the sorted training labels: of -1 and +1, +1 is class 1.
+func encodeLabels[T cmp.Ordered](train, test fileLabels[T]) (trainClasses, testClasses []uint16, classes []string, err error) {
 	all := slices.Compact(slices.Sorted(slices.Values(train.labels)))
-	if classes, err = names(train.path, all, len(train.labels)); err != nil {
+	if classes, err = classNames(train.path, all, len(train.labels)); err != nil {
 		return nil, nil, nil, err
 	}
-	if ofTrain, err = train.number(all); err == nil {
-		ofTest, err = test.number(all)
+	if trainClasses, err = train.classIndices(all); err == nil {
+		testClasses, err = test.classIndices(all)
 	}
-	return ofTrain, ofTest, classes, err
+	return trainClasses, testClasses, classes, err
 }
 
-// names returns the labels of the classes as text. All are the different ones of a number of
-// samples.
-func names[T cmp.Ordered](path string, all []T, samples int) (classes []string, err error) {
+// classNames formats the distinct labels in all as class names. It rejects labels that look like
+// regression targets: fractions, or too many distinct values for the number of samples.
+func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []string, err error) {
 	for _, label := range all {
-		number, is := any(label).(float64)
-		if is && number != math.Trunc(number) {
-			return nil, fmt.Errorf("%s: has the label %g: must be classes; a trainer of your own can fit measured values", path, number)
+		number, isNumber := any(label).(float64)
+		if isNumber && number != math.Trunc(number) {
+			return nil, fmt.Errorf("%s: has the label %g: must be classes, not fractions; regression needs a custom trainer", path, number)
 		}
 		name := fmt.Sprint(label)
-		if is {
+		if isNumber {
 			name = strconv.FormatFloat(number, 'f', -1, 64) // not 1e+06
 		}
 		classes = append(classes, name)
 	}
-	if most := min(maxClasses, max(fewClasses, samples/2)); len(all) > most {
-		return nil, fmt.Errorf("%s: has %d different labels in %d samples: must be classes, at most %d", path, len(all), samples, most)
+	if limit := min(maxClasses, max(minClassLimit, samples/2)); len(all) > limit {
+		return nil, fmt.Errorf("%s: has %d distinct labels in %d samples: too many for classification, must be at most %d", path, len(all), samples, limit)
 	}
 	return classes, nil
 }
 
-// number returns the place of each label among the classes.
-func (l labelled[T]) number(classes []T) ([]uint16, error) {
+// classIndices returns the index of each label in classes, which must be sorted.
+func (l fileLabels[T]) classIndices(classes []T) ([]uint16, error) {
 	numbers := make([]uint16, len(l.labels))
 	for i, label := range l.labels {
 		class, found := slices.BinarySearch(classes, label)

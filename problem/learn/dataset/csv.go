@@ -14,91 +14,91 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-const maxValues = 1 << 30 // numbers of samples that are stored densely: 4 GiB
+const maxValues = 1 << 30 // limit on the values in a dense data set: 4 GiB of float32
 
 // CSV is the format of tables: a row is a sample. Features are standardised to mean 0 and variance
 // 1 over the training rows, column by column.
 type CSV struct{}
 
-var csvFile = kind.Kind[Format]{
-	Name: "csv", Doc: "a table, or one for each client (a list, a folder, or wards/*.csv); test.csv tests train.csv", Default: CSV{},
+var csvKind = kind.Kind[Format]{
+	Name: "csv", Doc: "a table, or one per client (a list, a folder, or wards/*.csv); test.csv is the test set for train.csv", Default: CSV{},
 }
 
-func (CSV) others(path string) (files []string) {
-	all, _ := tables(path) //nolint:errcheck // reading them says why
+func (CSV) relatedFiles(path string) (files []string) {
+	all, _ := resolveTablePaths(path) //nolint:errcheck // Read reports the error
 	for _, file := range all {
 		if file != path {
 			files = append(files, file)
 		}
-		files = append(files, testFile(file))
+		files = append(files, testFilePath(file))
 	}
 	return files
 }
 
 // Read implements Format.
 func (CSV) Read(path string, opt Options) (*Set, error) {
-	files, err := tables(path)
+	files, err := resolveTablePaths(path)
 	if err != nil {
 		return nil, err
 	}
-	if opt.FirstReader && slices.Equal(files, []string{path}) && !opt.describesTable() { // else 0.1.0 has not read it
-		return readFirstCSV(path)
+	if opt.FirstReader && slices.Equal(files, []string{path}) && !opt.hasTableOptions() { // 0.1.0 supported only this case
+		return readLegacyCSV(path)
 	}
-	f := &frame{Options: opt}
+	f := &dataFrame{Options: opt}
 	var tests map[string]string
-	if chosen := listed.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
+	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
 		if files, tests, unused, err = separateHeldOut(files); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if unused != nil {
-			f.notes = append(f.notes, "left out as held-out data: "+some(unused))
+			f.notes = append(f.notes, "left out as held-out data: "+joinTruncated(unused))
 		}
 	}
 	for _, file := range files {
-		p, err := f.read(file)
+		p, err := f.readTable(file)
 		if err != nil {
 			return nil, err
 		}
 		f.train = append(f.train, p)
-		if test := cmp.Or(tests[file], testFile(file)); test != file {
-			p, err := f.read(test)
+		if test := cmp.Or(tests[file], testFilePath(file)); test != file {
+			p, err := f.readTable(test)
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
 			case err != nil:
 				return nil, err
-			case p.at[f.label] < 0 || p.of(f.label).Missing == p.Rows:
-				f.notes = append(f.notes, fmt.Sprintf("%s has no labels, and tests nothing", filepath.Base(test)))
+			case p.columnIndex[f.labelColumn] < 0 || p.column(f.labelColumn).Missing == p.Rows:
+				f.notes = append(f.notes, fmt.Sprintf("%s has no labels, so it is not used as test data", filepath.Base(test)))
 			default:
 				f.test = append(f.test, p)
 			}
 		}
 	}
-	set, err := f.set()
+	set, err := f.buildSet()
 	if err == nil && len(files) > 1 {
 		set.Name = fmt.Sprintf("%s and %d more", filepath.Base(files[0]), len(files)-1)
 	}
 	return set, err
 }
 
-// read reads a table, and finds the columns of the first one in it.
-func (f *frame) read(path string) (*piece, error) {
-	p := &piece{path: path}
-	foreign := false
+// readTable reads a table, and matches its columns to those of the first table.
+func (f *dataFrame) readTable(path string) (*tableFile, error) {
+	p := &tableFile{path: path}
+	guessedEncoding := false
 	source := func(read func(io.Reader) error) (err error) {
-		foreign, err = readText(path, read)
+		guessedEncoding, err = readText(path, read)
 		return err
 	}
 	var err error
-	p.Table, err = table.Read(source, func(l *table.Layout) ([]int, error) { return f.arrange(p, l) })
+	p.Table, err = table.Read(source, func(l *table.Layout) ([]int, error) { return f.matchColumns(p, l) })
 	if err != nil {
 		if strings.HasPrefix(err.Error(), path) || errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if foreign {
-		p.Notes = append(p.Notes, asWindows)
+	if guessedEncoding {
+		p.Notes = append(p.Notes, windowsEncodingNote)
 	}
 	for _, note := range p.Notes {
 		if len(f.train) > 0 {
@@ -109,47 +109,47 @@ func (f *frame) read(path string) (*piece, error) {
 	return p, nil
 }
 
-// arrange finds the columns of the first table in another. It returns those with the classes and
-// the clients.
-func (f *frame) arrange(p *piece, l *table.Layout) (texts []int, err error) {
+// matchColumns locates the first table's columns in table p. It returns the columns to read as
+// text: the label, the client, and those that are text in the first table.
+func (f *dataFrame) matchColumns(p *tableFile, l *table.Layout) (textColumns []int, err error) {
 	if len(f.train) == 0 {
-		if f.label, f.client, err = f.roles(l); err != nil {
+		if f.labelColumn, f.clientColumn, err = f.findLabelAndClient(l); err != nil {
 			return nil, err
 		}
-		f.first = l
+		f.firstLayout = l
 	}
-	same := len(l.Names) == len(f.first.Names) && (!l.Named || slices.EqualFunc(l.Names, f.first.Names, strings.EqualFold))
-	p.at = make([]int, len(f.first.Names))
-	for i, name := range f.first.Names {
-		if p.at[i] = i; same {
+	same := len(l.Names) == len(f.firstLayout.Names) && (!l.Named || slices.EqualFunc(l.Names, f.firstLayout.Names, strings.EqualFold))
+	p.columnIndex = make([]int, len(f.firstLayout.Names))
+	for i, name := range f.firstLayout.Names {
+		if p.columnIndex[i] = i; same {
 			continue
 		}
-		if p.at[i], err = find(l.Names, name); err != nil {
+		if p.columnIndex[i], err = findColumnIndex(l.Names, name); err != nil {
 			return nil, err
 		}
 	}
-	texts = []int{p.at[f.label]}
-	if f.client >= 0 {
-		texts = append(texts, p.at[f.client])
+	textColumns = []int{p.columnIndex[f.labelColumn]}
+	if f.clientColumn >= 0 {
+		textColumns = append(textColumns, p.columnIndex[f.clientColumn])
 	}
 	if len(f.train) > 0 {
 		for i := range f.train[0].Columns {
 			if f.train[0].Columns[i].Text {
-				texts = append(texts, p.at[i])
+				textColumns = append(textColumns, p.columnIndex[i])
 			}
 		}
 	}
-	return slices.DeleteFunc(texts, func(i int) bool { return i < 0 }), nil
+	return slices.DeleteFunc(textColumns, func(i int) bool { return i < 0 }), nil
 }
 
-// find returns the place of a column by its name, in any letter case if need be; -1 if there is
-// none.
-func find(names []string, name string) (int, error) {
+// findColumnIndex returns the index of the named column, or -1. It falls back to a case-insensitive
+// match.
+func findColumnIndex(names []string, name string) (int, error) {
 	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
 		same := func(n string) bool { return equal(n, name) }
 		if i := slices.IndexFunc(names, same); i >= 0 {
 			if slices.ContainsFunc(names[i+1:], same) {
-				return 0, fmt.Errorf("has several columns called %q: must have different names", name)
+				return 0, fmt.Errorf("has several columns named %q: column names must be unique", name)
 			}
 			return i, nil
 		}

@@ -85,10 +85,10 @@ func TestCSVOwners(t *testing.T) {
 
 func TestDamagedCSV(t *testing.T) {
 	for text, want := range map[string]string{
-		"a,b,c\n1,2,x\n1,?,y": `DIR: line 3, column b: "?": has no value; problem.missing: drop leaves out such rows, mean takes the mean of the column`,
-		"a,b,c\n1,2,x\n1,2,":  `DIR: line 3, column c: "": has no label; problem.missing: drop leaves out such rows`,
+		"a,b,c\n1,2,x\n1,?,y": `DIR: line 3, column b: "?": missing value; set problem.missing: drop (skip such rows) or mean (impute the column mean)`,
+		"a,b,c\n1,2,x\n1,2,":  `DIR: line 3, column c: "": missing label; set problem.missing: drop (skip such rows)`,
 		"a,b,c\n1,2,x\n1,y":   `DIR: line 3: has 2 columns: must be 3, as in most lines`,
-		"a,price\n1,2.5\n2,3": `DIR: has the label 2.5: must be classes; a trainer of your own can fit measured values (column price; problem.label names another)`,
+		"a,price\n1,2.5\n2,3": `DIR: has the label 2.5: must be classes, not fractions; regression needs a custom trainer (column price; set problem.label to use another column)`,
 		"client\n1\n":         `DIR: has one column: must have several, separated by commas, semicolons, tabs or spaces`,
 		"":                    `has no training samples`,
 		"age,crp,species\n":   `has no training samples`,
@@ -101,7 +101,7 @@ func TestDamagedCSV(t *testing.T) {
 func TestCSVTestPartWithoutLabels(t *testing.T) {
 	dir := folder(t, map[string][]byte{"train.csv": []byte("a,b,label\n1,1,2\n2,1,3"), "test.csv": []byte("a,b\n5,1\n")})
 	set, err := Open("csv:"+filepath.Join(dir, "train.csv"), Options{})
-	if err != nil || set.Test != nil || !slices.Equal(set.Notes, []string{"test.csv has no labels, and tests nothing"}) {
+	if err != nil || set.Test != nil || !slices.Equal(set.Notes, []string{"test.csv has no labels, so it is not used as test data"}) {
 		t.Errorf("read %+v, %v", set, err)
 	}
 }
@@ -172,7 +172,7 @@ func TestWhichColumnHasTheClasses(t *testing.T) {
 		"age,sick,Remarks\n" + rows("N,B,ok\n"):                "sick",
 	} {
 		set, err := openTable(t, text, Options{})
-		switch asks := err != nil && strings.Contains(err.Error(), "which column has the classes? Set problem.label: "); {
+		switch asks := err != nil && strings.Contains(err.Error(), "cannot detect the label column; set problem.label: "); {
 		case asks != (want == ""), !asks && (err != nil || set.Column != want):
 			t.Errorf("%.30q: %+v, %v; want column %q", text, set, err, want)
 		}

@@ -1,8 +1,8 @@
 // Package dataset holds labelled samples in memory, read from files or generated from a seed.
 //
 // A sample is a row of float32 features and a class. The features of an image are its standardised
-// grey values, row by row. The features of a text are the numbers of the symbols before the one to
-// predict.
+// grey values, row by row. The features of a text sample are the indices of the symbols that
+// precede the symbol to predict.
 package dataset
 
 import (
@@ -23,38 +23,38 @@ type Samples interface {
 // Set is a data set.
 type Set struct {
 	Name     string
-	Unit     string // what a sample is, in the plural: images, rows
-	Features int    // of a sample
+	Unit     string // plural noun for the samples, such as images or rows
+	Features int    // features per sample
 	Classes  int    // at least 2
-	Column   string // of a table: the name of the column with the classes
-	Height   int    // of an image; 0 if the samples are not images
+	Column   string // name of the label column, for a table
+	Height   int    // image height; 0 if the samples are not images
 	Width    int
-	Sparse   bool // hardly any feature of a sample is not 0, and Train and Test are Sparse
-	Symbols  int  // of a text: every feature is a whole number below Symbols; else 0
+	Sparse   bool // most features are 0, and Train and Test implement Sparse
+	Symbols  int  // vocabulary size of a text, whose features are indices below Symbols; otherwise 0
 	Train    Samples
-	Test     Samples // nil when the set has no test part
-	Owners   []Owner // natural owners of the training samples, by their first; nil when they have none
+	Test     Samples // nil if the set has no test split
+	Owners   []Owner // natural owners of the training samples, ordered by first sample; nil if there are none
 
-	Preprocessing problem.Preprocessing // that the samples have undergone
+	Preprocessing problem.Preprocessing // the preprocessing already applied to the samples
 
-	Columns []Column // of a table
-	Notes   []string // what was guessed or left out, for people
+	Columns []Column // how each column is used, for a table
+	Notes   []string // notes for the user on what was guessed or dropped
 }
 
 // Column says what a column of a table is used for.
 type Column struct {
 	Name  string
 	Use   string
-	First []string // values, as the file has them
+	First []string // the first few values, as written in the file
 }
 
-// Sparse are Samples of which only the features that are not 0 are stored.
+// Sparse is implemented by Samples that store only their non-zero features.
 type Sparse interface {
-	// Row returns these features of sample i, read-only.
+	// Row returns the non-zero features of sample i, read-only.
 	Row(i int) Row
 }
 
-// Row has the indices of features, in increasing order, and their values.
+// Row is a sparse vector: feature indices in increasing order, and their values.
 type Row struct {
 	Index []int32
 	Value []float32
@@ -66,41 +66,41 @@ type Owner struct {
 	Samples []int32 // in increasing order
 }
 
-// rows are samples of the same number of features each, stored one after another.
-type rows struct {
-	values   []float32
-	features int
-	labels   []uint16
+// denseSamples stores samples as a row-major matrix.
+type denseSamples struct {
+	values      []float32
+	numFeatures int
+	labels      []uint16
 }
 
-func (r *rows) Len() int        { return len(r.labels) }
-func (r *rows) Label(i int) int { return int(r.labels[i]) }
-func (r *rows) Read(x []float32, i int) {
-	copy(x, r.values[i*r.features:(i+1)*r.features])
+func (r *denseSamples) Len() int        { return len(r.labels) }
+func (r *denseSamples) Label(i int) int { return int(r.labels[i]) }
+func (r *denseSamples) Read(x []float32, i int) {
+	copy(x, r.values[i*r.numFeatures:(i+1)*r.numFeatures])
 }
 
-// greys are images, kept as the grey values of their pixels: a quarter of the features' memory.
-type greys struct {
-	pixels   []byte
-	number   *[256]float32 // feature for every grey value
-	features int
-	labels   []uint16
+// imageSamples stores images as one byte per pixel, a quarter of the memory of float32 features.
+type imageSamples struct {
+	pixels        []byte
+	greyToFeature *[256]float32 // lookup table from grey value to standardised feature
+	numFeatures   int
+	labels        []uint16
 }
 
-func (g *greys) Len() int        { return len(g.labels) }
-func (g *greys) Label(i int) int { return int(g.labels[i]) }
-func (g *greys) Read(x []float32, i int) {
-	pixels, number := g.pixels[i*g.features:][:len(x)], g.number
+func (g *imageSamples) Len() int        { return len(g.labels) }
+func (g *imageSamples) Label(i int) int { return int(g.labels[i]) }
+func (g *imageSamples) Read(x []float32, i int) {
+	pixels, lookup := g.pixels[i*g.numFeatures:][:len(x)], g.greyToFeature
 	for ; len(x) >= 8 && len(pixels) >= 8; x, pixels = x[8:], pixels[8:] {
-		x[0], x[1], x[2], x[3] = number[pixels[0]], number[pixels[1]], number[pixels[2]], number[pixels[3]]
-		x[4], x[5], x[6], x[7] = number[pixels[4]], number[pixels[5]], number[pixels[6]], number[pixels[7]]
+		x[0], x[1], x[2], x[3] = lookup[pixels[0]], lookup[pixels[1]], lookup[pixels[2]], lookup[pixels[3]]
+		x[4], x[5], x[6], x[7] = lookup[pixels[4]], lookup[pixels[5]], lookup[pixels[6]], lookup[pixels[7]]
 	}
 	for j, v := range pixels {
-		x[j] = number[v]
+		x[j] = lookup[v]
 	}
 }
 
-// check returns an error if a set is unfit for training. It drops an empty test part.
+// check returns an error if the set cannot be trained on. It also drops an empty test split.
 func (s *Set) check() error {
 	switch {
 	case s.Train.Len() == 0:
@@ -108,7 +108,7 @@ func (s *Set) check() error {
 	case s.Features < 1:
 		return fmt.Errorf("has samples without features")
 	case s.Classes < 2:
-		return fmt.Errorf("has samples of one class only: there is nothing to learn")
+		return fmt.Errorf("has samples of one class only: classification needs at least two")
 	case s.Test != nil && s.Test.Len() == 0:
 		s.Test = nil
 	}

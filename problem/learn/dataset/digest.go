@@ -11,11 +11,11 @@ import (
 	"weir/vec"
 )
 
-// content are samples that write what they hold, for a digest.
-type content interface{ writeTo(sum io.Writer) }
+// hashableSamples is implemented by Samples that can write their content to a hash.
+type hashableSamples interface{ writeTo(sum io.Writer) }
 
-// Digest identifies the samples, their labels, owners and order. It ignores how the files store
-// them. It is empty for a set that is no copy of files.
+// Digest returns a hash of the samples, their labels, owners and order, regardless of how the files
+// store them. It is empty for a set that was generated or derived, not read from files.
 func (s *Set) Digest() string {
 	if s.Name == "synthetic" {
 		return ""
@@ -26,7 +26,7 @@ func (s *Set) Digest() string {
 		if part == nil {
 			continue
 		}
-		held, is := part.(content)
+		held, is := part.(hashableSamples)
 		if !is {
 			return ""
 		}
@@ -40,40 +40,40 @@ func (s *Set) Digest() string {
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-func (r *rows) writeTo(sum io.Writer) {
+func (r *denseSamples) writeTo(sum io.Writer) {
 	writeFloats(sum, r.values)
 	writeNumbers(sum, r.labels)
 }
 
-func (g *greys) writeTo(sum io.Writer) {
-	sum.Write(g.pixels) //nolint:errcheck // a hash takes everything
+func (g *imageSamples) writeTo(sum io.Writer) {
+	sum.Write(g.pixels) //nolint:errcheck // writing to a hash never fails
 	writeNumbers(sum, g.labels)
 }
 
-func (s *sparse) writeTo(sum io.Writer) {
+func (s *sparseSamples) writeTo(sum io.Writer) {
 	writeNumbers(sum, s.index)
 	writeFloats(sum, s.value)
-	for _, end := range s.ends {
+	for _, end := range s.rowEnds {
 		writeNumbers(sum, []int64{int64(end)})
 	}
 	writeNumbers(sum, s.classes)
 }
 
-func (c *characters) writeTo(sum io.Writer) {
+func (c *textSamples) writeTo(sum io.Writer) {
 	writeNumbers(sum, c.text)
-	writeNumbers(sum, c.at)
+	writeNumbers(sum, c.positions)
 }
 
 func writeFloats(sum io.Writer, all []float32) {
 	var b []byte
 	for part := range slices.Chunk(all, 1<<13) {
 		b = vec.Append(b[:0], part)
-		sum.Write(b) //nolint:errcheck // a hash takes everything
+		sum.Write(b) //nolint:errcheck // writing to a hash never fails
 	}
 }
 
 func writeNumbers[T uint16 | int32 | int64](sum io.Writer, all []T) {
 	for part := range slices.Chunk(all, 1<<13) {
-		binary.Write(sum, binary.LittleEndian, part) //nolint:errcheck // a hash takes everything
+		binary.Write(sum, binary.LittleEndian, part) //nolint:errcheck // writing to a hash never fails
 	}
 }

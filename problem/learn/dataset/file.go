@@ -13,27 +13,27 @@ import (
 	"weir/internal/bom"
 )
 
-// maxRatio is the largest compression ratio of deflate (zlib's technical notes). It bounds the
-// sizes that a header may claim before memory is allocated for them.
-const maxRatio = 1032
+// maxDeflateRatio is the largest compression ratio of deflate (zlib's technical notes). It bounds
+// the size that a header may claim, before memory is allocated.
+const maxDeflateRatio = 1032
 
-// source is a file that is being read, uncompressed.
-type source struct {
+// fileReader reads a data file, decompressing it if necessary.
+type fileReader struct {
 	*bufio.Reader
-	path  string
-	limit int64 // upper bound on the uncompressed bytes
-	file  *os.File
+	path     string
+	maxBytes int64 // upper bound on the uncompressed bytes
+	file     *os.File
 }
 
-// open opens the file at path or, if there is none, the compressed file path.gz.
-func open(path string) (*source, error) {
+// openFile opens the file at path or, if that does not exist, the compressed file path.gz.
+func openFile(path string) (*fileReader, error) {
 	f, err := os.Open(path)
 	compressed := false
 	if errors.Is(err, fs.ErrNotExist) {
 		if zipped, failed := os.Open(path + ".gz"); failed == nil {
 			f, err, path, compressed = zipped, nil, path+".gz", true
 		} else {
-			return nil, fmt.Errorf("neither %s nor %s.gz is there%w", path, path, silent{fs.ErrNotExist})
+			return nil, fmt.Errorf("neither %s nor %s.gz exists%w", path, path, silentError{fs.ErrNotExist})
 		}
 	}
 	if err != nil {
@@ -43,53 +43,53 @@ func open(path string) (*source, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	s := &source{path: path, limit: info.Size(), file: f}
+	s := &fileReader{path: path, maxBytes: info.Size(), file: f}
 	var r io.Reader = f
 	if compressed {
-		s.limit = min(s.limit, 1<<40) * maxRatio
+		s.maxBytes = min(s.maxBytes, 1<<40) * maxDeflateRatio
 		if r, err = gzip.NewReader(bufio.NewReaderSize(f, 1<<16)); err != nil {
-			return nil, errors.Join(s.fault("%w", err), f.Close())
+			return nil, errors.Join(s.errorf("%w", err), f.Close())
 		}
 	}
 	s.Reader = bufio.NewReaderSize(r, 1<<16)
 	return s, nil
 }
 
-func (s *source) close() { s.file.Close() } //nolint:errcheck // nothing was written
+func (s *fileReader) close() { s.file.Close() } //nolint:errcheck // nothing was written
 
-func (s *source) fault(format string, args ...any) error {
+func (s *fileReader) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", s.path, fmt.Errorf(format, args...))
 }
 
-// readFile decodes the file at path, of which limit is the largest possible size.
+// readFile opens the file at path and calls decode with an upper bound on its uncompressed size.
 func readFile(path string, decode func(r io.Reader, limit int64) error) error {
-	s, err := open(path)
+	s, err := openFile(path)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	if err := decode(s, s.limit); err != nil {
-		return s.fault("%w", err)
+	if err := decode(s, s.maxBytes); err != nil {
+		return s.errorf("%w", err)
 	}
 	return nil
 }
 
-// asWindows says that a file has an encoding that was guessed.
-const asWindows = "read as Windows-1252"
+// windowsEncodingNote tells the user that a file's encoding was guessed.
+const windowsEncodingNote = "read as Windows-1252"
 
-// readText decodes the text file at path as UTF-8. Foreign reports whether it has another encoding,
-// without a mark that says so.
-func readText(path string, decode func(io.Reader) error) (foreign bool, err error) {
+// readText decodes the text file at path to UTF-8. guessedEncoding reports whether the file is not
+// UTF-8 and has no byte order mark.
+func readText(path string, decode func(io.Reader) error) (guessedEncoding bool, err error) {
 	err = readFile(path, func(r io.Reader, _ int64) error {
 		text := bom.NewText(r)
-		defer func() { foreign = text.Foreign() }()
+		defer func() { guessedEncoding = text.Foreign() }()
 		return decode(text)
 	})
-	return foreign, err
+	return guessedEncoding, err
 }
 
-// silent is an error without text that errors.Is still finds.
-type silent struct{ error }
+// silentError wraps an error for errors.Is without adding to the message.
+type silentError struct{ error }
 
-func (silent) Error() string   { return "" }
-func (s silent) Unwrap() error { return s.error }
+func (silentError) Error() string   { return "" }
+func (s silentError) Unwrap() error { return s.error }

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// listed divides a list of tables, csv:oslo.csv, csv:bern.csv, whose first csv: is cut off.
-var listed = regexp.MustCompile(`,\s*csv:`)
+// tableListSeparator splits a list such as "csv:oslo.csv, csv:bern.csv", after its first "csv:".
+var tableListSeparator = regexp.MustCompile(`,\s*csv:`)
 
-// suffixes of tables in a folder, compressed or not.
-var suffixes = []string{".csv", ".tsv", ".txt", ".data"}
+// tableExtensions identifies the tables in a folder, with or without a further .gz.
+var tableExtensions = []string{".csv", ".tsv", ".txt", ".data"}
 
-// tables returns the paths of the training tables that a path stands for, without .gz: one file, or
-// those of a list, a folder or a pattern such as wards/*.csv.
-func tables(path string) ([]string, error) {
-	if parts := listed.Split(path, -1); len(parts) > 1 {
+// resolveTablePaths expands path to the paths of the training tables, without .gz. path may be a
+// file, a list, a folder or a glob pattern such as wards/*.csv.
+func resolveTablePaths(path string) ([]string, error) {
+	if parts := tableListSeparator.Split(path, -1); len(parts) > 1 {
 		return parts, nil
 	}
 	info, err := os.Stat(path)
@@ -40,21 +40,21 @@ func tables(path string) ([]string, error) {
 	found = slices.Compact(found)
 	tests := map[string]bool{}
 	for _, file := range found {
-		if test := testFile(file); test != file {
+		if test := testFilePath(file); test != file {
 			tests[test] = true
 		}
 	}
 	found = slices.DeleteFunc(found, func(file string) bool {
-		return tests[file] || isFolder && !slices.Contains(suffixes, strings.ToLower(filepath.Ext(file)))
+		return tests[file] || isFolder && !slices.Contains(tableExtensions, strings.ToLower(filepath.Ext(file)))
 	})
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%s: there is no table: must have files such as %s", path, strings.Join(suffixes, ", "))
+		return nil, fmt.Errorf("%s: no table found: expected files ending in %s", path, strings.Join(tableExtensions, ", "))
 	}
 	return found, nil
 }
 
-// testFile returns test.csv for train.csv, and the path itself for a table without a test part.
-func testFile(path string) string {
+// testFilePath returns test.csv for train.csv, or path itself if the name lacks "train".
+func testFilePath(path string) string {
 	dir, name := filepath.Split(path)
 	at := strings.LastIndex(name, "train")
 	if at < 0 {

@@ -9,14 +9,14 @@ import (
 )
 
 var (
-	// heldOutWord matches the words by which people mark data that must not be trained on.
+	// heldOutWord matches the words in a file name that mark data as held out from training.
 	heldOutWord = regexp.MustCompile(`(?i)^(test|testing|val|valid|validation|dev|eval|holdout|heldout)(set|data)?$`)
 	trainWord   = regexp.MustCompile(`(?i)^train(ing)?(set|data)?$`)
 	nameWords   = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+|[0-9]+`)
 )
 
-// splitRole returns the word of a file's name that matches role, and the other words.
-func splitRole(path string, role *regexp.Regexp) (word string, others []string) {
+// splitRoleWord returns the word of a file's name that matches role, and the other words.
+func splitRoleWord(path string, role *regexp.Regexp) (word string, others []string) {
 	words := nameWords.FindAllString(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), -1)
 	i := slices.IndexFunc(words, role.MatchString)
 	if i < 0 {
@@ -25,34 +25,34 @@ func splitRole(path string, role *regexp.Regexp) (word string, others []string) 
 	return strings.ToLower(words[i]), slices.Concat(words[:i], words[i+1:])
 }
 
-// separateHeldOut divides the tables of a folder or a pattern. It returns those to train on, the
-// test table of each that has one, and the other held-out tables.
+// separateHeldOut classifies the tables of a folder or a pattern by name. It returns the training
+// tables, the test table paired with each (if any), and the remaining held-out tables.
 //
-// A name that only begins with such a word may be a place, as val-de-marne.csv, so it counts only
-// beside a table that is marked as training data.
+// A name that merely begins with a held-out word may be a place name, such as val-de-marne.csv. It
+// counts as held out only if another table is marked as training data.
 func separateHeldOut(files []string) (train []string, tests map[string]string, unused []string, err error) {
 	marksTraining := slices.ContainsFunc(files, func(file string) bool {
-		word, _ := splitRole(file, trainWord)
+		word, _ := splitRoleWord(file, trainWord)
 		return word != ""
 	})
 	var held []string
 	for _, file := range files {
-		word, _ := splitRole(file, heldOutWord)
+		word, _ := splitRoleWord(file, heldOutWord)
 		stem := strings.ToLower(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
-		if trains, _ := splitRole(file, trainWord); word != "" && trains == "" && (marksTraining || strings.HasSuffix(stem, word)) {
+		if trains, _ := splitRoleWord(file, trainWord); word != "" && trains == "" && (marksTraining || strings.HasSuffix(stem, word)) {
 			held = append(held, file)
 		} else {
 			train = append(train, file)
 		}
 	}
 	if train == nil {
-		return nil, nil, nil, errors.New("all its tables are named as held-out data: to train on them, list them as csv:A, csv:B")
+		return nil, nil, nil, errors.New("all table names indicate test or validation data: to train on them, list them as csv:A, csv:B")
 	}
 	tests = map[string]string{}
 	for _, file := range held {
-		word, others := splitRole(file, heldOutWord)
+		word, others := splitRoleWord(file, heldOutWord)
 		i := slices.IndexFunc(train, func(partner string) bool {
-			trains, rest := splitRole(partner, trainWord)
+			trains, rest := splitRoleWord(partner, trainWord)
 			return trains != "" && slices.Equal(rest, others) && filepath.Dir(partner) == filepath.Dir(file)
 		})
 		if i >= 0 && strings.HasPrefix(word, "test") && tests[train[i]] == "" {

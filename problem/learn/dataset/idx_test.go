@@ -53,10 +53,10 @@ func folder(tb testing.TB, files map[string][]byte) string {
 // small is a set of three training images of 2x2 pixels and one test image, some files compressed.
 func small() map[string][]byte {
 	return map[string][]byte{
-		"train-images-idx3-ubyte.gz": idxFile([]uint32{idxImages, 3, 2, 2}, 0, 0, 0, 0, 255, 255, 255, 255, 0, 255, 0, 255),
-		"train-labels-idx1-ubyte":    idxFile([]uint32{idxLabels, 3}, 0, 2, 1),
-		"t10k-images-idx3-ubyte":     idxFile([]uint32{idxImages, 1, 2, 2}, 0, 0, 255, 255),
-		"t10k-labels-idx1-ubyte.gz":  idxFile([]uint32{idxLabels, 1}, 1),
+		"train-images-idx3-ubyte.gz": idxFile([]uint32{idxImagesMagic, 3, 2, 2}, 0, 0, 0, 0, 255, 255, 255, 255, 0, 255, 0, 255),
+		"train-labels-idx1-ubyte":    idxFile([]uint32{idxLabelsMagic, 3}, 0, 2, 1),
+		"t10k-images-idx3-ubyte":     idxFile([]uint32{idxImagesMagic, 1, 2, 2}, 0, 0, 255, 255),
+		"t10k-labels-idx1-ubyte.gz":  idxFile([]uint32{idxLabelsMagic, 1}, 1),
 	}
 }
 
@@ -102,43 +102,43 @@ func TestDamagedIDX(t *testing.T) {
 		content    []byte // nil removes the file
 		want       string
 	}{
-		{"missing", "t10k-labels-idx1-ubyte.gz", nil, "neither DIR/t10k-labels-idx1-ubyte nor DIR/t10k-labels-idx1-ubyte.gz is there"},
+		{"missing", "t10k-labels-idx1-ubyte.gz", nil, "neither DIR/t10k-labels-idx1-ubyte nor DIR/t10k-labels-idx1-ubyte.gz exists"},
 		{"empty", "train-labels-idx1-ubyte", []byte{}, "DIR/train-labels-idx1-ubyte: is cut short within its header: EOF"},
 		{
 			"another file", "t10k-images-idx3-ubyte", []byte("<html> Not found </html>"),
-			"DIR/t10k-images-idx3-ubyte: is no idx file of that kind: it begins with 0x3c68746d, not 0x00000803",
+			"DIR/t10k-images-idx3-ubyte: is not the expected idx file: its magic number is 0x3c68746d, not 0x00000803",
 		},
 		{
-			"labels for images", "t10k-images-idx3-ubyte", idxFile([]uint32{idxLabels, 3, 2, 2}),
-			"DIR/t10k-images-idx3-ubyte: is no idx file of that kind: it begins with 0x00000801, not 0x00000803",
+			"labels for images", "t10k-images-idx3-ubyte", idxFile([]uint32{idxLabelsMagic, 3, 2, 2}),
+			"DIR/t10k-images-idx3-ubyte: is not the expected idx file: its magic number is 0x00000801, not 0x00000803",
 		},
 		{
-			"cut short", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImages, 2, 2, 2}, 1, 2, 3, 4, 5, 6, 7),
+			"cut short", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImagesMagic, 2, 2, 2}, 1, 2, 3, 4, 5, 6, 7),
 			"DIR/t10k-images-idx3-ubyte: is cut short: it ends within image 2 of 2",
 		},
 		{
-			"compressed, cut short", "train-images-idx3-ubyte.gz", idxFile([]uint32{idxImages, 3, 2, 2}, 1, 2, 3, 4, 5),
+			"compressed, cut short", "train-images-idx3-ubyte.gz", idxFile([]uint32{idxImagesMagic, 3, 2, 2}, 1, 2, 3, 4, 5),
 			"DIR/train-images-idx3-ubyte.gz: is cut short: it ends within image 2 of 3",
 		},
 		{
-			"a lie about the length", "train-images-idx3-ubyte.gz", idxFile([]uint32{idxImages, 4e9, 4096, 4096}, 1),
-			"DIR/train-images-idx3-ubyte.gz: is cut short: it says that it holds 4000000000 images of 4096x4096 pixels",
+			"a lie about the length", "train-images-idx3-ubyte.gz", idxFile([]uint32{idxImagesMagic, 4e9, 4096, 4096}, 1),
+			"DIR/train-images-idx3-ubyte.gz: is cut short: its header declares 4000000000 images of 4096x4096 pixels",
 		},
 		{
-			"a lie about the labels", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabels, 4e9}, 1),
-			"DIR/train-labels-idx1-ubyte: is cut short: it says that it holds 4000000000 labels",
+			"a lie about the labels", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabelsMagic, 4e9}, 1),
+			"DIR/train-labels-idx1-ubyte: is cut short: its header declares 4000000000 labels",
 		},
 		{
-			"no pixels", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImages, 1, 0, 2}),
-			"DIR/t10k-images-idx3-ubyte: images of 0x2 pixels: must be between 1 and 4096 a side",
+			"no pixels", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImagesMagic, 1, 0, 2}),
+			"DIR/t10k-images-idx3-ubyte: images of 0x2 pixels: height and width must be between 1 and 4096",
 		},
 		{
-			"something after the end", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabels, 3}, 0, 1, 2, 3),
-			"DIR/train-labels-idx1-ubyte: has bytes after what its header says that it holds",
+			"something after the end", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabelsMagic, 3}, 0, 1, 2, 3),
+			"DIR/train-labels-idx1-ubyte: has more data than its header declares",
 		},
-		{"fewer labels", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabels, 2}, 0, 1), "DIR: 3 train images have 2 labels"},
+		{"fewer labels", "train-labels-idx1-ubyte", idxFile([]uint32{idxLabelsMagic, 2}, 0, 1), "DIR: 3 train images have 2 labels"},
 		{
-			"other sizes", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImages, 1, 1, 4}, 1, 2, 3, 4),
+			"other sizes", "t10k-images-idx3-ubyte", idxFile([]uint32{idxImagesMagic, 1, 1, 4}, 1, 2, 3, 4),
 			"DIR: the training images are 2x2, the test images 1x4",
 		},
 	} {
@@ -183,10 +183,10 @@ func expect(t *testing.T, form, path, want string) {
 }
 
 func FuzzIDX(f *testing.F) {
-	f.Add(idxFile([]uint32{idxImages, 1, 2, 2}, 0, 0, 255, 255), idxFile([]uint32{idxLabels, 1}, 1))
-	f.Add(idxFile([]uint32{idxImages, 1 << 31, 4096, 4096}), idxFile([]uint32{idxLabels, 1 << 31}))
+	f.Add(idxFile([]uint32{idxImagesMagic, 1, 2, 2}, 0, 0, 255, 255), idxFile([]uint32{idxLabelsMagic, 1}, 1))
+	f.Add(idxFile([]uint32{idxImagesMagic, 1 << 31, 4096, 4096}), idxFile([]uint32{idxLabelsMagic, 1 << 31}))
 	f.Fuzz(func(t *testing.T, pixels, labels []byte) {
-		var m images
+		var m idxSplit
 		if err := m.readPixels(bytes.NewReader(pixels), int64(len(pixels))); err == nil && len(m.pixels) != len(pixels)-16 {
 			t.Errorf("%d bytes hold %d pixels", len(pixels), len(m.pixels))
 		}

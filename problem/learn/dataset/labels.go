@@ -17,41 +17,41 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-// tally counts the samples with each label of a table, as it is written.
-type tally map[string]int
+// labelCounts counts the samples for each label, as spelt in the file.
+type labelCounts map[string]int
 
-// Classes gives every label its class.
-type classes struct {
-	names []string
-	of    map[string]int // by label, as it is written
-	notes []string
+// labelEncoding maps labels to class indices.
+type labelEncoding struct {
+	names      []string
+	classIndex map[string]int // class index of each label, as spelt in the file
+	notes      []string
 }
 
-// classesOf orders the labels of training samples: numbers by size, words by their letters. Labels
-// of test samples belong to these classes.
-func classesOf(path string, train, test tally) (*classes, error) {
-	c := &classes{of: map[string]int{}}
+// newLabelEncoding derives the classes from the training labels, sorted numerically or else
+// alphabetically. Test labels are mapped to these classes.
+func newLabelEncoding(path string, train, test labelCounts) (*labelEncoding, error) {
+	c := &labelEncoding{classIndex: map[string]int{}}
 	samples := 0
 	for _, n := range train {
 		samples += n
 	}
-	numbers, numeric := allNumbers(train)
-	testNumbers, too := allNumbers(test)
-	if numeric && too {
+	numbers, numeric := parseNumericLabels(train)
+	testNumbers, testNumeric := parseNumericLabels(test)
+	if numeric && testNumeric {
 		all := slices.Compact(slices.Sorted(maps.Values(numbers)))
 		var err error
-		if c.names, err = names(path, all, samples); err != nil {
+		if c.names, err = classNames(path, all, samples); err != nil {
 			return nil, err
 		}
 		maps.Copy(numbers, testNumbers)
 		for label, number := range numbers {
 			if class, found := slices.BinarySearch(all, number); found {
-				c.of[label] = class
+				c.classIndex[label] = class
 			}
 		}
 		return c, nil
 	}
-	same := c.respelled(train)
+	same := c.mergeSpellings(train)
 	var all []string
 	for label := range train {
 		if same[label] == "" {
@@ -60,33 +60,33 @@ func classesOf(path string, train, test tally) (*classes, error) {
 	}
 	slices.Sort(all)
 	var err error
-	if c.names, err = names(path, all, samples); err != nil {
+	if c.names, err = classNames(path, all, samples); err != nil {
 		return nil, err
 	}
-	byKey := map[string]int{} // for labels that a test table spells in another way, as UCI's adult.test
+	byKey := map[string]int{} // for labels that a test table spells differently, as UCI's adult.test does
 	for class, label := range all {
-		c.of[label] = class
-		if _, twice := byKey[spelling(label)]; twice {
+		c.classIndex[label] = class
+		if _, twice := byKey[normaliseLabel(label)]; twice {
 			class = -1
 		}
-		byKey[spelling(label)] = class
+		byKey[normaliseLabel(label)] = class
 	}
 	for label, other := range same {
-		c.of[label] = c.of[other]
+		c.classIndex[label] = c.classIndex[other]
 	}
 	for label := range test {
-		if class, found := byKey[spelling(label)]; found && class >= 0 {
-			if _, known := c.of[label]; !known {
-				c.of[label] = class
+		if class, found := byKey[normaliseLabel(label)]; found && class >= 0 {
+			if _, known := c.classIndex[label]; !known {
+				c.classIndex[label] = class
 			}
 		}
 	}
 	return c, nil
 }
 
-// allNumbers returns the values of labels that are all numbers. Codes such as 01 beside 1 are
-// words.
-func allNumbers(labels tally) (map[string]float64, bool) {
+// parseNumericLabels returns the labels' values if all are numbers. If both 01 and 1 occur, for
+// example, the labels are codes and not numbers.
+func parseNumericLabels(labels labelCounts) (map[string]float64, bool) {
 	all, codes := map[string]float64{}, map[float64]string{}
 	for label := range labels {
 		value, err := strconv.ParseFloat(label, 64)
@@ -99,61 +99,61 @@ func allNumbers(labels tally) (map[string]float64, bool) {
 			}
 			codes[value] = code
 		}
-		all[label] = value + 0 // no -0
+		all[label] = value + 0 // normalises -0 to 0
 	}
 	return all, true
 }
 
-// spelling is equal for labels that differ only in letter case, in the width of their letters, in
-// the number of spaces or by a full stop.
-func spelling(label string) string {
+// normaliseLabel removes differences in letter case, character width, spacing and a trailing full
+// stop.
+func normaliseLabel(label string) string {
 	return strings.TrimSuffix(strings.ToLower(strings.Join(strings.Fields(width.Fold.String(label)), " ")), ".")
 }
 
-// fewLetters is the number of labels of one letter above which they are letters themselves, as in
-// handwriting, and not codes such as m and f.
-const fewLetters = 10
+// maxLetterCodes is the maximum number of one-letter labels that are taken for codes, such as m and
+// f. With more, the labels are taken for actual letters, as in handwriting recognition.
+const maxLetterCodes = 10
 
-// caseCounts reports whether a and A are different classes: there are many letters, or else nothing
-// to learn, as with the genotypes AA, Aa and aa.
-func caseCounts(train tally) bool {
+// isCaseSignificant reports whether a and A are different classes: either there are many one-letter
+// labels, or ignoring case would leave a single class, as with the genotypes AA, Aa and aa.
+func isCaseSignificant(train labelCounts) bool {
 	letters, all := map[string]bool{}, map[string]bool{}
 	for label := range train {
-		key := spelling(label)
+		key := normaliseLabel(label)
 		if all[key] = true; utf8.RuneCountInString(key) == 1 {
 			letters[key] = true
 		}
 	}
-	return len(letters) > fewLetters || len(all) == 1
+	return len(letters) > maxLetterCodes || len(all) == 1
 }
 
-// respelled finds labels that are other spellings of a more frequent one: people write Yes, yes and
-// yes. for the same.
-func (c *classes) respelled(train tally) map[string]string {
-	most := map[string]string{} // the most frequent label of each spelling
+// mergeSpellings maps each variant spelling, such as "Yes" or "yes." for "yes", to the most
+// frequent spelling, and adds a note for the user.
+func (c *labelEncoding) mergeSpellings(train labelCounts) map[string]string {
+	mostFrequent := map[string]string{} // the most frequent spelling of each normalised label
 	labels := slices.SortedFunc(maps.Keys(train), func(a, b string) int {
 		return cmp.Or(cmp.Compare(train[b], train[a]), strings.Compare(a, b))
 	})
-	same, as, apart := map[string]string{}, map[string][]string{}, caseCounts(train)
+	canonical, variants, caseSignificant := map[string]string{}, map[string][]string{}, isCaseSignificant(train)
 	for _, label := range labels {
-		usual, found := most[spelling(label)]
+		usual, found := mostFrequent[normaliseLabel(label)]
 		switch {
 		case !found:
-			most[spelling(label)] = label
-		case !apart || 10*train[label] <= train[usual]:
-			same[label] = usual
-			as[usual] = append(as[usual], label)
+			mostFrequent[normaliseLabel(label)] = label
+		case !caseSignificant || 10*train[label] <= train[usual]:
+			canonical[label] = usual
+			variants[usual] = append(variants[usual], label)
 		}
 	}
-	for _, usual := range slices.Sorted(maps.Keys(as)) {
-		c.notes = append(c.notes, fmt.Sprintf("read the %s %s as %s", map[bool]string{true: "label", false: "labels"}[len(as[usual]) == 1],
-			some(as[usual]), usual))
+	for _, usual := range slices.Sorted(maps.Keys(variants)) {
+		c.notes = append(c.notes, fmt.Sprintf("read the %s %s as %s",
+			map[bool]string{true: "label", false: "labels"}[len(variants[usual]) == 1], joinTruncated(variants[usual]), usual))
 	}
-	return same
+	return canonical
 }
 
-// ReadLabels reads the labels of samples, one on each line, as a table's are. Numbers may also
-// stand beside each other. Whole numbers from 0 are classes themselves.
+// ReadLabels reads one label per line and encodes the labels like those of a table. Numeric labels
+// may also share a line. Non-negative integers are used as class indices directly.
 func ReadLabels(r io.Reader) ([]uint16, error) {
 	text, err := io.ReadAll(bom.NewText(r))
 	if err != nil {
@@ -163,19 +163,19 @@ func ReadLabels(r io.Reader) ([]uint16, error) {
 	labels := make([]string, 0, len(lines))
 	for i, line := range lines {
 		words := strings.Fields(line)
-		if _, numbers := allNumbers(tallyOf(words)); !numbers || len(words) == 0 {
+		if _, numbers := parseNumericLabels(countLabels(words)); !numbers || len(words) == 0 {
 			words = []string{table.Trim(line)}
 		}
 		for _, word := range words {
 			if table.IsMissing(word) {
-				return nil, fmt.Errorf("line %d: %q: sample %d has no label: leave the sample out, or give it a class of its own",
+				return nil, fmt.Errorf("line %d: %q: sample %d has no label: remove the sample, or give it a separate class",
 					i+1, word, len(labels))
 			}
 			labels = append(labels, word)
 		}
 	}
-	all := tallyOf(labels)
-	numbers, numeric := allNumbers(all)
+	all := countLabels(labels)
+	numbers, numeric := parseNumericLabels(all)
 	isClass := func(v float64) bool { return v >= 0 && v <= math.MaxUint16 && v == math.Trunc(v) }
 	if numeric && !slices.ContainsFunc(slices.Collect(maps.Values(numbers)), func(v float64) bool { return !isClass(v) }) {
 		found := make([]uint16, len(labels))
@@ -184,20 +184,20 @@ func ReadLabels(r io.Reader) ([]uint16, error) {
 		}
 		return found, nil
 	}
-	c, err := classesOf("the list", all, nil)
+	c, err := newLabelEncoding("the list", all, nil)
 	if err != nil {
 		return nil, err
 	}
 	found := make([]uint16, len(labels))
 	for i, label := range labels {
-		found[i] = uint16(c.of[label])
+		found[i] = uint16(c.classIndex[label])
 	}
 	return found, nil
 }
 
-// tallyOf counts labels.
-func tallyOf(labels []string) tally {
-	all := tally{}
+// countLabels counts how often each label occurs.
+func countLabels(labels []string) labelCounts {
+	all := labelCounts{}
 	for _, label := range labels {
 		all[label]++
 	}

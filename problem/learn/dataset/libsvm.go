@@ -15,25 +15,25 @@ import (
 )
 
 const (
-	maxLine     = 1 << 24 // bytes
-	maxFeatures = 1 << 25 // a model has at least a parameter for each
+	maxLineBytes = 1 << 24
+	maxFeatures  = 1 << 25 // a model has at least one parameter per feature
 )
 
-// sparsest is the inverse of the largest share of values that are not 0 in a sparse set. For more,
-// matrix products are as fast.
-const sparsest = 32
+// sparseDensityDivisor sets when a set counts as sparse: at most 1 in this many values is non-zero.
+// For denser sets, dense matrix products are just as fast.
+const sparseDensityDivisor = 32
 
-// sparse are the samples of a libsvm file. They implement Sparse.
-type sparse struct {
-	index   []int32 // of each entry
+// sparseSamples stores the samples of a libsvm file in CSR form. It implements Sparse.
+type sparseSamples struct {
+	index   []int32 // feature index of each entry
 	value   []float32
-	ends    []int // of each sample's entries
+	rowEnds []int // end offset of each sample's entries
 	classes []uint16
 }
 
-func (s *sparse) Len() int        { return len(s.ends) }
-func (s *sparse) Label(i int) int { return int(s.classes[i]) }
-func (s *sparse) Read(x []float32, i int) {
+func (s *sparseSamples) Len() int        { return len(s.rowEnds) }
+func (s *sparseSamples) Label(i int) int { return int(s.classes[i]) }
+func (s *sparseSamples) Read(x []float32, i int) {
 	clear(x)
 	row := s.Row(i)
 	for at, j := range row.Index {
@@ -41,30 +41,32 @@ func (s *sparse) Read(x []float32, i int) {
 	}
 }
 
-func (s *sparse) Row(i int) Row {
+func (s *sparseSamples) Row(i int) Row {
 	low := 0
 	if i > 0 {
-		low = s.ends[i-1]
+		low = s.rowEnds[i-1]
 	}
-	return Row{s.index[low:s.ends[i]], s.value[low:s.ends[i]]}
+	return Row{s.index[low:s.rowEnds[i]], s.value[low:s.rowEnds[i]]}
 }
 
 // svmFile is the content of a libsvm file. Each line is a sample, "LABEL INDEX:VALUE ...", with
 // increasing indices from 1, or from 0 as scikit-learn writes them.
 type svmFile struct {
-	sparse
-	labels   []float64
-	features int  // the largest index plus 1
-	zero     bool // an index is 0
+	sparseSamples
+	labels      []float64
+	numFeatures int  // the largest index plus 1
+	isZeroBased bool // some index is 0, so the file's indices are zero-based
 }
 
 // Libsvm is the libsvm format: a file of rows and, optionally, a second file with .t added to the
-// name as the test part.
+// name as the test split.
 type Libsvm struct{}
 
-var libsvm = kind.Kind[Format]{Name: "libsvm", Doc: "rows: a file of lines LABEL INDEX:VALUE ..., and FILE.t to test", Default: Libsvm{}}
+var libsvmKind = kind.Kind[Format]{
+	Name: "libsvm", Doc: "rows: a file of lines LABEL INDEX:VALUE ...; FILE.t is the test set", Default: Libsvm{},
+}
 
-func (Libsvm) others(path string) []string { return []string{path + ".t"} }
+func (Libsvm) relatedFiles(path string) []string { return []string{path + ".t"} }
 
 // Read implements Format.
 func (Libsvm) Read(path string, _ Options) (*Set, error) {
@@ -78,34 +80,35 @@ func (Libsvm) Read(path string, _ Options) (*Set, error) {
 	if hasTest && err != nil {
 		return nil, err
 	}
-	set := &Set{Unit: "rows", Features: max(train.features, test.features), Train: &train.sparse}
-	if !train.zero && !test.zero {
-		train.fromOne()
-		test.fromOne()
+	set := &Set{Unit: "rows", Features: max(train.numFeatures, test.numFeatures), Train: &train.sparseSamples}
+	if !train.isZeroBased && !test.isZeroBased {
+		train.makeZeroBased()
+		test.makeZeroBased()
 		set.Features--
 	}
 	if set.Features > maxFeatures {
-		return nil, fmt.Errorf("%s: has the index %d: must be at most %d", path, set.Features, maxFeatures)
+		return nil, fmt.Errorf("%s: has the feature index %d: must be at most %d", path, set.Features, maxFeatures)
 	}
-	set.Sparse = len(train.index) <= train.Len()*set.Features/sparsest
+	set.Sparse = len(train.index) <= train.Len()*set.Features/sparseDensityDivisor
 	if hasTest {
-		set.Test = &test.sparse
+		set.Test = &test.sparseSamples
 	}
 	var labels []string
-	train.classes, test.classes, labels, err = classify(labelled[float64]{path, train.labels}, labelled[float64]{testPath, test.labels})
+	train.classes, test.classes, labels, err = encodeLabels(
+		fileLabels[float64]{path, train.labels}, fileLabels[float64]{testPath, test.labels})
 	set.Classes, set.Preprocessing.Classes = len(labels), labels
 	return set, err
 }
 
-// fromOne renumbers features that are counted from 1.
-func (s *svmFile) fromOne() {
+// makeZeroBased converts one-based feature indices to zero-based.
+func (s *svmFile) makeZeroBased() {
 	for i := range s.index {
 		s.index[i]--
 	}
 }
 
-// anyLineEnd is bufio.ScanLines, for which a carriage return alone ends a line, too.
-func anyLineEnd(data []byte, atEOF bool) (advance int, line []byte, err error) {
+// scanLinesAnyEnding is like bufio.ScanLines, but a lone carriage return also ends a line.
+func scanLinesAnyEnding(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	advance, line, err = bufio.ScanLines(data, atEOF)
 	if advance == 0 {
 		line = data[:max(0, len(data)-1)] // a line feed may follow the last byte
@@ -121,12 +124,12 @@ func anyLineEnd(data []byte, atEOF bool) (advance int, line []byte, err error) {
 // decode reads a file line by line.
 func (s *svmFile) decode(r io.Reader) error {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(make([]byte, 1<<16), maxLine)
-	lines.Split(anyLineEnd)
+	lines.Buffer(make([]byte, 1<<16), maxLineBytes)
+	lines.Split(scanLinesAnyEnding)
 	number := 0
 	for lines.Scan() {
 		number++
-		if err := s.line(lines.Text()); err != nil {
+		if err := s.parseLine(lines.Text()); err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
 	}
@@ -136,7 +139,7 @@ func (s *svmFile) decode(r io.Reader) error {
 	return nil
 }
 
-func (s *svmFile) line(text string) error {
+func (s *svmFile) parseLine(text string) error {
 	text, _, _ = strings.Cut(text, "#") // a comment
 	fields := strings.Fields(text)
 	if len(fields) == 0 {
@@ -147,7 +150,7 @@ func (s *svmFile) line(text string) error {
 		return fmt.Errorf("label %.20q: must be a number", fields[0])
 	}
 	entries := fields[1:]
-	if len(entries) > 0 && strings.HasPrefix(entries[0], "qid:") { // the query, of a set for ranking
+	if len(entries) > 0 && strings.HasPrefix(entries[0], "qid:") { // skip the query id of a ranking data set
 		entries = entries[1:]
 	}
 	next := 0
@@ -164,13 +167,13 @@ func (s *svmFile) line(text string) error {
 		if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
 			return fmt.Errorf("entry %.20q: must have a finite number as its value", entry)
 		}
-		s.zero = s.zero || index == 0
+		s.isZeroBased = s.isZeroBased || index == 0
 		next = int(index) + 1
 		s.index = append(s.index, int32(index))
 		s.value = append(s.value, float32(value))
 	}
-	s.features = max(s.features, next)
+	s.numFeatures = max(s.numFeatures, next)
 	s.labels = append(s.labels, label)
-	s.ends = append(s.ends, len(s.index))
+	s.rowEnds = append(s.rowEnds, len(s.index))
 	return nil
 }

@@ -89,18 +89,18 @@ func TestDamagedLibsvm(t *testing.T) {
 		"1 2:1 2:1":             `DIR: line 1: entry "2:1": indices must increase`,
 		"1 1:":                  `DIR: line 1: entry "1:": must have a finite number as its value`,
 		"1 1:inf":               `DIR: line 1: entry "1:inf": must have a finite number as its value`,
-		"1 1:1\n2 2000000000:1": `DIR: has the index 2000000000: must be at most 33554432`,
-		"24.1 1:1\n21 1:2":      `DIR: has the label 24.1: must be classes; a trainer of your own can fit measured values`,
-		many.String():           `DIR: has 100 different labels in 100 samples: must be classes, at most 50`,
+		"1 1:1\n2 2000000000:1": `DIR: has the feature index 2000000000: must be at most 33554432`,
+		"24.1 1:1\n21 1:2":      `DIR: has the label 24.1: must be classes, not fractions; regression needs a custom trainer`,
+		many.String():           `DIR: has 100 distinct labels in 100 samples: too many for classification, must be at most 50`,
 		"":                      `has no training samples`,
 		"1\n2\n":                `has samples without features`,
-		"1 1:1\n1 1:2":          `has samples of one class only: there is nothing to learn`,
+		"1 1:1\n1 1:2":          `has samples of one class only: classification needs at least two`,
 	} {
 		expect(t, "libsvm:", filepath.Join(folder(t, map[string][]byte{"set": []byte(text)}), "set"), want)
 	}
 	dir := folder(t, map[string][]byte{"set": []byte("1 1:1\n2 1:1"), "set.t": []byte("3 1:1")})
 	expect(t, "libsvm:", filepath.Join(dir, "set"), "DIR.t: sample 1 has the label 3, which no training sample has")
-	expect(t, "libsvm:", filepath.Join(dir, "other"), "neither DIR nor DIR.gz is there")
+	expect(t, "libsvm:", filepath.Join(dir, "other"), "neither DIR nor DIR.gz exists")
 }
 
 func FuzzLibsvm(f *testing.F) {
@@ -108,7 +108,7 @@ func FuzzLibsvm(f *testing.F) {
 	f.Add([]byte("1 qid:3 0:1 1073741824:1 # x"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var s svmFile
-		if s.decode(bytes.NewReader(text)) != nil || s.features > 1000 {
+		if s.decode(bytes.NewReader(text)) != nil || s.numFeatures > 1000 {
 			return
 		}
 		// Nothing is lost: what is not zero adds up.
@@ -116,7 +116,7 @@ func FuzzLibsvm(f *testing.F) {
 		for _, v := range s.value {
 			entries += float64(v)
 		}
-		x := make([]float32, s.features)
+		x := make([]float32, s.numFeatures)
 		for i := range s.Len() {
 			s.Read(x, i)
 			for _, v := range x {
@@ -132,7 +132,7 @@ func FuzzLibsvm(f *testing.F) {
 func TestLinesEndAsAnySystemEndsThem(t *testing.T) {
 	for _, text := range []string{"a\n\nbc\n", "a\r\n\r\nbc\r\n", "a\r\rbc\r", "a\r\rbc"} {
 		lines := bufio.NewScanner(iotest.OneByteReader(strings.NewReader(text)))
-		lines.Split(anyLineEnd)
+		lines.Split(scanLinesAnyEnding)
 		var got []string
 		for lines.Scan() {
 			got = append(got, lines.Text())

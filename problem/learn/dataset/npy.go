@@ -11,15 +11,15 @@ import (
 	"strings"
 )
 
-// array is an array of NumPy, with its elements in the order of C.
-type array struct {
-	shape  []int
-	form   string // such as <f4: byte order, kind and size
-	memory []byte
+// npyArray is a NumPy array in C (row-major) order.
+type npyArray struct {
+	shape []int
+	dtype string // byte order, kind and size, such as <f4
+	data  []byte
 }
 
-// size returns the product of dimensions; -1 if it exceeds maxValues.
-func size(dimensions []int) int {
+// elementCount returns the product of dimensions, or -1 if it exceeds maxValues.
+func elementCount(dimensions []int) int {
 	n := 1
 	for _, d := range dimensions {
 		if d > 0 && n > maxValues/d {
@@ -39,64 +39,64 @@ var (
 
 // readArray decodes a file of the format NPY (numpy.lib.format), which cannot be longer than limit
 // bytes.
-func readArray(r io.Reader, limit int64) (array, error) {
+func readArray(r io.Reader, limit int64) (npyArray, error) {
 	var start [12]byte // magic string, version, and length of the header: 2 bytes in version 1, else 4
 	if _, err := io.ReadFull(r, start[:10]); err != nil || string(start[:6]) != "\x93NUMPY" {
-		return array{}, errors.New("is no file of numpy.save")
+		return npyArray{}, errors.New("is not a .npy file written by numpy.save")
 	}
 	length := int(binary.LittleEndian.Uint16(start[8:]))
 	if start[6] > 1 {
 		if _, err := io.ReadFull(r, start[10:]); err != nil {
-			return array{}, cutShort(err, 0, "header", 1)
+			return npyArray{}, truncationError(err, 0, "header", 1)
 		}
 		length = int(binary.LittleEndian.Uint32(start[8:]))
 	}
 	header := make([]byte, min(length, 1<<16))
 	if _, err := io.ReadFull(r, header); err != nil {
-		return array{}, cutShort(err, 0, "header", 1)
+		return npyArray{}, truncationError(err, 0, "header", 1)
 	}
 	form, shape := npyType.FindSubmatch(header), npyShape.FindSubmatch(header)
 	if form == nil || shape == nil {
-		return array{}, fmt.Errorf("must have integers or floats: its header is %.80s", header)
+		return npyArray{}, fmt.Errorf("must be an array of integers or floats: its header is %.80s", header)
 	}
-	a := array{form: string(form[1])}
+	a := npyArray{dtype: string(form[1])}
 	for _, text := range strings.FieldsFunc(string(shape[1]), func(r rune) bool { return r == ',' || r == ' ' || r == 'L' }) {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return array{}, fmt.Errorf("has the shape (%s): must have elements", shape[1])
+			return npyArray{}, fmt.Errorf("has the shape (%s): must not be empty", shape[1])
 		}
 		a.shape = append(a.shape, n)
 	}
 	if len(a.shape) == 0 {
-		return array{}, errors.New("has one number: must have one for each sample")
+		return npyArray{}, errors.New("is a scalar: must be an array with an entry for each sample")
 	}
-	width := a.width()
+	width := a.itemSize()
 	if width == 0 {
 		next := ""
-		if strings.ContainsAny(a.form, "USO") {
-			next = "; numpy.unique(y, return_inverse=True)[1] makes integers of words, before y is split"
+		if strings.ContainsAny(a.dtype, "USO") {
+			next = "; convert text labels with numpy.unique(y, return_inverse=True)[1] before splitting y"
 		}
-		return array{}, fmt.Errorf("has the type %s: must be integers or floats%s", a.form, next)
+		return npyArray{}, fmt.Errorf("has the type %s: must be integers or floats%s", a.dtype, next)
 	}
-	n := size(a.shape)
+	n := elementCount(a.shape)
 	if n < 0 || int64(n) > limit/int64(width) {
-		return array{}, fmt.Errorf("has the shape (%s): too large, or the file is cut short", shape[1])
+		return npyArray{}, fmt.Errorf("has the shape (%s): too large, or the file is cut short", shape[1])
 	}
-	a.memory = make([]byte, n*width)
-	if at, err := io.ReadFull(r, a.memory); err != nil {
-		return array{}, cutShort(err, int64(at/width), "element", int64(n))
+	a.data = make([]byte, n*width)
+	if at, err := io.ReadFull(r, a.data); err != nil {
+		return npyArray{}, truncationError(err, int64(at/width), "element", int64(n))
 	}
 	if npyFortran.Match(header) {
-		a.transpose()
+		a.convertToRowMajor()
 	}
-	return a, atEnd(r)
+	return a, expectEOF(r)
 }
 
-func (a array) isBytes() bool { return a.form[1:] == "u1" }
+func (a npyArray) isBytes() bool { return a.dtype[1:] == "u1" }
 
-// width returns the size of an element in bytes; 0 if weir does not read the type.
-func (a array) width() int {
-	switch a.form[1:] {
+// itemSize returns the size of an element in bytes, or 0 if the dtype is unsupported.
+func (a npyArray) itemSize() int {
+	switch a.dtype[1:] {
 	case "b1", "i1", "u1":
 		return 1
 	case "i2", "u2", "f2":
@@ -109,12 +109,11 @@ func (a array) width() int {
 	return 0
 }
 
-// transpose reorders an array in the order of Fortran, whose first index changes fastest, to that
-// of C, whose last index does.
-func (a *array) transpose() {
-	width := a.width()
-	from := a.memory
-	a.memory = make([]byte, len(from))
+// convertToRowMajor reorders an array from Fortran (column-major) to C (row-major) order.
+func (a *npyArray) convertToRowMajor() {
+	width := a.itemSize()
+	from := a.data
+	a.data = make([]byte, len(from))
 	for i := 0; i < len(from); i += width {
 		at, rest, stride := 0, i/width, len(from)
 		for k := len(a.shape) - 1; k >= 0; k-- {
@@ -122,17 +121,17 @@ func (a *array) transpose() {
 			at += rest % a.shape[k] * stride
 			rest /= a.shape[k]
 		}
-		copy(a.memory[i:i+width], from[at:])
+		copy(a.data[i:i+width], from[at:])
 	}
 }
 
-// numbersOf returns the elements of an array.
-func numbersOf[T float32 | float64](a array) []T {
-	width, bigEndian := a.width(), a.form[0] == '>'
-	all := make([]T, len(a.memory)/width)
+// decodeElements converts the elements of an array to T.
+func decodeElements[T float32 | float64](a npyArray) []T {
+	width, bigEndian := a.itemSize(), a.dtype[0] == '>'
+	all := make([]T, len(a.data)/width)
 	for i := range all {
 		var bits uint64
-		for j, b := range a.memory[i*width:][:width] {
+		for j, b := range a.data[i*width:][:width] {
 			if bigEndian {
 				bits = bits<<8 | uint64(b)
 			} else {
@@ -140,13 +139,13 @@ func numbersOf[T float32 | float64](a array) []T {
 			}
 		}
 		switch unused := 64 - 8*width; {
-		case a.form[1:] == "f2":
-			all[i] = T(half(uint16(bits)))
-		case a.form[1:] == "f4":
+		case a.dtype[1:] == "f2":
+			all[i] = T(decodeFloat16(uint16(bits)))
+		case a.dtype[1:] == "f4":
 			all[i] = T(math.Float32frombits(uint32(bits)))
-		case a.form[1:] == "f8":
+		case a.dtype[1:] == "f8":
 			all[i] = T(math.Float64frombits(bits))
-		case a.form[1] == 'i':
+		case a.dtype[1] == 'i':
 			all[i] = T(int64(bits<<unused) >> unused)
 		default:
 			all[i] = T(bits)
@@ -155,8 +154,9 @@ func numbersOf[T float32 | float64](a array) []T {
 	return all
 }
 
-// half returns the value of a float16 (IEEE 754): a sign, 5 bits of exponent, 10 of fraction.
-func half(bits uint16) float64 {
+// decodeFloat16 returns the value of an IEEE 754 float16: a sign, 5 exponent bits, 10 fraction
+// bits.
+func decodeFloat16(bits uint16) float64 {
 	exponent, fraction := int(bits>>10&31), float64(bits&1023)
 	value := math.Ldexp(fraction, -24)
 	switch exponent {

@@ -84,8 +84,8 @@ func TestReadNPZ(t *testing.T) {
 	}
 	if a, err := readArray(bytes.NewReader(npy("|i1", "True", "2, 3, 2", []int8{0, 6, 2, 8, 4, 10, 1, 7, 3, 9, 5, -11})),
 		1000); err != nil ||
-		!slices.Equal(numbersOf[float64](a), []float64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, -11}) {
-		t.Errorf("three dimensions by column: %v, %v", numbersOf[float64](a), err)
+		!slices.Equal(decodeElements[float64](a), []float64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, -11}) {
+		t.Errorf("three dimensions by column: %v, %v", decodeElements[float64](a), err)
 	}
 }
 
@@ -148,23 +148,23 @@ func TestNamesOfArrays(t *testing.T) {
 func TestDamagedNPZ(t *testing.T) {
 	x, y := npy("<f4", "False", "2, 2", []float32{1, 2, 3, 4}), npy("<i8", "False", "2,", []int64{0, 1})
 	for want, files := range map[string]map[string][]byte{
-		"has the arrays [images]: must have x_train and y_train, or x and y": {"images.npy": x},
-		"x.npy: is no file of numpy.save":                                    {"x.npy": []byte("PK"), "y.npy": y},
-		"x.npy: has the type |O: must be integers or floats; numpy.unique(y, return_inverse=True)[1] makes integers of words, before y is split":  {"x.npy": npy("|O", "False", "2, 2", x), "y.npy": y},
-		"y.npy: has the type <U3: must be integers or floats; numpy.unique(y, return_inverse=True)[1] makes integers of words, before y is split": {"x.npy": x, "y.npy": npy("<U3", "False", "2,", x)},
-		"x.npy: has the shape (1000000, 1000000): too large, or the file is cut short":                                                            {"x.npy": npy("<f4", "False", "1000000, 1000000", x), "y.npy": y},
-		"x.npy: has the shape (100, 2): too large, or the file is cut short":                                                                      {"x.npy": npy("<f4", "False", "100, 2", []float32{1}), "y.npy": y},
-		"x.npy: has the shape (0, 2): must have elements":                                                                                         {"x.npy": npy("<f4", "False", "0, 2", []byte{}), "y.npy": y},
-		"x has the shape [4]: must have the features of a sample in each row":                                                                     {"x.npy": npy("<f4", "False", "4,", []float32{1, 2, 3, 4}), "y.npy": y},
-		"y has the shape [2 2]: must have a label for each of 2 samples; numpy.argmax(y, 1) makes some of one-hot vectors":                        {"x.npy": x, "y.npy": x},
-		"sample 1 has the value NaN: must be finite":                                                                                              {"x.npy": npy("<f4", "False", "2, 2", []uint32{0, 0, 0x7fc00000, 0}), "y.npy": y},
-		"x has the shape [2 2] and the type <f4, x_test [2 1] and <f4: must differ only in the number of samples":                                 {"x.npy": x, "y.npy": y, "x_test.npy": npy("<f4", "False", "2, 1", []float32{1, 2}), "y_test.npy": y},
+		"has the arrays [images]: must have x_train and y_train, or x and y":                                                                       {"images.npy": x},
+		"x.npy: is not a .npy file written by numpy.save":                                                                                          {"x.npy": []byte("PK"), "y.npy": y},
+		"x.npy: has the type |O: must be integers or floats; convert text labels with numpy.unique(y, return_inverse=True)[1] before splitting y":  {"x.npy": npy("|O", "False", "2, 2", x), "y.npy": y},
+		"y.npy: has the type <U3: must be integers or floats; convert text labels with numpy.unique(y, return_inverse=True)[1] before splitting y": {"x.npy": x, "y.npy": npy("<U3", "False", "2,", x)},
+		"x.npy: has the shape (1000000, 1000000): too large, or the file is cut short":                                                             {"x.npy": npy("<f4", "False", "1000000, 1000000", x), "y.npy": y},
+		"x.npy: has the shape (100, 2): too large, or the file is cut short":                                                                       {"x.npy": npy("<f4", "False", "100, 2", []float32{1}), "y.npy": y},
+		"x.npy: has the shape (0, 2): must not be empty":                                                                                           {"x.npy": npy("<f4", "False", "0, 2", []byte{}), "y.npy": y},
+		"x has the shape [4]: must have the features of a sample in each row":                                                                      {"x.npy": npy("<f4", "False", "4,", []float32{1, 2, 3, 4}), "y.npy": y},
+		"y has the shape [2 2]: must have a label for each of 2 samples; convert one-hot vectors with numpy.argmax(y, 1)":                          {"x.npy": x, "y.npy": x},
+		"sample 1 has the value NaN: must be finite":                                                                                               {"x.npy": npy("<f4", "False", "2, 2", []uint32{0, 0, 0x7fc00000, 0}), "y.npy": y},
+		"x has the shape [2 2] and the type <f4, x_test [2 1] and <f4: must differ only in the number of samples":                                  {"x.npy": x, "y.npy": y, "x_test.npy": npy("<f4", "False", "2, 1", []float32{1, 2}), "y_test.npy": y},
 	} {
 		expect(t, "npz:", folder(t, files), "DIR: "+want)
 	}
-	expect(t, "npz:", filepath.Join(t.TempDir(), "none"), "DIR is not there")
+	expect(t, "npz:", filepath.Join(t.TempDir(), "none"), "DIR does not exist")
 	expect(t, "npz:", filepath.Join(folder(t, map[string][]byte{"a": x}), "a"),
-		"DIR: is no file of numpy.savez, and no folder: zip: not a valid zip file")
+		"DIR: is neither a numpy.savez file nor a folder: zip: not a valid zip file")
 }
 
 func FuzzNPY(f *testing.F) {
@@ -173,8 +173,8 @@ func FuzzNPY(f *testing.F) {
 	f.Add(npy("|b1", "False", "1,", []byte{1}))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		a, err := readArray(bytes.NewReader(text), int64(len(text)))
-		if err == nil && len(numbersOf[float32](a)) != size(a.shape) {
-			t.Errorf("the shape %v has %d elements", a.shape, len(numbersOf[float32](a)))
+		if err == nil && len(decodeElements[float32](a)) != elementCount(a.shape) {
+			t.Errorf("the shape %v has %d elements", a.shape, len(decodeElements[float32](a)))
 		}
 	})
 }

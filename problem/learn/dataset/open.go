@@ -13,8 +13,8 @@ import (
 	"weir/kind"
 )
 
-// known lists the data sets with a name: each is a folder in the data folder, with a file format.
-var known = map[string]string{
+// namedSets maps the name of each built-in data set to its format and path in the data folder.
+var namedSets = map[string]string{
 	"mnist":         "idx:mnist",
 	"fashion-mnist": "idx:fashion-mnist",
 	"a9a":           "libsvm:a9a/a9a",
@@ -22,9 +22,9 @@ var known = map[string]string{
 	"shakespeare":   "text:shakespeare/input.txt",
 }
 
-// spread is a Format that may read other files than the one at its path.
-type spread interface {
-	others(path string) []string // some may be missing
+// multiFileFormat is a Format that may read files besides the one at its path.
+type multiFileFormat interface {
+	relatedFiles(path string) []string // some of these files may not exist
 }
 
 // Format is a file format for data sets.
@@ -33,8 +33,8 @@ type Format interface {
 	Read(path string, opt Options) (*Set, error)
 }
 
-// Formats is the table of all data set formats.
-var Formats = kind.NewTable("data set format", csvFile, idx, libsvm, npzFile, text)
+// Formats is the registry of data set formats.
+var Formats = kind.NewTable("data set format", csvKind, idxKind, libsvmKind, npzKind, textKind)
 
 // Name is a data set's name in a config: synthetic, a known name, or FORMAT:PATH, such as
 // libsvm:rows.
@@ -43,7 +43,7 @@ type Name string
 // Move implements kind.Located.
 func (n *Name) Move(to func(path string) string) {
 	if form, path, isFile := strings.Cut(string(*n), ":"); isFile && path != "" {
-		parts := listed.Split(path, -1)
+		parts := tableListSeparator.Split(path, -1)
 		for i := range parts {
 			parts[i] = to(parts[i])
 		}
@@ -57,15 +57,15 @@ func (n Name) Check() error {
 	_, known := Formats.Find(form)
 	switch {
 	case n == "":
-		return fmt.Errorf("must be synthetic, a name that `weir data list` shows, %s", files())
+		return fmt.Errorf("must be synthetic, a name that `weir data list` shows, %s", formatChoices())
 	case isFile && (path == "" || !known):
-		return fmt.Errorf("must be %s", files())
+		return fmt.Errorf("must be %s", formatChoices())
 	}
 	return nil
 }
 
-// Files returns the paths that the data set is read from, compressed or not. Those of a named set
-// are left out: weir data get has verified them.
+// Files returns the paths that the data set may be read from, with and without .gz. It returns nil
+// for a named set, whose files "weir data get" has already verified.
 func (n Name) Files() []string {
 	form, path, isFile := strings.Cut(string(n), ":")
 	if !isFile {
@@ -74,8 +74,8 @@ func (n Name) Files() []string {
 	path = strings.TrimSuffix(path, ".gz")
 	files := []string{path}
 	if f, err := Formats.Get(form); err == nil {
-		if s, is := f.(spread); is {
-			files = append(files, s.others(path)...)
+		if s, is := f.(multiFileFormat); is {
+			files = append(files, s.relatedFiles(path)...)
 		}
 	}
 	for _, file := range files {
@@ -84,8 +84,8 @@ func (n Name) Files() []string {
 	return files
 }
 
-// files returns the form of names for data sets in files, FORMAT:PATH for each format.
-func files() string {
+// formatChoices lists FORMAT:PATH for each format, for use in messages.
+func formatChoices() string {
 	names := Formats.Names()
 	for i := range names {
 		names[i] += ":PATH"
@@ -96,23 +96,24 @@ func files() string {
 // Options are the inputs of a data set besides its name.
 type Options struct {
 	Folder  string // folder of the named data sets, with a folder for each
-	Seed    uint64 // synthetic: draws the samples
-	Context int    // text: number of symbols in a sample
+	Seed    uint64 // synthetic: seed for generating the samples
+	Context int    // text: context length in symbols
 
-	Label      string // table: the column with the classes; empty for the one called so, or the last
-	Clients    string // table: the column that says whose a row is; empty for the one called client
+	Label      string // table: name of the label column; empty to detect it
+	Clients    string // table: name of the client column; empty for the column named client
 	Missing    string // table: Refuse, Drop or Mean; empty for Refuse
 	Categories string // table: Refuse, Columns or Drop; empty for Refuse
 
-	// FirstReader reads files as 0.1.0 did, faults included, for the runs that it began.
+	// FirstReader reads files as release 0.1.0 did, bugs included, for runs started by that
+	// release.
 	FirstReader bool
-	// Unchecked takes tables as they are, as 0.1.0 and 0.2.0 did: it trains on held-out files and on
-	// columns that encode the label.
+	// Unchecked disables the leakage checks, as in 0.1.0 and 0.2.0: held-out files and columns that
+	// encode the label are used for training.
 	Unchecked bool
 }
 
-// describesTable reports whether an option for tables has another value than its default.
-func (o Options) describesTable() bool {
+// hasTableOptions reports whether any table option differs from its default.
+func (o Options) hasTableOptions() bool {
 	return o.Label != "" || o.Clients != "" || cmp.Or(o.Missing, Refuse) != Refuse || cmp.Or(o.Categories, Refuse) != Refuse
 }
 
@@ -124,10 +125,10 @@ func Open(name string, opt Options) (*Set, error) {
 	form, path, isFile := strings.Cut(name, ":")
 	path = strings.TrimSuffix(path, ".gz") // files are found with and without this suffix
 	if !isFile {
-		place, found := known[name]
+		place, found := namedSets[name]
 		if !found {
-			names := slices.Sorted(maps.Keys(known))
-			return nil, fmt.Errorf("must be synthetic, %s, or %s", strings.Join(names, ", "), files())
+			names := slices.Sorted(maps.Keys(namedSets))
+			return nil, fmt.Errorf("must be synthetic, %s, or %s", strings.Join(names, ", "), formatChoices())
 		}
 		form, path, _ = strings.Cut(place, ":")
 		path = filepath.Join(opt.Folder, path)
@@ -139,7 +140,7 @@ func Open(name string, opt Options) (*Set, error) {
 	set, err := format.Read(path, opt)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !isFile:
-		return nil, fmt.Errorf("%w; get it with: weir data get %s (or say where data sets lie: --data DIR or WEIR_DATA)", err, name)
+		return nil, fmt.Errorf("%w; get it with: weir data get %s (or set the data folder with --data DIR or WEIR_DATA)", err, name)
 	case err == nil:
 		if set.Name = cmp.Or(set.Name, filepath.Base(path)); !isFile {
 			set.Name = name
@@ -147,7 +148,7 @@ func Open(name string, opt Options) (*Set, error) {
 		err = set.check()
 	}
 	if _, isTable := format.(CSV); isTable && err != nil {
-		return nil, nameForeignFormat(path, err)
+		return nil, explainUnsupportedFormat(path, err)
 	}
 	return set, err
 }

@@ -6,53 +6,53 @@ import (
 	"weir/problem"
 )
 
-// fine is the largest error of rounding to float32, as a share of a column's deviation, that is
-// invisible in what is learned. Values of a column with larger ones, such as times of one day in
-// seconds since 1970, are standardised as they are. All others are rounded first: models that were
-// trained so keep their bits.
-const fine = 1. / (1 << 13)
+// maxRelativeRoundingError is the largest float32 rounding error, relative to a column's standard
+// deviation, that does not affect training. Columns with larger errors, such as one day's Unix
+// timestamps, are standardised at full precision. All others are rounded first, so that models
+// trained that way stay bit-identical.
+const maxRelativeRoundingError = 1. / (1 << 13)
 
-// scaling standardises the features of a frame: mean 0 and variance 1 over the training rows,
-// column by column. A column of equal values becomes 0. Mean and scale are the same on every
-// machine.
-type scaling struct {
-	*frame
-	mean, scale []float64
-	exact       []bool // by feature: its values are not rounded
+// standardiser scales each feature of a dataFrame to mean 0 and variance 1 over the training rows.
+// A constant column becomes 0. Mean and scale are the same on every machine.
+type standardiser struct {
+	*dataFrame
+	mean, scale   []float64
+	fullPrecision []bool // per feature: true if its values are not rounded to float32 first
 }
 
-// scale finds the scaling.
-func (f *frame) scale(how *problem.Preprocessing) *scaling {
-	s := &scaling{frame: f, exact: make([]bool, f.width)}
-	if f.width == 0 {
+// fitStandardiser computes each feature's mean and scale, and records them in preprocessing.
+func (f *dataFrame) fitStandardiser(preprocessing *problem.Preprocessing) *standardiser {
+	s := &standardiser{dataFrame: f, fullPrecision: make([]bool, f.numFeatures)}
+	if f.numFeatures == 0 {
 		return s
 	}
-	deviation, largest := s.moments()
-	again := false
-	for j := range s.exact {
-		s.exact[j] = largest[j] > fine*deviation[j]
-		again = again || s.exact[j]
+	deviation, largest := s.computeMoments()
+	needsRefit := false
+	for j := range s.fullPrecision {
+		s.fullPrecision[j] = largest[j] > maxRelativeRoundingError*deviation[j]
+		needsRefit = needsRefit || s.fullPrecision[j]
 	}
-	if again {
+	if needsRefit {
 		rounded := *s
-		deviation, _ = s.moments()
+		deviation, _ = s.computeMoments()
 		for j, d := range deviation {
-			if s.exact[j] && d <= 1e-12*math.Abs(s.mean[j]) { // equal values
-				s.exact[j], s.mean[j], s.scale[j] = false, rounded.mean[j], rounded.scale[j]
+			if s.fullPrecision[j] && d <= 1e-12*math.Abs(s.mean[j]) { // the column is constant
+				s.fullPrecision[j], s.mean[j], s.scale[j] = false, rounded.mean[j], rounded.scale[j]
 			}
 		}
 	}
-	how.Mean, how.Scale = s.mean, s.scale
+	preprocessing.Mean, preprocessing.Scale = s.mean, s.scale
 	return s
 }
 
-// moments computes mean and scale. It returns the deviations, and the largest errors of rounding.
-func (s *scaling) moments() (deviation, largest []float64) {
-	n, mean, squares := make([]float64, s.width), make([]float64, s.width), make([]float64, s.width)
-	largest = make([]float64, s.width)
-	s.each(s.frame.train, func(x []float64) {
+// computeMoments sets mean and scale. It returns the standard deviations and largest rounding
+// errors.
+func (s *standardiser) computeMoments() (deviation, largest []float64) {
+	n, mean, squares := make([]float64, s.numFeatures), make([]float64, s.numFeatures), make([]float64, s.numFeatures)
+	largest = make([]float64, s.numFeatures)
+	s.forEachSample(s.dataFrame.train, func(x []float64) {
 		for j, v := range x {
-			if r := s.round(j, v); r == r { // else it is missing
+			if r := s.round(j, v); r == r { // skip NaN, a missing value
 				n[j]++
 				mean[j] += r
 				largest[j] = max(largest[j], math.Abs(v-r))
@@ -62,21 +62,21 @@ func (s *scaling) moments() (deviation, largest []float64) {
 	for j := range mean {
 		mean[j] /= n[j]
 	}
-	s.each(s.frame.train, func(x []float64) {
+	s.forEachSample(s.dataFrame.train, func(x []float64) {
 		for j, v := range x {
 			if d := s.round(j, v) - mean[j]; d == d {
 				squares[j] += float64(d * d)
 			}
 		}
 	})
-	deviation, scale := squares, make([]float64, s.width)
+	deviation, scale := squares, make([]float64, s.numFeatures)
 	for j := range deviation {
 		deviation[j] = math.Sqrt(squares[j] / n[j])
-		least := 1e-7 // of the mean; below it is the error of rounding
-		if s.exact[j] {
-			least = 1e-12
+		minDeviation := 1e-7 // relative to the mean; a smaller deviation is rounding noise
+		if s.fullPrecision[j] {
+			minDeviation = 1e-12
 		}
-		if deviation[j] > least*math.Abs(mean[j]) {
+		if deviation[j] > minDeviation*math.Abs(mean[j]) {
 			scale[j] = 1 / deviation[j]
 		}
 	}
@@ -84,32 +84,32 @@ func (s *scaling) moments() (deviation, largest []float64) {
 	return deviation, largest
 }
 
-// round returns the value of a feature that is standardised.
-func (s *scaling) round(feature int, v float64) float64 {
-	if s.exact[feature] {
+// round rounds a feature's value to float32, unless the feature keeps full precision.
+func (s *standardiser) round(feature int, v float64) float64 {
+	if s.fullPrecision[feature] {
 		return v
 	}
 	return float64(float32(v))
 }
 
-// each calls visit with the features of each sample. NaN stands for a missing value.
-func (s *scaling) each(pieces []*piece, visit func(x []float64)) {
-	x := make([]float64, s.width)
-	for _, p := range pieces {
-		p.samples(func(row []float64) {
+// forEachSample calls visit with the features of each sample. NaN stands for a missing value.
+func (s *standardiser) forEachSample(tables []*tableFile, visit func(x []float64)) {
+	x := make([]float64, s.numFeatures)
+	for _, p := range tables {
+		p.forEachRow(func(row []float64) {
 			for i := range s.features {
 				c := &s.features[i]
-				v := row[p.at[c.column]]
-				if c.words == nil {
-					x[c.at] = v
+				v := row[p.columnIndex[c.column]]
+				if c.categories == nil {
+					x[c.offset] = v
 					continue
 				}
-				part := x[c.at : c.at+len(c.words)]
+				part := x[c.offset : c.offset+len(c.categories)]
 				if clear(part); v != v {
 					for j := range part {
 						part[j] = v
 					}
-				} else if code := p.codes[i][int(v)]; code >= 0 {
+				} else if code := p.categoryCodes[i][int(v)]; code >= 0 {
 					part[code] = 1
 				}
 			}
@@ -118,10 +118,10 @@ func (s *scaling) each(pieces []*piece, visit func(x []float64)) {
 	}
 }
 
-// values returns the standardised features of n samples. A missing value becomes the mean, 0.
-func (s *scaling) values(pieces []*piece, n int) []float32 {
-	all := make([]float32, 0, n*s.width)
-	s.each(pieces, func(x []float64) {
+// standardisedValues returns the features of n samples. A missing value becomes 0, the mean.
+func (s *standardiser) standardisedValues(tables []*tableFile, n int) []float32 {
+	all := make([]float32, 0, n*s.numFeatures)
+	s.forEachSample(tables, func(x []float64) {
 		for j, v := range x {
 			if v != v {
 				all = append(all, 0)

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// HeldOut is the inverse of the held-out share of the training samples.
+// HeldOut sets the size of the validation split: 1 in this many training samples.
 const HeldOut = 6
 
-// HoldOut returns a set whose test part is drawn from the training samples, and whose training part
-// is the rest. It is for choosing settings without using the test data. The draw depends only on
-// seed, stream and number of samples. The original test part and the owners are dropped.
+// HoldOut returns a set whose test split is a validation split drawn from the training samples, for
+// tuning hyperparameters without the test data. The draw depends only on seed, stream and number of
+// samples. The original test split and the owners are dropped.
 func (s *Set) HoldOut(seed, stream uint64) *Set {
 	numbers := make([]int32, s.Train.Len())
 	for i := range numbers {
@@ -22,8 +22,8 @@ func (s *Set) HoldOut(seed, stream uint64) *Set {
 	return s.Without(numbers[:held])
 }
 
-// Without returns a set whose test part are these training samples. Its training part is the rest,
-// in the same order.
+// Without returns a set whose test split is the given training samples. Its training split is the
+// rest, in the same order.
 func (s *Set) Without(test []int32) *Set {
 	test = slices.Sorted(slices.Values(test))
 	train := make([]int32, 0, s.Train.Len()-len(test))
@@ -39,13 +39,13 @@ func (s *Set) Without(test []int32) *Set {
 	return &split
 }
 
-// subset is some of the samples.
+// subset is a view of the samples with the given indices.
 type subset struct {
-	of      Samples
-	numbers []int32
+	parent  Samples
+	indices []int32
 }
 
-func (s subset) Len() int                { return len(s.numbers) }
-func (s subset) Label(i int) int         { return s.of.Label(int(s.numbers[i])) }
-func (s subset) Row(i int) Row           { return s.of.(Sparse).Row(int(s.numbers[i])) }
-func (s subset) Read(x []float32, i int) { s.of.Read(x, int(s.numbers[i])) }
+func (s subset) Len() int                { return len(s.indices) }
+func (s subset) Label(i int) int         { return s.parent.Label(int(s.indices[i])) }
+func (s subset) Row(i int) Row           { return s.parent.(Sparse).Row(int(s.indices[i])) }
+func (s subset) Read(x []float32, i int) { s.parent.Read(x, int(s.indices[i])) }

@@ -2,10 +2,9 @@ package dataset
 
 import "math/rand/v2"
 
-// The synthetic set: ten classes in 64 dimensions. A class is a mixture of modes, so that no plane
-// divides it from the others; a sample is a mode's centre plus noise. The spread of the centres
-// sets how much classes overlap: a classifier that knew the mixture would be right on about 19 of
-// 20 samples.
+// The synthetic set has ten classes in 64 dimensions. Each class is a Gaussian mixture, so the
+// classes are not linearly separable; a sample is a mode's centre plus noise. The spread of the
+// centres sets how much the classes overlap: the Bayes-optimal accuracy is about 95%.
 const (
 	syntheticClasses  = 10
 	syntheticModes    = 3
@@ -13,7 +12,7 @@ const (
 	syntheticTrain    = 10_000
 	syntheticTest     = 2_000
 	syntheticSpread   = 0.55
-	syntheticStream   = 0x5e7 // of the seed
+	syntheticStream   = 0x5e7 // random stream used with the seed
 )
 
 func synthetic(seed uint64) *Set {
@@ -34,8 +33,8 @@ func drawCentres(random *rand.Rand) []float32 {
 	return centres
 }
 
-func drawSamples(centres []float32, n int, random *rand.Rand) *rows {
-	r := &rows{make([]float32, n*syntheticFeatures), syntheticFeatures, make([]uint16, n)}
+func drawSamples(centres []float32, n int, random *rand.Rand) *denseSamples {
+	r := &denseSamples{make([]float32, n*syntheticFeatures), syntheticFeatures, make([]uint16, n)}
 	for i := range n {
 		class, mode := i%syntheticClasses, random.IntN(syntheticModes)
 		r.labels[i] = uint16(class)

@@ -17,24 +17,25 @@ import (
 )
 
 const (
-	testShare = 10   // the last tenth of each speaker's text is the test part
-	minSpeech = 1000 // fewest characters of a speaker who becomes an owner
+	testSplitDivisor   = 10   // the last tenth of each speaker's text is the test split
+	minOwnerCharacters = 1000 // a speaker needs this many characters to become an owner
 
 	maxSymbols = math.MaxUint16 + 1
 )
 
-// characters are samples of a text: the class is a symbol, the features are the symbols before it.
-type characters struct {
-	text    []uint16 // symbol numbers
-	at      []int32  // of each sample's symbol
-	context int
+// textSamples holds next-character samples: the class is a symbol, the features precede that
+// symbol.
+type textSamples struct {
+	text          []uint16 // the text as symbol indices
+	positions     []int32  // position in text of each sample's target symbol
+	contextLength int
 }
 
-func (c *characters) Len() int        { return len(c.at) }
-func (c *characters) Label(i int) int { return int(c.text[c.at[i]]) }
-func (c *characters) Read(x []float32, i int) {
-	at := int(c.at[i])
-	for j, symbol := range c.text[at-c.context : at] {
+func (c *textSamples) Len() int        { return len(c.positions) }
+func (c *textSamples) Label(i int) int { return int(c.text[c.positions[i]]) }
+func (c *textSamples) Read(x []float32, i int) {
+	at := int(c.positions[i])
+	for j, symbol := range c.text[at-c.contextLength : at] {
 		x[j] = float32(symbol)
 	}
 }
@@ -43,36 +44,36 @@ func (c *characters) Read(x []float32, i int) {
 // symbols before it.
 type Text struct{}
 
-var text = kind.Kind[Format]{Name: "text", Doc: "text: a file, whose next character is to predict", Default: Text{}}
+var textKind = kind.Kind[Format]{Name: "text", Doc: "text: a file for next-character prediction", Default: Text{}}
 
 // Read implements Format.
 func (Text) Read(path string, opt Options) (*Set, error) {
 	if opt.FirstReader {
-		return readFirstCharacters(path, opt.Context)
+		return readLegacyTextSet(path, opt.Context)
 	}
 	var text []byte
-	foreign, err := readText(path, func(r io.Reader) (err error) {
-		text, err = io.ReadAll(io.LimitReader(norm.NFC.Reader(r), math.MaxInt32+1)) // a Mac may write é as two characters
+	guessedEncoding, err := readText(path, func(r io.Reader) (err error) {
+		text, err = io.ReadAll(io.LimitReader(norm.NFC.Reader(r), math.MaxInt32+1)) // macOS may write é as two code points
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 		if bytes.IndexByte(text, '\n') < 0 {
-			text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // an old file of a Mac
+			text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // classic Mac OS line endings
 		}
 		return cmp.Or(err, checkLength(text, opt.Context))
 	})
 	if err != nil {
 		return nil, err
 	}
-	set, err := textSet(text, speakers(text), opt.Context)
+	set, err := newTextSet(text, parseSpeakers(text), opt.Context)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if foreign {
-		set.Notes = []string{asWindows}
+	if guessedEncoding {
+		set.Notes = []string{windowsEncodingNote}
 	}
 	return set, nil
 }
 
-// checkLength refuses a text whose samples cannot be numbered.
+// checkLength rejects a text whose sample positions could overflow int32.
 func checkLength(text []byte, context int) error {
 	if limit := math.MaxInt32 / (1 + context); len(text) > limit {
 		return fmt.Errorf("is too long: must have at most %d characters", limit)
@@ -86,17 +87,17 @@ type speaker struct {
 	text []byte
 }
 
-// speakers divides the text of a play among its speakers. Paragraphs are separated by empty lines,
-// and each begins with a line "NAME:". If a paragraph has another form, the text has no speakers
-// and the result is nil.
-func speakers(text []byte) []*speaker {
+// parseSpeakers divides the text of a play among its speakers. Paragraphs are separated by empty
+// lines, and each begins with a line "NAME:". If a paragraph has another form, the text has no
+// speakers and the result is nil.
+func parseSpeakers(text []byte) []*speaker {
 	if bytes.Contains(text, []byte("\n ")) || bytes.Contains(text, []byte("\n\t")) {
-		text = blank.ReplaceAll(text, nil) // an empty line may have spaces
+		text = blankLinePattern.ReplaceAll(text, nil) // an empty line may have spaces
 	}
 	return splitSpeakers(text, " \t")
 }
 
-// splitSpeakers is speakers for a text in which the characters of padding may follow "NAME:".
+// splitSpeakers implements parseSpeakers. The characters in padding may follow "NAME:".
 func splitSpeakers(text []byte, padding string) []*speaker {
 	var all []*speaker
 	byName := map[string]*speaker{}
@@ -121,60 +122,60 @@ func splitSpeakers(text []byte, padding string) []*speaker {
 	return all
 }
 
-var blank = regexp.MustCompile(`(?m)^[ \t]+$`)
+var blankLinePattern = regexp.MustCompile(`(?m)^[ \t]+$`)
 
-// alphabet numbers the characters that occur, in increasing order.
-func alphabet(text []byte) (number map[rune]uint16, symbols []string, err error) {
-	number = map[rune]uint16{'\n': 0} // newlines fill the context before the first character
-	var low [utf8.RuneSelf]bool       // most characters are these
+// buildVocabulary assigns an index to each character that occurs, in increasing order.
+func buildVocabulary(text []byte) (index map[rune]uint16, symbols []string, err error) {
+	index = map[rune]uint16{'\n': 0}  // newlines fill the context before the first character
+	var seenASCII [utf8.RuneSelf]bool // avoids map writes for ASCII, the common case
 	for _, r := range string(text) {
 		if r >= utf8.RuneSelf {
-			number[r] = 0
-		} else if !low[r] {
-			low[r] = true
-			number[r] = 0
+			index[r] = 0
+		} else if !seenASCII[r] {
+			seenASCII[r] = true
+			index[r] = 0
 		}
 	}
-	if len(number) > maxSymbols {
-		return nil, nil, fmt.Errorf("has %d different characters: must have at most %d", len(number), maxSymbols)
+	if len(index) > maxSymbols {
+		return nil, nil, fmt.Errorf("has %d different characters: must have at most %d", len(index), maxSymbols)
 	}
-	for i, r := range slices.Sorted(maps.Keys(number)) {
-		number[r] = uint16(i)
+	for i, r := range slices.Sorted(maps.Keys(index)) {
+		index[r] = uint16(i)
 		symbols = append(symbols, string(r))
 	}
-	return number, symbols, nil
+	return index, symbols, nil
 }
 
-// textSet makes every character a sample. Each speaker's text begins after a context of newlines,
-// so no sample spans two speakers. All is nil for a text without speakers.
-func textSet(text []byte, all []*speaker, context int) (*Set, error) {
-	number, symbols, err := alphabet(text)
+// newTextSet makes every character a sample. Each speaker's text is padded with a context of
+// newlines, so no sample spans two speakers. speakers is nil for a text without speakers.
+func newTextSet(text []byte, speakers []*speaker, context int) (*Set, error) {
+	index, symbols, err := buildVocabulary(text)
 	if err != nil {
 		return nil, err
 	}
-	natural := all != nil
+	natural := speakers != nil
 	if !natural {
-		all = []*speaker{{text: text}}
+		speakers = []*speaker{{text: text}}
 	}
-	train, test := &characters{context: context}, &characters{context: context}
+	train, test := &textSamples{contextLength: context}, &textSamples{contextLength: context}
 	set := &Set{Unit: "characters", Features: context, Symbols: len(symbols), Classes: len(symbols), Train: train, Test: test}
 	set.Preprocessing.Classes = symbols
 	var stream []uint16
-	for _, s := range all {
-		stream = append(stream, slices.Repeat([]uint16{number['\n']}, context)...)
+	for _, s := range speakers {
+		stream = append(stream, slices.Repeat([]uint16{index['\n']}, context)...)
 		var own []int32
 		i, length := -1, utf8.RuneCount(s.text)
 		for _, r := range string(s.text) {
 			part := train
-			if i++; i >= length-length/testShare {
+			if i++; i >= length-length/testSplitDivisor {
 				part = test
 			} else if natural {
-				own = append(own, int32(len(train.at)))
+				own = append(own, int32(len(train.positions)))
 			}
-			part.at = append(part.at, int32(len(stream)))
-			stream = append(stream, number[r])
+			part.positions = append(part.positions, int32(len(stream)))
+			stream = append(stream, index[r])
 		}
-		if natural && length >= minSpeech {
+		if natural && length >= minOwnerCharacters {
 			set.Owners = append(set.Owners, Owner{s.name, own})
 		}
 	}

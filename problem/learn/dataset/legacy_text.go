@@ -8,16 +8,16 @@ import (
 	"weir/internal/bom"
 )
 
-// readFirstText decodes a text file as 0.1.0 did, which guessed no encoding.
-func readFirstText(path string, decode func(io.Reader) error) error {
+// readLegacyText decodes a text file as release 0.1.0 did, without guessing its encoding.
+func readLegacyText(path string, decode func(io.Reader) error) error {
 	return readFile(path, func(r io.Reader, _ int64) error { return decode(bom.Reader(r)) })
 }
 
-// readFirstCharacters reads a text as 0.1.0 did: every byte is a symbol, and a line of spaces does
-// not end a paragraph.
-func readFirstCharacters(path string, context int) (*Set, error) {
+// readLegacyTextSet reads a text data set as release 0.1.0 did: every byte is a symbol, and a line
+// of spaces does not end a paragraph.
+func readLegacyTextSet(path string, context int) (*Set, error) {
 	var text []byte
-	err := readFirstText(path, func(r io.Reader) error {
+	err := readLegacyText(path, func(r io.Reader) error {
 		raw, err := io.ReadAll(io.LimitReader(r, math.MaxInt32+1))
 		raw = bytes.ReplaceAll(raw, []byte("\r\n"), []byte("\n"))
 		if err != nil {
@@ -31,5 +31,5 @@ func readFirstCharacters(path string, context int) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return textSet(text, splitSpeakers(text, ""), context)
+	return newTextSet(text, splitSpeakers(text, ""), context)
 }
