@@ -8,181 +8,183 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxWords is the number of different words that are kept of a column that nobody asked for.
+// maxWords limits the distinct words kept for a column that the caller did not request as text.
 const maxWords = 1 << 12
 
-// Example is a cell that stands for others like it.
+// Example is a representative cell, for use in error messages.
 type Example struct {
-	Line int // in the file, from 1; 0 if there is none
+	Line int // line number in the file, from 1; 0 if there is no such cell
 	Text string
 }
 
-// Column is a column of a table. It has numbers or words.
+// Column describes a table column, which is either numeric or text.
 type Column struct {
 	Name    string
-	Text    bool     // the cells are words, also where they look like numbers
-	Words   []string // of a text: the different ones, by their first row
-	Many    bool     // there are more than are kept
-	Missing int      // cells without a value
-	Gap     Example  // the first of them
-	Odd     Example  // the first cell that is no number
+	Text    bool     // the cells are read as text, even if they look like numbers
+	Words   []string // distinct values of a text column, in order of first occurrence
+	Many    bool     // Words was truncated at maxWords
+	Missing int      // number of cells without a value
+	Gap     Example  // the first missing cell
+	Odd     Example  // the first non-numeric cell
 
-	all      bool // keep all words
-	decimal  byte // the sign before the fraction
-	numbers  int
-	letters  int // of these: t and f
-	odd      int
-	signs    signs
-	other    Example // the first number that needs another decimal sign, and has no value yet
-	unclear  Example // the first whose sign may divide thousands
-	unit     Example // beside the first number that has one
-	withUnit int
-	units    bool // there are several
-	codes    map[string]int
-	lastWord string // of the cell before, and its code
-	lastCode float64
+	keepAllWords       bool // ignore maxWords
+	decimalSeparator   byte // '.' or ','
+	numberCount        int
+	boolLetterCount    int // cells t and f, which also count as numbers
+	nonNumericCount    int
+	hints              notationHints
+	firstOtherNotation Example // the first number that needs the other decimal separator, and so is unparsed
+	firstAmbiguous     Example // the first number whose point or comma may be a thousands separator
+	firstUnit          Example // the unit of the first number that has one
+	withUnitCount      int
+	hasMixedUnits      bool // the numbers have different units
+	wordCodes          map[string]int
+	lastWord           string // caches the previous cell's word; lastCode is its code
+	lastCode           float64
 }
 
-// add returns the value of the next cell: a number, or the index of a word. NaN is a missing value.
-func (c *Column) add(s string, line int) float64 {
+// addCell returns the value of the next cell: a number, an index into Words, or NaN if missing.
+func (c *Column) addCell(s string, line int) float64 {
 	if c.Text {
-		return c.word(s, line)
+		return c.addWord(s, line)
 	}
-	v, has, ok := plain(s, c.decimal)
+	v, hints, ok := parsePlainNumber(s, c.decimalSeparator)
 	if !ok {
-		return c.dressed(s, line)
+		return c.addFormatted(s, line)
 	}
-	c.numbers++
-	if c.signs |= has; has&(eitherPoint|eitherComma) != 0 && c.unclear.Line == 0 {
-		c.unclear = Example{line, strings.Clone(s)}
+	c.numberCount++
+	if c.hints |= hints; hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguous.Line == 0 {
+		c.firstAmbiguous = Example{line, strings.Clone(s)}
 	}
 	return v
 }
 
-// word returns the code of a word.
-func (c *Column) word(s string, line int) float64 {
+// addWord returns the index of a word in Words, adding the word if it is new.
+func (c *Column) addWord(s string, line int) float64 {
 	s = Trim(s)
 	if s == c.lastWord && c.lastWord != "" {
 		return c.lastCode
 	}
 	if IsMissing(s) {
-		return c.missing(s, line)
+		return c.addMissing(s, line)
 	}
-	code, known := c.codes[s]
+	code, known := c.wordCodes[s]
 	if !known {
-		if c.Many = c.Many || !c.all && len(c.Words) >= maxWords; c.Many {
+		if c.Many = c.Many || !c.keepAllWords && len(c.Words) >= maxWords; c.Many {
 			return math.NaN()
 		}
-		text := spaces.Replace(norm.NFC.String(s))
-		if code, known = c.codes[text]; !known {
+		text := spaceNormaliser.Replace(norm.NFC.String(s))
+		if code, known = c.wordCodes[text]; !known {
 			code = len(c.Words)
-			c.Words = append(c.Words, strings.Clone(text)) // without the rest of its row
+			c.Words = append(c.Words, strings.Clone(text)) // clone, so that the row can be garbage-collected
 			if code == 0 {
 				c.Odd = Example{line, c.Words[0]}
 			}
 		}
-		if c.codes == nil {
-			c.codes = map[string]int{}
+		if c.wordCodes == nil {
+			c.wordCodes = map[string]int{}
 		}
-		c.codes[strings.Clone(s)], c.codes[c.Words[code]] = code, code
+		c.wordCodes[strings.Clone(s)], c.wordCodes[c.Words[code]] = code, code
 	}
 	c.lastWord, c.lastCode = c.Words[code], float64(code)
 	return c.lastCode
 }
 
-// spaces are typed by web pages and word processors.
-var spaces = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u2009", " ")
+// spaceNormaliser replaces the non-breaking and thin spaces of web pages and word processors.
+var spaceNormaliser = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u2009", " ")
 
-func (c *Column) missing(s string, line int) float64 {
+func (c *Column) addMissing(s string, line int) float64 {
 	if c.Missing++; c.Missing == 1 {
 		c.Gap = Example{line, strings.Clone(s)}
 	}
 	return math.NaN()
 }
 
-// dressed reads a cell that is more than digits and a decimal sign.
-func (c *Column) dressed(s string, line int) float64 {
-	p := parse(s, c.decimal)
-	switch p.is {
-	case missing:
-		return c.missing(s, line)
-	case word:
-		if c.odd++; c.odd == 1 {
+// addFormatted is addCell's slow path, for a cell with more than digits and a decimal separator.
+func (c *Column) addFormatted(s string, line int) float64 {
+	p := parseCell(s, c.decimalSeparator)
+	switch p.kind {
+	case missingCell:
+		return c.addMissing(s, line)
+	case wordCell:
+		if c.nonNumericCount++; c.nonNumericCount == 1 {
 			c.Odd = Example{line, strings.Clone(Trim(s))}
 		}
 		return math.NaN()
 	}
-	c.numbers++
-	c.signs |= p.signs
-	if p.letter {
-		c.letters++
+	c.numberCount++
+	c.hints |= p.hints
+	if p.isBoolLetter {
+		c.boolLetterCount++
 	}
 	if p.unit != "" {
-		if c.withUnit++; c.withUnit == 1 {
-			c.unit = Example{line, p.unit}
+		if c.withUnitCount++; c.withUnitCount == 1 {
+			c.firstUnit = Example{line, p.unit}
 		}
-		c.units = c.units || p.unit != c.unit.Text
+		c.hasMixedUnits = c.hasMixedUnits || p.unit != c.firstUnit.Text
 	}
-	if p.signs&(eitherPoint|eitherComma) != 0 && c.unclear.Line == 0 {
-		c.unclear = Example{line, strings.Clone(Trim(s))}
+	if p.hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguous.Line == 0 {
+		c.firstAmbiguous = Example{line, strings.Clone(Trim(s))}
 	}
-	if !p.readAs {
-		if c.other.Line == 0 {
-			c.other = Example{line, strings.Clone(Trim(s))}
+	if !p.hasValue {
+		if c.firstOtherNotation.Line == 0 {
+			c.firstOtherNotation = Example{line, strings.Clone(Trim(s))}
 		}
 		return math.NaN()
 	}
 	return p.value
 }
 
-// settle decides what kind of column this is, given the signs in all columns. It returns the column
-// to read again with, or nil if all cells have been read.
-func (c *Column) settle(table signs, comma byte) (*Column, error) {
+// inferType decides the column's type and notation, given the notation hints of the whole table. It
+// returns a column to re-read the file with, or nil if the cells were read correctly.
+func (c *Column) inferType(tableHints notationHints, separator byte) (*Column, error) {
 	if c.Text {
 		return nil, nil
 	}
-	if c.units || c.withUnit > 0 && c.withUnit < c.numbers { // words that begin with a number
-		if c.odd += c.withUnit; c.Odd.Line == 0 || c.unit.Line < c.Odd.Line {
-			c.Odd = c.unit
+	if c.hasMixedUnits || c.withUnitCount > 0 && c.withUnitCount < c.numberCount { // words that begin with a number
+		if c.nonNumericCount += c.withUnitCount; c.Odd.Line == 0 || c.firstUnit.Line < c.Odd.Line {
+			c.Odd = c.firstUnit
 		}
-		c.numbers -= c.withUnit
+		c.numberCount -= c.withUnitCount
 	}
-	if c.odd*5 > c.numbers && (c.odd > 1 || c.numbers < 2) || c.letters > 0 && c.letters < c.numbers+c.odd {
+	if c.nonNumericCount*5 > c.numberCount && (c.nonNumericCount > 1 || c.numberCount < 2) ||
+		c.boolLetterCount > 0 && c.boolLetterCount < c.numberCount+c.nonNumericCount {
 		return &Column{Name: c.Name, Text: true}, nil
 	}
-	decimal, err := c.notation(table, comma)
-	if err != nil || decimal == c.decimal || c.signs&^(short|long) == 0 {
+	decimal, err := c.inferDecimalSeparator(tableHints, separator)
+	if err != nil || decimal == c.decimalSeparator || c.hints&^(shortInteger|longInteger) == 0 {
 		return nil, err
 	}
-	return &Column{Name: c.Name, decimal: decimal}, nil
+	return &Column{Name: c.Name, decimalSeparator: decimal}, nil
 }
 
-// notation decides for the decimal sign of a column. A sign before three digits may also divide
-// thousands: then the other numbers of the column and of the table decide.
-func (c *Column) notation(table signs, comma byte) (byte, error) {
-	point, other := c.signs&asPoint != 0, c.signs&asComma != 0
+// inferDecimalSeparator chooses the column's decimal separator. A point or comma before three
+// digits may be a thousands separator; the other numbers of the column and of the table then
+// decide.
+func (c *Column) inferDecimalSeparator(tableHints notationHints, separator byte) (byte, error) {
+	point, other := c.hints&impliesDecimalPoint != 0, c.hints&impliesDecimalComma != 0
 	switch {
 	case point && other:
-		return 0, fmt.Errorf("line %d, column %s: %.20q: must have the decimal sign of the other rows", c.other.Line, c.Name, c.other.Text)
+		return 0, fmt.Errorf("line %d, column %s: %.20q: must use the same decimal separator as the other rows", c.firstOtherNotation.Line, c.Name, c.firstOtherNotation.Text)
 	case point:
 		return '.', nil
 	case other:
 		return ',', nil
-	case c.signs&(eitherPoint|eitherComma) == 0:
-		return c.decimal, nil
+	case c.hints&(ambiguousPoint|ambiguousComma) == 0:
+		return c.decimalSeparator, nil
 	}
-	point, other = table&asPoint != 0, table&asComma != 0
+	point, other = tableHints&impliesDecimalPoint != 0, tableHints&impliesDecimalComma != 0
 	switch {
-	case c.signs&eitherPoint != 0 && c.signs&eitherComma != 0:
-		return 0, fmt.Errorf("column %s: has points and commas before three digits: save it with plain numbers, such as 1234.5", c.Name)
-	case comma == ',' || point && !other:
+	case c.hints&ambiguousPoint != 0 && c.hints&ambiguousComma != 0:
+		return 0, fmt.Errorf("column %s: both points and commas could be thousands separators: save it with plain numbers, such as 1234.5", c.Name)
+	case separator == ',' || point && !other:
 		return '.', nil
 	case other && !point:
 		return ',', nil
-	case c.signs&short != 0 && c.signs&long == 0: // 903 beside 1,122
-		return 0, fmt.Errorf("line %d, column %s: %.20q: may have thousands or a fraction: save the column with plain numbers, such as 1122 or 1.1220",
-			c.unclear.Line, c.Name, c.unclear.Text)
-	case c.signs&eitherPoint != 0:
+	case c.hints&shortInteger != 0 && c.hints&longInteger == 0: // such as 903 and 1,122 in one column
+		return 0, fmt.Errorf("line %d, column %s: %.20q: could have a thousands or a decimal separator: save the column with plain numbers, such as 1122 or 1.1220",
+			c.firstAmbiguous.Line, c.Name, c.firstAmbiguous.Text)
+	case c.hints&ambiguousPoint != 0:
 		return '.', nil
 	}
 	return ',', nil

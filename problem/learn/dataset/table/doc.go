@@ -1,14 +1,14 @@
-// Package table reads tables of text as the programs that people use write them: pandas, R, Excel,
-// LibreOffice, databases, Kaggle and UCI.
+// Package table parses delimited text tables in the dialects of pandas, R, Excel, LibreOffice,
+// databases, Kaggle and UCI.
 //
 // Each stage has a file. The encoding is already UTF-8 (package bom).
 //
-//	lines.go   text to rows: line ends, quotes, limits
-//	layout.go  the first rows: separator, titles, names
-//	number.go  a cell to a number, in the notation of its column
-//	column.go  what is decided for a whole column: decimal sign, unit, numbers or words
-//	table.go   all rows, with row numbers, totals and remarks at the end left out
+//	lines.go   splits text into rows: line endings, quotes, limits
+//	layout.go  detects the separator, titles and header from the first rows
+//	number.go  parses a cell as a number, in the notation of its column
+//	column.go  infers a column's type, decimal separator and unit
+//	table.go   reads all rows, dropping trailing totals and remarks
 //
-// A decision that the first rows suggest and a later row refutes is made anew, with all rows known,
-// and the file is read once more.
+// If a later row contradicts what was inferred from the first rows, the inference is repeated with
+// all rows, and the file is read again.
 package table

@@ -9,135 +9,135 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// headLines is the number of rows from which the layout is found.
+// headLines is the number of rows from which the layout is detected.
 const headLines = 200
 
-// Layout says how a file holds its table, as far as its first rows show.
+// Layout describes the structure of a table file, as detected from its first rows.
 type Layout struct {
-	Names []string   // of the columns; their numbers from 1 if the file has none
-	Named bool       // the file has names
-	First [][]string // the first rows
+	Names []string   // column names, or numbers from 1 if the file has no header
+	Named bool       // the file has a header row
+	First [][]string // the first data rows
 
-	comma   byte
-	width   int
-	start   int      // index of the first row among the lines that were looked at
-	numeric []bool   // by column: most of the first rows have a number there
-	notes   []string // what was left out
+	separator     byte
+	numColumns    int
+	firstDataLine int      // index of the first data row among the inspected lines
+	isNumeric     []bool   // per column: true if most of the first rows have a number there
+	notes         []string // notes for the user on skipped lines
 }
 
 // Numeric reports whether a column has numbers in most of the first rows.
-func (l *Layout) Numeric(column int) bool { return l.numeric[column] }
+func (l *Layout) Numeric(column int) bool { return l.isNumeric[column] }
 
-// separators are tried in this order. A table with semicolons may have decimal commas.
+// separators lists the candidates by priority. A table with semicolons may have decimal commas.
 const separators = "\t;|, "
 
-// inspect finds the layout of a table that begins with the given lines.
-func inspect(head []line) (*Layout, error) {
+// detectLayout detects the layout of a table that begins with the given lines.
+func detectLayout(head []line) (*Layout, error) {
 	l := new(Layout)
 	var forced byte
 	if len(head) > 0 {
 		if _, sign, is := strings.Cut(strings.ToLower(strings.Trim(Trim(head[0].text), `"`)), "sep="); is && len(sign) <= 1 &&
 			len(head[0].text) <= 8 {
-			l.start, forced = 1, '\t' // a tab at the end of a line is often lost
+			l.firstDataLine, forced = 1, '\t' // a tab at the end of a line is often lost
 			if sign != "" {
 				forced = sign[0]
 			}
 		}
 	}
-	rows, err := l.divide(head, forced)
+	rows, err := l.detectSeparator(head, forced)
 	if err != nil {
 		return nil, err
 	}
 	at := 0 // the first row that belongs to the table
-	l.findNumbers(rows)
+	l.findNumericColumns(rows)
 	for at < len(rows)-1 && l.isTitle(rows[at].cells, rows[at+1].cells) {
 		at++
 	}
 	if at > 0 {
-		l.notes = append(l.notes, fmt.Sprintf("left out %s above the table", count(at, "line")))
+		l.notes = append(l.notes, fmt.Sprintf("left out %s above the table", pluralise(at, "line")))
 	}
 	if rows = rows[at:]; len(rows) == 0 {
-		l.start, l.Names = len(head), []string{"1"}
+		l.firstDataLine, l.Names = len(head), []string{"1"}
 		return l, nil
 	}
-	l.start = rows[0].at
-	if len(rows[0].cells) == l.width-1 && len(rows) > 1 && l.width > 2 { // R names no row numbers
+	l.firstDataLine = rows[0].lineIndex
+	if len(rows[0].cells) == l.numColumns-1 && len(rows) > 1 && l.numColumns > 2 { // R writes no header cell for the row numbers
 		rows[0].cells = slices.Insert(rows[0].cells, 0, "")
 	}
 	if l.Named = l.isHeader(rows); l.Named {
-		l.Names, l.start = rows[0].cells[:min(l.width, len(rows[0].cells))], rows[0].at+1
-		if rows = rows[1:]; len(rows) > 1 && l.isUnits(rows[0].cells) {
+		l.Names, l.firstDataLine = rows[0].cells[:min(l.numColumns, len(rows[0].cells))], rows[0].lineIndex+1
+		if rows = rows[1:]; len(rows) > 1 && l.isUnitsRow(rows[0].cells) {
 			l.notes = append(l.notes, "left out the units below the names")
-			l.start, rows = rows[0].at+1, rows[1:]
+			l.firstDataLine, rows = rows[0].lineIndex+1, rows[1:]
 		}
 	}
-	for len(l.Names) < l.width {
+	for len(l.Names) < l.numColumns {
 		l.Names = append(l.Names, map[bool]string{false: strconv.Itoa(len(l.Names) + 1)}[l.Named])
 	}
 	for i, name := range l.Names {
 		l.Names[i] = norm.NFC.String(Trim(name))
 	}
 	for _, r := range rows {
-		if len(r.cells) >= l.width {
-			l.First = append(l.First, r.cells[:l.width])
+		if len(r.cells) >= l.numColumns {
+			l.First = append(l.First, r.cells[:l.numColumns])
 		}
 	}
 	return l, nil
 }
 
-// headRow is a row that is not empty, and its place among the first lines.
+// headRow is a non-empty row and its index among the first lines.
 type headRow struct {
-	cells []string
-	at    int
+	cells     []string
+	lineIndex int
 }
 
-// divide finds the separator and the number of columns. It returns the rows, without comments.
-func (l *Layout) divide(head []line, forced byte) (rows []headRow, err error) {
+// detectSeparator sets the separator and the column count. It returns the rows, without comments.
+func (l *Layout) detectSeparator(head []line, forced byte) (rows []headRow, err error) {
 	best := 0
 	for _, c := range []byte(separators) {
 		if forced != 0 && c != forced || c == ' ' && best > 0 {
 			continue
 		}
-		found, width, agree, failed := cut(head[l.start:], c)
+		found, width, agree, failed := splitRows(head[l.firstDataLine:], c)
 		if failed != nil {
 			err = failed
 			continue
 		}
 		if agree > best {
-			best, rows, l.comma, l.width = agree, found, c, width
+			best, rows, l.separator, l.numColumns = agree, found, c, width
 		}
 	}
 	if best == 0 {
 		if err != nil {
 			return nil, err
 		}
-		l.comma, l.width = ',', 1
-		rows, _, _, err = cut(head[l.start:], ',')
+		l.separator, l.numColumns = ',', 1
+		rows, _, _, err = splitRows(head[l.firstDataLine:], ',')
 		if err != nil {
 			return nil, err
 		}
 	}
-	rows = slices.DeleteFunc(rows, func(r headRow) bool { return r.cells[0] != "" && r.cells[0][0] == '#' && len(r.cells) != l.width })
+	rows = slices.DeleteFunc(rows, func(r headRow) bool { return r.cells[0] != "" && r.cells[0][0] == '#' && len(r.cells) != l.numColumns })
 	for i := range rows {
-		rows[i].at += l.start
+		rows[i].lineIndex += l.firstDataLine
 	}
 	if len(rows) > 0 { // numpy.savetxt writes the names as a comment
 		rows[0].cells[0] = strings.TrimPrefix(rows[0].cells[0], "# ")
 	}
-	for l.width > 1 && !slices.ContainsFunc(rows,
-		func(r headRow) bool { return len(r.cells) >= l.width && Trim(r.cells[l.width-1]) != "" }) {
-		l.width-- // each row ends with a separator
+	for l.numColumns > 1 && !slices.ContainsFunc(rows,
+		func(r headRow) bool { return len(r.cells) >= l.numColumns && Trim(r.cells[l.numColumns-1]) != "" }) {
+		l.numColumns-- // each row ends with a separator
 	}
 	return rows, nil
 }
 
-// cut divides lines by a separator. It returns the rows that are not empty, the most frequent
-// number of columns above 1, and how many rows have it.
-func cut(head []line, comma byte) (rows []headRow, width, agree int, err error) {
-	s := newSplitter(comma)
+// splitRows splits lines at a separator. It returns the non-empty rows, the most frequent column
+// count above 1, and how many rows have that count.
+func splitRows(head []line, separator byte) (rows []headRow, width, matchingRows int, err error) {
+	s := newCellSplitter(separator)
 	widths := map[int]int{}
 	for i, text := range head {
-		if isRule(text.text) {
+		if isHorizontalRule(text.text) {
 			continue
 		}
 		cells, err := s.split(text)
@@ -151,11 +151,11 @@ func cut(head []line, comma byte) (rows []headRow, width, agree int, err error) 
 		}
 		rows = append(rows, headRow{slices.Clone(cells), i})
 		n := len(cells)
-		if widths[n]++; n > 1 && (widths[n] > agree || widths[n] == agree && n > width) {
-			width, agree = n, widths[n]
+		if widths[n]++; n > 1 && (widths[n] > matchingRows || widths[n] == matchingRows && n > width) {
+			width, matchingRows = n, widths[n]
 		}
 	}
-	return rows, width, agree, nil
+	return rows, width, matchingRows, nil
 }
 
 // isEmpty reports whether a row has no values.
@@ -163,37 +163,37 @@ func isEmpty(cells []string) bool {
 	return !slices.ContainsFunc(cells, func(s string) bool { return Trim(s) != "" })
 }
 
-// isRule reports whether a line is drawn between names and rows, as databases and Markdown do.
-func isRule(text string) bool {
+// isHorizontalRule reports whether a line is a rule below the header, as in SQL output or Markdown.
+func isHorizontalRule(text string) bool {
 	return strings.HasPrefix(strings.TrimLeft(text, "+|: "), "---") && strings.Trim(text, "-+|=: ") == ""
 }
 
-// kindOf says what a cell among the first rows holds. A letter alone is a word.
-func kindOf(s string) cell {
-	p := parse(s, '.')
-	if p.letter {
-		return word
+// classifyCell returns the kind of a cell among the first rows. A single letter counts as a word.
+func classifyCell(s string) cellKind {
+	p := parseCell(s, '.')
+	if p.isBoolLetter {
+		return wordCell
 	}
-	return p.is
+	return p.kind
 }
 
-// findNumbers finds the columns that mostly have numbers. The first row may be names.
-func (l *Layout) findNumbers(rows []headRow) {
-	l.numeric = make([]bool, l.width)
-	for j := range l.numeric {
+// findNumericColumns marks the mostly numeric columns. It skips the first row, a possible header.
+func (l *Layout) findNumericColumns(rows []headRow) {
+	l.isNumeric = make([]bool, l.numColumns)
+	for j := range l.isNumeric {
 		numbers, words := 0, 0
 		for i, r := range rows {
 			if j >= len(r.cells) || i == 0 && len(rows) > 1 {
 				continue
 			}
-			switch kindOf(r.cells[j]) {
-			case number:
+			switch classifyCell(r.cells[j]) {
+			case numberCell:
 				numbers++
-			case word:
+			case wordCell:
 				words++
 			}
 		}
-		l.numeric[j] = numbers > 0 && numbers >= words
+		l.isNumeric[j] = numbers > 0 && numbers >= words
 	}
 }
 
@@ -205,7 +205,7 @@ func (l *Layout) isTitle(cells, next []string) bool {
 		if s = Trim(s); s == "" {
 			continue
 		}
-		if filled++; filled == 1 && kindOf(s) != word || j < l.width && l.numeric[j] && kindOf(s) == number {
+		if filled++; filled == 1 && classifyCell(s) != wordCell || j < l.numColumns && l.isNumeric[j] && classifyCell(s) == numberCell {
 			return false
 		}
 	}
@@ -213,33 +213,33 @@ func (l *Layout) isTitle(cells, next []string) bool {
 	for j, s := range next {
 		if Trim(s) != "" {
 			below++
-			names = names || j < l.width && l.numeric[j] && kindOf(s) == word
+			names = names || j < l.numColumns && l.isNumeric[j] && classifyCell(s) == wordCell
 		}
 	}
-	return l.width > 1 && (filled*2 <= l.width && below > filled || names && filled < below && filled < l.width-1)
+	return l.numColumns > 1 && (filled*2 <= l.numColumns && below > filled || names && filled < below && filled < l.numColumns-1)
 }
 
-// roles are names of columns that weir looks for.
-var roles = []string{"label", "class", "target", "client"}
+// roleColumnNames lists the column names that have a special meaning for weir.
+var roleColumnNames = []string{"label", "class", "target", "client"}
 
 // isHeader reports whether the first row has the names of the columns.
 func (l *Layout) isHeader(rows []headRow) bool {
 	first, rest := rows[0].cells, rows[1:]
-	var numbers []string // among the names, such as years
+	var numbers []string // numeric header cells, such as years
 	words, named, damaged := 0, false, false
-	for j, s := range first[:min(l.width, len(first))] {
+	for j, s := range first[:min(l.numColumns, len(first))] {
 		s = Trim(s)
-		is := kindOf(s)
+		kind := classifyCell(s)
 		switch {
-		case slices.ContainsFunc(roles, func(name string) bool { return strings.EqualFold(s, name) }):
+		case slices.ContainsFunc(roleColumnNames, func(name string) bool { return strings.EqualFold(s, name) }):
 			return true
-		case j == 0 && s == "" && len(rest) > 0 && Trim(rest[0].cells[0]) != "": // of row numbers
+		case j == 0 && s == "" && len(rest) > 0 && Trim(rest[0].cells[0]) != "": // the unnamed column of row numbers
 			named = true
-		case is == number:
+		case kind == numberCell:
 			numbers = append(numbers, s)
-		case is == word:
+		case kind == wordCell:
 			words++
-			if l.numeric[j] {
+			if l.isNumeric[j] {
 				named = true
 				damaged = damaged || strings.ContainsAny(s, "0123456789") || strings.EqualFold(s, "inf")
 			}
@@ -247,21 +247,21 @@ func (l *Layout) isHeader(rows []headRow) bool {
 	}
 	last := len(first) - 1
 	switch {
-	case named: // a row with a damaged number has others that are no names
-		return len(numbers) == 0 || !damaged && rises(numbers, 0)
-	case len(numbers) == 0 && words > 0: // a table of words: its names occur only once
-		return len(rest) == 0 || !slices.ContainsFunc(first, func(s string) bool { return occurs(s, slices.Index(first, s), rest) })
-	case words > 1 || words == 1 && kindOf(first[last]) != word:
+	case named: // a data row with one malformed number is not a header: its other cells are numbers
+		return len(numbers) == 0 || !damaged && isIncreasing(numbers, 0)
+	case len(numbers) == 0 && words > 0: // in an all-text table, header cells do not recur in their columns
+		return len(rest) == 0 || !slices.ContainsFunc(first, func(s string) bool { return occursInColumn(s, slices.Index(first, s), rest) })
+	case words > 1 || words == 1 && classifyCell(first[last]) != wordCell:
 		return false
-	case words == 1: // 2019,2020,outcome
-		return rises(first[:last], 0) && !occurs(first[last], last, rest)
+	case words == 1: // a header such as 2019,2020,outcome
+		return isIncreasing(first[:last], 0) && !occursInColumn(first[last], last, rest)
 	}
-	return rises(first, 1) && (len(first) > 4 || !occurs(first[last], last, rest) || l.hasFractions(rest))
+	return isIncreasing(first, 1) && (len(first) > 4 || !occursInColumn(first[last], last, rest) || l.hasFractions(rest))
 }
 
-// rises reports whether cells are whole numbers, each larger than the one before. With a step above
-// 0 each is larger by the step, and the first is 0 or 1: what pandas and NumPy call columns.
-func rises(cells []string, step int) bool {
+// isIncreasing reports whether cells are strictly increasing integers. If step is above 0, they
+// must start at 0 or 1 and increase by step, like the default column names of pandas and NumPy.
+func isIncreasing(cells []string, step int) bool {
 	before := -1
 	for i, s := range cells {
 		n, err := strconv.Atoi(Trim(s))
@@ -273,32 +273,32 @@ func rises(cells []string, step int) bool {
 	return len(cells) > 0
 }
 
-// occurs reports whether a value is in a column of some rows.
-func occurs(s string, column int, rows []headRow) bool {
+// occursInColumn reports whether any of the rows has the value s in the given column.
+func occursInColumn(s string, column int, rows []headRow) bool {
 	return slices.ContainsFunc(rows, func(r headRow) bool { return column < len(r.cells) && Trim(r.cells[column]) == Trim(s) })
 }
 
-// hasFractions reports whether a feature has fractions, unlike the first row.
+// hasFractions reports whether any of the rows has a fraction outside its last column.
 func (l *Layout) hasFractions(rows []headRow) bool {
 	return slices.ContainsFunc(rows, func(r headRow) bool {
 		return slices.ContainsFunc(r.cells[:len(r.cells)-1], func(s string) bool { return strings.ContainsAny(s, ".,") })
 	})
 }
 
-// isUnits reports whether the row below the names has units: words where all other rows have
-// numbers, and no label.
-func (l *Layout) isUnits(cells []string) bool {
+// isUnitsRow reports whether the row below the header lists units: it has words in the numeric
+// columns, and no label.
+func (l *Layout) isUnitsRow(cells []string) bool {
 	columns, units, others := 0, 0, 0
-	for j, s := range cells[:min(l.width, len(cells))] {
+	for j, s := range cells[:min(l.numColumns, len(cells))] {
 		s = Trim(s)
 		switch {
 		case strings.ContainsAny(s, "0123456789?") || len(s) > 12:
 			return false
-		case !l.numeric[j]:
+		case !l.isNumeric[j]:
 			others += len(s)
 		default:
 			columns++
-			if kindOf(s) == word {
+			if classifyCell(s) == wordCell {
 				units++
 			}
 		}
@@ -306,10 +306,10 @@ func (l *Layout) isUnits(cells []string) bool {
 	return columns > 1 && units > 0 && others == 0
 }
 
-// count writes a number of things: 1 line, 2 lines.
-func count(n int, what string) string {
+// pluralise formats a count with its noun: 1 line, 2 lines.
+func pluralise(n int, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return fmt.Sprintf("%d %s", n, what)
+	return fmt.Sprintf("%d %s", n, noun)
 }

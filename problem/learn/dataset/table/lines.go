@@ -11,108 +11,108 @@ import (
 )
 
 const (
-	maxLine    = 1 << 24 // bytes of a row
-	maxColumns = 1 << 20
+	maxRowBytes = 1 << 24
+	maxColumns  = 1 << 20
 )
 
-// line is a row as the file has it: a line, or several if a quoted cell goes on.
+// line is the raw text of a row. It spans several lines if a quoted cell contains line breaks.
 type line struct {
 	text   string
-	number int // of its first line in the file, from 1
+	number int // number of the row's first line in the file, from 1
 }
 
-// lines divides text into rows.
-type lines struct {
-	in     *bufio.Reader
-	end    byte // of a line: \n, or \r in old files of a Mac
-	number int
-	long   []byte // a row that does not fit into the buffer of in, or has several lines
+// lineReader splits text into rows.
+type lineReader struct {
+	in         *bufio.Reader
+	terminator byte // \n, or \r in files from classic Mac OS
+	lineNumber int
+	overflow   []byte // buffers a row that exceeds the reader's buffer, or spans several lines
 }
 
-func newLines(r io.Reader) (*lines, error) {
-	l := &lines{in: bufio.NewReaderSize(r, 1<<16), end: '\n'}
+func newLineReader(r io.Reader) (*lineReader, error) {
+	l := &lineReader{in: bufio.NewReaderSize(r, 1<<16), terminator: '\n'}
 	start, err := l.in.Peek(1 << 16)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	if bytes.IndexByte(start, '\n') < 0 && bytes.IndexByte(start, '\r') >= 0 {
-		l.end = '\r'
+		l.terminator = '\r'
 	}
 	return l, nil
 }
 
 // next returns the next row without its line end. After the last it returns io.EOF.
-func (l *lines) next() (line, error) {
-	l.long = l.long[:0]
-	first, quotes := l.number+1, 0
+func (l *lineReader) next() (line, error) {
+	l.overflow = l.overflow[:0]
+	first, quotes := l.lineNumber+1, 0
 	for {
-		part, err := l.in.ReadSlice(l.end)
+		part, err := l.in.ReadSlice(l.terminator)
 		cut, atEnd := errors.Is(err, bufio.ErrBufferFull), errors.Is(err, io.EOF)
 		switch {
 		case err != nil && !cut && !atEnd:
-			return line{}, fmt.Errorf("line %d: %w", l.number+1, err)
-		case atEnd && len(part)+len(l.long) == 0:
+			return line{}, fmt.Errorf("line %d: %w", l.lineNumber+1, err)
+		case atEnd && len(part)+len(l.overflow) == 0:
 			return line{}, io.EOF
-		case len(l.long)+len(part) > maxLine:
-			return line{}, fmt.Errorf("line %d: a row of more than %d MB: is a quote not closed, or is this no table?", first, maxLine>>20)
+		case len(l.overflow)+len(part) > maxRowBytes:
+			return line{}, fmt.Errorf("line %d: the row is longer than %d MB: check for an unclosed quote, and that the file is a table", first, maxRowBytes>>20)
 		case !cut:
-			l.number++
+			l.lineNumber++
 		}
 		if bytes.IndexByte(part, '"') >= 0 {
 			quotes += bytes.Count(part, []byte{'"'})
 		}
 		open := quotes%2 != 0 && !atEnd
-		if len(l.long) > 0 || cut || open {
-			l.long = append(l.long, part...)
-			part = l.long
+		if len(l.overflow) > 0 || cut || open {
+			l.overflow = append(l.overflow, part...)
+			part = l.overflow
 		}
-		if !cut && (!open || part[0] == '#') { // a quote in a comment means nothing
-			return line{string(l.cut(part)), first}, nil
+		if !cut && (!open || part[0] == '#') { // quotes in a comment are ignored
+			return line{string(l.trimLineEnding(part)), first}, nil
 		}
 	}
 }
 
-// cut removes the line end.
-func (l *lines) cut(text []byte) []byte {
-	if n := len(text); n > 0 && text[n-1] == l.end {
+// trimLineEnding removes the line terminator, and a carriage return before it.
+func (l *lineReader) trimLineEnding(text []byte) []byte {
+	if n := len(text); n > 0 && text[n-1] == l.terminator {
 		text = text[:n-1]
 	}
 	return bytes.TrimSuffix(text, []byte("\r"))
 }
 
-// splitter divides rows into cells.
-type splitter struct {
-	comma  byte // a space stands for any white space
-	cells  []string
-	quoted strings.Reader
-	csv    *csv.Reader
+// cellSplitter divides rows into cells.
+type cellSplitter struct {
+	separator byte // a space stands for any white space
+	cells     []string
+	quotedRow strings.Reader
+	csv       *csv.Reader
 }
 
-func newSplitter(comma byte) *splitter {
-	s := &splitter{comma: comma}
-	s.csv = csv.NewReader(&s.quoted)
-	s.csv.Comma, s.csv.ReuseRecord, s.csv.FieldsPerRecord = rune(comma), true, -1
-	s.csv.TrimLeadingSpace = comma != ' ' && comma != '\t' // which it would take for spaces
+func newCellSplitter(separator byte) *cellSplitter {
+	s := &cellSplitter{separator: separator}
+	s.csv = csv.NewReader(&s.quotedRow)
+	s.csv.Comma, s.csv.ReuseRecord, s.csv.FieldsPerRecord = rune(separator), true, -1
+	s.csv.TrimLeadingSpace = separator != ' ' && separator != '\t' // the csv package would trim these separators as white space
 	return s
 }
 
 // split returns the cells of a row, which are valid until the next call.
-func (s *splitter) split(l line) ([]string, error) {
+func (s *cellSplitter) split(l line) ([]string, error) {
 	text := l.text
-	if s.comma == ' ' {
+	if s.separator == ' ' {
 		text = strings.Join(strings.Fields(text), " ")
 	}
 	if strings.IndexByte(text, '"') >= 0 {
-		s.quoted.Reset(text + "\n")
+		s.quotedRow.Reset(text + "\n")
 		cells, err := s.csv.Read()
-		if fault := new(csv.ParseError); errors.As(err, &fault) {
-			return nil, fmt.Errorf("line %d: %w: a quote within a cell is written twice, in a cell in quotes", l.number, fault.Err)
+		if parseErr := new(csv.ParseError); errors.As(err, &parseErr) {
+			return nil, fmt.Errorf("line %d: %w: to use a quote in a cell, double it and enclose the cell in quotes", l.number, parseErr.Err)
 		}
 		return cells, err
 	}
 	s.cells = s.cells[:0]
 	for {
-		i := strings.IndexByte(text, s.comma)
+		i := strings.IndexByte(text, s.separator)
 		if i < 0 {
 			break
 		}

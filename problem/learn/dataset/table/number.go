@@ -10,46 +10,47 @@ import (
 	"golang.org/x/text/width"
 )
 
-// signs are what the cells of a column say about the decimal sign and the sign between thousands.
-type signs uint8
+// notationHints is a bit set of the evidence in cells for the decimal and thousands separators.
+type notationHints uint8
 
 const (
-	decimalPoint signs = 1 << iota // 1.5
-	decimalComma                   // 1,5
-	pointGroups                    // 1.234.567, or 1.234,5
-	commaGroups                    // 1,234,567, or 1,234.5
-	eitherPoint                    // 1.234
-	eitherComma                    // 1,234
-	short                          // 12: a whole number without any sign
-	long                           // 1234: such a number that a sign between thousands would divide
+	decimalPoint   notationHints = 1 << iota // 1.5
+	decimalComma                             // 1,5
+	pointThousands                           // 1.234.567, or 1.234,5
+	commaThousands                           // 1,234,567, or 1,234.5
+	ambiguousPoint                           // 1.234
+	ambiguousComma                           // 1,234
+	shortInteger                             // 12: an integer of up to three digits
+	longInteger                              // 1234: a longer integer without a thousands separator
 )
 
 const (
-	asPoint = decimalPoint | commaGroups // these need a decimal point
-	asComma = decimalComma | pointGroups // these need a decimal comma
+	impliesDecimalPoint = decimalPoint | commaThousands // hints that imply a decimal point
+	impliesDecimalComma = decimalComma | pointThousands // hints that imply a decimal comma
 )
 
-// cell is what a cell holds.
-type cell uint8
+// cellKind classifies the content of a cell.
+type cellKind uint8
 
 const (
-	number  cell = iota
-	missing      // nothing, or a program's word for it
-	word         // anything else
+	numberCell  cellKind = iota
+	missingCell          // empty, or a marker such as NA
+	wordCell             // anything else
 )
 
-// powers of ten that float64 has exactly.
-var powers = [...]float64{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
+// powersOfTen holds powers of ten that float64 represents exactly.
+var powersOfTen = [...]float64{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
 
-// plain reads digits with at most one decimal sign, as strconv.ParseFloat does, in a third of the
-// time: a whole number below 2^53 and a power of ten are exact, so their ratio is rounded once.
-func plain(s string, decimal byte) (v float64, has signs, ok bool) {
+// parsePlainNumber parses digits with at most one decimal separator, like strconv.ParseFloat but
+// three times as fast. An integer below 2^53 and a power of ten are exact, so their ratio is
+// rounded once.
+func parsePlainNumber(s string, decimal byte) (v float64, hints notationHints, ok bool) {
 	at := 0
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		at = 1
 	}
 	digits, point, whole := len(s)-at, -1, uint64(0)
-	if digits < 1 || digits > len(powers) {
+	if digits < 1 || digits > len(powersOfTen) {
 		return 0, 0, false
 	}
 	for i := at; i < len(s); i++ {
@@ -66,91 +67,91 @@ func plain(s string, decimal byte) (v float64, has signs, ok bool) {
 	}
 	v = float64(whole)
 	if point >= 0 {
-		v /= powers[len(s)-point-1]
-		has = sign(s[at:point], len(s)-point-1, decimal)
-	} else if has = short; digits > 3 {
-		has = long
+		v /= powersOfTen[len(s)-point-1]
+		hints = separatorHint(s[at:point], len(s)-point-1, decimal)
+	} else if hints = shortInteger; digits > 3 {
+		hints = longInteger
 	}
 	if s[0] == '-' {
 		v = -v
 	}
-	return v, has, true
+	return v, hints, true
 }
 
-// sign says what a single point or comma stands for, between whole and a number of other digits.
-func sign(whole string, others int, c byte) signs {
-	group := others == 3 && len(whole) >= 1 && len(whole) <= 3 && whole[0] != '0'
+// separatorHint classifies a single point or comma by the digits before and after it.
+func separatorHint(whole string, digitsAfter int, c byte) notationHints {
+	group := digitsAfter == 3 && len(whole) >= 1 && len(whole) <= 3 && whole[0] != '0'
 	switch {
 	case group && c == '.':
-		return eitherPoint
+		return ambiguousPoint
 	case group:
-		return eitherComma
+		return ambiguousComma
 	case c == '.':
 		return decimalPoint
 	}
 	return decimalComma
 }
 
-// absent are the words with which pandas, R, databases, UCI and spreadsheets write that a value is
-// missing, in lower case.
-var absent = []string{
+// missingMarkers lists, in lower case, how pandas, R, databases, UCI and spreadsheets write a
+// missing value.
+var missingMarkers = []string{
 	"", "?", "na", "n/a", "nan", "-nan", "null", "<na>", `\n`, "#n/a", "#na", "#n/a n/a", "#nv", "1.#qnan", "-1.#ind", "none", "nil",
 	".", "-", "--",
 	"#div/0!", "#value!", "#ref!", "#name?", "#num!", "#null!", "#wert!", "#bezug!", "nat",
 }
 
-// isMissing reports whether a trimmed cell holds no value.
-func isMissing(s string) bool {
-	return s == "" || len(s) <= 8 && slices.Contains(absent, strings.ToLower(s))
+// isMissingValue reports whether a trimmed cell holds no value.
+func isMissingValue(s string) bool {
+	return s == "" || len(s) <= 8 && slices.Contains(missingMarkers, strings.ToLower(s))
 }
 
-// IsMissing reports whether a label holds no value. Words such as None can be labels, too.
+// IsMissing reports whether a label is missing. Words such as None are valid labels.
 func IsMissing(s string) bool {
 	switch strings.ToLower(s) {
 	case "none", "nil", ".", "-", "--":
 		return false
 	}
-	return isMissing(s)
+	return isMissingValue(s)
 }
 
-// parsed is a cell that plain does not read.
-type parsed struct {
-	is     cell
-	value  float64
-	signs  signs
-	unit   string // beside the number, such as kg or $
-	readAs bool   // value is that of the notation asked for
-	letter bool   // one that may stand for true or false
+// parsedCell is the result of parseCell, for a cell that parsePlainNumber cannot read.
+type parsedCell struct {
+	kind         cellKind
+	value        float64
+	hints        notationHints
+	unit         string // a unit next to the number, such as kg or $
+	hasValue     bool   // the number is in the requested notation, so value is valid
+	isBoolLetter bool   // the cell is t or f, which may stand for true or false
 }
 
-// truths are the words for true and false of pandas, R, spreadsheets in some languages, and
-// PostgreSQL.
-var truths = map[string]float64{
+// booleanWords maps the words for true and false in pandas, R, PostgreSQL and localised
+// spreadsheets to 1 and 0.
+var booleanWords = map[string]float64{
 	"true": 1, "false": 0, "wahr": 1, "falsch": 0, "vrai": 1, "faux": 0, "verdadero": 1, "vero": 1, "falso": 0, "t": 1, "f": 0,
 }
 
-// parse reads a cell with the decimal sign of its column. A number that needs another one has no
-// value, but signs.
-func parse(s string, decimal byte) parsed {
+// parseCell parses a cell with its column's decimal separator. For a number that needs the other
+// separator, it returns notation hints but no value.
+func parseCell(s string, decimal byte) parsedCell {
 	s = Trim(s)
-	if isMissing(s) {
-		return parsed{is: missing}
+	if isMissingValue(s) {
+		return parsedCell{kind: missingCell}
 	}
 	if len(s) < 10 && s[0] > '9' {
-		if truth, is := truths[strings.ToLower(s)]; is {
-			return parsed{value: truth, readAs: true, letter: len(s) == 1}
+		if truth, ok := booleanWords[strings.ToLower(s)]; ok {
+			return parsedCell{value: truth, hasValue: true, isBoolLetter: len(s) == 1}
 		}
 	}
-	digits, unit, ok := bare(s)
+	digits, unit, ok := stripFormatting(s)
 	if !ok {
-		return parsed{is: word}
+		return parsedCell{kind: wordCell}
 	}
-	has, ok := classify(digits)
+	hints, ok := detectNotation(digits)
 	if !ok {
-		return parsed{is: word}
+		return parsedCell{kind: wordCell}
 	}
-	p := parsed{signs: has, unit: unit}
-	if decimal == '.' && has&asComma != 0 || decimal == ',' && has&asPoint != 0 {
+	p := parsedCell{hints: hints, unit: unit}
+	if decimal == '.' && hints&impliesDecimalComma != 0 || decimal == ',' && hints&impliesDecimalPoint != 0 {
 		return p
 	}
 	group := "."
@@ -160,15 +161,15 @@ func parse(s string, decimal byte) parsed {
 	digits = strings.Replace(strings.ReplaceAll(digits, group, ""), ",", ".", 1)
 	value, err := strconv.ParseFloat(digits, 64)
 	if err != nil || math.IsInf(value, 0) {
-		return parsed{is: word}
+		return parsedCell{kind: wordCell}
 	}
-	p.value, p.readAs = value, true
+	p.value, p.hasValue = value, true
 	return p
 }
 
-// bare returns the digits and signs of a number that people and spreadsheets dress up: with spaces
-// or apostrophes between thousands, a unit, a typographic minus, or a negative number in brackets.
-func bare(s string) (digits, unit string, ok bool) {
+// stripFormatting returns the digits and separators of a formatted number. It handles spaces or
+// apostrophes between thousands, a unit, a typographic minus, and a negative number in brackets.
+func stripFormatting(s string) (digits, unit string, ok bool) {
 	s = strings.ReplaceAll(width.Fold.String(s), "\u2212", "-")
 	if inside, opened := strings.CutPrefix(s, "("); opened {
 		if s, ok = strings.CutSuffix(inside, ")"); !ok || strings.ContainsAny(s, "-+") {
@@ -188,7 +189,7 @@ func bare(s string) (digits, unit string, ok bool) {
 	if end == 0 || s[0] > '9' || s[0] == '-' || s[0] == '+' || len(s)-end > 12 {
 		return "", "", false
 	}
-	if rest := Trim(s[end:]); rest == "-" && !negative { // 12-
+	if rest := Trim(s[end:]); rest == "-" && !negative { // a trailing minus, as in 12-
 		negative = true
 	} else if rest != "" {
 		if unit != "" || strings.ContainsAny(rest, ".,;:/-+") && !strings.Contains(rest, "/") {
@@ -196,15 +197,15 @@ func bare(s string) (digits, unit string, ok bool) {
 		}
 		unit = rest
 	}
-	digits = ungroup(s[:end])
+	digits = removeDigitGrouping(s[:end])
 	if negative {
 		digits = "-" + digits
 	}
 	return digits, unit, true
 }
 
-// ungroup removes spaces and apostrophes that divide digits into groups of three.
-func ungroup(s string) string {
+// removeDigitGrouping removes spaces and apostrophes that divide digits into groups of three.
+func removeDigitGrouping(s string) string {
 	isGap := func(r rune) bool { return r == '\'' || r == '\u2019' || unicode.IsSpace(r) }
 	whole, rest := s, ""
 	if i := strings.IndexAny(s, ".,"); i >= 0 {
@@ -219,22 +220,22 @@ func ungroup(s string) string {
 	return strings.Join(groups, "") + rest
 }
 
-// classify returns the signs of digits with points, commas and an exponent. It reports whether they
-// are a number in any notation.
-func classify(s string) (signs, bool) {
+// detectNotation returns the notation hints of digits with points, commas and an exponent. It
+// reports whether they form a number in any notation.
+func detectNotation(s string) (notationHints, bool) {
 	s = strings.TrimLeft(s, "-+")
 	if i := strings.IndexAny(s, "eE"); i >= 0 {
 		if _, err := strconv.Atoi(s[i+1:]); err != nil {
 			return 0, false
 		}
-		has, ok := classify(s[:i])
+		hints, ok := detectNotation(s[:i])
 		switch {
-		case has&eitherPoint != 0:
-			has = decimalPoint
-		case has&eitherComma != 0:
-			has = decimalComma
+		case hints&ambiguousPoint != 0:
+			hints = decimalPoint
+		case hints&ambiguousComma != 0:
+			hints = decimalComma
 		}
-		return has, ok && i > 0 && has&(pointGroups|commaGroups) == 0
+		return hints, ok && i > 0 && hints&(pointThousands|commaThousands) == 0
 	}
 	if strings.Trim(s, "0123456789.,") != "" || strings.Trim(s, ".,") == "" {
 		return 0, false
@@ -244,24 +245,24 @@ func classify(s string) (signs, bool) {
 	switch {
 	case last < 0:
 		if len(s) > 3 {
-			return long, true
+			return longInteger, true
 		}
-		return short, true
+		return shortInteger, true
 	case points+commas == 1:
-		return sign(s[:last], len(s)-last-1, s[last]), true
+		return separatorHint(s[:last], len(s)-last-1, s[last]), true
 	case points == 0:
-		return commaGroups, grouped(s, ",")
+		return commaThousands, hasThousandsGroups(s, ",")
 	case commas == 0:
-		return pointGroups, grouped(s, ".")
+		return pointThousands, hasThousandsGroups(s, ".")
 	case s[last] == '.':
-		return commaGroups | decimalPoint, points == 1 && grouped(s[:last], ",")
+		return commaThousands | decimalPoint, points == 1 && hasThousandsGroups(s[:last], ",")
 	}
-	return pointGroups | decimalComma, commas == 1 && grouped(s[:last], ".")
+	return pointThousands | decimalComma, commas == 1 && hasThousandsGroups(s[:last], ".")
 }
 
-// grouped reports whether a sign divides a whole number into groups of three digits.
-func grouped(s, by string) bool {
-	groups := strings.Split(s, by)
+// hasThousandsGroups reports whether separator divides an integer into groups of three digits.
+func hasThousandsGroups(s, separator string) bool {
+	groups := strings.Split(s, separator)
 	for i, g := range groups {
 		if i > 0 && len(g) != 3 || i == 0 && (g == "" || len(g) > 3) {
 			return false
@@ -270,7 +271,7 @@ func grouped(s, by string) bool {
 	return true
 }
 
-// Trim removes what surrounds a value without being part of it.
+// Trim removes surrounding white space, NUL bytes and byte order marks.
 func Trim(s string) string {
 	if s == "" || s[0] > ' ' && s[0] < 0x7f && s[len(s)-1] > ' ' && s[len(s)-1] < 0x7f {
 		return s

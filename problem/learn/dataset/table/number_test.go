@@ -16,7 +16,7 @@ func TestPlainReadsAsStrconv(t *testing.T) {
 			rapid.StringMatching(`[-+]?[0-9]{0,20}\.?[0-9]{0,20}`),
 			rapid.Custom(func(t *rapid.T) string { return strconv.FormatFloat(rapid.Float64().Draw(t, "value"), 'f', -1, 64) }),
 		).Draw(t, "text")
-		v, _, ok := plain(s, '.')
+		v, _, ok := parsePlainNumber(s, '.')
 		if want, err := strconv.ParseFloat(s, 64); ok && (err != nil || math.Float64bits(v) != math.Float64bits(want)) {
 			t.Fatalf("%q is %v, want %v (%v)", s, v, want, err)
 		}
@@ -50,12 +50,12 @@ func TestParse(t *testing.T) {
 		{"3.5-", '.', -3.5},
 		{"１２", '.', 12},
 	} {
-		if p := parse(c.text, c.decimal); p.is != number || !p.readAs || p.value != c.want {
+		if p := parseCell(c.text, c.decimal); p.kind != numberCell || !p.hasValue || p.value != c.want {
 			t.Errorf("%q is %+v, want %v", c.text, p, c.want)
 		}
 	}
 	for _, text := range []string{"", "?", "NA", "NaN", "null", "#N/A", "#DIV/0!", `\N`, "None", "."} {
-		if p := parse(text, '.'); p.is != missing {
+		if p := parseCell(text, '.'); p.kind != missingCell {
 			t.Errorf("%q is %+v, want a missing value", text, p)
 		}
 	}
@@ -63,7 +63,7 @@ func TestParse(t *testing.T) {
 		"about 5", "A11", "2024-01-31", "12:30", "1.2.3", "31.12.2024", "1,23,4", "10-20", "inf", "x",
 		"5;", "((3)", "--3",
 	} {
-		if p := parse(text, '.'); p.is != word && p.readAs {
+		if p := parseCell(text, '.'); p.kind != wordCell && p.hasValue {
 			t.Errorf("%q is %+v, want a word", text, p)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	maxValues   = 1 << 30 // of a table
-	blockValues = 1 << 16 // values are kept in blocks of whole rows, so that none is ever copied
-	maxRemarks  = 20      // lines below the table
+	maxValues      = 1 << 30 // limit on the cells of a table
+	valuesPerBlock = 1 << 16 // values are stored in blocks of whole rows, so that growing the table copies nothing
+	maxFooterLines = 20      // limit on the totals and remarks below the table
 )
 
 // Source calls read with the text of a file, from its beginning.
@@ -21,44 +21,44 @@ type Table struct {
 	Layout
 	Columns []Column
 	Rows    int
-	Notes   []string // what was left out, for people
+	Notes   []string // notes for the user on skipped lines
 
-	blocks [][]float64
-	each   int // rows of a block
+	blocks       [][]float64
+	rowsPerBlock int
 }
 
 // Row returns the values of a row, by column: numbers, indices of Words, or NaN for a missing
 // value.
 func (t *Table) Row(i int) []float64 {
-	from := i % t.each * len(t.Columns)
-	return t.blocks[i/t.each][from : from+len(t.Columns)]
+	from := i % t.rowsPerBlock * len(t.Columns)
+	return t.blocks[i/t.rowsPerBlock][from : from+len(t.Columns)]
 }
 
-// Read reads a table. Texts chooses the columns whose cells are words even if they look like
+// Read reads a table. textColumns selects the columns to read as text even if their cells look like
 // numbers.
-func Read(from Source, texts func(*Layout) ([]int, error)) (*Table, error) {
+func Read(source Source, textColumns func(*Layout) ([]int, error)) (*Table, error) {
 	var t *Table
-	var again []Column
+	var nextColumns []Column
 	for range 3 {
-		r := reader{texts: texts, columns: again}
-		if err := from(r.read); err != nil {
+		r := reader{textColumns: textColumns, columns: nextColumns}
+		if err := source(r.read); err != nil {
 			return nil, err
 		}
-		t, again = r.t, nil
-		all := signs(0)
+		t, nextColumns = r.table, nil
+		tableHints := notationHints(0)
 		for i := range t.Columns {
-			all |= t.Columns[i].signs
+			tableHints |= t.Columns[i].hints
 		}
 		changed := false
 		for i := range t.Columns {
-			c, err := t.Columns[i].settle(all, t.comma)
+			c, err := t.Columns[i].inferType(tableHints, t.separator)
 			if err != nil {
 				return nil, err
 			}
 			if changed = changed || c != nil; c == nil {
-				c = t.Columns[i].anew()
+				c = t.Columns[i].emptyCopy()
 			}
-			again = append(again, *c)
+			nextColumns = append(nextColumns, *c)
 		}
 		if !changed {
 			break
@@ -67,19 +67,19 @@ func Read(from Source, texts func(*Layout) ([]int, error)) (*Table, error) {
 	return t, nil
 }
 
-// reader reads a file once.
+// reader makes one pass over a file.
 type reader struct {
-	texts   func(*Layout) ([]int, error)
-	columns []Column // what the last reading has decided; nil for the first
+	textColumns func(*Layout) ([]int, error)
+	columns     []Column // column types inferred by the previous pass; nil in the first pass
 
-	t     *Table
-	cells *splitter
-	held  []line // rows that are no part of the table if nothing follows
+	table         *Table
+	splitter      *cellSplitter
+	pendingFooter []line // rows held back: they are a footer unless a data row follows
 }
 
 func (r *reader) read(in io.Reader) error {
-	r.t = new(Table)
-	all, err := newLines(in)
+	r.table = new(Table)
+	all, err := newLineReader(in)
 	if err != nil {
 		return err
 	}
@@ -95,166 +95,171 @@ func (r *reader) read(in io.Reader) error {
 		head = append(head, l)
 		size += len(l.text)
 	}
-	if err := r.begin(head); err != nil {
+	if err := r.initColumns(head); err != nil {
 		return err
 	}
-	for _, l := range head[r.t.start:] {
-		if err := r.line(l); err != nil {
+	for _, l := range head[r.table.firstDataLine:] {
+		if err := r.processLine(l); err != nil {
 			return err
 		}
 	}
 	for {
 		l, err := all.next()
 		if errors.Is(err, io.EOF) {
-			return r.end()
+			return r.dropFooter()
 		} else if err != nil {
 			return err
 		}
-		if err := r.line(l); err != nil {
+		if err := r.processLine(l); err != nil {
 			return err
 		}
 	}
 }
 
-// begin prepares the columns.
-func (r *reader) begin(head []line) error {
-	layout, err := inspect(head)
+// initColumns detects the layout from the first lines, and initialises the columns.
+func (r *reader) initColumns(head []line) error {
+	layout, err := detectLayout(head)
 	if err != nil {
 		return err
 	}
-	t := r.t
+	t := r.table
 	t.Layout, t.Notes = *layout, layout.notes
-	if t.width > maxColumns {
-		return fmt.Errorf("line %d: has %d columns: must be at most %d", head[0].number, t.width, maxColumns)
+	if t.numColumns > maxColumns {
+		return fmt.Errorf("line %d: has %d columns: must be at most %d", head[0].number, t.numColumns, maxColumns)
 	}
-	t.each = max(1, blockValues/t.width)
-	r.cells = newSplitter(t.comma)
-	texts, err := r.texts(&t.Layout)
+	t.rowsPerBlock = max(1, valuesPerBlock/t.numColumns)
+	r.splitter = newCellSplitter(t.separator)
+	texts, err := r.textColumns(&t.Layout)
 	if err != nil {
 		return err
 	}
 	if t.Columns = r.columns; t.Columns == nil {
-		t.Columns = t.guess()
+		t.Columns = t.guessColumns()
 	}
 	for _, i := range texts {
-		t.Columns[i].Text, t.Columns[i].all = true, true
+		t.Columns[i].Text, t.Columns[i].keepAllWords = true, true
 	}
 	return nil
 }
 
-// guess returns the columns as the first rows suggest them.
-func (t *Table) guess() []Column {
-	columns := make([]Column, t.width)
+// guessColumns infers the column types from the first rows.
+func (t *Table) guessColumns() []Column {
+	columns := make([]Column, t.numColumns)
 	for j := range columns {
-		columns[j] = Column{Name: t.Names[j], decimal: '.'}
+		columns[j] = Column{Name: t.Names[j], decimalSeparator: '.'}
 		for i, row := range t.First {
-			columns[j].add(row[j], i+1)
+			columns[j].addCell(row[j], i+1)
 		}
 	}
-	all := signs(0)
+	all := notationHints(0)
 	for j := range columns {
-		all |= columns[j].signs
+		all |= columns[j].hints
 	}
 	for j := range columns {
-		settled, err := columns[j].settle(all, t.comma)
-		if settled == nil || err != nil { // all rows together may say more
-			settled = columns[j].anew()
+		settled, err := columns[j].inferType(all, t.separator)
+		if settled == nil || err != nil { // inconclusive: decide after reading all rows
+			settled = columns[j].emptyCopy()
 		}
 		columns[j] = *settled
 	}
 	return columns
 }
 
-// anew is the column before its first cell.
-func (c *Column) anew() *Column { return &Column{Name: c.Name, Text: c.Text, decimal: c.decimal} }
+// emptyCopy returns a column with the same name, type and notation, but no cells.
+func (c *Column) emptyCopy() *Column {
+	return &Column{Name: c.Name, Text: c.Text, decimalSeparator: c.decimalSeparator}
+}
 
-// line adds a row, unless it is no part of the table.
-func (r *reader) line(l line) error {
-	if l.text == "" || l.text[0] == '-' && isRule(l.text) || l.text[0] == '|' && isRule(l.text) || l.text[0] == '+' && isRule(l.text) {
+// processLine adds a row. It skips blank lines, rules and comments, and holds back a possible
+// footer.
+func (r *reader) processLine(l line) error {
+	if l.text == "" || l.text[0] == '-' && isHorizontalRule(l.text) || l.text[0] == '|' && isHorizontalRule(l.text) ||
+		l.text[0] == '+' && isHorizontalRule(l.text) {
 		return nil
 	}
-	cells, err := r.cells.split(l)
+	cells, err := r.splitter.split(l)
 	if err != nil && l.text[0] == '#' {
 		return nil // a comment
 	} else if err != nil {
 		return err
 	}
-	if first := Trim(cells[0]); first == "" && isEmpty(cells) || len(cells) != r.t.width && strings.HasPrefix(first, "#") {
+	if first := Trim(cells[0]); first == "" && isEmpty(cells) || len(cells) != r.table.numColumns && strings.HasPrefix(first, "#") {
 		return nil
-	} else if r.mayEnd(cells, first) {
-		if r.held = append(r.held, l); len(r.held) <= maxRemarks {
+	} else if r.mayBeFooter(cells, first) {
+		if r.pendingFooter = append(r.pendingFooter, l); len(r.pendingFooter) <= maxFooterLines {
 			return nil
 		}
-		l, r.held = r.held[0], r.held[1:]
-		return r.add(l)
+		l, r.pendingFooter = r.pendingFooter[0], r.pendingFooter[1:]
+		return r.addLine(l)
 	}
-	if len(r.held) > 0 {
-		for _, before := range r.held {
-			if err := r.add(before); err != nil {
+	if len(r.pendingFooter) > 0 {
+		for _, before := range r.pendingFooter {
+			if err := r.addLine(before); err != nil {
 				return err
 			}
 		}
-		r.held = r.held[:0]
-		return r.add(l)
+		r.pendingFooter = r.pendingFooter[:0]
+		return r.addLine(l)
 	}
-	return r.row(l, cells)
+	return r.addRow(l, cells)
 }
 
-// totals are the words with which the last row of a spreadsheet begins.
-var totals = []string{
+// totalRowWords lists the words that begin the total row of a spreadsheet.
+var totalRowWords = []string{
 	"total", "totals", "grand total", "sum", "average", "mean", "summe", "gesamt", "insgesamt", "mittelwert", "somme", "moyenne", "suma",
 	"totale", "totaal",
 }
 
-// mayEnd reports whether a row may stand below the table: a total, or a remark in one cell.
-func (r *reader) mayEnd(cells []string, first string) bool {
+// mayBeFooter reports whether a row may be a footer: a total, or a remark in one cell.
+func (r *reader) mayBeFooter(cells []string, first string) bool {
 	if first == "" || first[0] <= '9' && first[0] != '(' {
 		return false
 	}
 	if len(first) < 12 {
-		for _, word := range totals {
+		for _, word := range totalRowWords {
 			if strings.EqualFold(strings.TrimSuffix(first, ":"), word) {
 				return true
 			}
 		}
 	}
-	return r.t.width > 1 && (len(cells) == 1 || cells[1] == "" && isEmpty(cells[1:]))
+	return r.table.numColumns > 1 && (len(cells) == 1 || cells[1] == "" && isEmpty(cells[1:]))
 }
 
-// add adds a row that was held back.
-func (r *reader) add(l line) error {
-	cells, err := r.cells.split(l)
+// addLine splits a line into cells and adds them as a row.
+func (r *reader) addLine(l line) error {
+	cells, err := r.splitter.split(l)
 	if err != nil {
 		return err
 	}
-	return r.row(l, cells)
+	return r.addRow(l, cells)
 }
 
-// row adds the values of a row.
-func (r *reader) row(l line, cells []string) error {
-	t := r.t
-	if len(cells) != t.width && (len(cells) < t.width || !isEmpty(cells[t.width:])) {
-		return fmt.Errorf("line %d: has %d columns: must be %d, as in most lines", l.number, len(cells), t.width)
+// addRow parses the cells of a row and appends their values.
+func (r *reader) addRow(l line, cells []string) error {
+	t := r.table
+	if len(cells) != t.numColumns && (len(cells) < t.numColumns || !isEmpty(cells[t.numColumns:])) {
+		return fmt.Errorf("line %d: has %d columns: must be %d, as in most lines", l.number, len(cells), t.numColumns)
 	}
-	if (t.Rows+1)*t.width > maxValues {
-		return fmt.Errorf("has more than %d numbers: too many for a table", maxValues)
+	if (t.Rows+1)*t.numColumns > maxValues {
+		return fmt.Errorf("the table is too large: it has more than %d values", maxValues)
 	}
-	if t.Rows%t.each == 0 {
-		t.blocks = append(t.blocks, make([]float64, t.each*t.width))
+	if t.Rows%t.rowsPerBlock == 0 {
+		t.blocks = append(t.blocks, make([]float64, t.rowsPerBlock*t.numColumns))
 	}
 	row := t.Row(t.Rows)
 	for i := range row {
-		row[i] = t.Columns[i].add(cells[i], l.number)
+		row[i] = t.Columns[i].addCell(cells[i], l.number)
 	}
 	t.Rows++
 	return nil
 }
 
-// end leaves out the rows that were held back.
-func (r *reader) end() error {
-	if n := len(r.held); n > 0 {
-		first, _, _ := strings.Cut(r.held[0].text, string(rune(r.t.comma)))
-		r.t.Notes = append(r.t.Notes, fmt.Sprintf("left out %s below the table (%.20s)", count(n, "line"), strings.Trim(Trim(first), `"`)))
+// dropFooter discards the rows that are still held back, and adds a note for the user.
+func (r *reader) dropFooter() error {
+	if n := len(r.pendingFooter); n > 0 {
+		first, _, _ := strings.Cut(r.pendingFooter[0].text, string(rune(r.table.separator)))
+		r.table.Notes = append(r.table.Notes, fmt.Sprintf("left out %s below the table (%.20s)",
+			pluralise(n, "line"), strings.Trim(Trim(first), `"`)))
 	}
 	return nil
 }

@@ -101,9 +101,9 @@ func TestNames(t *testing.T) {
 
 func TestUnclearNumbers(t *testing.T) {
 	for text, want := range map[string]string{
-		"pay;age;kind\n1,122;30;x\n903;31;y\n":             `line 2, column pay: "1,122": may have thousands or a fraction: save the column with plain numbers, such as 1122 or 1.1220`,
-		"a;b;kind\n1,5;2;x\n1.5;3;y\n":                     `line 2, column a: "1,5": must have the decimal sign of the other rows`,
-		"a,b,kind\n1,\"2\n" + strings.Repeat("x", maxLine): "line 2: a row of more than 16 MB: is a quote not closed, or is this no table?",
+		"pay;age;kind\n1,122;30;x\n903;31;y\n":                 `line 2, column pay: "1,122": could have a thousands or a decimal separator: save the column with plain numbers, such as 1122 or 1.1220`,
+		"a;b;kind\n1,5;2;x\n1.5;3;y\n":                         `line 2, column a: "1,5": must use the same decimal separator as the other rows`,
+		"a,b,kind\n1,\"2\n" + strings.Repeat("x", maxRowBytes): "line 2: the row is longer than 16 MB: check for an unclosed quote, and that the file is a table",
 	} {
 		if _, err := read(text); err == nil || err.Error() != want {
 			t.Errorf("%.40q:\n got %v\nwant %s", text, err, want)
