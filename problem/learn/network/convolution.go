@@ -8,86 +8,87 @@ import (
 	"weir/problem"
 )
 
-// convolution applies a dense layer to every patch of 5x5 pixels of an image. A patch with all its
-// channels is one row of the layer's input, and an output pixel is one row of the layer's output.
-// Images are height x width x channels, so that a line of a patch is contiguous. There is no
+// convolution is an im2col convolution: it applies a dense layer to every 5x5 patch of an image. A
+// patch with all its channels is one input row of that layer, and an output pixel is one output
+// row. Images are height x width x channels, so each row of a patch is contiguous. There is no
 // padding: height and width each shrink by 4 pixels.
 type convolution struct {
-	dense                       // of one patch
+	dense                       // the layer applied to each patch
 	inHeight, inWidth, channels int
-	height, width               int // of the output
+	outHeight, outWidth         int // output size in pixels
 }
 
 func newConvolution(module, height, width, channels, outChannels int, a Activation) convolution {
 	return convolution{
-		dense:    dense{cnnKernel * cnnKernel * channels, outChannels, a, true, module},
+		dense:    dense{cnnKernelSize * cnnKernelSize * channels, outChannels, a, true, module},
 		inHeight: height, inWidth: width, channels: channels,
-		height: height - cnnKernel + 1, width: width - cnnKernel + 1,
+		outHeight: height - cnnKernelSize + 1, outWidth: width - cnnKernelSize + 1,
 	}
 }
 
 func (c convolution) tensors() []problem.Tensor {
-	return c.named([]int{c.out, c.channels, cnnKernel, cnnKernel}, byChannel(cnnKernel, cnnKernel, c.channels, c.out)...)
+	shape := []int{c.out, c.channels, cnnKernelSize, cnnKernelSize}
+	return c.torchTensors(shape, channelsFirstAxes(cnnKernelSize, cnnKernelSize, c.channels, c.out)...)
 }
 
-func (c convolution) outputs() int { return c.height * c.width * c.out }
-func (c convolution) keeps() int   { return c.height * c.width * c.in }
+func (c convolution) numOutputs() int { return c.outHeight * c.outWidth * c.out }
+func (c convolution) numSaved() int   { return c.outHeight * c.outWidth * c.in }
 
-// forward keeps the patches for backward.
+// forward saves the patches for the backward pass.
 func (c convolution) forward(w []float32, b *batch) {
 	image := c.inHeight * c.inWidth * c.channels
 	for i := range b.n {
-		patches := b.kept[i*c.keeps():][:c.keeps()]
-		c.lines(b.in[i*image:][:image], func(line []float32) {
+		patches := b.saved[i*c.numSaved():][:c.numSaved()]
+		c.forEachPatchRow(b.in[i*image:][:image], func(line []float32) {
 			copy(patches, line)
 			patches = patches[len(line):]
 		})
 	}
-	c.scores(w, b.n*c.height*c.width, b.kept, b.out)
+	c.computeOutputs(w, b.n*c.outHeight*c.outWidth, b.saved, b.out)
 }
 
-// backward sums the derivatives by the patches where patches overlap.
-func (c convolution) backward(w []float32, b *batch, g gradient) {
-	c.activation.derive(b.out, b.dOut[:b.n*c.outputs()])
+// backward accumulates the input gradients of overlapping patches (col2im).
+func (c convolution) backward(w []float32, b *batch, g gradientTarget) {
+	c.activation.backward(b.out, b.dOut[:b.n*c.numOutputs()])
 	if b.dIn != nil {
 		image := c.inHeight * c.inWidth * c.channels
 		for i := range b.n {
-			c.byInputs(w, c.height*c.width, b.dOut[i*c.outputs():], b.spare)
-			dPatches, dIn := b.spare, b.dIn[i*image:][:image]
+			c.backwardInputs(w, c.outHeight*c.outWidth, b.dOut[i*c.numOutputs():], b.scratch)
+			dPatches, dIn := b.scratch, b.dIn[i*image:][:image]
 			clear(dIn)
-			c.lines(dIn, func(line []float32) {
-				blas32.Axpy(1, vector(dPatches[:len(line)]), vector(line))
+			c.forEachPatchRow(dIn, func(line []float32) {
+				blas32.Axpy(1, asVector(dPatches[:len(line)]), asVector(line))
 				dPatches = dPatches[len(line):]
 			})
 		}
 	}
-	c.byParameters(b.n*c.height*c.width, b.kept, b.dOut, g)
+	c.backwardParams(b.n*c.outHeight*c.outWidth, b.saved, b.dOut, g)
 }
 
-// lines calls do with every line of every patch of an image.
-func (c convolution) lines(image []float32, do func(line []float32)) {
-	for y := range c.height {
-		for x := range c.width {
-			for ky := range cnnKernel {
+// forEachPatchRow calls do with every row of every patch of an image.
+func (c convolution) forEachPatchRow(image []float32, do func(line []float32)) {
+	for y := range c.outHeight {
+		for x := range c.outWidth {
+			for ky := range cnnKernelSize {
 				at := ((y+ky)*c.inWidth + x) * c.channels
-				do(image[at : at+cnnKernel*c.channels])
+				do(image[at : at+cnnKernelSize*c.channels])
 			}
 		}
 	}
 }
 
-// pool is 2x2 max pooling, channel by channel. An odd last line or column is left out.
-type pool struct{ height, width, channels int } // of the input
+// maxPool is 2x2 max pooling, channel by channel. An odd last row or column is dropped.
+type maxPool struct{ height, width, channels int } // input shape
 
-func (p pool) params() int                 { return 0 }
-func (p pool) tensors() []problem.Tensor   { return nil }
-func (p pool) outputs() int                { return (p.height / 2) * (p.width / 2) * p.channels }
-func (p pool) keeps() int                  { return 0 }
-func (p pool) start([]float32, *rand.Rand) {}
+func (p maxPool) numParams() int                   { return 0 }
+func (p maxPool) tensors() []problem.Tensor        { return nil }
+func (p maxPool) numOutputs() int                  { return (p.height / 2) * (p.width / 2) * p.channels }
+func (p maxPool) numSaved() int                    { return 0 }
+func (p maxPool) initParams([]float32, *rand.Rand) {}
 
-func (p pool) forward(_ []float32, b *batch) {
+func (p maxPool) forward(_ []float32, b *batch) {
 	out := b.out
-	p.windows(b.n, func(at [4]int) {
+	p.forEachWindow(b.n, func(at [4]int) {
 		for k := range p.channels {
 			out[k] = max(b.in[at[0]+k], b.in[at[1]+k], b.in[at[2]+k], b.in[at[3]+k])
 		}
@@ -95,11 +96,11 @@ func (p pool) forward(_ []float32, b *batch) {
 	})
 }
 
-// backward passes the derivative to the pixel with the largest value; ties go to the first.
-func (p pool) backward(_ []float32, b *batch, _ gradient) {
+// backward routes the gradient to the pixel with the largest value; ties go to the first.
+func (p maxPool) backward(_ []float32, b *batch, _ gradientTarget) {
 	clear(b.dIn[:b.n*p.height*p.width*p.channels])
 	out, dOut := b.out, b.dOut
-	p.windows(b.n, func(at [4]int) {
+	p.forEachWindow(b.n, func(at [4]int) {
 		for k := range p.channels {
 			for _, from := range at {
 				if b.in[from+k] == out[k] {
@@ -112,8 +113,8 @@ func (p pool) backward(_ []float32, b *batch, _ gradient) {
 	})
 }
 
-// windows calls do with the places of the four pixels of every output pixel of n images.
-func (p pool) windows(n int, do func(at [4]int)) {
+// forEachWindow calls do with the four input offsets of every output pixel of n images.
+func (p maxPool) forEachWindow(n int, do func(at [4]int)) {
 	line := p.width * p.channels
 	for i := range n {
 		for y := range p.height / 2 {

@@ -9,7 +9,7 @@ import (
 	"gonum.org/v1/gonum/blas/blas32"
 
 	"weir/problem"
-	"weir/problem/learn/network/gemm" // also registers a faster blas32.Gemm where there is one
+	"weir/problem/learn/network/gemm" // also registers a faster blas32.Gemm on supported processors
 )
 
 // Activation is the activation function of a layer.
@@ -28,20 +28,20 @@ const (
 	seluAlpha = 1.6732632423543772848170429916717
 )
 
-// gain is the initial variance of the weights times the number of inputs: He et al. 2015 for ReLU,
-// LeCun et al. 1998 for the others.
-func (a Activation) gain() float64 {
+// initGain returns the initial weight variance times the fan-in: He et al. 2015 for ReLU, LeCun et
+// al. 1998 for the others.
+func (a Activation) initGain() float64 {
 	if a == ReLU {
 		return 2
 	}
 	return 1
 }
 
-// apply adds a bias to every row of v, if there is one, and applies the activation.
-func (a Activation) apply(v, bias []float32) {
+// applyWithBias adds bias, which may be empty, to every row of v and applies the activation.
+func (a Activation) applyWithBias(v, bias []float32) {
 	width := len(bias)
 	if width == 0 {
-		a.function(v)
+		a.applyInPlace(v)
 		return
 	}
 	for ; len(v) >= width; v = v[width:] {
@@ -55,11 +55,11 @@ func (a Activation) apply(v, bias []float32) {
 		for j, b := range bias {
 			row[j] += b
 		}
-		a.function(row)
+		a.applyInPlace(row)
 	}
 }
 
-func (a Activation) function(v []float32) {
+func (a Activation) applyInPlace(v []float32) {
 	switch a {
 	case ReLU:
 		for j, x := range v {
@@ -76,8 +76,8 @@ func (a Activation) function(v []float32) {
 	}
 }
 
-// derive multiplies d by the derivative of the activation whose outputs are v.
-func (a Activation) derive(v, d []float32) {
+// backward multiplies the gradient d by the activation's derivative, given its outputs v.
+func (a Activation) backward(v, d []float32) {
 	v = v[:len(d)]
 	switch a {
 	case ReLU:
@@ -98,51 +98,52 @@ func (a Activation) derive(v, d []float32) {
 	}
 }
 
-// dense is a fully connected layer: out = activation(in W + b), with W of in rows and out columns
-// before b.
+// dense is a fully connected layer: out = activation(in W + b). Its parameters are the in x out
+// matrix W, followed by b.
 type dense struct {
-	in, out    int
-	activation Activation
-	bias       bool
-	module     int // its number in a torch.nn.Sequential, where an activation is a module, too
+	in, out     int
+	activation  Activation
+	hasBias     bool
+	moduleIndex int // index in the equivalent torch.nn.Sequential, which also counts activations
 }
 
-func (d dense) params() int {
+func (d dense) numParams() int {
 	n := d.in * d.out
-	if d.bias {
+	if d.hasBias {
 		n += d.out
 	}
 	return n
 }
 
 func (d dense) tensors() []problem.Tensor {
-	return d.named([]int{d.out, d.in}, problem.Axis{Size: d.in, Stride: d.out})
+	return d.torchTensors([]int{d.out, d.in}, problem.Axis{Size: d.in, Stride: d.out})
 }
 
-// named returns the tensors for PyTorch, which has the outputs first. Inputs are the other axes.
-func (d dense) named(shape []int, inputs ...problem.Axis) []problem.Tensor {
+// torchTensors describes the weight and bias in PyTorch's layout, where the output axis comes
+// first. inputs holds the remaining axes.
+func (d dense) torchTensors(shape []int, inputs ...problem.Axis) []problem.Tensor {
 	all := []problem.Tensor{{
-		Name: fmt.Sprintf("%d.weight", d.module), Shape: shape, Axes: append([]problem.Axis{{Size: d.out, Stride: 1}}, inputs...),
+		Name: fmt.Sprintf("%d.weight", d.moduleIndex), Shape: shape, Axes: append([]problem.Axis{{Size: d.out, Stride: 1}}, inputs...),
 	}}
-	if d.bias {
-		all = append(all, problem.Tensor{Name: fmt.Sprintf("%d.bias", d.module), Shape: []int{d.out}})
+	if d.hasBias {
+		all = append(all, problem.Tensor{Name: fmt.Sprintf("%d.bias", d.moduleIndex), Shape: []int{d.out}})
 	}
 	return all
 }
 
-// flat is a dense layer after the channels of an image. PyTorch has the image channel by channel,
-// and weir pixel by pixel.
-type flat struct {
+// flattenDense is a dense layer over a flattened image. PyTorch flattens channels-first and weir
+// channels-last, so the exported weights need different axes.
+type flattenDense struct {
 	dense
 	height, width, channels int
 }
 
-func (f flat) tensors() []problem.Tensor {
-	return f.named([]int{f.out, f.in}, byChannel(f.height, f.width, f.channels, f.out)...)
+func (f flattenDense) tensors() []problem.Tensor {
+	return f.torchTensors([]int{f.out, f.in}, channelsFirstAxes(f.height, f.width, f.channels, f.out)...)
 }
 
-// byChannel returns the axes of weights of an image: channels, lines, columns.
-func byChannel(height, width, channels, out int) []problem.Axis {
+// channelsFirstAxes returns the axes of an image's weights in the order channel, row, column.
+func channelsFirstAxes(height, width, channels, out int) []problem.Axis {
 	return []problem.Axis{
 		{Size: channels, Stride: out},
 		{Size: height, Stride: width * channels * out},
@@ -150,11 +151,11 @@ func byChannel(height, width, channels, out int) []problem.Axis {
 	}
 }
 
-func (d dense) outputs() int { return d.out }
-func (d dense) keeps() int   { return 0 }
+func (d dense) numOutputs() int { return d.out }
+func (d dense) numSaved() int   { return 0 }
 
-func (d dense) start(w []float32, random *rand.Rand) {
-	deviation := math.Sqrt(d.activation.gain() / float64(d.in))
+func (d dense) initParams(w []float32, random *rand.Rand) {
+	deviation := math.Sqrt(d.activation.initGain() / float64(d.in))
 	weights := d.in * d.out
 	for i := range weights {
 		w[i] = float32(deviation * random.NormFloat64())
@@ -163,56 +164,56 @@ func (d dense) start(w []float32, random *rand.Rand) {
 }
 
 func (d dense) forward(w []float32, b *batch) {
-	if b.rows != nil {
-		d.sparseScores(w, b)
+	if b.sparseRows != nil {
+		d.computeSparseOutputs(w, b)
 		return
 	}
-	d.scores(w, b.n, b.in, b.out)
+	d.computeOutputs(w, b.n, b.in, b.out)
 }
 
-func (d dense) backward(w []float32, b *batch, g gradient) {
-	d.activation.derive(b.out, b.dOut[:b.n*d.out])
+func (d dense) backward(w []float32, b *batch, g gradientTarget) {
+	d.activation.backward(b.out, b.dOut[:b.n*d.out])
 	if b.dIn != nil {
-		d.byInputs(w, b.n, b.dOut, b.dIn)
+		d.backwardInputs(w, b.n, b.dOut, b.dIn)
 	}
-	if b.rows != nil {
-		d.bySparseParameters(b, g)
+	if b.sparseRows != nil {
+		d.backwardSparseParams(b, g)
 		return
 	}
-	d.byParameters(b.n, b.in, b.dOut, g)
+	d.backwardParams(b.n, b.in, b.dOut, g)
 }
 
-// scores computes the layer's output for n rows of in.
-func (d dense) scores(w []float32, n int, in, out []float32) {
-	weights := matrix(d.in, d.out, w)
-	blas32.Gemm(blas.NoTrans, blas.NoTrans, 1, matrix(n, d.in, in), weights, 0, matrix(n, d.out, out))
-	d.activation.apply(out[:n*d.out], w[d.in*d.out:])
+// computeOutputs computes the layer's output for n rows of in.
+func (d dense) computeOutputs(w []float32, n int, in, out []float32) {
+	weights := asMatrix(d.in, d.out, w)
+	blas32.Gemm(blas.NoTrans, blas.NoTrans, 1, asMatrix(n, d.in, in), weights, 0, asMatrix(n, d.out, out))
+	d.activation.applyWithBias(out[:n*d.out], w[d.in*d.out:])
 }
 
-// byInputs writes the derivatives by the inputs, given those by the weighted sums of n rows.
-func (d dense) byInputs(w []float32, n int, dSums, dIn []float32) {
-	blas32.Gemm(blas.NoTrans, blas.Trans, 1, matrix(n, d.out, dSums), matrix(d.in, d.out, w), 0, matrix(n, d.in, dIn))
+// backwardInputs writes the input gradients, given the pre-activation gradients dSums of n rows.
+func (d dense) backwardInputs(w []float32, n int, dSums, dIn []float32) {
+	blas32.Gemm(blas.NoTrans, blas.Trans, 1, asMatrix(n, d.out, dSums), asMatrix(d.in, d.out, w), 0, asMatrix(n, d.in, dIn))
 }
 
-// byParameters updates g.into by the derivatives by the parameters (see layer.backward), given
-// those by the weighted sums of n rows.
-func (d dense) byParameters(n int, in, dSums []float32, g gradient) {
-	inputs, derivatives := matrix(n, d.in, in), matrix(n, d.out, dSums)
-	if g.from == nil || !gemm.Change(g.alpha, inputs, derivatives, g.beta, matrix(d.in, d.out, g.from), matrix(d.in, d.out, g.into)) {
-		weights := matrix(d.in, d.out, g.open(0, d.in*d.out))
+// backwardParams accumulates the parameter gradients into g.dst (see layer.backward), given the
+// pre-activation gradients dSums of n rows.
+func (d dense) backwardParams(n int, in, dSums []float32, g gradientTarget) {
+	inputs, derivatives := asMatrix(n, d.in, in), asMatrix(n, d.out, dSums)
+	if g.base == nil || !gemm.Change(g.alpha, inputs, derivatives, g.beta, asMatrix(d.in, d.out, g.base), asMatrix(d.in, d.out, g.dst)) {
+		weights := asMatrix(d.in, d.out, g.beginUpdate(0, d.in*d.out))
 		blas32.Gemm(blas.Trans, blas.NoTrans, g.alpha, inputs, derivatives, g.beta, weights)
-		g.close(0, d.in*d.out)
+		g.endUpdate(0, d.in*d.out)
 	}
-	if d.bias {
-		d.byBias(dSums[:n*d.out], g)
+	if d.hasBias {
+		d.backwardBias(dSums[:n*d.out], g)
 	}
 }
 
-// byBias updates the part of g.into that belongs to the bias.
-func (d dense) byBias(dSums []float32, g gradient) {
+// backwardBias accumulates the bias gradient into the bias part of g.dst.
+func (d dense) backwardBias(dSums []float32, g gradientTarget) {
 	low := d.in * d.out
-	bias := g.open(low, low+d.out)
-	defer g.close(low, low+d.out)
+	bias := g.beginUpdate(low, low+d.out)
+	defer g.endUpdate(low, low+d.out)
 	scale(bias, g.beta)
 	for ; len(dSums) > 0; dSums = dSums[d.out:] {
 		for j, v := range dSums[:d.out] {
@@ -221,8 +222,8 @@ func (d dense) byBias(dSums []float32, g gradient) {
 	}
 }
 
-// matrix is the first rows*columns numbers of data as a matrix.
-func matrix(rows, columns int, data []float32) blas32.General {
+// asMatrix returns a matrix view of the first rows*columns elements of data.
+func asMatrix(rows, columns int, data []float32) blas32.General {
 	return blas32.General{Rows: rows, Cols: columns, Stride: columns, Data: data[:rows*columns]}
 }
 

@@ -8,42 +8,42 @@ import (
 	"weir/problem"
 )
 
-// embed is an embedding layer: it replaces every symbol of the context, given by its number, by the
-// symbol's row of a table.
-type embed struct{ context, symbols, width int }
+// embedding is an embedding layer: it replaces every symbol index in the context by that symbol's
+// row of the embedding table.
+type embedding struct{ contextLength, vocabSize, dim int }
 
-func (e embed) params() int { return e.symbols * e.width }
-func (e embed) tensors() []problem.Tensor {
-	return []problem.Tensor{{Name: "0.weight", Shape: []int{e.symbols, e.width}}}
+func (e embedding) numParams() int { return e.vocabSize * e.dim }
+func (e embedding) tensors() []problem.Tensor {
+	return []problem.Tensor{{Name: "0.weight", Shape: []int{e.vocabSize, e.dim}}}
 }
-func (e embed) outputs() int { return e.context * e.width }
-func (e embed) keeps() int   { return 0 }
+func (e embedding) numOutputs() int { return e.contextLength * e.dim }
+func (e embedding) numSaved() int   { return 0 }
 
-// start draws values of variance 1, which the next layer expects of its inputs.
-func (e embed) start(w []float32, random *rand.Rand) {
+// initParams draws values of variance 1, which the next layer expects of its inputs.
+func (e embedding) initParams(w []float32, random *rand.Rand) {
 	for i := range w {
 		w[i] = float32(random.NormFloat64())
 	}
 }
 
-func (e embed) forward(w []float32, b *batch) {
+func (e embedding) forward(w []float32, b *batch) {
 	out := b.out
-	for _, symbol := range b.in[:b.n*e.context] {
-		copy(out[:e.width], w[int(symbol)*e.width:])
-		out = out[e.width:]
+	for _, symbol := range b.in[:b.n*e.contextLength] {
+		copy(out[:e.dim], w[int(symbol)*e.dim:])
+		out = out[e.dim:]
 	}
 }
 
-func (e embed) backward(_ []float32, b *batch, g gradient) {
-	into := g.open(0, len(g.into))
-	defer g.close(0, len(g.into))
+func (e embedding) backward(_ []float32, b *batch, g gradientTarget) {
+	into := g.beginUpdate(0, len(g.dst))
+	defer g.endUpdate(0, len(g.dst))
 	scale(into, g.beta)
 	d := b.dOut
-	for _, symbol := range b.in[:b.n*e.context] {
-		row := into[int(symbol)*e.width:][:e.width]
-		blas32.Axpy(g.alpha, vector(d[:e.width]), vector(row))
-		d = d[e.width:]
+	for _, symbol := range b.in[:b.n*e.contextLength] {
+		row := into[int(symbol)*e.dim:][:e.dim]
+		blas32.Axpy(g.alpha, asVector(d[:e.dim]), asVector(row))
+		d = d[e.dim:]
 	}
 }
 
-func vector(x []float32) blas32.Vector { return blas32.Vector{N: len(x), Inc: 1, Data: x} }
+func asVector(x []float32) blas32.Vector { return blas32.Vector{N: len(x), Inc: 1, Data: x} }

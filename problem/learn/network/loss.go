@@ -2,9 +2,10 @@ package network
 
 import "math"
 
-// softmaxLoss is the sum over samples of log sum_k exp(z_k) - z_y, whose derivative by z_k is
-// softmax(z)_k - 1{k=y}. Each sample counts with the weight of its class, if there are weights.
-func softmaxLoss(z []float32, y []int32, dz, weights []float32) (loss, squares float64, right int) {
+// softmaxLoss is the cross-entropy: the sum over samples of log sum_k exp(z_k) - z_y, whose
+// derivative with respect to z_k is softmax(z)_k - 1{k=y}. Samples are weighted by class unless
+// weights is nil.
+func softmaxLoss(z []float32, y []int32, dz, weights []float32) (loss, squares float64, correct int) {
 	if len(y) == 0 {
 		return 0, 0, 0
 	}
@@ -39,26 +40,26 @@ func softmaxLoss(z []float32, y []int32, dz, weights []float32) (loss, squares f
 		loss += l
 		squares += l * l
 		if best == int(class) {
-			right++
+			correct++
 		}
 	}
-	return loss, squares, right
+	return loss, squares, correct
 }
 
 // logisticLoss is the sum over samples of log(1 + exp(-s z)) with s = +1 for class 1 and -1 for
-// class 0, whose derivative by z is 1/(1+exp(-z)) - y.
-func logisticLoss(z []float32, y []int32, dz, weights []float32) (loss, squares float64, right int) {
+// class 0, whose derivative with respect to z is 1/(1+exp(-z)) - y.
+func logisticLoss(z []float32, y []int32, dz, weights []float32) (loss, squares float64, correct int) {
 	for i, class := range y {
 		v := float64(z[i])
 		e := math.Exp(-math.Abs(v)) // never overflows
 		l := math.Log(1 + e)
-		p := 1 / (1 + e) // of the class that the sign of v predicts
+		p := 1 / (1 + e) // probability of the class that the sign of v predicts
 		if v < 0 {
 			p = e / (1 + e)
 		}
 		dz[i] = float32(p - float64(class))
 		if (v > 0) == (class == 1) {
-			right++
+			correct++
 		} else {
 			l += math.Abs(v)
 		}
@@ -69,7 +70,7 @@ func logisticLoss(z []float32, y []int32, dz, weights []float32) (loss, squares 
 		loss += l
 		squares += l * l
 	}
-	return loss, squares, right
+	return loss, squares, correct
 }
 
 // exp returns e^x for x <= 0 with a relative error of about 1e-7: x = k ln 2 + r with |r| <=
@@ -83,7 +84,7 @@ func exp(x float32) float32 {
 		return 0
 	}
 	const (
-		shift   = 3 << 22 // adding it leaves a whole number in the low bits
+		shift   = 3 << 22 // adding this rounds to an integer, which lands in the low mantissa bits
 		ln2High = 0.693359375
 		ln2Low  = -2.12194440e-4
 	)

@@ -9,44 +9,44 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-const maxLayers = 16
+const maxHiddenLayers = 16
 
 // MLP is a multilayer perceptron.
 type MLP struct {
-	Hidden     []int      `yaml:"hidden" range:"[1,65536]" doc:"width of each hidden layer"`
-	Activation Activation `yaml:"activation" options:"relu,selu" doc:"of the hidden layers"`
+	Hidden     []int      `yaml:"hidden" range:"[1,65536]" doc:"hidden layer sizes"`
+	Activation Activation `yaml:"activation" options:"relu,selu" doc:"activation function of the hidden layers"`
 }
 
-// Default has one small hidden layer.
+// Default is an MLP with one small hidden layer.
 var Default = MLP{[]int{64}, ReLU}
 
-var mlp = kind.Kind[Model]{Name: "mlp", Doc: "multilayer perceptron", Default: Default}
+var mlpKind = kind.Kind[Model]{Name: "mlp", Doc: "multilayer perceptron", Default: Default}
 
 // Check implements kind.Checker.
 func (m MLP) Check() kind.Faults {
-	if len(m.Hidden) < 1 || len(m.Hidden) > maxLayers {
-		return kind.Faults{{Key: "hidden", Err: fmt.Errorf("must list the widths of 1 to %d hidden layers, such as [64]", maxLayers)}}
+	if len(m.Hidden) < 1 || len(m.Hidden) > maxHiddenLayers {
+		return kind.Faults{{Key: "hidden", Err: fmt.Errorf("must list the sizes of 1 to %d hidden layers, such as [64]", maxHiddenLayers)}}
 	}
 	return nil
 }
 
 // New implements Model.
 func (m MLP) New(set *dataset.Set) (*Network, error) {
-	return build("MLP "+m.widths(set.Features, set.Classes), set.Features, m.layers(0, set.Features, set.Classes)...), nil
+	return newNetwork("MLP "+m.formatWidths(set.Features, set.Classes), set.Features, m.buildLayers(0, set.Features, set.Classes)...), nil
 }
 
-// layers returns the layers, of which the first is a module of PyTorch with the given number.
-func (m MLP) layers(module, inputs, classes int) []layer {
+// buildLayers returns the dense layers. module is the first layer's index in torch.nn.Sequential.
+func (m MLP) buildLayers(module, inputs, classes int) []layer {
 	var layers []layer
 	for _, width := range m.Hidden {
 		layers = append(layers, dense{inputs, width, m.Activation, true, module})
 		inputs = width
 		module += 2
 	}
-	return append(layers, dense{inputs, scores(classes), Linear, true, module})
+	return append(layers, dense{inputs, numLogits(classes), Linear, true, module})
 }
 
-func (m MLP) widths(inputs, classes int) string {
+func (m MLP) formatWidths(inputs, classes int) string {
 	all := []string{strconv.Itoa(inputs)}
 	for _, width := range m.Hidden {
 		all = append(all, strconv.Itoa(width))

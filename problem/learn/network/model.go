@@ -5,26 +5,26 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// Model is a kind of network.
+// Model is a network architecture.
 type Model interface {
-	// New returns the network for a data set. An error says what the model needs.
+	// New builds the network for a data set. An error says what data the model requires.
 	New(set *dataset.Set) (*Network, error)
 }
 
-// Models is the table of all models.
-var Models = kind.NewTable("model", logistic, mlp, cnn, char)
+// Models is the registry of model architectures.
+var Models = kind.NewTable("model", logisticKind, mlpKind, cnnKind, charKind)
 
 // Convex is a Model whose loss is convex.
 type Convex interface{ IsConvex() }
 
-// OfText is a Model for texts. Other models need numeric features.
+// OfText is a Model that takes text as input. Other models need numeric features.
 type OfText interface {
 	// ContextLength is the number of symbols that the network sees.
 	ContextLength() int
 }
 
-// scores is the number of class scores for a number of classes; two classes need only one.
-func scores(classes int) int {
+// numLogits returns the number of outputs for a classifier; two classes need only one logit.
+func numLogits(classes int) int {
 	if classes == 2 {
 		return 1
 	}

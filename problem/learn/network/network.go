@@ -1,9 +1,9 @@
-// Package network has the models that package learn trains: class scores for a batch of samples,
-// and their gradients.
+// Package network implements the models that package learn trains: the forward and backward pass
+// over a batch of samples.
 //
 // The parameters of a network are one flat vector of float32, layer after layer, owned by the
 // caller. A Pass is the scratch memory of one goroutine; it allocates nothing in steady state.
-// Matrices are row-major with one sample a row. Matrix products go through blas32, and so through
+// Matrices are row-major with one sample per row. Matrix products go through blas32, and so through
 // package gemm.
 package network
 
@@ -19,78 +19,78 @@ import (
 // classes there is one score, the log-odds of class 1. A Network is immutable.
 type Network struct {
 	Inputs, Outputs, Params int
-	Name                    string    // for people: MLP 784-128-10
+	Name                    string    // display name, such as MLP 784-128-10
 	Sparse                  bool      // samples come as Rows; the first layer must be dense
-	Weights                 []float32 // of the classes in the loss; nil is 1 for each
-	layers                  []placed
+	Weights                 []float32 // class weights in the loss; nil means 1 for each class
+	layers                  []layerSlot
 }
 
-// placed is a layer and the place of its parameters.
-type placed struct {
+// layerSlot is a layer and the range of its parameters in the flat vector.
+type layerSlot struct {
 	layer
-	low, high int
+	paramStart, paramEnd int
 }
 
-// layer is a piece of a network. Its methods see its own parameters only.
+// layer is one layer of a network. Its methods receive only that layer's parameters.
 type layer interface {
-	params() int
-	tensors() []problem.Tensor // of the parameters, in their order
-	outputs() int              // numbers a sample
-	keeps() int                // values for each sample that forward keeps for backward, besides in and out
-	start(w []float32, random *rand.Rand)
+	numParams() int
+	tensors() []problem.Tensor // the parameter tensors, in vector order
+	numOutputs() int           // output values per sample
+	numSaved() int             // values per sample that forward saves for backward, besides in and out
+	initParams(w []float32, random *rand.Rand)
 	forward(w []float32, b *batch)
-	// backward replaces g.into by g.beta*g.into + g.alpha*(derivative of the loss by w), and writes
-	// the derivative by the inputs to b.dIn unless that is nil. It reads w before it writes g.into,
-	// which may be w. It may change b.dOut.
-	backward(w []float32, b *batch, g gradient)
+	// backward replaces g.dst by g.beta*g.dst + g.alpha*(gradient with respect to w), and writes
+	// the input gradient to b.dIn unless that is nil. It reads w before it writes g.dst, which may
+	// alias w. It may change b.dOut.
+	backward(w []float32, b *batch, g gradientTarget)
 }
 
-// batch has a layer's inputs and outputs for n samples, and their derivatives.
+// batch holds a layer's inputs and outputs for n samples, and their gradients.
 type batch struct {
-	n         int
-	in, out   []float32
-	rows      []dataset.Row // instead of in, for the first layer of a sparse network
-	dIn, dOut []float32     // derivatives of the loss by in and out; dIn is nil for the first layer
-	kept      []float32
-	spare     []float32 // scratch of the size that one sample keeps
+	n          int
+	in, out    []float32
+	sparseRows []dataset.Row // replaces in for the first layer of a sparse network
+	dIn, dOut  []float32     // gradients of the loss with respect to in and out; dIn is nil for the first layer
+	saved      []float32
+	scratch    []float32 // scratch space, as large as one sample's part of saved
 }
 
-// gradient is the destination of the derivatives by the parameters: see layer.backward.
-type gradient struct {
-	into        []float32
+// gradientTarget says where and how parameter gradients are accumulated: see layer.backward.
+type gradientTarget struct {
+	dst         []float32
 	alpha, beta float32
-	from        []float32 // into receives how far from moves, instead of its own values; or nil
+	base        []float32 // if not nil, the update starts from base, and dst receives base minus the result
 }
 
-// open returns the part of g.into that a layer changes next. Close follows.
-func (g gradient) open(low, high int) []float32 {
-	part := g.into[low:high]
-	if g.from != nil {
-		copy(part, g.from[low:high])
+// beginUpdate returns the range of g.dst that a layer updates next. Call endUpdate afterwards.
+func (g gradientTarget) beginUpdate(low, high int) []float32 {
+	part := g.dst[low:high]
+	if g.base != nil {
+		copy(part, g.base[low:high])
 	}
 	return part
 }
 
-func (g gradient) close(low, high int) {
-	if g.from != nil {
-		vec.Sub(g.into[low:high], g.from[low:high], g.into[low:high])
+func (g gradientTarget) endUpdate(low, high int) {
+	if g.base != nil {
+		vec.Sub(g.dst[low:high], g.base[low:high], g.dst[low:high])
 	}
 }
 
-// build chains layers.
-func build(name string, inputs int, layers ...layer) *Network {
+// newNetwork chains layers into a network.
+func newNetwork(name string, inputs int, layers ...layer) *Network {
 	n := &Network{Name: name, Inputs: inputs}
 	for _, l := range layers {
 		low := n.Params
-		n.Params += l.params()
-		n.layers = append(n.layers, placed{l, low, n.Params})
-		n.Outputs = l.outputs()
+		n.Params += l.numParams()
+		n.layers = append(n.layers, layerSlot{l, low, n.Params})
+		n.Outputs = l.numOutputs()
 	}
 	return n
 }
 
-// Tensors returns the names, shapes and places of the parameters: those of the same network as a
-// torch.nn.Sequential.
+// Tensors returns the names, shapes and offsets of the parameters. Names and shapes match the
+// equivalent torch.nn.Sequential.
 func (n *Network) Tensors() (all []problem.Tensor) {
 	at := 0
 	for _, l := range n.layers {
@@ -106,26 +106,26 @@ func (n *Network) Tensors() (all []problem.Tensor) {
 // Start writes random initial parameters into w.
 func (n *Network) Start(w []float32, random *rand.Rand) {
 	for _, l := range n.layers {
-		l.start(w[l.low:l.high], random)
+		l.initParams(w[l.paramStart:l.paramEnd], random)
 	}
 }
 
-// maxScratch limits the scratch memory of a pass: 16 MiB of float32.
-const maxScratch = 1 << 22
+// maxScratchFloats limits the scratch memory of a Pass to 16 MiB.
+const maxScratchFloats = 1 << 22
 
-// Chunk is the largest batch, from 1 to 512 samples, within the limit of scratch memory.
+// Chunk returns the largest batch size, from 1 to 512, that fits in the scratch memory limit.
 func (n *Network) Chunk() int {
-	each := n.Inputs
+	floatsPerSample := n.Inputs
 	if n.Sparse {
-		each = 0
+		floatsPerSample = 0
 	}
 	for _, l := range n.layers {
-		each += 2*l.outputs() + l.keeps()
+		floatsPerSample += 2*l.numOutputs() + l.numSaved()
 	}
-	return max(1, min(512, maxScratch/each))
+	return max(1, min(512, maxScratchFloats/floatsPerSample))
 }
 
-// Pass is the scratch memory for batches of one network, for one goroutine.
+// Pass holds the buffers for a network's forward and backward passes, for use by one goroutine.
 type Pass struct {
 	// X and Y hold the samples of the next batch: Inputs features and a class each. For a sparse
 	// network, Rows has the features, and X is nil.
@@ -136,9 +136,9 @@ type Pass struct {
 	// Squares is the sum of the squared losses of the last Forward.
 	Squares float64
 
-	network *Network
-	batches []batch // one for each layer; buffers have room for the largest batch
-	n       int
+	network   *Network
+	batches   []batch // one for each layer; buffers have room for the largest batch
+	batchSize int
 }
 
 // NewPass returns scratch memory for batches of up to size samples.
@@ -146,7 +146,7 @@ func (n *Network) NewPass(size int) *Pass {
 	p := &Pass{Y: make([]int32, size), network: n, batches: make([]batch, len(n.layers))}
 	if n.Sparse {
 		p.Rows = make([]dataset.Row, size)
-		p.batches[0].rows = p.Rows
+		p.batches[0].sparseRows = p.Rows
 	} else {
 		p.X = make([]float32, size*n.Inputs)
 	}
@@ -154,8 +154,8 @@ func (n *Network) NewPass(size int) *Pass {
 	for i, l := range n.layers {
 		b := &p.batches[i]
 		b.in, b.dIn = in, dIn
-		b.out, b.dOut = make([]float32, size*l.outputs()), make([]float32, size*l.outputs())
-		b.kept, b.spare = make([]float32, size*l.keeps()), make([]float32, l.keeps())
+		b.out, b.dOut = make([]float32, size*l.numOutputs()), make([]float32, size*l.numOutputs())
+		b.saved, b.scratch = make([]float32, size*l.numSaved()), make([]float32, l.numSaved())
 		in, dIn = b.out, b.dOut
 	}
 	return p
@@ -163,38 +163,38 @@ func (n *Network) NewPass(size int) *Pass {
 
 // Forward computes the scores of the first n samples of X with parameters w. It returns the sum of
 // their cross-entropy losses, and the number of correct predictions.
-func (p *Pass) Forward(w []float32, n int) (loss float64, right int) {
-	p.n = n
+func (p *Pass) Forward(w []float32, n int) (loss float64, correct int) {
+	p.batchSize = n
 	for i, l := range p.network.layers {
 		b := &p.batches[i]
 		b.n = n
-		l.forward(w[l.low:l.high], b)
+		l.forward(w[l.paramStart:l.paramEnd], b)
 	}
 	last := &p.batches[len(p.batches)-1]
 	if outputs := p.network.Outputs; outputs > 1 {
-		loss, p.Squares, right = softmaxLoss(last.out[:n*outputs], p.Y[:n], last.dOut, p.network.Weights)
+		loss, p.Squares, correct = softmaxLoss(last.out[:n*outputs], p.Y[:n], last.dOut, p.network.Weights)
 	} else {
-		loss, p.Squares, right = logisticLoss(last.out[:n], p.Y[:n], last.dOut, p.network.Weights)
+		loss, p.Squares, correct = logisticLoss(last.out[:n], p.Y[:n], last.dOut, p.network.Weights)
 	}
-	return loss, right
+	return loss, correct
 }
 
-// Backward follows Forward with the same w. It replaces into by beta*into + alpha*g, with g the
-// gradient of the sum of the batch's losses. Into may be w: then alpha = -lr/n is a step of
-// gradient descent, and beta shrinks the weights.
+// Backward must follow Forward with the same w. It replaces into by beta*into + alpha*g, where g is
+// the gradient of the batch's summed loss. into may alias w: then alpha = -lr/n is a step of
+// gradient descent, and beta applies weight decay.
 func (p *Pass) Backward(w, into []float32, alpha, beta float32) {
-	p.backward(w, func(low, high int) gradient { return gradient{into[low:high], alpha, beta, nil} })
+	p.backward(w, func(low, high int) gradientTarget { return gradientTarget{into[low:high], alpha, beta, nil} })
 }
 
-// Change is Backward for a single step of gradient descent from w, which it leaves as it is. It
-// writes the way back into delta: w - (beta*w + alpha*g).
+// Change is Backward for a single step of gradient descent that leaves w unchanged. It writes the
+// pseudo-gradient w - (beta*w + alpha*g) to delta.
 func (p *Pass) Change(w, delta []float32, alpha, beta float32) {
-	p.backward(w, func(low, high int) gradient { return gradient{delta[low:high], alpha, beta, w[low:high]} })
+	p.backward(w, func(low, high int) gradientTarget { return gradientTarget{delta[low:high], alpha, beta, w[low:high]} })
 }
 
-func (p *Pass) backward(w []float32, of func(low, high int) gradient) {
+func (p *Pass) backward(w []float32, targetFor func(low, high int) gradientTarget) {
 	for i := len(p.batches) - 1; i >= 0; i-- {
 		l := p.network.layers[i]
-		l.backward(w[l.low:l.high], &p.batches[i], of(l.low, l.high))
+		l.backward(w[l.paramStart:l.paramEnd], &p.batches[i], targetFor(l.paramStart, l.paramEnd))
 	}
 }

@@ -11,21 +11,21 @@ import (
 	"weir/vec"
 )
 
-// every is one network of each model, small.
-var every = map[string]*Network{
-	"logistic, 2 classes": of(Logistic{}, dataset.Set{Features: 7, Classes: 2}),
-	"logistic, 3 classes": of(Logistic{}, dataset.Set{Features: 7, Classes: 3}),
-	"mlp relu":            of(MLP{[]int{8, 5}, ReLU}, dataset.Set{Features: 6, Classes: 4}),
-	"mlp selu, 2 classes": of(MLP{[]int{8, 5}, SELU}, dataset.Set{Features: 6, Classes: 2}),
-	"cnn":                 of(CNN{ReLU}, dataset.Set{Height: 17, Width: 16, Features: 17 * 16, Classes: 3}),
-	"cnn selu":            of(CNN{SELU}, dataset.Set{Height: 16, Width: 16, Features: 16 * 16, Classes: 3}),
-	"char":                of(Char{MLP{[]int{6}, SELU}, 4, 3}, dataset.Set{Features: 4, Symbols: 9, Classes: 9}),
+// testNetworks is one network of each model, small.
+var testNetworks = map[string]*Network{
+	"logistic, 2 classes": mustBuild(Logistic{}, dataset.Set{Features: 7, Classes: 2}),
+	"logistic, 3 classes": mustBuild(Logistic{}, dataset.Set{Features: 7, Classes: 3}),
+	"mlp relu":            mustBuild(MLP{[]int{8, 5}, ReLU}, dataset.Set{Features: 6, Classes: 4}),
+	"mlp selu, 2 classes": mustBuild(MLP{[]int{8, 5}, SELU}, dataset.Set{Features: 6, Classes: 2}),
+	"cnn":                 mustBuild(CNN{ReLU}, dataset.Set{Height: 17, Width: 16, Features: 17 * 16, Classes: 3}),
+	"cnn selu":            mustBuild(CNN{SELU}, dataset.Set{Height: 16, Width: 16, Features: 16 * 16, Classes: 3}),
+	"char":                mustBuild(Char{MLP{[]int{6}, SELU}, 4, 3}, dataset.Set{Features: 4, Symbols: 9, Classes: 9}),
 }
 
 // images are like Fashion-MNIST, rows like a9a.
 var images, rows = dataset.Set{Features: 784, Height: 28, Width: 28, Classes: 10}, dataset.Set{Features: 123, Classes: 2}
 
-func of(m Model, set dataset.Set) *Network {
+func mustBuild(m Model, set dataset.Set) *Network {
 	n, err := m.New(&set)
 	if err != nil {
 		panic(err)
@@ -37,7 +37,7 @@ func of(m Model, set dataset.Set) *Network {
 func fill(net *Network, p *Pass, n int, random *rand.Rand) {
 	for i := range n * net.Inputs {
 		p.X[i] = float32(random.NormFloat64())
-		if _, isText := net.layers[0].layer.(embed); isText {
+		if _, isText := net.layers[0].layer.(embedding); isText {
 			p.X[i] = float32(random.IntN(9))
 		}
 	}
@@ -50,9 +50,9 @@ func fill(net *Network, p *Pass, n int, random *rand.Rand) {
 // every layer. Where ReLU or pooling has a kink nearby, differences to the left and to the right
 // disagree: such directions prove nothing.
 func TestGradientsAreFiniteDifferences(t *testing.T) {
-	for name, net := range every {
+	for name, net := range testNetworks {
 		for layer := range net.layers {
-			if net.layers[layer].params() == 0 {
+			if net.layers[layer].numParams() == 0 {
 				continue
 			}
 			smooth := 0
@@ -91,8 +91,8 @@ func derivatives(net *Network, layer int, seed uint64) (backward, left, right fl
 	p.Forward(w, n)
 	p.Backward(w, g, 1, 0)
 	l := net.layers[layer]
-	for i := l.low; i < l.high; i++ {
-		direction[i] = random.NormFloat64() / math.Sqrt(float64(l.high-l.low))
+	for i := l.paramStart; i < l.paramEnd; i++ {
+		direction[i] = random.NormFloat64() / math.Sqrt(float64(l.paramEnd-l.paramStart))
 		backward += direction[i] * float64(g[i])
 	}
 	at := func(step float64) float64 {
@@ -109,8 +109,8 @@ func derivatives(net *Network, layer int, seed uint64) (backward, left, right fl
 // bit.
 func TestChangeIsTheDifference(t *testing.T) {
 	const n, alpha, beta = 4, -.03, .9
-	nets := maps.Clone(every)
-	nets["wide"] = of(MLP{[]int{300}, ReLU}, dataset.Set{Features: 261, Classes: 3})
+	nets := maps.Clone(testNetworks)
+	nets["wide"] = mustBuild(MLP{[]int{300}, ReLU}, dataset.Set{Features: 261, Classes: 3})
 	sparse := *nets["wide"]
 	sparse.Sparse = true
 	nets["sparse"] = &sparse
@@ -141,7 +141,7 @@ func TestChangeIsTheDifference(t *testing.T) {
 // Backward into the parameters themselves is the step that it would be with a gradient of its own.
 func TestBackwardIntoTheParameters(t *testing.T) {
 	const n, alpha, beta = 4, -.03, .9
-	for name, net := range every {
+	for name, net := range testNetworks {
 		random := rand.New(rand.NewPCG(3, 4))
 		p := net.NewPass(n)
 		fill(net, p, n, random)
@@ -168,7 +168,7 @@ func TestBackwardIntoTheParameters(t *testing.T) {
 // before does not matter.
 func TestGradientsAddUp(t *testing.T) {
 	const n, first = 7, 3
-	for name, net := range every {
+	for name, net := range testNetworks {
 		random := rand.New(rand.NewPCG(5, 6))
 		p := net.NewPass(n)
 		fill(net, p, n, random)
@@ -265,7 +265,7 @@ func TestSELUNormalisesItself(t *testing.T) {
 	}
 	for _, scale := range []float64{1, 1.5} {
 		random := rand.New(rand.NewPCG(1, 1))
-		net := of(MLP{hidden, SELU}, dataset.Set{Features: width, Classes: 10})
+		net := mustBuild(MLP{hidden, SELU}, dataset.Set{Features: width, Classes: 10})
 		w := make([]float32, net.Params)
 		net.Start(w, random)
 		p := net.NewPass(n)
@@ -289,16 +289,16 @@ func TestSELUNormalisesItself(t *testing.T) {
 
 func TestChunksBoundMemory(t *testing.T) {
 	for _, net := range []*Network{
-		of(Logistic{}, rows), of(MLP{[]int{128}, ReLU}, images), of(CNN{ReLU}, images),
-		of(MLP{[]int{2}, ReLU}, dataset.Set{Features: 1 << 22, Classes: 2}),
+		mustBuild(Logistic{}, rows), mustBuild(MLP{[]int{128}, ReLU}, images), mustBuild(CNN{ReLU}, images),
+		mustBuild(MLP{[]int{2}, ReLU}, dataset.Set{Features: 1 << 22, Classes: 2}),
 	} {
 		chunk := net.Chunk()
 		p := net.NewPass(chunk)
 		floats := len(p.X)
 		for _, b := range p.batches {
-			floats += len(b.out) + len(b.dOut) + len(b.kept)
+			floats += len(b.out) + len(b.dOut) + len(b.saved)
 		}
-		if chunk < 1 || chunk > 512 || chunk > 1 && floats > maxScratch {
+		if chunk < 1 || chunk > 512 || chunk > 1 && floats > maxScratchFloats {
 			t.Errorf("%s: %d samples at once take %d numbers", net.Name, chunk, floats)
 		}
 	}
@@ -309,11 +309,14 @@ func TestConvolution(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	const height, width, channels, out, n = 7, 6, 2, 3, 2
 	c := newConvolution(0, height, width, channels, out, Linear)
-	w := make([]float32, c.params())
+	w := make([]float32, c.numParams())
 	for i := range w {
 		w[i] = float32(random.NormFloat64())
 	}
-	b := batch{n: n, in: make([]float32, n*height*width*channels), out: make([]float32, n*c.outputs()), kept: make([]float32, n*c.keeps())}
+	b := batch{
+		n: n, in: make([]float32, n*height*width*channels),
+		out: make([]float32, n*c.numOutputs()), saved: make([]float32, n*c.numSaved()),
+	}
 	for i := range b.in {
 		b.in[i] = float32(random.NormFloat64())
 	}
@@ -348,12 +351,15 @@ func TestParameters(t *testing.T) {
 		net  *Network
 		want int
 	}{
-		{of(Logistic{}, rows), 123},
-		{of(Logistic{}, images), 7850},
-		{of(MLP{[]int{128}, ReLU}, images), 101_770},
-		{of(MLP{[]int{200}, ReLU}, images), 159_010},
-		{of(CNN{ReLU}, images), 5*5*16 + 16 + 5*5*16*32 + 32 + 4*4*32*10 + 10},
-		{of(Char{MLP{[]int{64}, ReLU}, 16, 16}, dataset.Set{Features: 16, Symbols: 65, Classes: 65}), 65*16 + 256*64 + 64 + 64*65 + 65},
+		{mustBuild(Logistic{}, rows), 123},
+		{mustBuild(Logistic{}, images), 7850},
+		{mustBuild(MLP{[]int{128}, ReLU}, images), 101_770},
+		{mustBuild(MLP{[]int{200}, ReLU}, images), 159_010},
+		{mustBuild(CNN{ReLU}, images), 5*5*16 + 16 + 5*5*16*32 + 32 + 4*4*32*10 + 10},
+		{
+			mustBuild(Char{MLP{[]int{64}, ReLU}, 16, 16}, dataset.Set{Features: 16, Symbols: 65, Classes: 65}),
+			65*16 + 256*64 + 64 + 64*65 + 65,
+		},
 	} {
 		if test.net.Params != test.want {
 			t.Errorf("%s has %d parameters, want %d", test.net.Name, test.net.Params, test.want)

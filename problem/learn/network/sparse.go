@@ -1,12 +1,12 @@
 package network
 
-// The first layer of a sparse network uses only the weights of features that are not 0.
+// The first layer of a sparse network uses only the weights of non-zero features.
 
-// sparseScores is scores for b.rows.
-func (d dense) sparseScores(w []float32, b *batch) {
+// computeSparseOutputs is computeOutputs for the sparse input b.rows.
+func (d dense) computeSparseOutputs(w []float32, b *batch) {
 	out := b.out[:b.n*d.out]
 	clear(out)
-	for i, row := range b.rows[:b.n] {
+	for i, row := range b.sparseRows[:b.n] {
 		sums := out[i*d.out:][:d.out]
 		for at, feature := range row.Index {
 			v := row.Value[at]
@@ -15,14 +15,14 @@ func (d dense) sparseScores(w []float32, b *batch) {
 			}
 		}
 	}
-	d.activation.apply(out, w[d.in*d.out:])
+	d.activation.applyWithBias(out, w[d.in*d.out:])
 }
 
-// bySparseParameters is byParameters for b.rows.
-func (d dense) bySparseParameters(b *batch, g gradient) {
-	weights := g.open(0, d.in*d.out)
+// backwardSparseParams is backwardParams for the sparse input b.rows.
+func (d dense) backwardSparseParams(b *batch, g gradientTarget) {
+	weights := g.beginUpdate(0, d.in*d.out)
 	scale(weights, g.beta)
-	for i, row := range b.rows[:b.n] {
+	for i, row := range b.sparseRows[:b.n] {
 		dSums := b.dOut[i*d.out:][:d.out]
 		for at, feature := range row.Index {
 			v := g.alpha * row.Value[at]
@@ -32,8 +32,8 @@ func (d dense) bySparseParameters(b *batch, g gradient) {
 			}
 		}
 	}
-	g.close(0, d.in*d.out)
-	if d.bias {
-		d.byBias(b.dOut[:b.n*d.out], g)
+	g.endUpdate(0, d.in*d.out)
+	if d.hasBias {
+		d.backwardBias(b.dOut[:b.n*d.out], g)
 	}
 }
