@@ -11,12 +11,12 @@
 //	R15        A, first row of the tile
 //	DI, R8     A, rows 0 and 3 of the tile at the current step
 //	SI, R11    A's strides: to the next row, to the next step
-//	DX, R12    B, current row and stride; the processor itself does not foresee strides this long
+//	DX, R12    B, current row and stride; the hardware prefetcher does not detect strides this long
 //	BX, R13    C, current row and stride
-//	R10        edge: sixteen words that say which columns there are
+//	R10        edge: the column mask, sixteen words
 //	Y0-Y11     the tile, two registers a row
 //	Y12, Y13   a row of B, then of C
-//	Y14        an element of A; edge: which columns there are
+//	Y14        an element of A; edge: the column mask
 //	Y15        alpha, then beta
 
 // ROWSn does op(element of A, registers of the tile) for the first n rows.
@@ -27,7 +27,7 @@
 #define ROWS5(op) ROWS4(op); op((R8)(SI*1), Y8, Y9)
 #define ROWS6(op) ROWS5(op); op((R8)(SI*2), Y10, Y11)
 
-// OLD finds the tile in the matrix that beta multiplies.
+// OLD computes the address of the tile in X, the matrix that beta multiplies.
 #define OLD(to)            \
 	MOVQ strip_x(R14), to; \
 	SUBQ strip_c(R14), to; \
@@ -37,7 +37,7 @@
 	VXORPS lo, lo, lo;         \
 	VXORPS hi, hi, hi
 
-// The last column may lie in another line of the cache.
+// The last column may lie in another cache line.
 #define FETCH(element, lo, hi) \
 	PREFETCHT0 (CX);           \
 	PREFETCHT0 60(CX);         \
@@ -215,7 +215,7 @@ DATA edgeRows<>+32(SB)/8, $edge5<>(SB)
 DATA edgeRows<>+40(SB)/8, $edge6<>(SB)
 GLOBL edgeRows<>(SB), RODATA, $48
 
-// Sixteen columns that are there, then sixteen that are not: the words for n columns start n before the middle.
+// Column masks: sixteen set words, then sixteen clear words. The mask for n columns starts n words before the middle.
 DATA columns<>+0(SB)/8, $-1
 DATA columns<>+8(SB)/8, $-1
 DATA columns<>+16(SB)/8, $-1

@@ -12,7 +12,7 @@
 //	SI, R11      A's strides: to the next row, to the next step
 //	DX, R12      B, current row and stride
 //	BX, R13      C, current row and stride
-//	K1, K2       which of 16 and 16 columns there are
+//	K1, K2       column masks for the first and second 16 columns
 //	Z0-Z23       the tile, two registers a row; narrow uses the first of each two
 //	Z24, Z25     a row of B
 //	Z26          an element of A
@@ -65,7 +65,7 @@
 #define LOADB_NARROW \
 	VMOVUPS.Z (DX), K1, Z24
 
-// With one use of each element a broadcast into a register costs: as an operand it measured 40% faster on Zen 4.
+// Each element is used only once, so a broadcast operand beats a broadcast into a register: 40% faster on Zen 4.
 #define MULADD_NARROW(element, lo, hi) \
 	VFMADD231PS.BCST element, Z24, lo
 
@@ -121,7 +121,7 @@ blended:                                         \
 #define WIDE(ROWS)   TILES(ROWS, LOADB_WIDE, MULADD_WIDE, BLEND_WIDE, STORE_WIDE)
 #define NARROW(ROWS) TILES(ROWS, LOADB_NARROW, MULADD_NARROW, BLEND_NARROW, STORE_NARROW)
 
-// LOAD sets the registers that stay as they are for all tiles of a strip.
+// LOAD sets the registers that are constant for all tiles of a strip.
 #define LOAD                            \
 	MOVQ         strip_tiles(R14), AX;  \
 	MOVQ         strip_a(R14), R15;     \

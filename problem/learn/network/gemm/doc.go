@@ -3,8 +3,8 @@
 //	import _ "weir/problem/learn/network/gemm"
 //
 // registers a Sgemm with gonum's blas32 that uses AVX-512 or AVX2, whichever the processor has.
-// Everything else stays gonum's own. On other processors, and with the build tag purego, nothing is
-// registered.
+// All other routines remain gonum's. On other processors, and with the build tag purego, nothing
+// is registered.
 //
 // # How it works
 //
@@ -32,9 +32,9 @@
 //
 //   - A is read one element at a time, so a row and a column stride serve A and its transpose
 //     alike, in place. A block of a transpose is packed if M, N and K are 64 or more.
-//   - B is read by rows. Some columns of it are packed if M is 64 or more, or if B is transposed, by
+//   - B is read by rows. Some columns of B are packed if M is 64 or more, or if B is transposed, in
 //     blocks of 8 x 8. Otherwise the rows of a wide matrix would evict each other from the cache:
-//     there is room for few that lie a multiple of 4096 bytes apart.
+//     rows a multiple of 4096 bytes apart map to the same cache set.
 //   - Edges on the right are loaded and stored under a mask. At the bottom there is a kernel for
 //     every number of rows, and M is cut evenly: 32 rows are tiles of 11, 11 and 10.
 //
@@ -44,13 +44,13 @@
 // depend on K alone. So it is a function of its row of A, its column of B, K, alpha, beta and its
 // old value: the same bits whatever the other rows and columns are, however the operands are
 // stored, and whatever runs at the same time. AVX-512 and AVX2 give the same bits; gonum does not.
-// Therefore no shape is left to gonum, although its dot products are faster for a single row or
+// Therefore no shape falls back to gonum, although its dot products are faster for a single row or
 // column times a transposed B.
 //
-// NaN and infinity spread as in three plain loops, 0*NaN included (gonum skips zeros). As in BLAS,
-// beta = 0 means that C is not read and alpha = 0 that A and B are not.
+// NaN and infinity propagate as in the naive triple loop, 0*NaN included (gonum skips zeros). As in
+// BLAS, C is not read if beta = 0, and A and B are not read if alpha = 0.
 //
-// [Change] writes how far a step of gradient descent moves the weights, in the pass that takes it.
+// [Change] fuses a step of gradient descent with the computation of the resulting weight delta.
 //
 // Sgemm starts no goroutine, allocates nothing once the pool is warm, and may be called from many
 // goroutines at once.

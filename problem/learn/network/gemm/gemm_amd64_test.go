@@ -23,14 +23,14 @@ const (
 
 var nan = float32(math.NaN())
 
-// each runs a test with every set of kernels that this processor has.
-func each(t *testing.T, test func(t *testing.T, sgemm blas.Float32Level3)) {
-	best := detect()
-	if best == none {
+// forEachInstructionSet runs a test with every set of kernels that this processor has.
+func forEachInstructionSet(t *testing.T, test func(t *testing.T, sgemm blas.Float32Level3)) {
+	best := detectInstructionSet()
+	if best == noSIMD {
 		t.Skip("this processor has neither AVX-512 nor AVX2")
 	}
 	for k := avx2; k <= best; k++ {
-		t.Run(k.String(), func(t *testing.T) { test(t, implementation{kernels: k}) })
+		t.Run(k.String(), func(t *testing.T) { test(t, simdBLAS{instructionSet: k}) })
 	}
 }
 
@@ -100,8 +100,8 @@ func normal(rng *rand.Rand) func(i, j int) float32 {
 }
 
 func TestImportRegisters(t *testing.T) {
-	each(t, func(*testing.T, blas.Float32Level3) {}) // skips
-	if got, ok := blas32.Implementation().(implementation); !ok || got.kernels != detect() {
+	forEachInstructionSet(t, func(*testing.T, blas.Float32Level3) {}) // skips
+	if got, ok := blas32.Implementation().(simdBLAS); !ok || got.instructionSet != detectInstructionSet() {
 		t.Fatalf("blas32 uses %#v", blas32.Implementation())
 	}
 }
@@ -110,7 +110,7 @@ func TestEqualsGonumOnAnyShape(t *testing.T) {
 	ops := []blas.Transpose{blas.NoTrans, blas.Trans, blas.ConjTrans}
 	alphas := []float32{1, 1, -1, 0.5, 3, 0}
 	betas := []float32{0, 1, -1, 0.5, 3, float32(math.Copysign(0, -1))}
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		for range 500 {
 			m, n, k := 1+rng.IntN(60), 1+rng.IntN(100), 1+rng.IntN(60)
@@ -146,10 +146,10 @@ func TestEqualsGonumOnLargeShapes(t *testing.T) {
 		{784, 10, 20},
 		{2 * 576, 16, 9},
 		{9, 16, 2 * 576},
-		{2*maxRows + 1, 33, 2*maxDepth + 1},
-		{2*maxBlock + 1, 2*maxCols + 3, maxDepth + 1},
+		{2*maxStripRows + 1, 33, 2*maxDepth + 1},
+		{2*maxPackedRows + 1, 2*maxPackedCols + 3, maxDepth + 1},
 	}
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		for _, s := range shapes {
 			rng := rand.New(rand.NewPCG(1, 2))
 			for _, opA := range []blas.Transpose{plain, transposed} {
@@ -173,7 +173,7 @@ func TestRounding(t *testing.T) {
 	const eps = 1.0 / (1 << 24)
 	rng := rand.New(rand.NewPCG(3, 4))
 	a, b := store(plain, m, k, 0, normal(rng)), store(plain, k, n, 0, normal(rng))
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		c := store(plain, m, n, 0, func(int, int) float32 { return nan })
 		product(sgemm, 1, a, b, 0, c)
 		for i := range m {
@@ -194,7 +194,7 @@ func TestRounding(t *testing.T) {
 func TestBetaZeroDoesNotReadC(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	a, b := store(plain, 25, 9, 0, digits(rng)), store(plain, 9, 45, 0, digits(rng))
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		for _, alpha := range []float32{0, 1, 2} {
 			c := store(plain, 25, 45, 3, func(int, int) float32 { return nan })
 			want := c.clone()
@@ -207,7 +207,7 @@ func TestBetaZeroDoesNotReadC(t *testing.T) {
 
 func TestAlphaZeroDoesNotReadAB(t *testing.T) {
 	bad := func(int, int) float32 { return nan }
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		c := store(plain, 25, 45, 0, func(i, j int) float32 { return float32(i - j) })
 		want := store(plain, 25, 45, 0, func(i, j int) float32 { return float32(3 * (i - j)) })
 		product(sgemm, 0, store(plain, 25, 9, 0, bad), store(plain, 9, 45, 0, bad), 3, c)
@@ -230,7 +230,7 @@ func TestNaNAndInfinitySpreadAsInPlainLoops(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	for _, op := range []blas.Transpose{plain, transposed} {
 		a, b, old := store(op, m, k, 0, odd(rng)), store(op, k, n, 0, odd(rng)), store(plain, m, n, 0, odd(rng))
-		each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+		forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 			c := old.clone()
 			product(sgemm, 1, a, b, 1, c)
 			kinds := map[string]int{}
@@ -257,12 +257,12 @@ func TestNaNAndInfinitySpreadAsInPlainLoops(t *testing.T) {
 // TestElementDependsOnItsRowAndColumnAlone: the same bits for any other rows and columns beside it,
 // for every way to store the operands, and for both sets of kernels.
 func TestElementDependsOnItsRowAndColumnAlone(t *testing.T) {
-	const m, n, k = packFrom + 9, packFrom + 11, 2*maxDepth + 3 // packed, and most parts are not
+	const m, n, k = minUsesForPacking + 9, minUsesForPacking + 11, 2*maxDepth + 3 // packed, and most parts are not
 	rng := rand.New(rand.NewPCG(9, 10))
 	a, b := store(plain, m, k, 0, normal(rng)), store(plain, k, n, 0, normal(rng))
 	old := store(plain, m, n, 0, normal(rng))
 	var whole stored
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		if whole.data == nil {
 			whole = old.clone()
 			product(sgemm, 1.1, a, b, 0.7, whole)
@@ -282,13 +282,13 @@ func TestElementDependsOnItsRowAndColumnAlone(t *testing.T) {
 }
 
 func TestChange(t *testing.T) {
-	each(t, func(*testing.T, blas.Float32Level3) {}) // skips
+	forEachInstructionSet(t, func(*testing.T, blas.Float32Level3) {}) // skips
 	rng := rand.New(rand.NewPCG(15, 16))
 	general := func(m stored) blas32.General {
 		return blas32.General{Rows: m.rows, Cols: m.cols, Stride: m.ld, Data: m.data}
 	}
 	for range 300 {
-		m, n, k, gap := 1+rng.IntN(2*packFrom), 1+rng.IntN(100), 1+rng.IntN(100), rng.IntN(9)
+		m, n, k, gap := 1+rng.IntN(2*minUsesForPacking), 1+rng.IntN(100), 1+rng.IntN(100), rng.IntN(9)
 		a, b := store(plain, k, m, rng.IntN(9), normal(rng)), store(plain, k, n, rng.IntN(9), normal(rng))
 		x, got := store(plain, m, n, gap, normal(rng)), store(plain, m, n, gap, normal(rng))
 		beta := []float32{0, 1, .9}[rng.IntN(3)]
@@ -319,7 +319,7 @@ func TestManyGoroutinesAtOnce(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	rng := rand.New(rand.NewPCG(11, 12))
 	a, b := store(plain, 32, 128, 0, normal(rng)), store(transposed, 128, 200, 0, normal(rng))
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		want := store(plain, 32, 200, 0, normal(rng))
 		product(sgemm, 1, a, b, 0, want)
 		var wg sync.WaitGroup
@@ -343,7 +343,7 @@ func TestAllocatesNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(13, 14))
 	for _, op := range []blas.Transpose{plain, transposed} {
 		a, b, c := store(op, 32, 128, 0, normal(rng)), store(op, 128, 200, 0, normal(rng)), store(plain, 32, 200, 0, normal(rng))
-		each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+		forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 			if n := testing.AllocsPerRun(100, func() { product(sgemm, 1, a, b, 0, c) }); n > 0 {
 				t.Errorf("%v allocations", n)
 			}
@@ -391,7 +391,7 @@ func TestPanicsAsGonum(t *testing.T) {
 		"nil B":    func(x *arguments) { x.b = nil },
 		"nil C":    func(x *arguments) { x.c = nil },
 	}
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		for _, tA := range []blas.Transpose{plain, transposed} {
 			for _, tB := range []blas.Transpose{plain, transposed} {
 				if p := three(tA, tB).outcome(sgemm); p != nil {
@@ -413,7 +413,7 @@ func TestPanicsAsGonum(t *testing.T) {
 // TestStridesPastAllMemory: where arithmetic with the strides overflows gonum stumbles within Go's
 // bounds checks, which the kernels do not have.
 func TestStridesPastAllMemory(t *testing.T) {
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		for _, ld := range []int{math.MaxInt, math.MaxInt/2 + 1, math.MaxInt/4 + 1, math.MaxInt32} {
 			for _, tA := range []blas.Transpose{plain, transposed} {
 				for operand := range 3 {
@@ -430,7 +430,7 @@ func TestStridesPastAllMemory(t *testing.T) {
 }
 
 func TestEmptyProducts(t *testing.T) {
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		sgemm.Sgemm(plain, plain, 0, 5, 5, 1, nil, 5, make([]float32, 25), 5, 0, nil, 5)
 		sgemm.Sgemm(plain, plain, 5, 0, 5, 1, make([]float32, 25), 5, nil, 1, 0, nil, 1)
 		c := store(plain, 2, 3, 0, func(i, j int) float32 { return float32(i + j) })

@@ -38,7 +38,7 @@ func TestReachesNothingBesideItsOperands(t *testing.T) {
 		return m
 	}
 	rng := rand.New(rand.NewPCG(15, 16))
-	each(t, func(t *testing.T, sgemm blas.Float32Level3) {
+	forEachInstructionSet(t, func(t *testing.T, sgemm blas.Float32Level3) {
 		for range 300 {
 			m, n, k := 1+rng.IntN(60), 1+rng.IntN(100), 1+rng.IntN(40)
 			opA, opB := []blas.Transpose{plain, transposed}[rng.IntN(2)], []blas.Transpose{plain, transposed}[rng.IntN(2)]

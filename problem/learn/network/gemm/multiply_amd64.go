@@ -2,19 +2,19 @@
 
 package gemm
 
-// kernels is the instruction set of the kernels in use.
-type kernels uint8
+// instructionSet selects the SIMD kernels to use.
+type instructionSet uint8
 
 const (
-	none kernels = iota
+	noSIMD instructionSet = iota
 	avx2
 	avx512
 )
 
-func (k kernels) String() string { return [...]string{"none", "AVX2", "AVX-512"}[k] }
+func (k instructionSet) String() string { return [...]string{"none", "AVX2", "AVX-512"}[k] }
 
-// tile is the largest part of C that the kernels hold in registers.
-func (k kernels) tile() (rows, cols int) {
+// tileSize returns the size of the largest block of C that the kernels hold in registers.
+func (k instructionSet) tileSize() (rows, cols int) {
 	if k == avx512 {
 		return 12, 32
 	}
@@ -25,21 +25,21 @@ const (
 	// maxDepth is the largest length of a pass along K. It keeps the part of B that a strip reads
 	// repeatedly in a cache near the core.
 	maxDepth = 400
-	// maxRows is the largest number of rows of a strip. It bounds the time in a kernel, where the
-	// garbage collector cannot stop a goroutine, to about a tenth of a millisecond.
-	maxRows = 384
-	// maxBlock is the largest number of rows of A that are packed at a time. They stay in the second
-	// cache.
-	maxBlock = 256
-	// maxCols is the number of columns of B that are packed at a time: their rows are some lines of the
-	// cache long.
-	maxCols = 64
-	// packFrom is the number of uses of an element from which packing pays.
-	packFrom = 64
+	// maxStripRows is the largest number of rows of a strip. It bounds the time in a kernel, where
+	// the garbage collector cannot stop a goroutine, to about a tenth of a millisecond.
+	maxStripRows = 384
+	// maxPackedRows is the maximum number of rows of A that are packed at a time, so that they stay
+	// in the L2 cache.
+	maxPackedRows = 256
+	// maxPackedCols is the number of columns of B that are packed at a time, so that each row spans
+	// a few cache lines.
+	maxPackedCols = 64
+	// minUsesForPacking is how often an element must be used for packing to be worth its cost.
+	minUsesForPacking = 64
 )
 
-// strip is the work of one kernel call, C = alpha A B + beta C for tiles one below the other.
-// Strides are in bytes.
+// strip holds the arguments of one kernel call: C = alpha A B + beta C for a vertical run of tiles.
+// Strides are in bytes. The assembly files refer to these fields by name.
 type strip struct {
 	a           *float32 // (tiles*rows) x depth
 	aRow, aCol  int
@@ -48,73 +48,75 @@ type strip struct {
 	c           *float32 // (tiles*rows) x cols, rows contiguous
 	cRow        int
 	tiles       int
-	rows        int // of a tile
+	rows        int // rows per tile
 	cols        int
 	depth       int
 	alpha, beta float32
-	// The AVX-512 kernels do not read these. X is C unless C receives a change.
-	x      *float32 // what beta multiplies, laid out as C
+	// The AVX-512 kernels ignore the following fields. X is C unless change is set.
+	x      *float32 // the matrix that beta multiplies, with the layout of C
 	change bool     // C = X - (alpha A B + beta X)
 }
 
-// result says what becomes of the product AB: C = alpha A B + beta X, or the change of X by that.
-type result struct {
+// output describes where the product AB goes: C = alpha A B + beta X or, if isDelta is set,
+// C = X - (alpha A B + beta X).
+type output struct {
 	alpha, beta float32
-	x, c        matrix // laid out alike
-	change      bool
+	x, c        matrix // both have the same layout
+	isDelta     bool
 }
 
-// from is the part from row i and column j on.
-func (r result) from(i, j int) result {
-	r.x, r.c = r.x.from(i, j), r.c.from(i, j)
+// submatrix returns the output restricted to the views that start at row i and column j.
+func (r output) submatrix(i, j int) output {
+	r.x, r.c = r.x.submatrix(i, j), r.c.submatrix(i, j)
 	return r
 }
 
-// multiply takes A of m x depth and B of depth x n, none of them empty. A change has at most
-// maxDepth.
-func (k kernels) multiply(m, n, depth int, a, b matrix, r result) {
-	packA, packB := min(m, n, depth) >= packFrom && a.col != 1, b.col != 1 || m >= packFrom
-	var buf *buffers
+// multiply multiplies A (m x depth) by B (depth x n); neither may be empty. If r.isDelta is set,
+// depth must not exceed maxDepth.
+func (k instructionSet) multiply(m, n, depth int, a, b matrix, r output) {
+	packA, packB := min(m, n, depth) >= minUsesForPacking && a.colStride != 1, b.colStride != 1 || m >= minUsesForPacking
+	var buf *packBuffers
 	if packA || packB {
-		buf = pool.Get().(*buffers)
-		defer pool.Put(buf)
+		buf = packBufferPool.Get().(*packBuffers)
+		defer packBufferPool.Put(buf)
 	}
-	pass, block, group := evenly(depth, maxDepth), m, n
+	pass, block, group := evenPartSize(depth, maxDepth), m, n
 	if packA {
-		block = evenly(m, maxBlock)
+		block = evenPartSize(m, maxPackedRows)
 	}
 	if packB {
-		group = maxCols
+		group = maxPackedCols
 	}
 	for p := 0; p < depth; p += pass {
 		steps := min(pass, depth-p)
 		for i := 0; i < m; i += block {
-			rows, left := min(block, m-i), a.from(i, p)
+			rows, left := min(block, m-i), a.submatrix(i, p)
 			if packA {
 				pack(buf.a[:], steps, a, i, p, rows, steps)
 				left = matrix{buf.a[:], steps, 1}
 			}
 			for j := 0; j < n; j += group {
-				cols, right := min(group, n-j), b.from(p, j)
+				cols, right := min(group, n-j), b.submatrix(p, j)
 				if packB {
-					_, width := k.tile()
+					_, width := k.tileSize()
 					pack(buf.b[:], width, b, p, j, steps, cols)
 					right = matrix{buf.b[:], width, 1}
 				}
-				k.strips(rows, cols, steps, left, right, packB, r.from(i, j))
+				k.multiplyBlock(rows, cols, steps, left, right, packB, r.submatrix(i, j))
 			}
 		}
-		r.beta = 1 // C holds the passes before
+		r.beta = 1 // later passes accumulate into C
 	}
 }
 
-// strips is multiply for parts that are in place or packed. B is in panels of a tile's width if it
-// is packed.
-func (k kernels) strips(m, n, depth int, a, b matrix, packed bool, r result) {
+// multiplyBlock multiplies one block of A by one block of B, strip by strip. If B is packed, it
+// consists of panels as wide as a tile.
+func (k instructionSet) multiplyBlock(m, n, depth int, a, b matrix, packed bool, r output) {
 	s := strip{
-		aRow: 4 * a.row, aCol: 4 * a.col, bRow: 4 * b.row, cRow: 4 * r.c.row, depth: depth, alpha: r.alpha, beta: r.beta, change: r.change,
+		aRow: 4 * a.rowStride, aCol: 4 * a.colStride, bRow: 4 * b.rowStride, cRow: 4 * r.c.rowStride,
+		depth: depth, alpha: r.alpha, beta: r.beta, change: r.isDelta,
 	}
-	_, width := k.tile()
+	_, width := k.tileSize()
 	for j := 0; j < n; j += width {
 		s.cols = min(width, n-j)
 		if packed {
@@ -123,32 +125,32 @@ func (k kernels) strips(m, n, depth int, a, b matrix, packed bool, r result) {
 			s.b = &b.data[j]
 		}
 		for i := 0; i < m; i += s.tiles * s.rows {
-			s.tiles, s.rows = k.cut(m - i)
+			s.tiles, s.rows = k.nextStripSize(m - i)
 			s.a, s.x, s.c = a.at(i, 0), r.x.at(i, j), r.c.at(i, j)
-			k.run(&s)
+			k.runKernel(&s)
 		}
 	}
 }
 
-// cut returns the size of the next strip when m rows are left. Tiles differ by at most one row, the
-// taller tiles first: 32 rows become 11, 11 and 10. A tile of few rows would wait for its own sums.
-func (k kernels) cut(m int) (tiles, rows int) {
-	m = min(m, maxRows)
-	most, _ := k.tile()
-	tiles = (m + most - 1) / most
+// nextStripSize returns the size of the next strip when m rows are left. Tiles differ by at most
+// one row, the taller first: 32 rows become 11, 11 and 10. A short tile would stall on FMA latency.
+func (k instructionSet) nextStripSize(m int) (tiles, rows int) {
+	m = min(m, maxStripRows)
+	maxTileRows, _ := k.tileSize()
+	tiles = (m + maxTileRows - 1) / maxTileRows
 	if taller := m % tiles; taller > 0 {
 		return taller, m/tiles + 1
 	}
 	return tiles, m / tiles
 }
 
-// evenly returns the size of the largest part when n is cut evenly into parts of at most limit.
-func evenly(n, limit int) int {
+// evenPartSize returns the largest part's size when n is split evenly into parts of at most limit.
+func evenPartSize(n, limit int) int {
 	parts := (n + limit - 1) / limit
 	return (n + parts - 1) / parts
 }
 
-func (k kernels) run(s *strip) {
+func (k instructionSet) runKernel(s *strip) {
 	switch {
 	case k == avx2:
 		tilesAVX2(s)
@@ -159,8 +161,8 @@ func (k kernels) run(s *strip) {
 	}
 }
 
-// The kernels take strips of at least one tile, with rows and cols from 1 to those of a whole tile
-// and depth >= 1. They read and write nothing but the elements the strip names.
+// The kernels require at least one tile, rows and cols between 1 and the tile size, and depth >= 1.
+// They access only the elements that the strip describes.
 
 //go:noescape
 func tilesAVX2(s *strip)
