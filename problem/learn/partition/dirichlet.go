@@ -9,27 +9,29 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// Dirichlet divides the samples of each class by shares from a symmetric Dirichlet distribution
-// over the clients. This gives label skew and unequal amounts of data, as in Yurochkin et al. 2019
-// and Li et al. 2022 (NIID-Bench). With smaller alpha fewer clients share a class. A client without
-// samples gets one from the client with the most.
+// Dirichlet is a non-IID partition that divides each class among the clients in proportions drawn
+// from a symmetric Dirichlet distribution. This gives label skew and quantity skew, as in Yurochkin
+// et al. 2019 and Li et al. 2022 (NIID-Bench). With smaller alpha fewer clients share a class. A
+// client without samples receives one from the largest client.
 type Dirichlet struct {
-	Alpha float64 `yaml:"alpha" range:"(0,)" doc:"concentration: 0.1 is very skewed, 100 is nearly iid"`
+	Alpha float64 `yaml:"alpha" range:"(0,)" doc:"Dirichlet concentration, which sets the data heterogeneity: 0.1 is very skewed, 100 is nearly IID"`
 }
 
-// Default is a moderate skew.
+// Default is a Dirichlet partition with moderate label skew.
 var Default = Dirichlet{0.5}
 
-var dirichlet = kind.Kind[Rule]{Name: "dirichlet", Doc: "skewed by label and in size (Yurochkin et al. 2019)", Default: Default}
+var dirichletKind = kind.Kind[Rule]{
+	Name: "dirichlet", Doc: "non-IID: label skew and quantity skew (Yurochkin et al. 2019)", Default: Default,
+}
 
 // Deal implements Rule.
 func (d Dirichlet) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
-	if err := enough(set, clients, "clients"); err != nil {
+	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}
 	lists := make([][]int32, clients)
 	share := make([]float64, clients)
-	for _, class := range byClass(set) {
+	for _, class := range samplesByClass(set) {
 		random.Shuffle(len(class), func(i, j int) { class[i], class[j] = class[j], class[i] })
 		drawDirichlet(share, d.Alpha, random)
 		sum, low := 0.0, 0
@@ -43,43 +45,43 @@ func (d Dirichlet) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Part
 			low = high
 		}
 	}
-	feed(lists)
+	fillEmptyClients(lists)
 	return New(lists), nil
 }
 
-// feed gives each client without samples one sample from the client with the most. Ties go to the
-// first client.
-func feed(lists [][]int32) {
-	var rich byWealth // clients with samples
-	var poor []int
+// fillEmptyClients moves one sample from the largest client to each client that has none. Ties go
+// to the lowest client index.
+func fillEmptyClients(lists [][]int32) {
+	var donors clientSizeHeap // clients with samples
+	var empty []int
 	for client, list := range lists {
 		if len(list) == 0 {
-			poor = append(poor, client)
+			empty = append(empty, client)
 		} else {
-			rich = append(rich, holding{client, len(list)})
+			donors = append(donors, clientSize{client, len(list)})
 		}
 	}
-	heap.Init(&rich)
-	for _, client := range poor {
-		richest := &rich[0]
-		from := lists[richest.client]
-		richest.size--
-		lists[client], lists[richest.client] = from[richest.size:], from[:richest.size]
-		heap.Fix(&rich, 0)
+	heap.Init(&donors)
+	for _, client := range empty {
+		largest := &donors[0]
+		from := lists[largest.client]
+		largest.size--
+		lists[client], lists[largest.client] = from[largest.size:], from[:largest.size]
+		heap.Fix(&donors, 0)
 	}
 }
 
-// holding is how many samples a client has.
-type holding struct{ client, size int }
+// clientSize is a client and its sample count.
+type clientSize struct{ client, size int }
 
-// byWealth is a heap with the largest holding on top. It neither grows nor shrinks.
-type byWealth []holding
+// clientSizeHeap is a fixed-size max-heap of clients, ordered by sample count.
+type clientSizeHeap []clientSize
 
-func (h byWealth) Len() int      { return len(h) }
-func (h byWealth) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h byWealth) Push(any)      {}
-func (h byWealth) Pop() any      { return nil }
-func (h byWealth) Less(i, j int) bool {
+func (h clientSizeHeap) Len() int      { return len(h) }
+func (h clientSizeHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h clientSizeHeap) Push(any)      {}
+func (h clientSizeHeap) Pop() any      { return nil }
+func (h clientSizeHeap) Less(i, j int) bool {
 	if h[i].size != h[j].size {
 		return h[i].size > h[j].size
 	}
@@ -93,7 +95,7 @@ func drawDirichlet(share []float64, alpha float64, random *rand.Rand) {
 	// U^(1/alpha) (Marsaglia and Tsang 2000, section 6).
 	largest := math.Inf(-1)
 	for i := range share {
-		share[i] = math.Log(gamma(alpha+1, random)) - random.ExpFloat64()/alpha
+		share[i] = math.Log(drawGamma(alpha+1, random)) - random.ExpFloat64()/alpha
 		largest = max(largest, share[i])
 	}
 	sum := 0.0
@@ -106,9 +108,9 @@ func drawDirichlet(share []float64, alpha float64, random *rand.Rand) {
 	}
 }
 
-// gamma draws from the Gamma distribution of the given shape, at least 1, and scale 1 (Marsaglia
-// and Tsang 2000).
-func gamma(shape float64, random *rand.Rand) float64 {
+// drawGamma draws from the Gamma distribution of the given shape, at least 1, and scale 1
+// (Marsaglia and Tsang 2000).
+func drawGamma(shape float64, random *rand.Rand) float64 {
 	d := shape - 1./3
 	c := 1 / math.Sqrt(9*d)
 	for {

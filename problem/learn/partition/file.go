@@ -12,17 +12,17 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// File lists each client's samples. A sample may be missing, but not listed twice.
+// File reads each client's sample indices from a file. A sample may be omitted, but not repeated.
 type File struct {
-	Path kind.Path `yaml:"file" example:"partition.json" doc:"JSON list of sample numbers for each client"`
+	Path kind.Path `yaml:"file" example:"partition.json" doc:"partition file: JSON with a list of sample indices for each client"`
 }
 
-var file = kind.Kind[Rule]{Name: "file", Doc: "as a file lists it", Default: File{}}
+var fileKind = kind.Kind[Rule]{Name: "file", Doc: "predefined partition, read from a file", Default: File{}}
 
 // Check implements kind.Checker.
 func (f File) Check() kind.Faults {
 	if f.Path == "" {
-		return kind.Faults{{Key: "file", Err: errors.New("kind file needs a JSON list of sample numbers for each client")}}
+		return kind.Faults{{Key: "file", Err: errors.New("partition kind file needs a JSON file with a list of sample indices for each client")}}
 	}
 	return nil
 }
@@ -37,22 +37,22 @@ func (f File) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, err
 	if err != nil {
 		return nil, problem.Fault(key, "%w", err)
 	}
-	var lists [][]float64 // NumPy and pandas write 3.0 where an array has had a gap
+	var lists [][]float64 // NumPy and pandas write 3.0 if the array once had missing values
 	if err := json.Unmarshal(text, &lists); err != nil {
-		return nil, problem.Fault(key, "must be a JSON list of a list of sample numbers for each client: %w", err)
+		return nil, problem.Fault(key, "must be a JSON list with one list of sample indices for each client: %w", err)
 	}
 	if len(lists) != clients {
-		return nil, problem.Fault("clients.count", "must be %d, the clients in %s", len(lists), f.Path)
+		return nil, problem.Fault("clients.count", "must be %d, the number of clients in %s", len(lists), f.Path)
 	}
-	p, err := listed(lists, set.Train.Len())
+	p, err := fromIndexLists(lists, set.Train.Len())
 	if err != nil {
 		return nil, problem.Fault(key, "%w", err)
 	}
 	return p, nil
 }
 
-// listed returns the partition that lists describes. Sample numbers must be below samples.
-func listed[N int | float64](lists [][]N, samples int) (*Partition, error) {
+// fromIndexLists validates lists and returns them as a partition. Indices must be below samples.
+func fromIndexLists[N int | float64](lists [][]N, samples int) (*Partition, error) {
 	taken, all := make([]bool, samples), make([][]int32, len(lists))
 	for client, list := range lists {
 		if len(list) == 0 {

@@ -10,11 +10,11 @@ import (
 // IID divides the samples at random and evenly.
 type IID struct{}
 
-var iid = kind.Kind[Rule]{Name: "iid", Doc: "at random and evenly", Default: IID{}}
+var iidKind = kind.Kind[Rule]{Name: "iid", Doc: "IID: uniformly random, in equal parts", Default: IID{}}
 
 // Deal implements Rule.
 func (IID) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
-	if err := enough(set, clients, "clients"); err != nil {
+	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}
 	order := make([]int32, set.Train.Len())
@@ -22,5 +22,5 @@ func (IID) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, e
 		order[i] = int32(i)
 	}
 	random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-	return even(order, clients), nil
+	return splitEvenly(order, clients), nil
 }

@@ -9,12 +9,12 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// Natural makes the owners with the most samples the clients, in their original order. Ties go to
-// the first.
+// Natural partitions by the samples' natural owners. The owners with the most samples become the
+// clients, in their original order. Ties go to the earlier owner.
 type Natural struct{}
 
-var natural = kind.Kind[Rule]{
-	Name: "natural", Doc: "each speaker of a play, or value in a table's column client, is a client: those with the most data",
+var naturalKind = kind.Kind[Rule]{
+	Name: "natural", Doc: "natural non-IID partition: the speakers of a play, or values of a table's client column, with the most data",
 	Default: Natural{},
 }
 
@@ -28,7 +28,7 @@ func (Natural) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, er
 			"%s has no natural owners of its samples: must be another kind, or a table with a column called client", set.Name)
 	}
 	if clients > len(set.Owners) {
-		return nil, problem.Fault("clients.count", "must be at most %d, the owners of the %s in %s", len(set.Owners), set.Unit, set.Name)
+		return nil, problem.Fault("clients.count", "must be at most %d, the number of natural owners of the %s in %s", len(set.Owners), set.Unit, set.Name)
 	}
 	bySize := slices.Clone(set.Owners)
 	slices.SortStableFunc(bySize, func(a, b dataset.Owner) int { return len(b.Samples) - len(a.Samples) })

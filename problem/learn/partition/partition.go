@@ -1,7 +1,7 @@
 // Package partition divides the samples of a data set among the clients.
 //
-// A partition is one list of sample numbers and a range of it for every client: 4 bytes a sample,
-// and no copy of the data.
+// A partition is one list of sample indices, in which each client has a contiguous range. It takes
+// 4 bytes per sample, and does not copy the data.
 package partition
 
 import (
@@ -13,36 +13,37 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// Rule is a way to divide the training samples.
+// Rule is a scheme for partitioning the training samples.
 type Rule interface {
-	// Deal gives samples to every client. A *kind.Fault names the invalid key, such as
+	// Deal assigns samples to every client. A *kind.Fault names the invalid key, such as
 	// clients.count.
 	Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error)
 }
 
-// Rules is the table of all kinds of partitions.
-var Rules = kind.NewTable("partition", iid, dirichlet, shards, sorted, natural, file)
+// Rules is the registry of partition schemes.
+var Rules = kind.NewTable("partition", iidKind, dirichletKind, shardsKind, sortedKind, naturalKind, fileKind)
 
-// Whole is a Rule that deals given samples. Data is held out from what each client then has.
+// Whole marks a Rule whose assignment is predefined and refers to the complete data set. Validation
+// data is therefore held out after partitioning, from each client's samples.
 type Whole interface{ NeedsAll() }
 
 // Partition assigns samples to clients.
 type Partition struct {
-	order  []int32
-	bounds []int32 // client i holds order[bounds[i]:bounds[i+1]]
+	sampleIndices []int32
+	bounds        []int32 // client i holds order[bounds[i]:bounds[i+1]]
 }
 
 // New returns the partition with the given samples of each client.
 func New(lists [][]int32) *Partition {
-	p := &Partition{order: slices.Concat(lists...), bounds: make([]int32, 1, len(lists)+1)}
+	p := &Partition{sampleIndices: slices.Concat(lists...), bounds: make([]int32, 1, len(lists)+1)}
 	for _, list := range lists {
 		p.bounds = append(p.bounds, p.bounds[len(p.bounds)-1]+int32(len(list)))
 	}
 	return p
 }
 
-// HoldOut takes a share of 1/inverse of its samples from each client, at random. It returns them,
-// and the partition of the others, renumbered as without the first.
+// HoldOut removes a random 1/inverse of each client's samples. It returns the removed samples, and
+// the partition of the rest, re-indexed for a data set without the removed samples.
 func (p *Partition) HoldOut(inverse int, random *rand.Rand) (rest *Partition, held []int32) {
 	lists := make([][]int32, p.Clients())
 	for i := range lists {
@@ -69,30 +70,32 @@ func (p *Partition) Clients() int { return len(p.bounds) - 1 }
 func (p *Partition) Size(client int) int { return int(p.bounds[client+1] - p.bounds[client]) }
 
 // Of returns a client's samples, read-only.
-func (p *Partition) Of(client int) []int32 { return p.order[p.bounds[client]:p.bounds[client+1]] }
+func (p *Partition) Of(client int) []int32 {
+	return p.sampleIndices[p.bounds[client]:p.bounds[client+1]]
+}
 
 // All returns all clients' samples, client by client, read-only.
-func (p *Partition) All() []int32 { return p.order }
+func (p *Partition) All() []int32 { return p.sampleIndices }
 
-// enough returns a fault unless there is a sample for each of the pieces.
-func enough(set *dataset.Set, pieces int, unit string) error {
+// checkEnoughSamples returns an error if there are fewer training samples than pieces.
+func checkEnoughSamples(set *dataset.Set, pieces int, unit string) error {
 	if n := set.Train.Len(); n < pieces {
 		return problem.Fault("clients.count", "too few samples: there are %d for %d %s in %s", n, pieces, unit, set.Name)
 	}
 	return nil
 }
 
-// even cuts order into pieces whose lengths differ by at most one.
-func even(order []int32, pieces int) *Partition {
-	p := &Partition{order: order, bounds: make([]int32, pieces+1)}
+// splitEvenly cuts order into pieces whose lengths differ by at most one.
+func splitEvenly(order []int32, pieces int) *Partition {
+	p := &Partition{sampleIndices: order, bounds: make([]int32, pieces+1)}
 	for i := range p.bounds {
 		p.bounds[i] = int32(int64(i) * int64(len(order)) / int64(pieces))
 	}
 	return p
 }
 
-// byClass lists the samples of every class in increasing order.
-func byClass(set *dataset.Set) [][]int32 {
+// samplesByClass lists the sample indices of every class in increasing order.
+func samplesByClass(set *dataset.Set) [][]int32 {
 	classes := make([][]int32, set.Classes)
 	for i := range set.Train.Len() {
 		class := set.Train.Label(i)

@@ -21,14 +21,14 @@ func (l labels) Len() int          { return len(l) }
 func (l labels) Label(i int) int   { return l[i] }
 func (labels) Read([]float32, int) {}
 
-// labelled draws labels for up to 300 samples of up to 10 classes, of which some may be empty.
-func labelled(t *rapid.T) *dataset.Set {
+// drawLabelledSet draws labels for up to 300 samples of up to 10 classes, of which some may be empty.
+func drawLabelledSet(t *rapid.T) *dataset.Set {
 	classes := rapid.IntRange(1, 10).Draw(t, "classes")
 	return &dataset.Set{Classes: classes, Train: labels(rapid.SliceOfN(rapid.IntRange(0, classes-1), 1, 300).Draw(t, "labels"))}
 }
 
-// drawn is a rule that deals all samples, with keys that suit that many samples a client.
-func drawn(t *rapid.T, r Rule, each int) Rule {
+// drawRule is a rule that deals all samples, with keys that suit that many samples a client.
+func drawRule(t *rapid.T, r Rule, each int) Rule {
 	switch r.(type) {
 	case Shards:
 		return Shards{rapid.IntRange(1, each).Draw(t, "shards")}
@@ -38,19 +38,19 @@ func drawn(t *rapid.T, r Rule, each int) Rule {
 	return r
 }
 
-// every rule that needs no more than labels.
-var every = Rules.Such(func(r Rule) bool { _, whole := r.(Whole); return !whole })
+// randomRules rule that needs no more than labels.
+var randomRules = Rules.Such(func(r Rule) bool { _, whole := r.(Whole); return !whole })
 
 func TestEverySampleHasOneClient(t *testing.T) {
-	for _, name := range every {
+	for _, name := range randomRules {
 		t.Run(name, func(t *testing.T) {
 			rule, _ := Rules.Get(name)
 			rapid.Check(t, func(t *rapid.T) {
-				set := labelled(t)
+				set := drawLabelledSet(t)
 				samples := set.Train.Len()
 				clients := rapid.IntRange(1, samples).Draw(t, "clients")
 				seed := rapid.Uint64().Draw(t, "seed")
-				p, err := drawn(t, rule, samples/clients).Deal(set, clients, rand.New(rand.NewPCG(seed, 0)))
+				p, err := drawRule(t, rule, samples/clients).Deal(set, clients, rand.New(rand.NewPCG(seed, 0)))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -75,7 +75,7 @@ func TestEverySampleHasOneClient(t *testing.T) {
 }
 
 func TestMoreClientsThanSamples(t *testing.T) {
-	for _, name := range every {
+	for _, name := range randomRules {
 		rule, _ := Rules.Get(name)
 		fault := new(kind.Fault)
 		if _, err := rule.Deal(&dataset.Set{Classes: 2, Train: labels{0, 1, 0}}, 4, rand.New(rand.NewPCG(1, 1))); !errors.As(err, &fault) ||
@@ -162,7 +162,7 @@ func TestDirichletMoments(t *testing.T) {
 
 func TestThePoorTakeFromTheRichest(t *testing.T) {
 	lists := [][]int32{{1, 2, 3}, nil, {4, 5, 6}, nil, {7}, nil}
-	feed(lists)
+	fillEmptyClients(lists)
 	want := [][]int32{{1}, {3}, {4, 5}, {6}, {7}, {2}}
 	for i := range want {
 		if !slices.Equal(lists[i], want[i]) {
@@ -185,7 +185,7 @@ func TestNaturalTakesTheLargest(t *testing.T) {
 }
 
 func TestLists(t *testing.T) {
-	p, err := listed([][]int{{4, 0}, {2}}, 5)
+	p, err := fromIndexLists([][]int{{4, 0}, {2}}, 5)
 	if err != nil || !slices.Equal(p.Of(0), []int32{4, 0}) || !slices.Equal(p.Of(1), []int32{2}) {
 		t.Errorf("%v, %v", p, err)
 	}
@@ -195,7 +195,7 @@ func TestLists(t *testing.T) {
 		"client 0: sample -1: must be a whole number between 0 and 4":          {{-1}},
 		"client 1: sample 3 is listed twice":                                   {{3}, {3}},
 	} {
-		if _, err := listed(lists, 5); err == nil || err.Error() != want {
+		if _, err := fromIndexLists(lists, 5); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

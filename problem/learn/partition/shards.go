@@ -12,20 +12,20 @@ import (
 // Shards sorts the samples by class, cuts them into shards, and gives every client some of them at
 // random (McMahan et al. 2017, section 3).
 type Shards struct {
-	Each int `yaml:"shards" range:"[1,10000000]" doc:"label-sorted shards that a client holds"`
+	Each int `yaml:"shards" range:"[1,10000000]" doc:"shards per client; each is a slice of the samples sorted by label"`
 }
 
-var shards = kind.Kind[Rule]{
-	Name: "shards", Doc: "pieces of the samples sorted by label, some for each (McMahan et al. 2017)", Default: Shards{2},
+var shardsKind = kind.Kind[Rule]{
+	Name: "shards", Doc: "pathological non-IID: each client gets a few label-sorted shards (McMahan et al. 2017)", Default: Shards{2},
 }
 
 // Deal implements Rule.
 func (s Shards) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
 	shards := clients * s.Each
-	if err := enough(set, shards, fmt.Sprintf("shards of %d clients", clients)); err != nil {
+	if err := checkEnoughSamples(set, shards, fmt.Sprintf("shards of %d clients", clients)); err != nil {
 		return nil, err
 	}
-	cut := even(slices.Concat(byClass(set)...), shards)
+	cut := splitEvenly(slices.Concat(samplesByClass(set)...), shards)
 	lists := make([][]int32, clients)
 	for i, shard := range random.Perm(shards) {
 		lists[i/s.Each] = append(lists[i/s.Each], cut.Of(shard)...)

@@ -11,12 +11,12 @@ import (
 // Sorted sorts the samples by class and gives every client a contiguous piece.
 type Sorted struct{}
 
-var sorted = kind.Kind[Rule]{Name: "sorted", Doc: "sorted by label, a piece each: the largest possible skew", Default: Sorted{}}
+var sortedKind = kind.Kind[Rule]{Name: "sorted", Doc: "extreme non-IID: one slice of the label-sorted samples per client", Default: Sorted{}}
 
 // Deal implements Rule.
 func (Sorted) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
-	if err := enough(set, clients, "clients"); err != nil {
+	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}
-	return even(slices.Concat(byClass(set)...), clients), nil
+	return splitEvenly(slices.Concat(samplesByClass(set)...), clients), nil
 }
