@@ -1,4 +1,4 @@
-// Package none is a problem without local work, for measuring and testing the rest of the system.
+// Package none is a problem without training, for benchmarking and testing the rest of the system.
 package none
 
 import (
@@ -9,15 +9,15 @@ import (
 	"weir/problem"
 )
 
-// Config has the settings of the problem kind none.
+// Config holds the settings of the problem kind none.
 type Config struct {
-	Dim int `yaml:"dim" range:"[0,268435456]" doc:"parameters of the vector that travels"`
+	Dim int `yaml:"dim" range:"[0,268435456]" doc:"model size: number of parameters in each update"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "none",
-		Doc:  "no local work: clients send noise, to measure the machinery", Default: Config{},
+		Doc:  "benchmark without training: clients send random noise, to measure weir's own overhead", Default: Config{},
 	})
 }
 
@@ -35,8 +35,8 @@ func (Config) Measures() []problem.Measure { return nil }
 // Problem is a problem whose clients send noise.
 type Problem struct{ problem.Description }
 
-// New returns a problem with the given numbers of clients and parameters. All clients count the
-// same.
+// New returns a problem with the given numbers of clients and parameters. All clients have equal
+// weight.
 func New(clients, dim int) *Problem {
 	return &Problem{problem.Description{Dim: dim, Samples: slices.Repeat([]int{1}, clients)}}
 }
@@ -48,23 +48,23 @@ func (p *Problem) Start(x []float32) error {
 }
 
 // Operator returns an operator that draws noise.
-func (p *Problem) Operator() problem.Operator[float32] { return operator{} }
+func (p *Problem) Operator() problem.Operator[float32] { return noiseOperator{} }
 
 // Evaluate measures nothing.
 func (p *Problem) Evaluate(context.Context, []float32, problem.Each) (problem.Metrics, error) {
 	return nil, nil
 }
 
-type operator struct{}
+type noiseOperator struct{}
 
-// Work writes Noise: no client learns anything.
-func (operator) Work(_ context.Context, r problem.Round, _, delta []float32) (problem.Report, error) {
+// Work fills delta with noise instead of training.
+func (noiseOperator) Work(_ context.Context, r problem.Round, _, delta []float32) (problem.Report, error) {
 	Noise(delta, r.Seed)
 	return problem.Report{Steps: 1, Samples: 1}, nil
 }
 
-// Noise fills x with numbers from -1 to 1 that depend on the seed alone (splitmix64, Steele et al.
-// 2014).
+// Noise fills x with pseudo-random numbers in [-1, 1] that depend only on the seed (splitmix64,
+// Steele et al. 2014).
 func Noise(x []float32, seed uint64) {
 	for i := range x {
 		seed += 0x9e3779b97f4a7c15
