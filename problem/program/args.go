@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// number is written into JSON as it is.
-type number string
+// rawNumber is a number that is written to JSON verbatim.
+type rawNumber string
 
 // MarshalJSON implements json.Marshaler.
-func (n number) MarshalJSON() ([]byte, error) { return []byte(n), nil }
+func (n rawNumber) MarshalJSON() ([]byte, error) { return []byte(n), nil }
 
-// typed returns the trainer's settings so that they keep their types in JSON: 1.0 has a point, and
-// an infinite number is one that is too large for a float.
-func typed(setting any) any {
+// preserveFloats converts the trainer's settings so that floats remain floats in JSON: 1.0 keeps
+// its decimal point, and infinity becomes 1e999, which overflows to infinity when parsed.
+func preserveFloats(setting any) any {
 	switch v := setting.(type) {
 	case map[string]any:
 		section := make(map[string]any, len(v))
 		for name, inner := range v {
-			section[name] = typed(inner)
+			section[name] = preserveFloats(inner)
 		}
 		return section
 	case []any:
 		list := make([]any, len(v))
 		for i, inner := range v {
-			list[i] = typed(inner)
+			list[i] = preserveFloats(inner)
 		}
 		return list
 	case float64:
@@ -36,7 +36,7 @@ func typed(setting any) any {
 		case !strings.ContainsAny(text, ".eN"):
 			text += ".0"
 		}
-		return number(text)
+		return rawNumber(text)
 	}
 	return setting
 }

@@ -15,32 +15,32 @@ import (
 // Described is a problem, or its description.
 type Described interface{ Describe() *problem.Description }
 
-// OpenCombiner starts the program that combines the updates of a run of p. Without a command it is
-// the one that trains: its own processes, if it has started this one, and else a further process.
+// OpenCombiner starts the program that aggregates the updates of a run of p. If c has no command,
+// the trainer aggregates: in its existing processes if it started weir, otherwise in a new process.
 func OpenCombiner[T vec.Float](
-	ctx context.Context, c aggregate.ByProgram, trains problem.Config, r *problem.Run, p Described,
+	ctx context.Context, c aggregate.ByProgram, problemConfig problem.Config, r *problem.Run, p Described,
 ) (problem.Combiner[T], error) {
 	if len(c.Command) == 0 {
-		if own, both := p.(problem.Combiner[T]); both && len(r.Attached) > 0 {
+		if own, ok := p.(problem.Combiner[T]); ok && len(r.Attached) > 0 {
 			return own, nil
 		}
-		if own, both := trains.(Config); both {
+		if own, ok := problemConfig.(Config); ok {
 			c.Command, c.Folder = own.Command, own.Folder
 		}
 	}
 	if len(c.Command) == 0 || c.Command[0] == "" {
-		return nil, problem.Fault("aggregate.command", "must start the program that combines updates, such as [python, median.py]")
+		return nil, problem.Fault("aggregate.command", "must be the command of the aggregation program, such as [python, median.py]")
 	}
-	run := runOf(r)
+	run := trainerRun(r)
 	run.Model = trainer.ModelOf[T](p.Describe())
-	how := trainer.Config{
+	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: 1, Threads: 1, Retries: 1,
-		Timeout: time.Duration(c.Timeout), Print: r.Print, Warn: r.Warn, Env: environment(),
+		Timeout: time.Duration(c.Timeout), Print: r.Print, Warn: r.Warn, Env: trainerEnv(),
 	}
 	if r.Logs != "" {
-		how.Logs = filepath.Join(r.Logs, "combine")
+		trainerConfig.Logs = filepath.Join(r.Logs, "combine")
 	}
-	pool, err := trainer.Open[T](ctx, how, run)
+	pool, err := trainer.Open[T](ctx, trainerConfig, run)
 	if err != nil {
 		return nil, fmt.Errorf("aggregate.command: %w", err)
 	}

@@ -1,5 +1,5 @@
-// Package program is a problem that any program solves: a trainer in Python, C++ or another
-// language (trainer/PROTOCOL.md).
+// Package program is a problem that delegates training to an external program: a trainer in Python,
+// C++ or another language (trainer/PROTOCOL.md).
 package program
 
 import (
@@ -17,26 +17,26 @@ import (
 	"weir/vec"
 )
 
-// Config has the settings of the problem kind program.
+// Config holds the settings of the problem kind program.
 type Config struct {
-	Command []string       `yaml:"command" example:"[python, train.py]" doc:"the trainer and its arguments"`
-	Folder  kind.Path      `yaml:"folder" doc:"working folder of the trainer; by default the config's"`
-	Args    map[string]any `yaml:"args" doc:"the trainer's own settings"`
-	DType   string         `yaml:"dtype" options:"float32,float64" doc:"numbers of the model"`
+	Command []string       `yaml:"command" example:"[python, train.py]" doc:"trainer command and its arguments"`
+	Folder  kind.Path      `yaml:"folder" doc:"working directory of the trainer; by default the folder of the config"`
+	Args    map[string]any `yaml:"args" doc:"custom hyperparameters and other settings, passed to the trainer"`
+	DType   string         `yaml:"dtype" options:"float32,float64" doc:"data type of the model's parameters"`
 
-	Blocks bool `yaml:"blocks" doc:"each client owns a part of the model, which no other client changes: updates count whole"`
+	Blocks bool `yaml:"blocks" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
 
-	Processes int           `yaml:"processes" range:"[0,4096]" doc:"processes that work at once; 0 is one for each of the devices, or else for each core"`
-	Threads   int           `yaml:"threads" range:"[0,4096]" doc:"threads of each process, on which the last digits of a result may depend; 0 is one, or the cores divided by processes"`
-	Isolate   bool          `yaml:"isolate" doc:"a process for each client, which gets all of its rounds: for scripts that call weir.join"`
-	Devices   []string      `yaml:"devices" doc:"GPUs, as CUDA_VISIBLE_DEVICES names them; the processes take turns"`
-	Timeout   kind.Duration `yaml:"timeout" doc:"longest round or evaluation, after which a process is taken to hang and is replaced; 0 is no limit"`
-	Retries   int           `yaml:"retries" range:"[0,1000]" doc:"how often a round is repeated whose process crashed or hung"`
+	Processes int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
+	Threads   int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes"`
+	Isolate   bool          `yaml:"isolate" doc:"process isolation: each client runs all its rounds in its own process; for scripts that call weir.join"`
+	Devices   []string      `yaml:"devices" doc:"GPUs, named as in CUDA_VISIBLE_DEVICES; assigned to the processes round-robin"`
+	Timeout   kind.Duration `yaml:"timeout" doc:"timeout of a round or evaluation, after which the process is considered hung and is replaced; 0 is no limit"`
+	Retries   int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
-		Name: "program", Doc: "what a program in any language trains", Default: Config{Folder: ".", DType: "float32", Retries: 3},
+		Name: "program", Doc: "external trainer, written in any language", Default: Config{Folder: ".", DType: "float32", Retries: 3},
 		Uses: problem.StepKeys,
 	})
 }
@@ -50,25 +50,25 @@ func (c Config) OwnsBlocks() bool { return c.Blocks }
 // HoldsOut implements problem.HoldsOut.
 func (Config) HoldsOut() {}
 
-// Measures implements problem.Config: only the trainer knows.
+// Measures implements problem.Config. The trainer declares the actual metrics when it starts.
 func (Config) Measures() []problem.Measure { return []problem.Measure{{Range: "(,)"}} }
 
 // Open implements problem.Config.
 func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 	if len(r.Attached) == 0 && (len(c.Command) == 0 || c.Command[0] == "") {
-		return nil, problem.Fault("problem.command", "must start the trainer, such as [python, train.py]")
+		return nil, problem.Fault("problem.command", "must be the command that starts the trainer, such as [python, train.py]")
 	}
 	if c.Isolate && c.Processes != 0 {
 		return nil, problem.Fault("problem.processes", "must be 0 with problem.isolate, which gives each client a process")
 	}
 	if c.Float64() {
-		return open[float64](ctx, &c, &r)
+		return openTrainerPool[float64](ctx, &c, &r)
 	}
-	return open[float32](ctx, &c, &r)
+	return openTrainerPool[float32](ctx, &c, &r)
 }
 
-// runOf is what programs are told of their run, without their settings.
-func runOf(r *problem.Run) trainer.Run {
+// trainerRun returns the run description that is sent to a program, without the program's args.
+func trainerRun(r *problem.Run) trainer.Run {
 	run := trainer.Run{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
 	if lr, schedule := r.Local.LR, r.Schedule; schedule != nil {
 		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
@@ -79,8 +79,8 @@ func runOf(r *problem.Run) trainer.Run {
 	return run
 }
 
-// environment names the program weir, whose partitions weir.split returns.
-func environment() []string {
+// trainerEnv sets WEIR_BINARY to this executable, which weir.split calls to partition data.
+func trainerEnv() []string {
 	self, err := os.Executable()
 	if err != nil {
 		return nil
@@ -88,9 +88,9 @@ func environment() []string {
 	return []string{"WEIR_BINARY=" + self}
 }
 
-func open[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
-	run := runOf(r)
-	run.Args = typed(c.Args)
+func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
+	run := trainerRun(r)
+	run.Args = preserveFloats(c.Args)
 	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
 		run.Args = c.Args
 	}
@@ -99,33 +99,33 @@ func open[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, err
 		return nil, problem.Fault("problem.start", "%w", err)
 	}
 	run.Start = start.Tensors
-	how := trainer.Config{
+	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
 		Timeout: time.Duration(c.Timeout), Retries: c.Retries, Logs: r.Logs, Print: r.Print, Warn: r.Warn,
-		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: environment(),
+		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: trainerEnv(),
 	}
-	if how.Threads == 0 && c.Processes == 0 && len(c.Devices) == 0 {
-		how.Threads = 1 // the same in a simulation and on each machine: results may depend on it
+	if trainerConfig.Threads == 0 && c.Processes == 0 && len(c.Devices) == 0 {
+		trainerConfig.Threads = 1 // results may depend on the thread count, so it must be equal in simulations and on all machines
 	}
-	how.Command = slices.Concat(r.Wrap, how.Command)
+	trainerConfig.Command = slices.Concat(r.Wrap, trainerConfig.Command)
 	if r.Devices != nil {
-		how.Devices = r.Devices
+		trainerConfig.Devices = r.Devices
 	}
 	if r.Processes > 0 {
-		how.Processes = r.Processes
+		trainerConfig.Processes = r.Processes
 	}
-	if n := len(r.Hosted); n > 0 && how.Processes == 0 && len(how.Devices) == 0 {
-		how.Processes = min(n, runtime.GOMAXPROCS(0)) // a client does one round at a time
+	if n := len(r.Hosted); n > 0 && trainerConfig.Processes == 0 && len(trainerConfig.Devices) == 0 {
+		trainerConfig.Processes = min(n, runtime.GOMAXPROCS(0)) // a client does one round at a time
 	}
 	if len(r.Attached) > 0 {
 		if len(r.Attached) != 2 {
-			return nil, fmt.Errorf("descriptors %v: must be two, a socket and shared memory", r.Attached)
+			return nil, fmt.Errorf("attached file descriptors %v: must be two, a socket and shared memory", r.Attached)
 		}
-		how.Attached = &trainer.Attached{Socket: uintptr(r.Attached[0]), Memory: uintptr(r.Attached[1])}
+		trainerConfig.Attached = &trainer.Attached{Socket: uintptr(r.Attached[0]), Memory: uintptr(r.Attached[1])}
 	}
-	pool, err := trainer.Open[T](ctx, how, run)
+	pool, err := trainer.Open[T](ctx, trainerConfig, run)
 	if err != nil {
-		return nil, err // not a nil pool in an interface
+		return nil, err // avoid returning a nil pool in a non-nil interface
 	}
 	return pool, nil
 }

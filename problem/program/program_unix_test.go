@@ -122,9 +122,9 @@ func TestErrors(t *testing.T) {
 		want string
 	}{
 		{[]string{"problem.dtype=float64"}, problem.Machine{}, "the program trains with numbers of 32 bits: set problem.dtype: float32"},
-		{[]string{"problem.command=[]"}, problem.Machine{}, "problem.command=[]: must start the trainer, such as [python, train.py]"},
+		{[]string{"problem.command=[]"}, problem.Machine{}, "problem.command=[]: must be the command that starts the trainer, such as [python, train.py]"},
 		{[]string{"problem.isolate=true", "problem.processes=2"}, problem.Machine{}, "problem.processes=2: must be 0 with problem.isolate"},
-		{nil, problem.Machine{Attached: []int{7}}, "descriptors [7]: must be two, a socket and shared memory"},
+		{nil, problem.Machine{Attached: []int{7}}, "attached file descriptors [7]: must be two, a socket and shared memory"},
 	} {
 		if _, err := load(t, []string{self(t)}, c.sets...).OpenProblem(context.Background(), c.on); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
