@@ -8,34 +8,34 @@ import (
 	"weir/problem/jsonfile"
 )
 
-// file is the JSON form of a problem: d parameters, n clients.
-type file struct {
+// problemFile is the JSON form of a problem with d parameters and n clients.
+type problemFile struct {
 	A       [][][]float64 `json:"A"`       // n matrices of d rows
 	C       [][]float64   `json:"c"`       // n vectors
 	Theta0  []float64     `json:"theta0"`  // the initial model
 	Samples []int         `json:"samples"` // optional: weight of each client; default 1 each
 }
 
-const example = `{"A": [[[1]]], "c": [[6]], "theta0": [0]}`
+const exampleJSON = `{"A": [[[1]]], "c": [[6]], "theta0": [0]}`
 
-func read(path string) (*file, error) {
-	var q file
-	if err := jsonfile.Load(path, &q, example); err != nil {
+func readProblemFile(path string) (*problemFile, error) {
+	var q problemFile
+	if err := jsonfile.Load(path, &q, exampleJSON); err != nil {
 		return nil, err
 	}
 	return &q, q.check()
 }
 
-func parse(text []byte) (*file, error) {
-	var q file
-	if err := jsonfile.Decode(text, &q, example); err != nil {
+func parseProblemFile(text []byte) (*problemFile, error) {
+	var q problemFile
+	if err := jsonfile.Decode(text, &q, exampleJSON); err != nil {
 		return nil, err
 	}
 	return &q, q.check()
 }
 
 // check returns an error if a shape or a value is invalid.
-func (q *file) check() error {
+func (q *problemFile) check() error {
 	n, d := len(q.A), len(q.Theta0)
 	switch {
 	case n == 0:

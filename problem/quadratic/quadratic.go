@@ -22,28 +22,28 @@ import (
 
 // Problem is a quadratic problem. It implements problem.Problem[float64].
 type Problem struct {
-	problem.Description // its optimum minimises sum_i p_i f_i, and is nil if that is not unique
+	problem.Description // Optimum minimises sum_i p_i f_i; nil if the minimiser is not unique
 
-	start []float64
-	a     []*mat.SymDense // the symmetric part of A_i, which has the same f_i
-	c     [][]float64
-	share []float64 // p_i
+	initialModel  []float64
+	hessians      []*mat.SymDense // symmetric part of each A_i, which defines the same f_i
+	centres       [][]float64
+	clientWeights []float64 // client weights p_i
 
-	lr       float64
-	schedule problem.Schedule
-	steps    float64
+	lr         float64
+	schedule   problem.Schedule
+	localSteps float64
 }
 
-// Config has the settings of the problem kind quadratic.
+// Config holds the settings of the problem kind quadratic.
 type Config struct {
-	// File has {"A": n matrices d x d, "c": n vectors, "theta0": d numbers}, and optionally "samples",
-	// n whole numbers: the clients' weights.
-	File kind.Path `yaml:"file" example:"problem.json" doc:"JSON with A, c and theta0"`
+	// File contains {"A": n matrices d x d, "c": n vectors, "theta0": d numbers}, and optionally
+	// "samples", n whole numbers: the clients' weights.
+	File kind.Path `yaml:"file" example:"problem.json" doc:"problem file: JSON with the matrices A, the centres c and the initial model theta0"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
-		Name: "quadratic", Doc: "a quadratic objective for each client, with a known solution", Default: Config{},
+		Name: "quadratic", Doc: "quadratic objective for each client, with a known optimum", Default: Config{},
 		Uses: problem.StepKeys,
 	})
 }
@@ -69,12 +69,12 @@ func (Config) Measures() []problem.Measure {
 
 // Open implements problem.Config.
 func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
-	q, err := read(string(c.File))
+	q, err := readProblemFile(string(c.File))
 	if err != nil {
 		return nil, problem.Fault("problem.file", "%w", err)
 	}
 	if n := len(q.A); n != r.Clients {
-		return nil, problem.Fault("clients.count", "must be %d, the clients in %s", n, c.File)
+		return nil, problem.Fault("clients.count", "must be %d, the number of clients in %s", n, c.File)
 	}
 	l := r.Local
 	for _, unused := range []struct {
@@ -82,17 +82,20 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
 		value float64
 	}{{"local.momentum", l.Momentum}, {"local.weight_decay", l.WeightDecay}, {"local.clip", l.Clip}, {"local.prox", l.Prox}} {
 		if unused.value != 0 {
-			return nil, problem.Fault(unused.key, "a quadratic problem takes plain gradient steps: must be 0")
+			return nil, problem.Fault(unused.key, "a quadratic problem supports only plain gradient descent: must be 0")
 		}
 	}
 	p := newProblem(q)
-	p.lr, p.schedule, p.steps = l.LR, r.Schedule, max(float64(l.Steps), l.Epochs)
+	p.lr, p.schedule, p.localSteps = l.LR, r.Schedule, max(float64(l.Steps), l.Epochs)
 	return p, nil
 }
 
-func newProblem(q *file) *Problem {
+func newProblem(q *problemFile) *Problem {
 	n, d := len(q.A), len(q.Theta0)
-	p := &Problem{Description: problem.Description{Dim: d, Samples: q.Samples}, start: q.Theta0, c: q.C, share: make([]float64, n)}
+	p := &Problem{
+		Description:  problem.Description{Dim: d, Samples: q.Samples},
+		initialModel: q.Theta0, centres: q.C, clientWeights: make([]float64, n),
+	}
 	if p.Samples == nil {
 		p.Samples = slices.Repeat([]int{1}, n)
 	}
@@ -101,30 +104,30 @@ func newProblem(q *file) *Problem {
 		total += s
 	}
 	for i, rows := range q.A {
-		p.share[i] = float64(p.Samples[i]) / float64(total)
+		p.clientWeights[i] = float64(p.Samples[i]) / float64(total)
 		a := mat.NewSymDense(d, nil)
 		for j := range d {
 			for k := j; k < d; k++ {
 				a.SetSym(j, k, (rows[j][k]+rows[k][j])/2)
 			}
 		}
-		p.a = append(p.a, a)
+		p.hessians = append(p.hessians, a)
 	}
-	p.Optimum = p.solve()
+	p.Optimum = p.solveOptimum()
 	return p
 }
 
-// solve returns the x with sum_i p_i A_i (x - c_i) = 0, or nil when the sum of p_i A_i is not
-// positive definite.
-func (p *Problem) solve() []float64 {
+// solveOptimum returns the x with sum_i p_i A_i (x - c_i) = 0, or nil when the sum of p_i A_i is
+// not positive definite.
+func (p *Problem) solveOptimum() []float64 {
 	d := p.Dim
 	h, b := mat.NewSymDense(d, nil), mat.NewVecDense(d, nil)
-	for i, a := range p.a {
+	for i, a := range p.hessians {
 		var scaled mat.SymDense
-		scaled.ScaleSym(p.share[i], a)
+		scaled.ScaleSym(p.clientWeights[i], a)
 		h.AddSym(h, &scaled)
 		var ac mat.VecDense
-		ac.MulVec(&scaled, mat.NewVecDense(d, p.c[i]))
+		ac.MulVec(&scaled, mat.NewVecDense(d, p.centres[i]))
 		b.AddVec(b, &ac)
 	}
 	var factor mat.Cholesky
@@ -137,7 +140,7 @@ func (p *Problem) solve() []float64 {
 
 // Start writes theta0 into x.
 func (p *Problem) Start(x []float64) error {
-	copy(x, p.start)
+	copy(x, p.initialModel)
 	return nil
 }
 
@@ -147,9 +150,9 @@ func (p *Problem) Evaluate(_ context.Context, x []float64, _ problem.Each) (prob
 	d := len(x)
 	loss := 0.0
 	full, g, shifted := make([]float64, d), make([]float64, d), make([]float64, d)
-	for i := range p.a {
-		loss += p.share[i] * p.gradient(i, x, g, shifted)
-		floats.AddScaled(full, p.share[i], g)
+	for i := range p.hessians {
+		loss += p.clientWeights[i] * p.gradient(i, x, g, shifted)
+		floats.AddScaled(full, p.clientWeights[i], g)
 	}
 	metrics := problem.Metrics{{Name: "loss", Value: loss}, {Name: "grad_norm", Value: floats.Norm(full, 2)}}
 	if p.Optimum != nil {
@@ -160,9 +163,9 @@ func (p *Problem) Evaluate(_ context.Context, x []float64, _ problem.Each) (prob
 
 // gradient writes A_i (x - c_i) into g and returns f_i(x). It writes x - c_i into shifted.
 func (p *Problem) gradient(client int, x, g, shifted []float64) float64 {
-	floats.SubTo(shifted, x, p.c[client])
+	floats.SubTo(shifted, x, p.centres[client])
 	into := mat.NewVecDense(len(g), g)
-	into.MulVec(p.a[client], mat.NewVecDense(len(shifted), shifted))
+	into.MulVec(p.hessians[client], mat.NewVecDense(len(shifted), shifted))
 	return floats.Dot(shifted, g) / 2
 }
 
@@ -172,13 +175,13 @@ func (p *Problem) Operator() problem.Operator[float64] {
 }
 
 type operator struct {
-	p          *Problem
-	g, shifted []float64
+	p                      *Problem
+	grad, offsetFromCentre []float64
 }
 
 // Work takes gradient steps from x. An epoch, or a fraction of one, is one step.
 func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float64) (problem.Report, error) {
-	steps := cmp.Or(r.Epochs, float64(r.Steps), o.p.steps)
+	steps := cmp.Or(r.Epochs, float64(r.Steps), o.p.localSteps)
 	report := problem.Report{Steps: max(1, int(math.Round(steps)))}
 	report.Samples = report.Steps * o.p.Samples[r.Client]
 	local, lr := delta, o.p.schedule.Of(o.p.lr, r.Version)
@@ -187,10 +190,10 @@ func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float64
 		if err := ctx.Err(); err != nil {
 			return problem.Report{}, err
 		}
-		loss := o.p.gradient(r.Client, local, o.g, o.shifted)
+		loss := o.p.gradient(r.Client, local, o.grad, o.offsetFromCentre)
 		report.Loss += loss / float64(report.Steps)
 		report.RMS += loss * loss / float64(report.Steps)
-		floats.AddScaled(local, -lr, o.g)
+		floats.AddScaled(local, -lr, o.grad)
 	}
 	report.RMS = math.Sqrt(report.RMS)
 	floats.SubTo(delta, x, local)

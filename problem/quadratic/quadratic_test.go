@@ -152,14 +152,14 @@ func TestWrongFiles(t *testing.T) {
 		`{"A": [[[1]]], "theta0": [0], "c": [[1,2]]}`:                 key + `c[0]: has 2 numbers for the 1 parameters of theta0`,
 		`{"A": [[[1]]], "theta0": [0], "c": [[1]], "samples": [1,2]}`: key + `samples: has 2 numbers for the 1 clients of A`,
 		`{"A": [[[1]]], "theta0": [0], "c": [[1]], "samples": [0]}`:   key + `samples[0]: 0: must be at least 1 and at most 2147483647`,
-		`{"A": [[[1]],[[1]]], "theta0": [0], "c": [[1],[2]]}`:         `clients.count: must be 2, the clients in FILE`,
+		`{"A": [[[1]],[[1]]], "theta0": [0], "c": [[1],[2]]}`:         `clients.count: must be 2, the number of clients in FILE`,
 	} {
 		if _, err := open(t, text, 3, problem.Local{LR: .1, Steps: 1}); err == nil || err.Error() != want {
 			t.Errorf("%s\ngot  %v\nwant %s", text, err, want)
 		}
 	}
 	if _, err := open(t, worked, 3, problem.Local{LR: .1, Steps: 1, Momentum: .9}); err == nil ||
-		err.Error() != `local.momentum: a quadratic problem takes plain gradient steps: must be 0` {
+		err.Error() != `local.momentum: a quadratic problem supports only plain gradient descent: must be 0` {
 		t.Errorf("momentum: %v", err)
 	}
 }
@@ -168,12 +168,12 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(worked))
 	f.Add([]byte(`{"A": [[[1,2],[3,4]]], "theta0": [0,0], "c": [[1,2]], "samples": [2]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		q, err := parse(text)
+		q, err := parseProblemFile(text)
 		if err != nil {
 			return
 		}
 		p := newProblem(q)
-		evaluate(p, p.start, problem.Sequential)
+		evaluate(p, p.initialModel, problem.Sequential)
 	})
 }
 
