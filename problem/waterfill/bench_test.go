@@ -13,10 +13,10 @@ func BenchmarkSweep(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	p := newPlay(g, DefaultOptions())
-	order := p.schedule()
+	p := newSolverState(g, DefaultOptions())
+	order := p.newSchedule()
 	for b.Loop() {
-		p.respond()
+		p.computeBestResponses()
 		order.iterate(p)
 	}
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "sweeps/s")

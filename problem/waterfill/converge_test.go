@@ -150,7 +150,7 @@ func checkCycle(t *testing.T, g *Game, opt Options, result *Result) {
 	t.Helper()
 	again := *g
 	for q := range g.Users {
-		again.start = append(again.start[:q:q], append([]float64(nil), g.Block(result.Power, q)...))
+		again.initialPowers = append(again.initialPowers[:q:q], append([]float64(nil), g.Block(result.Power, q)...))
 	}
 	opt.Max = result.CycleLength
 	opt.Observe = func(s Step) {
@@ -246,14 +246,14 @@ func TestCoresDoNotMatter(t *testing.T) {
 	}
 	p := g.Start()
 	many, one := make([]float64, len(p)), make([]float64, len(p))
-	c := &crew{}
+	c := &responderPool{}
 	for range 4 {
-		c.stations = append(c.stations, newStation(g))
+		c.responders = append(c.responders, newResponder(g))
 	}
-	c.each(g.Users, func(s *station, q int) { s.answer(g.Block(many, q), q, p) })
-	s := newStation(g)
+	c.forEachUser(g.Users, func(s *responder, q int) { s.bestResponse(g.Block(many, q), q, p) })
+	s := newResponder(g)
 	for q := range g.Users {
-		s.answer(g.Block(one, q), q, p)
+		s.bestResponse(g.Block(one, q), q, p)
 	}
 	for i := range one {
 		if one[i] != many[i] {

@@ -6,27 +6,28 @@ import (
 	"slices"
 )
 
-// recurrence detects cycles by Brent's method: it compares the powers with those of an earlier
-// iteration, which it replaces whenever the number of iterations has doubled.
-type recurrence struct {
-	powers   []float64
-	at, next int
+// cycleDetector detects limit cycles by Brent's method: it compares the powers with a saved copy,
+// which it refreshes whenever the number of iterations has doubled.
+type cycleDetector struct {
+	savedPowers                       []float64
+	savedIteration, nextSaveIteration int
 }
 
 const (
-	same  = 1e-12 // powers that differ by less than this part of the largest are the same
-	apart = 1e-6  // a residual below this is slow convergence, not a cycle
+	recurrenceTolerance = 1e-12 // powers are equal if they differ by less than this fraction of the largest
+	minCycleResidual    = 1e-6  // a residual below this is slow convergence, not a cycle
 )
 
-// seen returns the length of the cycle once the powers have returned, else 0.
-func (r *recurrence) seen(at Step) int {
-	scale := slices.Max(at.Power)
-	if r.powers != nil && at.Residual > apart && largestDifference(r.powers, at.Power) <= same*scale {
-		return at.Iteration - r.at
+// observe records a step. It returns the cycle length if the saved powers have recurred, else 0.
+func (r *cycleDetector) observe(step Step) int {
+	scale := slices.Max(step.Power)
+	if r.savedPowers != nil && step.Residual > minCycleResidual &&
+		largestDifference(r.savedPowers, step.Power) <= recurrenceTolerance*scale {
+		return step.Iteration - r.savedIteration
 	}
-	if at.Iteration >= r.next {
-		r.powers = append(r.powers[:0], at.Power...)
-		r.at, r.next = at.Iteration, 2*max(at.Iteration, 1)
+	if step.Iteration >= r.nextSaveIteration {
+		r.savedPowers = append(r.savedPowers[:0], step.Power...)
+		r.savedIteration, r.nextSaveIteration = step.Iteration, 2*max(step.Iteration, 1)
 	}
 	return 0
 }
@@ -40,38 +41,38 @@ func largestDifference(a, b []float64) float64 {
 }
 
 const (
-	leastRelax  = 1. / 64
-	relaxDigits = 5 // bisections
+	minRelaxation        = 1. / 64
+	relaxationBisections = 5
 )
 
 // LargestRelaxation searches for the largest relaxation with which a game converges, after it has
 // not converged with opt.Relax. It halves the relaxation until the game converges, and then
-// bisects. The result is 0 if nothing down to 1/64 converges. Trying is called before each attempt,
-// and may be nil.
-func LargestRelaxation(ctx context.Context, g *Game, opt Options, trying func(relax float64)) (float64, error) {
+// bisects. The result is 0 if nothing down to 1/64 converges. onAttempt is called before each
+// attempt, and may be nil.
+func LargestRelaxation(ctx context.Context, g *Game, opt Options, onAttempt func(relax float64)) (float64, error) {
 	opt.Observe = nil
-	settles := func(relax float64) (bool, error) {
-		if trying != nil {
-			trying(relax)
+	converges := func(relax float64) (bool, error) {
+		if onAttempt != nil {
+			onAttempt(relax)
 		}
 		opt.Relax = relax
 		result, err := Solve(ctx, g, opt)
 		return err == nil && result.Converged, err
 	}
 	bad, good := opt.Relax, opt.Relax/2
-	for ; good >= leastRelax; bad, good = good, good/2 {
-		if ok, err := settles(good); err != nil {
+	for ; good >= minRelaxation; bad, good = good, good/2 {
+		if ok, err := converges(good); err != nil {
 			return 0, err
 		} else if ok {
 			break
 		}
 	}
-	if good < leastRelax {
+	if good < minRelaxation {
 		return 0, nil
 	}
-	for range relaxDigits {
+	for range relaxationBisections {
 		middle := (good + bad) / 2
-		ok, err := settles(middle)
+		ok, err := converges(middle)
 		switch {
 		case err != nil:
 			return 0, err

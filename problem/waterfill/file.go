@@ -7,9 +7,9 @@ import (
 	"weir/problem/jsonfile"
 )
 
-// file is the JSON form of a game of Q users on K carriers. JSON has no infinity: null in a mask is
-// no bound.
-type file struct {
+// gameFile is the JSON form of a game of Q users on K carriers. JSON has no infinity, so null in a
+// mask means unbounded.
+type gameFile struct {
 	Gain   [][][]float64 `json:"gain"`            // [Q][Q][K]: receiver, transmitter, carrier
 	Noise  [][]float64   `json:"noise"`           // [Q][K]
 	Budget []float64     `json:"budget"`          // [Q]
@@ -17,36 +17,36 @@ type file struct {
 	Start  [][]float64   `json:"start,omitempty"` // [Q][K]
 }
 
-// example is a valid file, which errors show.
-const example = `{"gain": [[[1,1],[.5,.25]],[[.25,.5],[1,1]]], "noise": [[.1,.5],[.5,.1]], "budget": [1,1]}`
+// exampleJSON is a valid file, shown in error messages.
+const exampleJSON = `{"gain": [[[1,1],[.5,.25]],[[.25,.5],[1,1]]], "noise": [[.1,.5],[.5,.1]], "budget": [1,1]}`
 
 // Read reads the game in a JSON file:
 //
 //	{"gain": [Q][Q][K], "noise": [Q][K], "budget": [Q], "mask": [Q][K] (optional), "start": [Q][K] (optional)}
 //
-// with gain by receiver, transmitter and carrier. Errors name the entry at fault.
+// with gain indexed by receiver, transmitter and carrier. Errors name the invalid entry.
 func Read(path string) (*Game, error) {
-	var f file
-	if err := jsonfile.Load(path, &f, example); err != nil {
+	var f gameFile
+	if err := jsonfile.Load(path, &f, exampleJSON); err != nil {
 		return nil, err
 	}
-	return f.game()
+	return f.toGame()
 }
 
 // Parse reads a game from JSON, as Read.
 func Parse(text []byte) (*Game, error) {
-	var f file
-	if err := jsonfile.Decode(text, &f, example); err != nil {
+	var f gameFile
+	if err := jsonfile.Decode(text, &f, exampleJSON); err != nil {
 		return nil, err
 	}
-	return f.game()
+	return f.toGame()
 }
 
-func (f *file) game() (*Game, error) {
+func (f *gameFile) toGame() (*Game, error) {
 	c := Channel{Users: len(f.Gain), Noise: f.Noise, Budget: f.Budget, Start: f.Start}
 	for q, rows := range f.Gain {
 		if len(rows) != c.Users {
-			return nil, fmt.Errorf("gain[%d]: has %d transmitters, not %d as gain has receivers", q, len(rows), c.Users)
+			return nil, fmt.Errorf("gain[%d]: has %d transmitters: must have %d, one per receiver", q, len(rows), c.Users)
 		}
 		for r, row := range rows {
 			if row == nil {
@@ -79,34 +79,34 @@ func (g *Game) AppendJSON(dst []byte, digits int) []byte {
 	rows := func(name string, n int, row func(int) []float64) {
 		dst = append(dst, ",\n \""+name+"\": ["...)
 		for q := range n {
-			dst = separate(dst, q, "  ")
+			dst = appendSeparator(dst, q, "  ")
 			dst = appendRow(dst, row(q), digits)
 		}
 		dst = append(dst, ']')
 	}
 	dst = append(dst, "{\"gain\": ["...)
 	for q := range g.Users {
-		dst = append(separate(dst, q, "  "), '[')
+		dst = append(appendSeparator(dst, q, "  "), '[')
 		next := 0
 		for r := range g.Users {
 			clear(row)
-			switch hears := g.hears[q]; {
+			switch interferers := g.interferers[q]; {
 			case r == q:
-				copy(row, g.direct[q])
-			case next < len(hears) && hears[next].from == r:
-				for k, v := range hears[next].gain {
-					row[k] = v * g.direct[q][k]
+				copy(row, g.directGain[q])
+			case next < len(interferers) && interferers[next].transmitter == r:
+				for k, v := range interferers[next].gain {
+					row[k] = v * g.directGain[q][k]
 				}
 				next++
 			}
-			dst = appendRow(separate(dst, r, "   "), row, digits)
+			dst = appendRow(appendSeparator(dst, r, "   "), row, digits)
 		}
 		dst = append(dst, ']')
 	}
 	dst = append(dst, ']')
 	rows("noise", g.Users, func(q int) []float64 {
-		for k, v := range g.noise[q] {
-			row[k] = v * g.direct[q][k]
+		for k, v := range g.normalisedNoise[q] {
+			row[k] = v * g.directGain[q][k]
 		}
 		return row
 	})
@@ -124,14 +124,14 @@ func (g *Game) AppendJSON(dst []byte, digits int) []byte {
 			return row
 		})
 	}
-	if g.start != nil {
-		rows("start", g.Users, func(q int) []float64 { return g.start[q] })
+	if g.initialPowers != nil {
+		rows("start", g.Users, func(q int) []float64 { return g.initialPowers[q] })
 	}
 	return append(dst, "}\n"...)
 }
 
-// separate begins element i of a list on a line of its own.
-func separate(dst []byte, i int, indent string) []byte {
+// appendSeparator starts element i of a JSON list on a new line.
+func appendSeparator(dst []byte, i int, indent string) []byte {
 	if i > 0 {
 		dst = append(dst, ',')
 	}

@@ -15,7 +15,7 @@ import (
 // Every fault is named with the entry at fault.
 func TestWrongGames(t *testing.T) {
 	const noise, budget = `, "noise": [[1,1],[1,1]]`, `, "budget": [1,1]`
-	const rest, like = noise + budget, ": must be JSON such as " + example
+	const rest, like = noise + budget, ": must be JSON such as " + exampleJSON
 	for _, test := range [][2]string{
 		{``, "line 1: ends too early" + like},
 		{"{\n\"gain\": [}", `line 2: gain[0]: invalid character '}' at start of value` + like},
@@ -30,10 +30,10 @@ func TestWrongGames(t *testing.T) {
 			`{"gain": [[[1]]], "noise": [[1]], "budget": [1]} {}`,
 			"line 1: invalid character '{' after top-level value" + like,
 		},
-		{`{"gain": [[[1,1],[0,0]]]` + rest + `}`, "gain[0]: has 2 transmitters, not 1 as gain has receivers"},
-		{`{"gain": [[[1,1],[0,0]],[[0,0]]]` + rest + `}`, "gain[1]: has 1 transmitters, not 2 as gain has receivers"},
+		{`{"gain": [[[1,1],[0,0]]]` + rest + `}`, "gain[0]: has 2 transmitters: must have 1, one per receiver"},
+		{`{"gain": [[[1,1],[0,0]],[[0,0]]]` + rest + `}`, "gain[1]: has 1 transmitters: must have 2, one per receiver"},
 		{`{"gain": [[[1,1],null],[[0,0],[1,1]]]` + rest + `}`, "gain[0][1]: is null: must be a number for each carrier"},
-		{`{"gain": [[[1,1],[0]],[[0,0],[1,1]]]` + rest + `}`, "gain[0][1]: has 1 carriers, not 2 as gain[0][0]"},
+		{`{"gain": [[[1,1],[0]],[[0,0],[1,1]]]` + rest + `}`, "gain[0][1]: has 1 carriers: must have 2, like gain[0][0]"},
 		{`{"gain": [[[1,1],[0,-2]],[[0,0],[1,1]]]` + rest + `}`, "gain[0][1][1]: -2: must not be negative"},
 		{
 			`{"gain": [[[1,1],[0,NaN]],[[0,0],[1,1]]]` + rest + `}`,
@@ -41,37 +41,37 @@ func TestWrongGames(t *testing.T) {
 		},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,0]]]` + rest + `}`,
-			"gain[1][1][1]: 0: the direct gain must be above 0 (a carrier that user 1 cannot use has mask 0)",
+			"gain[1][1][1]: 0: the direct gain must be above 0 (to disable a carrier for user 1, set its mask to 0)",
 		},
 		{
 			`{"gain": [[[1e-300,1],[1e300,0]],[[0,0],[1,1]]]` + rest + `}`,
-			"gain[0][0][0]: 1e-300: is too small beside gain[0][1][0]",
+			"gain[0][0][0]: 1e-300: is too small relative to gain[0][1][0]",
 		},
-		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + budget + `}`, "noise: has 0 users, not 2 as gain"},
+		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + budget + `}`, "noise: has 0 users: must have 2, like gain"},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]], "noise": [[1,1],[1]]` + budget + `}`,
-			"noise[1]: has 1 carriers, not 2 as gain[0][0]",
+			"noise[1]: has 1 carriers: must have 2, like gain[0][0]",
 		},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]], "noise": [[1,1],[1,0]]` + budget + `}`,
-			"noise[1][1]: 0: must be above 0, or the rate has no bound",
+			"noise[1][1]: 0: must be above 0, otherwise the rate is infinite",
 		},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]], "noise": [[1,-1],[1,1]]` + budget + `}`,
 			"noise[0][1]: -1: must not be negative",
 		},
-		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + noise + `}`, "budget: has 0 users, not 2 as gain"},
+		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + noise + `}`, "budget: has 0 users: must have 2, like gain"},
 		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + noise + `, "budget": [1,-1]}`, "budget[1]: -1: must not be negative"},
-		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "mask": [[1,1]]}`, "mask: has 1 users, not 2 as gain"},
+		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "mask": [[1,1]]}`, "mask: has 1 users: must have 2, like gain"},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "mask": [[1,1],[1]]}`,
-			"mask[1]: has 1 carriers, not 2 as gain[0][0]",
+			"mask[1]: has 1 carriers: must have 2, like gain[0][0]",
 		},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "mask": [[1,1],[null,-1]]}`,
-			"mask[1][1]: -1: must not be negative (null is no bound)",
+			"mask[1][1]: -1: must not be negative (null means no limit)",
 		},
-		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "start": [[1,1]]}`, "start: has 1 users, not 2 as gain"},
+		{`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "start": [[1,1]]}`, "start: has 1 users: must have 2, like gain"},
 		{
 			`{"gain": [[[1,1],[0,0]],[[0,0],[1,1]]]` + rest + `, "start": [[0,0],[1,1]]}`,
 			"start[1]: sums to 2: must not be above budget[1], which is 1",
@@ -111,7 +111,7 @@ func TestWrongGames(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	c.Gain = func(int, int) []float64 { return nil }
-	if _, err := New(c); err == nil || err.Error() != "gain[0][0]: is missing: every receiver must hear its own transmitter" {
+	if _, err := New(c); err == nil || err.Error() != "gain[0][0]: is missing: every receiver needs a direct gain from its own transmitter" {
 		t.Errorf("%v", err)
 	}
 	if _, err := Read(filepath.Join(t.TempDir(), "game.json")); err == nil || err.Error() != "no such file or directory" {
@@ -141,12 +141,12 @@ func TestGamesReadBack(t *testing.T) {
 			t.Errorf("game %d reads back with other gains", seed)
 		}
 		for q := range g.Users {
-			wantAll(t, "start", again.start[q], g.start[q], 0)
+			wantAll(t, "start", again.initialPowers[q], g.initialPowers[q], 0)
 			if (g.mask[q] == nil) != (again.mask[q] == nil) || again.budget[q] != g.budget[q] {
 				t.Errorf("game %d reads back with another budget or mask", seed)
 			}
-			for k, v := range again.noise[q] {
-				if math.Abs(v-g.noise[q][k]) > 1e-14*v {
+			for k, v := range again.normalisedNoise[q] {
+				if math.Abs(v-g.normalisedNoise[q][k]) > 1e-14*v {
 					t.Errorf("game %d reads back with other noise", seed)
 				}
 			}
@@ -176,10 +176,10 @@ func TestGenerators(t *testing.T) {
 		}
 		var own, crossed []float64
 		for q := range g.Users {
-			own = append(own, g.direct[q]...)
-			for _, l := range g.hears[q] {
+			own = append(own, g.directGain[q]...)
+			for _, l := range g.interferers[q] {
 				for k, v := range l.gain {
-					crossed = append(crossed, v*g.direct[q][k])
+					crossed = append(crossed, v*g.directGain[q][k])
 				}
 			}
 		}
@@ -201,7 +201,7 @@ func TestTapsVarySmoothly(t *testing.T) {
 		}
 		var a, b []float64
 		for q := range g.Users {
-			a, b = append(a, g.direct[q][:127]...), append(b, g.direct[q][1:]...)
+			a, b = append(a, g.directGain[q][:127]...), append(b, g.directGain[q][1:]...)
 		}
 		return stat.Correlation(a, b, nil)
 	}
@@ -221,13 +221,13 @@ func TestCellsFallWithDistance(t *testing.T) {
 		t.Fatal(err)
 	}
 	near, far := 0.0, 0.0
-	for _, l := range g.hears[0] { // cell 0 is a corner; 1 is beside it, 35 the corner opposite
+	for _, l := range g.interferers[0] { // cell 0 is a corner; 1 is beside it, 35 the corner opposite
 		for k, v := range l.gain {
-			switch l.from {
+			switch l.transmitter {
 			case 1:
-				near += v * g.direct[0][k]
+				near += v * g.directGain[0][k]
 			case 35:
-				far += v * g.direct[0][k]
+				far += v * g.directGain[0][k]
 			}
 		}
 	}
@@ -241,10 +241,10 @@ func TestNeighbours(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for q, hears := range g.hears {
+	for q, hears := range g.interferers {
 		var from []int
 		for _, l := range hears {
-			from = append(from, l.from)
+			from = append(from, l.transmitter)
 		}
 		want := []int{(q + 1) % 10, (q + 2) % 10, (q + 9) % 10}
 		slices.Sort(want)
@@ -270,7 +270,7 @@ func TestWrongOptions(t *testing.T) {
 	for _, want := range []string{
 		`schedule: "random": must be one of sequential, simultaneous, async`, "relax: 2: must be above 0 and at most 1",
 		"tol: -1: must be above 0",
-		"iterations: -1", "delay: -1", "pause: 2: must be a chance", "noise: -1: must not be negative",
+		"iterations: -1", "delay: -1", "pause: 2: must be a probability", "noise: -1: must not be negative",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v\nwants %s", err, want)
@@ -290,9 +290,9 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		p := g.Start()
-		s := newStation(g)
+		s := newResponder(g)
 		for q := range g.Users {
-			s.answer(g.Block(p, q), q, p)
+			s.bestResponse(g.Block(p, q), q, p)
 			for _, v := range g.Block(p, q) {
 				if !(v >= 0) {
 					t.Errorf("power %v", v)

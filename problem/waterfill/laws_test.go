@@ -35,7 +35,7 @@ func drawFilling(t *rapid.T) filling {
 	for k := range n {
 		f.insr[k] = math.Exp(spread * r.NormFloat64())
 		if k > 0 && r.IntN(4) == 0 {
-			f.insr[k] = f.insr[k-1] // bends that coincide
+			f.insr[k] = f.insr[k-1] // breakpoints that coincide
 		}
 	}
 	if masked {
@@ -87,18 +87,18 @@ func TestFillAgainstBisection(t *testing.T) {
 		}
 		budget := f.budget
 		if f.mask != nil {
-			budget = min(budget, total(f.mask))
+			budget = min(budget, sumOf(f.mask))
 		}
-		if math.Abs(total(p)-budget) > 1e-12*budget {
-			t.Fatalf("sum %v of a budget of %v", total(p), budget)
+		if math.Abs(sumOf(p)-budget) > 1e-12*budget {
+			t.Fatalf("sum %v of a budget of %v", sumOf(p), budget)
 		}
 	})
 }
 
 // Floors that no good guess helps with: each so far above the others that the mean of all is above
-// all but one, with masks, and more of them than patience allows guesses.
+// all but one, with masks, and more of them than maxFastIterations allows guesses.
 func TestFillWhenGuessesFail(t *testing.T) {
-	n := 6 * patience
+	n := 6 * maxFastIterations
 	f := filling{insr: make([]float64, n), mask: make([]float64, n), budget: 1e-3}
 	for k := range f.insr {
 		f.insr[k] = math.Pow(10, float64(k*600/n)-300)
@@ -115,16 +115,16 @@ func TestFillWhenGuessesFail(t *testing.T) {
 	}
 }
 
-// The bends that are tried last are sorted: the operator must come to the same from there alone.
+// The last resort is to sort the breakpoints: that path alone must give the same result.
 func TestFillBySorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFilling(t)
 		var filler Filler
-		filler.floor = f.insr
-		filler.load(f.mask, f.budget, 1)
-		bends := append([]span(nil), filler.open...)
+		filler.floors = f.insr
+		filler.loadCarriers(f.mask, f.budget, 1)
+		bends := append([]carrierBounds(nil), filler.undecided...)
 		low, high := -math.MaxFloat64, math.MaxFloat64
-		at := filler.bend(low, high, 2*patience)
+		at := filler.pickBreakpoint(low, high, 2*maxFastIterations)
 		below, above := 0, 0
 		for _, s := range bends {
 			for _, v := range []float64{s.floor, s.ceiling} {
@@ -224,10 +224,10 @@ func checkFeasible(t tb, g *Game, p []float64) {
 			}
 		}
 		if g.mask[q] != nil {
-			budget = min(budget, total(g.mask[q]))
+			budget = min(budget, sumOf(g.mask[q]))
 		}
-		if math.Abs(total(own)-budget) > 1e-12*budget {
-			t.Fatalf("user %d sends %v of %v", q, total(own), budget)
+		if math.Abs(sumOf(own)-budget) > 1e-12*budget {
+			t.Fatalf("user %d sends %v of %v", q, sumOf(own), budget)
 		}
 	}
 }

@@ -5,29 +5,29 @@ import (
 	"slices"
 )
 
-// Filler computes water-fillings. It holds scratch memory, for one goroutine at a time.
+// Filler computes water-filling solutions. It holds scratch memory, for one goroutine at a time.
 type Filler struct {
-	floor []float64 // insr above the lowest
-	open  []span    // carriers not yet known to be dry, full or between their bounds
-	bends []float64
+	floors      []float64       // insr minus its minimum
+	undecided   []carrierBounds // carriers not yet known to be dry (no power), full (at the mask) or in between
+	breakpoints []float64
 }
 
-// span has a carrier's floor, which is its insr, and its ceiling, the level at which it reaches its
-// mask.
-type span struct{ floor, ceiling float64 }
+// carrierBounds holds the water levels at which a carrier starts to receive power (floor, its insr)
+// and reaches its mask (ceiling).
+type carrierBounds struct{ floor, ceiling float64 }
 
 // Fill writes into p the powers that spend the budget where insr is lowest:
 //
 //	p(k) = clamp(mu - insr(k), 0, mask(k)),   sum_k p(k) = budget
 //
 // It returns the water level mu. This is the Euclidean projection of -insr on {0 <= p <= mask, sum
-// p = budget}. A nil mask is no bound. If the masks allow no more than the budget, p is the mask.
+// p = budget}. A nil mask is unbounded. If the mask sums to at most the budget, p is the mask.
 //
-// The sum of the powers is piecewise linear in mu, with a bend at every floor and every ceiling.
-// Newton's method usually finds mu in O(K). Sorting the bends takes O(K log K), and is used only if
-// Newton's method fails.
+// The sum of the powers is piecewise linear in mu, with a breakpoint at every floor and ceiling.
+// Newton's method usually finds mu in O(K). Sorting the breakpoints takes O(K log K), and is used
+// only if Newton's method fails.
 func (f *Filler) Fill(p, insr, mask []float64, budget float64) float64 {
-	if mask != nil && total(mask) <= budget {
+	if mask != nil && sumOf(mask) <= budget {
 		copy(p, mask)
 		level := 0.0
 		for k, v := range insr {
@@ -40,41 +40,41 @@ func (f *Filler) Fill(p, insr, mask []float64, budget float64) float64 {
 		clear(p)
 		return lowest
 	}
-	f.floor = slices.Grow(f.floor[:0], len(insr))[:len(insr)]
+	f.floors = slices.Grow(f.floors[:0], len(insr))[:len(insr)]
 	for k, v := range insr {
-		f.floor[k] = v - lowest // levels keep their digits where all floors are high
+		f.floors[k] = v - lowest // shifting preserves precision if all floors are high
 	}
 	level, found := 0.0, false
 	if mask == nil {
-		level, found = f.unbounded(budget)
+		level, found = f.findUnmaskedLevel(budget)
 	}
 	if !found {
-		level = f.level(mask, budget)
+		level = f.findLevel(mask, budget)
 	}
-	return lowest + f.finish(p, mask, budget, level)
+	return lowest + f.writeExactPowers(p, mask, budget, level)
 }
 
-// finish writes the powers at a level that is exact up to rounding. The part of the budget that
-// rounding leaves over goes to the carriers between their bounds, first as a change of level, then
-// as a factor next to 1.
-func (f *Filler) finish(p, mask []float64, budget, level float64) float64 {
-	full, between, n := pour(p, f.floor, mask, level)
+// writeExactPowers writes the powers for a level that is exact up to rounding. It distributes the
+// rounding error in the budget over the carriers between their bounds, first by correcting the
+// level, then by scaling their powers with a factor close to 1.
+func (f *Filler) writeExactPowers(p, mask []float64, budget, level float64) float64 {
+	full, between, n := writePowers(p, f.floors, mask, level)
 	if n > 0 {
 		level += (budget - full - between) / float64(n)
-		full, between, _ = pour(p, f.floor, mask, level)
+		full, between, _ = writePowers(p, f.floors, mask, level)
 	}
 	// The floors equal the level, and are so high that adding the power changes nothing.
 	if between == 0 && full < budget {
 		level = math.Nextafter(level, math.Inf(1))
-		full, between, _ = pour(p, f.floor, mask, level)
+		full, between, _ = writePowers(p, f.floors, mask, level)
 	}
 	if between > 0 {
-		stretch(p, f.floor, mask, level, (budget-full)/between)
+		scaleInteriorPowers(p, f.floors, mask, level, (budget-full)/between)
 	}
 	return level
 }
 
-func total(v []float64) float64 {
+func sumOf(v []float64) float64 {
 	sum := 0.0
 	for _, x := range v {
 		sum += x
@@ -82,12 +82,12 @@ func total(v []float64) float64 {
 	return sum
 }
 
-// pour writes the powers at a level. It returns the power on full carriers, the power on carriers
-// between their bounds, and the number of carriers between their bounds.
-func pour(p, floors, mask []float64, level float64) (full, between float64, n int64) {
+// writePowers writes the powers at a water level. It returns the power on full carriers, the power
+// on carriers between their bounds, and the number of carriers between their bounds.
+func writePowers(p, floors, mask []float64, level float64) (full, between float64, n int64) {
 	if mask == nil {
 		for k, floor := range floors[:len(p)] {
-			v, one := positive(level - floor)
+			v, one := positivePart(level - floor)
 			between += v
 			n += one
 			p[k] = v
@@ -95,20 +95,20 @@ func pour(p, floors, mask []float64, level float64) (full, between float64, n in
 		return 0, between, n
 	}
 	for k, floor := range floors[:len(p)] {
-		v, one := positive(level - floor)
-		brim := notNegative(v - mask[k])
-		most := only(mask[k], brim)
-		full += most
-		v = only(v, ^brim)
+		v, one := positivePart(level - floor)
+		isFull := nonNegativeMask(v - mask[k])
+		capped := selectIf(mask[k], isFull)
+		full += capped
+		v = selectIf(v, ^isFull)
 		between += v
-		n += one & ^brim
-		p[k] = v + most
+		n += one & ^isFull
+		p[k] = v + capped
 	}
 	return full, between, n
 }
 
-// stretch multiplies the powers that lie between their bounds.
-func stretch(p, floors, mask []float64, level, factor float64) {
+// scaleInteriorPowers multiplies the powers that lie strictly between their bounds by factor.
+func scaleInteriorPowers(p, floors, mask []float64, level, factor float64) {
 	for k, v := range p {
 		switch {
 		case mask == nil:
@@ -119,76 +119,76 @@ func stretch(p, floors, mask []float64, level, factor float64) {
 	}
 }
 
-// unbounded finds mu without a mask (Michelot 1986). It computes the level over all carriers, drops
-// the carriers above the level, and repeats until none is above. It gives up if the floors are such
-// that few carriers are dropped at a time.
-func (f *Filler) unbounded(budget float64) (level float64, found bool) {
-	open := append(f.bends[:0], f.floor...)
-	f.bends = open
-	sum := total(open)
-	for range patience {
-		level = (budget + sum) / float64(len(open))
-		still := 0
+// findUnmaskedLevel finds mu without a mask (Michelot 1986). It computes the level over all
+// carriers, drops the carriers above the level, and repeats until none is above. It gives up after
+// maxFastIterations, which happens if each iteration drops only a few carriers.
+func (f *Filler) findUnmaskedLevel(budget float64) (level float64, found bool) {
+	active := append(f.breakpoints[:0], f.floors...)
+	f.breakpoints = active
+	sum := sumOf(active)
+	for range maxFastIterations {
+		level = (budget + sum) / float64(len(active))
+		remaining := 0
 		sum = 0
-		for _, floor := range open {
-			wet := notNegative(level - floor)
-			sum += only(floor, wet)
-			open[still] = floor
-			still -= int(wet)
+		for _, floor := range active {
+			wet := nonNegativeMask(level - floor)
+			sum += selectIf(floor, wet)
+			active[remaining] = floor
+			remaining -= int(wet)
 		}
-		switch still {
-		case len(open):
+		switch remaining {
+		case len(active):
 			return level, true
-		case 0: // rounding put the level below them all
+		case 0: // rounding put the level below all floors
 			return 0, false
 		}
-		open = open[:still]
+		active = active[:remaining]
 	}
 	return 0, false
 }
 
-// level finds mu for a positive budget that the masks have room for. With many carriers, the first
-// guess comes from a sample.
-func (f *Filler) level(mask []float64, budget float64) float64 {
-	const one, of = 512, 16
+// findLevel finds mu for a positive budget that fits within the mask. With many carriers, the
+// initial guess comes from a subsample.
+func (f *Filler) findLevel(mask []float64, budget float64) float64 {
+	const minCarriersToSample, sampleStride = 512, 16
 	guess := math.Inf(1)
-	if len(f.floor) >= one {
-		guess = f.search(budget/of, f.load(mask, budget/of, of))
+	if len(f.floors) >= minCarriersToSample {
+		guess = f.searchLevel(budget/sampleStride, f.loadCarriers(mask, budget/sampleStride, sampleStride))
 	}
-	mean := f.load(mask, budget, 1)
+	mean := f.loadCarriers(mask, budget, 1)
 	if math.IsInf(guess, 0) {
 		guess = mean
 	}
-	return f.search(budget, guess)
+	return f.searchLevel(budget, guess)
 }
 
-// search finds the level at which the open carriers hold the budget, by Newton's method from a
-// guess.
-func (f *Filler) search(budget, guess float64) float64 {
-	const nothing = 1e-14 // relative to a level: below the rounding error
+// searchLevel finds the level at which the undecided carriers hold the budget, by Newton's method
+// from an initial guess.
+func (f *Filler) searchLevel(budget, guess float64) float64 {
+	const tolerance = 1e-14 // a relative step this small is below the rounding error
 	low, high := -math.MaxFloat64, math.MaxFloat64
-	// At a level in (low, high) the carriers that are known hold base + slope*level.
+	// At a level in (low, high), the carriers already decided hold the power base + slope*level.
 	base, slope := 0.0, 0.0
-	for tries := 0; len(f.open) > 0; tries++ {
+	for tries := 0; len(f.undecided) > 0; tries++ {
 		at := guess
-		if tries >= patience || !(guess > low && guess < high) {
-			at = f.bend(low, high, tries)
+		if tries >= maxFastIterations || !(guess > low && guess < high) {
+			at = f.pickBreakpoint(low, high, tries)
 		}
-		held, rising := held(f.open, at)
-		held, rising = base+slope*at+held, slope+rising
+		power, rising := powerAtLevel(f.undecided, at)
+		power, rising = base+slope*at+power, slope+rising
 		if rising > 0 {
-			step := (budget - held) / rising
+			step := (budget - power) / rising
 			guess = at + step
-			if math.Abs(step) <= nothing*math.Abs(at) {
+			if math.Abs(step) <= tolerance*math.Abs(at) {
 				return guess
 			}
 		}
-		if held < budget {
+		if power < budget {
 			low = at
 		} else {
 			high = at
 		}
-		full, floors, between := f.narrow(low, high)
+		full, floors, between := f.pruneDecided(low, high)
 		base += full - floors
 		slope += between
 	}
@@ -201,96 +201,97 @@ func (f *Filler) search(budget, guess float64) float64 {
 	return low
 }
 
-// patience is the number of levels that are tried by Newton's method, and then by guessing bends,
-// before bends are sorted.
-const patience = 24
+// maxFastIterations is the number of Newton steps, and then of median-of-three guesses, before the
+// search falls back to sorting the breakpoints.
+const maxFastIterations = 24
 
-// load opens the carriers whose index is a multiple of every. It returns the level at which they
-// would hold the budget if none were dry or full.
-func (f *Filler) load(mask []float64, budget float64, every int) float64 {
-	f.open = f.open[:0]
+// loadCarriers makes the carriers whose index is a multiple of stride the undecided set. It returns
+// the level at which they would hold the budget if none were dry or full.
+func (f *Filler) loadCarriers(mask []float64, budget float64, stride int) float64 {
+	f.undecided = f.undecided[:0]
 	sum := budget
-	for k := 0; k < len(f.floor); k += every {
-		floor, ceiling := f.floor[k], math.MaxFloat64
+	for k := 0; k < len(f.floors); k += stride {
+		floor, ceiling := f.floors[k], math.MaxFloat64
 		if mask != nil {
 			ceiling = min(floor+mask[k], math.MaxFloat64)
 		}
-		f.open = append(f.open, span{floor, ceiling})
+		f.undecided = append(f.undecided, carrierBounds{floor, ceiling})
 		sum += floor
 	}
-	return sum / float64(len(f.open))
+	return sum / float64(len(f.undecided))
 }
 
-// held returns the power that spans hold at a level, and the number of spans that would hold more
-// at a higher level.
-func held(spans []span, level float64) (sum, rising float64) {
+// powerAtLevel returns the carriers' total power at a water level, and its slope: the number of
+// carriers whose power would grow with the level.
+func powerAtLevel(carriers []carrierBounds, level float64) (sum, rising float64) {
 	n := int64(0)
-	for _, s := range spans {
-		wet, one := positive(level - s.floor)
-		over, less := positive(level - s.ceiling)
+	for _, s := range carriers {
+		wet, one := positivePart(level - s.floor)
+		over, less := positivePart(level - s.ceiling)
 		sum += wet - over
 		n += one - less
 	}
 	return sum, float64(n)
 }
 
-// Whether a carrier is wet is unpredictable for a processor. So the functions below compute with
-// the sign bit instead of branching.
+// A branch on whether a carrier receives power is often mispredicted, so the functions below use
+// sign-bit masks instead.
 
-// notNegative is -1, all bits set, where v >= 0, and 0 elsewhere. v is not NaN.
-func notNegative(v float64) int64 { return ^(int64(math.Float64bits(v)) >> 63) }
+// nonNegativeMask returns -1 (all bits set) if v >= 0, and 0 otherwise. v must not be NaN.
+func nonNegativeMask(v float64) int64 { return ^(int64(math.Float64bits(v)) >> 63) }
 
-// only is v if which is -1, and 0 if which is 0.
-func only(v float64, which int64) float64 {
-	return math.Float64frombits(math.Float64bits(v) & uint64(which))
+// selectIf returns v if bitMask is -1, and 0 if bitMask is 0.
+func selectIf(v float64, bitMask int64) float64 {
+	return math.Float64frombits(math.Float64bits(v) & uint64(bitMask))
 }
 
-// positive is max(v, 0), and 1 where v >= 0, else 0.
-func positive(v float64) (float64, int64) {
-	is := notNegative(v)
-	return only(v, is), is & 1
+// positivePart returns max(v, 0), and an indicator that is 1 if v >= 0 and 0 otherwise.
+func positivePart(v float64) (float64, int64) {
+	bitMask := nonNegativeMask(v)
+	return selectIf(v, bitMask), bitMask & 1
 }
 
-// narrow removes the spans that have no bend between low and high. It returns the power that the
-// full spans hold, and the sum of the floors and the number of the spans between their bounds.
-func (f *Filler) narrow(low, high float64) (full, floors, between float64) {
-	still, n := 0, int64(0)
-	for _, s := range f.open {
-		dry := notNegative(s.floor - high)
-		brim := notNegative(low - s.ceiling)
-		wet := notNegative(low-s.floor) & notNegative(s.ceiling-high)
-		full += only(s.ceiling-s.floor, brim)
-		floors += only(s.floor, wet)
+// pruneDecided removes the carriers that have no breakpoint between low and high. It returns the
+// power of the full carriers, and the sum of the floors and the count of those between their
+// bounds.
+func (f *Filler) pruneDecided(low, high float64) (full, floors, between float64) {
+	remaining, n := 0, int64(0)
+	for _, s := range f.undecided {
+		dry := nonNegativeMask(s.floor - high)
+		isFull := nonNegativeMask(low - s.ceiling)
+		wet := nonNegativeMask(low-s.floor) & nonNegativeMask(s.ceiling-high)
+		full += selectIf(s.ceiling-s.floor, isFull)
+		floors += selectIf(s.floor, wet)
 		n -= wet
-		f.open[still] = s
-		still += int(1 + (dry | brim | wet))
+		f.undecided[remaining] = s
+		remaining += int(1 + (dry | isFull | wet))
 	}
-	f.open = f.open[:still]
+	f.undecided = f.undecided[:remaining]
 	return full, floors, float64(n)
 }
 
-// bend returns a bend between low and high: the median of three bends or, after too many tries, of
-// all.
-func (f *Filler) bend(low, high float64, tries int) float64 {
-	within := func(s span) float64 {
+// pickBreakpoint returns a breakpoint between low and high: the median of three or, after too many
+// tries, the median of all.
+func (f *Filler) pickBreakpoint(low, high float64, tries int) float64 {
+	breakpointOf := func(s carrierBounds) float64 {
 		if s.floor > low && s.floor < high {
 			return s.floor
 		}
 		return s.ceiling
 	}
-	n := len(f.open)
-	if tries < 2*patience {
-		a, b, c := within(f.open[0]), within(f.open[n/2]), within(f.open[n-1])
+	n := len(f.undecided)
+	if tries < 2*maxFastIterations {
+		a, b, c := breakpointOf(f.undecided[0]), breakpointOf(f.undecided[n/2]), breakpointOf(f.undecided[n-1])
 		return max(min(a, b), min(max(a, b), c))
 	}
-	f.bends = f.bends[:0]
-	for _, s := range f.open {
+	f.breakpoints = f.breakpoints[:0]
+	for _, s := range f.undecided {
 		for _, v := range [2]float64{s.floor, s.ceiling} {
 			if v > low && v < high {
-				f.bends = append(f.bends, v)
+				f.breakpoints = append(f.breakpoints, v)
 			}
 		}
 	}
-	slices.Sort(f.bends)
-	return f.bends[len(f.bends)/2]
+	slices.Sort(f.breakpoints)
+	return f.breakpoints[len(f.breakpoints)/2]
 }

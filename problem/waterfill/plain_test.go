@@ -104,11 +104,11 @@ func equilibrium(t tb, g *Game) []float64 {
 	return nil
 }
 
-// interference is what user q hears besides noise, on one carrier, straight from the links.
+// insr is what user q hears besides noise, on one carrier, straight from the links.
 func (s *solver) insr(q, k int) float64 {
-	v := s.game.noise[q][k]
-	for _, l := range s.game.hears[q] {
-		v += l.gain[k] * s.power[l.from*s.game.Carriers+k]
+	v := s.game.normalisedNoise[q][k]
+	for _, l := range s.game.interferers[q] {
+		v += l.gain[k] * s.power[l.transmitter*s.game.Carriers+k]
 	}
 	return v
 }
@@ -151,11 +151,11 @@ func (s *solver) solve() bool {
 				b.SetVec(i, g.mask[q][k])
 			case between:
 				free = true
-				for _, l := range g.hears[q] {
-					a.Set(i, l.from*g.Carriers+k, l.gain[k])
+				for _, l := range g.interferers[q] {
+					a.Set(i, l.transmitter*g.Carriers+k, l.gain[k])
 				}
 				a.Set(i, n+q, -1)
-				b.SetVec(i, -g.noise[q][k])
+				b.SetVec(i, -g.normalisedNoise[q][k])
 			}
 			if free {
 				a.Set(n+q, i, 1)
@@ -189,7 +189,7 @@ func (s *solver) correct() bool {
 	changed := false
 	for q := range s.game.Users {
 		mask := s.game.mask[q]
-		if mask != nil && total(mask) <= s.game.budget[q] {
+		if mask != nil && sumOf(mask) <= s.game.budget[q] {
 			changed = s.setAll(q, full) || changed
 		} else if s.free(q) {
 			changed = s.correctUser(q) || changed
@@ -275,7 +275,7 @@ func scaled(t tb, g *Game, rho float64) *Game {
 	if now == 0 {
 		return g
 	}
-	for _, hears := range g.hears {
+	for _, hears := range g.interferers {
 		for _, l := range hears {
 			for k := range l.gain {
 				l.gain[k] *= rho / now
@@ -294,11 +294,11 @@ func drawGame(t tb, seed uint64, users, carriers int) *Game {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.start = make([][]float64, users)
+	g.initialPowers = make([][]float64, users)
 	for q := range users {
 		g.budget[q] = 10 * r.ExpFloat64()
 		for k := range carriers {
-			g.noise[q][k] *= .1 + 3*r.Float64()
+			g.normalisedNoise[q][k] *= .1 + 3*r.Float64()
 		}
 		if r.IntN(2) == 0 {
 			g.mask[q] = make([]float64, carriers)
@@ -318,7 +318,7 @@ func drawGame(t tb, seed uint64, users, carriers int) *Game {
 		for k := range wish {
 			wish[k] = g.budget[q] * r.NormFloat64()
 		}
-		g.start[q] = plainFill(wish, g.mask[q], g.budget[q])
+		g.initialPowers[q] = plainFill(wish, g.mask[q], g.budget[q])
 	}
 	return g
 }

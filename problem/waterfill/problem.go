@@ -17,28 +17,28 @@ import (
 // power vector. It implements problem.Problem[float64].
 //
 // A round is one best response to the powers of its base version. The update is the change of the
-// client's block, and 0 elsewhere; it is applied whole (aggregate.weights: block). Relaxation is
-// outer.lr.
+// client's block, and 0 elsewhere; it is applied in full (aggregate.weights: block). The relaxation
+// factor is outer.lr.
 type Problem struct {
-	problem.Description // its optimum is the equilibrium, if that is certified to be unique
+	problem.Description // Optimum is the equilibrium, if it is certified to be unique
 
-	game        *Game
-	start       []float64
-	measurement Measurement
-	certificate *certificate.Certificate
-	stations    sync.Pool // of *station, for Evaluate
+	game          *Game
+	initialPowers []float64
+	measurement   Measurement
+	certificate   *certificate.Certificate
+	responders    sync.Pool // pool of *responder, for Evaluate
 }
 
-// Config has the settings of the problem kind waterfill.
+// Config holds the settings of the problem kind waterfill.
 type Config struct {
-	File     kind.Path `yaml:"file" example:"problem.json" doc:"JSON with gain, noise and budget"`
-	Noise    float64   `yaml:"noise" doc:"Euclidean norm of the error of a user's measurement of noise and interference, in received power divided by the user's own gain"`
-	Measured float64   `yaml:"measured" range:"(0,1]" doc:"share of the carriers that a user measures in a round"`
+	File     kind.Path `yaml:"file" example:"problem.json" doc:"problem file: JSON with the channel's gain, noise and budget"`
+	Noise    float64   `yaml:"noise" doc:"measurement noise: Euclidean norm of the error of a user's measurement of noise and interference, in received power divided by the user's own gain"`
+	Measured float64   `yaml:"measured" range:"(0,1]" doc:"fraction of the carriers that a user measures in a round"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
-		Name: "waterfill", Doc: "power control as a game: each client is a user that fills its carriers", Default: Config{Measured: 1},
+		Name: "waterfill", Doc: "power control by iterative water-filling: each client is one user of a channel", Default: Config{Measured: 1},
 	})
 }
 
@@ -71,7 +71,7 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
 		return nil, problem.Fault("problem.file", "%w", err)
 	}
 	if g.Users != r.Clients {
-		return nil, problem.Fault("clients.count", "must be %d, the users in %s", g.Users, c.File)
+		return nil, problem.Fault("clients.count", "must be %d, the number of users in %s", g.Users, c.File)
 	}
 	return NewProblem(g, Measurement{Noise: c.Noise, Share: c.Measured})
 }
@@ -83,20 +83,20 @@ func NewProblem(g *Game, m Measurement) (*Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Problem{game: g, start: g.Start(), measurement: m, certificate: c}
-	p.stations.New = func() any { return newStation(g) }
-	p.Description = problem.Description{Dim: len(p.start), Samples: slices.Repeat([]int{1}, g.Users), Optimum: p.solve()}
+	p := &Problem{game: g, initialPowers: g.Start(), measurement: m, certificate: c}
+	p.responders.New = func() any { return newResponder(g) }
+	p.Description = problem.Description{Dim: len(p.initialPowers), Samples: slices.Repeat([]int{1}, g.Users), Optimum: p.solveEquilibrium()}
 	return p, nil
 }
 
 // Start writes the initial powers into x.
 func (p *Problem) Start(x []float64) error {
-	copy(x, p.start)
+	copy(x, p.initialPowers)
 	return nil
 }
 
-// solve returns the equilibrium if it is certified to be unique, else nil.
-func (p *Problem) solve() []float64 {
+// solveEquilibrium returns the equilibrium if it is certified to be unique, else nil.
+func (p *Problem) solveEquilibrium() []float64 {
 	if !p.certificate.Certified {
 		return nil
 	}
@@ -109,23 +109,23 @@ func (p *Problem) solve() []float64 {
 	return result.Power
 }
 
-// Evaluate returns residual, the largest distance of a user from its best response as a part of
-// Game.Scale, sum_rate in bits per channel use and, for a certified game, error_bound, an upper
-// bound on the distance from the equilibrium.
+// Evaluate returns up to three metrics. residual is the largest distance of a user from its best
+// response, divided by Game.Scale. sum_rate is in bits per channel use. For a certified game,
+// error_bound is an upper bound on the distance from the equilibrium.
 func (p *Problem) Evaluate(_ context.Context, x []float64, each problem.Each) (problem.Metrics, error) {
-	const usersAPart = 8
+	const usersPerPart = 8
 	g := p.game
 	rates, distances := make([]float64, g.Users), make([]float64, g.Users)
-	each((g.Users+usersAPart-1)/usersAPart, func(part int) {
-		s := p.stations.Get().(*station) //nolint:errcheck // it holds nothing else
-		defer p.stations.Put(s)
+	each((g.Users+usersPerPart-1)/usersPerPart, func(part int) {
+		s := p.responders.Get().(*responder) //nolint:errcheck // the pool holds only this type
+		defer p.responders.Put(s)
 		best := make([]float64, g.Carriers)
-		for q := part * usersAPart; q < min(g.Users, (part+1)*usersAPart); q++ {
-			s.answer(best, q, x)
+		for q := part * usersPerPart; q < min(g.Users, (part+1)*usersPerPart); q++ {
+			s.bestResponse(best, q, x)
 			rates[q], distances[q] = Rate(g.Block(x, q), s.insr), distance(best, g.Block(x, q))
 		}
 	})
-	metrics := problem.Metrics{{Name: "residual", Value: g.residual(distances)}, {Name: "sum_rate", Value: total(rates)}}
+	metrics := problem.Metrics{{Name: "residual", Value: g.residual(distances)}, {Name: "sum_rate", Value: sumOf(rates)}}
 	if p.certificate.Certified {
 		metrics = append(metrics, problem.Metric{Name: "error_bound", Value: p.certificate.ErrorBound(distances)})
 	}
@@ -134,29 +134,30 @@ func (p *Problem) Evaluate(_ context.Context, x []float64, each problem.Each) (p
 
 // Operator returns a new operator.
 func (p *Problem) Operator() problem.Operator[float64] {
-	return &operator{p, newStation(p.game), make([]float64, p.game.Carriers)}
+	return &operator{p, newResponder(p.game), make([]float64, p.game.Carriers)}
 }
 
 type operator struct {
-	problem *Problem
-	station *station
-	best    []float64
+	problem      *Problem
+	responder    *responder
+	bestResponse []float64
 }
 
-// Work computes the client's best response to x. The loss in the report is its distance from that
-// response.
+// Work computes the client's best response to x. The reported loss is the distance of the client's
+// current powers from that response.
 func (o *operator) Work(_ context.Context, r problem.Round, x, delta []float64) (problem.Report, error) {
 	g := o.problem.game
 	if r.Client < 0 || r.Client >= g.Users {
-		return problem.Report{}, fmt.Errorf("there is no user %d among %d", r.Client, g.Users)
+		return problem.Report{}, fmt.Errorf("user %d is out of range: the game has %d users", r.Client, g.Users)
 	}
 	own := g.Block(x, r.Client)
 	source := rand.New(rand.NewPCG(r.Seed, uint64(r.Client)))
-	o.station.respond(o.best, r.Client, own, func(u int) []float64 { return g.Block(x, u) }, o.problem.measurement, source)
+	o.responder.measuredResponse(o.bestResponse, r.Client, own, func(u int) []float64 { return g.Block(x, u) },
+		o.problem.measurement, source)
 	clear(delta)
 	change := g.Block(delta, r.Client)
-	for k, v := range o.best {
+	for k, v := range o.bestResponse {
 		change[k] = own[k] - v
 	}
-	return problem.Report{Loss: distance(o.best, own), Steps: 1, Samples: 1}, nil
+	return problem.Report{Loss: distance(o.bestResponse, own), Steps: 1, Samples: 1}, nil
 }

@@ -239,7 +239,7 @@ func TestWhatDoesNotFitIsRefused(t *testing.T) {
 	}
 	c := load(t, workedGame, text, "clients.count=3")
 	if _, err := c.OpenProblem(context.Background(), problem.Machine{}); err == nil ||
-		!strings.Contains(err.Error(), "must be 2, the users in") {
+		!strings.Contains(err.Error(), "must be 2, the number of users in") {
 		t.Errorf("%v", err)
 	}
 	c = load(t, `{"gain": [[[0]]], "noise": [[1]], "budget": [1]}`, text)

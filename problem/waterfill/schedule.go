@@ -2,115 +2,116 @@ package waterfill
 
 import "math/rand/v2"
 
-// simultaneous is the schedule on which all users respond at once, to measurements from before any
-// response.
-type simultaneous struct{}
+// simultaneousSchedule is the Jacobi schedule: all users respond at once to the previous
+// iteration's powers.
+type simultaneousSchedule struct{}
 
-func (simultaneous) iterate(p *play) {
+func (simultaneousSchedule) iterate(p *solverState) {
 	g := p.game
-	if !p.opt.perfect() {
-		p.crew.each(g.Users, func(s *station, q int) {
-			s.respond(g.Block(p.best, q), q, g.Block(p.now.Power, q), p.sent, p.opt.Measurement, p.source(q))
+	if !p.opt.isPerfect() {
+		p.pool.forEachUser(g.Users, func(s *responder, q int) {
+			s.measuredResponse(g.Block(p.bestResponses, q), q, g.Block(p.current.Power, q), p.currentPowers,
+				p.opt.Measurement, p.randomSource(q))
 		})
 	}
-	p.now.Cycles++
+	p.current.Cycles++
 	if p.opt.Relax == 1 {
-		p.now.Power, p.best = p.best, p.now.Power
+		p.current.Power, p.bestResponses = p.bestResponses, p.current.Power
 		return
 	}
 	for q := range g.Users {
-		p.move(q, g.Block(p.best, q))
+		p.applyResponse(q, g.Block(p.bestResponses, q))
 	}
 }
 
-// sequential is the schedule on which users respond one after another, each to a new measurement.
-type sequential struct{}
+// sequentialSchedule is the Gauss-Seidel schedule: users respond in turn to the latest powers.
+type sequentialSchedule struct{}
 
-func (sequential) iterate(p *play) {
-	s := p.crew.stations[0]
+func (sequentialSchedule) iterate(p *solverState) {
+	s := p.pool.responders[0]
 	for q := range p.game.Users {
-		best := p.game.Block(p.best, q)
-		s.respond(best, q, p.game.Block(p.now.Power, q), p.sent, p.opt.Measurement, p.source(q))
-		p.move(q, best)
+		best := p.game.Block(p.bestResponses, q)
+		s.measuredResponse(best, q, p.game.Block(p.current.Power, q), p.currentPowers, p.opt.Measurement, p.randomSource(q))
+		p.applyResponse(q, best)
 	}
-	p.now.Cycles++
+	p.current.Cycles++
 }
 
-func (p *play) sent(r int) []float64 { return p.game.Block(p.now.Power, r) }
+func (p *solverState) currentPowers(r int) []float64 { return p.game.Block(p.current.Power, r) }
 
-// source returns a user's random source for an iteration, or nil if measurements are perfect.
-func (p *play) source(q int) *rand.Rand {
-	if p.opt.perfect() {
+// randomSource returns a user's random source for an iteration, or nil if measurements are perfect.
+func (p *solverState) randomSource(q int) *rand.Rand {
+	if p.opt.isPerfect() {
 		return nil
 	}
-	return rand.New(rand.NewPCG(p.opt.Seed, uint64(p.now.Iteration)<<32|uint64(q)))
+	return rand.New(rand.NewPCG(p.opt.Seed, uint64(p.current.Iteration)<<32|uint64(q)))
 }
 
-// maxDelay bounds the memory that old powers take.
+// maxDelay bounds Options.Delay, and with it the memory for the power history.
 const maxDelay = 1 << 20
 
-// restsUpTo is the longest rest of a user, in iterations.
-const restsUpTo = 20
+// maxPauseIterations is the longest pause of a user.
+const maxPauseIterations = 20
 
-// async is the schedule on which users drawn at random respond to old powers of the others. The age
-// of each other user's powers is drawn for every response, from 0 to Delay updates. A user may rest
-// between responses. Every user responds again and again, which is the only condition of total
-// asynchrony.
-type async struct {
-	random *rand.Rand
-	clock  int       // updates and idle moments so far
-	past   [][]stamp // by user, oldest first: the powers it has sent that may still be measured
-	awake  []int     // by user: when its rest is over
-	spare  [][]float64
-	best   []float64
+// asyncSchedule is the schedule on which random users respond to stale powers of the others. For
+// every response, the age of each other user's powers is drawn from 0 to Delay updates. A user may
+// pause between responses. Every user responds infinitely often, which is the only condition of
+// total asynchrony.
+type asyncSchedule struct {
+	random       *rand.Rand
+	clock        int               // logical time: the number of updates and idle ticks so far
+	history      [][]powerSnapshot // per user, oldest first: past powers that others may still measure
+	pauseEnd     []int             // per user: the clock value at which its pause ends
+	freeBuffers  [][]float64
+	bestResponse []float64
 
-	cycle   int // when the present cycle began
-	answers []bool
-	missing int
+	cycleStart   int // clock value at the start of the current cycle
+	hasResponded []bool
+	pendingUsers int
 }
 
-// stamp has the powers that a user sent from a time on.
-type stamp struct {
+// powerSnapshot holds the powers that a user transmitted from the clock value since onwards.
+type powerSnapshot struct {
 	since int
 	power []float64
 }
 
-func newAsync(p *play) *async {
+func newAsyncSchedule(p *solverState) *asyncSchedule {
 	g := p.game
-	a := &async{
-		random: rand.New(rand.NewPCG(p.opt.Seed, 0x6173796e63)), past: make([][]stamp, g.Users), awake: make([]int, g.Users),
-		best: make([]float64, g.Carriers), answers: make([]bool, g.Users), missing: g.Users,
+	a := &asyncSchedule{
+		random: rand.New(rand.NewPCG(p.opt.Seed, 0x6173796e63)), history: make([][]powerSnapshot, g.Users), pauseEnd: make([]int, g.Users),
+		bestResponse: make([]float64, g.Carriers), hasResponded: make([]bool, g.Users), pendingUsers: g.Users,
 	}
 	for q := range g.Users {
-		a.past[q] = []stamp{{0, append([]float64(nil), p.sent(q)...)}}
+		a.history[q] = []powerSnapshot{{0, append([]float64(nil), p.currentPowers(q)...)}}
 	}
 	return a
 }
 
-func (a *async) iterate(p *play) {
-	s := p.crew.stations[0]
+func (a *asyncSchedule) iterate(p *solverState) {
+	s := p.pool.responders[0]
 	for done := 0; done < p.game.Users; {
 		a.clock++
 		q := a.random.IntN(p.game.Users)
-		if a.awake[q] > a.clock {
+		if a.pauseEnd[q] > a.clock {
 			continue
 		}
 		done++
-		s.respond(a.best, q, p.sent(q), func(r int) []float64 {
-			return a.heard(r, a.clock-a.random.IntN(p.opt.Delay+1))
+		s.measuredResponse(a.bestResponse, q, p.currentPowers(q), func(r int) []float64 {
+			return a.powersAt(r, a.clock-a.random.IntN(p.opt.Delay+1))
 		}, p.opt.Measurement, a.random)
-		p.move(q, a.best)
-		a.send(q, p.sent(q), p.opt.Delay)
-		a.count(p, q)
+		p.applyResponse(q, a.bestResponse)
+		a.recordPowers(q, p.currentPowers(q), p.opt.Delay)
+		a.recordResponse(p, q)
 		if a.random.Float64() < p.opt.Pause {
-			a.awake[q] = a.clock + 1 + a.random.IntN(restsUpTo*p.game.Users)
+			a.pauseEnd[q] = a.clock + 1 + a.random.IntN(maxPauseIterations*p.game.Users)
 		}
 	}
 }
 
-// heard returns the powers that user r sent at a time.
-func (a *async) heard(r, at int) []float64 {
-	past := a.past[r]
+// powersAt returns the powers that user r transmitted at the given clock value.
+func (a *asyncSchedule) powersAt(r, at int) []float64 {
+	past := a.history[r]
 	for i := len(past) - 1; i > 0; i-- {
 		if past[i].since <= at {
 			return past[i].power
@@ -119,36 +120,36 @@ func (a *async) heard(r, at int) []float64 {
 	return past[0].power
 }
 
-// send remembers a user's new powers, and forgets those too old to be measured.
-func (a *async) send(q int, power []float64, delay int) {
-	past := a.past[q]
-	gone := 0
-	for gone+1 < len(past) && past[gone+1].since <= a.clock-delay {
-		a.spare = append(a.spare, past[gone].power)
-		gone++
+// recordPowers adds a user's new powers to the history, and drops entries too old to be measured.
+func (a *asyncSchedule) recordPowers(q int, power []float64, delay int) {
+	past := a.history[q]
+	expired := 0
+	for expired+1 < len(past) && past[expired+1].since <= a.clock-delay {
+		a.freeBuffers = append(a.freeBuffers, past[expired].power)
+		expired++
 	}
-	past = append(past[:0], past[gone:]...)
-	var kept []float64
-	if n := len(a.spare); n > 0 {
-		kept, a.spare = a.spare[n-1], a.spare[:n-1]
+	past = append(past[:0], past[expired:]...)
+	var buffer []float64
+	if n := len(a.freeBuffers); n > 0 {
+		buffer, a.freeBuffers = a.freeBuffers[n-1], a.freeBuffers[:n-1]
 	} else {
-		kept = make([]float64, len(power))
+		buffer = make([]float64, len(power))
 	}
-	copy(kept, power)
-	a.past[q] = append(past, stamp{a.clock, kept})
+	copy(buffer, power)
+	a.history[q] = append(past, powerSnapshot{a.clock, buffer})
 }
 
-// count ends a cycle once every user has responded at a time when powers from before the cycle
-// could no longer be measured. Then all powers are in the next smaller box of the asynchronous
-// convergence theorem, and stay there (Bertsekas and Tsitsiklis 1989, section 6.2).
-func (a *async) count(p *play, q int) {
-	if a.clock-p.opt.Delay < a.cycle || a.answers[q] {
+// recordResponse ends a cycle once every user has responded at a time when powers from before the
+// cycle could no longer be measured. All powers are then in the next smaller box of the
+// asynchronous convergence theorem, and stay there (Bertsekas and Tsitsiklis 1989, section 6.2).
+func (a *asyncSchedule) recordResponse(p *solverState, q int) {
+	if a.clock-p.opt.Delay < a.cycleStart || a.hasResponded[q] {
 		return
 	}
-	a.answers[q] = true
-	if a.missing--; a.missing == 0 {
-		p.now.Cycles++
-		a.cycle, a.missing = a.clock, p.game.Users
-		clear(a.answers)
+	a.hasResponded[q] = true
+	if a.pendingUsers--; a.pendingUsers == 0 {
+		p.current.Cycles++
+		a.cycleStart, a.pendingUsers = a.clock, p.game.Users
+		clear(a.hasResponded)
 	}
 }

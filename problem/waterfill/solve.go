@@ -11,28 +11,29 @@ import (
 	"weir/problem/certificate"
 )
 
-// The schedules, in which users respond to each other.
+// The update schedules: the order in which users respond to each other.
 const (
-	Sequential   = "sequential"   // one user after another, each hearing the newest powers
+	Sequential   = "sequential"   // one user after another, each measuring the latest powers
 	Simultaneous = "simultaneous" // all at once
-	Async        = "async"        // in any order, with old measurements and pauses
+	Async        = "async"        // in any order, with stale measurements and pauses
 )
 
 // Schedules are the names that Options.Schedule may have.
 func Schedules() []string { return []string{Sequential, Simultaneous, Async} }
 
-// Options control the solution of a game.
+// Options configures Solve.
 type Options struct {
 	Schedule string
 	Relax    float64 // lambda in (0, 1]: p <- (1-lambda) p + lambda WF(p)
 	Tol      float64 // converged when the residual is at most this
-	Max      int     // largest number of iterations: one update by every user (async: as many updates)
+	Max      int     // maximum iterations; each has one update per user (async: on average)
 	Seed     uint64
 	Delay    int     // async: a measurement is at most this many updates old
-	Pause    float64 // async: chance that a user rests after an update, for up to 20 iterations
+	Pause    float64 // async: probability that a user pauses after an update, for up to 20 iterations
 	Measurement
 
-	// Certificate is the game's, or nil. A certified game needs no detection of cycles.
+	// Certificate is the game's certificate, or nil. Cycle detection is skipped for a certified
+	// game.
 	Certificate *certificate.Certificate
 	// Observe is called before every iteration and after the last. It may be nil.
 	Observe func(Step)
@@ -43,12 +44,12 @@ func DefaultOptions() Options {
 	return Options{Schedule: Simultaneous, Relax: 1, Tol: 1e-12, Max: 10_000, Seed: 1, Delay: 10}
 }
 
-// Validate returns every fault of o, each beginning with its name.
+// Validate returns an error for every invalid option, each prefixed with the option's name.
 func (o Options) Validate() error {
-	var faults []error
+	var errs []error
 	want := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf(format, args...))
+			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
 	want(slices.Contains(Schedules(), o.Schedule), "schedule: %q: must be one of %s", o.Schedule, strings.Join(Schedules(), ", "))
@@ -56,22 +57,22 @@ func (o Options) Validate() error {
 	want(o.Tol > 0 && !math.IsInf(o.Tol, 0), "tol: %v: must be above 0 (try 1e-9)", o.Tol)
 	want(o.Max >= 0, "iterations: %d: must not be negative", o.Max)
 	want(o.Delay >= 0 && o.Delay <= maxDelay, "delay: %d: must be between 0 and %d updates", o.Delay, maxDelay)
-	want(o.Pause >= 0 && o.Pause <= 1, "pause: %v: must be a chance between 0 and 1", o.Pause)
+	want(o.Pause >= 0 && o.Pause <= 1, "pause: %v: must be a probability between 0 and 1", o.Pause)
 	if err := o.Measurement.Validate(); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Step is the state after an iteration. Its slices are valid until the next one.
+// Step is the state after an iteration. Its slices are valid until the next iteration.
 type Step struct {
 	Iteration int
-	// Cycles is the number of completed cycles. In each of them every user has responded to powers
-	// no older than the cycle, so the certified rate applies to each.
+	// Cycles is the number of completed cycles. In a cycle, every user has responded to powers no
+	// older than the cycle's start, so the certified rate applies per cycle.
 	Cycles    int
-	Power     []float64 // of all users, see Game.Block
+	Power     []float64 // joint power vector of all users: see Game.Block
 	Distances []float64 // by user: ||WF_q(p) - p_q||
-	Residual  float64   // the largest distance, as a part of Game.Scale
+	Residual  float64   // the largest distance, divided by Game.Scale
 }
 
 // Result is the final state.
@@ -82,7 +83,7 @@ type Result struct {
 }
 
 // ErrorBound is an upper bound on the distance from the equilibrium, in the norm of the game's
-// certificate; +Inf without one.
+// certificate. It is +Inf if c is nil.
 func (s Step) ErrorBound(c *certificate.Certificate) float64 {
 	if c == nil {
 		return math.Inf(1)
@@ -90,20 +91,20 @@ func (s Step) ErrorBound(c *certificate.Certificate) float64 {
 	return c.ErrorBound(s.Distances)
 }
 
-// play is a game under way.
-type play struct {
-	game *Game
-	opt  Options
-	crew *crew
-	now  Step
-	best []float64 // the best responses to now.Power
-	// level is the highest water level: rounding is relative to it.
-	level float64
+// solverState is the state of one call of Solve.
+type solverState struct {
+	game          *Game
+	opt           Options
+	pool          *responderPool
+	current       Step
+	bestResponses []float64 // the best responses to current.Power
+	// maxWaterLevel is the highest water level of any user. Rounding errors are relative to it.
+	maxWaterLevel float64
 }
 
-// schedule makes one iteration of a play.
+// schedule performs one iteration of best responses.
 type schedule interface {
-	iterate(p *play)
+	iterate(p *solverState)
 }
 
 // Solve iterates until no user gains by a change, a cycle is found, Max is reached or ctx is done.
@@ -112,72 +113,74 @@ func Solve(ctx context.Context, g *Game, opt Options) (*Result, error) {
 	if err := opt.Validate(); err != nil {
 		return nil, err
 	}
-	p := newPlay(g, opt)
-	order := p.schedule()
-	var memory *recurrence
-	if opt.Schedule != Async && opt.perfect() && !(opt.Certificate != nil && opt.Certificate.Certified) {
-		memory = &recurrence{}
+	p := newSolverState(g, opt)
+	order := p.newSchedule()
+	var detector *cycleDetector
+	if opt.Schedule != Async && opt.isPerfect() && !(opt.Certificate != nil && opt.Certificate.Certified) {
+		detector = &cycleDetector{}
 	}
 	for {
-		p.respond()
+		p.computeBestResponses()
 		if opt.Observe != nil {
-			opt.Observe(p.now)
+			opt.Observe(p.current)
 		}
-		result := &Result{Step: p.now, Converged: p.converged()}
-		if memory != nil && !result.Converged {
-			result.CycleLength = memory.seen(p.now)
+		result := &Result{Step: p.current, Converged: p.hasConverged()}
+		if detector != nil && !result.Converged {
+			result.CycleLength = detector.observe(p.current)
 		}
-		if result.Converged || result.CycleLength > 0 || p.now.Iteration == opt.Max {
+		if result.Converged || result.CycleLength > 0 || p.current.Iteration == opt.Max {
 			return result, nil
 		}
 		if err := ctx.Err(); err != nil {
 			return result, err
 		}
 		order.iterate(p)
-		p.now.Iteration++
+		p.current.Iteration++
 	}
 }
 
-func newPlay(g *Game, opt Options) *play {
-	return &play{
-		game: g, opt: opt, crew: newCrew(g), best: make([]float64, g.Users*g.Carriers),
-		now: Step{Power: g.Start(), Distances: make([]float64, g.Users)},
+func newSolverState(g *Game, opt Options) *solverState {
+	return &solverState{
+		game: g, opt: opt, pool: newResponderPool(g), bestResponses: make([]float64, g.Users*g.Carriers),
+		current: Step{Power: g.Start(), Distances: make([]float64, g.Users)},
 	}
 }
 
-// respond computes every user's best response to the present powers, and the user's distance from
-// it.
-func (p *play) respond() {
+// computeBestResponses computes every user's best response to the current powers, and the user's
+// distance from that response.
+func (p *solverState) computeBestResponses() {
 	g := p.game
 	levels := make([]float64, g.Users)
-	p.crew.each(g.Users, func(s *station, q int) {
-		best := g.Block(p.best, q)
-		levels[q] = s.answer(best, q, p.now.Power)
-		p.now.Distances[q] = distance(best, g.Block(p.now.Power, q))
+	p.pool.forEachUser(g.Users, func(s *responder, q int) {
+		best := g.Block(p.bestResponses, q)
+		levels[q] = s.bestResponse(best, q, p.current.Power)
+		p.current.Distances[q] = distance(best, g.Block(p.current.Power, q))
 	})
-	p.now.Residual, p.level = g.residual(p.now.Distances), slices.Max(levels)
+	p.current.Residual, p.maxWaterLevel = g.residual(p.current.Distances), slices.Max(levels)
 }
 
-// converged reports whether the residual is within the tolerance, or as small as rounding allows.
-func (p *play) converged() bool {
-	const rounding = 4 * 0x1p-52 // of a best response; up to 1.4 * 2^-52 was seen to persist
-	return p.now.Residual <= p.opt.Tol || slices.Max(p.now.Distances) <= rounding*p.level*math.Sqrt(float64(p.game.Carriers))
+// hasConverged reports whether the residual is within the tolerance, or as small as rounding
+// allows.
+func (p *solverState) hasConverged() bool {
+	const rounding = 4 * 0x1p-52 // relative error of a best response; up to 1.4 * 2^-52 was seen to persist
+	return p.current.Residual <= p.opt.Tol ||
+		slices.Max(p.current.Distances) <= rounding*p.maxWaterLevel*math.Sqrt(float64(p.game.Carriers))
 }
 
-func (p *play) schedule() schedule {
+func (p *solverState) newSchedule() schedule {
 	switch p.opt.Schedule {
 	case Sequential:
-		return sequential{}
+		return sequentialSchedule{}
 	case Simultaneous:
-		return simultaneous{}
+		return simultaneousSchedule{}
 	default:
-		return newAsync(p)
+		return newAsyncSchedule(p)
 	}
 }
 
-// move changes a user's powers to its best response or, if relaxed, by a part of the way.
-func (p *play) move(q int, best []float64) {
-	own, relax := p.game.Block(p.now.Power, q), p.opt.Relax
+// applyResponse moves a user's powers towards its best response, by the relaxation factor.
+func (p *solverState) applyResponse(q int, best []float64) {
+	own, relax := p.game.Block(p.current.Power, q), p.opt.Relax
 	if relax == 1 {
 		copy(own, best)
 		return
