@@ -13,10 +13,10 @@ import (
 	"weir/problem"
 )
 
-// clientsFile has the metrics of each client on its own data, a row for every evaluation.
+// clientsFile holds each client's metrics on its own data, one row per client and evaluation.
 const clientsFile = "clients.csv"
 
-// Spread is how different the clients' figures of a metric are. All clients with data count alike.
+// Spread describes how a metric varies across clients. All clients with data have equal weight.
 type Spread struct {
 	Worst     float64 `json:"worst"`
 	Median    float64 `json:"median"`
@@ -24,7 +24,7 @@ type Spread struct {
 	Deviation float64 `json:"deviation"` // standard deviation
 }
 
-// Spreads returns the spread of every metric. Larger tells whether a larger figure is better.
+// Spreads returns the spread of every metric. larger reports whether larger values are better.
 func Spreads(all []problem.Own, larger func(metric string) bool) map[string]Spread {
 	values := map[string][]float64{}
 	for _, own := range all {
@@ -54,63 +54,64 @@ func Spreads(all []problem.Own, larger func(metric string) bool) map[string]Spre
 	return spreads
 }
 
-// Clients records the metrics of each client for a version. Rows of this version and of later ones
-// are replaced: they are of a run that was interrupted, or of a leader that did not go on.
+// Clients records the metrics of each client for a version. Existing rows of this and later
+// versions are replaced, because they come from an interrupted run or a former leader.
 func (r *Run) Clients(version uint64, all []problem.Own) error {
-	if r.fault != nil || len(all) == 0 {
-		return r.fault
+	if r.writeErr != nil || len(all) == 0 {
+		return r.writeErr
 	}
-	if r.fault = r.evaluated(version, all); r.fault != nil {
-		r.fault = fmt.Errorf("recording the clients' figures of version %d: %w", version, r.fault)
+	if r.writeErr = r.writeClientMetrics(version, all); r.writeErr != nil {
+		r.writeErr = fmt.Errorf("recording the per-client metrics of version %d: %w", version, r.writeErr)
 	}
-	return r.fault
+	return r.writeErr
 }
 
-func (r *Run) evaluated(version uint64, all []problem.Own) (err error) {
-	opened := r.clients == nil
+func (r *Run) writeClientMetrics(version uint64, all []problem.Own) (err error) {
+	opened := r.clientsTable == nil
 	if opened {
-		if r.clients, err = openTable(filepath.Join(r.Dir, clientsFile), []string{"version", "client", "samples"}); err != nil {
+		if r.clientsTable, err = openTable(filepath.Join(r.Dir, clientsFile), []string{"version", "client", "samples"}); err != nil {
 			return err
 		}
 	}
-	if opened || version <= r.validated {
-		if err := r.clients.cut(version); err != nil {
+	if opened || version <= r.lastClientEvalVersion {
+		if err := r.clientsTable.truncateFromVersion(version); err != nil {
 			return err
 		}
 	}
-	r.validated = version
+	r.lastClientEvalVersion = version
 	var added []string
 	for _, own := range all {
 		for _, m := range own.Metrics {
-			if !slices.Contains(r.clients.columns, m.Name) && !slices.Contains(added, m.Name) {
+			if !slices.Contains(r.clientsTable.columns, m.Name) && !slices.Contains(added, m.Name) {
 				added = append(added, m.Name)
 			}
 		}
 	}
 	if added != nil {
-		if err := r.clients.widen(added); err != nil {
+		if err := r.clientsTable.addColumns(added); err != nil {
 			return err
 		}
 	}
 	for _, own := range all {
-		line := strconv.AppendUint(r.clients.line[:0], version, 10)
+		line := strconv.AppendUint(r.clientsTable.lineBuf[:0], version, 10)
 		line = strconv.AppendInt(append(line, ','), int64(own.Client), 10)
 		line = strconv.AppendInt(append(line, ','), int64(own.Samples), 10)
-		for _, name := range r.clients.columns[3:] {
+		for _, name := range r.clientsTable.columns[3:] {
 			line = append(line, ',')
 			if v, measured := own.Metrics.Get(name); measured && own.Samples > 0 {
 				line = appendFloat(line, v)
 			}
 		}
-		if err := r.clients.write(append(line, '\n')); err != nil {
+		if err := r.clientsTable.writeLine(append(line, '\n')); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// cut removes the rows from a version on. The first column has the versions, in order.
-func (t *table) cut(version uint64) error {
+// truncateFromVersion removes the rows of version and later. The first column must be the version,
+// ascending.
+func (t *csvTable) truncateFromVersion(version uint64) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -118,9 +119,9 @@ func (t *table) cut(version uint64) error {
 		return err
 	}
 	in := bufio.NewScanner(t.file)
-	in.Buffer(nil, maxLine)
+	in.Buffer(nil, maxLineBytes)
 	rows := 0
-	for in.Scan(); in.Scan(); rows++ { // after the header
+	for in.Scan(); in.Scan(); rows++ { // the first Scan skips the header
 		cell, _, _ := strings.Cut(in.Text(), ",")
 		if v, err := strconv.ParseUint(cell, 10, 64); err != nil || v >= version {
 			break
@@ -129,5 +130,5 @@ func (t *table) cut(version uint64) error {
 	if err := in.Err(); err != nil {
 		return err
 	}
-	return t.rewind(rows)
+	return t.truncateToRows(rows)
 }

@@ -6,30 +6,31 @@ import (
 	"weir/protocol"
 )
 
-// Clock is what the clock of a worker's or node's machine showed during a part of a run: Start plus
-// the run's time.
+// Clock maps run time to the wall clock of a worker's or node's machine. Between From and Until,
+// that clock showed Start plus the run time.
 type Clock struct {
-	Name    string    `json:"name"`              // of the worker or node
-	Process string    `json:"process,omitempty"` // of the worker, and its machine
+	Name    string    `json:"name"`              // name of the worker or node
+	Process string    `json:"process,omitempty"` // the worker's process and host
 	From    float64   `json:"from"`              // seconds since the run began
-	Until   float64   `json:"until"`             // the same
+	Until   float64   `json:"until"`             // seconds since the run began
 	Start   time.Time `json:"start"`             // UTC
-	Within  float64   `json:"within"`            // seconds by which Start may be wrong
+	Within  float64   `json:"within"`            // maximum error of Start, in seconds
 }
 
-// NewClock returns the middle of what c allows, to the first digit that is uncertain.
+// NewClock returns a Clock that starts midway between c's bounds, rounded to one uncertain digit.
 func NewClock(c protocol.Clock) Clock {
 	half := (c.High - c.Low + 1) / 2
-	digit := int64(time.Microsecond)
-	for digit <= half/10 {
-		digit *= 10
+	resolution := int64(time.Microsecond)
+	for resolution <= half/10 {
+		resolution *= 10
 	}
-	start := time.Unix(0, c.Low+half).UTC().Round(time.Duration(digit))
-	within := max(start.UnixNano()-c.Low, c.High-start.UnixNano())
+	start := time.Unix(0, c.Low+half).UTC().Round(time.Duration(resolution))
+	maxError := max(start.UnixNano()-c.Low, c.High-start.UnixNano())
 	return Clock{
-		Name: c.Name, Process: protocol.Place(c.Process), From: milliseconds(c.From), Until: milliseconds(c.Until),
-		Start: start, Within: float64((within+digit-1)/digit*digit) / 1e9,
+		Name: c.Name, Process: protocol.Place(c.Process), From: truncatedSeconds(c.From), Until: truncatedSeconds(c.Until),
+		Start: start, Within: float64((maxError+resolution-1)/resolution*resolution) / 1e9,
 	}
 }
 
-func milliseconds(t int64) float64 { return float64(t/1e6) / 1e3 }
+// truncatedSeconds converts nanoseconds to seconds, truncated to whole milliseconds.
+func truncatedSeconds(nanos int64) float64 { return float64(nanos/1e6) / 1e3 }

@@ -8,13 +8,13 @@ import (
 	"unique"
 )
 
-// column is a column of a file: a field of its rows with the tag `csv:"NAME"`, or an item of an
-// array with `csv:"NAME NAME ..."`. With the option omitnan, NaN is a missing value and its cell is
-// empty.
+// column maps a CSV column to a struct field tagged `csv:"NAME"`, or to an element of an array
+// field tagged `csv:"NAME NAME ..."`. With the tag option omitnan, NaN means a missing value and is
+// written as an empty cell.
 type column struct {
-	name        string
-	field, item int
-	omitNaN     bool
+	name                   string
+	fieldIndex, arrayIndex int
+	omitNaN                bool
 }
 
 var (
@@ -33,7 +33,7 @@ func columnsOf[R any]() []column {
 	return all
 }
 
-func names(columns []column) []string {
+func columnNames(columns []column) []string {
 	all := make([]string, len(columns))
 	for i, c := range columns {
 		all[i] = c.name
@@ -41,22 +41,23 @@ func names(columns []column) []string {
 	return all
 }
 
-func (c *column) of(row reflect.Value) reflect.Value {
-	v := row.Field(c.field)
+// fieldValue returns the field or array element of row that holds the column.
+func (c *column) fieldValue(row reflect.Value) reflect.Value {
+	v := row.Field(c.fieldIndex)
 	if v.Kind() == reflect.Array {
-		return v.Index(c.item)
+		return v.Index(c.arrayIndex)
 	}
 	return v
 }
 
-// appendRow appends the cells of a row.
+// appendRow appends the cells of a row to b, without a newline.
 func appendRow[R any](b []byte, columns []column, row *R) []byte {
 	from := reflect.ValueOf(row).Elem()
 	for i := range columns {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		switch v := columns[i].of(from); v.Kind() {
+		switch v := columns[i].fieldValue(from); v.Kind() {
 		case reflect.Int:
 			b = strconv.AppendInt(b, v.Int(), 10)
 		case reflect.Uint64:
@@ -72,11 +73,11 @@ func appendRow[R any](b []byte, columns []column, row *R) []byte {
 	return b
 }
 
-// parse sets the column's field of row. For an invalid cell it returns a description of a valid
-// one.
-func (c *column) parse(row reflect.Value, cell string) (want string) {
+// parseCell stores cell in the column's field of row. For an invalid cell it returns what was
+// expected, such as "a number".
+func (c *column) parseCell(row reflect.Value, cell string) (want string) {
 	var err error
-	switch v := c.of(row); v.Kind() {
+	switch v := c.fieldValue(row); v.Kind() {
 	case reflect.Int:
 		var n int
 		n, err = strconv.Atoi(cell)
@@ -88,7 +89,7 @@ func (c *column) parse(row reflect.Value, cell string) (want string) {
 		want = "a whole number"
 		v.SetUint(n)
 	case reflect.String:
-		v.SetString(unique.Make(cell).Value()) // most cells repeat one of a few values
+		v.SetString(unique.Make(cell).Value()) // interned, since most cells repeat one of a few values
 	default:
 		f := math.NaN()
 		if cell != "" || !c.omitNaN {
@@ -115,8 +116,8 @@ func appendVersion(b []byte, v *VersionRow, columns []column, metrics []string) 
 	return append(b, '\n')
 }
 
-// appendFloat writes the shortest text that reads back as v, and NaN, +Inf or -Inf. Whole numbers
-// below 2^53 take a faster path.
+// appendFloat appends the shortest text that parses back to v, or NaN, +Inf or -Inf. Integers below
+// 2^53 take a faster path.
 func appendFloat(b []byte, v float64) []byte {
 	if i := int64(v); float64(i) == v && i > -1<<53 && i < 1<<53 && (i != 0 || !math.Signbit(v)) {
 		return strconv.AppendInt(b, i, 10)
@@ -124,14 +125,14 @@ func appendFloat(b []byte, v float64) []byte {
 	return strconv.AppendFloat(b, v, 'g', -1, 64)
 }
 
-var spaces = strings.NewReplacer("\n", " ", "\r", " ")
+var newlineReplacer = strings.NewReplacer("\n", " ", "\r", " ")
 
-// appendText writes a CSV cell. Line breaks become spaces, so that a row is always one line.
+// appendText appends a CSV cell. Line breaks become spaces, so that a row is always one line.
 func appendText(b []byte, s string) []byte {
 	if !strings.ContainsAny(s, ",\"\r\n") {
 		return append(b, s...)
 	}
 	b = append(b, '"')
-	b = append(b, strings.ReplaceAll(spaces.Replace(s), `"`, `""`)...)
+	b = append(b, strings.ReplaceAll(newlineReplacer.Replace(s), `"`, `""`)...)
 	return append(b, '"')
 }

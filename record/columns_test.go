@@ -15,7 +15,7 @@ func TestColumnsAreDocumented(t *testing.T) {
 	for file, columns := range map[string][]column{versionsFile: versionColumns, updatesFile: updateColumns} {
 		_, section, found := strings.Cut(string(page), "\n## "+file+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
-		all := names(columns)
+		all := columnNames(columns)
 		if file == versionsFile {
 			all = append(all, problem.Headlines()...)
 		}

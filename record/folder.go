@@ -17,85 +17,85 @@ import (
 	"weir/problem"
 )
 
-// The files of a run's folder.
+// File names in a run folder.
 const (
 	ConfigFile   = "config.yaml"
-	ClusterFile  = "cluster.yaml" // the processes of weir up
-	ReportFile   = "report.html"  // which package report writes
+	ClusterFile  = "cluster.yaml" // lists the processes of weir up
+	ReportFile   = "report.html"  // written by package report
 	versionsFile = "versions.csv"
 	updatesFile  = "updates.csv"
 	summaryFile  = "summary.json"
 	modelFile    = "model.safetensors"
 )
 
-// ErrHoldsRun is wrapped by the error of Create for a folder that already holds a run.
+// ErrHoldsRun is wrapped by the error that Create returns for a folder that already holds a run.
 var ErrHoldsRun = errors.New("the folder already holds a run")
 
-// flushEvery limits how many rows a killed process loses: older rows are written with the next
-// version.
-const flushEvery = time.Second
+// flushInterval limits how many rows a killed process loses. Once it has elapsed, the next version
+// flushes all buffered rows.
+const flushInterval = time.Second
 
-// Run writes the folder of a run in progress, from one goroutine at a time.
+// Run writes the folder of a run in progress. It is not safe for concurrent use.
 type Run struct {
 	Dir    string
-	Config []byte // config.yaml; Rewind writes a changed one
+	Config []byte // content of config.yaml; Rewind saves it if it has changed
 
-	versions  *table
-	updates   *table
-	clients   *table   // nil before the first evaluation by the clients
-	validated uint64   // the version that they have evaluated last
-	metrics   []string // the metric columns of versions.csv, in order
-	flushed   time.Time
-	begun     bool  // there are rows, or may be
-	fault     error // the first write error; no row is written after it, so that the record has no gap
+	versionsTable         *csvTable
+	updatesTable          *csvTable
+	clientsTable          *csvTable // nil until the first client-side evaluation
+	lastClientEvalVersion uint64    // the version that the clients evaluated last
+	metricColumns         []string  // the metric columns of versions.csv, in order
+	lastFlushTime         time.Time
+	mayHaveRows           bool  // rows have been written, or may exist from before Reopen
+	writeErr              error // first write error; no rows are written after it, so the record has no gaps
 }
 
-// Begin creates the folder of a new run and writes config, the resolved YAML, into it. For a folder
-// with any file of a run it returns ErrHoldsRun.
+// Begin creates the folder of a new run and writes config, the resolved YAML, into it. It returns
+// ErrHoldsRun if the folder contains any file of a run.
 func Begin(dir string, config []byte) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return fmt.Errorf("creating the run's folder: %w", err)
+		return fmt.Errorf("creating the run folder: %w", err)
 	}
 	for _, name := range []string{ConfigFile, versionsFile, updatesFile, clientsFile, summaryFile, modelFile, modelsFolder, ReportFile} {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s: %w (%s): choose another with --out, or go on with an interrupted run with --resume %s", dir,
+			return fmt.Errorf("%s: %w (%s): choose another with --out, or resume an interrupted run with --resume %s", dir,
 				ErrHoldsRun, name, dir)
 		}
 	}
 	if err := atomicfile.WriteBytes(filepath.Join(dir, ConfigFile), config); err != nil {
-		return fmt.Errorf("creating the run's folder: %w", err)
+		return fmt.Errorf("creating the run folder: %w", err)
 	}
 	return nil
 }
 
-// Create is Begin for a run whose rows are written into the same folder.
+// Create calls Begin, then opens the CSV files in the same folder for writing.
 func Create(dir string, config []byte) (*Run, error) {
 	if err := Begin(dir, config); err != nil {
 		return nil, err
 	}
 	r, err := openRun(dir, config)
 	if err != nil {
-		return nil, errors.Join(err, remove(dir))
+		return nil, errors.Join(err, removeCreatedFiles(dir))
 	}
-	r.begun = false
-	if err := r.Flush(); err != nil { // the headers, so that a run that is killed at once can be read
-		r.Close() //nolint:errcheck // the same error
-		return nil, errors.Join(err, remove(dir))
+	r.mayHaveRows = false
+	if err := r.Flush(); err != nil { // flush the headers, so that even a run killed immediately is readable
+		r.Close() //nolint:errcheck // it would repeat the error of Flush
+		return nil, errors.Join(err, removeCreatedFiles(dir))
 	}
 	return r, nil
 }
 
-// Abandon removes what Create made if the run has no rows; otherwise it closes the folder.
+// Abandon closes the folder and, if the run has no rows, removes the files that Create made.
 func (r *Run) Abandon() error {
 	err := r.Close()
-	if r.begun {
+	if r.mayHaveRows {
 		return err
 	}
-	return remove(r.Dir)
+	return removeCreatedFiles(r.Dir)
 }
 
-// remove removes what Create made in dir.
-func remove(dir string) error {
+// removeCreatedFiles removes the files that Create made in dir.
+func removeCreatedFiles(dir string) error {
 	var all error
 	for _, name := range []string{versionsFile, updatesFile, clientsFile, ConfigFile} {
 		if err := os.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -105,8 +105,8 @@ func remove(dir string) error {
 	return errors.Join(all, os.RemoveAll(filepath.Join(dir, modelsFolder)))
 }
 
-// Reopen continues the run in dir after its last complete row. Rewind removes rows that will be
-// written again.
+// Reopen opens the run in dir for appending after its last complete row. Call Rewind to remove rows
+// that will be written again.
 func Reopen(dir string) (*Run, error) {
 	config, err := os.ReadFile(filepath.Join(dir, ConfigFile))
 	if err == nil {
@@ -123,40 +123,42 @@ func Reopen(dir string) (*Run, error) {
 }
 
 func openRun(dir string, config []byte) (*Run, error) {
-	r := &Run{Dir: dir, Config: config, begun: true}
+	r := &Run{Dir: dir, Config: config, mayHaveRows: true}
 	var err error
-	if r.versions, err = openTable(filepath.Join(dir, versionsFile), names(versionColumns)); err != nil {
+	if r.versionsTable, err = openTable(filepath.Join(dir, versionsFile), columnNames(versionColumns)); err != nil {
 		return nil, err
 	}
-	if r.updates, err = openTable(filepath.Join(dir, updatesFile), names(updateColumns)); err != nil {
-		return nil, errors.Join(err, r.versions.close())
+	if r.updatesTable, err = openTable(filepath.Join(dir, updatesFile), columnNames(updateColumns)); err != nil {
+		return nil, errors.Join(err, r.versionsTable.close())
 	}
-	reported := func(column string) bool { return strings.HasPrefix(column, reportedPrefix) }
-	if more := slices.DeleteFunc(slices.Clone(r.updates.columns[r.updates.own:]), reported); len(more) > 0 {
-		err := fmt.Errorf("%s line 1: this weir does not write the column %q: go on with the newer one that began the run",
-			r.updates.path, more[0])
+	isRoundMetric := func(column string) bool { return strings.HasPrefix(column, roundMetricPrefix) }
+	extraColumns := r.updatesTable.columns[r.updatesTable.numFixedColumns:]
+	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isRoundMetric); len(unknown) > 0 {
+		err := fmt.Errorf("%s line 1: unknown column %q: resume the run with the newer weir release that started it",
+			r.updatesTable.path, unknown[0])
 		return nil, errors.Join(err, r.Close())
 	}
-	r.metrics = slices.Clone(r.versions.columns[r.versions.own:])
+	r.metricColumns = slices.Clone(r.versionsTable.columns[r.versionsTable.numFixedColumns:])
 	return r, nil
 }
 
 // Version records a committed version. A new metric becomes a new column.
 func (r *Run) Version(v VersionRow) error {
-	if r.fault == nil {
-		r.begun = true
-		r.fault = r.version(v)
+	if r.writeErr == nil {
+		r.mayHaveRows = true
+		r.writeErr = r.writeVersion(v)
 	}
-	return r.fault
+	return r.writeErr
 }
 
-func (r *Run) version(v VersionRow) error {
-	err := r.addMetrics(v)
+func (r *Run) writeVersion(v VersionRow) error {
+	err := r.addMetricColumns(v)
 	if err == nil {
-		err = r.versions.write(appendVersion(r.versions.line[:0], &v, versionColumns[:r.versions.own], r.metrics))
+		t := r.versionsTable
+		err = t.writeLine(appendVersion(t.lineBuf[:0], &v, versionColumns[:t.numFixedColumns], r.metricColumns))
 	}
-	if now := time.Now(); err == nil && now.Sub(r.flushed) >= flushEvery {
-		r.flushed = now
+	if now := time.Now(); err == nil && now.Sub(r.lastFlushTime) >= flushInterval {
+		r.lastFlushTime = now
 		err = r.Flush()
 	}
 	if err != nil {
@@ -165,78 +167,78 @@ func (r *Run) version(v VersionRow) error {
 	return nil
 }
 
-func (r *Run) addMetrics(v VersionRow) error {
+func (r *Run) addMetricColumns(v VersionRow) error {
 	var added []string
 	for _, m := range v.Metrics {
-		if slices.Contains(r.metrics, m.Name) || slices.Contains(added, m.Name) {
+		if slices.Contains(r.metricColumns, m.Name) || slices.Contains(added, m.Name) {
 			continue
 		}
-		if slices.Contains(names(versionColumns), m.Name) {
-			return fmt.Errorf("%s has a column of its own called %s: a metric needs another name", versionsFile, m.Name)
+		if slices.Contains(columnNames(versionColumns), m.Name) {
+			return fmt.Errorf("%s has a built-in column called %s: a metric needs another name", versionsFile, m.Name)
 		}
 		added = append(added, m.Name)
 	}
 	if added == nil {
 		return nil
 	}
-	if err := r.versions.widen(added); err != nil {
+	if err := r.versionsTable.addColumns(added); err != nil {
 		return err
 	}
-	r.metrics = append(r.metrics, added...)
+	r.metricColumns = append(r.metricColumns, added...)
 	return nil
 }
 
 // Update records an update that reached the coordinator.
 func (r *Run) Update(u UpdateRow) error {
-	if r.fault != nil {
-		return r.fault
+	if r.writeErr != nil {
+		return r.writeErr
 	}
-	r.begun = true
-	if err := r.update(&u); err != nil {
-		r.fault = fmt.Errorf("recording an update of client %d: %w", u.Client, err)
+	r.mayHaveRows = true
+	if err := r.writeUpdate(&u); err != nil {
+		r.writeErr = fmt.Errorf("recording an update of client %d: %w", u.Client, err)
 	}
-	return r.fault
+	return r.writeErr
 }
 
-// reportedPrefix begins the column of a metric that rounds report, so that any name is free.
-const reportedPrefix = "round_"
+// roundMetricPrefix keeps the columns of per-round metrics from clashing with built-in columns.
+const roundMetricPrefix = "round_"
 
-func (r *Run) update(u *UpdateRow) error {
-	t := r.updates
+func (r *Run) writeUpdate(u *UpdateRow) error {
+	t := r.updatesTable
 	var metrics problem.Metrics
 	if u.Reported != nil {
 		metrics = *u.Reported
 	}
 	var added []string
 	for _, m := range metrics {
-		if name := reportedPrefix + m.Name; !slices.Contains(t.columns, name) && !slices.Contains(added, name) {
+		if name := roundMetricPrefix + m.Name; !slices.Contains(t.columns, name) && !slices.Contains(added, name) {
 			added = append(added, name)
 		}
 	}
 	if added != nil {
-		if err := t.widen(added); err != nil {
+		if err := t.addColumns(added); err != nil {
 			return err
 		}
 	}
-	line := appendRow(t.line[:0], updateColumns[:t.own], u)
-	for _, name := range t.columns[t.own:] {
+	line := appendRow(t.lineBuf[:0], updateColumns[:t.numFixedColumns], u)
+	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
-		if v, has := metrics.Get(strings.TrimPrefix(name, reportedPrefix)); has {
+		if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {
 			line = appendFloat(line, v)
 		}
 	}
-	return t.write(append(line, '\n'))
+	return t.writeLine(append(line, '\n'))
 }
 
-// Rewind removes all rows after the first versions and updates rows. It also removes the summary,
-// which would no longer match the rows.
+// Rewind truncates versions.csv and updates.csv to the given numbers of rows. It also removes the
+// summary, which would no longer match the rows.
 func (r *Run) Rewind(versions, updates int) error {
-	err := errors.Join(r.versions.rewind(versions), r.updates.rewind(updates))
+	err := errors.Join(r.versionsTable.truncateToRows(versions), r.updatesTable.truncateToRows(updates))
 	if err == nil {
 		err = os.Remove(filepath.Join(r.Dir, summaryFile))
 	}
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = r.reconfigure()
+		err = r.saveConfigIfChanged()
 	}
 	if err != nil {
 		return fmt.Errorf("rewinding the record: %w", err)
@@ -244,8 +246,8 @@ func (r *Run) Rewind(versions, updates int) error {
 	return nil
 }
 
-// reconfigure writes the config if it has changed.
-func (r *Run) reconfigure() error {
+// saveConfigIfChanged rewrites config.yaml if r.Config differs from it.
+func (r *Run) saveConfigIfChanged() error {
 	path := filepath.Join(r.Dir, ConfigFile)
 	if old, err := os.ReadFile(path); err != nil || bytes.Equal(old, r.Config) {
 		return err
@@ -253,21 +255,21 @@ func (r *Run) reconfigure() error {
 	return atomicfile.WriteBytes(path, r.Config)
 }
 
-// Flush writes all rows to the files.
+// Flush writes all buffered rows to the files.
 func (r *Run) Flush() error {
-	err := errors.Join(r.versions.flush(), r.updates.flush())
-	if r.clients != nil {
-		err = errors.Join(err, r.clients.flush())
+	err := errors.Join(r.versionsTable.flush(), r.updatesTable.flush())
+	if r.clientsTable != nil {
+		err = errors.Join(err, r.clientsTable.flush())
 	}
 	return err
 }
 
-// Sync writes all rows to disk. Call it before writing a checkpoint, so that the record never ends
-// before the checkpoint.
+// Sync flushes and fsyncs all rows. Call it before writing a checkpoint, so that the record is
+// never behind the checkpoint.
 func (r *Run) Sync() error {
-	err := errors.Join(r.versions.sync(), r.updates.sync())
-	if r.clients != nil {
-		err = errors.Join(err, r.clients.sync())
+	err := errors.Join(r.versionsTable.sync(), r.updatesTable.sync())
+	if r.clientsTable != nil {
+		err = errors.Join(err, r.clientsTable.sync())
 	}
 	return err
 }
@@ -277,8 +279,8 @@ func (r *Run) Finish(s Summary, m Model) error {
 	if err := r.Close(); err != nil {
 		return err
 	}
-	os.Remove(filepath.Join(r.Dir, ReportFile)) //nolint:errcheck // one that is there says that the run goes on
-	err := m.write(filepath.Join(r.Dir, modelFile), s.ModelDigest)
+	os.Remove(filepath.Join(r.Dir, ReportFile)) //nolint:errcheck // an existing report shows the run as in progress
+	err := m.writeFinal(filepath.Join(r.Dir, modelFile), s.ModelDigest)
 	if err != nil {
 		return fmt.Errorf("writing the model: %w", err)
 	}
@@ -289,31 +291,31 @@ func (r *Run) Finish(s Summary, m Model) error {
 	return nil
 }
 
-// Close flushes and closes the row files. It may be called twice.
+// Close flushes and closes the CSV files. It may be called twice.
 func (r *Run) Close() error {
-	err := errors.Join(r.versions.close(), r.updates.close())
-	if r.clients != nil {
-		err = errors.Join(err, r.clients.close())
+	err := errors.Join(r.versionsTable.close(), r.updatesTable.close())
+	if r.clientsTable != nil {
+		err = errors.Join(err, r.clientsTable.close())
 	}
 	return err
 }
 
-// Frozen has the rows of a run up to one moment. They can be read while the run continues.
+// Frozen is a snapshot of a run's rows. It can be read while the run keeps writing.
 type Frozen struct {
 	Versions, Updates io.Reader
 	files             []*os.File
 }
 
-// Freeze returns the rows that have been recorded so far.
+// Freeze returns a snapshot of the rows that have been recorded so far.
 func (r *Run) Freeze() (*Frozen, error) {
 	if err := r.Flush(); err != nil {
 		return nil, err
 	}
 	f := new(Frozen)
 	for _, t := range []struct {
-		table *table
+		table *csvTable
 		to    *io.Reader
-	}{{r.versions, &f.Versions}, {r.updates, &f.Updates}} {
+	}{{r.versionsTable, &f.Versions}, {r.updatesTable, &f.Updates}} {
 		file, err := os.Open(t.table.path)
 		if err != nil {
 			f.Close()
@@ -337,8 +339,8 @@ func (f *Frozen) Close() {
 	}
 }
 
-// Replace replaces the rows of the run, first those of versions and then those of updates. It
-// closes r, and returns a Run that continues the new rows.
+// Replace overwrites versions.csv and then updates.csv with the given contents. It closes r, and
+// returns a Run that appends to the new files.
 func (r *Run) Replace(versions io.Reader, updates func() io.Reader) (*Run, error) {
 	if err := r.Close(); err != nil {
 		return nil, err
@@ -358,9 +360,9 @@ func (r *Run) Replace(versions io.Reader, updates func() io.Reader) (*Run, error
 	return Reopen(r.Dir)
 }
 
-// Move moves the record of a finished run from the folder from to the run's folder to. The summary,
-// which marks the run as over, is moved last. The config stays, so that a node can begin its record
-// again if this process is killed meanwhile.
+// Move moves the record of a finished run from a node's folder to the run folder. The summary,
+// which marks the run as finished, is moved last. The config stays behind, so that the node can
+// rebuild its record if this process is killed during the move.
 func Move(from, to string) error {
 	if err := moveFiles(filepath.Join(from, modelsFolder), filepath.Join(to, modelsFolder), true); err != nil {
 		return fmt.Errorf("moving a run's record: %w", err)

@@ -16,7 +16,7 @@ import (
 // file is the text of a file of r's folder, with all rows so far.
 func file(t *testing.T, r *Run, name string) string {
 	t.Helper()
-	if r.versions.file != nil {
+	if r.versionsTable.file != nil {
 		if err := r.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +205,7 @@ func TestReopenRefusesColumnsItDoesNotKnow(t *testing.T) {
 func TestAnOlderRecordKeepsItsColumns(t *testing.T) {
 	r := create(t)
 	must(t, r.Close())
-	versions, updates := names(versionColumns[:len(versionColumns)-2]), names(updateColumns[:len(updateColumns)-1])
+	versions, updates := columnNames(versionColumns[:len(versionColumns)-2]), columnNames(updateColumns[:len(updateColumns)-1])
 	must(t, os.WriteFile(filepath.Join(r.Dir, versionsFile), []byte(strings.Join(versions, ",")+",loss\n"), 0o666))
 	must(t, os.WriteFile(filepath.Join(r.Dir, updatesFile), []byte(strings.Join(updates, ",")+"\n"), 0o666))
 	r, err := Reopen(r.Dir)

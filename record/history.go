@@ -2,27 +2,27 @@ package record
 
 import "slices"
 
-// History has the versions of a run, thinned evenly to a limited number.
+// History holds the versions of a run, downsampled evenly to bound their number.
 type History struct{ all, evaluated Thinned[VersionRow] }
 
-// keptLive is how many versions, and how many evaluations, a live page draws: about one for each
-// pixel of a chart.
-const keptLive = 500
+// maxLivePoints is the number of versions, and of evaluations, that a live page draws: about one
+// per pixel of a chart's width.
+const maxLivePoints = 500
 
-// NewHistory returns the history of a run without versions, for a live page.
-func NewHistory() *History { return newHistory(keptLive) }
+// NewHistory returns an empty history, sized for a live page.
+func NewHistory() *History { return newHistory(maxLivePoints) }
 
-func newHistory(most int) *History {
-	return &History{all: Thinned[VersionRow]{Max: most}, evaluated: Thinned[VersionRow]{Max: most}}
+func newHistory(maxRows int) *History {
+	return &History{all: Thinned[VersionRow]{Max: maxRows}, evaluated: Thinned[VersionRow]{Max: maxRows}}
 }
 
-// ReadHistory reads the history back from the folder of a run.
+// ReadHistory rebuilds the history from the run folder dir.
 func ReadHistory(dir string) (*History, error) {
 	h := NewHistory()
 	return h, eachVersion(dir, h.Add)
 }
 
-// Add takes the next version.
+// Add appends the next version.
 func (h *History) Add(v VersionRow) {
 	h.all.Add(v)
 	if v.Metrics != nil {
@@ -30,49 +30,49 @@ func (h *History) Add(v VersionRow) {
 	}
 }
 
-// Rows are the versions, and those of them that were evaluated, oldest first.
+// Rows returns the retained versions and the retained evaluated versions, oldest first.
 func (h *History) Rows() (versions, evaluated []VersionRow) { return h.all.Rows(), h.evaluated.Rows() }
 
 // Clone returns an independent copy.
 func (h *History) Clone() *History {
 	c := *h
-	c.all.kept, c.evaluated.kept = slices.Clone(h.all.kept), slices.Clone(h.evaluated.kept)
+	c.all.samples, c.evaluated.samples = slices.Clone(h.all.samples), slices.Clone(h.evaluated.samples)
 	return &c
 }
 
-// Thinned keeps at most Max of the given values, evenly spaced, and always the last one.
+// Thinned downsamples a stream: it keeps at most Max evenly spaced values, always with the last.
 type Thinned[T any] struct {
-	Max    int
-	kept   []T
-	last   T
-	seen   int
-	stride int // one value in stride is kept
+	Max        int
+	samples    []T
+	last       T
+	addedCount int
+	stride     int // every stride-th value is kept
 }
 
-// Add takes the next value.
+// Add appends the next value. When the buffer is full, it drops every second value.
 func (t *Thinned[T]) Add(v T) {
 	t.stride = max(t.stride, 1)
-	if t.seen%t.stride == 0 {
-		if len(t.kept) == t.Max-1 { // the last one needs its place
-			half := t.kept[:0]
-			for i := 0; i < len(t.kept); i += 2 {
-				half = append(half, t.kept[i])
+	if t.addedCount%t.stride == 0 {
+		if len(t.samples) == t.Max-1 { // one slot is reserved for the last value
+			half := t.samples[:0]
+			for i := 0; i < len(t.samples); i += 2 {
+				half = append(half, t.samples[i])
 			}
-			t.kept = half
+			t.samples = half
 			t.stride *= 2
 		}
-		if t.seen%t.stride == 0 {
-			t.kept = append(t.kept, v)
+		if t.addedCount%t.stride == 0 {
+			t.samples = append(t.samples, v)
 		}
 	}
-	t.seen++
+	t.addedCount++
 	t.last = v
 }
 
-// Rows are the kept values, oldest first.
+// Rows returns the retained values, oldest first.
 func (t *Thinned[T]) Rows() []T {
-	if t.seen > 0 && (t.seen-1)%t.stride != 0 {
-		return append(t.kept, t.last)
+	if t.addedCount > 0 && (t.addedCount-1)%t.stride != 0 {
+		return append(t.samples, t.last)
 	}
-	return t.kept
+	return t.samples
 }

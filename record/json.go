@@ -8,7 +8,7 @@ import (
 // MarshalJSON writes null for numbers that are not finite, so that any JSON encoder can write the
 // summary of a run that diverged.
 func (s Summary) MarshalJSON() ([]byte, error) {
-	type plain Summary // without this method
+	type plain Summary // drops the methods, to avoid infinite recursion
 	return json.Marshal(plain(s))
 }
 

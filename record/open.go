@@ -12,11 +12,11 @@ import (
 	"weir/ledger"
 )
 
-// Limits of the parts of a run that are kept in memory.
+// Limits on how much of a run Open keeps in memory.
 const (
-	keptVersions = 2000   // at most, evenly thinned
-	KeptUpdates  = 20_000 // the first
-	keptReasons  = 50     // different ones
+	maxLoadedVersions  = 2000   // versions are downsampled evenly to this number
+	KeptUpdates        = 20_000 // only this many of the first updates are loaded
+	maxDistinctReasons = 50     // distinct reasons for not admitting an update
 )
 
 // Loaded is a run read from its folder, in bounded memory.
@@ -26,39 +26,40 @@ type Loaded struct {
 	// Summary is summary.json. For a killed run, which has none, it is computed from the rows, and
 	// StoppedBy is "killed".
 	Summary Summary
-	// Versions are the committed versions, and Evaluated those with an evaluation: at most 2000 of
-	// each, evenly thinned, always with the first and the last.
+	// Versions are the committed versions, and Evaluated those with an evaluation. Each list is
+	// downsampled evenly to at most 2000 rows, and always includes the first and the last.
 	Versions, Evaluated []VersionRow
-	// Updates are the first updates, and Commits the versions that they are in, not thinned.
+	// Updates are the first KeptUpdates updates, and Commits all versions up to the last of theirs.
 	Updates []UpdateRow
 	Commits []VersionRow
-	// Reasons counts the updates that were not admitted by reason.
+	// Reasons counts, by reason, the updates that were not admitted.
 	Reasons map[string]int
 
-	// Settings are those of config.yaml, flat, and those that the release which wrote it lacked.
+	// Settings are the flattened keys of config.yaml, plus the keys that were added to weir after
+	// the release that wrote the file.
 	Settings []config.Setting
-	Rules    ledger.Rules // that the run began with
+	Rules    ledger.Rules // the semantics version that the run started with
 
-	rows string // the folder that the rows are in
+	rowsDir string // the folder that holds the CSV files
 }
 
 // Open reads the run in dir. It ignores an incomplete last line, which a killed process may leave.
-// Other damage is an error that names file and line, but numbers of updates that are not kept are
-// not checked.
+// Any other damage is an error that names the file and line. Beyond the first KeptUpdates updates,
+// only the columns needed for the summary are checked.
 func Open(dir string) (*Loaded, error) {
-	l, err := open(dir)
+	l, err := loadRun(dir)
 	if err != nil {
 		return nil, fmt.Errorf("reading the run in %s: %w", dir, err)
 	}
 	return l, nil
 }
 
-func open(dir string) (*Loaded, error) {
-	l := &Loaded{Dir: dir, Reasons: map[string]int{}, rows: rowsOf(dir)}
+func loadRun(dir string) (*Loaded, error) {
+	l := &Loaded{Dir: dir, Reasons: map[string]int{}, rowsDir: findRowsDir(dir)}
 	var err error
 	l.Config, err = os.ReadFile(filepath.Join(dir, ConfigFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		for _, inner := range []string{"run", nodesFolder + "/*/run"} { // of scripts/lab, and of nodes
+		for _, inner := range []string{"run", nodesFolder + "/*/run"} { // layouts of scripts/lab and of a cluster's nodes
 			if found, _ := filepath.Glob(filepath.Join(dir, inner, ConfigFile)); found != nil {
 				return nil, fmt.Errorf("the record is in %s: name that folder", filepath.Dir(found[0]))
 			}
@@ -71,7 +72,7 @@ func open(dir string) (*Loaded, error) {
 	if l.Settings, err = config.SettingsOfRun(l.Config); err != nil {
 		return nil, fmt.Errorf("%s: %w", ConfigFile, err)
 	}
-	var rebuilt tally
+	var rebuilt summaryBuilder
 	if err := l.readUpdates(&rebuilt); err != nil {
 		return nil, err
 	}
@@ -83,39 +84,39 @@ func open(dir string) (*Loaded, error) {
 		return nil, err
 	}
 	if !found {
-		l.Summary = rebuilt.summary(l)
+		l.Summary = rebuilt.buildSummary(l)
 	}
 	return l, nil
 }
 
-// Emulated reports whether rounds took as long as the config says, as in simulations and under weir
-// up.
+// Emulated reports whether round durations followed the config, as they do in simulations and under
+// weir up.
 func (l *Loaded) Emulated() bool {
 	return l.Summary.Kind == "sim" || OnCluster(l.Dir)
 }
 
-// OnCluster reports whether the run in dir is one of weir up.
+// OnCluster reports whether the run in dir was started by weir up.
 func OnCluster(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, ClusterFile))
 	return err == nil
 }
 
-// FixedRounds reports whether a round took the time that clients.speed says, whatever its work was.
+// FixedRounds reports whether clients.speed fixed the duration of a round, regardless of its work.
 func (l *Loaded) FixedRounds() bool {
 	return l.Emulated() && l.Setting("clients.speed.kind") != "" && l.Setting("clients.speed.samples") == ""
 }
 
-// nodesFolder has the folders of a cluster's nodes, each with a copy of the record, until the run
-// is over.
+// nodesFolder holds a folder for each node of a cluster, each with a copy of the record, until the
+// run has finished.
 const nodesFolder = "nodes"
 
-// rowsOf is the folder with the rows of the run in dir. During a run of weir up that is the folder
-// of the most advanced node.
-func rowsOf(dir string) string {
+// findRowsDir returns the folder with the CSV files of the run in dir. While weir up is running,
+// that is the folder of the node with the most rows.
+func findRowsDir(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, versionsFile)); err == nil {
 		return dir
 	}
-	nodes, _ := os.ReadDir(filepath.Join(dir, nodesFolder)) // else there are none
+	nodes, _ := os.ReadDir(filepath.Join(dir, nodesFolder)) // an unreadable folder counts as empty
 	furthest, longest := dir, int64(-1)
 	for _, n := range nodes {
 		rows := filepath.Join(dir, nodesFolder, n.Name(), "run")
@@ -126,32 +127,32 @@ func rowsOf(dir string) string {
 	return furthest
 }
 
-func (l *Loaded) readVersions(t *tally) error {
-	kept, last := newHistory(keptVersions), uint64(0)
+func (l *Loaded) readVersions(t *summaryBuilder) error {
+	kept, last := newHistory(maxLoadedVersions), uint64(0)
 	for _, u := range l.Updates {
 		last = max(last, u.Version)
 	}
-	err := eachVersion(l.rows, func(v VersionRow) {
+	err := eachVersion(l.rowsDir, func(v VersionRow) {
 		kept.Add(v)
 		if v.Version <= last {
 			l.Commits = append(l.Commits, v)
 		}
-		t.version(v)
+		t.addVersion(v)
 	})
 	l.Versions, l.Evaluated = kept.Rows()
 	return err
 }
 
-func (l *Loaded) readUpdates(t *tally) error {
-	err := eachRow(l.rows, updatesFile, updateColumns, KeptUpdates, func(u UpdateRow) { l.Updates = append(l.Updates, u) })
+func (l *Loaded) readUpdates(t *summaryBuilder) error {
+	err := eachRow(l.rowsDir, updatesFile, updateColumns, KeptUpdates, func(u UpdateRow) { l.Updates = append(l.Updates, u) })
 	if err != nil {
 		return err
 	}
-	return eachRow(l.rows, updatesFile, outcomeColumns, math.MaxInt, func(u outcome) {
-		if _, seen := l.Reasons[u.Reason]; u.Reason != "" && (seen || len(l.Reasons) < keptReasons) {
+	return eachRow(l.rowsDir, updatesFile, outcomeColumns, math.MaxInt, func(u outcomeRow) {
+		if _, seen := l.Reasons[u.Reason]; u.Reason != "" && (seen || len(l.Reasons) < maxDistinctReasons) {
 			l.Reasons[u.Reason]++
 		}
-		t.update(u)
+		t.addUpdate(u)
 	})
 }
 
@@ -178,13 +179,13 @@ func readSummary(path string, s *Summary) (found bool, err error) {
 	return true, nil
 }
 
-// ReadSummary returns the summary of the run in dir, and false if the run has not ended.
+// ReadSummary returns the summary of the run in dir; found is false if the run has not ended.
 func ReadSummary(dir string) (s Summary, found bool, err error) {
 	found, err = readSummary(filepath.Join(dir, summaryFile), &s)
 	return s, found, err
 }
 
-// Setting is the value of a config key, empty if it is not set.
+// Setting returns the value of a config key, or "" if the key is not set.
 func (l *Loaded) Setting(key string) string {
 	for _, s := range l.Settings {
 		if s.Key == key {

@@ -118,7 +118,7 @@ func TestDamageIsAnErrorThatNamesFileAndLine(t *testing.T) {
 		},
 		{
 			"a header", updatesFile, func(s string) string { return strings.Replace(s, "arrived", "came", 1) },
-			"updates.csv line 1: no column called arrived",
+			"updates.csv line 1: missing column arrived",
 		},
 		{
 			"a doubled header", updatesFile, func(s string) string { return strings.Replace(s, "arrived", "seq", 1) },
@@ -130,7 +130,7 @@ func TestDamageIsAnErrorThatNamesFileAndLine(t *testing.T) {
 		},
 		{"empty", versionsFile, func(string) string { return "" }, "versions.csv line 1: no header"},
 		{
-			"a long line", versionsFile, func(s string) string { return s + strings.Repeat("x", maxLine+1) + "\n" },
+			"a long line", versionsFile, func(s string) string { return s + strings.Repeat("x", maxLineBytes+1) + "\n" },
 			"versions.csv line 5: wrong number of fields",
 		},
 		{"JSON", summaryFile, func(s string) string { return strings.Replace(s, `"seed":`, `"seed"`, 1) }, "summary.json line 4"},
@@ -183,7 +183,7 @@ func TestThinnedKeepsFirstAndLastAndEvenSpacing(t *testing.T) {
 }
 
 func FuzzOpenUpdates(f *testing.F) {
-	header := strings.Join(names(updateColumns), ",") + "\n"
+	header := strings.Join(columnNames(updateColumns), ",") + "\n"
 	f.Add(header + "3,1,0,0,0.25,1.5,1.75,admitted,,1,0,0.5,2.25,0.125,600,19,4096,8192,1,0,0,,,,,,,,0\n")
 	f.Add(header + `7,1,0,0,0,0,1.8,refused,"norm 12, above ""bound""",0,0,0,NaN,+Inf,0,0,0,0,1,0,0,,,,,,,,0` + "\n3,")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -15,35 +15,35 @@ import (
 	"weir/problem"
 )
 
-// EachVersion reads versions.csv, all of it.
-func (l *Loaded) EachVersion(each func(VersionRow)) error { return eachVersion(l.rows, each) }
+// EachVersion calls each for every row of versions.csv, without downsampling.
+func (l *Loaded) EachVersion(each func(VersionRow)) error { return eachVersion(l.rowsDir, each) }
 
-// EachUpdate reads updates.csv, all of it. The fields of R have the tags of those of UpdateRow
-// whose columns are wanted: the fewer, the faster.
+// EachUpdate calls each for every row of updates.csv. R selects the columns by using the same csv
+// tags as UpdateRow; fewer columns are faster to parse.
 func EachUpdate[R any](l *Loaded, each func(R)) error {
-	return eachRow(l.rows, updatesFile, columnsOf[R](), math.MaxInt, each)
+	return eachRow(l.rowsDir, updatesFile, columnsOf[R](), math.MaxInt, each)
 }
 
-// eachVersion reads versions.csv of the run in dir.
+// eachVersion calls each for every row of versions.csv in dir.
 func eachVersion(dir string, each func(VersionRow)) error {
 	return eachRow(dir, versionsFile, versionColumns, math.MaxInt, each)
 }
 
-// eachRow reads the first most rows of a file. It ignores an incomplete last line, which a killed
-// process may leave. Other damage is an error that names file, line and column.
-func eachRow[R any](dir, name string, columns []column, most int, each func(R)) error {
+// eachRow calls each for the first maxRows rows of a file. It ignores an incomplete last line,
+// which a killed process may leave. Other damage is an error that names file, line and column.
+func eachRow[R any](dir, name string, columns []column, maxRows int, each func(R)) error {
 	f, err := os.Open(filepath.Join(dir, name))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := wholeLines(f)
+	size, err := completeLinesSize(f)
 	if err != nil {
 		return err
 	}
-	err = readRows(io.NewSectionReader(f, 0, size), columns, most, each)
-	if fault := (*csv.ParseError)(nil); errors.As(err, &fault) {
-		err = fmt.Errorf("line %d: %w", fault.StartLine, fault.Err)
+	err = readRows(io.NewSectionReader(f, 0, size), columns, maxRows, each)
+	if parseErr := (*csv.ParseError)(nil); errors.As(err, &parseErr) {
+		err = fmt.Errorf("line %d: %w", parseErr.StartLine, parseErr.Err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s %w", f.Name(), err)
@@ -51,9 +51,9 @@ func eachRow[R any](dir, name string, columns []column, most int, each func(R)) 
 	return nil
 }
 
-// readRows calls each with the first most rows. Cells of columns that R lacks are its Metrics, if
-// it has such a field.
-func readRows[R any](from io.Reader, columns []column, most int, each func(R)) error {
+// readRows calls each for the first maxRows rows. Columns that R has no field for are parsed into
+// R's Metrics field, if there is one.
+func readRows[R any](from io.Reader, columns []column, maxRows int, each func(R)) error {
 	in := csv.NewReader(from)
 	header, err := in.Read()
 	if errors.Is(err, io.EOF) {
@@ -62,31 +62,31 @@ func readRows[R any](from io.Reader, columns []column, most int, each func(R)) e
 		return err
 	}
 	in.ReuseRecord = true
-	own := make([]*column, len(header)) // nil for a metric
+	fieldColumns := make([]*column, len(header)) // nil for a metric column
 	for i, name := range header {
 		if name == "" || slices.Contains(header[:i], name) {
-			return fmt.Errorf("line 1: column %d is called %q, which is empty or there twice", i+1, name)
+			return fmt.Errorf("line 1: column %d has the empty or duplicate name %q", i+1, name)
 		}
-		if known := slices.Index(names(columns), name); known >= 0 {
-			own[i] = &columns[known]
+		if known := slices.Index(columnNames(columns), name); known >= 0 {
+			fieldColumns[i] = &columns[known]
 		}
 	}
 	var row R
-	to := reflect.ValueOf(&row).Elem()
+	rowValue := reflect.ValueOf(&row).Elem()
 	for _, c := range columns {
 		switch {
 		case slices.Contains(header, c.name):
-		case c.omitNaN: // an earlier build did not record it
-			c.of(to).SetFloat(math.NaN())
+		case c.omitNaN: // the file comes from an earlier build without this column
+			c.fieldValue(rowValue).SetFloat(math.NaN())
 		default:
-			return fmt.Errorf("line 1: no column called %s", c.name)
+			return fmt.Errorf("line 1: missing column %s", c.name)
 		}
 	}
 	var metrics *problem.Metrics
-	if field := to.FieldByName("Metrics"); field.IsValid() {
+	if field := rowValue.FieldByName("Metrics"); field.IsValid() {
 		metrics, _ = field.Addr().Interface().(*problem.Metrics)
 	}
-	for range most {
+	for range maxRows {
 		cells, err := in.Read()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -98,8 +98,8 @@ func readRows[R any](from io.Reader, columns []column, most int, each func(R)) e
 		}
 		for i, cell := range cells {
 			want := ""
-			if own[i] != nil {
-				want = own[i].parse(to, cell)
+			if fieldColumns[i] != nil {
+				want = fieldColumns[i].parseCell(rowValue, cell)
 			} else if metrics != nil && cell != "" {
 				v, err := strconv.ParseFloat(cell, 64)
 				if err != nil {

@@ -6,34 +6,34 @@ import (
 	"weir/problem"
 )
 
-// The fields of a row with a csv tag are its columns, in this order (columns.go). New columns are
-// added at the end, with omitnan, and none is renamed: a run that an earlier build began goes on
-// with the columns that it has.
+// The fields with a csv tag are the columns of a row, in order (see columns.go). New columns are
+// added at the end, with omitnan, and no column is ever renamed: a run that an earlier build
+// started keeps its original columns when it is resumed.
 
-// VersionRow is a row of versions.csv: one committed version.
+// VersionRow is a row of versions.csv. It describes one committed version of the global model.
 type VersionRow struct {
 	Version       uint64  `csv:"version"`
 	Time          float64 `csv:"time"`    // seconds since the run began: virtual in a simulation, real on a cluster
 	Wall          float64 `csv:"wall"`    // real seconds since the run began
-	Updates       int     `csv:"updates"` // committed in this version
+	Updates       int     `csv:"updates"` // number of updates committed in this version
 	Weight        float64 `csv:"weight"`  // sum of the updates' weights, after normalisation
 	StalenessMean float64 `csv:"staleness_mean"`
 	StalenessMax  int     `csv:"staleness_max"`
-	TrainLoss     float64 `csv:"window_loss,omitnan"` // mean training loss of the window's updates; NaN when the window had none
-	BytesUp       uint64  `csv:"bytes_up"`            // since the run began
-	BytesDown     uint64  `csv:"bytes_down"`          // since the run began
-	// Contraction is 1 - ||C(p)-p||^2/||p||^2 as measured, and ErrorNorm the norm ||e||_2 of the
-	// error that a client still has to send: means over the window's updates, NaN without
-	// compression.
+	TrainLoss     float64 `csv:"window_loss,omitnan"` // mean training loss of the version's updates; NaN if it has none
+	BytesUp       uint64  `csv:"bytes_up"`            // total uploaded since the run began
+	BytesDown     uint64  `csv:"bytes_down"`          // total downloaded since the run began
+	// Contraction is the measured 1 - ||C(p)-p||^2/||p||^2 of the compressor C. ErrorNorm is the
+	// norm ||e||_2 of a client's error-feedback residual. Both are means over the version's
+	// updates, and NaN without compression.
 	Contraction float64 `csv:"contraction,omitnan"`
 	ErrorNorm   float64 `csv:"error_norm,omitnan"`
-	Samples     uint64  `csv:"samples"` // that the updates committed so far were made from, counted once a use
-	// StepCosine is the cosine of the model's step to this version with the step before. OuterRate
-	// is the effective outer rate: ledger.Motion.
+	Samples     uint64  `csv:"samples"` // training samples processed for all updates committed so far; repeats count
+	// StepCosine is the cosine similarity between the server step that produced this version and
+	// the previous step. OuterRate is the effective outer learning rate; see ledger.Motion.
 	StepCosine float64         `csv:"step_cosine,omitnan"`
 	OuterRate  float64         `csv:"outer_rate,omitnan"`
-	InFlight   float64         `csv:"in_flight,omitnan"` // clients on a round at the commit; NaN for version 0
-	Metrics    problem.Metrics // a column each; nil where the version was not evaluated
+	InFlight   float64         `csv:"in_flight,omitnan"` // clients with a round in progress at the commit; NaN for version 0
+	Metrics    problem.Metrics // one column per metric; nil if the version was not evaluated
 }
 
 // UpdateRow is a row of updates.csv: one update that reached the coordinator. Times are seconds
@@ -41,104 +41,105 @@ type VersionRow struct {
 type UpdateRow struct {
 	Client    int     `csv:"client"`
 	Seq       uint64  `csv:"seq"`
-	Base      uint64  `csv:"base"`     // version it was made from
-	Assigned  float64 `csv:"assigned"` // when the client was told to work; with a pipeline, when it had computed the round before
-	Started   float64 `csv:"started"`  // when it held the base
-	Finished  float64 `csv:"finished"` // when its worker had computed
+	Base      uint64  `csv:"base"`     // the version that the client trained from
+	Assigned  float64 `csv:"assigned"` // when the round was assigned; with pipelining, when the previous round was computed
+	Started   float64 `csv:"started"`  // when the client had received the base version
+	Finished  float64 `csv:"finished"` // when local training finished
 	Arrived   float64 `csv:"arrived"`
 	Verdict   string  `csv:"verdict"` // admitted, late, duplicate, refused
-	Reason    string  `csv:"reason"`  // why it was not admitted
-	Version   uint64  `csv:"version"` // in which it was committed, or 0
+	Reason    string  `csv:"reason"`  // why the update was not admitted
+	Version   uint64  `csv:"version"` // the version that includes the update; 0 if none does
 	Staleness int     `csv:"staleness"`
-	Weight    float64 `csv:"weight"`       // what the update was multiplied with, after normalisation
-	Loss      float64 `csv:"loss,omitnan"` // NaN where nobody measured it
+	Weight    float64 `csv:"weight"`       // aggregation weight, after normalisation
+	Loss      float64 `csv:"loss,omitnan"` // training loss; NaN if it was not measured
 	Norm      float64 `csv:"norm"`         // ||delta||_2
 	Samples   int     `csv:"samples"`
 	Steps     int     `csv:"steps"`
 	BytesUp   int     `csv:"bytes_up"`
 	BytesDown int     `csv:"bytes_down"`
-	// Contraction and ErrorNorm are as in VersionRow; 1 and 0 for an update that was not
-	// compressed. Eta is econtrol's step, 0 for other rules.
+	// Contraction and ErrorNorm are defined as in VersionRow; they are 1 and 0 for an uncompressed
+	// update. Eta is the step size of econtrol, and 0 for other feedback rules.
 	Contraction float64 `csv:"contraction"`
 	ErrorNorm   float64 `csv:"error_norm"`
 	Eta         float64 `csv:"eta"`
-	// Score is the client's selection score, and Probability that of being drawn first. Components
-	// are those of heteroselect's score. Values that the selection rule does not have are NaN.
+	// Score is the client's selection score, and Probability its chance of being drawn first.
+	// Components are the terms of heteroselect's score. Values that the rule does not use are NaN.
 	Score       float64    `csv:"score,omitnan"`
 	Probability float64    `csv:"probability,omitnan"`
 	Components  [5]float64 `csv:"score_value score_diversity score_fairness score_staleness score_speed,omitnan"`
-	Density     float64    `csv:"density"`             // share of the update that the client was told to send; 0 is as configured
-	LogSeconds  float64    `csv:"log_seconds,omitnan"` // that the assignment took through the raft log; 0 in a simulation
+	Density     float64    `csv:"density"`             // fraction of the update that the client was told to send; 0 means the configured one
+	LogSeconds  float64    `csv:"log_seconds,omitnan"` // time the assignment spent in the raft log; 0 in a simulation
 
-	// Reported are the metrics of the round's report, a column each; nil if it has none. It is a
-	// pointer so that rows can be compared, and readers leave it out.
+	// Reported holds the metrics that the trainer reported for the round, one column each, or nil.
+	// It is a pointer so that rows stay comparable. Reading a run folder does not fill it in.
 	Reported *problem.Metrics
 }
 
-// Summary is summary.json. Fields are added, never renamed.
+// Summary is the content of summary.json. Fields may be added, but are never renamed.
 type Summary struct {
 	Name           string             `json:"name"`
 	Kind           string             `json:"kind"` // sim, cluster
 	Seed           uint64             `json:"seed"`
-	Data           string             `json:"data,omitempty"` // what was read, in a line
+	Data           string             `json:"data,omitempty"` // one-line description of the data set
 	Clients        int                `json:"clients"`
 	Parameters     int                `json:"parameters"`
 	Versions       uint64             `json:"versions"`
 	WallSeconds    float64            `json:"wall_seconds"`
 	VirtualSeconds float64            `json:"virtual_seconds"`
-	WindowSeconds  float64            `json:"window_seconds,omitzero"` // between commits at the end, under fedfix
-	Cycles         []float64          `json:"cycles,omitempty"`        // seconds of a round, as declared, if clients are at most 1000
-	Unfinished     []Unfinished       `json:"unfinished,omitempty"`    // rounds under way at the end, if the clients are at most 1000
+	WindowSeconds  float64            `json:"window_seconds,omitzero"` // final commit interval under fedfix
+	Cycles         []float64          `json:"cycles,omitempty"`        // each client's declared round time in seconds, for up to 1000 clients
+	Unfinished     []Unfinished       `json:"unfinished,omitempty"`    // rounds in progress at the end, for up to 1000 clients
 	StoppedBy      string             `json:"stopped_by"`              // versions, time, target, patience, interrupt, diverged, error
 	Error          string             `json:"error,omitempty"`
 	Warnings       []string           `json:"warnings,omitempty"`
 	ModelDigest    string             `json:"model_digest"`
-	BestModel      *Kept              `json:"best_model,omitempty"` // with checkpoint.best
+	BestModel      *Kept              `json:"best_model,omitempty"` // set if checkpoint.best is configured
 	Metrics        map[string]Metric  `json:"metrics"`
-	ByClient       map[string]Spread  `json:"by_client,omitempty"` // of the last evaluation, with evaluate.by: clients
+	ByClient       map[string]Spread  `json:"by_client,omitempty"` // per-client statistics of the last evaluation (evaluate.by: clients)
 	Measures       []string           `json:"measures,omitempty"`  // metrics that a trainer declares, the most important first
 	TimeToTarget   *TimeToTarget      `json:"time_to_target,omitempty"`
 	Updates        UpdateCounts       `json:"updates"`
-	Samples        uint64             `json:"samples"` // that the committed updates were made from, counted once a use
+	Samples        uint64             `json:"samples"` // training samples processed for committed updates; repeats count
 	Bytes          ByteCounts         `json:"bytes"`
 	Staleness      StalenessSummary   `json:"staleness"`
 	Bias           Bias               `json:"bias"`
 	Time           TimeShares         `json:"time"`
-	Feedback       *Feedback          `json:"feedback,omitempty"` // of a compressed run
+	Feedback       *Feedback          `json:"feedback,omitempty"` // nil without compression
 	Outer          OuterSteps         `json:"outer"`
 	Theta          []float64          `json:"theta,omitempty"`
 	XStarDistance  *float64           `json:"x_star_distance,omitempty"`
 	Extra          map[string]float64 `json:"extra,omitempty"`
-	Clocks         []Clock            `json:"clocks,omitempty"` // of the machines of a cluster, by name and time
-	Build          string             `json:"build,omitempty"`  // the weir that wrote the record
+	Clocks         []Clock            `json:"clocks,omitempty"` // wall clocks of a cluster's machines, sorted by name and time
+	Build          string             `json:"build,omitempty"`  // version of the weir binary that wrote the record
 }
 
-// Unfinished is a client's round that was under way when the run ended.
+// Unfinished is a client's round that was still in progress when the run ended.
 type Unfinished struct {
 	Client   int     `json:"client"`
 	Seq      uint64  `json:"seq"`
-	Assigned float64 `json:"assigned"` // seconds
+	Assigned float64 `json:"assigned"` // seconds since the run began
 }
 
-// Metric summarises the evaluations of one metric. Best is the largest value for metrics that
-// should grow, else the smallest.
+// Metric summarises the evaluations of one metric. Best is the maximum if larger values are better,
+// and the minimum otherwise.
 type Metric struct {
 	Best          float64 `json:"best"`
 	Final         float64 `json:"final"`
-	Last10Mean    float64 `json:"last10_mean"` // of all evaluations if there are fewer, as the next
+	Last10Mean    float64 `json:"last10_mean"` // this and Last50Mean cover all evaluations if there are fewer
 	Last50Mean    float64 `json:"last50_mean"`
-	Evaluations   int     `json:"evaluations"` // without that of version 0
+	Evaluations   int     `json:"evaluations"` // count, excluding the evaluation of version 0
 	AtBestVersion uint64  `json:"at_best_version"`
 	Larger        bool    `json:"larger_is_better,omitzero"`
-	Neutral       bool    `json:"neutral,omitzero"` // neither direction is better: there is no best
+	Neutral       bool    `json:"neutral,omitzero"` // neither direction is better, so Best is undefined
 }
 
-// LargerIsBetter reports whether a metric of the run should grow. Earlier builds did not record it.
+// LargerIsBetter reports whether larger values of a metric are better. It falls back on the
+// metric's name, because earlier builds did not record the direction.
 func (s *Summary) LargerIsBetter(metric string) bool {
 	return s.Metrics[metric].Larger || problem.LargerIsBetter(metric)
 }
 
-// Headlines returns the measured metrics that head a report, the most important first.
+// Headlines returns the names of the run's headline metrics, the most important first.
 func (s *Summary) Headlines() (names []string) {
 	for _, name := range slices.Concat(s.Measures, problem.Headlines()) {
 		if m, measured := s.Metrics[name]; measured && !m.Neutral && !slices.Contains(names, name) {
@@ -148,8 +149,8 @@ func (s *Summary) Headlines() (names []string) {
 	return names
 }
 
-// Proof returns the measured metric that proves how good the model is, empty if there is none. A
-// run with one is judged by its end: it may have passed its best version on a cycle.
+// Proof returns the name of the metric that certifies convergence, or "" if there is none. A run
+// with such a metric is judged by its final version, because it may cycle past its best version.
 func (s *Summary) Proof() string {
 	for _, name := range s.Headlines() {
 		if problem.Proves(name) {
@@ -159,20 +160,20 @@ func (s *Summary) Proof() string {
 	return ""
 }
 
-// Unsettled reports whether the run has such a proof, and ended before it came to rest.
+// Unsettled reports whether the run has a convergence metric (see Proof) and did not converge.
 func (s *Summary) Unsettled() bool {
 	proof := s.Proof()
 	return proof != "" && s.StoppedBy != "target" && !(s.Metrics[proof].Final <= problem.Settled)
 }
 
-// TimeToTarget is when the stop target was reached.
+// TimeToTarget is the time, versions and upload volume that a run needed to reach its target.
 type TimeToTarget struct {
 	Seconds  float64 `json:"seconds"`
 	Versions uint64  `json:"versions"`
 	BytesUp  uint64  `json:"bytes_up"`
 }
 
-// UpdateCounts counts updates by verdict. A sent update without a verdict was still being sent when
+// UpdateCounts counts updates by verdict. A sent update without a verdict was still in transit when
 // the run ended.
 type UpdateCounts struct {
 	Sent      uint64 `json:"sent"`
@@ -181,7 +182,7 @@ type UpdateCounts struct {
 	Refused   uint64 `json:"refused"`
 	Duplicate uint64 `json:"duplicate"`
 	Late      uint64 `json:"late"`
-	Cancelled uint64 `json:"cancelled"` // rounds that staleness.cutoff ended; they sent no update, or too late
+	Cancelled uint64 `json:"cancelled"` // rounds cancelled by staleness.cutoff; their update never came, or came too late
 }
 
 // ByteCounts counts bytes on the wire. The uncompressed counts are for dense float32 frames.
@@ -192,15 +193,15 @@ type ByteCounts struct {
 	DownUncompressed uint64 `json:"down_uncompressed"`
 }
 
-// Feedback summarises compression and error memory.
+// Feedback summarises compression and error feedback.
 type Feedback struct {
 	ErrorNorm     float64 `json:"error_norm"`     // mean over the clients of ||e||_2 after each one's last update
 	MeasuredDelta float64 `json:"measured_delta"` // mean contraction over all updates
-	EpochsReset   uint64  `json:"epochs_reset"`   // feedback epochs that were restarted
-	Returned      uint64  `json:"returned"`       // updates that were not decoded, or late, and returned to error memory
+	EpochsReset   uint64  `json:"epochs_reset"`   // number of feedback epochs that were restarted
+	Returned      uint64  `json:"returned"`       // undecoded or late updates that were added back to the client's residual
 }
 
-// OuterSteps has means over the newest 50 versions of the columns of versions.csv.
+// OuterSteps holds the means of outer_rate and step_cosine over the last 50 versions.
 type OuterSteps struct {
 	Rate       float64 `json:"rate"`
 	StepCosine float64 `json:"step_cosine"`
@@ -216,17 +217,18 @@ type StalenessSummary struct {
 	Histogram []uint64 `json:"histogram"`
 }
 
-// Bias compares each client's share of the model with its target share (arXiv 2206.10189).
+// Bias is the aggregation bias: it compares each client's share of the aggregation weight with its
+// target share (arXiv 2206.10189).
 type Bias struct {
-	TotalVariation float64   `json:"total_variation"`  // NaN where nobody said how much data the clients have
-	Gini           float64   `json:"gini"`             // of the clients' committed updates: 0 is all alike, 1 is one client alone
-	Share          []float64 `json:"share,omitempty"`  // when there are at most 1000 clients
-	Target         []float64 `json:"target,omitempty"` // the same
+	TotalVariation float64   `json:"total_variation"`  // NaN if the clients' data sizes are unknown
+	Gini           float64   `json:"gini"`             // Gini coefficient of updates per client: 0 if equal, 1 if one client has all
+	Share          []float64 `json:"share,omitempty"`  // achieved share per client, for up to 1000 clients
+	Target         []float64 `json:"target,omitempty"` // target share per client, for up to 1000 clients
 	Classes        []Class   `json:"classes"`
 }
 
-// Class is a group of clients of similar speed: a class of a two-class fleet, else a quarter by
-// cycle time.
+// Class is a group of clients of similar speed: one class of a two-class fleet, or otherwise a
+// quartile by cycle time.
 type Class struct {
 	Name          string  `json:"name"`
 	Clients       int     `json:"clients"`
@@ -236,12 +238,13 @@ type Class struct {
 	Target        float64 `json:"target"`        // share of the data
 }
 
-// TimeShares divides the time of clients with work into three fractions that sum to 1.
+// TimeShares divides the time of participating clients into three fractions that sum to 1.
 type TimeShares struct {
 	Compute          float64 `json:"compute"`
 	BlockedOnNetwork float64 `json:"blocked_on_network"`
 	Idle             float64 `json:"idle"`
-	// Overlap is 1 - blocked/(communication time); 1 when nothing was communicated. It is nil where
-	// transfers were not timed: on a cluster with a pipeline.
+	// Overlap is the fraction of communication hidden behind computation:
+	// 1 - blocked/(communication time), or 1 without communication. It is nil on a pipelined
+	// cluster, which times no transfers.
 	Overlap *float64 `json:"overlap"`
 }

@@ -20,89 +20,89 @@ import (
 // The safetensors format (github.com/huggingface/safetensors): the length of the header in eight
 // bytes, the header in JSON, then the numbers, all little-endian, without gaps.
 
-// maxHeader bounds the header of a model that is read, in bytes.
-const maxHeader = 16 << 20
+// maxHeaderBytes limits the size of a header that is read.
+const maxHeaderBytes = 16 << 20
 
 // Model is a run's final model.
 type Model struct {
-	Tensors []problem.Tensor // none stands for one tensor x
-	X32     []float32        // in float32
-	X64     []float64        // or in float64
+	Tensors []problem.Tensor // if empty, the model is a single tensor named x
+	X32     []float32        // the parameters of a float32 model
+	X64     []float64        // the parameters of a float64 model
 
-	Saved         map[string][]string    // as in problem.Description
-	Preprocessing *problem.Preprocessing // nil if there is none to tell
+	Saved         map[string][]string    // names under which tensors are saved; see problem.Description
+	Preprocessing *problem.Preprocessing // nil if the inputs need no preprocessing
 
-	// States are the clients' states that Keep saves beside the model; nil if there are none.
+	// States are the client states that Keep saves beside the model; nil if there are none.
 	States States
 }
 
-// tensor is a tensor in the header.
-type tensor struct {
+// tensorHeader describes one tensor in the safetensors header.
+type tensorHeader struct {
 	DType   string   `json:"dtype"` // F32, F64
 	Shape   []int    `json:"shape"`
-	Offsets [2]int64 `json:"data_offsets"` // from the end of the header
+	Offsets [2]int64 `json:"data_offsets"` // start and end in bytes, from the end of the header
 }
 
 const (
-	metadata = "__metadata__" // a name in the header that is no tensor
-	unnamed  = "x"            // the tensor of a model without names
+	metadataKey       = "__metadata__" // the header key that holds metadata instead of a tensor
+	defaultTensorName = "x"            // the name of the single tensor of a model without named tensors
 )
 
-// len is the number of parameters.
-func (m *Model) len() int { return max(len(m.X32), len(m.X64)) }
+// numParams returns the number of parameters.
+func (m *Model) numParams() int { return max(len(m.X32), len(m.X64)) }
 
-// tensors returns the tensors, also of a model without names.
-func (m *Model) tensors() []problem.Tensor {
+// tensorsOrDefault returns the model's tensors, or a single tensor if they have no names.
+func (m *Model) tensorsOrDefault() []problem.Tensor {
 	if len(m.Tensors) > 0 {
 		return m.Tensors
 	}
-	return []problem.Tensor{{Name: unnamed, Shape: []int{m.len()}}}
+	return []problem.Tensor{{Name: defaultTensorName, Shape: []int{m.numParams()}}}
 }
 
-// write writes the final model's file.
-func (m *Model) write(path, digest string) error {
+// writeFinal writes the final model to path, with its digest in the metadata.
+func (m *Model) writeFinal(path, digest string) error {
 	return m.save(path, atomicfile.Write, map[string]string{"model_digest": digest})
 }
 
-// save writes the model to a file by way of write. More is added to its metadata.
-func (m *Model) save(path string, write func(string, func(io.Writer) error) error, more map[string]string) error {
-	about := map[string]string{"format": "pt", "written_by": "weir"} // transformers asks for pt
-	maps.Copy(about, more)
+// save encodes the model as safetensors and stores it with write. It adds extra to the metadata.
+func (m *Model) save(path string, write func(string, func(io.Writer) error) error, extra map[string]string) error {
+	metadata := map[string]string{"format": "pt", "written_by": "weir"} // the transformers library requires "pt"
+	maps.Copy(metadata, extra)
 	if m.Preprocessing != nil {
 		text, err := json.Marshal(m.Preprocessing)
 		if err != nil {
 			return err
 		}
-		about["preprocessing"] = string(text)
+		metadata["preprocessing"] = string(text)
 	}
 	head, tied := map[string]any{}, map[string]string{}
 	dtype, width := "F32", int64(4)
 	if m.X64 != nil {
 		dtype, width = "F64", 8
 	}
-	at := int64(0)
-	for _, t := range m.tensors() {
-		end := at + int64(t.Size())*width
+	offset := int64(0)
+	for _, t := range m.tensorsOrDefault() {
+		end := offset + int64(t.Size())*width
 		names := (&problem.Description{Saved: m.Saved}).SavedAs(t.Name)
-		head[names[0]] = tensor{dtype, t.Shape, [2]int64{at, end}}
-		for _, again := range names[1:] { // the format has no two tensors in one place
-			tied[again] = names[0]
+		head[names[0]] = tensorHeader{dtype, t.Shape, [2]int64{offset, end}}
+		for _, alias := range names[1:] { // tied weights: safetensors forbids overlapping tensors
+			tied[alias] = names[0]
 		}
-		at = end
+		offset = end
 	}
 	if len(tied) > 0 {
 		text, err := json.Marshal(tied)
 		if err != nil {
 			return err
 		}
-		about["tied"] = string(text)
+		metadata["tied"] = string(text)
 	}
-	head[metadata] = about
+	head[metadataKey] = metadata
 	header, err := json.Marshal(head)
 	if err != nil {
 		return err
 	}
-	for len(header)%8 != 0 { // so that the numbers are aligned
+	for len(header)%8 != 0 { // pad the header so that the data is 8-byte aligned
 		header = append(header, ' ')
 	}
 	return write(path, func(w io.Writer) error {
@@ -110,7 +110,7 @@ func (m *Model) save(path string, write func(string, func(io.Writer) error) erro
 		if _, err := w.Write(append(start, header...)); err != nil {
 			return err
 		}
-		for _, t := range m.tensors() {
+		for _, t := range m.tensorsOrDefault() {
 			var err error
 			if m.X64 != nil {
 				err = writeVector(w, problem.Elements(&t, m.X64))
@@ -125,7 +125,7 @@ func (m *Model) save(path string, write func(string, func(io.Writer) error) erro
 	})
 }
 
-// ReadModel reads the model of the run in dir. Its tensors follow each other without gaps.
+// ReadModel reads the final model of the run in dir. The tensors are packed without gaps.
 func ReadModel(dir string) (Model, error) {
 	path := filepath.Join(dir, modelFile)
 	f, err := os.Open(path)
@@ -145,13 +145,13 @@ func readModel(f *os.File) (Model, error) {
 	if err != nil {
 		return Model{}, err
 	}
-	all, dtype, err := readHeader(f, info.Size())
+	tensors, dtype, err := readHeader(f, info.Size())
 	if err != nil {
 		return Model{}, err
 	}
-	m := Model{Tensors: all}
+	m := Model{Tensors: tensors}
 	dim := int64(0)
-	for _, t := range all {
+	for _, t := range tensors {
 		dim += int64(t.Size())
 	}
 	if dtype == "F64" {
@@ -162,28 +162,28 @@ func readModel(f *os.File) (Model, error) {
 	return m, err
 }
 
-// readText reads the header of a file of size bytes.
-func readText(in io.Reader, size int64) ([]byte, error) {
+// readRawHeader reads the raw JSON header from a file of size bytes.
+func readRawHeader(in io.Reader, size int64) ([]byte, error) {
 	var length [8]byte
 	if _, err := io.ReadFull(in, length[:]); err != nil {
-		return nil, errors.New("too short for a safetensors file")
+		return nil, errors.New("file is too short for a safetensors header")
 	}
 	n := binary.LittleEndian.Uint64(length[:])
-	if n > maxHeader || int64(n) > size-8 {
-		return nil, fmt.Errorf("a header of %d bytes does not fit", n)
+	if n > maxHeaderBytes || int64(n) > size-8 {
+		return nil, fmt.Errorf("header length %d exceeds the file size or the 16 MiB limit", n)
 	}
 	text := make([]byte, n)
 	_, err := io.ReadFull(in, text)
 	return text, err
 }
 
-// readMetadata reads what a model's file says of the model.
+// readMetadata reads the metadata from the header of a model file.
 func readMetadata(f *os.File) (map[string]string, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	text, err := readText(f, info.Size())
+	text, err := readRawHeader(f, info.Size())
 	if err != nil {
 		return nil, err
 	}
@@ -194,19 +194,19 @@ func readMetadata(f *os.File) (map[string]string, error) {
 	return head.About, err
 }
 
-// readHeader reads the tensors in the order of their numbers, which must be all that follows in a
+// readHeader returns the tensors in the order of their data, which must exactly fill the rest of a
 // file of size bytes.
-func readHeader(in io.Reader, size int64) (all []problem.Tensor, dtype string, err error) {
-	text, err := readText(in, size)
+func readHeader(in io.Reader, size int64) (tensors []problem.Tensor, dtype string, err error) {
+	text, err := readRawHeader(in, size)
 	if err != nil {
 		return nil, "", err
 	}
-	var head map[string]tensor
+	var head map[string]tensorHeader
 	if err := json.Unmarshal(text, &head); err != nil {
 		return nil, "", fmt.Errorf("header: %w", err)
 	}
-	delete(head, metadata)
-	at, data := int64(0), size-8-int64(len(text))
+	delete(head, metadataKey)
+	offset, dataBytes := int64(0), size-8-int64(len(text))
 	for _, name := range slices.SortedFunc(maps.Keys(head), func(a, b string) int {
 		x, y := head[a].Offsets, head[b].Offsets
 		return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[1], y[1]), cmp.Compare(a, b))
@@ -215,26 +215,27 @@ func readHeader(in io.Reader, size int64) (all []problem.Tensor, dtype string, e
 		t := problem.Tensor{Name: name, Shape: h.Shape}
 		width := map[string]int64{"F32": 4, "F64": 8}[h.DType]
 		if width == 0 || dtype != "" && h.DType != dtype {
-			return nil, "", fmt.Errorf("header: %s has the type %s: all must be F32, or all F64", name, h.DType)
+			return nil, "", fmt.Errorf("header: tensor %s has dtype %s: all must be F32, or all F64", name, h.DType)
 		}
-		if size := int64(t.Size()); size < 0 || h.Offsets != [2]int64{at, at + size*width} || at+size*width > data {
-			return nil, "", fmt.Errorf("header: %s has the shape %v at %v, where %d bytes follow", name, h.Shape, h.Offsets, data-at)
+		if size := int64(t.Size()); size < 0 || h.Offsets != [2]int64{offset, offset + size*width} || offset+size*width > dataBytes {
+			return nil, "", fmt.Errorf("header: tensor %s of shape %v does not match its offsets %v: %d bytes follow",
+				name, h.Shape, h.Offsets, dataBytes-offset)
 		}
-		t.At = int(at / width)
-		all, dtype, at = append(all, t), h.DType, h.Offsets[1]
+		t.At = int(offset / width)
+		tensors, dtype, offset = append(tensors, t), h.DType, h.Offsets[1]
 	}
-	if at != data {
-		return nil, "", fmt.Errorf("header: its tensors have %d bytes, but %d follow", at, data)
+	if offset != dataBytes {
+		return nil, "", fmt.Errorf("header: the tensors take %d bytes, but %d follow the header", offset, dataBytes)
 	}
-	return all, dtype, nil
+	return tensors, dtype, nil
 }
 
-// piece is how many numbers are encoded at a time.
-const piece = 1 << 13
+// valuesPerChunk is the number of values that are encoded or decoded at a time.
+const valuesPerChunk = 1 << 13
 
 func writeVector[T vec.Float](out io.Writer, x []T) error {
 	var b []byte
-	for part := range slices.Chunk(x, piece) {
+	for part := range slices.Chunk(x, valuesPerChunk) {
 		b = vec.Append(b[:0], part)
 		if _, err := out.Write(b); err != nil {
 			return err
@@ -244,8 +245,8 @@ func writeVector[T vec.Float](out io.Writer, x []T) error {
 }
 
 func readVector[T vec.Float](in io.Reader, n int64) ([]T, error) {
-	x, b := make([]T, n), make([]byte, piece*vec.Size[T]())
-	for part := range slices.Chunk(x, piece) {
+	x, b := make([]T, n), make([]byte, valuesPerChunk*vec.Size[T]())
+	for part := range slices.Chunk(x, valuesPerChunk) {
 		b = b[:len(part)*vec.Size[T]()]
 		if _, err := io.ReadFull(in, b); err != nil {
 			return nil, err

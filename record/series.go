@@ -5,17 +5,17 @@ import "math"
 // Series summarises the evaluations of one metric incrementally. Its fields are exported for
 // checkpoints.
 type Series struct {
-	Larger  bool // larger is better
-	Neutral bool // neither is
+	Larger  bool // larger values are better
+	Neutral bool // neither direction is better
 	N       int
 	First   bool // the first evaluation was that of version 0, which is untrained
 	Best    float64
 	BestAt  uint64
-	Since   int         // evaluations after the best one
-	Recent  [50]float64 // the newest evaluations, the n-th at n%50
+	Since   int         // number of evaluations since the best one
+	Recent  [50]float64 // ring buffer of the latest evaluations; the n-th is at n%50
 }
 
-// Add takes one more evaluation.
+// Add records the value v that the metric had at a version.
 func (s *Series) Add(version uint64, v float64) {
 	better := v < s.Best
 	if s.Larger {
@@ -31,15 +31,15 @@ func (s *Series) Add(version uint64, v float64) {
 	s.N++
 }
 
-// trained is the number of evaluations without that of version 0, unless there is no other.
-func (s *Series) trained() int {
+// trainedCount returns the number of evaluations, excluding version 0 unless that is the only one.
+func (s *Series) trainedCount() int {
 	if s.First && s.N > 1 {
 		return s.N - 1
 	}
 	return s.N
 }
 
-// Mean returns the mean of the newest k evaluations, or of all if there are fewer; k is at most 50.
+// Mean returns the mean of the last k evaluations, or of all if there are fewer; k is at most 50.
 func (s *Series) Mean(k int) float64 {
 	k = min(k, s.N)
 	sum := 0.0
@@ -49,9 +49,9 @@ func (s *Series) Mean(k int) float64 {
 	return sum / float64(k)
 }
 
-// Metric returns the series as a metric of a summary.
+// Metric returns the statistics of the series for a Summary.
 func (s *Series) Metric() Metric {
-	trained := s.trained()
+	trained := s.trainedCount()
 	m := Metric{
 		Best: s.Best, Final: s.Mean(1), Last10Mean: s.Mean(min(10, trained)), Last50Mean: s.Mean(min(50, trained)), Evaluations: trained,
 		AtBestVersion: s.BestAt, Larger: s.Larger, Neutral: s.Neutral,
@@ -65,7 +65,7 @@ func (s *Series) Metric() Metric {
 // Steps summarises the columns step_cosine and outer_rate of versions.csv.
 type Steps struct{ Cosine, Rate Series }
 
-// Add takes one more version.
+// Add records the step cosine and outer rate of a version, where they were measured.
 func (s *Steps) Add(v *VersionRow) {
 	if !math.IsNaN(v.StepCosine) {
 		s.Cosine.Add(v.Version, v.StepCosine)
@@ -75,7 +75,7 @@ func (s *Steps) Add(v *VersionRow) {
 	}
 }
 
-// Summary returns the means over the newest 50 versions.
+// Summary returns the means over the last 50 versions.
 func (s *Steps) Summary() OuterSteps {
 	return OuterSteps{Rate: s.Rate.Mean(50), StepCosine: s.Cosine.Mean(50)}
 }

@@ -15,9 +15,9 @@ import (
 	"weir/vec"
 )
 
-// Initial returns the model with which a run begins: that of the file problem.start, or else the
-// problem's own. It also returns the problem's description for the run, whose Warnings name the
-// tensors that only one of the file and the model has.
+// Initial returns the initial model of a run: the file named by problem.start (a warm start), or
+// otherwise the problem's own. It also returns the problem's description for the run, whose
+// Warnings name the tensors that are only in the file or only in the model.
 func Initial[T vec.Float](c *config.Config, p problem.Problem[T]) ([]T, *problem.Description, error) {
 	x, err := problem.Initial(p)
 	if err != nil || c.Problem.Start == "" {
@@ -35,29 +35,29 @@ func Initial[T vec.Float](c *config.Config, p problem.Problem[T]) ([]T, *problem
 	}
 	d.Warnings = slices.Clone(d.Warnings)
 	if len(unused) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: left out %s of %s, for which the model has no place: %s",
+		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: left out %s of %s that the model does not have: %s",
 			words.Count(len(unused), "tensor"), filepath.Base(path), words.Some(unused)))
 	}
 	if missing := d.StartMissing; len(missing) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: %s lacks %s; the trainer's own values stay for %s",
+		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: %s lacks %s; the trainer keeps its own values for %s",
 			filepath.Base(path), words.Count(len(missing), "frozen tensor"), words.Some(missing)))
 	}
 	return x, &d, nil
 }
 
-// loadTensors gives x the tensors of m, which must have all of the problem's. It returns the names
-// of those in m that neither x nor the trainer has taken.
+// loadTensors copies the tensors of m into x; m must contain all of the problem's tensors. It
+// returns the names of the tensors in m that neither x nor the trainer uses.
 func loadTensors[T vec.Float](d *problem.Description, x []T, m *safetensors.Model) (unused []string, err error) {
-	own := d.Tensors
-	if len(own) == 0 {
-		own = []problem.Tensor{{Name: unnamed, Shape: []int{d.Dim}}}
+	wanted := d.Tensors
+	if len(wanted) == 0 {
+		wanted = []problem.Tensor{{Name: defaultTensorName, Shape: []int{d.Dim}}}
 	}
-	left := maps.Clone(m.Tensors)
-	for _, t := range own {
+	remaining := maps.Clone(m.Tensors)
+	for _, t := range wanted {
 		names := d.SavedAs(t.Name)
 		i := slices.IndexFunc(names, func(name string) bool { return m.Tensors[name].File != "" })
 		if i < 0 {
-			return nil, missingTensor(names[0], m)
+			return nil, missingTensorError(names[0], m)
 		}
 		from := m.Tensors[names[i]]
 		if !slices.Equal(from.Shape, t.Shape) {
@@ -69,29 +69,29 @@ func loadTensors[T vec.Float](d *problem.Description, x []T, m *safetensors.Mode
 		}
 		problem.SetElements(&t, x, values)
 		for _, name := range names {
-			delete(left, name)
+			delete(remaining, name)
 		}
 	}
 	for i := range x {
 		if x[i] += 0; x[i]-x[i] != 0 {
-			return nil, errors.New("has numbers that are not finite: must be a model that has not diverged")
+			return nil, errors.New("contains NaN or infinite values: use a model that has not diverged")
 		}
 	}
 	for _, name := range d.StartLoaded {
-		delete(left, name)
+		delete(remaining, name)
 	}
-	return slices.Sorted(maps.Keys(left)), nil
+	return slices.Sorted(maps.Keys(remaining)), nil
 }
 
-// missingTensor is the error for a model that lacks a tensor of the problem.
-func missingTensor(name string, m *safetensors.Model) error {
+// missingTensorError returns the error for a model file that lacks one of the problem's tensors.
+func missingTensorError(name string, m *safetensors.Model) error {
 	names, files := slices.Sorted(maps.Keys(m.Tensors)), map[string]bool{}
 	for _, t := range m.Tensors {
 		files[t.File] = true
 	}
 	switch {
 	case len(names) == 0:
-		return fmt.Errorf("has no tensor %s, nor any other", name)
+		return fmt.Errorf("has no tensor %s: the file contains no tensors", name)
 	case len(files) == 1 && strings.Contains(filepath.Base(m.Tensors[names[0]].File), "-of-"):
 		return fmt.Errorf("has no tensor %s, and is one shard of a checkpoint: name its folder", name)
 	}

@@ -13,29 +13,29 @@ import (
 )
 
 // Each client's state is a file such as 7.state. The states of the final model are in clients/, and
-// those of a kept version in a folder such as models/50.clients/. The best model names its version,
-// so replacing that one file switches model and states together.
+// those of a checkpoint in a folder such as models/50.clients/. The best model's file records its
+// version, so replacing that one file switches the model and its states atomically.
 const (
-	statesFolder     = "clients"
-	stateSuffix      = ".state"
-	keptStatesSuffix = ".clients"
+	statesFolder           = "clients"
+	stateSuffix            = ".state"
+	checkpointStatesSuffix = ".clients"
 )
 
-// States are the states of clients, as their trainer has encoded them.
+// States maps client IDs to their local states, as encoded by the trainer.
 type States map[uint32][]byte
 
-func stateName(client uint32) string { return strconv.Itoa(int(client)) + stateSuffix }
+func stateFileName(client uint32) string { return strconv.Itoa(int(client)) + stateSuffix }
 
-func keptStatesFolder(dir string, version uint64) string {
-	return filepath.Join(dir, modelsFolder, strconv.FormatUint(version, 10)+keptStatesSuffix)
+func checkpointStatesFolder(dir string, version uint64) string {
+	return filepath.Join(dir, modelsFolder, strconv.FormatUint(version, 10)+checkpointStatesSuffix)
 }
 
-// WriteState writes the state that a client has with the final model.
+// WriteState writes the state of a client that belongs to the final model.
 func WriteState(dir string, client uint32, state []byte) error {
 	folder := filepath.Join(dir, statesFolder)
 	err := os.MkdirAll(folder, 0o777)
 	if err == nil {
-		err = atomicfile.SwapBytes(filepath.Join(folder, stateName(client)), state)
+		err = atomicfile.SwapBytes(filepath.Join(folder, stateFileName(client)), state)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the state of client %d: %w", client, err)
@@ -43,65 +43,67 @@ func WriteState(dir string, client uint32, state []byte) error {
 	return nil
 }
 
-// KeepStates writes the clients' states of a version. After a crash their folder is whole or absent.
+// KeepStates saves the client states of a version atomically: after a crash their folder is either
+// complete or absent.
 func KeepStates(dir string, version uint64, states States) error {
-	partial, folder := filepath.Join(dir, modelsFolder, ".states"), keptStatesFolder(dir, version)
+	partial, folder := filepath.Join(dir, modelsFolder, ".states"), checkpointStatesFolder(dir, version)
 	err := errors.Join(os.RemoveAll(partial), os.MkdirAll(partial, 0o777))
 	for client, state := range states {
 		if err == nil {
-			err = os.WriteFile(filepath.Join(partial, stateName(client)), state, 0o666)
+			err = os.WriteFile(filepath.Join(partial, stateFileName(client)), state, 0o666)
 		}
 	}
 	if err == nil {
 		err = errors.Join(os.RemoveAll(folder), os.Rename(partial, folder))
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the clients' states of version %d: %w", version, errors.Join(err, os.RemoveAll(partial)))
+		return fmt.Errorf("saving the client states of version %d: %w", version, errors.Join(err, os.RemoveAll(partial)))
 	}
 	return nil
 }
 
-// ReadKeptStates reads what KeepStates has written. The error wraps fs.ErrNotExist if there is none.
+// ReadKeptStates reads the states saved by KeepStates, or fails with fs.ErrNotExist (wrapped).
 func ReadKeptStates(dir string, version uint64) (States, error) {
-	folder := keptStatesFolder(dir, version)
+	folder := checkpointStatesFolder(dir, version)
 	files, err := os.ReadDir(folder)
 	states := States{}
 	for _, f := range files {
-		client, invalid := strconv.ParseUint(strings.TrimSuffix(f.Name(), stateSuffix), 10, 32)
-		if invalid == nil && err == nil {
+		client, parseErr := strconv.ParseUint(strings.TrimSuffix(f.Name(), stateSuffix), 10, 32)
+		if parseErr == nil && err == nil {
 			states[uint32(client)], err = os.ReadFile(filepath.Join(folder, f.Name()))
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the clients' states of version %d: %w", version, err)
+		return nil, fmt.Errorf("reading the client states of version %d: %w", version, err)
 	}
 	return states, nil
 }
 
-// VersionsWithStates lists the versions whose states are kept in dir, in no particular order.
+// VersionsWithStates lists the versions whose states are saved in dir, in no particular order.
 func VersionsWithStates(dir string) (versions []uint64) {
-	files, _ := os.ReadDir(filepath.Join(dir, modelsFolder)) // else there are none
+	files, _ := os.ReadDir(filepath.Join(dir, modelsFolder)) // an unreadable folder counts as empty
 	for _, f := range files {
-		number, is := strings.CutSuffix(f.Name(), keptStatesSuffix)
-		if version, err := strconv.ParseUint(number, 10, 64); is && err == nil {
+		number, hasSuffix := strings.CutSuffix(f.Name(), checkpointStatesSuffix)
+		if version, err := strconv.ParseUint(number, 10, 64); hasSuffix && err == nil {
 			versions = append(versions, version)
 		}
 	}
 	return versions
 }
 
-// PruneStates removes the kept states of all versions for which needed returns false.
+// PruneStates removes the saved states of all versions for which needed returns false.
 func PruneStates(dir string, needed func(version uint64) bool) (err error) {
 	for _, version := range VersionsWithStates(dir) {
 		if !needed(version) {
-			err = errors.Join(err, os.RemoveAll(keptStatesFolder(dir, version)))
+			err = errors.Join(err, os.RemoveAll(checkpointStatesFolder(dir, version)))
 		}
 	}
 	return err
 }
 
-// hasModel returns a test of whether dir has the model of a version, also as the best one.
-func hasModel(dir string) func(version uint64) bool {
+// savedModelPredicate returns a function that reports whether dir has the model of a version, as a
+// periodic checkpoint or as the best model.
+func savedModelPredicate(dir string) func(version uint64) bool {
 	best := readBest(dir)
 	return func(version uint64) bool {
 		_, err := os.Stat(filepath.Join(dir, modelsFolder, strconv.FormatUint(version, 10)+".safetensors"))
@@ -109,27 +111,27 @@ func hasModel(dir string) func(version uint64) bool {
 	}
 }
 
-// MoveStates moves the clients' states from a worker's folder to that of the run, which must have
-// its models: the final states, and those of the kept versions.
+// MoveStates moves the final client states, and those of checkpointed versions, from a worker's
+// folder to the run folder. The run folder must already contain its models.
 func MoveStates(from, to string) error {
-	kept := hasModel(to)
-	err := errors.Join(PruneStates(to, kept), moveFiles(filepath.Join(from, statesFolder), filepath.Join(to, statesFolder), true))
+	hasModel := savedModelPredicate(to)
+	err := errors.Join(PruneStates(to, hasModel), moveFiles(filepath.Join(from, statesFolder), filepath.Join(to, statesFolder), true))
 	for _, version := range VersionsWithStates(from) {
-		if kept(version) { // states that were moved before the run was continued are the measured ones
-			source := keptStatesFolder(from, version)
-			if err = errors.Join(err, moveFiles(source, keptStatesFolder(to, version), false)); err == nil {
+		if hasModel(version) { // keep states moved before a resume: they are the ones that were evaluated
+			source := checkpointStatesFolder(from, version)
+			if err = errors.Join(err, moveFiles(source, checkpointStatesFolder(to, version), false)); err == nil {
 				err = os.RemoveAll(source)
 			}
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("moving the clients' states: %w", err)
+		return fmt.Errorf("moving the client states: %w", err)
 	}
 	return nil
 }
 
-// moveFiles moves the files of a folder, which may be missing, into another one. Without replace a
-// file that is there already stays.
+// moveFiles moves all files from one folder to another. A missing source folder is not an error.
+// Existing files are overwritten only if replace is set.
 func moveFiles(from, to string, replace bool) error {
 	files, err := os.ReadDir(from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -140,7 +142,7 @@ func moveFiles(from, to string, replace bool) error {
 	}
 	for _, f := range files {
 		path := filepath.Join(to, f.Name())
-		if _, missing := os.Lstat(path); err == nil && (replace || missing != nil) {
+		if _, statErr := os.Lstat(path); err == nil && (replace || statErr != nil) {
 			err = os.Rename(filepath.Join(from, f.Name()), path)
 		}
 	}

@@ -82,19 +82,19 @@ func TestModelRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, modelFile)
 	x32 := []float32{1, -0.5, float32(math.Inf(1)), 1e-40}
-	must(t, (&Model{X32: x32}).write(path, "4f2a"))
+	must(t, (&Model{X32: x32}).writeFinal(path, "4f2a"))
 	got, err := ReadModel(dir)
 	if err != nil || got.X64 != nil || !cmp.Equal(got.X32, x32) {
 		t.Errorf("F32: %v %v", got, err)
 	}
 	x64 := []float64{math.Pi, -1e300}
-	must(t, (&Model{X64: x64}).write(path, "4f2a"))
+	must(t, (&Model{X64: x64}).writeFinal(path, "4f2a"))
 	got, err = ReadModel(dir)
 	if err != nil || got.X32 != nil || !cmp.Equal(got.X64, x64) {
 		t.Errorf("F64: %v %v", got, err)
 	}
-	must(t, new(Model).write(path, "")) // kind none with no parameters
-	if got, err = ReadModel(dir); err != nil || got.len() != 0 {
+	must(t, new(Model).writeFinal(path, "")) // kind none with no parameters
+	if got, err = ReadModel(dir); err != nil || got.numParams() != 0 {
 		t.Errorf("empty: %v %v", got, err)
 	}
 	// Gaps between tensors, which align them, are left out.
@@ -102,7 +102,7 @@ func TestModelRoundTrip(t *testing.T) {
 		X32:     []float32{1, 2, 0, 3, 4, 5},
 		Tensors: []problem.Tensor{{Name: "w", Shape: []int{1, 2}}, {Name: "b", Shape: []int{3}, At: 3}},
 	}
-	must(t, m.write(path, ""))
+	must(t, m.writeFinal(path, ""))
 	want := Model{
 		X32:     []float32{1, 2, 3, 4, 5},
 		Tensors: []problem.Tensor{{Name: "w", Shape: []int{1, 2}}, {Name: "b", Shape: []int{3}, At: 2}},
@@ -113,7 +113,7 @@ func TestModelRoundTrip(t *testing.T) {
 	// A tied weight is there once.
 	m.Saved = map[string][]string{"w": {"embed", "head"}}
 	want.Tensors[0].Name = "embed"
-	must(t, m.write(path, ""))
+	must(t, m.writeFinal(path, ""))
 	if got, err = ReadModel(dir); err != nil || !cmp.Equal(got, want) {
 		t.Errorf("tied: %v %v, want %v", got, err, want)
 	}
@@ -123,7 +123,7 @@ func TestReadModelRefusesSizesThatLie(t *testing.T) {
 	header := func(s string) string { return string([]byte{byte(len(s)), 0, 0, 0, 0, 0, 0, 0}) + s }
 	tests := []struct{ name, file, want string }{
 		{"empty", "", "too short"},
-		{"header past the end", "\xff\xff\xff\xff\xff\xff\xff\xff{}", "does not fit"},
+		{"header past the end", "\xff\xff\xff\xff\xff\xff\xff\xff{}", "exceeds the file size"},
 		{"header not JSON", header("{"), "header:"},
 		{"an overflow", header(`{"x":{"dtype":"F32","shape":[4294967296,4294967296],"data_offsets":[0,0]}}`), "0 bytes follow"},
 		{"an overlap", header(`{"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]},"b":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`) + "0123", "0 bytes follow"},

@@ -13,103 +13,105 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// maxLine limits the length of a line in bytes.
-const maxLine = 1 << 20
+// maxLineBytes limits the length of a CSV line.
+const maxLineBytes = 1 << 20
 
-// table is a CSV file to append to: a header, then rows.
-type table struct {
-	path    string
-	file    *os.File
-	out     *bufio.Writer
-	columns []string
-	own     int    // how many of the columns this build's rows have; the others are metrics
-	line    []byte // scratch for the row being written
+// csvTable is a CSV file that is open for appending rows.
+type csvTable struct {
+	path            string
+	file            *os.File
+	out             *bufio.Writer
+	columns         []string
+	numFixedColumns int    // number of leading columns that are row fields; the rest are metrics
+	lineBuf         []byte // reused buffer for the row being written
 }
 
 // openTable opens path for appending, or creates it with a header. It removes an incomplete last
-// line. A file that an earlier build began keeps its columns, without those that were added since.
-func openTable(path string, columns []string) (*table, error) {
+// line. A file that an earlier build created keeps its columns and does not gain newer ones.
+func openTable(path string, columns []string) (*csvTable, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return nil, err
 	}
-	t := &table{path: path, file: f, out: bufio.NewWriterSize(f, 1<<16)}
-	if err := t.resume(columns); err != nil {
+	t := &csvTable{path: path, file: f, out: bufio.NewWriterSize(f, 1<<16)}
+	if err := t.prepareAppend(columns); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return t, nil
 }
 
-func (t *table) resume(columns []string) error {
-	end, err := wholeLines(t.file)
+// prepareAppend writes the header of an empty file. In an existing file it validates the header and
+// positions the file after the last complete line.
+func (t *csvTable) prepareAppend(columns []string) error {
+	end, err := completeLinesSize(t.file)
 	if err != nil {
 		return err
 	}
 	if end == 0 {
-		t.columns, t.own = columns, len(columns)
+		t.columns, t.numFixedColumns = columns, len(columns)
 		if err := t.truncate(0); err != nil {
 			return err
 		}
-		return t.write([]byte(strings.Join(columns, ",") + "\n"))
+		return t.writeLine([]byte(strings.Join(columns, ",") + "\n"))
 	}
-	header, err := firstLine(t.file)
+	header, err := readFirstLine(t.file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.path, err)
 	}
 	t.columns = strings.Split(header, ",")
-	for t.own < min(len(columns), len(t.columns)) && t.columns[t.own] == columns[t.own] {
-		t.own++
+	for t.numFixedColumns < min(len(columns), len(t.columns)) && t.columns[t.numFixedColumns] == columns[t.numFixedColumns] {
+		t.numFixedColumns++
 	}
-	for _, other := range t.columns[t.own:] {
-		if t.own == 0 || slices.Contains(columns, other) {
-			return fmt.Errorf("%s line 1: %q is not a column that weir writes there: bring the file back from a copy", t.path, other)
+	for _, other := range t.columns[t.numFixedColumns:] {
+		if t.numFixedColumns == 0 || slices.Contains(columns, other) {
+			return fmt.Errorf("%s line 1: unexpected column %q: restore the file from a backup", t.path, other)
 		}
 	}
 	return t.truncate(end)
 }
 
-func firstLine(f *os.File) (string, error) {
-	line, err := bufio.NewReaderSize(io.NewSectionReader(f, 0, maxLine), maxLine).ReadString('\n')
+func readFirstLine(f *os.File) (string, error) {
+	line, err := bufio.NewReaderSize(io.NewSectionReader(f, 0, maxLineBytes), maxLineBytes).ReadString('\n')
 	if err != nil {
-		return "", errors.New("line 1 is too long for a header")
+		return "", errors.New("line 1 is too long to be a CSV header")
 	}
 	return strings.TrimSuffix(line, "\n"), nil
 }
 
-// wholeLines is the size of f up to its last complete line.
-func wholeLines(f *os.File) (int64, error) {
+// completeLinesSize returns the size of f in bytes up to the end of its last complete line.
+func completeLinesSize(f *os.File) (int64, error) {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return 0, err
 	}
-	buf := make([]byte, min(size, maxLine))
+	buf := make([]byte, min(size, maxLineBytes))
 	if _, err := f.ReadAt(buf, size-int64(len(buf))); err != nil {
 		return 0, err
 	}
 	n := bytes.LastIndexByte(buf, '\n') + 1
 	if n == 0 && size > int64(len(buf)) {
-		return 0, fmt.Errorf("%s: its last line is longer than %d bytes", f.Name(), maxLine)
+		return 0, fmt.Errorf("%s: the last line is longer than %d bytes", f.Name(), maxLineBytes)
 	}
 	return size - int64(len(buf)-n), nil
 }
 
-// write appends a line that ends in a newline, and keeps its memory for the next one.
-func (t *table) write(line []byte) error {
-	t.line = line
+// writeLine appends a line that ends in a newline, and retains its buffer for the next line.
+func (t *csvTable) writeLine(line []byte) error {
+	t.lineBuf = line
 	_, err := t.out.Write(line)
 	return err
 }
 
-func (t *table) flush() error { return t.out.Flush() }
+func (t *csvTable) flush() error { return t.out.Flush() }
 
-func (t *table) sync() error {
+func (t *csvTable) sync() error {
 	if err := t.flush(); err != nil {
 		return err
 	}
 	return t.file.Sync()
 }
 
-func (t *table) truncate(size int64) error {
+func (t *csvTable) truncate(size int64) error {
 	if err := t.file.Truncate(size); err != nil {
 		return err
 	}
@@ -117,8 +119,8 @@ func (t *table) truncate(size int64) error {
 	return err
 }
 
-// rewind truncates the file after the given number of rows.
-func (t *table) rewind(rows int) error {
+// truncateToRows truncates the file after the given number of rows.
+func (t *csvTable) truncateToRows(rows int) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -130,7 +132,7 @@ func (t *table) rewind(rows int) error {
 	for have := -1; have < rows; have++ {
 		n, err := skipLine(in)
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("%s holds %d rows, %d are needed: its last rows were lost, so the run cannot go on from here",
+			return fmt.Errorf("%s holds %d rows, %d are needed: the last rows were lost, so the run cannot be resumed",
 				t.path, max(have, 0), rows)
 		} else if err != nil {
 			return err
@@ -151,9 +153,9 @@ func skipLine(in *bufio.Reader) (n int64, err error) {
 	}
 }
 
-// widen appends columns, empty in earlier rows. It rewrites the file, which happens when a metric
-// first comes.
-func (t *table) widen(columns []string) error {
+// addColumns appends columns, which are empty in existing rows. It rewrites the whole file, but is
+// only called when a metric first appears.
+func (t *csvTable) addColumns(columns []string) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -165,21 +167,21 @@ func (t *table) widen(columns []string) error {
 	err := atomicfile.Write(t.path, func(w io.Writer) error {
 		out := bufio.NewWriterSize(w, 1<<16)
 		in := bufio.NewScanner(t.file)
-		in.Buffer(nil, maxLine)
+		in.Buffer(nil, maxLineBytes)
 		for end := header; in.Scan(); end = cells {
-			out.Write(in.Bytes()) // the error is out.Flush's
+			out.Write(in.Bytes()) // out.Flush reports any error
 			out.WriteString(end)
 		}
-		return errors.Join(in.Err(), out.Flush(), t.file.Close()) // Windows replaces no open file
+		return errors.Join(in.Err(), out.Flush(), t.file.Close()) // Windows cannot replace an open file
 	})
 	if err != nil {
 		return err
 	}
-	return t.replaced(columns)
+	return t.reopenAfterRewrite(columns)
 }
 
-// replaced continues at the end of the file that widen has written.
-func (t *table) replaced(added []string) error {
+// reopenAfterRewrite reopens the file that addColumns has rewritten, and seeks to its end.
+func (t *csvTable) reopenAfterRewrite(added []string) error {
 	f, err := os.OpenFile(t.path, os.O_RDWR, 0o666)
 	if err != nil {
 		return err
@@ -193,7 +195,7 @@ func (t *table) replaced(added []string) error {
 	return nil
 }
 
-func (t *table) close() error {
+func (t *csvTable) close() error {
 	if t.file == nil {
 		return nil
 	}

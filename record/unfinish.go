@@ -10,13 +10,13 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// Unfinish undoes Move for a cluster's run that is to continue: each of the nodes' records gets the
-// files that it continues. The final model and the models of versions stay in dir, so that a
-// continuation that fails loses none.
+// Unfinish undoes Move so that a finished cluster run can be resumed. It copies the files that the
+// run appends to into each node's record folder. The final model and the model checkpoints stay in
+// dir, so that none is lost if the resumed run fails.
 func Unfinish(dir string, records []string) error {
-	continued := []string{versionsFile, updatesFile, clientsFile, filepath.Join(modelsFolder, bestModel+".safetensors")}
+	appendedFiles := []string{versionsFile, updatesFile, clientsFile, filepath.Join(modelsFolder, bestModelName+".safetensors")}
 	for _, to := range records {
-		for _, name := range append([]string{ConfigFile}, continued...) {
+		for _, name := range append([]string{ConfigFile}, appendedFiles...) {
 			if err := copyFile(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
 				return err
 			}
@@ -25,10 +25,10 @@ func Unfinish(dir string, records []string) error {
 			return err
 		}
 	}
-	return removeFiles(dir, append([]string{summaryFile, ReportFile}, continued...)...)
+	return removeFiles(dir, append([]string{summaryFile, ReportFile}, appendedFiles...)...)
 }
 
-// copyFile copies a file, if it exists.
+// copyFile copies a file atomically. A missing source is not an error.
 func copyFile(from, to string) error {
 	in, err := os.Open(from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,7 +46,7 @@ func copyFile(from, to string) error {
 	})
 }
 
-// removeFiles removes those of the named files that exist, in order.
+// removeFiles removes the named files in order, skipping those that do not exist.
 func removeFiles(dir string, names ...string) error {
 	for _, name := range names {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
