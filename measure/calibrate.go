@@ -11,85 +11,88 @@ import (
 	"weir/record"
 )
 
-// mostRounds bounds the rounds of all machines in a file, which a config reads at every start.
-const mostRounds = 100_000
+// maxCalibrationRounds limits the size of a machines file, which is read whenever its config is
+// loaded.
+const maxCalibrationRounds = 100_000
 
-// Calibration is what the records of runs tell of the machines of their clients.
+// Calibration is a timing model of the clients' machines, estimated from recorded runs.
 type Calibration struct {
 	Machines *fleet.Machines
-	Rounds   int   // on which the machines rest
-	Unseen   []int // clients that finished no round, whose machines are guesses
+	Rounds   int   // number of recorded rounds that the estimate is based on
+	Unseen   []int // clients that finished no round; their machines are guessed
 	Up, Down Sizes
 }
 
 // Sizes are the smallest and the largest size of a transfer in bytes.
 type Sizes struct{ Least, Most int }
 
-// round is a client's round in the record. Durations are nanoseconds.
-type round struct {
-	seq                    uint64 // of all runs, one after the other
-	before, working, after int64
-	asking                 int64 // the part of before until its base was chosen
-	logged                 int64 // the part of before that the assignment took through the log
-	assigned, arrived      int64 // since the run's start
-	samples, down, up      int   // the last two in bytes
+// roundTiming holds the timings of one recorded round of a client. Durations are in nanoseconds.
+type roundTiming struct {
+	seq                             uint64 // numbered consecutively across all runs
+	beforeWork, workTime, afterWork int64
+	baseChoiceDelay                 int64 // the part of beforeWork until the base version was chosen
+	raftLogDelay                    int64 // the part of beforeWork that the assignment spent in the raft log
+	assignedAt, arrivedAt           int64 // nanoseconds since the run began
+	samples, bytesDown, bytesUp     int
 }
 
-// history has the rounds of a client that ended with an update, in their order.
-type history struct {
-	rounds   []round
-	open     uint64  // seq of the round that was under way when the last run ended; 0 for none
-	least    float64 // seconds that it had taken by then
-	down, up fleet.Rate
+// clientHistory holds a client's completed rounds, in order, and its estimated bandwidths.
+type clientHistory struct {
+	rounds                   []roundTiming
+	unfinishedSeq            uint64  // the round in progress when the last run ended; 0 if none
+	unfinishedSeconds        float64 // how long that round had been running by then
+	downlinkRate, uplinkRate fleet.Rate
 }
 
-// Calibrate measures the machines of the clients of runs, which are the same in all of them.
+// Calibrate estimates the clients' machines from runs that all used the same machines.
 func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 	first := runs[0]
-	seen := make([]history, first.Summary.Clients)
+	histories := make([]clientHistory, first.Summary.Clients)
 	for _, run := range runs {
-		if n := run.Summary.Clients; n != len(seen) {
-			return nil, fmt.Errorf("%s has %d clients, and %s has %d: the runs must be of the same machines", first.Dir,
-				len(seen), run.Dir, n)
+		if n := run.Summary.Clients; n != len(histories) {
+			return nil, fmt.Errorf("%s has %d clients, but %s has %d: all runs must use the same machines", first.Dir,
+				len(histories), run.Dir, n)
 		}
 		if run.Setting("local.pipeline") == "1" {
-			return nil, fmt.Errorf("%s: its transfers overlap with work, and cannot be measured: take a run with local.pipeline 0", run.Dir)
+			return nil, fmt.Errorf("%s: pipelined transfers overlap with training and cannot be timed: take a run with local.pipeline 0", run.Dir)
 		}
 		if cutoff := run.Setting("staleness.cutoff"); cutoff != "" && cutoff != "0" {
-			return nil, fmt.Errorf("%s: its slow rounds were cancelled, and cannot be measured: take a run without staleness.cutoff",
+			return nil, fmt.Errorf("%s: slow rounds were cancelled and cannot be timed: use a run without staleness.cutoff",
 				run.Dir)
 		}
-		if err := add(seen, run); err != nil {
+		if err := addRunRounds(histories, run); err != nil {
 			return nil, err
 		}
 	}
-	c := &Calibration{Machines: &fleet.Machines{Seed: first.Summary.Seed, Clients: make([]fleet.Machine, len(seen))}}
-	c.Down = links(seen, func(r round) (int, int64) { return r.down, r.before }, func(h *history) *fleet.Rate { return &h.down })
-	c.Up = links(seen, func(r round) (int, int64) { return r.up, r.after }, func(h *history) *fleet.Rate { return &h.up })
-	for i := range seen {
-		c.Rounds += len(seen[i].rounds)
-		if len(seen[i].rounds) == 0 {
+	c := &Calibration{Machines: &fleet.Machines{Seed: first.Summary.Seed, Clients: make([]fleet.Machine, len(histories))}}
+	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.beforeWork },
+		func(h *clientHistory) *fleet.Rate { return &h.downlinkRate })
+	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.afterWork },
+		func(h *clientHistory) *fleet.Rate { return &h.uplinkRate })
+	for i := range histories {
+		c.Rounds += len(histories[i].rounds)
+		if len(histories[i].rounds) == 0 {
 			c.Unseen = append(c.Unseen, i)
 			continue
 		}
-		c.Machines.Clients[i] = seen[i].machine()
+		c.Machines.Clients[i] = histories[i].buildMachine()
 	}
 	if c.Rounds == 0 {
 		return nil, fmt.Errorf("%s: no client has finished a round", first.Dir)
 	}
-	c.guess(runs)
+	c.guessUnseenMachines(runs)
 	for i, cycle := range first.Summary.Cycles {
 		c.Machines.Clients[i].Cycle = cycle
 	}
 	return c, nil
 }
 
-// add adds the rounds of a run to the histories of its clients.
-func add(seen []history, run *record.Loaded) error {
-	own := make([][]round, len(seen))
-	most := max(1, mostRounds/len(seen))
-	var versions []float64 // their times
-	if err := run.EachVersion(func(v record.VersionRow) { versions = append(versions, v.Time) }); err != nil {
+// addRunRounds adds the rounds of a run to the histories of its clients.
+func addRunRounds(histories []clientHistory, run *record.Loaded) error {
+	byClient := make([][]roundTiming, len(histories))
+	maxPerClient := max(1, maxCalibrationRounds/len(histories))
+	var versionTimes []float64 // commit time of each version, in seconds
+	if err := run.EachVersion(func(v record.VersionRow) { versionTimes = append(versionTimes, v.Time) }); err != nil {
 		return err
 	}
 	fixed := run.FixedRounds()
@@ -97,103 +100,111 @@ func add(seen []history, run *record.Loaded) error {
 		if fixed {
 			u.Samples = 0
 		}
-		if u.Verdict == "duplicate" || u.Client >= len(own) || len(own[u.Client]) == most {
+		if u.Verdict == "duplicate" || u.Client >= len(byClient) || len(byClient[u.Client]) == maxPerClient {
 			return
 		}
-		own[u.Client] = append(own[u.Client], round{
-			seq: u.Seq, samples: u.Samples, down: u.BytesDown, up: u.BytesUp,
-			before: between(u.Assigned, u.Started), working: max(1, between(u.Started, u.Finished)), after: between(u.Finished, u.Arrived),
-			asking: asking(&u, versions), logged: logged(&u), assigned: between(0, u.Assigned), arrived: between(0, u.Arrived),
+		byClient[u.Client] = append(byClient[u.Client], roundTiming{
+			seq: u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
+			beforeWork: nanosBetween(u.Assigned, u.Started), workTime: max(1, nanosBetween(u.Started, u.Finished)),
+			afterWork:       nanosBetween(u.Finished, u.Arrived),
+			baseChoiceDelay: estimateBaseChoiceDelay(&u, versionTimes), raftLogDelay: raftLogNanos(&u),
+			assignedAt: nanosBetween(0, u.Assigned), arrivedAt: nanosBetween(0, u.Arrived),
 		})
 	})
-	for i := range seen {
-		seen[i].open = 0
+	for i := range histories {
+		histories[i].unfinishedSeq = 0
 	}
 	for _, u := range run.Summary.Unfinished {
-		if u.Client >= 0 && u.Client < len(own) && len(own[u.Client]) < most {
-			h := &seen[u.Client]
-			h.open, h.least = u.Seq, max(0, run.Summary.VirtualSeconds-u.Assigned)
+		if u.Client >= 0 && u.Client < len(byClient) && len(byClient[u.Client]) < maxPerClient {
+			h := &histories[u.Client]
+			h.unfinishedSeq, h.unfinishedSeconds = u.Seq, max(0, run.Summary.VirtualSeconds-u.Assigned)
 		}
 	}
-	for i, rounds := range own {
-		slices.SortFunc(rounds, func(a, b round) int { return cmp.Compare(a.seq, b.seq) })
-		h, before := &seen[i], uint64(0)
+	for i, rounds := range byClient {
+		slices.SortFunc(rounds, func(a, b roundTiming) int { return cmp.Compare(a.seq, b.seq) })
+		h, seqOffset := &histories[i], uint64(0)
 		if n := len(h.rounds); n > 0 {
-			before = h.rounds[n-1].seq
+			seqOffset = h.rounds[n-1].seq
 		}
-		h.open += before
+		h.unfinishedSeq += seqOffset
 		for _, r := range rounds {
-			r.seq += before
+			r.seq += seqOffset
 			h.rounds = append(h.rounds, r)
 		}
 	}
 	return err
 }
 
-// asking estimates how long after its assignment a round's base was chosen. Of the three messages
-// before the work, the coordinator sends the newest version in the last. The record shows which one
-// that was, and versions has the times of all. The estimate keeps away from the versions before and
-// after, which a simulation makes some microseconds earlier or later.
-func asking(u *record.UpdateRow, versions []float64) int64 {
-	least, most := int64(0), between(u.Assigned, u.Started)
-	at := most * 2 / 3
-	if u.Base < uint64(len(versions)) {
-		least = between(u.Assigned, versions[u.Base])
+// estimateBaseChoiceDelay estimates how long after its assignment a round's base version was
+// chosen. The coordinator sends the newest version in the last of the three messages that precede
+// training. The record shows which version that was, and versionTimes has all commit times. The
+// estimate keeps a margin from the neighbouring commits, which a simulation makes a few
+// microseconds earlier or later.
+func estimateBaseChoiceDelay(u *record.UpdateRow, versionTimes []float64) int64 {
+	earliest, latest := int64(0), nanosBetween(u.Assigned, u.Started)
+	at := latest * 2 / 3
+	if u.Base < uint64(len(versionTimes)) {
+		earliest = nanosBetween(u.Assigned, versionTimes[u.Base])
 	}
-	if next := u.Base + 1; next < uint64(len(versions)) {
-		most = min(most, between(u.Assigned, versions[next]))
+	if next := u.Base + 1; next < uint64(len(versionTimes)) {
+		latest = min(latest, nanosBetween(u.Assigned, versionTimes[next]))
 	}
-	apart := max(1000, (most-least)/4)
-	return max(min(at, most-apart), least+apart)
+	margin := max(1000, (latest-earliest)/4)
+	return max(min(at, latest-margin), earliest+margin)
 }
 
-// logged is the time that a round's assignment took through the log. Earlier builds did not record
-// it.
-func logged(u *record.UpdateRow) int64 {
+// raftLogNanos returns the nanoseconds that a round's assignment spent in the raft log, or 0 for
+// the records of earlier builds, which lack the value.
+func raftLogNanos(u *record.UpdateRow) int64 {
 	if math.IsNaN(u.LogSeconds) {
 		return 0
 	}
-	return between(0, u.LogSeconds)
+	return nanosBetween(0, u.LogSeconds)
 }
 
-// between is the time from a to b in nanoseconds, for times in seconds. Parts add up to the whole.
-func between(a, b float64) int64 {
+// nanosBetween returns b - a in nanoseconds, or 0 if that is negative; a and b are in seconds. Each
+// end is rounded separately, so that adjacent intervals add up exactly.
+func nanosBetween(a, b float64) int64 {
 	return max(0, int64(math.Round(b*1e9))-int64(math.Round(a*1e9)))
 }
 
-// machine describes the client's machine. The work of all rounds is that of the one in the middle.
-// Missing rounds were lost.
-func (h *history) machine() fleet.Machine {
+// buildMachine builds the timing model of the client's machine. Compute times are scaled to the
+// median number of samples per round. Rounds missing from the record count as dropouts.
+func (h *clientHistory) buildMachine() fleet.Machine {
 	samples := make([]int, len(h.rounds))
 	for i, r := range h.rounds {
 		samples[i] = r.samples
 	}
 	slices.Sort(samples)
-	m := fleet.Machine{Samples: samples[len(samples)/2], Up: h.up, Down: h.down}
+	m := fleet.Machine{Samples: samples[len(samples)/2], Up: h.uplinkRate, Down: h.downlinkRate}
 	last := h.rounds[len(h.rounds)-1].seq
-	if h.open > last {
-		last, m.Unfinished = h.open-1, h.least
+	if h.unfinishedSeq > last {
+		last, m.Unfinished = h.unfinishedSeq-1, h.unfinishedSeconds
 	}
 	m.Rounds = make([]fleet.Times, last)
 	for _, r := range h.rounds {
-		working := float64(r.working)
+		working := float64(r.workTime)
 		if r.samples > 0 && r.samples != m.Samples {
 			working = math.Round(working * float64(m.Samples) / float64(r.samples))
 		}
-		// Clusters count the way of the assignment to the client as time after the work.
-		late := min(max(0, r.asking-r.before), r.after)
-		before, after := seconds(r.before+late-h.down.Time(r.down)), seconds(r.after-late-h.up.Time(r.up))
-		m.Rounds[r.seq-1] = fleet.Times{before, working / 1e9, after, min(before, seconds(r.asking)), min(before, seconds(r.logged))}
+		// A cluster's record counts the assignment's transit to the client as time after training.
+		late := min(max(0, r.baseChoiceDelay-r.beforeWork), r.afterWork)
+		before := nanosToSeconds(r.beforeWork + late - h.downlinkRate.Time(r.bytesDown))
+		after := nanosToSeconds(r.afterWork - late - h.uplinkRate.Time(r.bytesUp))
+		m.Rounds[r.seq-1] = fleet.Times{
+			before, working / 1e9, after, min(before, nanosToSeconds(r.baseChoiceDelay)), min(before, nanosToSeconds(r.raftLogDelay)),
+		}
 	}
-	h.outages(&m)
+	h.detectOutages(&m)
 	return m
 }
 
-// outages finds the intervals in which the client was cut off: its transfers took far longer than
-// the usual ones, or its lease ended during a round. These rounds get the usual times.
-func (h *history) outages(m *fleet.Machine) {
+// detectOutages finds the intervals in which the client was disconnected: a transfer took far
+// longer than usual, or its lease expired during a round. The affected rounds get the client's
+// typical times.
+func (h *clientHistory) detectOutages(m *fleet.Machine) {
 	usual := m.Typical()
-	cut := func(from, to float64) {
+	addOutage := func(from, to float64) {
 		if n := len(m.Outages); n > 0 {
 			from = max(from, m.Outages[n-1][1])
 		}
@@ -201,45 +212,45 @@ func (h *history) outages(m *fleet.Machine) {
 			m.Outages = append(m.Outages, [2]float64{from, to})
 		}
 	}
-	far := func(took, usual float64) bool { return took > usual+1 && took > 5*usual }
-	var last round
+	isOutlier := func(took, usual float64) bool { return took > usual+1 && took > 5*usual }
+	var last roundTiming
 	for _, r := range h.rounds {
 		t := &m.Rounds[r.seq-1]
-		assigned, arrived := seconds(r.assigned), seconds(r.arrived)
-		if r.seq > last.seq+1 && r.assigned-last.arrived > protocol.Lease {
-			cut(seconds(last.arrived)+(usual[0]+usual[1]+usual[2])/2, assigned)
+		assigned, arrived := nanosToSeconds(r.assignedAt), nanosToSeconds(r.arrivedAt)
+		if r.seq > last.seq+1 && r.assignedAt-last.arrivedAt > protocol.Lease {
+			addOutage(nanosToSeconds(last.arrivedAt)+(usual[0]+usual[1]+usual[2])/2, assigned)
 			for lost := last.seq; lost < r.seq-1; lost++ {
 				m.Rounds[lost] = usual
 			}
 		}
-		if far(t[0]-t[4], usual[0]) { // what the log took was the nodes' time
-			cut(assigned, assigned+t[0]-usual[0])
+		if isOutlier(t[0]-t[4], usual[0]) { // time in the raft log is not the client's delay
+			addOutage(assigned, assigned+t[0]-usual[0])
 			t[0], t[3], t[4] = usual[0], min(usual[0], usual[3]), min(usual[0], usual[4])
 		}
-		if far(t[2], usual[2]) {
-			cut(arrived-t[2], arrived-usual[2])
+		if isOutlier(t[2], usual[2]) {
+			addOutage(arrived-t[2], arrived-usual[2])
 			t[2] = usual[2]
 		}
 		last = r
 	}
 }
 
-func seconds(t int64) float64 { return float64(max(0, t)) / 1e9 }
+func nanosToSeconds(t int64) float64 { return float64(max(0, t)) / 1e9 }
 
-// guess gives machines to the clients that finished no round. If all clients were at work, a round
-// of theirs takes longer than the run. Else they were not selected, and other clients stand for
-// them.
-func (c *Calibration) guess(runs []*record.Loaded) {
-	longest, busy := 0., true
+// guessUnseenMachines assigns machines to the clients that finished no round. If all clients were
+// training concurrently, such a client's round must take longer than the run. Otherwise the client
+// was never selected, and it gets a copy of another client's machine.
+func (c *Calibration) guessUnseenMachines(runs []*record.Loaded) {
+	longest, allActive := 0., true
 	for _, run := range runs {
 		longest = max(longest, run.Summary.VirtualSeconds)
-		atWork := run.Setting("clients.concurrency")
-		busy = busy && (atWork == "" || atWork == fmt.Sprint(run.Summary.Clients))
+		concurrency := run.Setting("clients.concurrency")
+		allActive = allActive && (concurrency == "" || concurrency == fmt.Sprint(run.Summary.Clients))
 	}
 	all := c.Machines.Clients
 	next := 0
 	for _, i := range c.Unseen {
-		if busy {
+		if allActive {
 			all[i] = fleet.Machine{Rounds: []fleet.Times{{0, longest, 0}}}
 			continue
 		}

@@ -8,18 +8,19 @@ import (
 
 // A slow log delays the beginning of a round, and does not cut its client off.
 func TestSlowLogIsNoOutage(t *testing.T) {
-	var h history
+	var h clientHistory
 	for seq := range uint64(5) {
-		h.rounds = append(h.rounds,
-			round{seq: seq + 1, before: 1e8, working: 1e8, after: 1e8, assigned: int64(seq) * 1e9, arrived: int64(seq)*1e9 + 3e8})
+		h.rounds = append(h.rounds, roundTiming{
+			seq: seq + 1, beforeWork: 1e8, workTime: 1e8, afterWork: 1e8, assignedAt: int64(seq) * 1e9, arrivedAt: int64(seq)*1e9 + 3e8,
+		})
 	}
 	slow := &h.rounds[3]
-	slow.before += 3e9
-	if got := h.machine().Outages; len(got) != 1 {
+	slow.beforeWork += 3e9
+	if got := h.buildMachine().Outages; len(got) != 1 {
 		t.Errorf("outages %v, want one", got)
 	}
-	slow.logged = 3e9
-	if m := h.machine(); len(m.Outages) != 0 || m.Rounds[3][0] != 3.1 {
+	slow.raftLogDelay = 3e9
+	if m := h.buildMachine(); len(m.Outages) != 0 || m.Rounds[3][0] != 3.1 {
 		t.Errorf("outages %v, the round took %v", m.Outages, m.Rounds[3])
 	}
 }
@@ -34,7 +35,7 @@ func TestAskingKeepsAwayFromVersions(t *testing.T) {
 		{Base: 3, Assigned: 19.900, Started: 20.0001}, // the base comes just before the work
 		{Base: 3, Assigned: 30, Started: 30.030},
 	} {
-		at := u.Assigned + seconds(asking(&u, versions))
+		at := u.Assigned + nanosToSeconds(estimateBaseChoiceDelay(&u, versions))
 		if from := max(u.Assigned, versions[u.Base]); at < from+1e-6 || at > u.Started+1e-6 {
 			t.Errorf("%+v: at %v", u, at)
 		}

@@ -1,3 +1,3 @@
-// Package measure learns the clients' machines from the record of a run, and predicts other runs on
-// the same machines.
+// Package measure calibrates a timing model of the clients' machines from recorded runs. It uses
+// the model to predict other runs on the same machines, and for hyperparameter search.
 package measure

@@ -227,7 +227,7 @@ func TestOutages(t *testing.T) {
 // What cannot be compared is refused before anything is simulated, or after the first run.
 func TestPredictRefusesEarly(t *testing.T) {
 	for want, sets := range map[string][]string{
-		"short: has at most 4 evaluations, and a target takes 5: lower evaluate.every, or lengthen the run": {
+		"short: has at most 4 evaluations, but a target needs 5: lower evaluate.every, or lengthen the run": {
 			"evaluate.every=10",
 		},
 		"short: test_accuracy was evaluated less than five times in a run: lengthen it, or lower evaluate.every": {"stop={time: 4s}"},

@@ -21,16 +21,16 @@ import (
 // trial is one simulation of a candidate.
 type trial struct {
 	Candidate
-	draw int
+	drawIndex int
 }
 
-// simulate runs trials side by side, one on each core, and returns their rows in the same order.
-// All end when one fails, or when check refuses its rows.
-func (p *Predictor) simulate(ctx context.Context, trials []trial, check func(trial, *rows) error) ([]*rows, error) {
-	all := make([]*rows, len(trials))
+// runTrials runs trials in parallel, one per core, and returns their results in the same order. All
+// trials are cancelled when one fails, or when check rejects its result.
+func (p *Predictor) runTrials(ctx context.Context, trials []trial, check func(trial, *runResult) error) ([]*runResult, error) {
+	all := make([]*runResult, len(trials))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	if _, trains := trials[0].Config.Problem.Config.(program.Config); trains { // on as many cores as it likes
+	if _, isExternal := trials[0].Config.Problem.Config.(program.Config); isExternal { // an external trainer may use all cores itself
 		group.SetLimit(1)
 	}
 	machine := p.Machine
@@ -41,23 +41,23 @@ func (p *Predictor) simulate(ctx context.Context, trials []trial, check func(tri
 		if err != nil {
 			return nil, err
 		}
-		r := &rows{run: record.Loaded{Settings: settings}}
+		r := &runResult{firstRows: record.Loaded{Settings: settings}}
 		all[i] = r
 		group.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			result, err := simulate.Run(ctx, t.Config, simulate.Options{
-				Machine: machine, Rows: r, Draw: uint64(t.draw),
+				Machine: machine, Rows: r, Draw: uint64(t.drawIndex),
 				Progress: func(at simulate.Progress) {
 					mu.Lock()
 					defer mu.Unlock()
-					p.Progress(t.Candidate, t.draw, at)
+					p.Progress(t.Candidate, t.drawIndex, at)
 				},
 			})
 			r.summary = result.Summary
-			r.waits = causes.Of(&r.run).Pace()
-			r.run = record.Loaded{} // thousands of runs would need much memory
+			r.phaseTimes = causes.Of(&r.firstRows).Pace()
+			r.firstRows = record.Loaded{} // free the rows: thousands of runs would need too much memory
 			if diverged := (*simulate.DivergedError)(nil); err == nil || errors.As(err, &diverged) {
 				return check(t, r)
 			}
@@ -67,55 +67,55 @@ func (p *Predictor) simulate(ctx context.Context, trials []trial, check func(tri
 	return all, group.Wait()
 }
 
-// rows keeps what a comparison needs of a run.
-type rows struct {
-	versions []record.VersionRow // that were evaluated
-	summary  record.Summary
-	waits    causes.Times  // phases of the critical path, in seconds a version
-	run      record.Loaded // its beginning, until it ends
+// runResult collects the parts of a run's record that a comparison needs.
+type runResult struct {
+	evaluatedVersions []record.VersionRow // only the versions with metrics
+	summary           record.Summary
+	phaseTimes        causes.Times  // critical-path phases, in seconds per version
+	firstRows         record.Loaded // the first rows of the run; released when the run ends
 }
 
 // Version implements replica.Rows.
-func (r *rows) Version(v record.VersionRow) error {
-	if len(r.run.Updates) < record.KeptUpdates {
-		r.run.Commits = append(r.run.Commits, v)
+func (r *runResult) Version(v record.VersionRow) error {
+	if len(r.firstRows.Updates) < record.KeptUpdates {
+		r.firstRows.Commits = append(r.firstRows.Commits, v)
 	}
-	r.evaluated(v)
+	r.addIfEvaluated(v)
 	return nil
 }
 
-// evaluated keeps a version if it was evaluated.
-func (r *rows) evaluated(v record.VersionRow) {
+// addIfEvaluated stores a version if it has metrics.
+func (r *runResult) addIfEvaluated(v record.VersionRow) {
 	if v.Metrics != nil {
-		r.versions = append(r.versions, v)
+		r.evaluatedVersions = append(r.evaluatedVersions, v)
 	}
 }
 
 // Update implements replica.Rows.
-func (r *rows) Update(u record.UpdateRow) error {
-	if len(r.run.Updates) < record.KeptUpdates {
-		r.run.Updates = append(r.run.Updates, u)
+func (r *runResult) Update(u record.UpdateRow) error {
+	if len(r.firstRows.Updates) < record.KeptUpdates {
+		r.firstRows.Updates = append(r.firstRows.Updates, u)
 	}
 	return nil
 }
 
 // Rewind implements replica.Rows.
-func (*rows) Rewind(int, int) error { return nil }
+func (*runResult) Rewind(int, int) error { return nil }
 
-// follow returns the course of the run towards a target.
-func (r *rows) follow(t report.Target) *report.Course {
+// trackTarget replays the run's evaluations and returns its progress towards a target.
+func (r *runResult) trackTarget(t report.Target) *report.Course {
 	c := &report.Course{Target: t, Larger: r.summary.LargerIsBetter(t.Metric)}
-	for _, v := range r.versions {
+	for _, v := range r.evaluatedVersions {
 		c.Add(v)
 	}
 	return c
 }
 
-// toTarget returns a value of the run at the evaluation that showed that it had reached a target,
-// and at the one before: it was reached in between. Both are infinite if the run did not reach it,
-// and NaN if it had too few evaluations to tell.
-func (r *rows) toTarget(t report.Target, value func(*record.TimeToTarget) float64) (after, at float64) {
-	switch c := r.follow(t); {
+// costToTarget brackets the cost of reaching a target. It returns value at the last evaluation that
+// missed the target and at the first that reached it. Both are infinite if the run never reached
+// the target, and NaN if it had too few evaluations to tell.
+func (r *runResult) costToTarget(t report.Target, value func(*record.TimeToTarget) float64) (lower, upper float64) {
+	switch c := r.trackTarget(t); {
 	case c.Reached != nil:
 		return value(&c.Missed), value(c.Reached)
 	case math.IsNaN(c.Last) && r.summary.StoppedBy != "diverged":

@@ -12,129 +12,130 @@ import (
 	"weir/report"
 )
 
-// Tuning is the result of a search: a comparison of the finalists, the best first. The first config
-// of the search is among them.
+// Tuning is the result of a hyperparameter search: a comparison of the finalists, best first.
+// The first config of the search is always a finalist.
 type Tuning struct {
 	report.Forecast
-	Configs int     `json:"configs"`           // that were compared
-	Runs    float64 `json:"simulated_runs"`    // what the search cost, in full runs
-	Seconds float64 `json:"simulated_seconds"` // the same in virtual time
+	Configs int     `json:"configs"`           // number of configs compared
+	Runs    float64 `json:"simulated_runs"`    // cost of the search, in full runs
+	Seconds float64 `json:"simulated_seconds"` // cost of the search, in virtual seconds
 }
 
-// search is a search in progress.
+// search is the state of a hyperparameter search in progress.
 type search struct {
 	*Predictor
-	found   Tuning
-	all     []Candidate
-	full    config.Duration // length of a full run
-	history [][]*rows       // by candidate
+	tuning          Tuning
+	candidates      []Candidate
+	fullRunDuration config.Duration // in virtual time
+	results         [][]*runResult  // indexed by candidate
 }
 
-// Tune searches the config that reaches the target first, with simulations as long as budget full
-// runs. The better configs are simulated again from the beginning, longer and on other draws: so
-// none advances twice by the same luck, and none needs a checkpoint. A full run takes stop.time of
-// the first config. Without a target it is what the first config reaches. After an error the result
-// has what is known, or is nil.
+// Tune searches for the config that reaches the target first, within a budget measured in full
+// runs. A full run lasts stop.time of the first config. Surviving configs are simulated again from
+// the start, for longer and with new random draws, so that no config advances twice on the same
+// luck and none needs a checkpoint. The default target is the value that the first config reaches.
+// After an error the result is partial or nil.
 func (p *Predictor) Tune(ctx context.Context, all []Candidate, budget float64) (*Tuning, error) {
-	s := &search{Predictor: p, all: all, full: all[0].Config.Stop.Time, history: make([][]*rows, len(all))}
-	s.found.Configs = len(all)
-	if err := s.aim(ctx); err != nil {
+	s := &search{Predictor: p, candidates: all, fullRunDuration: all[0].Config.Stop.Time, results: make([][]*runResult, len(all))}
+	s.tuning.Configs = len(all)
+	if err := s.chooseTarget(ctx); err != nil {
 		return nil, err
 	}
-	left, draws, err := halve(len(all), budget-s.found.Runs, func(who, draws []int, length float64) ([][]score, error) {
-		return s.try(ctx, who, draws, length)
+	left, draws, err := successiveHalving(len(all), budget-s.tuning.Runs, func(indices, draws []int, length float64) ([][]score, error) {
+		return s.scoreCandidates(ctx, indices, draws, length)
 	})
 	if errors.Is(err, context.Canceled) && draws == 0 {
-		err = fmt.Errorf("interrupted with %d of %d configs left, none of them simulated to its end", len(left), len(all))
+		err = fmt.Errorf("interrupted with %d of %d configs left, before any was simulated in full", len(left), len(all))
 	}
 	if draws == 0 {
 		return nil, err
 	}
-	s.found.Draws = draws
+	s.tuning.Draws = draws
 	for _, i := range left {
-		runs := s.history[i]
-		s.found.Predictions = append(s.found.Predictions, predict(all[i].Name, runs[len(runs)-draws:], s.found.Target))
+		runs := s.results[i]
+		s.tuning.Predictions = append(s.tuning.Predictions, summariseDraws(all[i].Name, runs[len(runs)-draws:], s.tuning.Target))
 	}
-	s.found.Mark()
-	larger := s.history[0][0].summary.LargerIsBetter(s.found.Target.Metric)
-	slices.SortStableFunc(s.found.Predictions, func(a, b report.Prediction) int {
-		return score{seconds: a.Seconds.Cost(), value: signed(a.Final.Median, larger)}.
-			compare(score{seconds: b.Seconds.Cost(), value: signed(b.Final.Median, larger)})
+	s.tuning.Mark()
+	larger := s.results[0][0].summary.LargerIsBetter(s.tuning.Target.Metric)
+	slices.SortStableFunc(s.tuning.Predictions, func(a, b report.Prediction) int {
+		return score{secondsToTarget: a.Seconds.Cost(), metricValue: orientMetric(a.Final.Median, larger)}.
+			compare(score{secondsToTarget: b.Seconds.Cost(), metricValue: orientMetric(b.Final.Median, larger)})
 	})
-	return &s.found, err
+	return &s.tuning, err
 }
 
-// aim sets the target.
-func (s *search) aim(ctx context.Context) (err error) {
-	var own [][]*rows
-	if s.Target == nil && s.all[0].Config.Stop.Target.Metric == "" {
-		if own, err = s.simulateFor(ctx, []int{0}, []int{0}, 1); err != nil {
+// chooseTarget sets the target of the search. If none is configured, it simulates the first config
+// for one.
+func (s *search) chooseTarget(ctx context.Context) (err error) {
+	var own [][]*runResult
+	if s.Target == nil && s.candidates[0].Config.Stop.Target.Metric == "" {
+		if own, err = s.simulateCandidates(ctx, []int{0}, []int{0}, 1); err != nil {
 			return err
 		}
 	}
-	s.found.Target, err = s.target(s.all, own)
+	s.tuning.Target, err = s.resolveTarget(s.candidates, own)
 	return err
 }
 
-// simulateFor simulates candidates on some draws for a part of a full run, or until they reach the
-// target. It returns their rows by draw and candidate.
-func (s *search) simulateFor(ctx context.Context, who, draws []int, length float64) ([][]*rows, error) {
+// simulateCandidates simulates each candidate once per draw, for a fraction of a full run or until
+// it reaches the target. It returns the results, indexed by draw and candidate.
+func (s *search) simulateCandidates(ctx context.Context, indices, draws []int, length float64) ([][]*runResult, error) {
 	var trials []trial
 	for _, draw := range draws {
-		for _, i := range who {
-			c := s.all[i]
-			c.Config.Stop = config.Stop{Time: config.Duration(length * float64(s.full)), Target: config.Target(s.found.Target)}
+		for _, i := range indices {
+			c := s.candidates[i]
+			c.Config.Stop = config.Stop{Time: config.Duration(length * float64(s.fullRunDuration)), Target: config.Target(s.tuning.Target)}
 			trials = append(trials, trial{c, draw})
 		}
 	}
-	runs, err := s.simulate(ctx, trials, func(trial, *rows) error { return nil })
+	runs, err := s.runTrials(ctx, trials, func(trial, *runResult) error { return nil })
 	for _, r := range runs {
-		s.found.Seconds += r.summary.VirtualSeconds
+		s.tuning.Seconds += r.summary.VirtualSeconds
 	}
-	s.found.Runs = s.found.Seconds / s.full.Seconds()
-	return slices.Collect(slices.Chunk(runs, len(who))), err
+	s.tuning.Runs = s.tuning.Seconds / s.fullRunDuration.Seconds()
+	return slices.Collect(slices.Chunk(runs, len(indices))), err
 }
 
-// try implements try.
-func (s *search) try(ctx context.Context, who, draws []int, length float64) ([][]score, error) {
-	runs, err := s.simulateFor(ctx, who, draws, length)
+// scoreCandidates implements scoreFunc, and records each result in s.results.
+func (s *search) scoreCandidates(ctx context.Context, indices, draws []int, length float64) ([][]score, error) {
+	runs, err := s.simulateCandidates(ctx, indices, draws, length)
 	if err != nil {
 		return nil, err
 	}
 	scores := make([][]score, len(draws))
 	for draw := range runs {
 		for i, r := range runs[draw] {
-			s.history[who[i]] = append(s.history[who[i]], r)
-			scores[draw] = append(scores[draw], r.score(s.found.Target, s.full.Seconds()))
+			s.results[indices[i]] = append(s.results[indices[i]], r)
+			scores[draw] = append(scores[draw], r.computeScore(s.tuning.Target, s.fullRunDuration.Seconds()))
 		}
 	}
 	return scores, nil
 }
 
-// score judges a run that ended at the target, or before it.
-func (r *rows) score(t report.Target, full float64) score {
-	s := score{seconds: math.Inf(1), value: unknown, cost: r.summary.VirtualSeconds / full}
-	if at := r.follow(t).Reached; at != nil {
-		s.seconds = at.Seconds
+// computeScore scores a run, which either reached the target or stopped short of it.
+func (r *runResult) computeScore(t report.Target, fullRunSeconds float64) score {
+	s := score{secondsToTarget: math.Inf(1), metricValue: valueUnknown, costInRuns: r.summary.VirtualSeconds / fullRunSeconds}
+	if at := r.trackTarget(t).Reached; at != nil {
+		s.secondsToTarget = at.Seconds
 	}
 	if r.summary.StoppedBy == "diverged" {
-		s.value = diverged
+		s.metricValue = valueDiverged
 		return s
 	}
 	var series record.Series
-	for _, v := range r.versions { // the initial model says nothing of a config
+	for _, v := range r.evaluatedVersions { // skip version 0: the initial model says nothing about a config
 		if value, measured := v.Metrics.Get(t.Metric); measured && v.Version > 0 {
 			series.Add(v.Version, value)
 		}
 	}
 	if series.N > 0 {
-		s.value = signed(series.Mean(5), r.summary.LargerIsBetter(t.Metric)) // as for the target, or of fewer
+		s.metricValue = orientMetric(series.Mean(5), r.summary.LargerIsBetter(t.Metric)) // mean of up to five, as for the target
 	}
 	return s
 }
 
-// signed is a value of a metric of which more is better.
-func signed(value float64, larger bool) float64 {
+// orientMetric negates value if smaller is better, so that a larger result is always better.
+func orientMetric(value float64, larger bool) float64 {
 	if !larger {
 		value = -value
 	}

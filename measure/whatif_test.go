@@ -68,7 +68,7 @@ func TestChangesAgreeWithTheCriticalPath(t *testing.T) {
 // The time in the log of the coordinator's nodes is measured, and can be taken away.
 func TestLogOfTheNodes(t *testing.T) {
 	u := record.UpdateRow{LogSeconds: 0.25}
-	if got := logged(&u); got != 25e7 {
+	if got := raftLogNanos(&u); got != 25e7 {
 		t.Errorf("measured %d ns", got)
 	}
 	m := fleet.Machines{Clients: []fleet.Machine{{Rounds: []fleet.Times{{1, 2, 3, 0.5, 0.25}, {}}}}}

@@ -21,7 +21,7 @@ func TestHalve(t *testing.T) {
 		}
 		random.Shuffle(n, func(i, j int) { needs[i], needs[j] = needs[j], needs[i] })
 		spent, seen := 0., map[int]bool{}
-		left, draws, err := halve(n, budget, func(who, draws []int, length float64) ([][]score, error) {
+		left, draws, err := successiveHalving(n, budget, func(who, draws []int, length float64) ([][]score, error) {
 			all := make([][]score, len(draws))
 			for d, draw := range draws {
 				if seen[draw] {
@@ -30,14 +30,14 @@ func TestHalve(t *testing.T) {
 				seen[draw] = true
 				for _, i := range who {
 					takes := needs[i] * (1 + 0.05*random.NormFloat64())
-					s := score{seconds: takes, cost: min(takes, length), value: math.Sqrt(length / takes)}
+					s := score{secondsToTarget: takes, costInRuns: min(takes, length), metricValue: math.Sqrt(length / takes)}
 					if takes > length {
-						s.seconds = math.Inf(1)
+						s.secondsToTarget = math.Inf(1)
 					}
 					if takes > 10 {
-						s.value = diverged
+						s.metricValue = valueDiverged
 					}
-					spent += s.cost
+					spent += s.costInRuns
 					all[d] = append(all[d], s)
 				}
 			}
@@ -59,15 +59,15 @@ func TestHalve(t *testing.T) {
 func TestHalveWaitsForVersions(t *testing.T) {
 	const n = 48
 	spent := 0.
-	left, _, err := halve(n, 8, func(who, draws []int, length float64) ([][]score, error) {
+	left, _, err := successiveHalving(n, 8, func(who, draws []int, length float64) ([][]score, error) {
 		all := make([][]score, len(draws))
 		for d := range draws {
 			for _, i := range who {
-				s := score{seconds: math.Inf(1), value: unknown, cost: length}
+				s := score{secondsToTarget: math.Inf(1), metricValue: valueUnknown, costInRuns: length}
 				if length > 0.1 {
-					s.value = float64(i)
+					s.metricValue = float64(i)
 				}
-				spent += s.cost
+				spent += s.costInRuns
 				all[d] = append(all[d], s)
 			}
 		}
@@ -82,7 +82,7 @@ func TestHalveWaitsForVersions(t *testing.T) {
 func TestHalveInterrupted(t *testing.T) {
 	stop := errors.New("interrupted")
 	for rounds, want := range []int{48, 12, 3} {
-		left, draws, err := halve(48, 12, func(who, draws []int, length float64) ([][]score, error) {
+		left, draws, err := successiveHalving(48, 12, func(who, draws []int, length float64) ([][]score, error) {
 			if rounds--; rounds < 0 {
 				return nil, stop
 			}
