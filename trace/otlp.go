@@ -22,92 +22,96 @@ import (
 	"weir/record"
 )
 
-// The numbers of fields in opentelemetry-proto: collector/trace/v1/trace_service.proto and
+// Protobuf field numbers from opentelemetry-proto: collector/trace/v1/trace_service.proto and
 // trace/v1/trace.proto.
 const (
-	requestSpans = 1 // from one resource
+	fieldRequestResourceSpans = 1 // ExportTraceServiceRequest.resource_spans
 
-	ofResource        = 1
-	ofScope           = 2
-	resourceAttribute = 1
-	scopeSpan         = 2
+	fieldResource          = 1
+	fieldScopeSpans        = 2
+	fieldResourceAttribute = 1
+	fieldScopeSpan         = 2
 
-	spanTrace     = 1
-	spanID        = 2
-	spanParent    = 4
-	spanName      = 5
-	spanKind      = 6
-	spanStart     = 7
-	spanEnd       = 8
-	spanAttribute = 9
-	spanLink      = 13
-	spanStatus    = 15
+	fieldSpanTraceID   = 1
+	fieldSpanID        = 2
+	fieldSpanParentID  = 4
+	fieldSpanName      = 5
+	fieldSpanKind      = 6
+	fieldSpanStartTime = 7
+	fieldSpanEndTime   = 8
+	fieldSpanAttribute = 9
+	fieldSpanLink      = 13
+	fieldSpanStatus    = 15
 
-	statusMessage = 2
-	statusCode    = 3
+	fieldStatusMessage = 2
+	fieldStatusCode    = 3
 
-	attributeKey   = 1
-	attributeValue = 2
+	fieldAttributeKey   = 1
+	fieldAttributeValue = 2
 
-	valueString = 1
-	valueInt    = 3
-	valueDouble = 4
+	fieldStringValue = 1
+	fieldIntValue    = 3
+	fieldDoubleValue = 4
 
-	answerPartial   = 1
-	partialRejected = 1
-	partialMessage  = 2
+	fieldPartialSuccess = 1
+	fieldRejectedSpans  = 1
+	fieldErrorMessage   = 2
 )
 
 const (
-	internal = 1 // a kind of spans
-	failed   = 2 // a code of a status
+	spanKindInternal = 1 // SPAN_KIND_INTERNAL
+	statusCodeError  = 2 // STATUS_CODE_ERROR
 
-	fullRequest = 1 << 20          // bytes from which a request is sent
-	mostAnswer  = 1 << 16          // bytes that are read of an answer
-	patience    = 30 * time.Second // for an answer
+	batchSizeBytes   = 1 << 20          // a batch of spans is sent once it reaches this size
+	maxResponseBytes = 1 << 16          // the rest of a longer response is ignored
+	requestTimeout   = 30 * time.Second // applies to each attempt
 )
 
-// sender sends spans. Its memory is a request, and a few words a version.
-type sender struct {
-	ctx     context.Context
-	url     string
-	run     string // its name
-	start   time.Time
-	from    map[uint64]int64 // by version: when the first of its rounds began
-	request []byte           // spans that are not sent yet
-	spans   int              // that were sent
-	waiting int              // spans in request
-	err     error            // the first; nothing is sent after it
+// spanExporter sends spans in batches. It holds one batch in memory, and a few words per version.
+type spanExporter struct {
+	ctx               context.Context
+	url               string
+	runName           string // part of every trace and span ID
+	startTime         time.Time
+	versionStartTimes map[uint64]int64 // start of the earliest round of each version, in nanoseconds
+	batch             []byte           // encoded spans that have not been sent yet
+	sentSpans         int              // number of spans sent successfully
+	pendingSpans      int              // number of spans in batch
+	err               error            // the first error; nothing is sent after it
 }
 
 // Send sends a run to an OpenTelemetry collector by OTLP over HTTP. It returns the number of spans.
 //
-// Every version is a trace. Below it are the rounds of its updates, with their phases. A round
-// links to its base. An update that did not count has a trace of its own. A run that is sent again
-// has the same ids.
+// Every version is a trace, whose child spans are the rounds of its updates with their phases. A
+// round links to its base version. An update that is in no version has a trace of its own. IDs are
+// deterministic, so sending a run again produces the same IDs.
 func Send(ctx context.Context, endpoint string, run *record.Loaded) (spans int, err error) {
 	to, err := url.Parse(endpoint)
 	if err != nil || to.Host == "" {
 		return 0, fmt.Errorf("%q: must be a URL such as http://localhost:4318", endpoint)
 	}
-	start, err := began(run)
+	start, err := runStartTime(run)
 	if err != nil {
 		return 0, err
 	}
-	s := &sender{ctx: ctx, url: to.JoinPath("v1", "traces").String(), run: run.Summary.Name, start: start, from: map[uint64]int64{}}
-	if err := record.EachUpdate(run, s.round); err != nil {
+	s := &spanExporter{
+		ctx: ctx, url: to.JoinPath("v1", "traces").String(), runName: run.Summary.Name, startTime: start,
+		versionStartTimes: map[uint64]int64{},
+	}
+	if err := record.EachUpdate(run, s.addRound); err != nil {
 		return 0, err
 	}
-	if err := run.EachVersion(s.version); err != nil {
+	if err := run.EachVersion(s.addVersion); err != nil {
 		return 0, err
 	}
 	s.flush()
-	return s.spans, s.err
+	return s.sentSpans, s.err
 }
 
-// began is the moment of the run's time 0: as the best clock of its machines showed it, or for a
-// simulation, whose time is virtual, that of its record.
-func began(run *record.Loaded) (time.Time, error) {
+// runStartTime returns the wall-clock time of the run's time 0, from the most precise of its
+// machines' clocks. A simulation has only virtual time, so the modification time of its config is
+// used.
+func runStartTime(run *record.Loaded) (time.Time, error) {
 	if all := run.Summary.Clocks; len(all) > 0 {
 		best := slices.MinFunc(all, func(a, b record.Clock) int { return cmp.Compare(a.Within, b.Within) })
 		return best.Start, nil
@@ -119,55 +123,56 @@ func began(run *record.Loaded) (time.Time, error) {
 	return file.ModTime(), nil
 }
 
-// round sends the round of an update.
-func (s *sender) round(r round) {
+// addRound adds the spans of one round to the batch: the round itself and its phases.
+func (s *spanExporter) addRound(r roundRow) {
 	if r.Verdict == "duplicate" {
-		return // the round has another row
+		return // the original update has its own row
 	}
-	at := r.times(0)
+	at := r.orderedTimes(0)
 	id := fmt.Sprintf("client %d round %d", r.Client, r.Seq)
-	trace, parent, fault := id, "", ""
+	trace, parent, errorMessage := id, "", ""
 	switch {
 	case r.Version > 0:
 		trace = versionID(r.Version)
 		parent = trace
-		if from, known := s.from[r.Version]; !known || at[0] < from {
-			s.from[r.Version] = at[0]
+		if from, known := s.versionStartTimes[r.Version]; !known || at[0] < from {
+			s.versionStartTimes[r.Version] = at[0]
 		}
 	case r.Verdict != "admitted":
-		fault = r.Verdict + ": " + r.Reason
+		errorMessage = r.Verdict + ": " + r.Reason
 	}
-	s.span(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3], func(b []byte) []byte {
-		b = attribute(b, "weir.client", r.Client)
-		b = attribute(b, "weir.round", int(r.Seq))
-		b = attribute(b, "weir.staleness", r.Staleness)
-		b = attribute(b, "weir.weight", r.Weight)
-		b = attribute(b, "weir.loss", r.Loss)
-		b = attribute(b, "weir.bytes_up", r.BytesUp)
-		b = attribute(b, "weir.bytes_down", r.BytesDown)
-		b = appendBytes(b, spanLink, s.ids(nil, versionID(r.Base), versionID(r.Base)))
-		if fault != "" {
-			b = appendBytes(b, spanStatus, appendUint(appendBytes(nil, statusMessage, fault), statusCode, failed))
+	s.addSpan(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3], func(b []byte) []byte {
+		b = appendAttribute(b, "weir.client", r.Client)
+		b = appendAttribute(b, "weir.round", int(r.Seq))
+		b = appendAttribute(b, "weir.staleness", r.Staleness)
+		b = appendAttribute(b, "weir.weight", r.Weight)
+		b = appendAttribute(b, "weir.loss", r.Loss)
+		b = appendAttribute(b, "weir.bytes_up", r.BytesUp)
+		b = appendAttribute(b, "weir.bytes_down", r.BytesDown)
+		b = appendBytes(b, fieldSpanLink, s.appendIDs(nil, versionID(r.Base), versionID(r.Base)))
+		if errorMessage != "" {
+			status := appendUint(appendBytes(nil, fieldStatusMessage, errorMessage), fieldStatusCode, statusCodeError)
+			b = appendBytes(b, fieldSpanStatus, status)
 		}
 		return b
 	})
-	for i, phase := range phases {
-		s.span(trace, id, id+phase, phase, at[i], at[i+1], nil)
+	for i, phase := range phaseNames {
+		s.addSpan(trace, id, id+phase, phase, at[i], at[i+1], nil)
 	}
 }
 
-// version sends a version, after its rounds.
-func (s *sender) version(v record.VersionRow) {
+// addVersion adds the span of a version to the batch. Its rounds must have been added before.
+func (s *spanExporter) addVersion(v record.VersionRow) {
 	at := nanoseconds(v.Time)
 	from := at
-	if first, known := s.from[v.Version]; known {
+	if first, known := s.versionStartTimes[v.Version]; known {
 		from = min(from, first)
 	}
 	id := versionID(v.Version)
-	s.span(id, "", id, id, from, at, func(b []byte) []byte {
-		b = attribute(b, "weir.updates", v.Updates)
+	s.addSpan(id, "", id, id, from, at, func(b []byte) []byte {
+		b = appendAttribute(b, "weir.updates", v.Updates)
 		for _, m := range v.Metrics {
-			b = attribute(b, "weir."+m.Name, m.Value)
+			b = appendAttribute(b, "weir."+m.Name, m.Value)
 		}
 		return b
 	})
@@ -175,140 +180,142 @@ func (s *sender) version(v record.VersionRow) {
 
 func versionID(v uint64) string { return fmt.Sprintf("version %d", v) }
 
-// span adds a span to the request. Trace, parent and id are names within the run. Parent is empty
-// for none. More appends further fields.
-func (s *sender) span(trace, parent, id, name string, from, until int64, more func([]byte) []byte) {
+// addSpan adds a span to the batch. trace, parent and id are names that are unique within the run;
+// parent is empty for a root span. appendExtra, if not nil, appends further fields.
+func (s *spanExporter) addSpan(trace, parent, id, name string, from, until int64, appendExtra func([]byte) []byte) {
 	if s.err != nil {
 		return
 	}
-	b := s.ids(nil, trace, id)
+	b := s.appendIDs(nil, trace, id)
 	if parent != "" {
-		b = appendBytes(b, spanParent, s.hash(parent)[:8])
+		b = appendBytes(b, fieldSpanParentID, s.hashID(parent)[:8])
 	}
-	b = appendBytes(b, spanName, name)
-	b = appendUint(b, spanKind, internal)
-	b = appendFixed(b, spanStart, uint64(s.start.UnixNano()+from))
-	b = appendFixed(b, spanEnd, uint64(s.start.UnixNano()+until))
-	if more != nil {
-		b = more(b)
+	b = appendBytes(b, fieldSpanName, name)
+	b = appendUint(b, fieldSpanKind, spanKindInternal)
+	b = appendFixed(b, fieldSpanStartTime, uint64(s.startTime.UnixNano()+from))
+	b = appendFixed(b, fieldSpanEndTime, uint64(s.startTime.UnixNano()+until))
+	if appendExtra != nil {
+		b = appendExtra(b)
 	}
-	s.request = appendBytes(s.request, scopeSpan, b)
-	if s.waiting++; len(s.request) >= fullRequest {
+	s.batch = appendBytes(s.batch, fieldScopeSpan, b)
+	if s.pendingSpans++; len(s.batch) >= batchSizeBytes {
 		s.flush()
 	}
 }
 
-// ids appends the ids of a trace and of a span in it.
-func (s *sender) ids(b []byte, trace, span string) []byte {
-	return appendBytes(appendBytes(b, spanTrace, s.hash(trace)[:16]), spanID, s.hash(span)[:8])
+// appendIDs appends the trace ID and span ID fields.
+func (s *spanExporter) appendIDs(b []byte, trace, span string) []byte {
+	return appendBytes(appendBytes(b, fieldSpanTraceID, s.hashID(trace)[:16]), fieldSpanID, s.hashID(span)[:8])
 }
 
-// hash identifies something in this run.
-func (s *sender) hash(name string) []byte {
-	h := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", s.run, s.start.UnixNano(), name))
+// hashID derives a deterministic ID from the run and a name.
+func (s *spanExporter) hashID(name string) []byte {
+	h := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", s.runName, s.startTime.UnixNano(), name))
 	return h[:]
 }
 
-// attribute appends an attribute of a span. It leaves out NaN and infinite values, which not every
-// viewer reads.
-func attribute[T int | float64](b []byte, key string, value T) []byte {
-	if !finite(float64(value)) {
+// appendAttribute appends a span attribute. It omits NaN and infinite values, which some viewers
+// cannot read.
+func appendAttribute[T int | float64](b []byte, key string, value T) []byte {
+	if !isFinite(float64(value)) {
 		return b
 	}
-	return appendBytes(b, spanAttribute, keyValue(key, value))
+	return appendBytes(b, fieldSpanAttribute, encodeKeyValue(key, value))
 }
 
-func keyValue[T int | float64 | string](key string, value T) []byte {
+func encodeKeyValue[T int | float64 | string](key string, value T) []byte {
 	var v []byte
 	switch x := any(value).(type) {
 	case int:
-		v = appendUint(v, valueInt, uint64(x))
+		v = appendUint(v, fieldIntValue, uint64(x))
 	case float64:
-		v = appendFixed(v, valueDouble, math.Float64bits(x))
+		v = appendFixed(v, fieldDoubleValue, math.Float64bits(x))
 	case string:
-		v = appendBytes(v, valueString, x)
+		v = appendBytes(v, fieldStringValue, x)
 	}
-	return appendBytes(appendBytes(nil, attributeKey, key), attributeValue, v)
+	return appendBytes(appendBytes(nil, fieldAttributeKey, key), fieldAttributeValue, v)
 }
 
-// flush sends the spans that wait.
-func (s *sender) flush() {
-	if s.err != nil || s.waiting == 0 {
+// flush sends the pending batch of spans.
+func (s *spanExporter) flush() {
+	if s.err != nil || s.pendingSpans == 0 {
 		return
 	}
-	resource := appendBytes(nil, resourceAttribute, keyValue("service.name", "weir"))
-	resource = appendBytes(resource, resourceAttribute, keyValue("weir.run", s.run))
-	from := appendBytes(appendBytes(nil, ofResource, resource), ofScope, s.request)
-	if s.err = s.post(appendBytes(nil, requestSpans, from)); s.err == nil {
-		s.spans += s.waiting
+	resource := appendBytes(nil, fieldResourceAttribute, encodeKeyValue("service.name", "weir"))
+	resource = appendBytes(resource, fieldResourceAttribute, encodeKeyValue("weir.run", s.runName))
+	resourceSpans := appendBytes(appendBytes(nil, fieldResource, resource), fieldScopeSpans, s.batch)
+	if s.err = s.postWithRetry(appendBytes(nil, fieldRequestResourceSpans, resourceSpans)); s.err == nil {
+		s.sentSpans += s.pendingSpans
 	}
-	s.request, s.waiting = s.request[:0], 0
+	s.batch, s.pendingSpans = s.batch[:0], 0
 }
 
-// A collector that is busy says so with one of these answers, and wants the request again. Sending
-// it twice is harmless: spans have ids.
-var busy = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+// retryableStatuses lists the HTTP statuses with which an overloaded collector asks for a retry.
+// Sending a request twice is harmless, because spans have deterministic IDs.
+var retryableStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 const (
-	tries      = 8
-	firstPause = 100 * time.Millisecond // doubled after each try
-	mostPause  = 30 * time.Second
+	maxAttempts    = 8
+	initialBackoff = 100 * time.Millisecond // doubles after each attempt
+	maxBackoff     = 30 * time.Second
 )
 
-// post sends a request, again if the collector asks for it.
-func (s *sender) post(request []byte) error {
-	for try, pause := 1, firstPause; ; try, pause = try+1, 2*pause {
-		status, after, err := s.try(request)
-		if err == nil || try == tries || !slices.Contains(busy, status) {
+// postWithRetry sends a request, and retries with exponential backoff if the collector is
+// overloaded.
+func (s *spanExporter) postWithRetry(request []byte) error {
+	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, 2*backoff {
+		status, retryAfter, err := s.postOnce(request)
+		if err == nil || attempt == maxAttempts || !slices.Contains(retryableStatuses, status) {
 			return err
 		}
 		select {
 		case <-s.ctx.Done():
 			return err
-		case <-time.After(min(max(pause, after), mostPause)):
+		case <-time.After(min(max(backoff, retryAfter), maxBackoff)):
 		}
 	}
 }
 
-// try sends a request once. After is how long the collector wants to be left alone.
-func (s *sender) try(request []byte) (status int, after time.Duration, err error) {
-	ctx, stop := context.WithTimeout(s.ctx, patience)
-	defer stop()
+// postOnce sends a request once. retryAfter is the delay from the collector's Retry-After header.
+func (s *spanExporter) postOnce(request []byte) (status int, retryAfter time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(request))
 	if err != nil {
 		return 0, 0, err
 	}
 	r.Header.Set("Content-Type", "application/x-protobuf")
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return 0, 0, fmt.Errorf("%w: does a collector listen there for OTLP over HTTP? Its port is 4318 by default", err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, mostAnswer))
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		return 0, 0, err
 	}
-	if answer.StatusCode != http.StatusOK {
-		seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After")) //nolint:errcheck // 0 for none, or for a date
-		return answer.StatusCode, time.Duration(seconds) * time.Second,
-			fmt.Errorf("%s: %s %s", s.url, answer.Status, strings.TrimSpace(string(text)))
+	if resp.StatusCode != http.StatusOK {
+		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")) //nolint:errcheck // 0 if the header is absent or a date
+		return resp.StatusCode, time.Duration(seconds) * time.Second,
+			fmt.Errorf("%s: %s %s", s.url, resp.Status, strings.TrimSpace(string(text)))
 	}
-	return answer.StatusCode, 0, rejected(text)
+	return resp.StatusCode, 0, partialSuccessError(text)
 }
 
-// rejected returns the collector's complaint, if it refused spans of a request.
-func rejected(answer []byte) error {
-	message, _ := field(answer, answerPartial)
-	complaint, _ := field(message, partialMessage)
-	if _, count := field(message, partialRejected); count > 0 {
-		return fmt.Errorf("the collector has rejected %d spans: %s", count, complaint)
+// partialSuccessError returns an error if the response reports that the collector rejected some
+// spans.
+func partialSuccessError(response []byte) error {
+	message, _ := findField(response, fieldPartialSuccess)
+	reason, _ := findField(message, fieldErrorMessage)
+	if _, count := findField(message, fieldRejectedSpans); count > 0 {
+		return fmt.Errorf("the collector has rejected %d spans: %s", count, reason)
 	}
 	return nil
 }
 
-// field returns the last value of a field, in bytes or as a number. A message that lacks it or is
-// malformed has none.
-func field(message []byte, number protowire.Number) (b []byte, v uint64) {
+// findField returns the last value of a protobuf field, as bytes or as a varint. It returns zero
+// values if the message lacks the field or is malformed.
+func findField(message []byte, number protowire.Number) (b []byte, v uint64) {
 	for len(message) > 0 {
 		n, kind, size := protowire.ConsumeTag(message)
 		if size < 0 {

@@ -88,7 +88,7 @@ func TestSend(t *testing.T) {
 		t.Fatal(err)
 	}
 	rounds, late := 0, 0
-	if err := record.EachUpdate(run, func(r round) {
+	if err := record.EachUpdate(run, func(r roundRow) {
 		rounds++
 		if r.Verdict != "admitted" {
 			late++
@@ -120,7 +120,7 @@ func TestSend(t *testing.T) {
 
 // What a collector refuses is an error with its own words.
 func TestRefusedSpans(t *testing.T) {
-	partial := appendBytes(nil, answerPartial, appendBytes(appendUint(nil, partialRejected, 2), partialMessage, "too old"))
+	partial := appendBytes(nil, fieldPartialSuccess, appendBytes(appendUint(nil, fieldRejectedSpans, 2), fieldErrorMessage, "too old"))
 	for want, answer := range map[string]http.HandlerFunc{
 		"400 Bad Request malformed": func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "malformed", http.StatusBadRequest)
@@ -128,8 +128,8 @@ func TestRefusedSpans(t *testing.T) {
 		"the collector has rejected 2 spans: too old": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%s", partial) },
 	} {
 		server := httptest.NewServer(answer)
-		s := &sender{ctx: t.Context(), url: server.URL}
-		s.span("version 1", "", "version 1", "version 1", 0, 1, nil)
+		s := &spanExporter{ctx: t.Context(), url: server.URL}
+		s.addSpan("version 1", "", "version 1", "version 1", 0, 1, nil)
 		if s.flush(); s.err == nil || !strings.Contains(s.err.Error(), want) {
 			t.Errorf("got %v, want %q", s.err, want)
 		}

@@ -7,107 +7,107 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// encoder writes Perfetto's own format: a stream of packets. Readers sort them by time, and keep
-// the order in which packets of the same time are written. Times are nanoseconds.
+// encoder writes Perfetto's native format, a stream of protobuf packets. Readers sort the packets
+// by time, and keep packets with equal times in the order written. Times are in nanoseconds.
 //
 // https://perfetto.dev/docs/reference/synthetic-track-event explains the messages. The constants
-// below are numbers of their fields: https://perfetto.dev/docs/reference/trace-packet-proto.
+// below are their field numbers: https://perfetto.dev/docs/reference/trace-packet-proto.
 type encoder struct {
-	out           *bufio.Writer // keeps its first error
-	message, part []byte
-	packet, line  []byte
+	out                       *bufio.Writer // retains the first write error, which Flush returns
+	messageBuf, annotationBuf []byte
+	packetBuf, outputBuf      []byte
 }
 
 const (
-	tracePacket = 1
+	fieldTracePacket = 1
 
-	packetTime     = 8
-	packetSequence = 10
-	packetEvent    = 11
-	packetTrack    = 60
+	fieldPacketTimestamp  = 8
+	fieldPacketSequenceID = 10
+	fieldPacketEvent      = 11
+	fieldPacketTrack      = 60
 
-	trackID       = 1
-	trackName     = 2
-	trackParent   = 5
-	trackCounter  = 8
-	trackOrdering = 11
-	trackRank     = 12
-	byRank        = 3 // a value of trackOrdering
+	fieldTrackID       = 1
+	fieldTrackName     = 2
+	fieldTrackParent   = 5
+	fieldTrackCounter  = 8
+	fieldTrackOrdering = 11
+	fieldTrackRank     = 12
+	orderByRank        = 3 // a value of fieldTrackOrdering, not a field number
 
-	eventDetail = 4
-	eventKind   = 9
-	eventTrack  = 11
-	eventName   = 23
-	eventCount  = 44
-	eventFlow   = 47
+	fieldEventAnnotation   = 4
+	fieldEventType         = 9
+	fieldEventTrack        = 11
+	fieldEventName         = 23
+	fieldEventCounterValue = 44
+	fieldEventFlowID       = 47
 
-	detailValue = 5
-	detailName  = 10
+	fieldAnnotationValue = 5
+	fieldAnnotationName  = 10
 )
 
-// The kinds of events.
+// Values of the field TrackEvent.type.
 const (
-	begin   = 1 // of a slice, in the one that is open on the track, if any
-	end     = 2 // of the slice that was begun last
-	instant = 3
-	counter = 4
+	eventSliceBegin = 1 // opens a slice, nested in the track's open slice if there is one
+	eventSliceEnd   = 2 // closes the most recently opened slice
+	eventInstant    = 3
+	eventCounter    = 4
 )
 
-// detail is what viewers show of a selected event, besides its name.
-type detail struct {
+// annotation is a debug annotation: a value that viewers show when its event is selected.
+type annotation struct {
 	name  string
 	value float64
 }
 
-// track declares a track. Its parent, 0 for none, shows it by rank. Tracks that share a name and a
-// parent are shown as one.
-func (e *encoder) track(id, parent uint64, rank int, name string, counts bool) {
-	e.message = appendUint(e.message[:0], trackID, id)
-	e.message = appendBytes(e.message, trackName, name)
-	e.message = appendUint(e.message, trackOrdering, byRank)
-	e.message = appendUint(e.message, trackRank, uint64(rank))
+// writeTrack writes a track descriptor. The parent track (0 for none) orders its children by rank.
+// Viewers merge tracks that share a name and a parent.
+func (e *encoder) writeTrack(id, parent uint64, rank int, name string, isCounter bool) {
+	e.messageBuf = appendUint(e.messageBuf[:0], fieldTrackID, id)
+	e.messageBuf = appendBytes(e.messageBuf, fieldTrackName, name)
+	e.messageBuf = appendUint(e.messageBuf, fieldTrackOrdering, orderByRank)
+	e.messageBuf = appendUint(e.messageBuf, fieldTrackRank, uint64(rank))
 	if parent != 0 {
-		e.message = appendUint(e.message, trackParent, parent)
+		e.messageBuf = appendUint(e.messageBuf, fieldTrackParent, parent)
 	}
-	if counts {
-		e.message = appendBytes(e.message, trackCounter, "")
+	if isCounter {
+		e.messageBuf = appendBytes(e.messageBuf, fieldTrackCounter, "")
 	}
-	e.write(packetTrack, 0)
+	e.writePacket(fieldPacketTrack, 0)
 }
 
-// event writes an event. Arrows connect the events of a flow in the order of their times.
-func (e *encoder) event(kind, track uint64, at int64, name string, flows []uint64, details ...detail) {
-	e.message = appendUint(e.message[:0], eventKind, kind)
-	e.message = appendUint(e.message, eventTrack, track)
+// writeEvent writes a track event. Viewers connect the events of a flow with arrows, in time order.
+func (e *encoder) writeEvent(kind, track uint64, at int64, name string, flows []uint64, annotations ...annotation) {
+	e.messageBuf = appendUint(e.messageBuf[:0], fieldEventType, kind)
+	e.messageBuf = appendUint(e.messageBuf, fieldEventTrack, track)
 	if name != "" {
-		e.message = appendBytes(e.message, eventName, name)
+		e.messageBuf = appendBytes(e.messageBuf, fieldEventName, name)
 	}
 	for _, id := range flows {
-		e.message = appendFixed(e.message, eventFlow, id)
+		e.messageBuf = appendFixed(e.messageBuf, fieldEventFlowID, id)
 	}
-	for _, d := range details {
-		e.part = appendBytes(e.part[:0], detailName, d.name)
-		e.part = appendFixed(e.part, detailValue, math.Float64bits(d.value))
-		e.message = appendBytes(e.message, eventDetail, e.part)
+	for _, d := range annotations {
+		e.annotationBuf = appendBytes(e.annotationBuf[:0], fieldAnnotationName, d.name)
+		e.annotationBuf = appendFixed(e.annotationBuf, fieldAnnotationValue, math.Float64bits(d.value))
+		e.messageBuf = appendBytes(e.messageBuf, fieldEventAnnotation, e.annotationBuf)
 	}
-	e.write(packetEvent, at)
+	e.writePacket(fieldPacketEvent, at)
 }
 
-// count writes the value of a counter from a time on.
-func (e *encoder) count(track uint64, at int64, value float64) {
-	e.message = appendUint(e.message[:0], eventKind, counter)
-	e.message = appendUint(e.message, eventTrack, track)
-	e.message = appendFixed(e.message, eventCount, math.Float64bits(value))
-	e.write(packetEvent, at)
+// writeCounter writes the value that a counter track has from the given time on.
+func (e *encoder) writeCounter(track uint64, at int64, value float64) {
+	e.messageBuf = appendUint(e.messageBuf[:0], fieldEventType, eventCounter)
+	e.messageBuf = appendUint(e.messageBuf, fieldEventTrack, track)
+	e.messageBuf = appendFixed(e.messageBuf, fieldEventCounterValue, math.Float64bits(value))
+	e.writePacket(fieldPacketEvent, at)
 }
 
-// write writes the packet of e.message.
-func (e *encoder) write(field protowire.Number, at int64) {
-	e.packet = appendUint(e.packet[:0], packetTime, uint64(at))
-	e.packet = appendUint(e.packet, packetSequence, 1)
-	e.packet = appendBytes(e.packet, field, e.message)
-	e.line = appendBytes(e.line[:0], tracePacket, e.packet)
-	e.out.Write(e.line)
+// writePacket wraps e.messageBuf in a trace packet and writes the packet.
+func (e *encoder) writePacket(field protowire.Number, at int64) {
+	e.packetBuf = appendUint(e.packetBuf[:0], fieldPacketTimestamp, uint64(at))
+	e.packetBuf = appendUint(e.packetBuf, fieldPacketSequenceID, 1)
+	e.packetBuf = appendBytes(e.packetBuf, field, e.messageBuf)
+	e.outputBuf = appendBytes(e.outputBuf[:0], fieldTracePacket, e.packetBuf)
+	e.out.Write(e.outputBuf)
 }
 
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {

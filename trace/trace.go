@@ -1,9 +1,10 @@
-// Package trace writes a recorded run as a trace for Perfetto, a viewer of timelines:
-// https://ui.perfetto.dev. It also sends a run to an OpenTelemetry collector, as spans.
+// Package trace exports a recorded run as a trace for the timeline viewer Perfetto
+// (https://ui.perfetto.dev), or as spans to an OpenTelemetry collector.
 //
-// Every client has a track with its rounds. The coordinator has one with the versions, one with the
-// moments at which rounds could start from them, and one for each metric. Each committed update has
-// a flow: an arrow from its base to its round, and on to the version that has it.
+// Every client has a track with its rounds. The coordinator has a track with the versions, a track
+// with the moments at which they became available as a base, and a track for each metric. Each
+// committed update has a flow: an arrow from its base version through its round to the version that
+// includes it.
 package trace
 
 import (
@@ -16,8 +17,8 @@ import (
 	"weir/record"
 )
 
-// round has the columns of updates.csv that a trace shows.
-type round struct {
+// roundRow has the columns of updates.csv that a trace shows.
+type roundRow struct {
 	Client    int     `csv:"client"`
 	Seq       uint64  `csv:"seq"`
 	Base      uint64  `csv:"base"`
@@ -36,83 +37,85 @@ type round struct {
 	BytesDown int     `csv:"bytes_down"`
 }
 
-// writer writes one run. Its memory is 16 bytes an update, and a few words a version and a client.
-type writer struct {
+// perfettoWriter writes one run as a Perfetto trace. It needs 16 bytes of memory per update, and a
+// few words per version and client.
+type perfettoWriter struct {
 	encoder
-	workers  []config.Worker
-	tracks   uint64            // declared so far; the id of each is its number
-	groups   map[string]uint64 // tracks of workers
-	metrics  map[string]uint64 // tracks
-	clients  map[int][]lane
-	versions []version
-	flows    uint64 // so far; the id of each is its number
-	latest   int64  // time of an event
+	workers      []config.Worker
+	numTracks    uint64            // number of tracks declared, which is also the last track ID
+	workerTracks map[string]uint64 // track ID by worker name
+	metricTracks map[string]uint64 // track ID by metric name
+	clientLanes  map[int][]lane
+	versions     []versionEvent
+	numFlows     uint64 // number of flows created, which is also the last flow ID
+	latestTime   int64  // time of the latest event, in nanoseconds
 }
 
-// version is a committed version.
-type version struct {
-	at       int64
-	from, in []uint64 // flows of the updates that were made from it, and of those in it
+// versionEvent holds the commit time and the flows of a committed version.
+type versionEvent struct {
+	commitTime                   int64
+	outgoingFlows, incomingFlows []uint64 // flows of the updates based on this version, and included in it
 }
 
-// lane is one of a client's tracks. The rounds of a pipeline overlap, those of a track must not.
+// lane is one of a client's tracks. Pipelined rounds overlap, but slices on one track must not.
 type lane struct {
-	track uint64
-	until int64
+	trackID   uint64
+	busyUntil int64
 }
 
-// Write writes the trace of a run. Clients are grouped by worker; none are needed.
+// Write writes the Perfetto trace of a run. Clients are grouped by worker; workers may be nil.
 func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
-	w := &writer{
+	w := &perfettoWriter{
 		encoder: encoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers,
-		groups: map[string]uint64{}, metrics: map[string]uint64{}, clients: map[int][]lane{},
+		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientLanes: map[int][]lane{},
 	}
-	coordinator := w.declare(0, 0, "coordinator", false)
-	versions := w.declare(coordinator, 0, "versions", false)
-	bases := w.declare(coordinator, 1, "bases", false)
+	coordinator := w.declareTrack(0, 0, "coordinator", false)
+	versions := w.declareTrack(coordinator, 0, "versions", false)
+	bases := w.declareTrack(coordinator, 1, "bases", false)
 	err := run.EachVersion(func(v record.VersionRow) {
-		w.versions = append(w.versions, version{at: nanoseconds(v.Time)})
+		w.versions = append(w.versions, versionEvent{commitTime: nanoseconds(v.Time)})
 		for _, m := range v.Metrics {
-			if !finite(m.Value) {
-				continue // a viewer could not scale the curve
+			if !isFinite(m.Value) {
+				continue // a viewer cannot scale a curve with NaN or Inf
 			}
-			if w.metrics[m.Name] == 0 {
-				w.metrics[m.Name] = w.declare(coordinator, 2+len(w.metrics), m.Name, true)
+			if w.metricTracks[m.Name] == 0 {
+				w.metricTracks[m.Name] = w.declareTrack(coordinator, 2+len(w.metricTracks), m.Name, true)
 			}
-			w.count(w.metrics[m.Name], nanoseconds(v.Time), m.Value)
+			w.writeCounter(w.metricTracks[m.Name], nanoseconds(v.Time), m.Value)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if err := record.EachUpdate(run, w.round); err != nil {
+	if err := record.EachUpdate(run, w.writeRound); err != nil {
 		return err
 	}
 	for i, v := range w.versions {
-		until := max(v.at, w.latest)
+		until := max(v.commitTime, w.latestTime)
 		if i+1 < len(w.versions) {
-			until = w.versions[i+1].at
+			until = w.versions[i+1].commitTime
 		}
 		name := fmt.Sprintf("version %d", i)
-		w.event(begin, versions, v.at, name, v.in)
-		w.event(end, versions, until, "", nil)
-		// Viewers follow the arrows that leave a selected event to their ends. From the version
-		// itself they would reach the end of the run.
-		w.event(instant, bases, v.at, name, v.from)
+		w.writeEvent(eventSliceBegin, versions, v.commitTime, name, v.incomingFlows)
+		w.writeEvent(eventSliceEnd, versions, until, "", nil)
+		// Viewers follow all outgoing arrows of a selected event to their ends. If the arrows left
+		// from the version's own slice, they would chain up to the end of the run.
+		w.writeEvent(eventInstant, bases, v.commitTime, name, v.outgoingFlows)
 	}
 	return w.out.Flush()
 }
 
-func (w *writer) declare(parent uint64, rank int, name string, counts bool) uint64 {
-	w.tracks++
-	w.track(w.tracks, parent, rank, name, counts)
-	return w.tracks
+// declareTrack allocates a track ID and writes the track's descriptor.
+func (w *perfettoWriter) declareTrack(parent uint64, rank int, name string, isCounter bool) uint64 {
+	w.numTracks++
+	w.writeTrack(w.numTracks, parent, rank, name, isCounter)
+	return w.numTracks
 }
 
-// round writes the round of an update.
-func (w *writer) round(r round) {
+// writeRound writes the slices of one round: the round itself and its phases.
+func (w *perfettoWriter) writeRound(r roundRow) {
 	if r.Verdict == "duplicate" {
-		return // the round has another row
+		return // the original update has its own row
 	}
 	name := fmt.Sprintf("round %d", r.Seq)
 	if r.Verdict != "admitted" {
@@ -120,49 +123,51 @@ func (w *writer) round(r round) {
 	} else if r.Version == 0 {
 		name += " (in no version)"
 	}
-	at := w.times(r)
-	track := w.lane(r.Client, at[0], at[3])
-	w.event(begin, track, at[0], name, w.flow(r),
-		detail{"base", float64(r.Base)}, detail{"staleness", float64(r.Staleness)}, detail{"weight", r.Weight},
-		detail{"loss", r.Loss}, detail{"steps", float64(r.Steps)},
-		detail{"bytes_up", float64(r.BytesUp)}, detail{"bytes_down", float64(r.BytesDown)})
-	for i, phase := range phases {
-		w.event(begin, track, at[i], phase, nil)
-		w.event(end, track, at[i+1], "", nil)
+	at := w.placeRound(r)
+	track := w.reserveLane(r.Client, at[0], at[3])
+	w.writeEvent(eventSliceBegin, track, at[0], name, w.addFlow(r),
+		annotation{"base", float64(r.Base)}, annotation{"staleness", float64(r.Staleness)}, annotation{"weight", r.Weight},
+		annotation{"loss", r.Loss}, annotation{"steps", float64(r.Steps)},
+		annotation{"bytes_up", float64(r.BytesUp)}, annotation{"bytes_down", float64(r.BytesDown)})
+	for i, phase := range phaseNames {
+		w.writeEvent(eventSliceBegin, track, at[i], phase, nil)
+		w.writeEvent(eventSliceEnd, track, at[i+1], "", nil)
 	}
-	w.event(end, track, at[3], "", nil)
+	w.writeEvent(eventSliceEnd, track, at[3], "", nil)
 }
 
-// flow is the flow of a committed update. The newest versions of a killed run may lack their rows.
-func (w *writer) flow(r round) []uint64 {
+// addFlow creates the flow of a committed update. It returns nil if the update is in no recorded
+// version: a killed run may lack the rows of its last versions.
+func (w *perfettoWriter) addFlow(r roundRow) []uint64 {
 	if r.Version <= r.Base || r.Version >= uint64(len(w.versions)) {
 		return nil
 	}
-	w.flows++
+	w.numFlows++
 	base, version := &w.versions[r.Base], &w.versions[r.Version]
-	base.from = append(base.from, w.flows)
-	version.in = append(version.in, w.flows)
-	return []uint64{w.flows}
+	base.outgoingFlows = append(base.outgoingFlows, w.numFlows)
+	version.incomingFlows = append(version.incomingFlows, w.numFlows)
+	return []uint64{w.numFlows}
 }
 
-// times begin a round just after its base, so that the arrow points forward. A client may be
-// assigned a round before its base exists.
-func (w *writer) times(r round) [4]int64 {
+// placeRound returns the round's phase boundaries and advances latestTime. A client may be assigned
+// a round before its base exists, so the round is moved after the base to keep the arrow forward.
+func (w *perfettoWriter) placeRound(r roundRow) [4]int64 {
 	earliest := int64(0)
 	if r.Base < uint64(len(w.versions)) {
-		earliest = w.versions[r.Base].at + 1
+		earliest = w.versions[r.Base].commitTime + 1
 	}
-	at := r.times(earliest)
-	w.latest = max(w.latest, at[3])
+	at := r.orderedTimes(earliest)
+	w.latestTime = max(w.latestTime, at[3])
 	return at
 }
 
-// phases of a round lie between its times.
-var phases = [...]string{"download", "compute", "upload"}
+// phaseNames names the intervals between a round's four timestamps.
+var phaseNames = [...]string{"download", "compute", "upload"}
 
-// times are those at which a round was assigned, started, finished and had arrived. The times of a
-// cluster are uncertain, so they are put in this order, and none is before earliest.
-func (r round) times(earliest int64) (at [4]int64) {
+// orderedTimes returns when the round was assigned, started, finished and arrived, in nanoseconds.
+// Cluster timestamps are imprecise, so they are forced into this order and clamped to at least
+// earliest.
+func (r roundRow) orderedTimes(earliest int64) (at [4]int64) {
 	for i, t := range []float64{r.Assigned, r.Started, r.Finished, r.Arrived} {
 		earliest = max(earliest, nanoseconds(t))
 		at[i] = earliest
@@ -170,34 +175,36 @@ func (r round) times(earliest int64) (at [4]int64) {
 	return at
 }
 
-// lane is a track of the client that is free from one time to another.
-func (w *writer) lane(client int, from, until int64) uint64 {
-	lanes := w.clients[client]
+// reserveLane reserves a track of the client for an interval, and declares a new track if none is
+// free.
+func (w *perfettoWriter) reserveLane(client int, from, until int64) uint64 {
+	lanes := w.clientLanes[client]
 	for i := range lanes {
-		if lanes[i].until <= from {
-			lanes[i].until = until
-			return lanes[i].track
+		if lanes[i].busyUntil <= from {
+			lanes[i].busyUntil = until
+			return lanes[i].trackID
 		}
 	}
-	track := w.declare(w.group(client), client, fmt.Sprintf("client %d", client), false)
-	w.clients[client] = append(lanes, lane{track, until})
+	track := w.declareTrack(w.ensureWorkerTrack(client), client, fmt.Sprintf("client %d", client), false)
+	w.clientLanes[client] = append(lanes, lane{track, until})
 	return track
 }
 
-// group is the track of the client's worker, or of all clients if the worker is unknown.
-func (w *writer) group(client int) uint64 {
+// ensureWorkerTrack returns the track of the client's worker, or a shared track if the worker is
+// unknown. It declares the track on first use.
+func (w *perfettoWriter) ensureWorkerTrack(client int) uint64 {
 	name := "clients"
 	for _, worker := range w.workers {
 		if worker.Clients.Has(uint32(client)) {
 			name = worker.ID
 		}
 	}
-	if w.groups[name] == 0 {
-		w.groups[name] = w.declare(0, 0, name, false)
+	if w.workerTracks[name] == 0 {
+		w.workerTracks[name] = w.declareTrack(0, 0, name, false)
 	}
-	return w.groups[name]
+	return w.workerTracks[name]
 }
 
-func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
+func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
 func nanoseconds(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }

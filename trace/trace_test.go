@@ -41,7 +41,7 @@ func TestFlows(t *testing.T) {
 				}
 				got = append(got, line)
 			}
-			err := record.EachUpdate(run, func(r round) {
+			err := record.EachUpdate(run, func(r roundRow) {
 				if r.Version > 0 {
 					want = append(want, fmt.Sprintf(
 						"/coordinator/bases version %d map[]\n/clients/client %d round %d %v\n/coordinator/versions version %d map[]\n",
