@@ -1,7 +1,7 @@
-// Package causes tells from a run's record who waited for whom.
+// Package causes performs critical-path analysis on a run's record: what did the run wait for?
 //
-// A version waits for the update that closed its window, that update for the version it was made
-// from, and so on back to version 0. This is the critical path: docs/algorithms.md#critical-path.
+// A version waits for the update that closed its window, that update waits for its base version,
+// and so on back to version 0. This chain is the critical path: docs/algorithms.md#critical-path.
 package causes
 
 import (
@@ -12,36 +12,36 @@ import (
 	"weir/record"
 )
 
-// Phase is what a run waits for.
+// Phase is a stage of a round on the critical path.
 type Phase int
 
-// The phases between two versions of the path, in the order in which they pass.
+// The phases between two consecutive versions on the critical path, in chronological order.
 const (
-	Queue    Phase = iota // the base exists, and no client is told to work on it
-	Log                   // the assignment is on its way through the raft log
-	Download              // the client receives the base
+	Queue    Phase = iota // the base version exists, but no client has been assigned to it
+	Log                   // the assignment is being committed to the raft log
+	Download              // the client downloads the base version
 	Compute
-	Upload // the update is on its way
-	Window // the update has arrived, and the next version is not due
-	Leader // no node leads, in any phase but Compute
-	phases
+	Upload // the update is in transit
+	Window // the update has arrived, but the next version is not due yet
+	Leader // the cluster has no leader; this can interrupt any phase except Compute
+	numPhases
 )
 
-var names = [phases]string{"queue", "log", "download", "compute", "upload", "window", "leader"}
+var phaseNames = [numPhases]string{"queue", "log", "download", "compute", "upload", "window", "leader"}
 
-func (p Phase) String() string { return names[p] }
+func (p Phase) String() string { return phaseNames[p] }
 
-// Times are the durations of the phases.
-type Times [phases]float64
+// Times holds a duration for each phase.
+type Times [numPhases]float64
 
-// Add adds the durations of another path, with a weight.
+// Add adds weight times the durations of o to t.
 func (t *Times) Add(o Times, weight float64) {
 	for p, v := range o {
 		t[p] += weight * v
 	}
 }
 
-// Sum is the duration of all phases.
+// Sum returns the total duration of all phases.
 func (t *Times) Sum() (sum float64) {
 	for _, v := range t {
 		sum += v
@@ -49,48 +49,48 @@ func (t *Times) Sum() (sum float64) {
 	return sum
 }
 
-// Client is the time in which a client is waited for. In the other phases the nodes wait.
+// Client returns the time spent waiting for a client. The other phases are the coordinator's.
 func (t *Times) Client() float64 { return t[Download] + t[Compute] + t[Upload] }
 
 // MarshalJSON writes an object with a field for each phase.
 func (t Times) MarshalJSON() ([]byte, error) {
 	named := map[string]float64{}
 	for p, v := range t {
-		named[names[p]] = v
+		named[phaseNames[p]] = v
 	}
 	return json.Marshal(named)
 }
 
-// Run is the beginning of a run, up to the last version whose updates are all known.
+// Run is the analysed prefix of a run: up to the last version whose updates are all loaded.
 type Run struct {
-	commits []record.VersionRow // by version
-	updates []record.UpdateRow  // with those that are in no version
-	rounds  [][]*record.UpdateRow
-	ahead   bool         // clients begin their next round before the last has arrived (local.pipeline)
-	unled   [][2]float64 // pauses in which no node led, in seconds
+	commits             []record.VersionRow // indexed by version
+	updates             []record.UpdateRow  // includes updates that are in no version
+	updatesByVersion    [][]*record.UpdateRow
+	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline)
+	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 }
 
-// Of returns the run that was loaded.
+// Of prepares a loaded run for analysis.
 func Of(l *record.Loaded) *Run {
-	r := &Run{commits: l.Commits, updates: l.Updates, unled: unled(l.Updates)}
+	r := &Run{commits: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
 	pipeline := l.Setting("local.pipeline")
-	r.ahead = pipeline != "" && pipeline != "0"
+	r.pipelined = pipeline != "" && pipeline != "0"
 	if n := len(r.commits); n > 0 && len(r.updates) == record.KeptUpdates {
 		r.commits = r.commits[:n-1]
 	}
-	r.rounds = make([][]*record.UpdateRow, len(r.commits))
+	r.updatesByVersion = make([][]*record.UpdateRow, len(r.commits))
 	for i := range r.updates {
 		u := &r.updates[i]
 		if u.Version > 0 && u.Version < uint64(len(r.commits)) && u.Base < u.Version {
-			r.rounds[u.Version] = append(r.rounds[u.Version], u)
+			r.updatesByVersion[u.Version] = append(r.updatesByVersion[u.Version], u)
 		}
 	}
 	return r
 }
 
-// Path calls each with the rounds on the critical path of the last version, newest first. Where the
-// clock closed a window, the path goes on from all of its updates alike. So a round has a weight,
-// and at any moment the weights sum to 1.
+// Path calls each for the rounds on the critical path of the last version, newest
+// first. If a timer closed a window, the path branches equally into all of the window's updates.
+// Each round therefore has a weight, and the weights at any moment sum to 1.
 func (r *Run) Path(each func(u *record.UpdateRow, weight float64)) {
 	weights := make([]float64, len(r.commits))
 	for v := len(weights) - 1; v > 0; v-- {
@@ -100,7 +100,7 @@ func (r *Run) Path(each func(u *record.UpdateRow, weight float64)) {
 		if weights[v] == 0 {
 			continue
 		}
-		causes := r.rounds[v]
+		causes := r.updatesByVersion[v]
 		if n := len(causes); n > 0 && causes[n-1].Arrived >= r.commits[v].Time {
 			causes = causes[n-1:]
 		}
@@ -112,29 +112,30 @@ func (r *Run) Path(each func(u *record.UpdateRow, weight float64)) {
 	}
 }
 
-// Pace has the phases of the critical path in seconds a version.
+// Pace returns the duration of each critical-path phase, in seconds per version.
 func (r *Run) Pace() (t Times) {
-	r.Path(func(u *record.UpdateRow, weight float64) { t.Add(r.times(u), weight) })
-	return t.of(float64(max(1, len(r.commits)-1)))
+	r.Path(func(u *record.UpdateRow, weight float64) { t.Add(r.phaseDurations(u), weight) })
+	return t.dividedBy(float64(max(1, len(r.commits)-1)))
 }
 
-// times are the durations of the phases from a round's base to its version, in seconds. Times of a
-// cluster are uncertain, so no phase ends before it begins, or after the version.
-func (r *Run) times(u *record.UpdateRow) (t Times) {
+// phaseDurations returns the phase durations, in seconds, from a round's base to its version.
+// Cluster timestamps are imprecise, so no phase may end before it begins, or after the version's
+// commit.
+func (r *Run) phaseDurations(u *record.UpdateRow) (t Times) {
 	now, end := r.commits[u.Base].Time, r.commits[u.Version].Time
 	logged := u.Assigned
-	if u.LogSeconds > 0 { // earlier builds did not record it
+	if u.LogSeconds > 0 { // earlier builds did not record LogSeconds
 		logged += u.LogSeconds
 	}
 	ends := [Leader]float64{u.Assigned, logged, u.Started, u.Finished, u.Arrived, end}
 	for p, at := range ends {
-		if r.ahead && Phase(p) < Compute { // the client was at its last round, or had the base already
+		if r.pipelined && Phase(p) < Compute { // the client was still on its previous round, or already had the base
 			continue
 		}
 		at = max(now, min(at, end))
 		lost := 0.0
-		if Phase(p) != Compute { // clients compute without a leader
-			lost = r.leaderless(now, at)
+		if Phase(p) != Compute { // clients keep computing without a leader
+			lost = r.leaderlessSeconds(now, at)
 		}
 		t[p], now = at-now-lost, at
 		t[Leader] += lost
@@ -142,18 +143,18 @@ func (r *Run) times(u *record.UpdateRow) (t Times) {
 	return t
 }
 
-// leaderless is how long no node led between two times.
-func (r *Run) leaderless(from, to float64) (seconds float64) {
-	for _, pause := range r.unled {
+// leaderlessSeconds returns how long the cluster had no leader between two times.
+func (r *Run) leaderlessSeconds(from, to float64) (seconds float64) {
+	for _, pause := range r.leaderlessIntervals {
 		seconds += max(0, min(to, pause[1])-max(from, pause[0]))
 	}
 	return seconds
 }
 
-// unled finds the pauses in which no node led. The leader that admits an update knows the time of
-// its assignment in the log, unless an earlier leader assigned it. In such a round nothing happened
-// for longest while there was no leader.
-func unled(updates []record.UpdateRow) (pauses [][2]float64) {
+// findLeaderlessIntervals finds the intervals in which the cluster had no leader. An update lacks
+// LogSeconds if an earlier leader assigned it, so its round spans a failover. The longest gap
+// between events during such a round is taken as the leaderless interval.
+func findLeaderlessIntervals(updates []record.UpdateRow) (pauses [][2]float64) {
 	if !slices.ContainsFunc(updates, func(u record.UpdateRow) bool { return u.LogSeconds > 0 }) {
 		return nil // a simulation, or an earlier build
 	}
@@ -163,7 +164,7 @@ func unled(updates []record.UpdateRow) (pauses [][2]float64) {
 	}
 	slices.Sort(events)
 	for _, u := range updates {
-		if u.LogSeconds != 0 || u.Assigned == 0 { // the log has no times before the run starts
+		if u.LogSeconds != 0 || u.Assigned == 0 { // assignments made before the run started have no log time
 			continue
 		}
 		var longest [2]float64
@@ -180,7 +181,7 @@ func unled(updates []record.UpdateRow) (pauses [][2]float64) {
 	return pauses
 }
 
-// passed is the number of the newest version at a time.
-func (r *Run) passed(seconds float64) int {
+// versionAt returns the number of the newest version at the given time.
+func (r *Run) versionAt(seconds float64) int {
 	return sort.Search(len(r.commits), func(v int) bool { return r.commits[v].Time > seconds }) - 1
 }
