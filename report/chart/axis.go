@@ -5,41 +5,42 @@ import (
 	"strconv"
 )
 
-// Axis describes one direction of a chart.
+// Axis describes the x or y axis of a chart.
 type Axis struct {
-	Label string // what it shows; empty where the chart's title says so
+	Label string // axis title; empty if the chart's title already says it
 	Unit  Unit
 	// Zero makes a linear axis begin at 0.
 	Zero bool
-	// Log lets the axis be logarithmic although some values are 0. These are at its lower edge.
+	// Log allows a logarithmic axis even if some values are 0. Zeros are drawn at the lower edge.
 	Log bool
 }
 
 // scale maps values to positions in [0, 1].
 type scale struct {
-	lo, hi float64
-	log    bool
-	unit   step // of the tick labels
-	ticks  []float64
-	apart  float64 // distance between linear ticks
-	bytes  bool    // logarithmic ticks are sizes
+	lo, hi       float64
+	isLog        bool
+	unit         unitMultiple // the unit that tick labels are written in
+	ticks        []float64
+	tickSpacing  float64 // distance between ticks on a linear scale
+	hasByteTicks bool    // format the ticks of a logarithmic scale as byte sizes
 }
 
-// decades is the ratio above which values get a logarithmic scale.
-const decades = 100
+// logScaleMinRatio is the ratio of largest to smallest value above which a scale becomes
+// logarithmic.
+const logScaleMinRatio = 100
 
-// newScale covers [lo, hi] with about want ticks. With round, the ends are moved out to ticks.
-// Values that are all positive and span more than two decades get a logarithmic scale unless the
-// axis begins at 0.
-func newScale(a Axis, lo, hi float64, want int, round bool) scale {
+// newScale returns a scale that covers [lo, hi] with about numTicks ticks. If roundEnds is set, the
+// ends are extended to the next tick. Positive values that span more than two decades get a
+// logarithmic scale, unless the axis begins at 0.
+func newScale(a Axis, lo, hi float64, numTicks int, roundEnds bool) scale {
 	if a.Zero {
 		lo, hi = math.Min(lo, 0), math.Max(hi, 0)
-	} else if lo > 0 && hi/lo > decades {
-		s := logScale(lo, hi)
-		s.bytes = a.Unit == Bytes
+	} else if lo > 0 && hi/lo > logScaleMinRatio {
+		s := newLogScale(lo, hi)
+		s.hasByteTicks = a.Unit == Bytes
 		return s
 	}
-	if !(hi-lo > 1e-9*math.Max(math.Abs(hi), math.Abs(lo))) { // one value only
+	if !(hi-lo > 1e-9*math.Max(math.Abs(hi), math.Abs(lo))) { // all values are equal
 		pad := math.Abs(hi) / 10
 		if pad == 0 {
 			pad = 1
@@ -52,31 +53,32 @@ func newScale(a Axis, lo, hi float64, want int, round bool) scale {
 	s := scale{lo: lo, hi: hi}
 	size := math.Max(math.Abs(lo), math.Abs(hi))
 	s.unit.factor, s.unit.name = a.Unit.Scale(size)
-	s.apart = nice((hi-lo)/s.unit.factor/float64(want)) * s.unit.factor
-	if round {
-		s.lo = math.Floor(lo/s.apart+1e-9) * s.apart
-		s.hi = math.Ceil(hi/s.apart-1e-9) * s.apart
+	s.tickSpacing = roundToNiceNumber((hi-lo)/s.unit.factor/float64(numTicks)) * s.unit.factor
+	if roundEnds {
+		s.lo = math.Floor(lo/s.tickSpacing+1e-9) * s.tickSpacing
+		s.hi = math.Ceil(hi/s.tickSpacing-1e-9) * s.tickSpacing
 	}
-	if next := math.Ceil(hi/s.apart) * s.apart; next-hi < (hi-lo)/20 { // so that the end of the curves has a figure
+	// Extend the axis to a nearby tick, so that the end of the curves has a label.
+	if next := math.Ceil(hi/s.tickSpacing) * s.tickSpacing; next-hi < (hi-lo)/20 {
 		s.hi = next
 	}
-	for i := math.Ceil(s.lo/s.apart - 1e-9); i*s.apart <= s.hi+1e-9*s.apart; i++ {
-		s.ticks = append(s.ticks, i*s.apart)
+	for i := math.Ceil(s.lo/s.tickSpacing - 1e-9); i*s.tickSpacing <= s.hi+1e-9*s.tickSpacing; i++ {
+		s.ticks = append(s.ticks, i*s.tickSpacing)
 	}
 	return s
 }
 
-func logScale(lo, hi float64) scale {
+func newLogScale(lo, hi float64) scale {
 	first, last := math.Floor(math.Log10(lo)+1e-9), math.Ceil(math.Log10(hi)-1e-9)
-	s := scale{lo: math.Pow(10, first), hi: math.Pow(10, last), log: true, unit: step{1, ""}}
+	s := scale{lo: math.Pow(10, first), hi: math.Pow(10, last), isLog: true, unit: unitMultiple{1, ""}}
 	for e := first; e <= last; e += math.Ceil((last - first) / 6) {
 		s.ticks = append(s.ticks, math.Pow(10, e))
 	}
 	return s
 }
 
-// nice is 1, 2 or 5 times a power of ten, whichever is about v.
-func nice(v float64) float64 {
+// roundToNiceNumber rounds v to 1, 2 or 5 times a power of ten.
+func roundToNiceNumber(v float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(v)))
 	switch f := v / power; {
 	case f < 1.5:
@@ -89,33 +91,33 @@ func nice(v float64) float64 {
 	return 10 * power
 }
 
-// at returns the position of v between the ends, from 0 to 1. Values that a logarithmic scale
-// lacks are at its lower edge.
-func (s scale) at(v float64) float64 {
-	if s.log {
+// position returns the position of v on the scale, from 0 to 1. A logarithmic scale clamps smaller
+// values, such as 0, to its lower edge.
+func (s scale) position(v float64) float64 {
+	if s.isLog {
 		return math.Log(math.Max(v, s.lo)/s.lo) / math.Log(s.hi/s.lo)
 	}
 	return (v - s.lo) / (s.hi - s.lo)
 }
 
-// shows says whether v has a place on the scale.
-func (scale) shows(v float64) bool {
+// canPlot reports whether v is finite, and so can be plotted.
+func (scale) canPlot(v float64) bool {
 	return !math.IsNaN(v) && !math.IsInf(v, 0)
 }
 
-func (s scale) tick(v float64) string {
-	if s.log {
-		if s.bytes {
+func (s scale) formatTick(v float64) string {
+	if s.isLog {
+		if s.hasByteTicks {
 			return Size(v)
 		}
 		if v >= 1e-3 && v < 1e4 {
-			return trimZeros(strconv.FormatFloat(v, 'f', 3, 64))
+			return trimTrailingZeros(strconv.FormatFloat(v, 'f', 3, 64))
 		}
-		return exponent(strconv.FormatFloat(v, 'e', 0, 64))
+		return shortenExponent(strconv.FormatFloat(v, 'e', 0, 64))
 	}
-	v, apart := v/s.unit.factor, s.apart/s.unit.factor
+	v, spacing := v/s.unit.factor, s.tickSpacing/s.unit.factor
 	suffix := ""
-	if math.Abs(v) < apart/2 {
+	if math.Abs(v) < spacing/2 {
 		if s.unit.name == "%" {
 			return "0%"
 		}
@@ -124,27 +126,27 @@ func (s scale) tick(v float64) string {
 	if s.unit.name == "%" {
 		suffix = "%"
 	} else if largest := math.Max(math.Abs(s.lo), math.Abs(s.hi)) / s.unit.factor; largest >= 1e5 {
-		big := pick(largeStep, largest, 1)
-		v, apart, suffix = v/big.factor, apart/big.factor, big.name
+		big := pickUnit(siPrefixes, largest, 1)
+		v, spacing, suffix = v/big.factor, spacing/big.factor, big.name
 	}
-	if apart < 1e-5 {
-		return exponent(strconv.FormatFloat(v, 'e', 1, 64))
+	if spacing < 1e-5 {
+		return shortenExponent(strconv.FormatFloat(v, 'e', 1, 64))
 	}
-	decimals := max(0, -int(math.Floor(math.Log10(apart)+1e-9)))
-	return thousandsBeforePoint(strconv.FormatFloat(v, 'f', decimals, 64)) + suffix
+	decimals := max(0, -int(math.Floor(math.Log10(spacing)+1e-9)))
+	return groupIntegerDigits(strconv.FormatFloat(v, 'f', decimals, 64)) + suffix
 }
 
-func thousandsBeforePoint(s string) string {
+func groupIntegerDigits(s string) string {
 	for i := range s {
 		if s[i] == '.' {
-			return thousands(s[:i]) + s[i:]
+			return groupThousands(s[:i]) + s[i:]
 		}
 	}
-	return thousands(s)
+	return groupThousands(s)
 }
 
-// title is the axis label with its unit.
-func (a Axis) title(s scale) string {
+// titleWithUnit returns the axis label with its unit.
+func (a Axis) titleWithUnit(s scale) string {
 	if a.Label == "" || s.unit.name == "" || a.Unit == Share {
 		return a.Label
 	}

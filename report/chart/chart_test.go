@@ -49,7 +49,7 @@ func TestNumbersAsPeopleWriteThem(t *testing.T) {
 		{Percent, 1, "100%"},
 	}
 	for _, test := range tests {
-		if got := strings.ReplaceAll(test.show(test.in), space, " "); got != test.want {
+		if got := strings.ReplaceAll(test.show(test.in), noBreakSpace, " "); got != test.want {
 			t.Errorf("%v: %q, want %q", test.in, got, test.want)
 		}
 	}
@@ -83,15 +83,15 @@ func TestTicksAreRoundNumbersInTheRightUnit(t *testing.T) {
 			s := newScale(test.axis, test.lo, test.hi, 4, true)
 			var got []string
 			for _, v := range s.ticks {
-				got = append(got, s.tick(v))
-				if at := s.at(v); at < -1e-9 || at > 1+1e-9 {
+				got = append(got, s.formatTick(v))
+				if at := s.position(v); at < -1e-9 || at > 1+1e-9 {
 					t.Errorf("tick %v is at %v", v, at)
 				}
 			}
 			if diff := cmp.Diff(test.want, strings.Join(got, " ")); diff != "" {
 				t.Errorf("ticks (-want +got):\n%s", diff)
 			}
-			if got := test.axis.title(s); got != test.title {
+			if got := test.axis.titleWithUnit(s); got != test.title {
 				t.Errorf("title %q, want %q", got, test.title)
 			}
 		})

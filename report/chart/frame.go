@@ -8,56 +8,57 @@ import (
 	"strings"
 )
 
-// canvas collects the svg of one chart.
+// canvas accumulates the SVG markup of one chart.
 type canvas struct{ strings.Builder }
 
-func (c *canvas) add(format string, args ...any) { fmt.Fprintf(c, format, args...) }
+func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
-// text writes a label at x, y: percentages or pixels. attrs are further attributes.
-func (c *canvas) text(x, y, attrs, s string) {
-	c.add(`<text x="%s" y="%s" %s>%s</text>`, x, y, attrs, html.EscapeString(s))
+// drawText draws a label at x, y, given as percentages or pixels. attrs are further SVG attributes.
+func (c *canvas) drawText(x, y, attrs, s string) {
+	c.printf(`<text x="%s" y="%s" %s>%s</text>`, x, y, attrs, html.EscapeString(s))
 }
 
-// percent returns a position along a side in percent. Vertical sides count from the top, so for a
-// position v from the bottom the caller passes 1-v.
-func percent(v float64) string { return trimZeros(fmt.Sprintf("%.3f", 100*v)) + "%" }
+// svgPercent formats a position in [0, 1] as an SVG percentage. SVG measures y from the top, so for
+// a position v from the bottom the caller passes 1-v.
+func svgPercent(v float64) string { return trimTrailingZeros(fmt.Sprintf("%.3f", 100*v)) + "%" }
 
-// pixels returns a position in pixels.
-func pixels(n int) string { return strconv.Itoa(n) }
+// svgPixels formats a position in pixels.
+func svgPixels(n int) string { return strconv.Itoa(n) }
 
-// frame wraps the marks of a chart in its svg, with room for tick labels of left characters.
-func frame(label string, height, left int, bottom bool, marks string) template.HTML {
+// wrapInFrame wraps a chart's markup in its svg, with left padding for tick labels of labelChars
+// runes.
+func wrapInFrame(label string, height, labelChars int, hasXAxis bool, marks string) template.HTML {
 	below := 10
-	if bottom {
+	if hasXAxis {
 		below = 44
 	}
 	return template.HTML(fmt.Sprintf(
 		`<div class="frame" style="padding:18px 20px %dpx %dpx"><svg class="chart" role="img" aria-label="%s" width="100%%" height="%d">%s</svg></div>`,
-		below, 12+left*7, html.EscapeString(label), height, marks))
+		below, 12+labelChars*7, html.EscapeString(label), height, marks))
 }
 
-// gridY draws the horizontal lines and their labels, and returns the length of the longest label.
-func (c *canvas) gridY(s scale) (longest int) {
+// drawYGrid draws the horizontal grid lines with labels, and returns the longest label's length.
+func (c *canvas) drawYGrid(s scale) (longest int) {
 	for _, v := range s.ticks {
-		y := percent(1 - s.at(v))
-		c.add(`<line class="grid" x1="0" x2="100%%" y1="%s" y2="%s"/>`, y, y)
-		c.text("-8", y, `dy=".32em" class="tick end"`, s.tick(v))
-		longest = max(longest, len([]rune(s.tick(v))))
+		y := svgPercent(1 - s.position(v))
+		c.printf(`<line class="grid" x1="0" x2="100%%" y1="%s" y2="%s"/>`, y, y)
+		c.drawText("-8", y, `dy=".32em" class="tick end"`, s.formatTick(v))
+		longest = max(longest, len([]rune(s.formatTick(v))))
 	}
 	return longest
 }
 
-// axisX draws the ticks below and the axis's title.
-func (c *canvas) axisX(a Axis, s scale) {
-	c.add(`<line class="axis" x1="0" x2="100%%" y1="100%%" y2="100%%"/>`)
+// drawXAxis draws the x axis with its tick labels and title.
+func (c *canvas) drawXAxis(a Axis, s scale) {
+	c.printf(`<line class="axis" x1="0" x2="100%%" y1="100%%" y2="100%%"/>`)
 	for _, v := range s.ticks {
 		place := `dy="18" class="tick mid"`
-		if s.at(v) > .98 && len([]rune(s.tick(v))) > 5 { // it would leave the frame, which has 20 pixels on the right
+		if s.position(v) > .98 && len([]rune(s.formatTick(v))) > 5 { // a centred label would overflow the 20 pixels of right padding
 			place = `dx="20" dy="18" class="tick end"`
 		}
-		c.text(percent(s.at(v)), "100%", place, s.tick(v))
+		c.drawText(svgPercent(s.position(v)), "100%", place, s.formatTick(v))
 	}
-	if title := a.title(s); title != "" {
-		c.text("50%", "100%", `dy="37" class="title mid"`, title)
+	if title := a.titleWithUnit(s); title != "" {
+		c.drawText("50%", "100%", `dy="37" class="title mid"`, title)
 	}
 }

@@ -7,38 +7,38 @@ import (
 	"strings"
 )
 
-// Timeline shows the clients' activity: a lane for each client, time from left to right.
+// Timeline is a Gantt chart of client activity, with a lane for each client.
 type Timeline struct {
 	Label string
 	X     Axis
-	End   float64 // where the time axis ends; it begins at 0
+	End   float64 // end of the time axis, which begins at 0
 	Lanes []Lane
-	Ticks []float64 // moments marked through all lanes
-	Path  []Stop    // a line through lanes, from time 0 on
+	Ticks []float64 // times marked by a vertical line across all lanes
+	Path  []Stop    // the critical path: a line across lanes, starting at time 0
 }
 
-// Stop is a part of a path: it stays in a lane until a time.
+// Stop is a segment of the critical path, which stays in Lane until the time Until.
 type Stop struct {
 	Lane  int
 	Until float64
 }
 
-// Lane is one client's line of a Timeline.
+// Lane is one client's row of a Timeline.
 type Lane struct {
 	Name  string
 	Note  string
-	Work  []Span    // thick
-	Wait  []Span    // thin: underway, neither at work nor idle
-	Cross []float64 // moments at which something was lost
+	Work  []Span    // computation, drawn as thick bars
+	Wait  []Span    // transfers, drawn as thin bars
+	Cross []float64 // times of updates that were not admitted, drawn as crosses
 }
 
-// Span is a stretch of time.
+// Span is a time interval.
 type Span struct{ From, To float64 }
 
 const (
-	laneHeight = 14 // pixels
-	workHeight = 9
-	waitHeight = 3
+	laneHeight        = 14 // pixels
+	computeBarHeight  = 9
+	transferBarHeight = 3
 )
 
 // SVG draws the chart.
@@ -53,58 +53,58 @@ func (t Timeline) SVG() template.HTML {
 	longest := 0
 	var c canvas
 	for _, v := range t.Ticks {
-		at := percent(x.at(v))
-		c.add(`<line class="commit" x1="%s" x2="%s" y1="0" y2="100%%"/>`, at, at)
+		at := svgPercent(x.position(v))
+		c.printf(`<line class="commit" x1="%s" x2="%s" y1="0" y2="100%%"/>`, at, at)
 	}
 	for i, lane := range t.Lanes {
 		middle := laneHeight*i + laneHeight/2
-		c.add(`<line class="lane" x1="0" x2="100%%" y1="%d" y2="%d"/>`, middle, middle)
-		c.text("-8", fmt.Sprint(middle), `dy=".32em" class="tick end"`, lane.Name)
+		c.printf(`<line class="lane" x1="0" x2="100%%" y1="%d" y2="%d"/>`, middle, middle)
+		c.drawText("-8", fmt.Sprint(middle), `dy=".32em" class="tick end"`, lane.Name)
 		longest = max(longest, len([]rune(lane.Name)))
 	}
-	c.axisX(a, x)
-	c.add(`<svg viewBox="0 0 1000 %d" preserveAspectRatio="none" width="100%%" height="100%%">`, height)
+	c.drawXAxis(a, x)
+	c.printf(`<svg viewBox="0 0 1000 %d" preserveAspectRatio="none" width="100%%" height="100%%">`, height)
 	for i, lane := range t.Lanes {
 		middle := laneHeight*i + laneHeight/2
-		c.add(`<g><title>%s</title>`, html.EscapeString(lane.Note))
-		c.spans("wait c1", lane.Wait, x, middle, waitHeight)
-		c.spans("work c0", lane.Work, x, middle, workHeight)
-		c.add(`</g>`)
+		c.printf(`<g><title>%s</title>`, html.EscapeString(lane.Note))
+		c.drawSpans("wait c1", lane.Wait, x, middle, transferBarHeight)
+		c.drawSpans("work c0", lane.Work, x, middle, computeBarHeight)
+		c.printf(`</g>`)
 	}
-	c.path(t.Path, x)
-	c.add(`</svg>`)
+	c.drawCriticalPath(t.Path, x)
+	c.printf(`</svg>`)
 	for i, lane := range t.Lanes {
 		for _, v := range lane.Cross {
 			if v <= t.End {
-				c.text(percent(x.at(v)), fmt.Sprint(laneHeight*i+laneHeight/2), `dy=".34em" class="cross mid"`, "×")
+				c.drawText(svgPercent(x.position(v)), fmt.Sprint(laneHeight*i+laneHeight/2), `dy=".34em" class="cross mid"`, "×")
 			}
 		}
 	}
-	return frame(t.Label, height, longest, true, c.String())
+	return wrapInFrame(t.Label, height, longest, true, c.String())
 }
 
-// spans draws all the spans of a lane as one path of boxes.
-func (c *canvas) spans(class string, spans []Span, x scale, middle, height int) {
+// drawSpans draws all spans of a lane as boxes in a single SVG path.
+func (c *canvas) drawSpans(class string, spans []Span, x scale, middle, height int) {
 	var d strings.Builder
 	for _, s := range spans {
-		if !x.shows(s.From) || !x.shows(s.To) {
+		if !x.canPlot(s.From) || !x.canPlot(s.To) {
 			continue
 		}
-		from, to := max(0, x.at(s.From)), min(1, x.at(s.To))
+		from, to := max(0, x.position(s.From)), min(1, x.position(s.To))
 		if to <= from {
 			continue
 		}
-		width := max(to-from, 0.0006) // so that short ones can be seen
-		fmt.Fprintf(&d, "M%s %gh%sv%dh-%sz", coordinate(from), float64(middle)-float64(height)/2, coordinate(width),
-			height, coordinate(width))
+		width := max(to-from, 0.0006) // a minimum width keeps short spans visible
+		fmt.Fprintf(&d, "M%s %gh%sv%dh-%sz", svgCoordinate(from), float64(middle)-float64(height)/2, svgCoordinate(width),
+			height, svgCoordinate(width))
 	}
 	if d.Len() > 0 {
-		c.add(`<path class="%s" d="%s"/>`, class, d.String())
+		c.printf(`<path class="%s" d="%s"/>`, class, d.String())
 	}
 }
 
-// path draws a line through lanes.
-func (c *canvas) path(stops []Stop, x scale) {
+// drawCriticalPath draws the critical path across the lanes.
+func (c *canvas) drawCriticalPath(stops []Stop, x scale) {
 	if len(stops) == 0 {
 		return
 	}
@@ -116,7 +116,7 @@ func (c *canvas) path(stops []Stop, x scale) {
 		} else {
 			d += "V" + middle
 		}
-		d += "H" + coordinate(min(1, x.at(s.Until)))
+		d += "H" + svgCoordinate(min(1, x.position(s.Until)))
 	}
-	c.add(`<path class="path" d="%s"/>`, d)
+	c.printf(`<path class="path" d="%s"/>`, d)
 }
