@@ -9,38 +9,39 @@ import (
 	"weir/record"
 )
 
-// Budget compares runs at equal cost, seed by seed: what one of them had used at a version. The
-// result of a run is the mean of the metric over the last third of its budget.
+// Budget compares runs at equal cost, seed by seed. The budget is what a reference run had used at
+// a given version. A run's result is the mean of the metric over the last third of the budget.
 type Budget struct {
 	Title string   `yaml:"title"`
 	Of    string   `yaml:"of"`  // time, bytes, samples or versions
-	Run   string   `yaml:"run"` // whose cost is the budget
-	At    uint64   `yaml:"at"`  // version
+	Run   string   `yaml:"run"` // the reference run, whose cost sets the budget
+	At    uint64   `yaml:"at"`  // the version of the reference run at which its cost is taken
 	Runs  []string `yaml:"runs"`
 }
 
-// Check returns a fault that can be found before there are runs, or nil.
+// Check validates the fields that do not depend on any run. It returns nil if they are valid.
 func (b Budget) Check() *kind.Fault {
-	if _, err := along(b.Of, ""); err != nil {
-		return &kind.Fault{Key: "of", Err: errAxis}
+	if _, err := axisByName(b.Of, ""); err != nil {
+		return &kind.Fault{Key: "of", Err: errUnknownAxis}
 	}
 	return nil
 }
 
-// Within returns a row of names, and a row for each of the budget's runs.
+// Within compares the budget's runs at equal cost. It returns a header row, then a row per
+// config.
 func (c *Comparison) Within(runs []*record.Loaded, b Budget) ([][]string, error) {
-	x, err := along(b.Of, c.Runs[0].Kind)
+	x, err := axisByName(b.Of, c.Runs[0].Kind)
 	if err != nil {
 		return nil, fmt.Errorf("budget %q: %w", b.Title, err)
 	}
 	if len(b.Runs) == 0 {
 		return nil, fmt.Errorf("budget %q: runs: must name the runs to compare", b.Title)
 	}
-	chosen, err := c.named(append([]string{b.Run}, b.Runs...))
+	chosen, err := c.poolsByLabel(append([]string{b.Run}, b.Runs...))
 	if err != nil {
 		return nil, fmt.Errorf("budget %q: %w", b.Title, err)
 	}
-	best := "best " + words(c.Metric)
+	best := "best " + metricLabel(c.Metric)
 	table := [][]string{{
 		"run", "versions", "million samples", "time (s)", "mean of the last third", "minus the first config's",
 		best, "best minus mean",
@@ -49,18 +50,18 @@ func (c *Comparison) Within(runs []*record.Loaded, b Budget) ([][]string, error)
 	for _, pool := range chosen[1:] {
 		figures := make([][]float64, 7)
 		for n, i := range pool.Runs {
-			base := c.partner(chosen[0], i)
-			limit := x.of(run{runs[base]}.at(b.At))
-			s, ok := spend(runs[i], x, c.Metric, limit)
+			base := c.pairedRun(chosen[0], i)
+			limit := x.valueOf(loadedRun{runs[base]}.evaluationAt(b.At))
+			s, ok := resultWithinBudget(runs[i], x, c.Metric, limit)
 			if !ok || runs[base].Summary.Versions < b.At {
-				return nil, fmt.Errorf("budget %q: %s ended before it had used what %s had at version %d", b.Title,
+				return nil, fmt.Errorf("budget %q: %s ended before it used up the budget, which is the cost of %s at version %d", b.Title,
 					c.Runs[i].Label, b.Run, b.At)
 			}
 			if len(first) <= n {
 				first = append(first, s.mean)
 			}
 			for k, v := range []float64{
-				float64(s.last.Version), float64(s.last.Samples) / 1e6, s.last.Time, s.mean, s.mean - first[n],
+				float64(s.lastVersion.Version), float64(s.lastVersion.Samples) / 1e6, s.lastVersion.Time, s.mean, s.mean - first[n],
 				s.best, s.best - s.mean,
 			} {
 				figures[k] = append(figures[k], v)
@@ -75,39 +76,40 @@ func (c *Comparison) Within(runs []*record.Loaded, b Budget) ([][]string, error)
 	return table, nil
 }
 
-// named returns the pools with these labels.
-func (c *Comparison) named(labels []string) ([]Pool, error) {
+// poolsByLabel returns the pools with these labels.
+func (c *Comparison) poolsByLabel(labels []string) ([]Pool, error) {
 	var found []Pool
 	for _, label := range labels {
 		i := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Label == label })
 		if i < 0 {
-			return nil, fmt.Errorf("no run is called %q", label)
+			return nil, fmt.Errorf("no run is named %q", label)
 		}
 		found = append(found, c.Pools[i])
 	}
 	return found, nil
 }
 
-// spent is the result of a run within a budget.
-type spent struct {
-	mean, best float64
-	last       record.VersionRow // evaluated within the budget
+// budgetResult is the result of a run within a budget.
+type budgetResult struct {
+	mean, best  float64
+	lastVersion record.VersionRow // the last evaluation within the budget
 }
 
-// spend cuts a run where its budget ends; ok is false for a run that ended before.
-func spend(run *record.Loaded, x against, metric string, limit float64) (s spent, ok bool) {
+// resultWithinBudget summarises a run up to the cost limit. ok is false if the run ended before the
+// limit.
+func resultWithinBudget(run *record.Loaded, x xAxis, metric string, limit float64) (s budgetResult, ok bool) {
 	var recent []float64
 	s.best = math.Inf(-1)
 	for _, v := range run.Evaluated {
-		if ok = x.of(v) >= limit; x.of(v) > limit {
+		if ok = x.valueOf(v) >= limit; x.valueOf(v) > limit {
 			break
 		}
 		value, measured := v.Metrics.Get(metric)
 		if !measured {
 			continue
 		}
-		s.last, s.best = v, math.Max(s.best, value)
-		if x.of(v) > limit*2/3 {
+		s.lastVersion, s.best = v, math.Max(s.best, value)
+		if x.valueOf(v) > limit*2/3 {
 			recent = append(recent, value)
 		}
 	}

@@ -110,7 +110,7 @@ func TestCompareDoubtsTimesOfFewEvaluations(t *testing.T) {
 		t.Errorf("a run whose versions are all evaluated takes %v s, want 5", got)
 	}
 	const want = "Too few evaluations to time rare: set evaluate.every to 1, or to a short time."
-	if got := compared(wrap(runs), c); c.untimed() != want || len(got) != 2 ||
+	if got := summariseComparison(wrapRuns(runs), c); c.describeCoarseRuns() != want || len(got) != 2 ||
 		!strings.HasPrefix(got[0], "every and rare are equally good: ") || got[1] != want {
 		t.Errorf("the page says %q", got)
 	}
@@ -187,11 +187,11 @@ func TestComparePoolsSeeds(t *testing.T) {
 	if diff := cmp.Diff(want, c.Table()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	all := wrap(runs)
-	if got := compared(all, c)[0]; !strings.HasPrefix(got, "fast reached ") || strings.Contains(got, "times faster") {
+	all := wrapRuns(runs)
+	if got := summariseComparison(all, c)[0]; !strings.HasPrefix(got, "fast reached ") || strings.Contains(got, "times faster") {
 		t.Errorf("the page says %q, though one run of three shows how much faster it is", got)
 	}
-	curve := pooled(all, c.Pools[0], "test_accuracy", overTime("sim"))
+	curve := pooledCurve(all, c.Pools[0], "test_accuracy", timeAxis("sim"))
 	// At 20 s the first run is at version 2, and the second at version 1.
 	if diff := cmp.Diff([]float64{0, 10, 20, 30, 40, 50}, curve.X); diff != "" {
 		t.Errorf("the curve's times: %s", diff)
@@ -205,8 +205,8 @@ func TestComparePoolsSeeds(t *testing.T) {
 func TestCurvesOfGamesGoOnAtRest(t *testing.T) {
 	settings, err := config.Flatten([]byte("problem: {kind: waterfill}"))
 	must(t, err)
-	game := func(stopped string, end float64) run {
-		l := run{&record.Loaded{Settings: settings}}
+	game := func(stopped string, end float64) loadedRun {
+		l := loadedRun{&record.Loaded{Settings: settings}}
 		l.Summary.StoppedBy, l.Summary.Metrics = stopped, map[string]record.Metric{"residual": {Final: 1}}
 		for v, at := range []float64{0, end} {
 			l.Versions = append(l.Versions,
@@ -216,11 +216,11 @@ func TestCurvesOfGamesGoOnAtRest(t *testing.T) {
 		return l
 	}
 	pool := Pool{Runs: []int{0, 1}}
-	curve := pooled([]run{game("target", 2), game("target", 4)}, pool, "residual", overTime("sim"))
+	curve := pooledCurve([]loadedRun{game("target", 2), game("target", 4)}, pool, "residual", timeAxis("sim"))
 	if diff := cmp.Diff([][]float64{{0, 2, 4}, {4, 2.5, 2}}, [][]float64{curve.X, curve.Y}); diff != "" {
 		t.Error(diff)
 	}
-	if curve = pooled([]run{game("versions", 2), game("target", 4)}, pool, "residual", overTime("sim")); len(curve.X) != 2 {
+	if curve = pooledCurve([]loadedRun{game("versions", 2), game("target", 4)}, pool, "residual", timeAxis("sim")); len(curve.X) != 2 {
 		t.Errorf("a run that had not come to rest goes on: %v", curve.X)
 	}
 }
@@ -275,9 +275,10 @@ func TestReportSaysInWordsWhatHappened(t *testing.T) {
 	b := scripted(t, "b", 10, 0, .75, .75, .75, .75, .75)
 	a.Summary.Data, b.Summary.Data = "t.csv, 6 rows; 2 clients have 1 to 5", "t.csv, 6 rows; 2 clients have 3 to 3"
 	target := &Target{"test_accuracy", .75}
+	const headline = "Test accuracy reached its best value of 0.9 (version 8), after 480 s of virtual time and 800 B uploaded"
 	for want, page := range map[string]string{
-		"Test accuracy 0.9 at best (version 8), after 480 s of virtual time and 800 B up":  show(nil, a),
-		"It reached test accuracy 0.75 as the mean of five evaluations after 480 s":        show(target, a),
+		headline: show(nil, a),
+		"The run reached test accuracy 0.75 as the mean of five evaluations after 480 s":   show(target, a),
 		"b reached test accuracy 0.75 first, after 50 s of virtual time: 9.6 times faster": show(target, a, b),
 		"a is best: test accuracy 0.9, with ":                                              show(nil, b, a),
 		"Data: t.csv, 6 rows.":                                                             show(nil, b, a),

@@ -11,83 +11,83 @@ import (
 	"weir/report/chart"
 )
 
-// against is the x axis of a curve.
-type against struct {
-	name string
-	axis chart.Axis
-	of   func(record.VersionRow) float64
+// xAxis is the x axis of a curve, with the function that gives a version's position on it.
+type xAxis struct {
+	name    string
+	axis    chart.Axis
+	valueOf func(record.VersionRow) float64
 }
 
-func overTime(kind string) against {
-	return against{
-		clock(kind),
-		chart.Axis{Label: clock(kind), Unit: chart.Seconds, Zero: true},
+func timeAxis(kind string) xAxis {
+	return xAxis{
+		timeLabel(kind),
+		chart.Axis{Label: timeLabel(kind), Unit: chart.Seconds, Zero: true},
 		func(v record.VersionRow) float64 { return v.Time },
 	}
 }
 
-var overBytes = against{
+var bytesAxis = xAxis{
 	"bytes up",
 	chart.Axis{Label: "bytes up", Unit: chart.Bytes, Zero: true},
 	func(v record.VersionRow) float64 { return float64(v.BytesUp) },
 }
 
-var overVersions = against{
+var versionsAxis = xAxis{
 	"versions", chart.Axis{Label: "versions", Zero: true}, func(v record.VersionRow) float64 { return float64(v.Version) },
 }
 
-// acrossSizes is overBytes for runs with very different totals: the axis is logarithmic if
-// necessary.
-var acrossSizes = against{overBytes.name, chart.Axis{Label: "bytes up", Unit: chart.Bytes}, func(v record.VersionRow) float64 {
+// logBytesAxis replaces bytesAxis for runs with very different totals. It omits 0, so that the axis
+// can become logarithmic.
+var logBytesAxis = xAxis{bytesAxis.name, chart.Axis{Label: "bytes up", Unit: chart.Bytes}, func(v record.VersionRow) float64 {
 	if v.BytesUp == 0 {
 		return math.NaN()
 	}
 	return float64(v.BytesUp)
 }}
 
-// along returns the x axis that a file names.
-func along(name, kind string) (against, error) {
+// axisByName returns the x axis with the given name, as written in a sweep file.
+func axisByName(name, kind string) (xAxis, error) {
 	switch name {
 	case "time":
-		return overTime(kind), nil
+		return timeAxis(kind), nil
 	case "bytes":
-		return overBytes, nil
+		return bytesAxis, nil
 	case "samples":
-		return against{name, chart.Axis{Label: name, Zero: true}, func(v record.VersionRow) float64 { return float64(v.Samples) }}, nil
+		return xAxis{name, chart.Axis{Label: name, Zero: true}, func(v record.VersionRow) float64 { return float64(v.Samples) }}, nil
 	case "versions":
-		return overVersions, nil
+		return versionsAxis, nil
 	}
-	return against{}, fmt.Errorf("%q: %w", name, errAxis)
+	return xAxis{}, fmt.Errorf("%q: %w", name, errUnknownAxis)
 }
 
-var errAxis = errors.New("must be time, bytes, samples or versions")
+var errUnknownAxis = errors.New("must be time, bytes, samples or versions")
 
-// differ reports whether some run sent several times the bytes of another.
-func differ(runs []run) bool {
-	least, most := runs[0].Summary.Bytes.Up, runs[0].Summary.Bytes.Up
+// hasWideUploadRange reports whether some run uploaded more than five times the bytes of another.
+func hasWideUploadRange(runs []loadedRun) bool {
+	smallest, largest := runs[0].Summary.Bytes.Up, runs[0].Summary.Bytes.Up
 	for _, l := range runs {
-		least, most = min(least, l.Summary.Bytes.Up), max(most, l.Summary.Bytes.Up)
+		smallest, largest = min(smallest, l.Summary.Bytes.Up), max(largest, l.Summary.Bytes.Up)
 	}
-	return most/5 > least
+	return largest/5 > smallest
 }
 
-// curve is a metric over time or bytes: single evaluations, and their smooth course.
-func (l run) curve(metric string, x against) (raw, mean chart.Series) {
+// metricCurve returns a metric's curve along x, both as raw evaluations and smoothed.
+func (l loadedRun) metricCurve(metric string, x xAxis) (raw, smoothed chart.Series) {
 	for _, v := range l.Evaluated {
 		if value, measured := v.Metrics.Get(metric); measured {
-			raw.X, raw.Y = append(raw.X, x.of(v)), append(raw.Y, value)
+			raw.X, raw.Y = append(raw.X, x.valueOf(v)), append(raw.Y, value)
 		}
 	}
-	mean.X, mean.Y = raw.X, smooth(raw.Y)
-	if l.isGame() { // distances shrink by orders of magnitude
-		mean.Y = raw.Y
+	smoothed.X, smoothed.Y = raw.X, movingMedian(raw.Y)
+	if l.isGame() { // do not smooth residuals, which shrink by orders of magnitude
+		smoothed.Y = raw.Y
 	}
-	return raw, mean
+	return raw, smoothed
 }
 
-// smooth returns for each value the median of it and up to two on either side, as many on both. So
-// a steady rise stays as it was measured, and single lucky versions vanish.
-func smooth(values []float64) []float64 {
+// movingMedian applies a centred median filter of width five, narrower at the ends. A steady rise
+// stays as it was measured, and single outliers vanish.
+func movingMedian(values []float64) []float64 {
 	medians := make([]float64, len(values))
 	for i := range values {
 		beside := min(2, i, len(values)-1-i)
@@ -96,25 +96,25 @@ func smooth(values []float64) []float64 {
 	return medians
 }
 
-// moves reports whether x has more than one value.
-func (l run) moves(x against) bool {
-	return len(l.Versions) > 1 && x.of(l.Versions[len(l.Versions)-1]) > 0
+// hasProgressAlong reports whether the run covers more than one point on the axis x.
+func (l loadedRun) hasProgressAlong(x xAxis) bool {
+	return len(l.Versions) > 1 && x.valueOf(l.Versions[len(l.Versions)-1]) > 0
 }
 
-// learning shows every metric over time and bytes.
-func learning(l run, target *Target) section {
+// learningSection shows the learning curve of every metric against time, bytes and versions.
+func learningSection(l loadedRun, target *Target) section {
 	s := section{
-		ID: "learning", Title: "What it learnt",
-		Note: "Bold is the median of five evaluations around each, faint is each evaluation as it was.",
+		ID: "learning", Title: "Learning curves",
+		Note: "The bold line is a moving median of five evaluations; the faint line shows the individual evaluations.",
 	}
 	metrics := l.metricNames()
 	if main := l.mainMetric(); main != "" {
-		metrics = append([]string{main}, without(metrics, main)...)
+		metrics = append([]string{main}, withoutName(metrics, main)...)
 	}
-	for _, row := range [][]against{{overTime(l.Summary.Kind), overBytes}, {overVersions}} {
+	for _, row := range [][]xAxis{{timeAxis(l.Summary.Kind), bytesAxis}, {versionsAxis}} {
 		for i, metric := range metrics {
 			for _, x := range row {
-				if l.moves(x) {
+				if l.hasProgressAlong(x) {
 					s.Panels = append(s.Panels, l.metricPanel(metric, x, i, target))
 				}
 			}
@@ -123,7 +123,7 @@ func learning(l run, target *Target) section {
 	return s
 }
 
-func without(names []string, name string) []string {
+func withoutName(names []string, name string) []string {
 	var rest []string
 	for _, n := range names {
 		if n != name {
@@ -133,112 +133,113 @@ func without(names []string, name string) []string {
 	return rest
 }
 
-// metricPanel is the chart of one metric of one run.
-func (l run) metricPanel(metric string, x against, color int, target *Target) panel {
-	title := sentence(words(metric)) + " against " + x.name
-	raw, mean := l.curve(metric, x)
+// metricPanel returns the chart of one metric of one run.
+func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target) panel {
+	title := capitalise(metricLabel(metric)) + " against " + x.name
+	raw, smoothed := l.metricCurve(metric, x)
 	raw.Name, raw.Color, raw.Faint = "evaluation", color, true
-	mean.Name, mean.Color = "mean of five", color
-	c := chart.Lines{Label: title, X: x.axis, Series: []chart.Series{raw, mean}}
+	smoothed.Name, smoothed.Color = "median of five", color
+	c := chart.Lines{Label: title, X: x.axis, Series: []chart.Series{raw, smoothed}}
 	if m, found := l.Summary.Metrics[metric]; found && !math.IsNaN(m.Best) {
-		at := l.at(m.AtBestVersion)
+		at := l.evaluationAt(m.AtBestVersion)
 		c.Marks = []chart.Mark{{
-			X: x.of(at), Y: m.Best, Text: "best " + chart.Number(m.Best), Color: color,
+			X: x.valueOf(at), Y: m.Best, Text: "best " + chart.Number(m.Best), Color: color,
 			Below: !l.Summary.LargerIsBetter(metric),
 		}}
 	}
 	if target != nil && target.Metric == metric {
-		c.Rule = target.rule(&l.Summary)
+		c.Rule = target.chartRule(&l.Summary)
 	}
 	p := panel{Title: title}
 	if metric == "loss" {
-		c.Series = append(c.Series, l.training(x))
-		p.Legend = []legend{{"evaluated", "line", color}, {"training loss of the updates, on the clients' own data", "line", 7}}
+		c.Series = append(c.Series, l.trainLossCurve(x))
+		p.Legend = []legendEntry{{"evaluated", "line", color}, {"training loss of the updates, on the clients' own data", "line", 7}}
 	}
 	p.Chart = c.SVG()
 	return p
 }
 
-// rule is the target's line in a chart of a run.
-func (t Target) rule(of *record.Summary) *chart.Rule {
+// chartRule returns the horizontal line that marks the target in a run's chart.
+func (t Target) chartRule(of *record.Summary) *chart.Rule {
 	return &chart.Rule{Y: t.Value, Text: "target " + chart.Number(t.Value), Below: of.LargerIsBetter(t.Metric)}
 }
 
-// spans is the number of stretches over which the versions' figures are averaged: single versions
-// are noisy.
-const spans = 100
+// numBuckets is the number of equal buckets into which versions are averaged for plotting, because
+// single versions are noisy.
+const numBuckets = 100
 
-// account has the averages of one stretch.
-type account struct {
-	last               record.VersionRow
-	updates            int
-	loss, mean, oldest float64
+// bucketAverages holds the averages over one bucket of consecutive versions.
+type bucketAverages struct {
+	lastVersion                            record.VersionRow
+	updates                                int
+	trainLoss, meanStaleness, maxStaleness float64
 }
 
-// accounts averages the versions with updates over stretches of equal length.
-func (l run) accounts() []account {
+// averageBuckets splits the versions that have updates into equal buckets, and averages each.
+func (l loadedRun) averageBuckets() []bucketAverages {
 	versions := slices.DeleteFunc(slices.Clone(l.Versions), func(v record.VersionRow) bool { return v.Updates == 0 })
-	each := (len(versions) + spans - 1) / spans
-	var all []account
-	for group := range slices.Chunk(versions, max(1, each)) {
-		a := account{last: group[len(group)-1]}
+	bucketSize := (len(versions) + numBuckets - 1) / numBuckets
+	var all []bucketAverages
+	for group := range slices.Chunk(versions, max(1, bucketSize)) {
+		a := bucketAverages{lastVersion: group[len(group)-1]}
 		for _, v := range group {
 			n := float64(v.Updates)
 			a.updates += v.Updates
-			a.loss += n * v.TrainLoss
-			a.mean += n * v.StalenessMean
-			a.oldest = max(a.oldest, float64(v.StalenessMax))
+			a.trainLoss += n * v.TrainLoss
+			a.meanStaleness += n * v.StalenessMean
+			a.maxStaleness = max(a.maxStaleness, float64(v.StalenessMax))
 		}
-		a.loss /= float64(a.updates)
-		a.mean /= float64(a.updates)
+		a.trainLoss /= float64(a.updates)
+		a.meanStaleness /= float64(a.updates)
 		all = append(all, a)
 	}
 	return all
 }
 
-// training is the training loss over time or bytes.
-func (l run) training(x against) chart.Series {
+// trainLossCurve returns the curve of the training loss along x.
+func (l loadedRun) trainLossCurve(x xAxis) chart.Series {
 	s := chart.Series{Name: "training loss", Color: 7}
-	for _, a := range l.accounts() {
-		s.X, s.Y = append(s.X, x.of(a.last)), append(s.Y, a.loss)
+	for _, a := range l.averageBuckets() {
+		s.X, s.Y = append(s.X, x.valueOf(a.lastVersion)), append(s.Y, a.trainLoss)
 	}
 	return s
 }
 
-// ages shows the staleness of updates.
-func (l run) ages(x against) (mean, oldest chart.Series) {
-	mean, oldest = chart.Series{Name: "mean", Color: 0}, chart.Series{Name: "oldest", Color: 7, Faint: true}
-	for _, a := range l.accounts() {
-		mean.X, mean.Y = append(mean.X, x.of(a.last)), append(mean.Y, a.mean)
-		oldest.X, oldest.Y = append(oldest.X, x.of(a.last)), append(oldest.Y, a.oldest)
+// stalenessCurves returns the curves of the mean and the maximum staleness along x.
+func (l loadedRun) stalenessCurves(x xAxis) (mean, oldest chart.Series) {
+	mean, oldest = chart.Series{Name: "mean", Color: 0}, chart.Series{Name: "maximum", Color: 7, Faint: true}
+	for _, a := range l.averageBuckets() {
+		mean.X, mean.Y = append(mean.X, x.valueOf(a.lastVersion)), append(mean.Y, a.meanStaleness)
+		oldest.X, oldest.Y = append(oldest.X, x.valueOf(a.lastVersion)), append(oldest.Y, a.maxStaleness)
 	}
 	return mean, oldest
 }
 
-// steps shows how the model moved. Records of earlier builds lack the figures.
-func steps(l run) section {
+// outerStepSection shows the steps of the server optimiser. Records of earlier builds lack these
+// columns.
+func outerStepSection(l loadedRun) section {
 	s := section{
-		ID: "steps", Title: "How the model moved",
-		Note: "Each point is the mean over a stretch of the run.",
+		ID: "steps", Title: "Server optimiser steps",
+		Note: "Each point is the mean over a range of consecutive versions.",
 	}
-	x := overTime(l.Summary.Kind)
+	x := timeAxis(l.Summary.Kind)
 	for i, c := range []struct {
 		title, note string
 		of          func(record.VersionRow) float64
 	}{
 		{
-			"effective outer rate", "How far the model moved along the updates of a version: 1 is as far as they say, and momentum goes further the more the updates agree with earlier ones.",
+			"effective outer rate", "The length of the server step along a version's aggregated update. At 1 the update is applied exactly; momentum raises the rate when updates agree with earlier ones.",
 			func(v record.VersionRow) float64 { return v.OuterRate },
 		},
 		{
-			"cosine of successive steps", "Near 1 the model keeps its direction, and longer steps may pay. Below 0 it goes back and forth.",
+			"cosine of successive steps", "Near 1, the model keeps its direction and a larger step size may help. Below 0, it oscillates.",
 			func(v record.VersionRow) float64 { return v.StepCosine },
 		},
 	} {
-		if line := l.averaged(x, c.of); len(line.X) > 1 && !l.isGame() {
+		if line := l.averagedCurve(x, c.of); len(line.X) > 1 && !l.isGame() {
 			line.Color = i
 			s.Panels = append(s.Panels, panel{
-				Title: sentence(c.title), Note: c.note,
+				Title: capitalise(c.title), Note: c.note,
 				Chart: chart.Lines{Label: c.title, X: x.axis, Y: chart.Axis{Zero: true}, Series: []chart.Series{line}}.SVG(),
 			})
 		}
@@ -246,73 +247,74 @@ func steps(l run) section {
 	return s
 }
 
-// averaged is a column of versions.csv, averaged over stretches of equal length.
-func (l run) averaged(x against, of func(record.VersionRow) float64) (line chart.Series) {
+// averagedCurve returns the curve of a column of versions.csv, averaged over equal buckets of
+// versions.
+func (l loadedRun) averagedCurve(x xAxis, of func(record.VersionRow) float64) (line chart.Series) {
 	versions := slices.DeleteFunc(slices.Clone(l.Versions), func(v record.VersionRow) bool { return math.IsNaN(of(v)) })
-	each := (len(versions) + spans - 1) / spans
-	for group := range slices.Chunk(versions, max(1, each)) {
+	bucketSize := (len(versions) + numBuckets - 1) / numBuckets
+	for group := range slices.Chunk(versions, max(1, bucketSize)) {
 		sum := 0.0
 		for _, v := range group {
 			sum += of(v)
 		}
-		line.X, line.Y = append(line.X, x.of(group[len(group)-1])), append(line.Y, sum/float64(len(group)))
+		line.X, line.Y = append(line.X, x.valueOf(group[len(group)-1])), append(line.Y, sum/float64(len(group)))
 	}
 	return line
 }
 
-// mostBands is the number of bands in a chart that can be told apart.
-const mostBands = 8
+// maxDistinctSeries is the number of series, with their error bands, that a reader can tell apart.
+const maxDistinctSeries = 8
 
-// overlays shows each metric with a curve for each run.
-func overlays(runs []run, c Comparison) section {
+// overlaySection shows each metric with a curve for each run.
+func overlaySection(runs []loadedRun, c Comparison) section {
 	s := section{
-		ID: "learning", Title: "What they learnt", Legend: runLegend(c),
-		Note: "Each curve is the median of five evaluations around each.",
+		ID: "learning", Title: "Learning curves", Legend: runLegend(c),
+		Note: "Each curve is a moving median of five evaluations.",
 	}
-	seeds, ends := len(c.Pools) < len(runs), " A curve ends where its first run ends."
+	seeds, ends := len(c.Pools) < len(runs), " A curve ends where its shortest run ends."
 	if seeds {
-		s.Note = "Each curve is the median of five evaluations around each, averaged over the seeds."
+		s.Note = "Each curve is a moving median of five evaluations, averaged over the seeds."
 	}
-	if c.games {
+	if c.allGames {
 		s.Title, s.Note = "How they came to rest", ""
 	}
-	if c.games && seeds {
-		s.Note, ends = "Each curve is the mean over the seeds.", " A run that has come to rest keeps its last values."
+	if c.allGames && seeds {
+		s.Note, ends = "Each curve is the mean over the seeds.", " A run that has converged keeps its final values."
 	}
-	banded := len(c.Pools) <= mostBands
+	banded := len(c.Pools) <= maxDistinctSeries
 	if banded && seeds {
 		s.Note += " The band is its standard error." + ends
 	}
-	bytes := overBytes
-	if differ(runs) {
-		bytes = acrossSizes
+	bytes := bytesAxis
+	if hasWideUploadRange(runs) {
+		bytes = logBytesAxis
 	}
-	for _, row := range [][]against{{overTime(runs[0].Summary.Kind), bytes}, {overVersions}} {
+	for _, row := range [][]xAxis{{timeAxis(runs[0].Summary.Kind), bytes}, {versionsAxis}} {
 		for _, metric := range allMetrics(runs) {
 			for _, x := range row {
-				lines := overlay(runs, c, metric, x, banded)
+				lines := overlayChart(runs, c, metric, x, banded)
 				s.Panels = append(s.Panels, panel{Title: lines.Label, Chart: lines.SVG()})
 			}
 		}
 	}
-	if metric := runs[0].mainMetric(); metric != "" && !c.games {
-		lines := ending(overlay(runs, c, metric, overTime(runs[0].Summary.Kind), banded))
-		lines.Label = sentence(words(metric)) + " in the second half"
+	if metric := runs[0].mainMetric(); metric != "" && !c.allGames {
+		lines := cropToSecondHalf(overlayChart(runs, c, metric, timeAxis(runs[0].Summary.Kind), banded))
+		lines.Label = capitalise(metricLabel(metric)) + " in the second half"
 		s.Panels = append(s.Panels, panel{Title: lines.Label, Chart: lines.SVG(), Wide: true})
 	}
 	return s
 }
 
-// ending keeps the second half of each curve. Beside their rise from chance, curves that end a
-// point apart lie over each other.
-func ending(lines chart.Lines) chart.Lines {
+// cropToSecondHalf keeps only the second half of each curve. On a scale that includes the initial
+// rise, curves that end a percentage point apart are indistinguishable.
+func cropToSecondHalf(lines chart.Lines) chart.Lines {
 	lines.Rule, lines.X.Zero = nil, false
 	for i, c := range lines.Series {
 		if len(c.X) == 0 {
 			continue
 		}
 		from, _ := slices.BinarySearch(c.X, c.X[len(c.X)-1]/2)
-		if from = min(from, max(0, len(c.X)-2)); c.Low != nil { // a line takes two points
+		if from = min(from, max(0, len(c.X)-2)); c.Low != nil { // a line needs two points
 			c.Low, c.High = c.Low[from:], c.High[from:]
 		}
 		c.X, c.Y = c.X[from:], c.Y[from:]
@@ -321,32 +323,32 @@ func ending(lines chart.Lines) chart.Lines {
 	return lines
 }
 
-// overlay has a curve of a metric for each config.
-func overlay(runs []run, c Comparison, metric string, x against, banded bool) chart.Lines {
-	lines := chart.Lines{Label: sentence(words(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.games}}
+// overlayChart returns a chart of a metric with one curve per config.
+func overlayChart(runs []loadedRun, c Comparison, metric string, x xAxis, banded bool) chart.Lines {
+	lines := chart.Lines{Label: capitalise(metricLabel(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.allGames}}
 	for i, p := range c.Pools {
-		curve := pooled(runs, p, metric, x)
+		curve := pooledCurve(runs, p, metric, x)
 		if curve.Color = i; !banded {
 			curve.Low, curve.High = nil, nil
 		}
 		lines.Series = append(lines.Series, curve)
 	}
 	if c.Target != nil && c.Target.Metric == metric {
-		lines.Rule = c.Target.rule(&runs[0].Summary)
+		lines.Rule = c.Target.chartRule(&runs[0].Summary)
 	}
 	return lines
 }
 
-// pooled is the mean curve of a pool, with its standard error as a band, as far as all of its runs
-// have values: games that have come to rest keep their last ones. Its points are those of the
-// first run, and then of the longest.
-func pooled(runs []run, p Pool, metric string, x against) chart.Series {
+// pooledCurve returns the mean curve of a pool's runs, with its standard error as a band. The curve
+// extends as far as all runs have values; a converged game keeps its final value. It uses the x
+// values of the first run, followed by those of the longest run.
+func pooledCurve(runs []loadedRun, p Pool, metric string, x xAxis) chart.Series {
 	mean := chart.Series{Name: p.Label}
 	var curves []chart.Series
-	var rests []bool
+	var converged []bool
 	for _, i := range p.Runs {
-		if _, curve := runs[i].curve(metric, x); runs[i].moves(x) && len(curve.X) > 0 {
-			curves, rests = append(curves, curve), append(rests, runs[i].isGame() && !runs[i].Summary.Unsettled())
+		if _, curve := runs[i].metricCurve(metric, x); runs[i].hasProgressAlong(x) && len(curve.X) > 0 {
+			curves, converged = append(curves, curve), append(converged, runs[i].isGame() && !runs[i].Summary.Unsettled())
 		}
 	}
 	if len(curves) < 2 {
@@ -359,7 +361,7 @@ func pooled(runs []run, p Pool, metric string, x against) chart.Series {
 	longest := slices.MaxFunc(curves, func(a, b chart.Series) int { return cmp.Compare(last(a.X), last(b.X)) })
 	first := curves[0]
 	for i, c := range curves {
-		if rests[i] && last(c.X) < last(longest.X) {
+		if converged[i] && last(c.X) < last(longest.X) {
 			curves[i].X, curves[i].Y = append(c.X, last(longest.X)), append(c.Y, last(c.Y))
 		}
 	}
@@ -382,7 +384,7 @@ func pooled(runs []run, p Pool, metric string, x against) chart.Series {
 	return mean
 }
 
-// interpolate returns the value of a curve between its points, NaN beyond them.
+// interpolate returns the linearly interpolated value of a curve at x, or NaN outside its range.
 func interpolate(c chart.Series, x float64) float64 {
 	i, exact := slices.BinarySearch(c.X, x)
 	switch {
@@ -395,24 +397,24 @@ func interpolate(c chart.Series, x float64) float64 {
 	return c.Y[i-1] + part*(c.Y[i]-c.Y[i-1])
 }
 
-// allMetrics are the metrics of any run, the main one of the first run in front.
-func allMetrics(runs []run) []string {
+// allMetrics lists the metrics of all runs, beginning with the first run's main metric.
+func allMetrics(runs []loadedRun) []string {
 	var names []string
 	for _, l := range runs {
 		for _, n := range l.metricNames() {
-			names = append(without(names, n), n)
+			names = append(withoutName(names, n), n)
 		}
 	}
 	if main := runs[0].mainMetric(); main != "" {
-		names = append([]string{main}, without(names, main)...)
+		names = append([]string{main}, withoutName(names, main)...)
 	}
 	return names
 }
 
-func runLegend(c Comparison) []legend {
-	var all []legend
+func runLegend(c Comparison) []legendEntry {
+	var all []legendEntry
 	for i, p := range c.Pools {
-		all = append(all, legend{p.Label, "line", i})
+		all = append(all, legendEntry{p.Label, "line", i})
 	}
 	return all
 }

@@ -42,8 +42,9 @@ func forecastPages() map[string]func(path string) error {
 		for _, p := range few.Predictions {
 			v := Validated{Name: p.Name, Pages: []string{name + "/1/report.html", name + "/2/report.html"}}
 			for _, from := range few.Predictions {
-				v.Pairs = append(v.Pairs,
-					Pair{From: from.Name, Measured: p, Predicted: predicted(p.Name, 1.1*p.Seconds.Median, p.Bias.Median, p.BytesUp.Median)})
+				v.Pairs = append(v.Pairs, Pair{
+					From: from.Name, Measured: p, Predicted: predicted(p.Name, 1.1*p.Seconds.Median, p.Bias.Median, p.BytesUp.Median),
+				})
 			}
 			s.Policies = append(s.Policies, v)
 		}
@@ -88,7 +89,7 @@ func TestValidation(t *testing.T) {
 	if right, decided := s.Ranked(); right != 2 || decided != 3 {
 		t.Errorf("%d of %d pairs are ranked right, want 2 of 3", right, decided)
 	}
-	row := s.stages().Rows[0]
+	row := s.errorBreakdownTable().Rows[0]
 	if texts := []string{row[1].Text, row[2].Text}; strings.Join(texts, " ") != "+15.0% +0.0%" || !row[1].Strong {
 		t.Errorf("versions needed and length of a version miss by %q", texts)
 	}

@@ -12,22 +12,22 @@ import (
 	"weir/report/chart"
 )
 
-// WriteFile writes the page of a forecast. Source names the machines' file.
+// WriteFile writes the page of a forecast. source names the file of the measured machines.
 func (f *Forecast) WriteFile(path, source string) error {
 	p := page{
 		Kicker: "weir · prediction", Title: plural(uint64(len(f.Predictions)), "config") + " on measured machines", Source: source,
-		Lede: f.lede(),
-		Sections: keepSections(
-			f.times(),
-			f.front(),
+		Lede: f.summarySentences(),
+		Sections: nonEmptySections(
+			f.timeToTargetSection(),
+			f.paretoSection(),
 			section{
-				ID: "figures", Title: "In figures", Panels: []panel{{Grid: f.table(), Wide: true}},
-				Note: f.drawn() + " " + biasInWords,
+				ID: "figures", Title: "Results", Panels: []panel{{Grid: f.resultTable(), Wide: true}},
+				Note: f.describeDraws() + " " + biasExplanation,
 			},
-			f.waits(),
+			f.criticalPathSection(),
 		),
 	}
-	if f.changes() {
+	if f.isWhatIf() {
 		p.Title = "What would have saved time"
 	}
 	err := atomicfile.Write(path, func(w io.Writer) error { return p.write(w) })
@@ -37,23 +37,25 @@ func (f *Forecast) WriteFile(path, source string) error {
 	return nil
 }
 
-// changes reports whether all but the first are changes of its machines.
-func (f *Forecast) changes() bool {
+// isWhatIf reports whether the predictions after the first are what-if variants of its machines.
+func (f *Forecast) isWhatIf() bool {
 	return len(f.Predictions) > 1 && f.Predictions[1].Saved != nil
 }
 
-// goal names the target: test accuracy 0.8.
-func (f *Forecast) goal() string { return words(f.Target.Metric) + " " + chart.Number(f.Target.Value) }
-
-// drawn says what the ranges are.
-func (f *Forecast) drawn() string {
-	if f.Draws == 1 {
-		return "One simulation of each."
-	}
-	return fmt.Sprintf("Medians of %d simulations, with the least and the most.", f.Draws)
+// targetLabel formats the target, such as "test accuracy 0.8".
+func (f *Forecast) targetLabel() string {
+	return metricLabel(f.Target.Metric) + " " + chart.Number(f.Target.Value)
 }
 
-// Front names the efficient configs.
+// describeDraws returns a note on how many simulations the ranges cover.
+func (f *Forecast) describeDraws() string {
+	if f.Draws == 1 {
+		return "Each config was simulated once."
+	}
+	return fmt.Sprintf("Medians of %d simulations, with minimum and maximum.", f.Draws)
+}
+
+// Front returns the names of the configs on the Pareto front.
 func (f *Forecast) Front() (names []string) {
 	for _, p := range f.Predictions {
 		if p.Efficient {
@@ -63,8 +65,8 @@ func (f *Forecast) Front() (names []string) {
 	return names
 }
 
-// Few says that a run had too few evaluations to tell when it reached the target, and what to do
-// about it. It is empty if none had.
+// Few returns a warning if some run had too few evaluations to tell when it
+// reached the target, and otherwise "".
 func (f *Forecast) Few() string {
 	if slices.ContainsFunc(f.Predictions, func(p Prediction) bool { return math.IsNaN(p.Seconds.Median) }) {
 		return f.Target.Few()
@@ -76,119 +78,121 @@ func (f *Forecast) Few() string {
 func (f *Forecast) Summary() string {
 	first := f.Predictions[0]
 	switch names, few := f.Front(), f.Few(); {
-	case few != "" && (names == nil || f.changes()):
+	case few != "" && (names == nil || f.isWhatIf()):
 		return few
-	case !f.changes() && names == nil:
-		return "No config reaches " + f.goal() + "."
-	case !f.changes():
+	case !f.isWhatIf() && names == nil:
+		return "No config reaches " + f.targetLabel() + "."
+	case !f.isWhatIf():
 		return "Pareto front of time, bytes and bias: " + strings.Join(names, ", ")
 	case math.IsInf(first.Seconds.Median, 1):
-		return "The config does not reach " + f.goal() + "."
+		return "The config does not reach " + f.targetLabel() + "."
 	}
 	best := f.Predictions[1]
 	if !(best.Saved.Median > 0) {
 		return "None of these changes saves time."
 	}
-	return fmt.Sprintf("Most is saved by: %s, %s of %s", best.Name, chart.Time(best.Saved.Median), chart.Time(first.Seconds.Median))
+	return fmt.Sprintf("Largest saving: %s, which saves %s of %s",
+		best.Name, chart.Time(best.Saved.Median), chart.Time(first.Seconds.Median))
 }
 
-func (f *Forecast) lede() []string {
+func (f *Forecast) summarySentences() []string {
 	lede := []string{strings.TrimSuffix(f.Summary(), ".") + "."}
-	if f.changes() {
-		return append(lede, "Each row is a simulation of the same config, with one thing about the machines changed.")
+	if f.isWhatIf() {
+		return append(lede, "Each row simulates the same config with one change to the machines.")
 	}
-	return append(lede, "No other config is better than one of these in time to "+f.goal()+", bytes and bias at once.")
+	return append(lede, "No other config beats any of these in time to "+f.targetLabel()+", bytes and bias at once.")
 }
 
-// times shows the time to the target.
-func (f *Forecast) times() section {
-	r := chart.Ranges{Label: "time to " + f.goal(), X: chart.Axis{Label: "time to " + f.goal(), Unit: chart.Seconds}}
-	colors := f.colors()
+// timeToTargetSection shows the time to the target.
+func (f *Forecast) timeToTargetSection() section {
+	r := chart.Ranges{Label: "time to " + f.targetLabel(), X: chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}}
+	colors := f.assignColors()
 	for i, p := range f.Predictions {
-		mark := spread(p.Seconds)
+		mark := toChartSpread(p.Seconds)
 		mark.Name, mark.Color = p.Name, colors[i]
 		r.Rows = append(r.Rows, chart.RangeRow{Name: p.Name, Marks: []chart.Spread{mark}})
 	}
 	return section{
-		ID: "times", Title: sentence(r.Label), Panels: []panel{{Wide: true, Chart: r.SVG()}},
-		Note: f.drawn() + " Where lines overlap, rows do not differ.",
+		ID: "times", Title: capitalise(r.Label), Panels: []panel{{Wide: true, Chart: r.SVG()}},
+		Note: f.describeDraws() + " Rows whose ranges overlap do not differ reliably.",
 	}
 }
 
-func spread(r Range) chart.Spread {
+func toChartSpread(r Range) chart.Spread {
 	return chart.Spread{Median: r.Median, Least: r.Least, Most: r.Most}
 }
 
-// colors tells up to eight configs apart; of more, only the efficient ones.
-func (f *Forecast) colors() []int {
+// assignColors assigns a colour to each config. With more than eight, those off the Pareto front
+// are grey.
+func (f *Forecast) assignColors() []int {
 	all, next := make([]int, len(f.Predictions)), 0
 	for i, p := range f.Predictions {
 		switch {
-		case len(all) <= mostBands:
+		case len(all) <= maxDistinctSeries:
 			all[i] = i
 		case p.Efficient:
 			all[i] = next
 			next++
 		default:
-			all[i] = mostBands - 1 // grey
+			all[i] = maxDistinctSeries - 1 // grey
 		}
 	}
 	return all
 }
 
-// front shows the configs between speed, bias and bytes. Those that another one beats are hollow.
-func (f *Forecast) front() section {
-	if f.changes() {
+// paretoSection plots bias and bytes against time to target. Dominated configs are drawn hollow.
+func (f *Forecast) paretoSection() section {
+	if f.isWhatIf() {
 		return section{}
 	}
 	s := section{
 		ID: "front", Title: "Speed, bias and bytes",
 		Note: "Filled points are the Pareto front: no other config is as good in all three, and better in one. Best is at the lower left.",
 	}
-	time := chart.Axis{Label: "time to " + f.goal(), Unit: chart.Seconds}
+	time := chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}
 	bias := chart.Points{Label: "bias against time to target", X: time}
 	bytes := chart.Points{Label: "bytes up against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
-	for i, color := range f.colors() {
+	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
-		point := chart.Point{Name: p.Name, X: spread(p.Seconds), Y: spread(p.Bias), Color: color, Hollow: !p.Efficient}
+		point := chart.Point{Name: p.Name, X: toChartSpread(p.Seconds), Y: toChartSpread(p.Bias), Color: color, Hollow: !p.Efficient}
 		bias.Marks = append(bias.Marks, point)
-		point.Y = spread(p.BytesUp)
+		point.Y = toChartSpread(p.BytesUp)
 		bytes.Marks = append(bytes.Marks, point)
-		if len(f.Predictions) <= mostBands || p.Efficient {
+		if len(f.Predictions) <= maxDistinctSeries || p.Efficient {
 			kind := "dot"
 			if !p.Efficient {
 				kind = "dot hollow"
 			}
-			s.Legend = append(s.Legend, legend{p.Name, kind, color})
+			s.Legend = append(s.Legend, legendEntry{p.Name, kind, color})
 		}
 	}
 	if len(s.Legend) < len(f.Predictions) {
-		s.Legend = append(s.Legend, legend{"others", "dot hollow", mostBands - 1})
+		s.Legend = append(s.Legend, legendEntry{"others", "dot hollow", maxDistinctSeries - 1})
 	}
-	s.Panels = []panel{{Title: "Bias", Chart: bias.SVG()}, {Title: "Bytes up until the target" + bytes.Unit(), Chart: bytes.SVG()}}
+	s.Panels = []panel{{Title: "Bias", Chart: bias.SVG()}, {Title: "Upload to target" + bytes.Unit(), Chart: bytes.SVG()}}
 	return s
 }
 
-// table has a row for each config.
-func (f *Forecast) table() *grid {
-	g := &grid{Head: []string{"", "time to " + f.goal()}}
-	if f.changes() {
+// resultTable returns the table of predictions, with a row for each config.
+func (f *Forecast) resultTable() *htmlTable {
+	g := &htmlTable{Head: []string{"", "time to " + f.targetLabel()}}
+	if f.isWhatIf() {
 		g.Head = append(g.Head, "saved")
 	}
-	g.Head = append(g.Head, "bytes up", "bias", "staleness", "updates a second", "versions")
-	for i, color := range f.colors() {
+	g.Head = append(g.Head, "uploaded", "bias", "staleness", "updates per second", "versions")
+	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
 		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: p.Seconds.Text(chart.Time), Strong: p.Efficient}}
-		if f.changes() {
-			saved := none
+		if f.isWhatIf() {
+			saved := missingValue
 			if p.Saved != nil {
 				saved = p.Saved.Text(chart.Time)
 			}
 			row = append(row, cell{Text: saved})
 		}
 		for _, text := range []string{
-			p.BytesUp.Text(chart.Size), p.Bias.Text(chart.Number), p.Staleness.Text(chart.Number), p.Updates.Text(chart.Number),
-			p.Versions.Text(chart.Number),
+			p.BytesUp.Text(chart.Size), p.Bias.Text(chart.Number), p.Staleness.Text(chart.Number),
+			p.Updates.Text(chart.Number), p.Versions.Text(chart.Number),
 		} {
 			row = append(row, cell{Text: text})
 		}
@@ -197,7 +201,7 @@ func (f *Forecast) table() *grid {
 	return g
 }
 
-// Text writes the median, and in brackets the least and the most where they differ.
+// Text formats the median, followed by the minimum and maximum in brackets if they differ.
 func (r Range) Text(write func(float64) string) string {
 	text := func(v float64) string {
 		switch {
@@ -214,32 +218,32 @@ func (r Range) Text(write func(float64) string) string {
 	return text(r.Median)
 }
 
-// waits shows what a version waits for.
-func (f *Forecast) waits() section {
-	g := &grid{Head: []string{"", "a version takes"}}
-	for _, phase := range phasesOf(f.Predictions) {
+// criticalPathSection shows the critical-path phases of each config, in seconds per version.
+func (f *Forecast) criticalPathSection() section {
+	g := &htmlTable{Head: []string{"", "time per version"}}
+	for _, phase := range usedPhases(f.Predictions) {
 		g.Head = append(g.Head, phase.String())
 	}
-	for i, color := range f.colors() {
+	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
 		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: chart.Time(p.Waits.Sum())}}
-		for _, phase := range phasesOf(f.Predictions) {
-			c := cell{Text: none}
+		for _, phase := range usedPhases(f.Predictions) {
+			c := cell{Text: missingValue}
 			if t := p.Waits[phase]; t > 0 {
-				c = cell{Text: chart.Time(t), Color: phaseWords[phase].Color, Bar: percentOf(t, p.Waits.Sum())}
+				c = cell{Text: chart.Time(t), Color: phaseLegends[phase].Color, Bar: percentOf(t, p.Waits.Sum())}
 			}
 			row = append(row, c)
 		}
 		g.Rows = append(g.Rows, row)
 	}
 	return section{
-		ID: "waits", Title: "What a version waits for", Panels: []panel{{Grid: g, Wide: true}},
-		Note: "The phases of the critical path, as in the report of a run. Simulated downloads include the way of assignments through the coordinator's log.",
+		ID: "waits", Title: "Critical path per version", Panels: []panel{{Grid: g, Wide: true}},
+		Note: "The phases of the critical path, as in a run's report. Simulated downloads include the time that assignments spend in the coordinator's raft log.",
 	}
 }
 
-// phasesOf are the phases that any prediction waits for.
-func phasesOf(all []Prediction) (phases []causes.Phase) {
+// usedPhases returns the phases that take time in any of the predictions.
+func usedPhases(all []Prediction) (phases []causes.Phase) {
 	for phase := causes.Queue; phase <= causes.Leader; phase++ {
 		for _, p := range all {
 			if p.Waits[phase] > 0 {

@@ -6,77 +6,79 @@ import (
 	"weir/record"
 )
 
-// Live is the page of a run in progress: the charts of the report, with the state of the cluster.
-// Its script updates the page every second from the output of WriteMain.
+// Live is the page of a run in progress: the charts of the report, with the state of the
+// cluster. Its script updates the page every second from the output of WriteMain.
 type Live struct {
 	Kicker  string
 	Title   string
-	Alert   *Alert // what a reader must know before anything else
+	Alert   *Alert // a warning shown above everything else; may be nil
 	Lede    []string
 	Figures []Fact
 	History *record.History
-	Summary record.Summary // so far: Name, Kind, Metrics, Staleness
+	Summary record.Summary // the run so far; only Name, Kind, Metrics and Staleness are used
 	Tables  []Table
 	Source  string
-	Over    bool // the run is over: there will be no new figures
+	Over    bool // the run has finished, so the values are final
 }
 
 // Alert is a warning on a page: a title and an explanation.
 type Alert struct{ Title, Text string }
 
-// Fact is a labelled figure with a remark.
+// Fact is a formatted value with a name and a remark, shown at the top of a page.
 type Fact struct{ Name, Value, Note string }
 
-// Table is a section of a page with rows. The first cell of a row is its name.
+// Table is a section of a page that holds one table. The first cell of each row is its heading.
 type Table struct {
 	ID, Title, Note string
 	Head            []string
 	Rows            [][]Cell
-	Pager           *Pager // nil for a table that is shown whole
+	Pager           *Pager // nil if the table is shown in full
 }
 
-// Pager links a partly shown table to its other parts.
+// Pager holds the search, sorting and paging controls of a long table.
 type Pager struct {
-	Sorts         []string // links that sort by each column of the head
-	Find, Hint    string   // the text that was searched for, and a hint about what can be
-	Sort          string   // the order of the rows, which a search keeps
-	Shown         string   // describes the part shown
-	Before, After string   // the parts before and after; empty for none
+	Sorts         []string // for each column, the link that sorts by it
+	Find, Hint    string   // the current search text, and the placeholder of the search box
+	Sort          string   // the current sort order, which a search preserves
+	Shown         string   // describes which rows are shown
+	Before, After string   // links to the previous and the next page; empty if there is none
 }
 
-// Cell is one cell of a table. Bar, of 0 to 100, is the length of the bar below its text.
+// Cell is one cell of a table. Bar is the length of the bar below its text, from 0 to 100.
 type Cell struct {
 	Text string
 	Bar  int
 }
 
 // Write writes the whole page.
-func (l Live) Write(w io.Writer) error { return l.page().write(w) }
+func (l Live) Write(w io.Writer) error { return l.buildPage().write(w) }
 
 // WriteMain writes the content of the page's <main>.
-func (l Live) WriteMain(w io.Writer) error { return pageTemplate.ExecuteTemplate(w, "main", l.page()) }
+func (l Live) WriteMain(w io.Writer) error {
+	return pageTemplate.ExecuteTemplate(w, "main", l.buildPage())
+}
 
-func (l Live) page() page {
-	loaded := run{&record.Loaded{Summary: l.Summary}}
+func (l Live) buildPage() page {
+	loaded := loadedRun{&record.Loaded{Summary: l.Summary}}
 	loaded.Versions, loaded.Evaluated = l.History.Rows()
-	sections := []section{learning(loaded, nil), asynchrony(loaded, nil)}
-	sections[0].Title = "What it learns"
-	sections[1].Title = "How old the updates are"
+	sections := []section{learningSection(loaded, nil), stalenessSection(loaded, nil)}
+	sections[0].Title = "Learning curves"
+	sections[1].Title = "Staleness"
 	for _, t := range l.Tables {
-		sections = append(sections, t.section())
+		sections = append(sections, t.toSection())
 	}
 	p := page{
-		Kicker: l.Kicker, Title: l.Title, Alert: (*alert)(l.Alert), Lede: l.Lede, Sections: keepSections(sections...), Source: l.Source,
+		Kicker: l.Kicker, Title: l.Title, Alert: (*alert)(l.Alert), Lede: l.Lede, Sections: nonEmptySections(sections...), Source: l.Source,
 		Live: true, Over: l.Over,
 	}
 	for _, f := range l.Figures {
-		p.Figures = append(p.Figures, pair(f))
+		p.Figures = append(p.Figures, labelledValue(f))
 	}
 	return p
 }
 
-func (t Table) section() section {
-	g := &grid{Head: t.Head, Pager: t.Pager}
+func (t Table) toSection() section {
+	g := &htmlTable{Head: t.Head, Pager: t.Pager}
 	for _, row := range t.Rows {
 		cells := make([]cell, len(row))
 		for i, c := range row {

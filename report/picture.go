@@ -11,45 +11,45 @@ import (
 	"weir/report/chart"
 )
 
-// Picture is a chart of a comparison's metric that stands alone.
+// Picture describes a standalone SVG chart of a comparison's metric.
 type Picture struct {
-	File    string   `yaml:"file"` // an SVG in the folder of the comparison
+	File    string   `yaml:"file"` // name of the SVG file in the comparison's folder
 	Title   string   `yaml:"title"`
-	Runs    []string `yaml:"runs"`    // all when left out
+	Runs    []string `yaml:"runs"`    // all runs if omitted
 	Against string   `yaml:"against"` // time, bytes, samples or versions
-	To      float64  `yaml:"to"`      // right end; 0 is that of the runs
+	To      float64  `yaml:"to"`      // end of the x axis; 0 shows the runs in full
 }
 
-// Check returns a fault that can be found before there are runs, or nil.
+// Check validates the fields that do not depend on any run. It returns nil if they are valid.
 func (p Picture) Check() *kind.Fault {
 	if p.File == "" || filepath.Base(p.File) != p.File {
-		return &kind.Fault{Key: "file", Err: errors.New("must be a name without a folder, such as accuracy.svg")}
+		return &kind.Fault{Key: "file", Err: errors.New("must be a file name without a folder, such as accuracy.svg")}
 	}
-	if _, err := along(p.Against, ""); err != nil {
-		return &kind.Fault{Key: "against", Err: errAxis}
+	if _, err := axisByName(p.Against, ""); err != nil {
+		return &kind.Fault{Key: "against", Err: errUnknownAxis}
 	}
 	return nil
 }
 
-// Draw returns the picture as an SVG in the colours of the pages, light or dark.
+// Draw returns the chart as an SVG file that uses the pages' light and dark colour schemes.
 func (c *Comparison) Draw(loaded []*record.Loaded, p Picture) (string, error) {
-	x, err := along(p.Against, c.Runs[0].Kind)
+	x, err := axisByName(p.Against, c.Runs[0].Kind)
 	if err != nil {
 		return "", fmt.Errorf("picture %s: %w", p.File, err)
 	}
 	pools := c.Pools
 	if p.Runs != nil {
-		if pools, err = c.named(p.Runs); err != nil {
+		if pools, err = c.poolsByLabel(p.Runs); err != nil {
 			return "", fmt.Errorf("picture %s: %w", p.File, err)
 		}
 	}
-	runs := wrap(loaded)
-	if x.name == overBytes.name && differ(runs) {
-		x = acrossSizes
+	runs := wrapRuns(loaded)
+	if x.name == bytesAxis.name && hasWideUploadRange(runs) {
+		x = logBytesAxis
 	}
-	lines := chart.Lines{Label: sentence(words(c.Metric)) + " against " + x.name, X: x.axis}
+	lines := chart.Lines{Label: capitalise(metricLabel(c.Metric)) + " against " + x.name, X: x.axis}
 	for i, pool := range pools {
-		s := pooled(runs, pool, c.Metric, x)
+		s := pooledCurve(runs, pool, c.Metric, x)
 		s.Color = i
 		if beyond := slices.IndexFunc(s.X, func(v float64) bool { return p.To > 0 && v > p.To }); beyond >= 0 {
 			s.X, s.Y = s.X[:beyond], s.Y[:beyond]

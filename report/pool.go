@@ -13,22 +13,22 @@ import (
 	"weir/report/chart"
 )
 
-// Pool has the runs of one config. They differ in nothing but their seeds.
+// Pool groups the runs of one config, which differ only in their seeds.
 type Pool struct {
-	Label   string              `json:"label"` // tells the pools apart: the name, and the settings in which pools of one name differ
-	Runs    []int               `json:"runs"`  // their places in Comparison.Runs
+	Label   string              `json:"label"` // the name, plus the settings that distinguish pools of the same name
+	Runs    []int               `json:"runs"`  // indices into Comparison.Runs
 	Figures map[string]Estimate `json:"figures"`
 }
 
-// Estimate is the mean of a figure over the runs of a pool.
+// Estimate is the mean of a statistic over the runs of a pool, with its standard error.
 type Estimate struct {
-	Mean  float64 `json:"mean"`           // NaN if no run has the figure
-	Error float64 `json:"standard_error"` // of the mean; NaN for less than two runs
-	N     int     `json:"runs"`           // that have the figure
-	Of    int     `json:"of"`             // runs of the pool
+	Mean  float64 `json:"mean"`           // NaN if no run has a value
+	Error float64 `json:"standard_error"` // standard error of the mean; NaN for fewer than two runs
+	N     int     `json:"runs"`           // number of runs that have a value
+	Of    int     `json:"of"`             // number of runs in the pool
 }
 
-// NewEstimate returns the mean of those values that are finite.
+// NewEstimate returns the mean and standard error of the finite values.
 func NewEstimate(values []float64) Estimate {
 	e := Estimate{Of: len(values)}
 	finite := slices.DeleteFunc(slices.Clone(values), func(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) })
@@ -45,15 +45,15 @@ func NewEstimate(values []float64) Estimate {
 	return e
 }
 
-// String writes the mean with its standard error, to two digits of the error: 0.8555 ± 0.0012. If
-// some runs lack the figure, it says how many have it.
+// String formats the mean and its standard error, to two significant digits of the error:
+// 0.8555 ± 0.0012. If some runs lack a value, it adds how many have one.
 func (e Estimate) String() string {
 	if e.N == 0 {
-		return none
+		return missingValue
 	}
 	var text string
 	varies := e.N > 1 && e.Error > 1e-12*math.Abs(e.Mean)
-	if largest := math.Max(math.Abs(e.Mean), e.Error); varies && largest < 1e-4 { // as 'g' writes small values
+	if largest := math.Max(math.Abs(e.Mean), e.Error); varies && largest < 1e-4 { // the threshold of format 'g'
 		digits := math.Floor(math.Log10(math.Abs(e.Mean))) - math.Floor(math.Log10(e.Error)) + 1
 		text = strconv.FormatFloat(e.Mean, 'e', int(max(0, digits)), 64) + " ± " + strconv.FormatFloat(e.Error, 'e', 1, 64)
 	} else if varies {
@@ -68,15 +68,16 @@ func (e Estimate) String() string {
 	return text
 }
 
-// over scales an estimate.
-func (e Estimate) over(unit float64) Estimate {
+// dividedBy returns the estimate divided by unit.
+func (e Estimate) dividedBy(unit float64) Estimate {
 	e.Mean, e.Error = e.Mean/unit, e.Error/unit
 	return e
 }
 
-// pools groups the runs whose configs differ only in their seeds. A run with a seed that its group
-// has already begins another group: it repeats a run, and is no further sample.
-func pools(runs []run) []Pool {
+// groupIntoPools groups the runs whose configs differ only in their seeds. A run whose seed is
+// already in its group starts a new group, because it is a repetition and not an independent
+// sample.
+func groupIntoPools(runs []loadedRun) []Pool {
 	var all []Pool
 	var configs []string
 	for i, l := range runs {
@@ -90,18 +91,18 @@ func pools(runs []run) []Pool {
 		}
 		all[at].Runs = append(all[at].Runs, i)
 	}
-	first := make([]run, len(all))
+	first := make([]loadedRun, len(all))
 	for i, p := range all {
 		first[i] = runs[p.Runs[0]]
 	}
-	for i, label := range tellApart(first) {
+	for i, label := range uniqueLabels(first) {
 		all[i].Label = label
 	}
 	return all
 }
 
-// comparableSettings returns the settings without what differs between runs of one config: the
-// seed, the order of keys, and zeros, which a config.yaml has only if somebody wrote them.
+// comparableSettings normalises settings so that runs of one config compare equal. It sorts the
+// keys, and drops the seed and zero values, which a config.yaml has only if they were explicit.
 func comparableSettings(all []config.Setting) []config.Setting {
 	kept := slices.DeleteFunc(slices.Clone(all), func(s config.Setting) bool {
 		isZero := slices.Contains([]string{"0", "0s", "false"}, s.Value)
@@ -111,37 +112,37 @@ func comparableSettings(all []config.Setting) []config.Setting {
 	return kept
 }
 
-// tellApart labels runs by name, and by as few settings as tell runs of one name apart; runs of one
-// config by their folders.
-func tellApart(runs []run) []string {
-	keys, all := []string{"name"}, append(settingsOf(runs), runKind)
-	labels := labelled(runs, keys)
-	for _, kinds := range []bool{true, false} { // a kind decides about other keys
+// uniqueLabels labels runs by name, and greedily adds the settings needed to distinguish runs of
+// the same name. Runs with identical configs are labelled by their folders.
+func uniqueLabels(runs []loadedRun) []string {
+	keys, all := []string{"name"}, append(settingKeys(runs), runKindKey)
+	labels := labelsFromKeys(runs, keys)
+	for _, kinds := range []bool{true, false} { // try kind keys first, since they determine which other keys exist
 		for {
-			best, most := "", labels
+			best, bestLabels := "", labels
 			for _, key := range all {
 				if kinds && !strings.HasSuffix(key, ".kind") {
 					continue
 				}
-				if with := labelled(runs, append(keys, key)); distinct(with) > distinct(most) {
-					best, most = key, with
+				if with := labelsFromKeys(runs, append(keys, key)); countDistinct(with) > countDistinct(bestLabels) {
+					best, bestLabels = key, with
 				}
 			}
 			if best == "" {
 				break
 			}
-			keys, labels = append(keys, best), most
+			keys, labels = append(keys, best), bestLabels
 		}
 	}
-	if len(keys) > 1 && distinct(labelled(runs, keys[:1])) == 1 {
-		labels = labelled(runs, keys[1:])
+	if len(keys) > 1 && countDistinct(labelsFromKeys(runs, keys[:1])) == 1 {
+		labels = labelsFromKeys(runs, keys[1:])
 	}
 	for _, folder := range []func(int) string{
 		func(i int) string { return filepath.Base(runs[i].Dir) },
 		func(i int) string { return runs[i].Dir },
-		func(i int) string { return fmt.Sprintf("%d: %s", i+1, runs[i].Dir) }, // the same folder twice
+		func(i int) string { return fmt.Sprintf("%d: %s", i+1, runs[i].Dir) }, // the same folder was given twice
 	} {
-		if distinct(labels) == len(runs) {
+		if countDistinct(labels) == len(runs) {
 			break
 		}
 		for i := range labels {
@@ -151,7 +152,7 @@ func tellApart(runs []run) []string {
 	return labels
 }
 
-func distinct(labels []string) int {
+func countDistinct(labels []string) int {
 	seen := map[string]bool{}
 	for _, l := range labels {
 		seen[l] = true
@@ -159,8 +160,8 @@ func distinct(labels []string) int {
 	return len(seen)
 }
 
-// settingsOf lists the keys of all runs, in the order of their configs.
-func settingsOf(runs []run) (keys []string) {
+// settingKeys lists the config keys of all runs, except name and seed, in order of appearance.
+func settingKeys(runs []loadedRun) (keys []string) {
 	seen := map[string]bool{"name": true, "seed": true}
 	for _, l := range runs {
 		for _, s := range l.Settings {
@@ -173,11 +174,12 @@ func settingsOf(runs []run) (keys []string) {
 	return keys
 }
 
-// runKind stands for the kind of a run among its settings: simulated, or on a cluster.
-const runKind = "run.kind"
+// runKindKey is a pseudo-key for whether a run was simulated or ran on a cluster.
+const runKindKey = "run.kind"
 
-// labelled writes the values of the keys: a kind by itself, others behind their keys.
-func labelled(runs []run, keys []string) []string {
+// labelsFromKeys builds a label for each run from the keys: a kind as its value, others as
+// key=value.
+func labelsFromKeys(runs []loadedRun, keys []string) []string {
 	labels := make([]string, len(runs))
 	for i, l := range runs {
 		var parts []string
@@ -187,10 +189,10 @@ func labelled(runs []run, keys []string) []string {
 			case key == "name":
 				parts = append(parts, l.Summary.Name)
 			case key == "aggregate.kind" && l.Setting("aggregate.memory") == "mean":
-				parts = append(parts, value+" with memory") // else one name would mean two policies
-			case key == runKind && l.Summary.Kind == "sim":
+				parts = append(parts, value+" with memory") // otherwise two policies would share a label
+			case key == runKindKey && l.Summary.Kind == "sim":
 				parts = append(parts, "simulated")
-			case key == runKind:
+			case key == runKindKey:
 				parts = append(parts, l.Summary.Kind)
 			case value == "":
 			case strings.HasSuffix(key, ".kind"):
@@ -206,18 +208,18 @@ func labelled(runs []run, keys []string) []string {
 	return labels
 }
 
-// column is a figure by which runs are compared.
-type column struct {
-	key  string // in Pool.Figures
-	head string
-	unit chart.Unit
-	bar  bool // on a page, the figure has a bar
-	of   func(r, first *ComparedRun) float64
+// comparisonColumn is a statistic by which runs are compared, and a column of the comparison table.
+type comparisonColumn struct {
+	key     string // key in Pool.Figures
+	heading string
+	unit    chart.Unit
+	showBar bool // the page draws a bar below the value
+	valueOf func(r, first *ComparedRun) float64
 }
 
-// columns are the figures of a comparison. Missing values are NaN. First is the run that r is
-// compared with.
-func (c *Comparison) columns() []column {
+// columns returns the statistics of the comparison. Their value functions take a run and the
+// baseline run that it is compared with, and return NaN for a missing value.
+func (c *Comparison) columns() []comparisonColumn {
 	metricOf := func(name string, of func(record.Metric) float64) func(r, _ *ComparedRun) float64 {
 		return func(r, _ *ComparedRun) float64 {
 			if m, measured := r.Metrics[name]; measured {
@@ -231,7 +233,7 @@ func (c *Comparison) columns() []column {
 	best := metric(func(m record.Metric) float64 { return m.Best })
 	newest := func(n int, mean func(record.Metric) float64) func(r, _ *ComparedRun) float64 {
 		return metric(func(m record.Metric) float64 {
-			if m.Evaluations > 0 && m.Evaluations < n { // earlier builds did not count
+			if m.Evaluations > 0 && m.Evaluations < n { // Evaluations is 0 in records of earlier builds
 				return math.NaN()
 			}
 			return mean(m)
@@ -239,14 +241,14 @@ func (c *Comparison) columns() []column {
 	}
 	goal := "target"
 	if c.Target != nil {
-		goal = words(c.Target.Metric) + " " + chart.Number(c.Target.Value)
+		goal = metricLabel(c.Target.Metric) + " " + chart.Number(c.Target.Value)
 	}
 	reached := func(of func(*record.TimeToTarget) float64) func(r, _ *ComparedRun) float64 {
 		return func(r, _ *ComparedRun) float64 {
-			if r.reached() == nil {
+			if r.reliableTimeToTarget() == nil {
 				return math.NaN()
 			}
-			return of(r.reached())
+			return of(r.reliableTimeToTarget())
 		}
 	}
 	value := func(v *float64) float64 {
@@ -263,23 +265,23 @@ func (c *Comparison) columns() []column {
 			return math.NaN()
 		}
 	}
-	each := func(r *ComparedRun) float64 { return float64(r.BytesUp) / float64(r.Sent) }
+	bytesPerUpdate := func(r *ComparedRun) float64 { return float64(r.BytesUp) / float64(r.Sent) }
 	end, other := "at the end", "sum_rate"
-	if c.games { // it stands alone
-		end = words(c.Metric) + " " + end
+	if c.allGames { // no "best" column precedes it to name the metric
+		end = metricLabel(c.Metric) + " " + end
 	}
 	if c.Metric == other {
 		other = "residual"
 	}
-	all := []column{
-		{"best", "best " + words(c.Metric), chart.Plain, false, best},
+	all := []comparisonColumn{
+		{"best", "best " + metricLabel(c.Metric), chart.Plain, false, best},
 		{"final", end, chart.Plain, false, metric(final)},
-		{"other_final", words(other) + " at the end", chart.Plain, false, metricOf(other, final)},
+		{"other_final", metricLabel(other) + " at the end", chart.Plain, false, metricOf(other, final)},
 		{"last10_mean", "mean of the last ten", chart.Plain, false, newest(10, func(m record.Metric) float64 { return m.Last10Mean })},
 		{"seconds_to_target", "time to " + goal, chart.Seconds, false, reached(func(t *record.TimeToTarget) float64 { return t.Seconds })},
 		{"speedup", "times faster", chart.Plain, true, func(r, _ *ComparedRun) float64 { return value(r.Speedup) }},
 		{
-			"worst_client", words(c.Metric) + " of the worst client", chart.Plain, false,
+			"worst_client", metricLabel(c.Metric) + " of the worst client", chart.Plain, false,
 			client(func(s record.Spread) float64 { return s.Worst }),
 		},
 		{"median_client", "of the median client", chart.Plain, false, client(func(s record.Spread) float64 { return s.Median })},
@@ -294,9 +296,9 @@ func (c *Comparison) columns() []column {
 		{"bytes_up", "bytes up", chart.Bytes, false, func(r, _ *ComparedRun) float64 { return float64(r.BytesUp) }},
 		{
 			"bytes_saved", "times fewer bytes an update", chart.Plain, false,
-			func(r, first *ComparedRun) float64 { return each(first) / each(r) },
+			func(r, first *ComparedRun) float64 { return bytesPerUpdate(first) / bytesPerUpdate(r) },
 		},
-		{"seconds", clock(c.Runs[0].Kind), chart.Seconds, false, func(r, _ *ComparedRun) float64 { return r.VirtualSeconds }},
+		{"seconds", timeLabel(c.Runs[0].Kind), chart.Seconds, false, func(r, _ *ComparedRun) float64 { return r.VirtualSeconds }},
 		{"versions", "versions", chart.Plain, false, func(r, _ *ComparedRun) float64 { return float64(r.Versions) }},
 		{
 			"updates_per_second", "updates a second", chart.Plain, false,
@@ -309,33 +311,33 @@ func (c *Comparison) columns() []column {
 			func(r, first *ComparedRun) float64 { return best(r, nil) - best(first, nil) },
 		},
 	}
-	var without []string
+	var omitted []string
 	if len(c.Pools) == 1 { // there is nothing to compare with
-		without = []string{"best_minus_first", "speedup", "bytes_saved"}
+		omitted = []string{"best_minus_first", "speedup", "bytes_saved"}
 	}
 	if !slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.ByClient != nil }) {
-		without = append(without, "worst_client", "median_client", "best_client", "client_deviation")
+		omitted = append(omitted, "worst_client", "median_client", "best_client", "client_deviation")
 	}
-	if c.games { // nothing is averaged, and residuals differ by orders of magnitude
-		without = append(without, "best", "best_minus_first", "last10_mean", "last50_mean", "bias", "gini")
+	if c.allGames { // games are not averaged, and their residuals differ by orders of magnitude
+		omitted = append(omitted, "best", "best_minus_first", "last10_mean", "last50_mean", "bias", "gini")
 	} else {
-		without = append(without, "other_final")
+		omitted = append(omitted, "other_final")
 	}
-	return slices.DeleteFunc(all, func(own column) bool { return slices.Contains(without, own.key) })
+	return slices.DeleteFunc(all, func(own comparisonColumn) bool { return slices.Contains(omitted, own.key) })
 }
 
-// result is the figure that runs are judged by: games by their end, since they may pass an
-// equilibrium on a cycle.
-func (c *Comparison) result() string {
-	if c.games {
+// rankingKey returns the key of the statistic that ranks the runs. Games are ranked by their final
+// value, since they may cycle past an equilibrium.
+func (c *Comparison) rankingKey() string {
+	if c.allGames {
 		return "final"
 	}
 	return "best"
 }
 
-// partner is the run of the pool that run i is compared with: that of the same seed, or else the
-// first.
-func (c *Comparison) partner(p Pool, i int) int {
+// pairedRun returns the index of the run in p to compare run i with: the run with the same seed, or
+// otherwise the first.
+func (c *Comparison) pairedRun(p Pool, i int) int {
 	for _, j := range p.Runs {
 		if c.Runs[j].Seed == c.Runs[i].Seed {
 			return j
@@ -344,17 +346,17 @@ func (c *Comparison) partner(p Pool, i int) int {
 	return p.Runs[0]
 }
 
-// estimate fills in the figures of the pools.
-func (c *Comparison) estimate() {
+// computeEstimates computes Figures for every pool.
+func (c *Comparison) computeEstimates() {
 	for p := range c.Pools {
 		c.Pools[p].Figures = map[string]Estimate{}
 		for _, column := range c.columns() {
 			var values []float64
 			for _, i := range c.Pools[p].Runs {
-				values = append(values, column.of(&c.Runs[i], &c.Runs[c.partner(c.Pools[0], i)]))
+				values = append(values, column.valueOf(&c.Runs[i], &c.Runs[c.pairedRun(c.Pools[0], i)]))
 			}
 			e := NewEstimate(values)
-			// The longer runs alone would flatter a pool.
+			// Averaging only the runs that were long enough would bias the pool's mean.
 			if e.N < e.Of && (column.key == "last10_mean" || column.key == "last50_mean") {
 				e = NewEstimate(nil)
 			}
@@ -363,15 +365,15 @@ func (c *Comparison) estimate() {
 	}
 }
 
-// table has the best values and the other figures in which the pools differ, a row for each pool.
-// Of a single pool it has all that are measured.
-func (c *Comparison) table() *grid {
-	g := &grid{Head: []string{"run"}}
+// resultTable returns a table with a row for each pool. Its columns are the main result and the
+// other statistics in which the pools differ; for a single pool, all measured statistics.
+func (c *Comparison) resultTable() *htmlTable {
+	g := &htmlTable{Head: []string{"run"}}
 	for i, p := range c.Pools {
 		g.Rows = append(g.Rows, []cell{{Text: p.Label, Color: i, Swatch: true}})
 	}
 	always := 1
-	if c.games { // equilibria differ in their sum rates
+	if c.allGames { // also show the sum rate, which distinguishes equilibria
 		always = 2
 	}
 	for n, column := range c.columns() {
@@ -384,22 +386,22 @@ func (c *Comparison) table() *grid {
 		unit, name := column.unit.Scale(largest)
 		texts := make([]string, len(c.Pools))
 		for i, p := range c.Pools {
-			texts[i] = p.Figures[column.key].over(unit).String()
+			texts[i] = p.Figures[column.key].dividedBy(unit).String()
 		}
-		if distinct(texts) == 1 && (texts[0] == none || len(texts) > 1 && n >= always) {
+		if countDistinct(texts) == 1 && (texts[0] == missingValue || len(texts) > 1 && n >= always) {
 			continue
 		}
 		saves := func(p Pool) bool { return math.Abs(p.Figures[column.key].Mean-1) > 0.01 }
-		if column.key == "bytes_saved" && !slices.ContainsFunc(c.Pools, saves) { // 0.99995 times fewer is noise
+		if column.key == "bytes_saved" && !slices.ContainsFunc(c.Pools, saves) { // a ratio such as 0.99995 is noise
 			continue
 		}
 		if name != "" {
 			name = " (" + name + ")"
 		}
-		g.Head = append(g.Head, column.head+name)
+		g.Head = append(g.Head, column.heading+name)
 		for i, p := range c.Pools {
 			made := cell{Text: texts[i], Color: i, Strong: n == 0}
-			if column.bar {
+			if column.showBar {
 				made.Bar = percentOf(p.Figures[column.key].Mean, math.Max(1, largest))
 			}
 			g.Rows[i] = append(g.Rows[i], made)
@@ -408,9 +410,9 @@ func (c *Comparison) table() *grid {
 	return g
 }
 
-// Table returns the figures in which the configs differ: a row of names, and a row for each config.
+// Table returns the statistics in which the configs differ: a header row, then a row per config.
 func (c *Comparison) Table() [][]string {
-	g := c.table()
+	g := c.resultTable()
 	rows := [][]string{g.Head}
 	for _, r := range g.Rows {
 		var texts []string

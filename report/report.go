@@ -22,36 +22,36 @@ var pageFiles embed.FS
 var pageTemplate = template.Must(
 	template.New("page.html").Funcs(template.FuncMap{"class": chart.Class}).ParseFS(pageFiles, "page/page.html"))
 
-// page is the content of page.html.
+// page is the data for the template page.html.
 type page struct {
 	Style    template.CSS
 	Script   template.JS
-	Hashes   hashes // of both: the page allows no other script or style
+	Hashes   cspHashes // hashes of Style and Script; the page allows no other script or style
 	Kicker   string
 	Title    string
-	Alert    *alert // what a reader must know before anything else
+	Alert    *alert // a warning shown above everything else; may be nil
 	Lede     []string
-	Figures  []pair
+	Figures  []labelledValue
 	Sections []section
 	Source   string
-	Live     bool // the page updates itself
-	Running  bool // the file is written anew from time to time
-	Over     bool // the run is over: there will be no new figures
+	Live     bool // the page polls its server and updates in place
+	Running  bool // the page reloads itself, because its file is rewritten periodically
+	Over     bool // the run has finished, so the values are final
 }
 
-// hashes are those of the page's own elements in its content security policy.
-type hashes struct{ Style, Script string }
+// cspHashes holds the Content-Security-Policy hashes of the page's inline style and script.
+type cspHashes struct{ Style, Script string }
 
 type alert struct{ Title, Text string }
 
-// pair is a named figure with a remark.
-type pair struct{ Name, Value, Note string }
+// labelledValue is a formatted value with a name and a remark.
+type labelledValue struct{ Name, Value, Note string }
 
 // section is one topic of a page. To add a topic, write a function that returns a section, and add
-// it to the list in single or several.
+// it to the list in singleRunPage or comparisonPage.
 type section struct {
 	ID, Title, Note string
-	Legend          []legend // for all panels
+	Legend          []legendEntry // shared by all panels
 	Panels          []panel
 }
 
@@ -59,30 +59,30 @@ type section struct {
 type panel struct {
 	Title, Note string
 	Wide        bool
-	Legend      []legend
+	Legend      []legendEntry
 	Chart       template.HTML
-	Rows        []pair
-	Grid        *grid
+	Rows        []labelledValue
+	Grid        *htmlTable
 	Code        string
 }
 
-// legend explains a colour. Kind is the form of the swatch: line, faint, or another one of the
-// style sheet.
-type legend struct {
+// legendEntry explains one colour of a chart. Kind is the CSS class that shapes the swatch, such as
+// line or faint.
+type legendEntry struct {
 	Name, Kind string
 	Color      int
 }
 
-// grid is a table with a row for each run.
-type grid struct {
+// htmlTable is a table on a page, usually with one row per run.
+type htmlTable struct {
 	Head  []string
 	Rows  [][]cell
 	Pager *Pager
 }
 
-// turned returns the grid with its rows as columns.
-func (g *grid) turned() *grid {
-	t := &grid{Head: []string{""}}
+// transposed returns a copy of the table with rows and columns swapped.
+func (g *htmlTable) transposed() *htmlTable {
+	t := &htmlTable{Head: []string{""}}
 	for _, row := range g.Rows {
 		t.Head = append(t.Head, row[0].Text)
 	}
@@ -96,7 +96,7 @@ func (g *grid) turned() *grid {
 	return t
 }
 
-// cell is a cell of a grid. Bar is the length of the bar below its text, in percent.
+// cell is a table cell. Bar is the length of the bar below its text, in percent.
 type cell struct {
 	Text   string
 	Bar    int
@@ -108,19 +108,19 @@ type cell struct {
 
 type link struct{ Text, To string }
 
-// run is a run on a page.
-type run struct{ *record.Loaded }
+// loadedRun wraps a loaded run, to add the methods that pages need.
+type loadedRun struct{ *record.Loaded }
 
-func wrap(loaded []*record.Loaded) []run {
-	runs := make([]run, len(loaded))
+func wrapRuns(loaded []*record.Loaded) []loadedRun {
+	runs := make([]loadedRun, len(loaded))
 	for i, l := range loaded {
-		runs[i] = run{l}
+		runs[i] = loadedRun{l}
 	}
 	return runs
 }
 
-// Write writes one HTML page about one run, or a comparison of several. The page is self-contained.
-// Target may be nil.
+// Write writes a self-contained HTML page about one run, or a comparison of several. target may be
+// nil.
 func Write(w io.Writer, runs []*record.Loaded, target *Target) error {
 	c, err := Compare(runs, target)
 	if err != nil {
@@ -128,14 +128,14 @@ func Write(w io.Writer, runs []*record.Loaded, target *Target) error {
 	}
 	var p page
 	if len(runs) == 1 {
-		p = single(run{runs[0]}, c)
+		p = singleRunPage(loadedRun{runs[0]}, c)
 	} else {
-		p = several(wrap(runs), c)
+		p = comparisonPage(wrapRuns(runs), c)
 	}
 	return p.write(w)
 }
 
-// write makes the file of a page, with everything in it.
+// write renders the page, with its scripts and style sheets inlined.
 func (p page) write(w io.Writer) error {
 	scripts := []string{"hover.js"}
 	if p.Live {
@@ -144,21 +144,21 @@ func (p page) write(w io.Writer) error {
 	if p.Running {
 		scripts = append(scripts, "reload.js")
 	}
-	script, err := parts(scripts...)
+	script, err := concatPageFiles(scripts...)
 	if err != nil {
 		return err
 	}
-	style, err := parts("chart.css", "style.css")
+	style, err := concatPageFiles("chart.css", "style.css")
 	if err != nil {
 		return err
 	}
 	p.Style, p.Script = template.CSS(style), template.JS(script)
-	p.Hashes = hashes{policyHash(style), policyHash(script)}
+	p.Hashes = cspHashes{cspHash(style), cspHash(script)}
 	return pageTemplate.Execute(w, p)
 }
 
-// parts joins files of the page.
-func parts(names ...string) (all []byte, err error) {
+// concatPageFiles concatenates the named files from the embedded folder page.
+func concatPageFiles(names ...string) (all []byte, err error) {
 	for _, name := range names {
 		text, err := pageFiles.ReadFile("page/" + name)
 		if err != nil {
@@ -169,7 +169,7 @@ func parts(names ...string) (all []byte, err error) {
 	return all, nil
 }
 
-func policyHash(text []byte) string {
+func cspHash(text []byte) string {
 	sum := sha256.Sum256(text)
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
@@ -179,8 +179,8 @@ func WriteFile(path string, runs []*record.Loaded, target *Target) error {
 	return writeFile(path, func(w io.Writer) error { return Write(w, runs, target) })
 }
 
-// WriteRunning writes the report of the run in dir, which goes on. The page loads itself again
-// until Finish has replaced it.
+// WriteRunning writes the report of the run in dir while the run is in progress. The page reloads
+// itself until Finish replaces it.
 func WriteRunning(dir string) error {
 	l, err := record.Open(dir)
 	if err != nil {
@@ -190,9 +190,12 @@ func WriteRunning(dir string) error {
 	if err != nil {
 		return err
 	}
-	p := single(run{l}, c)
+	p := singleRunPage(loadedRun{l}, c)
 	p.Running = true
-	p.Alert = &alert{"The run goes on.", "This page follows it. If it stands still for long, the run may have been killed: " + run{l}.resume()}
+	p.Alert = &alert{
+		"The run goes on.",
+		"This page refreshes automatically. If it stops changing, the run may have been killed. To resume it: " + loadedRun{l}.resumeCommand(),
+	}
 	return writeFile(filepath.Join(dir, record.ReportFile), p.write)
 }
 
@@ -203,8 +206,8 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return nil
 }
 
-// Finish completes the folder of a run, the model, the summary, and then the report, and returns
-// the run.
+// Finish completes a run folder: it writes the model, the summary, and then the report. It returns
+// the loaded run.
 func Finish(r *record.Run, s record.Summary, m record.Model) (*record.Loaded, error) {
 	if err := r.Finish(s, m); err != nil {
 		return nil, err
@@ -216,8 +219,8 @@ func Finish(r *record.Run, s record.Summary, m record.Model) (*record.Loaded, er
 	return l, WriteFile(filepath.Join(r.Dir, record.ReportFile), []*record.Loaded{l}, nil)
 }
 
-// keepPanels removes empty panels, and reports whether any is left.
-func (s *section) keepPanels() bool {
+// dropEmptyPanels removes empty panels, and reports whether any remain.
+func (s *section) dropEmptyPanels() bool {
 	kept := s.Panels[:0]
 	for _, p := range s.Panels {
 		if p.Chart != "" || p.Rows != nil || p.Grid != nil || p.Code != "" {
@@ -228,55 +231,55 @@ func (s *section) keepPanels() bool {
 	return len(kept) > 0
 }
 
-func keepSections(sections ...section) []section {
+func nonEmptySections(sections ...section) []section {
 	var kept []section
 	for _, s := range sections {
-		if s.keepPanels() {
+		if s.dropEmptyPanels() {
 			kept = append(kept, s)
 		}
 	}
 	return kept
 }
 
-// words is the readable name of a metric: test accuracy for test_accuracy.
-func words(metric string) string { return strings.ReplaceAll(metric, "_", " ") }
+// metricLabel returns the readable name of a metric: "test accuracy" for test_accuracy.
+func metricLabel(metric string) string { return strings.ReplaceAll(metric, "_", " ") }
 
-// sentence capitalises the first letter.
-func sentence(s string) string {
+// capitalise returns s with its first letter in upper case.
+func capitalise(s string) string {
 	if s == "" {
 		return s
 	}
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// data describes what the runs learned from, if it is the same. The clients' parts are left out if
-// they differ: they may depend on the seed.
-func data(runs []run) []string {
-	whole := func(l run) string { return l.Summary.Data }
-	set := func(l run) string {
+// describeData describes the data set if all runs share it. The partition among clients is omitted
+// if it differs between the runs, as it may depend on the seed.
+func describeData(runs []loadedRun) []string {
+	whole := func(l loadedRun) string { return l.Summary.Data }
+	set := func(l loadedRun) string {
 		text, _, _ := strings.Cut(l.Summary.Data, "; ")
 		return text
 	}
-	for _, of := range []func(run) string{whole, set} {
+	for _, of := range []func(loadedRun) string{whole, set} {
 		text := of(runs[0])
-		if text != "" && !slices.ContainsFunc(runs, func(l run) bool { return of(l) != text }) {
+		if text != "" && !slices.ContainsFunc(runs, func(l loadedRun) bool { return of(l) != text }) {
 			return []string{"Data: " + text + "."}
 		}
 	}
 	return nil
 }
 
-// clock names the clock of a run's times.
-func clock(kind string) string {
+// timeLabel returns the label for times of a run of the given kind.
+func timeLabel(kind string) string {
 	if kind == "sim" {
 		return "virtual time"
 	}
 	return "time"
 }
 
-// mainMetric is the metric to judge a run by: the trainer's first, else an accuracy, else the loss,
-// else the first. It is empty if nothing was evaluated.
-func (l run) mainMetric() string {
+// mainMetric returns the metric to judge a run by: the trainer's first, else an accuracy, else the
+// loss, else the first metric recorded. It returns "" if nothing was evaluated.
+func (l loadedRun) mainMetric() string {
 	names := l.metricNames()
 	if own := l.Summary.Measures; len(own) > 0 && slices.Contains(names, own[0]) {
 		return own[0]
@@ -296,8 +299,8 @@ func (l run) mainMetric() string {
 	return ""
 }
 
-// at is the evaluation of the given version, or the last one before it.
-func (l run) at(version uint64) record.VersionRow {
+// evaluationAt returns the evaluation of the given version, or the last evaluation before it.
+func (l loadedRun) evaluationAt(version uint64) record.VersionRow {
 	var found record.VersionRow
 	for _, v := range l.Evaluated {
 		if v.Version > version {
@@ -308,7 +311,7 @@ func (l run) at(version uint64) record.VersionRow {
 	return found
 }
 
-// plural writes a count with its noun: 1 version, 93 versions.
+// plural formats a count with its noun: 1 version, 93 versions.
 func plural(n uint64, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -316,8 +319,8 @@ func plural(n uint64, noun string) string {
 	return chart.Count(n) + " " + noun + "s"
 }
 
-// share writes a part of a total: 12 of 300 (4%).
-func share(part, whole uint64) string {
+// formatShare formats a count with its percentage of a total: 12 (4%).
+func formatShare(part, whole uint64) string {
 	if whole == 0 {
 		return chart.Count(part)
 	}

@@ -10,55 +10,55 @@ import (
 	"weir/report/causes"
 )
 
-// Runs are runs to compare. Of each they keep only what a comparison shows, so that a thousand fit
-// into 200 MB.
+// Runs is a set of runs to compare. It keeps only what a comparison shows of each run, so that a
+// thousand runs fit into 200 MB.
 type Runs struct {
-	runs  []run
-	waits []waited
+	runs     []loadedRun
+	analyses []waitAnalysis
 }
 
-// waited is for what clients waited.
-type waited struct {
+// waitAnalysis holds the results of a run's critical-path analysis.
+type waitAnalysis struct {
 	shares *causes.Shares
 	little *causes.Little
 }
 
-func waitsOf(l *record.Loaded) waited {
+func analyseWaits(l *record.Loaded) waitAnalysis {
 	c := causes.Of(l)
-	return waited{c.Shares(), c.Little()}
+	return waitAnalysis{c.Shares(), c.Little()}
 }
 
-// Evaluations that are kept of a run: as many as record.Loaded has, or fewer of more than a hundred
-// runs, whose curves lie over each other.
+// Limits on the evaluations kept in memory. Up to a hundred runs keep all that record.Loaded has.
+// More runs keep fewer each, since their curves overlap anyway.
 const (
-	mostEvaluations = 200_000 // of all runs
-	fewEvaluations  = 200
+	maxTotalEvaluations  = 200_000 // summed over all runs
+	minEvaluationsPerRun = 200
 )
 
-// Read reads the runs in the folders, one after the other.
+// Read loads the runs in the given folders, one at a time.
 func Read(dirs []string) (*Runs, error) {
 	r := &Runs{}
-	most := max(fewEvaluations, mostEvaluations/max(1, len(dirs)))
-	texts := map[string]string{}
+	maxPerRun := max(minEvaluationsPerRun, maxTotalEvaluations/max(1, len(dirs)))
+	interned := map[string]string{}
 	for _, dir := range dirs {
 		l, err := record.Open(dir)
 		if err != nil {
 			return nil, err
 		}
-		r.runs, r.waits = append(r.runs, run{brief(l, most, texts)}), append(r.waits, waitsOf(l))
+		r.runs, r.analyses = append(r.runs, loadedRun{trimForComparison(l, maxPerRun, interned)}), append(r.analyses, analyseWaits(l))
 	}
 	return r, nil
 }
 
-// brief returns what a comparison needs of a run. Texts has the texts of settings, which are alike
-// in most runs.
-func brief(l *record.Loaded, most int, texts map[string]string) *record.Loaded {
-	one := func(text string) string {
-		if known, found := texts[text]; found {
+// trimForComparison returns a copy of l with only what a comparison needs. It interns the keys and
+// values of settings in the map interned, because most runs share them.
+func trimForComparison(l *record.Loaded, maxEvaluations int, interned map[string]string) *record.Loaded {
+	intern := func(text string) string {
+		if known, found := interned[text]; found {
 			return known
 		}
 		text = strings.Clone(text)
-		texts[text] = text
+		interned[text] = text
 		return text
 	}
 	short := *l
@@ -67,10 +67,10 @@ func brief(l *record.Loaded, most int, texts map[string]string) *record.Loaded {
 	short.Summary.Cycles, short.Summary.Unfinished, short.Summary.Theta = nil, nil, nil
 	short.Settings = make([]config.Setting, len(l.Settings))
 	for i, s := range l.Settings {
-		short.Settings[i] = config.Setting{Key: one(s.Key), Value: one(s.Value)}
+		short.Settings[i] = config.Setting{Key: intern(s.Key), Value: intern(s.Value)}
 	}
-	short.Versions = slices.Clone(l.Versions[max(0, len(l.Versions)-2):]) // whether and how far it went
-	evaluated := record.Thinned[record.VersionRow]{Max: most}
+	short.Versions = slices.Clone(l.Versions[max(0, len(l.Versions)-2):]) // enough for hasProgressAlong
+	evaluated := record.Thinned[record.VersionRow]{Max: maxEvaluations}
 	for _, v := range l.Evaluated {
 		evaluated.Add(v)
 	}
@@ -79,9 +79,11 @@ func brief(l *record.Loaded, most int, texts map[string]string) *record.Loaded {
 }
 
 // Compare compares the runs, as the function Compare does.
-func (r *Runs) Compare(target *Target) (Comparison, error) { return compare(r.runs, r.waits, target) }
+func (r *Runs) Compare(target *Target) (Comparison, error) {
+	return compareRuns(r.runs, r.analyses, target)
+}
 
 // WriteFile writes the page of a comparison of several runs to a file, atomically.
 func (r *Runs) WriteFile(path string, c Comparison) error {
-	return writeFile(path, func(w io.Writer) error { return several(r.runs, c).write(w) })
+	return writeFile(path, func(w io.Writer) error { return comparisonPage(r.runs, c).write(w) })
 }

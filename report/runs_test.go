@@ -30,7 +30,7 @@ func TestReadKeepsWhatAComparisonShows(t *testing.T) {
 		must(t, Write(&want, loaded, target))
 		c, err := runs.Compare(target)
 		must(t, err)
-		must(t, several(runs.runs, c).write(&got))
+		must(t, comparisonPage(runs.runs, c).write(&got))
 		if !bytes.Equal(got.Bytes(), want.Bytes()) {
 			t.Errorf("with the target %v the pages differ", target)
 		}
@@ -52,7 +52,7 @@ func TestAThousandRunsTakeLittleMemory(t *testing.T) {
 	for i := range runs {
 		l, err := record.Open(dir)
 		must(t, err)
-		runs[i] = brief(l, fewEvaluations, texts)
+		runs[i] = trimForComparison(l, minEvaluationsPerRun, texts)
 	}
 	if each := (used() - before) / n; each > 80_000 {
 		t.Errorf("a run takes %d bytes", each)

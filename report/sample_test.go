@@ -49,8 +49,8 @@ func (f *flights) Pop() any {
 	return last
 }
 
-// making is a sample being made.
-type making struct {
+// sampleBuilder is a sample being made.
+type sampleBuilder struct {
 	sample
 	t       testing.TB
 	run     *record.Run
@@ -93,7 +93,7 @@ func (s sample) folder(t testing.TB) string {
 	if s.bytes == 0 {
 		s.bytes = 636_072
 	}
-	m := &making{
+	m := &sampleBuilder{
 		sample: s, t: t, rng: rand.New(rand.NewPCG(s.seed, 7)), counts: make([]int, s.clients),
 		weights: make([]float64, s.clients),
 	}
@@ -106,7 +106,7 @@ func (s sample) folder(t testing.TB) string {
 	return dir
 }
 
-func (m *making) config() []byte {
+func (m *sampleBuilder) config() []byte {
 	return fmt.Appendf(nil, `name: %s
 seed: %d
 problem:
@@ -126,13 +126,13 @@ evaluate: {every: 1}
 `, m.name, m.seed, m.clients, m.inFlight, m.policy, m.versions)
 }
 
-func (m *making) must(err error) {
+func (m *sampleBuilder) must(err error) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-func (m *making) all() {
+func (m *sampleBuilder) all() {
 	for i := range m.clients {
 		m.cycles = append(m.cycles, math.Exp(m.rng.NormFloat64()))
 		m.idle = append(m.idle, i)
@@ -153,7 +153,7 @@ func (m *making) all() {
 	m.must(err)
 }
 
-func (m *making) due() bool {
+func (m *sampleBuilder) due() bool {
 	switch m.policy {
 	case "fedasync":
 		return len(m.window) == 1
@@ -169,7 +169,7 @@ func (m *making) due() bool {
 	return len(m.flights) == 0
 }
 
-func (m *making) arrive(f *flight) {
+func (m *sampleBuilder) arrive(f *flight) {
 	f.row.Staleness = int(m.version - f.row.Base)
 	m.time.Compute += f.row.Finished - f.row.Started
 	m.time.BlockedOnNetwork += f.row.Started - f.row.Assigned + f.row.Arrived - f.row.Finished
@@ -189,7 +189,7 @@ func (m *making) arrive(f *flight) {
 }
 
 // start sends an idle client to work.
-func (m *making) start() {
+func (m *sampleBuilder) start() {
 	i := m.rng.IntN(len(m.idle))
 	client := m.idle[i]
 	m.idle[i] = m.idle[len(m.idle)-1]
@@ -205,7 +205,7 @@ func (m *making) start() {
 }
 
 // commit closes a window and records its version.
-func (m *making) commit() {
+func (m *sampleBuilder) commit() {
 	row := record.VersionRow{Version: m.version, Time: m.now, Wall: m.now / 100, Updates: len(m.window), Weight: 1, TrainLoss: math.NaN()}
 	row.BytesUp, row.BytesDown = m.last.BytesUp, m.last.BytesDown
 	for _, f := range m.window {
@@ -236,7 +236,7 @@ func (m *making) commit() {
 
 // evaluate follows the curves of a real run: steep at first, noisy as single rounds on skewed data
 // are.
-func (m *making) evaluate() problem.Metrics {
+func (m *sampleBuilder) evaluate() problem.Metrics {
 	if m.stopped == "diverged" && m.version == uint64(m.versions) {
 		return problem.Metrics{{Name: "loss", Value: math.NaN()}, {Name: "test_accuracy", Value: 0.1}}
 	}
@@ -248,7 +248,7 @@ func (m *making) evaluate() problem.Metrics {
 	}
 }
 
-func (m *making) summary() record.Summary {
+func (m *sampleBuilder) summary() record.Summary {
 	m.must(m.run.Flush())
 	l, err := record.Open(m.run.Dir) // which makes a summary of the rows
 	m.must(err)
@@ -266,7 +266,7 @@ func (m *making) summary() record.Summary {
 	return s
 }
 
-func (m *making) shares() record.Bias {
+func (m *sampleBuilder) shares() record.Bias {
 	order := make([]int, m.clients)
 	share, target, sum := make([]float64, m.clients), make([]float64, m.clients), 0.0
 	data := rand.New(rand.NewPCG(m.seed, 11)) // the same for every policy

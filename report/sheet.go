@@ -8,9 +8,9 @@ import (
 	"weir/internal/json"
 )
 
-// Sheet returns the compared runs as a table for spreadsheets: the names of the columns, and a row
-// for each run. The columns are the figures of the JSON document, such as metrics.loss.best,
-// without its lists.
+// Sheet returns the compared runs as a table for spreadsheets: a header row, then a row
+// for each run. The columns are the flattened fields of the JSON output, such as metrics.loss.best;
+// lists are omitted.
 func (c Comparison) Sheet() ([][]string, error) {
 	var names []string
 	cells := make([]map[string]string, len(c.Runs))
@@ -20,7 +20,7 @@ func (c Comparison) Sheet() ([][]string, error) {
 			if !slices.Contains(names, name) {
 				names = append(names, name)
 			}
-			cells[i][name] = noFormula(cell)
+			cells[i][name] = escapeFormula(cell)
 		})
 		if err != nil {
 			return nil, err
@@ -37,8 +37,8 @@ func (c Comparison) Sheet() ([][]string, error) {
 	return rows, nil
 }
 
-// noFormula keeps a spreadsheet from calculating a text, such as the name of a run.
-func noFormula(cell string) string {
+// escapeFormula quotes text that a spreadsheet would evaluate as a formula (CSV injection).
+func escapeFormula(cell string) string {
 	if _, err := strconv.ParseFloat(cell, 64); err != nil && cell != "" && strings.ContainsAny(cell[:1], "=+-@\t\r") {
 		return "'" + cell
 	}

@@ -10,34 +10,35 @@ import (
 	"weir/report/chart"
 )
 
-// Scenario has runs of several policies on the same machines, and their predictions from each
-// other.
+// Scenario holds runs of several policies on the same machines, and the predictions of each policy
+// that were calibrated on the others' runs.
 type Scenario struct {
 	Name     string
 	Target   Target
 	Policies []Validated
 }
 
-// Validated is a policy that was measured and predicted.
+// Validated holds the measured and predicted results of one policy.
 type Validated struct {
 	Name  string
-	Pages []string // reports of its runs, from the folder of the page
+	Pages []string // paths of its runs' reports, relative to the validation page
 	Pairs []Pair
 }
 
-// Pair is a measured run, and its prediction from a run with the same seed.
+// Pair is a measured run together with its prediction, calibrated on a run with the same
+// seed.
 type Pair struct {
-	From                string // policy of the other run
+	From                string // policy of the calibration run
 	Measured, Predicted Prediction
 }
 
-// Figure is what pairs are compared by.
+// Figure is a statistic on which measurement and prediction are compared.
 type Figure struct {
 	Name string
 	Of   func(*Prediction) float64
 }
 
-// Validations are the figures by which predictions are judged, the time to the target first.
+// Validations are the statistics by which predictions are judged. Time to target comes first.
 var Validations = []Figure{
 	{"seconds to target", func(p *Prediction) float64 { return p.Seconds.Median }},
 	{"updates a second", func(p *Prediction) float64 { return p.Updates.Median }},
@@ -45,47 +46,47 @@ var Validations = []Figure{
 	{"bias", func(p *Prediction) float64 { return p.Bias.Median }},
 }
 
-// Others are the predictions from runs of other policies.
+// Others returns the pairs that were calibrated on runs of other policies.
 func (v *Validated) Others() []Pair {
-	return v.from(func(policy string) bool { return policy != v.Name })
+	return v.pairsCalibratedOn(func(policy string) bool { return policy != v.Name })
 }
 
-func (v *Validated) from(counts func(policy string) bool) (pairs []Pair) {
+func (v *Validated) pairsCalibratedOn(include func(policy string) bool) (pairs []Pair) {
 	for _, p := range v.Pairs {
-		if counts(p.From) {
+		if include(p.From) {
 			pairs = append(pairs, p)
 		}
 	}
 	return pairs
 }
 
-// Across summarises a figure over pairs. Missed is the median of the relative errors of single
-// predictions; NaN if there are none, since the target was never reached.
-func (f Figure) Across(pairs []Pair) (measured, predicted Range, missed float64) {
+// Across summarises the statistic over pairs. medianError is the median relative error of the
+// individual predictions, or NaN if no measured run reached the target.
+func (f Figure) Across(pairs []Pair) (measured, predicted Range, medianError float64) {
 	var m, p, errors []float64
 	for i := range pairs {
-		own, foretold := f.Of(&pairs[i].Measured), f.Of(&pairs[i].Predicted)
-		m, p = append(m, own), append(p, foretold)
+		actual, estimate := f.Of(&pairs[i].Measured), f.Of(&pairs[i].Predicted)
+		m, p = append(m, actual), append(p, estimate)
 		switch {
-		case math.IsInf(own, 1):
-		case own == foretold: // also if both are 0
+		case math.IsInf(actual, 1):
+		case actual == estimate: // avoids 0/0 if both are 0
 			errors = append(errors, 0)
 		default:
-			errors = append(errors, foretold/own-1)
+			errors = append(errors, estimate/actual-1)
 		}
 	}
-	missed = math.NaN()
+	medianError = math.NaN()
 	if errors != nil {
-		missed = NewRange(errors).Median
+		medianError = NewRange(errors).Median
 	}
 	if m == nil {
-		return Range{missed, missed, missed}, Range{missed, missed, missed}, missed
+		return Range{medianError, medianError, medianError}, Range{medianError, medianError, medianError}, medianError
 	}
-	return NewRange(m), NewRange(p), missed
+	return NewRange(m), NewRange(p), medianError
 }
 
-// Ranked counts the pairs of policies whose measured times to the target do not overlap, and those
-// of them that are predicted in the right order.
+// Ranked counts the pairs of policies whose measured times to target do not overlap
+// (decided), and how many of those pairs are predicted in the right order.
 func (s *Scenario) Ranked() (right, decided int) {
 	for a := range s.Policies {
 		for b := range s.Policies {
@@ -102,7 +103,7 @@ func (s *Scenario) Ranked() (right, decided int) {
 	return right, decided
 }
 
-// WriteValidation writes the page of all scenarios. Source says what they were run with.
+// WriteValidation writes the page of all scenarios. source says what they were run with.
 func WriteValidation(path string, all []Scenario, source string) error {
 	var errors []float64
 	right, decided, runs := 0, 0, 0
@@ -116,23 +117,23 @@ func WriteValidation(path string, all []Scenario, source string) error {
 		}
 		r, d := all[i].Ranked()
 		right, decided = right+r, decided+d
-		sections[i] = all[i].section()
+		sections[i] = all[i].toSection()
 	}
 	p := page{
-		Kicker: "weir · validation", Title: "Measured and predicted", Sections: keepSections(sections...), Source: source,
+		Kicker: "weir · validation", Title: "Measured and predicted", Sections: nonEmptySections(sections...), Source: source,
 		Lede: []string{
 			"Every policy ran on a cluster, and was predicted from runs of other policies on the same machines.",
 		},
-		Figures: []pair{
-			{"pairs ranked right", fmt.Sprintf("%d of %d", right, decided), "of those whose measured times to the target do not overlap"},
+		Figures: []labelledValue{
+			{"pairs ranked correctly", fmt.Sprintf("%d of %d", right, decided), "of policy pairs whose measured times do not overlap"},
 			{"runs", chart.Count(uint64(runs)), "on " + plural(uint64(len(all)), "scenario")},
 		},
 	}
 	if errors != nil {
 		r := NewRange(errors)
-		p.Figures = append([]pair{
-			{"error of the time to target", chart.Percent(r.Median), "median of all policies and scenarios"},
-			{"largest error", chart.Percent(r.Most), "of a policy on a scenario"},
+		p.Figures = append([]labelledValue{
+			{"error in time to target", chart.Percent(r.Median), "median over all policies and scenarios"},
+			{"largest error", chart.Percent(r.Most), "of any policy in any scenario"},
 		}, p.Figures...)
 	}
 	err := atomicfile.Write(path, func(w io.Writer) error { return p.write(w) })
@@ -142,50 +143,50 @@ func WriteValidation(path string, all []Scenario, source string) error {
 	return nil
 }
 
-func (s *Scenario) section() section {
+func (s *Scenario) toSection() section {
 	right, decided := s.Ranked()
 	return section{
-		ID: s.Name, Title: sentence(s.Name),
-		Note: fmt.Sprintf("%d of %d pairs of policies are ranked right. A target is %s %s%s.", right, decided,
-			words(s.Target.Metric), chart.Number(s.Target.Value), s.Target.measured()),
-		Legend: []legend{
-			{"measured, with the least and the most of all seeds", "dot", 0},
+		ID: s.Name, Title: capitalise(s.Name),
+		Note: fmt.Sprintf("%d of %d pairs of policies are ranked correctly. The target is %s %s%s.", right, decided,
+			metricLabel(s.Target.Metric), chart.Number(s.Target.Value), s.Target.averagingPhrase()),
+		Legend: []legendEntry{
+			{"measured, with minimum and maximum over the seeds", "dot", 0},
 			{"predicted from runs of other policies", "dot hollow", 1},
 		},
 		Panels: []panel{
-			s.ranges("Time to target", Validations[0], chart.Axis{Label: "time to target", Unit: chart.Seconds}),
-			s.ranges("Throughput", Validations[1], chart.Axis{Label: "updates a second"}),
+			s.rangePanel("Time to target", Validations[0], chart.Axis{Label: "time to target", Unit: chart.Seconds}),
+			s.rangePanel("Throughput", Validations[1], chart.Axis{Label: "updates per second"}),
 			{
-				Title: "Errors", Wide: true, Grid: s.errors(),
-				Note: "Medians, and the median error of single predictions. Links open the reports of the runs.",
+				Title: "Errors", Wide: true, Grid: s.errorTable(),
+				Note: "Median values, and the median error of the individual predictions. The links open the runs' reports.",
 			},
 			{
-				Title: "What misses", Wide: true, Grid: s.stages(),
-				Note: "Time to target is versions needed, times the length of a version. " +
-					"The length is that of the critical path, and the errors of its phases sum up to its own. Means of all predictions.",
+				Title: "Sources of error", Wide: true, Grid: s.errorBreakdownTable(),
+				Note: "Time to target is the number of versions needed times the time per version. " +
+					"The errors of the critical-path phases add up to the error in time per version. Values are means over all predictions.",
 			},
 			{
-				Title: "Error of the time to target, by the run that was calibrated on", Wide: true, Grid: s.sources(),
-				Note: "On the diagonal, runs are repeated with their own times.",
+				Title: "Error in time to target, by calibration run", Wide: true, Grid: s.calibrationErrorTable(),
+				Note: "On the diagonal, each run is replayed with its own timings.",
 			},
 		},
 	}
 }
 
-// ranges shows a figure, measured and predicted.
-func (s *Scenario) ranges(title string, f Figure, x chart.Axis) panel {
+// rangePanel plots the measured and the predicted range of a statistic for each policy.
+func (s *Scenario) rangePanel(title string, f Figure, x chart.Axis) panel {
 	r := chart.Ranges{Label: title + " in " + s.Name, X: x}
 	for i := range s.Policies {
 		measured, predicted, _ := f.Across(s.Policies[i].Others())
-		a, b := spread(measured), spread(predicted)
+		a, b := toChartSpread(measured), toChartSpread(predicted)
 		a.Name, b.Name, b.Color, b.Hollow = "measured", "predicted", 1, true
 		r.Rows = append(r.Rows, chart.RangeRow{Name: s.Policies[i].Name, Marks: []chart.Spread{a, b}})
 	}
 	return panel{Title: title, Chart: r.SVG()}
 }
 
-func (s *Scenario) errors() *grid {
-	g := &grid{Head: []string{"policy"}}
+func (s *Scenario) errorTable() *htmlTable {
+	g := &htmlTable{Head: []string{"policy"}}
 	for _, f := range Validations {
 		g.Head = append(g.Head, f.Name, "predicted", "error")
 	}
@@ -195,7 +196,7 @@ func (s *Scenario) errors() *grid {
 		row := []cell{{Text: v.Name}}
 		for _, f := range Validations {
 			measured, predicted, missed := f.Across(v.Others())
-			row = append(row, cell{Text: figureOf(measured.Median)}, cell{Text: figureOf(predicted.Median)},
+			row = append(row, cell{Text: formatStatistic(measured.Median)}, cell{Text: formatStatistic(predicted.Median)},
 				cell{Text: Off(missed), Strong: true})
 		}
 		runs := cell{}
@@ -207,29 +208,29 @@ func (s *Scenario) errors() *grid {
 	return g
 }
 
-func figureOf(v float64) string {
+func formatStatistic(v float64) string {
 	switch {
 	case math.IsInf(v, 0):
 		return "never"
 	case math.IsNaN(v):
-		return none
+		return missingValue
 	}
 	return chart.Number(v)
 }
 
-// Off writes a relative error with its sign: +5.8%.
+// Off formats a relative error with its sign: +5.8%.
 func Off(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
-		return none
+		return missingValue
 	}
 	return fmt.Sprintf("%+.1f%%", 100*v)
 }
 
-// stages divides the error of the time to target into versions needed and phases of a version. The
-// largest part is bold.
-func (s *Scenario) stages() *grid {
+// errorBreakdownTable breaks down the error in time to target into the number of versions needed
+// and the phases of a version. The largest part is shown in bold.
+func (s *Scenario) errorBreakdownTable() *htmlTable {
 	shown := []causes.Phase{causes.Queue, causes.Download, causes.Compute, causes.Upload, causes.Window, causes.Leader}
-	g := &grid{Head: []string{"policy", "versions needed", "length of a version"}}
+	g := &htmlTable{Head: []string{"policy", "versions needed", "time per version"}}
 	for _, phase := range shown {
 		g.Head = append(g.Head, phase.String())
 	}
@@ -239,7 +240,7 @@ func (s *Scenario) stages() *grid {
 		var off causes.Times
 		for k := range pairs {
 			was, is := pairs[k].Measured.Waits, pairs[k].Predicted.Waits
-			for _, t := range []*causes.Times{&was, &is} { // simulations don't tell the log from the download
+			for _, t := range []*causes.Times{&was, &is} { // simulations count log time as download time
 				t[causes.Download], t[causes.Log] = t[causes.Download]+t[causes.Log], 0
 			}
 			off.Add(is, 1/was.Sum()/float64(len(pairs)))
@@ -265,16 +266,17 @@ func (s *Scenario) stages() *grid {
 	return g
 }
 
-// sources has the errors by the policy of the calibrated run, in rows.
-func (s *Scenario) sources() *grid {
-	g := &grid{Head: []string{"calibrated on"}}
+// calibrationErrorTable returns the errors in time to target, with a row for each policy used for
+// calibration.
+func (s *Scenario) calibrationErrorTable() *htmlTable {
+	g := &htmlTable{Head: []string{"calibrated on"}}
 	for _, of := range s.Policies {
 		g.Head = append(g.Head, of.Name)
 	}
 	for _, from := range s.Policies {
 		row, any := []cell{{Text: from.Name}}, false
 		for _, of := range s.Policies {
-			pairs := of.from(func(policy string) bool { return policy == from.Name })
+			pairs := of.pairsCalibratedOn(func(policy string) bool { return policy == from.Name })
 			_, _, missed := Validations[0].Across(pairs)
 			row, any = append(row, cell{Text: Off(missed)}), any || pairs != nil
 		}

@@ -19,7 +19,7 @@ import (
 // since the last ended: the second's of t = 1 does not count for the cycle that began at 3, when
 // its next one was still to be assigned.
 func TestCyclesOfAnAsynchronousRun(t *testing.T) {
-	l := run{&record.Loaded{Summary: record.Summary{Clients: 2}}}
+	l := loadedRun{&record.Loaded{Summary: record.Summary{Clients: 2}}}
 	for version, at := range []float64{0, 1, 2, 3, 4, 5, 7, 9} {
 		l.Commits = append(l.Commits, record.VersionRow{Version: uint64(version), Time: at})
 	}
@@ -36,7 +36,7 @@ func TestCyclesOfAnAsynchronousRun(t *testing.T) {
 	} {
 		l.Updates = append(l.Updates, record.UpdateRow{Client: u.client, Assigned: u.assigned, Version: u.version})
 	}
-	if got, want := l.cycles(), []float64{3, 7}; !slices.Equal(got, want) {
+	if got, want := l.cycleEndTimes(), []float64{3, 7}; !slices.Equal(got, want) {
 		t.Errorf("cycles end at %v, want %v", got, want)
 	}
 	c := &certificate.Certificate{Certified: true, Rate: .5}
@@ -48,7 +48,7 @@ func TestCyclesOfAnAsynchronousRun(t *testing.T) {
 		}
 	}
 	set(exact)
-	if s := l.certifiedApproach(c, 8); !slices.Equal(s.X, []float64{0, 3, 3, 7, 7}) || !slices.Equal(s.Y, []float64{8, 8, 4, 4, 2}) {
+	if s := l.aPrioriBoundCurve(c, 8); !slices.Equal(s.X, []float64{0, 3, 3, 7, 7}) || !slices.Equal(s.Y, []float64{8, 8, 4, 4, 2}) {
 		t.Errorf("the certificate allows %v at %v", s.Y, s.X)
 	}
 	for right, wrong := range map[string]string{
@@ -56,7 +56,7 @@ func TestCyclesOfAnAsynchronousRun(t *testing.T) {
 		"{measured": "{noise: 0.1, measured",
 	} {
 		set(strings.Replace(exact, right, wrong, 1))
-		if s := l.certifiedApproach(c, 8); s.X != nil {
+		if s := l.aPrioriBoundCurve(c, 8); s.X != nil {
 			t.Errorf("with %s nothing is certified, but %v", wrong, s.Y)
 		}
 	}
@@ -78,15 +78,15 @@ func TestPageOfAPlay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := play.approach()
-	for i, allowed := range a.certified.Y {
-		least := a.bound[i] * (1 - opt.Certificate.Rate) / (1 + opt.Certificate.Rate) // of the distance, from the residuals
+	a := play.convergenceCurves()
+	for i, allowed := range a.aPrioriBound.Y {
+		least := a.errorBound[i] * (1 - opt.Certificate.Rate) / (1 + opt.Certificate.Rate) // of the distance, from the residuals
 		if least > allowed+1e-12 {
-			t.Errorf("iteration %v: at least %v from the equilibrium, certified to be within %v", a.at[i], least, allowed)
+			t.Errorf("iteration %v: at least %v from the equilibrium, certified to be within %v", a.xs[i], least, allowed)
 		}
 	}
-	if last := a.certified.Y[len(a.certified.Y)-1]; !(last < a.certified.Y[0]) || math.IsNaN(last) {
-		t.Errorf("the certified line does not fall: %v", a.certified.Y)
+	if last := a.aPrioriBound.Y[len(a.aPrioriBound.Y)-1]; !(last < a.aPrioriBound.Y[0]) || math.IsNaN(last) {
+		t.Errorf("the certified line does not fall: %v", a.aPrioriBound.Y)
 	}
 	dir := t.TempDir()
 	if err := play.Write(dir, played, map[string]bool{"converged": played.Converged}); err != nil {
@@ -97,8 +97,8 @@ func TestPageOfAPlay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"It settled after", "How it came to rest", "certified beforehand", "Rates of the users", "User 3:", "Who disturbs whom",
-		"4 users on 8 carriers",
+		"The game converged after", "<h2>Convergence</h2>", "certified beforehand", "Rates of the users", "User 3:",
+		"Interference between users", "4 users on 8 carriers",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the page does not say %q", want)

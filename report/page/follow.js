@@ -1,86 +1,86 @@
 
-// Brings the page up to date every second, in place: what did not change is not touched, so nothing flickers, and
-// scrolling and selecting go on undisturbed.
-const every = 1000, patience = 4000; // milliseconds
+// Polls the node every second and patches the DOM in place. Unchanged nodes are not touched, so nothing flickers, and the
+// scroll position and selection are preserved.
+const pollInterval = 1000, fetchTimeout = 4000; // milliseconds
 const main = document.querySelector("main");
-const lost = document.createElement("p");
-lost.className = "alert";
-lost.setAttribute("role", "alert");
-let heard = Date.now(), over = false, refused = false;
+const staleWarning = document.createElement("p");
+staleWarning.className = "alert";
+staleWarning.setAttribute("role", "alert");
+let lastResponseTime = Date.now(), finished = false, unauthorised = false;
 
-// become makes a node like another one of the same name.
-function become(old, fresh) {
+// patchNode makes the DOM node old equal to fresh, which has the same node name.
+function patchNode(old, fresh) {
   if (old.nodeType !== Node.ELEMENT_NODE) {
     if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
     return;
   }
   for (const a of Array.from(old.attributes)) if (!fresh.hasAttribute(a.name)) old.removeAttribute(a.name);
   for (const a of fresh.attributes) if (old.getAttribute(a.name) !== a.value) old.setAttribute(a.name, a.value);
-  children(old, fresh);
+  patchChildren(old, fresh);
 }
 
-function children(old, fresh) {
+function patchChildren(old, fresh) {
   const want = Array.from(fresh.childNodes);
   want.forEach((child, i) => {
-    const there = old.childNodes[i];
-    if (!there) old.append(child);
-    else if (there.nodeName === child.nodeName && there.id === child.id) become(there, child);
-    else there.replaceWith(child);
+    const existing = old.childNodes[i];
+    if (!existing) old.append(child);
+    else if (existing.nodeName === child.nodeName && existing.id === child.id) patchNode(existing, child);
+    else existing.replaceWith(child);
   });
   while (old.childNodes.length > want.length) old.lastChild.remove();
 }
 
-let next = 0; // the timer of the next look
+let pollTimer = 0; // timer of the next poll
 
-async function follow() {
-  clearTimeout(next);
-  const look = location.search;
+async function poll() {
+  clearTimeout(pollTimer);
+  const query = location.search;
   try {
-    const answer = await fetch("main" + look, {cache: "no-store", signal: AbortSignal.timeout(patience)});
-    refused = answer.status === 401;
-    if (!answer.ok) throw new Error(answer.status);
+    const response = await fetch("main" + query, {cache: "no-store", signal: AbortSignal.timeout(fetchTimeout)});
+    unauthorised = response.status === 401;
+    if (!response.ok) throw new Error(response.status);
     const fresh = document.createElement("main");
-    const parsed = new DOMParser().parseFromString("<main>" + await answer.text() + "</main>", "text/html");
-    if (look !== location.search) return; // the reader went on meanwhile, and so does the page
+    const parsed = new DOMParser().parseFromString("<main>" + await response.text() + "</main>", "text/html");
+    if (query !== location.search) return; // the reader has navigated meanwhile, which started another poll
     fresh.replaceChildren(...parsed.querySelector("main").childNodes);
     cursor.remove();
-    lost.remove();
-    children(main, fresh);
-    heard = Date.now();
-    over = document.querySelector("[data-over]") !== null;
-    read();
+    staleWarning.remove();
+    patchChildren(main, fresh);
+    lastResponseTime = Date.now();
+    finished = document.querySelector("[data-over]") !== null;
+    updateTooltip();
   } catch {
-    silent();
+    showStaleWarning();
   }
-  next = setTimeout(follow, every);
+  pollTimer = setTimeout(poll, pollInterval);
 }
 
-// silent says that the page is no longer true of now.
-function silent() {
-  const seconds = Math.round((Date.now() - heard) / 1000);
+// showStaleWarning warns that the page is out of date.
+function showStaleWarning() {
+  const seconds = Math.round((Date.now() - lastResponseTime) / 1000);
   if (seconds < 2) return;
-  lost.textContent = refused
-    ? "This node wants the token again: open the page with ?token=..., as the first time."
-    : over
-    ? "The run is over and this node has ended. The page shows how it ended."
-    : `This node has not answered for ${seconds} s. The page shows what it said last; the other nodes may go on, their addresses are below.`;
-  if (!lost.isConnected) main.firstElementChild.append(lost);
+  staleWarning.textContent = unauthorised
+    ? "This node requires the access token again: reopen the page with ?token=..."
+    : finished
+    ? "The run is over and this node has ended. The page shows the final state."
+    : `This node has not answered for ${seconds} s. The page shows its last response. Other nodes may still be running; their addresses are below.`;
+  if (!staleWarning.isConnected) main.firstElementChild.append(staleWarning);
 }
-next = setTimeout(follow, every);
+pollTimer = setTimeout(poll, pollInterval);
 
-// A look at other rows changes the page in place, as time does. Without this it would be loaded anew.
-function go(address) {
+// navigate shows other rows of a table by patching the page in place, instead of reloading it.
+function navigate(address) {
   history.pushState(null, "", address);
-  follow();
+  poll();
 }
 main.addEventListener("click", event => {
   const link = event.target.closest("a[href^='?']");
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
-  go(link.getAttribute("href"));
+  navigate(link.getAttribute("href"));
 });
 main.addEventListener("submit", event => {
   event.preventDefault();
-  go("?" + new URLSearchParams(new FormData(event.target)) + "#clients");
+  navigate("?" + new URLSearchParams(new FormData(event.target)) + "#clients");
 });
-addEventListener("popstate", follow);
+addEventListener("popstate", poll);

@@ -1,3 +1,3 @@
 
-// The run goes on, and writes this file anew. A reader who has selected something is left alone.
+// The run rewrites this file while it is in progress. Reload it, unless the reader has selected text.
 setInterval(() => { if (!document.hidden && getSelection().isCollapsed) location.reload(); }, 5000);

@@ -10,11 +10,11 @@ import (
 // configs/quickstart.yaml, and of .03 after 50 times as many.
 func TestBiasByChance(t *testing.T) {
 	alike := slices.Repeat([]float64{0.01}, 100)
-	short, long := chance(alike, 560), chance(alike, 28_000)
+	short, long := expectedSamplingBias(alike, 560), expectedSamplingBias(alike, 28_000)
 	if short < 0.15 || short > 0.18 || long < 0.02 || long > 0.03 {
 		t.Errorf("bias %v by chance, and %v in a long run", short, long)
 	}
-	if !strings.Contains(fairnessInWords(0.151, short), "chance alone") || strings.Contains(fairnessInWords(0.25, long), "chance alone") {
+	if !strings.Contains(describeBias(0.151, short), "chance alone") || strings.Contains(describeBias(0.25, long), "chance alone") {
 		t.Error("the words don't tell chance from bias")
 	}
 }

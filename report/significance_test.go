@@ -23,12 +23,12 @@ func TestComparisonSaysWhetherTheLeadIsChance(t *testing.T) {
 	}{
 		{
 			seeded("a", 1, .8), seeded("b", 10, .75),
-			"a is better than b by 0.05 (1 seed), and was as good 10 times sooner. One seed cannot tell that from chance.",
+			"a is better than b by 0.05 (1 seed), and reached the same quality 10 times sooner. One seed is not enough to rule out chance.",
 		},
 		{seeded("a", 1, .80, .82, .84), seeded("b", 1, .70, .73, .73), "a is better than b by 0.1000 ± 0.0058 (3 seeds)."},
 		{
 			seeded("a", 1, .80, .82, .84), seeded("b", 1, .83, .79, .81),
-			"a is better than b by 0.010 ± 0.020 (3 seeds): chance could explain that, and more seeds would tell.",
+			"a is better than b by 0.010 ± 0.020 (3 seeds): the difference is not statistically significant; run more seeds.",
 		},
 		{seeded("a", 1, .8), seeded("b", 1, .8), ""}, // none is best
 	} {

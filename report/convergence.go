@@ -9,17 +9,18 @@ import (
 	"weir/report/chart"
 )
 
-// Unrest says that a game had not come to rest when its run ended, and what to do next. Both texts
-// are empty if it had, or if nothing proves that a run of its problem is at rest.
+// Unrest describes a game that had not converged when its run ended, and suggests a
+// next step. Both results are empty if the game converged, or if the problem has no convergence
+// metric.
 func Unrest(l *record.Loaded) (fact, next string) {
 	if !l.Summary.Unsettled() {
 		return "", ""
 	}
-	fact = unsettled(&l.Summary)
+	fact = describeFinalResidual(&l.Summary)
 	file, noise := l.Setting("problem.file"), l.Setting("problem.noise")
 	g, err := waterfill.Read(file)
 	if err != nil {
-		return fact, "" // the game has gone elsewhere since
+		return fact, "" // the game's file has been moved or deleted
 	}
 	c, err := certificate.Of(g.Lipschitz())
 	switch {
@@ -34,14 +35,14 @@ func Unrest(l *record.Loaded) (fact, next string) {
 				chart.Number(c.Rho)),
 			"weir waterfill " + file
 	case noise != "":
-		return fact + "; certified, but measurements are wrong by problem.noise", "set stop.target to a residual that is small enough"
+		return fact + "; convergence is certified, but problem.noise perturbs the measurements", "set stop.target to an attainable residual"
 	}
-	return fact + fmt.Sprintf("; certified: rho %s is below 1, so the game settles", chart.Number(c.Rho)),
+	return fact + fmt.Sprintf("; certified: rho %s is below 1, so the game will converge", chart.Number(c.Rho)),
 		"a longer run: raise stop.versions or stop.time"
 }
 
-// unsettled says how far from rest a run ended.
-func unsettled(s *record.Summary) string {
+// describeFinalResidual describes how far from convergence a run ended.
+func describeFinalResidual(s *record.Summary) string {
 	proof := s.Proof()
-	return fmt.Sprintf("has not come to rest: %s %s at the end", words(proof), chart.Number(s.Metrics[proof].Final))
+	return fmt.Sprintf("has not come to rest: %s %s at the end", metricLabel(proof), chart.Number(s.Metrics[proof].Final))
 }

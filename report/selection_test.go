@@ -33,7 +33,8 @@ func TestReportSaysWhyClientsWereChosen(t *testing.T) {
 	var page strings.Builder
 	must(t, Write(&page, []*record.Loaded{loaded}, nil))
 	for _, want := range []string{
-		"selection.kind heteroselect", "Gini coefficient 0.333", "Never took part: 1", "client 1", "0.438", "0.312", "-0.25", "diversity",
+		"selection.kind heteroselect", "Gini coefficient 0.333", "Clients that never participated: 1",
+		"client 1", "0.438", "0.312", "-0.25", "diversity",
 	} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("the page does not say %q", want)

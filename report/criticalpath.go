@@ -1,0 +1,210 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+
+	"weir/config"
+	"weir/config/advice"
+	"weir/record"
+	"weir/report/causes"
+	"weir/report/chart"
+)
+
+// maxCriticalClients is the number of rows in the table of clients on the critical path.
+const maxCriticalClients = 5
+
+// phaseLegends holds the description and colour of each phase of the critical path.
+var phaseLegends = map[causes.Phase]legendEntry{
+	causes.Queue:    {"a version was available, but no client had been assigned to it", "", 7},
+	causes.Log:      {"assignments were being committed to the coordinator's raft log", "", 6},
+	causes.Download: {"clients were downloading the model", "", 5},
+	causes.Compute:  {"clients were computing", "", 0},
+	causes.Upload:   {"clients were uploading updates", "", 1},
+	causes.Window:   {"updates had arrived, but the next version was not due yet", "", 4},
+	causes.Leader:   {"the cluster had no leader", "", 3},
+}
+
+// criticalPathSection shows the critical path of a run, broken down by phase and by client.
+func criticalPathSection(r ComparedRun) section {
+	w := r.Waits
+	if w == nil {
+		return section{}
+	}
+	path := panel{Title: "What the run waited for", Wide: true}
+	var parts []chart.Part
+	for p := causes.Queue; p <= causes.Leader; p++ {
+		if v := w.Phases[p]; v >= 0.005 {
+			about := phaseLegends[p]
+			parts = append(parts, chart.Part{Name: p.String(), Value: v, Color: about.Color, Text: chart.Percent(v)})
+			path.Legend = append(path.Legend, legendEntry{fmt.Sprintf("%s %s: %s", p, chart.Percent(v), about.Name), "", about.Color})
+		}
+	}
+	path.Chart = chart.Stack{Label: "shares of the run's time by phase", Parts: parts}.SVG()
+	if text := r.Waited(); text != "" {
+		path.Note = "The run waited " + text + "."
+	}
+	clients := &htmlTable{Head: []string{"", "share of path", "computing", "network"}}
+	for _, k := range w.Clients[:min(len(w.Clients), maxCriticalClients)] {
+		clients.Rows = append(clients.Rows, []cell{
+			{Text: fmt.Sprintf("client %d", k.Client)},
+			{Text: chart.Percent(k.Share), Bar: int(100 * k.Share / w.Clients[0].Share)},
+			{Text: chart.Percent(k.Phases[causes.Compute])},
+			{Text: chart.Percent(k.Phases[causes.Upload] + k.Phases[causes.Download])},
+		})
+	}
+	classes := &htmlTable{Head: []string{"", "clients", "share of path"}}
+	for _, c := range w.Classes {
+		classes.Rows = append(classes.Rows,
+			[]cell{{Text: c.Name}, {Text: chart.Count(uint64(c.Clients))}, {Text: chart.Percent(c.Share), Bar: int(100 * c.Share)}})
+	}
+	s := section{
+		ID: "waits", Title: "Critical path",
+		Note: "The last version waited for the update that closed its window, that update waited for its base version, and so on. " +
+			"This chain is the critical path, and it accounts for all of the run's time.",
+		Panels: []panel{path},
+	}
+	if len(clients.Rows) > 0 {
+		s.Panels = append(s.Panels, panel{Title: "Clients that the run waited for longest", Grid: clients})
+	}
+	if len(classes.Rows) > 1 {
+		s.Panels = append(s.Panels, panel{Title: "Clients grouped by speed", Grid: classes})
+	}
+	if w.Phases[causes.Window] >= 0.005 {
+		s.Note += " If a timer closed a window, the path is split equally among the window's updates."
+	}
+	if w.Seconds < 0.99*r.VirtualSeconds {
+		s.Note += fmt.Sprintf(" The analysis covers only the first %s.", chart.Time(w.Seconds))
+	}
+	return s
+}
+
+// Waited describes the run's bottleneck and suggests a remedy. It returns "" if the run
+// waited only for its aggregation policy and for ordinary computation.
+func (r ComparedRun) Waited() string {
+	if r.Waits == nil {
+		return ""
+	}
+	c := r.Waits.Culprit
+	what, next := "", ""
+	switch {
+	case c.Phase == causes.Upload.String():
+		what, next = "uploads", r.advise(r.adviseOnUploads)
+	case c.Phase == causes.Download.String():
+		what, next = "downloads", r.advise(advice.WorkMore)
+	case c.Phase == causes.Log.String():
+		what, next = "the coordinator's raft log", "weir status shows the nodes' disk latency"
+	case c.Phase == causes.Leader.String():
+		what, next = "leader elections", "see the nodes' logs: nodes need enough CPU, fast disks and reliable links to each other"
+	case c.Client != nil:
+		what, next = "the work", r.advise(func(cfg config.Config) string { return advice.WaitLess(cfg, r.meanLocalSteps(cfg)) })
+	default:
+		return ""
+	}
+	text := fmt.Sprintf("%s of the time for %s", chart.Percent(c.Share), what)
+	if c.Client != nil {
+		text += fmt.Sprintf(" of client %d", *c.Client)
+	}
+	if c.Slower > 0 {
+		text += fmt.Sprintf(", %s times as slow as the median", chart.Number(c.Slower))
+	}
+	return text + advice.After("; ", next)
+}
+
+// advise applies an advice function to the run's config. It returns "" if the config is unreadable.
+func (r ComparedRun) advise(of func(config.Config) string) string {
+	cfg, err := config.Load(filepath.Join(r.Dir, record.ConfigFile), nil)
+	if err != nil {
+		return ""
+	}
+	return of(cfg)
+}
+
+// packetBytes is the payload of one network packet. Smaller transfers are not any faster.
+const packetBytes = 1400
+
+// adviseOnUploads advises smaller updates, or more local work if latency dominates the upload time.
+func (r ComparedRun) adviseOnUploads(cfg config.Config) string {
+	link, size := cfg.Clients.Link, int(r.BytesUp/max(1, r.Sent))
+	if r.Kind == "sim" && link.Up.Time(size) < int64(link.Latency) || r.Kind != "sim" && size <= packetBytes {
+		return advice.WorkMore(cfg)
+	}
+	return advice.SendLess(cfg)
+}
+
+// meanLocalSteps returns the mean number of local steps per round, or 0 if it is unknown.
+func (r ComparedRun) meanLocalSteps(cfg config.Config) int {
+	if cfg.Local.Batch <= 0 || r.Committed == 0 {
+		return 0
+	}
+	return int(math.Ceil(float64(r.Samples) / float64(r.Committed) / float64(cfg.Local.Batch)))
+}
+
+// littlesLawPanel shows the terms of Little's law, which relates staleness to concurrency.
+func littlesLawPanel(l *causes.Little) panel {
+	if l == nil || l.InFlight == 0 {
+		return panel{}
+	}
+	p := panel{Title: "Sources of staleness (Little's law)", Rows: []labelledValue{
+		{"clients in flight", chart.Number(l.InFlight), "mean at a commit; each commit makes their updates one version staler"},
+		{"committed updates", chart.Number(l.Staleness), "mean staleness times updates per version"},
+	}}
+	for _, of := range []labelledValue{
+		{"late updates", chart.Number(l.Late), "the same product for updates that were too late for any version"},
+		{"refused updates", chart.Number(l.Refused), "the same product for refused updates"},
+		{"newer bases", chart.Number(l.Newer), "versions committed between a client's assignment and its start"},
+		{"unfinished", chart.Number(l.Unfinished), "clients with a round still in progress at the end"},
+		{"lost", chart.Number(l.Lost), "rounds that ended without an update"},
+	} {
+		if of.Value != "0" {
+			p.Rows = append(p.Rows, of)
+		}
+	}
+	return p
+}
+
+// criticalPathComparison shows the critical path of each config, averaged over its runs.
+func criticalPathComparison(c Comparison) section {
+	g := &htmlTable{Head: []string{""}}
+	for i, p := range c.Pools {
+		g.Rows = append(g.Rows, []cell{{Text: p.Label, Color: i, Swatch: true}})
+	}
+	column := func(name string, color int, of func(*causes.Shares) float64) {
+		cells, shown := make([]cell, len(c.Pools)), false
+		for i, p := range c.Pools {
+			sum, n := 0.0, 0.0
+			for _, r := range p.Runs {
+				if w := c.Runs[r].Waits; w != nil {
+					sum, n = sum+of(w), n+1
+				}
+			}
+			if cells[i].Text = missingValue; n > 0 {
+				cells[i] = cell{Text: chart.Percent(sum / n), Bar: int(100 * sum / n), Color: color}
+				shown = shown || sum/n >= 0.005
+			}
+		}
+		if shown {
+			g.Head = append(g.Head, name)
+			for i := range cells {
+				g.Rows[i] = append(g.Rows[i], cells[i])
+			}
+		}
+	}
+	for phase := causes.Queue; phase <= causes.Leader; phase++ {
+		column(phase.String(), phaseLegends[phase].Color, func(w *causes.Shares) float64 { return w.Phases[phase] })
+	}
+	column("top client", 7, func(w *causes.Shares) float64 {
+		if len(w.Clients) == 0 {
+			return 0
+		}
+		return w.Clients[0].Share
+	})
+	if len(g.Head) == 1 {
+		return section{}
+	}
+	return section{
+		ID: "waits", Title: "What they waited for", Panels: []panel{{Grid: g, Wide: true}},
+		Note: "Each phase's share of the critical path. The column \"top client\" is the share of the client that the run waited for longest.",
+	}
+}

@@ -1,0 +1,108 @@
+package report
+
+import (
+	"fmt"
+	"math"
+
+	"weir/report/chart"
+)
+
+// winningMargin describes how far the best config is ahead of the runner-up.
+type winningMargin struct {
+	bestLabel  string
+	runnerUp   string   // label of the second-best config
+	difference Estimate // difference in the metric, positive if the best config is better
+	speedup    Estimate // how many times sooner the best config reached the runner-up's best value
+}
+
+// studentTQuantiles holds the 97.5% quantiles of Student's t distribution for 1, 2, ... degrees of
+// freedom. A difference of fewer standard errors is not significant.
+var studentTQuantiles = []float64{12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26}
+
+// isInsignificant reports whether the difference fails a t-test: other seeds could well reverse its
+// sign.
+func (e Estimate) isInsignificant() bool {
+	return e.N > 1 && !(e.Mean > studentTQuantiles[min(e.N-1, len(studentTQuantiles))-1]*e.Error)
+}
+
+// computeMargin computes the margin of the best config over the runner-up. Runs are paired by seed,
+// since runs with the same seed have the same data and the same machines.
+func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
+	if !c.sameProblem || c.allGames || c.Metric == "" {
+		return nil
+	}
+	larger := runs[0].Summary.LargerIsBetter(c.Metric)
+	sign := 1.0
+	if larger {
+		sign = -1
+	}
+	value := func(p Pool) float64 { return sign * p.Figures[c.rankingKey()].Mean }
+	best := c.lowestPools(value)
+	if len(best) != 1 {
+		return nil
+	}
+	next := c.lowestPools(func(p Pool) float64 {
+		if p.Label == c.Pools[best[0]].Label {
+			return math.NaN()
+		}
+		return value(p)
+	})
+	if next == nil {
+		return nil
+	}
+	a, b := c.Pools[best[0]], c.Pools[next[0]]
+	var by, sooner []float64
+	for _, i := range a.Runs {
+		j := c.pairedRun(b, i)
+		if c.Runs[i].Seed != c.Runs[j].Seed {
+			continue
+		}
+		by = append(by, sign*(c.Runs[j].Metrics[c.Metric].Best-c.Runs[i].Metrics[c.Metric].Best))
+		sooner = append(sooner, speedupToBest(runs[i], runs[j], c.Metric, larger))
+	}
+	l := &winningMargin{bestLabel: a.Label, runnerUp: b.Label, difference: NewEstimate(by), speedup: NewEstimate(sooner)}
+	if by == nil { // the pools share no seed, so compare them unpaired
+		x, y := a.Figures[c.rankingKey()], b.Figures[c.rankingKey()]
+		l.difference = Estimate{Mean: value(b) - value(a), Error: math.Hypot(x.Error, y.Error), N: min(x.N, y.N), Of: min(x.N, y.N)}
+	}
+	return l
+}
+
+// speedupToBest returns the time b took to reach its best value, divided by the time a took to
+// reach the same value. It returns NaN if either time is unknown.
+func speedupToBest(a, b loadedRun, metric string, larger bool) float64 {
+	follow := func(l loadedRun, value float64) *Course {
+		c := &Course{Target: Target{metric, value}, Larger: larger, Best: math.NaN()}
+		for _, v := range l.Evaluated {
+			c.Add(v)
+		}
+		return c
+	}
+	level := follow(b, math.NaN()).Best
+	first, other := follow(a, level).Reached, follow(b, level).Reached
+	if first == nil || other == nil || first.Seconds == 0 {
+		return math.NaN()
+	}
+	return other.Seconds / first.Seconds
+}
+
+// describeMargin says how much better the best config is than the runner-up, and whether the
+// difference is significant. It returns "" if no single config is best.
+func (c Comparison) describeMargin() string {
+	l := c.margin
+	if l == nil || l.difference.N == 0 {
+		return ""
+	}
+	seeds := plural(uint64(l.difference.N), "seed")
+	text := fmt.Sprintf("%s is better than %s by %s (%s)", l.bestLabel, l.runnerUp, l.difference, seeds)
+	if l.difference.isInsignificant() {
+		return text + ": the difference is not statistically significant; run more seeds."
+	}
+	if s := l.speedup; s.N == s.Of && s.Mean >= 1.1 {
+		text += fmt.Sprintf(", and reached the same quality %s times sooner", chart.Number(s.Mean))
+	}
+	if l.difference.N == 1 {
+		return text + ". One seed is not enough to rule out chance."
+	}
+	return text + "."
+}
