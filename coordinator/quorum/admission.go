@@ -13,26 +13,26 @@ import (
 	"weir/keys"
 )
 
-// A node with an empty folder is a server that raft does not know. It asks all other nodes to let
-// it join. The leader accepts the server if its node is already a member, or was named by an
-// operator. The server first becomes a learner, which receives the log and has no vote. Once it has
-// caught up, the leader removes the node's previous server and gives the new one its vote. Each
-// step is an entry of raft's log. So a majority of the servers that have lost nothing agrees to it,
-// and the next leader continues from there.
+// A node with an empty folder is a server that raft does not know. It sends a join request to all
+// other nodes. The leader accepts the server if its node is already a member, or was invited by an
+// operator. The server first becomes a learner, which receives the log but does not vote. Once it
+// has caught up, the leader removes the node's previous server and promotes the learner to voter.
+// Each step is an entry of raft's log, so a majority of the intact servers agrees to it, and a new
+// leader can continue from any step.
 
 const (
-	placeEvery = 500 * time.Millisecond // interval at which a node without a leader asks the others, and a leader checks its learners
-	unheard    = 2 * time.Second        // silence of the leader after which a node asks the others about it
-	askedFor   = 3 * time.Second        // a server that has not repeated its request to join for this long is gone
-	caughtUp   = 16                     // entries by which a learner may be behind, since they are in flight
+	membershipInterval   = 500 * time.Millisecond // how often a leaderless node polls its peers, and a leader checks learners
+	leaderSilenceTimeout = 2 * time.Second        // a node that has not heard from the leader for this long polls its peers
+	joinRequestTTL       = 3 * time.Second        // a join request expires unless it is repeated within this time
+	maxLearnerLag        = 16                     // entries by which a learner may lag and still be promoted: they are in flight
 )
 
-// keepPlace asks the other nodes for the state of the run while this node hears of no leader, and
-// to let it join while it is not a member. It returns an error when the node has been removed.
-func (m *membership) keepPlace(ctx context.Context) error {
-	tick := time.NewTicker(placeEvery)
+// maintain polls the other nodes while this node has no leader, and sends join requests while it is
+// not a member. It returns an error if the node has been removed.
+func (m *membership) maintain(ctx context.Context) error {
+	tick := time.NewTicker(membershipInterval)
 	defer tick.Stop()
-	said := ""
+	lastWarning := ""
 	for {
 		select {
 		case <-ctx.Done():
@@ -40,58 +40,58 @@ func (m *membership) keepPlace(ctx context.Context) error {
 		case <-tick.C:
 		}
 		m.mu.Lock()
-		member := m.self.Members.has(m.self.Server)
+		isMember := m.self.Members.hasServer(m.self.Server)
 		m.mu.Unlock()
-		if member && (m.raft.State() == raft.Leader || time.Since(m.raft.LastContact()) < unheard) {
-			said = ""
+		if isMember && (m.raft.State() == raft.Leader || time.Since(m.raft.LastContact()) < leaderSilenceTimeout) {
+			lastWarning = ""
 			continue
 		}
-		enter := ""
-		if !member {
-			enter = m.own()
+		joinAddr := ""
+		if !isMember {
+			joinAddr = m.ownAddress()
 		}
-		answers := m.askAll(ctx, m.others(), enter)
+		answers := m.pollNodes(ctx, m.otherNodes(), joinAddr)
 		for _, r := range answers {
-			if err := m.learn(r.Stands.Members); err != nil {
+			if err := m.recordConfig(r.Stands.Members); err != nil {
 				return err
 			}
 		}
-		if err := m.out(); err != nil {
+		if err := m.checkRemoved(); err != nil {
 			return err
 		}
-		if why := m.lacks(member, answers); why != said && why != "" && ctx.Err() == nil {
-			said = why
+		if why := m.leaderlessReason(isMember, answers); why != lastWarning && why != "" && ctx.Err() == nil {
+			lastWarning = why
 			m.log.Warn(why)
 		}
 	}
 }
 
-// lacks is what a node without a leader waits for; empty for an ordinary election.
-func (m *membership) lacks(member bool, answers map[string]reply) string {
-	away := missing(m.others(), answers)
-	last := m.at(m.raft.LastIndex())
+// leaderlessReason explains why this node has no leader. It returns "" for an ordinary election.
+func (m *membership) leaderlessReason(isMember bool, answers map[string]handshakeReply) string {
+	unresponsive := unresponsiveNodes(m.otherNodes(), answers)
+	last := m.positionOf(m.raft.LastIndex())
 	switch {
-	case !member:
+	case !isMember:
 		for _, r := range answers {
 			if r.Stands.Denied != "" {
-				return "not let in: " + r.Stands.Denied
+				return "join request denied: " + r.Stands.Denied
 			}
 		}
-		if len(away) > 0 {
-			return "waiting to be let in, which a majority of the members must agree to; no answer from " + strings.Join(away, ", ")
+		if len(unresponsive) > 0 {
+			return "waiting to join the cluster, which needs a majority of the members; no answer from " + strings.Join(unresponsive, ", ")
 		}
-	case last.before(m.self.Reached) && len(away) > 0:
-		return fmt.Sprintf("this node's log ends at entry %d, and the others had committed entry %d: it waits for a node that has it; no answer from %s. Should that folder be gone for good: weir nodes rescue --help",
-			last.Index, m.self.Reached.Index, strings.Join(away, ", "))
-	case 2*len(away) > len(m.others()):
-		return "nobody can lead without a majority of the nodes, unless the run is over; no answer from " + strings.Join(away, ", ")
+	case last.isBefore(m.self.Reached) && len(unresponsive) > 0:
+		return fmt.Sprintf("this node's log ends at entry %d, but entry %d was committed: waiting for a node that has it; no answer from %s. If their folders are permanently lost, see weir nodes rescue --help",
+			last.Index, m.self.Reached.Index, strings.Join(unresponsive, ", "))
+	case 2*len(unresponsive) > len(m.otherNodes()):
+		return "cannot elect a leader without a majority of the nodes (expected if the run has finished); no answer from " + strings.Join(unresponsive, ", ")
 	}
 	return ""
 }
 
-// admit handles new servers and learners while this node leads.
-func (m *membership) admit(ctx context.Context) {
-	tick := time.NewTicker(placeEvery)
+// runAdmission admits new servers and promotes learners while this node is the leader.
+func (m *membership) runAdmission(ctx context.Context) {
+	tick := time.NewTicker(membershipInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -99,89 +99,89 @@ func (m *membership) admit(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		now := m.raft.GetConfiguration().Configuration().Servers
-		for _, s := range now {
+		servers := m.raft.GetConfiguration().Configuration().Servers
+		for _, s := range servers {
 			if s.Suffrage != raft.Voter {
-				m.promote(ctx, s, now)
+				m.promoteLearner(ctx, s, servers)
 			}
 		}
-		for server, c := range m.candidates(now) {
-			m.letIn(ctx, server, c)
+		for server, c := range m.screenJoinRequests(servers) {
+			m.addLearner(ctx, server, c)
 		}
 	}
 }
 
-// letIn makes a server a learner.
-func (m *membership) letIn(ctx context.Context, server string, c candidate) {
-	at := addressOf(server, c.at)
-	_, err := m.reach(ctx, server, at)
+// addLearner adds a server to the cluster as a learner, if it is reachable.
+func (m *membership) addLearner(ctx context.Context, server string, c joinRequest) {
+	addr := serverAddress(server, c.addr)
+	_, err := m.pollServer(ctx, server, addr)
 	if err == nil {
-		m.log.Info("a node with an empty folder is let in", zap.String("server", server))
-		err = m.raft.AddNonvoter(raft.ServerID(server), at, 0, membershipTimeout).Error()
+		m.log.Info("adding a node with an empty folder as a learner", zap.String("server", server))
+		err = m.raft.AddNonvoter(raft.ServerID(server), addr, 0, membershipTimeout).Error()
 	}
 	if err != nil {
-		m.deny(server, err)
+		m.denyJoin(server, err)
 	}
 }
 
-// deny records why a server is not admitted, for its next request.
-func (m *membership) deny(server string, why error) {
+// denyJoin records why a server is not admitted. The reply to its next request has the reason.
+func (m *membership) denyJoin(server string, why error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := m.waiting[server]
-	if c.denied != why.Error() {
-		m.log.Warn("a node is not let in", zap.String("server", server), zap.Error(why))
+	c := m.joinRequests[server]
+	if c.denialReason != why.Error() {
+		m.log.Warn("denied a node's request to join the cluster", zap.String("server", server), zap.Error(why))
 	}
-	c.denied = why.Error()
-	m.waiting[server] = c
+	c.denialReason = why.Error()
+	m.joinRequests[server] = c
 }
 
-// candidates are the servers that may be admitted.
-func (m *membership) candidates(now []raft.Server) map[string]candidate {
+// screenJoinRequests returns the join requests that may be granted, and denies unknown nodes.
+func (m *membership) screenJoinRequests(servers []raft.Server) map[string]joinRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	in, nodes := map[string]bool{}, map[string]bool{}
-	for _, s := range now {
-		in[string(s.ID)], nodes[nodeOf(s.ID)] = true, true
+	isMember, nodes := map[string]bool{}, map[string]bool{}
+	for _, s := range servers {
+		isMember[string(s.ID)], nodes[nodeOf(s.ID)] = true, true
 	}
-	may := map[string]candidate{}
-	for server, c := range m.waiting {
+	eligible := map[string]joinRequest{}
+	for server, c := range m.joinRequests {
 		switch {
-		case in[server] || time.Since(c.asked) > askedFor: // it has joined, or asks no more
-		case nodes[c.node] || m.invited[c.node]:
-			may[server] = c
+		case isMember[server] || time.Since(c.requestTime) > joinRequestTTL: // the server has joined, or its request has expired
+		case nodes[c.node] || m.invitedNodes[c.node]:
+			eligible[server] = c
 		default:
-			c.denied = c.node + " is no member of this run: weir nodes add " + c.node
-			m.waiting[server] = c
+			c.denialReason = c.node + " is not a member of this run: run weir nodes add " + c.node
+			m.joinRequests[server] = c
 		}
 	}
-	return may
+	return eligible
 }
 
-// reach asks a server for its state. It returns an error if the node does not answer, or now has
-// another server.
-func (m *membership) reach(ctx context.Context, server string, at raft.ServerAddress) (reply, error) {
-	to := m.where(at)
-	r, there := m.askAll(ctx, []Member{to}, "")[to.ID]
+// pollServer asks a server for its state. It returns an error if the node does not reply, or
+// replies with a different server ID.
+func (m *membership) pollServer(ctx context.Context, server string, addr raft.ServerAddress) (handshakeReply, error) {
+	to := m.resolve(addr)
+	r, replied := m.pollNodes(ctx, []Member{to}, "")[to.ID]
 	switch {
-	case !there:
-		return r, fmt.Errorf("%s does not answer at %s", to.ID, to.Raft)
+	case !replied:
+		return r, fmt.Errorf("%s does not respond at %s", to.ID, to.Raft)
 	case r.Server != server:
-		return r, fmt.Errorf("%s asked as the server %s, but at %s it is %s: do two processes run with its name?", to.ID,
+		return r, fmt.Errorf("%s asked to join as server %s, but the server at %s is %s: are two processes using this node name?", to.ID,
 			server, to.Raft, r.Server)
 	}
 	return r, nil
 }
 
-// promote gives a learner that has caught up a vote, and removes its node's former servers. A
-// failed step is repeated soon, if necessary by the next leader.
-func (m *membership) promote(ctx context.Context, s raft.Server, now []raft.Server) {
+// promoteLearner makes a learner that has caught up a voter, and removes its node's previous
+// servers. A failed step is retried on the next tick, if necessary by the next leader.
+func (m *membership) promoteLearner(ctx context.Context, s raft.Server, servers []raft.Server) {
 	committed := m.raft.CommitIndex()
-	r, err := m.reach(ctx, string(s.ID), s.Address)
-	if err != nil || r.Stands.Last.Index+caughtUp < committed {
-		return // it does not answer, or has not caught up
+	r, err := m.pollServer(ctx, string(s.ID), s.Address)
+	if err != nil || r.Stands.Last.Index+maxLearnerLag < committed {
+		return // the learner is unreachable, or has not caught up
 	}
-	for _, old := range now {
+	for _, old := range servers {
 		if err == nil && old.ID != s.ID && nodeOf(old.ID) == nodeOf(s.ID) {
 			err = m.raft.RemoveServer(old.ID, 0, membershipTimeout).Error()
 		}
@@ -190,37 +190,41 @@ func (m *membership) promote(ctx context.Context, s raft.Server, now []raft.Serv
 		err = m.raft.AddVoter(s.ID, s.Address, 0, membershipTimeout).Error()
 	}
 	if err != nil {
-		m.log.Warn("a learner has caught up and gets no vote yet", zap.String("server", string(s.ID)), zap.Error(err))
+		m.log.Warn("promoting a learner to voter failed; will retry", zap.String("server", string(s.ID)), zap.Error(err))
 		return
 	}
-	m.log.Info("a node has caught up and counts for the majority", zap.String("server", string(s.ID)))
+	m.log.Info("a learner has caught up and was promoted to voter", zap.String("server", string(s.ID)))
 }
 
 // membershipTimeout limits the duration of a membership change.
 const membershipTimeout = 10 * time.Second
 
-// Invite admits a node that is not a member, and waits until it is a learner. Only a leader can.
-func (s *Server) Invite(ctx context.Context, node string) error { return s.place.invite(ctx, node) }
+// Invite allows a new node to join, and waits until it is a learner. Call it on the leader.
+func (s *Server) Invite(ctx context.Context, node string) error {
+	return s.membership.inviteNode(ctx, node)
+}
 
-// Remove removes a node with all its servers. Only a leader can.
-func (s *Server) Remove(ctx context.Context, node string) error { return s.place.remove(ctx, node) }
+// Remove removes a node and all its servers from the cluster. Call it on the leader.
+func (s *Server) Remove(ctx context.Context, node string) error {
+	return s.membership.removeNode(ctx, node)
+}
 
-// invite admits a node that is not a member, and waits until it is a learner.
-func (m *membership) invite(ctx context.Context, node string) error {
+// inviteNode allows a node that is not a member to join, and waits until it is a learner.
+func (m *membership) inviteNode(ctx context.Context, node string) error {
 	if m.cfg.Keys != nil && !slices.ContainsFunc(m.cfg.Keys.Users.All(),
 		func(u keys.User) bool { return u.Role == keys.Node && u.Name == node }) {
-		return fmt.Errorf("%s has no keys in the users.json of %s: run weir keys add, and copy the users.json that it lists to each node",
+		return fmt.Errorf("%s has no keys in the users.json of %s: run weir keys add, and copy the new users.json to each node",
 			node, m.cfg.Node)
 	}
 	m.mu.Lock()
-	m.invited[node] = true
+	m.invitedNodes[node] = true
 	m.mu.Unlock()
 	defer func() {
 		m.mu.Lock()
-		delete(m.invited, node)
+		delete(m.invitedNodes, node)
 		m.mu.Unlock()
 	}()
-	for began := time.Now(); time.Since(began) < membershipTimeout; pause(ctx, placeEvery/5) {
+	for began := time.Now(); time.Since(began) < membershipTimeout; sleepContext(ctx, membershipInterval/5) {
 		for _, s := range m.raft.GetConfiguration().Configuration().Servers {
 			if nodeOf(s.ID) == node {
 				return nil
@@ -230,40 +234,40 @@ func (m *membership) invite(ctx context.Context, node string) error {
 			return context.Cause(ctx)
 		}
 	}
-	return fmt.Errorf("%s has not asked to be let in: start it with an empty folder, and say this again", node)
+	return fmt.Errorf("%s has not asked to join: start it with an empty folder, then repeat this command", node)
 }
 
-// votes reports whether this server has a vote.
-func (m *membership) votes() bool {
-	now := members{Servers: m.raft.GetConfiguration().Configuration().Servers}
-	return now.voter(m.self.Server)
+// isVoter reports whether this server is a voter in the latest configuration.
+func (m *membership) isVoter() bool {
+	config := committedConfig{Servers: m.raft.GetConfiguration().Configuration().Servers}
+	return config.isVoter(m.self.Server)
 }
 
-// remove removes a node with all its servers.
-func (m *membership) remove(ctx context.Context, node string) error {
-	now := m.raft.GetConfiguration().Configuration().Servers
-	answers := m.askAll(ctx, m.others(), "")
-	var names, left, away []string
-	for _, s := range now {
+// removeNode removes all servers of a node, unless the remaining voters would lack a majority.
+func (m *membership) removeNode(ctx context.Context, node string) error {
+	servers := m.raft.GetConfiguration().Configuration().Servers
+	answers := m.pollNodes(ctx, m.otherNodes(), "")
+	var names, remaining, unresponsive []string
+	for _, s := range servers {
 		name := nodeOf(s.ID)
 		names = append(names, name)
 		if name == node || s.Suffrage != raft.Voter {
 			continue
 		}
-		left = append(left, name)
+		remaining = append(remaining, name)
 		if _, answered := answers[name]; !answered && name != m.cfg.Node {
-			away = append(away, name)
+			unresponsive = append(unresponsive, name)
 		}
 	}
 	if !slices.Contains(names, node) {
 		slices.Sort(names)
 		return fmt.Errorf("%s is not a node of this run: its nodes are %s", node, strings.Join(slices.Compact(names), ", "))
 	}
-	if 2*(len(left)-len(away)) <= len(left) {
-		return fmt.Errorf("without %s the run would stand still, since a majority of the other nodes must answer: start %s first", node,
-			strings.Join(away, ", "))
+	if 2*(len(remaining)-len(unresponsive)) <= len(remaining) {
+		return fmt.Errorf("removing %s would stall the run, since a majority of the remaining nodes must be up: start %s first", node,
+			strings.Join(unresponsive, ", "))
 	}
-	for _, s := range now {
+	for _, s := range servers {
 		if nodeOf(s.ID) == node {
 			if err := m.raft.RemoveServer(s.ID, 0, membershipTimeout).Error(); err != nil {
 				return err

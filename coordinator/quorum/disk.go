@@ -13,34 +13,34 @@ import (
 	"weir/coordinator/raftlog"
 )
 
-// disk is raft's log and stable store. It measures how long raft waits for it.
-type disk struct {
+// diskStore is raft's log store and stable store on disk. It measures the latency of writes.
+type diskStore struct {
 	*raftlog.Log
 	*raftlog.Votes
-	snapshots raft.SnapshotStore
-	raft      atomic.Pointer[raft.Raft] // nil until it runs
-	fault     func() error              // for tests: runs before each write, which fails with its error; nil for none
-	failed    func(error)               // is called when the log cannot be written
-	log       *zap.Logger
-	syncs     latency
-	given     *givenUp // a write that a leader does not wait for any more; nil for none
-	// replaced is the newest entry of a snapshot that the leader sent, if entries of an earlier
-	// term follow it in the log; else nil.
-	replaced atomic.Pointer[raft.Log]
+	snapshots    raft.SnapshotStore
+	raft         atomic.Pointer[raft.Raft] // nil until raft has started
+	beforeWrite  func() error              // for tests: runs before each write, and an error fails the write; may be nil
+	onError      func(error)               // is called when the log cannot be written
+	log          *zap.Logger
+	writeLatency latencyTracker
+	abandoned    *abandonedWrite // a write for which the leader has stopped waiting, or nil
+	// snapshotEntry stands in for the last entry of a snapshot from the leader, if the log
+	// continues after the snapshot with entries of an earlier term. Otherwise it is nil.
+	snapshotEntry atomic.Pointer[raft.Log]
 
-	mu    sync.Mutex
-	voted chan struct{} // closed when the next vote is on disk
+	mu         sync.Mutex
+	voteSynced chan struct{} // closed when the next vote is on disk
 }
 
-// givenUp is a write that was reported to raft as failed.
-type givenUp struct {
-	first uint64     // of the entries
-	ended chan error // has the result once the disk answers
+// abandonedWrite is a write that timed out and was reported to raft as failed.
+type abandonedWrite struct {
+	firstIndex uint64     // index of the write's first entry
+	result     chan error // receives the result when the write finishes
 }
 
-// open matches the log with the newest snapshot and opens the votes.
-func (d *disk) open(folder string) (*raftlog.Votes, error) {
-	snapshot, err := d.snapshot()
+// reconcileAndOpenVotes reconciles the log with the newest snapshot, and opens the stable store.
+func (d *diskStore) reconcileAndOpenVotes(folder string) (*raftlog.Votes, error) {
+	snapshot, err := d.newestSnapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ func (d *disk) open(folder string) (*raftlog.Votes, error) {
 	if first > snapshot.Index+1 {
 		return nil, fmt.Errorf("%w: %s: entries %d to %d are missing", raftlog.ErrDamaged, folder, snapshot.Index+1, first-1)
 	}
-	d.meet(snapshot)
-	if last < snapshot.Index { // a crash came between a snapshot from the leader and the removal of the log before it
+	d.bridgeSnapshot(snapshot)
+	if last < snapshot.Index { // the node crashed after installing a snapshot, before deleting the older log
 		if err := d.DeletePrefix(last); err != nil {
 			return nil, err
 		}
@@ -65,8 +65,8 @@ func (d *disk) open(folder string) (*raftlog.Votes, error) {
 	return raftlog.OpenVotes(folder, last == 0, newest.Term)
 }
 
-// snapshot is the newest snapshot, zero for none.
-func (d *disk) snapshot() (raft.SnapshotMeta, error) {
+// newestSnapshot returns the metadata of the newest snapshot, or zero if there is none.
+func (d *diskStore) newestSnapshot() (raft.SnapshotMeta, error) {
 	all, err := d.snapshots.List()
 	if err != nil || len(all) == 0 {
 		return raft.SnapshotMeta{}, err
@@ -74,21 +74,21 @@ func (d *disk) snapshot() (raft.SnapshotMeta, error) {
 	return *all[0], nil
 }
 
-// meet compares the log with a snapshot before it. A leader that was cut off has entries that
-// nobody else has, and they may reach past the snapshot that it gets from the next leader. Raft
-// (1.8) then wants the snapshot's last entry from the log, where another one stands or none,
-// refuses what follows, and is sent the snapshot again without end. With the entry that the
-// snapshot had, raft replaces the others as usual.
-func (d *disk) meet(snapshot raft.SnapshotMeta) {
+// bridgeSnapshot sets snapshotEntry if the log continues after the snapshot with an earlier term. A
+// partitioned leader has entries that no other node has, and they may extend past the snapshot that
+// it receives from the next leader. Raft (1.8) then looks up the snapshot's last entry in the log,
+// finds another entry or none, rejects the following entries, and receives the snapshot again
+// forever. Given the snapshot's own last entry, raft replaces the conflicting entries as usual.
+func (d *diskStore) bridgeSnapshot(snapshot raft.SnapshotMeta) {
 	var next raft.Log
 	if d.Log.GetLog(snapshot.Index+1, &next) == nil && next.Term < snapshot.Term {
-		d.replaced.Store(&raft.Log{Index: snapshot.Index, Term: snapshot.Term, Type: raft.LogNoop})
+		d.snapshotEntry.Store(&raft.Log{Index: snapshot.Index, Term: snapshot.Term, Type: raft.LogNoop})
 	}
 }
 
 // GetLog reads an entry.
-func (d *disk) GetLog(index uint64, into *raft.Log) error {
-	if last := d.replaced.Load(); last != nil && last.Index == index {
+func (d *diskStore) GetLog(index uint64, into *raft.Log) error {
+	if last := d.snapshotEntry.Load(); last != nil && last.Index == index {
 		*into = *last
 		return nil
 	}
@@ -96,98 +96,99 @@ func (d *disk) GetLog(index uint64, into *raft.Log) error {
 }
 
 // IsMonotonic tells raft that the log has no gaps.
-func (d *disk) IsMonotonic() bool { return true }
+func (d *diskStore) IsMonotonic() bool { return true }
 
 // StoreLog stores one entry.
-func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
+func (d *diskStore) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores entries, and with them the commit index that is known.
-func (d *disk) StoreLogs(logs []*raft.Log) error {
-	d.learn()
-	err := d.takeBack()
+// StoreLogs stores entries together with the current commit index.
+func (d *diskStore) StoreLogs(logs []*raft.Log) error {
+	d.refreshCommitIndex()
+	err := d.rollBackAbandonedWrite()
 	if err == nil {
-		err = d.store(logs)
+		err = d.storeWithTimeout(logs)
 	}
 	if err != nil && !errors.Is(err, ErrHangs) {
-		d.failed(err)
+		d.onError(err)
 	}
 	return err
 }
 
-// learn asks raft for the commit index.
-func (d *disk) learn() {
+// refreshCommitIndex copies raft's commit index to the log store.
+func (d *diskStore) refreshCommitIndex() {
 	if r := d.raft.Load(); r != nil {
 		d.Commit(r.CommitIndex())
 	}
 }
 
-// ErrHangs ends the term of a leader whose disk hangs. The write itself cannot be cancelled.
-var ErrHangs = errors.New("the disk does not answer")
+// ErrHangs makes a leader with a stalled disk step down. The write itself cannot be
+// cancelled.
+var ErrHangs = errors.New("the disk is not responding")
 
-// unanswered is the duration of a write after which the disk counts as hanging.
-const unanswered = 2 * time.Second
+// diskStallThreshold is how long a write must be pending for the disk to count as stalled.
+const diskStallThreshold = 2 * time.Second
 
-// hangs returns an error while the disk hangs.
-func (s storage) hangs() error {
-	if s.disk == nil || s.disk.syncs.waiting() < unanswered {
+// checkStalled returns an error while the disk is stalled.
+func (s storage) checkStalled() error {
+	if s.disk == nil || s.disk.writeLatency.oldestPendingAge() < diskStallThreshold {
 		return nil
 	}
-	return fmt.Errorf("%w: a write has been waiting for %v", ErrHangs, s.disk.syncs.waiting().Round(time.Second))
+	return fmt.Errorf("%w: a write has been waiting for %v", ErrHangs, s.disk.writeLatency.oldestPendingAge().Round(time.Second))
 }
 
-// Timeouts of a leader's write: an absolute one and a multiple of the 99th percentile, whichever is
-// longer. No other node can lead meanwhile. A follower has no timeout: raft would resend what it
-// reports as failed, and finally a snapshot.
+// A leader's write times out after minWriteTimeout or writeTimeoutFactor times the p99 write
+// latency, whichever is longer, since no other node can lead meanwhile. A follower has no timeout:
+// raft would resend the failed entries, and finally a snapshot.
 const (
-	patience      = 5 * time.Second
-	patienceTimes = 20
+	minWriteTimeout    = 5 * time.Second
+	writeTimeoutFactor = 20
 )
 
-func (d *disk) store(logs []*raft.Log) error {
+func (d *diskStore) storeWithTimeout(logs []*raft.Log) error {
 	write := func() error {
-		return d.write(func() error { return d.Log.StoreLogs(logs) })
+		return d.timedWrite(func() error { return d.Log.StoreLogs(logs) })
 	}
 	if r := d.raft.Load(); r == nil || r.State() != raft.Leader {
 		return write()
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- write() }()
-	began, limit := time.Now(), time.NewTimer(patience)
+	result := make(chan error, 1)
+	go func() { result <- write() }()
+	began, limit := time.Now(), time.NewTimer(minWriteTimeout)
 	defer limit.Stop()
-	for left := patience; left > 0; {
+	for left := minWriteTimeout; left > 0; {
 		select {
-		case err := <-ended:
+		case err := <-result:
 			return err
 		case <-limit.C:
 		}
-		left = patienceTimes*d.syncs.quantile(.99) - time.Since(began)
+		left = writeTimeoutFactor*d.writeLatency.quantile(.99) - time.Since(began)
 		limit.Reset(left)
 	}
-	d.given = &givenUp{logs[0].Index, ended}
-	d.log.Error("the disk does not answer: this node gives up leadership", zap.Duration("waited", d.syncs.waiting()))
+	d.abandoned = &abandonedWrite{logs[0].Index, result}
+	d.log.Error("the disk is not responding; stepping down as leader", zap.Duration("waited", d.writeLatency.oldestPendingAge()))
 	return ErrHangs
 }
 
-// takeBack waits for a write that was given up, and removes its entries, which another leader may
-// have replaced.
-func (d *disk) takeBack() error {
-	if d.given == nil {
+// rollBackAbandonedWrite waits for an abandoned write to finish and removes its entries, since
+// another leader may have replaced them.
+func (d *diskStore) rollBackAbandonedWrite() error {
+	if d.abandoned == nil {
 		return nil
 	}
-	err := <-d.given.ended
+	err := <-d.abandoned.result
 	if err == nil {
-		d.log.Info("the disk answers again")
-		err = d.DeleteSuffix(d.given.first)
+		d.log.Info("the disk is responding again")
+		err = d.DeleteSuffix(d.abandoned.firstIndex)
 	}
-	d.given = nil
+	d.abandoned = nil
 	return err
 }
 
-// write measures the duration of a write.
-func (d *disk) write(do func() error) error {
-	return d.syncs.measure(func() error {
-		if d.fault != nil {
-			if err := d.fault(); err != nil {
+// timedWrite performs a write and records its latency.
+func (d *diskStore) timedWrite(do func() error) error {
+	return d.writeLatency.measure(func() error {
+		if d.beforeWrite != nil {
+			if err := d.beforeWrite(); err != nil {
 				return err
 			}
 		}
@@ -196,41 +197,41 @@ func (d *disk) write(do func() error) error {
 }
 
 // Set stores a vote.
-func (d *disk) Set(key, value []byte) error {
-	err := d.write(func() error { return d.Votes.Set(key, value) })
+func (d *diskStore) Set(key, value []byte) error {
+	err := d.timedWrite(func() error { return d.Votes.Set(key, value) })
 	if err == nil {
 		d.mu.Lock()
-		close(d.voted)
-		d.voted = make(chan struct{})
+		close(d.voteSynced)
+		d.voteSynced = make(chan struct{})
 		d.mu.Unlock()
 	}
 	return err
 }
 
-// votes waits until this node's vote in a term is on disk, and reports whether it is. If a
-// candidate asked others before that, they would vote and then wait too long for a leader.
-func (d *disk) votes(term uint64, limit time.Duration) bool {
-	over := time.After(limit)
+// awaitVoteSynced waits until this node's vote in a term is on disk, and reports whether it is. If
+// a candidate requested votes earlier, the others would vote and then wait too long for a leader.
+func (d *diskStore) awaitVoteSynced(term uint64, timeout time.Duration) bool {
+	deadline := time.After(timeout)
 	for {
 		d.mu.Lock()
-		next := d.voted
+		next := d.voteSynced
 		d.mu.Unlock()
-		if in, err := d.GetUint64(keyVoteTerm); err != nil || in >= term {
+		if votedTerm, err := d.GetUint64(keyVoteTerm); err != nil || votedTerm >= term {
 			return err == nil
 		}
 		select {
 		case <-next:
-		case <-over:
+		case <-deadline:
 			return false
 		}
 	}
 }
 
-// probes is the number of writes at the start that measure the disk for the first election.
-const probes = 5
+// probeWrites is the number of writes at startup that measure the disk for the first election.
+const probeWrites = 5
 
-func (d *disk) probe() error {
-	for range probes {
+func (d *diskStore) probeLatency() error {
+	for range probeWrites {
 		if err := d.Set([]byte("probe"), nil); err != nil {
 			return err
 		}
@@ -238,31 +239,31 @@ func (d *disk) probe() error {
 	return nil
 }
 
-// DeleteRange deletes old entries that the newest snapshot contains, or the newest entries, from
-// first on, that another leader has replaced. After a snapshot from the leader raft asks for the
-// deletion of everything. Entries after the snapshot stay, since others may count on them.
-func (d *disk) DeleteRange(first, last uint64) error {
-	snapshot, err := d.snapshot()
+// DeleteRange deletes either old entries that the newest snapshot covers, or the entries from first
+// on that another leader has replaced. After installing a snapshot, raft asks to delete the whole
+// log; entries after the snapshot are kept, since other nodes may rely on them.
+func (d *diskStore) DeleteRange(first, last uint64) error {
+	snapshot, err := d.newestSnapshot()
 	if err == nil && first <= snapshot.Index {
-		d.meet(snapshot)
+		d.bridgeSnapshot(snapshot)
 		return d.DeletePrefix(min(last, snapshot.Index))
 	}
-	d.replaced.Store(nil)
+	d.snapshotEntry.Store(nil)
 	if err == nil {
-		d.learn()
-		err = d.takeBack()
+		d.refreshCommitIndex()
+		err = d.rollBackAbandonedWrite()
 	}
 	if err == nil {
 		err = d.DeleteSuffix(first)
 	}
 	if err != nil {
-		d.failed(err)
+		d.onError(err)
 	}
 	return err
 }
 
 // Close closes the files.
-func (d *disk) Close() error {
+func (d *diskStore) Close() error {
 	var err error
 	if d.Log != nil {
 		err = d.Log.Close()

@@ -1,80 +1,81 @@
-// Package quorum is a node's raft server: the log that a majority of the nodes holds, who votes,
-// and who leads. The machine that the log is applied to is its user's.
+// Package quorum runs a node's raft server: log replication, membership and leader election. The
+// caller supplies the state machine.
 //
-// The algorithm is that of github.com/hashicorp/raft. This package adds what a folder that was
-// lost, put back or damaged needs, and what slow disks and long links need. A Server is opened,
-// prepared (it finds out which server it is), started and closed.
+// The raft implementation is github.com/hashicorp/raft. This package adds recovery from a folder
+// that was lost, restored from a backup or damaged, and support for slow disks and high-latency
+// links. A Server is opened, prepared (which determines its server ID), started and closed.
 //
-// # Which server a folder is
+// # Server identity
 //
-// Votes and acknowledgements of a raft server lie in its folder. A node that returned with an empty
-// folder under its old name would vote as if it had promised nothing, and could elect a leader
-// without acknowledged entries. So an empty folder is a new server, such as node-2~81a07b58
-// (identity.go). Raft's own membership changes admit it: first as a learner, then the lost server
-// is removed, then the new one votes (admission.go). Each step needs a majority of servers that
-// have lost nothing, so a cluster that has lost a majority stands still instead of electing a
-// forgetful leader. Rescue then lets an operator accept the loss.
+// A raft server stores its votes and acknowledged entries in its folder. A node that returned with
+// an empty folder under its old ID would vote as if it had promised nothing, and could elect a
+// leader that lacks acknowledged entries. So an empty folder becomes a new server, such as
+// node-2~81a07b58 (identity.go). It joins through raft's membership changes: it is added as a
+// learner, the lost server is removed, and the learner is promoted to voter (admission.go). Each
+// step needs a majority of intact servers, so a cluster that has lost a majority stalls instead of
+// electing a leader with missing entries. Rescue then lets an operator accept the loss.
 //
-// Only the founders of a run have their node's name as id, and they record each other's folders. An
-// empty folder is a founder only if it was recorded, or if two inquiries in a row found every node
-// empty, with the same folders (founding.go). Between the two there was a moment without any
-// server, so votes for a server that a folder lost before then elect nobody.
+// The founders are the servers that bootstrap a run. Only they use their node's name as server ID,
+// and they record each other's folder IDs. An empty folder is a founder only if it was recorded, or
+// if two consecutive polls found every node empty, with the same folder IDs (bootstrap.go). No
+// server existed at some moment between the polls, so votes from a folder that was lost earlier
+// cannot elect a leader.
 //
-// Nodes identify themselves before raft gets a connection (greeting.go), so the logs of two runs
-// never mix. An address in raft's log is SERVER@HOST:PORT, and the cluster file says where the node
-// is today, or else its greeting (moved.go). So nodes can move.
+// Nodes exchange identities before raft gets a connection (handshake.go), so the logs of two runs
+// never mix. An address in raft's log has the form SERVER@HOST:PORT. The node's current address
+// comes from the cluster file, or else from its handshake (relocation.go), so nodes can move.
 //
-// # What a restarted node may have forgotten
+// # Restarting with possibly outdated state
 //
-// A folder does not know that it is an older copy, or that its newest records were lost. Of n
-// nodes, every majority that this node belonged to has a member among any n/2 (rounded up) of the
-// others. Their answers limit what it may have forgotten:
+// A node cannot tell that its folder is an older copy, or that its newest records were lost. With n
+// nodes, every majority that included this node overlaps any n/2 (rounded up) of the other nodes.
+// Their replies therefore bound what the node may have lost:
 //
-//   - Votes. It adopts the highest term that it hears of, and votes for nobody in it. A leader that
-//     was elected with a forgotten vote has told one of those who answer.
-//   - Acknowledgements. In elections its log counts as reaching to the newest entry that the others
-//     know to be committed (elections.go). It votes for no candidate with a shorter log, and does not
-//     stand for election before its own log is as long. Only a leader knows all that is committed, so
-//     for ten seconds the newest log of those that answered counts too.
+//   - Votes. The node adopts the highest reported term, and votes for nobody in that term. A leader
+//     that was elected with a lost vote has contacted at least one of the nodes that reply.
+//   - Acknowledgements. In elections the node acts as if its log reached the newest entry that the
+//     others know to be committed (elections.go). It votes for no candidate with a shorter log, and
+//     does not campaign until its own log is that long. Only a leader knows the true commit index,
+//     so for ten seconds the newest log among the nodes that replied counts too.
 //
-// Raft always allows a node to decline a vote and to adopt a higher term, so this is safe. It does
-// not block a cluster either, since the node with the newest log is never held back. Answers come
-// from the disk before raft starts, so nodes that start together do not wait for each other.
+// Raft always allows a node to refuse a vote and to adopt a higher term, so these rules are safe.
+// They cannot block a cluster, since the node with the newest log is never restricted. Nodes reply
+// from disk before raft starts, so nodes that start together do not wait for each other.
 //
-// If fewer nodes answer within three seconds, the node continues, since two of three nodes must
-// work without the third. Then nobody can lead without this node, and it adopts a term higher by
-// 1,000; that many unnoticed elections would take minutes. One case is left: a restored folder,
-// while no node that knows better is there. A node that knows entries to be committed stops rather
-// than have them overwritten, by entries or by a snapshot. Raft can store the commit index itself
-// (RestoreCommittedLogs), but then applies the log before anybody reads the results, blocks after
-// 1,024 entries, and skips changes of the membership among them.
+// If too few nodes reply within three seconds, the node continues, since two of three nodes must
+// work without the third. No leader can then be elected without this node, and it raises its term
+// by 1,000; that many unnoticed elections would take minutes. One case remains undetected: a folder
+// is restored while no node with newer state is reachable. A node that knows entries to be
+// committed exits rather than let other entries or a snapshot overwrite them. Raft can store the
+// commit index itself (RestoreCommittedLogs), but then applies the log before the results are read,
+// blocks after 1,024 entries, and skips the membership changes among them.
 //
 // # Elections
 //
-// Heartbeats write nothing, so their timeout follows the links. The election timeout also grows
-// with the slowest disk, since votes wait for disks (timeouts.go). Scaling both with the disks
-// would only delay the detection of a dead leader. A candidate asks for votes once its own vote is
-// on disk; otherwise nodes with faster disks would have voted, and wait too long for a leader. Of
-// two nodes that stand for election at the same moment one gives way (ties.go), since a split vote
-// costs a whole election timeout.
+// Heartbeats need no disk write, so the heartbeat timeout follows the round-trip times. The
+// election timeout also grows with the slowest disk, since votes must be synced (timeouts.go).
+// Scaling both with the disks would only delay the detection of a dead leader. A candidate requests
+// votes only after its own vote is on disk; otherwise nodes with faster disks would vote and then
+// wait too long for a leader. If two nodes campaign at the same moment, one yields (tiebreak.go),
+// since a split vote costs a whole election timeout.
 //
-// A hanging write cannot be cancelled, and nobody else can lead while the leader waits for it. So
-// after a while raft is told that it failed, and the node becomes a follower (disk.go). If the disk
-// answers later, the entries are removed before others are accepted. A follower waits: raft would
-// resend what it reports as failed, and finally a snapshot.
+// A stalled disk write cannot be cancelled, and no other node can lead while the leader waits for
+// it. So after a timeout the write is reported to raft as failed, and the node steps down
+// (disk.go). If the write completes later, its entries are removed before others are accepted. A
+// follower has no such timeout: raft would resend the failed entries, and finally a snapshot.
 //
-// # Faults of the library that are avoided
+// # Workarounds for bugs in the library
 //
-//   - A follower commits up to the leader's commit index or its own last entry, whichever is smaller.
-//     That entry may be one that only this node has, from its own time as leader. Nodes limit the
-//     index to the last entry that a message compares, as in the Raft paper (capCommit).
-//   - Heartbeats are handled past the loop that does everything else. A heartbeat of a newer term
-//     changes the term of a leader that is about to write an entry, which gets the new leader's term.
-//     Two different entries then have the same index and term, which raft takes for the same entry.
-//     Here only heartbeats that change nothing for a follower go past the loop (SetHeartbeatHandler).
+//   - A follower commits up to the leader's commit index or its own last entry, whichever is
+//     smaller. That entry may exist only on this node, from an earlier term as leader. Nodes cap
+//     the index at the last entry that the request verifies, as in the Raft paper (capCommitIndex).
+//   - Heartbeats take a fast path that bypasses raft's main loop. A heartbeat of a newer term can
+//     change the term of a leader that is about to write an entry, which gets the new leader's
+//     term. Two different entries then have the same index and term, and raft treats them as equal.
+//     Here a heartbeat takes the fast path only if it changes no state (SetHeartbeatHandler).
 //
 // # Messages
 //
-// New entries travel as they are, on connections of their own (pipeline.go). Everything else goes
-// through the library's transport, so that it is not written twice.
+// New entries are sent as raw bytes on dedicated connections (pipeline.go). All other RPCs use the
+// library's transport, to avoid reimplementing it.
 package quorum

@@ -12,8 +12,8 @@ import (
 // alone starts raft on a node of a network, with a log that goes on with later entries.
 func alone(t *testing.T, node *End, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
 	t.Helper()
-	e := &elections{Network: node, calls: make(chan raft.RPC), stop: make(chan struct{}), rivals: newRivals(0)}
-	go e.forward()
+	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), rivals: newRivalTracker(0)}
+	go e.forwardRPCs()
 	logs, votes, snapshots := raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	c := raft.DefaultConfig()
 	c.LocalID, c.LogOutput = raft.ServerID(node.name), io.Discard
@@ -71,7 +71,7 @@ func TestLeaderWritesNothingInTheNextTerm(t *testing.T) {
 	}
 	const next = 1000
 	answer := make(chan raft.RPCResponse, 1)
-	a.beaten(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: by("b"), Term: next}, RespChan: answer})
+	a.heartbeatHandler(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: by("b"), Term: next}, RespChan: answer})
 	if got := <-answer; got.Error != nil {
 		t.Fatal(got.Error)
 	}
@@ -99,7 +99,10 @@ func (ahead) RequestPreVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.Reque
 // later term and the other with the longer log, neither could ever lead.
 func TestCandidateHearsOfLaterTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &elections{Network: ahead{}, rivals: newRivals(time.Second), ties: ties{asked: map[raft.ServerID]promise{}}}
+		e := &electionFilter{
+			Network: ahead{}, rivals: newRivalTracker(time.Second),
+			tieBreaker: tieBreaker{sentRequests: map[raft.ServerID]preVoteRecord{}},
+		}
 		began := time.Now()
 		var answer raft.RequestPreVoteResponse
 		err := e.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{Term: 1003}, &answer)

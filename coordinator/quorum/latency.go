@@ -6,57 +6,57 @@ import (
 	"time"
 )
 
-// latency measures the duration of writes to disk.
-type latency struct {
-	mu     sync.Mutex
-	newest [1000]time.Duration // a ring
-	count  int                 // finished writes
-	sum    time.Duration       // their total duration
-	began  []time.Time         // start times of unfinished writes
+// latencyTracker records the duration of disk writes.
+type latencyTracker struct {
+	mu              sync.Mutex
+	recentDurations [1000]time.Duration // ring buffer of the most recent durations
+	count           int                 // finished writes
+	sum             time.Duration       // total duration of the finished writes
+	pendingStarts   []time.Time         // start times of unfinished writes
 }
 
-// measure measures a write.
-func (l *latency) measure(write func() error) error {
+// measure calls write and records its duration.
+func (l *latencyTracker) measure(write func() error) error {
 	start := time.Now()
 	l.mu.Lock()
-	l.began = append(l.began, start)
+	l.pendingStarts = append(l.pendingStarts, start)
 	l.mu.Unlock()
 	defer func() {
 		took := time.Since(start)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.newest[l.count%len(l.newest)] = took
+		l.recentDurations[l.count%len(l.recentDurations)] = took
 		l.count++
 		l.sum += took
-		l.began = slices.Delete(l.began, slices.Index(l.began, start), slices.Index(l.began, start)+1)
+		l.pendingStarts = slices.Delete(l.pendingStarts, slices.Index(l.pendingStarts, start), slices.Index(l.pendingStarts, start)+1)
 	}()
 	return write()
 }
 
-// quantile is a quantile of the newest writes' durations; 0 before the first.
-func (l *latency) quantile(share float64) time.Duration {
+// quantile returns a quantile of the recent write durations, or 0 before the first write.
+func (l *latencyTracker) quantile(q float64) time.Duration {
 	l.mu.Lock()
-	all := slices.Clone(l.newest[:min(l.count, len(l.newest))])
+	all := slices.Clone(l.recentDurations[:min(l.count, len(l.recentDurations))])
 	l.mu.Unlock()
 	if len(all) == 0 {
 		return 0
 	}
 	slices.Sort(all)
-	return all[int(share*float64(len(all)-1)+0.5)]
+	return all[int(q*float64(len(all)-1)+0.5)]
 }
 
-// waiting is the duration of the oldest unfinished write, 0 for none.
-func (l *latency) waiting() time.Duration {
+// oldestPendingAge returns the age of the oldest unfinished write, or 0 if there is none.
+func (l *latencyTracker) oldestPendingAge() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.began) == 0 {
+	if len(l.pendingStarts) == 0 {
 		return 0
 	}
-	return time.Since(l.began[0])
+	return time.Since(l.pendingStarts[0])
 }
 
-// total is the number of finished writes and their total duration.
-func (l *latency) total() (count int, sum time.Duration) {
+// total returns the number of finished writes and their total duration.
+func (l *latencyTracker) total() (count int, sum time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.count, l.sum

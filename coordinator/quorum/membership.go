@@ -16,157 +16,157 @@ import (
 	"weir/internal/build"
 )
 
-// Network connects a node with the others: raft's transport, and the exchange of identities before
-// it.
+// Network connects a node to the other nodes. It is raft's transport, plus the handshake in which
+// nodes exchange identities.
 type Network interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
-	// introduce sets the identity with which this node answers; callers wait until then.
-	introduce(m *membership)
-	// ask sends a greeting to a member's node and returns the reply.
-	ask(ctx context.Context, to Member, c call) (reply, error)
+	// setMembership sets the membership that answers handshakes. They wait until it is set.
+	setMembership(m *membership)
+	// exchange sends a handshake request to a member's node and returns the reply.
+	exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error)
 }
 
-// membership is a node's place in the cluster: its server, the other members, and what it tells
-// them.
+// membership holds a node's view of the cluster: its own identity, the other members, and the state
+// that it reports to them.
 type membership struct {
 	cfg     *Config
 	log     *zap.Logger
 	storage storage
 
-	mu      sync.Mutex
-	self    identity
-	newest  position   // end of the newest log among the nodes that answered rejoin and do not lead
-	logged  bool       // the folder holds a log
-	begun   bool       // the run has begun, here or elsewhere
-	raft    *raft.Raft // nil while it does not run
-	closed  bool
-	waiting map[string]candidate   // servers that asked to join, by id; the leader handles them
-	invited map[string]bool        // nodes that an operator is adding
-	moved   map[string]whereabouts // by node that called
-	trips   map[string]trip        // by node that answered
+	mu            sync.Mutex
+	self          identity
+	newestPeerLog logPosition // end of the newest log among the non-leaders that replied during rejoin
+	hasLog        bool        // the folder holds a log
+	runStarted    bool        // the run has started, on this node or another
+	raft          *raft.Raft  // nil until raft has started
+	closed        bool
+	joinRequests  map[string]joinRequest   // servers that asked to join, by server ID; the leader handles them
+	invitedNodes  map[string]bool          // nodes that an operator is adding
+	addresses     map[string]peerAddresses // addresses announced in handshakes, by node
+	peers         map[string]peerInfo      // data from handshake replies, by node
 }
 
-// trip is what a node's answers tell: the round trip from here, its longest one to any node, and
-// the node itself.
-type trip struct {
-	here, longest time.Duration
-	heard         time.Time // when it last answered
-	http, build   string    // as it says
+// peerInfo is what this node has learned about another node from its handshake replies.
+type peerInfo struct {
+	rtt, maxPeerRTT time.Duration // smoothed round-trip time to the peer, and the peer's longest to any node
+	lastReplyTime   time.Time     // when the peer last replied
+	httpAddr, build string        // HTTP address and build that the peer reported
 }
 
-// candidate is a server that asks to join.
-type candidate struct {
-	node, at string
-	asked    time.Time
-	denied   string // why it may not join, or empty
+// joinRequest is a server's pending request to join the cluster.
+type joinRequest struct {
+	node, addr   string
+	requestTime  time.Time
+	denialReason string // why the server may not join, or empty
 }
 
-// errEnding is the answer of a node that ends.
-var errEnding = errors.New("the node is ending")
+// errShuttingDown is the reason with which a closed node refuses handshakes.
+var errShuttingDown = errors.New("the node is shutting down")
 
 func newMembership(cfg *Config, s storage) (*membership, error) {
 	m := &membership{
-		cfg: cfg, log: cfg.Log, storage: s, waiting: map[string]candidate{}, invited: map[string]bool{},
-		trips: map[string]trip{}, moved: map[string]whereabouts{},
+		cfg: cfg, log: cfg.Log, storage: s, joinRequests: map[string]joinRequest{}, invitedNodes: map[string]bool{},
+		peers: map[string]peerInfo{}, addresses: map[string]peerAddresses{},
 	}
 	var err error
-	if m.logged, err = raft.HasExistingState(s.log, s.stable, s.snapshots); err != nil {
+	if m.hasLog, err = raft.HasExistingState(s.log, s.stable, s.snapshots); err != nil {
 		return nil, fmt.Errorf("coordinator: reading the log: %w", err)
 	}
-	before, err := readIdentity(cfg.Dir, cfg.Node)
+	stored, err := readIdentity(cfg.Dir, cfg.Node)
 	switch {
-	case m.logged && err == nil:
-		m.self, m.begun = before, true
-	case m.logged:
+	case m.hasLog && err == nil:
+		m.self, m.runStarted = stored, true
+	case m.hasLog:
 		return nil, err
-	default: // a folder without a log is a new one, but may have heard that the run has begun
-		m.self, m.begun = newIdentity(cfg.Node, cfg.Formats.Newest), cfg.Joins || err == nil && before.Server != cfg.Node
+	default: // a folder without a log is new, but its identity file may show that the run has started
+		m.self, m.runStarted = newIdentity(cfg.Node, cfg.Formats.Newest), cfg.Joins || err == nil && stored.Server != cfg.Node
 	}
 	return m, nil
 }
 
-// runs records that raft has started.
-func (m *membership) runs(r *raft.Raft) {
+// setRaft records that raft has started.
+func (m *membership) setRaft(r *raft.Raft) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.raft = r
 }
 
-// close refuses further calls.
+// close makes the node refuse further handshakes.
 func (m *membership) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed = true
 }
 
-// who identifies this node to others. The caller holds the lock.
-func (m *membership) who() who {
-	return who{
-		Format: greetingFormat + int(m.self.Format-firstFormat), Name: m.cfg.Run, Run: m.self.Run,
+// identityLocked returns the identity that this node sends in handshakes. The caller holds m.mu.
+func (m *membership) identityLocked() peerIdentity {
+	return peerIdentity{
+		Format: baseHandshakeFormat + int(m.self.Format-firstLogFormat), Name: m.cfg.Run, Run: m.self.Run,
 		Node: m.self.Node, Server: m.self.Server, Folder: m.self.Folder,
-		HTTP: m.where(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
+		HTTP: m.resolve(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
 	}
 }
 
-// call is this node's greeting to a node or a server.
-func (m *membership) call(to string) call {
+// newHandshake returns a handshake request addressed to a node name or a server ID.
+func (m *membership) newHandshake(to string) handshakeRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return call{who: m.who(), To: to, At: m.own()}
+	return handshakeRequest{peerIdentity: m.identityLocked(), To: to, At: m.ownAddress()}
 }
 
-// answer answers another node's call.
-func (m *membership) answer(c *call) reply {
+// handleHandshake validates another node's handshake request and returns the reply.
+func (m *membership) handleHandshake(c *handshakeRequest) handshakeReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := reply{who: m.who(), Soon: m.closed || m.self.Server == ""}
+	r := handshakeReply{peerIdentity: m.identityLocked(), Soon: m.closed || m.self.Server == ""}
 	switch {
 	case m.closed:
-		r.Refused = errEnding.Error()
+		r.Refused = errShuttingDown.Error()
 	default:
-		r.Refused = r.strange(&c.who, m.self.Founders)
+		r.Refused = r.mismatchReason(&c.peerIdentity, m.self.Founders)
 	}
 	if r.Refused == "" {
-		r.Refused = r.misdialled(c)
+		r.Refused = r.wrongTargetReason(c)
 	}
 	if r.Refused != "" || !c.Ask {
 		return r
 	}
-	m.greetedFrom(c)
-	r.Stands = m.stands()
+	m.recordAddressLocked(c)
+	r.Stands = m.stateLocked()
 	if c.Enter != "" {
-		maps.DeleteFunc(m.waiting, func(_ string, o candidate) bool { return time.Since(o.asked) > askedFor })
-		r.Stands.Denied = m.waiting[c.Server].denied
-		m.waiting[c.Server] = candidate{c.Node, c.Enter, time.Now(), r.Stands.Denied}
+		maps.DeleteFunc(m.joinRequests, func(_ string, o joinRequest) bool { return time.Since(o.requestTime) > joinRequestTTL })
+		r.Stands.Denied = m.joinRequests[c.Server].denialReason
+		m.joinRequests[c.Server] = joinRequest{c.Node, c.Enter, time.Now(), r.Stands.Denied}
 	}
 	return r
 }
 
-// check returns why this node must not talk to the one that answered.
-func (m *membership) check(r *reply) error {
+// acceptReply returns an error if this node must not talk to the node that sent r. A node without a
+// log may instead adopt the sender's older log format; it then marks r as retryable.
+func (m *membership) acceptReply(r *handshakeReply) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.follow(&r.who) {
+	if m.adoptFormatLocked(&r.peerIdentity) {
 		r.Soon = true
-		return errors.New("the run has an earlier format than new ones")
+		return errors.New("switched to the run's older log format; retry the handshake")
 	}
 	if r.Refused != "" {
 		return errors.New(r.Refused)
 	}
-	own := m.who()
-	if why := own.strange(&r.who, m.self.Founders); why != "" {
+	own := m.identityLocked()
+	if why := own.mismatchReason(&r.peerIdentity, m.self.Founders); why != "" {
 		return errors.New(why)
 	}
 	return nil
 }
 
-// follow takes over the format of a run that an earlier build has begun, if this node has no log
-// yet. It reports whether that is another one. The caller holds the lock.
-func (m *membership) follow(other *who) bool {
-	format := firstFormat + uint32(other.Format-greetingFormat)
-	if m.logged || m.self.Server != "" || other.Run == "" || other.Name != m.cfg.Run ||
+// adoptFormatLocked adopts the log format of a run that an older build has started, if this node
+// has no log yet. It reports whether the format changed. The caller holds m.mu.
+func (m *membership) adoptFormatLocked(other *peerIdentity) bool {
+	format := firstLogFormat + uint32(other.Format-baseHandshakeFormat)
+	if m.hasLog || m.self.Server != "" || other.Run == "" || other.Name != m.cfg.Run ||
 		format < m.cfg.Formats.Oldest || format >= m.self.Format {
 		return false
 	}
@@ -174,36 +174,36 @@ func (m *membership) follow(other *who) bool {
 	return true
 }
 
-// stands is the state of the run here. The caller holds the lock.
-func (m *membership) stands() standing {
-	s := standing{
-		Begun: m.begun, Founders: m.self.Founders, Members: m.self.Members, Votes: m.self.Members.voter(m.self.Server),
-		Sync: m.storage.sync(), Trip: m.trip(), Clock: m.cfg.Clock(time.Now()).UnixNano(),
+// stateLocked returns the raft state that this node reports to its peers. The caller holds m.mu.
+func (m *membership) stateLocked() nodeState {
+	s := nodeState{
+		Begun: m.runStarted, Founders: m.self.Founders, Members: m.self.Members, Votes: m.self.Members.isVoter(m.self.Server),
+		Sync: m.storage.syncLatency(), Trip: m.maxLocalRTTLocked(), Clock: m.cfg.Clock(time.Now()).UnixNano(),
 	}
-	last, _ := m.storage.log.LastIndex()            //nolint:errcheck // others must not count on an entry that cannot be read
-	s.Term, _ = m.storage.stable.GetUint64(keyTerm) //nolint:errcheck // the same
+	last, _ := m.storage.log.LastIndex()            //nolint:errcheck // peers must not rely on an entry that cannot be read
+	s.Term, _ = m.storage.stable.GetUint64(keyTerm) //nolint:errcheck // nor on a term that cannot be read
 	if m.raft != nil {
 		s.Term, s.Leads = m.raft.CurrentTerm(), m.raft.State() == raft.Leader
 	}
-	s.Committed, s.Last = m.at(m.committed()), m.at(last)
+	s.Committed, s.Last = m.positionOf(m.commitIndexLocked()), m.positionOf(last)
 	return s
 }
 
-// forgets reports whether a leader's snapshot lacks committed entries. The log's files protect them
-// from being overwritten, but a snapshot replaces the whole log.
-func (m *membership) forgets(c *raft.InstallSnapshotRequest) error {
+// checkSnapshot returns an error if a leader's snapshot lacks committed entries. The log store
+// refuses to overwrite committed entries, but a snapshot would replace the whole log.
+func (m *membership) checkSnapshot(c *raft.InstallSnapshotRequest) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	committed := m.committed()
+	committed := m.commitIndexLocked()
 	if m.raft != nil && c.Term < m.raft.CurrentTerm() || c.LastLogIndex >= committed {
 		return nil
 	}
-	return fmt.Errorf("%w: entries up to %d are committed, and a snapshot that ends at entry %d would take their place",
+	return fmt.Errorf("%w: entries up to %d are committed, but the leader sent a snapshot that ends at entry %d",
 		raftlog.ErrCommitted, committed, c.LastLogIndex)
 }
 
-// committed is the newest entry known to be committed. The caller holds the lock.
-func (m *membership) committed() (index uint64) {
+// commitIndexLocked returns the highest index known to be committed. The caller holds m.mu.
+func (m *membership) commitIndexLocked() (index uint64) {
 	if m.storage.disk != nil {
 		index = m.storage.disk.Committed()
 	}
@@ -213,34 +213,34 @@ func (m *membership) committed() (index uint64) {
 	return index
 }
 
-// at is the position of an entry, or of the newest snapshot if that is later.
-func (m *membership) at(index uint64) position {
-	var newest position
+// positionOf returns the position of an entry, or of the newest snapshot if that is later.
+func (m *membership) positionOf(index uint64) logPosition {
+	var newest logPosition
 	if all, err := m.storage.snapshots.List(); err == nil && len(all) > 0 {
-		newest = position{all[0].Term, all[0].Index}
+		newest = logPosition{all[0].Term, all[0].Index}
 	}
 	var entry raft.Log
 	if index > newest.Index && m.storage.log.GetLog(index, &entry) == nil {
-		return position{entry.Term, entry.Index}
+		return logPosition{entry.Term, entry.Index}
 	}
 	return newest
 }
 
-// others are the other nodes of the cluster file, and members that it does not name.
-func (m *membership) others() []Member {
+// otherNodes returns all other nodes: those in the cluster file, then members that it omits.
+func (m *membership) otherNodes() []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []Member
-	named := map[string]bool{m.cfg.Node: true}
+	seen := map[string]bool{m.cfg.Node: true}
 	for _, o := range m.cfg.Members {
-		if !named[o.ID] {
-			named[o.ID] = true
+		if !seen[o.ID] {
+			seen[o.ID] = true
 			all = append(all, o)
 		}
 	}
 	for _, s := range m.self.Members.Servers {
-		if node := nodeOf(s.ID); !named[node] {
-			named[node] = true
+		if node := nodeOf(s.ID); !seen[node] {
+			seen[node] = true
 			_, at := splitAddress(s.Address)
 			all = append(all, Member{ID: node, Raft: at})
 		}
@@ -248,8 +248,8 @@ func (m *membership) others() []Member {
 	return all
 }
 
-// where returns a server's node and its present address.
-func (m *membership) where(a raft.ServerAddress) Member {
+// resolve returns the node of a raft address. An address in the cluster file takes precedence.
+func (m *membership) resolve(a raft.ServerAddress) Member {
 	server, at := splitAddress(a)
 	node := nodeOf(raft.ServerID(server))
 	for _, o := range m.cfg.Members {
@@ -260,103 +260,104 @@ func (m *membership) where(a raft.ServerAddress) Member {
 	return Member{ID: node, Raft: at}
 }
 
-// own is this node's address.
-func (m *membership) own() string { return m.where(raft.ServerAddress(m.cfg.Node)).Raft }
+// ownAddress returns this node's raft address from the cluster file.
+func (m *membership) ownAddress() string { return m.resolve(raft.ServerAddress(m.cfg.Node)).Raft }
 
-// askWithin is the timeout of a request.
-const askWithin = time.Second
+// pollTimeout limits how long pollNodes waits for replies.
+const pollTimeout = time.Second
 
-// askAll asks nodes concurrently, and returns the answers by node.
-func (m *membership) askAll(ctx context.Context, nodes []Member, enter string) map[string]reply {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+// pollNodes asks nodes for their state concurrently, and returns the replies by node. A non-empty
+// joinAddr also asks them to admit this server at that address.
+func (m *membership) pollNodes(ctx context.Context, nodes []Member, joinAddr string) map[string]handshakeReply {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	answers := make([]*reply, len(nodes))
-	var all sync.WaitGroup
+	answers := make([]*handshakeReply, len(nodes))
+	var wg sync.WaitGroup
 	for i, o := range nodes {
-		all.Go(func() {
-			c := m.call(o.ID)
-			c.Ask, c.Enter = true, enter
-			r, err := m.cfg.Network.ask(ctx, o, c)
-			if err == nil && m.check(&r) == nil {
+		wg.Go(func() {
+			c := m.newHandshake(o.ID)
+			c.Ask, c.Enter = true, joinAddr
+			r, err := m.cfg.Network.exchange(ctx, o, c)
+			if err == nil && m.acceptReply(&r) == nil {
 				answers[i] = &r
 			}
 		})
 	}
-	all.Wait()
-	by := map[string]reply{}
+	wg.Wait()
+	byNode := map[string]handshakeReply{}
 	for i, r := range answers {
 		if r != nil {
-			by[nodes[i].ID] = *r
-			m.noteTrip(nodes[i].ID, r)
+			byNode[nodes[i].ID] = *r
+			m.recordReply(nodes[i].ID, r)
 		}
 	}
-	return by
+	return byNode
 }
 
-// noteTrip notes how long a node took to answer. What is noted falls at once and rises slowly,
-// since an answer may have waited for a busy machine.
-func (m *membership) noteTrip(node string, r *reply) {
+// recordReply updates a peer's information from its reply. The round-trip estimate falls at once,
+// but rises as an EMA with weight 1/8, since a busy machine may have delayed the reply.
+func (m *membership) recordReply(node string, r *handshakeReply) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t, known := m.trips[node]
-	if t.longest = r.Stands.Trip; !known || r.took < t.here {
-		t.here = r.took
+	t, known := m.peers[node]
+	if t.maxPeerRTT = r.Stands.Trip; !known || r.rtt < t.rtt {
+		t.rtt = r.rtt
 	} else {
-		t.here += (r.took - t.here) / 8
+		t.rtt += (r.rtt - t.rtt) / 8
 	}
 	if r.Build != t.build && r.Build != build.Version() {
-		m.log.Warn("another node is of another build: run one build on all machines", zap.String("other", node),
+		m.log.Warn("another node runs a different build of weir; this is expected during a rolling upgrade", zap.String("other", node),
 			zap.String("its build", r.Build), zap.String("own build", build.Version()))
 	}
-	t.heard, t.http, t.build = time.Now(), r.HTTP, r.Build
-	m.trips[node] = t
+	t.lastReplyTime, t.httpAddr, t.build = time.Now(), r.HTTP, r.Build
+	m.peers[node] = t
 }
 
-// shown adds the HTTP address that a node has told, if the cluster file does not name it, or it has
-// moved.
-func (m *membership) shown(o Member) Member {
+// withReportedAddresses returns o with the addresses that the node itself has reported, if it has
+// moved or the cluster file has no HTTP address for it.
+func (m *membership) withReportedAddresses(o Member) Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if at := m.moved[o.ID].taken; at != "" {
+	if at := m.addresses[o.ID].adopted; at != "" {
 		o.Raft, o.HTTP = at, ""
 	}
-	o.HTTP = cmp.Or(o.HTTP, m.trips[o.ID].http)
+	o.HTTP = cmp.Or(o.HTTP, m.peers[o.ID].httpAddr)
 	return o
 }
 
-// heard is when a node last answered this one; zero if it never did.
-func (m *membership) heard(node string) time.Time {
+// lastReplyTime returns when a node last replied to this node, or zero if it never did.
+func (m *membership) lastReplyTime(node string) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.trips[node].heard
+	return m.peers[node].lastReplyTime
 }
 
-// trip is the longest round trip from this node. The caller holds the lock.
-func (m *membership) trip() (longest time.Duration) {
-	for _, t := range m.trips {
-		longest = max(longest, t.here)
+// maxLocalRTTLocked returns the longest round-trip time from this node. The caller holds m.mu.
+func (m *membership) maxLocalRTTLocked() (longest time.Duration) {
+	for _, t := range m.peers {
+		longest = max(longest, t.rtt)
 	}
 	return longest
 }
 
-// distance is the longest round trip between any two nodes, as far as this one knows.
-func (m *membership) distance() time.Duration {
+// maxClusterRTT returns the longest known round-trip time between any two nodes.
+func (m *membership) maxClusterRTT() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	longest := m.trip()
-	for _, t := range m.trips {
-		longest = max(longest, t.longest)
+	longest := m.maxLocalRTTLocked()
+	for _, t := range m.peers {
+		longest = max(longest, t.maxPeerRTT)
 	}
 	return longest
 }
 
-// learn records a committed configuration, from the log or from another node.
-func (m *membership) learn(c members) error {
+// recordConfig saves a committed configuration that came from the log or from another node.
+func (m *membership) recordConfig(c committedConfig) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := &m.self.Members
-	if c.Index <= known.Index || !known.has(m.self.Server) && !c.has(m.self.Server) { // older, or from before this server joined
-		return nil
+	if c.Index <= known.Index || !known.hasServer(m.self.Server) && !c.hasServer(m.self.Server) {
+		return nil // c is outdated, or predates this server's membership
 	}
 	*known = c
 	return m.self.write(m.cfg.Dir)
@@ -365,29 +366,29 @@ func (m *membership) learn(c members) error {
 // ErrRemoved is wrapped by the error of a node that was removed from the run.
 var ErrRemoved = errors.New("was removed from the cluster")
 
-// out returns an error if this server has been removed.
-func (m *membership) out() error {
+// checkRemoved returns an error if this server has been removed from the cluster.
+func (m *membership) checkRemoved() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := &m.self.Members
-	if known.Index == 0 || known.has(m.self.Server) {
+	if known.Index == 0 || known.hasServer(m.self.Server) {
 		return nil
 	}
-	if now := known.of(m.self.Node); now != "" {
-		return &FolderError{fmt.Errorf("%s got a new folder while this one (%s) was away, and is the server %s now: %s", m.self.Node,
-			m.cfg.Dir, now, copyAgain)}
+	if successor := known.serverOf(m.self.Node); successor != "" {
+		return &FolderError{fmt.Errorf("%s rejoined with a new folder while %s was offline, and is now the server %s: %s", m.self.Node,
+			m.cfg.Dir, successor, resyncHint)}
 	}
-	return &FolderError{fmt.Errorf("%s %w: to have it back, move its folder away (%s), start it again, and add it with weir nodes add",
+	return &FolderError{fmt.Errorf("%s %w: to rejoin, move its folder (%s) away, restart the node, and add it with weir nodes add",
 		m.self.Node, ErrRemoved, m.cfg.Dir)}
 }
 
-// began records the run's id.
-func (m *membership) began(run string) error {
+// setRunID saves the run ID in the identity file.
+func (m *membership) setRunID(runID string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if run == m.self.Run {
+	if runID == m.self.Run {
 		return nil
 	}
-	m.self.Run = run
+	m.self.Run = runID
 	return m.self.write(m.cfg.Dir)
 }

@@ -10,53 +10,53 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Memory is a network of nodes in one process, for tests.
+// Memory is an in-memory network that connects nodes in one process, for tests.
 type Memory struct {
-	mu    sync.Mutex
-	ends  map[string]*End // the newest of each node
-	delay func()
+	mu        sync.Mutex
+	endpoints map[string]*End // the newest endpoint of each node
+	delay     func()
 }
 
-// End is a node's place in a network in memory. Raft's own network in memory knows nodes by name;
-// which server a node is is asked as on real ones.
+// End is a node's endpoint in an in-memory network. Raft's in-memory transport addresses
+// nodes by name; the endpoint adds the handshake that verifies server IDs, as on a real network.
 type End struct {
 	*raft.InmemTransport
-	in     *Memory
-	name   string
-	linked map[string]bool // by node
-	self   *membership     // nil until it is known
-	beaten func(raft.RPC)  // takes heartbeats, past calls that wait for a disk
+	network          *Memory
+	name             string
+	linked           map[string]bool // whether each other node is reachable from this endpoint
+	membership       *membership     // nil until setMembership
+	heartbeatHandler func(raft.RPC)  // fast path for heartbeats, which bypasses RPCs that wait for the disk
 }
 
 // NewMemory returns a network without nodes.
-func NewMemory() *Memory { return &Memory{ends: map[string]*End{}} }
+func NewMemory() *Memory { return &Memory{endpoints: map[string]*End{}} }
 
-// memoryTimeout is the timeout of a call in memory.
+// memoryTimeout is the timeout of an RPC in the in-memory network.
 const memoryTimeout = 500 * time.Millisecond
 
-// Add gives a node a new place, which is linked to no other. The address of a node is its name.
+// Add creates a new endpoint for a node, without links. A node's address is its name.
 func (n *Memory) Add(name string) *End {
 	_, t := raft.NewInmemTransportWithTimeout(raft.ServerAddress(name), memoryTimeout)
-	e := &End{InmemTransport: t, in: n, name: name, linked: map[string]bool{}}
+	e := &End{InmemTransport: t, network: n, name: name, linked: map[string]bool{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ends[name] = e
+	n.endpoints[name] = e
 	return e
 }
 
-// Delay has every question between nodes, and every answer, take as long as wait does.
+// Delay sets a function that runs before every state poll and every reply, to simulate latency.
 func (n *Memory) Delay(wait func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = wait
 }
 
-// Leads reports whether a node leads, and a majority agrees.
+// Leads reports whether a node is the leader, as confirmed by a majority.
 func (n *Memory) Leads(node string) bool {
 	n.mu.Lock()
 	var self *membership
-	if e := n.ends[node]; e != nil {
-		self = e.self
+	if e := n.endpoints[node]; e != nil {
+		self = e.membership
 	}
 	n.mu.Unlock()
 	if self == nil {
@@ -71,75 +71,77 @@ func (n *Memory) Leads(node string) bool {
 	return r != nil && r.State() == raft.Leader && r.VerifyLeader().Error() == nil
 }
 
-// Link joins or parts two ends, one way.
-func (e *End) Link(o *End, joined bool) {
-	e.in.mu.Lock()
-	e.linked[o.name] = joined
-	e.in.mu.Unlock()
-	if joined {
+// Link connects or disconnects the one-way link from e to o.
+func (e *End) Link(o *End, connected bool) {
+	e.network.mu.Lock()
+	e.linked[o.name] = connected
+	e.network.mu.Unlock()
+	if connected {
 		e.Connect(raft.ServerAddress(o.name), o.InmemTransport)
 	} else {
 		e.Disconnect(raft.ServerAddress(o.name))
 	}
 }
 
-func (e *End) introduce(m *membership) {
-	e.in.mu.Lock()
-	defer e.in.mu.Unlock()
-	e.self = m
+func (e *End) setMembership(m *membership) {
+	e.network.mu.Lock()
+	defer e.network.mu.Unlock()
+	e.membership = m
 }
 
-var errParted = errors.New("nobody is there")
+var errUnreachable = errors.New("the node is unreachable")
 
-func (e *End) ask(_ context.Context, to Member, c call) (reply, error) {
-	e.in.mu.Lock()
-	o, delay := e.in.ends[to.Raft], e.in.delay
-	there := e.linked[to.Raft] && o != nil && o.self != nil
-	e.in.mu.Unlock()
-	if !there {
-		return reply{}, errParted
+func (e *End) exchange(_ context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
+	e.network.mu.Lock()
+	o, delay := e.network.endpoints[to.Raft], e.network.delay
+	reachable := e.linked[to.Raft] && o != nil && o.membership != nil
+	e.network.mu.Unlock()
+	if !reachable {
+		return handshakeReply{}, errUnreachable
 	}
 	if !c.Ask || delay == nil {
-		return o.self.answer(&c), nil
+		return o.membership.handleHandshake(&c), nil
 	}
 	sent := time.Now()
 	delay()
-	r := o.self.answer(&c)
+	r := o.membership.handleHandshake(&c)
 	delay()
-	r.heard = time.Now()
-	r.took = r.heard.Sub(sent)
+	r.receiveTime = time.Now()
+	r.rtt = r.receiveTime.Sub(sent)
 	return r, nil
 }
 
-// to is the node that a server is; nobody where it is another server now.
-func (e *End) to(a raft.ServerAddress) raft.ServerAddress {
+// resolve returns the server's current address, or an unreachable address if another server has
+// replaced it.
+func (e *End) resolve(a raft.ServerAddress) raft.ServerAddress {
 	server, _ := splitAddress(a)
-	to := e.self.where(a)
-	if r, err := e.ask(context.Background(), to, e.self.call(server)); err != nil || e.self.check(&r) != nil {
+	to := e.membership.resolve(a)
+	r, err := e.exchange(context.Background(), to, e.membership.newHandshake(server))
+	if err != nil || e.membership.acceptReply(&r) != nil {
 		return "nobody"
 	}
 	return raft.ServerAddress(to.Raft)
 }
 
-// AppendEntriesPipeline connects to a server for new entries.
+// AppendEntriesPipeline opens a pipeline that replicates new entries to a server.
 func (e *End) AppendEntriesPipeline(id raft.ServerID, a raft.ServerAddress) (raft.AppendPipeline, error) {
-	return e.InmemTransport.AppendEntriesPipeline(id, e.to(a))
+	return e.InmemTransport.AppendEntriesPipeline(id, e.resolve(a))
 }
 
 // AppendEntries sends entries or a heartbeat.
 func (e *End) AppendEntries(id raft.ServerID, a raft.ServerAddress, c *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	to := e.to(a)
-	e.in.mu.Lock()
-	var take func(raft.RPC)
-	if o := e.in.ends[string(to)]; o != nil {
-		take = o.beaten
+	to := e.resolve(a)
+	e.network.mu.Lock()
+	var handler func(raft.RPC)
+	if o := e.network.endpoints[string(to)]; o != nil {
+		handler = o.heartbeatHandler
 	}
-	e.in.mu.Unlock()
-	if take == nil || c.PrevLogEntry != 0 || len(c.Entries) != 0 || c.LeaderCommitIndex != 0 {
+	e.network.mu.Unlock()
+	if handler == nil || c.PrevLogEntry != 0 || len(c.Entries) != 0 || c.LeaderCommitIndex != 0 {
 		return e.InmemTransport.AppendEntries(id, to, c, r)
 	}
 	answer := make(chan raft.RPCResponse, 1)
-	take(raft.RPC{Command: c, RespChan: answer})
+	handler(raft.RPC{Command: c, RespChan: answer})
 	got := <-answer
 	if heard, ok := got.Response.(*raft.AppendEntriesResponse); ok {
 		*r = *heard
@@ -147,31 +149,31 @@ func (e *End) AppendEntries(id raft.ServerID, a raft.ServerAddress, c *raft.Appe
 	return got.Error
 }
 
-// SetHeartbeatHandler has heartbeats taken as the network's transport does.
-func (e *End) SetHeartbeatHandler(take func(raft.RPC)) {
-	e.in.mu.Lock()
-	defer e.in.mu.Unlock()
-	e.beaten = take
+// SetHeartbeatHandler sets the fast path for heartbeats, as raft's TCP transport has one.
+func (e *End) SetHeartbeatHandler(handler func(raft.RPC)) {
+	e.network.mu.Lock()
+	defer e.network.mu.Unlock()
+	e.heartbeatHandler = handler
 }
 
 // RequestVote asks a server for its vote.
 func (e *End) RequestVote(id raft.ServerID, a raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return e.InmemTransport.RequestVote(id, e.to(a), c, r)
+	return e.InmemTransport.RequestVote(id, e.resolve(a), c, r)
 }
 
-// RequestPreVote asks a server whether it would vote for this one.
+// RequestPreVote asks a server whether it would vote for this server.
 func (e *End) RequestPreVote(id raft.ServerID, a raft.ServerAddress, c *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	return e.InmemTransport.RequestPreVote(id, e.to(a), c, r)
+	return e.InmemTransport.RequestPreVote(id, e.resolve(a), c, r)
 }
 
 // InstallSnapshot sends a snapshot.
 func (e *End) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, c *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	return e.InmemTransport.InstallSnapshot(id, e.to(a), c, r, data)
+	return e.InmemTransport.InstallSnapshot(id, e.resolve(a), c, r, data)
 }
 
-// TimeoutNow has a server stand for election at once.
+// TimeoutNow makes a server start an election immediately.
 func (e *End) TimeoutNow(id raft.ServerID, a raft.ServerAddress, c *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
-	return e.InmemTransport.TimeoutNow(id, e.to(a), c, r)
+	return e.InmemTransport.TimeoutNow(id, e.resolve(a), c, r)
 }

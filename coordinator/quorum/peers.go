@@ -15,20 +15,20 @@ import (
 	"go.uber.org/zap"
 )
 
-// Peers connects nodes over TCP.
+// Peers is the Network that connects nodes over TCP.
 type Peers struct {
 	*raft.NetworkTransport
-	stream *stream
+	stream *streamLayer
 }
 
-// peerTimeout is the timeout of a call between nodes.
+// peerTimeout is the timeout of an RPC between nodes.
 const peerTimeout = 5 * time.Second
 
-// idleConns is how many unused connections to each node are kept for the next calls.
-const idleConns = 3
+// maxIdleConns is the size of the connection pool for each peer.
+const maxIdleConns = 3
 
-// ListenPeers accepts other nodes' connections at bind. With a TLS configuration both ends show a
-// certificate (keys.Folder.Peer); nil is for loopback only.
+// ListenPeers listens for other nodes at bind. A TLS configuration enables mutual TLS
+// (keys.Folder.PeerTLS); nil is for loopback only.
 func ListenPeers(bind string, t *tls.Config, log *zap.Logger) (*Peers, error) {
 	l, err := net.Listen("tcp", bind)
 	if err != nil {
@@ -37,25 +37,25 @@ func ListenPeers(bind string, t *tls.Config, log *zap.Logger) (*Peers, error) {
 	if t != nil {
 		l = tls.NewListener(l, t)
 	}
-	s := &stream{
-		Listener: l, tls: t, log: log, greeted: make(chan net.Conn), calls: make(chan raft.RPC),
-		closed: make(chan struct{}), known: make(chan struct{}), said: map[string]bool{},
+	s := &streamLayer{
+		Listener: l, tls: t, log: log, acceptedConns: make(chan net.Conn), rpcs: make(chan raft.RPC),
+		closed: make(chan struct{}), membershipReady: make(chan struct{}), loggedRefusals: map[string]bool{},
 	}
-	go s.listen() // until the listener is closed
+	go s.acceptLoop() // until the listener is closed
 	p := &Peers{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream: s, MaxPool: idleConns, Timeout: peerTimeout, Logger: hclogTo(log),
+			Stream: s, MaxPool: maxIdleConns, Timeout: peerTimeout, Logger: newRaftLogger(log),
 		}),
 		stream: s,
 	}
-	go s.forward(p.NetworkTransport.Consumer()) // until the listener is closed
+	go s.forwardRPCs(p.NetworkTransport.Consumer()) // until the listener is closed
 	return p, nil
 }
 
-// Consumer returns the channel of incoming calls.
-func (p *Peers) Consumer() <-chan raft.RPC { return p.stream.calls }
+// Consumer returns the channel of incoming RPCs.
+func (p *Peers) Consumer() <-chan raft.RPC { return p.stream.rpcs }
 
-// AppendEntriesPipeline connects to a follower for new entries.
+// AppendEntriesPipeline opens a pipeline that replicates new entries to a follower.
 func (p *Peers) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
 	conn, err := p.stream.dial(at, peerTimeout, true)
 	if err != nil {
@@ -64,13 +64,13 @@ func (p *Peers) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (r
 	return newPipeline(conn), nil
 }
 
-func (p *Peers) introduce(m *membership) {
-	p.stream.self = m
-	close(p.stream.known)
+func (p *Peers) setMembership(m *membership) {
+	p.stream.membership = m
+	close(p.stream.membershipReady)
 }
 
-func (p *Peers) ask(ctx context.Context, to Member, c call) (reply, error) {
-	conn, r, err := p.stream.call(ctx, to, &c)
+func (p *Peers) exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
+	conn, r, err := p.stream.connect(ctx, to, &c)
 	if err != nil {
 		return r, err
 	}
@@ -79,21 +79,21 @@ func (p *Peers) ask(ctx context.Context, to Member, c call) (reply, error) {
 
 // RequestVote asks a node for its vote.
 func (p *Peers) RequestVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return pastClosed(func() error { return p.NetworkTransport.RequestVote(id, at, c, r) })
+	return retryOnStaleConn(func() error { return p.NetworkTransport.RequestVote(id, at, c, r) })
 }
 
-// RequestPreVote asks a node whether it would vote for this one.
+// RequestPreVote asks a node whether it would vote for this node.
 func (p *Peers) RequestPreVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestPreVoteRequest,
 	r *raft.RequestPreVoteResponse,
 ) error {
-	return pastClosed(func() error { return p.NetworkTransport.RequestPreVote(id, at, c, r) })
+	return retryOnStaleConn(func() error { return p.NetworkTransport.RequestPreVote(id, at, c, r) })
 }
 
-// pastClosed retries a call that failed on an idle connection that the other end had closed. A
+// retryOnStaleConn retries an RPC that failed on a pooled connection that the peer had closed. A
 // restarted node would otherwise miss the first requests for its vote, and raft asks again only
 // after the election timeout.
-func pastClosed(call func() error) (err error) {
-	for range idleConns + 1 {
+func retryOnStaleConn(call func() error) (err error) {
+	for range maxIdleConns + 1 {
 		err = call()
 		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
 			return err
@@ -102,44 +102,44 @@ func pastClosed(call func() error) (err error) {
 	return err
 }
 
-// stream makes raft's connections, after an exchange of identities.
-type stream struct {
+// streamLayer implements raft.StreamLayer. It passes a connection to raft only after the handshake.
+type streamLayer struct {
 	net.Listener
-	tls     *tls.Config
-	log     *zap.Logger
-	greeted chan net.Conn // from nodes of this run that want to reach this server
-	calls   chan raft.RPC // for raft, from all connections
-	closed  chan struct{}
-	once    sync.Once     // closes closed
-	known   chan struct{} // closed when self is set
-	self    *membership
+	tls             *tls.Config
+	log             *zap.Logger
+	acceptedConns   chan net.Conn // incoming connections that have passed the handshake
+	rpcs            chan raft.RPC // incoming RPCs from all connections, for raft
+	closed          chan struct{}
+	closeOnce       sync.Once     // guards the closing of closed
+	membershipReady chan struct{} // closed once membership is set
+	membership      *membership
 
-	mu   sync.Mutex
-	said map[string]bool // refusals that were logged
+	mu             sync.Mutex
+	loggedRefusals map[string]bool // reasons for refusal that have been logged
 }
 
-// listen accepts connections.
-func (s *stream) listen() {
+// acceptLoop accepts connections until the listener is closed.
+func (s *streamLayer) acceptLoop() {
 	for {
 		conn, err := s.Listener.Accept()
 		switch {
 		case err == nil:
-			go s.greet(conn) // for peerTimeout at most, or while a leader sends entries
+			go s.handleConn(conn) // runs for at most peerTimeout, or as long as a leader sends entries
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			time.Sleep(10 * time.Millisecond) // too many open files, say
+			time.Sleep(10 * time.Millisecond) // a temporary error, such as too many open files
 		}
 	}
 }
 
-// forward passes on the calls that raft's own transport receives.
-func (s *stream) forward(received <-chan raft.RPC) {
+// forwardRPCs passes on the RPCs that raft's own transport receives.
+func (s *streamLayer) forwardRPCs(received <-chan raft.RPC) {
 	for {
 		select {
 		case rpc := <-received:
 			select {
-			case s.calls <- rpc:
+			case s.rpcs <- rpc:
 			case <-s.closed:
 				return
 			}
@@ -149,93 +149,94 @@ func (s *stream) forward(received <-chan raft.RPC) {
 	}
 }
 
-// greet serves a connection if its node may talk to this one.
-func (s *stream) greet(conn net.Conn) {
-	var c call
-	if !s.welcome(conn, &c) {
+// handleConn performs the handshake, then serves conn as a pipeline or passes it to raft.
+func (s *streamLayer) handleConn(conn net.Conn) {
+	var c handshakeRequest
+	if !s.acceptHandshake(conn, &c) {
 		conn.Close()
 		return
 	}
-	conn = whileListed(conn, s.tls)
+	conn = withRevocationCheck(conn, s.tls)
 	if c.Entries {
-		s.follow(conn)
+		s.servePipeline(conn)
 		return
 	}
 	select {
-	case s.greeted <- conn:
+	case s.acceptedConns <- conn:
 	case <-s.closed:
 		conn.Close()
 	}
 }
 
-func (s *stream) welcome(conn net.Conn, c *call) bool {
-	if conn.SetDeadline(time.Now().Add(peerTimeout)) != nil || readGreeting(conn, c) != nil {
+// acceptHandshake answers the handshake on conn, and reports whether raft traffic follows.
+func (s *streamLayer) acceptHandshake(conn net.Conn, c *handshakeRequest) bool {
+	if conn.SetDeadline(time.Now().Add(peerTimeout)) != nil || readHandshake(conn, c) != nil {
 		return false
 	}
 	select {
-	case <-s.known:
+	case <-s.membershipReady:
 	case <-s.closed:
 		return false
 	case <-time.After(peerTimeout):
 		return false
 	}
-	r := s.self.answer(c)
+	r := s.membership.handleHandshake(c)
 	if r.Refused != "" && !r.Soon {
 		from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) //nolint:errcheck // TCP addresses have a port
-		s.refused(fmt.Sprintf("%s (called from %s)", r.Refused, from))
+		s.logRefusal(fmt.Sprintf("%s (connection from %s)", r.Refused, from))
 	}
-	err := writeGreeting(conn, &r)
+	err := writeHandshake(conn, &r)
 	return err == nil && r.Refused == "" && !c.Ask && conn.SetDeadline(time.Time{}) == nil
 }
 
-// refused logs once why a node is refused, since it retries.
-func (s *stream) refused(why string) {
+// logRefusal logs each reason for a refusal only once, since the refused node keeps retrying.
+func (s *streamLayer) logRefusal(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.said[why] && len(s.said) < 100 {
-		s.said[why] = true
-		s.log.Warn("a call between nodes was refused", zap.String("why", why))
+	if !s.loggedRefusals[why] && len(s.loggedRefusals) < 100 {
+		s.loggedRefusals[why] = true
+		s.log.Warn("a connection between nodes was refused", zap.String("why", why))
 	}
 }
 
 // Accept returns the next connection for raft.
-func (s *stream) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
-	case conn := <-s.greeted:
+	case conn := <-s.acceptedConns:
 		return conn, nil
 	case <-s.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// Close ends the listener.
-func (s *stream) Close() error {
-	s.once.Do(func() { close(s.closed) })
+// Close closes the listener.
+func (s *streamLayer) Close() error {
+	s.closeOnce.Do(func() { close(s.closed) })
 	return s.Listener.Close()
 }
 
 // Dial connects raft to another server.
-func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return s.dial(address, timeout, false)
 }
 
-// dial connects to another server, for entries or for raft's own transport.
-func (s *stream) dial(address raft.ServerAddress, timeout time.Duration, entries bool) (net.Conn, error) {
+// dial connects to another server, for a pipeline of entries or for raft's own transport.
+func (s *streamLayer) dial(address raft.ServerAddress, timeout time.Duration, forPipeline bool) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	server, _ := splitAddress(address)
-	c := s.self.call(server)
-	c.Entries = entries
-	conn, _, err := s.call(ctx, s.self.where(address), &c)
+	c := s.membership.newHandshake(server)
+	c.Entries = forPipeline
+	conn, _, err := s.connect(ctx, s.membership.resolve(address), &c)
 	return conn, err
 }
 
-// call connects to a node and identifies the caller.
-func (s *stream) call(ctx context.Context, to Member, c *call) (conn net.Conn, r reply, err error) {
-	to.Raft = s.self.present(to)
+// connect dials a node and performs the handshake.
+func (s *streamLayer) connect(ctx context.Context, to Member, c *handshakeRequest) (conn net.Conn, r handshakeReply, err error) {
+	to.Raft = s.membership.dialAddress(to)
 	defer func() {
 		if err != nil && !r.Soon {
-			s.self.failedAt(to.ID, to.Raft)
+			s.membership.handleDialFailure(to.ID, to.Raft)
 		}
 	}()
 	if s.tls == nil {
@@ -251,19 +252,19 @@ func (s *stream) call(ctx context.Context, to Member, c *call) (conn net.Conn, r
 	}
 	sent := time.Now()
 	if err == nil {
-		err = writeGreeting(conn, c)
+		err = writeHandshake(conn, c)
 	}
 	if err == nil {
-		err = readGreeting(conn, &r)
+		err = readHandshake(conn, &r)
 	}
-	r.heard = time.Now()
-	r.took = r.heard.Sub(sent)
-	if alert := (*net.OpError)(nil); errors.As(err, &alert) && alert.Op == "remote error" { // of TLS
-		s.refused(fmt.Sprintf("%s refuses this node's certificate: has it the newest users.json? (%v)", to.ID, err))
+	r.receiveTime = time.Now()
+	r.rtt = r.receiveTime.Sub(sent)
+	if alert := (*net.OpError)(nil); errors.As(err, &alert) && alert.Op == "remote error" { // a TLS alert from the peer
+		s.logRefusal(fmt.Sprintf("%s refuses this node's certificate: check that it has the latest users.json (%v)", to.ID, err))
 	}
 	if err == nil {
-		if err = s.self.check(&r); err != nil && !r.Soon {
-			s.refused(fmt.Sprintf("%v (%s, called at %s)", err, to.ID, to.Raft))
+		if err = s.membership.acceptReply(&r); err != nil && !r.Soon {
+			s.logRefusal(fmt.Sprintf("%v (connecting to %s at %s)", err, to.ID, to.Raft))
 		}
 	}
 	if err == nil {
@@ -272,5 +273,5 @@ func (s *stream) call(ctx context.Context, to Member, c *call) (conn net.Conn, r
 	if err != nil {
 		return nil, r, errors.Join(err, conn.Close())
 	}
-	return whileListed(conn, s.tls), r, nil
+	return withRevocationCheck(conn, s.tls), r, nil
 }

@@ -38,7 +38,7 @@ func TestUnlistedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := &membership{cfg: &Config{Node: "node-1", Keys: old}}
-	if err := m.invite(t.Context(), "node-2"); err == nil ||
+	if err := m.inviteNode(t.Context(), "node-2"); err == nil ||
 		!strings.Contains(err.Error(), "node-2 has no keys in the users.json of node-1") {
 		t.Errorf("adding it: %v", err)
 	}
@@ -49,10 +49,10 @@ func TestUnlistedNode(t *testing.T) {
 	}
 	defer peers.Close()
 	core, logged := observer.New(zap.WarnLevel)
-	s := &stream{self: m, tls: unlisted.Peer(), log: zap.New(core), said: map[string]bool{}}
+	s := &streamLayer{membership: m, tls: unlisted.Peer(), log: zap.New(core), loggedRefusals: map[string]bool{}}
 	to := Member{ID: "node-1", Raft: peers.stream.Addr().String()}
 	for range 100 { // the refusal may be lost with the connection
-		if _, _, err := s.call(t.Context(), to, &call{}); err == nil {
+		if _, _, err := s.connect(t.Context(), to, &handshakeRequest{}); err == nil {
 			t.Fatal("it is not refused")
 		}
 	}
@@ -78,7 +78,7 @@ func TestPastClosedConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			calls := 0
-			err := pastClosed(func() error {
+			err := retryOnStaleConn(func() error {
 				calls++
 				if calls <= len(c.fails) {
 					return c.fails[calls-1]

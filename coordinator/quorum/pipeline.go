@@ -15,13 +15,14 @@ import (
 	"weir/internal/wire"
 )
 
-// New log entries travel on connections of their own, as they are. All other calls of raft's go
-// through its own transport, which encodes them as MessagePack. With entries, that took a third of
-// a follower's processor time.
+// New log entries are sent as raw bytes on dedicated connections. All other RPCs use raft's own
+// transport, which encodes them as MessagePack. For entries, that encoding would take a third of a
+// follower's CPU time.
 //
-// A request is a head and the payloads of its entries, all numbers little-endian. The head is
+// A request is a header followed by the payloads of its entries. All numbers are little-endian. The
+// header is
 //
-//	length          uint32  of what follows it in the head
+//	length          uint32  of the rest of the header
 //	version         uint8   of raft's protocol
 //	id, address     of the leader, each after its length in a uint16
 //	term            uint64
@@ -32,24 +33,24 @@ import (
 //	    term        uint64
 //	    appended    int64   nanoseconds since 1970, on the leader's clock
 //	    type        uint8
-//	    extensions  uint32  bytes of them
-//	    data        uint32  bytes
+//	    extensions  uint32  length in bytes
+//	    data        uint32  length in bytes
 //
-// The answer is term and last index, uint64 each, and flags in a byte.
+// The response is the term and the last index, uint64 each, and one byte of flags.
 
 const (
-	mostHead     = 4 << 10  // bytes
-	mostPayload  = 16 << 20 // bytes of all entries: raft sends 8 at once, a full batch has less than 1 MiB
-	answerSize   = 8 + 8 + 1
-	inFlight     = 4 // requests of a pipeline that are not answered yet
-	flagSuccess  = 1
-	flagNotDelay = 2 // the leader need not wait before it tries again
+	maxHeaderBytes      = 4 << 10
+	maxPayloadBytes     = 16 << 20 // for all entries of a request: raft sends up to 8, each below 1 MiB
+	responseBytes       = 8 + 8 + 1
+	maxInFlightRequests = 4 // unanswered requests in one pipeline
+	flagSuccess         = 1
+	flagNoRetryBackoff  = 2 // the leader may retry without backoff
 )
 
-var errRequest = errors.New("not a request to append entries")
+var errMalformedRequest = errors.New("malformed AppendEntries request")
 
-// appendRequest appends the head of a request to dst.
-func appendRequest(dst []byte, r *raft.AppendEntriesRequest) []byte {
+// appendRequestHeader appends the encoded header of a request to dst.
+func appendRequestHeader(dst []byte, r *raft.AppendEntriesRequest) []byte {
 	le, at := binary.LittleEndian, len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(r.ProtocolVersion))
 	dst = append(le.AppendUint16(dst, uint16(len(r.ID))), r.ID...)
@@ -68,19 +69,19 @@ func appendRequest(dst []byte, r *raft.AppendEntriesRequest) []byte {
 	return dst
 }
 
-// readRequest reads a request. Its id and address are valid until the next one.
-func readRequest(from io.Reader, head *[mostHead]byte) (*raft.AppendEntriesRequest, error) {
-	if _, err := io.ReadFull(from, head[:4]); err != nil {
+// readRequest reads a request. Its ID and Addr share the memory of header.
+func readRequest(from io.Reader, header *[maxHeaderBytes]byte) (*raft.AppendEntriesRequest, error) {
+	if _, err := io.ReadFull(from, header[:4]); err != nil {
 		return nil, err
 	}
-	n := binary.LittleEndian.Uint32(head[:4])
-	if n > mostHead {
-		return nil, fmt.Errorf("%w: a head of %d bytes", errRequest, n)
+	n := binary.LittleEndian.Uint32(header[:4])
+	if n > maxHeaderBytes {
+		return nil, fmt.Errorf("%w: the header of %d bytes is too large", errMalformedRequest, n)
 	}
-	if _, err := io.ReadFull(from, head[:n]); err != nil {
+	if _, err := io.ReadFull(from, header[:n]); err != nil {
 		return nil, err
 	}
-	h := wire.Reader{Rest: head[:n]}
+	h := wire.Reader{Rest: header[:n]}
 	r := &raft.AppendEntriesRequest{}
 	r.ProtocolVersion = raft.ProtocolVersion(h.Byte())
 	r.ID = h.Take(int(h.Uint16()))
@@ -93,14 +94,15 @@ func readRequest(from io.Reader, head *[mostHead]byte) (*raft.AppendEntriesReque
 		}
 		extensions, data := h.Uint32(), h.Uint32()
 		payload += uint64(extensions) + uint64(data)
-		if h.Failed || payload > mostPayload || e.Type > raft.LogConfiguration {
-			return nil, fmt.Errorf("%w: entry %d of type %d has %d and %d bytes", errRequest, e.Index, e.Type, extensions, data)
+		if h.Failed || payload > maxPayloadBytes || e.Type > raft.LogConfiguration {
+			return nil, fmt.Errorf("%w: invalid entry %d (type %d, %d bytes of extensions, %d of data)",
+				errMalformedRequest, e.Index, e.Type, extensions, data)
 		}
-		e.Extensions, e.Data = sized(extensions), sized(data)
+		e.Extensions, e.Data = allocBytes(extensions), allocBytes(data)
 		r.Entries = append(r.Entries, e)
 	}
 	if h.Failed {
-		return nil, fmt.Errorf("%w: a head of %d bytes", errRequest, n)
+		return nil, fmt.Errorf("%w: the header of %d bytes is truncated", errMalformedRequest, n)
 	}
 	for _, e := range r.Entries {
 		for _, payload := range [...][]byte{e.Extensions, e.Data} {
@@ -112,16 +114,16 @@ func readRequest(from io.Reader, head *[mostHead]byte) (*raft.AppendEntriesReque
 	return r, nil
 }
 
-// sized returns n bytes, nil for none.
-func sized(n uint32) []byte {
+// allocBytes allocates n bytes, or returns nil if n is 0.
+func allocBytes(n uint32) []byte {
 	if n == 0 {
 		return nil
 	}
 	return make([]byte, n)
 }
 
-// follow passes a leader's requests to raft, one by one, until the connection or the stream ends.
-func (s *stream) follow(conn net.Conn) {
+// servePipeline passes a leader's requests to raft in order, until conn or the stream is closed.
+func (s *streamLayer) servePipeline(conn net.Conn) {
 	ended := make(chan struct{})
 	defer close(ended)
 	go func() {
@@ -131,20 +133,20 @@ func (s *stream) follow(conn net.Conn) {
 		}
 		conn.Close()
 	}()
-	in := bufio.NewReader(conn) // payloads go past its small buffer
+	in := bufio.NewReader(conn) // large payloads bypass the reader's small buffer
 	answers := make(chan raft.RPCResponse, 1)
-	var head [mostHead]byte
-	var answer [answerSize]byte
+	var head [maxHeaderBytes]byte
+	var answer [responseBytes]byte
 	for {
 		request, err := readRequest(in, &head)
-		if errors.Is(err, errRequest) {
-			s.refused(err.Error())
+		if errors.Is(err, errMalformedRequest) {
+			s.logRefusal(err.Error())
 		}
 		if err != nil {
 			return
 		}
 		select {
-		case s.calls <- raft.RPC{Command: request, RespChan: answers}:
+		case s.rpcs <- raft.RPC{Command: request, RespChan: answers}:
 		case <-s.closed:
 			return
 		}
@@ -154,7 +156,7 @@ func (s *stream) follow(conn net.Conn) {
 			if !ok {
 				return
 			}
-			encodeAnswer(&answer, r)
+			encodeResponse(&answer, r)
 		case <-s.closed:
 			return
 		}
@@ -164,7 +166,7 @@ func (s *stream) follow(conn net.Conn) {
 	}
 }
 
-func encodeAnswer(b *[answerSize]byte, r *raft.AppendEntriesResponse) {
+func encodeResponse(b *[responseBytes]byte, r *raft.AppendEntriesResponse) {
 	binary.LittleEndian.PutUint64(b[:], r.Term)
 	binary.LittleEndian.PutUint64(b[8:], r.LastLog)
 	b[16] = 0
@@ -172,88 +174,90 @@ func encodeAnswer(b *[answerSize]byte, r *raft.AppendEntriesResponse) {
 		b[16] |= flagSuccess
 	}
 	if r.NoRetryBackoff {
-		b[16] |= flagNotDelay
+		b[16] |= flagNoRetryBackoff
 	}
 }
 
-func decodeAnswer(b *[answerSize]byte, r *raft.AppendEntriesResponse) {
+func decodeResponse(b *[responseBytes]byte, r *raft.AppendEntriesResponse) {
 	r.Term, r.LastLog = binary.LittleEndian.Uint64(b[:]), binary.LittleEndian.Uint64(b[8:])
-	r.Success, r.NoRetryBackoff = b[16]&flagSuccess != 0, b[16]&flagNotDelay != 0
+	r.Success, r.NoRetryBackoff = b[16]&flagSuccess != 0, b[16]&flagNoRetryBackoff != 0
 }
 
-// pipeline sends entries to a follower without waiting for the answers. It implements
+// pipeline sends entries to a follower without waiting for the responses. It implements
 // raft.AppendPipeline.
 type pipeline struct {
-	conn    net.Conn
-	head    []byte
-	pieces  net.Buffers
-	sent    chan *appending
-	answers chan raft.AppendFuture
-	closed  chan struct{}
-	once    sync.Once // closes closed
+	conn         net.Conn
+	headerBuf    []byte
+	writeBuffers net.Buffers
+	inFlight     chan *appendFuture
+	completed    chan raft.AppendFuture
+	closed       chan struct{}
+	closeOnce    sync.Once // guards the closing of closed
 }
 
-// appending is a request on its way. Raft gets it back from the pipeline once it is answered.
-type appending struct {
+// appendFuture is a request in flight. The pipeline returns it to raft once it is answered.
+type appendFuture struct {
 	request  *raft.AppendEntriesRequest
 	response *raft.AppendEntriesResponse
 	start    time.Time
 }
 
-func (a *appending) Error() error                          { return nil }
-func (a *appending) Start() time.Time                      { return a.start }
-func (a *appending) Request() *raft.AppendEntriesRequest   { return a.request }
-func (a *appending) Response() *raft.AppendEntriesResponse { return a.response }
+func (a *appendFuture) Error() error                          { return nil }
+func (a *appendFuture) Start() time.Time                      { return a.start }
+func (a *appendFuture) Request() *raft.AppendEntriesRequest   { return a.request }
+func (a *appendFuture) Response() *raft.AppendEntriesResponse { return a.response }
 
 func newPipeline(conn net.Conn) *pipeline {
-	// One more request is in the hands of each goroutine.
+	// The sending and the receiving goroutine each hold one more request, hence the - 2.
 	p := &pipeline{
-		conn: conn, sent: make(chan *appending, inFlight-2), answers: make(chan raft.AppendFuture, inFlight-2),
-		closed: make(chan struct{}),
+		conn:      conn,
+		inFlight:  make(chan *appendFuture, maxInFlightRequests-2),
+		completed: make(chan raft.AppendFuture, maxInFlightRequests-2),
+		closed:    make(chan struct{}),
 	}
-	go p.receive() // until the pipeline is closed or the connection fails
+	go p.readResponses() // until the pipeline is closed or the connection fails
 	return p
 }
 
-// AppendEntries sends a request. After an error raft closes the pipeline and begins another.
+// AppendEntries sends a request. After an error raft closes the pipeline and opens a new one.
 func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	a := &appending{request, response, time.Now()}
+	a := &appendFuture{request, response, time.Now()}
 	if err := p.conn.SetWriteDeadline(a.start.Add(peerTimeout)); err != nil {
 		return nil, err
 	}
-	p.head = appendRequest(p.head[:0], request)
-	pieces := append(p.pieces[:0], p.head)
+	p.headerBuf = appendRequestHeader(p.headerBuf[:0], request)
+	pieces := append(p.writeBuffers[:0], p.headerBuf)
 	for _, e := range request.Entries {
 		pieces = append(pieces, e.Extensions, e.Data)
 	}
-	p.pieces = pieces
+	p.writeBuffers = pieces
 	if _, err := pieces.WriteTo(p.conn); err != nil {
 		return nil, err
 	}
 	select {
-	case p.sent <- a:
+	case p.inFlight <- a:
 		return a, nil
 	case <-p.closed:
 		return nil, raft.ErrPipelineShutdown
 	}
 }
 
-// receive reads the answers. If the connection fails, so does the next request.
-func (p *pipeline) receive() {
+// readResponses reads the responses in order. A connection error makes the next request fail.
+func (p *pipeline) readResponses() {
 	defer p.Close()
-	var answer [answerSize]byte
+	var answer [responseBytes]byte
 	for {
 		select {
-		case a := <-p.sent:
+		case a := <-p.inFlight:
 			if p.conn.SetReadDeadline(time.Now().Add(peerTimeout)) != nil {
 				return
 			}
 			if _, err := io.ReadFull(p.conn, answer[:]); err != nil {
 				return
 			}
-			decodeAnswer(&answer, a.response)
+			decodeResponse(&answer, a.response)
 			select {
-			case p.answers <- a:
+			case p.completed <- a:
 			case <-p.closed:
 				return
 			}
@@ -264,11 +268,11 @@ func (p *pipeline) receive() {
 }
 
 // Consumer returns the answered requests.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.completed }
 
-// Close ends the pipeline. It may be called twice.
+// Close closes the pipeline. It may be called twice.
 func (p *pipeline) Close() (err error) {
-	p.once.Do(func() {
+	p.closeOnce.Do(func() {
 		close(p.closed)
 		err = p.conn.Close()
 	})

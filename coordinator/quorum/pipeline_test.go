@@ -28,7 +28,7 @@ func request(previous uint64) *raft.AppendEntriesRequest {
 
 // message is a request as it is sent.
 func message(r *raft.AppendEntriesRequest) []byte {
-	b := appendRequest(nil, r)
+	b := appendRequestHeader(nil, r)
 	for _, e := range r.Entries {
 		b = append(append(b, e.Extensions...), e.Data...)
 	}
@@ -38,9 +38,9 @@ func message(r *raft.AppendEntriesRequest) []byte {
 // A follower gets a leader's entries as they are, in order, and the leader its answers.
 func TestPipeline(t *testing.T) {
 	leader, follower := net.Pipe()
-	s := &stream{calls: make(chan raft.RPC), closed: make(chan struct{}), said: map[string]bool{}, log: zap.NewNop()}
+	s := &streamLayer{rpcs: make(chan raft.RPC), closed: make(chan struct{}), loggedRefusals: map[string]bool{}, log: zap.NewNop()}
 	ended := make(chan struct{})
-	go func() { s.follow(follower); close(ended) }()
+	go func() { s.servePipeline(follower); close(ended) }()
 	p := newPipeline(leader)
 	defer p.Close()
 	for i := range uint64(5) {
@@ -50,7 +50,7 @@ func TestPipeline(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		rpc := <-s.calls
+		rpc := <-s.rpcs
 		if got := rpc.Command; !reflect.DeepEqual(got, sent) {
 			t.Fatalf("got %+v, want %+v", got, sent)
 		}
@@ -78,7 +78,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add(append([]byte{62, 0, 0, 0, 3, 0, 0, 0, 0}, bytes.Repeat([]byte{255}, 57)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		in := bytes.NewReader(b)
-		r, err := readRequest(in, new([mostHead]byte))
+		r, err := readRequest(in, new([maxHeaderBytes]byte))
 		if err != nil {
 			return
 		}
@@ -92,8 +92,8 @@ func FuzzRequest(f *testing.F) {
 func TestLargeRequest(t *testing.T) {
 	r := request(0)
 	r.Entries = r.Entries[:1]
-	r.Entries[0].Data = make([]byte, mostPayload+1)
-	if _, err := readRequest(bytes.NewReader(message(r)), new([mostHead]byte)); !errors.Is(err, errRequest) {
+	r.Entries[0].Data = make([]byte, maxPayloadBytes+1)
+	if _, err := readRequest(bytes.NewReader(message(r)), new([maxHeaderBytes]byte)); !errors.Is(err, errMalformedRequest) {
 		t.Errorf("read %v", err)
 	}
 }

@@ -16,15 +16,15 @@ import (
 // Rescued describes the state after a rescue.
 type Rescued struct {
 	Node string
-	Last uint64 // the newest entry of the node's log
-	Lost uint64 // later entries that others are known to have committed: at least so many are lost
+	Last uint64 // index of the newest entry in the node's log
+	Lost uint64 // lower bound on the committed entries that are lost
 }
 
-// Rescue makes the stopped node with the folder dir the only one with a vote. Use it when the
-// folders of a majority are lost for good. The other nodes stay members, and vote again once they
-// have a copy of the log. The log then goes on with the given command to the machine.
+// Rescue makes the stopped node in dir the only voter. Use it when the folders of a majority are
+// permanently lost. The other nodes stay members, and become voters again once they have copied the
+// log. command is appended as the next entry for the state machine.
 func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescued, err error) {
-	if err := holdsNode(dir, node); err != nil { // nothing is created in another folder
+	if err := checkNodeFolder(dir, node); err != nil { // checked first, so that no file is created in an unrelated folder
 		return r, err
 	}
 	folder, err := dirlock.Take(dir)
@@ -36,7 +36,7 @@ func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescue
 	if err != nil {
 		return r, err
 	}
-	s, err := openStorage(dir, formats, logSegment, nil, func(error) {}, zap.NewNop())
+	s, err := openStorage(dir, formats, logSegmentBytes, nil, func(error) {}, zap.NewNop())
 	if err != nil {
 		return r, err
 	}
@@ -47,54 +47,54 @@ func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescue
 	if err != nil {
 		return r, err
 	}
-	last := m.at(index)
-	if last.Index == 0 || !self.Members.has(self.Server) {
-		return r, fmt.Errorf("%s has no log of a member: the run cannot continue from it", dir)
+	last := m.positionOf(index)
+	if last.Index == 0 || !self.Members.hasServer(self.Server) {
+		return r, fmt.Errorf("%s does not hold the log of a cluster member, so the run cannot resume from it", dir)
 	}
 	r = Rescued{Node: node, Last: last.Index, Lost: max(last.Index, self.Reached.Index) - last.Index}
-	return r, m.alone(last, command)
+	return r, m.becomeSoleVoter(last, command)
 }
 
-// holdsNode returns an error if dir is no node's folder.
-func holdsNode(dir, node string) error {
-	is := func(dir string) bool {
+// checkNodeFolder returns an error if dir is not a node's folder.
+func checkNodeFolder(dir, node string) error {
+	hasIdentity := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, identityFile))
 		return err == nil
 	}
-	if is(dir) {
+	if hasIdentity(dir) {
 		return nil
 	}
-	hint := "name the --dir of the node"
-	if inside := filepath.Join(dir, node); is(inside) {
+	hint := "pass the node's --dir"
+	if inside := filepath.Join(dir, node); hasIdentity(inside) {
 		hint = "did you mean " + inside + "?"
 	}
 	return &FolderError{fmt.Errorf("%s is no node's folder, since it has no %s: %s", dir, identityFile, hint)}
 }
 
-// alone appends the configuration in which only this node votes, and a command.
-func (m *membership) alone(last position, command []byte) error {
-	var now raft.Configuration
+// becomeSoleVoter appends a configuration in which only this node votes, and then command.
+func (m *membership) becomeSoleVoter(last logPosition, command []byte) error {
+	var config raft.Configuration
 	for _, s := range m.self.Members.Servers {
 		s.Suffrage = raft.Nonvoter
 		if string(s.ID) == m.self.Server {
 			s.Suffrage = raft.Voter
 		}
-		now.Servers = append(now.Servers, s)
+		config.Servers = append(config.Servers, s)
 	}
-	if err := m.votesFrom(0, true); err != nil {
+	if err := m.blockVotesThrough(0, true); err != nil {
 		return err
 	}
 	term, err := m.storage.stable.GetUint64(keyTerm)
 	if err != nil {
 		return err
 	}
-	entry := &raft.Log{Index: last.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(now)}
+	entry := &raft.Log{Index: last.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(config)}
 	if err := m.storage.log.StoreLog(entry); err != nil {
 		return err
 	}
 	if err := m.storage.log.StoreLog(&raft.Log{Index: entry.Index + 1, Term: term, Type: raft.LogCommand, Data: command}); err != nil {
 		return err
 	}
-	m.self.Reached, m.self.Members = position{}, members{entry.Index, now.Servers}
+	m.self.Reached, m.self.Members = logPosition{}, committedConfig{entry.Index, config.Servers}
 	return m.self.write(m.cfg.Dir)
 }

@@ -5,33 +5,33 @@ import (
 	"net"
 )
 
-// revocable is a connection that ends when the peer's certificate leaves the list of users. TLS
-// checks certificates only at the start, and raft's connections last for weeks.
-type revocable struct {
+// revocableConn is a connection that fails once the peer's certificate is removed from users.json.
+// TLS checks certificates only during its handshake, and raft's connections last for weeks.
+type revocableConn struct {
 	net.Conn
-	peer  tls.ConnectionState
-	check func(tls.ConnectionState) error
+	tlsState tls.ConnectionState
+	verify   func(tls.ConnectionState) error
 }
 
-// whileListed makes a connection revocable, if there are keys.
-func whileListed(conn net.Conn, t *tls.Config) net.Conn {
+// withRevocationCheck wraps a TLS connection in a revocableConn, and returns others unchanged.
+func withRevocationCheck(conn net.Conn, t *tls.Config) net.Conn {
 	c, encrypted := conn.(*tls.Conn)
 	if !encrypted || t.VerifyConnection == nil {
 		return conn
 	}
-	return &revocable{c, c.ConnectionState(), t.VerifyConnection}
+	return &revocableConn{c, c.ConnectionState(), t.VerifyConnection}
 }
 
-func (c *revocable) Read(b []byte) (int, error) {
+func (c *revocableConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if revoked := c.check(c.peer); revoked != nil {
+	if revoked := c.verify(c.tlsState); revoked != nil {
 		return 0, revoked
 	}
 	return n, err
 }
 
-func (c *revocable) Write(b []byte) (int, error) {
-	if revoked := c.check(c.peer); revoked != nil {
+func (c *revocableConn) Write(b []byte) (int, error) {
+	if revoked := c.verify(c.tlsState); revoked != nil {
 		return 0, revoked
 	}
 	return c.Conn.Write(b)

@@ -39,7 +39,7 @@ func TestRevokedPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	var revoked error
-	conn := whileListed(server, &tls.Config{VerifyConnection: func(tls.ConnectionState) error { return revoked }})
+	conn := withRevocationCheck(server, &tls.Config{VerifyConnection: func(tls.ConnectionState) error { return revoked }})
 	echo := func() error {
 		if _, err := conn.Write([]byte("x")); err != nil {
 			return err

@@ -7,55 +7,54 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// rivals are the other candidates of an election. A node that still waits for the lost leader's
-// next heartbeat refuses the first candidate, and becomes a candidate itself a moment later. If its
-// log is shorter, it cannot win. The first candidate then asks it again at once. Otherwise the
-// first candidate could not win before the election timeout either, which is long where disks are
-// slow.
-type rivals struct {
-	patience time.Duration // time within which all other nodes miss the leader, after the first did
+// rivalTracker decides when to retry a refused pre-vote. A node that has not yet noticed the loss
+// of the leader refuses the first candidate, and becomes a candidate itself a moment later. If its
+// log is shorter, it cannot win, so the first candidate immediately repeats its request. Without
+// this retry no node could win before the election timeout, which is long if disks are slow.
+type rivalTracker struct {
+	timeout  time.Duration // once one node notices the loss of the leader, all do within this time
 	mu       sync.Mutex
-	refused  map[raft.ServerID]refusal
+	refusals map[raft.ServerID]refusedPreVote
 }
 
-// refusal is a refused pre-vote that may be worth another request.
-type refusal struct {
-	end    position      // of the log of the candidate that was refused
-	weaker chan struct{} // closed when the node that refused is a candidate with a shorter log
+// refusedPreVote is a refused pre-vote request that may be worth retrying.
+type refusedPreVote struct {
+	logEnd logPosition   // end of this node's log when it was refused
+	retry  chan struct{} // closed when the refusing node campaigns with a shorter log
 }
 
-func newRivals(heartbeat time.Duration) *rivals {
-	return &rivals{patience: min(2*heartbeat, time.Second), refused: map[raft.ServerID]refusal{}}
+func newRivalTracker(heartbeat time.Duration) *rivalTracker {
+	return &rivalTracker{timeout: min(2*heartbeat, time.Second), refusals: map[raft.ServerID]refusedPreVote{}}
 }
 
-// stands records that a node is a candidate, with a log that ends at end.
-func (r *rivals) stands(id raft.ServerID, end position) {
+// observeCandidate records that a node is a candidate whose log ends at end.
+func (r *rivalTracker) observeCandidate(id raft.ServerID, end logPosition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if was, ok := r.refused[id]; ok && end.before(was.end) {
-		delete(r.refused, id)
-		close(was.weaker)
+	if was, ok := r.refusals[id]; ok && end.isBefore(was.logEnd) {
+		delete(r.refusals, id)
+		close(was.retry)
 	}
 }
 
-// loses waits until a node that refused this candidate is a candidate itself, with a log that ends
-// before end. It returns false if that does not happen within r.patience.
-func (r *rivals) loses(id raft.ServerID, end position) bool {
-	mine := refusal{end, make(chan struct{})}
+// awaitWeakerCandidate waits until a node that refused a pre-vote campaigns itself, with a log that
+// ends before end. It returns false if that does not happen within r.timeout.
+func (r *rivalTracker) awaitWeakerCandidate(id raft.ServerID, end logPosition) bool {
+	mine := refusedPreVote{end, make(chan struct{})}
 	r.mu.Lock()
-	r.refused[id] = mine
+	r.refusals[id] = mine
 	r.mu.Unlock()
-	late := time.NewTimer(r.patience)
-	defer late.Stop()
+	timer := time.NewTimer(r.timeout)
+	defer timer.Stop()
 	select {
-	case <-mine.weaker:
+	case <-mine.retry:
 		return true
-	case <-late.C:
+	case <-timer.C:
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refused[id] == mine {
-		delete(r.refused, id)
+	if r.refusals[id] == mine {
+		delete(r.refusals, id)
 	}
 	return false
 }

@@ -21,46 +21,46 @@ import (
 // Member is a node of the cluster.
 type Member struct {
 	ID   string
-	Raft string // its raft's address, host:port
+	Raft string // raft address, host:port
 	HTTP string // address of its HTTP server, host:port; empty for none
 }
 
-// Config has the inputs of a server.
+// Config configures a Server.
 type Config struct {
 	Node     string       // this node's name among Members
-	Members  []Member     // of the cluster as it begins
-	Dir      string       // log, snapshots and identity lie here; empty keeps everything in memory, for tests
+	Members  []Member     // the initial members of the cluster
+	Dir      string       // folder for the log, snapshots and identity; empty keeps everything in memory, for tests
 	Run      string       // the run's name
-	Network  Network      // to the other nodes; the caller closes it after the server
+	Network  Network      // connects to the other nodes; the caller closes it after the server
 	Keys     *keys.Folder // this node's keys; nil for a cluster without keys
-	Joins    bool         // the log has begun, so an empty folder never founds one
+	Joins    bool         // the cluster already exists, so an empty folder must join it and never bootstrap
 	Timeouts Timeouts
 	Log      *zap.Logger
 	// Formats are the log formats that the caller's state machine reads. A new log has the newest.
 	Formats raftlog.Formats
 	// ErrSnapshotFormat is the error that the state machine wraps for a snapshot of another format.
 	ErrSnapshotFormat error
-	// Fail ends the node. It is called, perhaps more than once, when the server cannot go on.
+	// Fail shuts down the node. It is called, possibly more than once, after a fatal error.
 	Fail func(error)
 
 	// For tests. Zero values select the defaults.
-	Trailing uint64                      // entries before a snapshot that stay in the log
+	Trailing uint64                      // number of log entries to keep before a snapshot
 	Segment  int                         // size of a log file, in bytes
-	Disk     func() error                // runs before each write to disk, which fails with its error
-	Clock    func(t time.Time) time.Time // what the machine's clock shows at t
+	Disk     func() error                // runs before each disk write; an error fails the write
+	Clock    func(t time.Time) time.Time // maps real time to this machine's clock, to simulate skew
 }
 
 // Server is a node's raft server. All methods may be called concurrently, once Start has returned.
 type Server struct {
-	cfg      Config
-	storage  storage
-	place    *membership
-	founding raft.Configuration // of a run that begins now
-	votes    *elections         // between raft and the network; nil until Start
-	raft     *raft.Raft         // nil until Start
-	learner  *learner           // the same
-	barriers sync.WaitGroup     // raft has not answered them yet
-	slow     bool               // it was logged that a disk is slow
+	cfg             Config
+	storage         storage
+	membership      *membership
+	bootstrapConfig raft.Configuration // initial configuration if this node bootstraps the cluster
+	electionFilter  *electionFilter    // sits between raft and the network; nil until Start
+	raft            *raft.Raft         // nil until Start
+	fsm             *trackingFSM       // nil until Start
+	pendingBarriers sync.WaitGroup     // counts the Barrier calls that raft has not answered yet
+	slowDiskLogged  bool               // the warning about a slow disk has been logged
 }
 
 // Open opens the storage of a node.
@@ -70,171 +70,172 @@ func Open(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	var err error
-	if s.storage, err = openStorage(cfg.Dir, cfg.Formats, cmp.Or(cfg.Segment, logSegment), cfg.Disk, s.logFails, cfg.Log); err != nil {
-		return nil, cfg.writtenBy(err)
+	s.storage, err = openStorage(cfg.Dir, cfg.Formats, cmp.Or(cfg.Segment, logSegmentBytes), cfg.Disk, s.failOnLogError, cfg.Log)
+	if err != nil {
+		return nil, cfg.addBuildHint(err)
 	}
-	if s.place, err = newMembership(&s.cfg, s.storage); err != nil {
+	if s.membership, err = newMembership(&s.cfg, s.storage); err != nil {
 		return nil, errors.Join(err, s.storage.Close())
 	}
 	if cfg.Network != nil {
-		cfg.Network.introduce(s.place)
+		cfg.Network.setMembership(s.membership)
 	}
 	return s, nil
 }
 
-// logFails ends a node whose log cannot be written. Raft itself would retry without end, and the
-// other nodes would count on a node that stores none of the entries they send.
-func (s *Server) logFails(err error) {
+// failOnLogError shuts down a node whose log cannot be written. Raft itself would retry forever,
+// and the other nodes would rely on a node that stores none of the entries they send.
+func (s *Server) failOnLogError(err error) {
 	if errors.Is(err, raftlog.ErrCommitted) {
-		s.cfg.Fail(fmt.Errorf("node %s: %w: a majority of the other nodes has lost it. Nothing is changed in %s. To go on with what it holds, stop every node and see weir nodes rescue --help", s.cfg.Node, err, s.cfg.Dir))
+		s.cfg.Fail(fmt.Errorf("node %s: %w: a majority of the other nodes has lost it. %s is unchanged. To resume from this node's log, stop every node and see weir nodes rescue --help", s.cfg.Node, err, s.cfg.Dir))
 		return
 	}
-	s.cfg.Fail(fmt.Errorf("node %s: its log cannot be written: %w: make room in %s and start it again; the others go on",
+	s.cfg.Fail(fmt.Errorf("node %s: its log cannot be written: %w: make room in %s and restart the node; the other nodes continue",
 		s.cfg.Node, err, s.cfg.Dir))
 }
 
-// Prepare decides which raft server this node is. For that it asks the other nodes, and waits for
-// them if the run has not begun.
+// Prepare determines this node's raft server ID by polling the other nodes. If the run has not
+// started yet, Prepare waits for them.
 func (s *Server) Prepare(ctx context.Context) (err error) {
-	s.founding, err = s.place.start(ctx)
+	s.bootstrapConfig, err = s.membership.prepare(ctx)
 	if s.storage.disk != nil {
 		s.storage.disk.SetFormat(s.Format())
 	}
 	return err
 }
 
-// Format is the format of the run's log, once Prepare has returned. It does not change while the
-// run lasts, whatever builds the nodes have.
+// Format returns the format of the run's log. It is valid once Prepare has returned, and does not
+// change during the run, even if nodes are upgraded.
 func (s *Server) Format() uint32 {
-	s.place.mu.Lock()
-	defer s.place.mu.Unlock()
-	return s.place.self.Format
+	s.membership.mu.Lock()
+	defer s.membership.mu.Unlock()
+	return s.membership.self.Format
 }
 
-// Start starts raft, which restores the newest snapshot before Start returns, and applies the log
-// to the machine from then on.
-func (s *Server) Start(machine raft.FSM) (err error) {
+// Start starts raft, which restores the newest snapshot before Start returns, and then applies
+// committed entries to the state machine.
+func (s *Server) Start(fsm raft.FSM) (err error) {
 	defer func() {
-		why := recover()
-		if why == nil && err == nil {
+		panicValue := recover()
+		if panicValue == nil && err == nil {
 			return
 		}
-		if damaged := s.storage.damaged(s.cfg.Dir); damaged != nil {
+		if damaged := s.storage.checkNewestSnapshot(s.cfg.Dir); damaged != nil {
 			err = damaged
-		} else if why != nil {
-			panic(why)
+		} else if panicValue != nil {
+			panic(panicValue)
 		}
 	}()
 	c := raft.DefaultConfig()
-	heartbeat := s.cfg.Timeouts.heartbeat(s.place.distance())
-	c.LocalID = raft.ServerID(s.place.self.Server)
-	c.HeartbeatTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = heartbeat, lease(heartbeat), commitWait
-	c.ElectionTimeout = s.cfg.Timeouts.election(heartbeat, s.storage.sync())
+	heartbeat := s.cfg.Timeouts.heartbeatTimeout(s.membership.maxClusterRTT())
+	c.LocalID = raft.ServerID(s.membership.self.Server)
+	c.HeartbeatTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = heartbeat, leaderLeaseTimeout(heartbeat), commitTimeout
+	c.ElectionTimeout = s.cfg.Timeouts.electionTimeout(heartbeat, s.storage.syncLatency())
 	c.MaxAppendEntries = 8 // 6 MiB of full batches
 	c.BatchApplyCh = true
 	c.TrailingLogs = cmp.Or(s.cfg.Trailing, 256) // 64 MiB of large frames, at most 192 MiB
-	c.SnapshotThreshold = 1 << 62                // the machine says when one is due
-	c.SnapshotInterval = 24 * time.Hour          // the same
-	c.Logger = hclogTo(s.cfg.Log)
+	c.SnapshotThreshold = 1 << 62                // disables automatic snapshots: the caller decides when to take one
+	c.SnapshotInterval = 24 * time.Hour          // also disables automatic snapshots
+	c.Logger = newRaftLogger(s.cfg.Log)
 	c.NoLegacyTelemetry = true
-	s.votes = newElections(s.place, heartbeat, s.logFails)
-	s.learner = &learner{FSM: machine, server: s}
-	r, err := raft.NewRaft(c, s.learner, s.storage.log, s.storage.stable, s.storage.snapshots, s.votes)
+	s.electionFilter = newElectionFilter(s.membership, heartbeat, s.failOnLogError)
+	s.fsm = &trackingFSM{FSM: fsm, server: s}
+	r, err := raft.NewRaft(c, s.fsm, s.storage.log, s.storage.stable, s.storage.snapshots, s.electionFilter)
 	if err != nil {
-		return s.cfg.writtenBy(errors.Join(s.learner.unrestored, fmt.Errorf("coordinator: starting raft: %w", err)))
+		return s.cfg.addBuildHint(errors.Join(s.fsm.restoreErr, fmt.Errorf("coordinator: starting raft: %w", err)))
 	}
 	s.raft = r
-	s.votes.raft.Store(r)
-	s.place.runs(r)
+	s.electionFilter.raft.Store(r)
+	s.membership.setRaft(r)
 	if s.storage.disk != nil {
 		s.storage.disk.raft.Store(r)
 	}
-	if len(s.founding.Servers) > 0 {
-		if err := r.BootstrapCluster(s.founding).Error(); err != nil {
-			return fmt.Errorf("coordinator: beginning the log: %w", err)
+	if len(s.bootstrapConfig.Servers) > 0 {
+		if err := r.BootstrapCluster(s.bootstrapConfig).Error(); err != nil {
+			return fmt.Errorf("coordinator: bootstrapping the raft cluster: %w", err)
 		}
 	}
 	return nil
 }
 
-// learner is the machine that raft applies the log to. It also records the members.
-type learner struct {
+// trackingFSM wraps the caller's state machine to record the applied index and membership changes.
+type trackingFSM struct {
 	raft.FSM
-	server     *Server
-	unrestored error         // why the machine refused the last snapshot, which raft does not tell
-	applied    atomic.Uint64 // the newest entry that the machine has taken
+	server       *Server
+	restoreErr   error         // error of the last Restore, which raft does not pass on
+	appliedIndex atomic.Uint64 // index of the newest entry that the state machine has applied
 }
 
-var _ raft.ConfigurationStore = (*learner)(nil)
+var _ raft.ConfigurationStore = (*trackingFSM)(nil)
 
-// Apply passes on an entry.
-func (l *learner) Apply(e *raft.Log) any {
+// Apply applies an entry to the state machine and records its index.
+func (l *trackingFSM) Apply(e *raft.Log) any {
 	answer := l.FSM.Apply(e)
-	l.applied.Store(e.Index)
+	l.appliedIndex.Store(e.Index)
 	return answer
 }
 
-// StoreConfiguration records the members. Raft calls it between two entries.
-func (l *learner) StoreConfiguration(index uint64, c raft.Configuration) {
-	defer l.applied.Store(index)
-	if err := l.server.place.learn(members{index, c.Servers}); err != nil {
+// StoreConfiguration records a committed membership change. Raft calls it between two entries.
+func (l *trackingFSM) StoreConfiguration(index uint64, c raft.Configuration) {
+	defer l.appliedIndex.Store(index)
+	if err := l.server.membership.recordConfig(committedConfig{index, c.Servers}); err != nil {
 		if errors.Is(err, syscall.ENOSPC) {
-			err = fmt.Errorf("%w: make room in %s and start it again; the others go on", err, l.server.cfg.Dir)
+			err = fmt.Errorf("%w: make room in %s and restart the node; the other nodes continue", err, l.server.cfg.Dir)
 		}
 		l.server.cfg.Fail(err)
 	}
 }
 
-// Restore passes on a snapshot.
-func (l *learner) Restore(snapshot io.ReadCloser) error {
-	l.unrestored = l.FSM.Restore(snapshot)
+// Restore loads a snapshot into the state machine and records its index.
+func (l *trackingFSM) Restore(snapshot io.ReadCloser) error {
+	l.restoreErr = l.FSM.Restore(snapshot)
 	if newest, err := l.server.storage.snapshots.List(); err == nil && len(newest) > 0 {
-		l.applied.Store(newest[0].Index)
+		l.appliedIndex.Store(newest[0].Index)
 	}
-	return l.unrestored
+	return l.restoreErr
 }
 
-// Began records the id of the run, which the log has given.
-func (s *Server) Began(run string) error { return s.place.began(run) }
+// Began stores the run ID, which the caller has read from the log, in the node's identity file.
+func (s *Server) Began(runID string) error { return s.membership.setRunID(runID) }
 
-// KeepPlace keeps this server a member until ctx is done. It returns an error when the node has
-// been removed.
-func (s *Server) KeepPlace(ctx context.Context) error { return s.place.keepPlace(ctx) }
+// KeepPlace joins the cluster if necessary, and monitors this server's membership until
+// ctx is done. It returns an error if the node has been removed.
+func (s *Server) KeepPlace(ctx context.Context) error { return s.membership.maintain(ctx) }
 
-// Leads reports whether this server leads, as far as it knows.
+// Leads reports whether this server believes that it is the leader.
 func (s *Server) Leads() bool { return s.raft.State() == raft.Leader }
 
-// LeaderCh tells when this server has become the leader, and when it leads no longer.
+// LeaderCh delivers true when this server gains leadership, and false when it loses it.
 func (s *Server) LeaderCh() <-chan bool { return s.raft.LeaderCh() }
 
-// Term is the newest term that this server knows.
+// Term returns this server's current raft term.
 func (s *Server) Term() uint64 { return s.raft.CurrentTerm() }
 
-// Propose proposes an entry, whose bytes raft keeps. Only a leader can.
+// Propose appends an entry to the log; raft retains its bytes. It fails on a follower.
 func (s *Server) Propose(l raft.Log) raft.ApplyFuture { return s.raft.ApplyLog(l, 0) }
 
-// Barrier waits until all earlier entries of the log are applied here. Only a leader can. Raft
-// never answers a barrier that it gets during its shutdown, so Close waits for those under way and
-// refuses later ones.
+// Barrier waits until all earlier log entries are applied on this node. It fails on a follower.
+// Raft never answers a barrier that arrives during its shutdown, so Close waits for pending
+// barriers and rejects later ones.
 func (s *Server) Barrier() error {
-	s.place.mu.Lock()
-	closed := s.place.closed
+	s.membership.mu.Lock()
+	closed := s.membership.closed
 	if !closed {
-		s.barriers.Add(1)
-		defer s.barriers.Done()
+		s.pendingBarriers.Add(1)
+		defer s.pendingBarriers.Done()
 	}
-	s.place.mu.Unlock()
+	s.membership.mu.Unlock()
 	if closed {
 		return raft.ErrRaftShutdown
 	}
 	return s.raft.Barrier(0).Error()
 }
 
-// Confirm returns nil once a majority has confirmed that this server still leads. It may never
-// return while the server closes.
+// Confirm returns nil once a majority has confirmed that this server is still the leader.
+// It may block forever if the server is closing.
 func (s *Server) Confirm() error { return s.raft.VerifyLeader().Error() }
 
-// Snapshot takes a snapshot, unless there is nothing new or the node is ending.
+// Snapshot takes a snapshot, unless there are no new entries or the node is shutting down.
 func (s *Server) Snapshot() error {
 	err := s.raft.Snapshot().Error()
 	if err == nil {
@@ -246,26 +247,26 @@ func (s *Server) Snapshot() error {
 	return err
 }
 
-// HandOver has another server lead, if this one does.
+// HandOver transfers leadership to another server, if this server is the leader.
 func (s *Server) HandOver() {
 	if !s.Leads() {
 		return
 	}
 	if err := s.raft.LeadershipTransfer().Error(); err != nil {
-		s.cfg.Log.Warn("leadership was not handed over", zap.Error(err))
+		s.cfg.Log.Warn("leadership transfer failed", zap.Error(err))
 	}
 }
 
-// Close ends raft and closes its files.
+// Close shuts down raft and closes its files.
 func (s *Server) Close() error {
-	s.place.close()
+	s.membership.close()
 	var err error
 	if s.raft != nil {
-		s.barriers.Wait()
+		s.pendingBarriers.Wait()
 		err = s.raft.Shutdown().Error()
 	}
-	if s.votes != nil {
-		s.votes.close()
+	if s.electionFilter != nil {
+		s.electionFilter.close()
 	}
 	return errors.Join(err, s.storage.Close())
 }

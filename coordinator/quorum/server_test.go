@@ -21,20 +21,20 @@ import (
 // there, also when the dead one is back.
 func TestLeadersDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(20)
+		said := l.commitWords(20)
 		var all []time.Duration
 		for range 5 {
-			dead := l.leader("")
-			l.part(dead)
+			dead := l.awaitLeader("")
+			l.partition(dead)
 			began := time.Now()
-			l.leader(dead)
+			l.awaitLeader(dead)
 			all = append(all, time.Since(began))
 			l.kill(dead)
-			said = append(said, l.say(5)...)
+			said = append(said, l.commitWords(5)...)
 			l.start(dead)
-			l.agree(said) // or there is no majority
+			l.awaitAgreement(said) // or there is no majority
 		}
 		slices.Sort(all)
 		if all[len(all)/2] > time.Second {
@@ -47,38 +47,38 @@ func TestLeadersDie(t *testing.T) {
 // before its own last entry, follows them after one snapshot.
 func TestSnapshotWithinEntriesOfALostTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(3)
-		old := l.leader("")
-		l.part(old)
+		said := l.commitWords(3)
+		old := l.awaitLeader("")
+		l.partition(old)
 		for i := range 300 {
-			l.all[old].server.Propose(raft.Log{Data: fmt.Append(nil, "lost ", i)})
+			l.processes[old].server.Propose(raft.Log{Data: fmt.Append(nil, "lost ", i)})
 		}
 		time.Sleep(100 * time.Millisecond) // for its disk
-		next := l.leader(old)
+		next := l.awaitLeader(old)
 		l.kill(old)
-		said = append(said, l.say(150)...) // more than a file has
-		if err := l.all[next].server.Snapshot(); err != nil {
+		said = append(said, l.commitWords(150)...) // more than a file has
+		if err := l.processes[next].server.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
 		l.start(old)
-		l.agree(said)
-		l.agree(append(said, l.say(5)...))
+		l.awaitAgreement(said)
+		l.awaitAgreement(append(said, l.commitWords(5)...))
 	})
 }
 
 // A leader hands over before it ends, so that nobody has to miss it first.
 func TestHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		l.say(1)
-		old := l.leader("")
+		l.commitWords(1)
+		old := l.awaitLeader("")
 		began := time.Now()
-		l.all[old].server.HandOver()
-		l.leader(old)
-		if took := time.Since(began); took > leastHeartbeat {
+		l.processes[old].server.HandOver()
+		l.awaitLeader(old)
+		if took := time.Since(began); took > minHeartbeatTimeout {
 			t.Errorf("another node leads after %v", took)
 		}
 	})
@@ -88,49 +88,49 @@ func TestHandOver(t *testing.T) {
 // and then counts for the majority. A removed one ends, and says why.
 func TestJoinAndLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(50)
-		leader := l.leader("")
-		if err := l.all[leader].server.Snapshot(); err != nil {
+		said := l.commitWords(50)
+		leader := l.awaitLeader("")
+		if err := l.processes[leader].server.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
-		said = append(said, l.say(5)...)
+		said = append(said, l.commitWords(5)...)
 
 		l.members = append(l.members, Member{ID: "d", Raft: "d"})
 		l.start("d")
 		time.Sleep(5 * time.Second)
-		if list := l.all["d"].list(); len(list) > 0 {
+		if list := l.processes["d"].list(); len(list) > 0 {
 			t.Errorf("it has %d words, and nobody let it in", len(list))
 		}
-		leader = l.leader("")
-		if err := l.all[leader].server.Invite(t.Context(), "d"); err != nil {
+		leader = l.awaitLeader("")
+		if err := l.processes[leader].server.Invite(t.Context(), "d"); err != nil {
 			t.Fatal(err)
 		}
-		l.agree(said)
-		l.until("a voter", func() bool { return l.all["d"].server.Status().Votes })
+		l.awaitAgreement(said)
+		l.waitUntil("a voter", func() bool { return l.processes["d"].server.Status().Votes })
 
-		leader = l.leader("")
+		leader = l.awaitLeader("")
 		gone := "a"
 		if leader == "a" {
 			gone = "b"
 		}
-		if err := l.all[leader].server.Remove(t.Context(), gone); err != nil {
+		if err := l.processes[leader].server.Remove(t.Context(), gone); err != nil {
 			t.Fatal(err)
 		}
-		if err := <-l.all[gone].ended; !errors.Is(err, ErrRemoved) {
+		if err := <-l.processes[gone].ended; !errors.Is(err, ErrRemoved) {
 			t.Errorf("the removed node ended with %v", err)
 		}
-		delete(l.all, gone)
-		delete(l.ends, gone)
-		if err := l.all[leader].server.Remove(t.Context(), gone); err == nil ||
+		delete(l.processes, gone)
+		delete(l.endpoints, gone)
+		if err := l.processes[leader].server.Remove(t.Context(), gone); err == nil ||
 			!strings.Contains(err.Error(), "is not a node of this run") {
 			t.Errorf("removed twice: %v", err)
 		}
-		if members := l.all[leader].server.Members(); len(members) != 3 || members[2].ID != "d" {
+		if members := l.processes[leader].server.Members(); len(members) != 3 || members[2].ID != "d" {
 			t.Errorf("the members are %v", members)
 		}
-		l.agree(append(said, l.say(5)...))
+		l.awaitAgreement(append(said, l.commitWords(5)...))
 	})
 }
 
@@ -140,10 +140,10 @@ func TestForgetfulServers(t *testing.T) {
 	for _, putBack := range []bool{false, true} {
 		t.Run(fmt.Sprint("put back ", putBack), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3)
+				l := newTestCluster(t, 3)
 				defer l.close()
-				said := l.say(10)
-				leader := l.leader("")
+				said := l.commitWords(10)
+				leader := l.awaitLeader("")
 				others := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == leader })
 				forgetful, away := others[0], others[1]
 				l.kill(forgetful)
@@ -152,9 +152,9 @@ func TestForgetfulServers(t *testing.T) {
 					t.Fatal(err)
 				}
 				l.start(forgetful)
-				l.agree(said)
+				l.awaitAgreement(said)
 				l.kill(away)
-				said = append(said, l.say(10)...) // which the one that is away does not have
+				said = append(said, l.commitWords(10)...) // which the one that is away does not have
 				l.kill(forgetful)
 				if err := os.RemoveAll(l.folder(forgetful)); err != nil {
 					t.Fatal(err)
@@ -169,13 +169,13 @@ func TestForgetfulServers(t *testing.T) {
 				l.kill(leader)
 				l.start(away)
 				time.Sleep(10 * time.Second)
-				for id, p := range l.all {
+				for id, p := range l.processes {
 					if l.net.Leads(id) && !contains(p.list(), said) {
 						t.Errorf("%s leads, and has only %q", id, p.list())
 					}
 				}
 				l.start(leader)
-				l.agree(append(said, l.say(3)...))
+				l.awaitAgreement(append(said, l.commitWords(3)...))
 			})
 		})
 	}
@@ -185,10 +185,10 @@ func TestForgetfulServers(t *testing.T) {
 // others then get a copy from it, and count again.
 func TestRescue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(20)
-		l.agree(said)
+		said := l.commitWords(20)
+		l.awaitAgreement(said)
 		l.kill("a", "b", "c")
 		for _, id := range []string{"b", "c"} {
 			if err := os.RemoveAll(l.folder(id)); err != nil {
@@ -199,7 +199,7 @@ func TestRescue(t *testing.T) {
 			l.start(id)
 		}
 		time.Sleep(time.Minute)
-		for id := range l.all {
+		for id := range l.processes {
 			if l.net.Leads(id) {
 				t.Errorf("%s leads", id)
 			}
@@ -222,12 +222,13 @@ func TestRescue(t *testing.T) {
 			l.start(id)
 		}
 		said = append(said, "rescued")
-		l.agree(append(said, l.say(3)...))
-		l.until("three voters", func() bool {
-			return l.all["a"].server.Status().Votes && l.all["b"].server.Status().Votes && l.all["c"].server.Status().Votes
+		l.awaitAgreement(append(said, l.commitWords(3)...))
+		l.waitUntil("three voters", func() bool {
+			return l.processes["a"].server.Status().Votes && l.processes["b"].server.Status().Votes &&
+				l.processes["c"].server.Status().Votes
 		})
 		l.kill("a")
-		l.agree(append(said, l.say(3)...))
+		l.awaitAgreement(append(said, l.commitWords(3)...))
 	})
 }
 
@@ -235,10 +236,10 @@ func TestRescue(t *testing.T) {
 // again.
 func TestDamagedLogIsCopiedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(30)
-		l.agree(said)
+		said := l.commitWords(30)
+		l.awaitAgreement(said)
 		l.kill("a")
 		files, err := raftlog.Files(filepath.Join(l.folder("a"), "raft"))
 		if err != nil {
@@ -253,14 +254,14 @@ func TestDamagedLogIsCopiedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = l.open("a")
-		if !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), files[0]) || !strings.Contains(err.Error(), copyAgain) {
+		if !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), files[0]) || !strings.Contains(err.Error(), resyncHint) {
 			t.Fatalf("it starts with a damaged log: %v", err)
 		}
 		if err := os.Rename(l.folder("a"), l.folder("damaged")); err != nil {
 			t.Fatal(err)
 		}
 		l.start("a")
-		l.agree(append(said, l.say(3)...))
+		l.awaitAgreement(append(said, l.commitWords(3)...))
 	})
 }
 
@@ -269,7 +270,7 @@ func TestHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Value
 		hangs.Store("")
-		l := newLab(t, 0)
+		l := newTestCluster(t, 0)
 		l.members = []Member{{ID: "a", Raft: "a"}, {ID: "b", Raft: "b"}, {ID: "c", Raft: "c"}}
 		l.tune = func(c *Config) {
 			node := c.Node
@@ -284,32 +285,32 @@ func TestHangingDisk(t *testing.T) {
 			l.start(m.ID)
 		}
 		defer l.close()
-		said := l.say(5)
-		leader := l.leader("")
+		said := l.commitWords(5)
+		leader := l.awaitLeader("")
 		hangs.Store(leader)
-		stuck := l.all[leader].server.Propose(raft.Log{Data: []byte("stuck")})
-		time.Sleep(2 * unanswered)
-		if err := l.all[leader].server.Hangs(); !errors.Is(err, ErrHangs) {
+		stuck := l.processes[leader].server.Propose(raft.Log{Data: []byte("stuck")})
+		time.Sleep(2 * diskStallThreshold)
+		if err := l.processes[leader].server.Hangs(); !errors.Is(err, ErrHangs) {
 			t.Errorf("a hanging disk: %v", err)
 		}
 		if err := stuck.Error(); err == nil {
 			t.Error("it is committed, and nobody has it")
 		}
-		l.leader(leader)
-		said = append(said, l.say(5)...)
+		l.awaitLeader(leader)
+		said = append(said, l.commitWords(5)...)
 		time.Sleep(30 * time.Second)
-		l.agree(append(said, l.say(5)...))
+		l.awaitAgreement(append(said, l.commitWords(5)...))
 	})
 }
 
 // A node whose newest snapshot is damaged does not start, and says where and what to do.
 func TestDamagedSnapshotIsCopiedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		said := l.say(50)
-		l.agree(said)
-		if err := l.all["a"].server.Snapshot(); err != nil {
+		said := l.commitWords(50)
+		l.awaitAgreement(said)
+		if err := l.processes["a"].server.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
 		l.kill("a")
@@ -330,38 +331,38 @@ func TestDamagedSnapshotIsCopiedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-p.ended; !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), filepath.Dir(files[0])) ||
-			!strings.Contains(err.Error(), copyAgain) {
+			!strings.Contains(err.Error(), resyncHint) {
 			t.Errorf("it ends with %v", err)
 		}
 		if err := os.Rename(l.folder("a"), l.folder("damaged")); err != nil {
 			t.Fatal(err)
 		}
 		l.start("a")
-		l.agree(append(said, l.say(3)...))
+		l.awaitAgreement(append(said, l.commitWords(3)...))
 	})
 }
 
 // An entry counts as applied once the machine has taken it, not when it is on its way there.
 func TestAppliedIsWhatTheMachineHas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
+		l := newTestCluster(t, 3)
 		defer l.close()
-		l.agree(l.say(5))
+		l.awaitAgreement(l.commitWords(5))
 		follower := "a"
-		if l.leader("") == "a" {
+		if l.awaitLeader("") == "a" {
 			follower = "b"
 		}
-		p := l.all[follower]
-		l.until("up to date", func() bool { s := p.server.Status(); return s.Applied == s.Committed })
+		p := l.processes[follower]
+		l.waitUntil("up to date", func() bool { s := p.server.Status(); return s.Applied == s.Committed })
 		p.busy <- struct{}{}
 		before := p.server.Status().Applied
-		said := l.say(5)
+		said := l.commitWords(5)
 		time.Sleep(time.Second)
 		if s := p.server.Status(); s.Applied != before || s.Committed < before+5 {
 			t.Errorf("%d entries of %d count as applied, want %d", s.Applied, s.Committed, before)
 		}
 		<-p.busy
-		l.agree(said)
-		l.until("up to date", func() bool { s := p.server.Status(); return s.Applied == s.Committed })
+		l.awaitAgreement(said)
+		l.waitUntil("up to date", func() bool { s := p.server.Status(); return s.Applied == s.Committed })
 	})
 }

@@ -9,89 +9,90 @@ import (
 // Status is the state of a server.
 type Status struct {
 	State       raft.RaftState
-	Votes       bool   // it counts for the majority
+	Votes       bool   // this server is a voter
 	Leader      string // the leader's node; empty for none
 	Term        uint64
-	Applied     uint64        // newest entry that the machine has taken, with those that do not concern it
-	Committed   uint64        // newest entry known to be committed
-	LastContact time.Time     // with the leader; zero for none
-	Sync        time.Duration // the 99th percentile of a write to this node's disk
-	Election    time.Duration // timeout of elections
+	Applied     uint64        // index of the newest applied entry, including raft's internal entries
+	Committed   uint64        // index of the newest entry known to be committed
+	LastContact time.Time     // time of the last contact with the leader; zero for none
+	Sync        time.Duration // 99th percentile of this node's disk write latency
+	Election    time.Duration // current election timeout
 }
 
-// Status returns the present state.
+// Status returns the server's current state.
 func (s *Server) Status() Status {
 	_, leader := s.raft.LeaderWithID()
 	return Status{
-		State: s.raft.State(), Votes: s.place.votes(), Leader: nodeOf(leader), Term: s.raft.CurrentTerm(),
-		Applied: s.applied(), Committed: s.raft.CommitIndex(), LastContact: s.raft.LastContact(),
-		Sync: s.storage.sync(), Election: s.raft.ReloadableConfig().ElectionTimeout,
+		State: s.raft.State(), Votes: s.membership.isVoter(), Leader: nodeOf(leader), Term: s.raft.CurrentTerm(),
+		Applied: s.appliedIndex(), Committed: s.raft.CommitIndex(), LastContact: s.raft.LastContact(),
+		Sync: s.storage.syncLatency(), Election: s.raft.ReloadableConfig().ElectionTimeout,
 	}
 }
 
-// applied is the newest entry that the machine has taken. Raft's own index is that of the newest
-// one on its way to the machine; entries that are not for it may follow.
-func (s *Server) applied() uint64 {
-	taken, sent := s.learner.applied.Load(), s.raft.AppliedIndex()
-	for i := sent; i > taken; i-- {
+// appliedIndex returns the index of the newest applied entry. Raft's AppliedIndex also counts
+// entries that are only queued for the state machine, so it is used only if all later entries are
+// internal to raft.
+func (s *Server) appliedIndex() uint64 {
+	applied, queued := s.fsm.appliedIndex.Load(), s.raft.AppliedIndex()
+	for i := queued; i > applied; i-- {
 		var e raft.Log
 		if err := s.storage.log.GetLog(i, &e); err != nil || e.Type == raft.LogCommand || e.Type == raft.LogConfiguration {
-			return taken
+			return applied
 		}
 	}
-	return max(taken, sent)
+	return max(applied, queued)
 }
 
-// Syncs tells how long writes to a disk take.
+// Syncs summarises the latency of disk writes.
 type Syncs struct {
 	Count   int // finished writes; 0 for a server in memory
 	Sum     time.Duration
-	Median  time.Duration // of the newest
-	P99     time.Duration // 99th percentile of the newest
-	Unended time.Duration // how long the oldest unfinished write has taken
+	Median  time.Duration // median of the recent writes
+	P99     time.Duration // 99th percentile of the recent writes
+	Unended time.Duration // age of the oldest write that is still in progress
 }
 
-// Syncs returns the durations of the writes to this server's disk.
-func (s *Server) Syncs() (all Syncs) {
+// Syncs returns the latency statistics of this server's disk writes.
+func (s *Server) Syncs() (stats Syncs) {
 	d := s.storage.disk
 	if d == nil {
-		return all
+		return stats
 	}
-	all.Count, all.Sum = d.syncs.total()
-	all.Median, all.P99, all.Unended = d.syncs.quantile(.5), d.syncs.quantile(.99), d.syncs.waiting()
-	return all
+	stats.Count, stats.Sum = d.writeLatency.total()
+	stats.Median, stats.P99, stats.Unended = d.writeLatency.quantile(.5), d.writeLatency.quantile(.99), d.writeLatency.oldestPendingAge()
+	return stats
 }
 
-// Hangs returns an error while the disk does not answer.
-func (s *Server) Hangs() error { return s.storage.hangs() }
+// Hangs returns an error while a disk write is stalled.
+func (s *Server) Hangs() error { return s.storage.checkStalled() }
 
-// Heard is when a node last answered this one; zero if it never did.
-func (s *Server) Heard(node string) time.Time { return s.place.heard(node) }
+// Heard returns when a node last replied to this node, or zero if it never did.
+func (s *Server) Heard(node string) time.Time { return s.membership.lastReplyTime(node) }
 
-// Members are the present nodes: the founding ones in their order, without removed ones, then the
-// added ones.
+// Members returns the current nodes: first the remaining initial members in their configured order,
+// then the nodes that were added later.
 func (s *Server) Members() []Member {
 	servers := s.raft.GetConfiguration().Configuration().Servers
 	if len(servers) == 0 {
 		return s.cfg.Members
 	}
-	in := map[string]Member{}
+	byID := map[string]Member{}
 	for _, o := range servers {
-		m := s.place.shown(s.place.where(o.Address))
-		in[m.ID] = m
+		m := s.membership.withReportedAddresses(s.membership.resolve(o.Address))
+		byID[m.ID] = m
 	}
-	var now []Member
+	var current []Member
 	for _, m := range s.cfg.Members {
-		if _, still := in[m.ID]; still {
-			now = append(now, m)
-			delete(in, m.ID)
+		if _, still := byID[m.ID]; still {
+			current = append(current, m)
+			delete(byID, m.ID)
 		}
 	}
 	for _, o := range servers {
-		if m, added := in[nodeOf(o.ID)]; added {
-			now = append(now, m)
-			delete(in, m.ID)
+		if m, added := byID[nodeOf(o.ID)]; added {
+			current = append(current, m)
+			delete(byID, m.ID)
 		}
 	}
-	return now
+	return current
 }

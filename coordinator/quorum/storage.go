@@ -19,29 +19,29 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// logSegment is the size of a log file.
-const logSegment = 64 << 20
+// logSegmentBytes is the default size of a log file.
+const logSegmentBytes = 64 << 20
 
-// storage has raft's log, votes and snapshots.
+// storage holds raft's log store, stable store and snapshot store.
 type storage struct {
 	log       raft.LogStore
 	stable    raft.StableStore
 	snapshots raft.SnapshotStore
-	disk      *disk // nil in memory
+	disk      *diskStore // nil if the storage is in memory
 }
 
-// cachedEntries is the number of newest entries in memory, so that replicating and applying them
-// reads no file: a follower applies what it has stored some requests ago. That is 12 MiB of large
-// frames, and 24 MiB of full batches.
+// cachedEntries is the number of recent entries that are cached in memory, so that replicating and
+// applying them reads no file: a follower applies entries a few requests after storing them. The
+// cache holds 12 MiB of large frames, or 24 MiB of full batches.
 const cachedEntries = 48
 
-// copyAgain is the hint for a node whose folder is unusable.
-const copyAgain = "move the folder away and start the node again: it gets a copy from the others"
+// resyncHint is the advice for a node whose folder is unusable.
+const resyncHint = "move the folder away and restart the node; it will copy the log from the other nodes"
 
-// openStorage opens the storage in dir; an empty dir keeps it in memory. Log files have segmentSize
-// bytes, and are deleted after snapshots. Failed is called when the log cannot be written.
+// openStorage opens the storage in dir, or in memory if dir is empty. Log files have segmentSize
+// bytes, and are deleted after snapshots. onError is called when the log cannot be written.
 func openStorage(
-	dir string, formats raftlog.Formats, segmentSize int, fault func() error, failed func(error), log *zap.Logger,
+	dir string, formats raftlog.Formats, segmentSize int, beforeWrite func() error, onError func(error), log *zap.Logger,
 ) (storage, error) {
 	if dir == "" {
 		m := raft.NewInmemStore()
@@ -53,28 +53,28 @@ func openStorage(
 	}
 	if _, err := os.Stat(filepath.Join(folder, "wal-meta.db")); err == nil {
 		return storage{}, fmt.Errorf(
-			"coordinator: %s holds the log of an older weir, in raft-wal's format, which this one cannot read: end the run with the weir that began it, or start it anew in an empty folder", folder)
+			"coordinator: %s holds a log in the raft-wal format of an older weir, which this build cannot read: finish the run with the build that started it, or start a new run in an empty folder", folder)
 	}
-	if err := tidy(dir); err != nil {
-		return storage{}, fmt.Errorf("coordinator: removing what a crash left: %w", err)
+	if err := removeTempFiles(dir); err != nil {
+		return storage{}, fmt.Errorf("coordinator: removing temporary files left by a crash: %w", err)
 	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclogTo(log))
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, newRaftLogger(log))
 	if err != nil {
 		return storage{}, fmt.Errorf("coordinator: opening snapshots: %w", err)
 	}
-	d := &disk{snapshots: snapshots, fault: fault, failed: failed, log: log, voted: make(chan struct{})}
+	d := &diskStore{snapshots: snapshots, beforeWrite: beforeWrite, onError: onError, log: log, voteSynced: make(chan struct{})}
 	d.Log, err = raftlog.OpenLog(folder, formats, int64(segmentSize), func(path string, bytes int64) {
-		log.Info("cut off what a crash left at the end of the log", zap.String("file", path), zap.Int64("bytes", bytes))
+		log.Info("truncated an incomplete write at the end of the log", zap.String("file", path), zap.Int64("bytes", bytes))
 	})
 	if err == nil {
-		d.Votes, err = d.open(folder)
+		d.Votes, err = d.reconcileAndOpenVotes(folder)
 	}
 	if err == nil {
-		err = d.probe()
+		err = d.probeLatency()
 	}
 	if err != nil {
-		if !errors.Is(err, raftlog.ErrFormat) { // the other nodes have the same
-			err = fmt.Errorf("%w: %s", err, copyAgain)
+		if !errors.Is(err, raftlog.ErrFormat) { // a copy would not help: the other nodes have the same format
+			err = fmt.Errorf("%w: %s", err, resyncHint)
 		}
 		return storage{}, errors.Join(fmt.Errorf("coordinator: opening the log: %w", err), d.Close())
 	}
@@ -85,29 +85,29 @@ func openStorage(
 	return storage{log: cached, stable: d, snapshots: snapshots, disk: d}, nil
 }
 
-// damaged returns an error if the newest snapshot cannot be read. Raft then takes the one before
-// it, and fails since the log does not go back so far.
-func (s storage) damaged(dir string) error {
+// checkNewestSnapshot returns an error if the newest snapshot cannot be read. Raft would fall back
+// to the previous snapshot, and then fail because the log does not reach back that far.
+func (s storage) checkNewestSnapshot(dir string) error {
 	all, err := s.snapshots.List()
 	if err != nil || len(all) == 0 {
-		return nil //nolint:nilerr // not what is asked here
+		return nil //nolint:nilerr // only damage to an existing snapshot is reported here
 	}
 	_, content, err := s.snapshots.Open(all[0].ID)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w: %s", raftlog.ErrDamaged, filepath.Join(dir, "snapshots", all[0].ID), err, copyAgain)
+		return fmt.Errorf("%w: %s: %w: %s", raftlog.ErrDamaged, filepath.Join(dir, "snapshots", all[0].ID), err, resyncHint)
 	}
 	return content.Close()
 }
 
-// tidy removes temporary files of a killed process.
-func tidy(dir string) error {
+// removeTempFiles removes the temporary files that a killed process has left.
+func removeTempFiles(dir string) error {
 	var err error
 	for _, folder := range []string{".", "raft", "run", "ledger"} {
 		if e := atomicfile.Clean(filepath.Join(dir, folder)); !errors.Is(e, fs.ErrNotExist) {
 			err = errors.Join(err, e)
 		}
 	}
-	snapshots, _ := os.ReadDir(filepath.Join(dir, "snapshots")) //nolint:errcheck // raft says what is wrong with it
+	snapshots, _ := os.ReadDir(filepath.Join(dir, "snapshots")) //nolint:errcheck // raft reports an unreadable folder
 	for _, s := range snapshots {
 		if strings.HasSuffix(s.Name(), ".tmp") {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, "snapshots", s.Name())))
@@ -124,8 +124,8 @@ func (s storage) Close() error {
 	return s.disk.Close()
 }
 
-// hclogTo adapts raft's logger to zap. Raft's info becomes debug.
-func hclogTo(log *zap.Logger) hclog.Logger {
+// newRaftLogger returns a logger for raft that writes to zap. Raft's info level becomes debug.
+func newRaftLogger(log *zap.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: io.Discard})
 	l.RegisterSink(zapSink{log.Named("raft")})
 	return l
@@ -133,19 +133,19 @@ func hclogTo(log *zap.Logger) hclog.Logger {
 
 type zapSink struct{ log *zap.Logger }
 
-// Accept logs one line of raft's log.
+// Accept writes one of raft's log messages to zap.
 func (s zapSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	at := zapcore.DebugLevel
+	zapLevel := zapcore.DebugLevel
 	switch level {
 	case hclog.Warn:
-		at = zapcore.DebugLevel // elections and lost peers: the node itself logs what matters
+		zapLevel = zapcore.DebugLevel // elections and unreachable peers: the node logs the important cases itself
 	case hclog.Error:
-		at = zapcore.WarnLevel
+		zapLevel = zapcore.WarnLevel
 		if slices.Contains(args, any("peer")) || slices.Contains(args, any("target")) {
-			at = zapcore.DebugLevel // a call to another node: see watchAbsent and lacks
+			zapLevel = zapcore.DebugLevel // a failed RPC: logUnreachablePeers and leaderlessReason report these
 		}
 	}
-	entry := s.log.Check(at, msg)
+	entry := s.log.Check(zapLevel, msg)
 	if entry == nil {
 		return
 	}

@@ -118,7 +118,7 @@ func TestUnusableLogs(t *testing.T) {
 			if err == nil || c.is != nil && !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.says) {
 				t.Fatalf("%v, want %q", err, c.says)
 			}
-			if c.is != nil && !strings.Contains(err.Error(), copyAgain) {
+			if c.is != nil && !strings.Contains(err.Error(), resyncHint) {
 				t.Errorf("%v: what is to be done?", err)
 			}
 		})

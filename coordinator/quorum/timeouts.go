@@ -7,97 +7,97 @@ import (
 	"go.uber.org/zap"
 )
 
-// Timeouts are raft's timeouts. Those that are 0 follow the nodes' measured links and disks. On a
-// LAN with fast disks a new leader is found after about 0.3 s.
+// Timeouts are raft's timeouts. A zero value adapts to the measured network and disk latencies. On
+// a LAN with fast disks, failover takes about 0.3 s.
 type Timeouts struct {
-	Heartbeat time.Duration // a node that hears no leader for this long becomes a candidate
-	// Election is the time that a candidate waits for votes. Votes wait for disks and heartbeats do
-	// not, so only this timeout grows with them.
+	Heartbeat time.Duration // a node that hears from no leader for this long becomes a candidate
+	// Election is how long a candidate waits for votes. Votes need a disk sync and heartbeats do
+	// not, so only this timeout grows with disk latency.
 	Election time.Duration
 }
 
 const (
-	leastHeartbeat = 150 * time.Millisecond
-	heartbeatTrips = 5                     // the heartbeat timeout, in multiples of the longest round trip between two nodes
-	commitWait     = 10 * time.Millisecond // how long a leader waits for more entries before it tells followers what is committed
+	minHeartbeatTimeout = 150 * time.Millisecond
+	heartbeatRTTFactor  = 5                     // heartbeat timeout, in multiples of the longest round-trip time
+	commitTimeout       = 10 * time.Millisecond // how long an idle leader waits before it sends the commit index
 
-	electionSyncs  = 10                     // the election timeout, in multiples of the 99th percentile of a sync on the slowest disk
-	mostElection   = 30 * time.Second       // upper limit, however slow the disks are
-	slowElection   = 500 * time.Millisecond // election timeout from which a disk is logged as slow
-	electionShrink = 2                      // the timeout shrinks only by this factor or more
+	electionSyncFactor     = 10                     // election timeout, in multiples of the slowest disk's p99 sync latency
+	maxElectionTimeout     = 30 * time.Second       // upper limit, however slow the disks are
+	slowElectionThreshold  = 500 * time.Millisecond // an election timeout this long triggers the slow-disk warning
+	minTimeoutShrinkFactor = 2                      // hysteresis: the timeout shrinks only by this factor or more
 )
 
-// heartbeat is the heartbeat timeout for nodes with the given longest round trip.
-func (t *Timeouts) heartbeat(trip time.Duration) time.Duration {
+// heartbeatTimeout returns the heartbeat timeout for the cluster's longest round-trip time.
+func (t *Timeouts) heartbeatTimeout(maxRTT time.Duration) time.Duration {
 	if t.Heartbeat > 0 {
 		return t.Heartbeat
 	}
-	return max(leastHeartbeat, heartbeatTrips*trip)
+	return max(minHeartbeatTimeout, heartbeatRTTFactor*maxRTT)
 }
 
-// lease is the time after which a leader steps down that hears no majority. Raft keeps the lease
-// with which it starts, and accepts no shorter heartbeat.
-func lease(heartbeat time.Duration) time.Duration { return heartbeat * 2 / 3 }
+// leaderLeaseTimeout returns how long a leader stays in office without contact with a majority.
+// Raft keeps the lease with which it starts, and rejects a shorter heartbeat timeout.
+func leaderLeaseTimeout(heartbeat time.Duration) time.Duration { return heartbeat * 2 / 3 }
 
-// election is the election timeout for a slowest disk with the given sync.
-func (t *Timeouts) election(heartbeat, sync time.Duration) time.Duration {
+// electionTimeout returns the election timeout for the sync latency of the slowest disk.
+func (t *Timeouts) electionTimeout(heartbeat, syncLatency time.Duration) time.Duration {
 	if t.Election > 0 {
 		return max(t.Election, heartbeat)
 	}
-	return max(heartbeat, min(electionSyncs*sync, mostElection))
+	return max(heartbeat, min(electionSyncFactor*syncLatency, maxElectionTimeout))
 }
 
-// sync is the 99th percentile of the duration of writes on this node's disk.
-func (s storage) sync() time.Duration {
+// syncLatency returns the 99th percentile of this node's disk write latency.
+func (s storage) syncLatency() time.Duration {
 	if s.disk == nil {
 		return 0
 	}
-	return s.disk.syncs.quantile(.99)
+	return s.disk.writeLatency.quantile(.99)
 }
 
-// Answer is what another node has answered.
+// Answer holds the timing of another node's reply to a poll.
 type Answer struct {
 	Node  string
-	Heard time.Time     // when the answer came
-	Took  time.Duration // from question to answer
-	Clock int64         // what the node's clock showed, in nanoseconds since 1970; 0 if it did not tell
+	Heard time.Time     // when the reply arrived
+	Took  time.Duration // round-trip time
+	Clock int64         // the node's clock, in nanoseconds since 1970; 0 if it did not report it
 }
 
-// AskEvery is the interval in which a node calls FitTimeouts.
+// AskEvery is the interval at which a node calls TuneTimeouts.
 const AskEvery = 5 * time.Second
 
-// FitTimeouts asks all other nodes, and adapts raft's timeouts to their links and disks. One
-// goroutine calls it.
+// FitTimeouts polls all other nodes, and adapts raft's timeouts to their network and disk
+// latencies. It must be called from one goroutine only.
 func (s *Server) FitTimeouts(ctx context.Context) (answers []Answer) {
-	slowest, node := s.storage.sync(), s.cfg.Node
-	for name, r := range s.place.askAll(ctx, s.place.others(), "") {
-		answers = append(answers, Answer{name, r.heard, r.took, r.Stands.Clock})
+	slowest, node := s.storage.syncLatency(), s.cfg.Node
+	for name, r := range s.membership.pollNodes(ctx, s.membership.otherNodes(), "") {
+		answers = append(answers, Answer{name, r.receiveTime, r.rtt, r.Stands.Clock})
 		if r.Stands.Sync > slowest {
 			slowest, node = r.Stands.Sync, name
 		}
 	}
-	timeout := s.fitTimeouts(slowest)
-	if slow := min(timeout, electionSyncs*slowest) >= slowElection; slow && !s.slow {
-		s.slow = true
+	timeout := s.applyTimeouts(slowest)
+	if slow := min(timeout, electionSyncFactor*slowest) >= slowElectionThreshold; slow && !s.slowDiskLogged {
+		s.slowDiskLogged = true
 		s.cfg.Log.Warn("a disk is slow: elections may take longer", zap.String("slowest", node), zap.Duration("sync", slowest),
 			zap.Duration("timeout", timeout))
 	}
 	return answers
 }
 
-// fitTimeouts sets the timeouts for a slowest disk with the given sync, and returns that of
-// elections. The heartbeat timeout only grows.
-func (s *Server) fitTimeouts(slowest time.Duration) time.Duration {
+// applyTimeouts updates raft's timeouts for the sync latency of the slowest disk, and returns the
+// election timeout. The heartbeat timeout never shrinks.
+func (s *Server) applyTimeouts(slowest time.Duration) time.Duration {
 	c := s.raft.ReloadableConfig()
-	heartbeat := max(c.HeartbeatTimeout, s.cfg.Timeouts.heartbeat(s.place.distance()))
-	was, now := c.ElectionTimeout, s.cfg.Timeouts.election(heartbeat, slowest)
-	if heartbeat == c.HeartbeatTimeout && now <= was && now > was/electionShrink {
-		return was
+	heartbeat := max(c.HeartbeatTimeout, s.cfg.Timeouts.heartbeatTimeout(s.membership.maxClusterRTT()))
+	current, next := c.ElectionTimeout, s.cfg.Timeouts.electionTimeout(heartbeat, slowest)
+	if heartbeat == c.HeartbeatTimeout && next <= current && next > current/minTimeoutShrinkFactor {
+		return current
 	}
-	c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, now
+	c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, next
 	if err := s.raft.ReloadConfig(c); err != nil {
-		s.cfg.Log.Error("the timeouts of elections cannot be set", zap.Duration("to", now), zap.Error(err))
-		return was
+		s.cfg.Log.Error("cannot change the election timeout", zap.Duration("to", next), zap.Error(err))
+		return current
 	}
-	return now
+	return next
 }

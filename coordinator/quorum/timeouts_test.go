@@ -7,13 +7,13 @@ import (
 
 // A node that answered slowly once was busy; one that always does is far away.
 func TestHeartbeatsFollowRoundTrips(t *testing.T) {
-	m := &membership{trips: map[string]trip{}}
+	m := &membership{peers: map[string]peerInfo{}}
 	far, busy := 60*time.Millisecond, 400*time.Millisecond
 	heard := func(node string, took, longest time.Duration) time.Duration {
-		m.noteTrip(node, &reply{took: took, Stands: standing{Trip: longest}})
-		return (&Timeouts{}).heartbeat(m.distance())
+		m.recordReply(node, &handshakeReply{rtt: took, Stands: nodeState{Trip: longest}})
+		return (&Timeouts{}).heartbeatTimeout(m.maxClusterRTT())
 	}
-	if h := heard("near", time.Millisecond, 0); h != leastHeartbeat {
+	if h := heard("near", time.Millisecond, 0); h != minHeartbeatTimeout {
 		t.Errorf("%v for a node in the same room", h)
 	}
 	if h := heard("far", busy, 0); h != 5*busy {
@@ -25,13 +25,13 @@ func TestHeartbeatsFollowRoundTrips(t *testing.T) {
 	if h := heard("far", busy, 0); h > 2*5*far {
 		t.Errorf("%v after one late answer", h)
 	}
-	if m.heard("far").IsZero() || !m.heard("silent").IsZero() {
+	if m.lastReplyTime("far").IsZero() || !m.lastReplyTime("silent").IsZero() {
 		t.Error("it is not known who answered")
 	}
 	if h := heard("near", time.Millisecond, 2*far); h != 5*2*far {
 		t.Errorf("%v, and two other nodes are %v apart", h, 2*far)
 	}
-	if h := (&Timeouts{Heartbeat: time.Second}).heartbeat(m.distance()); h != time.Second {
+	if h := (&Timeouts{Heartbeat: time.Second}).heartbeatTimeout(m.maxClusterRTT()); h != time.Second {
 		t.Errorf("%v, and the cluster file says 1s", h)
 	}
 }

@@ -18,21 +18,21 @@ import (
 	"go.uber.org/zap/zaptest"
 )
 
-// words is a machine that keeps what the log says.
-type words struct {
+// wordListFSM is a machine that keeps what the log says.
+type wordListFSM struct {
 	busy chan struct{} // has something while the machine takes an entry
 
 	mu  sync.Mutex
 	all []string
 }
 
-func (w *words) list() []string {
+func (w *wordListFSM) list() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.all)
 }
 
-func (w *words) Apply(l *raft.Log) any {
+func (w *wordListFSM) Apply(l *raft.Log) any {
 	w.busy <- struct{}{}
 	defer func() { <-w.busy }()
 	w.mu.Lock()
@@ -41,9 +41,9 @@ func (w *words) Apply(l *raft.Log) any {
 	return nil
 }
 
-func (w *words) Snapshot() (raft.FSMSnapshot, error) { return page(w.list()), nil }
+func (w *wordListFSM) Snapshot() (raft.FSMSnapshot, error) { return wordListSnapshot(w.list()), nil }
 
-func (w *words) Restore(snapshot io.ReadCloser) error {
+func (w *wordListFSM) Restore(snapshot io.ReadCloser) error {
 	defer snapshot.Close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -51,42 +51,42 @@ func (w *words) Restore(snapshot io.ReadCloser) error {
 	return json.NewDecoder(snapshot).Decode(&w.all)
 }
 
-// page is a snapshot of words.
-type page []string
+// wordListSnapshot is a snapshot of words.
+type wordListSnapshot []string
 
-func (p page) Persist(sink raft.SnapshotSink) error {
+func (p wordListSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := json.NewEncoder(sink).Encode(p); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()
 }
 
-func (page) Release() {}
+func (wordListSnapshot) Release() {}
 
-// lab is a cluster of servers in virtual time.
-type lab struct {
-	t       *testing.T
-	dir     string
-	net     *Memory
-	members []Member
-	all     map[string]*process
-	ends    map[string]*End
-	tune    func(*Config) // changes a server's configuration; nil for no change
-	said    int
+// testCluster is a cluster of servers in virtual time.
+type testCluster struct {
+	t         *testing.T
+	dir       string
+	net       *Memory
+	members   []Member
+	processes map[string]*process
+	endpoints map[string]*End
+	tune      func(*Config) // changes a server's configuration; nil for no change
+	wordCount int
 }
 
 // process is a server that runs.
 type process struct {
-	*words
+	*wordListFSM
 	server *Server
 	stop   context.CancelFunc
 	ready  chan struct{} // closed when raft runs
 	ended  chan error    // why it ended; nil if it was told to
 }
 
-// newLab starts nodes called a, b and so on.
-func newLab(t *testing.T, nodes int) *lab {
-	l := &lab{t: t, dir: t.TempDir(), net: NewMemory(), all: map[string]*process{}, ends: map[string]*End{}}
+// newTestCluster starts nodes called a, b and so on.
+func newTestCluster(t *testing.T, nodes int) *testCluster {
+	l := &testCluster{t: t, dir: t.TempDir(), net: NewMemory(), processes: map[string]*process{}, endpoints: map[string]*End{}}
 	for i := range nodes {
 		id := string(rune('a' + i))
 		l.members = append(l.members, Member{ID: id, Raft: id})
@@ -97,18 +97,20 @@ func newLab(t *testing.T, nodes int) *lab {
 	return l
 }
 
-func (l *lab) folder(id string) string { return filepath.Join(l.dir, id) }
+func (l *testCluster) folder(id string) string { return filepath.Join(l.dir, id) }
 
 // open opens a node's server, with a new place in the network.
-func (l *lab) open(id string) (*process, error) {
+func (l *testCluster) open(id string) (*process, error) {
 	end := l.net.Add(id)
-	for _, other := range l.ends {
+	for _, other := range l.endpoints {
 		end.Link(other, true)
 		other.Link(end, true)
 	}
-	l.ends[id] = end
+	l.endpoints[id] = end
 	ctx, stop := context.WithCancel(context.Background())
-	p := &process{words: &words{busy: make(chan struct{}, 1)}, stop: stop, ready: make(chan struct{}), ended: make(chan error, 1)}
+	p := &process{
+		wordListFSM: &wordListFSM{busy: make(chan struct{}, 1)}, stop: stop, ready: make(chan struct{}), ended: make(chan error, 1),
+	}
 	var once sync.Once
 	var failed error
 	c := Config{
@@ -145,7 +147,7 @@ func (p *process) run(ctx context.Context, fail func(error)) error {
 		}
 		return err
 	}
-	if err := p.server.Start(p.words); err != nil {
+	if err := p.server.Start(p.wordListFSM); err != nil {
 		return err
 	}
 	close(p.ready)
@@ -159,7 +161,7 @@ func (p *process) run(ctx context.Context, fail func(error)) error {
 	all.Go(func() {
 		for ctx.Err() == nil {
 			p.server.FitTimeouts(ctx)
-			pause(ctx, AskEvery)
+			sleepContext(ctx, AskEvery)
 		}
 	})
 	for {
@@ -181,56 +183,56 @@ func (p *process) run(ctx context.Context, fail func(error)) error {
 	}
 }
 
-func (l *lab) start(id string) {
+func (l *testCluster) start(id string) {
 	l.t.Helper()
 	p, err := l.open(id)
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.all[id] = p
+	l.processes[id] = p
 }
 
 // kill ends a node that nobody hears any more.
-func (l *lab) kill(ids ...string) {
+func (l *testCluster) kill(ids ...string) {
 	l.t.Helper()
 	for _, id := range ids {
-		l.part(id)
-		l.all[id].stop()
+		l.partition(id)
+		l.processes[id].stop()
 	}
 	for _, id := range ids {
-		if err := <-l.all[id].ended; err != nil {
+		if err := <-l.processes[id].ended; err != nil {
 			l.t.Errorf("%s ended with %v", id, err)
 		}
-		delete(l.all, id)
-		delete(l.ends, id)
+		delete(l.processes, id)
+		delete(l.endpoints, id)
 	}
 }
 
-// part cuts a node off.
-func (l *lab) part(id string) {
-	for _, other := range l.ends {
-		if other != l.ends[id] {
-			other.Link(l.ends[id], false)
-			l.ends[id].Link(other, false)
+// partition cuts a node off.
+func (l *testCluster) partition(id string) {
+	for _, other := range l.endpoints {
+		if other != l.endpoints[id] {
+			other.Link(l.endpoints[id], false)
+			l.endpoints[id].Link(other, false)
 		}
 	}
 }
 
 // close ends all nodes.
-func (l *lab) close() {
+func (l *testCluster) close() {
 	l.t.Helper()
 	var ids []string
-	for id := range l.all {
+	for id := range l.processes {
 		ids = append(ids, id)
 	}
 	l.kill(ids...)
 }
 
-// leader waits until a node other than one leads.
-func (l *lab) leader(but string) string {
+// awaitLeader waits until a node other than one leads.
+func (l *testCluster) awaitLeader(but string) string {
 	l.t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
-		for id := range l.all {
+		for id := range l.processes {
 			if id != but && l.net.Leads(id) {
 				return id
 			}
@@ -240,14 +242,14 @@ func (l *lab) leader(but string) string {
 	return ""
 }
 
-// say has words committed, and returns them.
-func (l *lab) say(n int) (said []string) {
+// commitWords has words committed, and returns them.
+func (l *testCluster) commitWords(n int) (said []string) {
 	l.t.Helper()
 	for range n {
-		l.said++
-		word := fmt.Sprint("word ", l.said)
+		l.wordCount++
+		word := fmt.Sprint("word ", l.wordCount)
 		for began := time.Now(); ; {
-			if l.all[l.leader("")].server.Propose(raft.Log{Data: []byte(word)}).Error() == nil {
+			if l.processes[l.awaitLeader("")].server.Propose(raft.Log{Data: []byte(word)}).Error() == nil {
 				break
 			}
 			if time.Since(began) > time.Minute {
@@ -259,14 +261,14 @@ func (l *lab) say(n int) (said []string) {
 	return said
 }
 
-// agree waits until all nodes have the same words, and these among them, in order.
-func (l *lab) agree(said []string) {
+// awaitAgreement waits until all nodes have the same words, and these among them, in order.
+func (l *testCluster) awaitAgreement(said []string) {
 	l.t.Helper()
 	var lists map[string][]string
 	for range 3000 {
 		lists = map[string][]string{}
 		same, longest := true, []string(nil)
-		for id, p := range l.all {
+		for id, p := range l.processes {
 			lists[id] = p.list()
 			if len(lists[id]) > len(longest) {
 				longest = lists[id]
@@ -293,8 +295,8 @@ func contains(list, words []string) bool {
 	return len(words) == 0
 }
 
-// until waits for something.
-func (l *lab) until(what string, is func() bool) {
+// waitUntil waits for something.
+func (l *testCluster) waitUntil(what string, is func() bool) {
 	l.t.Helper()
 	for range 6000 {
 		if is() {
