@@ -21,140 +21,141 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// Format is the format of files and records.
+// Format is the version of the file and record layout.
 const Format = 1
 
 const (
-	magic      = "weir log"
-	suffix     = ".log"
-	headSize   = 32
-	headBlock  = 4096 // a sector or more
-	recordSize = 24   // without its payload
+	fileMagic         = "weir log"
+	fileSuffix        = ".log"
+	fileHeaderBytes   = 32
+	headerBlockBytes  = 4096 // at least one disk sector
+	recordHeaderBytes = 24
 )
 
-// Formats are the formats of entries that a reader knows.
+// Formats is the range of payload formats that a reader supports.
 type Formats struct{ Oldest, Newest uint32 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	// ErrDamaged is wrapped by errors for damaged logs, which name file and byte.
+	// ErrDamaged is wrapped by errors about a corrupt log, which name the file and byte offset.
 	ErrDamaged = errors.New("the log is damaged")
-	// ErrFormat is wrapped by errors for logs of another format, which name both formats.
-	ErrFormat = errors.New("the log is of another version of weir")
+	// ErrFormat is wrapped by errors about an unsupported log format, which name both formats.
+	ErrFormat = errors.New("the log was written by another version of weir")
 )
 
-// File is one file of a log, written by one goroutine.
+// File is one segment file of a log. Only one goroutine may write to it.
 type File struct {
-	path   string
-	file   *os.File
-	seed   uint32
-	first  uint64
-	last   uint64        // newest record; first-1 for none
-	synced atomic.Uint64 // newest record that is known to be on the disk
-	named  atomic.Bool   // the file's name is known to be on the disk, too
-	end    int64         // where the next record begins
-	out    *bufio.Writer
-	head   [recordSize]byte // of the record that is written
+	path         string
+	file         *os.File
+	checksumSeed uint32
+	firstIndex   uint64
+	lastIndex    uint64        // index of the newest record; firstIndex-1 if there is none
+	syncedIndex  atomic.Uint64 // index of the newest record that is known to be on disk
+	dirSynced    atomic.Bool   // the file's directory entry is known to be on disk
+	endOffset    int64         // byte offset at which the next record begins
+	writer       *bufio.Writer
+	recordHeader [recordHeaderBytes]byte // reused buffer for the header of the record being written
 }
 
-// Create creates the file whose first record will have the index first. The first Sync writes head
-// and name to disk. A crash before that may leave a file without a head, which Files ignores and
-// Create replaces.
-func Create(dir string, first uint64, content uint32) (*File, error) {
-	path := filepath.Join(dir, fmt.Sprintf("%010d%s", first, suffix))
-	if has, err := hasHead(path); has || err != nil && !errors.Is(err, fs.ErrNotExist) {
+// Create creates the file whose first record will have the index first. The first Sync makes the
+// header and the directory entry durable. A crash before that may leave a file without a header,
+// which ListFiles ignores and Create replaces.
+func Create(dir string, first uint64, payloadFormat uint32) (*File, error) {
+	path := filepath.Join(dir, fmt.Sprintf("%010d%s", first, fileSuffix))
+	if has, err := hasHeader(path); has || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, fs.ErrExist), err)
 	}
-	file, err := recycled(path)
+	file, err := reuseSpare(path)
 	if file == nil && err == nil {
 		file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666)
 	}
 	if err != nil {
 		return nil, err
 	}
-	f := &File{path: path, file: file, seed: rand.Uint32(), first: first}
-	f.synced.Store(first - 1)
-	f.back(first-1, headSize)
-	head := binary.LittleEndian.AppendUint32([]byte(magic), Format)
-	head = binary.LittleEndian.AppendUint32(head, content)
-	head = binary.LittleEndian.AppendUint64(head, first)
-	head = binary.LittleEndian.AppendUint32(head, f.seed)
-	head = binary.LittleEndian.AppendUint32(head, crc32.Checksum(head, castagnoli))
-	if _, err := file.Write(head); err != nil {
+	f := &File{path: path, file: file, checksumSeed: rand.Uint32(), firstIndex: first}
+	f.syncedIndex.Store(first - 1)
+	f.rewind(first-1, fileHeaderBytes)
+	header := binary.LittleEndian.AppendUint32([]byte(fileMagic), Format)
+	header = binary.LittleEndian.AppendUint32(header, payloadFormat)
+	header = binary.LittleEndian.AppendUint64(header, first)
+	header = binary.LittleEndian.AppendUint32(header, f.checksumSeed)
+	header = binary.LittleEndian.AppendUint32(header, crc32.Checksum(header, castagnoli))
+	if _, err := file.Write(header); err != nil {
 		return nil, errors.Join(err, f.remove())
 	}
 	return f, nil
 }
 
-// Open opens a file for appending after its last complete record. Records that a killed process
-// wrote may not be on disk yet; Cut syncs them.
-func Open(path string, known Formats, do func(Record) error) (*File, Tail, error) {
+// Open opens a file for appending after its last complete record, and calls visit for each record.
+// Records that a killed process wrote may not be on disk yet; TruncateAndSync syncs them.
+func Open(path string, known Formats, visit func(Record) error) (*File, Tail, error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, Tail{}, err
 	}
-	h, tail, err := read(file, known, do)
+	h, tail, err := readSegment(file, known, visit)
 	if err != nil {
 		return nil, tail, errors.Join(err, file.Close())
 	}
-	f := &File{path: path, file: file, seed: h.seed, first: h.first}
-	f.synced.Store(tail.Last)
-	f.back(tail.Last, tail.End)
+	f := &File{path: path, file: file, checksumSeed: h.checksumSeed, firstIndex: h.firstIndex}
+	f.syncedIndex.Store(tail.Last)
+	f.rewind(tail.Last, tail.End)
 	return f, tail, nil
 }
 
-// tail writes at the file's end.
-func (f *File) tail() io.Writer { return io.NewOffsetWriter(f.file, f.end) }
+// endWriter returns a writer that starts at the end of the last record.
+func (f *File) endWriter() io.Writer { return io.NewOffsetWriter(f.file, f.endOffset) }
 
-// back drops the records after last, which ends at end. The next record overwrites them.
-func (f *File) back(last uint64, end int64) {
-	f.last, f.end = last, end
-	f.out = bufio.NewWriterSize(f.tail(), 1<<16)
+// rewind discards the records after the index last, which ends at the byte offset end.
+func (f *File) rewind(last uint64, end int64) {
+	f.lastIndex, f.endOffset = last, end
+	f.writer = bufio.NewWriterSize(f.endWriter(), 1<<16)
 }
 
 // Cut removes everything after the last record, and syncs the rest.
 func (f *File) Cut() error {
-	if err := f.file.Truncate(f.end); err != nil {
+	if err := f.file.Truncate(f.endOffset); err != nil {
 		return err
 	}
 	return f.Sync()
 }
 
-// Last is the index of the newest record, first-1 for none.
-func (f *File) Last() uint64 { return f.last }
+// Last returns the index of the newest record, or the file's first index minus 1 if it is
+// empty.
+func (f *File) Last() uint64 { return f.lastIndex }
 
-// Size is the size of the file with all its records, in bytes.
-func (f *File) Size() int64 { return f.end }
+// Size returns the size of the file in bytes, including buffered records.
+func (f *File) Size() int64 { return f.endOffset }
 
 // Append appends a record with the pieces as its payload. Flush writes it to the file, and Sync to
 // the disk.
 func (f *File) Append(pieces ...[]byte) error {
-	h, n := f.head[:], 0
+	h, n := f.recordHeader[:], 0
 	for _, p := range pieces {
 		n += len(p)
 	}
 	binary.LittleEndian.PutUint32(h, uint32(n))
-	binary.LittleEndian.PutUint64(h[8:], f.last+1)
-	binary.LittleEndian.PutUint64(h[16:], f.synced.Load())
-	binary.LittleEndian.PutUint32(h[4:], checksum(f.seed, h, pieces...))
-	_, err := f.out.Write(h)
+	binary.LittleEndian.PutUint64(h[8:], f.lastIndex+1)
+	binary.LittleEndian.PutUint64(h[16:], f.syncedIndex.Load())
+	binary.LittleEndian.PutUint32(h[4:], checksum(f.checksumSeed, h, pieces...))
+	_, err := f.writer.Write(h)
 	for _, p := range pieces {
-		if err == nil && len(p) >= f.out.Size() { // not through the buffer
-			err = f.out.Flush()
+		if err == nil && len(p) >= f.writer.Size() { // large pieces bypass the buffer
+			err = f.writer.Flush()
 		}
 		if err == nil {
-			_, err = f.out.Write(p)
+			_, err = f.writer.Write(p)
 		}
 	}
-	f.last++
-	f.end += int64(recordSize + n)
+	f.lastIndex++
+	f.endOffset += int64(recordHeaderBytes + n)
 	return err
 }
 
-// checksum is that of a record with head h.
+// checksum returns the CRC-32C of a record with the header h and the given payload.
 func checksum(seed uint32, h []byte, pieces ...[]byte) uint32 {
-	sum := crc32.Update(crc32.Update(seed, castagnoli, h[:4]), castagnoli, h[8:recordSize])
+	sum := crc32.Update(crc32.Update(seed, castagnoli, h[:4]), castagnoli, h[8:recordHeaderBytes])
 	for _, p := range pieces {
 		sum = crc32.Update(sum, castagnoli, p)
 	}
@@ -162,7 +163,7 @@ func checksum(seed uint32, h []byte, pieces ...[]byte) uint32 {
 }
 
 // Flush writes the records to the file: they survive a crash of the process.
-func (f *File) Flush() error { return f.out.Flush() }
+func (f *File) Flush() error { return f.writer.Flush() }
 
 // Sync writes the records to disk: they survive a crash of the machine.
 func (f *File) Sync() error {
@@ -173,58 +174,59 @@ func (f *File) Sync() error {
 	if err != nil {
 		return err
 	}
-	return f.mark()
+	return f.writeSyncMarker()
 }
 
-// Syncing flushes, and returns a function that syncs the records so far while others are appended.
+// Syncing flushes the records, and returns a function that syncs them. That function may run
+// concurrently with further appends.
 func (f *File) Syncing() (sync func() error, err error) {
-	last := f.last
+	last := f.lastIndex
 	return func() error {
 		err := datasync(f.file)
-		if err == nil && !f.named.Load() {
+		if err == nil && !f.dirSynced.Load() {
 			err = atomicfile.SyncDir(filepath.Dir(f.path))
-			f.named.Store(err == nil)
+			f.dirSynced.Store(err == nil)
 		}
 		if err == nil {
-			f.synced.Store(last)
+			f.syncedIndex.Store(last)
 		}
 		return err
-	}, f.out.Flush()
+	}, f.writer.Flush()
 }
 
-// mark records after the newest record that all records are on disk. The next record overwrites the
-// mark.
-func (f *File) mark() error {
-	h := f.head[:]
+// writeSyncMarker appends a record without payload, which states that all earlier records are on
+// disk. The next record overwrites the marker.
+func (f *File) writeSyncMarker() error {
+	h := f.recordHeader[:]
 	binary.LittleEndian.PutUint32(h, 0)
-	binary.LittleEndian.PutUint64(h[8:], f.last)
-	binary.LittleEndian.PutUint64(h[16:], f.synced.Load())
-	binary.LittleEndian.PutUint32(h[4:], checksum(f.seed, h))
-	_, err := f.file.WriteAt(h, f.end)
+	binary.LittleEndian.PutUint64(h[8:], f.lastIndex)
+	binary.LittleEndian.PutUint64(h[16:], f.syncedIndex.Load())
+	binary.LittleEndian.PutUint32(h[4:], checksum(f.checksumSeed, h))
+	_, err := f.file.WriteAt(h, f.endOffset)
 	return err
 }
 
 // Close flushes and closes the file.
-func (f *File) Close() error { return errors.Join(f.out.Flush(), f.file.Close()) }
+func (f *File) Close() error { return errors.Join(f.writer.Flush(), f.file.Close()) }
 
 // remove closes and deletes the file.
 func (f *File) remove() error { return errors.Join(f.file.Close(), os.Remove(f.path)) }
 
-// Files that are no longer needed become spares, up to this number, and the next files take their
-// place. They have their blocks, on disk and in the system's cache, so writing costs less.
-const spares = 2
+// maxSpareFiles is the number of obsolete files that are kept for recycling. Their blocks are
+// already allocated, on disk and in the page cache, so writing to them is cheaper.
+const maxSpareFiles = 2
 
-func spare(dir string, i int) string { return filepath.Join(dir, fmt.Sprintf("spare-%d", i)) }
+func sparePath(dir string, i int) string { return filepath.Join(dir, fmt.Sprintf("spare-%d", i)) }
 
-// retire closes the file, and makes it a spare or deletes it.
-func (f *File) retire() error {
-	for i := range spares {
-		name := spare(filepath.Dir(f.path), i)
+// recycleOrRemove closes the file and keeps it as a spare, or deletes it if enough spares exist.
+func (f *File) recycleOrRemove() error {
+	for i := range maxSpareFiles {
+		name := sparePath(filepath.Dir(f.path), i)
 		if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		// Without its head, on disk, no crash makes it a part of the log again.
-		if _, err := f.file.WriteAt(make([]byte, headBlock), 0); err != nil {
+		// Erase and sync the header first, so that a crash cannot return the file to the log.
+		if _, err := f.file.WriteAt(make([]byte, headerBlockBytes), 0); err != nil {
 			return errors.Join(err, f.remove())
 		}
 		return errors.Join(datasync(f.file), f.file.Close(), os.Rename(f.path, name))
@@ -232,33 +234,34 @@ func (f *File) retire() error {
 	return f.remove()
 }
 
-// recycled opens a spare under a new path, and returns nil if there is none.
-func recycled(path string) (*os.File, error) {
-	for i := range spares {
-		if os.Rename(spare(filepath.Dir(path), i), path) == nil {
+// reuseSpare renames a spare file to path and opens it. It returns nil if there is no spare.
+func reuseSpare(path string) (*os.File, error) {
+	for i := range maxSpareFiles {
+		if os.Rename(sparePath(filepath.Dir(path), i), path) == nil {
 			return os.OpenFile(path, os.O_RDWR, 0)
 		}
 	}
 	return nil, nil
 }
 
-// hasHead reports whether a file was ever synced. Otherwise a crash of the machine leaves it empty
-// or full of zeros. A file with a damaged head has other bytes in the same block.
-func hasHead(path string) (bool, error) {
+// hasHeader reports whether a file was ever synced. A machine crash leaves an unsynced file empty
+// or full of zeros, whereas a file with a corrupt header has non-zero bytes in its first block.
+func hasHeader(path string) (bool, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return false, err
 	}
 	defer file.Close() //nolint:errcheck // nothing was written
-	block := make([]byte, headBlock)
+	block := make([]byte, headerBlockBytes)
 	n, err := file.ReadAt(block, 0)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return n >= headSize && len(bytes.Trim(block[:n], "\x00")) > 0, err
+	return n >= fileHeaderBytes && len(bytes.Trim(block[:n], "\x00")) > 0, err
 }
 
-// Files lists the paths of a log's files in order, without those that were never synced.
+// Files returns the paths of a log's segment files in order, except those that were never
+// synced.
 func Files(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -270,7 +273,7 @@ func Files(dir string) ([]string, error) {
 		if First(path) == 0 {
 			continue
 		}
-		has, err := hasHead(path)
+		has, err := hasHeader(path)
 		if err != nil {
 			return nil, err
 		}
@@ -282,9 +285,10 @@ func Files(dir string) ([]string, error) {
 	return files, nil
 }
 
-// First is the index of a file's first record, from the file's name; 0 for other files.
+// First parses the index of a segment's first record from its file name. It returns 0 for
+// other files.
 func First(path string) uint64 {
-	name, ok := strings.CutSuffix(filepath.Base(path), suffix)
+	name, ok := strings.CutSuffix(filepath.Base(path), fileSuffix)
 	first, err := strconv.ParseUint(name, 10, 64)
 	if !ok || err != nil {
 		return 0

@@ -14,18 +14,18 @@ import (
 
 // mended gives a file checksums that are right, so that what is in its head and its records counts.
 func mended(file []byte) []byte {
-	if len(file) < headSize {
+	if len(file) < fileHeaderBytes {
 		return file
 	}
 	file = slices.Clone(file)
 	le := binary.LittleEndian
 	le.PutUint32(file[28:], crc32.Checksum(file[:28], castagnoli))
-	for rest := file[headSize:]; len(rest) >= recordSize; {
-		n := recordSize + int(le.Uint32(rest))
+	for rest := file[fileHeaderBytes:]; len(rest) >= recordHeaderBytes; {
+		n := recordHeaderBytes + int(le.Uint32(rest))
 		if n > len(rest) {
 			break
 		}
-		le.PutUint32(rest[4:], checksum(le.Uint32(file[24:]), rest[:recordSize], rest[recordSize:n]))
+		le.PutUint32(rest[4:], checksum(le.Uint32(file[24:]), rest[:recordHeaderBytes], rest[recordHeaderBytes:n]))
 		rest = rest[n:]
 	}
 	return file
@@ -51,7 +51,7 @@ func FuzzOpenLog(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(true, whole)
-	f.Add(true, whole[:len(whole)-recordSize-1])
+	f.Add(true, whole[:len(whole)-recordHeaderBytes-1])
 	f.Add(false, whole)
 	folder := memory(f)
 	f.Fuzz(func(t *testing.T, mend bool, file []byte) {
@@ -68,24 +68,24 @@ func FuzzOpenLog(f *testing.F) {
 		}
 		l, _, err := reopened(t, dir, 1<<20)
 		if err != nil {
-			if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrFormat) && !errors.Is(err, errEntry) {
+			if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrFormat) && !errors.Is(err, errMalformedEntry) {
 				t.Error(err)
 			}
 			return
 		}
-		last := l.last()
-		for _, s := range l.files {
-			for i := s.first; i <= last; i++ {
+		last := l.lastIndexLocked()
+		for _, s := range l.segments {
+			for i := s.firstIndex; i <= last; i++ {
 				var e raft.Log
 				if err := l.GetLog(i, &e); err != nil || e.Index != i {
-					t.Fatalf("entry %d of %d to %d: %+v, %v", i, s.first, last, e, err)
+					t.Fatalf("entry %d of %d to %d: %+v, %v", i, s.firstIndex, last, e, err)
 				}
 			}
 		}
 		store(t, l, last+1, last+1, 9)
 		closed(t, l)
 		l, torn, err := reopened(t, dir, 1<<20)
-		if err != nil || torn > 0 || l.last() != last+1 {
+		if err != nil || torn > 0 || l.lastIndexLocked() != last+1 {
 			t.Fatalf("entry %d was appended, and %d bytes are torn: %v", last+1, torn, err)
 		}
 		closed(t, l)

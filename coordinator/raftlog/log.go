@@ -16,62 +16,62 @@ import (
 // ErrCommitted is wrapped by errors for overwriting entries that are known to be committed.
 var ErrCommitted = errors.New("a committed entry would be overwritten")
 
-// Log is raft's log. Entries that are stored together share one sync. Old entries are removed file
-// by file.
+// Log is raft's log store. Entries that are stored together share one sync. Old entries are deleted
+// one segment file at a time.
 type Log struct {
-	dir       string
-	known     Formats
-	content   uint32        // the format of the entries that are stored
-	size      int64         // bytes after which a new file begins
-	committed atomic.Uint64 // newest entry known to be committed
+	dir           string
+	knownFormats  Formats
+	payloadFormat uint32        // payload format of new segments
+	segmentBytes  int64         // size after which a new segment starts
+	commitIndex   atomic.Uint64 // index of the newest entry known to be committed
 
-	writing sync.Mutex   // held while entries are stored or removed, including syncs
-	head    []byte       // of the entry that is stored
-	mu      sync.RWMutex // guards what readers see; not held during syncs
-	files   []*segment
+	writeMu   sync.Mutex   // held while entries are stored or removed, including syncs
+	headerBuf []byte       // reused buffer for the header of the entry being stored
+	mu        sync.RWMutex // guards what readers see; not held during syncs
+	segments  []*segment
 }
 
-// segment is a file of the log.
+// segment is one file of the log, with an index of its entries.
 type segment struct {
 	*File
-	at []int64 // offset of each entry, and the end of the newest
+	offsets []int64 // byte offset of each entry, followed by the end offset of the last entry
 }
 
-// newest is the index of the segment's newest entry, first-1 for none.
-func (s *segment) newest() uint64 { return s.first + uint64(len(s.at)) - 2 }
+// newestIndex returns the index of the segment's newest entry, or firstIndex-1 if it is empty.
+func (s *segment) newestIndex() uint64 { return s.firstIndex + uint64(len(s.offsets)) - 2 }
 
-// OpenLog opens and verifies the log in dir, whose entries have one of the known formats. An
-// incomplete end, left by a crash, is cut off and reported to cut with file and bytes. A new file
-// begins after size bytes.
-func OpenLog(dir string, known Formats, size int64, cut func(path string, bytes int64)) (*Log, error) {
-	l := &Log{dir: dir, known: known, content: known.Newest, size: size}
+// OpenLog opens and verifies the log in dir, whose entries must have one of the known formats. A
+// torn write at the end is truncated and reported to onTruncate. A new segment file starts after
+// segmentBytes.
+func OpenLog(dir string, known Formats, segmentBytes int64, onTruncate func(path string, bytes int64)) (*Log, error) {
+	l := &Log{dir: dir, knownFormats: known, payloadFormat: known.Newest, segmentBytes: segmentBytes}
 	paths, err := Files(dir)
 	if err != nil {
 		return nil, err
 	}
 	var torn int64
 	for _, path := range paths {
-		if torn, err = l.open(path); err != nil {
+		if torn, err = l.openSegment(path); err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
-	if len(l.files) == 0 {
+	if len(l.segments) == 0 {
 		return l, nil
 	}
-	s := l.files[len(l.files)-1]
-	if torn > 0 { // at the end of the last file; what follows the entries of earlier files does not count
-		cut(s.path, torn)
+	s := l.segments[len(l.segments)-1]
+	if torn > 0 { // only the last segment can be torn; trailing bytes in earlier ones are ignored
+		onTruncate(s.path, torn)
 	}
-	if err := s.Cut(); err != nil { // raft acknowledges what it finds in the log without storing it again
+	if err := s.Cut(); err != nil { // also syncs: raft acknowledges existing entries without storing them again
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
 }
 
-func (l *Log) open(path string) (torn int64, err error) {
+func (l *Log) openSegment(path string) (torn int64, err error) {
 	s := &segment{}
-	f, tail, err := Open(path, l.known, func(r Record) error {
-		s.at = append(s.at, r.at)
+	f, tail, err := Open(path, l.knownFormats, func(r Record) error {
+		s.offsets = append(s.offsets, r.offset)
 		committed, err := decodeEntry(r.Payload, &raft.Log{})
 		l.Commit(committed)
 		return err
@@ -79,56 +79,56 @@ func (l *Log) open(path string) (torn int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	s.File, s.at = f, append(s.at, tail.End)
-	if last := l.last(); len(l.files) > 0 && f.first != last+1 {
-		err := fmt.Errorf("%w: %s begins with entry %d, and the file before it ends with entry %d", ErrDamaged, path, f.first, last)
+	s.File, s.offsets = f, append(s.offsets, tail.End)
+	if last := l.lastIndexLocked(); len(l.segments) > 0 && f.firstIndex != last+1 {
+		err := fmt.Errorf("%w: %s begins with entry %d, and the file before it ends with entry %d", ErrDamaged, path, f.firstIndex, last)
 		return 0, errors.Join(err, f.Close())
 	}
-	l.files = append(l.files, s)
+	l.segments = append(l.segments, s)
 	return tail.Torn, nil
 }
 
-// SetFormat sets the format of the entries that are stored from now on; before, that is the newest.
-func (l *Log) SetFormat(content uint32) { l.content = content }
+// SetFormat sets the payload format of new segments. The default is the newest known format.
+func (l *Log) SetFormat(payloadFormat uint32) { l.payloadFormat = payloadFormat }
 
-// last is the index of the newest entry, 0 for none. The caller holds a lock, or no other goroutine
-// uses the log yet.
-func (l *Log) last() uint64 {
-	if len(l.files) == 0 {
+// lastIndexLocked returns the index of the newest entry, or 0 if there is none. The caller holds mu
+// or writeMu, or has not shared the log with other goroutines yet.
+func (l *Log) lastIndexLocked() uint64 {
+	if len(l.segments) == 0 {
 		return 0
 	}
-	return l.files[len(l.files)-1].newest()
+	return l.segments[len(l.segments)-1].newestIndex()
 }
 
-// FirstIndex is the index of the oldest entry, 0 for none.
+// FirstIndex returns the index of the oldest entry, or 0 if the log is empty.
 func (l *Log) FirstIndex() (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	if len(l.files) == 0 || l.last() < l.files[0].first {
+	if len(l.segments) == 0 || l.lastIndexLocked() < l.segments[0].firstIndex {
 		return 0, nil
 	}
-	return l.files[0].first, nil
+	return l.segments[0].firstIndex, nil
 }
 
-// LastIndex is the index of the newest entry, 0 for none.
+// LastIndex returns the index of the newest entry, or 0 if the log is empty.
 func (l *Log) LastIndex() (uint64, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	if len(l.files) == 0 || l.last() < l.files[0].first {
+	if len(l.segments) == 0 || l.lastIndexLocked() < l.segments[0].firstIndex {
 		return 0, nil
 	}
-	return l.last(), nil
+	return l.lastIndexLocked(), nil
 }
 
-// Committed is the newest entry known to be committed.
-func (l *Log) Committed() uint64 { return l.committed.Load() }
+// Committed returns the index of the newest entry known to be committed.
+func (l *Log) Committed() uint64 { return l.commitIndex.Load() }
 
-// Commit records that the entries up to index are committed. Entries that are stored from now on
-// contain the index.
+// Commit records that the entries up to index are committed. This commit index is persisted
+// with every entry that is stored afterwards.
 func (l *Log) Commit(index uint64) {
 	for {
-		known := l.committed.Load()
-		if index <= known || l.committed.CompareAndSwap(known, index) {
+		known := l.commitIndex.Load()
+		if index <= known || l.commitIndex.CompareAndSwap(known, index) {
 			return
 		}
 	}
@@ -138,22 +138,23 @@ func (l *Log) Commit(index uint64) {
 func (l *Log) GetLog(index uint64, into *raft.Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	for _, s := range slices.Backward(l.files) {
-		if index > s.newest() {
+	for _, s := range slices.Backward(l.segments) {
+		if index > s.newestIndex() {
 			break
 		}
-		if index >= s.first {
-			return s.read(index, into)
+		if index >= s.firstIndex {
+			return s.readEntry(index, into)
 		}
 	}
 	return raft.ErrLogNotFound
 }
 
-func (s *segment) read(index uint64, into *raft.Log) error {
-	i := index - s.first
-	r, err := readRecord(io.NewSectionReader(s.file, s.at[i], s.at[i+1]-s.at[i]), s.seed, s.at[i+1]-s.at[i], index)
+func (s *segment) readEntry(index uint64, into *raft.Log) error {
+	i := index - s.firstIndex
+	size := s.offsets[i+1] - s.offsets[i]
+	r, err := readRecord(io.NewSectionReader(s.file, s.offsets[i], size), s.checksumSeed, size, index)
 	if err == nil && r.Index == 0 {
-		err = fmt.Errorf("%w: %s: entry %d at byte %d is broken", ErrDamaged, s.path, index, s.at[i])
+		err = fmt.Errorf("%w: %s: entry %d at byte %d is corrupt", ErrDamaged, s.path, index, s.offsets[i])
 	}
 	if err != nil {
 		return err
@@ -168,96 +169,97 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	s, err := l.tail(entries[0].Index)
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	s, err := l.segmentForAppend(entries[0].Index)
 	if err != nil {
 		return err
 	}
-	last, end, at := s.last, s.end, s.at
+	last, end, offsets := s.lastIndex, s.endOffset, s.offsets
 	for _, e := range entries {
-		if e.Index != s.last+1 {
-			err = fmt.Errorf("raftlog: entry %d does not follow entry %d", e.Index, s.last)
+		if e.Index != s.lastIndex+1 {
+			err = fmt.Errorf("raftlog: entry %d does not follow entry %d", e.Index, s.lastIndex)
 			break
 		}
-		l.head = appendEntry(l.head[:0], e, l.Committed())
-		if err = s.Append(l.head, e.Extensions, e.Data); err != nil {
+		l.headerBuf = appendEntryHeader(l.headerBuf[:0], e, l.Committed())
+		if err = s.Append(l.headerBuf, e.Extensions, e.Data); err != nil {
 			break
 		}
-		at = append(at, s.end)
+		offsets = append(offsets, s.endOffset)
 	}
 	if err == nil {
 		err = s.Sync()
 	}
 	if err != nil {
-		s.back(last, end)
+		s.rewind(last, end)
 		return err
 	}
 	l.mu.Lock()
-	s.at = at
+	s.offsets = offsets
 	l.mu.Unlock()
 	return nil
 }
 
-// tail is the file that takes the next entry. The caller holds writing.
-func (l *Log) tail(next uint64) (*segment, error) {
-	if n := len(l.files); n > 0 {
-		if s := l.files[n-1]; s.end < l.size || s.last < s.first {
+// segmentForAppend returns the segment for the next entry, and starts a new segment if the last one
+// is full. The caller holds writeMu.
+func (l *Log) segmentForAppend(next uint64) (*segment, error) {
+	if n := len(l.segments); n > 0 {
+		if s := l.segments[n-1]; s.endOffset < l.segmentBytes || s.lastIndex < s.firstIndex {
 			return s, nil
 		}
-		next = l.last() + 1
+		next = l.lastIndexLocked() + 1
 	}
-	f, err := Create(l.dir, next, l.content)
+	f, err := Create(l.dir, next, l.payloadFormat)
 	if err != nil {
 		return nil, err
 	}
-	s := &segment{File: f, at: []int64{f.end}}
+	s := &segment{File: f, offsets: []int64{f.endOffset}}
 	l.mu.Lock()
-	l.files = append(l.files, s)
+	l.segments = append(l.segments, s)
 	l.mu.Unlock()
 	return s, nil
 }
 
-// DeletePrefix deletes the files without entries after last.
+// DeletePrefix deletes the segments that contain only entries up to the index last.
 func (l *Log) DeletePrefix(last uint64) error {
-	l.writing.Lock()
+	l.writeMu.Lock()
 	l.mu.Lock()
 	n := 0
-	for n < len(l.files) && l.files[n].newest() <= last {
+	for n < len(l.segments) && l.segments[n].newestIndex() <= last {
 		n++
 	}
-	gone := l.files[:n]
-	l.files = slices.Clone(l.files[n:])
+	obsolete := l.segments[:n]
+	l.segments = slices.Clone(l.segments[n:])
 	l.mu.Unlock()
-	l.writing.Unlock()
-	for _, s := range gone { // the oldest first: what a crash leaves has no gap
-		if err := s.retire(); err != nil {
+	l.writeMu.Unlock()
+	for _, s := range obsolete { // oldest first, so that a crash leaves no gap in the log
+		if err := s.recycleOrRemove(); err != nil {
 			return err
 		}
 	}
 	return atomicfile.SyncDir(l.dir)
 }
 
-// DeleteSuffix deletes the entries from first on. It returns ErrCommitted if one of them is known
-// to be committed.
+// DeleteSuffix deletes the entries from the index first on. It returns ErrCommitted if any of them
+// is known to be committed.
 func (l *Log) DeleteSuffix(first uint64) error {
 	if committed := l.Committed(); first <= committed {
-		return fmt.Errorf("%w: entry %d, and entries up to %d are committed", ErrCommitted, first, committed)
+		return fmt.Errorf("%w: cannot delete entry %d, since entries up to %d are committed", ErrCommitted, first, committed)
 	}
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	for len(l.files) > 0 { // the newest first, for the same reason
-		s := l.files[len(l.files)-1]
-		if s.first < first {
-			keep := min(first-s.first+1, uint64(len(s.at)))
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	for len(l.segments) > 0 { // newest first, so that a crash leaves no gap in the log
+		s := l.segments[len(l.segments)-1]
+		if s.firstIndex < first {
+			keep := min(first-s.firstIndex+1, uint64(len(s.offsets)))
 			l.mu.Lock()
-			s.at = slices.Clone(s.at[:keep])
+			s.offsets = slices.Clone(s.offsets[:keep])
 			l.mu.Unlock()
-			s.back(s.newest(), s.at[keep-1])
+			s.rewind(s.newestIndex(), s.offsets[keep-1])
 			return s.Cut()
 		}
 		l.mu.Lock()
-		l.files = l.files[:len(l.files)-1]
+		l.segments = l.segments[:len(l.segments)-1]
 		l.mu.Unlock()
 		if err := errors.Join(s.remove(), atomicfile.SyncDir(l.dir)); err != nil {
 			return err
@@ -268,14 +270,14 @@ func (l *Log) DeleteSuffix(first uint64) error {
 
 // Close closes the log.
 func (l *Log) Close() error {
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var err error
-	for _, s := range l.files {
+	for _, s := range l.segments {
 		err = errors.Join(err, s.Close())
 	}
-	l.files = nil
+	l.segments = nil
 	return err
 }

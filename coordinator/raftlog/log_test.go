@@ -170,14 +170,14 @@ func damaged(t *testing.T, change func(file []byte, at []int64) []byte) (file st
 	l := opened(t, dir, 1<<20)
 	store(t, l, 1, 10, 1)
 	store(t, l, 11, 20, 1)
-	s := l.files[0]
-	at := append([]int64(nil), s.at...)
+	s := l.segments[0]
+	at := append([]int64(nil), s.offsets...)
 	for i := uint64(21); i <= 30; i++ {
 		e := entry(i, 1)
-		if err := s.Append(appendEntry(nil, e, 0), e.Data); err != nil {
+		if err := s.Append(appendEntryHeader(nil, e, 0), e.Data); err != nil {
 			t.Fatal(err)
 		}
-		at = append(at, s.end)
+		at = append(at, s.endOffset)
 	}
 	closed(t, l)
 	path := filepath.Join(dir, "0000000001.log")
@@ -266,8 +266,8 @@ func TestUnsyncedFilesAreReplaced(t *testing.T) {
 			closed(t, l)
 			l = opened(t, dir, 500)
 			defer l.Close()
-			if last, _ := l.LastIndex(); last != 30 || len(l.files) != 2 {
-				t.Errorf("%d is the last entry, in %d files", last, len(l.files))
+			if last, _ := l.LastIndex(); last != 30 || len(l.segments) != 2 {
+				t.Errorf("%d is the last entry, in %d files", last, len(l.segments))
 			}
 		})
 	}

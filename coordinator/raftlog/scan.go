@@ -7,28 +7,28 @@ import (
 	"io"
 )
 
-// synced reports whether any valid record or mark from byte at on states that the record next was
-// on the disk.
-func synced(f io.ReaderAt, seed uint32, at, size int64, next uint64) (bool, error) {
+// wasSynced reports whether any valid record or sync marker from the byte offset at onwards states
+// that the record with the index next had been synced.
+func wasSynced(f io.ReaderAt, seed uint32, at, size int64, next uint64) (bool, error) {
 	const window = 1 << 20
-	buffer := make([]byte, window+recordSize-1)
-	sums := &sums{file: f, from: at, size: size}
-	for from := at; from+recordSize <= size; from += window {
+	buffer := make([]byte, window+recordHeaderBytes-1)
+	sums := &rangeChecksummer{file: f, startOffset: at, fileSize: size}
+	for from := at; from+recordHeaderBytes <= size; from += window {
 		n, err := f.ReadAt(buffer[:min(int64(len(buffer)), size-from)], from)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return false, err
 		}
-		for i := 0; i+recordSize <= n; i++ {
-			h := buffer[i : i+recordSize]
-			known := binary.LittleEndian.Uint64(h[16:])
-			if known < next {
+		for i := 0; i+recordHeaderBytes <= n; i++ {
+			h := buffer[i : i+recordHeaderBytes]
+			syncedIndex := binary.LittleEndian.Uint64(h[16:])
+			if syncedIndex < next {
 				continue
 			}
-			index, here := binary.LittleEndian.Uint64(h[8:]), from+int64(i)
-			if index < known || index-next > uint64(here-at)/recordSize { // each record between them takes more
-				continue
+			index, offset := binary.LittleEndian.Uint64(h[8:]), from+int64(i)
+			if index < syncedIndex || index-next > uint64(offset-at)/recordHeaderBytes {
+				continue // not a header: the index is too low, or the records before it cannot fit
 			}
-			valid, err := sums.valid(seed, h, here+recordSize)
+			valid, err := sums.isValidRecord(seed, h, offset+recordHeaderBytes)
 			if err != nil || valid {
 				return valid, err
 			}
@@ -37,72 +37,73 @@ func synced(f io.ReaderAt, seed uint32, at, size int64, next uint64) (bool, erro
 	return false, nil
 }
 
-// sums gives the checksum of any part of a file after one pass over it. The end of a recycled file
-// is full of old records, and thousands of places in them look like a head with megabytes of
-// payload.
-type sums struct {
-	file       io.ReaderAt
-	from, size int64
-	blocks     []uint32 // CRC register at the start of each block, 0 at the first
+// rangeChecksummer computes the checksum of any byte range of a file after a single pass over it.
+// The end of a recycled file is full of old records, in which thousands of offsets look like a
+// header with megabytes of payload; checksumming each candidate separately would be too slow.
+type rangeChecksummer struct {
+	file                  io.ReaderAt
+	startOffset, fileSize int64
+	blockCRCs             []uint32 // CRC register at the start of each block; 0 for the first block
 }
 
-const sumBlock = 4096
+const checksumBlockBytes = 4096
 
-// valid reports whether head h and the payload that begins at byte at are a record.
-func (s *sums) valid(seed uint32, h []byte, at int64) (bool, error) {
+// isValidRecord reports whether the header h and the payload at the byte offset at form a record.
+func (s *rangeChecksummer) isValidRecord(seed uint32, h []byte, at int64) (bool, error) {
 	n, want := int64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint32(h[4:])
-	if n > s.size-at {
+	if n > s.fileSize-at {
 		return false, nil
 	}
 	sum := checksum(seed, h)
 	if n == 0 {
 		return sum == want, nil
 	}
-	begin, err := s.register(at)
+	begin, err := s.crcAt(at)
 	if err != nil {
 		return false, err
 	}
-	end, err := s.register(at + n)
-	// A CRC is linear: what the register held before the payload contributes as if zeros followed
-	// it.
-	return ^(end ^ zeros(begin^^sum, n)) == want, err
+	end, err := s.crcAt(at + n)
+	// A CRC is linear: the register's value before the payload contributes as if the payload were
+	// all zeros.
+	return ^(end ^ advanceCRC(begin^^sum, n)) == want, err
 }
 
-// register is the CRC register at byte at, if it was 0 at the first byte.
-func (s *sums) register(at int64) (uint32, error) {
-	block := make([]byte, sumBlock)
-	if s.blocks == nil {
-		for from, sum := s.from, uint32(0); from <= s.size; from += sumBlock {
-			s.blocks = append(s.blocks, sum)
-			n, err := s.file.ReadAt(block[:min(sumBlock, s.size-from)], from)
+// crcAt returns the CRC register at the byte offset at, starting from 0 at startOffset.
+func (s *rangeChecksummer) crcAt(at int64) (uint32, error) {
+	block := make([]byte, checksumBlockBytes)
+	if s.blockCRCs == nil {
+		for from, sum := s.startOffset, uint32(0); from <= s.fileSize; from += checksumBlockBytes {
+			s.blockCRCs = append(s.blockCRCs, sum)
+			n, err := s.file.ReadAt(block[:min(checksumBlockBytes, s.fileSize-from)], from)
 			if err != nil && !errors.Is(err, io.EOF) {
 				return 0, err
 			}
 			sum = ^crc32.Update(^sum, castagnoli, block[:n])
 		}
 	}
-	i := (at - s.from) / sumBlock
-	n, err := s.file.ReadAt(block[:(at-s.from)%sumBlock], s.from+i*sumBlock)
+	i := (at - s.startOffset) / checksumBlockBytes
+	n, err := s.file.ReadAt(block[:(at-s.startOffset)%checksumBlockBytes], s.startOffset+i*checksumBlockBytes)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return ^crc32.Update(^s.blocks[i], castagnoli, block[:n]), err
+	return ^crc32.Update(^s.blockCRCs[i], castagnoli, block[:n]), err
 }
 
-// zeros is the CRC register sum after n zero bytes: sum times x^8n, modulo Castagnoli's polynomial.
-func zeros(sum uint32, n int64) uint32 {
+// advanceCRC returns the CRC register sum after n zero bytes: sum times x^8n, modulo the Castagnoli
+// polynomial.
+func advanceCRC(sum uint32, n int64) uint32 {
 	power := uint32(1) << (31 - 8) // x^8: the highest bit is the coefficient of x^0
 	for ; n > 0; n >>= 1 {
 		if n&1 == 1 {
-			sum = times(sum, power)
+			sum = multiplyPolynomials(sum, power)
 		}
-		power = times(power, power)
+		power = multiplyPolynomials(power, power)
 	}
 	return sum
 }
 
-// times multiplies polynomials modulo Castagnoli's.
-func times(a, b uint32) (product uint32) {
+// multiplyPolynomials multiplies two polynomials over GF(2), modulo the Castagnoli polynomial.
+func multiplyPolynomials(a, b uint32) (product uint32) {
 	for ; a != 0; a <<= 1 {
 		if a>>31 == 1 {
 			product ^= b

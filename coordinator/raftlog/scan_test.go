@@ -14,22 +14,22 @@ import (
 // The checksum of any part of a file, from one pass over it, is that of its bytes.
 func TestSums(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{7})
-	file := make([]byte, 5*sumBlock+100)
+	file := make([]byte, 5*checksumBlockBytes+100)
 	random.Read(file) //nolint:errcheck // never fails
 	rapid.Check(t, func(t *rapid.T) {
-		size := rapid.IntRange(recordSize, len(file)).Draw(t, "size")
-		from := rapid.IntRange(0, size-recordSize).Draw(t, "from")
-		at := rapid.IntRange(from+recordSize, size).Draw(t, "at")
+		size := rapid.IntRange(recordHeaderBytes, len(file)).Draw(t, "size")
+		from := rapid.IntRange(0, size-recordHeaderBytes).Draw(t, "from")
+		at := rapid.IntRange(from+recordHeaderBytes, size).Draw(t, "at")
 		n, seed := rapid.IntRange(0, size-at).Draw(t, "bytes"), rapid.Uint32().Draw(t, "seed")
-		h := bytes.Clone(file[at-recordSize : at])
+		h := bytes.Clone(file[at-recordHeaderBytes : at])
 		binary.LittleEndian.PutUint32(h, uint32(n))
 		binary.LittleEndian.PutUint32(h[4:], checksum(seed, h, file[at:at+n]))
-		s := &sums{file: bytes.NewReader(file), from: int64(from), size: int64(size)}
-		if valid, err := s.valid(seed, h, int64(at)); err != nil || !valid {
+		s := &rangeChecksummer{file: bytes.NewReader(file), startOffset: int64(from), fileSize: int64(size)}
+		if valid, err := s.isValidRecord(seed, h, int64(at)); err != nil || !valid {
 			t.Errorf("a valid record is not recognized: %v", err)
 		}
 		h[8] ^= 1
-		if valid, err := s.valid(seed, h, int64(at)); err != nil || valid {
+		if valid, err := s.isValidRecord(seed, h, int64(at)); err != nil || valid {
 			t.Errorf("a broken record is taken as valid: %v", err)
 		}
 	})
@@ -49,7 +49,7 @@ func (c *counted) ReadAt(b []byte, at int64) (int, error) {
 
 // A file that took the place of an old one opens at a cost that does not grow with what the old one
 // held, and without a loss: when its process ended well, and when it was killed before it wrote the
-// mark behind the newest record.
+// sync marker after the newest record.
 func TestRecycledFilesOpenFast(t *testing.T) {
 	const size, record = 2 << 20, 1 << 10
 	dir, random, next := memory(t), rand.NewChaCha8([32]byte{9}), uint64(1)
@@ -72,8 +72,8 @@ func TestRecycledFilesOpenFast(t *testing.T) {
 		t.Fatal(err)
 	}
 	store(size)
-	s := l.files[len(l.files)-1]
-	path, end, seed := s.path, s.end, s.seed
+	s := l.segments[len(l.segments)-1]
+	path, end, seed := s.path, s.endOffset, s.checksumSeed
 	closed(t, l)
 	info, err := os.Stat(path)
 	if err != nil || info.Size() < size || end > size/2 {
@@ -85,7 +85,7 @@ func TestRecycledFilesOpenFast(t *testing.T) {
 			t.Fatal(err)
 		}
 		if killed {
-			if _, err := file.WriteAt(make([]byte, recordSize), end); err != nil {
+			if _, err := file.WriteAt(make([]byte, recordHeaderBytes), end); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -94,7 +94,7 @@ func TestRecycledFilesOpenFast(t *testing.T) {
 			t.Errorf("killed %v: %+v, %v; want entry %d", killed, tail, err, next-1)
 		}
 		c := &counted{File: file}
-		if later, err := synced(c, seed, end, info.Size(), next); err != nil || later {
+		if later, err := wasSynced(c, seed, end, info.Size(), next); err != nil || later {
 			t.Errorf("old records count: %v, %v", later, err)
 		}
 		if c.bytes > 20*size {
@@ -103,8 +103,8 @@ func TestRecycledFilesOpenFast(t *testing.T) {
 		closed(t, file)
 	}
 	l, _, err = reopened(t, dir, size)
-	if err != nil || l.last() != next-1 {
-		t.Fatalf("entry %d is the last, want %d: %v", l.last(), next-1, err)
+	if err != nil || l.lastIndexLocked() != next-1 {
+		t.Fatalf("entry %d is the last, want %d: %v", l.lastIndexLocked(), next-1, err)
 	}
 	closed(t, l)
 }

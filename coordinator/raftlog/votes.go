@@ -15,28 +15,29 @@ import (
 	"weir/internal/json"
 )
 
-// Votes is raft's stable store, for its term and vote. The file has two copies, each a record whose
-// index counts the writes. A write goes to one copy, is synced, and then goes to the other copy. So
-// an interrupted write leaves the previous value, and damage to one copy loses nothing.
+// Votes is raft's stable store, which holds the term and the vote. The file has two copies of the
+// data, each a record whose index counts the writes. A write updates and syncs one copy, and then
+// updates the other. So an interrupted write leaves the previous value, and corruption of one copy
+// loses nothing.
 //
-// Raft writes a vote in three steps: the term, the term of the vote, the candidate. Only the last
-// one is synced, together with the others. A term in which a node has neither voted nor stored an
-// entry binds it to nothing, so a crash may lose it. After a restart the term is at least that of
-// the newest vote and of the newest entry.
+// Raft writes a vote in three steps: the term, the term of the vote, and the candidate. Only the
+// last step syncs, and it includes the other two. A node has promised nothing in a term in which it
+// has neither voted nor stored an entry, so a crash may safely lose that term. After a restart the
+// term is at least the term of the newest vote and of the newest entry.
 type Votes struct {
 	file *os.File
 
-	writing sync.Mutex // held while the disk is waited for
-	writes  uint64
+	writeMu    sync.Mutex // serialises disk writes, including syncs
+	writeCount uint64
 
 	mu      sync.Mutex
-	values  map[string][]byte // on the disk
-	pending map[string][]byte // to be written with the next Set
+	values  map[string][]byte // the values that are on disk
+	pending map[string][]byte // terms that the next Set will write
 }
 
 const (
-	votesFile = "votes"
-	copyBytes = 4096 // size of a copy: a sector or more, so that a crash breaks one copy at most
+	votesFile     = "votes"
+	voteCopyBytes = 4096 // size of one copy: at least a sector, so that a crash can tear only one
 )
 
 // The keys that raft uses.
@@ -46,17 +47,17 @@ const (
 )
 
 // ErrNoVotes is wrapped by errors for a log whose votes are missing or damaged.
-var ErrNoVotes = errors.New("the record of this node's votes is lost")
+var ErrNoVotes = errors.New("this node's stored raft term and vote are lost")
 
-// OpenVotes opens the votes in dir. Fresh is set if the node has no log yet, and may start without
-// votes. The term will be at least term, that of the newest entry.
+// OpenVotes opens the stable store in dir. fresh means that the node has no log yet, so a missing
+// file is created. The current term is raised to at least term, the term of the newest entry.
 func OpenVotes(dir string, fresh bool, term uint64) (*Votes, error) {
 	path := filepath.Join(dir, votesFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		if !fresh {
 			return nil, fmt.Errorf("%w: %s is missing", ErrNoVotes, path)
 		}
-		if err := create(path); err != nil {
+		if err := createVotesFile(path); err != nil {
 			return nil, err
 		}
 	}
@@ -66,16 +67,16 @@ func OpenVotes(dir string, fresh bool, term uint64) (*Votes, error) {
 	}
 	v := &Votes{file: file, pending: map[string][]byte{}}
 	for i := range int64(2) {
-		r, err := readRecord(io.NewSectionReader(file, i*copyBytes, copyBytes), 0, copyBytes, 0)
-		if err != nil || r.Index <= v.writes {
+		r, err := readRecord(io.NewSectionReader(file, i*voteCopyBytes, voteCopyBytes), 0, voteCopyBytes, 0)
+		if err != nil || r.Index <= v.writeCount {
 			continue
 		}
 		var values map[string][]byte
 		if json.Unmarshal(r.Payload, &values) == nil {
-			v.writes, v.values = r.Index, values
+			v.writeCount, v.values = r.Index, values
 		}
 	}
-	if v.writes == 0 {
+	if v.writeCount == 0 {
 		return nil, errors.Join(fmt.Errorf("%w: %s is damaged", ErrNoVotes, path), file.Close())
 	}
 	for _, key := range []string{keyTerm, keyVoteTerm} {
@@ -87,8 +88,8 @@ func OpenVotes(dir string, fresh bool, term uint64) (*Votes, error) {
 	return v, nil
 }
 
-// create makes a file without votes.
-func create(path string) error {
+// createVotesFile creates an empty stable store at path.
+func createVotesFile(path string) error {
 	b, err := encodeVotes(1, map[string][]byte{})
 	if err != nil {
 		return err
@@ -96,59 +97,60 @@ func create(path string) error {
 	return atomicfile.WriteBytes(path, append(b, b...))
 }
 
-// encodeVotes encodes one copy.
+// encodeVotes encodes one of the file's two copies.
 func encodeVotes(writes uint64, values map[string][]byte) ([]byte, error) {
 	text, err := json.Marshal(values)
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > copyBytes-recordSize {
-		return nil, fmt.Errorf("raftlog: %d bytes of values, and there is room for %d", len(text), copyBytes-recordSize)
+	if len(text) > voteCopyBytes-recordHeaderBytes {
+		return nil, fmt.Errorf("raftlog: the stable store's values take %d bytes, but the limit is %d",
+			len(text), voteCopyBytes-recordHeaderBytes)
 	}
-	b := make([]byte, copyBytes)
+	b := make([]byte, voteCopyBytes)
 	binary.LittleEndian.PutUint32(b, uint32(len(text)))
 	binary.LittleEndian.PutUint64(b[8:], writes)
-	copy(b[recordSize:], text)
-	binary.LittleEndian.PutUint32(b[4:], checksum(0, b[:recordSize], text))
+	copy(b[recordHeaderBytes:], text)
+	binary.LittleEndian.PutUint32(b[4:], checksum(0, b[:recordHeaderBytes], text))
 	return b, nil
 }
 
 // Set stores a value. When it returns, the value is on disk, with the terms given to SetUint64.
 func (v *Votes) Set(key, value []byte) error {
-	v.writing.Lock()
-	defer v.writing.Unlock()
+	v.writeMu.Lock()
+	defer v.writeMu.Unlock()
 	v.mu.Lock()
 	values := maps.Clone(v.values)
 	maps.Copy(values, v.pending)
 	v.mu.Unlock()
 	values[string(key)] = value
-	b, err := encodeVotes(v.writes+1, values)
+	b, err := encodeVotes(v.writeCount+1, values)
 	if err != nil {
 		return err
 	}
-	at := int64(v.writes%2) * copyBytes
+	at := int64(v.writeCount%2) * voteCopyBytes
 	if _, err := v.file.WriteAt(b, at); err != nil {
 		return err
 	}
 	if err := datasync(v.file); err != nil {
 		return err
 	}
-	v.writes++
+	v.writeCount++
 	v.mu.Lock()
 	v.values = values
 	v.mu.Unlock()
-	_, err = v.file.WriteAt(b, copyBytes-at)
+	_, err = v.file.WriteAt(b, voteCopyBytes-at)
 	return err
 }
 
-// Get returns a stored value, nil for none.
+// Get returns a stored value, or nil if the key is missing.
 func (v *Votes) Get(key []byte) ([]byte, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.values[string(key)], nil
 }
 
-// SetUint64 stores a number; raft's terms are written with the next Set.
+// SetUint64 stores a number. Raft's terms are buffered until the next Set.
 func (v *Votes) SetUint64(key []byte, value uint64) error {
 	b := binary.BigEndian.AppendUint64(nil, value)
 	if k := string(key); k != keyTerm && k != keyVoteTerm {
@@ -160,7 +162,7 @@ func (v *Votes) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// GetUint64 returns a stored number, 0 for none.
+// GetUint64 returns a stored number, or 0 if the key is missing.
 func (v *Votes) GetUint64(key []byte) (uint64, error) {
 	if b, _ := v.Get(key); len(b) == 8 {
 		return binary.BigEndian.Uint64(b), nil

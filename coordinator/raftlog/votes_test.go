@@ -52,7 +52,7 @@ func TestVotesSurviveDamage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, at := range []int{5, recordSize + 3, copyBytes + 5, copyBytes + recordSize + 3} {
+		for _, at := range []int{5, recordHeaderBytes + 3, voteCopyBytes + 5, voteCopyBytes + recordHeaderBytes + 3} {
 			b := append([]byte(nil), whole...)
 			b[at] ^= 1
 			if err := os.WriteFile(path, b, 0o600); err != nil {
@@ -87,7 +87,7 @@ func TestLostVotes(t *testing.T) {
 	if _, err := OpenVotes(dir, false, 3); !errors.Is(err, ErrNoVotes) {
 		t.Errorf("missing: %v", err)
 	}
-	for _, b := range [][]byte{nil, make([]byte, 2*copyBytes), []byte("votes")} {
+	for _, b := range [][]byte{nil, make([]byte, 2*voteCopyBytes), []byte("votes")} {
 		if err := os.WriteFile(filepath.Join(dir, votesFile), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
