@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// authority signs certificates.
+// authority is a certificate authority (CA): a certificate and its private key.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// newAuthority makes a certificate authority, and the two files that it is kept in.
+// newAuthority creates a CA, and returns it with its PEM-encoded certificate and key.
 func newAuthority(now time.Time) (a authority, cert, key []byte, err error) {
 	a.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -28,14 +28,14 @@ func newAuthority(now time.Time) (a authority, cert, key []byte, err error) {
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "weir"},
-		NotBefore:             now.Add(-skew),
-		NotAfter:              now.Add(authorityLife),
+		NotBefore:             now.Add(-maxClockSkew),
+		NotAfter:              now.Add(caLifetime),
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageCertSign,
 	}
-	der, err := sign(template, template, a.key, a.key)
+	der, err := signCertificate(template, template, a.key, a.key)
 	if err != nil {
 		return a, nil, nil, err
 	}
@@ -46,9 +46,9 @@ func newAuthority(now time.Time) (a authority, cert, key []byte, err error) {
 	return a, encodeCert(der), key, err
 }
 
-// node makes a certificate for the node with the given name on host, good as a server's and as a
-// client's.
-func (a authority) node(name, host string, from, until time.Time) (cert, key []byte, err error) {
+// issueNodeCert issues a certificate for the named node on host. It is valid for both server and
+// client authentication.
+func (a authority) issueNodeCert(name, host string, from, until time.Time) (cert, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -59,7 +59,7 @@ func (a authority) node(name, host string, from, until time.Time) (cert, key []b
 		NotAfter:    until,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		// Users of the node's own machine reach it by these.
+		// Users on the node's own machine connect through loopback.
 		DNSNames:    []string{"localhost"},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
@@ -68,7 +68,7 @@ func (a authority) node(name, host string, from, until time.Time) (cert, key []b
 	} else {
 		template.DNSNames = append(template.DNSNames, host)
 	}
-	der, err := sign(template, a.cert, private, a.key)
+	der, err := signCertificate(template, a.cert, private, a.key)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -76,7 +76,7 @@ func (a authority) node(name, host string, from, until time.Time) (cert, key []b
 	return encodeCert(der), key, err
 }
 
-func sign(template, parent *x509.Certificate, subject, signer *ecdsa.PrivateKey) ([]byte, error) {
+func signCertificate(template, parent *x509.Certificate, subject, signer *ecdsa.PrivateKey) ([]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, err
@@ -94,29 +94,29 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
-// decodeCert reads the one certificate in a file's text.
+// decodeCert parses the first PEM block of text as a certificate.
 func decodeCert(text []byte) (*x509.Certificate, error) {
 	block, _ := pem.Decode(text)
 	if block == nil || block.Type != "CERTIFICATE" {
-		return nil, fmt.Errorf("holds no certificate")
+		return nil, fmt.Errorf("contains no PEM certificate")
 	}
 	return x509.ParseCertificate(block.Bytes)
 }
 
 // loadAuthority reads an authority from its folder.
 func loadAuthority(dir string, now time.Time) (authority, error) {
-	cert, err := readCert(filepath.Join(dir, authorityCert), now)
+	cert, err := readCert(filepath.Join(dir, caCertFile), now)
 	if err != nil {
 		return authority{}, err
 	}
-	path := filepath.Join(dir, authorityKey)
+	path := filepath.Join(dir, caKeyFile)
 	text, err := readFile(path)
 	if err != nil {
 		return authority{}, err
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return authority{}, fmt.Errorf("%s: holds no key", path)
+		return authority{}, fmt.Errorf("%s: contains no PEM private key", path)
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -124,7 +124,7 @@ func loadAuthority(dir string, now time.Time) (authority, error) {
 	}
 	private, ok := key.(*ecdsa.PrivateKey)
 	if !ok || !private.PublicKey.Equal(cert.PublicKey) {
-		return authority{}, fmt.Errorf("%s: is not the key of %s", path, authorityCert)
+		return authority{}, fmt.Errorf("%s: the private key does not match %s", path, caCertFile)
 	}
 	return authority{cert, private}, nil
 }
@@ -141,7 +141,7 @@ func readCert(path string, now time.Time) (*x509.Certificate, error) {
 	}
 	switch {
 	case now.After(cert.NotAfter) && cert.IsCA:
-		return nil, fmt.Errorf("%s: this authority expired on %s: make another with `weir keys make`",
+		return nil, fmt.Errorf("%s: this authority expired on %s: create a new one with `weir keys make`",
 			path, cert.NotAfter.Format(time.DateOnly))
 	case now.After(cert.NotAfter):
 		return nil, fmt.Errorf("%s: expired on %s: renew it with `weir keys add CLUSTER --renew %s`",

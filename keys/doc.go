@@ -1,23 +1,23 @@
-// Package keys makes and reads the credentials with which the processes of a cluster authenticate
+// Package keys creates and loads the credentials with which the processes of a cluster authenticate
 // to each other.
 //
-// A run has its own certificate authority. Its folders are copied one to a machine:
+// A run has its own certificate authority (CA). Each key folder is copied to its owner's machine:
 //
-//	authority/  ca.pem ca.key users.json                 stays where it was made
+//	authority/  ca.pem ca.key users.json                 stays where it was created
 //	NODE/       ca.pem identity.json nats.seed node.pem node.key users.json
 //	WORKER/     ca.pem identity.json nats.seed
 //	operator/   ca.pem identity.json nats.seed http.token
 //
-// Only nodes have certificates. A process that shows a certificate which the authority signed and
-// users.json lists is a node, to raft, to HTTP and to the NATS servers of other nodes. Every
-// process checks the certificate of the node that it connects to. People and processes authenticate
-// to NATS with an nkey (Ed25519), of which nats.seed is the secret half. The operator sends
-// http.token over HTTP.
+// Only nodes have certificates. Raft, HTTP and the NATS servers of other nodes accept a process as
+// a node if its certificate is signed by the CA and listed in users.json. Every process verifies
+// the certificate of the node that it connects to. People and processes authenticate to NATS with
+// an nkey (Ed25519), whose private key is nats.seed. The operator sends http.token over HTTP.
 //
-// users.json, on the nodes, lists the users, with the public half or a hash of each user's
-// credentials. Nodes reread it while they run: a user that is removed from the list loses access.
-// When a new list does not arrive, a new worker has to wait; with a list of revoked keys a removed
-// one would stay. The list has no permissions: they follow from the role (package transport).
+// users.json is the allowlist on each node. It holds a public key or a hash of each user's
+// credentials. Nodes reload it while they run, so a user that is removed from it loses access. An
+// allowlist fails safe: if an update does not arrive, a new worker has to wait, whereas with a
+// revocation list a removed worker would keep its access. The list has no permissions: they follow
+// from the role (package transport).
 package keys
 
 import (
@@ -31,38 +31,38 @@ type Role string
 
 // The roles.
 const (
-	Node     Role = "node"     // coordinate
-	Worker   Role = "worker"   // speak for its clients
-	Operator Role = "operator" // send commands to the leader
+	Node     Role = "node"     // coordinates the run
+	Worker   Role = "worker"   // sends the updates of its clients
+	Operator Role = "operator" // sends commands to the leader
 )
 
-// User is an entry of the list of users.
+// User is an entry of users.json.
 type User struct {
 	Name    string           `json:"name"`
 	Role    Role             `json:"role"`
 	Key     string           `json:"key"`              // public nkey
-	Clients config.ClientIDs `json:"clients,omitzero"` // a worker's
+	Clients config.ClientIDs `json:"clients,omitzero"` // the clients that a worker hosts
 
-	Certificate string `json:"certificate,omitempty"` // a node's: the SHA-256 of its public key
-	Token       string `json:"token,omitempty"`       // an operator's: its SHA-256
+	Certificate string `json:"certificate,omitempty"` // for a node: the SHA-256 of its certificate's public key
+	Token       string `json:"token,omitempty"`       // for an operator: the SHA-256 of its token
 }
 
-// The files of a folder.
+// Names of the folders and files that hold keys.
 const (
 	authorityFolder = "authority"
 	operatorName    = "operator"
 
-	authorityCert = "ca.pem"
-	authorityKey  = "ca.key"
-	nodeCert      = "node.pem"
-	nodeKey       = "node.key"
-	seedFile      = "nats.seed"
-	identityFile  = "identity.json"
-	usersFile     = "users.json"
-	tokenFile     = "http.token"
+	caCertFile   = "ca.pem"
+	caKeyFile    = "ca.key"
+	nodeCertFile = "node.pem"
+	nodeKeyFile  = "node.key"
+	seedFile     = "nats.seed"
+	identityFile = "identity.json"
+	usersFile    = "users.json"
+	tokenFile    = "http.token"
 )
 
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
-	skew          = time.Hour // by which clocks may differ
+	caLifetime   = 10 * 365 * 24 * time.Hour
+	maxClockSkew = time.Hour // certificates are backdated by this much
 )

@@ -110,7 +110,7 @@ func TestMake(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = leaf.Verify(x509.VerifyOptions{Roots: first.ca, DNSName: host})
+		_, err = leaf.Verify(x509.VerifyOptions{Roots: first.caPool, DNSName: host})
 		if (err == nil) != good {
 			t.Errorf("node-2's certificate for %s: %v", host, err)
 		}
@@ -158,14 +158,15 @@ func TestAdd(t *testing.T) {
 	if got := tree(t, filepath.Join(dir, "node-2")); !slices.Equal(got, []string{"users.json"}) {
 		t.Errorf("node-2's folder has %q, want the new list alone", got)
 	}
-	if _, err := Add(dir, c, life, []string{"worker-1"}); err == nil || !strings.Contains(err.Error(), "worker-1: is nobody") {
+	if _, err := Add(dir, c, life, []string{"worker-1"}); err == nil ||
+		!strings.Contains(err.Error(), "worker-1: is not a node, a worker or the operator") {
 		t.Errorf("got %v", err)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "worker-3"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	c.Workers = append(c.Workers, config.Worker{ID: "worker-3", Clients: ids(t, "10")})
-	if _, err := Add(dir, c, life, nil); err == nil || !strings.Contains(err.Error(), "worker-3: is there already") {
+	if _, err := Add(dir, c, life, nil); err == nil || !strings.Contains(err.Error(), "worker-3: already exists") {
 		t.Errorf("a folder of somebody else: got %v", err)
 	}
 }
@@ -204,7 +205,7 @@ func TestFollow(t *testing.T) {
 		if err := os.WriteFile(list, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * reread)
+		time.Sleep(2 * reloadInterval)
 		if len(told) > 0 {
 			t.Errorf("the list is the old one: told %v", <-told)
 		}
@@ -233,7 +234,7 @@ func TestExpiry(t *testing.T) {
 		load(t, path)
 		time.Sleep(2 * time.Minute)
 		_, err := Load(path)
-		want := filepath.Join(path, nodeCert) + ": expired on 2000-01-02: renew it with `weir keys add CLUSTER --renew node-1`"
+		want := filepath.Join(path, nodeCertFile) + ": expired on 2000-01-02: renew it with `weir keys add CLUSTER --renew node-1`"
 		if err == nil || err.Error() != want {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
@@ -242,7 +243,7 @@ func TestExpiry(t *testing.T) {
 			t.Fatal(err)
 		}
 		load(t, path)
-		time.Sleep(authorityLife)
+		time.Sleep(caLifetime)
 		if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "ca.pem: this authority expired on 2009-12-29") {
 			t.Errorf("after ten years: got %v", err)
 		}
@@ -270,10 +271,10 @@ func TestLoadFaults(t *testing.T) {
 			func(node string) error { return os.Rename(other+"/node-1/ca.pem", node+"/ca.pem") },
 			"node.pem: was not signed by the authority",
 		},
-		"no folder": {func(node string) error { return os.RemoveAll(node) }, "is no folder of keys"},
+		"no folder": {func(node string) error { return os.RemoveAll(node) }, "is not a key folder"},
 		"copied too high": {
 			func(node string) error { return os.Rename(node+"/identity.json", filepath.Dir(node)+"/identity.json") },
-			"itself has those of node-1",
+			"holds the keys of node-1",
 		},
 		"no seed": {func(node string) error { return os.Remove(node + "/nats.seed") }, "nats.seed"},
 		"another's key": {
@@ -286,7 +287,7 @@ func TestLoadFaults(t *testing.T) {
 		},
 		"text for a CA": {
 			func(node string) error { return os.WriteFile(node+"/ca.pem", []byte("hello"), 0o600) },
-			"ca.pem: holds no certificate",
+			"ca.pem: contains no PEM certificate",
 		},
 		"the list is absent": {func(node string) error { return os.Remove(node + "/users.json") }, "users.json"},
 	} {
@@ -314,11 +315,11 @@ func TestOpen(t *testing.T) {
 		{
 			"reachable", "", false,
 			config.Cluster{Nodes: reachable},
-			"c is on 10.0.0.1, which others can reach, and there are no keys: make them with `weir keys make` and name a folder with --keys, or say --insecure on a network where everybody is trusted",
+			"c is on 10.0.0.1, which others can reach, and there are no keys: create them with `weir keys make` and pass their folder with --keys, or use --insecure on a trusted network",
 		},
 		{"insecure by name", "", true, config.Cluster{Nodes: reachable}, ""},
 		{"with keys", dir, false, config.Cluster{Nodes: reachable}, ""},
-		{"with keys that are none", dir + "x", false, config.Cluster{Nodes: reachable}, "is no folder of keys"},
+		{"with keys that are none", dir + "x", false, config.Cluster{Nodes: reachable}, "is not a key folder"},
 		{"NATS here", "", false, config.Cluster{Nodes: loopback, NATS: config.ExistingNATS{URL: "nats://localhost:4222"}}, ""},
 		{
 			"NATS elsewhere without TLS", dir, false,
@@ -361,7 +362,7 @@ func TestAddForMovedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := slices.IndexFunc(all, func(m Made) bool { return m.Name == "node-1" })
-	if i < 0 || all[i].Changed || all[i].Host != "10.0.0.9" || moved(filepath.Join(dir, "node-1"), "10.0.0.9") {
+	if i < 0 || all[i].Changed || all[i].Host != "10.0.0.9" || hasHostChanged(filepath.Join(dir, "node-1"), "10.0.0.9") {
 		t.Errorf("%+v", all)
 	}
 	if after := load(t, filepath.Join(dir, "node-2")); !after.Expires.Equal(before.Expires) {

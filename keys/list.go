@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// Listed is the holder of one folder of keys.
+// Listed describes a user and the state of its key folder.
 type Listed struct {
 	User
-	Folder  string    `json:"folder,omitempty"` // empty when it is not here any more
+	Folder  string    `json:"folder,omitempty"` // empty if the folder has been moved away
 	Expires time.Time `json:"expires,omitzero"`
 	Fault   string    `json:"fault,omitempty"` // why the folder cannot be used
 }
 
-// List lists the folders of keys in dir.
+// List returns the users of the authority in dir, with the state of their key folders.
 func List(dir string) ([]Listed, error) {
-	m, err := openMaker(dir, 0)
+	m, err := openIssuer(dir, 0)
 	if err != nil {
 		return nil, err
 	}

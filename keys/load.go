@@ -15,45 +15,45 @@ import (
 	"weir/internal/json"
 )
 
-// maxFile limits the size of files that are read. It has room for the users of a run with thousands
-// of workers.
-const maxFile = 16 << 20
+// maxFileBytes limits the size of the files that are read. It is enough for the users.json of a run
+// with thousands of workers.
+const maxFileBytes = 16 << 20
 
-// Folder has the keys of one process. A nil *Folder stands for an insecure cluster: its TLS
-// configurations are nil.
+// Folder holds the credentials of one process, loaded from its key folder. A nil *Folder stands for
+// an insecure cluster: its TLS configurations are nil.
 type Folder struct {
 	User              // the owner of the folder
-	Seed    string    // the file with the secret half of the nkey
+	Seed    string    // path of the file with the private nkey seed
 	Users   *Users    // all users; only for a node
-	Token   string    // for HTTP; only for an operator
-	Expires time.Time // when the first of its certificates expires
-	ca      *x509.CertPool
+	Token   string    // HTTP bearer token; only for an operator
+	Expires time.Time // the earliest expiry of its certificates
+	caPool  *x509.CertPool
 	cert    *tls.Certificate // only for a node
 }
 
-// Load reads a folder that Make made, and checks that its certificates are valid now.
+// Load reads a key folder that Make created, and checks that its certificates are valid now.
 func Load(dir string) (*Folder, error) {
-	f := &Folder{ca: x509.NewCertPool(), Seed: filepath.Join(dir, seedFile)}
+	f := &Folder{caPool: x509.NewCertPool(), Seed: filepath.Join(dir, seedFile)}
 	if err := readJSON(filepath.Join(dir, identityFile), &f.User); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			// scp -r into a new folder
+			// scp -r into a folder that does not exist yet puts the files one level too high.
 			if parent := filepath.Dir(filepath.Clean(dir)); readJSON(filepath.Join(parent, identityFile), &f.User) == nil {
-				return nil, fmt.Errorf("%s: there are no keys; %s itself has those of %s", dir, parent, f.Name)
+				return nil, fmt.Errorf("%s: no keys found, but the parent folder %s holds the keys of %s", dir, parent, f.Name)
 			}
-			return nil, fmt.Errorf("%s: is no folder of keys that `weir keys` made for a node, a worker or the operator", dir)
+			return nil, fmt.Errorf("%s: is not a key folder that `weir keys` created for a node, a worker or the operator", dir)
 		}
 		return nil, err
 	}
 	now := time.Now()
-	ca, err := readCert(filepath.Join(dir, authorityCert), now)
+	ca, err := readCert(filepath.Join(dir, caCertFile), now)
 	if err != nil {
 		return nil, err
 	}
-	all, err := readFile(filepath.Join(dir, authorityCert))
+	all, err := readFile(filepath.Join(dir, caCertFile))
 	if err != nil {
 		return nil, err
 	}
-	f.ca.AppendCertsFromPEM(all) // the nodes of a service's run each vouch for themselves
+	f.caPool.AppendCertsFromPEM(all) // in a service's run, ca.pem holds each node's self-signed certificate
 	f.Expires = ca.NotAfter
 	if _, err := os.Stat(f.Seed); err != nil {
 		return nil, err
@@ -72,15 +72,15 @@ func Load(dir string) (*Folder, error) {
 }
 
 func (f *Folder) loadNode(dir string, now time.Time) error {
-	path := filepath.Join(dir, nodeCert)
+	path := filepath.Join(dir, nodeCertFile)
 	leaf, err := readCert(path, now)
 	if err != nil {
 		return err
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: f.ca, CurrentTime: now}); err != nil {
-		return fmt.Errorf("%s: was not signed by the authority whose %s lies beside it", path, authorityCert)
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: f.caPool, CurrentTime: now}); err != nil {
+		return fmt.Errorf("%s: was not signed by the authority in this folder's %s", path, caCertFile)
 	}
-	pair, err := tls.LoadX509KeyPair(path, filepath.Join(dir, nodeKey))
+	pair, err := tls.LoadX509KeyPair(path, filepath.Join(dir, nodeKeyFile))
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -91,34 +91,34 @@ func (f *Folder) loadNode(dir string, now time.Time) error {
 	if f.Users, err = readUsers(filepath.Join(dir, usersFile), f.Name); err != nil {
 		return err
 	}
-	if !f.Users.now.Load().certificates[fingerprint(leaf)] {
-		return fmt.Errorf("%s: %s lists another certificate of %s: copy the whole folder that `weir keys` made", path, usersFile, f.Name)
+	if !f.Users.current.Load().certificates[publicKeyHash(leaf)] {
+		return fmt.Errorf("%s: %s lists a different certificate for %s: copy the whole folder that `weir keys` created", path, usersFile, f.Name)
 	}
 	return nil
 }
 
-// Peer is the TLS configuration between nodes: both ends show a certificate.
+// Peer returns the mutual TLS configuration for connections between nodes.
 func (f *Folder) Peer() *tls.Config {
 	if f == nil {
 		return nil
 	}
 	c := f.Client()
-	c.ClientCAs, c.ClientAuth = f.ca, tls.RequireAndVerifyClientCert
+	c.ClientCAs, c.ClientAuth = f.caPool, tls.RequireAndVerifyClientCert
 	return c
 }
 
-// Web is the TLS configuration of a node's HTTP server: people show a token, other nodes a
-// certificate.
+// Web returns the TLS configuration of a node's HTTP server. People authenticate with a
+// token, and other nodes with a client certificate.
 func (f *Folder) Web() *tls.Config {
 	if f == nil {
 		return nil
 	}
 	c := f.Server()
-	c.ClientCAs, c.ClientAuth = f.ca, tls.VerifyClientCertIfGiven
+	c.ClientCAs, c.ClientAuth = f.caPool, tls.VerifyClientCertIfGiven
 	return c
 }
 
-// Server is the TLS configuration of a node's NATS server: workers and operators show an nkey.
+// Server returns the TLS configuration of a node's NATS server. Clients authenticate by nkey.
 func (f *Folder) Server() *tls.Config {
 	if f == nil {
 		return nil
@@ -130,14 +130,14 @@ func (f *Folder) Server() *tls.Config {
 	return c
 }
 
-// Client is the TLS configuration for connecting to a node. It accepts any certificate that the
-// authority signed for the host. Only nodes have the list of users.
+// Client returns the TLS configuration for connecting to a node. It accepts any certificate that
+// the CA signed for the host. A node also checks the certificate against its users.json.
 func (f *Folder) Client() *tls.Config {
 	if f == nil {
 		return nil
 	}
 	c := f.Server()
-	c.RootCAs = f.ca
+	c.RootCAs = f.caPool
 	if f.Role == Node {
 		c.VerifyConnection = f.Users.Node
 	}
@@ -150,9 +150,9 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxFile+1))
-	if err == nil && len(text) > maxFile {
-		err = fmt.Errorf("%s: is longer than %d MiB", path, maxFile>>20)
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	if err == nil && len(text) > maxFileBytes {
+		err = fmt.Errorf("%s: is larger than the limit of %d MiB", path, maxFileBytes>>20)
 	}
 	return text, err
 }

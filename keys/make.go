@@ -16,53 +16,53 @@ import (
 	"weir/internal/json"
 )
 
-// Made is a folder that was created or changed.
+// Made describes a key folder that was created, updated or revoked.
 type Made struct {
 	User
 	Folder  string    `json:"folder"`
 	Host    string    `json:"host,omitempty"` // a node's machine
 	Expires time.Time `json:"expires"`
-	Changed bool      `json:"changed"`          // the folder existed, and its list of users is new
-	Removed bool      `json:"removed,omitzero"` // the user is no longer on the list, and the folder of no use
+	Changed bool      `json:"changed"`          // the folder existed, and only its users.json was replaced
+	Removed bool      `json:"removed,omitzero"` // the user was removed from users.json, so the folder no longer grants access
 }
 
-// Make creates an authority, and folders for everybody in the cluster, in a new folder dir. Life is
-// the validity of the nodes' certificates.
-func Make(dir string, c config.Cluster, life time.Duration) ([]Made, error) {
+// Make creates a CA, and a key folder for every user of the cluster, in the new folder dir. The
+// nodes' certificates are valid for certLifetime.
+func Make(dir string, c config.Cluster, certLifetime time.Duration) ([]Made, error) {
 	if _, err := os.Lstat(dir); err == nil {
-		return nil, fmt.Errorf("%s: exists already and is left as it is: `weir keys add` brings it up to date, "+
-			"and another --out makes another authority", dir)
+		return nil, fmt.Errorf("%s: exists already and is left as it is: update it with `weir keys add`, "+
+			"or pass another --out to create a new authority", dir)
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return nil, err
 	}
-	unfinished, err := os.MkdirTemp(filepath.Dir(dir), ".keys-")
+	tempDir, err := os.MkdirTemp(filepath.Dir(dir), ".keys-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(unfinished) //nolint:errcheck // it is gone when all went well
-	if err := makeAuthority(filepath.Join(unfinished, authorityFolder)); err != nil {
+	defer os.RemoveAll(tempDir) //nolint:errcheck // after success it has been renamed
+	if err := createAuthorityFolder(filepath.Join(tempDir, authorityFolder)); err != nil {
 		return nil, err
 	}
-	made, err := Add(unfinished, c, life, nil)
+	made, err := Add(tempDir, c, certLifetime, nil)
 	if err != nil {
 		return nil, err
 	}
 	for i := range made {
 		made[i].Folder = filepath.Join(dir, filepath.Base(made[i].Folder))
 	}
-	return made, os.Rename(unfinished, dir)
+	return made, os.Rename(tempDir, dir)
 }
 
-func makeAuthority(dir string) error {
+func createAuthorityFolder(dir string) error {
 	_, cert, key, err := newAuthority(time.Now())
 	if err != nil {
 		return err
 	}
 	return writeFolder(dir, map[string][]byte{
-		authorityCert: cert,
-		authorityKey:  key,
-		usersFile:     encode([]User{}),
+		caCertFile: cert,
+		caKeyFile:  key,
+		usersFile:  mustEncodeJSON([]User{}),
 	})
 }
 
@@ -72,24 +72,24 @@ func randomToken() string {
 	return base64.RawURLEncoding.EncodeToString(secret)
 }
 
-// Add updates the folders in dir after a change of the cluster. It makes missing folders and those
-// to be renewed, and gives every node the new list of users.
-func Add(dir string, c config.Cluster, life time.Duration, renew []string) ([]Made, error) {
-	m, err := openMaker(dir, life)
+// Add updates the key folders in dir after a change of the cluster. It creates the missing folders,
+// recreates the folders named in renew, and gives every node the new users.json.
+func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []string) ([]Made, error) {
+	m, err := openIssuer(dir, certLifetime)
 	if err != nil {
 		return nil, err
 	}
-	wanted := members(c)
+	wanted := clusterUsers(c)
 	for _, name := range renew {
 		if !slices.ContainsFunc(wanted, func(w Made) bool { return w.Name == name }) {
-			return nil, fmt.Errorf("%s: is nobody in the cluster file", name)
+			return nil, fmt.Errorf("%s: is not a node, a worker or the operator of this cluster", name)
 		}
 	}
-	if slices.ContainsFunc(m.users, func(u User) bool { return u.Role == Node && !has(wanted, u) }) {
-		renew = append(slices.Clone(renew), operatorName) // the node that left has seen the operator's token
+	if slices.ContainsFunc(m.users, func(u User) bool { return u.Role == Node && !containsUser(wanted, u) }) {
+		renew = append(slices.Clone(renew), operatorName) // the removed node has seen the operator's token
 	}
 	for _, w := range wanted {
-		if w.Role == Node && moved(filepath.Join(dir, w.Name), w.Host) {
+		if w.Role == Node && hasHostChanged(filepath.Join(dir, w.Name), w.Host) {
 			renew = append(slices.Clone(renew), w.Name)
 		}
 	}
@@ -98,7 +98,7 @@ func Add(dir string, c config.Cluster, life time.Duration, renew []string) ([]Ma
 	for _, w := range wanted {
 		at := slices.IndexFunc(m.users, func(u User) bool { return u.Name == w.Name && u.Role == w.Role })
 		if at < 0 || slices.Contains(renew, w.Name) {
-			if err := m.make(&w, at >= 0); err != nil {
+			if err := m.createFolder(&w, at >= 0); err != nil {
 				return nil, err
 			}
 			made = append(made, w)
@@ -107,7 +107,7 @@ func Add(dir string, c config.Cluster, life time.Duration, renew []string) ([]Ma
 		}
 		users = append(users, w.User)
 	}
-	if bytes.Equal(encode(users), encode(m.users)) {
+	if bytes.Equal(mustEncodeJSON(users), mustEncodeJSON(m.users)) {
 		return made, nil
 	}
 	for _, w := range wanted {
@@ -115,7 +115,7 @@ func Add(dir string, c config.Cluster, life time.Duration, renew []string) ([]Ma
 		if w.Role != Node {
 			continue
 		}
-		if err := replace(filepath.Join(dir, w.Name, usersFile), encode(users)); err != nil {
+		if err := replaceFile(filepath.Join(dir, w.Name, usersFile), mustEncodeJSON(users)); err != nil {
 			return nil, err
 		}
 		if !isNew {
@@ -124,17 +124,17 @@ func Add(dir string, c config.Cluster, life time.Duration, renew []string) ([]Ma
 		}
 	}
 	for _, u := range m.users {
-		if !has(wanted, u) {
+		if !containsUser(wanted, u) {
 			made = append(made, Made{User: u, Folder: filepath.Join(dir, u.Name), Removed: true})
 		}
 	}
-	return made, replace(filepath.Join(dir, authorityFolder, usersFile), encode(users))
+	return made, replaceFile(filepath.Join(dir, authorityFolder, usersFile), mustEncodeJSON(users))
 }
 
-// moved reports whether the certificate in a node's folder is for another address than host. Where
-// the folder is no longer here, nobody knows.
-func moved(folder, host string) bool {
-	text, err := readFile(filepath.Join(folder, nodeCert))
+// hasHostChanged reports whether the certificate in a node's folder is not valid for host. It
+// returns false if the certificate cannot be read, as when the folder has been moved away.
+func hasHostChanged(folder, host string) bool {
+	text, err := readFile(filepath.Join(folder, nodeCertFile))
 	if err != nil {
 		return false
 	}
@@ -142,13 +142,13 @@ func moved(folder, host string) bool {
 	return err == nil && cert.VerifyHostname(host) != nil
 }
 
-// has reports whether a user with u's name and role is among all.
-func has(all []Made, u User) bool {
+// containsUser reports whether all contains a user with u's name and role.
+func containsUser(all []Made, u User) bool {
 	return slices.ContainsFunc(all, func(m Made) bool { return m.Name == u.Name && m.Role == u.Role })
 }
 
-// members returns the users of a cluster: its nodes, its workers and the operator.
-func members(c config.Cluster) []Made {
+// clusterUsers returns the users of a cluster: its nodes, its workers and the operator.
+func clusterUsers(c config.Cluster) []Made {
 	var all []Made
 	for _, n := range c.Nodes {
 		all = append(all, Made{User: User{Name: n.ID, Role: Node}, Host: n.Host})
@@ -159,33 +159,33 @@ func members(c config.Cluster) []Made {
 	return append(all, Made{User: User{Name: operatorName, Role: Operator}})
 }
 
-// maker makes folders in dir.
-type maker struct {
-	dir       string
-	life      time.Duration
-	authority authority
-	cert      []byte // the authority's, as in its file
-	users     []User
+// issuer creates key folders in dir, with certificates from the CA stored there.
+type issuer struct {
+	dir          string
+	certLifetime time.Duration
+	authority    authority
+	caCertPEM    []byte // the CA's certificate, as stored in ca.pem
+	users        []User
 }
 
-func openMaker(dir string, life time.Duration) (*maker, error) {
-	home := filepath.Join(dir, authorityFolder)
-	m := &maker{dir: dir, life: life}
+func openIssuer(dir string, certLifetime time.Duration) (*issuer, error) {
+	caDir := filepath.Join(dir, authorityFolder)
+	m := &issuer{dir: dir, certLifetime: certLifetime}
 	var err error
-	if m.authority, err = loadAuthority(home, time.Now()); err != nil {
+	if m.authority, err = loadAuthority(caDir, time.Now()); err != nil {
 		return nil, err
 	}
-	if m.cert, err = readFile(filepath.Join(home, authorityCert)); err != nil {
+	if m.caCertPEM, err = readFile(filepath.Join(caDir, caCertFile)); err != nil {
 		return nil, err
 	}
-	return m, readJSON(filepath.Join(home, usersFile), &m.users)
+	return m, readJSON(filepath.Join(caDir, usersFile), &m.users)
 }
 
-// make makes a folder of keys for w, and fills in w's public credentials and their expiry.
-func (m *maker) make(w *Made, again bool) error {
+// createFolder creates the key folder for w, and fills in w's public credentials and their expiry.
+func (m *issuer) createFolder(w *Made, overwrite bool) error {
 	w.Folder = filepath.Join(m.dir, w.Name)
-	if _, err := os.Lstat(w.Folder); err == nil && !again {
-		return fmt.Errorf("%s: is there already, and not of this authority: it is left as it is", w.Folder)
+	if _, err := os.Lstat(w.Folder); err == nil && !overwrite {
+		return fmt.Errorf("%s: already exists and does not belong to this authority; it was not changed", w.Folder)
 	}
 	pair, err := nkeys.CreateUser()
 	if err != nil {
@@ -200,9 +200,9 @@ func (m *maker) make(w *Made, again bool) error {
 	}
 	w.Expires = m.authority.cert.NotAfter
 	files := map[string][]byte{
-		authorityCert: m.cert,
-		seedFile:      append(seed, '\n'),
-		identityFile:  encode(User{Name: w.Name, Role: w.Role, Key: w.Key}), // its clients may change
+		caCertFile:   m.caCertPEM,
+		seedFile:     append(seed, '\n'),
+		identityFile: mustEncodeJSON(User{Name: w.Name, Role: w.Role, Key: w.Key}), // omits the clients, which may change
 	}
 	if w.Role == Operator {
 		token := randomToken()
@@ -210,45 +210,44 @@ func (m *maker) make(w *Made, again bool) error {
 	}
 	if w.Role == Node {
 		now := time.Now()
-		if until := now.Add(m.life); until.Before(w.Expires) {
+		if until := now.Add(m.certLifetime); until.Before(w.Expires) {
 			w.Expires = until
 		}
 		w.Expires = w.Expires.UTC().Truncate(time.Second)
-		files[nodeCert], files[nodeKey], err = m.authority.node(w.Name, w.Host, now.Add(-skew), w.Expires)
+		files[nodeCertFile], files[nodeKeyFile], err = m.authority.issueNodeCert(w.Name, w.Host, now.Add(-maxClockSkew), w.Expires)
 		if err != nil {
 			return err
 		}
-		cert, err := decodeCert(files[nodeCert])
+		cert, err := decodeCert(files[nodeCertFile])
 		if err != nil {
 			return err
 		}
-		w.Certificate = fingerprint(cert)
-		files[usersFile] = encode([]User{}) // Add writes the list when it is known
+		w.Certificate = publicKeyHash(cert)
+		files[usersFile] = mustEncodeJSON([]User{}) // Add writes the list when it is known
 	}
 	return writeFolder(w.Folder, files)
 }
 
-// writeFolder writes a folder whole or not at all, and replaces one of the same name.
+// writeFolder writes a folder through a temporary one, and replaces any folder of the same name.
 func writeFolder(dir string, files map[string][]byte) error {
-	unfinished, err := os.MkdirTemp(filepath.Dir(dir), ".keys-") // for its owner only
+	tempDir, err := os.MkdirTemp(filepath.Dir(dir), ".keys-") // readable only by its owner
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(unfinished) //nolint:errcheck // it is gone when all went well
+	defer os.RemoveAll(tempDir) //nolint:errcheck // after success it has been renamed
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(unfinished, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(tempDir, name), content, 0o600); err != nil {
 			return err
 		}
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	return os.Rename(unfinished, dir)
+	return os.Rename(tempDir, dir)
 }
 
-// replace writes a file whole or not at all. It creates the file's folder if that has been moved
-// away.
-func replace(path string, content []byte) error {
+// replaceFile writes a file atomically. It recreates the file's folder if that has been moved away.
+func replaceFile(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
@@ -258,10 +257,10 @@ func replace(path string, content []byte) error {
 	return os.Rename(path+".new", path)
 }
 
-func encode(v any) []byte {
+func mustEncodeJSON(v any) []byte {
 	b, err := json.Indent(v)
 	if err != nil {
-		panic(err) // plain values
+		panic(err) // unreachable: only plain values are encoded
 	}
 	return b
 }

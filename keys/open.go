@@ -7,12 +7,12 @@ import (
 	"weir/config"
 )
 
-// Open loads the folder dir for a process of a cluster. Without a folder it returns nil if the
-// cluster is on loopback only or insecure is set, else an error. An existing NATS elsewhere needs
-// TLS and credentials.
+// Open loads the key folder dir for a process of a cluster. If dir is empty, Open returns nil for a
+// cluster on loopback or with insecure set, and otherwise an error. An external NATS server on
+// another machine must have TLS and credentials.
 func Open(dir string, insecure bool, c config.Cluster) (*Folder, error) {
 	if !insecure {
-		if err := guarded(dir != "", c); err != nil {
+		if err := checkSecured(dir != "", c); err != nil {
 			return nil, err
 		}
 	}
@@ -22,25 +22,25 @@ func Open(dir string, insecure bool, c config.Cluster) (*Folder, error) {
 	return Load(dir)
 }
 
-// guarded returns an error if a part of the cluster is open to strangers.
-func guarded(keys bool, c config.Cluster) error {
+// checkSecured returns an error if a part of the cluster is reachable without authentication.
+func checkSecured(hasKeys bool, c config.Cluster) error {
 	for _, n := range c.Nodes {
-		if !keys && !config.IsLoopback(n.Host) {
-			return fmt.Errorf("%s is on %s, which others can reach, and there are no keys: make them with `weir keys make` "+
-				"and name a folder with --keys, or say --insecure on a network where everybody is trusted", n.ID, n.Host)
+		if !hasKeys && !config.IsLoopback(n.Host) {
+			return fmt.Errorf("%s is on %s, which others can reach, and there are no keys: create them with `weir keys make` "+
+				"and pass their folder with --keys, or use --insecure on a trusted network", n.ID, n.Host)
 		}
 	}
 	if c.NATS.URL == "" {
 		return nil
 	}
-	for _, each := range c.NATSURLs() {
-		u, err := url.Parse(each)
+	for _, natsURL := range c.NATSURLs() {
+		u, err := url.Parse(natsURL)
 		if err != nil {
 			return err
 		}
 		if !config.IsLoopback(u.Hostname()) && (u.Scheme != "tls" || c.NATS.Credentials == "") {
-			return fmt.Errorf("the NATS at %s is not on this machine: it must have TLS (nats.url: tls://...) and "+
-				"nats.credentials, or say --insecure on a network where everybody is trusted", each)
+			return fmt.Errorf("the NATS at %s is not on this machine: configure TLS (nats.url: tls://...) and "+
+				"nats.credentials, or use --insecure on a trusted network", natsURL)
 		}
 	}
 	return nil

@@ -21,103 +21,103 @@ import (
 // refused, even with a certificate that the authority signed. So removing an entry revokes keys and
 // certificates.
 type Users struct {
-	path string
-	node string // whose list it is
-	text []byte // as it was read last
-	now  atomic.Pointer[listed]
+	path        string
+	node        string // the node that uses this list
+	lastContent []byte // the file's content at the last successful read
+	current     atomic.Pointer[userIndex]
 }
 
-// listed is one state of the list.
-type listed struct {
-	all          []User
-	certificates map[string]bool             // of nodes
-	token        string                      // the operator's, hashed
-	hosts        map[string]config.ClientIDs // the clients of each worker
+// userIndex is one version of users.json, indexed for lookups.
+type userIndex struct {
+	all               []User
+	certificates      map[string]bool             // fingerprints of the nodes' certificates
+	operatorTokenHash string                      // SHA-256 of the operator's token
+	workerClients     map[string]config.ClientIDs // by worker name
 }
 
 func readUsers(path, node string) (*Users, error) {
 	u := &Users{path: path, node: node}
-	_, err := u.read()
+	_, err := u.reload()
 	return u, err
 }
 
-// All returns every user, none for a nil list.
+// All returns every user, or nil if u is nil.
 func (u *Users) All() []User {
 	if u == nil {
 		return nil
 	}
-	return u.now.Load().all
+	return u.current.Load().all
 }
 
-// reread is how often the file is read.
-const reread = time.Second
+// reloadInterval is how often users.json is read.
+const reloadInterval = time.Second
 
-// Follow rereads the list until ctx is done, and calls changed after every change. An unusable list
-// changes nothing; changed is called once with the reason.
-func (u *Users) Follow(ctx context.Context, changed func(error)) {
-	said := ""
+// Follow reloads users.json until ctx is done, and calls onChange after every change. An invalid
+// file leaves the previous list in effect; onChange is then called once with the error.
+func (u *Users) Follow(ctx context.Context, onChange func(error)) {
+	lastError := ""
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(reread):
+		case <-time.After(reloadInterval):
 		}
-		switch other, err := u.read(); {
-		case err != nil && err.Error() != said:
-			said = err.Error()
-			changed(err)
+		switch modified, err := u.reload(); {
+		case err != nil && err.Error() != lastError:
+			lastError = err.Error()
+			onChange(err)
 		case err == nil:
-			said = ""
-			if other {
-				changed(nil)
+			lastError = ""
+			if modified {
+				onChange(nil)
 			}
 		}
 	}
 }
 
-// read reads the file and reports whether it has changed.
-func (u *Users) read() (bool, error) {
+// reload reads users.json and reports whether it has changed.
+func (u *Users) reload() (bool, error) {
 	text, err := readFile(u.path)
-	if err != nil || u.now.Load() != nil && bytes.Equal(text, u.text) {
+	if err != nil || u.current.Load() != nil && bytes.Equal(text, u.lastContent) {
 		return false, err
 	}
-	l := &listed{certificates: map[string]bool{}, hosts: map[string]config.ClientIDs{}}
+	l := &userIndex{certificates: map[string]bool{}, workerClients: map[string]config.ClientIDs{}}
 	if err := json.Strict(bytes.NewReader(text), &l.all); err != nil {
 		return false, fmt.Errorf("%s: %w", u.path, err)
 	}
-	here := false
+	listsThisNode := false
 	for _, user := range l.all {
-		here = here || user.Role == Node && user.Name == u.node
+		listsThisNode = listsThisNode || user.Role == Node && user.Name == u.node
 		switch {
 		case user.Role == Node && user.Certificate == "", user.Role == Operator && user.Token == "":
-			return false, fmt.Errorf("%s: has no credentials for %s: an older weir made it; make new keys with `weir keys make`", u.path,
+			return false, fmt.Errorf("%s: has no credentials for %s, since an older weir created it; create new keys with `weir keys make`", u.path,
 				user.Name)
 		case user.Role == Node:
 			l.certificates[user.Certificate] = true
 		case user.Role == Operator:
-			l.token = user.Token
+			l.operatorTokenHash = user.Token
 		case user.Role == Worker:
-			l.hosts[user.Name] = user.Clients
+			l.workerClients[user.Name] = user.Clients
 		}
 	}
-	if !here {
-		return false, fmt.Errorf("%s: %s is not on this list: copy the one that `weir keys` made for it", u.path, u.node)
+	if !listsThisNode {
+		return false, fmt.Errorf("%s: does not list the node %s: copy the users.json that `weir keys` created for it", u.path, u.node)
 	}
-	u.text = text
-	u.now.Store(l)
+	u.lastContent = text
+	u.current.Store(l)
 	return true, nil
 }
 
-// errRevoked is the error for a certificate that is signed and not listed.
-var errRevoked = errors.New("this certificate is not in users.json: its node was removed, or has a newer one")
+// errRevoked is the error for a certificate that the CA signed but users.json does not list.
+var errRevoked = errors.New("this certificate is not in users.json: its node was removed, or the certificate was renewed")
 
-// Node reports whether the peer of a TLS connection showed the certificate of a listed node. TLS
-// has verified the signature.
+// Node returns an error unless the peer of a TLS connection presented the certificate of a
+// listed node. TLS has already verified the signature.
 func (u *Users) Node(c tls.ConnectionState) error {
 	if len(c.PeerCertificates) == 0 {
-		return errors.New("no certificate was shown")
+		return errors.New("the peer presented no TLS certificate")
 	}
-	if !u.now.Load().certificates[fingerprint(c.PeerCertificates[0])] {
+	if !u.current.Load().certificates[publicKeyHash(c.PeerCertificates[0])] {
 		return errRevoked
 	}
 	return nil
@@ -125,33 +125,33 @@ func (u *Users) Node(c tls.ConnectionState) error {
 
 // Hosts reports whether a client belongs to a worker.
 func (u *Users) Hosts(worker string, client uint32) bool {
-	return u.now.Load().hosts[worker].Has(client)
+	return u.current.Load().workerClients[worker].Has(client)
 }
 
-// Certificates returns the fingerprints of the nodes' certificates, as NATS pins them.
+// Certificates returns the fingerprints of the nodes' certificates, for pinning in NATS.
 func (u *Users) Certificates() map[string]struct{} {
 	pinned := map[string]struct{}{}
-	for certificate := range u.now.Load().certificates {
+	for certificate := range u.current.Load().certificates {
 		pinned[certificate] = struct{}{}
 	}
 	return pinned
 }
 
-// Token is the SHA-256 of the operator's token, in hex.
-func (u *Users) Token() string { return u.now.Load().token }
+// Token returns the SHA-256 of the operator's token, in hex.
+func (u *Users) Token() string { return u.current.Load().operatorTokenHash }
 
-// Operator reports whether token is the operator's present token.
+// Operator reports whether token is the operator's current token.
 func (u *Users) Operator(token string) bool {
 	return subtle.ConstantTimeCompare([]byte(hashToken(token)), []byte(u.Token())) == 1
 }
 
-// fingerprint is the SHA-256 of a certificate's public key, in hex.
-func fingerprint(c *x509.Certificate) string {
+// publicKeyHash returns the SHA-256 of a certificate's public key, in hex.
+func publicKeyHash(c *x509.Certificate) string {
 	sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
 	return hex.EncodeToString(sum[:])
 }
 
-// hashToken returns the hash that the list has of a token: 256 random bits, which need no salt.
+// hashToken returns a token's SHA-256 in hex. Tokens have 256 random bits, so they need no salt.
 func hashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
