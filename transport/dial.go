@@ -26,97 +26,96 @@ type DialConfig struct {
 	Cluster config.Cluster
 	Name    string       // a node's or a worker's name, or operator; keys are valid for one name only
 	Keys    *keys.Folder // the keys for Name; nil for a cluster without keys
-	Server  *Server      // a node's own server, for a connection inside the process; nil to connect to any node
+	Server  *Server      // a node's own server, for an in-process connection; nil to connect to any node
 	Log     *zap.Logger
 }
 
-// subscribing is the time that Subscribe gives the server to confirm.
-const subscribing = time.Second
+// subscribeTimeout is how long Subscribe waits for the server's confirmation.
+const subscribeTimeout = time.Second
 
-// Backoff between attempts, each of which tries every server: it doubles from the first value to
-// the last.
+// Bounds of the exponential backoff between connection attempts. Each attempt tries every server.
 const (
-	firstWait = 50 * time.Millisecond
-	lastWait  = 2 * time.Second
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = 2 * time.Second
 )
 
-// quietTries is the number of failed attempts before a log line says so, once.
-const quietTries = 8
+// attemptsBeforeLog is the number of failed attempts after which Dial logs the failure, once.
+const attemptsBeforeLog = 8
 
 // Dial connects to the cluster's NATS. It retries until ctx ends or the credentials are refused;
 // ctx is checked between attempts. A connection that is lost later is restored automatically;
 // messages published meanwhile may be lost.
 func Dial(ctx context.Context, cfg DialConfig) (Conn, error) {
 	c := &natsConn{log: cfg.Log.With(zap.String("connection", cfg.Name))}
-	way := newDialer(cfg.Cluster)
-	options, err := cfg.options(c, way)
+	netDialer := newDialer(cfg.Cluster)
+	options, err := cfg.options(c, netDialer)
 	if err != nil {
 		return nil, err
 	}
 	servers := cfg.Cluster.NATSURLs()
-	var refused time.Time // when the key of a worker was first refused
+	var firstRefusal time.Time // when a worker's key was first refused
 	for attempt := 0; ; attempt++ {
 		if cfg.Server == nil {
-			servers = way.nearest(ctx, servers)
+			servers = netDialer.sortByLatency(ctx, servers)
 		}
 		urls := strings.Join(servers, ",")
 		c.nats, err = nats.Connect(urls, options...)
 		if err == nil {
-			if err := c.fits(); err != nil {
+			if err := c.checkMaxPayload(); err != nil {
 				c.nats.Close()
 				return nil, err
 			}
 			return c, nil
 		}
 		err = fmt.Errorf("transport: %s at %s: %w", cfg.Name, urls, err)
-		if hint := cfg.hint(err); hint != nil {
+		if hint := cfg.connectHint(err); hint != nil {
 			err = fmt.Errorf("%w (%w)", err, hint)
 		}
-		if turnedAway(err) && !cfg.maybeBarred(err, &refused) {
+		if isAuthError(err) && !cfg.retryIfBanned(err, &firstRefusal) {
 			return nil, err
 		}
-		if refused.IsZero() && attempt == quietTries {
-			c.log.Info("no answer yet, retrying", zap.Error(err))
+		if firstRefusal.IsZero() && attempt == attemptsBeforeLog {
+			c.log.Info("cannot connect to NATS yet; retrying", zap.Error(err))
 		}
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w (%w)", err, ctx.Err())
-		case <-time.After(wait(attempt)):
+		case <-time.After(backoffDelay(attempt)):
 		}
 	}
 }
 
-// fits returns an error if the server does not carry the largest message.
-func (c *natsConn) fits() error {
-	if most := c.nats.MaxPayload(); most < protocol.MaxMessage {
-		return fmt.Errorf("transport: the NATS at %s carries %d bytes a message: set its max_payload to %d, or higher",
-			c.nats.ConnectedUrl(), most, protocol.MaxMessage)
+// checkMaxPayload returns an error if the server's max_payload is below protocol.MaxMessage.
+func (c *natsConn) checkMaxPayload() error {
+	if limit := c.nats.MaxPayload(); limit < protocol.MaxMessage {
+		return fmt.Errorf("transport: the NATS server at %s limits messages to %d bytes: set its max_payload to at least %d",
+			c.nats.ConnectedUrl(), limit, protocol.MaxMessage)
 	}
 	return nil
 }
 
-func (cfg DialConfig) options(c *natsConn, way *dialer) ([]nats.Option, error) {
+func (cfg DialConfig) options(c *natsConn, netDialer *dialer) ([]nats.Option, error) {
 	if cfg.Keys != nil && cfg.Keys.Name != cfg.Name {
-		return nil, fmt.Errorf("transport: %s has the keys of %s %s", cfg.Name, cfg.Keys.Role, cfg.Keys.Name)
+		return nil, fmt.Errorf("transport: %s was given the keys of %s %s", cfg.Name, cfg.Keys.Role, cfg.Keys.Name)
 	}
 	options := []nats.Option{
 		nats.Name(cfg.Name),
-		nats.CustomInboxPrefix(inboxOf(cfg.Name)),
+		nats.CustomInboxPrefix(inboxPrefix(cfg.Name)),
 		nats.DontRandomize(), // the nearest server first
 		nats.MaxReconnects(-1),
-		nats.ReconnectBufSize(-1),   // messages published while disconnected are lost: they might not fit any more, or be of no use
-		nats.IgnoreAuthErrorAbort(), // a node may be back with other keys
-		nats.CustomReconnectDelay(wait),
-		nats.PingInterval(pingEvery),
-		nats.MaxPingsOutstanding(serversMissing),
-		nats.Timeout(handshake),
-		nats.SetCustomDialer(way),
+		nats.ReconnectBufSize(-1),   // drop messages while disconnected: later they may be too large or outdated
+		nats.IgnoreAuthErrorAbort(), // a node may restart with other keys
+		nats.CustomReconnectDelay(backoffDelay),
+		nats.PingInterval(pingInterval),
+		nats.MaxPingsOutstanding(maxMissedServerPings),
+		nats.Timeout(handshakeTimeout),
+		nats.SetCustomDialer(netDialer),
 		nats.DisconnectErrHandler(c.onDisconnect),
 		nats.ReconnectHandler(c.onReconnect),
 		nats.ClosedHandler(c.onClosed),
 		nats.ErrorHandler(c.onError),
 	}
-	if len(way.gates) > 0 { // behind a proxy the nodes' names may mean nothing
+	if len(netDialer.tunnelURLs) > 0 { // behind a proxy, the nodes' host names may not resolve
 		options = append(options, nats.SkipHostLookup())
 	}
 	credentials := cfg.Cluster.NATS.Credentials
@@ -134,15 +133,15 @@ func (cfg DialConfig) options(c *natsConn, way *dialer) ([]nats.Option, error) {
 	if credentials == "" {
 		return options, nil
 	}
-	proof, err := prove(credentials)
+	auth, err := loadCredentials(credentials)
 	if err != nil {
 		return nil, fmt.Errorf("transport: %s: %w", credentials, err)
 	}
-	return append(options, proof), nil
+	return append(options, auth), nil
 }
 
-// prove reads a file of credentials, or one with the seed of an nkey.
-func prove(file string) (nats.Option, error) {
+// loadCredentials reads a NATS credentials file, or a file with an nkey seed.
+func loadCredentials(file string) (nats.Option, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -153,98 +152,99 @@ func prove(file string) (nats.Option, error) {
 	return nats.NkeyOptionFromSeed(file)
 }
 
-// turnedAway reports whether retrying is useless.
-func turnedAway(err error) bool {
+// isAuthError reports whether err is an authentication or TLS failure, which a retry cannot fix.
+func isAuthError(err error) bool {
 	var cert *tls.CertificateVerificationError
 	return errors.Is(err, nats.ErrAuthorization) || errors.As(err, &cert) ||
 		errors.Is(err, nats.ErrSecureConnRequired) || errors.Is(err, nats.ErrSecureConnWanted)
 }
 
-// maybeBarred reports whether a worker is to retry though its key is refused. NATS does not say
-// why: the worker may be barred, which ends soon.
-func (cfg DialConfig) maybeBarred(err error, refused *time.Time) bool {
+// retryIfBanned reports whether a worker should retry although its key was refused. NATS gives no
+// reason, so the worker may only be banned, which ends soon. The first refusal is logged, and its
+// time is stored in firstRefusal.
+func (cfg DialConfig) retryIfBanned(err error, firstRefusal *time.Time) bool {
 	if !errors.Is(err, nats.ErrAuthorization) || cfg.Keys == nil || cfg.Keys.Role != keys.Worker {
 		return false
 	}
-	if refused.IsZero() {
-		*refused = time.Now()
-		cfg.Log.Warn("refused: this worker has sent more than it may and is barred for a while, or its key is not among the users of the node; retrying",
-			zap.String("worker", cfg.Name), zap.Duration("for", protocol.BarredFor+lastWait))
+	if firstRefusal.IsZero() {
+		*firstRefusal = time.Now()
+		cfg.Log.Warn("authentication failed: this worker is temporarily banned for exceeding a rate limit, or its key is not in the node's users.json; retrying",
+			zap.String("worker", cfg.Name), zap.Duration("for", protocol.BarredFor+maxBackoff))
 	}
-	return time.Since(*refused) < protocol.BarredFor+lastWait
+	return time.Since(*firstRefusal) < protocol.BarredFor+maxBackoff
 }
 
-// Hints of errors that last until the process is started with other flags.
+// Hints for connection errors that persist until the process is restarted with other flags.
 var (
-	ErrNoKeys = errors.New("the cluster has keys: name this process's folder with --keys")
-	ErrKeys   = errors.New("the cluster runs without keys, or another server answers there")
+	ErrNoKeys = errors.New("the cluster requires keys: pass this process's key folder with --keys")
+	ErrKeys   = errors.New("the cluster runs without keys, or a different server is listening at this address")
 )
 
-// hint says what to do about an error of nats.Connect; nil where that is unknown.
-func (cfg DialConfig) hint(err error) error {
+// connectHint returns advice for an error of nats.Connect, or nil if there is none.
+func (cfg DialConfig) connectHint(err error) error {
 	var cert *tls.CertificateVerificationError
 	switch {
 	case cfg.Cluster.NATS.URL != "" && errors.As(err, &cert):
-		return errors.New("nats.ca in the cluster file names the authority of a server whose certificate the system does not know")
+		return errors.New("the server's certificate is not trusted: set nats.ca in the cluster file to its certificate authority")
 	case cfg.Cluster.NATS.URL != "":
 		return nil
-	case cfg.Keys == nil && turnedAway(err):
+	case cfg.Keys == nil && isAuthError(err):
 		return ErrNoKeys
 	case errors.Is(err, nats.ErrAuthorization):
-		return errors.New("this key is not among the users of the node: does it have the newest users.json?")
+		return errors.New("this key is not among the users of the node: check that the node has the latest users.json")
 	case errors.As(err, &cert):
-		return errors.New("the node's certificate is not of this run's authority, not for this host, or expired")
+		return errors.New("the node's certificate is not signed by this run's authority, is for another host, or has expired")
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		return ErrKeys
 	}
 	return nil
 }
 
-// wait is the backoff after the given number of attempts, with jitter.
-func wait(attempt int) time.Duration {
-	w := lastWait
+// backoffDelay returns the exponential backoff, with jitter, after the given number of attempts.
+func backoffDelay(attempt int) time.Duration {
+	w := maxBackoff
 	if attempt < 10 {
-		w = min(firstWait<<max(attempt-1, 0), lastWait)
+		w = min(minBackoff<<max(attempt-1, 0), maxBackoff)
 	}
 	return w/2 + rand.N(w)
 }
 
 // natsConn is a connection to a NATS server.
 type natsConn struct {
-	nats     *nats.Conn
-	log      *zap.Logger
-	handlers sync.WaitGroup
-	refused  time.Time // when a refusal was last logged; the client calls onError from one goroutine
+	nats            *nats.Conn
+	log             *zap.Logger
+	handlers        sync.WaitGroup
+	lastAuthWarning time.Time // only onError uses it, which nats.go calls from one goroutine
 
-	mu     sync.Mutex // orders Close and the begin of a handler
+	mu     sync.Mutex // orders Close and the start of a handler
 	closed bool
 }
 
 func (c *natsConn) onDisconnect(_ *nats.Conn, err error) {
-	if err != nil { // else it was closed here
+	if err != nil { // nil means that this process closed the connection
 		c.log.Info("disconnected", zap.Error(err))
 	}
 }
 
 func (c *natsConn) onReconnect(n *nats.Conn) {
 	c.log.Info("connected again", zap.String("server", n.ConnectedServerName()))
-	if err := c.fits(); err != nil {
+	if err := c.checkMaxPayload(); err != nil {
 		c.log.Error("messages above the server's max_payload are lost until it is raised", zap.Error(err))
 	}
 }
 
 func (c *natsConn) onClosed(n *nats.Conn) {
 	if err := n.LastError(); err != nil {
-		c.log.Error("the server has ended the connection for good", zap.Error(err))
+		c.log.Error("the NATS server closed the connection permanently", zap.Error(err))
 	}
 }
 
 func (c *natsConn) onError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthRevoked) {
-		if time.Since(c.refused) > time.Minute { // every attempt at every node fails alike
-			c.refused = time.Now()
-			c.log.Warn("refused: this key was renewed or revoked, or has sent more than it may; " +
-				"retrying, but new keys need a restart with their folder")
+		if time.Since(c.lastAuthWarning) > time.Minute { // rate-limited, since every retry at every node fails
+			c.lastAuthWarning = time.Now()
+			c.log.Warn("authentication failed: this key was renewed or revoked, or is banned for exceeding a rate limit; " +
+				"retrying. To use new keys, restart with their folder")
 		}
 		return
 	}
@@ -259,10 +259,10 @@ func (c *natsConn) Publish(subject string, data []byte) error {
 	if err := CheckMessage(subject, data); err != nil {
 		return err
 	}
-	if err := c.known(c.nats.Publish(subject, data)); !errors.Is(err, ErrNoAnswer) {
+	if err := c.translateError(c.nats.Publish(subject, data)); !errors.Is(err, ErrNoAnswer) {
 		return err
 	}
-	return nil // lost, as messages may be
+	return nil // the message is lost, which the contract of Conn allows
 }
 
 func (c *natsConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
@@ -271,14 +271,14 @@ func (c *natsConn) Request(ctx context.Context, subject string, data []byte) ([]
 	}
 	answer, err := c.nats.RequestWithContext(ctx, subject, data)
 	if err != nil {
-		return nil, c.known(err)
+		return nil, c.translateError(err)
 	}
 	return answer.Data, nil
 }
 
-// known translates an error of nats.go into one of this package. While the connection is lost, that
-// is ErrNoAnswer. Nats.go also calls a connection closed that was only lost while it flushed.
-func (c *natsConn) known(err error) error {
+// translateError maps an error of nats.go to an error of this package. A temporary disconnection
+// becomes ErrNoResponders; nats.go reports it as ErrConnectionClosed if it interrupts a flush.
+func (c *natsConn) translateError(err error) error {
 	var network net.Error
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -295,7 +295,7 @@ func (c *natsConn) known(err error) error {
 func (c *natsConn) Subscribe(subject, group string, handle func(Message)) (Subscription, error) {
 	s := &natsSub{}
 	receive := func(m *nats.Msg) {
-		if s.closed.Load() || !c.begin() {
+		if s.closed.Load() || !c.tryStartHandler() {
 			return
 		}
 		defer c.handlers.Done()
@@ -308,14 +308,14 @@ func (c *natsConn) Subscribe(subject, group string, handle func(Message)) (Subsc
 		s.nats, err = c.nats.QueueSubscribe(subject, group, receive)
 	}
 	if err != nil {
-		return nil, c.known(err)
+		return nil, c.translateError(err)
 	}
-	if err := s.nats.SetPendingLimits(pendingMessages, PendingBytes); err != nil {
-		return nil, c.known(err)
+	if err := s.nats.SetPendingLimits(maxPendingMessages, PendingBytes); err != nil {
+		return nil, c.translateError(err)
 	}
 	if c.nats.IsConnected() {
-		// After the flush, messages that others publish at the same server arrive.
-		if err := c.nats.FlushTimeout(subscribing); errors.Is(c.known(err), ErrClosed) {
+		// Once the flush returns, the server has registered the subscription.
+		if err := c.nats.FlushTimeout(subscribeTimeout); errors.Is(c.translateError(err), ErrClosed) {
 			return nil, ErrClosed
 		}
 	}
@@ -328,12 +328,12 @@ func (c *natsConn) Move() {
 	}
 	c.log.Info("trying another server", zap.String("instead of", c.nats.ConnectedServerName()))
 	if err := c.nats.ForceReconnect(); err != nil {
-		c.log.Debug("not moved", zap.Error(err))
+		c.log.Debug("switching to another server failed", zap.Error(err))
 	}
 }
 
-// begin reports whether a handler may begin, which Close then waits for.
-func (c *natsConn) begin() bool {
+// tryStartHandler registers a handler for Close to wait for. It returns false if c is closed.
+func (c *natsConn) tryStartHandler() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {

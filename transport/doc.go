@@ -2,62 +2,63 @@
 //
 // NATS carries the messages, raft stores the log, and the ledger decides. A message may be lost,
 // delayed or repeated; only the order of one sender's messages on one subject is guaranteed. So
-// every request is resent until its effect is seen, and every notification can be asked for.
+// every request is resent until its effect is seen, and every notification can also be polled for.
 //
 // # Subjects
 //
-// All begin with weir.NAME. NAME is run on the nodes' own NATS servers, and the run's name on one
-// that others may use. All but beat continue with the run's id, which is drawn when the run begins.
-// So two runs of one name on one NATS never get each other's messages.
+// All subjects begin with weir.NAME. NAME is "run" on the nodes' embedded NATS servers, and the
+// run's name on a shared server. Except for beat, the run ID follows, which is generated when the
+// run starts. So two runs with the same name on one NATS never receive each other's messages.
 //
 //	beat                              leader -> all       Beat
-//	ID.worker.WORKER.PROCESS          leader -> worker    Notes: news of its clients
-//	ID.update.CLIENT.PROCESS.WORKER   worker -> leader    Frame, one of an update
+//	ID.worker.WORKER.PROCESS          leader -> worker    Notes: notifications about its clients
+//	ID.update.CLIENT.PROCESS.WORKER   worker -> leader    Frame: one frame of an update
 //	ID.hello.WORKER                   worker -> leader    Hello; the answer is a Sync
 //	ID.fetch.WORKER                   worker -> any node  Want; the answer is an Offer
 //	ID.result.WORKER                  worker -> leader    Result of a Task; the answer is a Reply
 //	ID.part.NODE.WORKER               worker -> a node    Part; the answer is the part's bytes
 //	ID.control.OPERATOR               operator -> leader  Control; the answer is a Reply
 //
-// A subject towards nodes ends with its sender's name, and nodes answer only to that sender's inbox
-// (Message.Proper). The sender of a request chooses the subject of the answer, which the node
-// publishes with its own rights: otherwise a worker could have a node send messages as any client.
+// A subject addressed to nodes ends with the sender's name, and nodes reply only to that sender's
+// inbox (Message.HasValidReply). A requester chooses the reply subject, and the node publishes the
+// reply with its own permissions. Without this check a worker could make a node send messages in
+// the name of any client.
 //
-// # Hellos and leases
+// # Heartbeats and leases
 //
-// A worker learns from a Beat which run to talk to. It sends a Hello then, when a Beat names
-// another leader, and every HelloEvery. The Hello is its heartbeat: a leader that has heard none
-// for a Lease gives up the worker's clients. The answer, a Sync, has the state of every client of
-// the worker in the ledger. So a worker that lost every other message still learns what to do and
-// what became of its updates. Notes bring the same news sooner.
+// A worker learns the run ID from a Beat, the leader's heartbeat. It sends its own heartbeat, a
+// Hello, at that point, whenever a Beat names a new leader, and every HelloEvery. A leader that has
+// received no Hello for a Lease gives up the worker's clients. The reply, a Sync, contains the
+// ledger's state of every client of the worker. So a worker that lost every other message still
+// learns what to do and the outcomes of its updates. Notes only deliver this information sooner.
 //
-// The log says which process holds a worker's name. Another process gets the name when its folder
-// shows that it continues the first, or when nothing was heard of the first for a Lease. So of a
-// worker that is started twice, one process takes part, and both are told.
+// The log records which process owns a worker's name. Another process takes over the name if its
+// folder shows that it is the owner's successor, or once the owner's lease has expired. So if a
+// worker is started twice, only one process takes part, and both are notified.
 //
-// A Hello contains the newest version that the worker knows, with the proof that came with it. A
-// leader that does not have this version leads nodes that have lost a part of their log. It ends
-// before it takes anything from the worker.
+// A Hello contains the newest version that the worker knows, with the proof that came with it. If
+// the leader lacks this version, the nodes have lost a part of their log. The leader then exits
+// before it accepts anything from the worker.
 //
-// # Versions
+// # Model downloads
 //
-// Workers ask for versions from any node, so followers share the work. They ask part by part, and
-// for as much as their link carries in a second or two: hellos do not wait long behind a model, and
-// a download fails only when nothing comes for Stalled. Nodes keep a version while it is
-// downloaded.
+// Workers request versions from any node, so followers share the load. They download part by part,
+// each as large as their link carries in a second or two. So heartbeats are not delayed long by a
+// model, and a download fails only if it makes no progress for protocol.Stalled. Nodes keep a
+// version while it is being downloaded.
 //
 // # Updates
 //
-// An update is sent frame by frame, at most MaxInFlight frames ahead of the leader's
-// acknowledgement. It is resent from there when nothing is heard for ResendAfter, longer on a thin
-// link, or when the leader changes. It stays in the client's outbox until the ledger has decided on
-// it.
+// An update is sent frame by frame with a sliding window: at most MaxInFlight frames ahead of the
+// leader's acknowledgement. Unacknowledged frames are resent after ResendAfter without a reply
+// (longer on a slow link), or when the leader changes. The update stays in the client's outbox
+// until the ledger has decided on it.
 //
 // # Connections
 //
-// A worker has one connection for updates and one for everything else. On a thin link a frame takes
-// half a minute, and a connection carries one message after the other.
+// A worker has one connection for updates and one for everything else, to avoid head-of-line
+// blocking: on a slow link a single frame takes half a minute.
 //
-// Both sides use a Conn. Dial connects to a NATS server, StartServer embeds one in a coordinator
-// node, and package transporttest has an in-memory network for tests.
+// Both sides use a Conn. Dial connects to a NATS server, StartServer embeds a server in a
+// coordinator node, and package transporttest has an in-memory network for tests.
 package transport

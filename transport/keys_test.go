@@ -208,8 +208,8 @@ func TestStrangers(t *testing.T) {
 		want string
 	}{
 		{"without keys", "alice", nil, "--keys"},
-		{"keys of another run", "alice", others("alice"), "not of this run's authority"},
-		{"keys of another worker", "alice", folder("bob"), "alice has the keys of worker bob"},
+		{"keys of another run", "alice", others("alice"), "not signed by this run's authority"},
+		{"keys of another worker", "alice", folder("bob"), "alice was given the keys of worker bob"},
 		{"an unknown nkey", "operator", impostor(t, folder("operator"), others("operator")), "not among the users"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -225,12 +225,12 @@ func TestStrangers(t *testing.T) {
 	}
 	if _, err := StartServer(t.Context(),
 		ServerConfig{Cluster: other, Node: "node-1", Keys: others("alice"), Log: zap.NewNop()}); err == nil ||
-		!strings.Contains(err.Error(), "node node-1 has the keys of worker alice") {
+		!strings.Contains(err.Error(), "node node-1 was given the keys of worker alice") {
 		t.Errorf("a worker's keys for a node: got %v", err)
 	}
 }
 
-// A worker that is started while it is barred says so, and gets in when that is over.
+// A worker that is started while it is banned logs that, and connects when the ban ends.
 func TestABarredWorkerRetries(t *testing.T) {
 	c, folder := guarded(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
@@ -241,7 +241,7 @@ func TestABarredWorkerRetries(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn.Close()
-	if logged.FilterMessageSnippet("barred for a while").Len() != 1 {
+	if logged.FilterMessageSnippet("temporarily banned").Len() != 1 {
 		t.Errorf("it says %v", logged.All())
 	}
 }

@@ -15,54 +15,54 @@ import (
 // Limits for a worker or an operator at a node's NATS server. A worker has two connections, and
 // requests four parts of a model at a time, of half a megabyte at most.
 const (
-	mostSubscriptions = 12 // of a connection: each of them may receive what the connection requested
-	mostConnections   = 4  // of a worker, which may have been started twice
-	mostUnread        = 16 << 20
-	watchEvery        = 100 * time.Millisecond
+	maxSubscriptions   = 12 // per connection, since each subscription may get a copy of every reply
+	maxConnections     = 4  // per worker, which may have been started twice
+	maxUnreadBytes     = 16 << 20
+	limitCheckInterval = 100 * time.Millisecond
 )
 
-// Bar ends the connections of a worker, and lets it connect again after a while.
+// Bar closes a worker's connections, and refuses new ones for the duration d.
 func (s *Server) Bar(worker string, d time.Duration) {
 	if s.cfg.Keys == nil {
 		return // without keys, the owner of a connection is unknown
 	}
 	s.mu.Lock()
-	s.barred[Token(worker)] = time.Now().Add(d)
+	s.bannedUntil[Token(worker)] = time.Now().Add(d)
 	s.mu.Unlock()
-	admit := func() {
+	reloadUsers := func() {
 		select {
-		case <-s.ended:
+		case <-s.closed:
 			return
 		default:
 		}
 		if err := s.Admit(); err != nil {
-			s.cfg.Log.Warn("a worker's connections are not changed", zap.String("worker", worker), zap.Error(err))
+			s.cfg.Log.Warn("cannot apply or lift a worker's ban", zap.String("worker", worker), zap.Error(err))
 		}
 	}
-	admit()
-	time.AfterFunc(d, admit)
+	reloadUsers()
+	time.AfterFunc(d, reloadUsers)
 }
 
-// unbarred are the users who are not barred now. The caller holds the lock.
-func (s *Server) unbarred(all []*server.NkeyUser) []*server.NkeyUser {
-	maps.DeleteFunc(s.barred, func(_ string, until time.Time) bool { return !time.Now().Before(until) })
-	barred := map[string]bool{}
+// dropBannedLocked expires old bans, and removes the banned users from all. The caller holds s.mu.
+func (s *Server) dropBannedLocked(all []*server.NkeyUser) []*server.NkeyUser {
+	maps.DeleteFunc(s.bannedUntil, func(_ string, until time.Time) bool { return !time.Now().Before(until) })
+	bannedKeys := map[string]bool{}
 	for _, u := range s.cfg.Keys.Users.All() {
-		if _, is := s.barred[Token(u.Name)]; is && u.Role != keys.Node {
-			barred[u.Key] = true
+		if _, banned := s.bannedUntil[Token(u.Name)]; banned && u.Role != keys.Node {
+			bannedKeys[u.Key] = true
 		}
 	}
-	return slices.DeleteFunc(all, func(u *server.NkeyUser) bool { return barred[u.Nkey] })
+	return slices.DeleteFunc(all, func(u *server.NkeyUser) bool { return bannedKeys[u.Nkey] })
 }
 
-// watch checks the connections of workers and operators until the server ends. A user with too many
-// connections loses the oldest. A user that does not read is barred.
-func (s *Server) watch() {
-	tick := time.NewTicker(watchEvery)
+// enforceLimits checks the connections of workers and operators until the server closes. A user
+// with too many connections loses the oldest. A user that does not read its messages is banned.
+func (s *Server) enforceLimits() {
+	tick := time.NewTicker(limitCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-s.ended:
+		case <-s.closed:
 			return
 		case <-tick.C:
 		}
@@ -70,20 +70,20 @@ func (s *Server) watch() {
 		if err != nil {
 			continue
 		}
-		of := map[string][]*server.ConnInfo{}
+		byUser := map[string][]*server.ConnInfo{}
 		for _, c := range open.Conns {
-			of[c.AuthorizedUser] = append(of[c.AuthorizedUser], c)
+			byUser[c.AuthorizedUser] = append(byUser[c.AuthorizedUser], c)
 		}
 		for _, u := range s.cfg.Keys.Users.All() {
-			surplus, unread := surplus(of[u.Key])
+			surplus, unread := connectionUsage(byUser[u.Key])
 			if u.Role == keys.Node {
 				continue
 			}
 			for _, c := range surplus {
-				s.nats.DisconnectClientByID(c.Cid) //nolint:errcheck // an error means that it has already ended
+				s.nats.DisconnectClientByID(c.Cid) //nolint:errcheck // an error means that the connection is already closed
 			}
-			if unread > mostUnread {
-				s.cfg.Log.Warn("a worker does not read what it asked for, and is barred for a while", zap.String("worker", u.Name),
+			if unread > maxUnreadBytes {
+				s.cfg.Log.Warn("a worker is not reading the replies to its requests; banning it temporarily", zap.String("worker", u.Name),
 					zap.Int("bytes", unread))
 				s.Bar(u.Name, protocol.BarredFor)
 			}
@@ -91,11 +91,11 @@ func (s *Server) watch() {
 	}
 }
 
-// surplus returns a user's oldest connections above the limit, and the unread bytes of all its
-// connections. Open has the oldest first.
-func surplus(open []*server.ConnInfo) (surplus []*server.ConnInfo, unread int) {
+// connectionUsage returns a user's oldest connections above the limit, and the unread bytes of all
+// its connections. open must be sorted oldest first.
+func connectionUsage(open []*server.ConnInfo) (surplus []*server.ConnInfo, unread int) {
 	for _, c := range open {
 		unread += c.Pending
 	}
-	return open[:max(0, len(open)-mostConnections)], unread
+	return open[:max(0, len(open)-maxConnections)], unread
 }

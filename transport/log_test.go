@@ -19,10 +19,10 @@ func TestServerLogIsQuiet(t *testing.T) {
 	if n := logs.Len(); n != 1 {
 		t.Errorf("%d lines: %v", n, logs.All())
 	}
-	for i := range 2 * mostLines {
+	for i := range 2 * maxWarningsPerWindow {
 		l.Errorf("cid:%d - TLS handshake error: bad certificate", i)
 	}
-	if n := logs.Len(); n != mostLines {
-		t.Errorf("%d lines of strangers, want %d", n, mostLines)
+	if n := logs.Len(); n != maxWarningsPerWindow {
+		t.Errorf("%d lines of strangers, want %d", n, maxWarningsPerWindow)
 	}
 }

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// farthest is the longest time of a connection that counts as one.
-const farthest = 500 * time.Millisecond
+// latencyProbeTimeout is how long a server may take to accept a connection and count as reachable.
+const latencyProbeTimeout = 500 * time.Millisecond
 
-// nearest sorts servers by the time that a connection to them takes, the fastest first. Those that
-// do not answer come last.
-func (d *dialer) nearest(ctx context.Context, urls []string) []string {
+// sortByLatency sorts servers by the time that it takes to connect to them, fastest first.
+// Unreachable servers come last.
+func (d *dialer) sortByLatency(ctx context.Context, urls []string) []string {
 	if len(urls) < 2 {
 		return urls
 	}
-	ctx, stop := context.WithTimeout(ctx, farthest)
+	ctx, stop := context.WithTimeout(ctx, latencyProbeTimeout)
 	defer stop()
 	answers := make(chan string, len(urls))
 	for _, server := range urls {
 		go func() {
-			if !d.answer(ctx, server) {
+			if !d.isReachable(ctx, server) {
 				server = ""
 			}
 			answers <- server
@@ -41,8 +41,8 @@ func (d *dialer) nearest(ctx context.Context, urls []string) []string {
 	return sorted
 }
 
-// answer reports whether a server takes a connection.
-func (d *dialer) answer(ctx context.Context, server string) bool {
+// isReachable reports whether a server accepts a connection.
+func (d *dialer) isReachable(ctx context.Context, server string) bool {
 	u, err := url.Parse(server)
 	if err != nil {
 		return false

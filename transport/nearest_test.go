@@ -18,7 +18,7 @@ func TestNearest(t *testing.T) {
 	gone, there := listen(), listen()
 	gone.Close()
 	urls := []string{"nats://" + gone.Addr().String(), "nats://" + there.Addr().String()}
-	if got := new(dialer).nearest(t.Context(), urls); len(got) != 2 || got[0] != urls[1] || got[1] != urls[0] {
+	if got := new(dialer).sortByLatency(t.Context(), urls); len(got) != 2 || got[0] != urls[1] || got[1] != urls[0] {
 		t.Errorf("%q, want the second first", got)
 	}
 }

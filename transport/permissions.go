@@ -6,23 +6,23 @@ import (
 	"weir/keys"
 )
 
-// rights are the subjects that a user may publish on and subscribe to. All others are forbidden.
-type rights struct{ publish, subscribe []string }
+// permissions lists the subjects that a user may publish and subscribe to. All others are denied.
+type permissions struct{ publish, subscribe []string }
 
-// rights returns the subjects that u needs for its role, and no others. Workers and operators may
-// not publish answers, so that only a node can answer in a node's place. Nodes may not publish what
-// workers and operators send.
-func (s Subjects) rights(u keys.User) rights {
-	own, inbox := s.By(u.Name), inboxOf(u.Name)+".>"
+// permissionsFor returns the minimal permissions for u's role. Workers and operators may not
+// publish replies, so they cannot impersonate a node. Nodes may not publish on the subjects of
+// workers and operators.
+func (s Subjects) permissionsFor(u keys.User) permissions {
+	own, inbox := s.By(u.Name), inboxPrefix(u.Name)+".>"
 	switch u.Role {
 	case keys.Node:
-		return rights{
-			publish:   []string{s.Beat(), s.Bar(), s.of("worker", "*", "*"), anyInbox},
+		return permissions{
+			publish:   []string{s.Beat(), s.Bar(), s.join("worker", "*", "*"), inboxWildcard},
 			subscribe: []string{s.Beat(), s.Bar(), s.Updates(), s.Hello(), s.Result(), s.Fetch(), s.FetchFrom(u.Name), s.Control()},
 		}
 	case keys.Worker:
-		r := rights{
-			publish:   []string{own.Hello(), own.Result(), own.Fetch(), own.of("part", "*", own.sender)},
+		r := permissions{
+			publish:   []string{own.Hello(), own.Result(), own.Fetch(), own.join("part", "*", own.sender)},
 			subscribe: []string{s.Worker(u.Name, "*"), s.Beat(), inbox},
 		}
 		for id := range u.Clients.All() {
@@ -30,30 +30,30 @@ func (s Subjects) rights(u keys.User) rights {
 		}
 		return r
 	case keys.Operator:
-		return rights{
+		return permissions{
 			publish:   []string{own.Control()},
 			subscribe: []string{s.Beat(), inbox},
 		}
 	}
-	return rights{}
+	return permissions{}
 }
 
-// inboxOf returns the prefix of the subjects for answers to name's requests.
-func inboxOf(name string) string { return "_INBOX." + Token(name) }
+// inboxPrefix returns the prefix of the reply subjects for the named user's requests.
+func inboxPrefix(name string) string { return "_INBOX." + Token(name) }
 
-const anyInbox = "_INBOX.>"
+const inboxWildcard = "_INBOX.>"
 
-// user returns u as a user of the NATS server.
-func (s Subjects) user(u keys.User) *server.NkeyUser {
-	r := s.rights(u)
+// natsUser returns u as a user of the NATS server, with its permissions.
+func (s Subjects) natsUser(u keys.User) *server.NkeyUser {
+	r := s.permissionsFor(u)
 	return &server.NkeyUser{Nkey: u.Key, Permissions: &server.Permissions{
-		Publish:   &server.SubjectPermission{Allow: r.publish, Deny: none(r.publish)},
-		Subscribe: &server.SubjectPermission{Allow: r.subscribe, Deny: none(r.subscribe)},
+		Publish:   &server.SubjectPermission{Allow: r.publish, Deny: denyAllIfEmpty(r.publish)},
+		Subscribe: &server.SubjectPermission{Allow: r.subscribe, Deny: denyAllIfEmpty(r.subscribe)},
 	}}
 }
 
-// none denies every subject if none is allowed: NATS would take an empty list for no limit.
-func none(allowed []string) []string {
+// denyAllIfEmpty denies every subject if none is allowed: NATS treats an empty list as no limit.
+func denyAllIfEmpty(allowed []string) []string {
 	if len(allowed) == 0 {
 		return []string{">"}
 	}

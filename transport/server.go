@@ -21,28 +21,29 @@ import (
 // ServerConfig describes a node's embedded NATS server.
 type ServerConfig struct {
 	Cluster config.Cluster
-	Node    string       // one of the cluster's
-	Keys    *keys.Folder // the node's; nil for a server without TLS that everybody may use
+	Node    string       // name of a node in Cluster
+	Keys    *keys.Folder // the node's keys; nil for a server without TLS and authentication
 	Log     *zap.Logger
 }
 
-// Timeouts after which a silent peer counts as gone.
+// Keepalive settings: a peer counts as disconnected after this many unanswered pings.
 const (
-	pingEvery    = 2 * time.Second
-	pingsMissing = 2
+	pingInterval        = 2 * time.Second
+	maxMissedRoutePings = 2
 
-	// The same at both ends of a worker's connection. On a thin link a worker answers after a frame
-	// of an update, in half a minute, and gets answers behind what else the link carries.
-	workersMissing = 30
-	serversMissing = 4
+	// Limits for the two ends of a worker's connection. On a slow link a worker's pong waits up to
+	// half a minute behind a frame, and the server's pong waits behind other traffic.
+	maxMissedWorkerPings = 30
+	maxMissedServerPings = 4
 )
 
 const (
-	// serverPending limits the bytes that wait for one connection; above it the server closes the
-	// connection. Subscribers drop messages at half of it, which costs less than a reconnect.
-	serverPending = 64 << 20
-	writeDeadline = 10 * time.Second
-	handshake     = 5 * time.Second // TLS and nkey, on machines that are busy
+	// maxServerPendingBytes limits the bytes queued for one connection; above it the server closes
+	// the connection. Subscribers drop messages at half that size, which costs less than a
+	// reconnect.
+	maxServerPendingBytes = 64 << 20
+	writeDeadline         = 10 * time.Second
+	handshakeTimeout      = 5 * time.Second // covers TLS and nkey authentication on busy machines
 )
 
 // Server is a node's embedded NATS server.
@@ -51,13 +52,13 @@ type Server struct {
 	cfg  ServerConfig
 	tls  tlsConfigs
 
-	once   sync.Once
-	ended  chan struct{} // closed when the server is
-	mu     sync.Mutex    // one change of the users at a time
-	barred map[string]time.Time
+	closeOnce   sync.Once
+	closed      chan struct{}        // closed when the server is closed
+	mu          sync.Mutex           // serialises reloads of the user list
+	bannedUntil map[string]time.Time // by worker name
 }
 
-// tlsConfigs are reused while the server runs, since it takes another *tls.Config for a changed
+// tlsConfigs are reused while the server runs, since NATS treats a new *tls.Config as a changed
 // setting.
 type tlsConfigs struct{ clients, routes *tls.Config }
 
@@ -76,7 +77,7 @@ func StartServer(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	log := &serverLog{log: cfg.Log.Sugar(), fatal: make(chan string, 1)}
 	s.SetLoggerV2(log, false, false, false)
 	s.Start()
-	started := &Server{nats: s, cfg: cfg, tls: t, ended: make(chan struct{}), barred: map[string]time.Time{}}
+	started := &Server{nats: s, cfg: cfg, tls: t, closed: make(chan struct{}), bannedUntil: map[string]time.Time{}}
 	for !s.ReadyForConnections(20 * time.Millisecond) {
 		select {
 		case text := <-log.fatal:
@@ -89,26 +90,27 @@ func StartServer(ctx context.Context, cfg ServerConfig) (*Server, error) {
 		}
 	}
 	if cfg.Keys != nil {
-		go started.watch()
+		go started.enforceLimits()
 	}
 	return started, nil
 }
 
 // Close ends all connections and the server. It may be called twice.
 func (s *Server) Close() error {
-	s.once.Do(func() { close(s.ended) })
+	s.closeOnce.Do(func() { close(s.closed) })
 	s.nats.Shutdown()
 	s.nats.WaitForShutdown()
 	return nil
 }
 
-// Admit applies the present list of users: it closes the connections of removed ones.
+// Admit applies the current list of users, and closes the connections of removed or banned
+// users.
 func (s *Server) Admit() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	opts, err := s.cfg.options(s.tls)
 	if err == nil {
-		opts.Nkeys = s.unbarred(opts.Nkeys)
+		opts.Nkeys = s.dropBannedLocked(opts.Nkeys)
 		err = s.nats.ReloadOptions(opts)
 	}
 	if err != nil {
@@ -120,10 +122,10 @@ func (s *Server) Admit() error {
 func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 	node, found := cfg.Cluster.Node(cfg.Node)
 	if !found {
-		return nil, fmt.Errorf("transport: %s is no node of the cluster", cfg.Node)
+		return nil, fmt.Errorf("transport: %s is not a node of the cluster", cfg.Node)
 	}
 	if cfg.Keys != nil && (cfg.Keys.Role != keys.Node || cfg.Keys.Name != cfg.Node) {
-		return nil, fmt.Errorf("transport: node %s has the keys of %s %s", cfg.Node, cfg.Keys.Role, cfg.Keys.Name)
+		return nil, fmt.Errorf("transport: node %s was given the keys of %s %s", cfg.Node, cfg.Keys.Role, cfg.Keys.Name)
 	}
 	opts := &server.Options{
 		ServerName:      cfg.Node,
@@ -132,13 +134,13 @@ func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 		ClientAdvertise: strings.TrimPrefix(node.NATSURL(), "nats://"),
 		NoSigs:          true,
 		MaxPayload:      protocol.MaxMessage,
-		MaxPending:      serverPending,
-		MaxSubs:         mostSubscriptions,
+		MaxPending:      maxServerPendingBytes,
+		MaxSubs:         maxSubscriptions,
 		WriteDeadline:   writeDeadline,
-		PingInterval:    pingEvery,
-		MaxPingsOut:     workersMissing,
-		AuthTimeout:     2 * handshake.Seconds(),
-		// Of the attempts to reach a node, one a second, the first is logged and then one an hour.
+		PingInterval:    pingInterval,
+		MaxPingsOut:     maxMissedWorkerPings,
+		AuthTimeout:     2 * handshakeTimeout.Seconds(),
+		// Routes are retried once a second. Log the first failure, and then one an hour.
 		ConnectErrorReports:   3600,
 		ReconnectErrorReports: 3600,
 		Cluster: server.ClusterOpts{
@@ -146,10 +148,10 @@ func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 			Host:           node.Bind(),
 			Port:           node.Routes,
 			Advertise:      node.RoutesAddr(),
-			PingInterval:   pingEvery,
-			MaxPingsOut:    pingsMissing,
+			PingInterval:   pingInterval,
+			MaxPingsOut:    maxMissedRoutePings,
 			ConnectRetries: -1,
-			Compression:    server.CompressionOpts{Mode: server.CompressionOff}, // frames are compressed
+			Compression:    server.CompressionOpts{Mode: server.CompressionOff}, // frames are already compressed
 		},
 	}
 	for _, other := range cfg.Cluster.Nodes {
@@ -158,67 +160,67 @@ func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 		}
 	}
 	if cfg.Keys != nil {
-		cfg.secure(opts, t)
+		cfg.requireAuth(opts, t)
 	}
 	return opts, nil
 }
 
-// secure requires TLS and a known nkey of every client, and a node's certificate of every server.
-func (cfg ServerConfig) secure(opts *server.Options, t tlsConfigs) {
-	opts.TLS, opts.TLSConfig, opts.TLSTimeout = true, t.clients, handshake.Seconds()
-	opts.Cluster.TLSConfig, opts.Cluster.TLSTimeout = t.routes, handshake.Seconds()
+// requireAuth requires TLS with a known nkey from clients, and a node certificate from servers.
+func (cfg ServerConfig) requireAuth(opts *server.Options, t tlsConfigs) {
+	opts.TLS, opts.TLSConfig, opts.TLSTimeout = true, t.clients, handshakeTimeout.Seconds()
+	opts.Cluster.TLSConfig, opts.Cluster.TLSTimeout = t.routes, handshakeTimeout.Seconds()
 	opts.Cluster.TLSPinnedCerts = cfg.Keys.Users.Certificates() // a reload also closes the routes of removed certificates
 	subjects := NewSubjects(cfg.Cluster.Run)
 	for _, u := range cfg.Keys.Users.All() {
 		if u.Role == keys.Node && u.Name == cfg.Node {
 			u.Key = cfg.Keys.Key // the list may already have this node's next key
 		}
-		if u.Key != "" { // another node of a service's run has none here
-			opts.Nkeys = append(opts.Nkeys, subjects.user(u))
+		if u.Key != "" { // in a service's run, other nodes are listed without an nkey
+			opts.Nkeys = append(opts.Nkeys, subjects.natsUser(u))
 		}
 	}
 }
 
-// serverLog writes the NATS server's log to the node's. Notices become debug messages, since they
-// only help to find a fault.
+// serverLog forwards the NATS server's log to the node's logger. Notices become debug messages,
+// since they are only useful for troubleshooting.
 type serverLog struct {
 	log   *zap.SugaredLogger
 	fatal chan string // the first fatal error, which keeps the server from starting
 
-	mu    sync.Mutex
-	since time.Time       // when said began
-	said  map[string]bool // warnings of the last saidFor
+	mu             sync.Mutex
+	windowStart    time.Time       // start of the current deduplication window
+	loggedWarnings map[string]bool // warnings that were logged in the current window
 }
 
-// The same warning is written once in saidFor, and at most mostLines different ones: every peer
-// that connects can cause some, and a route to a node has several connections.
+// Each warning is logged once per warningWindow, and at most maxWarningsPerWindow distinct ones.
+// Any peer that connects can cause warnings, and a route to a node has several connections.
 const (
-	saidFor   = 10 * time.Second
-	mostLines = 100
+	warningWindow        = 10 * time.Second
+	maxWarningsPerWindow = 100
 )
 
-// hungUp matches the error of a connection that ended before it said anything: nearest makes some.
-var hungUp = regexp.MustCompile("TLS handshake error: (EOF|.*connection reset by peer)$")
+// earlyClosePattern matches a connection that closed before its handshake, as latency probes do.
+var earlyClosePattern = regexp.MustCompile("TLS handshake error: (EOF|.*connection reset by peer)$")
 
 func (l *serverLog) Noticef(format string, v ...any) { l.log.Debugf("NATS: "+format, v...) }
 func (l *serverLog) Errorf(format string, v ...any)  { l.Warnf(format, v...) }
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf("NATS: "+format, v...)
-	if hungUp.MatchString(text) {
+	if earlyClosePattern.MatchString(text) {
 		l.log.Debug(text)
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); l.said == nil || now.Sub(l.since) >= saidFor {
-		l.since, l.said = now, map[string]bool{}
+	if now := time.Now(); l.loggedWarnings == nil || now.Sub(l.windowStart) >= warningWindow {
+		l.windowStart, l.loggedWarnings = now, map[string]bool{}
 	}
-	if l.said[text] || len(l.said) == mostLines {
+	if l.loggedWarnings[text] || len(l.loggedWarnings) == maxWarningsPerWindow {
 		return
 	}
-	l.said[text] = true
-	if len(l.said) == mostLines {
-		text += " (no more warnings of the NATS server for some seconds)"
+	l.loggedWarnings[text] = true
+	if len(l.loggedWarnings) == maxWarningsPerWindow {
+		text += " (suppressing further NATS server warnings for a few seconds)"
 	}
 	l.log.Warn(text)
 }

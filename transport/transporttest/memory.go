@@ -1,5 +1,5 @@
-// Package transporttest is an in-memory network with the guarantees of NATS and with faults, for
-// tests in virtual time.
+// Package transporttest provides an in-memory network with the guarantees of NATS and with fault
+// injection, for tests in virtual time.
 package transporttest
 
 import (
@@ -16,37 +16,37 @@ import (
 	"weir/transport"
 )
 
-// Faults affect every message of a Memory. The zero value is a perfect network.
+// Faults configures fault injection for all messages. The zero value is a perfect network.
 type Faults struct {
-	Latency   time.Duration // of every message
+	Latency   time.Duration // base delay of every message
 	Jitter    time.Duration // largest extra latency, uniformly distributed; messages of one sender on one subject stay in order
-	Loss      float64       // share of the messages that do not arrive
-	Duplicate float64       // share of those that arrive twice, the second time at once or after later ones
-	Pending   int           // bytes that may wait for a subscriber, further messages are dropped; 0 for the limit of Dial
+	Loss      float64       // probability that a message is lost
+	Duplicate float64       // probability that a message arrives twice; the copy may arrive after later messages
+	Pending   int           // bytes that may be queued for a subscriber before messages are dropped; 0 for Dial's limit
 }
 
 // Memory is an in-memory network with the guarantees of NATS, for tests in virtual time (inside a
 // testing/synctest bubble). Its faults are seeded: the fate of the n-th message from one sender on
-// one subject to one subscriber never depends on anything else.
+// one subject to one subscriber depends only on the seed.
 //
 // Unlike NATS, it does not forget unreachable subscribers after some seconds. Messages to them are
 // lost, also those that another member of their group would have received.
 type Memory struct {
 	seed uint64
 
-	mu     sync.Mutex
-	faults Faults
-	cut    map[way]bool
-	subs   []*memorySub // in the order in which they subscribed
-	conns  int          // that were made
+	mu        sync.Mutex
+	faults    Faults
+	cutLinks  map[link]bool
+	subs      []*memorySub // in order of subscription
+	connCount int          // number of connections created so far
 }
 
-// way is a direction between two named ends.
-type way struct{ from, to string }
+// link is one direction between two named endpoints.
+type link struct{ from, to string }
 
 // NewMemory returns an empty network.
 func NewMemory(seed uint64, f Faults) *Memory {
-	return &Memory{seed: seed, faults: f, cut: make(map[way]bool)}
+	return &Memory{seed: seed, faults: f, cutLinks: make(map[link]bool)}
 }
 
 // SetFaults changes the faults of messages sent from now on.
@@ -56,41 +56,41 @@ func (m *Memory) SetFaults(f Faults) {
 	m.faults = f
 }
 
-// Cut separates two ends. Messages between them are lost, including those on their way.
+// Cut partitions two endpoints. Messages between them are lost, including those in flight.
 func (m *Memory) Cut(a, b string) {
 	m.CutOneWay(a, b)
 	m.CutOneWay(b, a)
 }
 
-// CutOneWay loses the messages from one end to another, but not those in the other direction.
+// CutOneWay drops the messages from one endpoint to another, but not in the other direction.
 func (m *Memory) CutOneWay(from, to string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cut[way{from, to}] = true
+	m.cutLinks[link{from, to}] = true
 	for _, s := range m.subs {
 		if s.conn.name == to {
-			s.lose(from)
+			s.dropFrom(from)
 		}
 	}
 }
 
-// Heal reconnects two ends.
+// Heal reconnects two endpoints.
 func (m *Memory) Heal(a, b string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.cut, way{a, b})
-	delete(m.cut, way{b, a})
+	delete(m.cutLinks, link{a, b})
+	delete(m.cutLinks, link{b, a})
 }
 
-// Connect returns a connection of the end called name, which may have several.
+// Connect returns a new connection for the named endpoint, which may have several.
 func (m *Memory) Connect(name string) transport.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.conns++
-	return &memoryConn{net: m, name: name, number: m.conns, done: make(chan struct{})}
+	m.connCount++
+	return &memoryConn{net: m, name: name, id: m.connCount, done: make(chan struct{})}
 }
 
-// send queues a message for every subscriber that is to get it, and returns how many there are.
+// send queues a message for its receivers, and returns their number.
 func (m *Memory) send(c *memoryConn, msg transport.Message) (int, error) {
 	if err := transport.CheckMessage(msg.Subject, msg.Data); err != nil {
 		return 0, err
@@ -100,24 +100,24 @@ func (m *Memory) send(c *memoryConn, msg transport.Message) (int, error) {
 	if c.closed {
 		return 0, transport.ErrClosed
 	}
-	c.sent++
-	receivers := m.receivers(c, msg.Subject)
+	c.sentCount++
+	receivers := m.pickReceivers(c, msg.Subject)
 	for _, s := range receivers {
-		if !m.cut[way{c.name, s.conn.name}] {
+		if !m.cutLinks[link{c.name, s.conn.name}] {
 			s.enqueue(c.name, msg, m.faults)
 		}
 	}
 	return len(receivers), nil
 }
 
-// receivers are the subscribers of a subject: all that have no group, and one of each group, by
-// chance.
-func (m *Memory) receivers(c *memoryConn, subject string) []*memorySub {
+// pickReceivers returns the subscribers that receive a message on subject: all that have no queue
+// group, and one random member of each group.
+func (m *Memory) pickReceivers(c *memoryConn, subject string) []*memorySub {
 	var all []*memorySub
 	groups := make(map[string][]*memorySub)
 	for _, s := range m.subs {
 		switch {
-		case !matches(s.pattern, subject):
+		case !matchesSubject(s.pattern, subject):
 		case s.group == "":
 			all = append(all, s)
 		default:
@@ -125,14 +125,14 @@ func (m *Memory) receivers(c *memoryConn, subject string) []*memorySub {
 		}
 	}
 	for name, members := range groups {
-		chance := m.chance(c.name, subject, name, c.sent)
-		all = append(all, members[chance.IntN(len(members))])
+		rng := m.newRand(c.name, subject, name, c.sentCount)
+		all = append(all, members[rng.IntN(len(members))])
 	}
 	return all
 }
 
-// chance is a source of random numbers that depends on the seed and on parts alone.
-func (m *Memory) chance(from, subject, to string, n uint64) *rand.Rand {
+// newRand returns a random source that depends only on the network's seed and the arguments.
+func (m *Memory) newRand(from, subject, to string, n uint64) *rand.Rand {
 	h := fnv.New64a()
 	for _, part := range []string{from, subject, to} {
 		h.Write([]byte(part)) //nolint:errcheck // never fails
@@ -142,36 +142,36 @@ func (m *Memory) chance(from, subject, to string, n uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(m.seed, h.Sum64()))
 }
 
-// matches reports whether a subject matches a pattern: * stands for one part, > for all that
-// follow.
-func matches(pattern, subject string) bool {
+// matchesSubject reports whether a subject matches a NATS pattern: * matches one token, and >
+// matches all remaining tokens.
+func matchesSubject(pattern, subject string) bool {
 	for {
-		p, morePattern, goesOn := strings.Cut(pattern, ".")
+		p, morePattern, patternContinues := strings.Cut(pattern, ".")
 		if p == ">" {
 			return true
 		}
-		s, moreSubject, more := strings.Cut(subject, ".")
-		if p != "*" && p != s || goesOn != more {
+		s, moreSubject, subjectContinues := strings.Cut(subject, ".")
+		if p != "*" && p != s || patternContinues != subjectContinues {
 			return false
 		}
-		if !goesOn {
+		if !patternContinues {
 			return true
 		}
 		pattern, subject = morePattern, moreSubject
 	}
 }
 
-// memoryConn is one end's connection. What it holds is guarded by the network's mutex.
+// memoryConn is a connection of one endpoint. The network's mutex guards its fields.
 type memoryConn struct {
 	net      *Memory
 	name     string
-	number   int
+	id       int
 	done     chan struct{}
 	handlers sync.WaitGroup
 
-	closed   bool
-	sent     uint64
-	requests uint64
+	closed       bool
+	sentCount    uint64
+	requestCount uint64
 }
 
 func (c *memoryConn) Publish(subject string, data []byte) error {
@@ -181,26 +181,26 @@ func (c *memoryConn) Publish(subject string, data []byte) error {
 
 func (c *memoryConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c.net.mu.Lock()
-	c.requests++
-	inbox := fmt.Sprintf("_INBOX.%s.%d.%d", transport.Token(c.name), c.number, c.requests)
+	c.requestCount++
+	inbox := fmt.Sprintf("_INBOX.%s.%d.%d", transport.Token(c.name), c.id, c.requestCount)
 	c.net.mu.Unlock()
 
 	answers := make(chan []byte, 1)
 	sub, err := c.Subscribe(inbox, "", func(m transport.Message) {
 		select {
 		case answers <- m.Data:
-		default: // only the first one is awaited
+		default: // only the first reply is needed
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer sub.Close()
-	there, err := c.net.send(c, transport.Message{Subject: subject, Reply: inbox, Data: data})
+	receivers, err := c.net.send(c, transport.Message{Subject: subject, Reply: inbox, Data: data})
 	switch {
 	case err != nil:
 		return nil, err
-	case there == 0:
+	case receivers == 0:
 		return nil, transport.ErrNoAnswer
 	}
 	select {
@@ -216,7 +216,7 @@ func (c *memoryConn) Request(ctx context.Context, subject string, data []byte) (
 func (c *memoryConn) Subscribe(subject, group string, handle func(transport.Message)) (transport.Subscription, error) {
 	s := &memorySub{
 		conn: c, pattern: subject, group: group,
-		lanes: make(map[lane]*laneState), wake: make(chan struct{}, 1), done: make(chan struct{}),
+		streams: make(map[streamKey]*streamState), wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -228,7 +228,7 @@ func (c *memoryConn) Subscribe(subject, group string, handle func(transport.Mess
 	return s, nil
 }
 
-// Move does nothing: there is one network.
+// Move does nothing, since the network has no servers to choose from.
 func (c *memoryConn) Move() {}
 
 func (c *memoryConn) Close() error {
@@ -251,7 +251,7 @@ func (c *memoryConn) Close() error {
 	return nil
 }
 
-// memorySub is a subscription. What it holds is guarded by the network's mutex.
+// memorySub is a subscription. The network's mutex guards its fields.
 type memorySub struct {
 	conn    *memoryConn
 	pattern string
@@ -259,57 +259,57 @@ type memorySub struct {
 	wake    chan struct{} // holds one token when the queue has changed
 	done    chan struct{}
 
-	closed bool
-	lanes  map[lane]*laneState
-	queue  arrivals
-	bytes  int // waiting in the queue
-	queued uint64
+	closed       bool
+	streams      map[streamKey]*streamState
+	queue        deliveryHeap
+	queuedBytes  int // total size of the queued messages
+	enqueueCount uint64
 }
 
-// lane is what NATS keeps in order: the messages of one sender on one subject.
-type lane struct{ from, subject string }
+// streamKey identifies the messages that NATS keeps in order: one sender's on one subject.
+type streamKey struct{ from, subject string }
 
-type laneState struct {
-	chance *rand.Rand
-	last   time.Time // when the latest message arrives
+type streamState struct {
+	rng     *rand.Rand
+	lastDue time.Time // when the stream's latest message is due
 }
 
-// enqueue schedules the arrivals of msg, as often and as late as the faults demand.
+// enqueue schedules the delivery of msg, applying loss, latency and duplication.
 func (s *memorySub) enqueue(from string, msg transport.Message, f Faults) {
-	key := lane{from, msg.Subject}
-	l := s.lanes[key]
+	key := streamKey{from, msg.Subject}
+	l := s.streams[key]
 	if l == nil {
-		l = &laneState{chance: s.conn.net.chance(from, msg.Subject, s.conn.name, 0)}
-		s.lanes[key] = l
+		l = &streamState{rng: s.conn.net.newRand(from, msg.Subject, s.conn.name, 0)}
+		s.streams[key] = l
 	}
-	// The draws do not depend on the faults, so a change of one fault leaves the others where they
-	// were.
-	lost, twice, late, later := l.chance.Float64(), l.chance.Float64(), l.chance.Float64(), l.chance.Float64()
-	if lost < f.Loss {
+	// Always draw all four numbers, so that changing one fault setting does not change which
+	// messages the other faults affect.
+	lossDraw, duplicateDraw, jitterDraw, copyJitterDraw := l.rng.Float64(), l.rng.Float64(), l.rng.Float64(), l.rng.Float64()
+	if lossDraw < f.Loss {
 		return
 	}
-	due := time.Now().Add(f.Latency + time.Duration(late*float64(f.Jitter)))
-	if due.Before(l.last) {
-		due = l.last
+	due := time.Now().Add(f.Latency + time.Duration(jitterDraw*float64(f.Jitter)))
+	if due.Before(l.lastDue) {
+		due = l.lastDue
 	}
-	l.last = due
-	s.push(arrival{due: due, from: from, msg: msg}, f.Pending)
-	if twice < f.Duplicate {
-		s.push(arrival{due: due.Add(time.Duration(later * float64(f.Jitter))), from: from, msg: msg}, f.Pending)
+	l.lastDue = due
+	s.push(delivery{due: due, from: from, msg: msg}, f.Pending)
+	if duplicateDraw < f.Duplicate {
+		s.push(delivery{due: due.Add(time.Duration(copyJitterDraw * float64(f.Jitter))), from: from, msg: msg}, f.Pending)
 	}
 }
 
-func (s *memorySub) push(a arrival, limit int) {
+func (s *memorySub) push(a delivery, limit int) {
 	if limit == 0 {
 		limit = transport.PendingBytes
 	}
-	if s.closed || s.bytes+len(a.msg.Data) > limit {
+	if s.closed || s.queuedBytes+len(a.msg.Data) > limit {
 		return
 	}
-	s.queued++
-	a.order = s.queued
+	s.enqueueCount++
+	a.seq = s.enqueueCount
 	a.msg.Data = append([]byte(nil), a.msg.Data...)
-	s.bytes += len(a.msg.Data)
+	s.queuedBytes += len(a.msg.Data)
 	heap.Push(&s.queue, a)
 	select {
 	case s.wake <- struct{}{}:
@@ -317,12 +317,12 @@ func (s *memorySub) push(a arrival, limit int) {
 	}
 }
 
-// lose drops the messages in flight from one end.
-func (s *memorySub) lose(from string) {
+// dropFrom drops the messages in flight from one endpoint.
+func (s *memorySub) dropFrom(from string) {
 	kept := s.queue[:0]
 	for _, a := range s.queue {
 		if a.from == from {
-			s.bytes -= len(a.msg.Data)
+			s.queuedBytes -= len(a.msg.Data)
 		} else {
 			kept = append(kept, a)
 		}
@@ -332,10 +332,10 @@ func (s *memorySub) lose(from string) {
 	heap.Init(&s.queue)
 }
 
-// deliver hands messages over when they are due, until the subscription is closed.
+// deliver passes each message to handle when it is due, until the subscription is closed.
 func (s *memorySub) deliver(handle func(transport.Message)) {
 	for {
-		msg, wait, ok := s.next()
+		msg, wait, ok := s.popDue()
 		if ok {
 			handle(msg)
 			continue
@@ -353,9 +353,9 @@ func (s *memorySub) deliver(handle func(transport.Message)) {
 	}
 }
 
-// next removes and returns the message that is due. If none is, wait is the time until the first
-// one, or 0 for an empty queue.
-func (s *memorySub) next() (msg transport.Message, wait time.Duration, ok bool) {
+// popDue removes and returns a message that is due. If none is due, wait is the time until the
+// earliest message, or 0 for an empty queue.
+func (s *memorySub) popDue() (msg transport.Message, wait time.Duration, ok bool) {
 	s.conn.net.mu.Lock()
 	defer s.conn.net.mu.Unlock()
 	if s.closed || len(s.queue) == 0 {
@@ -364,8 +364,8 @@ func (s *memorySub) next() (msg transport.Message, wait time.Duration, ok bool) 
 	if wait := time.Until(s.queue[0].due); wait > 0 {
 		return transport.Message{}, wait, false
 	}
-	a := heap.Pop(&s.queue).(arrival)
-	s.bytes -= len(a.msg.Data)
+	a := heap.Pop(&s.queue).(delivery)
+	s.queuedBytes -= len(a.msg.Data)
 	return a.msg, 0, true
 }
 
@@ -377,7 +377,7 @@ func (s *memorySub) Close() error {
 		return nil
 	}
 	s.closed = true
-	s.queue, s.bytes = nil, 0
+	s.queue, s.queuedBytes = nil, 0
 	close(s.done)
 	for i, other := range m.subs {
 		if other == s {
@@ -388,30 +388,30 @@ func (s *memorySub) Close() error {
 	return nil
 }
 
-// arrival is a message on its way.
-type arrival struct {
-	due   time.Time
-	order uint64 // among those that are due at the same time
-	from  string
-	msg   transport.Message
+// delivery is a message in flight.
+type delivery struct {
+	due  time.Time
+	seq  uint64 // breaks ties between messages that are due at the same time
+	from string
+	msg  transport.Message
 }
 
-// arrivals is a heap of messages on their way, the first one due on top.
-type arrivals []arrival
+// deliveryHeap is a min-heap of the messages in flight, ordered by due time.
+type deliveryHeap []delivery
 
-func (q arrivals) Len() int { return len(q) }
-func (q arrivals) Less(i, j int) bool {
+func (q deliveryHeap) Len() int { return len(q) }
+func (q deliveryHeap) Less(i, j int) bool {
 	if c := q[i].due.Compare(q[j].due); c != 0 {
 		return c < 0
 	}
-	return q[i].order < q[j].order
+	return q[i].seq < q[j].seq
 }
-func (q arrivals) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *arrivals) Push(a any)   { *q = append(*q, a.(arrival)) }
-func (q *arrivals) Pop() any {
+func (q deliveryHeap) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q *deliveryHeap) Push(a any)   { *q = append(*q, a.(delivery)) }
+func (q *deliveryHeap) Pop() any {
 	last := len(*q) - 1
 	a := (*q)[last]
-	(*q)[last] = arrival{}
+	(*q)[last] = delivery{}
 	*q = (*q)[:last]
 	return a
 }

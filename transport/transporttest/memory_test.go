@@ -211,7 +211,7 @@ func TestMatches(t *testing.T) {
 		{"a.>", "a.b.c", true},
 		{"a.>", "a", false},
 	} {
-		if got := matches(c.pattern, c.subject); got != c.want {
+		if got := matchesSubject(c.pattern, c.subject); got != c.want {
 			t.Errorf("matches(%q, %q) = %v, want %v", c.pattern, c.subject, got, c.want)
 		}
 	}
@@ -223,7 +223,7 @@ func TestMatches(t *testing.T) {
 		}
 		subject := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b"}), 1, 5).Draw(t, "subject")
 		p, s := strings.Join(pattern, "."), strings.Join(subject, ".")
-		if got, want := matches(p, s), server.SubjectMatchesFilter(s, p); got != want {
+		if got, want := matchesSubject(p, s), server.SubjectMatchesFilter(s, p); got != want {
 			t.Fatalf("matches(%q, %q) = %v, NATS says %v", p, s, got, want)
 		}
 	})

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// queued returns a function that counts the bytes which were written to conn and are not
-// acknowledged.
-func queued(conn net.Conn) func() int {
+// unackedBytesFunc returns a function that reports how many bytes were written to conn and are not
+// acknowledged yet.
+func unackedBytesFunc(conn net.Conn) func() int {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
 		return func() int { return 0 }

@@ -11,8 +11,9 @@ import (
 	"weir/protocol"
 )
 
-// Order sends an operator's order to the leader of a cluster, and returns once it was carried out.
-func Order(ctx context.Context, cluster config.Cluster, operator *keys.Folder, order protocol.Control) error {
+// Order sends an operator's command to the cluster's leader, and returns once it was
+// executed.
+func Order(ctx context.Context, cluster config.Cluster, operator *keys.Folder, command protocol.Control) error {
 	conn, err := Dial(ctx, DialConfig{Cluster: cluster, Name: "operator", Keys: operator, Log: zap.NewNop()})
 	if err != nil {
 		return err
@@ -20,13 +21,13 @@ func Order(ctx context.Context, cluster config.Cluster, operator *keys.Folder, o
 	defer conn.Close()
 	subjects := NewSubjects(cluster.Run).By("operator")
 	var answer []byte
-	// A server that has just joined hears a leader before it can reach it, and a leader may leave.
+	// Retry: a new server may get heartbeats before it can reach the leader, and leaders change.
 	for err = ErrNoAnswer; errors.Is(err, ErrNoAnswer); {
 		var leader protocol.Beat
 		if leader, err = subjects.Await(ctx, conn); err != nil {
-			return errors.New("nobody leads the run now: is a majority of its nodes up? (weir status)")
+			return errors.New("the run has no leader: check with weir status that a majority of its nodes is up")
 		}
-		answer, err = conn.Request(ctx, subjects.For(leader.Run).Control(), protocol.Encode(order))
+		answer, err = conn.Request(ctx, subjects.For(leader.Run).Control(), protocol.Encode(command))
 	}
 	if err != nil {
 		return err

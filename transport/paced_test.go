@@ -56,7 +56,7 @@ func TestWritesFollowTheLink(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &line{rate: rate, latency: latency}
-			conn := &steady{Conn: l, queued: l.queued, window: firstWindow}
+			conn := &pacedConn{Conn: l, unackedBytes: l.queued, windowBytes: initialWindowBytes}
 			size := 10 * rate
 			for round := range 3 {
 				began := time.Now()
@@ -64,7 +64,7 @@ func TestWritesFollowTheLink(t *testing.T) {
 				if took := time.Since(began); n != size || err != nil || took > 11*time.Second {
 					t.Errorf("%d bytes/s: %d bytes in %v: %v", rate, n, took, err)
 				}
-				if most := max(rate, leastWindow) * 8 / 5; round > 0 && l.queued() > most {
+				if most := max(rate, minWindowBytes) * 8 / 5; round > 0 && l.queued() > most {
 					t.Errorf("%d bytes/s: %d are under way", rate, l.queued())
 				}
 				time.Sleep(time.Minute)
@@ -74,7 +74,7 @@ func TestWritesFollowTheLink(t *testing.T) {
 			if _, err := conn.Write(make([]byte, size)); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a cut link: %v", err)
 			}
-			if took := time.Since(began); took > 2*writeStalls {
+			if took := time.Since(began); took > 2*writeStallTimeout {
 				t.Errorf("a cut link is noticed after %v", took)
 			}
 		})

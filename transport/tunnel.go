@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+
+	"weir/config"
+	"weir/internal/proxy"
+)
+
+// A tunnel (the key "gate" of the cluster file) is an HTTPS endpoint that upgrades a request to a
+// connection with a node's NATS server, as WebSocket does. So a worker needs only one outbound
+// port, and can connect through a proxy (HTTPS_PROXY).
+
+// GateProtocol is the value of the Upgrade header in a request to a tunnel.
+const GateProtocol = "weir-nats"
+
+// dialer connects to NATS servers, through their tunnels if they have any.
+type dialer struct {
+	tunnelURLs map[string]string // by the host:port of the NATS server
+}
+
+func newDialer(c config.Cluster) *dialer {
+	d := &dialer{tunnelURLs: map[string]string{}}
+	for _, n := range c.Nodes {
+		if n.Gate != "" {
+			d.tunnelURLs[strings.TrimPrefix(n.NATSURL(), "nats://")] = n.Gate
+		}
+	}
+	return d
+}
+
+// Dial implements nats.CustomDialer.
+func (d *dialer) Dial(_, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+	defer cancel()
+	return d.dial(ctx, address)
+}
+
+func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
+	tunnelURL, hasTunnel := d.tunnelURLs[address]
+	if !hasTunnel {
+		return dialPaced(ctx, "tcp", address)
+	}
+	var conn net.Conn
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { conn = got.Conn }})
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, tunnelURL, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Connection", "Upgrade")
+	r.Header.Set("Upgrade", GateProtocol)
+	// The outer TLS only serves to pass proxies. Node and worker authenticate inside the tunnel.
+	outer := http.Transport{
+		DialContext: dialPaced, TLSHandshakeTimeout: handshakeTimeout,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
+	}
+	proxy.Configure(&outer)
+	defer outer.CloseIdleConnections()
+	response, err := outer.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode != http.StatusSwitchingProtocols {
+		response.Body.Close()
+		return nil, fmt.Errorf("%s: %s", tunnelURL, response.Status)
+	}
+	return &upgradedConn{conn, response.Body}, nil
+}
+
+// upgradedConn is a tunnel connection. It reads through the HTTP client, which may buffer bytes.
+type upgradedConn struct {
+	net.Conn
+	body io.Reader
+}
+
+func (c *upgradedConn) Read(b []byte) (int, error) { return c.body.Read(b) }
