@@ -1,4 +1,4 @@
-// Package atomicfile replaces files atomically: after a crash a file is whole or absent.
+// Package atomicfile replaces files atomically: after a crash a file is complete or absent.
 package atomicfile
 
 import (
@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// Write replaces the file at path by what write produces: through a temporary file in the same
-// folder, synced and renamed. The old file stays until the new one is complete, and the new one
-// stays once Write has returned, even if the machine loses power.
+// Write replaces the file at path with the output of write, using a temporary file in the same
+// folder that is synced and renamed. The old file stays until the new one is complete. Once Write
+// has returned, the new file survives a power failure.
 func Write(path string, write func(io.Writer) error) error {
-	if err := replace(path, write, (*os.File).Sync); err != nil {
+	if err := replaceFile(path, write, (*os.File).Sync); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
@@ -26,7 +26,7 @@ func Write(path string, write func(io.Writer) error) error {
 // SyncDir syncs a folder, so that created, renamed and removed files survive a crash of the
 // machine.
 func SyncDir(dir string) error {
-	if runtime.GOOS == "windows" { // it cannot, and journals such changes
+	if runtime.GOOS == "windows" { // Windows cannot sync a folder, and journals these changes
 		return nil
 	}
 	d, err := os.Open(dir)
@@ -36,39 +36,39 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Swap is Write without a sync, for files that are written often. It survives a crash of the
-// process; after a power cut the file may be damaged. Overwriting a file in place is faster, but
-// ext4 soon syncs a file that replaces another, and not one that is overwritten.
+// Swap is like Write without the syncs, for files that are written often. The file survives
+// a crash of the process, but a power failure may corrupt it. Overwriting in place would be faster,
+// but ext4 soon flushes a file that is renamed over another, and not a file that is overwritten.
 func Swap(path string, write func(io.Writer) error) error {
-	return replace(path, write, func(*os.File) error { return nil })
+	return replaceFile(path, write, func(*os.File) error { return nil })
 }
 
-// all returns a function that writes b.
-func all(b []byte) func(io.Writer) error {
+// bytesWriter returns a function that writes b.
+func bytesWriter(b []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(b)
 		return err
 	}
 }
 
-// unfinished is the suffix of temporary files. No other file has it.
-const unfinished = ".weir-new"
+// tempSuffix is the suffix of temporary files. No other file has it.
+const tempSuffix = ".weir-new"
 
-// Clean removes the temporary files that a killed process has left in dir. No process may be
-// writing there.
+// Clean removes the temporary files that a killed process has left in dir. No process may
+// be writing there.
 func Clean(dir string) error {
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
-		if strings.HasPrefix(f.Name(), ".") && strings.HasSuffix(f.Name(), unfinished) {
+		if strings.HasPrefix(f.Name(), ".") && strings.HasSuffix(f.Name(), tempSuffix) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, f.Name())))
 		}
 	}
 	return err
 }
 
-func replace(path string, write func(io.Writer) error, sync func(*os.File) error) error {
-	// Not by os.CreateTemp: the process's umask decides who may read the file.
-	name := fmt.Sprintf(".%s.%016x%s", filepath.Base(path), rand.Uint64(), unfinished)
+func replaceFile(path string, write func(io.Writer) error, sync func(*os.File) error) error {
+	// os.CreateTemp would use the mode 0600, but the umask should decide who may read the file.
+	name := fmt.Sprintf(".%s.%016x%s", filepath.Base(path), rand.Uint64(), tempSuffix)
 	f, err := os.OpenFile(filepath.Join(filepath.Dir(path), name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err
@@ -91,8 +91,8 @@ func replace(path string, write func(io.Writer) error, sync func(*os.File) error
 	return nil
 }
 
-// WriteBytes is Write for given bytes.
-func WriteBytes(path string, b []byte) error { return Write(path, all(b)) }
+// WriteBytes is like Write, with the content given as bytes.
+func WriteBytes(path string, b []byte) error { return Write(path, bytesWriter(b)) }
 
-// SwapBytes is Swap for given bytes.
-func SwapBytes(path string, b []byte) error { return Swap(path, all(b)) }
+// SwapBytes is like WriteNoSync, with the content given as bytes.
+func SwapBytes(path string, b []byte) error { return Swap(path, bytesWriter(b)) }

@@ -41,7 +41,7 @@ func TestAFileIsWholeOrTheOneBefore(t *testing.T) {
 // remove.
 func TestCleanRemovesUnfinishedFiles(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{".a.17" + unfinished, ".lock", ".a.17", "a"} {
+	for _, name := range []string{".a.17" + tempSuffix, ".lock", ".a.17", "a"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o666); err != nil {
 			t.Fatal(err)
 		}

@@ -1,5 +1,5 @@
-// Package bom reads text files of any of the encodings that a byte order mark names, and of those
-// that programs write without one.
+// Package bom decodes text files to UTF-8. It detects the encoding by the byte order mark (BOM),
+// and can fall back to Windows-1252 for files without one.
 package bom
 
 import (
@@ -11,38 +11,38 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Reader returns the text of r in UTF-8 without a byte order mark. Windows programs write marks,
-// and UTF-16. Text without a mark stays as it is.
+// Reader returns the text of r in UTF-8 without a byte order mark. Windows programs often write a
+// BOM, and sometimes UTF-16. Text without a BOM is passed through unchanged.
 func Reader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// Text is Reader for text that people bring. What is no UTF-8 is read as Windows-1252, the encoding
-// of Excel's plain CSV.
+// Text is like Reader, for user-supplied files. Bytes that are not valid UTF-8 are decoded as
+// Windows-1252, the encoding of Excel's plain CSV.
 type Text struct {
 	io.Reader
-	foreign windows
+	fallback windows1252Fallback
 }
 
-// NewText returns the text of r.
+// NewText returns a reader that decodes r to UTF-8.
 func NewText(r io.Reader) *Text {
 	t := new(Text)
-	t.Reader = transform.NewReader(r, unicode.BOMOverride(&t.foreign))
+	t.Reader = transform.NewReader(r, unicode.BOMOverride(&t.fallback))
 	return t
 }
 
 // Foreign reports whether any of the text read so far was Windows-1252.
-func (t *Text) Foreign() bool { return t.foreign.found }
+func (t *Text) Foreign() bool { return t.fallback.used }
 
-// windows passes UTF-8 on, and decodes all other bytes as Windows-1252.
-type windows struct {
+// windows1252Fallback passes valid UTF-8 through, and decodes all other bytes as Windows-1252.
+type windows1252Fallback struct {
 	transform.NopResetter
-	found bool
+	used bool
 }
 
 // Transform implements transform.Transformer.
-func (w *windows) Transform(dst, src []byte, atEOF bool) (to, from int, err error) {
-	if n := min(len(dst), len(src)); utf8.Valid(src[:n]) { // nearly always
+func (w *windows1252Fallback) Transform(dst, src []byte, atEOF bool) (to, from int, err error) {
+	if n := min(len(dst), len(src)); utf8.Valid(src[:n]) { // fast path: almost all input is valid UTF-8
 		copy(dst, src[:n])
 		if n < len(src) {
 			err = transform.ErrShortDst
@@ -54,14 +54,14 @@ func (w *windows) Transform(dst, src []byte, atEOF bool) (to, from int, err erro
 			return to, from, transform.ErrShortSrc
 		}
 		r, size := utf8.DecodeRune(src[from:])
-		foreign := r == utf8.RuneError && size == 1
-		if foreign {
+		invalidUTF8 := r == utf8.RuneError && size == 1
+		if invalidUTF8 {
 			r = charmap.Windows1252.DecodeByte(src[from])
 		}
 		if utf8.RuneLen(r) > len(dst)-to {
 			return to, from, transform.ErrShortDst
 		}
-		w.found = w.found || foreign
+		w.used = w.used || invalidUTF8
 		to += utf8.EncodeRune(dst[to:], r)
 		from += size
 	}

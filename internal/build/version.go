@@ -1,4 +1,4 @@
-// Package build identifies the build of weir that runs.
+// Package build identifies the running build of weir.
 package build
 
 import "runtime/debug"
@@ -7,7 +7,7 @@ import "runtime/debug"
 // compares it with the Python package, the changelog and docs/compatibility.md.
 const Number = "0.3.0.dev0"
 
-// Version is the version number, and the commit if the binary was built in a repository.
+// Version returns the version number, and the commit if the binary was built in a repository.
 func Version() string {
 	text := "weir " + Number
 	info, ok := debug.ReadBuildInfo()

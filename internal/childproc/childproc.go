@@ -1,14 +1,14 @@
-// Package childproc starts processes that end with this one, however it ends.
+// Package childproc starts child processes that terminate when this process exits or is killed.
 //
-// Each child has a process group, so that Ctrl-C reaches only this process, and so that whatever
-// the child has started ends with it.
+// Each child has its own process group, so that Ctrl-C reaches only this process, and so that the
+// child's descendants terminate with the child.
 //
-// Linux kills a child when its parent dies. Other systems do not. There a shell leads the group,
-// and waits for the end of a pipe that only this process holds. WEIR_PORTABLE=1 chooses that way on
-// Linux, too, so that tests can follow it. Windows has neither: a child may outlive a crash.
+// Linux kills a child when its parent dies. On other Unix systems a watchdog shell leads the group,
+// and kills it on EOF from a pipe that only this process holds. WEIR_PORTABLE=1 selects the
+// watchdog on Linux too, so that tests cover it. Windows has neither: a child may outlive a crash.
 package childproc
 
 import "os"
 
-// Portable reports whether weir does without what only Linux has.
-func Portable() bool { return !linux || os.Getenv("WEIR_PORTABLE") == "1" }
+// Portable reports whether weir must avoid Linux-only features.
+func Portable() bool { return !isLinux || os.Getenv("WEIR_PORTABLE") == "1" }

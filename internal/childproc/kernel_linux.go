@@ -7,12 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const linux = true
+const isLinux = true
 
 func dieWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }
 
-// awaitEnd returns when a child has ended, and leaves it to be waited for.
-func awaitEnd(pid int) {
+// awaitExit blocks until a child has exited, without reaping it.
+func awaitExit(pid int) {
 	for {
 		if err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil); !errors.Is(err, unix.EINTR) {
 			return

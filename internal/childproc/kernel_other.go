@@ -4,8 +4,8 @@ package childproc
 
 import "syscall"
 
-const linux = false
+const isLinux = false
 
 func dieWithParent(*syscall.SysProcAttr) {}
 
-func awaitEnd(int) {}
+func awaitExit(int) {}

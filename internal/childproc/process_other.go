@@ -10,5 +10,5 @@ type Process struct{ cmd *exec.Cmd }
 // Start starts cmd.
 func Start(cmd *exec.Cmd) (*Process, error) { return &Process{cmd}, cmd.Start() }
 
-// Wait is cmd.Wait.
+// Wait waits for the child to exit.
 func (p *Process) Wait() error { return p.cmd.Wait() }

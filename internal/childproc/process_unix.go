@@ -11,88 +11,88 @@ import (
 
 // Process is a running child.
 type Process struct {
-	cmd   *exec.Cmd
-	guard *exec.Cmd // leads the group; nil if the child does
+	cmd      *exec.Cmd
+	watchdog *exec.Cmd // leads the process group; nil if the child is the group leader
 
-	mu   sync.Mutex
-	gone bool // the number of its group may belong to another one
+	mu          sync.Mutex
+	groupKilled bool // the group was killed, so its ID may have been reused
 }
 
-// watch is the guard's script. Signals for the group are meant for the others.
-const watch = `trap '' HUP INT TERM USR1; echo; read -r _; kill -s KILL 0`
+// watchdogScript kills its process group on EOF. It ignores signals that are meant for the child.
+const watchdogScript = `trap '' HUP INT TERM USR1; echo; read -r _; kill -s KILL 0`
 
-// Start starts cmd. The caller must be locked to its thread until Wait returns: for Linux the
-// parent is a thread.
+// Start starts cmd. The calling goroutine must stay locked to its OS thread until Wait returns,
+// since Linux sends the parent-death signal when that thread exits.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if Portable() {
-		if err := p.startGuard(); err != nil {
-			return nil, fmt.Errorf("starting /bin/sh, which ends it with weir: %w", err)
+		if err := p.startWatchdog(); err != nil {
+			return nil, fmt.Errorf("starting the /bin/sh watchdog that stops the process when weir exits: %w", err)
 		}
-		cmd.SysProcAttr.Pgid = p.guard.Process.Pid
+		cmd.SysProcAttr.Pgid = p.watchdog.Process.Pid
 	} else {
 		dieWithParent(cmd.SysProcAttr)
 	}
 	if err := cmd.Start(); err != nil {
-		if p.guard != nil {
-			p.endGroup()
+		if p.watchdog != nil {
+			p.killGroup()
 		}
 		return nil, err
 	}
 	return p, nil
 }
 
-func (p *Process) startGuard() error {
-	p.guard = exec.Command("/bin/sh", "-c", watch)
-	p.guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if _, err := p.guard.StdinPipe(); err != nil { // the command holds it until Wait
+func (p *Process) startWatchdog() error {
+	p.watchdog = exec.Command("/bin/sh", "-c", watchdogScript)
+	p.watchdog.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if _, err := p.watchdog.StdinPipe(); err != nil { // the command keeps the pipe open until Wait
 		return err
 	}
-	ready, err := p.guard.StdoutPipe()
+	ready, err := p.watchdog.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	if err := p.guard.Start(); err != nil {
+	if err := p.watchdog.Start(); err != nil {
 		return err
 	}
-	if _, err = ready.Read(make([]byte, 1)); err != nil { // until then a signal would end it
-		p.endGroup()
+	if _, err = ready.Read(make([]byte, 1)); err != nil { // until its trap is set, a signal would kill the shell
+		p.killGroup()
 	}
 	return err
 }
 
-// Wait is cmd.Wait, and kills what is left of the child's group. The number of a group stays its
-// own until its leader is waited for, so that comes last.
+// Wait waits for the child to exit, and kills the rest of its process group. The group's ID cannot
+// be reused until its leader is reaped, so the leader is reaped last.
 func (p *Process) Wait() error {
-	if p.guard != nil {
-		defer p.endGroup()
+	if p.watchdog != nil {
+		defer p.killGroup()
 		return p.cmd.Wait()
 	}
-	awaitEnd(p.cmd.Process.Pid)
-	p.endGroup()
+	awaitExit(p.cmd.Process.Pid)
+	p.killGroup()
 	return p.cmd.Wait()
 }
 
-func (p *Process) endGroup() {
+func (p *Process) killGroup() {
 	p.Signal(syscall.SIGKILL)
 	p.mu.Lock()
-	p.gone = true
+	p.groupKilled = true
 	p.mu.Unlock()
-	if p.guard != nil {
-		_ = p.guard.Wait() // it was killed
+	if p.watchdog != nil {
+		_ = p.watchdog.Wait() // always fails, since the watchdog was killed
 	}
 }
 
-// Signal sends a signal to the child and to what it has started, unless they have ended.
+// Signal sends a signal to the child and its descendants, unless they have exited.
 func (p *Process) Signal(s syscall.Signal) {
 	leader := p.cmd
-	if p.guard != nil {
-		leader = p.guard
+	if p.watchdog != nil {
+		leader = p.watchdog
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.gone {
-		_ = syscall.Kill(-leader.Process.Pid, s) // all may have ended
+	if !p.groupKilled {
+		_ = syscall.Kill(-leader.Process.Pid, s) // fails if all processes have already exited
 	}
 }

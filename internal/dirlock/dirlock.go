@@ -1,4 +1,5 @@
-// Package dirlock locks a folder, so that no two processes work in it, and ends the one that does.
+// Package dirlock locks a folder for exclusive use by one process, and can ask the lock's owner to
+// stop.
 package dirlock
 
 import (
@@ -24,7 +25,7 @@ type Folder struct {
 	lock *flock.Flock
 }
 
-// Take creates dir if needed and locks it. It removes the unfinished files of the last owner.
+// Take creates dir if needed and locks it. It removes the previous owner's temporary files.
 func Take(dir string) (*Folder, error) {
 	for {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -33,19 +34,19 @@ func Take(dir string) (*Folder, error) {
 		f := &Folder{dir, flock.New(filepath.Join(dir, lockFile))}
 		switch ok, err := f.lock.TryLock(); {
 		case errors.Is(err, os.ErrNotExist):
-			continue // removed since it was made
+			continue // another process removed the folder after MkdirAll
 		case err != nil:
-			return nil, fmt.Errorf("claiming %s: %w", dir, err)
+			return nil, fmt.Errorf("locking %s: %w", dir, err)
 		case !ok:
 			return nil, errors.Join(fmt.Errorf("%s: %w", dir, ErrTaken), f.lock.Close())
 		}
-		if !f.holds() {
+		if !f.isLockCurrent() {
 			if err := f.Close(); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		err := os.Remove(filepath.Join(dir, request)) // to the last owner
+		err := os.Remove(filepath.Join(dir, stopRequestFile)) // a stop request that was meant for the previous owner
 		if errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
@@ -56,15 +57,15 @@ func Take(dir string) (*Folder, error) {
 	}
 }
 
-// holds reports whether the locked file is still the one in the folder: the last owner may have
-// removed it.
-func (f *Folder) holds() bool {
-	mine, err := f.lock.Stat()
+// isLockCurrent reports whether the locked file is still the folder's lock file. The previous owner
+// may have removed it.
+func (f *Folder) isLockCurrent() bool {
+	locked, err := f.lock.Stat()
 	if err != nil {
 		return false
 	}
-	there, err := os.Stat(f.lock.Path())
-	return err == nil && os.SameFile(mine, there)
+	current, err := os.Stat(f.lock.Path())
+	return err == nil && os.SameFile(locked, current)
 }
 
 // Close unlocks the folder. The lock file stays.
@@ -73,6 +74,6 @@ func (f *Folder) Close() error { return f.lock.Close() }
 // Remove unlocks the folder, and removes it if it is empty.
 func (f *Folder) Remove() error {
 	err := os.Remove(f.lock.Path())
-	os.Remove(f.Dir) //nolint:errcheck // it stays where it is not empty
+	os.Remove(f.Dir) //nolint:errcheck // a folder that is not empty stays
 	return errors.Join(err, f.Close())
 }

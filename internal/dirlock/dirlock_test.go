@@ -48,7 +48,7 @@ func TestEnd(t *testing.T) {
 		t.Fatalf("End returned before the folder was free: %v", err)
 	default:
 	}
-	if err := os.WriteFile(filepath.Join(dir, request), nil, 0o666); err != nil { // comes too late
+	if err := os.WriteFile(filepath.Join(dir, stopRequestFile), nil, 0o666); err != nil { // comes too late
 		t.Fatal(err)
 	}
 	if err := f.Close(); err != nil {
@@ -62,7 +62,7 @@ func TestEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer next.Close()
-	if _, err := os.Stat(filepath.Join(dir, request)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, stopRequestFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the next process would end at once: %v", err)
 	}
 }

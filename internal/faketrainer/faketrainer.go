@@ -1,9 +1,10 @@
 //go:build unix
 
-// Package faketrainer is a trainer in Go, for tests of those who run trainers (trainer/PROTOCOL.md).
+// Package faketrainer implements the trainer protocol (trainer/PROTOCOL.md) in Go, for tests of
+// code that runs trainers.
 //
-// A test's TestMain plays when Started reports true, since the test runs its own binary as the
-// trainer.
+// A test starts its own binary as the trainer, so its TestMain serves the protocol if
+// IsTrainerProcess reports true.
 package faketrainer
 
 import (
@@ -20,85 +21,85 @@ import (
 // Message is one message of the protocol, in either direction.
 type Message = map[string]any
 
-// Player is a trainer with one tensor w of float32. Its functions may be nil.
+// Player is a fake trainer with one float32 tensor, w. Its callbacks may be nil.
 type Player struct {
-	Hello    Message // fields that replace the usual ones
-	Describe Message // likewise
+	Hello    Message // fields that override the defaults of the hello message
+	Describe Message // fields that override the defaults of the describe message
 	Dim      int
 
 	Start    func(x []float32)
 	Work     func(m Message, state []byte, x []float32) (done Message, next []byte)
-	Evaluate func(x []float32) Message // the metrics
+	Evaluate func(x []float32) Message // returns the metrics
 	Validate func(client int, x []float32) (metrics Message, samples int)
-	// Combine makes the next model x from the changes of a window, if weir wants that.
+	// Combine is the aggregation function: it updates the model x from a window's changes.
 	Combine func(m Message, state []byte, x []float32, changes [][]float32) (next []byte)
 
-	Welcome Message // what the host has said first
+	Welcome Message // the first message that weir sent
 
-	in     *bufio.Reader
-	out    *os.File
-	memory []byte
-	slots  []int
-	cancel []int
+	in                *bufio.Reader
+	out               *os.File
+	sharedMemory      []byte
+	slotOffsets       []int
+	cancelFlagOffsets []int
 }
 
 // Started reports whether weir has started this process as a trainer.
 func Started() bool { return os.Getenv("WEIR_TRAINER") != "" }
 
-// Play answers weir's messages until the process ends.
+// Play answers weir's messages until the process exits.
 func (p *Player) Play() {
 	p.out = os.NewFile(3, "socket")
 	p.in = bufio.NewReader(p.out)
 	hello := Message{"op": "hello", "protocol": 1, "vectors": "shared", "language": "Go"}
-	p.Say(replace(hello, p.Hello))
-	p.Welcome = p.hear()
+	p.Say(withOverrides(hello, p.Hello))
+	p.Welcome = p.readMessage()
 	if model, combines := p.Welcome["model"].(Message); combines {
 		p.Describe, p.Dim = model, int(model["dim"].(float64))
 	}
-	p.Say(replace(Message{
+	p.Say(withOverrides(Message{
 		"op": "describe", "float": 32, "dim": p.Dim, "samples": 10, "metrics": []any{Message{"name": "loss", "larger": false}},
 		"tensors": []any{Message{"name": "w", "shape": []int{p.Dim}, "role": "param", "at": 0}},
 	}, p.Describe))
-	room := p.hear()
-	for _, at := range room["slots"].([]any) {
-		p.slots = append(p.slots, int(at.(float64)))
+	layout := p.readMessage()
+	for _, at := range layout["slots"].([]any) {
+		p.slotOffsets = append(p.slotOffsets, int(at.(float64)))
 	}
-	if cancel, ok := room["cancel"].([]any); ok {
+	if cancel, ok := layout["cancel"].([]any); ok {
 		for _, at := range cancel {
-			p.cancel = append(p.cancel, int(at.(float64)))
+			p.cancelFlagOffsets = append(p.cancelFlagOffsets, int(at.(float64)))
 		}
 	}
-	if bytes := int(room["bytes"].(float64)); bytes > 0 {
+	if bytes := int(layout["bytes"].(float64)); bytes > 0 {
 		var err error
-		if p.memory, err = syscall.Mmap(4, 0, bytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED); err != nil {
+		if p.sharedMemory, err = syscall.Mmap(4, 0, bytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED); err != nil {
 			panic(err)
 		}
 	}
 	for {
-		p.answer(p.hear())
+		p.handleRequest(p.readMessage())
 	}
 }
 
-func replace(usual, by Message) Message {
-	for name, v := range by {
-		usual[name] = v
+func withOverrides(defaults, overrides Message) Message {
+	for name, v := range overrides {
+		defaults[name] = v
 	}
-	return usual
+	return defaults
 }
 
-func (p *Player) answer(m Message) {
+func (p *Player) handleRequest(m Message) {
 	if m["op"] == "stop" {
 		os.Exit(0)
 	}
 	slot := int(m["slot"].(float64))
-	vector, follows := []byte(nil), []byte(nil)
-	if p.memory != nil {
-		vector = p.memory[p.slots[slot]:][:4*p.Dim]
+	vector, payload := []byte(nil), []byte(nil)
+	if p.sharedMemory != nil {
+		vector = p.sharedMemory[p.slotOffsets[slot]:][:4*p.Dim]
 	} else {
 		vector = make([]byte, 4*p.Dim)
-		follows = vector
+		payload = vector
 		if m["op"] != "start" {
-			p.read(vector)
+			p.readFull(vector)
 		}
 	}
 	x := unsafe.Slice((*float32)(unsafe.Pointer(&vector[0])), p.Dim)
@@ -107,14 +108,15 @@ func (p *Player) answer(m Message) {
 		if p.Start != nil {
 			p.Start(x)
 		}
-		p.Say(Message{"op": "started", "slot": slot}, follows)
+		p.Say(Message{"op": "started", "slot": slot}, payload)
 	case "work":
 		done, next := Message{}, []byte(nil)
-		state := p.read(make([]byte, int(m["state"].(float64))))
+		state := p.readFull(make([]byte, int(m["state"].(float64))))
 		if p.Work != nil {
 			done, next = p.Work(m, state, x)
 		}
-		p.Say(replace(Message{"op": "done", "slot": slot, "loss": 1, "samples": 10, "steps": 1, "state": len(next)}, done), follows, next)
+		p.Say(withOverrides(Message{"op": "done", "slot": slot, "loss": 1, "samples": 10, "steps": 1, "state": len(next)}, done),
+			payload, next)
 	case "evaluate":
 		metrics := Message{"loss": 1}
 		if p.Evaluate != nil {
@@ -122,8 +124,8 @@ func (p *Player) answer(m Message) {
 		}
 		p.Say(Message{"op": "measured", "slot": slot, "metrics": metrics})
 	case "combine":
-		state := p.read(make([]byte, int(m["state"].(float64))))
-		next := p.Combine(m, state, x, p.changes(m["updates"].(Message)))
+		state := p.readFull(make([]byte, int(m["state"].(float64))))
+		next := p.Combine(m, state, x, p.mapUpdates(m["updates"].(Message)))
 		p.Say(Message{"op": "combined", "slot": slot, "state": len(next)}, next)
 	case "validate":
 		metrics, samples := p.Validate(int(m["client"].(float64)), x)
@@ -131,8 +133,8 @@ func (p *Player) answer(m Message) {
 	}
 }
 
-// changes maps the updates of a window.
-func (p *Player) changes(m Message) (all [][]float32) {
+// mapUpdates maps the updates of a window from shared memory.
+func (p *Player) mapUpdates(m Message) (all [][]float32) {
 	count := len(m["client"].([]any))
 	b, err := syscall.Mmap(4, int64(m["at"].(float64)), 4*p.Dim*count, syscall.PROT_READ, syscall.MAP_SHARED)
 	if err != nil {
@@ -144,43 +146,45 @@ func (p *Player) changes(m Message) (all [][]float32) {
 	return all
 }
 
-// Cancelled reports whether the host no longer wants the answer to m.
-func (p *Player) Cancelled(m Message) bool { return p.memory[p.cancel[int(m["slot"].(float64))]] != 0 }
+// Cancelled reports whether weir has cancelled the request m.
+func (p *Player) Cancelled(m Message) bool {
+	return p.sharedMemory[p.cancelFlagOffsets[int(m["slot"].(float64))]] != 0
+}
 
-// Say sends a message, and what follows it.
-func (p *Player) Say(m Message, more ...[]byte) {
+// Say sends a message, followed by the given binary payloads.
+func (p *Player) Say(m Message, payloads ...[]byte) {
 	b, err := json.Marshal(m)
 	if err != nil {
 		panic(err)
 	}
 	b = append(binary.LittleEndian.AppendUint32(nil, uint32(len(b))), b...)
-	for _, m := range more {
+	for _, m := range payloads {
 		b = append(b, m...)
 	}
 	p.Write(b)
 }
 
-// Write sends bytes, which need not be a message.
+// Write sends raw bytes, which need not be a valid message.
 func (p *Player) Write(b []byte) {
 	if _, err := p.out.Write(b); err != nil {
 		os.Exit(0)
 	}
 }
 
-func (p *Player) hear() (m Message) {
-	b := p.read(make([]byte, binary.LittleEndian.Uint32(p.read(make([]byte, 4)))))
+func (p *Player) readMessage() (m Message) {
+	b := p.readFull(make([]byte, binary.LittleEndian.Uint32(p.readFull(make([]byte, 4)))))
 	if err := json.Unmarshal(b, &m); err != nil {
 		panic(err)
 	}
 	return m
 }
 
-func (p *Player) read(b []byte) []byte {
+func (p *Player) readFull(b []byte) []byte {
 	if _, err := io.ReadFull(p.in, b); err != nil {
 		os.Exit(0)
 	}
 	return b
 }
 
-// Socket is the connection with weir.
+// Socket returns the connection to weir.
 func (p *Player) Socket() *os.File { return p.out }

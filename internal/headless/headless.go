@@ -25,9 +25,9 @@ import (
 type Browser struct {
 	Ctx context.Context //nolint:containedctx // chromedp keeps the browser in it
 
-	mu     sync.Mutex
-	errors []string
-	asked  []string
+	mu            sync.Mutex
+	errors        []string
+	requestedURLs []string
 }
 
 // Open starts a browser that ends with the test; without Chromium the test is skipped.
@@ -41,7 +41,7 @@ func Open(t *testing.T) *Browser {
 		}
 	}
 	if binary == "" {
-		t.Skip("no chromium on PATH: the pages are not looked at in a browser")
+		t.Skip("chromium is not on PATH: skipping the browser test")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(binary), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("disable-background-networking", true), chromedp.UserDataDir(t.TempDir()))
@@ -49,22 +49,22 @@ func Open(t *testing.T) *Browser {
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	ctx, cancel = context.WithTimeout(ctx, 8*time.Minute) // against a browser that hangs, not a measure of anything
+	ctx, cancel = context.WithTimeout(ctx, 8*time.Minute) // only guards against a browser that hangs
 	t.Cleanup(cancel)
 	b := &Browser{Ctx: ctx}
-	if err := chromedp.Listen(ctx, b.listen); err != nil {
+	if err := chromedp.Listen(ctx, b.handleEvent); err != nil {
 		t.Fatalf("starting %s: %v", binary, err)
 	}
-	_, asking := chromedp.Call(ctx, network.Enable, network.EnableParams{})
-	_, logging := chromedp.Call(ctx, log.Enable, cdp.Empty{})
-	_, running := chromedp.Call(ctx, runtime.Enable, cdp.Empty{})
-	if err := errors.Join(asking, logging, running); err != nil {
+	_, networkErr := chromedp.Call(ctx, network.Enable, network.EnableParams{})
+	_, logErr := chromedp.Call(ctx, log.Enable, cdp.Empty{})
+	_, runtimeErr := chromedp.Call(ctx, runtime.Enable, cdp.Empty{})
+	if err := errors.Join(networkErr, logErr, runtimeErr); err != nil {
 		t.Fatal(err)
 	}
 	return b
 }
 
-func (b *Browser) listen(event any) {
+func (b *Browser) handleEvent(event any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch e := event.(type) {
@@ -76,7 +76,7 @@ func (b *Browser) listen(event any) {
 		b.errors = append(b.errors, "console."+string(e.Type))
 	case *network.EventRequestWillBeSent:
 		if !strings.HasPrefix(e.Request.URL, "file:") && !strings.HasPrefix(e.Request.URL, "data:") {
-			b.asked = append(b.asked, e.Request.URL)
+			b.requestedURLs = append(b.requestedURLs, e.Request.URL)
 		}
 	}
 }
@@ -88,33 +88,34 @@ func (b *Browser) Complaints() []string {
 	return slices.Clone(b.errors)
 }
 
-// Asked returns the addresses that the page has requested so far, except file: and data: addresses.
+// Asked returns the addresses that the page has requested so far, except file: and data:
+// addresses.
 func (b *Browser) Asked() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Clone(b.asked)
+	return slices.Clone(b.requestedURLs)
 }
 
-// Screen sets the window's width and the scheme, light or dark, that the page is asked for.
+// Screen sets the viewport's width and the preferred colour scheme, "light" or "dark".
 func (b *Browser) Screen(t *testing.T, width int64, scheme string) {
 	t.Helper()
-	_, resized := chromedp.Call(b.Ctx, emulation.SetDeviceMetricsOverride,
+	_, sizeErr := chromedp.Call(b.Ctx, emulation.SetDeviceMetricsOverride,
 		emulation.SetDeviceMetricsOverrideParams{Width: width, Height: 900, DeviceScaleFactor: 1, Mobile: width < 500})
-	_, coloured := chromedp.Call(b.Ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+	_, schemeErr := chromedp.Call(b.Ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
 	})
-	if err := errors.Join(resized, coloured); err != nil {
+	if err := errors.Join(sizeErr, schemeErr); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// Look measures the page in its present state. If WEIR_AXE names the script of axe-core, axe looks
-// for what keeps people from using the page. If WEIR_SHOTS names a folder, Look saves a screenshot.
-func (b *Browser) Look(t *testing.T, shot string) Look {
+// Look measures the page in its current state. If WEIR_AXE names the script of axe-core, it
+// also runs the accessibility checks. If WEIR_SHOTS names a folder, it saves a screenshot there.
+func (b *Browser) Look(t *testing.T, screenshotName string) Look {
 	t.Helper()
-	l, err := chromedp.Run(b.Ctx, chromedp.Evaluate[Look](measure))
+	l, err := chromedp.Run(b.Ctx, chromedp.Evaluate[Look](measureScript))
 	if err == nil {
-		l.Barriers, err = b.barriers()
+		l.Barriers, err = b.findAccessibilityViolations()
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +126,7 @@ func (b *Browser) Look(t *testing.T, shot string) Look {
 	}
 	picture, err := chromedp.Run(b.Ctx, chromedp.FullScreenshot(100))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(folder, shot+".png"), picture, 0o666)
+		err = os.WriteFile(filepath.Join(folder, screenshotName+".png"), picture, 0o666)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +134,7 @@ func (b *Browser) Look(t *testing.T, shot string) Look {
 	return l
 }
 
-func (b *Browser) barriers() ([]string, error) {
+func (b *Browser) findAccessibilityViolations() ([]string, error) {
 	path := os.Getenv("WEIR_AXE")
 	if path == "" {
 		return nil, nil
@@ -148,21 +149,21 @@ func (b *Browser) barriers() ([]string, error) {
 			.map(v => v.help + ": " + v.nodes[0].html.slice(0, 200)))`, chromedp.EvalAwaitPromise))
 }
 
-// Look has the measurements of a page.
+// Look holds the layout measurements of a page.
 type Look struct {
-	Overflow int      // pixels that the page is wider than the window
-	Paper    string   // background
+	Overflow int      // pixels by which the page is wider than the window
+	Paper    string   // background colour
 	Ink      string   // text colour
-	Charts   int      // svg.chart
+	Charts   int      // number of svg.chart elements
 	Empty    []string // charts without marks, or of no size
-	Outside  []string // marks that reach out of their chart
+	Outside  []string // charts with marks outside their bounds
 	Covered  []string // labels that overlap each other
-	Barriers []string // serious ones that axe found
-	Text     string   // all of it
+	Barriers []string // serious accessibility violations that axe found
+	Text     string   // all visible text
 }
 
-// measure runs in the page.
-const measure = `(() => {
+// measureScript runs in the page and returns a PageReport.
+const measureScript = `(() => {
 	const overlap = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 3 && b.top < a.bottom - 3;
 	const style = getComputedStyle(document.body);
 	const l = {Overflow: document.documentElement.scrollWidth - window.innerWidth, Paper: style.backgroundColor, Ink: style.color,
@@ -188,25 +189,26 @@ const measure = `(() => {
 func (l Look) Check(t *testing.T, width int64, scheme string) {
 	t.Helper()
 	if l.Overflow > 0 {
-		t.Errorf("%d pixels, %s: the page is %d too wide", width, scheme, l.Overflow)
+		t.Errorf("width %d, %s scheme: the page overflows by %d pixels", width, scheme, l.Overflow)
 	}
 	if len(l.Empty)+len(l.Outside)+len(l.Covered) > 0 {
-		t.Errorf("%d pixels, %s: empty %q, outside %q, covered %q", width, scheme, l.Empty, l.Outside, l.Covered[:min(3, len(l.Covered))])
+		t.Errorf("width %d, %s scheme: empty charts %q, marks out of bounds %q, overlapping labels %q",
+			width, scheme, l.Empty, l.Outside, l.Covered[:min(3, len(l.Covered))])
 	}
 	if len(l.Barriers) > 0 {
-		t.Errorf("%d pixels, %s: axe finds %q", width, scheme, l.Barriers)
+		t.Errorf("width %d, %s scheme: accessibility violations %q", width, scheme, l.Barriers)
 	}
 	if want := map[string]string{"light": "rgb(252, 252, 250)", "dark": "rgb(20, 22, 26)"}[scheme]; l.Paper != want || l.Ink == l.Paper {
-		t.Errorf("%s: %s on %s", scheme, l.Ink, l.Paper)
+		t.Errorf("%s scheme: unexpected colours: text %s on background %s", scheme, l.Ink, l.Paper)
 	}
 	for _, bad := range []string{"NaN", "Inf", "%!", "<nil>", "ZgotmplZ"} {
 		if strings.Contains(l.Text, bad) {
-			t.Errorf("the page says %q: %s", bad, around(l.Text, bad))
+			t.Errorf("the page contains %q: %s", bad, excerptAround(l.Text, bad))
 		}
 	}
 }
 
-func around(text, word string) string {
+func excerptAround(text, word string) string {
 	i := strings.Index(text, word)
 	return text[max(0, i-60):min(len(text), i+60)]
 }

@@ -20,17 +20,17 @@ import (
 )
 
 var (
-	writing = json.JoinOptions(
+	marshalOptions = json.JoinOptions(
 		json.Deterministic(true),
-		jsontext.AllowInvalidUTF8(true), // a text may be cut within a character
+		jsontext.AllowInvalidUTF8(true), // a string may have been truncated within a character
 		json.WithMarshalers(json.MarshalToFunc(func(out *jsontext.Encoder, v float64) error {
 			if math.IsNaN(v) || math.IsInf(v, 0) {
 				return out.WriteToken(jsontext.Null)
 			}
-			return json.SkipFunc // the default does it
+			return json.SkipFunc // use the default encoding
 		})),
 	)
-	reading = json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, v *float64) error {
+	unmarshalOptions = json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, v *float64) error {
 		if in.PeekKind() != 'n' {
 			return json.SkipFunc
 		}
@@ -39,17 +39,17 @@ var (
 	}))
 )
 
-// Marshal returns v on one line.
-func Marshal(v any) ([]byte, error) { return json.Marshal(v, writing) }
+// Marshal encodes v on one line.
+func Marshal(v any) ([]byte, error) { return json.Marshal(v, marshalOptions) }
 
-// Indent returns v as a file for people: indented, with a newline at the end.
+// Indent encodes v for people to read: indented, with a final newline.
 func Indent(v any) ([]byte, error) {
-	b, err := json.Marshal(v, writing, jsontext.WithIndent("  "))
+	b, err := json.Marshal(v, marshalOptions, jsontext.WithIndent("  "))
 	return append(b, '\n'), err
 }
 
-// Flatten calls add for every value in v that is not in a list, with its place, such as a.b, and
-// its text. That of null is empty.
+// Flatten calls add for every scalar in v that is not inside a list, with its dotted path, such as
+// a.b, and its text. The text of null is empty.
 func Flatten(v any, add func(name, text string)) error {
 	b, err := Marshal(v)
 	if err != nil {
@@ -71,7 +71,7 @@ func Flatten(v any, add func(name, text string)) error {
 		}
 		_, read := in.StackIndex(in.StackDepth())
 		switch kind := token.Kind(); {
-		case kind == '{' || kind == '}' || read%2 == 1: // names come first, and then their values
+		case kind == '{' || kind == '}' || read%2 == 1: // an odd token count means that this token is a member name
 		case kind == 'n':
 			add(strings.Join(slices.Collect(in.StackPointer().Tokens()), "."), "")
 		default:
@@ -82,12 +82,12 @@ func Flatten(v any, add func(name, text string)) error {
 
 // Unmarshal reads the document b into v. It ignores unknown fields, which later versions may add.
 func Unmarshal(b []byte, v any) error {
-	return lined(json.Unmarshal(b, v, reading), v, func() io.Reader { return bytes.NewReader(b) })
+	return annotateError(json.Unmarshal(b, v, unmarshalOptions), v, func() io.Reader { return bytes.NewReader(b) })
 }
 
-// strict is for files that people write: unknown fields are errors. So is null for a number: pandas
-// and JavaScript write it for a value that is missing. A pointer may be null.
-var strict = json.JoinOptions(
+// strictOptions is for hand-written files: unknown fields are errors. So is null for a number,
+// which pandas and JavaScript write for a missing value. A pointer may be null.
+var strictOptions = json.JoinOptions(
 	json.RejectUnknownMembers(true),
 	json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, _ *float64) error {
 		if in.PeekKind() == 'n' {
@@ -97,10 +97,11 @@ var strict = json.JoinOptions(
 	})),
 )
 
-// Strict is Unmarshal for files that people write: unknown fields and null for a number are errors.
-// It reads the document from the beginning of in, and a second time to find the line of an error.
+// Strict is like Unmarshal for hand-written files: unknown fields and null numbers are
+// errors. It reads the document from the beginning of in, and a second time to find the line of an
+// error.
 func Strict(in io.ReadSeeker, v any) error {
-	return lined(json.UnmarshalRead(in, v, strict), v, func() io.Reader {
+	return annotateError(json.UnmarshalRead(in, v, strictOptions), v, func() io.Reader {
 		if _, err := in.Seek(0, io.SeekStart); err != nil {
 			return strings.NewReader("")
 		}
@@ -108,38 +109,38 @@ func Strict(in io.ReadSeeker, v any) error {
 	})
 }
 
-// lined adds the line to an error, and the nearest field to an unknown one of v.
-func lined(err error, v any, again func() io.Reader) error {
-	if err == nil { // what follows allocates memory
+// annotateError adds the line number to a decoding error, and a suggestion for an unknown field.
+func annotateError(err error, v any, reopen func() io.Reader) error {
+	if err == nil { // return early, since the rest allocates
 		return nil
 	}
 	var syntax *jsontext.SyntacticError
 	var semantic *json.SemanticError
-	at, text := int64(0), ""
+	offset, text := int64(0), ""
 	switch {
 	case errors.As(err, &syntax):
-		at, text = syntax.ByteOffset, place(syntax.JSONPointer)+strings.TrimPrefix(syntax.Err.Error(), "jsontext: ")
+		offset, text = syntax.ByteOffset, pathPrefix(syntax.JSONPointer)+strings.TrimPrefix(syntax.Err.Error(), "jsontext: ")
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			text = "ends too early"
 		}
 	case errors.As(err, &semantic):
-		at, text = semantic.ByteOffset, place(semantic.JSONPointer)
+		offset, text = semantic.ByteOffset, pathPrefix(semantic.JSONPointer)
 		switch {
 		case errors.Is(err, json.ErrUnknownName):
-			text = unknown(semantic.JSONPointer.LastToken(), reflect.TypeOf(v))
+			text = unknownFieldMessage(semantic.JSONPointer.LastToken(), reflect.TypeOf(v))
 		case semantic.Err != nil:
 			text += strings.TrimSpace(string(semantic.JSONValue) + " " + semantic.Err.Error())
 		default:
-			text += fmt.Sprintf("is %s: must be %s", found[semantic.JSONKind], wanted(semantic.GoType))
+			text += fmt.Sprintf("is %s: must be %s", kindNames[semantic.JSONKind], describeType(semantic.GoType))
 		}
 	default:
 		return err
 	}
-	return fmt.Errorf("line %d: %s", 1+newlines(io.LimitReader(again(), at)), text)
+	return fmt.Errorf("line %d: %s", 1+countNewlines(io.LimitReader(reopen(), offset)), text)
 }
 
-// unknown describes a field that the document has and t, a pointer to a struct, has not.
-func unknown(name string, t reflect.Type) string {
+// unknownFieldMessage describes a field that the struct type *t lacks, and suggests valid names.
+func unknownFieldMessage(name string, t reflect.Type) string {
 	text := fmt.Sprintf("unknown field %.100q", name)
 	if t = t.Elem(); t.Kind() != reflect.Struct {
 		return text
@@ -152,10 +153,10 @@ func unknown(name string, t reflect.Type) string {
 	if nearest, ok := near.Of(name, names); ok {
 		return text + " (did you mean " + nearest + "?)"
 	}
-	return text + "; there are " + strings.Join(names, ", ")
+	return text + "; valid fields are " + strings.Join(names, ", ")
 }
 
-func newlines(in io.Reader) (n int) {
+func countNewlines(in io.Reader) (n int) {
 	b := make([]byte, 64<<10)
 	for {
 		read, err := in.Read(b)
@@ -166,8 +167,8 @@ func newlines(in io.Reader) (n int) {
 	}
 }
 
-// place writes where a value is, as gain[0][1]: for /gain/0/1. It is empty for the whole document.
-func place(at jsontext.Pointer) string {
+// pathPrefix formats a JSON pointer such as /gain/0/1 as "gain[0][1]: ". It is "" for the root.
+func pathPrefix(at jsontext.Pointer) string {
 	text := ""
 	for token := range at.Tokens() {
 		switch _, err := strconv.Atoi(token); {
@@ -185,16 +186,16 @@ func place(at jsontext.Pointer) string {
 	return text + ": "
 }
 
-// found describes the kinds of values.
-var found = map[jsontext.Kind]string{
+// kindNames describes each kind of JSON value in error messages.
+var kindNames = map[jsontext.Kind]string{
 	'n': "null", 't': "true", 'f': "false", '"': "a text", '0': "a number", '{': "an object", '[': "a list",
 }
 
-// wanted describes a value that fits a type.
-func wanted(t reflect.Type) string {
+// describeType describes the JSON values that decode into the type t.
+func describeType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return wanted(t.Elem())
+		return describeType(t.Elem())
 	case reflect.Slice, reflect.Array:
 		return "a list"
 	case reflect.Struct, reflect.Map:

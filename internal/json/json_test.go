@@ -39,7 +39,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		"{\"a\": [1,\nNaN]}":   "line 2: ",
 		"{\n\n\"a\": \"x\"}":   "line 3: a: is a text: must be a list",
 		"{\"b\": 1e999}":       "line 1: b: 1e999 value out of range",
-		"{\n\"c\": 1}":         `line 2: unknown field "c"; there are a, b`,
+		"{\n\"c\": 1}":         `line 2: unknown field "c"; valid fields are a, b`,
 		"{\"a\": [1,\nnull]}":  "line 2: a[1]: is null: must be a number",
 		"{\"a\": [1]}\n{}":     "line 2: ",
 		"{\"a\": [],\"a\":[]}": "line 1: ",

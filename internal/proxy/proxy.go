@@ -1,7 +1,7 @@
 // Package proxy lets HTTP transports use the proxy that HTTPS_PROXY names.
 //
-// net/http uses one TLS configuration for a proxy and for the server behind it. weir's servers are
-// known by their keys, and a proxy by the system's authorities, so each needs its own.
+// net/http uses one TLS configuration for a proxy and for the server behind it. weir verifies its
+// servers by their pinned keys and a proxy by the system's CAs, so each needs a separate one.
 package proxy
 
 import (
@@ -26,31 +26,31 @@ func (e *Error) Error() string { return fmt.Sprintf("the proxy %s (HTTPS_PROXY):
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Configure makes t use the environment's proxy. T must have a DialContext.
+// Configure makes t use the environment's proxy. t must have a DialContext.
 func Configure(t *http.Transport) {
-	configure(t, http.ProxyFromEnvironment, &tls.Config{MinVersion: tls.VersionTLS12})
+	configureTransport(t, http.ProxyFromEnvironment, &tls.Config{MinVersion: tls.VersionTLS12})
 }
 
-func configure(t *http.Transport, choose func(*http.Request) (*url.URL, error), trust *tls.Config) {
-	var encrypted sync.Map // addresses of https proxies
+func configureTransport(t *http.Transport, proxyFor func(*http.Request) (*url.URL, error), proxyTLS *tls.Config) {
+	var httpsProxies sync.Map // host name by address, for HTTPS proxies
 	t.Proxy = func(r *http.Request) (*url.URL, error) {
-		u, err := choose(r)
+		u, err := proxyFor(r)
 		if u == nil || u.Scheme != "https" {
 			return u, err
 		}
-		plain := *u // the dialer below adds its TLS
+		plain := *u // pretend that the proxy is plain HTTP; the dialer below adds TLS
 		plain.Scheme, plain.Host = "http", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
-		encrypted.Store(plain.Host, u.Hostname())
+		httpsProxies.Store(plain.Host, u.Hostname())
 		return &plain, nil
 	}
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		host, isProxy := encrypted.Load(address)
+		host, isProxy := httpsProxies.Load(address)
 		if err != nil || !isProxy {
 			return conn, err
 		}
-		config := trust.Clone()
+		config := proxyTLS.Clone()
 		config.ServerName = host.(string)
 		secure := tls.Client(conn, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
@@ -58,10 +58,10 @@ func configure(t *http.Transport, choose func(*http.Request) (*url.URL, error), 
 		}
 		return secure, nil
 	}
-	t.OnProxyConnectResponse = func(_ context.Context, u *url.URL, r *http.Request, answer *http.Response) error {
-		if code := answer.StatusCode; code != http.StatusForbidden && code != http.StatusProxyAuthRequired {
-			return nil // other errors are about the server
+	t.OnProxyConnectResponse = func(_ context.Context, u *url.URL, r *http.Request, response *http.Response) error {
+		if code := response.StatusCode; code != http.StatusForbidden && code != http.StatusProxyAuthRequired {
+			return nil // other errors concern the target server, not the proxy
 		}
-		return &Error{u.Host, fmt.Errorf("it refuses a connection to %s with %s: check its credentials and its rules", r.Host, answer.Status)}
+		return &Error{u.Host, fmt.Errorf("refused the connection to %s with %s: check the proxy's credentials and access rules", r.Host, response.Status)}
 	}
 }

@@ -54,7 +54,7 @@ func TestProxyWithTLS(t *testing.T) {
 			DialContext: new(net.Dialer).DialContext, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
 		}
 		address := &url.URL{Scheme: "https", Host: proxy.Listener.Addr().String(), User: c.user}
-		configure(transport, http.ProxyURL(address), &tls.Config{RootCAs: c.roots})
+		configureTransport(transport, http.ProxyURL(address), &tls.Config{RootCAs: c.roots})
 		answer, err := (&http.Client{Transport: transport}).Get(server.URL)
 		if err == nil {
 			answer.Body.Close()

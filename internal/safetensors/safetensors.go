@@ -24,7 +24,7 @@ const (
 	indexSuffix    = ".index.json"
 )
 
-// Tensor says where the numbers of a tensor are: little-endian, the last index changing fastest.
+// Tensor locates a tensor's values in a file. They are little-endian, in row-major order.
 type Tensor struct {
 	File   string `json:"file"`
 	Offset int64  `json:"offset"` // in bytes from the beginning of File
@@ -35,14 +35,14 @@ type Tensor struct {
 
 // Model is a saved model.
 type Model struct {
-	Tensors  map[string]Tensor // by name; a weight that weir saved as tied has all its names
+	Tensors  map[string]Tensor // by name; a weight that weir saved as tied appears under all its names
 	Metadata map[string]string
 }
 
 // Open reads the headers of a model. Path is a safetensors file, the index of a sharded checkpoint,
 // or a folder with model.safetensors or its index. Errors name the file.
 func Open(path string) (*Model, error) {
-	path, err := resolve(path)
+	path, err := resolveModelFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -82,17 +82,17 @@ func OpenOptional(path string, mayBeMissing bool) (*Model, error) {
 	return Open(path)
 }
 
-// resolve returns the file of the model in a folder, and any other path as it is.
-func resolve(path string) (string, error) {
+// resolveModelFile returns the model file inside path if path is a folder, and otherwise path.
+func resolveModelFile(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		return path, nil //nolint:nilerr // opening the file reports it
+		return path, nil //nolint:nilerr // opening the file will report the error
 	}
 	for _, name := range []string{"model.safetensors", "model.safetensors" + indexSuffix, "pytorch_model.bin"} {
 		if _, err := os.Stat(filepath.Join(path, name)); err == nil {
 			return filepath.Join(path, name), nil
 		}
 	}
-	return "", fmt.Errorf("%s: has neither model.safetensors nor model.safetensors%s: name the model's file", path, indexSuffix)
+	return "", fmt.Errorf("%s: contains neither model.safetensors nor model.safetensors%s: give the path of the model's file", path, indexSuffix)
 }
 
 // readIndex returns the paths of a checkpoint's shards.
@@ -133,7 +133,7 @@ func (m *Model) addFile(path string) error {
 	defer f.Close()
 	info, err := f.Stat()
 	if err == nil {
-		err = m.add(path, f, info.Size())
+		err = m.addTensors(path, f, info.Size())
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -141,15 +141,15 @@ func (m *Model) addFile(path string) error {
 	return nil
 }
 
-// add adds the tensors of a file of size bytes.
-func (m *Model) add(path string, in io.Reader, size int64) error {
+// addTensors reads the header of a file of size bytes, and adds its tensors to m.
+func (m *Model) addTensors(path string, in io.Reader, size int64) error {
 	var first [8]byte
 	if _, err := io.ReadFull(in, first[:]); err != nil {
 		return errors.New("too short for a safetensors file")
 	}
 	length := binary.LittleEndian.Uint64(first[:])
 	if length > maxHeaderBytes || int64(length) > size-8 {
-		return otherFormat(path, first[:])
+		return wrongFormatError(path, first[:])
 	}
 	text := make([]byte, length)
 	if _, err := io.ReadFull(in, text); err != nil {
@@ -173,22 +173,22 @@ func (m *Model) add(path string, in io.Reader, size int64) error {
 		h := tensors[name]
 		begin, end := h.Offsets[0], h.Offsets[1]
 		if begin < 0 || end < begin || end > size-data {
-			return fmt.Errorf("%s is at bytes %d to %d of %d: is the file cut short?", name, begin, end, size-data)
+			return fmt.Errorf("tensor %s is at bytes %d to %d, but the data has %d bytes: is the file truncated?", name, begin, end, size-data)
 		}
 		t := Tensor{File: path, Offset: data + begin, Bytes: end - begin, DType: h.DType, Shape: append([]int{}, h.Shape...)}
 		if !t.matchesShape() {
-			return fmt.Errorf("%s has %d bytes, which do not match %s of shape %v", name, t.Bytes, t.DType, t.Shape)
+			return fmt.Errorf("tensor %s has %d bytes, which do not match %s of shape %v", name, t.Bytes, t.DType, t.Shape)
 		}
 		if other, twice := m.Tensors[name]; twice {
-			return fmt.Errorf("%s is in %s too", name, filepath.Base(other.File))
+			return fmt.Errorf("tensor %s is also stored in %s", name, filepath.Base(other.File))
 		}
 		m.Tensors[name] = t
 	}
 	return nil
 }
 
-// otherFormat names the format of a file that begins with these bytes and is not safetensors.
-func otherFormat(path string, first []byte) error {
+// wrongFormatError identifies another file format by its first bytes, and says how to convert it.
+func wrongFormatError(path string, first []byte) error {
 	converted := strings.TrimSuffix(path, filepath.Ext(path)) + ".safetensors"
 	if converted == path {
 		converted = strings.TrimSuffix(path, filepath.Ext(path)) + "-converted.safetensors"
@@ -204,5 +204,5 @@ func otherFormat(path string, first []byte) error {
 	case bytes.HasPrefix(first, []byte("version ")):
 		return errors.New("is a Git LFS pointer, not the model: fetch the model with git lfs pull")
 	}
-	return errors.New("is not a safetensors file, or is cut short: save the model's tensors with the Python package safetensors")
+	return errors.New("is not a safetensors file, or is truncated: save the model's tensors with the Python package safetensors")
 }

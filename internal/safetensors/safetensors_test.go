@@ -48,8 +48,8 @@ func TestInvalidFilesAreNamed(t *testing.T) {
 		{"old.pth", "\x80\x02\x8a\x0al\xfc\x9cFmore", "is a PyTorch file"},
 		{"m.npz", "PK\x03\x04\x14\x00\x00\x00more", "is a NumPy file"},
 		{"m.safetensors", "version https://", "Git LFS pointer"},
-		{"m.safetensors", "\x80\x02\x00\x00\x00\x00\x00\x00{", "or is cut short"},
-		{"m.safetensors", string(encode(`{"w":{"dtype":"F32","shape":[2],"data_offsets":[0,8]}}`, "1234")), "cut short?"},
+		{"m.safetensors", "\x80\x02\x00\x00\x00\x00\x00\x00{", "or is truncated"},
+		{"m.safetensors", string(encode(`{"w":{"dtype":"F32","shape":[2],"data_offsets":[0,8]}}`, "1234")), "truncated?"},
 		{"m.safetensors", string(encode(`{"w":{"dtype":"F32","shape":[2],"data_offsets":[0,4]}}`, "1234")), "do not match F32"},
 		{"m.index.json", `{"weight_map":{"w":"../other"}}`, "must be in the folder of the index"},
 		{"m.index.json", `{"weight_map":{"w":"absent"}}`, "absent"},
@@ -65,7 +65,7 @@ func FuzzHeader(f *testing.F) {
 	f.Add(encode(`{"__metadata__":{"a":"b"},"w":{"dtype":"F16","shape":[1,2],"data_offsets":[0,4]}}`, "1234"))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		m := Model{Tensors: map[string]Tensor{}, Metadata: map[string]string{}}
-		_ = m.add("m", bytes.NewReader(file), int64(len(file))) // what it has accepted must be valid
+		_ = m.addTensors("m", bytes.NewReader(file), int64(len(file))) // what it has accepted must be valid
 		for name, tensor := range m.Tensors {
 			if tensor.Offset < 8 || tensor.Bytes < 0 || tensor.Offset+tensor.Bytes > int64(len(file)) {
 				t.Errorf("%s lies outside the file: %+v", name, tensor)

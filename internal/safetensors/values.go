@@ -7,10 +7,10 @@ import (
 	"os"
 )
 
-// dtype is a type of numbers that can be converted.
+// dtype describes a tensor element type that Read can convert.
 type dtype struct {
-	width int // in bytes
-	value func(b []byte) float64
+	widthBytes int
+	decode     func(b []byte) float64
 }
 
 var le = binary.LittleEndian
@@ -19,13 +19,13 @@ var dtypes = map[string]dtype{
 	"F64":  {8, func(b []byte) float64 { return math.Float64frombits(le.Uint64(b)) }},
 	"F32":  {4, func(b []byte) float64 { return float64(math.Float32frombits(le.Uint32(b))) }},
 	"BF16": {2, func(b []byte) float64 { return float64(math.Float32frombits(uint32(le.Uint16(b)) << 16)) }},
-	"F16":  {2, func(b []byte) float64 { return half(le.Uint16(b)) }},
+	"F16":  {2, func(b []byte) float64 { return float16ToFloat64(le.Uint16(b)) }},
 	"I64":  {8, func(b []byte) float64 { return float64(int64(le.Uint64(b))) }},
 	"I32":  {4, func(b []byte) float64 { return float64(int32(le.Uint32(b))) }},
 }
 
-// half converts an IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction.
-func half(bits uint16) float64 {
+// float16ToFloat64 converts an IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction.
+func float16ToFloat64(bits uint16) float64 {
 	exponent, fraction := int(bits>>10&0x1f), float64(bits&0x3ff)
 	var v float64
 	switch {
@@ -44,10 +44,10 @@ func half(bits uint16) float64 {
 	return v
 }
 
-// matchesShape reports whether the tensor has the bytes that its shape needs. The size of other
-// types is left to the program that reads them.
+// matchesShape reports whether the tensor's size in bytes matches its shape. Tensors of unknown
+// types pass, and are left to the program that reads them.
 func (t *Tensor) matchesShape() bool {
-	size := 1.0 // cannot wrap around, and is exact for any file
+	size := 1.0 // a float cannot overflow here, and is exact for any real file
 	for _, n := range t.Shape {
 		if n < 0 {
 			return false
@@ -55,13 +55,13 @@ func (t *Tensor) matchesShape() bool {
 		size *= float64(n)
 	}
 	d, known := dtypes[t.DType]
-	return !known || size*float64(d.width) == float64(t.Bytes)
+	return !known || size*float64(d.widthBytes) == float64(t.Bytes)
 }
 
 // Read returns the numbers of a tensor, converted to T.
 func Read[T float32 | float64](t Tensor) ([]T, error) {
 	d, known := dtypes[t.DType]
-	if !known { // narrow numbers mean nothing without their scales
+	if !known { // quantized values are meaningless without their scales
 		return nil, fmt.Errorf("has the type %s: must be F64, F32, BF16 or F16", t.DType)
 	}
 	f, err := os.Open(t.File)
@@ -69,14 +69,14 @@ func Read[T float32 | float64](t Tensor) ([]T, error) {
 		return nil, err
 	}
 	defer f.Close()
-	values, buffer := make([]T, 0, t.Bytes/int64(d.width)), make([]byte, 1<<16)
+	values, buffer := make([]T, 0, t.Bytes/int64(d.widthBytes)), make([]byte, 1<<16)
 	for at := int64(0); at < t.Bytes; at += int64(len(buffer)) {
 		b := buffer[:min(int64(len(buffer)), t.Bytes-at)]
 		if _, err := f.ReadAt(b, t.Offset+at); err != nil {
 			return nil, err
 		}
-		for ; len(b) > 0; b = b[d.width:] {
-			values = append(values, T(d.value(b)))
+		for ; len(b) > 0; b = b[d.widthBytes:] {
+			values = append(values, T(d.decode(b)))
 		}
 	}
 	return values, nil

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	dirVariable = "WEIR_TEST_DIR" // the folder of the outermost test process
-	reaperName  = "weir-test-reaper"
+	testDirEnvVar = "WEIR_TEST_DIR" // the folder of the outermost test process
+	reaperName    = "weir-test-reaper"
 
 	memoryDir     = "/dev/shm"
 	minFreeMemory = 4 << 30
@@ -25,24 +25,24 @@ const (
 	reapTimeout  = 10 * time.Second
 )
 
-// lifeline is the reaper's input. It stays open, and reachable, until this process ends.
-var lifeline io.Closer //nolint:unused // a finalizer would close it
+// reaperStdin is the reaper's input pipe. It stays open, and reachable, until this process exits.
+var reaperStdin io.Closer //nolint:unused // a finalizer would close it
 
 // Isolate gives the test process a temporary folder of its own, and starts a reaper. When the test
 // process ends, even by a timeout or SIGKILL, which skip t.Cleanup, the reaper kills all processes
 // that the tests have started and removes the folder. Call Isolate first in the TestMain of a
 // package that starts processes or clusters.
 //
-// The folder is in memory if there is enough and TMPDIR is not set. A node syncs every log entry,
-// so cluster tests would otherwise spend nine tenths of their time waiting for a disk.
+// The folder is in /dev/shm if that has enough space and TMPDIR is not set. A node syncs every log
+// entry, so cluster tests would otherwise spend nine tenths of their time waiting for a disk.
 func Isolate() {
 	if os.Args[0] == reaperName {
-		reap(os.Args[1], os.Args[2] == "true")
+		runReaper(os.Args[1], os.Args[2] == "true")
 		os.Exit(0)
 	}
 	// Tests also run their own binary as weir or as a trainer, without flags of package testing.
 	testing := slices.ContainsFunc(os.Args[1:], func(arg string) bool { return strings.HasPrefix(arg, "-test.") })
-	if !testing || os.Getenv(dirVariable) != "" {
+	if !testing || os.Getenv(testDirEnvVar) != "" {
 		return
 	}
 	if err := startReaper(); err != nil {
@@ -69,27 +69,27 @@ func startReaper() error {
 		Path: "/proc/self/exe", Args: []string{reaperName, dir, strconv.FormatBool(keep)},
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true}, // out of reach of Ctrl-C and of a kill of the group
 	}
-	if lifeline, err = reaper.StdinPipe(); err != nil {
+	if reaperStdin, err = reaper.StdinPipe(); err != nil {
 		return err
 	}
 	if err := reaper.Start(); err != nil {
 		return err
 	}
-	if err := os.Setenv(dirVariable, dir); err != nil {
+	if err := os.Setenv(testDirEnvVar, dir); err != nil {
 		return err
 	}
 	return os.Setenv("TMPDIR", dir)
 }
 
-// reap waits for the end of the test process, and cleans up after it.
-func reap(dir string, keep bool) {
-	io.Copy(io.Discard, os.Stdin) //nolint:errcheck // only its end matters
+// runReaper waits for the test process to exit, then kills its processes and removes its folder.
+func runReaper(dir string, keep bool) {
+	io.Copy(io.Discard, os.Stdin) //nolint:errcheck // only waits for EOF
 	// A process may start another one just before it is killed, so the search is repeated.
 	for began := time.Now(); killProcessesOf(dir) > 0 && time.Since(began) < reapTimeout; {
 		time.Sleep(reapInterval)
 	}
 	if !keep {
-		os.RemoveAll(dir) //nolint:errcheck // nobody is left to tell
+		os.RemoveAll(dir) //nolint:errcheck // the test has exited, so an error cannot be reported
 	}
 }
 
@@ -99,9 +99,9 @@ func reap(dir string, keep bool) {
 func killProcessesOf(dir string) (killed int) {
 	all, _ := filepath.Glob("/proc/[0-9]*") //nolint:errcheck // the pattern is valid
 	for _, proc := range all {
-		env, _ := os.ReadFile(proc + "/environ") //nolint:errcheck // empty for processes of others
-		program, _ := os.Readlink(proc + "/exe") //nolint:errcheck // the same
-		if !bytes.Contains(env, []byte(dirVariable+"="+dir+"\x00")) && !bytes.Contains(env, []byte("TMPDIR="+dir+"/")) &&
+		env, _ := os.ReadFile(proc + "/environ") //nolint:errcheck // empty for other users' processes
+		program, _ := os.Readlink(proc + "/exe") //nolint:errcheck // empty for other users' processes
+		if !bytes.Contains(env, []byte(testDirEnvVar+"="+dir+"\x00")) && !bytes.Contains(env, []byte("TMPDIR="+dir+"/")) &&
 			!strings.HasPrefix(program, dir+"/") {
 			continue
 		}

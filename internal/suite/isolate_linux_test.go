@@ -49,7 +49,7 @@ func TestNoProcessOutlivesItsTest(t *testing.T) {
 	for _, end := range []struct{ name, timeout string }{{"timeout", "100ms"}, {"SIGKILL", "1h"}} {
 		t.Run(end.name, func(t *testing.T) {
 			test := exec.Command(os.Args[0], "-test.run=NoProcessOutlives", "-test.timeout="+end.timeout)
-			test.Env = append(os.Environ(), "WEIR_TEST_HANGS=1", dirVariable+"=")
+			test.Env = append(os.Environ(), "WEIR_TEST_HANGS=1", testDirEnvVar+"=")
 			test.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 			out, err := test.StdoutPipe()
 			if err != nil {

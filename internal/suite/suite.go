@@ -1,5 +1,5 @@
-// Package suite has what the tests of all packages share: which tests `go test ./...` leaves to a
-// step of .ci/run, and the cleanup after a test process that was killed.
+// Package suite has the helpers that the tests of all packages share. They defer slow tests from
+// `go test ./...` to a step of .ci/run, and clean up after a test process that was killed.
 //
 // A test's name says where it runs, so that each step selects its tests with -run and no test runs
 // twice:

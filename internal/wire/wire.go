@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// Reader decodes values from the front of Rest. When there are too few bytes it sets Failed, and all
-// further values are zero. So a decoder checks Failed once, at its end.
+// Reader decodes values from the front of Rest. If too few bytes remain, it sets Failed, and all
+// further values are zero. So a decoder needs to check Failed only once, at the end.
 type Reader struct {
 	Rest   []byte
 	Failed bool
@@ -59,15 +59,15 @@ func (r *Reader) Uint64() uint64 {
 // Float decodes a float64.
 func (r *Reader) Float() float64 { return math.Float64frombits(r.Uint64()) }
 
-// Floats fills values.
+// Floats decodes one float64 for each element of values.
 func (r *Reader) Floats(values []float64) {
 	for i := range values {
 		values[i] = r.Float()
 	}
 }
 
-// Count decodes a number of items of size bytes each, in eight bytes. It fails for more items than
-// can follow.
+// Count decodes a uint64 count of items that take size bytes each. It sets Failed if the remaining
+// bytes cannot hold that many items.
 func (r *Reader) Count(size int) int {
 	n := r.Uint64()
 	if n > uint64(len(r.Rest)/size) {

@@ -1,4 +1,4 @@
-// Package words writes numbers and lists for people.
+// Package words formats numbers and lists for people.
 package words
 
 import (
@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Count writes a number of things, whose plural ends in s.
-func Count(n int, thing string) string {
+// Count formats a number with a noun, such as "1 node" or "3 nodes". The plural must end in s.
+func Count(n int, noun string) string {
 	if n != 1 {
-		thing += "s"
+		noun += "s"
 	}
-	return fmt.Sprintf("%d %s", n, thing)
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// Some lists the first names, and counts the others.
+// Some lists the first three names, and summarises the rest as "N more".
 func Some(names []string) string {
 	const shown = 3
 	if more := len(names) - shown; more > 0 {
@@ -24,11 +24,11 @@ func Some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// Bytes writes a size in decimal units: 512 B, 1.2 MB.
+// Bytes formats a size in decimal units: 512 B, 1.2 MB.
 func Bytes(n uint64) string {
 	v, unit := float64(n), "B"
 	for _, next := range []string{"kB", "MB", "GB", "TB", "PB", "EB"} {
-		if v < 999.5 { // what would be written as 1e+03
+		if v < 999.5 { // from 999.5 on, %.3g would print 1e+03
 			break
 		}
 		v, unit = v/1000, next
