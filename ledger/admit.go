@@ -7,100 +7,103 @@ import (
 	"weir/staleness"
 )
 
-func (l *Ledger) admit(d *Decision, c Command) {
+// admitUpdate decides on an arrived update: it is a duplicate, refused, late, or added to the
+// window.
+func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	switch {
 	case int(c.Client) >= len(l.clients):
-		l.refuse(d, UnknownClient)
+		l.refuseUpdate(d, UnknownClient)
 		return
-	case c.Seq <= l.clients[c.Client].admitted: // also for a client that has left since
+	case c.Seq <= l.clients[c.Client].lastDecodedSeq: // checked first, so that it also covers a client that has since left
 		d.Verdict = Duplicate
-		l.counts.Duplicate++
+		l.verdictCounts.Duplicate++
 		return
-	case !l.clients[c.Client].present():
-		l.refuse(d, UnknownClient)
+	case !l.clients[c.Client].isPresent():
+		l.refuseUpdate(d, UnknownClient)
 		return
-	case l.clients[c.Client].state != working && l.clients[c.Client].state != straggling || c.Seq != l.clients[c.Client].seq:
-		l.refuse(d, NotAssigned)
+	case l.clients[c.Client].phase != training && l.clients[c.Client].phase != straggling || c.Seq != l.clients[c.Client].seq:
+		l.refuseUpdate(d, NotAssigned)
 		return
 	}
 	k := &l.clients[c.Client]
-	late := k.state == straggling
+	late := k.phase == straggling
 	if !late {
-		l.working--
+		l.activeClients--
 	}
-	flight := l.vacate(k)
-	d.Choice = flight.Choice
-	if k.cycle == 0 {
-		k.took = max(1, c.Time-flight.assigned)
+	round := l.endRound(k)
+	d.Choice = round.Choice
+	if k.declaredCycleTime == 0 {
+		k.measuredCycleTime = max(1, c.Time-round.assignTime)
 	}
-	fault := c.Fault
-	unmeasured := math.IsNaN(c.Loss) && l.config.Rules > FirstRules
-	if fault == None && (!finite(c.Loss) && !unmeasured || !finite(c.Norm)) {
-		fault = NotFinite
+	reason := c.Fault
+	lossNotMeasured := math.IsNaN(c.Loss) && l.config.Rules > FirstRules
+	if reason == None && (!isFinite(c.Loss) && !lossNotMeasured || !isFinite(c.Norm)) {
+		reason = NotFinite
 	}
-	if fault == None && c.Base > l.version {
-		fault = UnknownBase
+	if reason == None && c.Base > l.version {
+		reason = UnknownBase
 	}
-	d.Regrets = l.norms.Regrets(l.config.Aggregate.MaxNorm, &k.sizes)
-	if fault == None && l.tooLarge(k, c.Norm) {
-		fault = TooLarge
+	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
+	if reason == None && l.checkNormBound(k, c.Norm) {
+		reason = TooLarge
 	}
-	if fault != None {
-		k.refused++
-		l.refuse(d, fault)
-		l.release(c.Client, k)
+	if reason != None {
+		k.refusedUpdates++
+		l.refuseUpdate(d, reason)
+		l.markIdle(c.Client, k)
 		return
 	}
-	k.admitted = c.Seq
-	l.learn(c, flight)
+	k.lastDecodedSeq = c.Seq
+	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
-	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.owned() {
+	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
 		d.Verdict, d.Reason = Late, TooOld
 		if late {
 			d.Reason = RoundOver
 		}
-		l.counts.Late++
-		l.release(c.Client, k)
+		l.verdictCounts.Late++
+		l.markIdle(c.Client, k)
 		return
 	}
 	if late {
-		l.guests++
+		l.carriedOverUpdates++
 	}
-	l.collect(d, c, k)
+	l.addToWindow(d, c, k)
 }
 
-// owned reports whether each client owns a part of the vector. Nobody else changes that part, so an
-// update of any age is right, and without it the part would stay as it is for ever: a slow client
-// is late every time.
-func (l *Ledger) owned() bool {
+// clientsOwnBlocks reports whether each client owns a block of the parameter vector. No other
+// client changes that block, so an update is valid however stale it is. Dropping late updates would
+// freeze the block of a slow client for ever, because that client is late every time.
+func (l *Ledger) clientsOwnBlocks() bool {
 	_, block := l.config.Aggregate.Weights.(aggregate.Block)
 	return block && l.config.Rules > FirstRules
 }
 
-// tooLarge applies aggregate.max_norm. A client is behind if it has had less than half as many
-// rounds as the others have updates in the model. Rounds that were refused count, too: else an
-// attacker would be behind after a while, and be allowed more.
-func (l *Ledger) tooLarge(k *client, norm float64) bool {
+// checkNormBound records the update's norm and reports whether it exceeds aggregate.max_norm. A
+// client is lagging if its number of rounds is less than half the mean number of committed updates
+// per client. Refused rounds count too: otherwise an attacker would eventually qualify as lagging
+// and get a higher bound.
+func (l *Ledger) checkNormBound(k *clientState, norm float64) bool {
 	bound := l.config.Aggregate.MaxNorm
 	if l.config.Rules == FirstRules {
-		return l.norms.TooLarge(bound, &k.sizes, norm)
+		return l.updateNorms.TooLarge(bound, &k.normHistory, norm)
 	}
-	behind := 2*k.seq*uint64(len(l.clients)) < l.counts.Committed
-	return l.norms.Refuses(bound, &k.sizes, norm, behind)
+	lagging := 2*k.seq*uint64(len(l.clients)) < l.verdictCounts.Committed
+	return l.updateNorms.Refuses(bound, &k.normHistory, norm, lagging)
 }
 
-// collect adds an update to the open window.
-func (l *Ledger) collect(d *Decision, c Command, k *client) {
-	k.state = waiting
-	l.prepareWeigher(0)
+// addToWindow computes the aggregation weight of an update and appends it to the open window.
+func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
+	k.phase = awaitingCommit
+	l.refreshWeigher(0)
 	age := staleness.Age{Versions: d.Staleness}
-	if l.path != nil {
-		age.Gap = l.path.Since(c.Base)
+	if l.modelPath != nil {
+		age.Gap = l.modelPath.Since(c.Base)
 	}
 	if l.config.Rules > FirstRules {
 		age.Effective = c.Value
 	}
-	committed, windows := l.history(int(c.Client))
+	committed, windows := l.participationCounts(int(c.Client))
 	weight, part := l.weigher.Weight(aggregate.Update{
 		Client:    int(c.Client),
 		Share:     l.Share(c.Client),
@@ -111,41 +114,41 @@ func (l *Ledger) collect(d *Decision, c Command, k *client) {
 		Score:     d.Choice.Score,
 	})
 	d.Verdict, d.Weight = Admitted, weight
-	l.parts += part
-	l.window = append(l.window, Update{
+	l.weightNormaliser += part
+	l.windowUpdates = append(l.windowUpdates, Update{
 		Client: c.Client, Seq: c.Seq, Staleness: d.Staleness, Weight: weight, Loss: c.Loss, Norm: c.Norm,
 	})
-	l.counts.Admitted++
-	l.age.Add(d.Staleness)
+	l.verdictCounts.Admitted++
+	l.stalenessHistogram.Add(d.Staleness)
 }
 
-// prepareWeigher updates the weigher after a change of the population, which costs O(n log n).
-// Newly is the number of updates committed since the last call.
-func (l *Ledger) prepareWeigher(newly int) {
+// refreshWeigher recomputes the participation estimates after the client population has changed,
+// which costs O(n log n). newlyCommitted is the number of updates committed since the last call.
+func (l *Ledger) refreshWeigher(newlyCommitted int) {
 	if !l.weigher.Unbiased() {
 		return
 	}
-	if l.changed {
-		l.changed = false
+	if l.populationChanged {
+		l.populationChanged = false
 		l.weigher.Reset(len(l.clients), l.population())
 	}
-	l.weigher.Median(newly, l.history)
+	l.weigher.Median(newlyCommitted, l.participationCounts)
 }
 
 func (l *Ledger) population() aggregate.Population {
 	p := aggregate.Population{Concurrency: min(l.config.Concurrency, len(l.clients)), Dropouts: l.config.Dropouts}
 	cycles := make([]float64, len(l.clients))
 	for i := range l.clients {
-		if l.clients[i].cycle <= 0 {
+		if l.clients[i].declaredCycleTime <= 0 {
 			return p
 		}
-		cycles[i] = float64(l.clients[i].cycle)
+		cycles[i] = float64(l.clients[i].declaredCycleTime)
 	}
 	p.Cycles = cycles
 	return p
 }
 
-func (l *Ledger) refuse(d *Decision, why Reason) {
-	d.Verdict, d.Reason = Refused, why
-	l.counts.Refused++
+func (l *Ledger) refuseUpdate(d *Decision, reason Reason) {
+	d.Verdict, d.Reason = Refused, reason
+	l.verdictCounts.Refused++
 }

@@ -2,56 +2,58 @@ package ledger
 
 import "slices"
 
-// begun is a round that began from version base. It may have ended since.
-type begun struct {
+// startedRound identifies a client's round and its base version. The round may have ended since.
+type startedRound struct {
 	client    uint32
 	seq, base uint64
 }
 
-// began records a client's new round for cancel.
-func (l *Ledger) began(id uint32) {
-	if l.config.Staleness.Cutoff == 0 || l.owned() {
+// trackForCutoff records a client's new round, so that cancelStaleRounds can cancel it later.
+func (l *Ledger) trackForCutoff(id uint32) {
+	if l.config.Staleness.Cutoff == 0 || l.clientsOwnBlocks() {
 		return
 	}
-	if len(l.begun) > 2*len(l.flights) { // then at least half of these rounds have ended
-		l.begun = slices.DeleteFunc(l.begun, l.ended)
+	if len(l.cancellableRounds) > 2*len(l.inFlightRounds) { // at least half of the tracked rounds have ended
+		l.cancellableRounds = slices.DeleteFunc(l.cancellableRounds, l.hasRoundEnded)
 	}
-	l.begun = append(l.begun, begun{id, l.clients[id].seq, l.version})
+	l.cancellableRounds = append(l.cancellableRounds, startedRound{id, l.clients[id].seq, l.version})
 }
 
-func (l *Ledger) ended(b begun) bool {
+func (l *Ledger) hasRoundEnded(b startedRound) bool {
 	k := &l.clients[b.client]
-	return k.seq != b.seq || k.state != working && k.state != straggling
+	return k.seq != b.seq || k.phase != training && k.phase != straggling
 }
 
-// cancel ends the rounds that have reached staleness.cutoff (Ringmaster ASGD, arXiv 2501.16168,
-// algorithm 5). Their clients are free, and begin anew from the newest version. Bases never fall in
-// the order of l.begun, so a version costs no more than the rounds that it cancels.
+// cancelStaleRounds cancels the rounds whose staleness has reached staleness.cutoff (Ringmaster
+// ASGD, arXiv 2501.16168, algorithm 5). Their clients become idle and restart from the newest
+// version. l.cancellableRounds is sorted by base version, so the cost per commit is proportional to
+// the number of cancelled rounds.
 //
-// The clients go back to their state of before the round. If the update returned to their memories,
-// as a refused one does, the next update would bring the old work all the same.
-func (l *Ledger) cancel(d *Decision) {
-	for len(l.begun) > 0 && l.config.Staleness.CutOff(l.version-l.begun[0].base) {
-		b := l.begun[0]
-		l.begun = l.begun[1:]
-		if l.ended(b) {
+// The clients roll back to their state before the round. If the update were added to their error
+// feedback residual, as a refused update is, the next update would still carry the stale work.
+func (l *Ledger) cancelStaleRounds(d *Decision) {
+	for len(l.cancellableRounds) > 0 && l.config.Staleness.CutOff(l.version-l.cancellableRounds[0].base) {
+		b := l.cancellableRounds[0]
+		l.cancellableRounds = l.cancellableRounds[1:]
+		if l.hasRoundEnded(b) {
 			continue
 		}
 		k := &l.clients[b.client]
-		if k.state == working {
-			l.working--
+		if k.phase == training {
+			l.activeClients--
 		}
-		choice := l.vacate(k).Choice
-		l.release(b.client, k)
+		choice := l.endRound(k).Choice
+		l.markIdle(b.client, k)
 		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.base, Choice: choice})
 	}
 }
 
-// appendBegun encodes the rounds that may be cancelled.
-func (l *Ledger) appendBegun(w *writer) {
-	running := slices.DeleteFunc(slices.Clone(l.begun), l.ended) // so that a restored ledger gives equal bytes
-	w.uint(uint64(len(running)))
+// appendCancellableRounds encodes the rounds in progress that staleness.cutoff may cancel.
+func (l *Ledger) appendCancellableRounds(w *snapshotWriter) {
+	// Ended rounds are omitted, so that a restored ledger encodes to the same bytes.
+	running := slices.DeleteFunc(slices.Clone(l.cancellableRounds), l.hasRoundEnded)
+	w.putUints(uint64(len(running)))
 	for _, b := range running {
-		w.uint(uint64(b.client), b.seq, b.base)
+		w.putUints(uint64(b.client), b.seq, b.base)
 	}
 }

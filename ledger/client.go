@@ -4,102 +4,106 @@ import (
 	"weir/aggregate"
 )
 
-type state uint8
+// clientPhase is a client's position in the state diagram of the package comment.
+type clientPhase uint8
 
 const (
-	absent state = iota
-	free
-	working
-	waiting
+	absent clientPhase = iota
+	idle
+	training
+	awaitingCommit
 	straggling
-	departed // absent, with an update in the open window
+	absentWithUpdate // the client has left, but its update is still in the open window
 )
 
-// client is the ledger's state of one client. It is kept to 96 bytes, since there may be a million
-// clients.
-type client struct {
+// clientState is what the ledger stores per client. It is limited to 96 bytes, because a run may
+// have a million clients.
+type clientState struct {
 	presence
-	samples   uint64
-	cycle     int64   // cycle time declared at registration, in nanoseconds; 0 if unknown
-	took      int64   // measured time of the last cycle, in nanoseconds, if none was declared
-	seq       uint64  // number of its newest round; the first is 1
-	admitted  uint64  // last sequence number that was decoded
-	committed uint64  // number of its updates in the model
-	share     float64 // sum of their weights, after normalisation
-	refused   uint64  // number of its rounds whose update was refused
-	slot      uint32  // index in Ledger.flights while its update is awaited
-	sizes     aggregate.Sizes
-	state     state
-	listed    bool // in Ledger.free, where a client that left stays until assign removes it
+	sampleCount       uint64
+	declaredCycleTime int64   // nanoseconds, as declared at registration; 0 if unknown
+	measuredCycleTime int64   // nanoseconds that the last cycle took; set only if no cycle time was declared
+	seq               uint64  // sequence number of the client's newest round, starting at 1
+	lastDecodedSeq    uint64  // sequence number of the client's last decoded update
+	committedUpdates  uint64  // number of the client's updates that are in the model
+	committedWeight   float64 // sum of the normalised weights of the committed updates
+	refusedUpdates    uint64  // number of the client's updates that were refused
+	inFlightSlot      uint32  // index into Ledger.inFlightRounds while the client's update is awaited
+	normHistory       aggregate.Sizes
+	phase             clientPhase
+	inIdleList        bool // in Ledger.idleClients; a client that left stays there until assignRounds drops it
 }
 
-func (k *client) present() bool { return k.state != absent && k.state != departed }
+func (k *clientState) isPresent() bool { return k.phase != absent && k.phase != absentWithUpdate }
 
-func (l *Ledger) register(c Command) {
+func (l *Ledger) registerClient(c Command) {
 	if int(c.Client) >= len(l.clients) {
 		if int(c.Client) > len(l.clients) || c.Samples == 0 {
-			return // a gap in the numbering, or a client without data
+			return // ignore a gap in the client numbering, or a client without data
 		}
-		l.clients = append(l.clients, client{samples: c.Samples, cycle: c.Cycle, presence: presence{since: away}})
-		l.samples += c.Samples
-		l.changed, l.weighed = true, false
-		l.meet(c)
+		l.clients = append(l.clients, clientState{
+			sampleCount: c.Samples, declaredCycleTime: c.Cycle, presence: presence{sinceWindow: notConnected},
+		})
+		l.totalSamples += c.Samples
+		l.populationChanged, l.dominantClientKnown = true, false
+		l.initClientStats(c)
 	}
 	k := &l.clients[c.Client]
-	if k.samples == 0 { // it was retired
-		k.samples = c.Samples
-		l.samples += c.Samples
-		l.weighed = false
+	if k.sampleCount == 0 { // a retired client is registering again
+		k.sampleCount = c.Samples
+		l.totalSamples += c.Samples
+		l.dominantClientKnown = false
 	}
-	switch k.state {
+	switch k.phase {
 	case absent:
-		l.arrives(k)
-		l.release(c.Client, k)
-	case departed: // its update is already in the open window
-		l.arrives(k)
-		k.state = waiting
-	default: // it was away for less than its lease, and its round goes on
-		k.departs(l.heard(c))
-		l.arrives(k)
+		l.startPresence(k)
+		l.markIdle(c.Client, k)
+	case absentWithUpdate: // the client's update is already in the open window
+		l.startPresence(k)
+		k.phase = awaitingCommit
+	default: // the client reconnected before its lease expired, so its round continues
+		k.endPresence(l.lastSeenWindow(c))
+		l.startPresence(k)
 	}
 }
 
-// release makes a client free.
-func (l *Ledger) release(id uint32, k *client) {
-	k.state = free
-	if !k.listed {
-		k.listed = true
-		l.free = append(l.free, id)
+// markIdle makes a client available for selection.
+func (l *Ledger) markIdle(id uint32, k *clientState) {
+	k.phase = idle
+	if !k.inIdleList {
+		k.inIdleList = true
+		l.idleClients = append(l.idleClients, id)
 	}
 }
 
-// retire takes an absent client's data out of everybody's share. It may register again.
-func (l *Ledger) retire(c Command) {
-	if l.Known(c.Client) && !l.clients[c.Client].present() {
-		l.samples -= l.clients[c.Client].samples
-		l.clients[c.Client].samples = 0
-		l.weighed = false
+// retireClient removes an absent client's samples from the total that data shares are based on. The
+// client may register again.
+func (l *Ledger) retireClient(c Command) {
+	if l.Known(c.Client) && !l.clients[c.Client].isPresent() {
+		l.totalSamples -= l.clients[c.Client].sampleCount
+		l.clients[c.Client].sampleCount = 0
+		l.dominantClientKnown = false
 	}
 }
 
-func (l *Ledger) leave(c Command) {
+func (l *Ledger) disconnectClient(c Command) {
 	if int(c.Client) >= len(l.clients) {
 		return
 	}
 	k := &l.clients[c.Client]
-	if !k.present() {
+	if !k.isPresent() {
 		return
 	}
-	k.departs(l.heard(c))
-	switch k.state {
-	case waiting: // its update stays in the window: the client delivered
-		k.state = departed
+	k.endPresence(l.lastSeenWindow(c))
+	switch k.phase {
+	case awaitingCommit: // the update was delivered, so it stays in the window
+		k.phase = absentWithUpdate
 		return
-	case working:
-		l.working--
-		l.vacate(k)
+	case training:
+		l.activeClients--
+		l.endRound(k)
 	case straggling:
-		l.vacate(k)
+		l.endRound(k)
 	}
-	k.state = absent
+	k.phase = absent
 }

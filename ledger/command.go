@@ -9,10 +9,10 @@ import (
 	"weir/internal/wire"
 )
 
-// Kind is the kind of a command.
+// Kind is the type of a Command.
 type Kind uint8
 
-// The kinds of commands.
+// The command types. The package comment describes each.
 const (
 	Register Kind = iota + 1
 	Start
@@ -36,35 +36,35 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind(%d)", uint8(k))
 }
 
-// Command is the input of the ledger. If a field's comment names kinds, the field is zero for all
-// others.
+// Command is an input of the state machine. A field's comment lists the command types that use the
+// field; it is zero for all other types.
 type Command struct {
 	Kind Kind
 	Time int64 // nanoseconds since the run began
 
 	Client  uint32  // register, admit, leave, retire; clients are numbered from 0 without gaps
-	Samples uint64  // register: how much data the client holds; admit: samples processed
+	Samples uint64  // register: size of the client's dataset; admit: samples processed in the round
 	Cycle   int64   // register: cycle time (assignment to arrival) in nanoseconds; 0 if unknown
-	Seq     uint64  // admit: round number; register, leave: Ledger.Mark when last heard, 0 for now
-	Base    uint64  // admit: version that the update was made from
-	Loss    float64 // admit: training loss; NaN where nobody measured it
-	RMS     float64 // admit: root of the mean square of the samples' losses
-	Cosine  float64 // admit: between the update and the direction of the model; NaN where there is none
-	Norm    float64 // admit: ||delta||_2 from the client; Machine replaces it by the decoded norm
-	Fault   Reason  // admit: what verification found wrong with the frames
-	Value   float64 // measure: value of the metric that stop.target names; admit: share of the samples that count, 0 if unsaid
-	Why     string  // stop, and admit if the round failed: at most 255 bytes
+	Seq     uint64  // admit: the round's sequence number; register, leave: Ledger.Mark at the last heartbeat, 0 for now
+	Base    uint64  // admit: model version from which the client started training
+	Loss    float64 // admit: training loss; NaN if it was not measured
+	RMS     float64 // admit: root mean square of the per-sample losses
+	Cosine  float64 // admit: cosine similarity of the update and the model's direction; NaN if undefined
+	Norm    float64 // admit: L2 norm of the update as reported; Machine replaces it with the decoded norm
+	Fault   Reason  // admit: why the update's frames failed verification, or None
+	Value   float64 // measure: value of the stop.target metric; admit: effective sample size / samples, 0 if not reported
+	Why     string  // stop: the reason; admit: the error message of a failed round; at most 255 bytes
 
-	// Verified tells that this process has parsed the frames of an admit before. It is not encoded,
-	// and changes no decision.
+	// Verified reports that this process has already verified the frames of an admit. The field is
+	// not encoded and affects no decision.
 	Verified bool
 }
 
 // ErrCommand is returned by DecodeCommand for malformed bytes.
 var ErrCommand = errors.New("ledger: malformed command")
 
-// Append appends the encoded command to dst: little-endian fields in the order of the struct, and
-// Why after its length.
+// Append appends the encoded command to dst: the fields in struct order, little-endian, with Why
+// prefixed by its length.
 func (c *Command) Append(dst []byte) []byte {
 	le := binary.LittleEndian
 	dst = append(dst, byte(c.Kind))
@@ -93,10 +93,10 @@ func DecodeCommand(b []byte) (Command, []byte, error) {
 		Why: string(r.Take(int(r.Byte()))),
 	}
 	if r.Failed {
-		return Command{}, nil, fmt.Errorf("%w: %d bytes are too few", ErrCommand, len(b))
+		return Command{}, nil, fmt.Errorf("%w: truncated after %d bytes", ErrCommand, len(b))
 	}
 	if c.Kind < Register || c.Kind > Retire || c.Fault > lastReason {
-		return Command{}, nil, fmt.Errorf("%w: %v with fault %v", ErrCommand, c.Kind, c.Fault)
+		return Command{}, nil, fmt.Errorf("%w: unknown command type or refusal reason (type %v, reason %v)", ErrCommand, c.Kind, c.Fault)
 	}
 	return c, r.Rest, nil
 }

@@ -9,8 +9,8 @@ import (
 // Verdict is the ledger's decision on an update.
 type Verdict uint8
 
-// The verdicts. Admitted and late updates are decoded, so that client and server keep equal
-// feedback state. Late ones have weight 0.
+// The verdicts. Admitted and late updates are both decoded, which keeps the error feedback state of
+// client and server in sync. Late updates have weight 0.
 const (
 	Admitted Verdict = iota + 1
 	Late
@@ -27,25 +27,25 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("verdict(%d)", uint8(v))
 }
 
-// Decoded reports whether the update is decoded.
+// Decoded reports whether the server decodes an update with this verdict.
 func (v Verdict) Decoded() bool { return v == Admitted || v == Late }
 
 // Reason is why an update was not admitted.
 type Reason uint8
 
-// The reasons.
+// The reasons for a Late or Refused verdict.
 const (
 	None          Reason = iota
-	UnknownClient        // never registered, or gone
-	NotAssigned          // the client was not given this round, or the round was void
-	UnknownBase          // the base is a version that does not exist yet
-	BadFrame             // damaged, or of another shape than the model
+	UnknownClient        // the client never registered, or has left
+	NotAssigned          // the round was not assigned to the client, or is void
+	UnknownBase          // the update's base version does not exist yet
+	BadFrame             // a frame is corrupt, or does not match the model's shape
 	NotFinite            // NaN or Inf in a loss, a norm or a value
-	OutOfStep            // the feedback states differ: the client must start a new feedback epoch
-	TooOld               // past staleness.max
-	RoundOver            // after the deadline of its round
-	RunOver              // after the end of the run
-	TooLarge             // past aggregate.max_norm
+	OutOfStep            // error feedback state is out of sync: the client must start a new feedback epoch
+	TooOld               // the update's staleness exceeds staleness.max
+	RoundOver            // the update arrived after its round's deadline
+	RunOver              // the update arrived after the run had stopped
+	TooLarge             // the update's norm exceeds aggregate.max_norm
 	lastReason    = TooLarge
 )
 
@@ -64,47 +64,47 @@ func (r Reason) String() string {
 
 // Decision is the result of one command. It is valid until the next Apply.
 type Decision struct {
-	Verdict   Verdict // of an admit; 0 for other commands
+	Verdict   Verdict // set for an admit command; 0 for other commands
 	Reason    Reason
-	Staleness uint64           // of an admit that was decoded, in versions
-	Weight    float64          // of an admit: the update's part of the window's sum
-	Choice    selection.Choice // of an awaited admit: why its client was selected
+	Staleness uint64           // staleness of a decoded update, in versions
+	Weight    float64          // weight of an admitted update in the window's sum
+	Choice    selection.Choice // why the sender of an awaited update was selected
 	Commit    *Commit          // the new version if the window closed, else nil
-	Cancel    []Assignment     // the rounds that end now, since their updates would be too old
+	Cancel    []Assignment     // rounds that are cancelled now, because their updates would be too stale
 	Assign    []Assignment     // the rounds that start now
-	Stopped   string           // why the run ended: versions, time, target, diverged, or a stop's Why
-	Regrets   bool             // of an admit: the update memory has an earlier update of the client that was too large
+	Stopped   string           // why the run stopped: versions, time, target, diverged, or a stop command's Why
+	Regrets   bool             // the update memory must be reset: it holds an oversized earlier update of this client
 }
 
-// Commit is a new version: x_{Version} = x_{Version-1} - outer(Scale * sum of Weight * delta). Rate
-// multiplies the configured outer rate.
+// Commit describes the server step that produces a new version: x_{Version} = x_{Version-1} -
+// outer(Scale * sum of Weight * delta). Rate multiplies the configured server learning rate.
 type Commit struct {
 	Version uint64
 	Time    int64
 	Scale   float64
 	Rate    float64
-	Updates []Update // in the order in which they were admitted
-	// InFlight counts the clients that were on a round when the window closed.
+	Updates []Update // the aggregated updates, in order of admission
+	// InFlight is the number of clients that were training or uploading when the window closed.
 	InFlight int
 }
 
-// Weight is the final weight of an update in the version, before the outer optimiser's own rate.
+// Weight returns an update's final aggregation weight, excluding the server learning rate.
 func (c *Commit) Weight(e Update) float64 { return float64(float64(c.Scale*c.Rate) * e.Weight) }
 
-// Update is one update of a window.
+// Update describes an admitted update in a window, without its vector.
 type Update struct {
 	Client    uint32
 	Seq       uint64
 	Staleness uint64
-	Weight    float64 // before Scale
+	Weight    float64 // aggregation weight, before multiplication by Commit.Scale
 	Loss      float64
-	Norm      float64 // of what was decoded
+	Norm      float64 // L2 norm of the decoded update
 }
 
-// Assignment gives a client its round Seq, from version Base.
+// Assignment tells a client to start its round number Seq from model version Base.
 type Assignment struct {
 	Client uint32
 	Seq    uint64
 	Base   uint64
-	Choice selection.Choice // why it was selected; its Density is the share of the update to send
+	Choice selection.Choice // why the client was selected; Choice.Density is the fraction of the update to send
 }

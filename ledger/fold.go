@@ -8,54 +8,58 @@ import (
 	"weir/vec"
 )
 
-// Of dense updates the log need not have each: every node would write, verify and add all of them,
-// and only their sum counts. So a leader folds them: it decides on them ahead, with a copy of the
-// ledger, and adds them to a copy of the window's sum. The log then gets that sum, and of each
-// update what the ledger needs. The additions are the same and in the same order, so the model has
-// the same bits as without.
+// This file implements pre-aggregation ("folding") of dense updates. If the log held every update,
+// every node would write, verify and add all of them, although only their sum matters. Instead the
+// leader decides on the updates speculatively, using a copy of the ledger, and adds them to a copy
+// of the window's sum. The log receives only that sum and each update's metadata. The additions and
+// their order are unchanged, so the model is bit-identical with and without pre-aggregation.
 
-// Trace is what remains of a folded update, besides its command.
+// Trace is the metadata that the log keeps of a pre-aggregated update, besides its command.
 type Trace struct {
-	Norm        float64 // as measured
-	Epoch, Step uint32  // of its header
+	Norm        float64 // L2 norm of the decoded update
+	Epoch, Step uint32  // error feedback position, from the update's frame header
 }
 
-// Fold decides on updates ahead of a machine, and adds them up.
+// Fold is a pre-aggregator: it decides on updates speculatively, ahead of a Machine, and sums them.
 type Fold[T vec.Float] struct {
-	Mark uint64 // of the machine's ledger, when the fold began
+	Mark uint64 // checksum of the machine's ledger when pre-aggregation started
 
 	ledger *Ledger
-	model  Model[T] // has only the sum, the cursors and the statistics
+	model  Model[T] // holds only the sum, the cursors and the statistics
 }
 
-// Folds reports whether the updates of a run can be folded. A program that combines them needs
-// each, and so does a memory for each client.
+// Folds reports whether the run's updates can be pre-aggregated. They cannot if individual updates
+// are needed: by an external aggregation program, or for per-client mirrors.
 func (m *Machine[T]) Folds() bool {
-	return m.Ledger.Rules() >= foldRules && m.Model.gathered == nil && !m.Model.codec.Mirrored()
+	return m.Ledger.Rules() >= foldRules && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored()
 }
 
-var markTable = crc64.MakeTable(crc64.ECMA)
+var checksumTable = crc64.MakeTable(crc64.ECMA)
 
-// Mark tells this state of the ledger from others. It takes O(clients).
-func (m *Machine[T]) Mark() uint64 { return crc64.Checksum(m.Ledger.AppendSnapshot(nil), markTable) }
+// Mark returns a checksum of the ledger's state. It takes O(clients) time.
+func (m *Machine[T]) Mark() uint64 {
+	return crc64.Checksum(m.Ledger.AppendSnapshot(nil), checksumTable)
+}
 
-// Fork begins a fold at the machine's present state. It reuses the memory of f, which may be nil.
+// Fork starts pre-aggregation from the machine's current state. It reuses the buffers of f, which
+// may be nil.
 func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 	if f == nil {
 		f = &Fold[T]{ledger: must(New(m.Ledger.config)), model: Model[T]{codec: m.Model.codec, sum: windowSum[T]{codec: m.Model.codec}}}
-		if m.Model.updates != nil {
-			f.model.updates = new(updateMemory[T])
+		if m.Model.updateMemory != nil {
+			f.model.updateMemory = new(updateMemory[T])
 		}
 	}
 	state := m.Ledger.AppendSnapshot(nil)
 	must(0, f.ledger.Restore(state))
-	f.Mark, f.model.cursors = crc64.Checksum(state, markTable), slices.Clone(m.Model.cursors)
-	f.model.rules, f.model.trained = m.Model.rules, m.Model.trained
+	f.Mark, f.model.cursors = crc64.Checksum(state, checksumTable), slices.Clone(m.Model.cursors)
+	f.model.semanticsVersion, f.model.numTrainable = m.Model.semanticsVersion, m.Model.numTrainable
 	statistics := &f.model.statistics
-	statistics.weight, statistics.fixed = m.Model.statistics.weight, append(statistics.fixed[:0], m.Model.Statistics()...)
-	sum := f.model.sum.zero()
-	if from := m.Model.sum.view(); from.filled || len(from.waiting) > 0 {
-		must(0, from.pieces(func(piece []T) error {
+	statistics.totalWeight = m.Model.statistics.totalWeight
+	statistics.baseValues = append(statistics.baseValues[:0], m.Model.Statistics()...)
+	sum := f.model.sum.resetToZero()
+	if from := m.Model.sum.shallowCopy(); from.hasDenseSum || len(from.deferred) > 0 {
+		must(0, from.forEachTile(func(piece []T) error {
 			sum = sum[copy(sum, piece):]
 			return nil
 		}))
@@ -63,9 +67,10 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 	return f
 }
 
-// Add decides on an admit whose frames were verified, and adds it to the sum. The decision is nil
-// if the update does not simply count, or comes after its window. Then the sum is as before, and
-// the fold takes no more. Nor does it after a commit.
+// Add decides on an update whose frames are already verified, and adds it to the sum. The decision
+// is nil if the update is not admitted with a non-zero weight, or arrives after its window's
+// deadline; the sum is then unchanged. After a nil decision or a commit, Add must not be called
+// again before the next Fork.
 func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	c.Verified = true
 	if !f.ledger.Known(c.Client) || c.Fault != None || f.ledger.Due() < c.Time {
@@ -84,40 +89,42 @@ func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	return Trace{c.Norm, frames[0].Epoch, frames[0].Step}, d
 }
 
-// Sum is the window's sum with all updates of the fold. It is valid until the next Fork.
-func (f *Fold[T]) Sum() []T { return f.model.sum.whole() }
+// Sum returns the window's sum including all pre-aggregated updates. It is valid until the next
+// Fork.
+func (f *Fold[T]) Sum() []T { return f.model.sum.materialise() }
 
-// SetSum makes the sum of a fold that of the open window. Its verified frames are those of a whole
-// model. Folded follows for each of its updates.
+// SetSum replaces the open window's sum with a pre-aggregated sum, given as verified frames of a
+// full, uncompressed vector. The caller then calls Folded for each update in that sum.
 func (m *Machine[T]) SetSum(whole *compress.Codec[T], frames []compress.Frame) {
-	sum := m.Model.sum.zero()
+	sum := m.Model.sum.resetToZero()
 	for _, f := range frames {
 		whole.Add(sum, 1, f)
 	}
 }
 
-// Folded is Apply for an admit that the window's sum has already. It returns nil if the ledger does
-// not admit it: then the log is no leader's.
+// Folded applies the admit command of a pre-aggregated update, whose vector is already in the
+// window's sum. It returns nil if the ledger does not admit the update, which means that no correct
+// leader wrote this log.
 func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 	c.Norm = t.Norm
 	first := compress.Frame{Header: compress.Header{
 		ID: compress.ID{Client: c.Client, Seq: c.Seq, Base: c.Base}, Epoch: t.Epoch,
 		Step: t.Step,
 	}}
-	if c.Kind != Admit || !m.measures(c) || m.Model.fits(c, first.Header) != None {
+	if c.Kind != Admit || !m.needsUpdateCheck(c) || m.Model.checkHeader(c, first.Header) != None {
 		return nil
 	}
 	d := m.Ledger.Apply(c)
 	if d.Verdict != Admitted {
 		return nil
 	}
-	m.Model.follow(first)
+	m.Model.advanceCursor(first)
 	weight := d.Weight
-	if u := m.Model.updates; u != nil {
+	if u := m.Model.updateMemory; u != nil {
 		weight = m.Ledger.Samples(c.Client)
-		u.admitted += weight
+		u.windowSamples += weight
 	}
-	m.Model.countValues(weight)
+	m.Model.addStatisticsWeight(weight)
 	m.commit(d)
 	return d
 }

@@ -10,89 +10,90 @@ import (
 	"weir/vec"
 )
 
-// view is the content of a model's snapshot.
-type view[T vec.Float] struct {
-	rules   Rules
-	newest  *Version[T]
-	sum     windowSum[T]
-	vectors [][]T     // the optimiser's, the exact model of a compressed downlink, and the update memory
-	scalars []float64 // the optimiser's, the update memory's, and the weight of the window's statistics
-	changes [][]T     // the window's updates; nil unless a program combines them
-	cursors []compress.Cursor
-	mirrors Mirrors[T]
+// modelSnapshot references the parts of a Model that a snapshot stores.
+type modelSnapshot[T vec.Float] struct {
+	semanticsVersion Rules
+	newest           *Version[T]
+	sum              windowSum[T]
+	vectors          [][]T     // optimiser state, the exact model of a compressed downlink, and the update memory
+	scalars          []float64 // optimiser state, update memory state, and the total weight of the window's statistics
+	bufferedUpdates  [][]T     // the window's individual updates; nil unless an external program aggregates them
+	cursors          []compress.Cursor
+	mirrors          Mirrors[T]
 }
 
-// optimiserVectors is the smallest number of the optimiser's vectors in a snapshot; missing ones
-// are empty.
-const optimiserVectors = 2
+// minOptimiserVectors is the minimum number of optimiser vectors in a snapshot. An optimiser with
+// fewer is padded with empty vectors.
+const minOptimiserVectors = 2
 
-// view returns the model's state with v as the newest version.
-func (m *Model[T]) view(v *Version[T]) view[T] {
-	all := slices.Clone(m.memory.Vectors)
-	for len(all) < optimiserVectors {
+// snapshotView returns the model's state, without copying vectors, with v as the newest version.
+func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
+	all := slices.Clone(m.optimiserState.Vectors)
+	for len(all) < minOptimiserVectors {
 		all = append(all, nil)
 	}
-	if m.down != nil && m.down.exact != nil {
-		all = append(all, m.down.exact)
+	if m.downlink != nil && m.downlink.exactModel != nil {
+		all = append(all, m.downlink.exactModel)
 	}
-	scalars := slices.Clone(m.memory.Scalars)
-	if m.updates != nil {
-		all = append(all, m.updates.total)
-		if m.rules > FirstRules {
-			all = append(all, m.updates.samples[:]...)
+	scalars := slices.Clone(m.optimiserState.Scalars)
+	if m.updateMemory != nil {
+		all = append(all, m.updateMemory.total)
+		if m.semanticsVersion > FirstRules {
+			all = append(all, m.updateMemory.subsamples[:]...)
 		}
-		scalars = append(scalars, m.updates.admitted, float64(bit(m.updates.restart)))
+		scalars = append(scalars, m.updateMemory.windowSamples, float64(boolToUint(m.updateMemory.resetPending)))
 	}
-	if m.averages() {
-		scalars = append(scalars, m.statistics.weight)
+	if m.averagesStatistics() {
+		scalars = append(scalars, m.statistics.totalWeight)
 	}
 	var changes [][]T
-	if m.gathered != nil {
-		changes = append([][]T{}, m.gathered.changes...)
+	if m.updateBuffer != nil {
+		changes = append([][]T{}, m.updateBuffer.deltas...)
 	}
-	return view[T]{m.rules, v, m.sum.view(), all, scalars, changes, m.cursors, m.mirrors}
+	return modelSnapshot[T]{m.semanticsVersion, v, m.sum.shallowCopy(), all, scalars, changes, m.cursors, m.mirrors}
 }
 
-// write writes the state. Equal models give equal bytes.
-func (s view[T]) write(out io.Writer) error {
-	w := append(make(writer, 0, 64+vectorPiece*vec.Size[T]()), snapshotVersion+byte(s.rules)) // room for writeVector
-	w.uint(s.newest.Number, uint64(len(s.newest.X)))
+// write encodes the snapshot to out. Equal models produce equal bytes.
+func (s modelSnapshot[T]) write(out io.Writer) error {
+	// The buffer has the capacity that writeVector needs for one chunk.
+	w := append(make(snapshotWriter, 0, 64+writeChunkLen*vec.Size[T]()), baseSnapshotFormat+byte(s.semanticsVersion))
+	w.putUints(s.newest.Number, uint64(len(s.newest.X)))
 	if err := writeVector(out, w, s.newest.X); err != nil {
 		return err
 	}
 	w = w[:0]
-	w.uint(uint64(len(s.newest.X)))
+	w.putUints(uint64(len(s.newest.X)))
 	if _, err := out.Write(w); err != nil {
 		return err
 	}
-	if err := s.sum.pieces(func(piece []T) error { return writeVector(out, w[:0], piece) }); err != nil {
+	if err := s.sum.forEachTile(func(piece []T) error { return writeVector(out, w[:0], piece) }); err != nil {
 		return err
 	}
 	w = w[:0]
 	for _, v := range s.vectors {
-		w.uint(uint64(len(v)))
+		w.putUints(uint64(len(v)))
 		if err := writeVector(out, w, v); err != nil {
 			return err
 		}
 		w = w[:0]
 	}
-	w.floats(s.scalars)
-	if s.changes != nil {
-		w.uint(uint64(len(s.changes)))
-		for _, change := range s.changes {
+	w.putFloats(s.scalars)
+	if s.bufferedUpdates != nil {
+		w.putUints(uint64(len(s.bufferedUpdates)))
+		for _, change := range s.bufferedUpdates {
 			if err := writeVector(out, w, change); err != nil {
 				return err
 			}
 			w = w[:0]
 		}
 	}
-	w.uint(uint64(len(s.cursors)))
+	w.putUints(uint64(len(s.cursors)))
 	for i, at := range s.cursors {
-		w.uint(uint64(at.Epoch), uint64(at.Step))
+		w.putUints(uint64(at.Epoch), uint64(at.Step))
 		if s.mirrors.Has(uint32(i)) {
-			w.bytes(s.mirrors.Get(uint32(i)).Append(nil))
+			w.putBytes(s.mirrors.Get(uint32(i)).Append(nil))
 		} else {
-			w.bytes(nil)
+			w.putBytes(nil)
 		}
 		if _, err := out.Write(w); err != nil {
 			return err
@@ -103,13 +104,14 @@ func (s view[T]) write(out io.Writer) error {
 	return err
 }
 
-// vectorPiece is the number of values that writeVector writes at a time.
-const vectorPiece = 1 << 13
+// writeChunkLen is the number of values that writeVector writes at a time.
+const writeChunkLen = 1 << 13
 
-// writeVector writes head and then v, in pieces. It allocates nothing if head has room for a piece.
+// writeVector writes head and then v, in chunks. It does not allocate if head has the capacity for
+// a chunk.
 func writeVector[T vec.Float](out io.Writer, head []byte, v []T) error {
 	for {
-		n := min(len(v), vectorPiece)
+		n := min(len(v), writeChunkLen)
 		head = vec.Append(head, v[:n])
 		if _, err := out.Write(head); err != nil {
 			return err
@@ -121,79 +123,79 @@ func writeVector[T vec.Float](out io.Writer, head []byte, v []T) error {
 	}
 }
 
-// AppendSnapshot appends the whole state to dst. Equal models give equal bytes.
+// AppendSnapshot appends the model's encoded state to dst. Equal models produce equal bytes.
 func (m *Model[T]) AppendSnapshot(dst []byte) []byte {
 	b := bytes.NewBuffer(dst)
 	must(0, m.WriteSnapshot(b))
 	return b.Bytes()
 }
 
-// WriteSnapshot writes the output of AppendSnapshot in pieces.
-func (m *Model[T]) WriteSnapshot(out io.Writer) error { return m.view(m.newest).write(out) }
+// WriteSnapshot streams the same bytes as AppendSnapshot to out.
+func (m *Model[T]) WriteSnapshot(out io.Writer) error { return m.snapshotView(m.newest).write(out) }
 
-// Frozen is a model at one moment. It shares the live model's vectors, which are copied before they
-// change. So neither taking nor writing a snapshot stops the run.
-type Frozen[T vec.Float] struct{ view view[T] }
+// Frozen is a copy-on-write snapshot of a Model. It shares the live model's vectors, which the
+// model copies before changing them, so neither taking nor writing a snapshot blocks the run.
+type Frozen[T vec.Float] struct{ snapshot modelSnapshot[T] }
 
-// Freeze returns the present state of the model, at the cost of a few bytes for each client. Thaw
-// ends it. Only one Frozen may exist at a time, and the mirrors must be in memory.
+// Freeze takes a copy-on-write snapshot, at the cost of a few bytes per client. Thaw releases it.
+// Only one Frozen may exist at a time, and the mirrors must be stored in memory.
 func (m *Model[T]) Freeze() (*Frozen[T], error) {
-	store, ok := m.mirrors.(*inMemory[T])
+	store, ok := m.mirrors.(*inMemoryMirrors[T])
 	if !ok {
-		return nil, fmt.Errorf("ledger: mirrors of %T cannot be frozen", m.mirrors)
+		return nil, fmt.Errorf("ledger: cannot take a copy-on-write snapshot: the mirror store %T is not in memory", m.mirrors)
 	}
-	m.frozen = true
-	if m.gathered != nil {
-		m.gathered.frozen = true
+	m.sharedWithSnapshot = true
+	if m.updateBuffer != nil {
+		m.updateBuffer.sharedWithSnapshot = true
 	}
-	s := m.view(m.Hold(m.newest))
+	s := m.snapshotView(m.Hold(m.newest))
 	s.sum = m.sum.freeze()
 	s.cursors, s.mirrors = slices.Clone(s.cursors), store.freeze()
 	return &Frozen[T]{s}, nil
 }
 
-// WriteTo writes the output that AppendSnapshot had at the moment of Freeze. It may run
-// concurrently with the model.
+// WriteTo writes the bytes that AppendSnapshot would have returned at the time of Freeze. It may
+// run concurrently with changes to the model.
 func (f *Frozen[T]) WriteTo(out io.Writer) (int64, error) {
-	counted := &counter{out: out}
-	err := f.view.write(counted)
-	return counted.n, err
+	counted := &countingWriter{out: out}
+	err := f.snapshot.write(counted)
+	return counted.bytesWritten, err
 }
 
-type counter struct {
-	out io.Writer
-	n   int64
+type countingWriter struct {
+	out          io.Writer
+	bytesWritten int64
 }
 
-func (c *counter) Write(b []byte) (int, error) {
+func (c *countingWriter) Write(b []byte) (int, error) {
 	n, err := c.out.Write(b)
-	c.n += int64(n)
+	c.bytesWritten += int64(n)
 	return n, err
 }
 
-// Thaw ends a Freeze: vectors are no longer copied.
+// Thaw releases the snapshot that Freeze took, so that the model stops copying on write.
 func (m *Model[T]) Thaw(f *Frozen[T]) {
-	m.frozen = false
+	m.sharedWithSnapshot = false
 	m.sum.thaw()
-	if store, ok := m.mirrors.(*inMemory[T]); ok {
-		store.frozen = nil
+	if store, ok := m.mirrors.(*inMemoryMirrors[T]); ok {
+		store.sharedWithSnapshot = nil
 	}
-	m.Release(f.view.newest)
+	m.Release(f.snapshot.newest)
 }
 
-// own copies the vectors that a commit changes if a snapshot shares them.
-func (m *Model[T]) own() {
-	if !m.frozen {
+// copyOnWrite clones the vectors that a commit modifies, if a snapshot shares them.
+func (m *Model[T]) copyOnWrite() {
+	if !m.sharedWithSnapshot {
 		return
 	}
-	m.frozen = false
-	for i, v := range m.memory.Vectors {
-		m.memory.Vectors[i] = vec.Clone(v)
+	m.sharedWithSnapshot = false
+	for i, v := range m.optimiserState.Vectors {
+		m.optimiserState.Vectors[i] = vec.Clone(v)
 	}
-	if m.down != nil {
-		m.down.exact = vec.Clone(m.down.exact)
+	if m.downlink != nil {
+		m.downlink.exactModel = vec.Clone(m.downlink.exactModel)
 	}
-	if m.updates != nil {
-		m.updates.total = vec.Clone(m.updates.total)
+	if m.updateMemory != nil {
+		m.updateMemory.total = vec.Clone(m.updateMemory.total)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"weir/staleness"
 )
 
-// kindOfRun is what a machine is made from.
-type kindOfRun struct {
+// runVariant is what a machine is made from.
+type runVariant struct {
 	Config
 	updates compress.Config
 	outer   outer.Optimiser
@@ -21,7 +21,7 @@ type kindOfRun struct {
 
 const fuzzedDim = 5
 
-func (k *kindOfRun) machine(tb testing.TB) *Machine[float32] {
+func (k *runVariant) machine(tb testing.TB) *Machine[float32] {
 	tb.Helper()
 	m, err := NewMachine(k.Config, k.updates, k.outer, make([]float32, fuzzedDim))
 	if err != nil {
@@ -30,10 +30,10 @@ func (k *kindOfRun) machine(tb testing.TB) *Machine[float32] {
 	return m
 }
 
-// kindsOfRuns are runs that between them use every policy, selection and kind of memory.
-func kindsOfRuns() []kindOfRun {
-	kind := func(change func(k *kindOfRun)) kindOfRun {
-		k := kindOfRun{
+// runVariants are runs that between them use every policy, selection and kind of memory.
+func runVariants() []runVariant {
+	kind := func(change func(k *runVariant)) runVariant {
+		k := runVariant{
 			Config: Config{
 				Seed: 1, Concurrency: 3, Staleness: staleness.Config{Rule: staleness.Constant{}, Max: 4},
 				Selection: selection.DefaultConfig(),
@@ -47,32 +47,32 @@ func kindsOfRuns() []kindOfRun {
 		change(&k)
 		return k
 	}
-	feedback := func(k *kindOfRun, rule compress.Feedback) {
+	feedback := func(k *runVariant, rule compress.Feedback) {
 		k.updates.Compressor, k.updates.Feedback = compress.TopK{Share: compress.Share{K: 2, Values: compress.FP32}}, rule
 	}
-	return []kindOfRun{
-		kind(func(*kindOfRun) {}),
-		kind(func(k *kindOfRun) {
+	return []runVariant{
+		kind(func(*runVariant) {}),
+		kind(func(k *runVariant) {
 			k.Aggregate = aggregate.Config{
 				Memory: aggregate.NoMemory{}, Policy: aggregate.FedAvg{Deadline: 4000},
 				Weights: aggregate.Share{},
 			}
 			k.Selection.Rule, k.Stop.Versions = selection.Oort{Penalty: 2}, 20
 		}),
-		kind(func(k *kindOfRun) {
+		kind(func(k *runVariant) {
 			k.Aggregate, k.Staleness = aggregate.Config{
 				Memory: aggregate.NoMemory{}, Policy: aggregate.FedAsync{Alpha: .6},
 				Weights: aggregate.Identical{},
 			}, staleness.Config{Rule: staleness.Gap{A: 1. / 6}}
 			feedback(k, compress.EF21{ServerMemory: compress.PerClient})
 		}),
-		kind(func(k *kindOfRun) {
+		kind(func(k *runVariant) {
 			k.Aggregate = aggregate.Config{Memory: aggregate.NoMemory{}, Policy: aggregate.FedFix{}, Weights: aggregate.Unbiased{Cap: 10}}
 			k.Selection.Rule, _ = selection.Rules.Get("heteroselect")
 			k.Stop.Target = &Target{Value: .5, Mean: 5}
 			feedback(k, compress.EControl{ServerMemory: compress.ServerMemory{Memory: "mean"}})
 		}),
-		kind(func(k *kindOfRun) {
+		kind(func(k *runVariant) {
 			k.outer = outer.Adam{LR: .1, Beta1: .9, Beta2: .99, Epsilon: 1e-3}
 			k.updates.Down.Compressor = compress.TopK{Share: compress.Share{K: 2, Values: compress.FP32}}
 		}),
@@ -80,7 +80,7 @@ func kindsOfRuns() []kindOfRun {
 }
 
 // recorded is a log of a machine of this kind, with updates of every client.
-func (k *kindOfRun) recorded(tb testing.TB, entries int) (log []byte) {
+func (k *runVariant) recorded(tb testing.TB, entries int) (log []byte) {
 	tb.Helper()
 	m := k.machine(tb)
 	encoder, memories := m.Model.Codec().NewEncoder(), map[uint32]*compress.Memory[float32]{}
@@ -118,8 +118,8 @@ func (k *kindOfRun) recorded(tb testing.TB, entries int) (log []byte) {
 	return log
 }
 
-// mend gives the frames of an update a checksum that is right, so that what is in them counts.
-func mend(c *Command, update []byte) {
+// repairUpdate gives the frames of an update a checksum that is right, so that what is in them counts.
+func repairUpdate(c *Command, update []byte) {
 	if len(update) >= compress.HeaderSize {
 		compress.Readdress(update, c.Seq, c.Base, binary.LittleEndian.Uint32(update[60:]))
 	}
@@ -128,7 +128,7 @@ func mend(c *Command, update []byte) {
 // FuzzMachine has a machine take any log. Another one that starts from its snapshot, taken
 // anywhere, ends with the same digest.
 func FuzzMachine(f *testing.F) {
-	kinds := kindsOfRuns()
+	kinds := runVariants()
 	for i := range kinds {
 		f.Add(uint8(i), uint16(20), true, kinds[i].recorded(f, 40))
 		f.Add(uint8(i), uint16(1), false, kinds[i].recorded(f, 10))
@@ -152,14 +152,14 @@ func FuzzMachine(f *testing.F) {
 			}
 			log = rest
 			if mended {
-				mend(&c, update)
+				repairUpdate(&c, update)
 			}
 			version := one.Ledger.Version()
 			d := one.Apply(c, update)
 			if d.Commit == nil && one.Ledger.Version() != version || d.Commit != nil && one.Ledger.Version() != version+1 {
 				t.Fatalf("%v: version %d after %d", c.Kind, one.Ledger.Version(), version)
 			}
-			if at := one.Ledger.working; at < 0 || at > k.Concurrency {
+			if at := one.Ledger.activeClients; at < 0 || at > k.Concurrency {
 				t.Fatalf("%v: %d clients at work in %d slots", c.Kind, at, k.Concurrency)
 			}
 			if two != nil {

@@ -9,75 +9,77 @@ import (
 	"weir/vec"
 )
 
-// A program may combine the updates of a window (aggregate.ByProgram). It is no part of the
-// machine, and may take its time. So a window that is full is sealed: the ledger decides nothing
-// more, and no command may be applied, until Machine.Combine has the next model. Then the window
-// closes at the time at which it was sealed.
+// An external program may aggregate the updates of a window (aggregate.ByProgram). The program runs
+// outside the state machine and may be slow, so a window that is ready to commit is first sealed:
+// no command may be applied until Machine.Combine receives the next model. The window then closes
+// with the timestamp at which it was sealed.
 
-// sealed is why a window waits for a program.
-type sealed uint8
+// sealState says whether, and why, the open window is waiting for the aggregation program.
+type sealState uint8
 
 const (
-	unsealed  sealed = iota
-	byUpdates        // it is full
-	byTime           // its time is over
-	combining        // it waits no more, and closes
+	unsealed         sealState = iota
+	sealedWhenFull             // the window has enough updates
+	sealedAtDeadline           // the window's deadline has passed
+	committingSealed           // the program has answered, and the window is being committed
 )
 
-// seal makes the window wait for the program, if there is one that has not been waited for.
-func (l *Ledger) seal(why sealed, now int64) bool {
-	if !l.Gathers() || l.sealed == combining {
+// trySeal seals the window if an aggregation program has yet to process it, and reports whether it
+// did.
+func (l *Ledger) trySeal(why sealState, now int64) bool {
+	if !l.Gathers() || l.sealState == committingSealed {
 		return false
 	}
-	l.sealed, l.sealedAt = why, now
+	l.sealState, l.sealTime = why, now
 	return true
 }
 
-// Sealed reports whether the window waits for the program.
-func (l *Ledger) Sealed() bool { return l.sealed != unsealed && l.stopped == "" }
+// Sealed reports whether the window is waiting for the aggregation program.
+func (l *Ledger) Sealed() bool { return l.sealState != unsealed && l.stopReason == "" }
 
-// Draft returns the version that the program is to make of a sealed window.
+// Draft describes the version that the aggregation program must compute from the sealed window.
 func (l *Ledger) Draft() Commit {
-	c := l.draft(l.sealedAt)
+	c := l.buildCommit(l.sealTime)
 	c.Version++
 	return c
 }
 
-// Combined closes the sealed window.
+// Combined commits the sealed window after the aggregation program has answered.
 func (l *Ledger) Combined() *Decision {
 	l.decision = Decision{Assign: l.decision.Assign[:0], Cancel: l.decision.Cancel[:0]}
-	d, why := &l.decision, l.sealed
-	l.sealed = combining
-	if why == byTime {
-		l.tick(d, l.sealedAt)
+	d, why := &l.decision, l.sealState
+	l.sealState = committingSealed
+	if why == sealedAtDeadline {
+		l.tick(d, l.sealTime)
 	}
-	l.proceed(d, Command{Time: l.sealedAt})
-	l.sealed = unsealed
+	l.commitAndAssign(d, Command{Time: l.sealTime})
+	l.sealState = unsealed
 	return d
 }
 
-// gathered has the updates of the open window one by one.
-type gathered[T vec.Float] struct {
-	changes [][]T // x' - x, in the order of the ledger's window; their values do not change
-	spare   [][]T // of earlier windows, to be overwritten
-	frozen  bool  // a snapshot shares changes
+// updateBuffer stores the open window's updates individually, for the aggregation program.
+type updateBuffer[T vec.Float] struct {
+	deltas             [][]T // x' - x for each update, in the order of the ledger's window; never modified
+	spareVectors       [][]T // vectors of earlier windows, for reuse
+	sharedWithSnapshot bool  // a snapshot shares deltas, so they must not be reused
 }
 
-// gathers makes the model keep updates apart. Call it before the first update.
-func (m *Model[T]) gathers() {
-	m.gathered = &gathered[T]{}
-	if m.down != nil && m.down.exact == nil { // versions differ everywhere, however sparse updates are
-		m.down = nil
+// enableUpdateBuffer makes the model store updates individually. Call it before the first update.
+func (m *Model[T]) enableUpdateBuffer() {
+	m.updateBuffer = &updateBuffer[T]{}
+	if m.downlink != nil && m.downlink.exactModel == nil { // a program may change every parameter, even if updates are sparse
+		m.downlink = nil
 	}
 }
 
-// gather keeps a verified update, and advances the server's copy of the client's feedback state.
-func (m *Model[T]) gather(frames []compress.Frame) {
-	m.follow(frames[0])
-	change := m.gathered.blank(m.codec.Dim())
-	frames, values := m.split(frames)
-	if len(values) > 0 { // towards the client's values, from the newest version instead of its base
-		vec.Sub(change[m.trained:], m.readValues(values), m.Statistics())
+// bufferUpdate stores a verified update, and advances the server's copy of the client's error
+// feedback state.
+func (m *Model[T]) bufferUpdate(frames []compress.Frame) {
+	m.advanceCursor(frames[0])
+	change := m.updateBuffer.newZeroVector(m.codec.Dim())
+	frames, values := m.splitFrames(frames)
+	if len(values) > 0 { // statistics: difference from the newest version, not from the update's base
+		vec.Sub(change[m.numTrainable:], m.readStatistics(values), m.Statistics())
 	}
 	for _, f := range frames {
 		if m.codec.Mirrored() {
@@ -86,98 +88,98 @@ func (m *Model[T]) gather(frames []compress.Frame) {
 			m.codec.Add(change, -1, f)
 		}
 	}
-	m.gathered.changes = append(m.gathered.changes, change)
+	m.updateBuffer.deltas = append(m.updateBuffer.deltas, change)
 }
 
-// blank returns zeros.
-func (g *gathered[T]) blank(dim int) []T {
-	n := len(g.spare)
+// newZeroVector returns a vector of dim zeros, reusing a spare vector if there is one.
+func (g *updateBuffer[T]) newZeroVector(dim int) []T {
+	n := len(g.spareVectors)
 	if n == 0 {
 		return make([]T, dim)
 	}
-	change := g.spare[n-1]
-	g.spare = g.spare[:n-1]
+	change := g.spareVectors[n-1]
+	g.spareVectors = g.spareVectors[:n-1]
 	clear(change)
 	return change
 }
 
-// clear begins the next window.
-func (g *gathered[T]) clear() {
-	if !g.frozen {
-		g.spare = append(g.spare, g.changes...)
+// clear empties the buffer for the next window.
+func (g *updateBuffer[T]) clear() {
+	if !g.sharedWithSnapshot {
+		g.spareVectors = append(g.spareVectors, g.deltas...)
 	}
-	g.changes, g.frozen = nil, false
+	g.deltas, g.sharedWithSnapshot = nil, false
 }
 
-// Gathered returns how each update of the window changes the model, in the order of Draft.
-func (m *Model[T]) Gathered() [][]T { return m.gathered.changes }
+// Gathered returns the window's individual updates as model deltas, in the order of Draft.
+func (m *Model[T]) Gathered() [][]T { return m.updateBuffer.deltas }
 
-// Trained is the number of parameters that are trained. Statistics, which are averaged, follow
-// them.
-func (m *Model[T]) Trained() int { return m.trained }
+// Trained returns the number of trainable parameters. In the model vector they are followed by the
+// statistics, which are averaged and not trained.
+func (m *Model[T]) Trained() int { return m.numTrainable }
 
-// replace makes the next version from what a program returned: the trained parameters, and maybe
-// the statistics after them.
-func (m *Model[T]) replace(answer []T, c *Commit) {
-	m.own()
+// commitProgramResult creates the next version from the aggregation program's result: the trainable
+// parameters, optionally followed by the statistics.
+func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
+	m.copyOnWrite()
 	last := m.newest
-	if m.measure {
-		m.before = append(m.before[:0], last.X...)
+	if m.tracksStepNorm {
+		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
 	}
-	next := m.blank()
-	m.beforeStep(1)
-	x, n := m.Exact(), m.trained
+	next := m.allocateVersion()
+	m.sampleBeforeStep(1)
+	x, n := m.Exact(), m.numTrainable
 	exact := next.X
-	if m.down != nil {
-		exact = m.down.exact
+	if m.downlink != nil {
+		exact = m.downlink.exactModel
 	}
-	clear(m.gradient)
+	clear(m.sampledGradient)
 	vec.Copy(exact[n:], x[n:])
 	for i, e := range c.Updates {
-		change, weight := m.gathered.changes[i], T(c.Scale*e.Weight)
-		for k, at := range m.sample {
-			m.gradient[k] -= float32(weight * change[at])
+		change, weight := m.updateBuffer.deltas[i], T(c.Scale*e.Weight)
+		for k, at := range m.sampleIndices {
+			m.sampledGradient[k] -= float32(weight * change[at])
 		}
-		if !m.averages() {
+		if !m.averagesStatistics() {
 			vec.Axpy(exact[n:], weight, change[n:])
 		}
 	}
-	rejected := slices.Equal(answer, x) // the program wants nothing of this window
-	if m.averages() && !rejected {
+	rejected := slices.Equal(answer, x) // an unchanged model means that the program rejects the whole window
+	if m.averagesStatistics() && !rejected {
 		m.combineStatistics(exact[n:], answer[n:], c)
 	}
 	vec.Copy(exact[:n], answer[:n])
 	finite := vec.Finite(exact)
-	next.Number, next.Bytes = last.Number+1, m.dense
-	if m.down != nil {
-		next.Bytes = m.down.publish(next, last, m.dense)
+	next.Number, next.Bytes = last.Number+1, m.denseBytes
+	if m.downlink != nil {
+		next.Bytes = m.downlink.publishCompressed(next, last, m.denseBytes)
 	}
-	m.gathered.clear()
-	m.finish(next, last, finite)
+	m.updateBuffer.clear()
+	m.publishVersion(next, last, finite)
 }
 
-// Combine closes the sealed window: answer has the next model's trained parameters. If the model
-// has Statistics, the program's proposal for them may follow.
+// Combine commits the sealed window with the aggregation program's result. The answer holds the
+// next model's trainable parameters, optionally followed by proposed values for the Statistics.
 func (m *Machine[T]) Combine(answer []T) *Decision {
 	d := m.Ledger.Combined()
-	m.Model.replace(answer, d.Commit)
-	m.settle(d)
+	m.Model.commitProgramResult(answer, d.Commit)
+	m.reportStepToLedger(d)
 	return d
 }
 
-// Gathers reports whether a program combines the updates of a window.
+// Gathers reports whether an external program aggregates the updates of each window.
 func (l *Ledger) Gathers() bool {
 	_, gathers := l.config.Aggregate.Combine.(aggregate.ByProgram)
 	return gathers
 }
 
-// restore reads the updates of a snapshot.
-func (g *gathered[T]) restore(r *wire.Reader, dim int) {
-	g.changes = make([][]T, r.Count(dim*vec.Size[T]()))
-	for i := range g.changes {
-		g.changes[i] = make([]T, dim)
+// restore reads the buffered updates from a snapshot.
+func (g *updateBuffer[T]) restore(r *wire.Reader, dim int) {
+	g.deltas = make([][]T, r.Count(dim*vec.Size[T]()))
+	for i := range g.deltas {
+		g.deltas[i] = make([]T, dim)
 		if b := r.Take(dim * vec.Size[T]()); b != nil {
-			vec.Read(g.changes[i], b)
+			vec.Read(g.deltas[i], b)
 		}
 	}
 }

@@ -9,89 +9,90 @@ import (
 	"weir/staleness"
 )
 
-// Ledger is the state machine that decides. The package comment describes its rules.
+// Ledger is the deterministic state machine that schedules clients and decides on their updates.
+// The package comment describes its behaviour.
 type Ledger struct {
-	config   Config
-	policy   aggregate.Policy
-	rounds   bool    // the policy selects clients together
-	quorum   float64 // aggregate.Quorate; 0 waits for all
-	grace    int64
-	weigher  *aggregate.Weigher
-	selector selection.Selector
-	source   *rand.PCG
-	random   *rand.Rand
+	config      Config
+	policy      aggregate.Policy
+	synchronous bool    // the policy is synchronous: it selects a round's clients together
+	quorum      float64 // fraction of a round's clients that must answer (aggregate.Quorate); 0 means all
+	gracePeriod int64   // nanoseconds that a round stays open after reaching its quorum
+	weigher     *aggregate.Weigher
+	selector    selection.Selector
+	rngSource   *rand.PCG
+	rng         *rand.Rand
 
-	version uint64
-	windows uint64 // that have passed; a round counts when it closes
-	opened  int64
-	closes  int64 // when the grace of the open window ends; aggregate.Never before its quorum
-	period  int64 // time between commits of a timed policy; 0 until the median cycle time is known
-	// retimeAt is the value of windows at which period is measured again; 0 if period is
-	// configured, or follows from known cycle times.
-	retimeAt uint64
-	started  bool
-	stopped  string
+	version        uint64
+	windowCount    uint64 // number of elapsed windows; a synchronous round counts when it closes
+	windowOpenTime int64
+	graceDeadline  int64 // when the open window's grace period ends; aggregate.Never until the quorum is reached
+	commitPeriod   int64 // nanoseconds between commits of a timed policy; 0 until the median cycle time is known
+	// reestimateAtWindow is the windowCount at which commitPeriod is estimated again. It is 0 if
+	// the period is configured, or derived from declared cycle times.
+	reestimateAtWindow uint64
+	started            bool
+	stopReason         string
 
-	clients []client
-	samples uint64   // of all clients that ever registered
-	free    []uint32 // candidates for the next assignment, see client.listed
-	round   []uint32 // clients of the open round, when the policy works in rounds
-	working int      // slots in use; in a round, clients that are still awaited
-	changed bool     // the population has changed since the last Weigher.Reset
-	heavy   int      // the client that outweighs all others, -1 for none; see overhang
-	weighed bool     // heavy is up to date
+	clients             []clientState
+	totalSamples        uint64   // sum of the dataset sizes of all registered clients
+	idleClients         []uint32 // candidates for the next assignment; see clientState.inIdleList
+	roundClients        []uint32 // clients selected for the open synchronous round
+	activeClients       int      // concurrency slots in use; in a synchronous round, the clients still awaited
+	populationChanged   bool     // the client population has changed since the last Weigher.Reset
+	dominantClient      int      // the client whose data outweighs all others, or -1; see dominantClientOvershoot
+	dominantClientKnown bool     // dominantClient is up to date
 
-	known   []selection.Client // by client: statistics for selection; empty unless it is Informed
-	pace    selection.Pace
-	flights []flight
-	vacant  []uint32 // unused indices of flights
-	begun   []begun  // rounds in the order in which they began, where staleness.cutoff may cancel them
+	clientStats       []selection.Client // selection statistics, indexed by client; empty unless the rule is selection.Informed
+	pacer             selection.Pace
+	inFlightRounds    []inFlightRound
+	freeSlots         []uint32       // unused indices of inFlightRounds
+	cancellableRounds []startedRound // rounds that staleness.cutoff may cancel, in order of their start
 
-	window   []Update // the open window
-	sealed   sealed   // why it waits for a program that combines its updates
-	sealedAt int64
-	guests   int     // its updates that were late for the round before
-	parts    float64 // its normaliser
+	windowUpdates      []Update  // the admitted updates of the open window
+	sealState          sealState // whether the window is waiting for the aggregation program
+	sealTime           int64
+	carriedOverUpdates int     // updates in the window that missed the previous round's deadline
+	weightNormaliser   float64 // divisor of the window's weighted sum; see Weigher.Scale
 
-	measures []float64 // the last Stop.Target.Mean values of the target's metric
-	norms    aggregate.Norms
-	counts   Counts
-	age      staleness.Histogram // of admitted updates
-	stride   aggregate.Stride    // of the steps, if strides
-	compares bool                // see Compares
-	path     *staleness.Path     // how far the model moved, if the staleness rule needs it; else nil
+	recentTargetMetrics []float64 // the last Stop.Target.Mean values of the target metric
+	updateNorms         aggregate.Norms
+	verdictCounts       Counts
+	stalenessHistogram  staleness.Histogram // staleness of the admitted updates
+	stepScale           aggregate.Stride    // adaptive step size state; used if adaptiveStepParams is not nil
+	needsMemoryCosine   bool                // see Compares
+	modelPath           *staleness.Path     // distance that the model has moved; nil unless the staleness rule needs it
 
-	decision Decision
-	commit   Commit
-	spare    []Update // the last commit's entries, reused for the next window but one
+	decision     Decision
+	lastCommit   Commit
+	spareUpdates []Update // the last commit's Updates, whose array is reused two windows later
 }
 
 // Counts counts updates by verdict.
 type Counts struct{ Admitted, Committed, Late, Duplicate, Refused uint64 }
 
-// New returns a ledger without clients. The error lists every fault of c.
+// New returns a ledger without clients. If c is invalid, the error lists every invalid setting.
 func New(c Config) (*Ledger, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	source := rand.NewPCG(c.Seed, 0x6c6564676572) // a stream of its own: "ledger"
+	source := rand.NewPCG(c.Seed, 0x6c6564676572) // a separate random stream: "ledger" in ASCII
 	l := &Ledger{
-		config: c, selector: c.Selection.Rule.New(), source: source, random: rand.New(source),
-		clients: make([]client, 0, c.Clients), free: make([]uint32, 0, c.Clients),
+		config: c, selector: c.Selection.Rule.New(), rngSource: source, rng: rand.New(source),
+		clients: make([]clientState, 0, c.Clients), idleClients: make([]uint32, 0, c.Clients),
 	}
 	if c.Staleness.UsesGap() {
-		l.path = &staleness.Path{}
+		l.modelPath = &staleness.Path{}
 	}
 	period := int64(0)
 	if t, timed := c.Aggregate.Policy.(aggregate.Timed); timed {
 		period = t.Period()
 	}
 	l.setPeriod(period)
-	_, l.norms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
-	l.rounds = aggregate.Rounds(l.policy)
-	l.closes = aggregate.Never
+	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
+	l.synchronous = aggregate.Rounds(l.policy)
+	l.graceDeadline = aggregate.Never
 	if q, ok := l.policy.(aggregate.Quorate); ok {
-		l.quorum, l.grace = q.Enough()
+		l.quorum, l.gracePeriod = q.Enough()
 	}
 	return l, nil
 }
@@ -100,98 +101,101 @@ func New(c Config) (*Ledger, error) {
 func (l *Ledger) Apply(c Command) *Decision {
 	l.decision = Decision{Assign: l.decision.Assign[:0], Cancel: l.decision.Cancel[:0]}
 	d := &l.decision
-	if l.stopped != "" {
+	if l.stopReason != "" {
 		if c.Kind == Admit {
-			d.Verdict, d.Reason = Refused, RunOver // and not counted: records end with the run
+			d.Verdict, d.Reason = Refused, RunOver // not counted, because the record ends with the run
 		}
 		return d
 	}
 	switch c.Kind {
 	case Register:
-		l.register(c)
+		l.registerClient(c)
 	case Start:
 		l.start(c.Time)
 	case Admit:
-		l.admit(d, c)
+		l.admitUpdate(d, c)
 	case Leave:
-		l.leave(c)
+		l.disconnectClient(c)
 	case Retire:
-		l.retire(c)
+		l.retireClient(c)
 	case Tick:
 		l.tick(d, c.Time)
 	case Measure:
-		l.measure(d, c.Value)
+		l.checkStopTarget(d, c.Value)
 	case Stop:
 		l.stop(d, c.Why)
 	}
 	if l.started {
-		l.proceed(d, c)
+		l.commitAndAssign(d, c)
 	}
 	return d
 }
 
-// proceed closes the window if it is full, and fills free slots with free clients.
-func (l *Ledger) proceed(d *Decision, c Command) {
-	if l.sealed == byUpdates || l.sealed == byTime {
+// commitAndAssign commits the window if it is full, and assigns idle clients to the free
+// concurrency slots.
+func (l *Ledger) commitAndAssign(d *Decision, c Command) {
+	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	if d.Commit == nil && len(l.window) > 0 && l.policy.Full(len(l.window), l.working) {
-		if l.seal(byUpdates, c.Time) {
+	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClients) {
+		if l.trySeal(sealedWhenFull, c.Time) {
 			return
 		}
-		l.windows++
-		l.close(d, c.Time)
-		l.retime(c.Time)
+		l.windowCount++
+		l.commitWindow(d, c.Time)
+		l.reestimatePeriod(c.Time)
 	}
-	l.convene(c.Time)
-	if d.Commit != nil && l.stopped == "" {
-		l.cancel(d)
+	l.startGraceOnQuorum(c.Time)
+	if d.Commit != nil && l.stopReason == "" {
+		l.cancelStaleRounds(d)
 	}
-	// Clients that return together are drawn together. Otherwise the first would have a round to
-	// itself.
-	together := c.Kind == Register && c.Time == l.opened && len(l.window) == 0
-	if l.stopped == "" && (!l.underway() || together) {
-		l.assign(d, c.Time)
+	// Clients that reconnect at the same instant join the same synchronous round. Otherwise the
+	// first to reconnect would get a round to itself.
+	joinsOpenRound := c.Kind == Register && c.Time == l.windowOpenTime && len(l.windowUpdates) == 0
+	if l.stopReason == "" && (!l.isRoundOpen() || joinsOpenRound) {
+		l.assignRounds(d, c.Time)
 	}
 }
 
-// measure compares the stop target with the newest evaluations.
-func (l *Ledger) measure(d *Decision, value float64) {
+// checkStopTarget records an evaluation, and stops the run if the moving average reaches the
+// target.
+func (l *Ledger) checkStopTarget(d *Decision, value float64) {
 	target := l.config.Stop.Target
 	if target == nil {
 		return
 	}
-	if len(l.measures) == target.Mean {
-		copy(l.measures, l.measures[1:])
-		l.measures = l.measures[:target.Mean-1]
+	if len(l.recentTargetMetrics) == target.Mean {
+		copy(l.recentTargetMetrics, l.recentTargetMetrics[1:])
+		l.recentTargetMetrics = l.recentTargetMetrics[:target.Mean-1]
 	}
-	l.measures = append(l.measures, value)
+	l.recentTargetMetrics = append(l.recentTargetMetrics, value)
 	sum := 0.0
-	for _, v := range l.measures {
+	for _, v := range l.recentTargetMetrics {
 		sum += v
 	}
 	mean := sum / float64(target.Mean)
-	if len(l.measures) == target.Mean && (target.Smaller && mean <= target.Value || !target.Smaller && mean >= target.Value) {
+	if len(l.recentTargetMetrics) == target.Mean && (target.Smaller && mean <= target.Value || !target.Smaller && mean >= target.Value) {
 		l.stop(d, "target")
 	}
 }
 
-// Measured replaces the newest evaluations, of which the stop target takes the mean. It is for a
-// run that goes on with another target.
-func (l *Ledger) Measured(newest []float64) { l.measures = newest }
+// Measured replaces the recent evaluations that the stop target averages. Use it when a run resumes
+// with a different target.
+func (l *Ledger) Measured(newest []float64) { l.recentTargetMetrics = newest }
 
 func (l *Ledger) stop(d *Decision, why string) {
-	if l.stopped == "" {
-		l.stopped = why
+	if l.stopReason == "" {
+		l.stopReason = why
 		d.Stopped = why
 	}
 }
 
-// Measures reports whether Moved must be called after every commit.
-func (l *Ledger) Measures() bool { return l.path != nil }
+// Measures reports whether the staleness rule needs step norms. If so, call Moved after every
+// commit.
+func (l *Ledger) Measures() bool { return l.modelPath != nil }
 
-// Moved records the length of the step to the newest version, right after the Apply that committed
-// it.
-func (l *Ledger) Moved(length float64) { l.path.Move(length) }
+// Moved records the L2 norm of the step to the newest version. Call it directly after the Apply
+// that committed the version.
+func (l *Ledger) Moved(length float64) { l.modelPath.Move(length) }
 
-func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
+func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }

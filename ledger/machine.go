@@ -29,52 +29,52 @@ func NewMachine[T vec.Float](c Config, updates compress.Config, optimiser outer.
 	if err != nil {
 		return nil, err
 	}
-	if use, remembers := c.Aggregate.Memory.(aggregate.MeanMemory); remembers {
-		m.remember(use)
+	if memory, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok {
+		m.enableUpdateMemory(memory)
 	}
 	if l.Gathers() {
-		m.gathers()
+		m.enableUpdateBuffer()
 	}
-	m.rules, m.measure = c.Rules, l.Measures()
+	m.semanticsVersion, m.tracksStepNorm = c.Rules, l.Measures()
 	return &Machine[T]{l, m}, nil
 }
 
-// Apply verifies, decides on and applies one command. Update holds the frames of an admit, maybe in
-// several pieces. A version that is not finite stops the run. The decision is valid until the next
-// call.
+// Apply verifies a command, decides on it, and applies the decision to the model. For an admit,
+// update holds the frames, possibly split across several slices. A non-finite model stops the run.
+// The decision is valid until the next call.
 func (m *Machine[T]) Apply(c Command, update ...[]byte) *Decision {
 	var frames []compress.Frame
-	if m.measures(c) {
+	if m.needsUpdateCheck(c) {
 		frames, c.Fault = m.Model.Check(c, update...)
 	}
 	return m.apply(c, frames)
 }
 
-// Admit is Apply for an admit whose frames were verified before.
+// Admit is like Apply, for an admit command whose frames are already parsed and verified.
 func (m *Machine[T]) Admit(c Command, frames []compress.Frame) *Decision {
-	if m.measures(c) {
+	if m.needsUpdateCheck(c) {
 		c.Fault = m.Model.checkVerified(c, frames)
 	}
 	return m.apply(c, frames)
 }
 
-// measures reports whether the decision depends on the update. The ledger refuses an unknown client
-// in any case.
-func (m *Machine[T]) measures(c Command) bool {
+// needsUpdateCheck reports whether the decision on c depends on the content of an update. It does
+// not for an unknown client, which the ledger always refuses.
+func (m *Machine[T]) needsUpdateCheck(c Command) bool {
 	return c.Kind == Admit && c.Fault == None && m.Ledger.Known(c.Client)
 }
 
 func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
-	if m.measures(c) {
+	if m.needsUpdateCheck(c) {
 		c.Norm = m.Model.Norm(frames)
 	}
 	d := m.Ledger.Apply(c)
 	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets {
-		m.Model.forget(c.Client)
+		m.Model.scheduleMemoryReset(c.Client)
 	}
-	switch gathers := m.Model.gathered != nil; {
+	switch gathers := m.Model.updateBuffer != nil; {
 	case gathers && d.Verdict == Admitted:
-		m.Model.gather(frames)
+		m.Model.bufferUpdate(frames)
 	case d.Verdict.Decoded():
 		m.Model.Decode(frames, d.Weight, m.Ledger.Samples(c.Client))
 	}
@@ -82,32 +82,33 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	return d
 }
 
-// commit makes the version of a decision, if it has one.
+// commit applies the decision's commit, if there is one, to the model.
 func (m *Machine[T]) commit(d *Decision) {
 	if d.Commit != nil {
 		rate := d.Commit.Rate * m.Ledger.config.Schedule.Factor(d.Commit.Version-1)
-		if u := m.Model.updates; u != nil { // by the rules, which a snapshot may have changed
-			u.uptake = m.Ledger.Uptake()
+		if u := m.Model.updateMemory; u != nil { // depends on the semantics version, which Restore may have changed
+			u.emaCoefficient = m.Ledger.Uptake()
 		}
-		m.Model.Commit(d.Commit.Scale, rate, float64(m.Ledger.samples))
-		m.settle(d)
+		m.Model.Commit(d.Commit.Scale, rate, float64(m.Ledger.totalSamples))
+		m.reportStepToLedger(d)
 	}
 }
 
-// settle tells the ledger of the newest version what its later decisions need.
-func (m *Machine[T]) settle(d *Decision) {
+// reportStepToLedger passes the measurements of the newest server step to the ledger, and stops the
+// run if the model has diverged.
+func (m *Machine[T]) reportStepToLedger(d *Decision) {
 	if m.Ledger.Measures() {
-		m.Ledger.Moved(m.Model.moved)
+		m.Ledger.Moved(m.Model.lastStepNorm)
 	}
 	if m.Ledger.Compares() {
-		m.Ledger.Turned(m.Model.updates.turn(m.Model.sample))
+		m.Ledger.Turned(m.Model.updateMemory.sampleAndCompare(m.Model.sampleIndices))
 	}
 	if m.Model.diverged {
 		m.Ledger.stop(d, "diverged")
 	}
 }
 
-// Digest is the SHA-256 of ledger and model, in hexadecimal.
+// Digest returns the SHA-256 of the ledger's and the model's state, in hexadecimal.
 func (m *Machine[T]) Digest() string {
 	h := sha256.New()
 	h.Write(m.Ledger.AppendSnapshot(nil))
@@ -130,7 +131,7 @@ func NextEntry(log []byte) (c Command, update, rest []byte, err error) {
 	}
 	r := wire.Reader{Rest: log}
 	if update = r.Take(int(r.Uint32())); r.Failed {
-		return Command{}, nil, nil, fmt.Errorf("%w: its update is cut short", ErrCommand)
+		return Command{}, nil, nil, fmt.Errorf("%w: the update in a recorded log entry is truncated", ErrCommand)
 	}
 	return c, update, r.Rest, nil
 }

@@ -184,7 +184,7 @@ func TestModelGoesOnFromASnapshot(t *testing.T) {
 			return m
 		}
 		feed := func(m *Model[float32], step int) {
-			for i, sum := 0, m.sum.whole(); i < len(sum); i++ {
+			for i, sum := 0, m.sum.materialise(); i < len(sum); i++ {
 				sum[i] += float32(math.Sin(float64(step*(i+1)))) * float32(step)
 			}
 			m.Commit(.5, 1, 1)
@@ -220,7 +220,7 @@ func TestStatisticsAreAveraged(t *testing.T) {
 				t.Fatal(err)
 			}
 			for step := range 4 {
-				for i, sum := 0, m.sum.whole(); i < len(sum); i++ {
+				for i, sum := 0, m.sum.materialise(); i < len(sum); i++ {
 					sum[i] = 1
 				}
 				m.Commit(.5, .1, 1)

@@ -5,65 +5,70 @@ import (
 	"weir/vec"
 )
 
-// updateMemory is the server's half of aggregate.MeanMemory. It counts in samples, not in shares of
-// the data, so a client that joins changes no earlier sum.
+// updateMemory is the server-side state of aggregate.MeanMemory (variance reduction). It weights
+// clients by their sample counts n_i, not by data shares, so a newly joined client invalidates no
+// earlier sum.
 type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
-	total    []T     // sum of n_i h_i over all clients; the window's sum is that of n_i q_i
-	admitted float64 // samples of the clients in the window
-	uptake   float64 // the part of what has changed that clients send
-	tile     [tile]T
-	restart  bool   // at the next version: a client has lost its h, and nobody else knows it
-	samples  [2][]T // of total, for turn: the last and the one before; their values never change
+	total          []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
+	windowSamples  float64 // total sample count of the clients in the open window
+	emaCoefficient float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
+	tileBuffer     [tileLen]T
+	resetPending   bool   // reset the memory at the next commit: a client has lost its h_i, which only it knew
+	subsamples     [2][]T // the last two subsamples of total, newest first, for sampleAndCompare; never modified
 
-	// Of the version that is made: the weights of the window's sum, for parameters and for
-	// statistics, and that of total.
-	fresh, mean, share T
+	// These factors apply to the commit in progress: freshWeight scales the window's sum for
+	// parameters, statisticsWeight scales it for statistics, and memoryWeight scales total.
+	freshWeight, statisticsWeight, memoryWeight T
 }
 
-// remember makes the model keep an update memory. Call it before the first update.
-func (m *Model[T]) remember(rule aggregate.MeanMemory) {
-	m.updates = &updateMemory[T]{MeanMemory: rule, uptake: 1, total: make([]T, m.codec.Dim())}
-	m.updates.unsample(m.trained)
+// enableUpdateMemory makes the model keep an update memory. Call it before the first update.
+func (m *Model[T]) enableUpdateMemory(rule aggregate.MeanMemory) {
+	m.updateMemory = &updateMemory[T]{MeanMemory: rule, emaCoefficient: 1, total: make([]T, m.codec.Dim())}
+	m.updateMemory.resetSubsamples(m.numTrainable)
 }
 
-// forget makes the next version restart the memory if it holds an update of the client. Only the
-// client knows its h.
-func (m *Model[T]) forget(client uint32) {
-	if m.updates != nil && m.Cursor(client).Step > 0 {
-		m.updates.restart = true
+// scheduleMemoryReset resets the update memory at the next commit if it includes an update from the
+// client. The server cannot subtract that client's h_i, because only the client knows it.
+func (m *Model[T]) scheduleMemoryReset(client uint32) {
+	if m.updateMemory != nil && m.Cursor(client).Step > 0 {
+		m.updateMemory.resetPending = true
 	}
 }
 
-// begin prepares the memory for a version. Samples is the size of all clients' data.
-func (u *updateMemory[T]) begin(samples float64) {
-	u.fresh, u.mean, u.share = T(u.Fresh/u.uptake/u.admitted), T(1/u.uptake/u.admitted), T(1/samples)
+// prepareCommit computes the weights for the next commit. totalSamples is the sum of all clients'
+// dataset sizes.
+func (u *updateMemory[T]) prepareCommit(totalSamples float64) {
+	u.freshWeight = T(u.Fresh / u.emaCoefficient / u.windowSamples)
+	u.statisticsWeight = T(1 / u.emaCoefficient / u.windowSamples)
+	u.memoryWeight = T(1 / totalSamples)
 }
 
-// blend adds a part of the window's sum, from coordinate lo on, to the memory, and turns it into
-// the gradient of the version. Statistics pass through it only before RulesV4.
-func (u *updateMemory[T]) blend(sum []T, lo int, trained bool) {
-	fresh := u.mean
+// blendIntoGradient adds a tile of the window's sum, starting at coordinate lo, to the memory, and
+// converts the tile in place into the pseudo-gradient. Statistics are blended only before
+// RulesV4.
+func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
+	fresh := u.statisticsWeight
 	if trained {
-		fresh = u.fresh
+		fresh = u.freshWeight
 	}
 	total := u.total[lo:]
-	n := copy(u.tile[:], sum)
+	n := copy(u.tileBuffer[:], sum)
 	vec.Scale(sum, fresh)
-	vec.Axpy(sum, u.share, total)
-	vec.Add(total[:n], u.tile[:n])
+	vec.Axpy(sum, u.memoryWeight, total)
+	vec.Add(total[:n], u.tileBuffer[:n])
 }
 
-// endMemory begins the next window of the update memory.
-func (m *Model[T]) endMemory() {
-	u := m.updates
-	u.admitted = 0
-	if u.restart {
+// finishMemoryWindow prepares the update memory for the next window, and performs a pending reset.
+func (m *Model[T]) finishMemoryWindow() {
+	u := m.updateMemory
+	u.windowSamples = 0
+	if u.resetPending {
 		clear(u.total)
-		u.unsample(m.trained)
+		u.resetSubsamples(m.numTrainable)
 		for i := range m.cursors {
 			m.cursors[i].Epoch, m.cursors[i].Step = m.cursors[i].Epoch+1, 0
 		}
-		u.restart = false
+		u.resetPending = false
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"weir/staleness"
 )
 
-// remembering is a run whose server remembers updates, with clients of unequal data.
-type remembering struct {
+// memoryRun is a run whose server remembers updates, with clients of unequal data.
+type memoryRun struct {
 	t       *rapid.T
 	machine *ledger.Machine[float64]
 	encoder *compress.Encoder[float64]
@@ -31,16 +31,16 @@ const (
 	memoryClients = 4
 )
 
-func (r *remembering) samples(i int) uint64 { return uint64(1 + i) }
+func (r *memoryRun) samples(i int) uint64 { return uint64(1 + i) }
 
-func (r *remembering) apply(c ledger.Command, update []byte) *ledger.Decision {
+func (r *memoryRun) apply(c ledger.Command, update []byte) *ledger.Decision {
 	r.now++
 	c.Time = r.now
 	return r.machine.Apply(c, update)
 }
 
 // note tells a client its state at the server, as a Sync does.
-func (r *remembering) note(i int, outcomes ...protocol.Outcome) {
+func (r *memoryRun) note(i int, outcomes ...protocol.Outcome) {
 	at := r.machine.Ledger.Standing(uint32(i))
 	r.clients[i].Sync(protocol.Note{
 		Seq: at.Seq, Base: r.machine.Ledger.Version(), Awaited: at.Awaited,
@@ -56,7 +56,7 @@ func (r *remembering) note(i int, outcomes ...protocol.Outcome) {
 }
 
 // round has a client do a round, whose update arrives or is damaged on its way.
-func (r *remembering) round(i int) {
+func (r *memoryRun) round(i int) {
 	c, m := r.clients[i], r.machine
 	r.note(i)
 	seq, ok := c.Begin()
@@ -82,8 +82,8 @@ func (r *remembering) round(i int) {
 	r.note(i, outcome)
 }
 
-// loses has a client begin again with an empty folder.
-func (r *remembering) loses(i int) {
+// loseState has a client begin again with an empty folder.
+func (r *memoryRun) loseState(i int) {
 	at := r.machine.Ledger.Standing(uint32(i))
 	c := &client.Client[float64]{Codec: r.machine.Model.Codec()}
 	n := protocol.Note{Seq: at.Seq, Awaited: at.Awaited, Epoch: r.machine.Model.Cursor(uint32(i)).Epoch}
@@ -112,7 +112,7 @@ func TestServerRemembersWhatClientsDo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &remembering{t: t, machine: m, encoder: m.Model.Codec().NewEncoder()}
+		r := &memoryRun{t: t, machine: m, encoder: m.Model.Codec().NewEncoder()}
 		for i := range memoryClients {
 			r.clients = append(r.clients, &client.Client[float64]{Codec: m.Model.Codec(), Memory: m.Model.Codec().NewMemory(0)})
 			r.apply(ledger.Command{Kind: ledger.Register, Client: uint32(i), Samples: r.samples(i)}, nil)
@@ -122,7 +122,7 @@ func TestServerRemembersWhatClientsDo(t *testing.T) {
 			i := rapid.IntRange(0, memoryClients-1).Draw(t, "client")
 			switch rapid.IntRange(0, 19).Draw(t, "event") {
 			case 0:
-				r.loses(i)
+				r.loseState(i)
 			case 1:
 				r.apply(ledger.Command{Kind: ledger.Leave, Client: uint32(i)}, nil)
 				r.apply(ledger.Command{Kind: ledger.Retire, Client: uint32(i)}, nil)
@@ -136,7 +136,7 @@ func TestServerRemembersWhatClientsDo(t *testing.T) {
 }
 
 // compare checks the server's sum, unless a restart is due or a client's loss is not known yet.
-func (r *remembering) compare() {
+func (r *memoryRun) compare() {
 	if r.machine.Model.Restarting() {
 		return
 	}

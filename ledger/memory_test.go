@@ -18,7 +18,7 @@ func TestWorkedMemoryInWindows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.remember(aggregate.MeanMemory{})
+	m.enableUpdateMemory(aggregate.MeanMemory{})
 	optima := []float64{6, 0, 3}
 	encoder := m.Codec().NewEncoder()
 	base := make([]float64, len(optima)) // the model that each client works from
@@ -43,7 +43,7 @@ func TestWorkedMemoryInWindows(t *testing.T) {
 			}
 			m.Decode(frames, 1, 1)
 		}
-		m.updates.Fresh = float64(len(arrived)) / float64(len(optima)) // their share of H
+		m.updateMemory.Fresh = float64(len(arrived)) / float64(len(optima)) // their share of H
 		m.Commit(1, 1, float64(len(optima)))
 		for _, i := range arrived {
 			base[i] = m.Newest().X[0]
@@ -63,7 +63,7 @@ func TestServerMemoryOfManyClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.remember(aggregate.MeanMemory{Fresh: .5})
+	m.enableUpdateMemory(aggregate.MeanMemory{Fresh: .5})
 	encoder := m.Codec().NewEncoder()
 	g := make([]float32, dim)
 	for i := range uint32(clients) {

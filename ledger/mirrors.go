@@ -7,55 +7,55 @@ import (
 	"weir/vec"
 )
 
-// Mirrors stores the server's mirrors: a vector h of d values for every client that has sent an
-// update. The model uses one at a time.
+// Mirrors stores the server's copies of the clients' error feedback estimates: one model-sized
+// vector h for every client that has sent an update. The model accesses one mirror at a time.
 type Mirrors[T vec.Float] interface {
 	// Has reports whether the client has a mirror.
 	Has(client uint32) bool
-	// Get returns the client's mirror, a new one if it has none. The caller may change it until the
-	// next call.
+	// Get returns the client's mirror, creating it if necessary. The caller may modify the mirror
+	// until the next call.
 	Get(client uint32) *compress.Mirror[T]
 	// Set stores a client's mirror.
 	Set(client uint32, m *compress.Mirror[T])
 }
 
-// KeepMirrors makes the model use store instead of memory. Call it before the first update.
+// KeepMirrors replaces the default in-memory mirror store. Call it before the first update.
 func (m *Model[T]) KeepMirrors(store Mirrors[T]) { m.mirrors = store }
 
-// inMemory stores mirrors in memory, without a limit.
-type inMemory[T vec.Float] struct {
-	codec   *compress.Codec[T]
-	mirrors []*compress.Mirror[T]
-	frozen  []bool // by client: a snapshot shares the mirror
+// inMemoryMirrors is a Mirrors store that keeps all mirrors in memory, without a size limit.
+type inMemoryMirrors[T vec.Float] struct {
+	codec              *compress.Codec[T]
+	mirrors            []*compress.Mirror[T]
+	sharedWithSnapshot []bool // indexed by client: whether a snapshot shares the mirror
 }
 
-func (s *inMemory[T]) Has(client uint32) bool {
+func (s *inMemoryMirrors[T]) Has(client uint32) bool {
 	return int(client) < len(s.mirrors) && s.mirrors[client] != nil
 }
 
-func (s *inMemory[T]) Get(client uint32) *compress.Mirror[T] {
+func (s *inMemoryMirrors[T]) Get(client uint32) *compress.Mirror[T] {
 	if !s.Has(client) {
 		s.Set(client, s.codec.NewMirror())
 	}
-	if int(client) < len(s.frozen) && s.frozen[client] {
-		s.frozen[client] = false
+	if int(client) < len(s.sharedWithSnapshot) && s.sharedWithSnapshot[client] {
+		s.sharedWithSnapshot[client] = false
 		s.mirrors[client] = s.mirrors[client].Clone()
 	}
 	return s.mirrors[client]
 }
 
-func (s *inMemory[T]) Set(client uint32, m *compress.Mirror[T]) {
+func (s *inMemoryMirrors[T]) Set(client uint32, m *compress.Mirror[T]) {
 	for int(client) >= len(s.mirrors) {
 		s.mirrors = append(s.mirrors, nil)
 	}
 	s.mirrors[client] = m
 }
 
-// freeze returns the present mirrors. A mirror that changes afterwards is copied first.
-func (s *inMemory[T]) freeze() *inMemory[T] {
-	s.frozen = make([]bool, len(s.mirrors))
-	for i := range s.frozen {
-		s.frozen[i] = true
+// freeze returns a copy-on-write snapshot of the mirrors.
+func (s *inMemoryMirrors[T]) freeze() *inMemoryMirrors[T] {
+	s.sharedWithSnapshot = make([]bool, len(s.mirrors))
+	for i := range s.sharedWithSnapshot {
+		s.sharedWithSnapshot[i] = true
 	}
-	return &inMemory[T]{codec: s.codec, mirrors: slices.Clone(s.mirrors)}
+	return &inMemoryMirrors[T]{codec: s.codec, mirrors: slices.Clone(s.mirrors)}
 }

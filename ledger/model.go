@@ -14,59 +14,60 @@ import (
 	"weir/vec"
 )
 
-// Version is a published model. Its vector does not change while it is held.
+// Version is one published version of the global model. X does not change while the version is held
+// (see Model.Hold).
 type Version[T vec.Float] struct {
-	Number uint64
-	X      []T
-	Bytes  int // encoded size: of the frames since the previous version, or of the whole model
-	held   int
+	Number   uint64
+	X        []T
+	Bytes    int // download size: the encoded difference from the previous version, or the full model
+	refCount int
 }
 
-// Model holds the vectors: the newest version, the window's sum and the outer optimiser's state.
-// Vectors counts them.
+// Model holds the state machine's vectors: the newest version, the window's weighted sum and the
+// server optimiser's state. The function Vectors returns how many there are.
 type Model[T vec.Float] struct {
-	codec   *compress.Codec[T]
-	outer   outer.Optimiser
-	memory  *outer.Memory[T] // the optimiser's
-	newest  *Version[T]
-	sum     windowSum[T]
-	spare   []*Version[T] // released, to be overwritten
-	down    *downlink[T]  // nil when versions travel whole
-	dense   int           // bytes of a version that travels whole
-	trained int           // parameters that the outer optimiser moves; statistics follow them
+	codec          *compress.Codec[T]
+	optimiser      outer.Optimiser
+	optimiserState *outer.Memory[T] // momentum buffers and other optimiser state
+	newest         *Version[T]
+	sum            windowSum[T]
+	spareVersions  []*Version[T] // released versions, for reuse
+	downlink       *downlink[T]  // nil if versions are sent in full
+	denseBytes     int           // encoded size of a version that is sent in full
+	numTrainable   int           // number of trainable parameters; the statistics follow them in the vector
 
-	cursors []compress.Cursor // by client; empty unless the codec is Ordered
+	cursors []compress.Cursor // error feedback positions, indexed by client; empty unless the codec is Ordered
 	mirrors Mirrors[T]
-	scratch []T // for norms
+	scratch []T // buffer for computing norms
 	frames  []compress.Frame
 
-	frozen bool // a snapshot shares the vectors that a commit changes: they are copied before
+	sharedWithSnapshot bool // a snapshot shares the vectors, so a commit must copy them before writing
 
-	diverged bool // the last step led to a NaN or infinite value
+	diverged bool // the last step produced a NaN or infinite value
 
-	rules   Rules
-	updates *updateMemory[T] // nil without one
+	semanticsVersion Rules
+	updateMemory     *updateMemory[T] // nil unless aggregate.memory is mean
 
-	statistics statistics[T]
+	statistics statisticsState[T]
 
-	gathered *gathered[T] // nil unless a program combines the updates
+	updateBuffer *updateBuffer[T] // nil unless an external program aggregates the updates
 
-	measure bool    // measure the length of every step
-	before  []T     // the model before the step, to measure its length
-	moved   float64 // ||x - x'||, of the published versions
+	tracksStepNorm   bool    // whether to compute lastStepNorm at every commit
+	paramsBeforeStep []T     // copy of the model before the step, for computing lastStepNorm
+	lastStepNorm     float64 // L2 distance between the last two published versions
 
-	motion   Motion
-	sample   []int     // parameters on which it is measured
-	start    []T       // their values before the step
-	gradient []float32 // and their gradient
-	seen     int       // how many of these are known
-	scale    T         // of the gradient
+	motion          Motion
+	sampleIndices   []int     // indices of the parameters on which motion is measured
+	sampledParams   []T       // values of the sampled parameters before the step
+	sampledGradient []float32 // pseudo-gradient at the sampled parameters
+	sampledCount    int       // number of entries of sampledGradient filled so far
+	gradientScale   T         // factor that turns the window's sum into the pseudo-gradient
 
-	take func(lo, hi int) []T // part
+	gradientTileFunc func(lo, hi int) []T // the method value gradientTile, stored to avoid an allocation per commit
 }
 
-// NewModel returns a model at version 0 with the parameters of start. C is the compression of
-// updates and versions.
+// NewModel returns a model at version 0 with the initial parameters start. The config c selects the
+// compression of updates and of downloaded versions.
 func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optimiser, start []T) (*Model[T], error) {
 	d := len(start)
 	codec, err := compress.NewCodec[T](c, d, seed)
@@ -74,60 +75,60 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 		return nil, err
 	}
 	m := &Model[T]{
-		codec: codec, outer: optimiser, memory: outer.NewMemory[T](optimiser, d-c.Means), trained: d - c.Means,
-		sum: windowSum[T]{codec: codec}, mirrors: &inMemory[T]{codec: codec},
+		codec: codec, optimiser: optimiser, optimiserState: outer.NewMemory[T](optimiser, d-c.Means), numTrainable: d - c.Means,
+		sum: windowSum[T]{codec: codec}, mirrors: &inMemoryMirrors[T]{codec: codec},
 	}
-	m.newest, m.take = &Version[T]{X: vec.Clone(start), held: 1}, m.part
+	m.newest, m.gradientTileFunc = &Version[T]{X: vec.Clone(start), refCount: 1}, m.gradientTile
 	whole, err := compress.NewWhole[T](d)
 	if err != nil {
 		return nil, err
 	}
-	m.dense = whole.Fragments()*compress.HeaderSize + d*vec.Size[T]()
-	if c.Versions().Lossless() && !sparse(c, optimiser) {
+	m.denseBytes = whole.Fragments()*compress.HeaderSize + d*vec.Size[T]()
+	if c.Versions().Lossless() && !hasSparseSteps(c, optimiser) {
 		return m, nil
 	}
 	down, err := compress.NewCodec[T](c.Versions(), d, ^seed)
 	if err != nil {
 		return nil, err
 	}
-	m.down = &downlink[T]{codec: down, encoder: down.NewEncoder()}
+	m.downlink = &downlink[T]{codec: down, encoder: down.NewEncoder()}
 	if !c.Versions().Lossless() {
-		m.down.exact, m.down.gap = vec.Clone(start), make([]T, d)
+		m.downlink.exactModel, m.downlink.residual = vec.Clone(start), make([]T, d)
 	}
 	return m, nil
 }
 
-// Vectors is the most vectors of d that a model with this configuration holds, without mirrors: its
-// state, a copy of it while a snapshot is written, and scratch. It takes one more for every older
-// version that is held besides that of the snapshot.
-func Vectors(rules Config, c compress.Config, o outer.Optimiser) int {
+// Vectors returns the maximum number of model-sized vectors that a Model with this configuration
+// holds, excluding mirrors: its state, a copy of the state while a snapshot is written, and scratch
+// buffers. Each older version that is held, other than the snapshot's, adds one vector.
+func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
 	state, _ := o.Memory()
 	state += 2 // the newest version and the window's sum
 	scratch := 0
 	if !c.Versions().Lossless() {
-		state, scratch = state+1, scratch+1 // the exact model; the gap
+		state, scratch = state+1, scratch+1 // the downlink's exact model, and its residual
 	}
-	if _, remembers := rules.Aggregate.Memory.(aggregate.MeanMemory); remembers {
+	if _, ok := cfg.Aggregate.Memory.(aggregate.MeanMemory); ok {
 		state++
 	}
-	if _, gathers := rules.Aggregate.Combine.(aggregate.ByProgram); gathers { // a snapshot shares the updates
-		scratch += 1 + cmp.Or(aggregate.Quota(rules.Aggregate.Policy), rules.Concurrency)
+	if _, gathers := cfg.Aggregate.Combine.(aggregate.ByProgram); gathers { // a snapshot shares the updates
+		scratch += 1 + cmp.Or(aggregate.Quota(cfg.Aggregate.Policy), cfg.Concurrency)
 	}
-	if rules.Staleness.UsesGap() {
+	if cfg.Staleness.UsesGap() {
 		scratch++
 	}
 	return 2*state + scratch
 }
 
-// Codec is the codec of the updates.
+// Codec returns the codec that decodes updates.
 func (m *Model[T]) Codec() *compress.Codec[T] { return m.codec }
 
-// Dense is the size in bytes of a version that is sent whole.
-func (m *Model[T]) Dense() int { return m.dense }
+// Dense returns the size in bytes of a version that is sent in full.
+func (m *Model[T]) Dense() int { return m.denseBytes }
 
-// Check verifies an update before the ledger decides on it: its frames, that they match the
-// command, and that the feedback rule can decode them now. The frames are valid until the next
-// call.
+// Check verifies an update before the ledger decides on it: the frames must be valid, match the
+// command, and be next in the client's error feedback sequence. The returned frames are valid until
+// the next call.
 func (m *Model[T]) Check(c Command, update ...[]byte) ([]compress.Frame, Reason) {
 	read := m.codec.Frames
 	if c.Verified {
@@ -144,29 +145,29 @@ func (m *Model[T]) Check(c Command, update ...[]byte) ([]compress.Frame, Reason)
 	return frames, m.checkVerified(c, frames)
 }
 
-// checkVerified is Check for frames that were verified before.
+// checkVerified performs the rest of Check on frames that are already parsed and verified.
 func (m *Model[T]) checkVerified(c Command, frames []compress.Frame) Reason {
-	return cmp.Or(m.fits(c, frames[0].Header), m.checkStatistics(frames))
+	return cmp.Or(m.checkHeader(c, frames[0].Header), m.checkStatistics(frames))
 }
 
-// fits checks that a verified update matches its command, and that the feedback rule can decode it
-// now.
-func (m *Model[T]) fits(c Command, first compress.Header) Reason {
+// checkHeader checks that an update's header matches its command, and that the update is next in
+// the client's error feedback sequence.
+func (m *Model[T]) checkHeader(c Command, first compress.Header) Reason {
 	if first.Client != c.Client || first.Seq != c.Seq || first.Base != c.Base {
 		return BadFrame
 	}
 	if m.codec.Ordered() {
-		if _, err := m.cursor(c.Client).Next(first); err != nil {
+		if _, err := m.mutableCursor(c.Client).Next(first); err != nil {
 			return OutOfStep
 		}
 	}
 	return None
 }
 
-// Norm is the norm of what verified frames would add to the window's sum at weight 1. Statistics
-// that are values do not count.
+// Norm returns the L2 norm of the decoded update, as it would enter the window's sum with weight 1.
+// Statistics that are sent as values are excluded.
 func (m *Model[T]) Norm(frames []compress.Frame) float64 {
-	frames, _ = m.split(frames)
+	frames, _ = m.splitFrames(frames)
 	var mirror *compress.Mirror[T]
 	if client := frames[0].Client; m.codec.Mirrored() && m.mirrors.Has(client) {
 		mirror = m.mirrors.Get(client)
@@ -176,16 +177,17 @@ func (m *Model[T]) Norm(frames []compress.Frame) float64 {
 	return math.Sqrt(squares)
 }
 
-// cursor is the server's position in a client's updates, when the codec is Ordered.
-func (m *Model[T]) cursor(client uint32) *compress.Cursor {
+// mutableCursor returns the server's position in a client's error feedback sequence, creating it if
+// necessary. Use it only if the codec is Ordered.
+func (m *Model[T]) mutableCursor(client uint32) *compress.Cursor {
 	for int(client) >= len(m.cursors) {
 		m.cursors = append(m.cursors, compress.Cursor{})
 	}
 	return &m.cursors[client]
 }
 
-// Cursor is the server's position in a client's updates. It is zero when the codec is not Ordered,
-// and for a client that has never sent an update.
+// Cursor returns the server's position in a client's error feedback sequence. It is zero if the
+// codec is not Ordered, or if the client has never sent an update.
 func (m *Model[T]) Cursor(client uint32) compress.Cursor {
 	if int(client) >= len(m.cursors) {
 		return compress.Cursor{}
@@ -193,117 +195,118 @@ func (m *Model[T]) Cursor(client uint32) compress.Cursor {
 	return m.cursors[client]
 }
 
-// Decode adds an update to the window's sum, and advances the server's copy of the client's
-// feedback state. Frames come from Check. The update counts with weight or, under an update memory,
-// with the client's number of samples.
+// Decode adds an update to the window's sum, and advances the server's copy of the client's error
+// feedback state. The frames must come from Check. The update is multiplied by weight or, with an
+// update memory, by the client's sample count.
 func (m *Model[T]) Decode(frames []compress.Frame, weight, samples float64) {
-	m.follow(frames[0])
-	frames, values := m.split(frames)
+	m.advanceCursor(frames[0])
+	frames, values := m.splitFrames(frames)
 	if m.codec.Mirrored() {
-		mirror, sum := m.mirrors.Get(frames[0].Client), m.sum.whole()
+		mirror, sum := m.mirrors.Get(frames[0].Client), m.sum.materialise()
 		for _, f := range frames {
 			m.codec.Advance(mirror, sum, T(weight), f)
 		}
-		m.addValues(values, weight)
+		m.addStatistics(values, weight)
 		return
 	}
-	if u := m.updates; u != nil {
-		if weight == 0 { // late: what it changes belongs to no version
-			m.own()
+	if u := m.updateMemory; u != nil {
+		if weight == 0 { // a late update enters only the update memory, not the window's sum
+			m.copyOnWrite()
 			for _, f := range frames {
 				m.codec.Add(u.total, T(samples), f)
 			}
 			return
 		}
-		u.admitted += samples
+		u.windowSamples += samples
 		weight = samples
 	}
 	m.sum.add(frames, T(weight))
-	m.addValues(values, weight)
+	m.addStatistics(values, weight)
 }
 
-// follow moves the cursor of a client past its update, which begins with the frame f.
-func (m *Model[T]) follow(f compress.Frame) {
+// advanceCursor moves a client's cursor past the update whose first frame is f.
+func (m *Model[T]) advanceCursor(f compress.Frame) {
 	if !m.codec.Ordered() {
 		return
 	}
-	at := m.cursor(f.Client)
-	next := must(at.Next(f.Header)) // Check passed it
-	if m.updates != nil && next.Epoch > at.Epoch && at.Step > 0 {
-		m.updates.restart = true
+	at := m.mutableCursor(f.Client)
+	next := must(at.Next(f.Header)) // cannot fail: Check has accepted the header
+	if m.updateMemory != nil && next.Epoch > at.Epoch && at.Step > 0 {
+		m.updateMemory.resetPending = true
 	}
 	*at = next
 }
 
-// Commit makes the next version from the window's sum. Rate multiplies the outer optimiser's own
-// rate. Samples is the size of all clients' data, for the update memory.
+// Commit applies the server optimiser to the window's sum and publishes the next version. The rate
+// multiplies the optimiser's learning rate. The update memory needs samples, the sum of all
+// clients' dataset sizes.
 func (m *Model[T]) Commit(scale, rate, samples float64) {
-	m.own()
+	m.copyOnWrite()
 	last := m.newest
-	if m.measure {
-		m.before = append(m.before[:0], last.X...)
+	if m.tracksStepNorm {
+		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
 	}
-	next := m.blank()
-	m.beforeStep(T(scale))
-	if m.updates != nil {
-		m.updates.begin(samples)
+	next := m.allocateVersion()
+	m.sampleBeforeStep(T(scale))
+	if m.updateMemory != nil {
+		m.updateMemory.prepareCommit(samples)
 	}
-	next.Number, next.Bytes = last.Number+1, m.dense
-	mean := T(scale) // the factor of the statistics' gradient
-	if m.averages() {
-		mean = m.closeMean(scale)
+	next.Number, next.Bytes = last.Number+1, m.denseBytes
+	statisticsRate := T(scale) // step size for the statistics
+	if m.averagesStatistics() {
+		statisticsRate = m.finishStatistics(scale)
 	}
 	var finite bool
 	switch {
-	case m.down == nil:
-		finite = m.step(next.X, last.X, T(scale), T(rate), mean)
-	case m.down.exact == nil:
-		factor := outer.Factor(m.outer.(outer.Linear), T(scale), T(rate)) // sparse has checked the type
-		next.Bytes, finite = m.down.move(next, last, m.take, -factor, -mean, m.dense)
+	case m.downlink == nil:
+		finite = m.applyOptimiser(next.X, last.X, T(scale), T(rate), statisticsRate)
+	case m.downlink.exactModel == nil:
+		factor := outer.Factor(m.optimiser.(outer.Linear), T(scale), T(rate)) // hasSparseSteps has checked the type
+		next.Bytes, finite = m.downlink.applySparseStep(next, last, m.gradientTileFunc, -factor, -statisticsRate, m.denseBytes)
 	default:
-		finite = m.step(m.down.exact, m.down.exact, T(scale), T(rate), mean)
-		next.Bytes = m.down.publish(next, last, m.dense)
+		finite = m.applyOptimiser(m.downlink.exactModel, m.downlink.exactModel, T(scale), T(rate), statisticsRate)
+		next.Bytes = m.downlink.publishCompressed(next, last, m.denseBytes)
 	}
 	m.sum.clear()
-	if m.updates != nil {
-		m.endMemory()
+	if m.updateMemory != nil {
+		m.finishMemoryWindow()
 	}
-	m.finish(next, last, finite)
+	m.publishVersion(next, last, finite)
 }
 
-// finish publishes the next version.
-func (m *Model[T]) finish(next, last *Version[T], finite bool) {
+// publishVersion makes next the newest version, and measures the step that led to it.
+func (m *Model[T]) publishVersion(next, last *Version[T], finite bool) {
 	if next != last {
-		next.held = 1
+		next.refCount = 1
 		m.Release(last)
 	}
 	m.newest = next
-	m.afterStep()
+	m.measureStep()
 	m.diverged = !finite
-	if m.measure {
-		vec.Sub(m.before, next.X, m.before)
-		m.moved = math.Sqrt(vec.Norm2(m.before[:len(m.before)-len(m.Statistics())]))
+	if m.tracksStepNorm {
+		vec.Sub(m.paramsBeforeStep, next.X, m.paramsBeforeStep)
+		m.lastStepNorm = math.Sqrt(vec.Norm2(m.paramsBeforeStep[:len(m.paramsBeforeStep)-len(m.Statistics())]))
 	}
 }
 
-// part returns a part of the version's gradient, before it is scaled: the coordinates from lo to
-// hi. Parts are taken in order, and whoever takes one clears it.
-func (m *Model[T]) part(lo, hi int) []T {
-	sum := m.sum.part(lo, hi)
-	if m.updates != nil && (lo < m.trained || !m.averages()) {
-		m.updates.blend(sum, lo, lo < m.trained)
+// gradientTile returns coordinates lo to hi of the unscaled pseudo-gradient. Tiles must be
+// requested in order, and the caller must zero each tile after use.
+func (m *Model[T]) gradientTile(lo, hi int) []T {
+	sum := m.sum.takeTile(lo, hi)
+	if m.updateMemory != nil && (lo < m.numTrainable || !m.averagesStatistics()) {
+		m.updateMemory.blendIntoGradient(sum, lo, lo < m.numTrainable)
 	}
-	m.observe(sum, lo)
+	m.sampleGradient(sum, lo)
 	return sum
 }
 
-// parts yields the ranges of coordinates that a version is made of, one after the other. None has
-// both parameters and statistics.
-func (m *Model[T]) parts(yield func(lo, hi int) bool) {
+// tileRanges yields consecutive coordinate ranges that cover the model. No range contains both
+// trainable parameters and statistics.
+func (m *Model[T]) tileRanges(yield func(lo, hi int) bool) {
 	for lo, hi := 0, 0; lo < m.codec.Dim(); lo = hi {
-		hi = min(lo+tile, m.codec.Dim())
-		if lo < m.trained {
-			hi = min(hi, m.trained)
+		hi = min(lo+tileLen, m.codec.Dim())
+		if lo < m.numTrainable {
+			hi = min(hi, m.numTrainable)
 		}
 		if !yield(lo, hi) {
 			return
@@ -311,97 +314,100 @@ func (m *Model[T]) parts(yield func(lo, hi int) bool) {
 	}
 }
 
-// step makes the next model from the gradient, and reports whether it is finite: the outer
-// optimiser moves what is trained, and statistics move by mean times their gradient.
-func (m *Model[T]) step(next, x []T, scale, rate, mean T) (finite bool) {
-	n := m.trained
-	linear, ok := m.outer.(outer.Linear)
+// applyOptimiser writes the next model into next, and reports whether it is finite. The server
+// optimiser updates the trainable parameters; the statistics move by statisticsRate times their
+// gradient.
+func (m *Model[T]) applyOptimiser(next, x []T, scale, rate, statisticsRate T) (finite bool) {
+	n := m.numTrainable
+	linear, ok := m.optimiser.(outer.Linear)
 	if !ok {
-		sum := m.sum.whole()
-		for lo, hi := range m.parts {
-			m.part(lo, hi)
+		sum := m.sum.materialise()
+		for lo, hi := range m.tileRanges {
+			m.gradientTile(lo, hi)
 		}
-		outer.Apply(m.outer, outer.Step[T]{Next: next[:n], X: x[:n], Sum: sum[:n], Scale: scale, Rate: rate, Memory: m.memory})
-		vec.Step(next[n:], x[n:], mean, sum[n:])
+		outer.Apply(m.optimiser, outer.Step[T]{Next: next[:n], X: x[:n], Sum: sum[:n], Scale: scale, Rate: rate, Memory: m.optimiserState})
+		vec.Step(next[n:], x[n:], statisticsRate, sum[n:])
 		return vec.Finite(next)
 	}
 	finite = true
 	factor := outer.Factor(linear, scale, rate)
-	for lo, hi := range m.parts {
+	for lo, hi := range m.tileRanges {
 		if lo >= n {
-			factor = mean
+			factor = statisticsRate
 		}
-		vec.Step(next[lo:hi], x[lo:hi], factor, m.part(lo, hi))
+		vec.Step(next[lo:hi], x[lo:hi], factor, m.gradientTile(lo, hi))
 		finite = vec.Finite(next[lo:hi]) && finite
 	}
 	return finite
 }
 
-// blank returns a version for the next model: the newest itself if nothing else holds it.
-func (m *Model[T]) blank() *Version[T] {
-	if m.newest.held == 1 {
+// allocateVersion returns storage for the next version. If nothing else holds the newest version,
+// that version is updated in place.
+func (m *Model[T]) allocateVersion() *Version[T] {
+	if m.newest.refCount == 1 {
 		return m.newest
 	}
-	if n := len(m.spare); n > 0 {
-		next := m.spare[n-1]
-		m.spare = m.spare[:n-1]
+	if n := len(m.spareVersions); n > 0 {
+		next := m.spareVersions[n-1]
+		m.spareVersions = m.spareVersions[:n-1]
 		return next
 	}
 	return &Version[T]{X: make([]T, m.codec.Dim())}
 }
 
-// Newest is the newest version. The next commit may overwrite it; use Hold to keep it.
+// Newest returns the newest version. The next commit may overwrite it; use Hold to keep it.
 func (m *Model[T]) Newest() *Version[T] { return m.newest }
 
-// Hold keeps v unchanged until it is released as often as it was held, and returns it.
+// Hold increments the reference count of v and returns v. A held version does not change until
+// every Hold is matched by a Release.
 func (m *Model[T]) Hold(v *Version[T]) *Version[T] {
-	v.held++
+	v.refCount++
 	return v
 }
 
-// Release ends one Hold of v.
+// Release decrements the reference count of v, and recycles v when the count reaches 0.
 func (m *Model[T]) Release(v *Version[T]) {
-	if v.held--; v.held == 0 && len(v.X) == m.codec.Dim() {
-		m.spare = append(m.spare, v)
+	if v.refCount--; v.refCount == 0 && len(v.X) == m.codec.Dim() {
+		m.spareVersions = append(m.spareVersions, v)
 	}
 }
 
-// Digest is the digest of the newest version.
+// Digest returns the SHA-256 of the newest version's parameters, in hexadecimal.
 func (m *Model[T]) Digest() string { return Digest(m.newest.X) }
 
-// Digest is the SHA-256 of a vector's values in little-endian order, in hexadecimal.
+// Digest returns the SHA-256 of a vector's little-endian encoding, in hexadecimal.
 func Digest[T vec.Float](x []T) string {
 	h := sha256.New()
 	must(0, vec.Write(h, x))
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// Restore replaces the state by a snapshot of a model with the same configuration, or returns
+// Restore loads a snapshot of a model with the same configuration. For any other bytes it returns
 // ErrSnapshot.
 func (m *Model[T]) Restore(snapshot []byte) error {
 	r, rules, err := openSnapshot(snapshot)
 	if err != nil {
 		return err
 	}
-	m.rules = rules
-	next := &Version[T]{Number: r.Uint64(), X: make([]T, len(m.newest.X)), held: 1}
-	for _, v := range append([][]T{next.X, m.sum.whole()}, m.view(next).vectors...) {
+	m.semanticsVersion = rules
+	next := &Version[T]{Number: r.Uint64(), X: make([]T, len(m.newest.X)), refCount: 1}
+	for _, v := range append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).vectors...) {
 		if n := r.Uint64(); n != uint64(len(v)) {
-			return fmt.Errorf("%w: a vector of %d, not %d", ErrSnapshot, n, len(v))
+			return fmt.Errorf("%w: a stored vector has %d values, expected %d", ErrSnapshot, n, len(v))
 		}
 		if b := r.Take(len(v) * vec.Size[T]()); b != nil {
 			vec.Read(v, b)
 		}
 	}
-	r.Floats(m.memory.Scalars)
-	if m.updates != nil {
-		m.updates.admitted, m.updates.restart = r.Float(), r.Float() != 0
+	r.Floats(m.optimiserState.Scalars)
+	if m.updateMemory != nil {
+		m.updateMemory.windowSamples, m.updateMemory.resetPending = r.Float(), r.Float() != 0
 	}
-	if m.averages() {
-		m.statistics.weight = r.Float()
+	if m.averagesStatistics() {
+		m.statistics.totalWeight = r.Float()
 	}
-	if m.gathered != nil {
-		m.gathered.restore(&r, len(next.X))
+	if m.updateBuffer != nil {
+		m.updateBuffer.restore(&r, len(next.X))
 	}
 	m.cursors = make([]compress.Cursor, r.Count(3*8))
 	for i := range m.cursors {
@@ -415,7 +421,7 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 		}
 	}
 	if r.Failed || len(r.Rest) > 0 {
-		return fmt.Errorf("%w: damaged", ErrSnapshot)
+		return fmt.Errorf("%w: the model state is truncated or has trailing bytes", ErrSnapshot)
 	}
 	m.newest = next
 	return nil

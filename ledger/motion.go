@@ -2,72 +2,75 @@ package ledger
 
 import "weir/vec"
 
-// Motion describes the newest step of the model, x' - x.
+// Motion holds diagnostics of the newest server step, x' - x.
 type Motion struct {
-	// Step is the step of a sample of the parameters. So the cost does not grow with the model.
+	// Step is x' - x on a fixed sample of the parameters, so the cost is independent of the model
+	// size.
 	Step []float32
-	// Rate is the effective outer rate -<x' - x, g> / ||g||^2: how far the step went along the
-	// window's gradient g. Averaging has 1, and momentum more, the more g agrees with those before.
-	// NaN if g is 0.
+	// Rate is the effective server learning rate -<x' - x, g> / ||g||^2: how far the step went
+	// along the window's pseudo-gradient g. It is 1 for plain averaging. With momentum it grows as
+	// g agrees with earlier gradients. It is NaN if g is 0.
 	Rate float64
 }
 
-// sampleSize is the largest number of parameters in the sample. Neighbours are sampled together,
-// sampleRun at a time, since memory is read by the line.
-const sampleSize, sampleRun = 1024, 8
+// maxSampledParams is the maximum number of sampled parameters. They are sampled in contiguous runs
+// of sampleRunLen, because memory is read by the cache line.
+const maxSampledParams, sampleRunLen = 1024, 8
 
-// sample chooses parameters of a model with n. Each run has a stretch of its own and varies its
-// place there: equal distances could meet the same column of every row of a matrix.
-func sample(n int) []int {
-	all := make([]int, min(n, sampleSize))
+// chooseSampleIndices returns the indices to sample from a model with n parameters. Sampling is
+// stratified: each run lies at a pseudo-random offset within its own segment, because evenly spaced
+// runs could hit the same column in every row of a matrix.
+func chooseSampleIndices(n int) []int {
+	all := make([]int, min(n, maxSampledParams))
 	for k := range all {
 		all[k] = k
-		if n > sampleSize {
-			run, runs := k/sampleRun, sampleSize/sampleRun
+		if n > maxSampledParams {
+			run, runs := k/sampleRunLen, maxSampledParams/sampleRunLen
 			from, to := run*n/runs, (run+1)*n/runs
-			all[k] = from + int(uint32(run)*2654435769>>8)%(to-from-sampleRun+1) + k%sampleRun
+			all[k] = from + int(uint32(run)*2654435769>>8)%(to-from-sampleRunLen+1) + k%sampleRunLen
 		}
 	}
 	return all
 }
 
-// Motion describes the step to the newest version. It is valid until the next commit, and not part
-// of snapshots.
+// Motion returns diagnostics of the step to the newest version. The result is valid until the next
+// commit, and is not stored in snapshots.
 func (m *Model[T]) Motion() Motion { return m.motion }
 
-// Exact is the newest model before it was compressed for publication.
+// Exact returns the newest model as it was before downlink compression.
 func (m *Model[T]) Exact() []T {
-	if m.down != nil && m.down.exact != nil {
-		return m.down.exact
+	if m.downlink != nil && m.downlink.exactModel != nil {
+		return m.downlink.exactModel
 	}
 	return m.newest.X
 }
 
-// beforeStep samples the model before a step along scale times the gradient.
-func (m *Model[T]) beforeStep(scale T) {
-	if m.sample == nil {
-		m.sample = sample(m.trained)
-		m.start, m.gradient, m.motion.Step = make([]T, len(m.sample)), make([]float32, len(m.sample)), make([]float32, len(m.sample))
+// sampleBeforeStep records the sampled parameters before a step along scale times the window's sum.
+func (m *Model[T]) sampleBeforeStep(scale T) {
+	if m.sampleIndices == nil {
+		m.sampleIndices = chooseSampleIndices(m.numTrainable)
+		n := len(m.sampleIndices)
+		m.sampledParams, m.sampledGradient, m.motion.Step = make([]T, n), make([]float32, n), make([]float32, n)
 	}
 	x := m.Exact()
-	for k, i := range m.sample {
-		m.start[k] = x[i]
+	for k, i := range m.sampleIndices {
+		m.sampledParams[k] = x[i]
 	}
-	m.seen, m.scale = 0, scale
+	m.sampledCount, m.gradientScale = 0, scale
 }
 
-// observe samples a part of the gradient, from lo on.
-func (m *Model[T]) observe(part []T, lo int) {
-	for ; m.seen < len(m.sample) && m.sample[m.seen] < lo+len(part); m.seen++ {
-		m.gradient[m.seen] = float32(m.scale * part[m.sample[m.seen]-lo])
+// sampleGradient records the sampled coordinates of a gradient tile that starts at coordinate lo.
+func (m *Model[T]) sampleGradient(part []T, lo int) {
+	for ; m.sampledCount < len(m.sampleIndices) && m.sampleIndices[m.sampledCount] < lo+len(part); m.sampledCount++ {
+		m.sampledGradient[m.sampledCount] = float32(m.gradientScale * part[m.sampleIndices[m.sampledCount]-lo])
 	}
 }
 
-// afterStep measures the step.
-func (m *Model[T]) afterStep() {
+// measureStep computes the Motion of the step that was just applied.
+func (m *Model[T]) measureStep() {
 	x := m.Exact()
-	for k, i := range m.sample {
-		m.motion.Step[k] = float32(x[i] - m.start[k])
+	for k, i := range m.sampleIndices {
+		m.motion.Step[k] = float32(x[i] - m.sampledParams[k])
 	}
-	m.motion.Rate = -vec.Dot(m.motion.Step, m.gradient) / vec.Norm2(m.gradient)
+	m.motion.Rate = -vec.Dot(m.motion.Step, m.sampledGradient) / vec.Norm2(m.sampledGradient)
 }

@@ -37,7 +37,7 @@ func TestEffectiveOuterRate(t *testing.T) {
 		for v := range settle + versions {
 			for i := range g {
 				g[i] = c.rho*g[i] + math.Sqrt(1-c.rho*c.rho)*random.NormFloat64()
-				m.sum.whole()[i] = 2 * g[i]
+				m.sum.materialise()[i] = 2 * g[i]
 			}
 			m.Commit(.5, 1, 0)
 			if v >= settle {
@@ -52,9 +52,9 @@ func TestEffectiveOuterRate(t *testing.T) {
 
 // A sample has no parameter twice, and lies within the model.
 func TestSample(t *testing.T) {
-	for _, n := range []int{0, 1, sampleSize, sampleSize + 1, 5000, 101_770, 25_000_000} {
-		all := sample(n)
-		if len(all) != min(n, sampleSize) || !slices.IsSorted(all) || len(slices.Compact(slices.Clone(all))) != len(all) || n > 0 &&
+	for _, n := range []int{0, 1, maxSampledParams, maxSampledParams + 1, 5000, 101_770, 25_000_000} {
+		all := chooseSampleIndices(n)
+		if len(all) != min(n, maxSampledParams) || !slices.IsSorted(all) || len(slices.Compact(slices.Clone(all))) != len(all) || n > 0 &&
 			all[len(all)-1] >= n {
 			t.Errorf("of %d parameters: %d in the sample, up to %d", n, len(all), all[max(0, len(all)-1)])
 		}

@@ -2,72 +2,74 @@ package ledger
 
 import "math"
 
-// presence counts the windows that passed while a client was present, in which it could have taken
-// part. Unbiased weights divide by this count. So an absence, of one client or of all, changes none
-// of the client's weights. In return a client that is away half of the time has half of its share:
-// to make up for that would take a long step whenever a client returns.
+// presence counts the windows that elapsed while a client was connected and could have
+// participated. Unbiased weights divide by this count, so an outage of one client, or of all, does
+// not change the client's weights. The trade-off is that a client that is offline half of the time
+// gets half of its share: compensating for that would need a large step whenever a client returns.
 type presence struct {
-	before uint64 // windows of earlier stays
-	since  uint64 // Ledger.windows from which the present stay counts; away if the client is absent
+	earlierWindows uint64 // windows that elapsed during the client's earlier connections
+	sinceWindow    uint64 // Ledger.windowCount at the start of the current connection; notConnected while absent
 }
 
-const away = math.MaxUint64
+const notConnected = math.MaxUint64
 
-// windows returns the count, given the total number of passed windows.
-func (p presence) windows(passed uint64) uint64 {
-	if passed <= p.since {
-		return p.before
+// windowsPresent returns the number of windows for which the client was connected, given the total
+// number of elapsed windows.
+func (p presence) windowsPresent(elapsed uint64) uint64 {
+	if elapsed <= p.sinceWindow {
+		return p.earlierWindows
 	}
-	return p.before + passed - p.since
+	return p.earlierWindows + elapsed - p.sinceWindow
 }
 
-// Mark returns the present moment for Command.Seq of Register and Leave: the number of windows that
-// have passed, plus 1.
-func (l *Ledger) Mark() uint64 { return l.windows + 1 }
+// Mark returns the number of elapsed windows plus 1. It is the logical timestamp that Register and
+// Leave commands carry in Command.Seq.
+func (l *Ledger) Mark() uint64 { return l.windowCount + 1 }
 
-// heard is the number of windows that had passed when the client of a Register or Leave was last
-// heard.
-func (l *Ledger) heard(c Command) uint64 {
+// lastSeenWindow returns the number of windows that had elapsed at the last heartbeat of the client
+// that a Register or Leave command names.
+func (l *Ledger) lastSeenWindow(c Command) uint64 {
 	if c.Seq == 0 {
-		return l.windows
+		return l.windowCount
 	}
-	return min(l.windows, c.Seq-1)
+	return min(l.windowCount, c.Seq-1)
 }
 
-// arrives begins a stay. An open round does not count for a client that was absent when the round's
-// clients were selected.
-func (l *Ledger) arrives(k *client) {
-	k.since = l.windows
-	if k.state == absent && l.underway() {
-		k.since++
+// startPresence starts counting windows for a client. An open synchronous round does not count if
+// the client was absent when the round's clients were selected.
+func (l *Ledger) startPresence(k *clientState) {
+	k.sinceWindow = l.windowCount
+	if k.phase == absent && l.isRoundOpen() {
+		k.sinceWindow++
 	}
 }
 
-// departs ends the stay, given the total number of windows that had passed by then.
-func (k *client) departs(passed uint64) {
-	k.presence = presence{before: k.windows(passed), since: away}
+// endPresence stops counting windows for the client, given the total number of elapsed windows at
+// its disconnection.
+func (k *clientState) endPresence(elapsed uint64) {
+	k.presence = presence{earlierWindows: k.windowsPresent(elapsed), sinceWindow: notConnected}
 }
 
-// history returns the number of windows in which a client took part, and the number in which it
-// could have. Refused updates count as taking part: otherwise the client's admitted updates would
-// weigh more.
-func (l *Ledger) history(client int) (took, windows float64) {
+// participationCounts returns the number of windows in which a client participated, and the number
+// in which it could have. Refused updates count as participation: otherwise refusals would raise
+// the weight of the client's admitted updates.
+func (l *Ledger) participationCounts(client int) (participated, windows float64) {
 	k := &l.clients[client]
-	part := k.committed + k.refused
-	return float64(part), float64(max(part, k.windows(l.windows)))
+	part := k.committedUpdates + k.refusedUpdates
+	return float64(part), float64(max(part, k.windowsPresent(l.windowCount)))
 }
 
-// rescale converts the counts to windows of another length.
-func (l *Ledger) rescale(last, period int64) {
+// rescaleWindowCounts converts all window counts from the old commit period to the new period.
+func (l *Ledger) rescaleWindowCounts(oldPeriod, period int64) {
 	scale := func(windows uint64) uint64 {
-		return uint64(min(float64(windows)*float64(last)/float64(period), 1<<53))
+		return uint64(min(float64(windows)*float64(oldPeriod)/float64(period), 1<<53))
 	}
-	l.windows = max(1, scale(l.windows))
+	l.windowCount = max(1, scale(l.windowCount))
 	for i := range l.clients {
 		k := &l.clients[i]
-		k.before = scale(k.before)
-		if k.since != away {
-			k.since = scale(k.since)
+		k.earlierWindows = scale(k.earlierWindows)
+		if k.sinceWindow != notConnected {
+			k.sinceWindow = scale(k.sinceWindow)
 		}
 	}
 }

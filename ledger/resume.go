@@ -1,16 +1,16 @@
 package ledger
 
-// Resume replaces the stop conditions at time now. A run that has stopped continues with what the
-// stop has prevented: it cancels rounds that are too old and fills the free slots. Rounds that were
-// in progress at the stop are still awaited. The decision is valid until the next call.
+// Resume replaces the stop conditions at time now. A stopped run then performs the steps that the
+// stop prevented: it cancels stale rounds and fills the free concurrency slots. Rounds that were in
+// progress at the stop are still awaited. The decision is valid until the next call.
 func (l *Ledger) Resume(stop Bounds, now int64) *Decision {
 	l.decision = Decision{Assign: l.decision.Assign[:0], Cancel: l.decision.Cancel[:0]}
-	stopped := l.stopped != ""
-	l.config.Stop, l.stopped = stop, ""
+	stopped := l.stopReason != ""
+	l.config.Stop, l.stopReason = stop, ""
 	if stopped && l.started {
-		l.cancel(&l.decision)
-		if !l.underway() {
-			l.assign(&l.decision, now)
+		l.cancelStaleRounds(&l.decision)
+		if !l.isRoundOpen() {
+			l.assignRounds(&l.decision, now)
 		}
 	}
 	return &l.decision

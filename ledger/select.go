@@ -7,14 +7,14 @@ import (
 	"weir/selection"
 )
 
-// flight is a client's round in progress.
-type flight struct {
+// inFlightRound is a client's round in progress: why and when the client was selected.
+type inFlightRound struct {
 	selection.Choice
-	assigned int64
+	assignTime int64
 }
 
-// meet begins the statistics of a new client for selection.
-func (l *Ledger) meet(c Command) {
+// initClientStats creates the selection statistics of a newly registered client.
+func (l *Ledger) initClientStats(c Command) {
 	if !l.config.Selection.Informed() {
 		return
 	}
@@ -25,36 +25,36 @@ func (l *Ledger) meet(c Command) {
 	if c.Cycle > 0 {
 		k.Duration = float64(c.Cycle) / 1e9
 	}
-	l.known = append(l.known, k)
+	l.clientStats = append(l.clientStats, k)
 }
 
-// learn updates the statistics of a client from its update.
-func (l *Ledger) learn(c Command, f flight) {
+// updateClientStats updates a client's selection statistics from its newest update.
+func (l *Ledger) updateClientStats(c Command, f inFlightRound) {
 	if !l.config.Selection.Informed() {
 		return
 	}
-	k := &l.known[c.Client]
+	k := &l.clientStats[c.Client]
 	k.Loss, k.RMS, k.Cosine = c.Loss, c.RMS, c.Cosine
-	if took := c.Time - f.assigned; took > 0 {
+	if took := c.Time - f.assignTime; took > 0 {
 		k.Duration = float64(took) / 1e9
 	}
 }
 
-// advance updates the pace from the closing window.
-func (l *Ledger) advance() {
+// advancePacer feeds the mean utility of the closing window to Oort's pacer.
+func (l *Ledger) advancePacer() {
 	if !l.config.Selection.Paced() {
 		return
 	}
 	sum := 0.0
-	for _, e := range l.window {
-		sum += l.known[e.Client].Reward()
+	for _, e := range l.windowUpdates {
+		sum += l.clientStats[e.Client].Reward()
 	}
-	l.pace = l.pace.Next(sum / float64(len(l.window)))
+	l.pacer = l.pacer.Next(sum / float64(len(l.windowUpdates)))
 }
 
-// situation returns the input of selection at time now, in nanoseconds.
-func (l *Ledger) situation(now int64) selection.Situation {
-	s := selection.Situation{Round: l.version + 1, Clients: l.known, Pace: l.pace, Density: l.config.Density}
+// selectionInput returns the run state that the selection rule sees at time now, in nanoseconds.
+func (l *Ledger) selectionInput(now int64) selection.Situation {
+	s := selection.Situation{Round: l.version + 1, Clients: l.clientStats, Pace: l.pacer, Density: l.config.Density}
 	if bound := l.config.Stop.Versions; bound > 0 {
 		s.Progress = float64(l.version+1) / float64(bound)
 	} else if bound := l.config.Stop.Time; bound > 0 {
@@ -63,110 +63,111 @@ func (l *Ledger) situation(now int64) selection.Situation {
 	return s
 }
 
-// assign selects clients: one for every free slot, or a whole round if none is open.
-func (l *Ledger) assign(d *Decision, now int64) {
-	want := l.config.Concurrency - l.working
+// assignRounds selects an idle client for every free concurrency slot, and starts the clients'
+// rounds.
+func (l *Ledger) assignRounds(d *Decision, now int64) {
+	want := l.config.Concurrency - l.activeClients
 	if want > 0 && l.config.Selection.Informed() {
-		// Clients that left must not influence the others' scores. This costs no more than the
-		// choice.
-		l.free = slices.DeleteFunc(l.free, l.gone)
+		// Drop the clients that have left, so that they do not influence the other clients' scores.
+		// The scan costs no more than the selection itself.
+		l.idleClients = slices.DeleteFunc(l.idleClients, l.unlistIfNotIdle)
 	}
-	for want > 0 && len(l.free) > 0 {
-		m := min(want, len(l.free))
-		choices := l.selector.Choose(l.situation(now), l.free, m, l.random)
-		rest := len(l.free) - m
-		for i, id := range l.free[rest:] {
+	for want > 0 && len(l.idleClients) > 0 {
+		m := min(want, len(l.idleClients))
+		choices := l.selector.Choose(l.selectionInput(now), l.idleClients, m, l.rng)
+		rest := len(l.idleClients) - m
+		for i, id := range l.idleClients[rest:] {
 			k := &l.clients[id]
-			k.listed = false
-			if k.state != free {
+			k.inIdleList = false
+			if k.phase != idle {
 				continue
 			}
-			k.state = working
+			k.phase = training
 			k.seq++
-			l.working++
+			l.activeClients++
 			want--
-			if l.rounds {
-				l.round = append(l.round, id)
-				l.opened = now
-				k.since = min(k.since, l.windows)
+			if l.synchronous {
+				l.roundClients = append(l.roundClients, id)
+				l.windowOpenTime = now
+				k.sinceWindow = min(k.sinceWindow, l.windowCount)
 			}
-			l.depart(id, flight{choices[i], now})
+			l.startRound(id, inFlightRound{choices[i], now})
 			d.Assign = append(d.Assign, Assignment{Client: id, Seq: k.seq, Base: l.version, Choice: choices[i]})
 		}
-		l.free = l.free[:rest]
+		l.idleClients = l.idleClients[:rest]
 	}
 }
 
-// gone reports whether a client on the list of free clients is no longer free, and updates its
-// listed flag.
-func (l *Ledger) gone(id uint32) bool {
+// unlistIfNotIdle clears the inIdleList flag of a client that is no longer idle, and reports
+// whether the client must be removed from idleClients.
+func (l *Ledger) unlistIfNotIdle(id uint32) bool {
 	k := &l.clients[id]
-	k.listed = k.state == free
-	return !k.listed
+	k.inIdleList = k.phase == idle
+	return !k.inIdleList
 }
 
-// depart records a client's new round and the reason for its selection.
-func (l *Ledger) depart(id uint32, f flight) {
-	if n := len(l.vacant); n > 0 {
-		l.clients[id].slot, l.vacant = l.vacant[n-1], l.vacant[:n-1]
+// startRound records a client's new round and the reason for its selection.
+func (l *Ledger) startRound(id uint32, f inFlightRound) {
+	if n := len(l.freeSlots); n > 0 {
+		l.clients[id].inFlightSlot, l.freeSlots = l.freeSlots[n-1], l.freeSlots[:n-1]
 	} else {
-		l.clients[id].slot = uint32(len(l.flights))
-		l.flights = append(l.flights, flight{})
+		l.clients[id].inFlightSlot = uint32(len(l.inFlightRounds))
+		l.inFlightRounds = append(l.inFlightRounds, inFlightRound{})
 	}
-	l.flights[l.clients[id].slot] = f
-	l.began(id)
+	l.inFlightRounds[l.clients[id].inFlightSlot] = f
+	l.trackForCutoff(id)
 	if l.config.Selection.Informed() {
-		l.known[id].Chosen++
-		l.known[id].Last = l.version + 1
+		l.clientStats[id].Chosen++
+		l.clientStats[id].Last = l.version + 1
 	}
 }
 
-// vacate ends a client's round in progress.
-func (l *Ledger) vacate(k *client) flight {
-	l.vacant = append(l.vacant, k.slot)
-	return l.flights[k.slot]
+// endRound frees the slot of a client's round in progress, and returns the round.
+func (l *Ledger) endRound(k *clientState) inFlightRound {
+	l.freeSlots = append(l.freeSlots, k.inFlightSlot)
+	return l.inFlightRounds[k.inFlightSlot]
 }
 
-// appendSelection encodes the state of selection: statistics of all clients, and the rounds in
+// appendSelection encodes the selection state: the statistics of all clients, and the rounds in
 // progress.
-func (l *Ledger) appendSelection(w *writer) {
-	w.floats([]float64{l.pace.Percent, l.pace.Now, l.pace.Before})
-	w.uint(l.pace.Rounds, l.pace.Spans)
-	for i := range l.known {
-		k := &l.known[i]
-		w.uint(k.Chosen, k.Last)
-		w.floats([]float64{k.Samples, k.Loss, k.RMS, k.Cosine, k.Duration})
+func (l *Ledger) appendSelection(w *snapshotWriter) {
+	w.putFloats([]float64{l.pacer.Percent, l.pacer.Now, l.pacer.Before})
+	w.putUints(l.pacer.Rounds, l.pacer.Spans)
+	for i := range l.clientStats {
+		k := &l.clientStats[i]
+		w.putUints(k.Chosen, k.Last)
+		w.putFloats([]float64{k.Samples, k.Loss, k.RMS, k.Cosine, k.Duration})
 	}
 	for i := range l.clients {
-		if k := &l.clients[i]; k.state == working || k.state == straggling {
-			f := &l.flights[k.slot]
-			w.uint(uint64(f.assigned))
-			w.floats([]float64{f.Score, f.Probability, f.Density})
-			w.floats(f.Components[:])
+		if k := &l.clients[i]; k.phase == training || k.phase == straggling {
+			f := &l.inFlightRounds[k.inFlightSlot]
+			w.putUints(uint64(f.assignTime))
+			w.putFloats([]float64{f.Score, f.Probability, f.Density})
+			w.putFloats(f.Components[:])
 		}
 	}
 }
 
-// restoreSelection decodes the output of appendSelection. The clients must be restored before.
+// restoreSelection decodes the output of appendSelection. The clients must already be restored.
 func (l *Ledger) restoreSelection(r *wire.Reader) {
-	l.pace = selection.Pace{Percent: r.Float(), Now: r.Float(), Before: r.Float(), Rounds: r.Uint64(), Spans: r.Uint64()}
-	l.known, l.flights, l.vacant = nil, nil, nil
+	l.pacer = selection.Pace{Percent: r.Float(), Now: r.Float(), Before: r.Float(), Rounds: r.Uint64(), Spans: r.Uint64()}
+	l.clientStats, l.inFlightRounds, l.freeSlots = nil, nil, nil
 	if l.config.Selection.Informed() {
-		l.known = make([]selection.Client, len(l.clients))
+		l.clientStats = make([]selection.Client, len(l.clients))
 	}
-	for i := range l.known {
-		l.known[i] = selection.Client{
+	for i := range l.clientStats {
+		l.clientStats[i] = selection.Client{
 			Chosen: r.Uint64(), Last: r.Uint64(), Samples: r.Float(), Loss: r.Float(), RMS: r.Float(), Cosine: r.Float(),
 			Duration: r.Float(),
 		}
 	}
 	for i := range l.clients {
-		if k := &l.clients[i]; k.state == working || k.state == straggling {
-			k.slot = uint32(len(l.flights))
-			f := flight{assigned: int64(r.Uint64())}
+		if k := &l.clients[i]; k.phase == training || k.phase == straggling {
+			k.inFlightSlot = uint32(len(l.inFlightRounds))
+			f := inFlightRound{assignTime: int64(r.Uint64())}
 			f.Score, f.Probability, f.Density = r.Float(), r.Float(), r.Float()
 			r.Floats(f.Components[:])
-			l.flights = append(l.flights, f)
+			l.inFlightRounds = append(l.inFlightRounds, f)
 		}
 	}
 }

@@ -49,9 +49,9 @@ func (h *history) next(l *Ledger) Command {
 	return c
 }
 
-// told applies a command as a Machine does, with a model of which every step is longer than the one
+// applyAndReport applies a command as a Machine does, with a model of which every step is longer than the one
 // before.
-func told(l *Ledger, c Command) *Decision {
+func applyAndReport(l *Ledger, c Command) *Decision {
 	d := l.Apply(c)
 	if d.Commit != nil && l.Measures() {
 		l.Moved(float64(l.Version()))
@@ -102,9 +102,9 @@ func TestReplicaFromSnapshotDecidesTheSame(t *testing.T) {
 			one.Apply(Command{Kind: Register, Client: i, Samples: uint64(i + 1), Cycle: int64(i+1) * pace})
 		}
 		h := &history{random: rand.New(rand.NewPCG(config.Seed, 1))}
-		h.pending = append(h.pending, told(one, Command{Kind: Start}).Assign...)
+		h.pending = append(h.pending, applyAndReport(one, Command{Kind: Start}).Assign...)
 		for range rapid.IntRange(0, 300).Draw(t, "before") {
-			h.pending = append(h.pending, told(one, h.next(one)).Assign...)
+			h.pending = append(h.pending, applyAndReport(one, h.next(one)).Assign...)
 		}
 		two, err := New(config)
 		if err != nil {
@@ -115,7 +115,7 @@ func TestReplicaFromSnapshotDecidesTheSame(t *testing.T) {
 		}
 		for range 200 {
 			c := h.next(one)
-			a, b := told(one, c), told(two, c)
+			a, b := applyAndReport(one, c), applyAndReport(two, c)
 			if diff := cmp.Diff(a, b, cmpopts.EquateEmpty(), cmpopts.EquateNaNs()); diff != "" {
 				t.Fatalf("%+v: -one +two:\n%s", c, diff)
 			}
@@ -140,7 +140,7 @@ func TestLaws(t *testing.T) {
 			l.Apply(Command{Kind: Register, Client: i, Samples: uint64(i + 1), Cycle: int64(i+1) * pace})
 		}
 		h := &history{random: rand.New(rand.NewPCG(config.Seed, 2))}
-		h.pending = append(h.pending, told(l, Command{Kind: Start}).Assign...)
+		h.pending = append(h.pending, applyAndReport(l, Command{Kind: Start}).Assign...)
 		type round struct {
 			client uint32
 			seq    uint64
@@ -153,7 +153,7 @@ func TestLaws(t *testing.T) {
 		for range 500 {
 			c := h.next(l)
 			version := l.Version()
-			d := told(l, c)
+			d := applyAndReport(l, c)
 			if c.Kind == Admit {
 				admits++
 			}
@@ -172,7 +172,7 @@ func TestLaws(t *testing.T) {
 			}
 			for i := range l.clients {
 				k := &l.clients[i]
-				if base := open[round{uint32(i), k.seq}]; k.state == working && l.stopped == "" &&
+				if base := open[round{uint32(i), k.seq}]; k.phase == training && l.stopReason == "" &&
 					config.Staleness.CutOff(l.Version()-base) {
 					t.Fatalf("client %d works from version %d, the newest is %d", i, base, l.Version())
 				}
@@ -199,8 +199,8 @@ func TestLaws(t *testing.T) {
 				}
 			}
 		}
-		if l.working > config.Concurrency || l.working < 0 {
-			t.Fatalf("%d clients at work in %d slots", l.working, config.Concurrency)
+		if l.activeClients > config.Concurrency || l.activeClients < 0 {
+			t.Fatalf("%d clients at work in %d slots", l.activeClients, config.Concurrency)
 		}
 		n := l.Counts()
 		if n.Admitted+n.Late+n.Duplicate+n.Refused != admits || n.Committed != uint64(len(committed)) {

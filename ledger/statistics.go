@@ -12,95 +12,101 @@ import (
 //
 //	mean = sum w_i v_i / sum w_i        x' = x - share (x - mean),  0 <= share <= 1
 //
-// The end of the window's sum holds the running mean. Every operation has the form a + t (b - a)
-// with t in [0, 1]. In floating point that is never negative if a and b are not, and is exactly a
-// if both are equal. So a variance keeps its sign and a constant its bits.
+// The tail of the window's sum holds the running mean. Every operation is a linear interpolation a
+// + t (b - a) with t in [0, 1]. In floating point the result is never negative if a and b are not,
+// and is exactly a if a equals b. A variance therefore stays non-negative, and a constant stays
+// bit-identical.
 
-// AveragesValues reports whether clients send their statistics as values: compress.Encoder.Base.
+// AveragesValues reports whether clients send their statistics as values instead of differences
+// (see compress.Encoder.Base).
 func (r Rules) AveragesValues() bool { return r >= RulesV4 }
 
-// statistics is the state of the open window's statistics, besides their mean.
-type statistics[T vec.Float] struct {
-	weight float64 // sum of the w_i so far
-	fixed  []T     // in a Fold, which has no versions: the statistics of the newest one
-	values []T     // scratch
+// statisticsState holds what averaging the open window's statistics needs, besides the running
+// mean.
+type statisticsState[T vec.Float] struct {
+	totalWeight float64 // sum of the w_i so far
+	baseValues  []T     // the newest version's statistics; used only in a Fold, which has no versions
+	scratch     []T     // buffer that readStatistics returns
 }
 
-// averages reports whether the model has statistics, and averages them as values.
-func (m *Model[T]) averages() bool { return m.rules.AveragesValues() && m.trained < m.codec.Dim() }
+// averagesStatistics reports whether the model has statistics and averages them as values.
+func (m *Model[T]) averagesStatistics() bool {
+	return m.semanticsVersion.AveragesValues() && m.numTrainable < m.codec.Dim()
+}
 
 // Statistics returns the statistics of the newest version if they are averaged as values, else nil.
 func (m *Model[T]) Statistics() []T {
 	switch {
-	case !m.averages():
+	case !m.averagesStatistics():
 		return nil
 	case m.newest == nil:
-		return m.statistics.fixed
+		return m.statistics.baseValues
 	}
-	return m.Exact()[m.trained:]
+	return m.Exact()[m.numTrainable:]
 }
 
-// split divides the frames of an update into differences and values.
-func (m *Model[T]) split(frames []compress.Frame) (differences, values []compress.Frame) {
-	if !m.averages() {
+// splitFrames separates an update's frames into parameter differences and statistics values.
+func (m *Model[T]) splitFrames(frames []compress.Frame) (differences, values []compress.Frame) {
+	if !m.averagesStatistics() {
 		return frames, nil
 	}
 	return m.codec.SplitStatistics(frames)
 }
 
-// checkStatistics verifies that an update has its statistics in the form of the run's rules, and
-// that computing with them cannot overflow.
+// checkStatistics verifies that an update encodes its statistics as the run's semantics version
+// requires, and that averaging them cannot overflow.
 func (m *Model[T]) checkStatistics(frames []compress.Frame) Reason {
 	_, statistics := m.codec.SplitStatistics(frames)
-	if slices.ContainsFunc(statistics, func(f compress.Frame) bool { return f.HasValues() != m.averages() }) {
+	if slices.ContainsFunc(statistics, func(f compress.Frame) bool { return f.HasValues() != m.averagesStatistics() }) {
 		return BadFrame
 	}
-	if m.averages() {
-		change := m.readValues(statistics)
-		if vec.Sub(change, change, m.Statistics()); !finite(float64(T(vec.Norm2(change)))) {
+	if m.averagesStatistics() {
+		change := m.readStatistics(statistics)
+		if vec.Sub(change, change, m.Statistics()); !isFinite(float64(T(vec.Norm2(change)))) {
 			return NotFinite
 		}
 	}
 	return None
 }
 
-// readValues returns a client's statistics; those that its frames leave out have the model's value.
-// They are valid until the next call.
-func (m *Model[T]) readValues(frames []compress.Frame) []T {
+// readStatistics decodes a client's statistics. Values that the frames omit are taken from the
+// model. The result is valid until the next call.
+func (m *Model[T]) readStatistics(frames []compress.Frame) []T {
 	s := &m.statistics
-	s.values = append(s.values[:0], m.Statistics()...)
-	m.codec.ReadValues(s.values, frames)
-	return s.values
+	s.scratch = append(s.scratch[:0], m.Statistics()...)
+	m.codec.ReadValues(s.scratch, frames)
+	return s.scratch
 }
 
-// addValues adds a client's statistics to the window's mean.
-func (m *Model[T]) addValues(frames []compress.Frame, weight float64) {
-	if part := m.countValues(weight); part > 0 {
-		moveTowards(m.sum.whole()[m.trained:], m.readValues(frames), T(part))
+// addStatistics adds a client's statistics to the window's running mean.
+func (m *Model[T]) addStatistics(frames []compress.Frame, weight float64) {
+	if part := m.addStatisticsWeight(weight); part > 0 {
+		moveTowards(m.sum.materialise()[m.numTrainable:], m.readStatistics(frames), T(part))
 	}
 }
 
-// countValues adds a weight to those of the window's statistics, and returns its part of their sum.
-func (m *Model[T]) countValues(weight float64) float64 {
-	if !m.averages() || !(weight > 0) {
+// addStatisticsWeight adds weight to the total weight of the window's statistics, and returns its
+// fraction of the new total.
+func (m *Model[T]) addStatisticsWeight(weight float64) float64 {
+	if !m.averagesStatistics() || !(weight > 0) {
 		return 0
 	}
-	m.statistics.weight += weight
-	return weight / m.statistics.weight
+	m.statistics.totalWeight += weight
+	return weight / m.statistics.totalWeight
 }
 
-// closeMean turns the window's mean into the gradient x - mean, and returns the share of it that
-// the version takes. Scale is that of the commit. Under an update memory it is the step's length
-// already; otherwise it multiplies the weights.
-func (m *Model[T]) closeMean(scale float64) T {
-	weight := m.statistics.weight
+// finishStatistics converts the window's mean into the gradient x - mean, and returns the step size
+// for that gradient, at most 1. The argument is Commit.Scale: with an update memory it already is
+// the step size; otherwise it multiplies the total weight.
+func (m *Model[T]) finishStatistics(scale float64) T {
+	weight := m.statistics.totalWeight
 	if weight == 0 {
 		return 0
 	}
-	m.statistics.weight = 0
-	mean := m.sum.whole()[m.trained:]
+	m.statistics.totalWeight = 0
+	mean := m.sum.materialise()[m.numTrainable:]
 	vec.Sub(mean, m.Statistics(), mean)
-	if m.updates == nil {
+	if m.updateMemory == nil {
 		scale *= weight
 	}
 	return T(min(1, scale))
@@ -112,17 +118,17 @@ func moveTowards[T vec.Float](a, b []T, t T) {
 	vec.Axpy(a, t, b)
 }
 
-// combineStatistics replaces the statistics x by those of the version that a program has made.
-// Proposed has the program's; if it is empty or equal to x, the program has left them to weir,
-// which averages them. An optimiser in the program could push a variance below 0, or hold it back.
-// So each proposed value is limited to the range of the clients' values and that average.
+// combineStatistics updates the statistics x for a version that an aggregation program computed. If
+// the program's proposed values are empty or equal to x, the statistics are averaged as usual.
+// Otherwise each proposed value is clamped to the range spanned by the clients' values and that
+// average, because an optimiser in the program could make a variance negative or make it lag.
 func (m *Model[T]) combineStatistics(x, proposed []T, c *Commit) {
 	average, values := make([]T, len(x)), make([]T, len(x))
 	var low, high []T
 	total := 0.0
 	for i, e := range c.Updates {
 		copy(values, x)
-		vec.Add(values, m.gathered.changes[i][m.trained:])
+		vec.Add(values, m.updateBuffer.deltas[i][m.numTrainable:])
 		if i == 0 {
 			low, high = slices.Clone(values), slices.Clone(values)
 		}

@@ -16,76 +16,80 @@ var gaits = [...]aggregate.Gait{
 	},
 }
 
-// gait returns the constants of the stride; nil if the step of a version follows none. In rounds a
-// version has the answers of all clients at work, and none is old.
-func (c *Config) gait() *aggregate.Gait {
-	use, remembers := c.Aggregate.Memory.(aggregate.MeanMemory)
-	if !remembers || use.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
+// adaptiveStepParams returns the parameters of the adaptive step size, or nil if the run does not
+// use it. Synchronous rounds do not need it: each version includes all active clients, and no
+// update is stale.
+func (c *Config) adaptiveStepParams() *aggregate.Gait {
+	memory, ok := c.Aggregate.Memory.(aggregate.MeanMemory)
+	if !ok || memory.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
 		return nil
 	}
 	return &gaits[min(c.Rules, RulesV3)]
 }
 
-// Uptake is compress.Encoder.Uptake for the clients of a run.
+// Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
 func (c Config) Uptake() float64 {
-	if g := c.gait(); g != nil {
+	if g := c.adaptiveStepParams(); g != nil {
 		return g.Uptake
 	}
 	return 1
 }
 
-// Uptake is that of the run's config and rules.
+// Uptake returns the EMA coefficient of the clients' update memories; see Config.Uptake.
 func (l *Ledger) Uptake() float64 { return l.config.Uptake() }
 
-// step is the length of the step to a version of the open window, under an update memory.
-func (l *Ledger) step(use aggregate.MeanMemory) float64 {
-	working, updates := min(l.config.Concurrency, len(l.clients)), len(l.window)
-	g := l.config.gait()
+// nextStepSize advances the adaptive step size state by the open window, and returns the server
+// step size for that window under an update memory.
+func (l *Ledger) nextStepSize(memory aggregate.MeanMemory) float64 {
+	active, updates := min(l.config.Concurrency, len(l.clients)), len(l.windowUpdates)
+	g := l.config.adaptiveStepParams()
 	if g == nil {
-		return use.Step.Of(updates, working, l.overhang())
+		return memory.Step.Of(updates, active, l.dominantClientOvershoot())
 	}
-	g.Begin(&l.stride, working, len(l.clients))
-	if l.compares = g.Add(&l.stride, updates, working, len(l.clients)); l.compares && g.Caution > 0 {
-		l.stride.Lag = l.lag()
+	g.Begin(&l.stepScale, active, len(l.clients))
+	if l.needsMemoryCosine = g.Add(&l.stepScale, updates, active, len(l.clients)); l.needsMemoryCosine && g.Caution > 0 {
+		l.stepScale.Lag = l.memoryLag()
 	}
-	return g.Step(&l.stride, updates, working, l.overhang())
+	return g.Step(&l.stepScale, updates, active, l.dominantClientOvershoot())
 }
 
-// lag is aggregate.Stride.Lag. A client's part of H is as much older as it has had fewer turns than
-// the mean. Those of the open window do not count yet, which makes the first steps more cautious.
-func (l *Ledger) lag() float64 {
-	usual := float64(l.counts.Admitted) / float64(max(1, l.windows)) / float64(len(l.clients)) // turns a window
+// memoryLag computes aggregate.Stride.Lag. A client's term in the update memory H ages in inverse
+// proportion to the client's participation, relative to the mean. Updates in the open window are
+// not counted yet, which makes the first steps more cautious.
+func (l *Ledger) memoryLag() float64 {
+	meanUpdates := float64(l.verdictCounts.Admitted) / float64(max(1, l.windowCount)) / float64(len(l.clients)) // per client and window
 	age := 0.0
 	for i := range l.clients {
-		took, windows := l.history(i)
-		age += float64(l.clients[i].samples) * (float64(usual*windows) + 1) / (took + 1)
+		participated, windows := l.participationCounts(i)
+		age += float64(l.clients[i].sampleCount) * (float64(meanUpdates*windows) + 1) / (participated + 1)
 	}
-	return max(0, age/float64(max(1, l.samples))-1)
+	return max(0, age/float64(max(1, l.totalSamples))-1)
 }
 
 // Compares reports whether Turned must be called after the newest commit.
-func (l *Ledger) Compares() bool { return l.compares }
+func (l *Ledger) Compares() bool { return l.needsMemoryCosine }
 
-// Turned adapts the steps to the cosine between the update memory and what it was two calls before,
-// NaN if that is unknown.
+// Turned adapts the step scale to the cosine similarity between the update memory now and two calls
+// earlier. Pass NaN if the cosine is unknown.
 func (l *Ledger) Turned(cosine float64) {
-	l.config.gait().Turn(&l.stride, cosine, min(l.config.Concurrency, len(l.clients)))
+	l.config.adaptiveStepParams().Turn(&l.stepScale, cosine, min(l.config.Concurrency, len(l.clients)))
 }
 
-// turn samples the update memory, and returns the cosine with the sample before the last; NaN if
-// there is none.
-func (u *updateMemory[T]) turn(sample []int) float64 {
+// sampleAndCompare stores a subsample of the update memory, and returns its cosine similarity with
+// the subsample from two calls earlier, or NaN if there is none.
+func (u *updateMemory[T]) sampleAndCompare(sample []int) float64 {
 	now := make([]T, len(sample))
 	for k, i := range sample {
 		now[k] = u.total[i]
 	}
-	before := u.samples[1]
-	u.samples = [2][]T{now, u.samples[0]}
+	before := u.subsamples[1]
+	u.subsamples = [2][]T{now, u.subsamples[0]}
 	return vec.Dot(now, before) / math.Sqrt(float64(vec.Norm2(now)*vec.Norm2(before)))
 }
 
-// unsample forgets the samples of a model with the given number of trained parameters.
-func (u *updateMemory[T]) unsample(trained int) {
-	n := min(trained, sampleSize)
-	u.samples = [2][]T{make([]T, n), make([]T, n)}
+// resetSubsamples zeroes the stored subsamples, for a model with the given number of trainable
+// parameters.
+func (u *updateMemory[T]) resetSubsamples(trained int) {
+	n := min(trained, maxSampledParams)
+	u.subsamples = [2][]T{make([]T, n), make([]T, n)}
 }

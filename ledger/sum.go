@@ -7,162 +7,164 @@ import (
 	"weir/vec"
 )
 
-// tile is the number of parameters that a version is made of at a time, so that all of its vectors
-// stay in the cache.
-const tile = 1 << 12
+// tileLen is the number of coordinates that a commit processes at a time (loop tiling), so that the
+// slices of all vectors involved stay in the CPU cache.
+const tileLen = 1 << 12
 
-// beyondCache is the length from which sparse updates wait. The sum of a shorter model is cached.
-const beyondCache = 1 << 18
+// minDimToDefer is the model size from which sparse updates are deferred. The sum of a smaller
+// model fits in the CPU cache.
+const minDimToDefer = 1 << 18
 
 // windowSum is the weighted sum of the open window's updates.
 //
-// To add a sparse update to a long vector costs a cache miss for nearly every value. So such
-// updates wait until the sum is read, which takes the values of all of them for one part after the
-// other.
+// Adding a sparse update to a long vector costs a cache miss for nearly every value. Such updates
+// are therefore deferred until the sum is read, and are then all added tile by tile.
 type windowSum[T vec.Float] struct {
-	codec   *compress.Codec[T]
-	added   []T  // the sum of the updates that did not wait; nil until there is one
-	filled  bool // added is not 0
-	waiting []*heldUpdate[T]
-	bytes   int // of the waiting updates, at most a quarter of the vector's
+	codec         *compress.Codec[T]
+	denseSum      []T  // sum of the updates that were not deferred; nil until first needed
+	hasDenseSum   bool // denseSum may be non-zero
+	deferred      []*deferredUpdate[T]
+	deferredBytes int // encoded size of the deferred updates, at most a quarter of the vector's size
 
-	spare   []*heldUpdate[T] // to be overwritten
-	readers []compress.Reader[T]
-	scratch []T // zeros
+	spareUpdates []*deferredUpdate[T] // buffers of earlier deferred updates, for reuse
+	readers      []compress.Reader[T]
+	scratch      []T // all zeros between uses
 
-	addedFrozen, waitingFrozen bool // a snapshot shares them
+	denseSumShared, deferredShared bool // whether a snapshot shares denseSum, and the deferred updates
 }
 
-// heldUpdate is an update that is still to be added.
-type heldUpdate[T vec.Float] struct {
+// deferredUpdate is a sparse update that has not been added to the sum yet.
+type deferredUpdate[T vec.Float] struct {
 	compress.Update
 	weight T
 }
 
-// add adds weight times a verified update.
+// add adds a verified update, multiplied by weight, to the sum.
 func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 	size := 0
 	for i := range frames {
 		size += frames[i].Size()
 	}
 	dim := s.codec.Dim()
-	if dim < beyondCache || 4*(s.bytes+size) > vec.Size[T]()*dim || !compress.Sparse(frames) {
-		x := s.whole()
+	if dim < minDimToDefer || 4*(s.deferredBytes+size) > vec.Size[T]()*dim || !compress.Sparse(frames) {
+		x := s.materialise()
 		for _, f := range frames {
 			s.codec.Add(x, weight, f)
 		}
 		return
 	}
-	w := new(heldUpdate[T])
-	if n := len(s.spare); n > 0 {
-		w, s.spare = s.spare[n-1], s.spare[:n-1]
+	w := new(deferredUpdate[T])
+	if n := len(s.spareUpdates); n > 0 {
+		w, s.spareUpdates = s.spareUpdates[n-1], s.spareUpdates[:n-1]
 	}
 	w.Copy(frames)
 	w.weight = weight
-	s.waiting, s.bytes = append(s.waiting, w), s.bytes+size
+	s.deferred, s.deferredBytes = append(s.deferred, w), s.deferredBytes+size
 }
 
-// whole returns the sum with all updates. The caller may change it.
-func (s *windowSum[T]) whole() []T {
-	s.own()
-	s.filled = true
-	for lo := 0; len(s.waiting) > 0 && lo < len(s.added); lo += tile {
-		s.read(s.added[lo:min(lo+tile, len(s.added))], lo)
+// materialise adds all deferred updates and returns the complete sum. The caller may modify it.
+func (s *windowSum[T]) materialise() []T {
+	s.ensureWritable()
+	s.hasDenseSum = true
+	for lo := 0; len(s.deferred) > 0 && lo < len(s.denseSum); lo += tileLen {
+		s.addDeferredTo(s.denseSum[lo:min(lo+tileLen, len(s.denseSum))], lo)
 	}
-	s.forget()
-	return s.added
+	s.dropDeferred()
+	return s.denseSum
 }
 
-// zero makes the sum 0, and returns it. The caller may change it.
-func (s *windowSum[T]) zero() []T {
-	s.forget()
-	if s.own(); s.filled {
-		clear(s.added)
+// resetToZero sets the sum to zero and returns it. The caller may modify it.
+func (s *windowSum[T]) resetToZero() []T {
+	s.dropDeferred()
+	if s.ensureWritable(); s.hasDenseSum {
+		clear(s.denseSum)
 	}
-	return s.whole()
+	return s.materialise()
 }
 
-// own makes sure that there is a vector of added updates, and that no snapshot shares it.
-func (s *windowSum[T]) own() {
+// ensureWritable allocates denseSum if necessary, and copies it if a snapshot shares it.
+func (s *windowSum[T]) ensureWritable() {
 	switch {
-	case s.added == nil:
-		s.added = make([]T, s.codec.Dim())
-	case s.addedFrozen && s.filled:
-		s.added = vec.Clone(s.added)
+	case s.denseSum == nil:
+		s.denseSum = make([]T, s.codec.Dim())
+	case s.denseSumShared && s.hasDenseSum:
+		s.denseSum = vec.Clone(s.denseSum)
 	}
-	s.addedFrozen = false
+	s.denseSumShared = false
 }
 
-// part returns the sum's coordinates from lo to hi. The parts of a window are taken in order, and
-// whoever takes one clears it. After the last one, clear begins the next window.
-func (s *windowSum[T]) part(lo, hi int) []T {
+// takeTile returns coordinates lo to hi of the sum. Tiles must be taken in order, and the caller
+// must zero each tile after use. After the last tile, clear starts the next window.
+func (s *windowSum[T]) takeTile(lo, hi int) []T {
 	var part []T
-	if s.filled {
-		s.own()
-		part = s.added[lo:hi]
+	if s.hasDenseSum {
+		s.ensureWritable()
+		part = s.denseSum[lo:hi]
 	} else {
 		if len(s.scratch) < hi-lo {
 			s.scratch = make([]T, hi-lo)
 		}
 		part = s.scratch[:hi-lo]
 	}
-	s.read(part, lo)
+	s.addDeferredTo(part, lo)
 	return part
 }
 
-// clear begins a window, once all of the last one's parts were taken.
+// clear starts a new window. All tiles of the previous window must have been taken.
 func (s *windowSum[T]) clear() {
-	s.filled = false
-	s.forget()
+	s.hasDenseSum = false
+	s.dropDeferred()
 }
 
-// forget removes the waiting updates.
-func (s *windowSum[T]) forget() {
-	if !s.waitingFrozen {
-		s.spare = append(s.spare, s.waiting...)
+// dropDeferred discards the deferred updates, and recycles their buffers unless a snapshot shares
+// them.
+func (s *windowSum[T]) dropDeferred() {
+	if !s.deferredShared {
+		s.spareUpdates = append(s.spareUpdates, s.deferred...)
 	}
-	s.waiting, s.bytes = s.waiting[:0], 0
+	s.deferred, s.deferredBytes = s.deferred[:0], 0
 }
 
-// read adds the waiting updates to a part that begins at lo, after all before it.
-func (s *windowSum[T]) read(part []T, lo int) {
+// addDeferredTo adds the deferred updates to the tile that starts at coordinate lo. Tiles must be
+// passed in order.
+func (s *windowSum[T]) addDeferredTo(part []T, lo int) {
 	if lo == 0 {
-		for len(s.readers) < len(s.waiting) {
+		for len(s.readers) < len(s.deferred) {
 			s.readers = append(s.readers, compress.Reader[T]{})
 		}
-		for i, w := range s.waiting {
+		for i, w := range s.deferred {
 			s.readers[i].Reset(w.Frames, w.weight)
 		}
 	}
-	for i := range s.waiting {
+	for i := range s.deferred {
 		s.readers[i].Add(part, lo)
 	}
 }
 
-// freeze returns a copy that may be read by write while s changes, until thaw.
+// freeze returns a copy-on-write snapshot, which stays readable while s changes, until thaw.
 func (s *windowSum[T]) freeze() windowSum[T] {
-	s.addedFrozen, s.waitingFrozen = true, true
-	return s.view()
+	s.denseSumShared, s.deferredShared = true, true
+	return s.shallowCopy()
 }
 
-func (s *windowSum[T]) thaw() { s.addedFrozen, s.waitingFrozen = false, false }
+func (s *windowSum[T]) thaw() { s.denseSumShared, s.deferredShared = false, false }
 
-// view returns a copy with readers of its own.
-func (s *windowSum[T]) view() windowSum[T] {
-	return windowSum[T]{codec: s.codec, added: s.added, filled: s.filled, waiting: slices.Clone(s.waiting)}
+// shallowCopy returns a copy that shares the vectors of s but has its own readers.
+func (s *windowSum[T]) shallowCopy() windowSum[T] {
+	return windowSum[T]{codec: s.codec, denseSum: s.denseSum, hasDenseSum: s.hasDenseSum, deferred: slices.Clone(s.deferred)}
 }
 
-// pieces calls do with the sum's values, piece by piece, until an error. A piece is valid until the
-// next.
-func (s *windowSum[T]) pieces(do func([]T) error) error {
-	piece := make([]T, min(tile, s.codec.Dim()))
-	for lo := 0; lo < s.codec.Dim(); lo += tile {
-		piece = piece[:min(tile, s.codec.Dim()-lo)]
+// forEachTile calls do with each tile of the sum, and stops at the first error. A tile is valid
+// only during the call.
+func (s *windowSum[T]) forEachTile(do func([]T) error) error {
+	piece := make([]T, min(tileLen, s.codec.Dim()))
+	for lo := 0; lo < s.codec.Dim(); lo += tileLen {
+		piece = piece[:min(tileLen, s.codec.Dim()-lo)]
 		clear(piece)
-		if s.filled {
-			copy(piece, s.added[lo:])
+		if s.hasDenseSum {
+			copy(piece, s.denseSum[lo:])
 		}
-		s.read(piece, lo)
+		s.addDeferredTo(piece, lo)
 		if err := do(piece); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 // The sum is that of adding each update when it comes, whether updates wait or not and wherever the
 // sum is read. A frozen sum stays as it was.
 func TestWindowSum(t *testing.T) {
-	const dim = beyondCache + 1234
+	const dim = minDimToDefer + 1234
 	random := rand.New(rand.NewPCG(1, 2))
 	g := make([]float32, dim)
 	encode := func(c compress.Compressor) (*compress.Codec[float32], [][]compress.Frame) {
@@ -64,8 +64,8 @@ func TestWindowSum(t *testing.T) {
 				dense.Add(want, weight, f)
 			}
 		case choice < 94: // a version
-			for lo := 0; lo < dim; lo += tile {
-				part := sum.part(lo, min(lo+tile, dim))
+			for lo := 0; lo < dim; lo += tileLen {
+				part := sum.takeTile(lo, min(lo+tileLen, dim))
 				if !slices.Equal(part, want[lo:lo+len(part)]) {
 					t.Fatalf("step %d: the part from %d differs", step, lo)
 				}
@@ -85,9 +85,9 @@ func TestWindowSum(t *testing.T) {
 		if got := read(&sum); !slices.Equal(got, want) {
 			t.Fatalf("step %d: the sum differs", step)
 		}
-		if len(sum.waiting) > 0 {
+		if len(sum.deferred) > 0 {
 			waited++
-		} else if sum.filled {
+		} else if sum.hasDenseSum {
 			settled++
 		}
 	}
@@ -97,8 +97,8 @@ func TestWindowSum(t *testing.T) {
 }
 
 func read(s *windowSum[float32]) (all []float32) {
-	view := s.view()
-	must(0, view.pieces(func(piece []float32) error {
+	view := s.shallowCopy()
+	must(0, view.forEachTile(func(piece []float32) error {
 		all = append(all, piece...)
 		return nil
 	}))
@@ -107,7 +107,7 @@ func read(s *windowSum[float32]) (all []float32) {
 
 // A model goes on with the same bits from a snapshot that was taken while updates waited.
 func TestSnapshotWhileUpdatesWait(t *testing.T) {
-	const dim = beyondCache + 1234
+	const dim = minDimToDefer + 1234
 	sparse := compress.TopK{Share: compress.Share{Density: 0.01, Values: compress.Int8}}
 	for name, c := range map[string]struct {
 		feedback compress.Feedback
@@ -156,8 +156,8 @@ func TestSnapshotWhileUpdatesWait(t *testing.T) {
 						m.Commit(1, 1, 1)
 					}
 				}
-				if len(whole.sum.waiting) != int(seq+1)%4 {
-					t.Fatalf("%d updates wait after %d", len(whole.sum.waiting), seq+1)
+				if len(whole.sum.deferred) != int(seq+1)%4 {
+					t.Fatalf("%d updates wait after %d", len(whole.sum.deferred), seq+1)
 				}
 				resumed := start()
 				if err := resumed.Restore(part.AppendSnapshot(nil)); err != nil {

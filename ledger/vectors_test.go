@@ -67,7 +67,7 @@ func TestVectors(t *testing.T) {
 				m.Commit(1, 1, 1)
 			}
 			version()
-			m.sum.whole() // an update that does not wait
+			m.sum.materialise() // an update that does not wait
 			frozen, err := m.Freeze()
 			if err != nil {
 				t.Fatal(err)

@@ -10,66 +10,66 @@ import (
 
 // setPeriod sets the policy's time between commits, if it has one.
 func (l *Ledger) setPeriod(period int64) {
-	l.period, l.policy = period, l.config.Aggregate.Policy
+	l.commitPeriod, l.policy = period, l.config.Aggregate.Policy
 	if t, timed := l.policy.(aggregate.Timed); timed {
 		l.policy = t.Every(period)
 	}
 	l.weigher = aggregate.NewWeigher(l.config.Aggregate.Weights, l.policy)
 }
 
-// timed reports whether the policy commits at fixed times.
-func (l *Ledger) timed() bool {
+// isTimed reports whether the policy commits at fixed intervals.
+func (l *Ledger) isTimed() bool {
 	_, timed := l.config.Aggregate.Policy.(aggregate.Timed)
 	return timed
 }
 
-// start opens the first window. With window: median its length is the median of the known cycle
-// times.
+// start opens the first window. With aggregate.window set to median, the commit period is the
+// median of the declared cycle times.
 func (l *Ledger) start(now int64) {
 	if l.started {
 		return
 	}
-	l.started, l.opened = true, now
+	l.started, l.windowOpenTime = true, now
 	switch {
-	case !l.timed() || l.period > 0:
+	case !l.isTimed() || l.commitPeriod > 0:
 	case len(l.population().Cycles) > 0:
-		l.setPeriod(l.medianCycle(now))
+		l.setPeriod(l.medianCycleTime(now))
 	default:
-		l.retimeAt = 1
+		l.reestimateAtWindow = 1
 	}
 }
 
-// retime measures the length of the window (window: median) if cycle times become known only during
-// the run. Workers cannot tell them before: a round alone on the machine, without transfers, is far
-// shorter, and with unbiased weights too short windows make the model diverge. Retime measures
-// after the first window, and whenever the number of windows has doubled. After a change by more
-// than a factor of 2 it measures again two windows later, since all clients may have been stalled
-// for a moment.
-func (l *Ledger) retime(now int64) {
-	if l.retimeAt == 0 || l.windows < l.retimeAt {
+// reestimatePeriod measures the commit period (aggregate.window: median) when cycle times become
+// known only during the run. Workers cannot declare them in advance: a trial round on an idle
+// machine, without transfers, is far too fast, and with unbiased weights too short a period makes
+// the model diverge. The period is estimated after the first window, and whenever the window count
+// has doubled. After a change by more than a factor of 2 it is estimated again two windows later,
+// because all clients may have stalled briefly.
+func (l *Ledger) reestimatePeriod(now int64) {
+	if l.reestimateAtWindow == 0 || l.windowCount < l.reestimateAtWindow {
 		return
 	}
-	last, period := l.period, max(1, l.medianCycle(now))
-	if last > 0 { // participation is counted in windows of the new length
-		l.rescale(last, period)
+	last, period := l.commitPeriod, max(1, l.medianCycleTime(now))
+	if last > 0 { // participation must be counted in windows of the new length
+		l.rescaleWindowCounts(last, period)
 	}
 	l.setPeriod(period)
-	l.changed = true
-	l.retimeAt = l.windows + 2
+	l.populationChanged = true
+	l.reestimateAtWindow = l.windowCount + 2
 	if last/2 <= period && period/2 <= last {
-		l.retimeAt = max(l.retimeAt, 2*l.windows)
+		l.reestimateAtWindow = max(l.reestimateAtWindow, 2*l.windowCount)
 	}
 }
 
-// medianCycle is the median of the known cycle times. A first round in progress counts with its
-// time so far.
-func (l *Ledger) medianCycle(now int64) int64 {
+// medianCycleTime returns the median of the known cycle times, in nanoseconds. A client that is
+// still in its first round counts with the time elapsed so far.
+func (l *Ledger) medianCycleTime(now int64) int64 {
 	var known []int64
 	for i := range l.clients {
 		k := &l.clients[i]
-		cycle := cmp.Or(k.cycle, k.took)
-		if cycle == 0 && k.state == working {
-			cycle = now - l.flights[k.slot].assigned
+		cycle := cmp.Or(k.declaredCycleTime, k.measuredCycleTime)
+		if cycle == 0 && k.phase == training {
+			cycle = now - l.inFlightRounds[k.inFlightSlot].assignTime
 		}
 		if cycle > 0 {
 			known = append(known, cycle)
@@ -83,136 +83,137 @@ func (l *Ledger) medianCycle(now int64) int64 {
 	return known[(n-1)/2] + (known[n/2]-known[(n-1)/2])/2
 }
 
-// underway reports whether a round is open, so that no other client is selected.
-func (l *Ledger) underway() bool {
-	return l.rounds && (l.working > 0 || len(l.window) > 0)
+// isRoundOpen reports whether a synchronous round is in progress, during which no further client is
+// selected.
+func (l *Ledger) isRoundOpen() bool {
+	return l.synchronous && (l.activeClients > 0 || len(l.windowUpdates) > 0)
 }
 
-// convene begins the grace of the open round once a quorum of its clients has answered. Clients
-// that left do not count.
-func (l *Ledger) convene(now int64) {
-	if l.quorum == 0 || l.closes != aggregate.Never || len(l.window) == 0 {
+// startGraceOnQuorum starts the open round's grace period once a quorum of its clients has
+// answered. Clients that have left are not counted.
+func (l *Ledger) startGraceOnQuorum(now int64) {
+	if l.quorum == 0 || l.graceDeadline != aggregate.Never || len(l.windowUpdates) == 0 {
 		return
 	}
-	// The quotient is rounded correctly, so 55 of 100 are a share of 0.55.
-	answered := len(l.window) - l.guests
-	if float64(answered)/float64(answered+l.working) >= l.quorum {
-		l.closes = now + l.grace
+	// Division is correctly rounded, so 55 of 100 clients meet a quorum of exactly 0.55.
+	answered := len(l.windowUpdates) - l.carriedOverUpdates
+	if float64(answered)/float64(answered+l.activeClients) >= l.quorum {
+		l.graceDeadline = now + l.gracePeriod
 	}
 }
 
-// due is the time at which the open window closes, or aggregate.Never.
-func (l *Ledger) due() int64 { return min(l.policy.Due(l.opened), l.closes) }
+// windowDeadline returns the time at which the open window closes, or aggregate.Never.
+func (l *Ledger) windowDeadline() int64 { return min(l.policy.Due(l.windowOpenTime), l.graceDeadline) }
 
-// tick closes the window if it is due. A window without updates makes no version, but counts as
-// passed. A round without updates stays open.
+// tick closes the window if its deadline has passed. An empty window produces no version, but
+// counts as elapsed. An empty synchronous round stays open.
 func (l *Ledger) tick(d *Decision, now int64) {
-	if l.started && l.due() <= now {
-		if len(l.window) > 0 && l.seal(byTime, now) {
+	if l.started && l.windowDeadline() <= now {
+		if len(l.windowUpdates) > 0 && l.trySeal(sealedAtDeadline, now) {
 			return
 		}
-		if len(l.window) > 0 || !l.rounds {
-			l.windows++
+		if len(l.windowUpdates) > 0 || !l.synchronous {
+			l.windowCount++
 		}
-		if len(l.window) > 0 {
-			l.close(d, now)
+		if len(l.windowUpdates) > 0 {
+			l.commitWindow(d, now)
 		} else {
-			l.opened = now
+			l.windowOpenTime = now
 		}
-		l.retime(now)
+		l.reestimatePeriod(now)
 	}
 	if l.config.Stop.Time > 0 && now >= l.config.Stop.Time {
 		l.stop(d, "time")
 	}
 }
 
-// close commits the open window and opens the next.
-func (l *Ledger) close(d *Decision, now int64) {
+// commitWindow commits the open window and opens the next.
+func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.version++
-	l.compares = false
-	l.commit = l.draft(now)
-	for _, e := range l.window {
+	l.needsMemoryCosine = false
+	l.lastCommit = l.buildCommit(now)
+	for _, e := range l.windowUpdates {
 		k := &l.clients[e.Client]
-		k.committed++
-		k.share += l.commit.Weight(e)
-		switch k.state {
-		case waiting:
-			l.release(e.Client, k)
-		case departed:
-			k.state = absent
+		k.committedUpdates++
+		k.committedWeight += l.lastCommit.Weight(e)
+		switch k.phase {
+		case awaitingCommit:
+			l.markIdle(e.Client, k)
+		case absentWithUpdate:
+			k.phase = absent
 		}
 	}
-	l.counts.Committed += uint64(len(l.window))
-	l.advance()
-	l.prepareWeigher(len(l.window))
-	for _, id := range l.round {
-		if k := &l.clients[id]; k.state == working {
-			k.state = straggling
-			l.working--
+	l.verdictCounts.Committed += uint64(len(l.windowUpdates))
+	l.advancePacer()
+	l.refreshWeigher(len(l.windowUpdates))
+	for _, id := range l.roundClients {
+		if k := &l.clients[id]; k.phase == training {
+			k.phase = straggling
+			l.activeClients--
 		}
 	}
-	l.round = l.round[:0]
-	d.Commit = &l.commit
-	l.window, l.spare = l.spare[:0], l.window
-	l.parts, l.guests = 0, 0
-	l.opened, l.closes = now, aggregate.Never
+	l.roundClients = l.roundClients[:0]
+	d.Commit = &l.lastCommit
+	l.windowUpdates, l.spareUpdates = l.spareUpdates[:0], l.windowUpdates
+	l.weightNormaliser, l.carriedOverUpdates = 0, 0
+	l.windowOpenTime, l.graceDeadline = now, aggregate.Never
 	if bound := l.config.Stop.Versions; bound > 0 && l.version >= bound {
 		l.stop(d, "versions")
 	}
 }
 
-// draft is the newest version, made of the open window.
-func (l *Ledger) draft(now int64) Commit {
-	scale := l.weigher.Scale(l.parts)
-	if use, remembers := l.config.Aggregate.Memory.(aggregate.MeanMemory); remembers {
-		scale = float64(aggregate.Gain(l.policy) * l.step(use))
+// buildCommit returns the Commit for the open window, numbered with the current l.version.
+func (l *Ledger) buildCommit(now int64) Commit {
+	scale := l.weigher.Scale(l.weightNormaliser)
+	if memory, ok := l.config.Aggregate.Memory.(aggregate.MeanMemory); ok {
+		scale = float64(aggregate.Gain(l.policy) * l.nextStepSize(memory))
 	}
 	var w staleness.Window
-	for _, e := range l.window {
+	for _, e := range l.windowUpdates {
 		w.Add(e.Weight, e.Staleness)
 	}
 	return Commit{
-		Version: l.version, Time: now, Scale: scale, Rate: l.config.Staleness.Rate(w), Updates: l.window,
-		InFlight: len(l.flights) - len(l.vacant),
+		Version: l.version, Time: now, Scale: scale, Rate: l.config.Staleness.Rate(w), Updates: l.windowUpdates,
+		InFlight: len(l.inFlightRounds) - len(l.freeSlots),
 	}
 }
 
-// overhang is how many times the model would go along the last update of the heaviest client, with
-// steps of length 1, until its next one arrives. It is 0 if the others balance any client:
-// docs/algorithms.md#update-memory.
-func (l *Ledger) overhang() float64 {
-	if !l.weighed {
-		l.weigh()
+// dominantClientOvershoot returns how many times the model would apply the dominant client's last
+// update, at step size 1, before that client's next update arrives. It returns 0 if no client is
+// dominant: docs/algorithms.md#update-memory.
+func (l *Ledger) dominantClientOvershoot() float64 {
+	if !l.dominantClientKnown {
+		l.findDominantClient()
 	}
-	if l.heavy < 0 {
+	if l.dominantClient < 0 {
 		return 0
 	}
-	part, windows := l.history(l.heavy)
-	return float64(l.clients[l.heavy].samples) / float64(l.samples) * (windows / max(1, part))
+	part, windows := l.participationCounts(l.dominantClient)
+	return float64(l.clients[l.dominantClient].sampleCount) / float64(l.totalSamples) * (windows / max(1, part))
 }
 
-// weigh finds the client whose squared number of samples is above the sum of the others', if there
-// is one.
-func (l *Ledger) weigh() {
+// findDominantClient looks for a client whose squared sample count exceeds the sum of all other
+// clients' squared sample counts.
+func (l *Ledger) findDominantClient() {
 	squares := 0.0
 	for i := range l.clients {
-		n := float64(l.clients[i].samples)
+		n := float64(l.clients[i].sampleCount)
 		squares += float64(n * n)
 	}
-	l.heavy, l.weighed = slices.IndexFunc(l.clients, func(k client) bool {
-		n := float64(k.samples)
+	l.dominantClient, l.dominantClientKnown = slices.IndexFunc(l.clients, func(k clientState) bool {
+		n := float64(k.sampleCount)
 		return float64(2*n*n) > squares
 	}), true
 }
 
-// Due is the time of the next tick that the ledger needs, or aggregate.Never.
+// Due returns the time at which the ledger needs its next Tick command, or aggregate.Never.
 func (l *Ledger) Due() int64 {
 	due := int64(aggregate.Never)
-	if l.stopped != "" {
+	if l.stopReason != "" {
 		return due
 	}
 	if l.started {
-		due = l.due()
+		due = l.windowDeadline()
 	}
 	if bound := l.config.Stop.Time; bound > 0 {
 		due = min(due, bound)
@@ -220,11 +221,11 @@ func (l *Ledger) Due() int64 {
 	return due
 }
 
-// Period is the time between commits in nanoseconds; 0 for policies that are not aggregate.Timed,
-// and until it is measured.
+// Period returns the time between commits in nanoseconds. It is 0 if the policy is not
+// aggregate.Timed, or if the period has not been measured yet.
 func (l *Ledger) Period() int64 {
-	if !l.timed() {
+	if !l.isTimed() {
 		return 0
 	}
-	return l.period
+	return l.commitPeriod
 }
