@@ -17,36 +17,37 @@ import (
 	"weir/record"
 )
 
-// runaway limits the loss. A run counts as diverged when its loss exceeds the best loss so far, or
-// 1 if that is more, by this factor.
-const runaway = 1e6
+// divergenceFactor detects divergence: a run has diverged when its loss exceeds divergenceFactor
+// times max(1, best loss so far).
+const divergenceFactor = 1e6
 
-// Diverged describes the metric by which the newest evaluation has diverged. It is empty if none
-// has.
+// Diverged describes the metric of the newest evaluation that shows divergence, or returns "" if
+// there is none.
 func (j *Journal) Diverged() string {
 	for _, m := range j.Latest {
 		switch {
 		case math.IsNaN(m.Value) || math.IsInf(m.Value, 0):
 			return m.Name + " is not a number"
-		case m.Name == "loss" && m.Value > runaway*max(1, j.Metrics[m.Name].Best):
+		case m.Name == "loss" && m.Value > divergenceFactor*max(1, j.Metrics[m.Name].Best):
 			return fmt.Sprintf("loss is %.3g", m.Value)
 		}
 	}
 	return ""
 }
 
-// Before fedasync's alpha the weights of a version sum to 1 on average; discounts make the sum
-// smaller. A moving mean over balanceMemory versions beyond these factors causes a warning.
+// The weights of a version should sum to 1 on average, before FedAsync's alpha; staleness discounts
+// reduce the sum. A warning is issued when the exponential moving average of the sum, over about
+// weightSumEMASpan versions, leaves the range from minWeightSum to maxWeightSum.
 const (
-	balanceMemory = 20
-	tooLong       = 2.5
-	tooShort      = 0.05
+	weightSumEMASpan = 20
+	maxWeightSum     = 2.5
+	minWeightSum     = 0.05
 )
 
-// Balance tracks the sum of the updates' weights.
+// Balance monitors the sum of the aggregation weights per version, to warn if it drifts from 1.
 type Balance struct {
-	Expected float64 // 0: the sum says nothing, since it is normalised or clients own blocks
-	Mean     float64 // of sum/Expected over the newest versions
+	Expected float64 // the expected sum; 0 disables the check (weights are normalised, or clients own blocks)
+	Mean     float64 // exponential moving average of sum/Expected
 	Warned   bool
 }
 
@@ -57,8 +58,9 @@ func newBalance(c config.Config) Balance {
 	return Balance{Expected: aggregate.Gain(c.Aggregate.Policy), Mean: 1}
 }
 
-// weigh adds a version. It returns a warning the first time that the sum is far from 1.
-func (b *Balance) weigh(c *ledger.Commit) string {
+// addCommit updates the moving average. It returns a warning the first time the average is far from
+// 1.
+func (b *Balance) addCommit(c *ledger.Commit) string {
 	if b.Expected == 0 {
 		return ""
 	}
@@ -66,63 +68,65 @@ func (b *Balance) weigh(c *ledger.Commit) string {
 	for _, e := range c.Updates {
 		sum += c.Weight(e) / b.Expected
 	}
-	b.Mean += (sum - b.Mean) / balanceMemory
-	if b.Warned || b.Mean < tooLong && b.Mean > tooShort {
+	b.Mean += (sum - b.Mean) / weightSumEMASpan
+	if b.Warned || b.Mean < maxWeightSum && b.Mean > minWeightSum {
 		return ""
 	}
 	b.Warned = true
-	steps := "longer"
+	direction := "large"
 	if b.Mean < 1 {
-		steps = "shorter"
+		direction = "small"
 	}
-	return fmt.Sprintf("by version %d the weights of a version sum to %.2g on average, not to 1, and steps are %s than they should be; with aggregate.weights=share they always sum to 1",
-		c.Version, b.Mean, steps)
+	return fmt.Sprintf("by version %d the aggregation weights sum to %.2g on average instead of 1, so server steps are too %s; with aggregate.weights=share they always sum to 1",
+		c.Version, b.Mean, direction)
 }
 
-// A client is unheard if most of its updates did not count, and at least fewUnheard.
+// A client is underrepresented if most of its updates, and at least minDroppedUpdates, were
+// dropped. A warning lists at most maxListedClients clients.
 const (
-	fewUnheard = 3
-	mostNamed  = 5
+	minDroppedUpdates = 3
+	maxListedClients  = 5
 )
 
-// tooLarge is why updates were refused for their norm, and late why others had no weight.
-const tooLarge = "were refused as too large, and %d committed; if they are sound, raise aggregate.max_norm (0 is no bound)"
+// tooLargeFormat and lateFormat explain why updates were dropped, for underrepresentedWarning.
+const tooLargeFormat = "were refused as too large, and %d committed; if the updates are legitimate, raise aggregate.max_norm (0 disables the limit)"
 
-func late(c config.Config) string {
-	return "came too late, and %d committed; " + advice.HearLate(c) + advice.After(", or ", advice.Remember(c))
+func lateFormat(c config.Config) string {
+	return "arrived too late, and %d committed; " + advice.HearLate(c) + advice.After(", or ", advice.Remember(c))
 }
 
-// unheard returns a warning that names such clients, empty if there are none. By client, lost and
-// committed count updates, and shares are those of the data. Why says what became of the lost ones.
-func unheard(lost, committed []uint64, shares []float64, why string) string {
+// underrepresentedWarning returns a warning that lists the underrepresented clients, or "" if there
+// are none. The slices are indexed by client: dropped and committed count updates, and shares holds
+// the fractions of the data. reasonFormat says why the updates were dropped.
+func underrepresentedWarning(dropped, committed []uint64, shares []float64, reasonFormat string) string {
 	var names []string
 	var share float64
-	var sum, counted uint64
-	for i, n := range lost {
-		if n < fewUnheard || n <= committed[i] {
+	var totalDropped, totalCommitted uint64
+	for i, n := range dropped {
+		if n < minDroppedUpdates || n <= committed[i] {
 			continue
 		}
 		names = append(names, strconv.Itoa(i))
 		share += shares[i]
-		sum += n
-		counted += committed[i]
+		totalDropped += n
+		totalCommitted += committed[i]
 	}
-	who, verb := "client ", "counts"
+	who, verb := "client ", "contributes"
 	if len(names) > 1 {
-		who, verb = "clients ", "count"
+		who, verb = "clients ", "contribute"
 	}
-	if more := len(names) - mostNamed; more > 0 {
-		names = append(names[:mostNamed], fmt.Sprintf("%d more", more))
+	if more := len(names) - maxListedClients; more > 0 {
+		names = append(names[:maxListedClients], fmt.Sprintf("%d more", more))
 	}
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s%s, with %.2g%% of the data, hardly %s: %d updates "+why,
-		who, strings.Join(names, ", "), 100*share, verb, sum, counted)
+	return fmt.Sprintf("%s%s, with %.2g%% of the data, barely %s to the model: %d updates "+reasonFormat,
+		who, strings.Join(names, ", "), 100*share, verb, totalDropped, totalCommitted)
 }
 
-// allZero returns a warning if no committed update has changed a trained parameter.
-func allZero(zero, committed uint64, p *problem.Description) string {
+// zeroUpdatesWarning returns a warning if no committed update has changed a trainable parameter.
+func zeroUpdatesWarning(zero, committed uint64, p *problem.Description) string {
 	if zero == 0 || zero < committed || p == nil || p.Dim == p.Means() {
 		return ""
 	}
@@ -130,32 +134,33 @@ func allZero(zero, committed uint64, p *problem.Description) string {
 		"check that the trainer trains the model that weir gives it, not a copy, with a learning rate above 0", zero)
 }
 
-// An accuracy is judged after so many evaluations. It has fallen if it ends below this part of its
-// best.
+// Accuracy is checked only after minEvaluations evaluations. It has collapsed if its final value is
+// below accuracyCollapseRatio times its best value.
 const (
-	fewEvaluations = 3
-	fallen         = 0.75
+	minEvaluations        = 3
+	accuracyCollapseRatio = 0.75
 )
 
-// unlearnt returns a warning if the run has ended with a model that has learnt nothing, or has lost
-// what it had learnt. Too long steps do that without a number that is not finite.
-func unlearnt(s *record.Summary, c config.Config) string {
+// noProgressWarning returns a warning if accuracy never improved on the initial model, or has
+// collapsed. Too high a learning rate can cause both without producing NaN or Inf.
+func noProgressWarning(s *record.Summary, c config.Config) string {
 	for _, name := range problem.Accuracies() {
 		switch m := s.Metrics[name]; {
-		case m.Evaluations < fewEvaluations:
+		case m.Evaluations < minEvaluations:
 		case m.AtBestVersion == 0:
-			return fmt.Sprintf("no version has a better %s than the initial model, %.3g: look at the data%s", name, m.Best,
+			return fmt.Sprintf("%s never improved on the initial model's %.3g: check the data%s", name, m.Best,
 				advice.After(", or ", advice.Steady(c)))
-		case m.Final < fallen*m.Best:
-			return fmt.Sprintf("%s has fallen to %.3g, and was %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
+		case m.Final < accuracyCollapseRatio*m.Best:
+			return fmt.Sprintf("%s has fallen to %.3g from its best of %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
 				advice.After("; ", advice.Steady(c)))
 		}
 	}
 	return ""
 }
 
-// unmeasured returns a warning that names the metrics without any figure, empty if there are none.
-func unmeasured(j *Journal, p *problem.Description, by string) string {
+// missingMetricsWarning returns a warning that lists the declared metrics that no evaluation
+// reported, or "" if there are none.
+func missingMetricsWarning(j *Journal, p *problem.Description, evaluatedBy string) string {
 	if p == nil || j.Latest == nil {
 		return ""
 	}
@@ -168,15 +173,15 @@ func unmeasured(j *Journal, p *problem.Description, by string) string {
 	switch {
 	case len(names) == 0:
 		return ""
-	case by == "clients" && len(names) == len(p.Measures):
-		return "nothing was measured, since no client holds out data: let validate return its metrics and the number of their samples"
+	case evaluatedBy == "clients" && len(names) == len(p.Measures):
+		return "no metrics were computed, because no client has validation data: make validate return its metrics and its sample count"
 	}
-	return "no evaluation has measured " + strings.Join(names, ", ")
+	return "no evaluation reported these declared metrics: " + strings.Join(names, ", ")
 }
 
-// failing returns a warning that names the clients whose rounds have failed, empty if none has. The
-// client with the most of them comes first, with the reason.
-func failing(failed map[uint32]Failing, committed []uint64) string {
+// failedRoundsWarning returns a warning that lists the clients with failed rounds, or "" if there
+// are none. The client with the most failures comes first, with its last error.
+func failedRoundsWarning(failed map[uint32]Failing, committed []uint64) string {
 	if len(failed) == 0 {
 		return ""
 	}
@@ -184,7 +189,7 @@ func failing(failed map[uint32]Failing, committed []uint64) string {
 		return cmp.Or(cmp.Compare(failed[b].Rounds, failed[a].Rounds), cmp.Compare(a, b))
 	})
 	worst := failed[ids[0]]
-	text := fmt.Sprintf("client %d failed in %d rounds, and %d of its updates counted: %s", ids[0], worst.Rounds,
+	text := fmt.Sprintf("client %d failed in %d rounds (%d of its updates were committed): %s", ids[0], worst.Rounds,
 		committed[ids[0]], worst.Why)
 	if worst.Rounds == 1 {
 		text = strings.Replace(text, "1 rounds", "1 round", 1)
@@ -193,11 +198,11 @@ func failing(failed map[uint32]Failing, committed []uint64) string {
 		return text
 	}
 	var others []string
-	for _, id := range ids[1:min(len(ids), mostNamed)] {
+	for _, id := range ids[1:min(len(ids), maxListedClients)] {
 		others = append(others, strconv.Itoa(int(id)))
 	}
-	if more := len(ids) - mostNamed; more > 0 {
+	if more := len(ids) - maxListedClients; more > 0 {
 		others = append(others, fmt.Sprintf("%d more", more))
 	}
-	return text + "; rounds of others failed too: " + strings.Join(others, ", ")
+	return text + "; other clients with failed rounds: " + strings.Join(others, ", ")
 }

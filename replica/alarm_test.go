@@ -27,7 +27,7 @@ func TestDiverged(t *testing.T) {
 	} {
 		j := NewJournal(nil, config.Default())
 		for i, loss := range c.losses {
-			if err := j.evaluated(uint64(i), problem.Metrics{{Name: "loss", Value: loss}}, nil); err != nil {
+			if err := j.recordEvaluation(uint64(i), problem.Metrics{{Name: "loss", Value: loss}}, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -47,8 +47,8 @@ func TestWeightsFarFromOneAreToldOf(t *testing.T) {
 	}{
 		"as they should be": {aggregate.Unbiased{Cap: 10}, []float64{0.4, 1.9, 1}, ""},
 		"one full window":   {aggregate.Unbiased{Cap: 10}, []float64{9, 1}, ""},
-		"too long":          {aggregate.Unbiased{Cap: 10}, []float64{9}, "sum to 2.8 on average, not to 1, and steps are longer"},
-		"too short":         {aggregate.Unbiased{Cap: 10}, []float64{0.001}, "shorter"},
+		"too long":          {aggregate.Unbiased{Cap: 10}, []float64{9}, "sum to 2.8 on average instead of 1, so server steps are too large"},
+		"too short":         {aggregate.Unbiased{Cap: 10}, []float64{0.001}, "too small"},
 		"equal by design":   {aggregate.Identical{}, []float64{9}, ""},
 	} {
 		cfg := config.Default()
@@ -60,7 +60,7 @@ func TestWeightsFarFromOneAreToldOf(t *testing.T) {
 				Version: uint64(v + 1), Scale: 1, Rate: 1,
 				Updates: []ledger.Update{{Weight: sum / 4}, {Weight: 3 * sum / 4}},
 			}
-			if _, err := j.version(&commit, ledger.Motion{Rate: 1}, 0, false); err != nil {
+			if _, err := j.recordVersion(&commit, ledger.Motion{Rate: 1}, 0, false); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -82,11 +82,12 @@ func TestClientsWhoseUpdatesAreTooLargeAreNamed(t *testing.T) {
 		{
 			[]uint64{5},
 			[]uint64{1, 9, 9, 9, 9, 9, 9, 9},
-			"client 0, with 36% of the data, hardly counts: 5 updates were refused as too large, and 1 committed; ",
+			"client 0, with 36% of the data, barely contributes to the model: 5 updates were refused as too large, and 1 committed; ",
 		},
-		{[]uint64{5, 3, 0, 4, 4, 4, 4, 4}, make([]uint64, 8), "clients 0, 1, 3, 4, 5, 2 more, with 90% of the data, hardly count: 28 "},
+		{[]uint64{5, 3, 0, 4, 4, 4, 4, 4}, make([]uint64, 8), "clients 0, 1, 3, 4, 5, 2 more, with 90% of the data, barely contribute to the model: 28 "},
 	} {
-		if got := unheard(c.refused, c.committed, shares, tooLarge); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		got := underrepresentedWarning(c.refused, c.committed, shares, tooLargeFormat)
+		if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%v refused, %v committed: %q, want %q", c.refused, c.committed, got, c.want)
 		}
 	}

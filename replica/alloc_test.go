@@ -13,12 +13,12 @@ import (
 	"weir/record"
 )
 
-// nowhere drops the rows of a record.
-type nowhere struct{}
+// discardRows drops the rows of a record.
+type discardRows struct{}
 
-func (nowhere) Version(record.VersionRow) error { return nil }
-func (nowhere) Update(record.UpdateRow) error   { return nil }
-func (nowhere) Rewind(int, int) error           { return nil }
+func (discardRows) Version(record.VersionRow) error { return nil }
+func (discardRows) Update(record.UpdateRow) error   { return nil }
+func (discardRows) Rewind(int, int) error           { return nil }
 
 // Once a run is under way, a node applies updates without allocating memory, whatever their
 // compression and the server's memory.
@@ -41,7 +41,7 @@ func TestApplyAllocatesNothing(t *testing.T) {
 			c.Compress = compress.DefaultConfig()
 			c.Aggregate.Weights = aggregate.Identical{}
 			set(&c)
-			round := steady(t, c)
+			round := steadyStateRound(t, c)
 			if n := testing.AllocsPerRun(100, round); n != 0 {
 				t.Errorf("%v allocations a round of %d updates", n, c.Clients.Count)
 			}
@@ -49,11 +49,11 @@ func TestApplyAllocatesNothing(t *testing.T) {
 	}
 }
 
-// steady returns a function that applies an update of each client.
-func steady(t *testing.T, c config.Config) (round func()) {
+// steadyStateRound returns a function that applies an update of each client.
+func steadyStateRound(t *testing.T, c config.Config) (round func()) {
 	t.Helper()
 	const dim = 10_000
-	s, err := New[float32](c, nowhere{})
+	s, err := New[float32](c, discardRows{})
 	if err != nil {
 		t.Fatal(err)
 	}

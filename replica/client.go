@@ -5,26 +5,26 @@ import (
 	"weir/protocol"
 )
 
-// Client is the state of a client besides the ledger's.
+// Client holds the per-client state that the replica keeps in addition to the ledger's.
 type Client struct {
-	Assigned int64               // when its newest round was assigned
-	Base     uint64              // the newest version at that time
-	Fates    [2]protocol.Outcome // of its latest updates that were decoded, oldest first
-	Refusal  protocol.Outcome    // of the latest one that was not
-	Loss     float64             // of its latest update
-	Computed int64               // nanoseconds that it has computed
-	Blocked  int64               // nanoseconds in which the network kept it from computing
+	Assigned int64               // when the client's newest round was assigned, in nanoseconds
+	Base     uint64              // the model version from which that round starts
+	Fates    [2]protocol.Outcome // outcomes of the client's last two decoded updates, oldest first
+	Refusal  protocol.Outcome    // outcome of the client's last update that was not decoded
+	Loss     float64             // training loss of the client's last update
+	Computed int64               // total compute time, in nanoseconds
+	Blocked  int64               // total time blocked on the network, in nanoseconds
 }
 
-// learn keeps the outcome of an update.
-func (k *Client) learn(o protocol.Outcome) {
+// recordOutcome stores the outcome of an update, replacing an earlier outcome of the same update.
+func (k *Client) recordOutcome(o protocol.Outcome) {
 	if !o.Verdict.Decoded() {
 		k.Refusal = o
 		return
 	}
 	for i := range k.Fates {
 		if k.Fates[i].Seq == o.Seq {
-			o.Sum = k.Fates[i].Sum // a commit does not know it
+			o.Sum = k.Fates[i].Sum // keep the checksum, which the outcome of a commit lacks
 			k.Fates[i] = o
 			return
 		}
@@ -32,9 +32,9 @@ func (k *Client) learn(o protocol.Outcome) {
 	k.Fates[0], k.Fates[1] = k.Fates[1], o
 }
 
-// spend adds the times that a client reports with an update, and returns the times added. A
-// client's total never exceeds the time since the run began.
-func (k *Client) spend(c *ledger.Command, r *protocol.Report) (computed, blocked int64) {
+// addReportedTimes adds the durations that a client reports with an update, and returns the amounts
+// added. They are capped so that the client's total never exceeds the run's elapsed time.
+func (k *Client) addReportedTimes(c *ledger.Command, r *protocol.Report) (computed, blocked int64) {
 	left := max(0, c.Time-k.Computed-k.Blocked)
 	computed = min(r.Computed, left)
 	blocked = min(r.Blocked, left-computed)
@@ -42,10 +42,10 @@ func (k *Client) spend(c *ledger.Command, r *protocol.Report) (computed, blocked
 	return computed, blocked
 }
 
-// times estimates when a client worked on an update that has arrived now. A client reports
-// durations only, so its clock does not matter. With a pipeline the times are computed back from
-// the arrival. docs/record.md#times says how exact they are.
-func (k *Client) times(now int64, r *protocol.Report, pipeline bool) Times {
+// estimateRoundTimes reconstructs the timeline of a round whose update arrives at time now. Clients
+// report only durations, so clock skew does not matter. With pipelining, the times are computed
+// backwards from the arrival. docs/record.md#times describes the accuracy.
+func (k *Client) estimateRoundTimes(now int64, r *protocol.Report, pipeline bool) Times {
 	started := k.Assigned + r.Logged + r.Waited
 	finished := min(started+r.Computed, now)
 	if pipeline {
@@ -55,11 +55,11 @@ func (k *Client) times(now int64, r *protocol.Report, pipeline bool) Times {
 	return Times{Assigned: k.Assigned, Started: min(started, finished), Finished: finished, Arrived: now}
 }
 
-// Note returns the news of a client for its worker.
+// Note returns the notification for a client's worker: the current assignment and recent outcomes.
 func (s *State[T]) Note(client uint32) protocol.Note {
-	at := s.Ledger.Standing(client)
+	state := s.Ledger.Standing(client)
 	n := protocol.Note{
-		Client: client, Seq: at.Seq, Base: s.Ledger.Version(), Awaited: at.Awaited, Density: at.Density,
+		Client: client, Seq: state.Seq, Base: s.Ledger.Version(), Awaited: state.Awaited, Density: state.Density,
 		Epoch: s.Model.Cursor(client).Epoch,
 	}
 	if int(client) < len(s.Clients) {

@@ -11,15 +11,16 @@ import (
 	"weir/vec"
 )
 
-// Combining is what a program that combines updates needs with the next window, besides the updates
-// themselves: aggregate.ByProgram.
+// Combining holds the inputs of an external aggregation program (aggregate.ByProgram) for the next
+// window, other than the updates themselves.
 type Combining struct {
-	State   []byte           // what it returned with the newest version; nil if it remembers nothing
-	Reports []problem.Report // of the open window's updates, in their order
+	State   []byte           // opaque state that the program returned with the newest version; nil if stateless
+	Reports []problem.Report // training reports of the open window's updates, in the same order
 }
 
-// Reported keeps the report of an update for the program. It has what a log has of a report, so
-// that a cluster hands over the same.
+// Reported stores an update's training report for the aggregation program. It keeps only the fields
+// that the log also stores, so that the program gets the same input in a simulation and on a
+// cluster.
 func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *problem.Report) {
 	if d.Verdict != ledger.Admitted || !r.Ledger.Gathers() {
 		return
@@ -30,7 +31,8 @@ func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *problem.R
 	})
 }
 
-// Window returns the updates of a sealed window. They are valid until Combined.
+// Window returns the sealed window as input for the aggregation program. It is valid until
+// Combined.
 func (r *Run[T]) Window() problem.Window[T] {
 	c := r.Ledger.Draft()
 	w := problem.Window[T]{Version: c.Version, X: r.Model.Exact()[:r.Model.Trained()], State: r.Combining.State}
@@ -45,23 +47,24 @@ func (r *Run[T]) Window() problem.Window[T] {
 	return w
 }
 
-// Combined closes the sealed window with what the program has returned.
+// Combined commits the sealed window with the model and state that the aggregation program
+// returned.
 func (r *Run[T]) Combined(next []T, state []byte) *ledger.Decision {
 	now := r.Ledger.Draft().Time
 	r.Combining = Combining{State: state}
-	return r.count(now, r.machine.Combine(next))
+	return r.tallyDecision(now, r.machine.Combine(next))
 }
 
-// On a cluster the leader runs the program, and its answer goes into the log. What follows a sealed
-// window in the log waits for that answer. So a run decides the same however long the program
-// takes, and every node follows without it.
+// On a cluster the leader runs the aggregation program and appends its result to the log. Entries
+// that follow a sealed window are deferred until that result is applied. The run's decisions
+// therefore do not depend on how long the program takes, and followers do not need the program.
 
-// Combined is a part of what the program has made of a sealed window: Answer or NoAnswer, cut into
-// parts that the log can take.
+// Combined is a log entry with one chunk of the aggregation program's result for a sealed window.
+// The result, encoded by Answer or NoAnswer, is split into chunks that fit in log entries.
 type Combined struct {
-	Version uint64 // that it makes
-	At      uint64 // offset of the part
-	Rest    uint64 // bytes that follow it in other entries
+	Version uint64 // the version that the result creates
+	At      uint64 // byte offset of this chunk in the result
+	Rest    uint64 // number of bytes that follow in later entries
 	Part    []byte
 }
 
@@ -74,29 +77,30 @@ func (c Combined) Append(dst []byte) []byte {
 	return append(dst, c.Part...)
 }
 
-// Answer encodes the program's answer, for the parts of a Combined.
+// Answer encodes the aggregation program's result, to be split into Combined entries.
 func Answer[T vec.Float](next []T, state []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 8+len(state)+len(next)*vec.Size[T]()), uint64(len(state)))
 	return vec.Append(append(b, state...), next)
 }
 
-// NoAnswer is the answer of a program that cannot go on, which ends the run.
+// NoAnswer encodes a failure of the aggregation program, which stops the run.
 func NoAnswer(why string) []byte {
-	return append(binary.LittleEndian.AppendUint64(nil, failed), why...)
+	return append(binary.LittleEndian.AppendUint64(nil, programFailedMarker), why...)
 }
 
-// failed stands for the length of the state.
-const failed = 1<<64 - 1
+// programFailedMarker takes the place of the state's length in a result that NoAnswer encoded.
+const programFailedMarker = 1<<64 - 1
 
-// errSealed tells that a window was sealed before an entry could be applied.
-var errSealed = errors.New("a window waits for the program that combines its updates")
+// errSealed is returned for an operation that must wait until the sealed window is committed.
+var errSealed = errors.New("the aggregation program has not returned the next model yet")
 
-// Waits reports whether a window waits for the program. A state has no snapshot then.
+// Waits reports whether a sealed window is waiting for the aggregation program. No snapshot can be
+// taken during that time.
 func (s *State[T]) Waits() bool { return s.Ledger.Sealed() }
 
-// combined applies a part of the program's answer. After the last one the window closes, and what
-// has waited for it is applied. The answer of an earlier leader may come twice.
-func (s *State[T]) combined(b []byte, do func(*Effect) error) error {
+// applyResultChunk applies a Combined entry. After the last chunk it commits the window and applies
+// the deferred entries. Duplicate results, which a leader change can cause, are ignored.
+func (s *State[T]) applyResultChunk(b []byte, onEffect func(*Effect) error) error {
 	r := wire.Reader{Rest: b}
 	c := Combined{Version: r.Uint64(), At: r.Uint64(), Rest: r.Uint64(), Part: r.Rest}
 	if r.Failed {
@@ -104,29 +108,29 @@ func (s *State[T]) combined(b []byte, do func(*Effect) error) error {
 	}
 	s.effect = Effect{Kind: CombinedEntry}
 	if !s.Ledger.Sealed() || c.Version != s.Ledger.Version()+1 {
-		return do(&s.effect)
+		return onEffect(&s.effect)
 	}
 	if c.At == 0 {
-		s.answer = s.answer[:0]
+		s.programResult = s.programResult[:0]
 	}
-	if c.At != uint64(len(s.answer)) {
-		return do(&s.effect)
+	if c.At != uint64(len(s.programResult)) {
+		return onEffect(&s.effect)
 	}
-	if s.answer = append(s.answer, c.Part...); c.Rest > 0 {
-		return do(&s.effect)
+	if s.programResult = append(s.programResult, c.Part...); c.Rest > 0 {
+		return onEffect(&s.effect)
 	}
-	if err := s.close(s.answer); err != nil {
+	if err := s.commitSealedWindow(s.programResult); err != nil {
 		return err
 	}
-	if err := do(&s.effect); err != nil {
+	if err := onEffect(&s.effect); err != nil {
 		return err
 	}
-	for len(s.waiting) > 0 && !s.Ledger.Sealed() {
-		next := s.waiting[0]
-		s.waiting = s.waiting[1:]
+	for len(s.deferredEntries) > 0 && !s.Ledger.Sealed() {
+		next := s.deferredEntries[0]
+		s.deferredEntries = s.deferredEntries[1:]
 		k, b, err := OpenEntry(next.Bytes)
 		if err == nil {
-			err = s.apply(next, k, b, do)
+			err = s.applyOrDefer(next, k, b, onEffect)
 		}
 		if err != nil {
 			return err
@@ -135,12 +139,12 @@ func (s *State[T]) combined(b []byte, do func(*Effect) error) error {
 	return nil
 }
 
-// close closes the sealed window by the program's whole answer.
-func (s *State[T]) close(answer []byte) error {
+// commitSealedWindow commits the sealed window with the aggregation program's complete result.
+func (s *State[T]) commitSealedWindow(answer []byte) error {
 	r := wire.Reader{Rest: answer}
 	length := r.Uint64()
-	if length == failed {
-		return s.decide(&s.effect, ledger.Command{Kind: ledger.Stop, Why: Failure(string(r.Rest))}, nil, nil)
+	if length == programFailedMarker {
+		return s.decideAndRecord(&s.effect, ledger.Command{Kind: ledger.Stop, Why: Failure(string(r.Rest))}, nil, nil)
 	}
 	state := append([]byte(nil), r.Take(int(length))...)
 	n := s.Model.Trained()
@@ -149,8 +153,8 @@ func (s *State[T]) close(answer []byte) error {
 	}
 	next := make([]T, n)
 	if r.Failed || len(r.Rest) != len(next)*vec.Size[T]() {
-		return fmt.Errorf("%w: an answer of %d bytes", ErrEntry, len(answer))
+		return fmt.Errorf("%w: the aggregation program's result (%d bytes) does not match the model size", ErrEntry, len(answer))
 	}
 	vec.Read(next, r.Rest)
-	return s.decided(&s.effect, ledger.Command{Time: s.Time}, s.Combined(next, state))
+	return s.recordDecision(&s.effect, ledger.Command{Time: s.Time}, s.Combined(next, state))
 }

@@ -16,10 +16,10 @@ import (
 	"weir/protocol"
 )
 
-// Kind is the kind of a log entry.
+// Kind is the type of a log entry.
 type Kind byte
 
-// The kinds of entries, each with the type that encodes it.
+// The entry types. Each comment names the Go type that encodes the entry.
 const (
 	GenesisEntry    Kind = iota + 1 // Genesis
 	CommandEntry                    // Command
@@ -37,61 +37,62 @@ const (
 	CombinedEntry                   // Combined
 	FoldedEntry                     // Folded
 	ResumeEntry                     // Resume
-	lastEntry       = ResumeEntry
+	maxEntryKind    = ResumeEntry
 )
 
-// The version of the log, raft's and the recorded one. Every change of the encoding of entries, and
-// of what follows from them, comes with new rules. The log of a run has the version of its rules,
-// so that builds which do not know these refuse it.
+// The format numbers of the raft log and the recorded log. Every change to the encoding or the
+// meaning of entries needs a new semantics version (ledger.Rules). A run's log format is LogFormat
+// plus its semantics version, so builds that do not know that version refuse the log.
 const (
-	LogFormat       = 6 // with ledger.FirstRules
+	LogFormat       = 6 // the format under ledger.FirstRules
 	NewestLogFormat = LogFormat + uint32(ledger.NewestRules)
 )
 
-// Entry is an item of the log. Append appends its encoding.
+// Entry is an entry of the replicated log. Append appends its encoding to dst.
 type Entry interface{ Append(dst []byte) []byte }
 
 // ErrEntry is returned for malformed entries.
 var ErrEntry = errors.New("malformed log entry")
 
-// Split appends the encoding of an entry to dst, without the frame that it may end with, and
-// returns that frame.
+// Split encodes an entry without copying its trailing frame, if it has one. It appends the rest of
+// the encoding to dst, and returns the frame separately.
 func Split(dst []byte, e Entry) (head, frame []byte) {
 	switch e := e.(type) {
 	case Frame:
-		return e.head(dst), e.Bytes
+		return e.appendHeader(dst), e.Bytes
 	case *Admission:
-		return e.head(dst), e.Frame
+		return e.appendHeader(dst), e.Frame
 	case *Folded:
-		return e.head(dst), e.Frame
+		return e.appendHeader(dst), e.Frame
 	}
 	return e.Append(dst), nil
 }
 
-// Logged is an entry as the log has it. Its frame may lie apart from the rest.
+// Logged is an encoded log entry. Its trailing frame may be stored in a separate buffer.
 type Logged struct {
 	Bytes    []byte
-	Frame    []byte // what follows Bytes; nil for nothing
+	Frame    []byte // the bytes that follow Bytes, or nil
 	Verified bool   // this process has verified the frame
 }
 
-// OpenEntry splits an entry into kind and content.
+// OpenEntry splits an encoded entry into its type and its body.
 func OpenEntry(b []byte) (Kind, []byte, error) {
-	if len(b) == 0 || Kind(b[0]) < GenesisEntry || Kind(b[0]) > lastEntry {
-		return 0, nil, fmt.Errorf("%w: %d bytes", ErrEntry, len(b))
+	if len(b) == 0 || Kind(b[0]) < GenesisEntry || Kind(b[0]) > maxEntryKind {
+		return 0, nil, fmt.Errorf("%w: missing or unknown entry type (%d bytes)", ErrEntry, len(b))
 	}
 	return Kind(b[0]), b[1:], nil
 }
 
-// Genesis is the first entry: it identifies the run of a log.
+// Genesis is the first log entry. It identifies the run that the log belongs to.
 type Genesis struct {
 	Config []byte       // the resolved configuration, YAML
-	Run    string       // the run's id: random, so that no other run has it, whatever their names
-	Secret []byte       // known to the nodes only; it proves that a version was committed
-	Rules  ledger.Rules `json:",omitempty"` // by which the run is decided
+	Run    string       // the run ID: random, so it is unique even among runs with the same name
+	Secret []byte       // HMAC key for Prove, known only to the nodes
+	Rules  ledger.Rules `json:",omitempty"` // the run's semantics version
 }
 
-// Prove returns a proof that a version was committed. It needs the run's secret.
+// Prove returns an HMAC of the version number under the run's secret, as proof that the version was
+// committed.
 func (g *Genesis) Prove(version uint64) string {
 	mac := hmac.New(sha256.New, g.Secret)
 	mac.Write(binary.LittleEndian.AppendUint64(nil, version)) //nolint:errcheck // never fails
@@ -103,7 +104,7 @@ func (g Genesis) Append(dst []byte) []byte {
 	return append(append(dst, byte(GenesisEntry)), protocol.Encode(g)...)
 }
 
-// Command is a command without an update.
+// Command is a log entry with a ledger command that carries no update.
 type Command ledger.Command
 
 // Append implements Entry.
@@ -117,24 +118,24 @@ type Finish struct{}
 // Append implements Entry.
 func (Finish) Append(dst []byte) []byte { return append(dst, byte(FinishEntry)) }
 
-// Frame is a frame of an update, except the last.
+// Frame is a log entry with a non-final frame of an update. The final frame is in the Admission.
 type Frame struct {
 	Client   uint32
 	Seq      uint64
 	Bytes    []byte
-	Verified bool // by this process; not encoded
+	Verified bool // this process has verified the frame; not encoded
 }
 
 // Append implements Entry.
-func (f Frame) Append(dst []byte) []byte { return append(f.head(dst), f.Bytes...) }
+func (f Frame) Append(dst []byte) []byte { return append(f.appendHeader(dst), f.Bytes...) }
 
-func (f *Frame) head(dst []byte) []byte {
+func (f *Frame) appendHeader(dst []byte) []byte {
 	dst = append(dst, byte(FrameEntry))
 	dst = binary.LittleEndian.AppendUint32(dst, f.Client)
 	return binary.LittleEndian.AppendUint64(dst, f.Seq)
 }
 
-// DecodeFrame decodes the content of a FrameEntry. The frame shares its bytes.
+// DecodeFrame decodes the body of a FrameEntry. The returned frame aliases b.
 func DecodeFrame(b []byte) (Frame, error) {
 	r := wire.Reader{Rest: b}
 	f := Frame{Client: r.Uint32(), Seq: r.Uint64()}
@@ -145,28 +146,28 @@ func DecodeFrame(b []byte) (Frame, error) {
 	return f, nil
 }
 
-// Admission is an update's last frame, its report, and the command that admits it. A faulty update
-// has no frames.
+// Admission is the log entry that completes an update: the admit command, the client's report and
+// the final frame. An update that failed verification has no frames.
 type Admission struct {
 	Command ledger.Command
 	Report  protocol.Report
-	Before  uint32 // frames of the update earlier in the log
+	Before  uint32 // number of the update's frames in preceding log entries
 	Frame   []byte
 }
 
-// withMetrics is a bit of Before in the log: the number of the report's metrics follows, and they.
-const withMetrics = 1 << 31
+// hasMetricsFlag is set in the encoded Before field if a count and a list of metrics follow.
+const hasMetricsFlag = 1 << 31
 
 // Append implements Entry.
-func (a *Admission) Append(dst []byte) []byte { return append(a.head(dst), a.Frame...) }
+func (a *Admission) Append(dst []byte) []byte { return append(a.appendHeader(dst), a.Frame...) }
 
-func (a *Admission) head(dst []byte) []byte {
+func (a *Admission) appendHeader(dst []byte) []byte {
 	dst = a.Command.Append(append(dst, byte(AdmissionEntry)))
 	r := &a.Report
 	if len(r.Metrics) == 0 {
 		dst = binary.LittleEndian.AppendUint32(dst, a.Before)
 	} else {
-		dst = binary.LittleEndian.AppendUint32(dst, a.Before|withMetrics)
+		dst = binary.LittleEndian.AppendUint32(dst, a.Before|hasMetricsFlag)
 		dst = appendMetrics(append(dst, byte(len(r.Metrics))), r.Metrics)
 	}
 	for _, v := range [...]uint64{
@@ -178,7 +179,7 @@ func (a *Admission) head(dst []byte) []byte {
 	return dst
 }
 
-// DecodeAdmission decodes the content of an AdmissionEntry. The frame shares its bytes.
+// DecodeAdmission decodes the body of an AdmissionEntry. The returned frame aliases b.
 func DecodeAdmission(b []byte) (a Admission, err error) {
 	a.Command, b, err = ledger.DecodeCommand(b)
 	if err != nil {
@@ -186,8 +187,8 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 	}
 	r, c := wire.Reader{Rest: b}, &a.Command
 	var metrics problem.Metrics
-	if a.Before = r.Uint32(); a.Before&withMetrics != 0 {
-		a.Before &^= withMetrics
+	if a.Before = r.Uint32(); a.Before&hasMetricsFlag != 0 {
+		a.Before &^= hasMetricsFlag
 		for range r.Byte() {
 			metrics = append(metrics, readMetric(&r))
 		}
@@ -205,15 +206,15 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 	return a, nil
 }
 
-// Evaluation has the metrics of a version.
+// Evaluation is a log entry with the evaluation metrics of a version.
 type Evaluation struct {
 	Time    int64
 	Version uint64
 	Metrics problem.Metrics
 }
 
-// Append implements Entry. It encodes numbers as bits, since JSON lacks the values of a diverged
-// run.
+// Append implements Entry. It encodes floats in binary, because JSON cannot represent the NaN and
+// Inf of a diverged run.
 func (e Evaluation) Append(b []byte) []byte {
 	b = append(b, byte(EvaluationEntry))
 	b = binary.LittleEndian.AppendUint64(b, uint64(e.Time))
@@ -245,13 +246,14 @@ func decodeEvaluation(b []byte) (e Evaluation, err error) {
 	return e, nil
 }
 
-// ByClients has the metrics of each client for a version. Its Evaluation follows.
+// ByClients is a log entry with each client's validation metrics for a version. The version's
+// Evaluation entry follows it.
 type ByClients struct {
 	Version uint64
 	All     []problem.Own
 }
 
-// Append implements Entry. Each name is written once.
+// Append implements Entry. Metric names are stored once, in a table, and referenced by index.
 func (c ByClients) Append(b []byte) []byte {
 	var names []string
 	var body []byte
@@ -299,7 +301,8 @@ func decodeByClients(b []byte) (c ByClients, err error) {
 	return c, nil
 }
 
-// Digest is the leader's digest of a version.
+// Digest is a log entry with the leader's model digest for a version, which other nodes compare
+// with their own.
 type Digest struct {
 	Version uint64
 	Digest  string
@@ -310,7 +313,7 @@ func (d Digest) Append(dst []byte) []byte {
 	return append(append(dst, byte(DigestEntry)), protocol.Encode(d)...)
 }
 
-// Holder gives a worker's name to a process. An empty process releases the name.
+// Holder is a log entry that binds a worker name to a process. An empty Process releases the name.
 type Holder struct{ Worker, Process string }
 
 // Append implements Entry.
@@ -318,8 +321,8 @@ func (h Holder) Append(dst []byte) []byte {
 	return append(append(dst, byte(HolderEntry)), protocol.Encode(h)...)
 }
 
-// Clock is what is known of a machine's clock. It replaces an earlier entry of the same part of the
-// run.
+// Clock is a log entry with the estimate of a machine's clock offset. It replaces an earlier entry
+// for the same process and period of the run.
 type Clock protocol.Clock
 
 // Append implements Entry.
@@ -327,8 +330,9 @@ func (c Clock) Append(dst []byte) []byte {
 	return append(append(dst, byte(ClockEntry)), protocol.Encode(c)...)
 }
 
-// Rescue continues a run after a loss. Entries that followed in another log are given up. It has a
-// new secret, so that nobody can prove the lost versions.
+// Rescue is a log entry that continues a run after committed entries were lost. Entries that
+// followed this point in another copy of the log are abandoned. Rescue sets a new secret, which
+// invalidates the proofs of the lost versions.
 type Rescue struct{ Secret []byte }
 
 // Append implements Entry.

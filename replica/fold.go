@@ -13,33 +13,33 @@ import (
 	"weir/vec"
 )
 
-// Folded are updates of which the log has only the sum (ledger.Fold). The frames of the sum come
-// first, as those of an update do, and the last one with this entry. So the updates are in the log
-// all together or not at all, and their workers send them again to the next leader as they do any
-// others.
+// Folded is a log entry with pre-aggregated updates, of which the log stores only the sum (see
+// ledger.Fold). The sum's frames precede this entry, as an update's frames do, and the final frame
+// is part of it. The batch is therefore atomic: if it is lost, the workers resend the updates to
+// the next leader as usual.
 type Folded struct {
-	Mark    uint64 // of the ledger for which the sum was made
-	Time    int64  // of the state then
+	Mark    uint64 // checksum of the ledger state from which pre-aggregation started
+	Time    int64  // State.Time when pre-aggregation started
 	Updates []FoldedUpdate
-	Before  uint32 // frames of the sum earlier in the log
+	Before  uint32 // number of the sum's frames in preceding log entries
 	Frame   []byte
 }
 
-// FoldedUpdate is an update without its frames.
+// FoldedUpdate is the metadata of a pre-aggregated update, without its frames.
 type FoldedUpdate struct {
 	Admission
 	ledger.Trace
-	Bytes    uint64 // of its frames
-	Checksum uint32 // protocol.Checksum of them
+	Bytes    uint64 // total size of the update's frames
+	Checksum uint32 // protocol.Checksum of the update's frames
 }
 
-// sumClient stands for the client in the frames of a sum. No client has this number.
-const sumClient = math.MaxUint32
+// sumClientID is the client ID in the frames of a pre-aggregated sum. No real client has this ID.
+const sumClientID = math.MaxUint32
 
 // Append implements Entry.
-func (f *Folded) Append(dst []byte) []byte { return append(f.head(dst), f.Frame...) }
+func (f *Folded) Append(dst []byte) []byte { return append(f.appendHeader(dst), f.Frame...) }
 
-func (f *Folded) head(dst []byte) []byte {
+func (f *Folded) appendHeader(dst []byte) []byte {
 	le := binary.LittleEndian
 	dst = le.AppendUint64(le.AppendUint64(append(dst, byte(FoldedEntry)), f.Mark), uint64(f.Time))
 	dst = le.AppendUint32(le.AppendUint32(dst, f.Before), uint32(len(f.Updates)))
@@ -47,7 +47,7 @@ func (f *Folded) head(dst []byte) []byte {
 		u := &f.Updates[i]
 		dst = le.AppendUint64(le.AppendUint64(dst, math.Float64bits(u.Norm)), u.Bytes)
 		dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, u.Epoch), u.Step), u.Checksum)
-		dst = u.Admission.head(dst)
+		dst = u.Admission.appendHeader(dst)
 	}
 	return dst
 }
@@ -73,76 +73,78 @@ func decodeFolded(b []byte) (f Folded, err error) {
 	return f, nil
 }
 
-// Folder folds updates ahead of a state, for its leader.
+// Folder is the leader's pre-aggregator: it sums updates before they are proposed to the log.
 type Folder[T vec.Float] struct {
-	fold   *ledger.Fold[T]
-	folded Folded
+	preAggregator *ledger.Fold[T]
+	entry         Folded
 }
 
-// Folds reports whether the log of this run can have sums in place of updates.
+// Folds reports whether the run's updates can be pre-aggregated now.
 func (s *State[T]) Folds() bool { return s.Problem != nil && s.Ledger.Started() && s.machine.Folds() }
 
-// Fork begins a fold. The state must have applied all that was proposed, and nothing that concerns
-// ledger or time may be proposed before the fold's entries.
+// Fork starts a batch of pre-aggregated updates in f. The state must have applied every proposed
+// entry, and no entry that changes the ledger or the time may be proposed before the batch's
+// entries.
 func (s *State[T]) Fork(f *Folder[T]) {
-	f.fold = s.machine.Fork(f.fold)
-	f.folded = Folded{Mark: f.fold.Mark, Time: s.Time}
+	f.preAggregator = s.machine.Fork(f.preAggregator)
+	f.entry = Folded{Mark: f.preAggregator.Mark, Time: s.Time}
 }
 
-// Add is ledger.Fold.Add. The frames are not needed any more if it returns a decision.
+// Add pre-aggregates an update; see ledger.Fold.Add. If it returns a decision, the frames are no
+// longer needed.
 func (f *Folder[T]) Add(a Admission, frames [][]byte) *ledger.Decision {
-	if a.Command.Time < f.folded.Time {
+	if a.Command.Time < f.entry.Time {
 		return nil
 	}
-	trace, d := f.fold.Add(a.Command, frames...)
+	trace, d := f.preAggregator.Add(a.Command, frames...)
 	if d != nil {
 		a.Before, a.Frame = 0, nil
-		f.folded.Updates = append(f.folded.Updates, FoldedUpdate{a, trace, uint64(sizeOf(frames)), protocol.Checksum(frames...)})
+		f.entry.Updates = append(f.entry.Updates, FoldedUpdate{a, trace, uint64(totalBytes(frames)), protocol.Checksum(frames...)})
 	}
 	return d
 }
 
-// Entries returns the entries of the fold. It fails if the sum is not finite.
+// Entries returns the log entries of the pre-aggregated batch. It fails if the sum is not finite.
 func (f *Folder[T]) Entries() (all []Entry, err error) {
-	frames, err := compress.EncodeWhole(0, f.fold.Sum())
+	frames, err := compress.EncodeWhole(0, f.preAggregator.Sum())
 	if err != nil {
 		return nil, err
 	}
-	last := f.folded
+	last := f.entry
 	for n := compress.SizeOf(frames); n < len(frames); n = compress.SizeOf(frames) {
-		all = append(all, Frame{Client: sumClient, Seq: last.Mark, Bytes: frames[:n:n]})
+		all = append(all, Frame{Client: sumClientID, Seq: last.Mark, Bytes: frames[:n:n]})
 		frames = frames[n:]
 	}
 	last.Before, last.Frame = uint32(len(all)), frames
 	return append(all, &last), nil
 }
 
-// unfold applies folded updates, and calls do with the effect of each. They are cut if frames of
-// their sum are missing, or if it was made for another state: a leader may lose its place and get
-// it back without noticing in time.
-func (s *State[T]) unfold(entry Logged, b []byte, do func(*Effect) error) error {
+// applyPreAggregated applies a Folded entry, and calls onEffect for each of its updates. The
+// updates are discarded (Effect.Cut) if frames of the sum are missing, or if the sum was computed
+// from a different state: a node may lose and regain leadership without noticing in time.
+func (s *State[T]) applyPreAggregated(entry Logged, b []byte, onEffect func(*Effect) error) error {
 	f, err := decodeFolded(b)
 	if err != nil || !s.Folds() {
 		return errors.Join(ErrEntry, err)
 	}
-	sum := Admission{Command: ledger.Command{Client: sumClient, Seq: f.Mark, Verified: entry.Verified}, Before: f.Before, Frame: f.Frame}
+	sum := Admission{Command: ledger.Command{Client: sumClientID, Seq: f.Mark, Verified: entry.Verified}, Before: f.Before, Frame: f.Frame}
 	if entry.Frame != nil {
 		sum.Frame = entry.Frame
 	}
-	pieces, fits := s.partial.Complete(&sum)
-	if fits = fits && f.Time == s.Time && f.Mark == s.machine.Mark(); fits {
-		if err := s.setSum(pieces, sum.Command.Verified); err != nil {
+	pieces, valid := s.partialUpdate.Complete(&sum)
+	if valid = valid && f.Time == s.Time && f.Mark == s.machine.Mark(); valid {
+		if err := s.setWindowSum(pieces, sum.Command.Verified); err != nil {
 			return err
 		}
 	}
 	for i := range f.Updates {
 		u := &f.Updates[i]
-		s.effect = Effect{Kind: AdmissionEntry, Client: u.Command.Client, Cut: !fits}
-		if fits {
-			err = s.folded(&s.effect, u, i == len(f.Updates)-1)
+		s.effect = Effect{Kind: AdmissionEntry, Client: u.Command.Client, Cut: !valid}
+		if valid {
+			err = s.applyPreAggregatedUpdate(&s.effect, u, i == len(f.Updates)-1)
 		}
 		if err == nil {
-			err = do(&s.effect)
+			err = onEffect(&s.effect)
 		}
 		if err != nil {
 			return err
@@ -151,7 +153,7 @@ func (s *State[T]) unfold(entry Logged, b []byte, do func(*Effect) error) error 
 	return nil
 }
 
-func (s *State[T]) setSum(pieces [][]byte, verified bool) error {
+func (s *State[T]) setWindowSum(pieces [][]byte, verified bool) error {
 	whole, err := compress.NewWhole[T](s.Problem.Dim)
 	if err != nil {
 		return err
@@ -162,29 +164,30 @@ func (s *State[T]) setSum(pieces [][]byte, verified bool) error {
 	}
 	frames, err := read(nil, pieces...)
 	if err != nil {
-		return fmt.Errorf("%w: the sum of a window: %w", ErrEntry, err)
+		return fmt.Errorf("%w: cannot decode the sum of pre-aggregated updates: %w", ErrEntry, err)
 	}
 	s.machine.SetSum(whole, frames)
 	return nil
 }
 
-// folded applies one folded update. Only the last can close the window.
-func (s *State[T]) folded(e *Effect, u *FoldedUpdate, last bool) error {
+// applyPreAggregatedUpdate applies one update of a Folded entry. Only the last update may close the
+// window.
+func (s *State[T]) applyPreAggregatedUpdate(e *Effect, u *FoldedUpdate, last bool) error {
 	c := u.Command
 	var d *ledger.Decision
 	if c.Time >= s.Time && c.Time <= s.Ledger.Due() {
 		s.Time, d = c.Time, s.machine.Folded(c, u.Trace)
 	}
 	if d == nil || d.Commit != nil && !last {
-		return fmt.Errorf("%w: the ledger decides otherwise on the folded update of client %d", ErrEntry, c.Client)
+		return fmt.Errorf("%w: this node's decision on the pre-aggregated update of client %d differs from the leader's", ErrEntry, c.Client)
 	}
-	if err := s.arrived(&c, s.count(c.Time, d), &u.Report, int(u.Bytes), u.Checksum); err != nil {
+	if err := s.recordArrival(&c, s.tallyDecision(c.Time, d), &u.Report, int(u.Bytes), u.Checksum); err != nil {
 		return err
 	}
-	return s.decided(e, c, d)
+	return s.recordDecision(e, c, d)
 }
 
-func sizeOf(pieces [][]byte) (size int) {
+func totalBytes(pieces [][]byte) (size int) {
 	for _, piece := range pieces {
 		size += len(piece)
 	}

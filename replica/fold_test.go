@@ -19,7 +19,7 @@ type twins struct {
 	t             *testing.T
 	cfg           config.Config
 	plain, folded *State[float32]
-	rows          [2]table
+	rows          [2]memoryRows
 	memories      map[uint32]*compress.Memory[float32]
 }
 
@@ -145,7 +145,7 @@ func TestFoldingChangesNoBit(t *testing.T) {
 					t.Fatalf("the states differ at version %d", w.plain.Ledger.Version())
 				}
 			}
-			if diff := cmp.Diff(w.rows[0], w.rows[1], same, cmp.AllowUnexported(table{})); diff != "" || sums < 10 ||
+			if diff := cmp.Diff(w.rows[0], w.rows[1], same, cmp.AllowUnexported(memoryRows{})); diff != "" || sums < 10 ||
 				w.plain.Ledger.Version() < 5 {
 				t.Errorf("%d updates saved in %d versions; the records: %s", sums, w.plain.Ledger.Version(), diff)
 			}

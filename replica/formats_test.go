@@ -16,8 +16,8 @@ func TestFormatNumbersOfRules(t *testing.T) {
 		{ledger.RulesV3, 3, 9, 7},
 		{ledger.RulesV4, 4, 10, 8},
 	} {
-		if n := int(c.rules); n != c.number || LogFormat+n != c.log || snapshotFormat+n != c.snapshot {
-			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, snapshotFormat+n, c)
+		if n := int(c.rules); n != c.number || LogFormat+n != c.log || baseSnapshotFormat+n != c.snapshot {
+			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, baseSnapshotFormat+n, c)
 		}
 	}
 }

@@ -18,64 +18,65 @@ import (
 type Rows interface {
 	Version(record.VersionRow) error
 	Update(record.UpdateRow) error
-	// Rewind removes all rows after the first versions and updates rows. A run that continues from
-	// a snapshot calls it first.
+	// Rewind truncates the record to the given numbers of version rows and update rows. A run that
+	// resumes from a snapshot calls it first.
 	Rewind(versions, updates int) error
 }
 
-// Journal turns decisions into the record of a run: rows while the run goes on, and the summary at
-// its end. Its exported fields are its state, which snapshots contain.
+// Journal turns decisions into the run's record: rows during the run, and the summary at its end.
+// The exported fields are the journal's state, and are stored in snapshots.
 type Journal struct {
-	Sent       uint64 // updates that arrived
+	Sent       uint64 // number of updates that arrived
 	BytesUp    uint64
 	BytesDown  uint64
-	Samples    uint64             // from which the committed updates were made
-	Waiting    uint64             // from which the updates of the open window were made
-	Downloads  uint64             // versions downloaded by a client
-	Cancelled  uint64             // rounds
-	Zero       uint64             // committed updates whose norm was 0
-	TooLarge   []uint64           // by client: its updates that were refused for their norm; cut after the last
-	Late       []uint64           // by client: its updates that came too late to count; cut after the last
-	Failed     map[uint32]Failing // by client: its failed rounds; of at most mostFailed clients
-	Returned   uint64             // updates that returned to their client's memory
-	Delta      float64            // sum of the measured contractions of updates that arrived
-	Errors     []float64          // by client: ||e|| after its last update; empty in a run without compression
-	Compute    int64              // client time in nanoseconds
-	Blocked    int64              // the same
-	Carried    int64              // nanoseconds of transfers that did not themselves block their client
+	Samples    uint64             // training samples processed for the committed updates
+	Waiting    uint64             // training samples processed for the updates in the open window
+	Downloads  uint64             // number of model downloads by clients
+	Cancelled  uint64             // number of cancelled rounds
+	Zero       uint64             // number of committed updates with norm 0
+	TooLarge   []uint64           // per client: updates refused by the norm bound; trailing zeros omitted
+	Late       []uint64           // per client: updates that arrived too late; trailing zeros omitted
+	Failed     map[uint32]Failing // per client: failed rounds; at most maxFailedClients entries
+	Returned   uint64             // number of updates that clients added back to their error feedback residual
+	Delta      float64            // sum of the compression contraction factors of all arrived updates
+	Errors     []float64          // per client: norm of the error feedback residual; empty without compression
+	Compute    int64              // total client compute time, in nanoseconds
+	Blocked    int64              // total time that clients were blocked on the network, in nanoseconds
+	Carried    int64              // total duration of transfers that did not themselves block a client, in nanoseconds
 	Metrics    map[string]*record.Series
 	Latest     problem.Metrics
-	Evaluated  uint64 // 1 + the version of Latest; 0 if not known
+	Evaluated  uint64 // 1 + the version that Latest belongs to; 0 if unknown
 	Target     *record.TimeToTarget
-	Pending    []record.UpdateRow // of the open window, in the ledger's order
-	Open       []Open             // newest versions, not yet recorded
-	Versions   int                // rows recorded
-	Updates    int
+	Pending    []record.UpdateRow // rows of the open window's updates, in the ledger's order
+	Open       []Open             // the newest versions, whose rows are not written yet
+	Versions   int                // number of version rows written
+	Updates    int                // number of update rows written
 	Compressed bool
 	Balance    Balance
 	Steps      Steps
-	Warnings   []string // about the run's figures
+	Warnings   []string // warnings about the run's metrics
 	Clocks     []protocol.Clock
-	ByClient   map[string]record.Spread // of the newest evaluation by the clients
-	Reported   []string                 // names of the metrics in the rounds' reports
-	AtFinish   *OpenRows                // nil unless the run of a log has finished
+	ByClient   map[string]record.Spread // distribution of each metric over the clients, at the newest client evaluation
+	Reported   []string                 // names of the custom metrics that clients have reported with their updates
+	AtFinish   *OpenRows                // nil until a Finish entry has been applied
 
 	rows Rows
 }
 
-// Failing has a client's rounds in which the program that trains failed, or that gave no number.
+// Failing counts a client's failed rounds, in which the training program failed or produced NaN or
+// Inf.
 type Failing struct {
 	Rounds uint64
-	Why    string // of the last one, in one line
+	Why    string // one-line error message of the last failed round
 }
 
-// mostFailed limits the clients whose failures a journal keeps.
-const mostFailed = 1000
+// maxFailedClients is the maximum number of clients whose failures a journal tracks.
+const maxFailedClients = 1000
 
-// fail counts a client's failed round.
-func (j *Journal) fail(client uint32, why string) {
+// recordFailure counts a client's failed round.
+func (j *Journal) recordFailure(client uint32, why string) {
 	f, known := j.Failed[client]
-	if !known && len(j.Failed) == mostFailed {
+	if !known && len(j.Failed) == maxFailedClients {
 		return
 	}
 	if j.Failed == nil {
@@ -84,10 +85,10 @@ func (j *Journal) fail(client uint32, why string) {
 	j.Failed[client] = Failing{f.Rounds + 1, cmp.Or(why, "its loss or its update was not a number")}
 }
 
-// Open is a version whose row is not final.
+// Open is a version whose row is not final yet, and so has not been written.
 type Open struct {
 	Row    record.VersionRow
-	Awaits bool // an evaluation is due
+	Awaits bool // the version's evaluation is pending
 }
 
 // NewJournal returns the journal of a run. With nil rows it keeps only what the summary needs.
@@ -99,7 +100,7 @@ func NewJournal(rows Rows, c config.Config) *Journal {
 	return j
 }
 
-// Record makes a restored journal write to rows, which first drop everything after its state.
+// Record attaches rows to a restored journal, and truncates them to the journal's state.
 func (j *Journal) Record(rows Rows) error {
 	j.rows = rows
 	if j.Metrics == nil {
@@ -111,8 +112,8 @@ func (j *Journal) Record(rows Rows) error {
 	return rows.Rewind(j.Versions, j.Updates)
 }
 
-// Times are the moments of a client's round, in nanoseconds since the run began. UpdateRow defines
-// each of them.
+// Times holds the timestamps of a client's round, in nanoseconds since the run began.
+// record.UpdateRow defines each of them.
 type Times struct{ Assigned, Started, Finished, Arrived int64 }
 
 // Arrived records an update of the given size, and the decision on it. The row of an admitted
@@ -128,30 +129,30 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		j.Waiting += c.Samples
 	}
 	if d.Reason == ledger.TooLarge {
-		j.TooLarge = count(j.TooLarge, c.Client)
+		j.TooLarge = incrementCount(j.TooLarge, c.Client)
 	}
 	if d.Verdict == ledger.Late {
-		j.Late = count(j.Late, c.Client)
+		j.Late = incrementCount(j.Late, c.Client)
 	}
 	if c.Fault == ledger.NotFinite {
-		j.fail(c.Client, c.Why)
+		j.recordFailure(c.Client, c.Why)
 	}
 	if j.rows == nil {
 		return nil
 	}
 	row := record.UpdateRow{
 		Client: int(c.Client), Seq: c.Seq, Base: c.Base,
-		Assigned: seconds(at.Assigned), Started: seconds(at.Started), Finished: seconds(at.Finished), Arrived: seconds(at.Arrived),
+		Assigned: toSeconds(at.Assigned), Started: toSeconds(at.Started), Finished: toSeconds(at.Finished), Arrived: toSeconds(at.Arrived),
 		Verdict: d.Verdict.String(), Reason: d.Reason.String(), Staleness: int(d.Staleness),
 		Loss: c.Loss, Norm: c.Norm, Samples: int(c.Samples), Steps: report.Steps, BytesUp: bytes, BytesDown: report.Downloaded,
-		Contraction: report.Contraction, ErrorNorm: report.ErrorNorm, Eta: report.Eta, LogSeconds: seconds(report.Logged),
+		Contraction: report.Contraction, ErrorNorm: report.ErrorNorm, Eta: report.Eta, LogSeconds: toSeconds(report.Logged),
 		Score: d.Choice.Score, Probability: d.Choice.Probability, Components: d.Choice.Components, Density: d.Choice.Density,
 	}
 	if c.Why != "" {
 		row.Reason = "failed"
 	}
 	if len(report.Metrics) > 0 {
-		row.Reported = j.reported(report.Metrics)
+		row.Reported = j.limitReportedMetrics(report.Metrics)
 	}
 	if d.Verdict == ledger.Admitted {
 		j.Pending = append(j.Pending, row)
@@ -161,11 +162,13 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	return j.rows.Update(row)
 }
 
-// tooManyMetrics is a warning.
-var tooManyMetrics = fmt.Sprintf("rounds report metrics of more than %d names: updates.csv has the first ones", problem.MostReported)
+// tooManyMetricsWarning is compared with the warnings in restored snapshots, so its text must not
+// change.
+var tooManyMetricsWarning = fmt.Sprintf("rounds report metrics of more than %d names: updates.csv has the first ones", problem.MostReported)
 
-// reported returns the metrics of a round that get a column.
-func (j *Journal) reported(all problem.Metrics) *problem.Metrics {
+// limitReportedMetrics returns those of a round's metrics that have a column in updates.csv. New
+// names get a column until the limit is reached.
+func (j *Journal) limitReportedMetrics(all problem.Metrics) *problem.Metrics {
 	var kept problem.Metrics
 	for _, m := range all {
 		known := slices.Contains(j.Reported, m.Name)
@@ -174,20 +177,20 @@ func (j *Journal) reported(all problem.Metrics) *problem.Metrics {
 			kept = append(kept, m)
 		case len(j.Reported) < problem.MostReported:
 			kept, j.Reported = append(kept, m), append(j.Reported, m.Name)
-		case !slices.Contains(j.Warnings, tooManyMetrics):
-			j.Warnings = append(j.Warnings, tooManyMetrics)
+		case !slices.Contains(j.Warnings, tooManyMetricsWarning):
+			j.Warnings = append(j.Warnings, tooManyMetricsWarning)
 		}
 	}
 	return &kept
 }
 
-// count adds one for a client.
-func count(each []uint64, client uint32) []uint64 {
-	if missing := int(client) + 1 - len(each); missing > 0 {
-		each = append(each, make([]uint64, missing)...)
+// incrementCount increments a client's counter, growing the slice if necessary.
+func incrementCount(counts []uint64, client uint32) []uint64 {
+	if missing := int(client) + 1 - len(counts); missing > 0 {
+		counts = append(counts, make([]uint64, missing)...)
 	}
-	each[client]++
-	return each
+	counts[client]++
+	return counts
 }
 
 // Downloaded adds the bytes of a client's download.
@@ -196,35 +199,35 @@ func (j *Journal) Downloaded(bytes int) {
 	j.Downloads++
 }
 
-// Spent adds clients' time, in nanoseconds.
+// Spent adds to the clients' total compute time and blocked time, in nanoseconds.
 func (j *Journal) Spent(compute, blocked int64) {
 	j.Compute += compute
 	j.Blocked += blocked
 }
 
-// Communicated adds the duration of a transfer that did not itself keep a client from computing, in
-// nanoseconds.
+// Communicated adds the duration, in nanoseconds, of a transfer that did not itself block a client.
 func (j *Journal) Communicated(took int64) { j.Carried += took }
 
-// version records a version: c, whose step was m, or the initial model if c is nil. Its row is
-// written with the next version or, while an evaluation is due, after that. Wall is in seconds.
-func (j *Journal) version(c *ledger.Commit, m ledger.Motion, wall float64, awaits bool) (record.VersionRow, error) {
+// recordVersion records the version that commit c and step m produced, or the initial model if c is
+// nil. The row is written when the next version is recorded, and not before a pending evaluation
+// has arrived. wallSeconds is the elapsed wall-clock time.
+func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds float64, awaitsEvaluation bool) (record.VersionRow, error) {
 	if c != nil {
 		j.Samples += j.Waiting
 		j.Waiting = 0
 	}
 	row := record.VersionRow{
-		Wall: wall, TrainLoss: math.NaN(), Contraction: math.NaN(), ErrorNorm: math.NaN(),
+		Wall: wallSeconds, TrainLoss: math.NaN(), Contraction: math.NaN(), ErrorNorm: math.NaN(),
 		BytesUp: j.BytesUp, BytesDown: j.BytesDown, Samples: j.Samples, StepCosine: math.NaN(), OuterRate: math.NaN(), InFlight: math.NaN(),
 	}
 	if c != nil {
-		describe(&row, c)
+		fillVersionRow(&row, c)
 		for _, u := range c.Updates {
 			if u.Norm == 0 {
 				j.Zero++
 			}
 		}
-		for _, warning := range []string{j.Balance.weigh(c), j.Steps.add(m, &row)} {
+		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row)} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}
@@ -237,16 +240,16 @@ func (j *Journal) version(c *ledger.Commit, m ledger.Motion, wall float64, await
 			}
 		}
 	}
-	j.Open = append(j.Open, Open{row, awaits})
-	if err := j.write(1); err != nil || c == nil || j.rows == nil {
+	j.Open = append(j.Open, Open{row, awaitsEvaluation})
+	if err := j.writeVersionRows(1); err != nil || c == nil || j.rows == nil {
 		return row, err
 	}
-	return row, j.commit(c)
+	return row, j.writeUpdateRows(c)
 }
 
-// describe fills a version's row from its commit.
-func describe(row *record.VersionRow, c *ledger.Commit) {
-	row.Version, row.Time = c.Version, seconds(c.Time)
+// fillVersionRow fills a version's row from its commit.
+func fillVersionRow(row *record.VersionRow, c *ledger.Commit) {
+	row.Version, row.Time = c.Version, toSeconds(c.Time)
 	row.Updates, row.InFlight = len(c.Updates), float64(c.InFlight)
 	n := float64(len(c.Updates))
 	for _, e := range c.Updates {
@@ -254,11 +257,11 @@ func describe(row *record.VersionRow, c *ledger.Commit) {
 		row.StalenessMean += float64(e.Staleness) / n
 		row.StalenessMax = max(row.StalenessMax, int(e.Staleness))
 	}
-	row.TrainLoss = trainLoss(c.Updates)
+	row.TrainLoss = meanTrainLoss(c.Updates)
 }
 
-// trainLoss is the mean of the losses that were measured, NaN if none was.
-func trainLoss(updates []ledger.Update) float64 {
+// meanTrainLoss returns the mean of the measured training losses, or NaN if no update has one.
+func meanTrainLoss(updates []ledger.Update) float64 {
 	measured := 0
 	for _, e := range updates {
 		if !math.IsNaN(e.Loss) {
@@ -277,8 +280,8 @@ func trainLoss(updates []ledger.Update) float64 {
 	return mean
 }
 
-// commit writes the rows of a version's updates.
-func (j *Journal) commit(c *ledger.Commit) error {
+// writeUpdateRows writes the rows of a commit's updates, with their final weights.
+func (j *Journal) writeUpdateRows(c *ledger.Commit) error {
 	for i, e := range c.Updates {
 		update := j.Pending[i]
 		update.Version, update.Weight = c.Version, c.Weight(e)
@@ -291,9 +294,9 @@ func (j *Journal) commit(c *ledger.Commit) error {
 	return nil
 }
 
-// write writes the rows of open versions, oldest first, up to one whose evaluation is due. It
-// leaves the newest keep versions open.
-func (j *Journal) write(keep int) error {
+// writeVersionRows writes the rows of open versions, oldest first, and stops at the first version
+// whose evaluation is pending. The newest keep versions always stay open.
+func (j *Journal) writeVersionRows(keep int) error {
 	for len(j.Open) > keep && !j.Open[0].Awaits {
 		row := j.Open[0].Row
 		j.Open = append(j.Open[:0], j.Open[1:]...)
@@ -308,11 +311,11 @@ func (j *Journal) write(keep int) error {
 	return nil
 }
 
-// evaluated records the evaluation of a version. Evaluations of earlier versions can no longer
-// arrive.
-func (j *Journal) evaluated(version uint64, metrics problem.Metrics, p *problem.Description) error {
+// recordEvaluation records a version's metrics. Earlier versions stop waiting for their
+// evaluations, which can no longer arrive.
+func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description) error {
 	if metrics == nil {
-		metrics = problem.Metrics{} // nil is a version that nobody has evaluated
+		metrics = problem.Metrics{} // nil would mean that the version was not evaluated
 	}
 	for _, m := range metrics {
 		series := j.Metrics[m.Name]
@@ -331,16 +334,17 @@ func (j *Journal) evaluated(version uint64, metrics problem.Metrics, p *problem.
 			}
 		}
 	}
-	return j.write(1)
+	return j.writeVersionRows(1)
 }
 
-// ClientRows is a Rows that stores the clients' own figures, too.
+// ClientRows is an optional extension of Rows that stores per-client validation metrics.
 type ClientRows interface {
 	Clients(version uint64, all []problem.Own) error
 }
 
-// byClient records the metrics of each client, before the evaluation that they make.
-func (j *Journal) byClient(version uint64, all []problem.Own, p *problem.Description) error {
+// recordClientMetrics records each client's validation metrics. It precedes the evaluation that
+// aggregates them.
+func (j *Journal) recordClientMetrics(version uint64, all []problem.Own, p *problem.Description) error {
 	j.ByClient = record.Spreads(all, p.LargerIsBetter)
 	maps.DeleteFunc(j.ByClient, func(name string, _ record.Spread) bool { return p.IsNeutral(name) })
 	if rows, ok := j.rows.(ClientRows); ok {
@@ -349,24 +353,25 @@ func (j *Journal) byClient(version uint64, all []problem.Own, p *problem.Descrip
 	return nil
 }
 
-// mostClocks limits the parts of a run in which clocks are recorded. One of them might be set again
-// and again.
-const mostClocks = 10_000
+// maxClockRecords limits the number of stored clock estimates, because a machine's clock might be
+// reset again and again.
+const maxClockRecords = 10_000
 
-// clock records what a machine's clock showed.
-func (j *Journal) clock(c *protocol.Clock) {
+// recordClock stores a clock estimate, replacing an earlier estimate for the same process and
+// period.
+func (j *Journal) recordClock(c *protocol.Clock) {
 	for i := len(j.Clocks) - 1; i >= 0; i-- {
 		if known := &j.Clocks[i]; known.Name == c.Name && known.Process == c.Process && known.From == c.From {
 			*known = *c
 			return
 		}
 	}
-	if len(j.Clocks) < mostClocks {
+	if len(j.Clocks) < maxClockRecords {
 		j.Clocks = append(j.Clocks, *c)
 	}
 }
 
-// Newest is the newest version's row, nil before the first.
+// Newest returns the newest version's row, or nil before the first version.
 func (j *Journal) Newest() *record.VersionRow {
 	if len(j.Open) == 0 {
 		return nil
@@ -374,10 +379,10 @@ func (j *Journal) Newest() *record.VersionRow {
 	return &j.Open[len(j.Open)-1].Row
 }
 
-// Flush writes what is left at the end of a run: the updates of the open window, which are in no
-// version, and the rows of all open versions.
+// Flush writes the remaining rows at the end of a run: the open window's uncommitted updates, and
+// all open versions.
 func (j *Journal) Flush() error {
-	if j.rows != nil { // else the updates are from the snapshot of a node that keeps a record
+	if j.rows != nil { // without rows, Pending can only come from the snapshot of a node that writes a record
 		for _, update := range j.Pending {
 			j.Updates++
 			if err := j.rows.Update(update); err != nil {
@@ -389,10 +394,10 @@ func (j *Journal) Flush() error {
 	for i := range j.Open {
 		j.Open[i].Awaits = false
 	}
-	return j.write(0)
+	return j.writeVersionRows(0)
 }
 
-// Awaits reports whether an evaluation is due.
+// Awaits reports whether the evaluation of any version is pending.
 func (j *Journal) Awaits() bool {
 	for _, o := range j.Open {
 		if o.Awaits {
@@ -402,5 +407,5 @@ func (j *Journal) Awaits() bool {
 	return false
 }
 
-// AwaitsNewest reports whether the newest version's evaluation is due.
+// AwaitsNewest reports whether the newest version's evaluation is pending.
 func (j *Journal) AwaitsNewest() bool { return len(j.Open) > 0 && j.Open[len(j.Open)-1].Awaits }

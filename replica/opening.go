@@ -9,11 +9,11 @@ import (
 	"weir/vec"
 )
 
-// A run's log says what the run solves: a Problem entry, then the frames of the initial model, one
-// Start entry each. They come from a worker, so nodes need neither data nor the program that
-// trains. The next leader begins again if one is lost in between.
+// A run's log defines its problem: a Problem entry is followed by one Start entry for each frame of
+// the initial model. A worker supplies both, so nodes need neither the data nor the training
+// program. If the leader fails partway through, the next leader starts the sequence again.
 
-// Problem describes the run's problem.
+// Problem is a log entry with the description of the run's problem.
 type Problem problem.Description
 
 // Append implements Entry.
@@ -21,13 +21,13 @@ func (p *Problem) Append(dst []byte) []byte {
 	return append(append(dst, byte(ProblemEntry)), protocol.Encode(p)...)
 }
 
-// Start is one frame of the initial model, as compress.NewWhole encodes it.
+// Start is a log entry with one frame of the initial model, encoded by compress.NewWhole.
 type Start struct{ Frame []byte }
 
 // Append implements Entry.
 func (s Start) Append(dst []byte) []byte { return append(append(dst, byte(StartEntry)), s.Frame...) }
 
-// Opening returns the entries that open a run, for a problem that is at hand.
+// Opening returns the Problem and Start entries for a problem that is loaded in this process.
 func Opening[T vec.Float](p problem.Problem[T]) ([]Entry, error) {
 	x, err := problem.Initial(p)
 	if err != nil {
@@ -46,112 +46,112 @@ func Opening[T vec.Float](p problem.Problem[T]) ([]Entry, error) {
 	return all, nil
 }
 
-// opening is the part of a problem that the log has so far.
-type opening[T vec.Float] struct {
-	problem *problem.Description
-	codec   *compress.Codec[T]
-	x       []T
-	frames  int // that x contains
+// initialModelLoader assembles the initial model from Start entries.
+type initialModelLoader[T vec.Float] struct {
+	problem      *problem.Description
+	codec        *compress.Codec[T]
+	params       []T
+	framesLoaded int // number of frames already decoded into params
 }
 
-func newOpening[T vec.Float](p *problem.Description) (*opening[T], error) {
+func newInitialModelLoader[T vec.Float](p *problem.Description) (*initialModelLoader[T], error) {
 	codec, err := compress.NewWhole[T](p.Dim)
 	if err != nil {
 		return nil, err
 	}
-	return &opening[T]{problem: p, codec: codec, x: make([]T, p.Dim)}, nil
+	return &initialModelLoader[T]{problem: p, codec: codec, params: make([]T, p.Dim)}, nil
 }
 
-// add adds the next frame, and reports whether it was the last.
-func (o *opening[T]) add(frame []byte) (last bool, err error) {
+// addFrame decodes the next frame of the initial model, and reports whether it was the last.
+func (o *initialModelLoader[T]) addFrame(frame []byte) (last bool, err error) {
 	f, rest, err := o.codec.Parse(frame)
 	if err != nil {
 		return false, err
 	}
-	if len(rest) > 0 || int(f.Fragment) != o.frames {
-		return false, fmt.Errorf("%w: frame %d of the initial model follows %d others", ErrEntry, f.Fragment, o.frames)
+	if len(rest) > 0 || int(f.Fragment) != o.framesLoaded {
+		return false, fmt.Errorf("%w: got frame %d of the initial model, expected exactly frame %d", ErrEntry, f.Fragment, o.framesLoaded)
 	}
-	o.codec.Add(o.x, 1, f)
-	o.frames++
-	return o.frames == o.codec.Fragments(), nil
+	o.codec.Add(o.params, 1, f)
+	o.framesLoaded++
+	return o.framesLoaded == o.codec.Fragments(), nil
 }
 
-// Received is the share of the initial model that the log has; 0 before its first frame and after
-// its last.
+// Received returns the fraction of the initial model that has arrived in the log. It is 0 before
+// the first frame and after the last.
 func (s *State[T]) Received() float64 {
-	if s.opening == nil {
+	if s.modelLoader == nil {
 		return 0
 	}
-	return float64(s.opening.frames) / float64(s.opening.codec.Fragments())
+	return float64(s.modelLoader.framesLoaded) / float64(s.modelLoader.codec.Fragments())
 }
 
-// describe begins to read the run's problem.
-func (s *State[T]) describe(b []byte) error {
+// applyProblem applies a Problem entry, and starts loading the initial model.
+func (s *State[T]) applyProblem(b []byte) error {
 	if s.Problem != nil {
-		return nil // a second leader proposed one
+		return nil // a duplicate, proposed by a later leader
 	}
 	var p problem.Description
 	err := protocol.Decode(b, &p)
 	if err == nil {
-		s.opening, err = newOpening[T](&p)
+		s.modelLoader, err = newInitialModelLoader[T](&p)
 	}
 	return err
 }
 
-// start reads a frame of the initial model. After the last one the run has its problem and its
-// first version: it is opened.
-func (s *State[T]) start(frame []byte) (opened bool, err error) {
-	o := s.opening
+// applyInitialFrame applies a Start entry. After the last frame the run has its problem and version
+// 0, and opened is true.
+func (s *State[T]) applyInitialFrame(frame []byte) (opened bool, err error) {
+	o := s.modelLoader
 	if o == nil {
-		return false, nil // see describe
+		return false, nil // part of a duplicate; see applyProblem
 	}
-	last, err := o.add(frame)
+	last, err := o.addFrame(frame)
 	if err != nil || !last {
 		return false, err
 	}
-	s.opening = nil
-	if err := s.open(o.problem, o.x); err != nil {
+	s.modelLoader = nil
+	if err := s.initRun(o.problem, o.params); err != nil {
 		return false, err
 	}
 	_, err = s.Version(nil, 0)
 	return true, err
 }
 
-// open gives the state a run with a problem.
-func (s *State[T]) open(p *problem.Description, x []T) error {
-	run, err := NewRun(s.config, s.rules, p, x, s.Journal.rows)
+// initRun replaces the state's placeholder Run with a Run for problem p and initial model x.
+func (s *State[T]) initRun(p *problem.Description, x []T) error {
+	run, err := NewRun(s.config, s.ledgerConfig, p, x, s.Journal.rows)
 	if err == nil {
 		s.Run = run
 	}
 	return err
 }
 
-// savedOpening is an opening in a snapshot.
+// savedOpening is the snapshot form of an initialModelLoader. Gob stores the type's name.
 type savedOpening struct {
 	Problem *problem.Description
 	X       []byte
 	Frames  int
 }
 
-func (o *opening[T]) save() *savedOpening {
+func (o *initialModelLoader[T]) save() *savedOpening {
 	if o == nil {
 		return nil
 	}
-	return &savedOpening{o.problem, vec.Append(nil, o.x), o.frames}
+	return &savedOpening{o.problem, vec.Append(nil, o.params), o.framesLoaded}
 }
 
-func restoreOpening[T vec.Float](s *savedOpening) (*opening[T], error) {
+func restoreInitialModelLoader[T vec.Float](s *savedOpening) (*initialModelLoader[T], error) {
 	if s == nil {
-		return nil, nil //nolint:nilnil // there was none
+		return nil, nil //nolint:nilnil // no initial model was being loaded
 	}
-	o, err := newOpening[T](s.Problem)
-	if err == nil && len(s.X) != len(o.x)*vec.Size[T]() {
-		err = fmt.Errorf("%w: %d bytes of an initial model", ErrEntry, len(s.X))
+	o, err := newInitialModelLoader[T](s.Problem)
+	if err == nil && len(s.X) != len(o.params)*vec.Size[T]() {
+		err = fmt.Errorf("%w: the initial model in the snapshot (%d bytes) does not match the model size", ErrEntry, len(s.X))
 	}
 	if err != nil {
 		return nil, err
 	}
-	vec.Read(o.x, s.X)
-	o.frames = s.Frames
+	vec.Read(o.params, s.X)
+	o.framesLoaded = s.Frames
 	return o, nil
 }

@@ -6,63 +6,65 @@ import (
 	"weir/compress"
 )
 
-// Partial is an update with some of its frames in the log. There is at most one: a leader proposes
-// an update's frames back to back, so a frame of another update means that the leader of this one
-// is gone.
+// Partial reassembles an update whose frames span several log entries. At most one update is
+// incomplete at a time: a leader proposes an update's frames consecutively, so a frame of another
+// update means that the leader has changed.
 type Partial struct {
 	Client uint32
 	Seq    uint64
 	Count  uint32
-	Bytes  []byte // the frames in a snapshot; otherwise they stay where they are in the log
+	Bytes  []byte // the frames, only in a snapshot; otherwise frames references the log's buffers
 
-	frames   [][]byte
-	verified bool // all of them were verified by this process
-	whole    [1][]byte
+	frames      [][]byte
+	verified    bool // this process has verified every frame
+	singleFrame [1][]byte
 }
 
-// Add keeps a frame of an update with several. The caller does not change its bytes.
-func (at *Partial) Add(f Frame) {
-	if at.Client != f.Client || at.Seq != f.Seq || compress.FragmentOf(f.Bytes) != at.Count {
-		at.clear()
+// Add stores a non-final frame of an update. The caller must not modify the frame's bytes
+// afterwards.
+func (p *Partial) Add(f Frame) {
+	if p.Client != f.Client || p.Seq != f.Seq || compress.FragmentOf(f.Bytes) != p.Count {
+		p.clear()
 		if compress.FragmentOf(f.Bytes) != 0 {
 			return
 		}
-		at.Client, at.Seq, at.verified = f.Client, f.Seq, true
+		p.Client, p.Seq, p.verified = f.Client, f.Seq, true
 	}
-	at.frames = append(at.frames, f.Bytes)
-	at.verified = at.verified && f.Verified
-	at.Count++
+	p.frames = append(p.frames, f.Bytes)
+	p.verified = p.verified && f.Verified
+	p.Count++
 }
 
-// Complete returns the frames of an update, in pieces, or false if some are missing. The pieces are
-// valid until the next Add. A's command then tells whether this process has verified them all.
-func (at *Partial) Complete(a *Admission) ([][]byte, bool) {
+// Complete returns all frames of the update that a ends, or false if some are missing. The slices
+// are valid until the next Add. Afterwards a.Command.Verified reports whether this process has
+// verified every frame.
+func (p *Partial) Complete(a *Admission) ([][]byte, bool) {
 	if a.Before == 0 {
-		at.whole[0] = a.Frame
-		return at.whole[:], true
+		p.singleFrame[0] = a.Frame
+		return p.singleFrame[:], true
 	}
-	if at.Client != a.Command.Client || at.Seq != a.Command.Seq || at.Count != a.Before {
-		at.clear()
+	if p.Client != a.Command.Client || p.Seq != a.Command.Seq || p.Count != a.Before {
+		p.clear()
 		return nil, false
 	}
-	a.Command.Verified = a.Command.Verified && at.verified
-	at.frames = append(at.frames, a.Frame)
-	update := at.frames
-	at.clear()
+	a.Command.Verified = a.Command.Verified && p.verified
+	p.frames = append(p.frames, a.Frame)
+	update := p.frames
+	p.clear()
 	return update, true
 }
 
-func (at *Partial) clear() { *at = Partial{frames: at.frames[:0]} }
+func (p *Partial) clear() { *p = Partial{frames: p.frames[:0]} }
 
 // save returns a copy for a snapshot.
-func (at *Partial) save() Partial {
-	return Partial{Client: at.Client, Seq: at.Seq, Count: at.Count, Bytes: bytes.Join(at.frames, nil)}
+func (p *Partial) save() Partial {
+	return Partial{Client: p.Client, Seq: p.Seq, Count: p.Count, Bytes: bytes.Join(p.frames, nil)}
 }
 
-// restore continues a saved update.
-func (at *Partial) restore() Partial {
-	if at.Count == 0 {
+// restore returns the Partial that continues from a copy made by save.
+func (p *Partial) restore() Partial {
+	if p.Count == 0 {
 		return Partial{}
 	}
-	return Partial{Client: at.Client, Seq: at.Seq, Count: at.Count, frames: [][]byte{at.Bytes}}
+	return Partial{Client: p.Client, Seq: p.Seq, Count: p.Count, frames: [][]byte{p.Bytes}}
 }

@@ -12,22 +12,24 @@ import (
 	"weir/record"
 )
 
-// The stop conditions decide what follows from the log, so they change by an entry. Nodes that are
-// started with later conditions follow those of the log until the leader has committed theirs.
+// Stop conditions affect how the log is applied, so they can only change through a log entry. A
+// node that is started with new stop conditions uses those in the log until the leader has
+// committed the new ones.
 
-// Resume gives a run other stop conditions, and continues it if it has finished.
+// Resume is a log entry that replaces a run's stop conditions, and resumes the run if it has
+// finished.
 type Resume struct {
-	Config []byte // the resolved config, which differs from the run's only in the section stop
+	Config []byte // the resolved config, which differs from the run's only in the stop section
 }
 
 // Append implements Entry.
 func (r Resume) Append(dst []byte) []byte { return append(append(dst, byte(ResumeEntry)), r.Config...) }
 
-// OpenRows are the rows that were not final when the run finished. A resumed run writes them again.
+// OpenRows holds the rows that were not final when the run finished. A resumed run rewrites them.
 type OpenRows struct {
 	Pending           []record.UpdateRow
 	Open              []Open
-	Versions, Updates int // rows that were final
+	Versions, Updates int // numbers of version rows and update rows that were final
 }
 
 // lacksFinalMetrics reports whether a run finished without an evaluation of its last version.
@@ -35,27 +37,28 @@ func (r *OpenRows) lacksFinalMetrics() bool {
 	return r != nil && len(r.Open) > 0 && r.Open[len(r.Open)-1].Row.Metrics == nil
 }
 
-// AllowResume lets a new State follow a log whose stop conditions are not those of its config.
-func (s *State[T]) AllowResume() { s.wantedStop = new(s.config.Stop) }
+// AllowResume lets a new State apply a log whose stop conditions differ from those in its config.
+func (s *State[T]) AllowResume() { s.requestedStop = new(s.config.Stop) }
 
-// ResumeIsDue reports whether the log has other stop conditions than this process was given. A
-// run that has diverged or failed does not continue.
+// ResumeIsDue reports whether a Resume entry is needed, because the log's stop conditions differ
+// from this process's config. A run that has diverged or failed is never resumed.
 func (s *State[T]) ResumeIsDue() bool {
 	stopped := s.Ledger.Stopped()
-	return s.wantedStop != nil && *s.wantedStop != s.config.Stop && stopped != "diverged" && Failed(stopped) == ""
+	return s.requestedStop != nil && *s.requestedStop != s.config.Stop && stopped != "diverged" && Failed(stopped) == ""
 }
 
-// followStop takes over the stop conditions of the run's config, if AllowResume was called.
-func (s *State[T]) followStop(resolved []byte) (err error) {
-	if s.wantedStop != nil {
+// adoptStopConditions takes the stop conditions from the config in the log, if AllowResume was
+// called.
+func (s *State[T]) adoptStopConditions(resolved []byte) (err error) {
+	if s.requestedStop != nil {
 		s.config.Stop, err = config.StopOf(resolved)
-		s.rules.Stop = s.config.Ledger().Stop
+		s.ledgerConfig.Stop = s.config.Ledger().Stop
 	}
 	return err
 }
 
-// finish completes the record at the end of the log.
-func (s *State[T]) finish(e *Effect) error {
+// applyFinish completes the record at the end of the log.
+func (s *State[T]) applyFinish(e *Effect) error {
 	j := s.Journal
 	if e.Finished = !s.Finished; e.Finished {
 		j.AtFinish = &OpenRows{slices.Clone(j.Pending), slices.Clone(j.Open), j.Versions, j.Updates}
@@ -64,14 +67,14 @@ func (s *State[T]) finish(e *Effect) error {
 	return j.Flush()
 }
 
-// resume applies a Resume.
-func (s *State[T]) resume(e *Effect, resolved []byte) error {
+// applyResume applies a Resume entry.
+func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 	if s.Genesis == nil {
-		return fmt.Errorf("%w: a run is resumed before its beginning", ErrEntry)
+		return fmt.Errorf("%w: a resume entry precedes the run's first entry", ErrEntry)
 	}
-	g := *s.Genesis // the old one may be in a snapshot that is being written
+	g := *s.Genesis // copy: a snapshot in progress may reference the old value
 	g.Config = bytes.Clone(resolved)
-	if err := s.follow(g); err != nil {
+	if err := s.adoptGenesis(g); err != nil {
 		return err
 	}
 	s.Genesis = &g
@@ -82,23 +85,24 @@ func (s *State[T]) resume(e *Effect, resolved []byte) error {
 		s.Finished = false
 	}
 	s.Journal.Target = nil
-	d := s.Ledger.Resume(bounds(s.config, s.rules.Stop, s.Problem), s.Time)
+	d := s.Ledger.Resume(withTargetDirection(s.config, s.ledgerConfig.Stop, s.Problem), s.Time)
 	s.Aim()
-	return s.decided(e, ledger.Command{Kind: ledger.Start, Time: s.Time}, s.count(s.Time, d))
+	return s.recordDecision(e, ledger.Command{Kind: ledger.Start, Time: s.Time}, s.tallyDecision(s.Time, d))
 }
 
 // reopen undoes the Flush of a finished run.
 func (j *Journal) reopen() error {
 	rows := j.AtFinish
 	if rows == nil {
-		return errors.New("weir 0.2.0 or earlier has finished this run, so it cannot be continued: begin another from its model (problem.start)")
+		return errors.New("cannot resume a run that weir 0.2.0 or earlier finished: start a new run from its model (problem.start)")
 	}
 	j.Pending, j.Open, j.Versions, j.Updates, j.AtFinish = rows.Pending, rows.Open, rows.Versions, rows.Updates, nil
 	return j.Record(j.rows)
 }
 
-// bounds gives the stop target the direction that the problem has for its metric.
-func bounds(c config.Config, stop ledger.Bounds, p *problem.Description) ledger.Bounds {
+// withTargetDirection returns stop with the target's direction (minimise or maximise) set as the
+// problem declares it for the metric.
+func withTargetDirection(c config.Config, stop ledger.Bounds, p *problem.Description) ledger.Bounds {
 	if t := stop.Target; t != nil {
 		stop.Target = &ledger.Target{Value: t.Value, Smaller: !p.LargerIsBetter(c.Stop.Target.Metric), Mean: t.Mean}
 	}

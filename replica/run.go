@@ -21,18 +21,18 @@ type Run[T vec.Float] struct {
 
 	Problem *problem.Description
 
-	Combining Combining // for a program that combines updates
+	Combining Combining // inputs of the external aggregation program, if the run has one
 
 	config  config.Config
 	machine *ledger.Machine[T]
 }
 
-// NewRun returns a run before its first command. Start is the initial model, which the run keeps.
-// Rules are c.Ledger(), possibly changed by the caller. Rows may be nil.
-func NewRun[T vec.Float](c config.Config, rules ledger.Config, p *problem.Description, start []T, rows Rows) (*Run[T], error) {
+// NewRun returns a run before its first command, with the initial model start. ledgerConfig is
+// c.Ledger(), possibly modified by the caller. rows may be nil.
+func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem.Description, start []T, rows Rows) (*Run[T], error) {
 	c.Compress.Means = p.Means()
-	rules.Stop = bounds(c, rules.Stop, p)
-	m, err := ledger.NewMachine(rules, c.Compress, c.Outer.Optimiser, start)
+	ledgerConfig.Stop = withTargetDirection(c, ledgerConfig.Stop, p)
+	m, err := ledger.NewMachine(ledgerConfig, c.Compress, c.Outer.Optimiser, start)
 	if err != nil {
 		return nil, err
 	}
@@ -40,28 +40,30 @@ func NewRun[T vec.Float](c config.Config, rules ledger.Config, p *problem.Descri
 		nil
 }
 
-// Decide applies a command to the ledger and the model. Update holds the frames of an admit, maybe
-// in several pieces. The decision is valid until the next call. Journal.Arrived and Version record
-// it.
+// Decide applies a command to the ledger and the model. For an admit, update holds the frames,
+// possibly split across several slices. The decision is valid until the next call; record it with
+// Journal.Arrived and Version.
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
-	return r.count(c.Time, r.machine.Apply(c, update...))
+	return r.tallyDecision(c.Time, r.machine.Apply(c, update...))
 }
 
-// Admit is Decide for an admit whose frames were verified before.
+// Admit is like Decide, for an admit command whose frames are already parsed and verified.
 func (r *Run[T]) Admit(c ledger.Command, frames []compress.Frame) *ledger.Decision {
-	return r.count(c.Time, r.machine.Admit(c, frames))
+	return r.tallyDecision(c.Time, r.machine.Admit(c, frames))
 }
 
-func (r *Run[T]) count(now int64, d *ledger.Decision) *ledger.Decision {
+// tallyDecision records d's cancelled rounds, and the time to target, in the journal. It returns d.
+func (r *Run[T]) tallyDecision(now int64, d *ledger.Decision) *ledger.Decision {
 	r.Journal.Cancelled += uint64(len(d.Cancel))
 	if d.Stopped == "target" {
-		r.Journal.Target = &record.TimeToTarget{Seconds: seconds(now), Versions: r.Ledger.Version(), BytesUp: r.Journal.BytesUp}
+		r.Journal.Target = &record.TimeToTarget{Seconds: toSeconds(now), Versions: r.Ledger.Version(), BytesUp: r.Journal.BytesUp}
 	}
 	return d
 }
 
-// Evaluates reports whether the next version to record is to be evaluated: c, or the initial model
-// if c is nil. With an interval of time, that is the first version after each multiple of it.
+// Evaluates reports whether the version about to be recorded must be evaluated: c, or the initial
+// model if c is nil. If evaluate.every is a duration, the first version after each multiple of that
+// duration is evaluated.
 func (r *Run[T]) Evaluates(c *ledger.Commit) bool {
 	every, last := r.config.Evaluate.Every, r.Journal.Newest()
 	switch {
@@ -71,26 +73,27 @@ func (r *Run[T]) Evaluates(c *ledger.Commit) bool {
 		return c.Version%uint64(every.Versions) == 0
 	}
 	span := every.Time.Seconds()
-	return math.Floor(seconds(c.Time)/span) > math.Floor(last.Time/span)
+	return math.Floor(toSeconds(c.Time)/span) > math.Floor(last.Time/span)
 }
 
-// Version records a version: c, or the initial model if c is nil. Wall is the real time since the
-// run began, in seconds.
+// Version records the version that c produced, or the initial model if c is nil. wall is the
+// wall-clock time since the run began, in seconds.
 func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, error) {
-	return r.Journal.version(c, r.Model.Motion(), wall, r.Evaluates(c))
+	return r.Journal.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 }
 
-// Evaluated records the evaluation of a version. It returns the command that follows from it: a
-// stop if the run has diverged, or a measure for the stop target. The kind is 0 if there is none.
+// Evaluated records a version's evaluation, and returns the command to apply next: a stop after
+// divergence or for early stopping, or a measure for the stop target. The command's Kind is 0 if
+// there is nothing to apply.
 func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (ledger.Command, error) {
-	if err := r.Journal.evaluated(version, metrics, r.Problem); err != nil {
+	if err := r.Journal.recordEvaluation(version, metrics, r.Problem); err != nil {
 		return ledger.Command{}, err
 	}
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: "diverged"}, nil
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {
-		if judge := r.Journal.Metrics[r.judge()]; judge != nil && judge.Since >= patience {
+		if series := r.Journal.Metrics[r.earlyStoppingMetric()]; series != nil && series.Since >= patience {
 			return ledger.Command{Kind: ledger.Stop, Time: now, Why: "patience"}, nil
 		}
 	}
@@ -101,22 +104,23 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	return ledger.Command{Kind: ledger.Measure, Time: now, Value: value}, nil
 }
 
-// Validated records what each client measured of a version. Evaluated follows.
+// Validated records each client's validation metrics for a version. Call Evaluated afterwards.
 func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
-	return r.Journal.byClient(version, all, r.Problem)
+	return r.Journal.recordClientMetrics(version, all, r.Problem)
 }
 
-// judge is the metric by which patience judges the run: that of checkpoint.best, or else the first.
-func (r *Run[T]) judge() string {
+// earlyStoppingMetric returns the metric that stop.patience monitors: checkpoint.best if it is set,
+// otherwise the first headline metric.
+func (r *Run[T]) earlyStoppingMetric() string {
 	if best := r.config.Checkpoint.Best; best != "" {
 		return best
 	}
-	s := record.Summary{Metrics: r.Journal.Summaries(), Measures: r.measures()}
+	s := record.Summary{Metrics: r.Journal.Summaries(), Measures: r.declaredMetrics()}
 	return append(s.Headlines(), "")[0]
 }
 
-// Aim compares the stop target with the evaluations so far. A run that was restored may have
-// another target than before.
+// Aim reloads the ledger's recent values of the target metric from the journal. A restored run
+// needs this, because its stop target may have changed.
 func (r *Run[T]) Aim() {
 	metric := r.config.Stop.Target.Metric
 	series := r.Journal.Metrics[metric]
@@ -134,13 +138,13 @@ func (r *Run[T]) Aim() {
 	r.Ledger.Measured(newest)
 }
 
-// KeepsVersion reports whether the model of a version is to be kept, whatever it measures.
+// KeepsVersion reports whether checkpoint.every asks for this version's model to be saved.
 func (r *Run[T]) KeepsVersion(version uint64) bool {
 	every := r.config.Checkpoint.Every.Versions
 	return every > 0 && version > 0 && version%uint64(every) == 0
 }
 
-// Best returns the best version so far by checkpoint.best, and false if there is none.
+// Best returns the best version so far by the metric checkpoint.best, or false if there is none.
 func (r *Run[T]) Best() (record.Kept, bool) {
 	name := r.config.Checkpoint.Best
 	series := r.Journal.Metrics[name]
@@ -150,11 +154,11 @@ func (r *Run[T]) Best() (record.Kept, bool) {
 	return record.Kept{Version: series.BestAt, Metric: name, Value: series.Best}, true
 }
 
-// Done is the finished fraction of the run.
+// Done returns the run's progress as a fraction from 0 to 1.
 func (r *Run[T]) Done(now int64) float64 { return Done(&r.config.Stop, r.Ledger.Version(), now) }
 
-// Done is the finished fraction of a run at a version, by the nearest stop condition; 0 without
-// one. Now is in nanoseconds.
+// Done returns a run's progress towards its nearest stop condition, as a fraction from 0 to 1. It
+// is 0 if neither stop.versions nor stop.time is set. now is in nanoseconds.
 func Done(stop *config.Stop, version uint64, now int64) float64 {
 	fraction := 0.0
 	if bound := stop.Versions; bound > 0 {
@@ -166,10 +170,11 @@ func Done(stop *config.Stop, version uint64, now int64) float64 {
 	return min(1, fraction)
 }
 
-// Final returns the newest model for the record.
+// Final returns the newest model in the form that the run folder stores.
 func (r *Run[T]) Final() record.Model { return r.Saved(r.Model.Newest().X) }
 
-// Saved returns a model for the record.
+// Saved returns the parameters x, with the problem's tensor layout, in the form that the run folder
+// stores.
 func (r *Run[T]) Saved(x []T) record.Model {
 	var m record.Model
 	if r.Problem != nil {
@@ -184,4 +189,4 @@ func (r *Run[T]) Saved(x []T) record.Model {
 	return m
 }
 
-func seconds(t int64) float64 { return float64(t) / 1e9 }
+func toSeconds(t int64) float64 { return float64(t) / 1e9 }

@@ -18,7 +18,7 @@ func TestOverlap(t *testing.T) {
 	} {
 		j := Journal{Compute: 5, Blocked: c.blocked, Carried: c.carried}
 		got := -1.0
-		if o := j.shares(10, c.timed).Overlap; o != nil {
+		if o := j.timeShares(10, c.timed).Overlap; o != nil {
 			got = *o
 		}
 		if got != c.want {

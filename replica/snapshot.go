@@ -12,8 +12,8 @@ import (
 	"weir/problem"
 )
 
-// Snapshot has the scalars of a state; the vectors are in Model.Freeze. The names of the fields,
-// and those of the types in them, are part of the format.
+// Snapshot holds the scalar part of a State; Model.Freeze provides the vectors. Snapshots are
+// encoded with gob, so the field names, including those of nested types, are part of the format.
 type Snapshot struct {
 	Format   int
 	Genesis  *Genesis
@@ -22,21 +22,21 @@ type Snapshot struct {
 	Finished bool
 	Clients  []Client
 	Partial  Partial
-	Journal  []byte // gob
+	Journal  []byte // the gob-encoded Journal
 	Ledger   []byte
-	Problem  *problem.Description // nil before the log has it
+	Problem  *problem.Description // nil until the log has defined the problem
 	Opening  *savedOpening
-	Rows     bool // for the caller: the record's files belong to the snapshot
+	Rows     bool // set by the caller: the snapshot includes the record's files
 	Holders  map[string]string
 
 	Combining Combining
 }
 
-// snapshotFormat is the format of the snapshot of a run with ledger.FirstRules. That of later rules
-// is larger by their number, as the log's.
-const snapshotFormat = 4
+// baseSnapshotFormat is the snapshot format under ledger.FirstRules. Later semantics versions add
+// their number to it, as they do for the log format.
+const baseSnapshotFormat = 4
 
-// Snapshot copies the scalars.
+// Snapshot returns a copy of the scalar state. It fails while a window is sealed.
 func (s *State[T]) Snapshot() (Snapshot, error) {
 	if s.Waits() {
 		return Snapshot{}, errSealed
@@ -44,53 +44,53 @@ func (s *State[T]) Snapshot() (Snapshot, error) {
 	var journal bytes.Buffer
 	err := gob.NewEncoder(&journal).Encode(s.Journal)
 	return Snapshot{
-		Format: snapshotFormat + int(s.Ledger.Rules()), Genesis: s.Genesis, Entries: s.Entries, Time: s.Time, Finished: s.Finished,
-		Clients: slices.Clone(s.Clients), Partial: s.partial.save(), Journal: journal.Bytes(),
-		Ledger: s.Ledger.AppendSnapshot(nil), Holders: maps.Clone(s.Holders), Problem: s.Problem, Opening: s.opening.save(),
+		Format: baseSnapshotFormat + int(s.Ledger.Rules()), Genesis: s.Genesis, Entries: s.Entries, Time: s.Time, Finished: s.Finished,
+		Clients: slices.Clone(s.Clients), Partial: s.partialUpdate.save(), Journal: journal.Bytes(),
+		Ledger: s.Ledger.AppendSnapshot(nil), Holders: maps.Clone(s.Holders), Problem: s.Problem, Opening: s.modelLoader.save(),
 		Combining: s.Combining,
 	}, err
 }
 
-// Encode returns the snapshot as DecodeSnapshot reads it.
+// Encode returns the snapshot's encoding, which DecodeSnapshot reads.
 func (s *Snapshot) Encode() ([]byte, error) {
 	var b bytes.Buffer
 	err := gob.NewEncoder(&b).Encode(s)
 	return b.Bytes(), err
 }
 
-// ErrFormat is wrapped by the error for a snapshot of another format.
-var ErrFormat = errors.New("the snapshot is of another version of weir")
+// ErrFormat is wrapped in the error for a snapshot whose format this build does not support.
+var ErrFormat = errors.New("the snapshot was written by another version of weir")
 
-// DecodeSnapshot decodes a snapshot. It refuses other formats.
+// DecodeSnapshot decodes a snapshot. It returns ErrFormat for an unsupported format.
 func DecodeSnapshot(b []byte) (s Snapshot, err error) {
 	if err := gob.NewDecoder(bytes.NewReader(b)).Decode(&s); err != nil {
 		return s, err
 	}
-	if newest := snapshotFormat + int(ledger.NewestRules); s.Format < snapshotFormat || s.Format > newest {
-		return s, fmt.Errorf("%w: it has format %d, this build reads %d to %d", ErrFormat, s.Format, snapshotFormat, newest)
+	if newest := baseSnapshotFormat + int(ledger.NewestRules); s.Format < baseSnapshotFormat || s.Format > newest {
+		return s, fmt.Errorf("%w: it has format %d, but this build reads formats %d to %d", ErrFormat, s.Format, baseSnapshotFormat, newest)
 	}
 	return s, nil
 }
 
-// Restore sets a new State to a snapshot and the model's snapshot. Journal.Record then continues
-// the rows.
+// Restore loads a snapshot and the corresponding model snapshot into a new State. Call
+// Journal.Record afterwards to resume writing rows.
 func (s *State[T]) Restore(from *Snapshot, model []byte) error {
 	if from.Genesis != nil {
-		if err := s.follow(*from.Genesis); err != nil {
+		if err := s.adoptGenesis(*from.Genesis); err != nil {
 			return err
 		}
 	}
 	if from.Problem != nil {
-		if err := s.open(from.Problem, make([]T, from.Problem.Dim)); err != nil {
+		if err := s.initRun(from.Problem, make([]T, from.Problem.Dim)); err != nil {
 			return err
 		}
 	}
 	var err error
-	if s.opening, err = restoreOpening[T](from.Opening); err != nil {
+	if s.modelLoader, err = restoreInitialModelLoader[T](from.Opening); err != nil {
 		return err
 	}
-	s.Genesis, s.Entries, s.Time, s.Finished, s.Clients, s.partial = from.Genesis, from.Entries, from.Time, from.Finished, from.Clients,
-		from.Partial.restore()
+	s.Genesis, s.Entries, s.Time, s.Finished, s.Clients = from.Genesis, from.Entries, from.Time, from.Finished, from.Clients
+	s.partialUpdate = from.Partial.restore()
 	maps.Copy(s.Holders, from.Holders)
 	s.Combining = from.Combining
 	s.Journal = new(Journal)

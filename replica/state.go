@@ -13,66 +13,67 @@ import (
 	"weir/vec"
 )
 
-// State is a run that follows a log. It depends on the log alone. Other packages read its fields
-// and do not change them.
+// State is a Run that is driven by a replicated log, and depends only on that log. Other packages
+// may read its fields but must not modify them.
 type State[T vec.Float] struct {
 	*Run[T]
-	Genesis  *Genesis // nil before the first entry; replaced, never changed
-	Entries  uint64   // that were applied
-	Time     int64    // of the last command, in nanoseconds since the run began
+	Genesis  *Genesis // nil before the first entry; replaced on change, never modified in place
+	Entries  uint64   // number of entries applied
+	Time     int64    // time of the last command, in nanoseconds since the run began
 	Finished bool
 	Clients  []Client
-	Holders  map[string]string // by worker: the process that holds its name
+	Holders  map[string]string // maps each worker name to the process that holds it
 
-	rules   ledger.Config
-	opening *opening[T] // nil unless the log has a part of it
-	partial Partial
-	waiting []Logged          // entries after a window that waits for a program; they are applied when it has closed
-	answer  []byte            // what the log has of the program's
-	effect  Effect            // of the newest entry
-	tick    Effect            // of a tick before it
-	version record.VersionRow // the newest one's
+	ledgerConfig    ledger.Config
+	modelLoader     *initialModelLoader[T] // nil unless the initial model is partly loaded
+	partialUpdate   Partial
+	deferredEntries []Logged          // entries that follow a sealed window, applied once it is committed
+	programResult   []byte            // the chunks of the aggregation program's result received so far
+	effect          Effect            // effect of the newest entry
+	tickEffect      Effect            // effect of a tick that preceded the newest entry
+	versionRow      record.VersionRow // row of the newest version
 
-	wantedStop *config.Stop // see AllowResume
+	requestedStop *config.Stop // this process's stop conditions; nil unless AllowResume was called
 }
 
-// Effect is the result of an entry. Its decision and version are valid until the next entry.
+// Effect describes the result of applying an entry. Decision and Version are valid until the next
+// entry.
 type Effect struct {
 	Kind      Kind
-	Client    uint32 // of an admission, also of one that was cut
+	Client    uint32 // the sender of an update, even if Cut is set
 	Command   ledger.Command
-	Decision  *ledger.Decision // of a command
-	Opened    bool             // the run has its problem and its first version
-	Cut       bool             // an admission without all of its frames: its client must resend it
+	Decision  *ledger.Decision // the ledger's decision, if the entry led to a command
+	Opened    bool             // this entry completed the problem and its initial model
+	Cut       bool             // the update is incomplete and was discarded: the client must resend it
 	Version   *record.VersionRow
 	Digest    *Digest
 	Finished  bool
-	Evaluated uint64 // the version of an evaluation
-	Warning   string // from the record's figures
-	Fell      int64  // how far a command's time lies before that of the last command: no leader proposes that
+	Evaluated uint64 // the version that an Evaluation entry belongs to
+	Warning   string // a new warning from the journal, or ""
+	Fell      int64  // nanoseconds by which the command's time went backwards; 0 from a correct leader
 }
 
-// New returns the state before the first entry. Until the log has the run's problem, Problem is nil
-// and the model has no parameters. Rows may be nil.
+// New returns the state before the first entry. Until the log defines the run's problem, Problem is
+// nil and the model has no parameters. rows may be nil.
 func New[T vec.Float](c config.Config, rows Rows) (*State[T], error) {
-	rules := c.Ledger()
-	rules.Dropouts = rules.Dropouts || len(c.Clients.Durations) == 0 // real cycle times vary
-	run, err := NewRun[T](c, rules, nil, nil, rows)
+	ledgerConfig := c.Ledger()
+	ledgerConfig.Dropouts = ledgerConfig.Dropouts || len(c.Clients.Durations) == 0 // real cycle times vary
+	run, err := NewRun[T](c, ledgerConfig, nil, nil, rows)
 	if err != nil {
 		return nil, err
 	}
-	return &State[T]{Run: run, rules: rules, Clients: make([]Client, c.Clients.Count), Holders: map[string]string{}}, nil
+	return &State[T]{Run: run, ledgerConfig: ledgerConfig, Clients: make([]Client, c.Clients.Count), Holders: map[string]string{}}, nil
 }
 
-// Identity is the genesis of a new run without the random parts.
+// Identity returns the Genesis of a new run, without the random run ID and secret.
 func (s *State[T]) Identity() Genesis {
 	return Genesis{Config: s.config.Shared(), Rules: ledger.NewestRules}
 }
 
-// ErrOtherRun is returned for the log of another run.
+// ErrOtherRun is returned when the log belongs to a run that does not match this process's config.
 var ErrOtherRun = errors.New("this node is configured for another run")
 
-// Apply applies one entry and returns its effect. After an error the state cannot follow the log.
+// Apply applies one entry and returns its last effect. After an error the state is unusable.
 func (s *State[T]) Apply(entry []byte) (last Effect, err error) {
 	err = s.ApplyLogged(Logged{Bytes: entry}, func(e *Effect) error {
 		last = *e
@@ -81,10 +82,11 @@ func (s *State[T]) Apply(entry []byte) (last Effect, err error) {
 	return last, err
 }
 
-// ApplyLogged applies an entry that may come in two pieces. The state keeps the bytes for a while.
-// It calls do with the effect of each tick that was due before the entry's time, then with that of
-// the entry. An effect is valid until the next one.
-func (s *State[T]) ApplyLogged(entry Logged, do func(*Effect) error) error {
+// ApplyLogged applies an entry whose frame may be in a separate buffer. The state may retain the
+// bytes, so the caller must not modify them. onEffect is called for each tick that was due before
+// the entry's time, and then for the entry itself. An Effect is valid until the next call of
+// onEffect.
+func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error {
 	k, b, err := OpenEntry(entry.Bytes)
 	if err != nil {
 		return err
@@ -92,48 +94,48 @@ func (s *State[T]) ApplyLogged(entry Logged, do func(*Effect) error) error {
 	s.Entries++
 	switch {
 	case k == CombinedEntry:
-		return s.combined(b, do)
+		return s.applyResultChunk(b, onEffect)
 	case k == FoldedEntry:
-		return s.unfold(entry, b, do)
+		return s.applyPreAggregated(entry, b, onEffect)
 	case s.Ledger.Sealed():
-		s.waiting = append(s.waiting, entry)
+		s.deferredEntries = append(s.deferredEntries, entry)
 		return nil
 	}
-	return s.apply(entry, k, b, do)
+	return s.applyOrDefer(entry, k, b, onEffect)
 }
 
-// apply applies an entry of kind k with the body b.
-func (s *State[T]) apply(entry Logged, k Kind, b []byte, do func(*Effect) error) error {
+// applyOrDefer applies an entry of type k, or defers it if a preceding tick seals the window.
+func (s *State[T]) applyOrDefer(entry Logged, k Kind, b []byte, onEffect func(*Effect) error) error {
 	s.effect = Effect{Kind: k}
-	err := s.take(&s.effect, entry, b, do)
+	err := s.dispatchEntry(&s.effect, entry, b, onEffect)
 	switch {
-	case errors.Is(err, errSealed): // by a tick before the entry
-		s.waiting = append([]Logged{entry}, s.waiting...)
+	case errors.Is(err, errSealed): // a tick that was due before the entry has sealed the window
+		s.deferredEntries = append([]Logged{entry}, s.deferredEntries...)
 		return nil
 	case err != nil:
 		return err
 	}
-	return do(&s.effect)
+	return onEffect(&s.effect)
 }
 
-// take applies an entry of kind e.Kind with the body b.
-func (s *State[T]) take(e *Effect, entry Logged, b []byte, do func(*Effect) error) error {
+// dispatchEntry decodes the body b according to e.Kind, and applies it.
+func (s *State[T]) dispatchEntry(e *Effect, entry Logged, b []byte, onEffect func(*Effect) error) error {
 	switch e.Kind {
 	case GenesisEntry:
-		return s.begin(b)
+		return s.applyGenesis(b)
 	case CommandEntry:
 		c, _, err := ledger.DecodeCommand(b)
 		if err != nil {
 			return err
 		}
-		return s.command(e, c, do)
+		return s.applyCommand(e, c, onEffect)
 	case FrameEntry:
 		f, err := DecodeFrame(b)
 		if entry.Frame != nil {
 			f.Bytes = entry.Frame
 		}
 		f.Verified = entry.Verified
-		s.partial.Add(f)
+		s.partialUpdate.Add(f)
 		return err
 	case AdmissionEntry:
 		a, err := DecodeAdmission(b)
@@ -144,14 +146,14 @@ func (s *State[T]) take(e *Effect, entry Logged, b []byte, do func(*Effect) erro
 			a.Frame = entry.Frame
 		}
 		a.Command.Verified = entry.Verified
-		return s.admit(e, &a, do)
+		return s.applyAdmission(e, &a, onEffect)
 	case EvaluationEntry:
 		m, err := decodeEvaluation(b)
 		if err != nil {
 			return err
 		}
 		e.Evaluated = m.Version
-		return s.evaluated(e, m, do)
+		return s.applyEvaluation(e, m, onEffect)
 	case ClientsEntry:
 		c, err := decodeByClients(b)
 		if err != nil {
@@ -162,55 +164,55 @@ func (s *State[T]) take(e *Effect, entry Logged, b []byte, do func(*Effect) erro
 		e.Digest = new(Digest)
 		return protocol.Decode(b, e.Digest)
 	case HolderEntry:
-		return s.hold(b)
+		return s.applyHolder(b)
 	case ClockEntry:
 		var c protocol.Clock
 		err := protocol.Decode(b, &c)
 		if err == nil {
-			s.Journal.clock(&c)
+			s.Journal.recordClock(&c)
 		}
 		return err
 	case RescueEntry:
 		if s.Genesis != nil {
-			g := *s.Genesis // the old one may be in a snapshot that is being written
+			g := *s.Genesis // copy: a snapshot in progress may reference the old value
 			g.Secret = bytes.Clone(b)
 			s.Genesis = &g
 		}
 		return nil
 	case ProblemEntry:
-		return s.describe(b)
+		return s.applyProblem(b)
 	case StartEntry:
 		var err error
-		e.Opened, err = s.start(b)
+		e.Opened, err = s.applyInitialFrame(b)
 		return err
 	case ResumeEntry:
-		return s.resume(e, b)
+		return s.applyResume(e, b)
 	default:
-		return s.finish(e)
+		return s.applyFinish(e)
 	}
 }
 
-func (s *State[T]) begin(b []byte) error {
+func (s *State[T]) applyGenesis(b []byte) error {
 	var g Genesis
 	if err := protocol.Decode(b, &g); err != nil {
 		return err
 	}
 	if s.Genesis != nil {
-		return nil // a second leader proposed one
+		return nil // a duplicate, proposed by a later leader
 	}
 	s.Genesis = &g
-	return s.follow(g)
+	return s.adoptGenesis(g)
 }
 
-// follow takes over the run's rules. It returns the difference between this process's config and
-// the run's, and an error for rules that this build does not know.
-func (s *State[T]) follow(g Genesis) error {
+// adoptGenesis takes over the run's semantics version. It returns ErrOtherRun if this build does
+// not support that version, or if this process's config differs from the run's.
+func (s *State[T]) adoptGenesis(g Genesis) error {
 	if g.Rules > ledger.NewestRules {
-		return fmt.Errorf("%w: it has rules %d, this build knows those up to %d: take the build that began it, or a later one", ErrOtherRun,
+		return fmt.Errorf("%w: the run uses training semantics version %d (\"rules\"), but this build supports at most %d: use the build that started the run, or a newer one", ErrOtherRun,
 			g.Rules, ledger.NewestRules)
 	}
-	s.rules.Rules = g.Rules
-	if err := s.followStop(g.Config); err != nil {
+	s.ledgerConfig.Rules = g.Rules
+	if err := s.adoptStopConditions(g.Config); err != nil {
 		return err
 	}
 	if differs := config.Differences(g.Config, s.config.Shared()); len(differs) > 0 {
@@ -219,8 +221,8 @@ func (s *State[T]) follow(g Genesis) error {
 	return nil
 }
 
-// hold records the holder of a worker's name.
-func (s *State[T]) hold(b []byte) error {
+// applyHolder applies a Holder entry, which binds or releases a worker name.
+func (s *State[T]) applyHolder(b []byte) error {
 	var h Holder
 	if err := protocol.Decode(b, &h); err != nil {
 		return err
@@ -233,16 +235,17 @@ func (s *State[T]) hold(b []byte) error {
 	return nil
 }
 
-// pass lets time pass until now, unless the run has stopped. What was due before happens at its own
-// time, however late the leader is: as in a simulation, later updates count for the next window.
-func (s *State[T]) pass(now int64, do func(*Effect) error) error {
+// advanceTime advances the state's time to now, unless the run has stopped. Ticks that were due
+// earlier are applied at their own due times, however late the leader is. Later updates then fall
+// into the next window, as they do in a simulation.
+func (s *State[T]) advanceTime(now int64, onEffect func(*Effect) error) error {
 	for due := s.Ledger.Due(); s.Ledger.Started() && due < now; due = s.Ledger.Due() {
 		s.Time = max(s.Time, due)
-		s.tick = Effect{Kind: CommandEntry}
-		if err := s.decide(&s.tick, ledger.Command{Kind: ledger.Tick, Time: s.Time}, nil, nil); err != nil {
+		s.tickEffect = Effect{Kind: CommandEntry}
+		if err := s.decideAndRecord(&s.tickEffect, ledger.Command{Kind: ledger.Tick, Time: s.Time}, nil, nil); err != nil {
 			return err
 		}
-		if err := do(&s.tick); err != nil {
+		if err := onEffect(&s.tickEffect); err != nil {
 			return err
 		}
 		if s.Ledger.Sealed() {
@@ -255,50 +258,50 @@ func (s *State[T]) pass(now int64, do func(*Effect) error) error {
 	return nil
 }
 
-// command applies a command at its time.
-func (s *State[T]) command(e *Effect, c ledger.Command, do func(*Effect) error) error {
+// applyCommand advances the time to the command's timestamp, and applies the command.
+func (s *State[T]) applyCommand(e *Effect, c ledger.Command, onEffect func(*Effect) error) error {
 	e.Fell = max(0, s.Time-c.Time)
-	if err := s.pass(c.Time, do); err != nil {
+	if err := s.advanceTime(c.Time, onEffect); err != nil {
 		return err
 	}
-	return s.decide(e, c, nil, nil)
+	return s.decideAndRecord(e, c, nil, nil)
 }
 
-// admit applies an update, if all its frames are there.
-func (s *State[T]) admit(e *Effect, a *Admission, do func(*Effect) error) error {
+// applyAdmission applies an update if all of its frames are in the log, and otherwise sets e.Cut.
+func (s *State[T]) applyAdmission(e *Effect, a *Admission, onEffect func(*Effect) error) error {
 	e.Client, e.Fell = a.Command.Client, max(0, s.Time-a.Command.Time)
-	partial := s.partial
-	update, whole := s.partial.Complete(a)
+	partial := s.partialUpdate
+	update, whole := s.partialUpdate.Complete(a)
 	if !whole {
 		e.Cut = true
 		return nil
 	}
-	if err := s.pass(a.Command.Time, do); err != nil {
-		s.partial = partial // the entry comes again
+	if err := s.advanceTime(a.Command.Time, onEffect); err != nil {
+		s.partialUpdate = partial // the entry is deferred and will be applied again
 		return err
 	}
-	return s.decide(e, a.Command, &a.Report, update)
+	return s.decideAndRecord(e, a.Command, &a.Report, update)
 }
 
-// decide applies a command at the present time and records the decision. Report and update are
-// those of an admission.
-func (s *State[T]) decide(e *Effect, c ledger.Command, report *protocol.Report, update [][]byte) error {
+// decideAndRecord applies a command at the state's current time, and records the decision. report
+// and update are set only for an admit.
+func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol.Report, update [][]byte) error {
 	c.Time = s.Time // a command of a deposed leader may still have been committed
 	d := s.Decide(c, update...)
 	if c.Kind == ledger.Admit && report != nil {
 		s.Reported(&c, d, &report.Report)
-		if err := s.arrived(&c, d, report, sizeOf(update), protocol.Checksum(update...)); err != nil {
+		if err := s.recordArrival(&c, d, report, totalBytes(update), protocol.Checksum(update...)); err != nil {
 			return err
 		}
 	}
-	return s.decided(e, c, d)
+	return s.recordDecision(e, c, d)
 }
 
-// decided carries out a decision.
-func (s *State[T]) decided(e *Effect, c ledger.Command, d *ledger.Decision) error {
+// recordDecision updates the per-client state, the journal and e from the ledger's decision.
+func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decision) error {
 	e.Command, e.Decision = c, d
 	for _, a := range d.Cancel {
-		s.Clients[a.Client].learn(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
+		s.Clients[a.Client].recordOutcome(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
 	}
 	for _, a := range d.Assign {
 		s.Clients[a.Client].Assigned, s.Clients[a.Client].Base = c.Time, a.Base
@@ -307,64 +310,67 @@ func (s *State[T]) decided(e *Effect, c ledger.Command, d *ledger.Decision) erro
 		return nil
 	}
 	for _, u := range d.Commit.Updates {
-		s.Clients[u.Client].learn(protocol.Outcome{Seq: u.Seq, Verdict: ledger.Admitted, Version: d.Commit.Version})
+		s.Clients[u.Client].recordOutcome(protocol.Outcome{Seq: u.Seq, Verdict: ledger.Admitted, Version: d.Commit.Version})
 	}
 	warnings := len(s.Journal.Warnings)
-	row, err := s.Version(d.Commit, seconds(c.Time))
-	s.version = row
-	e.Version = &s.version
+	row, err := s.Version(d.Commit, toSeconds(c.Time))
+	s.versionRow = row
+	e.Version = &s.versionRow
 	if n := len(s.Journal.Warnings); n > warnings {
 		e.Warning = s.Journal.Warnings[n-1]
 	}
 	return err
 }
 
-// arrived records an update and its verdict, unless the log had them before.
-func (s *State[T]) arrived(c *ledger.Command, d *ledger.Decision, report *protocol.Report, size int, sum uint32) error {
+// recordArrival records an update and its verdict. Duplicates and updates that were not awaited are
+// skipped.
+func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *protocol.Report, size int, checksum uint32) error {
 	if d.Verdict == ledger.Duplicate || d.Reason == ledger.UnknownClient || d.Reason == ledger.NotAssigned || d.Reason == ledger.RunOver {
 		return nil
 	}
 	o := protocol.Outcome{Seq: c.Seq, Verdict: d.Verdict, Reason: d.Reason}
 	if d.Verdict.Decoded() {
-		o.Sum = sum
+		o.Sum = checksum
 	}
 	k := &s.Clients[c.Client]
-	k.learn(o)
-	s.Journal.Spent(k.spend(c, report))
+	k.recordOutcome(o)
+	s.Journal.Spent(k.addReportedTimes(c, report))
 	s.Journal.Returned += uint64(report.Returned)
 	if report.Downloaded > 0 {
 		s.Journal.Downloaded(report.Downloaded)
 	}
-	return s.Journal.Arrived(c, d, report, k.times(c.Time, report, s.config.Local.Pipeline > 0), size)
+	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.Local.Pipeline > 0), size)
 }
 
-// evaluated applies an evaluation: to the record, the stop target, and the detection of divergence.
-func (s *State[T]) evaluated(e *Effect, m Evaluation, do func(*Effect) error) error {
-	if err := s.pass(m.Time, do); err != nil {
+// applyEvaluation records an evaluation, and checks it for divergence and against the stop
+// conditions.
+func (s *State[T]) applyEvaluation(e *Effect, m Evaluation, onEffect func(*Effect) error) error {
+	if err := s.advanceTime(m.Time, onEffect); err != nil {
 		return err
 	}
 	c, err := s.Evaluated(m.Version, m.Metrics, s.Time)
 	if err != nil || c.Kind == 0 {
 		return err
 	}
-	return s.decide(e, c, nil, nil)
+	return s.decideAndRecord(e, c, nil, nil)
 }
 
-const failure = "error: "
+const failurePrefix = "error: "
 
-// Failure is why a run stops that cannot go on. Failed returns the text.
-func Failure(text string) string { return failure + text }
+// Failure returns the stop reason for a run that failed with the given error text. Failed is its
+// inverse.
+func Failure(text string) string { return failurePrefix + text }
 
-// Failed returns the text of a Failure, and nothing for other reasons to stop.
+// Failed returns the error text of a stop reason made by Failure, or "" for other stop reasons.
 func Failed(stopped string) string {
-	text, failed := strings.CutPrefix(stopped, failure)
+	text, failed := strings.CutPrefix(stopped, failurePrefix)
 	if !failed {
 		return ""
 	}
 	return text
 }
 
-// Summary is the summary of the run so far.
+// Summary returns the summary of the run so far.
 func (s *State[T]) Summary() record.Summary {
 	var epochs uint64
 	for i := range s.Clients {
@@ -374,7 +380,7 @@ func (s *State[T]) Summary() record.Summary {
 	if stopped == "" {
 		stopped = "interrupt"
 	}
-	end := End{Kind: "cluster", Now: s.Time, Wall: seconds(s.Time), StoppedBy: stopped, Epochs: epochs}
+	end := End{Kind: "cluster", Now: s.Time, Wall: toSeconds(s.Time), StoppedBy: stopped, Epochs: epochs}
 	if why := Failed(stopped); why != "" {
 		end.StoppedBy, end.Error = "error", errors.New(why)
 	}

@@ -21,16 +21,19 @@ import (
 
 var same = cmp.Comparer(func(a, b float64) bool { return a == b || math.IsNaN(a) && math.IsNaN(b) })
 
-// table keeps a record in memory.
-type table struct {
+// memoryRows keeps a record in memory.
+type memoryRows struct {
 	versions []record.VersionRow
 	updates  []record.UpdateRow
 }
 
-func (t *table) Version(v record.VersionRow) error { t.versions = append(t.versions, v); return nil }
-func (t *table) Update(u record.UpdateRow) error   { t.updates = append(t.updates, u); return nil }
+func (t *memoryRows) Version(v record.VersionRow) error {
+	t.versions = append(t.versions, v)
+	return nil
+}
+func (t *memoryRows) Update(u record.UpdateRow) error { t.updates = append(t.updates, u); return nil }
 
-func (t *table) Rewind(versions, updates int) error {
+func (t *memoryRows) Rewind(versions, updates int) error {
 	t.versions, t.updates = t.versions[:versions], t.updates[:updates]
 	return nil
 }
@@ -139,14 +142,14 @@ func TestSnapshotAnywhere(t *testing.T) {
 			}
 		}
 	}
-	whole := &table{}
+	whole := &memoryRows{}
 	want := newState(t, whole)
 	follow(want, log)
 	if len(whole.versions) < 4 || want.Ledger.Stopped() != "enough" || !want.Finished {
 		t.Fatalf("%d versions, stopped by %q", len(whole.versions), want.Ledger.Stopped())
 	}
 	for at := range log {
-		rows := &table{}
+		rows := &memoryRows{}
 		first := newState(t, rows)
 		follow(first, log[:at])
 		scalars, err := first.Snapshot()
@@ -174,7 +177,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 		if diff := cmp.Diff(text(t, want.Summary()), text(t, second.Summary())); diff != "" {
 			t.Errorf("after entry %d: -whole +restored:\n%s", at, diff)
 		}
-		if diff := cmp.Diff(whole, rows, cmp.AllowUnexported(table{}), same); diff != "" {
+		if diff := cmp.Diff(whole, rows, cmp.AllowUnexported(memoryRows{}), same); diff != "" {
 			t.Errorf("after entry %d: rows: -whole +restored:\n%s", at, diff)
 		}
 	}
@@ -269,7 +272,7 @@ func TestSpendsAtMostWhatHasPassed(t *testing.T) {
 		{10, 9, 9, 3, 0},
 		{20, 2, 100, 2, 8},
 	} {
-		computed, blocked := k.spend(&ledger.Command{Time: c.now}, &protocol.Report{Computed: c.computed, Blocked: c.blocked})
+		computed, blocked := k.addReportedTimes(&ledger.Command{Time: c.now}, &protocol.Report{Computed: c.computed, Blocked: c.blocked})
 		if computed != c.wantComputed || blocked != c.wantBlocked {
 			t.Errorf("at %d: %d and %d, want %d and %d", c.now, computed, blocked, c.wantComputed, c.wantBlocked)
 		}
@@ -281,7 +284,7 @@ func TestSpendsAtMostWhatHasPassed(t *testing.T) {
 func TestWindowsEndInTime(t *testing.T) {
 	c := testConfig()
 	c.Aggregate.Policy, c.Compress = aggregate.FedFix{Window: aggregate.Window(time.Second)}, compress.DefaultConfig()
-	rows := &table{}
+	rows := &memoryRows{}
 	s, err := New[float32](c, rows)
 	if err != nil {
 		t.Fatal(err)

@@ -10,44 +10,46 @@ import (
 	"weir/vec"
 )
 
-// A mean effective outer rate above longStep over the newest stepMemory versions causes a warning.
+// A warning is issued when the mean effective server learning rate over the last rateWindowVersions
+// versions exceeds maxEffectiveRate.
 const (
-	stepMemory = 50
-	longStep   = 2
+	rateWindowVersions = 50
+	maxEffectiveRate   = 2
 )
 
-// Steps follows how the model moves.
+// Steps tracks diagnostics of the server steps: their effective learning rate and their direction.
 type Steps struct {
 	record.Steps
-	Last   []float32 // the newest step, as in ledger.Motion
+	Last   []float32 // the newest step on the sampled parameters; see ledger.Motion
 	Warned bool
 }
 
-// add enters the step to a version in its row. It returns a warning the first time that steps have
-// been long for a while.
-func (s *Steps) add(m ledger.Motion, row *record.VersionRow) string {
-	row.StepCosine, row.OuterRate = rounded(cosine(m.Step, s.Last)), rounded(m.Rate)
+// addStep writes the diagnostics of a server step into the version's row. It returns a warning the
+// first time the mean effective learning rate is too high.
+func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) string {
+	row.StepCosine, row.OuterRate = roundTo3Digits(cosineSimilarity(m.Step, s.Last)), roundTo3Digits(m.Rate)
 	s.Last = append(s.Last[:0], m.Step...)
 	s.Add(row)
-	mean := s.Rate.Mean(stepMemory)
-	if s.Warned || s.Rate.N < stepMemory || !(mean > longStep) {
+	mean := s.Rate.Mean(rateWindowVersions)
+	if s.Warned || s.Rate.N < rateWindowVersions || !(mean > maxEffectiveRate) {
 		return ""
 	}
 	s.Warned = true
-	return fmt.Sprintf("by version %d the model moves %.2g times as far as the updates say, on average over %d versions; if the run is unsteady, try a smaller outer.lr",
-		row.Version, mean, stepMemory)
+	return fmt.Sprintf("by version %d server steps are %.2g times as large as the aggregated update, on average over %d versions; if training is unstable, try a smaller outer.lr",
+		row.Version, mean, rateWindowVersions)
 }
 
-// cosine is NaN if a vector is 0 or b is missing.
-func cosine(a, b []float32) float64 {
+// cosineSimilarity returns NaN if either vector is zero or their lengths differ.
+func cosineSimilarity(a, b []float32) float64 {
 	if len(a) != len(b) {
 		return math.NaN()
 	}
 	return vec.Dot(a, b) / math.Sqrt(vec.Norm2(a)) / math.Sqrt(vec.Norm2(b))
 }
 
-// rounded keeps three digits, which are what a sample can tell. Adding 0 makes 0 of -0.
-func rounded(v float64) float64 {
-	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // it was written as a number
+// roundTo3Digits rounds to three significant digits, the precision of a sampled estimate. Adding 0
+// turns -0 into 0.
+func roundTo3Digits(v float64) float64 {
+	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // cannot fail on FormatFloat's output
 	return v + 0
 }

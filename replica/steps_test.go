@@ -18,7 +18,7 @@ func TestSteps(t *testing.T) {
 	at := uint64(0)
 	step := func(rate float64, step ...float32) (cosine float64) {
 		at++
-		row, err := j.version(&ledger.Commit{Version: at}, ledger.Motion{Step: step, Rate: rate}, 0, false)
+		row, err := j.recordVersion(&ledger.Commit{Version: at}, ledger.Motion{Step: step, Rate: rate}, 0, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestSteps(t *testing.T) {
 	for range 100 {
 		step(2.1, 1, 0)
 	}
-	if len(j.Warnings) != 1 || !strings.Contains(j.Warnings[0], "times as far") {
+	if len(j.Warnings) != 1 || !strings.Contains(j.Warnings[0], "times as large") {
 		t.Errorf("%q", j.Warnings)
 	}
 }

@@ -15,56 +15,56 @@ import (
 	"weir/vec"
 )
 
-// End has the facts about a run's end that only the driver of the run knows.
+// End holds the facts about a run's end that only its driver (simulator or coordinator) knows.
 type End struct {
-	Kind      string // sim, cluster
+	Kind      string // "sim" or "cluster"
 	Now       int64  // nanoseconds since the run began
 	Wall      float64
 	StoppedBy string
 	Error     error  // why the run failed, or nil
-	Epochs    uint64 // feedback epochs that were restarted
+	Epochs    uint64 // number of error feedback resets, over all clients
 }
 
 // Summary returns the summary of a run, however it ended.
 func (r *Run[T]) Summary(e End) record.Summary {
 	j, l, clients, x := r.Journal, r.Ledger, r.config.Clients.Count, r.Model.Newest().X
-	dense := denseSize(len(x))
+	dense := denseBytes(len(x))
 	s := record.Summary{
 		Name: r.config.Name, Kind: e.Kind, Seed: r.config.Seed, Clients: clients, Parameters: len(x),
-		Versions: l.Version(), WallSeconds: e.Wall, VirtualSeconds: seconds(e.Now), WindowSeconds: seconds(l.Period()),
+		Versions: l.Version(), WallSeconds: e.Wall, VirtualSeconds: toSeconds(e.Now), WindowSeconds: toSeconds(l.Period()),
 		StoppedBy: e.StoppedBy, ModelDigest: r.Model.Digest(), Metrics: j.Summaries(), ByClient: j.ByClient, TimeToTarget: j.Target,
 		Updates: r.Counts(), Samples: j.Samples, Warnings: slices.Clone(j.Warnings),
 		Bytes: record.ByteCounts{
 			Up: j.BytesUp, Down: j.BytesDown, UpUncompressed: j.Sent * dense, DownUncompressed: j.Downloads * dense,
 		},
-		Staleness: r.Staleness(), Feedback: j.feedback(e.Epochs), Outer: j.Steps.Summary(), Bias: r.bias(),
-		Time: j.shares(float64(e.Now)*float64(clients), e.Kind != "cluster" || r.config.Local.Pipeline == 0),
+		Staleness: r.Staleness(), Feedback: j.summariseFeedback(e.Epochs), Outer: j.Steps.Summary(), Bias: r.aggregationBias(),
+		Time: j.timeShares(float64(e.Now)*float64(clients), e.Kind != "cluster" || r.config.Local.Pipeline == 0),
 	}
-	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), byMachine) {
+	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), compareClocksByMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	if r.Problem != nil {
-		s.Data, s.Measures = r.Problem.Source(), r.measures()
+		s.Data, s.Measures = r.Problem.Source(), r.declaredMetrics()
 		s.Warnings = append(s.Warnings, r.Problem.Warnings...)
-		s.XStarDistance = distance(x, r.Problem.Optimum)
+		s.XStarDistance = distanceToOptimum(x, r.Problem.Optimum)
 	}
 	for i := uint32(0); clients <= 1000 && int(i) < clients; i++ {
 		k := l.Standing(i)
 		if k.Declared > 0 && len(s.Cycles) == int(i) {
-			s.Cycles = append(s.Cycles, seconds(k.Declared))
+			s.Cycles = append(s.Cycles, toSeconds(k.Declared))
 		}
 		if k.Awaited {
-			s.Unfinished = append(s.Unfinished, record.Unfinished{Client: int(i), Seq: k.Seq, Assigned: seconds(k.Assigned)})
+			s.Unfinished = append(s.Unfinished, record.Unfinished{Client: int(i), Seq: k.Seq, Assigned: toSeconds(k.Assigned)})
 		}
 	}
 	if e.Error != nil {
 		s.Error = e.Error.Error()
 	}
-	if why := r.diverged(e); why != "" && e.Error == nil {
+	if why := r.divergenceReason(e); why != "" && e.Error == nil {
 		s.StoppedBy = "diverged"
 		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.Steady(r.config)))
 	}
-	s.Warnings = append(s.Warnings, r.warnings(&s)...)
+	s.Warnings = append(s.Warnings, r.finalWarnings(&s)...)
 	if len(x) <= 1000 {
 		for _, v := range x {
 			s.Theta = append(s.Theta, float64(v))
@@ -73,37 +73,37 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	return s
 }
 
-// diverged says how a run has diverged; empty if it has not.
-func (r *Run[T]) diverged(e End) string {
+// divergenceReason describes how the run diverged, or returns "" if it has not.
+func (r *Run[T]) divergenceReason(e End) string {
 	if why := r.Journal.Diverged(); why != "" || e.StoppedBy != "diverged" {
 		return why
 	}
-	if vec.Finite(r.Model.Newest().X) { // at once, before it was evaluated
+	if vec.Finite(r.Model.Newest().X) { // the run was stopped before any evaluation showed the divergence
 		return "every client's loss or update is not a number"
 	}
 	return "the model is not a number"
 }
 
-// warnings returns those that only the end of a run shows.
-func (r *Run[T]) warnings(s *record.Summary) []string {
+// finalWarnings returns the warnings that can only be determined at the end of a run.
+func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	j, committed := r.Journal, r.Ledger.Participation(nil)
 	_, shares := r.Ledger.Shares()
-	all := []string{unheard(j.TooLarge, committed, shares, tooLarge)}
-	if len(j.Late) > 0 && !r.config.Compress.Mean() { // which counts late updates, too
-		all = append(all, unheard(j.Late, committed, shares, late(r.config)))
+	all := []string{underrepresentedWarning(j.TooLarge, committed, shares, tooLargeFormat)}
+	if len(j.Late) > 0 && !r.config.Compress.Mean() { // the update memory uses late updates too
+		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateFormat(r.config)))
 	}
-	all = append(all, failing(j.Failed, committed), unmeasured(j, r.Problem, r.config.Evaluate.By))
+	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
 	if s.Error == "" && j.Latest != nil && j.AtFinish.lacksFinalMetrics() {
-		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the metrics are of an earlier one", s.Versions))
+		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
 	}
-	if s.Error == "" { // which says more
-		all = append(all, cmp.Or(allZero(j.Zero, s.Updates.Committed, r.Problem), unlearnt(s, r.config)))
+	if s.Error == "" { // an error is more informative than these warnings
+		all = append(all, cmp.Or(zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config)))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
-// measures names the metrics that the problem declares.
-func (r *Run[T]) measures() (names []string) {
+// declaredMetrics returns the names of the metrics that the problem declares.
+func (r *Run[T]) declaredMetrics() (names []string) {
 	if r.Problem != nil {
 		for _, m := range r.Problem.Measures {
 			names = append(names, m.Name)
@@ -112,11 +112,11 @@ func (r *Run[T]) measures() (names []string) {
 	return names
 }
 
-func byMachine(a, b protocol.Clock) int {
+func compareClocksByMachine(a, b protocol.Clock) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Process, b.Process))
 }
 
-// Counts returns the updates by verdict.
+// Counts returns the number of updates by verdict.
 func (r *Run[T]) Counts() record.UpdateCounts {
 	c := r.Ledger.Counts()
 	return record.UpdateCounts{
@@ -142,8 +142,9 @@ func (j *Journal) Summaries() map[string]record.Metric {
 	return all
 }
 
-// distance is the distance of a model to the optimum, nil if that is not known.
-func distance[T vec.Float](x []T, optimum []float64) *float64 {
+// distanceToOptimum returns the L2 distance from x to the optimum, or nil if the optimum is
+// unknown.
+func distanceToOptimum[T vec.Float](x []T, optimum []float64) *float64 {
 	if len(optimum) == 0 {
 		return nil
 	}
@@ -155,8 +156,8 @@ func distance[T vec.Float](x []T, optimum []float64) *float64 {
 	return &d
 }
 
-// feedback summarises compression; nil without it.
-func (j *Journal) feedback(epochs uint64) *record.Feedback {
+// summariseFeedback summarises compression and error feedback. It returns nil without compression.
+func (j *Journal) summariseFeedback(epochs uint64) *record.Feedback {
 	if !j.Compressed {
 		return nil
 	}
@@ -170,24 +171,25 @@ func (j *Journal) feedback(epochs uint64) *record.Feedback {
 	return sum
 }
 
-// bias compares each client's share of the model with its share of the data.
-func (r *Run[T]) bias() record.Bias {
+// aggregationBias compares each client's share of the aggregation weight with its share of the
+// data.
+func (r *Run[T]) aggregationBias() record.Bias {
 	l, clients := r.Ledger, r.config.Clients.Count
 	achieved, target := l.Shares()
 	committed := l.Participation(nil)
 	if r.config.Compress.Mean() {
-		achieved = meanShares(committed, target)
+		achieved = sharesUnderUpdateMemory(committed, target)
 	}
 	b := record.Bias{Gini: aggregate.Gini(committed)}
-	if len(achieved) == clients { // else the run has not begun
+	if len(achieved) == clients { // otherwise not all clients have registered
 		cycles := make([]int64, clients)
 		for i := range cycles {
 			cycles[i] = l.Standing(uint32(i)).Cycle
 		}
-		b.Classes = classes(r.Fleet, cycles, committed, achieved, target)
+		b.Classes = summariseSpeedClasses(r.Fleet, cycles, committed, achieved, target)
 	}
 	switch {
-	case r.Problem != nil && r.Problem.Unweighted: // nobody knows how the clients should count
+	case r.Problem != nil && r.Problem.Unweighted: // the problem defines no target weights for the clients
 		b.TotalVariation = math.NaN()
 	case l.Version() > 0:
 		b.TotalVariation = aggregate.TotalVariation(achieved, target)
@@ -198,28 +200,28 @@ func (r *Run[T]) bias() record.Bias {
 	return b
 }
 
-// meanShares returns the clients' shares of the model under the server's mean memory. Every client
-// with a committed update counts with its share of the data in every version.
-func meanShares(committed []uint64, target []float64) []float64 {
+// sharesUnderUpdateMemory returns the clients' effective weights under aggregate.MeanMemory, where
+// every client with a committed update contributes to every version in proportion to its data.
+func sharesUnderUpdateMemory(committed []uint64, target []float64) []float64 {
 	achieved := make([]float64, len(target))
-	heard := 0.0
+	total := 0.0
 	for i, n := range committed {
 		if n > 0 {
 			achieved[i] = target[i]
-			heard += target[i]
+			total += target[i]
 		}
 	}
 	for i := range achieved {
-		if heard > 0 {
-			achieved[i] /= heard
+		if total > 0 {
+			achieved[i] /= total
 		}
 	}
 	return achieved
 }
 
-// shares divides the clients' time into computing, waiting for the network, and idling. Timed tells
-// that the journal has the duration of all transfers.
-func (j *Journal) shares(clientTime float64, timed bool) record.TimeShares {
+// timeShares splits the clients' total time into computing, blocked on the network, and idle.
+// transfersTimed reports that the journal has the durations of all transfers.
+func (j *Journal) timeShares(clientTime float64, transfersTimed bool) record.TimeShares {
 	if clientTime == 0 {
 		return record.TimeShares{Idle: 1, Overlap: new(1.0)}
 	}
@@ -230,17 +232,17 @@ func (j *Journal) shares(clientTime float64, timed bool) record.TimeShares {
 		t.Overlap = new(1.0) // no transfer took time, or all of them overlapped with work
 	case j.Carried > 0:
 		t.Overlap = new(max(0, 1-float64(j.Blocked)/float64(j.Carried)))
-	case timed:
+	case transfersTimed:
 		t.Overlap = new(0.0)
 	}
 	return t
 }
 
-// denseSize is the size in bytes of a model or an update in dense frames, at four bytes a value.
-func denseSize(dim int) uint64 {
+// denseBytes returns the encoded size of an uncompressed model or update, at four bytes per value.
+func denseBytes(dim int) uint64 {
 	codec, err := compress.NewWhole[float32](dim)
 	if err != nil {
-		return 0 // no run gets here with such a dimension
+		return 0 // unreachable: a run with an invalid dimension fails earlier
 	}
 	return uint64(codec.Fragments()*compress.HeaderSize + 4*dim)
 }
