@@ -109,7 +109,7 @@ func TestParticipationLawMatchesTheProcess(t *testing.T) {
 		p.Cycles = append(p.Cycles, math.Exp(2*float64(i)/n-1))
 	}
 	each := make([]float64, n)
-	total := p.rates(each, 0)
+	total := p.fillArrivalRates(each, 0)
 	busy := 0.0
 	for i, tau := range p.Cycles {
 		busy += tau * each[i]

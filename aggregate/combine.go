@@ -2,35 +2,36 @@ package aggregate
 
 import "weir/kind"
 
-// Combiner makes the step to the next version from the updates of a window.
+// Combiner is an aggregation function: it turns the updates of a window into the next server step.
 type Combiner interface{}
 
-// Combiners is the table of the ways to combine updates.
-var Combiners = kind.NewTable("way to combine updates", weightedSum, byProgram)
+// Combiners is the table of all aggregation functions.
+var Combiners = kind.NewTable("aggregation function", sumKind, byProgramKind)
 
-// Sum is the weighted sum of the updates, which the outer optimiser applies.
+// Sum is the default aggregation function: the weighted sum of the updates, which the server
+// optimiser applies.
 type Sum struct{}
 
-var weightedSum = kind.Kind[Combiner]{Name: "sum", Doc: "their weighted sum, which outer.kind applies to the model", Default: Sum{}}
+var sumKind = kind.Kind[Combiner]{Name: "sum", Doc: "weighted sum of the updates, applied by the server optimiser (outer.kind)", Default: Sum{}}
 
-// ByProgram has a program of the user's make the next model from the updates themselves. Here are
-// only its settings: the core keeps the updates of a window apart, and whoever runs it calls the
-// program.
+// ByProgram is the aggregation function that runs a user's program to compute the next model from
+// the individual updates. The struct holds only the settings: the ledger buffers the updates, and
+// the simulator or the coordinator calls the program.
 type ByProgram struct {
-	Command []string      `yaml:"command" example:"[python, median.py]" doc:"the program that combines updates, and its arguments; by default that of problem.command"`
-	Folder  kind.Path     `yaml:"folder" doc:"working folder of the program; by default the config's"`
-	Timeout kind.Duration `yaml:"timeout" doc:"longest time for one version, after which the program is taken to hang; 0 is no limit"`
+	Command []string      `yaml:"command" example:"[python, median.py]" doc:"command line of the aggregation program; by default problem.command"`
+	Folder  kind.Path     `yaml:"folder" doc:"working directory of the aggregation program; by default the config's folder"`
+	Timeout kind.Duration `yaml:"timeout" doc:"timeout for aggregating one version, after which the program counts as hung; 0 is no limit"`
 }
 
-var byProgram = kind.Kind[Combiner]{
-	Name: "program", Doc: "a rule of your own, in Python", Default: ByProgram{Folder: "."},
-	Brings: [][]string{{"aggregate.max_norm=0"}}, // the rule sees all updates
+var byProgramKind = kind.Kind[Combiner]{
+	Name: "program", Doc: "custom aggregation function, written in Python", Default: ByProgram{Folder: "."},
+	Brings: [][]string{{"aggregate.max_norm=0"}}, // no norm bound: the program sees every update
 }
 
-// Program closes rounds as FedAvg does, and leaves the rest to a program.
+// Program is a policy that closes rounds as FedAvg does, and aggregates with ByProgram.
 type Program struct{ FedAvg }
 
-var program = kind.Kind[Policy]{
-	Name: "program", Doc: "rounds whose updates a rule of your own combines, in Python", Default: Program{},
+var programKind = kind.Kind[Policy]{
+	Name: "program", Doc: "synchronous rounds with a custom aggregation function, written in Python", Default: Program{},
 	Brings: [][]string{{"aggregate.weights=share", "staleness.kind=constant"}, {"aggregate.combine=program"}},
 }

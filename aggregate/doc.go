@@ -1,23 +1,25 @@
-// Package aggregate decides when a window of updates becomes the next version, and how much each
-// update counts. The rules and their sources are in docs/algorithms.md#asynchronous-aggregation:
+// Package aggregate decides when the window (the buffer of client updates) is aggregated into the
+// next version of the global model, and how each update is weighted. The algorithms and their
+// sources are in docs/algorithms.md#asynchronous-aggregation:
 //
 //	x_{v+1} = x_v - outer( sum_i d_i s_i delta_i )      over the updates i of window v
 //
-// Three choices make a run's aggregation:
+// Three choices define a run's aggregation:
 //
-//   - The policy closes the window. Each has a file: fedavg, fedasync, fedbuff, fedfix, co2.
-//   - The weighting gives the weight d_i (weights.go). Only unbiased weights optimise the true
-//     objective when clients differ in speed; TotalVariation measures the bias of the others.
-//   - The outer optimiser applies the sum to the model: sgd, nesterov, adam or co2 (outer.go,
-//     co2.go).
+//   - The policy decides when the window closes. Each policy has a file: fedavg, fedasync, fedbuff,
+//     fedfix, co2.
+//   - The weighting computes the weight d_i (weighting.go, weights.go). Only unbiased weights
+//     optimise the true objective when clients differ in speed; TotalVariation measures the bias of
+//     the other weightings.
+//   - The server optimiser applies the weighted sum to the model (package weir/outer).
 //
-// Or a program of the user's makes the next model from the window's updates: combine.go.
+// Alternatively, an external program computes the next model from the window's updates: combine.go.
 //
-// The staleness factor s_i multiplies the weight after normalisation. So a discount shortens the
-// step and is never scaled back up, not even in a window that has old updates alone.
+// The staleness factor s_i multiplies the weight after normalisation. A staleness discount
+// therefore always shrinks the step, even if every update in the window is stale.
 //
-// Clients that each own a block of x use the weighting block: updates are applied whole.
+// If each client owns a block of x, the weighting Block applies the updates unweighted.
 //
-// NormBound refuses updates that are too large (norm.go). It does not shorten them: a client that
-// always sends too much would then be in every version, at the largest size that is allowed.
+// NormBound refuses oversized updates (norm.go). It does not clip them, because a client that
+// always sends oversized updates would then enter every version at the maximum allowed norm.
 package aggregate

@@ -2,13 +2,13 @@ package aggregate
 
 import "weir/kind"
 
-// FedAsync closes a window at every arrival: docs/algorithms.md#fedasync.
+// FedAsync is the policy that commits every update on arrival: docs/algorithms.md#fedasync.
 type FedAsync struct {
-	Alpha float64 `yaml:"alpha" range:"(0,1]" doc:"mixing weight of an update"`
+	Alpha float64 `yaml:"alpha" range:"(0,1]" doc:"mixing weight of each update in the global model"`
 }
 
-var fedAsync = kind.Kind[Policy]{
-	Name: "fedasync", Doc: "every update makes a version (Xie et al. 2019)", Default: FedAsync{Alpha: 0.6},
+var fedAsyncKind = kind.Kind[Policy]{
+	Name: "fedasync", Doc: "FedAsync: fully asynchronous, every update produces a new model version (Xie et al. 2019)", Default: FedAsync{Alpha: 0.6},
 	Brings: [][]string{{"aggregate.weights=identical", "staleness.kind=polynomial"}},
 }
 
@@ -24,10 +24,10 @@ func (f FedAsync) Gain() float64 { return f.Alpha }
 // Quota implements Dividing.
 func (FedAsync) Quota() int { return 1 }
 
-// Participation in a window of one is the client's share of all arrivals. It is exact when all
-// clients are always in flight.
+// Participation implements Policy. With one update per window, a client's participation rate is its
+// fraction of all arrivals. That is exact if all clients train continuously.
 func (FedAsync) Participation(each []float64, p Population) bool {
-	total := p.rates(each, 0)
-	scale(each, 1/total)
-	return p.alwaysInFlight()
+	total := p.fillArrivalRates(each, 0)
+	scaleAll(each, 1/total)
+	return p.allTrainContinuously()
 }

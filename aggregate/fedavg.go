@@ -6,16 +6,16 @@ import (
 	"weir/kind"
 )
 
-// FedAvg closes a round when all its clients have answered or left, a grace after a quorum of them
-// has answered, or at the deadline: docs/algorithms.md#fedavg.
+// FedAvg is the synchronous policy. A round closes when all its clients have responded or left,
+// when the grace period after a quorum ends, or at the deadline: docs/algorithms.md#fedavg.
 type FedAvg struct {
-	Deadline kind.Duration `yaml:"deadline" doc:"how long a round waits for stragglers; 0 is for ever"`
-	Quorum   float64       `yaml:"quorum" range:"[0,1]" doc:"share of a round's clients that must have answered before it closes; 0 is all"`
-	Grace    kind.Duration `yaml:"grace" doc:"how long a round still waits for the others after its quorum"`
+	Deadline kind.Duration `yaml:"deadline" doc:"round timeout: how long a round waits for stragglers; 0 is no limit"`
+	Quorum   float64       `yaml:"quorum" range:"[0,1]" doc:"quorum: fraction of a round's clients that must respond before the round can close; 0 is all"`
+	Grace    kind.Duration `yaml:"grace" doc:"grace period: how long a round waits for the remaining clients after reaching its quorum"`
 }
 
-var fedAvg = kind.Kind[Policy]{
-	Name: "fedavg", Doc: "rounds: waits for all clients that were selected together (McMahan et al. 2017)", Default: FedAvg{},
+var fedAvgKind = kind.Kind[Policy]{
+	Name: "fedavg", Doc: "FedAvg: synchronous rounds that wait for all selected clients (McMahan et al. 2017)", Default: FedAvg{},
 	Brings: [][]string{{"aggregate.weights=share", "staleness.kind=constant"}},
 }
 
@@ -36,15 +36,15 @@ func (f FedAvg) Due(opened int64) int64 {
 // Enough implements Quorate.
 func (f FedAvg) Enough() (share float64, grace int64) { return f.Quorum, int64(f.Grace) }
 
-// Participation of m out of n clients drawn uniformly is m/n. It is exact if every round waits for
-// all, and nobody drops out.
+// Participation implements Policy. With m of n clients sampled uniformly, the participation rate is
+// m/n. That is exact if every round waits for all its clients and none drops out.
 func (f FedAvg) Participation(each []float64, p Population) bool {
 	fill(each, float64(p.Concurrency)/float64(len(each)))
 	return f.Deadline == 0 && (f.Quorum == 0 || f.Quorum == 1) && !p.Dropouts
 }
 
-// QuorumWithoutOne is the largest quorum of one digit that closes a round without the last of its
-// clients.
+// QuorumWithoutOne returns the largest quorum, with one decimal place, that lets a round of the
+// given number of clients close without its slowest client.
 func QuorumWithoutOne(clients int) float64 {
 	return math.Floor(10*(1-1/float64(max(2, clients)))) / 10
 }

@@ -2,16 +2,16 @@ package aggregate
 
 import "weir/kind"
 
-// DefaultSize is the K that the paper recommends.
+// DefaultSize is the buffer size K that the FedBuff paper recommends.
 const DefaultSize = 10
 
-// FedBuff closes a window at the K-th arrival: docs/algorithms.md#fedbuff.
+// FedBuff is the policy that commits once K updates are buffered: docs/algorithms.md#fedbuff.
 type FedBuff struct {
-	Size int `yaml:"size" range:"[1,)" most:"clients.count" unit:"updates" doc:"updates of a window (K); by default at most half as many as clients at work"`
+	Size int `yaml:"size" range:"[1,)" most:"clients.count" unit:"updates" doc:"buffer size K: updates aggregated into each version; by default at most half of the concurrently training clients"`
 }
 
-var fedBuff = kind.Kind[Policy]{
-	Name: "fedbuff", Doc: "every K updates make a version (Nguyen et al. 2022)", Default: FedBuff{Size: DefaultSize},
+var fedBuffKind = kind.Kind[Policy]{
+	Name: "fedbuff", Doc: "FedBuff: buffered asynchronous aggregation, a new model version every K updates (Nguyen et al. 2022)", Default: FedBuff{Size: DefaultSize},
 	Brings: [][]string{{"aggregate.weights=identical", "staleness.kind=polynomial"}},
 }
 
@@ -24,10 +24,11 @@ func (FedBuff) Due(int64) int64 { return Never }
 // Quota implements Dividing.
 func (f FedBuff) Quota() int { return f.Size }
 
-// Participation is K times the client's share of all arrivals, at most 1. It is never exact:
-// clients that wait for the same window fall into step with each other.
+// Participation implements Policy. A client's participation rate is K times its fraction of all
+// arrivals, capped at 1. That is never exact, because clients that wait for the same commit become
+// synchronised.
 func (f FedBuff) Participation(each []float64, p Population) bool {
-	total := p.rates(each, 0)
+	total := p.fillArrivalRates(each, 0)
 	for i := range each {
 		each[i] = min(1, float64(float64(f.Size)*each[i])/total)
 	}

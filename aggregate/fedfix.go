@@ -7,13 +7,14 @@ import (
 	"weir/kind"
 )
 
-// FedFix closes a window at fixed times, with all that has arrived: docs/algorithms.md#fedfix.
+// FedFix is the policy that commits all buffered updates at fixed intervals:
+// docs/algorithms.md#fedfix.
 type FedFix struct {
-	Window Window `yaml:"window" doc:"time between commits, or median, of the clients' cycle times"`
+	Window Window `yaml:"window" doc:"aggregation interval: a duration, or median for the median of the clients' cycle times"`
 }
 
-var fedFix = kind.Kind[Policy]{
-	Name: "fedfix", Doc: "what has arrived makes a version at fixed times (Fraboni et al. 2023)", Default: FedFix{},
+var fedFixKind = kind.Kind[Policy]{
+	Name: "fedfix", Doc: "FedFix: aggregates the updates that have arrived at fixed time intervals (Fraboni et al. 2023)", Default: FedFix{},
 	Brings: [][]string{{"aggregate.weights=unbiased", "staleness.kind=constant"}},
 }
 
@@ -23,11 +24,12 @@ func (f FedFix) Period() int64 { return int64(f.Window) }
 // Every implements Timed.
 func (FedFix) Every(period int64) Policy { return FedFix{Window(period)} }
 
-// Full closes a window of unknown length when as many updates have arrived as clients are at work.
-// That takes about as long as the median client.
+// Full implements Policy. While the interval is still unknown, a window closes once as many updates
+// have arrived as clients are training. That takes about the median cycle time.
 func (f FedFix) Full(arrived, awaited int) bool { return f.Window == 0 && arrived >= awaited }
 
-// Due is the next multiple of the window, so commits stay on a fixed grid.
+// Due implements Policy. It returns the next multiple of the interval, so commit times do not
+// drift.
 func (f FedFix) Due(opened int64) int64 {
 	if f.Window == 0 {
 		return Never
@@ -35,25 +37,26 @@ func (f FedFix) Due(opened int64) int64 {
 	return (opened/int64(f.Window) + 1) * int64(f.Window)
 }
 
-// Participation is 1/ceil(tau_i/window) when all clients are always in flight. With fewer in
-// flight, an update waits half a window on average, and the result is an estimate.
+// Participation implements Policy. The rate is exactly 1/ceil(tau_i/window) if all clients train
+// continuously. Otherwise it is an estimate, in which an update waits half a window on average.
 func (f FedFix) Participation(each []float64, p Population) bool {
-	if p.alwaysInFlight() {
+	if p.allTrainContinuously() {
 		for i, tau := range p.Cycles {
 			each[i] = 1 / max(1, math.Ceil(tau/float64(f.Window)))
 		}
 		return true
 	}
-	if !p.cyclesKnown() {
+	if !p.hasCycleTimes() {
 		fill(each, float64(p.Concurrency)/float64(len(each)))
 		return false
 	}
-	p.rates(each, float64(f.Window)/2)
-	scale(each, float64(f.Window))
+	p.fillArrivalRates(each, float64(f.Window)/2)
+	scaleAll(each, float64(f.Window))
 	return false
 }
 
-// Window is a time between commits in nanoseconds; 0 is the median of the clients' cycle times.
+// Window is FedFix's aggregation interval in nanoseconds; 0 means the median of the clients' cycle
+// times.
 type Window int64
 
 func (w Window) String() string {
@@ -66,10 +69,10 @@ func (w Window) String() string {
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (Window) Pattern() string { return "median|" + kind.Duration(0).Pattern() }
 
-// MarshalText writes the window as UnmarshalText reads it.
+// MarshalText implements encoding.TextMarshaler.
 func (w Window) MarshalText() ([]byte, error) { return []byte(w.String()), nil }
 
-// UnmarshalText reads a duration or the word median.
+// UnmarshalText parses a duration or the word "median".
 func (w *Window) UnmarshalText(b []byte) error {
 	if string(b) == "median" {
 		*w = 0

@@ -7,56 +7,59 @@ import (
 	"weir/kind"
 )
 
-// Memory is what the server remembers of the clients' updates between versions:
-// docs/algorithms.md#update-memory.
+// Memory selects server-side variance reduction (the "update memory"): what the server stores of
+// the clients' updates between versions. See docs/algorithms.md#update-memory.
 type Memory interface{}
 
-// Memories is the table of the server's memories of updates.
-var Memories = kind.NewTable("memory of updates", noMemory, meanMemory)
+// Memories is the table of all variance reduction methods.
+var Memories = kind.NewTable("variance reduction method", noMemoryKind, meanMemoryKind)
 
-// NoMemory makes a version from the updates that have arrived since the last one.
+// NoMemory disables variance reduction: a version uses only the updates that arrived since the
+// previous version.
 type NoMemory struct{}
 
-var noMemory = kind.Kind[Memory]{Name: "none", Doc: "nothing: a version is made of the updates that have arrived", Default: NoMemory{}}
+var noMemoryKind = kind.Kind[Memory]{Name: "none", Doc: "no variance reduction: each version uses only the newly arrived updates", Default: NoMemory{}}
 
-// MeanMemory is H = sum_i p_i h_i, the mean of all clients' last updates h_i. Clients send the
-// differences q_i = delta_i - h_i. A version with the updates A moves the model along
+// MeanMemory is variance reduction in the style of FedVARP and MIFA. The server stores H = sum_i
+// p_i h_i, the mean of all clients' last updates h_i, and clients send the differences q_i =
+// delta_i - h_i. A commit of the updates A moves the model along
 //
 //	g = Step * (Fresh * sum_A p_i q_i / sum_A p_i  +  H)
 //
-// where H is that of the version before; then q_i joins it. A fixed point has H = 0, which is that
-// of FedAvg, whatever the clients' speeds.
+// where H is the value before the commit; the q_i are added to H afterwards. At a fixed point H =
+// 0, so the fixed points are those of FedAvg, whatever the clients' speeds.
 //
-// Only client i has h_i. When it loses its folder, H restarts at 0, with the memories of all
-// clients: a few versions are then as noisy as without a memory. To take out h_i alone, every node
-// would need a vector for each client; and in an H that decays, fast clients would count more.
+// Only client i stores h_i. If a client loses its state, H and all clients' h_i are reset to 0, and
+// the next few versions are as noisy as without variance reduction. The alternatives are worse:
+// removing only h_i would need a vector per client on every node, and letting H decay would favour
+// fast clients.
 type MeanMemory struct {
-	Fresh float64 `yaml:"fresh" range:"[0,1]" doc:"weight of what the newest updates change; the mean of all clients' last updates has weight 1"`
-	Step  Pace    `yaml:"step" doc:"length of a version's step, or auto: by the share of the clients at work that have delivered"`
+	Fresh float64 `yaml:"fresh" range:"[0,1]" doc:"weight of the correction from newly arrived updates; the stored mean of all clients' last updates has weight 1"`
+	Step  Pace    `yaml:"step" doc:"server step size, or auto: adaptive, proportional to the fraction of active clients in the window"`
 }
 
-var meanMemory = kind.Kind[Memory]{
-	Name: "mean", Doc: "the mean of every client's last update: fair at any speed, and quiet", Default: MeanMemory{Fresh: 0.5},
+var meanMemoryKind = kind.Kind[Memory]{
+	Name: "mean", Doc: "variance reduction with the mean of every client's last update: unbiased at any client speed, and less noisy", Default: MeanMemory{Fresh: 0.5},
 	Brings: [][]string{{"compress.feedback=ef21"}, {"compress.memory=mean"}},
 }
 
-// Pace is the length of a version's step under MeanMemory, or 0 for auto.
+// Pace is the server step size under MeanMemory; 0 means auto.
 type Pace float64
 
-// Of is Along with the longest stride.
-func (p Pace) Of(updates, working int, overhang float64) float64 {
-	return p.Along(LongestStride, updates, working, overhang)
+// Of returns the step size for the constant step scale LongestStride; see Along.
+func (p Pace) Of(updates, active int, overshoot float64) float64 {
+	return p.Along(LongestStride, updates, active, overshoot)
 }
 
-// Along returns the length of the step to a version with the given number of updates, while working
-// clients are at work: by auto, their part of a stride (Stride.Steps). Overhang is how many times
-// the model would go along the last update of a slow client with steps of length 1:
-// docs/algorithms.md#update-memory.
-func (p Pace) Along(stride float64, updates, working int, overhang float64) float64 {
+// Along returns the step size for a commit of the given number of updates, with active clients
+// training. For auto it is stride*updates/active, where stride is the step scale (Stride.Steps),
+// capped at 1 and at 1/overshoot. overshoot is how many times the model would apply a slow,
+// dominant client's last update at step size 1: docs/algorithms.md#update-memory.
+func (p Pace) Along(stride float64, updates, active int, overshoot float64) float64 {
 	if p > 0 {
 		return float64(p)
 	}
-	return min(1, float64(stride*float64(updates))/float64(max(1, working)), 1/overhang)
+	return min(1, float64(stride*float64(updates))/float64(max(1, active)), 1/overshoot)
 }
 
 func (p Pace) String() string {
@@ -69,10 +72,10 @@ func (p Pace) String() string {
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (Pace) Pattern() string { return `auto` }
 
-// MarshalText writes the length as UnmarshalText reads it.
+// MarshalText implements encoding.TextMarshaler.
 func (p Pace) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads a number or the word auto.
+// UnmarshalText parses a number in (0, 1] or the word "auto".
 func (p *Pace) UnmarshalText(b []byte) error {
 	if string(b) == "auto" {
 		*p = 0

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// NormBound is the largest norm that an update may have: docs/algorithms.md#norm-bound. 0 is no
-// bound.
+// NormBound is the maximum L2 norm of an update: docs/algorithms.md#norm-bound. The zero value sets
+// no bound.
 type NormBound struct {
 	Value   float64
 	Medians bool // Value is a multiple of the median of the clients' newest norms, written 12x; see Norms
@@ -26,12 +26,13 @@ func (b NormBound) String() string {
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (NormBound) Pattern() string { return `[\d.eE+-]+x` }
 
-// MarshalText writes the bound as UnmarshalText reads it.
+// MarshalText implements encoding.TextMarshaler.
 func (b NormBound) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
 var errNormBound = errors.New("must be a norm such as 5, a multiple of the clients' median of at least 1 such as 12x, or 0 for no bound")
 
-// UnmarshalText reads 5, 12x, or 0.
+// UnmarshalText parses an absolute bound such as 5, a relative bound such as 12x, or 0 for no
+// bound.
 func (b *NormBound) UnmarshalText(text []byte) error {
 	number, medians := strings.CutSuffix(string(text), "x")
 	v, err := strconv.ParseFloat(number, 64)
@@ -50,33 +51,38 @@ func (b NormBound) validate() error {
 	return nil
 }
 
-// A bound in medians has two more rules, so that a client can reach large updates only gradually.
+// A bound relative to the median also limits growth, so that a client's norms can only rise
+// gradually.
 const (
-	// leap is the largest norm of an update, in times the client's usual norm; for bounds above 20
-	// medians it is leapShare of the bound. Honest clients reached 5.9 times. Without this rule -30
-	// times the update of a small client would pass as that of a large one.
-	leap      = 8
-	leapShare = 0.4
-	// afterRefusal is a client's usual norm after a refusal, in medians.
-	afterRefusal = 0.25
+	// maxGrowthFactor is the maximum norm of an update as a multiple of the client's typical norm.
+	// For bounds above 20 medians the limit is growthFractionOfBound times the bound instead.
+	// Honest clients reached a factor of 5.9 in experiments. Without this limit, a small client's
+	// update multiplied by -30 would pass as the update of a large client.
+	maxGrowthFactor       = 8
+	growthFractionOfBound = 0.4
+	// typicalNormAfterRefusal is a client's typical norm after a refusal, as a multiple of the
+	// median.
+	typicalNormAfterRefusal = 0.25
 )
 
-// Sizes are the norms that the bound remembers of one client; zero before its first update.
+// Sizes is a client's history of update norms, for the norm bound. It is zero before the first
+// update.
 type Sizes struct {
-	Newest NormCode // of its newest update, whatever the verdict
-	Usual  NormCode // running mean of its norms within the bound, each at least the median of its time
-	// Largest is its largest norm; of differences, the largest that was admitted. It is 0 without a
-	// call of Norms.Refuses.
+	Newest NormCode // norm of the client's newest update, whatever its verdict
+	Usual  NormCode // typical norm: moving average of the accepted norms, each raised to at least the median
+	// Largest is the client's largest norm so far; with Norms.Differences, the largest admitted
+	// norm. Only Norms.Refuses maintains it.
 	Largest NormCode
 }
 
-// NormCode is a norm with three significant digits: the upper half of its float32, plus 1. It is 0
-// for norm 0 too, so that clients with nothing left to send do not pull the median down.
+// NormCode is a norm quantized to about three significant digits: the upper 16 bits of its float32,
+// plus 1. Code 0 means no norm, and also encodes norm 0, so that clients with nothing left to send
+// do not lower the median.
 type NormCode uint16
 
-const normCodes = 1<<15 + 1
+const numNormCodes = 1<<15 + 1
 
-func codeNorm(norm float64) NormCode {
+func encodeNorm(norm float64) NormCode {
 	upper := math.Float32bits(float32(norm)) >> 16
 	if !(norm > 0) || upper == 0 {
 		return 0
@@ -84,100 +90,102 @@ func codeNorm(norm float64) NormCode {
 	return NormCode(upper + 1)
 }
 
-func (c NormCode) norm() float64 {
+func (c NormCode) decode() float64 {
 	if c == 0 {
 		return 0
 	}
 	return float64(math.Float32frombits(uint32(c-1) << 16))
 }
 
-// Norms tracks the median of the clients' newest norms. Each client counts once, however much it
-// sends. Norms of refused updates count too: when most clients' updates grow, larger updates are
-// normal. The zero value is empty.
+// Norms tracks the median of the clients' newest update norms. Each client counts once, however
+// many updates it sends. Norms of refused updates count too, so the bound adapts when most clients'
+// updates grow. The zero value is ready to use.
 type Norms struct {
-	// Differences is set where updates are differences to earlier ones, as under MeanMemory. They
-	// shrink, and the first update of a slow client is as large as those of the others were. So a
-	// client then counts with its largest norm.
+	// Differences is set if updates are differences from earlier updates, as under MeanMemory.
+	// Differences shrink over time, while a slow client's first update is as large as the other
+	// clients' first updates were. Each client then counts with its largest norm.
 	Differences bool
 
-	newest, largest median
+	newestNorms, largestNorms runningMedian
 }
 
-// median is the median of one norm for each client.
-type median struct {
-	counts []uint32 // by code
-	heard  uint32
-	at     int    // the median's code
-	below  uint32 // norms below it
+// runningMedian maintains the median of one norm per client, using a histogram of NormCodes.
+type runningMedian struct {
+	histogram   []uint32 // number of clients for each NormCode
+	clientCount uint32
+	medianCode  int    // the NormCode of the median
+	countBelow  uint32 // number of norms below medianCode
 }
 
-// TooLarge reports whether an update is past the bound, and remembers its norm.
+// TooLarge records an update's norm, and reports whether it exceeds the bound.
 func (n *Norms) TooLarge(bound NormBound, client *Sizes, norm float64) bool {
-	return n.tooLarge(bound, client, norm, n.newest.median())
+	return n.checkNorm(bound, client, norm, n.newestNorms.median())
 }
 
-// Refuses is TooLarge for a client that may be behind the others: slow, often late, or new. Updates
-// shrink during a run, and its own are as large as those of the others were. So they are compared
-// with the median of the clients' largest norms.
-func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, behind bool) bool {
+// Refuses is like TooLarge, but allows for a client that lags behind the others because it is slow,
+// often late, or new. Updates shrink during a run, so a lagging client's updates are as large as
+// the other clients' were earlier. They are therefore compared with the median of the clients'
+// largest norms.
+func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bool) bool {
 	if n.Differences && bound.Medians {
-		return n.refusesDifference(bound, client, norm)
+		return n.checkDifferenceNorm(bound, client, norm)
 	}
-	usual := n.newest.median()
-	if behind {
-		usual = max(usual, n.largest.median())
+	usual := n.newestNorms.median()
+	if lagging {
+		usual = max(usual, n.largestNorms.median())
 	}
 	if bound.Medians {
-		n.setLargest(client, max(client.Largest, codeNorm(norm)))
+		n.setLargest(client, max(client.Largest, encodeNorm(norm)))
 	}
-	return n.tooLarge(bound, client, norm, usual)
+	return n.checkNorm(bound, client, norm, usual)
 }
 
-// refusesDifference is Refuses for differences. Their median never falls, so it says little about
-// what a client sends now: the usual norm follows the client's own, down to what allows twice the
-// median, or twice its largest.
-func (n *Norms) refusesDifference(bound NormBound, client *Sizes, norm float64) bool {
-	median := n.newest.median()
+// checkDifferenceNorm implements Refuses if Differences is set. The median then never falls, so it
+// says little about a client's current updates. The client's typical norm therefore tracks its own
+// norms, down to a floor that still admits twice the median or twice the client's largest norm.
+func (n *Norms) checkDifferenceNorm(bound NormBound, client *Sizes, norm float64) bool {
+	median := n.newestNorms.median()
 	usual := cmp.Or(client.Usual, median)
-	if n.tooLarge(bound, client, norm, median) {
-		client.Usual = max(client.Usual, codeNorm(afterRefusal*client.Largest.norm()))
+	if n.checkNorm(bound, client, norm, median) {
+		client.Usual = max(client.Usual, encodeNorm(typicalNormAfterRefusal*client.Largest.decode()))
 		return true
 	}
-	n.setLargest(client, max(client.Largest, codeNorm(norm)))
+	n.setLargest(client, max(client.Largest, encodeNorm(norm)))
 	if usual > 0 {
-		least := codeNorm(afterRefusal * max(median, client.Largest).norm())
-		client.Usual = usual + NormCode((int(max(codeNorm(norm), least))-int(usual))/4)
+		floor := encodeNorm(typicalNormAfterRefusal * max(median, client.Largest).decode())
+		client.Usual = usual + NormCode((int(max(encodeNorm(norm), floor))-int(usual))/4)
 	}
 	return false
 }
 
-// Regrets reports whether a difference of the client was admitted that is past the bound as it is
-// known now, and forgets it. The first updates of a run have little to be compared with, and the
-// server's memory keeps them for ever.
+// Regrets reports whether the update memory needs a reset, because an admitted update of the client
+// exceeds the bound as it stands now. If so, it also resets the client's norm history. The check is
+// needed because the first updates of a run have few others to be compared with, and the update
+// memory would keep them for ever.
 func (n *Norms) Regrets(bound NormBound, client *Sizes) bool {
-	median := n.newest.median().norm()
-	if !n.Differences || !bound.Medians || client.Largest.norm() <= float64(bound.Value*median) {
+	median := n.newestNorms.median().decode()
+	if !n.Differences || !bound.Medians || client.Largest.decode() <= float64(bound.Value*median) {
 		return false
 	}
 	n.setLargest(client, 0)
-	client.Usual = codeNorm(afterRefusal * median)
+	client.Usual = encodeNorm(typicalNormAfterRefusal * median)
 	return true
 }
 
 func (n *Norms) setLargest(client *Sizes, largest NormCode) {
-	n.largest.replace(client.Largest, largest)
+	n.largestNorms.replace(client.Largest, largest)
 	client.Largest = largest
 }
 
-func (n *Norms) tooLarge(bound NormBound, client *Sizes, norm float64, median NormCode) bool {
+func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median NormCode) bool {
 	if !bound.Medians {
 		return bound.Value > 0 && norm > bound.Value
 	}
-	newest := codeNorm(norm)
+	newest := encodeNorm(norm)
 	if n.Differences {
 		newest = max(newest, client.Newest)
 	}
-	n.newest.replace(client.Newest, newest)
+	n.newestNorms.replace(client.Newest, newest)
 	client.Newest = newest
 	if median == 0 {
 		return false
@@ -185,66 +193,67 @@ func (n *Norms) tooLarge(bound NormBound, client *Sizes, norm float64, median No
 	if client.Usual == 0 {
 		client.Usual = median
 	}
-	times := max(leap, float64(leapShare*bound.Value))
-	if norm > min(float64(bound.Value*median.norm()), float64(times*client.Usual.norm())) {
-		client.Usual = codeNorm(afterRefusal * median.norm())
+	maxGrowth := max(maxGrowthFactor, float64(growthFractionOfBound*bound.Value))
+	if norm > min(float64(bound.Value*median.decode()), float64(maxGrowth*client.Usual.decode())) {
+		client.Usual = encodeNorm(typicalNormAfterRefusal * median.decode())
 		return true
 	}
-	// A quarter of the way; codes are nearly logarithms, so one large update changes little.
+	// This is an EMA with coefficient 1/4. Codes are nearly logarithmic, so one outlier has little
+	// effect.
 	client.Usual += NormCode((int(max(newest, median)) - int(client.Usual)) / 4)
 	return false
 }
 
-// Restore adds a client from a snapshot, and reports whether its values are valid.
+// Restore adds a client's norm history from a snapshot, and reports whether the values are valid.
 func (n *Norms) Restore(client Sizes) bool {
-	if client.Newest >= normCodes || client.Usual >= normCodes || client.Largest >= normCodes {
+	if client.Newest >= numNormCodes || client.Usual >= numNormCodes || client.Largest >= numNormCodes {
 		return false
 	}
-	n.newest.replace(0, client.Newest)
-	n.largest.replace(0, client.Largest)
+	n.newestNorms.replace(0, client.Newest)
+	n.largestNorms.replace(0, client.Largest)
 	return true
 }
 
-// median is the upper median, so that of two clients the one with larger updates is normal too. It
-// is 0 before the first norm.
-func (n *median) median() NormCode {
-	if n.heard == 0 {
+// median returns the upper median, so that with two clients the larger updates also count as
+// normal. It returns 0 before the first norm.
+func (n *runningMedian) median() NormCode {
+	if n.clientCount == 0 {
 		return 0
 	}
-	return NormCode(n.at)
+	return NormCode(n.medianCode)
 }
 
-// replace exchanges a client's last norm for its newest. The cost is about the distance that the
-// median moves.
-func (n *median) replace(last, newest NormCode) {
-	if n.counts == nil {
-		n.counts = make([]uint32, normCodes)
+// replace substitutes a client's newest norm for its last norm. The cost is proportional to the
+// number of codes by which the median moves.
+func (n *runningMedian) replace(last, newest NormCode) {
+	if n.histogram == nil {
+		n.histogram = make([]uint32, numNormCodes)
 	}
 	if last > 0 {
-		n.add(last, ^uint32(0))
+		n.adjustCount(last, ^uint32(0))
 	}
 	if newest > 0 {
-		n.add(newest, 1)
+		n.adjustCount(newest, 1)
 	}
-	if n.heard == 0 {
+	if n.clientCount == 0 {
 		return
 	}
-	rank := n.heard / 2
-	for n.below > rank {
-		n.at--
-		n.below -= n.counts[n.at]
+	rank := n.clientCount / 2
+	for n.countBelow > rank {
+		n.medianCode--
+		n.countBelow -= n.histogram[n.medianCode]
 	}
-	for n.below+n.counts[n.at] <= rank {
-		n.below += n.counts[n.at]
-		n.at++
+	for n.countBelow+n.histogram[n.medianCode] <= rank {
+		n.countBelow += n.histogram[n.medianCode]
+		n.medianCode++
 	}
 }
 
-// add counts a norm once more, or with one = -1 once less.
-func (n *median) add(c NormCode, one uint32) {
-	n.counts[c] += one
-	n.heard += one
-	if int(c) < n.at {
-		n.below += one
+// adjustCount adds delta to the count of code c. To decrement, pass ^uint32(0), which wraps to -1.
+func (n *runningMedian) adjustCount(c NormCode, delta uint32) {
+	n.histogram[c] += delta
+	n.clientCount += delta
+	if int(c) < n.medianCode {
+		n.countBelow += delta
 	}
 }

@@ -42,11 +42,11 @@ func TestMedianOfNewestNorms(t *testing.T) {
 		if len(all) > 0 {
 			want = all[len(all)/2]
 		}
-		if got := n.newest.median(); got != want {
-			t.Fatalf("median %v of %d norms, want %v", got.norm(), len(all), want.norm())
+		if got := n.newestNorms.median(); got != want {
+			t.Fatalf("median %v of %d norms, want %v", got.decode(), len(all), want.decode())
 		}
 	}
-	if got := codeNorm(math.Pi).norm(); math.Abs(got/math.Pi-1) > 0.008 {
+	if got := encodeNorm(math.Pi).decode(); math.Abs(got/math.Pi-1) > 0.008 {
 		t.Errorf("a norm of pi is kept as %v", got)
 	}
 }

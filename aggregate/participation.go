@@ -2,32 +2,32 @@ package aggregate
 
 import "slices"
 
-// Population has the properties of the clients on which participation depends.
+// Population holds the properties of the clients that determine their participation rates.
 type Population struct {
-	Concurrency int       // clients in flight at the same time
-	Cycles      []float64 // tau_i: nanoseconds from assignment to arrival; empty if unknown
-	// Dropouts reports whether clients may vanish during a round, or begin one before the last is
-	// settled. No policy's Participation is exact then.
+	Concurrency int       // number of clients that train at the same time
+	Cycles      []float64 // each client's cycle time tau_i, from assignment to arrival, in nanoseconds; empty if unknown
+	// Dropouts reports whether clients may drop out during a round, or start a round before the
+	// previous update is committed. No policy's Participation is exact in that case.
 	Dropouts bool
 }
 
-func (p Population) cyclesKnown() bool { return len(p.Cycles) > 0 }
+func (p Population) hasCycleTimes() bool { return len(p.Cycles) > 0 }
 
-// alwaysInFlight reports whether every client works all the time, with known cycle times.
-func (p Population) alwaysInFlight() bool {
-	return p.cyclesKnown() && p.Concurrency >= len(p.Cycles) && !p.Dropouts
+// allTrainContinuously reports whether every client trains all the time, with a known cycle time.
+func (p Population) allTrainContinuously() bool {
+	return p.hasCycleTimes() && p.Concurrency >= len(p.Cycles) && !p.Dropouts
 }
 
-// rates fills each[i] with the rate at which client i's updates arrive, up to a common factor, and
-// returns the sum.
+// fillArrivalRates sets rates[i] to the arrival rate of client i's updates, up to a common factor,
+// and returns the sum of the rates.
 //
-// Free clients are drawn uniformly, so all of them idle for the same mean time I between two
-// rounds. Client i then arrives at the rate 1/(I + tau_i + wait), and I follows from sum_i tau_i
-// rate_i = Concurrency.
-func (p Population) rates(each []float64, wait float64) float64 {
-	n := len(each)
-	if !p.cyclesKnown() {
-		fill(each, 1)
+// Idle clients are sampled uniformly, so all have the same mean idle time I between rounds. Client
+// i then has the rate 1/(I + tau_i + wait). I is found by bisection, from sum_i tau_i rate_i =
+// Concurrency.
+func (p Population) fillArrivalRates(rates []float64, wait float64) float64 {
+	n := len(rates)
+	if !p.hasCycleTimes() {
+		fill(rates, 1)
 		return float64(n)
 	}
 	busy := func(idle float64) float64 {
@@ -50,20 +50,20 @@ func (p Population) rates(each []float64, wait float64) float64 {
 	}
 	total := 0.0
 	for i, tau := range p.Cycles {
-		each[i] = 1 / (idle + tau + wait)
-		total += each[i]
+		rates[i] = 1 / (idle + tau + wait)
+		total += rates[i]
 	}
 	return total
 }
 
-func fill(each []float64, v float64) {
-	for i := range each {
-		each[i] = v
+func fill(values []float64, v float64) {
+	for i := range values {
+		values[i] = v
 	}
 }
 
-func scale(each []float64, by float64) {
-	for i := range each {
-		each[i] = float64(each[i] * by)
+func scaleAll(values []float64, factor float64) {
+	for i := range values {
+		values[i] = float64(values[i] * factor)
 	}
 }

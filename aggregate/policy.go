@@ -6,59 +6,60 @@ import (
 	"weir/kind"
 )
 
-// Never is later than every time.
+// Never is a timestamp later than any other. It stands for "no deadline".
 const Never = math.MaxInt64
 
-// Policy closes windows. The ledger asks it after every arrival, and at the times that Due
-// returned. A policy with further behaviour implements one of the interfaces below.
+// Policy is an aggregation policy: it decides when the window closes. The ledger consults it after
+// every arrival, and at the times that Due returns. A policy may also implement the optional
+// interfaces below.
 type Policy interface {
-	// Full reports whether the arrived updates close the window. Awaited is the number of the
-	// window's clients that may still answer.
+	// Full reports whether the window should close with the number of updates that have arrived.
+	// awaited is the number of clients that may still respond.
 	Full(arrived, awaited int) bool
-	// Due is the time at which a window opened at opened closes, in nanoseconds since the run
-	// began, or Never.
+	// Due returns the deadline of a window that opened at the given time, or Never. Times are in
+	// nanoseconds since the run began.
 	Due(opened int64) int64
-	// Participation fills each[i] with the expected number of client i's updates in a window, and
-	// reports whether that is exact. Otherwise it is the prior of an estimate.
+	// Participation sets each[i] to the expected number of client i's updates per window, and
+	// reports whether the values are exact. Inexact values serve as the prior of an estimate.
 	Participation(each []float64, p Population) (exact bool)
 }
 
 // Policies is the table of all aggregation policies.
-var Policies = kind.NewTable("aggregation policy", fedAvg, fedAsync, fedBuff, fedFix, co2, program)
+var Policies = kind.NewTable("aggregation policy", fedAvgKind, fedAsyncKind, fedBuffKind, fedFixKind, co2Kind, programKind)
 
-// InRounds is a Policy whose clients are selected together when a window opens. Under other
-// policies a client is selected whenever a slot is free.
+// InRounds marks a synchronous Policy, whose clients are selected together when a window opens.
+// Under other policies a client is selected whenever a concurrency slot is free.
 type InRounds interface{ InRounds() }
 
-// Quorate is a Policy that may close a window before all of its clients have answered.
+// Quorate is a Policy with a quorum: it may close a window before all its clients have responded.
 type Quorate interface {
-	// Enough is the share of the window's clients that must have answered, 0 for all, and how long
-	// the window then waits for the others, in nanoseconds.
+	// Enough returns the quorum (the fraction of the window's clients that must respond, 0 for all)
+	// and the grace period in nanoseconds for which the window then waits for the rest.
 	Enough() (share float64, grace int64)
 }
 
-// Dividing is a Policy that divides the window's sum by a fixed number of updates.
+// Dividing is a Policy with a fixed buffer size, Quota, by which it divides the window's sum.
 type Dividing interface{ Quota() int }
 
-// Mixing is a Policy that multiplies every update by a fixed factor.
+// Mixing is a Policy that multiplies every update by a fixed mixing weight, Gain.
 type Mixing interface{ Gain() float64 }
 
-// Timed is a Policy that commits at fixed times.
+// Timed is a Policy that commits at fixed intervals.
 type Timed interface {
-	// Period is the time between commits in nanoseconds. 0 is the median of the clients' cycle
-	// times, known when the run starts or measured.
+	// Period returns the time between commits in nanoseconds. 0 means the median of the clients'
+	// cycle times, which are declared at the start of the run or measured during it.
 	Period() int64
-	// Every returns the policy with another period.
+	// Every returns a copy of the policy with the given period.
 	Every(period int64) Policy
 }
 
-// Rounds reports whether the policy is InRounds.
+// Rounds reports whether the policy is synchronous, that is, whether it implements InRounds.
 func Rounds(p Policy) bool {
 	_, rounds := p.(InRounds)
 	return rounds
 }
 
-// Quota is the number of updates that a policy divides by, or 0.
+// Quota returns the policy's fixed buffer size, or 0 if it has none.
 func Quota(p Policy) int {
 	if d, ok := p.(Dividing); ok {
 		return d.Quota()
@@ -66,7 +67,7 @@ func Quota(p Policy) int {
 	return 0
 }
 
-// Gain is the factor of every update under a policy.
+// Gain returns the policy's mixing weight, which multiplies every update, or 1 if it has none.
 func Gain(p Policy) float64 {
 	if m, ok := p.(Mixing); ok {
 		return m.Gain()
@@ -74,13 +75,13 @@ func Gain(p Policy) float64 {
 	return 1
 }
 
-// Config chooses the policy and the weights.
+// Config is the aggregate section of a run's config.
 type Config struct {
-	Policy  Policy    `yaml:"kind" doc:"when a window of updates becomes the next version; fedbuff for models without this key"`
-	Memory  Memory    `yaml:"memory" doc:"what the server remembers of earlier updates; mean for models without aggregate.kind"`
-	Combine Combiner  `yaml:"combine" before:"sum" doc:"how the updates of a window make the next version"`
-	Weights Weighting `yaml:"weights" doc:"how much each update counts; by default as its policy was published"`
-	MaxNorm NormBound `yaml:"max_norm" doc:"largest norm of an update: a number, or a multiple of the clients' median such as 12x; 0 is no bound"`
+	Policy  Policy    `yaml:"kind" doc:"aggregation policy: when buffered updates become the next model version; fedbuff for models without this key"`
+	Memory  Memory    `yaml:"memory" doc:"variance reduction (update memory): what the server stores of earlier updates; mean for models without aggregate.kind"`
+	Combine Combiner  `yaml:"combine" before:"sum" doc:"aggregation function: how the buffered updates are combined into the next model version"`
+	Weights Weighting `yaml:"weights" doc:"aggregation weights of the updates; by default as in the policy's paper"`
+	MaxNorm NormBound `yaml:"max_norm" doc:"norm bound: larger updates are refused; a number, or a multiple of the clients' median norm such as 12x; 0 is no bound"`
 }
 
 // DefaultConfig returns fedfix with unbiased weights.

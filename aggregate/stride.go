@@ -2,88 +2,92 @@ package aggregate
 
 import "math"
 
-// Stride is how many full steps a model with MeanMemory makes in the time in which every client at
-// work delivers once, if its Step is auto: docs/algorithms.md#update-memory. Too long a stride
-// makes the model swing around its optimum. The memory H, which points there, then turns to its
-// opposite within two such times; noise and slow progress turn it less.
+// Stride is the state of the adaptive step scale, used by MeanMemory when Step is auto:
+// docs/algorithms.md#update-memory. The step scale is the number of full steps that the model takes
+// while every active client delivers one update. If it is too large, the model oscillates around
+// the optimum. The update memory H, which points to the optimum, then reverses direction within two
+// such periods; noise and slow progress rotate H less.
 type Stride struct {
-	Steps   float64 // 0 before the first version
-	Updates int     // since H was last compared
-	// Lag is by how much slow clients make H older than it would be with equal speeds, as a share
-	// of that age.
+	Steps   float64 // the step scale; 0 before the first version
+	Updates int     // number of updates since H was last compared with its earlier value
+	// Lag is the extra age of H that slow clients cause, as a fraction of the age that H would have
+	// if all clients were equally fast.
 	Lag float64
 }
 
-// Gait has the constants by which a Stride adapts. They were chosen on the environments 0 to 549 of
-// scripts/policybench.
+// Gait holds the parameters of the adaptive step size (see Stride). They were tuned on environments
+// 0 to 549 of scripts/policybench.
 type Gait struct {
-	First    float64 // stride, if all clients work
-	Shortest float64
-	Period   float64 // between comparisons of H, in units of sqrt(working clients) updates
+	First    float64 // initial step scale if all clients are active
+	Shortest float64 // minimum step scale
+	Period   float64 // updates between comparisons of H, in units of sqrt(active clients * all clients)
 
-	// A comparison changes the stride by the factor Base + Slope cos, at most Growth.
+	// Each comparison multiplies the step scale by min(Growth, Base + Slope*cosine).
 	Base, Slope, Growth float64
 
-	// Widest times the root of the clients at work may exceed LongestStride. Where rounds move the
-	// model little, H hardly turns, and longer steps are as safe as they are faster. The noise of H
-	// falls with that root.
+	// Widest lets the step scale exceed LongestStride, up to Widest*sqrt(active clients). If rounds
+	// move the model little, H hardly rotates, and larger steps are both safe and faster. The noise
+	// in H falls with that square root.
 	Widest float64
 
-	// Caution is how much Lag shortens the steps of one client at work. Among many, the old answers
-	// of slow ones balance each other.
+	// Caution is how strongly Lag reduces the step size with a single active client. The effect
+	// falls with more clients, because the stale updates of slow clients then average out.
 	Caution float64
 
-	// Uptake is the part of the way from its memory h to its newest update that a client sends.
-	// Below 1, h is a running mean of its updates, and H has less of their noise.
+	// Uptake is the EMA coefficient of a client's memory h: the fraction of (update - h) that the
+	// client sends. Below 1, h is a moving average of the client's updates, which reduces the noise
+	// in H.
 	Uptake float64
 }
 
-// The limits of all gaits.
+// Limits of the step scale that apply to every Gait.
 const (
-	LongestStride = 2
-	steady        = 0.8    // beyond LongestStride, the cosine below which a stride shrinks
-	widening      = 4. / 3 // there, the largest factor of a comparison
-	widestStride  = 4      // with windows of a quarter of the clients at work, a whole step for each
-	mostLag       = 3      // else a client that hangs would stop all
+	LongestStride        = 2      // the normal maximum of the step scale; Gait.Widest can extend it
+	stableCosine         = 0.8    // in the extended range, the step scale shrinks if the cosine is below this
+	maxExtendedGrowth    = 4. / 3 // in the extended range, the maximum growth factor per comparison
+	maxExtendedStepScale = 4      // gives step size 1 to a window with a quarter of the active clients
+	maxLag               = 3      // cap on Stride.Lag, so that one hung client cannot stall training
 )
 
-// Begin sets the stride of the first version, while working of clients are at work. The more of
-// them rest, the less their answers swing together.
-func (g Gait) Begin(s *Stride, working, clients int) {
+// Begin sets the initial step scale, given the numbers of active clients and of all clients. The
+// more clients are idle, the larger the scale, because their updates are less likely to oscillate
+// together.
+func (g Gait) Begin(s *Stride, active, clients int) {
 	if s.Steps == 0 {
-		s.Steps = LongestStride - float64((LongestStride-g.First)*float64(working))/float64(clients)
+		s.Steps = LongestStride - float64((LongestStride-g.First)*float64(active))/float64(clients)
 	}
 }
 
-// Add counts the updates of a version. It reports whether H is to be compared with what it was two
-// comparisons before. The period lies between two numbers: a swing shows after as many updates as
-// there are clients at work, and all clients' answers are new after as many as there are clients.
-func (g Gait) Add(s *Stride, updates, working, clients int) bool {
+// Add counts the updates of a commit, and reports whether H must now be compared with its value two
+// comparisons earlier. The interval scales with the geometric mean of two numbers of updates: the
+// active clients, after which an oscillation shows, and all clients, after which every term of H is
+// renewed.
+func (g Gait) Add(s *Stride, updates, active, clients int) bool {
 	s.Updates += updates
-	if float64(s.Updates)*float64(s.Updates) < float64(working)*float64(clients)*g.Period*g.Period {
+	if float64(s.Updates)*float64(s.Updates) < float64(active)*float64(clients)*g.Period*g.Period {
 		return false
 	}
 	s.Updates = 0
 	return true
 }
 
-// Turn adapts the stride to the cosine of the compared H. NaN changes nothing.
-func (g Gait) Turn(s *Stride, cosine float64, working int) {
+// Turn adapts the step scale to the cosine similarity of the compared values of H. NaN is ignored.
+func (g Gait) Turn(s *Stride, cosine float64, active int) {
 	if math.IsNaN(cosine) {
 		return
 	}
 	before := s.Steps
 	s.Steps = min(LongestStride, max(g.Shortest, float64(before*min(g.Growth, g.Base+float64(g.Slope*cosine)))))
 	if before >= LongestStride {
-		change := min(widening, 1+float64(2*(cosine-steady)))
-		widest := min(widestStride, g.Widest*math.Sqrt(float64(working)))
+		change := min(maxExtendedGrowth, 1+float64(2*(cosine-stableCosine)))
+		widest := min(maxExtendedStepScale, g.Widest*math.Sqrt(float64(active)))
 		s.Steps = max(s.Steps, min(widest, float64(before*change)))
 	}
 }
 
-// Step is the length of the step to a version with the given number of updates. Overhang is that of
-// Pace.Along.
-func (g Gait) Step(s *Stride, updates, working int, overhang float64) float64 {
-	stride := s.Steps / (1 + float64(g.Caution*min(mostLag, s.Lag))/math.Sqrt(float64(working)))
-	return Pace(0).Along(stride, updates, working, overhang)
+// Step returns the step size for a commit of the given number of updates. Pace.Along explains
+// overshoot.
+func (g Gait) Step(s *Stride, updates, active int, overshoot float64) float64 {
+	stride := s.Steps / (1 + float64(g.Caution*min(maxLag, s.Lag))/math.Sqrt(float64(active)))
+	return Pace(0).Along(stride, updates, active, overshoot)
 }

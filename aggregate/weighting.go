@@ -2,52 +2,54 @@ package aggregate
 
 import "weir/kind"
 
-// Weighting gives updates their weights: docs/algorithms.md#aggregation-weights.
+// Weighting computes the aggregation weight of each update: docs/algorithms.md#aggregation-weights.
 type Weighting interface {
-	// Weight returns an update's weight before normalisation, staleness factor included, and its
-	// part of the normaliser. The window's sum is divided by the sum of these parts, unless it is 0.
+	// Weight returns an update's unnormalised weight, including the staleness factor, and its
+	// contribution (part) to the normaliser. The window's sum is divided by the sum of the parts,
+	// unless that sum is 0.
 	Weight(u Update) (weight, part float64)
 }
 
 // Weightings is the table of all weightings.
-var Weightings = kind.NewTable("weighting", share, identical, unbiased, score, block)
+var Weightings = kind.NewTable("weighting", shareKind, identicalKind, unbiasedKind, scoreKind, blockKind)
 
-// ByParticipation is a Weighting that needs Update.Inverse and Update.Median.
+// ByParticipation marks a Weighting that needs participation rates: Update.Inverse and
+// Update.Median.
 type ByParticipation interface{ UsesParticipation() }
 
-// Update has the values on which the weight of an update depends.
+// Update holds the inputs from which a Weighting computes an update's weight.
 type Update struct {
 	Client    int
-	Share     float64 // p_i
-	Clients   int     // n
-	Committed float64 // windows that client i was in so far, this one included
-	Windows   float64 // windows that it could have been in, this one included
-	Factor    float64 // of staleness
-	Score     float64 // by which the client was chosen, see leastScore
+	Share     float64 // the client's fraction p_i of all samples
+	Clients   int     // total number of clients, n
+	Committed float64 // number of windows in which the client participated, including the open window
+	Windows   float64 // number of windows in which it could have participated, including the open window
+	Factor    float64 // staleness discount, in (0, 1]
+	Score     float64 // the client's selection score; see scoreOffset
 
-	// The Weigher fills in the rest.
-	Quota   int     // updates that the policy divides by, or 0
-	Inverse float64 // of the expected number of the client's updates in a window
-	Median  float64 // of Inverse, over the clients
+	// Weigher.Weight fills in the remaining fields.
+	Quota   int     // the policy's fixed buffer size, or 0
+	Inverse float64 // 1 / the client's participation rate (its expected updates per window)
+	Median  float64 // median of Inverse over all clients
 }
 
-// Share weighs by the client's share of the data.
+// Share weights updates by the client's fraction of all samples.
 type Share struct{}
 
-var share = kind.Kind[Weighting]{Name: "share", Doc: "by the client's share of the data, normalised", Default: Share{}}
+var shareKind = kind.Kind[Weighting]{Name: "share", Doc: "proportional to the client's number of samples, normalised", Default: Share{}}
 
 // Weight implements Weighting.
 func (Share) Weight(u Update) (weight, part float64) {
-	if u.Quota == 1 { // a window of one cannot be normalised by itself: the mean weight over the clients is 1
+	if u.Quota == 1 { // normalising a single update would cancel its weight, so scale to mean 1 over the clients
 		return float64(float64(u.Share*float64(u.Clients)) * u.Factor), 0
 	}
 	return float64(u.Share * u.Factor), u.Share
 }
 
-// Identical weighs all updates alike.
+// Identical gives all updates the same weight.
 type Identical struct{}
 
-var identical = kind.Kind[Weighting]{Name: "identical", Doc: "the same for all updates", Default: Identical{}}
+var identicalKind = kind.Kind[Weighting]{Name: "identical", Doc: "uniform: equal weights for all updates", Default: Identical{}}
 
 // Weight implements Weighting.
 func (Identical) Weight(u Update) (weight, part float64) {
@@ -57,13 +59,14 @@ func (Identical) Weight(u Update) (weight, part float64) {
 	return u.Factor, 1
 }
 
-// Unbiased weighs by share over participation, so that slow clients count as much as their data.
+// Unbiased is inverse participation weighting: data share divided by participation rate, so that
+// slow clients contribute in proportion to their data.
 type Unbiased struct {
-	Cap float64 `yaml:"weight_cap" range:"[1,)" doc:"largest weight/share, as a multiple of its median over the clients"`
+	Cap float64 `yaml:"weight_cap" range:"[1,)" doc:"weight cap: maximum of weight / data share, as a multiple of its median over the clients"`
 }
 
-var unbiased = kind.Kind[Weighting]{
-	Name: "unbiased", Doc: "by share over participation: slow clients count in full", Default: Unbiased{Cap: 10},
+var unbiasedKind = kind.Kind[Weighting]{
+	Name: "unbiased", Doc: "inverse participation weighting: data share / participation rate, so slow clients are not underrepresented", Default: Unbiased{Cap: 10},
 }
 
 // UsesParticipation implements ByParticipation.
@@ -75,16 +78,17 @@ func (w Unbiased) Weight(u Update) (weight, part float64) {
 	return float64(d * u.Factor), 0
 }
 
-// Score weighs by the score for which the client was selected.
+// Score weights updates by the client's selection score.
 type Score struct{}
 
-var score = kind.Kind[Weighting]{Name: "score", Doc: "by the score for which selection chose the client", Default: Score{}}
+var scoreKind = kind.Kind[Weighting]{Name: "score", Doc: "proportional to the client's selection score", Default: Score{}}
 
-// leastScore is added to every score in [0, 1], so that every update has some weight.
-const leastScore = 0.1
+// scoreOffset is added to every selection score, so that an update with score 0 still has some
+// weight.
+const scoreOffset = 0.1
 
-// Weight implements Weighting. A missing score counts as the best. In a window of one the weight is
-// its own normaliser.
+// Weight implements Weighting. A missing score counts as 1, the best score. With buffer size 1 the
+// score cancels out in normalisation.
 func (Score) Weight(u Update) (weight, part float64) {
 	if u.Quota == 1 {
 		return u.Factor, 0
@@ -93,15 +97,15 @@ func (Score) Weight(u Update) (weight, part float64) {
 	if !(s >= 0 && s-s == 0) {
 		s = 1
 	}
-	s += leastScore
+	s += scoreOffset
 	return float64(s * u.Factor), s
 }
 
-// Block applies updates whole: each client owns a part of the vector, which no other client
-// changes.
+// Block applies updates unweighted, for problems in which each client owns a block of the vector
+// that no other client changes.
 type Block struct{}
 
-var block = kind.Kind[Weighting]{Name: "block", Doc: "whole: each client owns a part of the vector, as in waterfill", Default: Block{}}
+var blockKind = kind.Kind[Weighting]{Name: "block", Doc: "block coordinate updates, applied unweighted: each client owns a block of the vector, as in waterfill", Default: Block{}}
 
 // Weight implements Weighting.
 func (Block) Weight(u Update) (weight, part float64) { return u.Factor, 0 }
