@@ -2,10 +2,10 @@ package staleness
 
 import "weir/kind"
 
-// Constant is no discount.
+// Constant is the rule that applies no staleness discount.
 type Constant struct{}
 
-var constant = kind.Kind[Rule]{Name: "constant", Doc: "no discount", Default: Constant{}}
+var constantKind = kind.Kind[Rule]{Name: "constant", Doc: "no staleness discount", Default: Constant{}}
 
-// Factor is 1.
+// Factor implements Rule. It always returns 1.
 func (Constant) Factor(Age) float64 { return 1 }

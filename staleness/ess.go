@@ -5,23 +5,23 @@ import (
 	"weir/portable"
 )
 
-// ESS shortens a step that few samples decide, as VCPO does (arXiv 2602.17616): by the a-th power
-// of the effective sample size over the number of samples. A trainer that weighs samples, such as
-// those of an old policy, reports that size. In a window of several updates their weights count as
-// well.
+// ESS scales the step by (effective sample size / sample count)^A, as VCPO does (arXiv 2602.17616),
+// so that a step dominated by few samples is smaller. A trainer that uses importance weights, for
+// example for off-policy samples, reports the effective sample size. If a window has several
+// updates, the effective sample size of their aggregation weights also scales the step.
 type ESS struct {
-	A float64 `yaml:"a" doc:"power of the effective share of the samples"`
+	A float64 `yaml:"a" doc:"exponent applied to the ratio of effective sample size to sample count"`
 }
 
-var ess = kind.Kind[Rule]{
-	Name: "ess", Doc: "by the effective sample size that trainers report (VCPO, arXiv 2602.17616)",
+var essKind = kind.Kind[Rule]{
+	Name: "ess", Doc: "discount by the effective sample size that trainers report (VCPO, arXiv 2602.17616)",
 	Default: ESS{A: 0.5},
 }
 
 // Factor implements Rule.
 func (r ESS) Factor(a Age) float64 {
 	if !(a.Effective > 0 && a.Effective < 1) {
-		return 1 // all samples count alike, or nobody said how they do
+		return 1 // the samples are equally weighted, or the trainer reported no effective sample size
 	}
 	return portable.Pow(a.Effective, r.A)
 }
@@ -30,13 +30,14 @@ func (r ESS) Factor(a Age) float64 {
 func (r ESS) Rate(w Window) float64 {
 	size := EffectiveSampleSize(w.Sum, w.Squares)
 	if !(size > 0) {
-		return 1 // a window without weight moves nothing
+		return 1 // all weights are 0, so the rate has no effect
 	}
 	return portable.Pow(min(1, size/float64(w.Updates)), r.A)
 }
 
-// EffectiveSampleSize is (sum w)^2 / sum w^2: the number of equal weights that would average as
-// well. It is between 1 and the number of weights, and 0 for none.
+// EffectiveSampleSize returns Kish's (sum w)^2 / sum w^2: the number of equally weighted samples
+// whose mean has the same variance. It is between 1 and the number of weights, or 0 without
+// weights.
 func EffectiveSampleSize(sum, squares float64) float64 {
 	if squares == 0 {
 		return 0

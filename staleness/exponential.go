@@ -5,12 +5,14 @@ import (
 	"weir/portable"
 )
 
-// Exponential is e^(-a s).
+// Exponential is the discount e^(-A s) for staleness s.
 type Exponential struct {
-	A float64 `yaml:"a" doc:"rate at which the weight falls"`
+	A float64 `yaml:"a" doc:"decay rate of the weight per version of staleness"`
 }
 
-var exponential = kind.Kind[Rule]{Name: "exponential", Doc: "e^(-a s) for s versions", Default: Exponential{A: 0.1}}
+var exponentialKind = kind.Kind[Rule]{
+	Name: "exponential", Doc: "e^(-a s): exponential decay with staleness s", Default: Exponential{A: 0.1},
+}
 
 // Factor implements Rule.
 func (r Exponential) Factor(a Age) float64 { return portable.Exp(-r.A * float64(a.Versions)) }

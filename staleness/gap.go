@@ -2,15 +2,16 @@ package staleness
 
 import "weir/kind"
 
-// Gap is 1/(1 + a gap), CO2's staleness-gap penalty (arXiv 2401.16265) as a staleness factor. An
-// old update counts almost in full if the model has hardly moved since.
+// Gap is the discount 1/(1 + A gap), which applies CO2's staleness-gap penalty (arXiv 2401.16265)
+// to each update. A stale update keeps almost its full weight if the model has barely moved since
+// the update's base version.
 type Gap struct {
-	A float64 `yaml:"a" doc:"rate at which the weight falls, by usual steps of the model"`
+	A float64 `yaml:"a" doc:"decay rate of the weight per typical (RMS) step that the model has moved"`
 }
 
-// The default is CO2's scale, six times the running rms of a step.
-var gap = kind.Kind[Rule]{
-	Name: "gap", Doc: "1/(1 + a gap) for the way that the model moved, in usual steps (CO2, arXiv 2401.16265)", Default: Gap{A: 1. / 6},
+// The default of A matches the CO2 optimiser's scale, six times the running RMS of the step norm.
+var gapKind = kind.Kind[Rule]{
+	Name: "gap", Doc: "1/(1 + a gap), where gap is the distance the model has moved, in typical steps (CO2, arXiv 2401.16265)", Default: Gap{A: 1. / 6},
 }
 
 // Factor implements Rule.

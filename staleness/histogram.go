@@ -1,6 +1,6 @@
 package staleness
 
-// Bins is the number of bins of a Histogram; the last one counts all larger values.
+// Bins is the number of bins in a Histogram. The last bin also counts all larger values.
 const Bins = 256
 
 // Histogram counts updates by staleness. The zero value is empty.
@@ -34,7 +34,8 @@ func (h *Histogram) Mean() float64 {
 	return 0
 }
 
-// Quantile is the smallest staleness that at least the fraction q of the updates does not exceed.
+// Quantile returns the q-quantile: the smallest s such that at least a fraction q of the updates
+// have staleness s or less.
 func (h *Histogram) Quantile(q float64) int {
 	total := h.Total()
 	var seen uint64

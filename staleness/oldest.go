@@ -2,18 +2,19 @@ package staleness
 
 import "weir/kind"
 
-// Oldest divides the outer rate by the staleness s of a window's oldest update, if s is above b:
-// the delay-adaptive rate of FADAS (Wang et al. 2024, arXiv 2407.18365), as in its published code.
+// Oldest divides the server learning rate by the maximum staleness in the window, if that exceeds
+// B. This is the delay-adaptive learning rate of FADAS (Wang et al. 2024, arXiv 2407.18365), as in
+// its published code.
 type Oldest struct {
 	B int `yaml:"b" unit:"versions" doc:"staleness that costs nothing"`
 }
 
-var oldest = kind.Kind[Rule]{
-	Name: "oldest", Doc: "divides the outer rate by the staleness of a window's oldest update, past b versions (FADAS, arXiv 2407.18365)",
+var oldestKind = kind.Kind[Rule]{
+	Name: "oldest", Doc: "delay-adaptive learning rate: divides the server learning rate by the window's maximum staleness, if above b (FADAS, arXiv 2407.18365)",
 	Default: Oldest{B: 1},
 }
 
-// Factor is 1.
+// Factor implements Rule. It always returns 1, because Oldest acts through Rate.
 func (Oldest) Factor(Age) float64 { return 1 }
 
 // Rate implements Slowing.

@@ -2,34 +2,34 @@ package staleness
 
 import "math"
 
-// Remembered is the number of versions that a Path remembers.
+// Remembered is the number of recent versions in the ring buffer of a Path.
 const Remembered = 256
 
-// Path measures how far the model has moved, for the rule gap. It adds up the lengths of the steps
-// between versions, and so keeps no vector. The result is never less than the real distance. The
-// zero value has not moved.
+// Path tracks the length of the model's trajectory, for the Gap rule. It sums the norms of the
+// steps between versions, and so stores no vector. The result is an upper bound on the true
+// distance. The zero value is ready to use.
 type Path struct {
-	Version uint64              // of the newest step
-	Covered [Remembered]float64 // by version modulo Remembered: path length from the first version
-	Power   float64             // running mean square of a step's length
+	Version uint64              // the version that the newest step produced
+	Covered [Remembered]float64 // cumulative path length at each version, indexed by version modulo Remembered
+	Power   float64             // moving average of the squared step norm
 }
 
-// memory is the weight of the newest step in the running mean square, after the first 1/memory
-// steps.
-const memory = 0.1
+// meanSquareEMAWeight is the EMA coefficient of Path.Power. The first 1/meanSquareEMAWeight steps
+// use a plain mean instead.
+const meanSquareEMAWeight = 0.1
 
-// Move adds the step to the next version.
+// Move records the norm of the step to the next version.
 func (p *Path) Move(length float64) {
 	last := p.Covered[p.Version%Remembered]
 	p.Version++
 	p.Covered[p.Version%Remembered] = last + length
-	weight := max(memory, 1/float64(p.Version))
+	weight := max(meanSquareEMAWeight, 1/float64(p.Version))
 	p.Power += float64(weight * (float64(length*length) - p.Power))
 }
 
-// Since is the length of the path from version base to the newest, divided by the running rms of a
-// step's length. If the base is no longer remembered, the path starts from the oldest version that
-// is.
+// Since returns the path length from version base to the newest version, in units of the running
+// RMS of the step norm. If base has left the ring buffer, the oldest stored version is used
+// instead.
 func (p *Path) Since(base uint64) float64 {
 	if base >= p.Version || p.Power == 0 {
 		return 0

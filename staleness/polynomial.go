@@ -5,13 +5,13 @@ import (
 	"weir/portable"
 )
 
-// Polynomial is (1+s)^-a (FedAsync, Xie et al. 2019, section 5.2).
+// Polynomial is the discount (1+s)^-A for staleness s (FedAsync, Xie et al. 2019, section 5.2).
 type Polynomial struct {
-	A float64 `yaml:"a" doc:"power by which the weight falls"`
+	A float64 `yaml:"a" doc:"exponent of the polynomial staleness discount"`
 }
 
-var polynomial = kind.Kind[Rule]{
-	Name: "polynomial", Doc: "(1+s)^-a for s versions (FedAsync, Xie et al. 2019)", Default: Polynomial{A: 0.5},
+var polynomialKind = kind.Kind[Rule]{
+	Name: "polynomial", Doc: "(1+s)^-a: polynomial decay with staleness s (FedAsync, Xie et al. 2019)", Default: Polynomial{A: 0.5},
 }
 
 // Factor implements Rule.
