@@ -7,23 +7,24 @@ import (
 	"weir/vec"
 )
 
-// Adam is FedAdam (Reddi et al. 2021, algorithm 2), without bias correction as published. With
-// AMSGrad the mean of the squares counts with its largest value so far, which is the server's step
-// of FADAS (Wang et al. 2024, arXiv 2407.18365).
+// Adam is FedAdam (Reddi et al. 2021, algorithm 2), without bias correction, as published. With
+// AMSGrad it uses the maximum second moment so far, which is the server step of FADAS (Wang et al.
+// 2024, arXiv 2407.18365).
 type Adam struct {
-	LR      float64 `yaml:"lr" range:"(0,)" doc:"learning rate"`
-	Beta1   float64 `yaml:"beta1" range:"[0,1)" doc:"decay of the mean of the gradients"`
-	Beta2   float64 `yaml:"beta2" range:"[0,1)" doc:"decay of the mean of their squares"`
-	Epsilon float64 `yaml:"epsilon" range:"(0,)" doc:"added to the root of that mean; larger is less adaptive"`
-	AMSGrad bool    `yaml:"amsgrad" doc:"never lets the step of a parameter grow again, as in FADAS (arXiv 2407.18365)"`
+	LR      float64 `yaml:"lr" range:"(0,)" doc:"server learning rate"`
+	Beta1   float64 `yaml:"beta1" range:"[0,1)" doc:"decay rate of the first moment (moving average of the gradients)"`
+	Beta2   float64 `yaml:"beta2" range:"[0,1)" doc:"decay rate of the second moment (moving average of the squared gradients)"`
+	Epsilon float64 `yaml:"epsilon" range:"(0,)" doc:"epsilon added to the square root of the second moment; larger is less adaptive"`
+	AMSGrad bool    `yaml:"amsgrad" doc:"AMSGrad: use the maximum second moment so far, as in FADAS (arXiv 2407.18365)"`
 }
 
-var adam = kind.Kind[Optimiser]{
-	Name: "adam", Doc: "a step size for each parameter (FedAdam, Reddi et al. 2021)",
+var adamKind = kind.Kind[Optimiser]{
+	Name: "adam", Doc: "FedAdam: an adaptive learning rate for each parameter (Reddi et al. 2021)",
 	Default: Adam{LR: 0.01, Beta1: 0.9, Beta2: 0.99, Epsilon: 0.001},
 }
 
-// Memory implements Optimiser: both means and, for AMSGrad, the largest squares.
+// Memory implements Optimiser. The state is both moments and, for AMSGrad, the maximum second
+// moment.
 func (o Adam) Memory() (vectors, scalars int) {
 	if o.AMSGrad {
 		return 3, 0
@@ -49,7 +50,8 @@ func adamStep[T vec.Float](o Adam, s Step[T]) {
 		mean[i] = T(beta1*mean[i]) + T((1-beta1)*g)
 		square[i] = T(beta2*square[i]) + T((1-beta2)*T(g*g))
 		largest[i] = max(largest[i], square[i])
-		// The root of a float32 taken in float64 and rounded is the correctly rounded root.
+		// Taking a float32's square root in float64 and rounding back gives the correctly rounded
+		// result.
 		s.Next[i] = s.X[i] - T(lr*mean[i])/(T(math.Sqrt(float64(largest[i])))+epsilon)
 	}
 	clear(s.Sum)

@@ -29,7 +29,7 @@ func TestWorkedCO2(t *testing.T) {
 		contraction := 1 - .75*.75
 		return []float64{contraction * (x[0] - 2), contraction * (x[1] - 1)}
 	}
-	o := begin(c, 2)
+	o := newStatefulOptimiser(c, 2)
 	x := []float64{0, 0}
 	made := delta(x) // in round 0; x_1 = x_0
 	for i, want := range [][]float64{{7. / 8, 7. / 16}, {35. / 16, 35. / 32}, {427. / 128, 427. / 256}} {
@@ -43,7 +43,7 @@ func TestWorkedCO2(t *testing.T) {
 		}
 	}
 	c.Momentum = 0 // without staleness and momentum: Local SGD
-	o, x = begin(c, 2), []float64{0, 0}
+	o, x = newStatefulOptimiser(c, 2), []float64{0, 0}
 	for i, want := range [][]float64{{7. / 8, 7. / 16}, {175. / 128, 175. / 256}} {
 		o.Step(x, x, delta(x), 1, 1)
 		for j := range x {
@@ -122,7 +122,7 @@ func TestCO2IsItsFormulas(t *testing.T) {
 		}
 		d := rapid.IntRange(1, 40).Draw(t, "d")
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
-		o := begin(c, d)
+		o := newStatefulOptimiser(c, d)
 		x := make([]float64, d)
 		p := &plainCO2{c: c, m: make([]float64, d), x: make([]float64, d), older: make([]float64, d)}
 		for step := range 12 {
@@ -162,11 +162,11 @@ func TestCO2IsItsFormulas(t *testing.T) {
 // A relative phi makes the step scale with its input: weir's outer gradients may be of any size.
 func TestRelativeClipHasNoScale(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := co2.Default.(CO2)
+		c := co2Kind.Default.(CO2)
 		c.Penalty = rapid.SampledFrom(penalties).Draw(t, "penalty")
 		c.Clip = rapid.SampledFrom(clips).Draw(t, "clip")
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
-		one, many := begin(c, 8), begin(c, 8)
+		one, many := newStatefulOptimiser(c, 8), newStatefulOptimiser(c, 8)
 		x, y := make([]float64, 8), make([]float64, 8)
 		for range 10 {
 			g, h := make([]float64, 8), make([]float64, 8)
@@ -195,7 +195,7 @@ func TestStabilityBoundOfTheDelay(t *testing.T) {
 		a := rapid.Float64Range(.2, 1).Draw(t, "a")
 		sum := rapid.SampledFrom([]float64{.97, 1.03}).Draw(t, "beta + lr a")
 		c.LR = (sum - c.Momentum) / a
-		o := begin(c, 1)
+		o := newStatefulOptimiser(c, 1)
 		x := []float64{1}
 		made := a
 		for range 4000 {
@@ -223,7 +223,7 @@ func TestPredictionTakesTheDelayOut(t *testing.T) {
 		delta := func(i int, x float64) []float64 { return []float64{a * (x - wants[i])} }
 		share := 1 / float64(len(wants))
 
-		waiting, early := begin(c, 1), begin(c, 1)
+		waiting, early := newStatefulOptimiser(c, 1), newStatefulOptimiser(c, 1)
 		x, y, before := []float64{3}, []float64{3}, []float64{3}
 		pending := make([][]float64, len(wants))
 		for i := range wants {
@@ -274,7 +274,7 @@ func TestPredictionWithNothingPendingIsTheModel(t *testing.T) {
 func TestHalfAPredictionIsNotStable(t *testing.T) {
 	c := CO2{LR: 1, Momentum: .9, Penalty: "constant", Clip: "none"}
 	ends := func(start func(x, before, pending []float64) float64) float64 {
-		o := begin(c, 1)
+		o := newStatefulOptimiser(c, 1)
 		x, before := []float64{1}, []float64{1}
 		pending := []float64{x[0]} // a round of local work that goes all the way: a = 1
 		for range 400 {

@@ -1,3 +1,4 @@
-// Package outer has the server's optimisers. An optimiser turns a window's weighted sum of updates
-// into the next model: docs/algorithms.md#outer-optimisers.
+// Package outer implements the server (outer) optimisers. An optimiser treats the weighted sum of a
+// window's updates as a pseudo-gradient, and computes the next global model from it:
+// docs/algorithms.md#outer-optimisers.
 package outer

@@ -5,21 +5,22 @@ import (
 	"weir/vec"
 )
 
-// Halpern pulls every step back towards the first model x_0, by less and less (Halpern 1967). The
-// gradient is x - T(x), for the clients' common operator T:
+// Halpern is the Halpern iteration (Halpern 1967): every step is pulled towards the initial model
+// x_0, with a decreasing weight. The pseudo-gradient is x - T(x), where T is the clients' joint
+// operator:
 //
 //	x_{k+1} = x_0/(k+2) + (1 - 1/(k+2)) T(x_k)
 //
-// If T moves no two points apart, ||x_k - T(x_k)|| <= 2 ||x_0 - x*|| / (k+1) for any of its fixed
-// points x* (Lieder 2021), also where plain iteration runs in circles.
+// If T is nonexpansive, ||x_k - T(x_k)|| <= 2 ||x_0 - x*|| / (k+1) for any fixed point x* of T
+// (Lieder 2021), even where plain fixed-point iteration cycles.
 type Halpern struct{}
 
-var halpern = kind.Kind[Optimiser]{
-	Name: "halpern", Doc: "averages with the first model, for fixed points of operators that do not contract (Halpern 1967)",
+var halpernKind = kind.Kind[Optimiser]{
+	Name: "halpern", Doc: "Halpern iteration: anchors each step to the initial model, for fixed points of nonexpansive operators (Halpern 1967)",
 	Default: Halpern{},
 }
 
-// Memory implements Optimiser: x_0 and k.
+// Memory implements Optimiser. The state is the initial model x_0 and the step count k.
 func (Halpern) Memory() (vectors, scalars int) { return 1, 1 }
 
 // Step32 implements Optimiser.
@@ -29,13 +30,13 @@ func (Halpern) Step32(s Step[float32]) { halpernStep(s) }
 func (Halpern) Step64(s Step[float64]) { halpernStep(s) }
 
 func halpernStep[T vec.Float](s Step[T]) {
-	first, k := s.Vectors[0], s.Scalars[0]
+	anchor, k := s.Vectors[0], s.Scalars[0]
 	if k == 0 {
-		copy(first, s.X)
+		copy(anchor, s.X)
 	}
-	back, factor := T(1/(k+2)), T(s.Scale*s.Rate)
+	anchorWeight, factor := T(1/(k+2)), T(s.Scale*s.Rate)
 	for i, v := range s.Sum {
-		s.Next[i] = T(back*first[i]) + T((1-back)*(s.X[i]-T(factor*v)))
+		s.Next[i] = T(anchorWeight*anchor[i]) + T((1-anchorWeight)*(s.X[i]-T(factor*v)))
 	}
 	clear(s.Sum)
 	s.Scalars[0]++

@@ -9,7 +9,7 @@ import (
 
 // Halpern's iteration on T(x) = -x from 3: docs/algorithms.md#halpern.
 func TestWorkedHalpern(t *testing.T) {
-	o, x := begin(Halpern{}, 1), []float64{3}
+	o, x := newStatefulOptimiser(Halpern{}, 1), []float64{3}
 	for k, want := range []float64{0, 1, 0, .6} {
 		o.Step(x, x, []float64{4 * x[0]}, .5, 1)
 		if math.Abs(x[0]-want) > 1e-15 {
@@ -59,7 +59,7 @@ func TestHalpernReachesFixedPoints(t *testing.T) {
 		image := operator(t)
 		x := []float64{rapid.Float64Range(-5, 5).Draw(t, "x"), rapid.Float64Range(-5, 5).Draw(t, "y")}
 		start := math.Hypot(x[0], x[1])
-		o := begin(Halpern{}, 2)
+		o := newStatefulOptimiser(Halpern{}, 2)
 		for k := range 200 {
 			u, v := image(x[0], x[1])
 			residual := math.Hypot(x[0]-u, x[1]-v)

@@ -7,33 +7,34 @@ import (
 	"weir/vec"
 )
 
-// HeLoCo is Nesterov momentum that first corrects the gradient g, block by block, by its cosine c
-// with the momentum m (Al Asif et al. 2026, arXiv 2606.00271, algorithm 1):
+// HeLoCo is Nesterov momentum that first corrects each block of the gradient g according to its
+// cosine similarity c with the momentum m (Al Asif et al. 2026, arXiv 2606.00271, algorithm 1):
 //
 //	c >= 0.2        keep g
-//	0 <= c < 0.2    turn g towards m and keep its norm
-//	c < 0           take a part of what opposes m out of g
+//	0 <= c < 0.2    rotate g towards m, preserving its norm
+//	c < 0           shrink the component of g that opposes m
 //	m = Momentum m + (1-Momentum) g      x -= LR (g + Momentum m)
 //
-// The paper's blocks are tensors, which the server's optimiser does not know. Here a block is 4096
-// consecutive parameters.
+// The paper's blocks are tensors, but the server optimiser does not know the tensor layout. Here a
+// block is 4096 consecutive parameters.
 type HeLoCo struct {
-	LR       float64 `yaml:"lr" range:"(0,)" doc:"learning rate"`
-	Momentum float64 `yaml:"momentum" range:"[0,1)" doc:"share of the last step that is kept"`
+	LR       float64 `yaml:"lr" range:"(0,)" doc:"server learning rate"`
+	Momentum float64 `yaml:"momentum" range:"[0,1)" doc:"server momentum coefficient"`
 }
 
-var heloco = kind.Kind[Optimiser]{
-	Name: "heloco", Doc: "Nesterov momentum that turns stale updates towards it (HeLoCo, arXiv 2606.00271)",
+var heLoCoKind = kind.Kind[Optimiser]{
+	Name: "heloco", Doc: "HeLoCo: Nesterov momentum that realigns stale updates with the momentum (arXiv 2606.00271)",
 	Default: HeLoCo{LR: 0.7, Momentum: 0.9},
 }
 
-const heLoCoBlock = 4096
+const heLoCoBlockLen = 4096
 
-// Settings of the paper's table 3. Its others have no effect beside these.
+// Hyperparameters from table 3 of the paper. Its other hyperparameters have no effect at these
+// values.
 const (
-	alignedCosine  = 0.2 // from here on a block is kept: c_ok
-	shrinkStrength = 0.5 // k_s
-	momentumWeight = 3   // of ||m|| against ||g||, in the trust in a block's direction: kappa
+	minAlignedCosine = 0.2 // c_ok: a block with at least this cosine is left unchanged
+	shrinkStrength   = 0.5 // k_s: how strongly a component that opposes the momentum is shrunk
+	momentumWeight   = 3   // kappa: weight of ||m|| against ||g|| in the confidence in a block's direction
 )
 
 // Memory implements Optimiser.
@@ -48,9 +49,9 @@ func (o HeLoCo) Step64(s Step[float64]) { heLoCoStep(o, s) }
 func heLoCoStep[T vec.Float](o HeLoCo, s Step[T]) {
 	m := s.Vectors[0]
 	vec.Scale(s.Sum, s.Scale)
-	for from := 0; from < len(m); from += heLoCoBlock {
-		to := min(from+heLoCoBlock, len(m))
-		align(s.Sum[from:to], m[from:to])
+	for from := 0; from < len(m); from += heLoCoBlockLen {
+		to := min(from+heLoCoBlockLen, len(m))
+		alignWithMomentum(s.Sum[from:to], m[from:to])
 	}
 	momentum, lr := T(o.Momentum), T(T(o.LR)*s.Rate)
 	for i, g := range s.Sum {
@@ -60,25 +61,25 @@ func heLoCoStep[T vec.Float](o HeLoCo, s Step[T]) {
 	clear(s.Sum)
 }
 
-// align corrects a block of the gradient by its cosine with the momentum.
-func align[T vec.Float](g, m []T) {
-	size, speed := math.Sqrt(vec.Norm2(g)), math.Sqrt(vec.Norm2(m))
-	if size == 0 || speed == 0 {
+// alignWithMomentum corrects a block of the gradient according to its cosine with the momentum.
+func alignWithMomentum[T vec.Float](g, m []T) {
+	gNorm, mNorm := math.Sqrt(vec.Norm2(g)), math.Sqrt(vec.Norm2(m))
+	if gNorm == 0 || mNorm == 0 {
 		return
 	}
-	cosine := vec.Dot(g, m) / size / speed
-	trust := size / (size + float64(momentumWeight*speed))
+	cosine := vec.Dot(g, m) / gNorm / mNorm
+	confidence := gNorm / (gNorm + float64(momentumWeight*mNorm))
 	switch {
-	case cosine >= alignedCosine:
+	case cosine >= minAlignedCosine:
 	case cosine < 0:
-		share := shrinkStrength * -cosine * trust
-		vec.Axpy(g, T(share*-cosine*size/speed), m)
+		share := shrinkStrength * -cosine * confidence
+		vec.Axpy(g, T(share*-cosine*gNorm/mNorm), m)
 	default:
-		turn := float64((1 - cosine) * trust)
+		turn := float64((1 - cosine) * confidence)
 		keep := 1 - turn
 		// The norm of keep g/||g|| + turn m/||m||.
 		norm := math.Sqrt(float64(keep*keep) + float64(turn*turn) + float64(2*cosine*keep*turn))
 		vec.Scale(g, T(keep/norm))
-		vec.Axpy(g, T(turn/norm*size/speed), m)
+		vec.Axpy(g, T(turn/norm*gNorm/mNorm), m)
 	}
 }

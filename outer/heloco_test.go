@@ -20,7 +20,7 @@ func TestWorkedHeLoCo(t *testing.T) {
 		{[]float64{0, 0}, []float64{0, 0}},
 	} {
 		g := append([]float64(nil), c.g...)
-		align(g, m)
+		alignWithMomentum(g, m)
 		for i := range g {
 			if math.Abs(g[i]-c.want[i]) > 1e-12 {
 				t.Errorf("%v becomes %v, want %v", c.g, g, c.want)
@@ -45,12 +45,12 @@ func TestHeLoCoTurnsTowardsTheMomentum(t *testing.T) {
 		}
 		cosine := func() float64 { return vec.Dot(g, m) / math.Sqrt(vec.Norm2(g)*vec.Norm2(m)) }
 		before, norm := cosine(), math.Sqrt(vec.Norm2(g))
-		align(g, m)
+		alignWithMomentum(g, m)
 		after, length := cosine(), math.Sqrt(vec.Norm2(g))
 		switch {
 		case after < before-1e-9 || length > norm*(1+1e-9):
 			t.Fatalf("the cosine goes from %v to %v, the norm from %v to %v", before, after, norm, length)
-		case before >= alignedCosine && (after != before || length != norm):
+		case before >= minAlignedCosine && (after != before || length != norm):
 			t.Fatalf("cosine %v is changed", before)
 		case before > 0 && math.Abs(length/norm-1) > 1e-9:
 			t.Fatalf("cosine %v: the norm goes from %v to %v", before, norm, length)
@@ -60,12 +60,12 @@ func TestHeLoCoTurnsTowardsTheMomentum(t *testing.T) {
 
 // Every block is judged by itself.
 func TestHeLoCoWorksByBlock(t *testing.T) {
-	o := begin(HeLoCo{LR: 1, Momentum: .5}, 2*heLoCoBlock)
-	x, sum := make([]float64, 2*heLoCoBlock), make([]float64, 2*heLoCoBlock)
+	o := newStatefulOptimiser(HeLoCo{LR: 1, Momentum: .5}, 2*heLoCoBlockLen)
+	x, sum := make([]float64, 2*heLoCoBlockLen), make([]float64, 2*heLoCoBlockLen)
 	step := func(first, second float64) {
 		for i := range sum {
 			sum[i] = first
-			if i >= heLoCoBlock {
+			if i >= heLoCoBlockLen {
 				sum[i] = second
 			}
 		}
@@ -77,7 +77,7 @@ func TestHeLoCoWorksByBlock(t *testing.T) {
 	}
 	step(1, -1)
 	// The first block is aligned: m = 3/4. The second has cosine -1, trust 1/(1 + 3/2), share 1/5.
-	for i, want := range map[int]float64{0: -1.25 - 1 - .375, heLoCoBlock: -1.25 + .8 + .5*(.5*.8-.25)} {
+	for i, want := range map[int]float64{0: -1.25 - 1 - .375, heLoCoBlockLen: -1.25 + .8 + .5*(.5*.8-.25)} {
 		if math.Abs(x[i]-want) > 1e-12 {
 			t.Errorf("x[%d] = %v, want %v", i, x[i], want)
 		}

@@ -10,25 +10,26 @@ import (
 //	b = Momentum b + g      x -= LR (g + Momentum b)
 //
 // With Every = N above 1 it is delayed Nesterov (Liu et al. 2024, arXiv 2401.09135, algorithm 3,
-// with momentum activation c = 0), for versions that are made from one update each:
+// with momentum activation c = 0), for policies that commit one update per version:
 //
 //	first of N steps     b = Momentum b + g/N
 //	other steps          b = b + g/N
 //	last of N steps      x -= LR (g/N + Momentum b)
 //	other steps          x -= LR g/N
 //
-// So N versions move the model as one would that had the mean of their gradients.
+// N versions therefore move the model as far as a single step on the mean of their gradients.
 type Nesterov struct {
-	LR       float64 `yaml:"lr" range:"(0,)" doc:"learning rate"`
-	Momentum float64 `yaml:"momentum" range:"[0,1)" doc:"share of the last step that is kept"`
-	Every    int     `yaml:"every" unit:"versions" range:"[1,1000000000]" doc:"versions for each step of the momentum; for fedasync the number of clients at work (delayed Nesterov, arXiv 2401.09135)"`
+	LR       float64 `yaml:"lr" range:"(0,)" doc:"server learning rate"`
+	Momentum float64 `yaml:"momentum" range:"[0,1)" doc:"server momentum coefficient"`
+	Every    int     `yaml:"every" unit:"versions" range:"[1,1000000000]" doc:"momentum update interval of delayed Nesterov (arXiv 2401.09135); for fedasync, use the number of concurrently training clients"`
 }
 
-var nesterov = kind.Kind[Optimiser]{
+var nesterovKind = kind.Kind[Optimiser]{
 	Name: "nesterov", Doc: "Nesterov momentum, as in DiLoCo (Douillard et al. 2023)", Default: Nesterov{LR: 0.7, Momentum: 0.9, Every: 1},
 }
 
-// Memory implements Optimiser: b and, with a delay, the number of steps since b last acted.
+// Memory implements Optimiser. The state is the momentum buffer b and, for delayed Nesterov, the
+// number of steps since b was last applied.
 func (o Nesterov) Memory() (vectors, scalars int) { return 1, min(1, o.Every-1) }
 
 // Step32 implements Optimiser.
@@ -39,13 +40,13 @@ func (o Nesterov) Step64(s Step[float64]) { nesterovStep(o, s) }
 
 func nesterovStep[T vec.Float](o Nesterov, s Step[T]) {
 	scale, lr, buffer := s.Scale/T(o.Every), T(T(o.LR)*s.Rate), s.Vectors[0]
-	decay, ahead := T(o.Momentum), T(o.Momentum)
+	decay, lookahead := T(o.Momentum), T(o.Momentum)
 	if o.Every > 1 {
 		if s.Scalars[0] > 0 {
 			decay = 1
 		}
 		if s.Scalars[0]++; int(s.Scalars[0]) < o.Every {
-			ahead = 0
+			lookahead = 0
 		} else {
 			s.Scalars[0] = 0
 		}
@@ -54,7 +55,7 @@ func nesterovStep[T vec.Float](o Nesterov, s Step[T]) {
 		g := T(scale * v)
 		b := T(decay*buffer[i]) + g
 		buffer[i] = b
-		s.Next[i] = s.X[i] - T(lr*(g+T(ahead*b)))
+		s.Next[i] = s.X[i] - T(lr*(g+T(lookahead*b)))
 	}
 	clear(s.Sum)
 }

@@ -5,37 +5,38 @@ import (
 	"weir/vec"
 )
 
-// Optimiser is the server's optimiser. It treats the mean update of a window as a gradient.
+// Optimiser is a server optimiser. It treats the aggregated update of a window as a
+// pseudo-gradient.
 //
-// Convert every product before it is added. That forbids fused multiply-adds, so the result is the
-// same on every build.
+// Implementations must wrap every product in a type conversion before adding it, as in T(a*b) + c.
+// That prevents fused multiply-add, so the result is bit-identical on every platform.
 type Optimiser interface {
-	// Memory returns the size of the optimiser's memory between steps: the number of vectors of the
-	// model's size, and the number of scalars. All are 0 before the first step.
+	// Memory returns the size of the optimiser's state: the number of model-sized vectors and the
+	// number of scalars. The state is zero before the first step.
 	Memory() (vectors, scalars int)
-	// Step32 makes the next model of float32 parameters.
+	// Step32 computes the next model for float32 parameters.
 	Step32(s Step[float32])
 	// Step64 is Step32 for float64 parameters.
 	Step64(s Step[float64])
 }
 
-// Step is one step of an optimiser: Next = X - outer(Scale*Sum).
+// Step holds the arguments of one optimiser step: Next = X - outer(Scale*Sum).
 type Step[T vec.Float] struct {
-	Next  []T // the next model, which the step writes; may be X
-	X     []T // the model
-	Sum   []T // the window's weighted sum; the step clears it
-	Scale T   // Scale*Sum is the gradient
+	Next  []T // output: the next model; may alias X
+	X     []T // the current model
+	Sum   []T // the window's weighted sum; the optimiser must zero it
+	Scale T   // Scale*Sum is the pseudo-gradient
 	Rate  T   // multiplies the learning rate
 	*Memory[T]
 }
 
 // Optimisers is the table of all optimisers.
-var Optimisers = kind.NewTable("outer optimiser", sgd, nesterov, adam, co2, heloco, halpern)
+var Optimisers = kind.NewTable("outer optimiser", sgdKind, nesterovKind, adamKind, co2Kind, heLoCoKind, halpernKind)
 
-// Linear is an Optimiser without memory, whose step is x -= LR*gradient.
+// Linear is a stateless Optimiser whose step is x -= LR*gradient.
 type Linear interface{ LearningRate() float64 }
 
-// Default is plain averaging.
+// Default is SGD with learning rate 1, which is plain averaging.
 var Default Optimiser = SGD{LR: 1}
 
 // Memory is the state of an optimiser between steps.
@@ -44,7 +45,7 @@ type Memory[T vec.Float] struct {
 	Scalars []float64
 }
 
-// NewMemory returns the memory of an optimiser before its first step on d parameters.
+// NewMemory returns the initial state of an optimiser for d parameters.
 func NewMemory[T vec.Float](o Optimiser, d int) *Memory[T] {
 	vectors, scalars := o.Memory()
 	m := &Memory[T]{make([][]T, vectors), make([]float64, scalars)}
@@ -54,7 +55,7 @@ func NewMemory[T vec.Float](o Optimiser, d int) *Memory[T] {
 	return m
 }
 
-// Apply does one step of o.
+// Apply performs one step of o, calling Step32 or Step64 according to T.
 func Apply[T vec.Float](o Optimiser, s Step[T]) {
 	switch s := any(s).(type) {
 	case Step[float32]:

@@ -7,21 +7,23 @@ import (
 	"pgregory.net/rapid"
 )
 
-// begun is an optimiser with its memory.
-type begun struct {
+// statefulOptimiser is an optimiser with its memory.
+type statefulOptimiser struct {
 	Optimiser
 	memory *Memory[float64]
 }
 
-func begin(o Optimiser, d int) begun { return begun{o, NewMemory[float64](o, d)} }
+func newStatefulOptimiser(o Optimiser, d int) statefulOptimiser {
+	return statefulOptimiser{o, NewMemory[float64](o, d)}
+}
 
-func (b begun) Step(next, x, sum []float64, scale, rate float64) {
+func (b statefulOptimiser) Step(next, x, sum []float64, scale, rate float64) {
 	Apply(b.Optimiser, Step[float64]{next, x, sum, scale, rate, b.memory})
 }
 
 // Nesterov with lr .7, mu .9 on g = 1, 1, 0: docs/algorithms.md#outer-optimisers.
 func TestWorkedNesterov(t *testing.T) {
-	o := begin(Nesterov{LR: .7, Momentum: .9, Every: 1}, 1)
+	o := newStatefulOptimiser(Nesterov{LR: .7, Momentum: .9, Every: 1}, 1)
 	x := []float64{0}
 	for i, c := range []struct{ g, want float64 }{{1, -1.33}, {1, -3.227}, {0, -4.3043}} {
 		sum := []float64{c.g * 2}
@@ -37,7 +39,7 @@ func TestWorkedNesterov(t *testing.T) {
 
 // FedAdam's first two steps by hand: g = 1, beta1 .9, beta2 .99, eps .1, lr .5.
 func TestWorkedAdam(t *testing.T) {
-	o := begin(Adam{LR: .5, Beta1: .9, Beta2: .99, Epsilon: .1}, 1)
+	o := newStatefulOptimiser(Adam{LR: .5, Beta1: .9, Beta2: .99, Epsilon: .1}, 1)
 	x := []float64{0}
 	o.Step(x, x, []float64{1}, 1, 1)
 	want := -.5 * .1 / (.1 + .1) // m = .1, v = .01
@@ -54,9 +56,9 @@ func TestWorkedAdam(t *testing.T) {
 // AMSGrad is Adam until the gradients shrink; then it keeps dividing by their largest mean square.
 func TestWorkedAMSGrad(t *testing.T) {
 	c := Adam{LR: .5, Beta1: 0, Beta2: .75, Epsilon: .5}
-	plain := begin(c, 1)
+	plain := newStatefulOptimiser(c, 1)
 	c.AMSGrad = true
-	o := begin(c, 1)
+	o := newStatefulOptimiser(c, 1)
 	x, y := []float64{0}, []float64{0}
 	for i, want := range []struct{ g, amsgrad, adam float64 }{
 		{2, -2. / 3, -2. / 3},                                // v = 1
@@ -73,7 +75,7 @@ func TestWorkedAMSGrad(t *testing.T) {
 
 // Delayed Nesterov with lr 1/2, mu 1/2, N 2 on g = 4, 4, 0, 0: docs/algorithms.md#delayed-nesterov.
 func TestWorkedDelayedNesterov(t *testing.T) {
-	o := begin(Nesterov{LR: .5, Momentum: .5, Every: 2}, 1)
+	o := newStatefulOptimiser(Nesterov{LR: .5, Momentum: .5, Every: 2}, 1)
 	x := []float64{0}
 	for i, c := range []struct{ g, want float64 }{{4, -1}, {4, -3}, {0, -3}, {0, -3.5}} {
 		o.Step(x, x, []float64{c.g}, 1, 1)
@@ -89,7 +91,7 @@ func TestDelayedNesterovIsItsFormulas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lr, beta := rapid.Float64Range(.01, 2).Draw(t, "lr"), rapid.Float64Range(0, .99).Draw(t, "momentum")
 		n := rapid.IntRange(1, 8).Draw(t, "every")
-		o, whole := begin(Nesterov{LR: lr, Momentum: beta, Every: n}, 1), begin(Nesterov{LR: lr, Momentum: beta, Every: 1}, 1)
+		o, whole := newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: n}, 1), newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: 1}, 1)
 		x, plain, rounds := []float64{0}, 0.0, []float64{0}
 		m, sum := 0.0, 0.0
 		for step, g := range rapid.SliceOfN(rapid.Float64Range(-1, 1), 3*n, 3*n).Draw(t, "gradients") {

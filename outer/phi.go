@@ -5,7 +5,8 @@ import (
 	"strconv"
 )
 
-// Phi is CO2's bound on the outer momentum: a number above 0, or 0 for relative.
+// Phi is CO2's clipping threshold for the momentum: a positive number, or 0 for a threshold
+// relative to the gradients' running RMS.
 type Phi float64
 
 func (p Phi) String() string {
@@ -18,10 +19,10 @@ func (p Phi) String() string {
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (Phi) Pattern() string { return `relative` }
 
-// MarshalText writes the bound as UnmarshalText reads it.
+// MarshalText implements encoding.TextMarshaler.
 func (p Phi) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads a number or the word relative.
+// UnmarshalText parses a positive number or the word "relative".
 func (p *Phi) UnmarshalText(b []byte) error {
 	if string(b) == "relative" {
 		*p = 0

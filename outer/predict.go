@@ -8,16 +8,17 @@ type Predictable interface {
 	Coefficients() (lr, momentum float64)
 }
 
-// Predict writes into start where the model will be once the client's pending updates are applied:
-// docs/algorithms.md#predicted-starts. It repeats the outer step for each pending update, oldest
-// first, as if every client had sent the same.
+// Predict writes into start an estimate of the global model after the client's pending updates have
+// been applied: docs/algorithms.md#predicted-starts. It simulates the server step for each pending
+// update, oldest first, as if every client had sent the same update.
 //
-//	move = (newest - before) / apart     the newest step of a version: -lr Clip(m)
+//	move = (newest - before) / apart     the latest step per version: -lr Clip(m)
 //	move = momentum move - lr delta      start += move       for each pending delta
 //
-// For affine operators of equal curvature the mean of all clients' starts is exactly the model that
-// they would have waited for. Penalty and clip are ignored. Before is the version apart versions
-// before newest, or nil if the client has held none. Without pending updates start is newest.
+// For affine operators of equal curvature, the mean of all clients' predictions is exactly the
+// model that they would otherwise have waited for. The staleness penalty and clipping are ignored.
+// before is the model from apart versions before newest, or nil if the client has no earlier model.
+// Without pending updates, start equals newest.
 func Predict[T vec.Float](start []T, o Predictable, newest, before []T, apart uint64, pending ...[]T) {
 	copy(start, newest)
 	if len(pending) == 0 {

@@ -5,12 +5,12 @@ import (
 	"weir/vec"
 )
 
-// SGD is x -= LR*gradient. With rate 1 it is plain averaging.
+// SGD is the step x -= LR*gradient. With learning rate 1 it is plain averaging.
 type SGD struct {
-	LR float64 `yaml:"lr" range:"(0,)" doc:"learning rate"`
+	LR float64 `yaml:"lr" range:"(0,)" doc:"server learning rate"`
 }
 
-var sgd = kind.Kind[Optimiser]{Name: "sgd", Doc: "a step along the mean update; with rate 1, plain averaging", Default: SGD{LR: 1}}
+var sgdKind = kind.Kind[Optimiser]{Name: "sgd", Doc: "SGD on the aggregated update; with learning rate 1, plain averaging", Default: SGD{LR: 1}}
 
 // LearningRate implements Linear.
 func (o SGD) LearningRate() float64 { return o.LR }
@@ -27,8 +27,7 @@ func (o SGD) Step32(s Step[float32]) { vec.Step(s.Next, s.X, Factor(o, s.Scale, 
 // Step64 implements Optimiser.
 func (o SGD) Step64(s Step[float64]) { vec.Step(s.Next, s.X, Factor(o, s.Scale, s.Rate), s.Sum) }
 
-// Factor is the factor of the window's sum in a Linear step, which subtracts the product from the
-// model.
+// Factor returns the coefficient c of a Linear step x -= c*sum, where sum is the window's sum.
 func Factor[T vec.Float](o Linear, scale, rate T) T {
 	return T(T(T(o.LearningRate())*rate) * scale)
 }
