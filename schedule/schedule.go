@@ -1,7 +1,8 @@
-// Package schedule lets a learning rate change with the version of the model.
+// Package schedule implements learning rate schedules, as functions of the model version.
 //
-// A schedule names its own length, and does not take it from the end of the run. So a finished run
-// that goes on keeps its past. The equations are in docs/algorithms.md#schedules.
+// A schedule has its own length, independent of the run's stop condition, so extending a finished
+// run does not change its earlier learning rates. The equations are in
+// docs/algorithms.md#schedules.
 package schedule
 
 import (
@@ -11,32 +12,34 @@ import (
 	"weir/portable"
 )
 
-// Rule is the course of a rate after its warm-up.
+// Rule is a learning rate decay schedule, which applies after the warm-up.
 type Rule interface {
-	// Factor multiplies the rate that many versions after the warm-up. It is 1 at 0, and never grows.
+	// Factor returns the learning rate multiplier at the given number of versions after the
+	// warm-up. It is 1 at 0, and never increases.
 	Factor(versions uint64) float64
 }
 
 // Rules is the table of all schedules.
 var Rules = kind.NewTable("schedule",
-	kind.Kind[Rule]{Name: "constant", Doc: "the rate stays", Default: Constant{}},
-	kind.Kind[Rule]{Name: "step", Doc: "falls by a factor at regular versions", Default: Step{By: 0.99, Every: 1}},
-	kind.Kind[Rule]{Name: "cosine", Doc: "falls along half a cosine (Loshchilov and Hutter 2017)", Default: Cosine{End: 0.01}},
+	kind.Kind[Rule]{Name: "constant", Doc: "constant learning rate", Default: Constant{}},
+	kind.Kind[Rule]{Name: "step", Doc: "step decay: multiplies the learning rate by a factor at regular intervals", Default: Step{By: 0.99, Every: 1}},
+	kind.Kind[Rule]{Name: "cosine", Doc: "cosine annealing (Loshchilov and Hutter 2017)", Default: Cosine{End: 0.01}},
 )
 
-// Config chooses a schedule. The zero value keeps the rate.
+// Config selects a schedule. The zero value is a constant learning rate.
 type Config struct {
-	Rule   Rule `yaml:"kind" before:"constant" doc:"how the rate falls"`
-	Warmup int  `yaml:"warmup" unit:"versions" doc:"first versions, in which the rate rises to its value"`
+	Rule   Rule `yaml:"kind" before:"constant" doc:"learning rate schedule after the warm-up"`
+	Warmup int  `yaml:"warmup" unit:"versions" doc:"warm-up length: the learning rate rises linearly to its configured value"`
 }
 
-// Default keeps the rate.
+// Default is a constant learning rate without warm-up.
 var Default = Config{Rule: Constant{}}
 
-// Changes reports whether the rate ever differs from its value.
+// Changes reports whether the schedule ever changes the configured learning rate.
 func (c Config) Changes() bool { return c != Config{} && c != Default }
 
-// Factor multiplies the rate of what starts from a version. It is at most 1.
+// Factor returns the learning rate multiplier, at most 1, for a round or server step that starts
+// from the given version.
 func (c Config) Factor(version uint64) float64 {
 	switch warmup := uint64(c.Warmup); {
 	case version < warmup:
@@ -48,16 +51,16 @@ func (c Config) Factor(version uint64) float64 {
 	}
 }
 
-// Constant keeps the rate.
+// Constant keeps the learning rate unchanged.
 type Constant struct{}
 
 // Factor implements Rule.
 func (Constant) Factor(uint64) float64 { return 1 }
 
-// Step multiplies the rate by By after Every versions, again and again.
+// Step is step decay: it multiplies the learning rate by By after every Every versions.
 type Step struct {
-	By    float64 `yaml:"factor" range:"(0,1]" doc:"by which the rate is multiplied"`
-	Every int     `yaml:"every" unit:"versions" range:"[1,)" doc:"versions between two such steps"`
+	By    float64 `yaml:"factor" range:"(0,1]" doc:"decay factor that multiplies the learning rate"`
+	Every int     `yaml:"every" unit:"versions" range:"[1,)" doc:"decay interval: versions between two reductions of the learning rate"`
 }
 
 // Factor implements Rule.
@@ -65,10 +68,11 @@ func (s Step) Factor(versions uint64) float64 {
 	return portable.Pow(s.By, float64(versions/uint64(s.Every)))
 }
 
-// Cosine falls from 1 to End within Versions, and stays there.
+// Cosine is cosine annealing: the multiplier falls from 1 to End over Versions versions, and then
+// stays at End.
 type Cosine struct {
-	Versions int     `yaml:"versions" unit:"versions" example:"200" doc:"in which the rate falls"`
-	End      float64 `yaml:"end" range:"(0,1]" doc:"share of the rate that remains"`
+	Versions int     `yaml:"versions" unit:"versions" example:"200" doc:"annealing length: versions until the learning rate reaches its final value"`
+	End      float64 `yaml:"end" range:"(0,1]" doc:"final learning rate, as a fraction of the configured rate"`
 }
 
 // Check implements kind.Checker.
