@@ -6,26 +6,27 @@ import (
 	"weir/vec"
 )
 
-// keep is the weight of the old direction in the moving mean.
-const keep = 0.9
+// directionDecay is the weight of the previous direction in the exponential moving average.
+const directionDecay = 0.9
 
-// Direction is the moving mean of the model's steps, downhill like updates: g = .9 g + .1 (x_before
-// - x_after). A worker, or the simulator, keeps one for all its clients. A Direction is never
-// modified, so rounds that began earlier can keep theirs. Nil means that the model has not moved.
+// Direction is the exponential moving average of the model's steps, with the same sign as updates:
+// g = 0.9 g + 0.1 (x_before - x_after). A worker, or the simulator, keeps one Direction for all its
+// clients. A Direction is immutable, so rounds in progress can keep using an older value. Nil means
+// that the model has not moved yet.
 type Direction[T vec.Float] []T
 
-// Moved returns the direction after one more step.
+// Moved returns the direction after the model has moved from before to after.
 func (d Direction[T]) Moved(before, after []T) Direction[T] {
 	next := make(Direction[T], len(before))
 	vec.Sub(next, before, after)
-	vec.Scale(next, 1-keep)
+	vec.Scale(next, 1-directionDecay)
 	if d != nil {
-		vec.Axpy(next, keep, d)
+		vec.Axpy(next, directionDecay, d)
 	}
 	return next
 }
 
-// Cosine is the cosine between an update and the direction, NaN if either is 0.
+// Cosine returns the cosine similarity of an update and the direction, or NaN if either is zero.
 func (d Direction[T]) Cosine(update []T) float64 {
 	if d == nil {
 		return Unknown()

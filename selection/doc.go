@@ -1,15 +1,15 @@
-// Package selection draws the clients that work next.
+// Package selection implements client sampling: it selects the clients that train next.
 //
-// A selector draws from the free clients. All its input is values: what the ledger knows of each
-// client (Client), the progress of the run (Situation), and a seeded random source. So every node
-// draws the same clients for the same stated reasons (Choice), on every build.
+// A Selector samples from the idle (free) clients. Its only inputs are the ledger's statistics of
+// each client (Client), the run's progress (Situation), and a seeded random source. Every node
+// therefore selects the same clients with the same scores (Choice), on every platform.
 //
-//	random        every free client with the same probability
-//	all           every free client
-//	size          in proportion to the client's data
-//	powerofchoice candidates by size; those with the largest last loss are kept (arXiv 2010.01243)
-//	oort          by statistical and system utility, plus clients never heard (Lai et al., OSDI 2021)
-//	heteroselect  by a softmax over a score of five components (arXiv 2508.06692v1)
+//	random        uniform sampling
+//	all           every idle client
+//	size          proportional to the client's dataset size
+//	powerofchoice samples candidates by size, keeps the highest last losses (arXiv 2010.01243)
+//	oort          statistical and system utility, with exploration (Lai et al., OSDI 2021)
+//	heteroselect  softmax over a score with five components (arXiv 2508.06692v1)
 //
 // The equations are in docs/algorithms.md#client-selection.
 //
@@ -17,16 +17,17 @@
 //
 // The papers leave these cases open:
 //
-//   - A client that was never heard, that is, has never sent an update, has no loss. Heteroselect
-//     gives it the value 1/2; powerofchoice tries it first.
+//   - An unexplored client, which has never sent an update, has no loss. Heteroselect gives it the
+//     value 1/2; powerofchoice tries it first.
 //   - NaN and infinity count as missing.
 //   - Equal scores make the draw uniform. A component that is equal for all candidates is 0.
-//   - A request for more clients than are free returns all that are free.
+//   - A request for more clients than are idle returns all idle clients.
 //   - When oort's blacklist leaves fewer clients than requested, the blacklist is ignored.
 //
 // # Diversity without vectors
 //
-// Diversity compares a client's last update with the direction of the model, a moving mean of its
-// steps (Direction). The client computes the cosine when it makes the update and sends that one
-// number. So the server keeps no vector for a client, and the cosine is as old as the update.
+// The diversity component compares a client's last update with the model's direction, a moving
+// average of its steps (Direction). The client computes the cosine similarity along with the
+// update, and sends only that number. The server therefore stores no vector per client, and the
+// cosine is as stale as the update.
 package selection

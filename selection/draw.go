@@ -2,103 +2,103 @@ package selection
 
 import "math/rand/v2"
 
-// urn draws without replacement, in proportion to the remaining weights. It is a binary tree of
-// sums: O(n) to fill, O(log n) a draw. Every sum is computed from its two children and never by
-// subtraction, so removed weights leave no rounding error.
-type urn struct {
-	sums   []float64 // the root is 1, the children of i are 2i and 2i+1, the leaves begin at leaves
-	leaves int
-	n      int
+// sumTree implements weighted sampling without replacement, in O(n) to build and O(log n) per draw.
+// Every inner node is recomputed from its two children, never by subtraction, so removing a weight
+// leaves no rounding error.
+type sumTree struct {
+	sums      []float64 // heap layout: the root is at 1, node i has children 2i and 2i+1, leaves start at leafCount
+	leafCount int
+	itemCount int
 }
 
-// fill sets the weights, none of them negative.
-func (u *urn) fill(weights []float64) {
-	u.n, u.leaves = len(weights), 1
-	for u.leaves < u.n {
-		u.leaves *= 2
+// setWeights builds the tree. No weight may be negative.
+func (u *sumTree) setWeights(weights []float64) {
+	u.itemCount, u.leafCount = len(weights), 1
+	for u.leafCount < u.itemCount {
+		u.leafCount *= 2
 	}
-	if cap(u.sums) < 2*u.leaves {
-		u.sums = make([]float64, 2*u.leaves)
+	if cap(u.sums) < 2*u.leafCount {
+		u.sums = make([]float64, 2*u.leafCount)
 	}
-	u.sums = u.sums[:2*u.leaves]
-	copy(u.sums[u.leaves:], weights)
-	clear(u.sums[u.leaves+u.n:])
-	for i := u.leaves - 1; i >= 1; i-- {
+	u.sums = u.sums[:2*u.leafCount]
+	copy(u.sums[u.leafCount:], weights)
+	clear(u.sums[u.leafCount+u.itemCount:])
+	for i := u.leafCount - 1; i >= 1; i-- {
 		u.sums[i] = u.sums[2*i] + u.sums[2*i+1]
 	}
 }
 
-// total is the sum of the remaining weights.
-func (u *urn) total() float64 { return u.sums[1] }
+// totalWeight returns the sum of the remaining weights.
+func (u *sumTree) totalWeight() float64 { return u.sums[1] }
 
-// draw removes and returns an item of positive weight. Total must be positive.
-func (u *urn) draw(random *rand.Rand) int {
-	level := float64(random.Float64() * u.total())
+// draw samples an index with positive weight, and removes it. The total weight must be positive.
+func (u *sumTree) draw(random *rand.Rand) int {
+	level := float64(random.Float64() * u.totalWeight())
 	at := 1
-	for at < u.leaves {
+	for at < u.leafCount {
 		at *= 2
 		if left := u.sums[at]; level >= left && u.sums[at+1] > 0 {
 			level -= left
 			at++
 		}
 	}
-	u.take(at)
-	return at - u.leaves
+	u.removeLeaf(at)
+	return at - u.leafCount
 }
 
-// take removes a leaf.
-func (u *urn) take(at int) {
+// removeLeaf sets a leaf's weight to 0 and updates its ancestors.
+func (u *sumTree) removeLeaf(at int) {
 	u.sums[at] = 0
 	for at /= 2; at >= 1; at /= 2 {
 		u.sums[at] = u.sums[2*at] + u.sums[2*at+1]
 	}
 }
 
-// picked lists the chosen clients by their places among the free clients, in the order of the draw.
-type picked struct {
-	places []int
-	taken  []bool
-	ids    []uint32
+// selectedSet lists the selected clients, as indices into the idle list, in order of selection.
+type selectedSet struct {
+	indices    []int
+	isSelected []bool
+	clientIDs  []uint32
 }
 
-// none empties the list, for n free clients.
-func (p *picked) none(n int) {
-	p.places = p.places[:0]
-	if cap(p.taken) < n {
-		p.taken = make([]bool, n)
+// reset empties the set, for an idle list of n clients.
+func (p *selectedSet) reset(n int) {
+	p.indices = p.indices[:0]
+	if cap(p.isSelected) < n {
+		p.isSelected = make([]bool, n)
 	}
-	p.taken = p.taken[:n]
-	clear(p.taken)
+	p.isSelected = p.isSelected[:n]
+	clear(p.isSelected)
 }
 
-func (p *picked) add(place int) {
-	p.places = append(p.places, place)
-	p.taken[place] = true
+func (p *selectedSet) add(index int) {
+	p.indices = append(p.indices, index)
+	p.isSelected[index] = true
 }
 
-// toEnd moves the picked clients to the end of free, in the order of the draw. The others keep
-// their order.
-func (p *picked) toEnd(free []uint32) {
-	p.ids = p.ids[:0]
-	for _, at := range p.places {
-		p.ids = append(p.ids, free[at])
+// moveToEnd moves the selected clients to the end of free, in order of selection. The other clients
+// keep their order.
+func (p *selectedSet) moveToEnd(free []uint32) {
+	p.clientIDs = p.clientIDs[:0]
+	for _, at := range p.indices {
+		p.clientIDs = append(p.clientIDs, free[at])
 	}
 	kept := 0
 	for at, id := range free {
-		if !p.taken[at] {
+		if !p.isSelected[at] {
 			free[kept] = id
 			kept++
 		}
 	}
-	copy(free[kept:], p.ids)
+	copy(free[kept:], p.clientIDs)
 }
 
-// kth returns the k-th smallest of values, counted from 0, and reorders them: O(n) on average
-// (Hoare 1961). Values must not contain NaN.
-func kth(values []float64, k int) float64 {
+// quickselect returns the k-th smallest of values, counting from 0, in O(n) on average (Hoare
+// 1961). It reorders values, which must not contain NaN.
+func quickselect(values []float64, k int) float64 {
 	lo, hi := 0, len(values)-1
 	for lo < hi {
-		pivot := median3(values[lo], values[lo+(hi-lo)/2], values[hi])
+		pivot := medianOfThree(values[lo], values[lo+(hi-lo)/2], values[hi])
 		i, j := lo, hi
 		for i <= j {
 			for values[i] < pivot {
@@ -125,4 +125,4 @@ func kth(values []float64, k int) float64 {
 	return values[k]
 }
 
-func median3(a, b, c float64) float64 { return max(min(a, b), min(max(a, b), c)) }
+func medianOfThree(a, b, c float64) float64 { return max(min(a, b), min(max(a, b), c)) }

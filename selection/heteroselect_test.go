@@ -34,7 +34,7 @@ func TestProbabilitiesAddUpToOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 60).Draw(t, "n")
 		sum := 0.0
-		for i, p := range probabilities(anyHeteroSelect(t), some(t, n), numbered(n)) {
+		for i, p := range probabilities(anyHeteroSelect(t), anySituation(t, n), numbered(n)) {
 			if !(p > 0) {
 				t.Fatalf("client %d has probability %v", i, p)
 			}
@@ -49,7 +49,7 @@ func TestProbabilitiesAddUpToOne(t *testing.T) {
 func TestRelabellingClientsRelabelsTheResult(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "n")
-		c, s := anyHeteroSelect(t), some(t, n)
+		c, s := anyHeteroSelect(t), anySituation(t, n)
 		order := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "order"), 0)).Perm(n)
 		moved := s
 		moved.Clients = make([]Client, n)
@@ -68,7 +68,7 @@ func TestRelabellingClientsRelabelsTheResult(t *testing.T) {
 func TestEqualClientsAreDrawnAlike(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "n")
-		s := some(t, n)
+		s := anySituation(t, n)
 		for i := range s.Clients {
 			s.Clients[i] = s.Clients[0]
 		}
@@ -84,7 +84,7 @@ func TestEqualClientsAreDrawnAlike(t *testing.T) {
 func TestLossesMayBeScaled(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "n")
-		c, s := anyHeteroSelect(t), some(t, n)
+		c, s := anyHeteroSelect(t), anySituation(t, n)
 		c.Value = "loss"
 		a, b := rapid.Float64Range(.01, 100).Draw(t, "a"), rapid.Float64Range(-50, 50).Draw(t, "b")
 		scaled := s
@@ -128,13 +128,13 @@ func TestComponentsPreferWhatTheyAreFor(t *testing.T) {
 func TestValueBySizeIsOortsReward(t *testing.T) {
 	c := published()
 	c.Value, c.Weights = "size-rms", Weights{Value: 1}
-	h := scored{HeteroSelect: c}
+	h := heteroSelector{HeteroSelect: c}
 	s := Situation{
 		Round:   2,
 		Clients: []Client{{Samples: 10, RMS: 3, Loss: 9}, {Samples: 40, RMS: 1, Loss: 1}, {Samples: 20, RMS: 1, Loss: 5}},
 	}
-	h.scorer.measure(s, numbered(3), c.Value)
-	near(t, "V", h.scorer.parts[Value], []float64{.5, 1, 0})
+	h.scorer.computeComponents(s, numbered(3), c.Value)
+	near(t, "V", h.scorer.components[Value], []float64{.5, 1, 0})
 }
 
 // Without headroom theta falls from 1 on a cosine to .08; the mean client sends theta, a better
@@ -150,7 +150,7 @@ func TestDensityFollowsTheScore(t *testing.T) {
 		{0, 0, .5, .54}, // all scores equal
 		{.5, .5, 1.0 / 3, .08 + .92*.75},
 	} {
-		if got := density(tt.score, tt.mean, tt.progress); math.Abs(got-tt.want) > 1e-12 {
+		if got := decayingDensity(tt.score, tt.mean, tt.progress); math.Abs(got-tt.want) > 1e-12 {
 			t.Errorf("score %v of mean %v at %v: %v, want %v", tt.score, tt.mean, tt.progress, got, tt.want)
 		}
 	}
@@ -159,7 +159,7 @@ func TestDensityFollowsTheScore(t *testing.T) {
 // With headroom the chosen clients send the configured share on average, in rounds and one by one.
 func TestDensitiesHaveTheConfiguredMean(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h, s := anyHeteroSelect(t), some(t, 40)
+		h, s := anyHeteroSelect(t), anySituation(t, 40)
 		h.Headroom, s.Density = 64, 0.001
 		selector, random := h.New(), rand.New(rand.NewPCG(1, 2))
 		for m, draws := range map[int]int{10: 1, 1: 2000} {
@@ -173,7 +173,7 @@ func TestDensitiesHaveTheConfiguredMean(t *testing.T) {
 					}
 				}
 			}
-			if within := leastPart + 0.25*float64(min(1, draws-1)); math.Abs(mean/s.Density-1) > within {
+			if within := minDensityFactor + 0.25*float64(min(1, draws-1)); math.Abs(mean/s.Density-1) > within {
 				t.Fatalf("%d at once send %v on average", m, mean)
 			}
 		}

@@ -8,14 +8,14 @@ import (
 
 func TestExplorationFallsToThreeTenths(t *testing.T) {
 	for round, want := range map[uint64]float64{0: .9, 1: .882, 10: .9 * math.Pow(.98, 10), 54: .9 * math.Pow(.98, 54), 55: .3, 1000: .3} {
-		if got := exploration(round); math.Abs(got-want) > 1e-12 {
+		if got := explorationRate(round); math.Abs(got-want) > 1e-12 {
 			t.Errorf("round %d: %v, want %v", round, got, want)
 		}
 	}
 }
 
-// heard are n clients of equal speed whose rewards rise with their number.
-func heard(n int) []Client {
+// exploredClients are n clients of equal speed whose rewards rise with their number.
+func exploredClients(n int) []Client {
 	clients := make([]Client, n)
 	for i := range clients {
 		clients[i] = Client{Samples: 1, RMS: 1 + float64(i), Loss: 1, Duration: 1, Chosen: 1, Last: 1, Cosine: Unknown()}
@@ -24,7 +24,7 @@ func heard(n int) []Client {
 }
 
 func TestOortSplitsIntoExploredAndNew(t *testing.T) {
-	s := Situation{Round: 100, Clients: heard(40)}
+	s := Situation{Round: 100, Clients: exploredClients(40)}
 	for i := 20; i < 40; i++ { // never heard
 		s.Clients[i] = Client{Samples: 1, RMS: Unknown(), Loss: Unknown(), Duration: Unknown()}
 	}
@@ -45,15 +45,15 @@ func TestOortSplitsIntoExploredAndNew(t *testing.T) {
 }
 
 func TestSlowClientsArePenalised(t *testing.T) {
-	s := Situation{Round: 5, Clients: heard(10)}
+	s := Situation{Round: 5, Clients: exploredClients(10)}
 	for i := range s.Clients {
 		s.Clients[i].RMS = 2
 	}
 	s.Clients[3].Duration = 4
-	o := utility{Oort: Oort{Penalty: 2}}
-	o.sort(s, numbered(10), 1)
-	o.score(s)
-	near(t, "utility of the slow one", o.scores[3:4], []float64{o.scores[0] / 16})
+	o := oortSelector{Oort: Oort{Penalty: 2}}
+	o.partitionClients(s, numbered(10), 1)
+	o.computeUtilities(s)
+	near(t, "utility of the slow one", o.utilities[3:4], []float64{o.utilities[0] / 16})
 }
 
 // A client past the blacklist stands back for others, but not when that leaves too few.
@@ -64,7 +64,7 @@ func TestBlacklist(t *testing.T) {
 		selector.Choose(Situation{Round: 90, Clients: clients}, free, m, rand.New(rand.NewPCG(1, 0)))
 		return free[len(free)-m:]
 	}
-	clients := heard(6)
+	clients := exploredClients(6)
 	for i := 3; i < 6; i++ {
 		clients[i].Chosen = 6
 	}
@@ -84,7 +84,7 @@ func TestBlacklist(t *testing.T) {
 // The least utilities there can be: rewards of 0 in the first round, when chance has nothing to go
 // by.
 func TestOortOfClientsWithoutUtility(t *testing.T) {
-	clients := heard(5)
+	clients := exploredClients(5)
 	for i := range clients {
 		clients[i].RMS = 0
 	}
@@ -99,7 +99,7 @@ func TestOortOfClientsWithoutUtility(t *testing.T) {
 func TestPacer(t *testing.T) {
 	spans := func(p Pace, utilities ...float64) Pace {
 		for _, u := range utilities {
-			for range paceRounds {
+			for range pacerSpanRounds {
 				p = p.Next(u)
 			}
 		}
@@ -126,7 +126,7 @@ func TestPacer(t *testing.T) {
 }
 
 func TestPowerOfChoiceKeepsTheLargestLosses(t *testing.T) {
-	clients := heard(6)
+	clients := exploredClients(6)
 	for i := range clients {
 		clients[i].Loss = float64(i)
 	}

@@ -7,119 +7,123 @@ import (
 	"weir/kind"
 )
 
-// Rule is a kind of selection. Its fields are the settings, and its Selector does the work.
+// Rule is a client sampling strategy. Its fields are the settings, and New returns the Selector
+// that implements it.
 //
-// A rule that needs more than the list of free clients implements some of the interfaces below.
+// A rule that needs more than the list of idle clients implements the optional interfaces below.
 type Rule interface{ New() Selector }
 
 // Rules is the table of all selection rules.
-var Rules = kind.NewTable("selection rule", random, all, size, powerOfChoice, oort, heteroSelect)
+var Rules = kind.NewTable("selection rule", randomKind, allKind, sizeKind, powerOfChoiceKind, oortKind, heteroSelectKind)
 
-// Everyone is a Rule that keeps all clients at work.
+// Everyone marks a Rule with full participation: all clients train all the time.
 type Everyone interface{ ChoosesAll() }
 
-// Informed is a Rule that uses statistics of the clients (Client). They are kept only for such
-// rules.
+// Informed marks a Rule that uses per-client statistics (Client). The ledger maintains them only
+// for such rules.
 type Informed interface{ UsesClients() }
 
-// Paced is a Rule that uses Situation.Pace.
+// Paced marks a Rule that uses Oort's pacer, Situation.Pace.
 type Paced interface{ UsesPace() }
 
 // Directed is a Rule that may use Client.Cosine, which the clients must then send.
 type Directed interface{ UsesCosine() bool }
 
-// Adaptive is a Rule that may choose how much of its update a client sends: Choice.Density.
+// Adaptive is a Rule that may set each client's sparsification density, Choice.Density.
 type Adaptive interface{ AdaptsDensity() bool }
 
 // Config chooses the selection rule.
 type Config struct {
-	Rule Rule `yaml:"kind" doc:"how the clients that work next are drawn among the free ones"`
+	Rule Rule `yaml:"kind" doc:"client sampling strategy: how the next clients are selected from the idle ones"`
 }
 
 // DefaultConfig returns the rule random.
 func DefaultConfig() Config { return Config{Rule: Random{}} }
 
-// ChoosesAll reports whether all clients always work.
+// ChoosesAll reports whether the rule uses full participation.
 func (c Config) ChoosesAll() bool {
 	_, all := c.Rule.(Everyone)
 	return all
 }
 
-// Informed reports whether the rule uses statistics of the clients.
+// Informed reports whether the rule uses per-client statistics.
 func (c Config) Informed() bool {
 	_, informed := c.Rule.(Informed)
 	return informed
 }
 
-// Paced reports whether the rule uses the pace.
+// Paced reports whether the rule uses Oort's pacer.
 func (c Config) Paced() bool {
 	_, paced := c.Rule.(Paced)
 	return paced
 }
 
-// Directed reports whether clients must send the cosines of their updates.
+// Directed reports whether clients must report the cosine between their update and the model's
+// Direction.
 func (c Config) Directed() bool {
 	d, ok := c.Rule.(Directed)
 	return ok && d.UsesCosine()
 }
 
-// AdaptsDensity reports whether the rule chooses how much of an update is sent.
+// AdaptsDensity reports whether the rule sets each client's sparsification density.
 func (c Config) AdaptsDensity() bool {
 	a, ok := c.Rule.(Adaptive)
 	return ok && a.AdaptsDensity()
 }
 
-// Headroom is the most that the rule lets a client send, in times compress.density. It is 0 if no
-// client sends more than that.
+// Headroom returns the maximum density that the rule may assign, as a multiple of compress.density.
+// It is 0 if the rule never exceeds compress.density.
 func (c Config) Headroom() float64 {
 	h, _ := c.Rule.(HeteroSelect)
 	return h.Headroom
 }
 
-// Unknown (NaN) marks a missing value.
+// Unknown returns NaN, which marks a missing value.
 func Unknown() float64 { return math.NaN() }
 
-// Client has the statistics of a client that selection uses.
+// Client holds the per-client statistics that selection rules use.
 type Client struct {
-	Samples  float64 // n_k: how much data it holds
-	Chosen   uint64  // number of rounds that it was assigned
-	Last     uint64  // Situation.Round of its last assignment; 0 for never
-	Loss     float64 // mean loss over the samples of its last round; unknown before it was heard
-	RMS      float64 // root of the mean square of these losses
-	Cosine   float64 // between its last update and the direction in which the model moved before
-	Duration float64 // seconds from its last assignment to its update's arrival
+	Samples  float64 // size n_k of the client's dataset
+	Chosen   uint64  // number of times the client was selected
+	Last     uint64  // Situation.Round when the client was last selected; 0 if never
+	Loss     float64 // mean training loss in the client's last round; NaN before its first update
+	RMS      float64 // root mean square of the per-sample losses in that round
+	Cosine   float64 // cosine similarity of the client's last update and the model's Direction
+	Duration float64 // seconds from the client's last assignment to the arrival of its update
 }
 
-// Reward is Oort's statistical utility |B| sqrt(mean loss^2), NaN before the client was heard.
+// Reward returns Oort's statistical utility |B| sqrt(mean loss^2), or NaN before the client's first
+// update.
 func (c *Client) Reward() float64 { return float64(c.Samples * c.RMS) }
 
-// Situation is the state of a run when clients are selected.
+// Situation is the run state that a Selector sees.
 type Situation struct {
-	Round    uint64   // number of the version that they will help to make, from 1
-	Progress float64  // fraction of the run that is over: t/T, or 0 if T is unknown
-	Clients  []Client // by number; nil for a rule that is not Informed
+	Round    uint64   // number of the next model version, starting at 1
+	Progress float64  // completed fraction t/T of the run; 0 if T is unknown
+	Clients  []Client // indexed by client ID; nil unless the rule is Informed
 	Pace     Pace
 	Density  float64 // compress.density; 0 if the compressor has none
 }
 
-// Choice is the reason for which a client was chosen.
+// Choice records why a client was selected.
 type Choice struct {
-	Score       float64 // by which clients are compared; 1 for all clients in a uniform draw
-	Probability float64 // of being drawn first; NaN without a single draw (oort, powerofchoice)
+	Score       float64 // the value by which the rule ranks clients; 1 under uniform sampling
+	Probability float64 // probability of being drawn first; NaN for multi-stage rules (oort, powerofchoice)
 	Components  Components
-	Density     float64 // share of its update that the client is to send; 0 is as configured
+	Density     float64 // fraction of its update that the client must send; 0 means compress.density
 }
 
-// NewChoice returns a choice of a rule whose scores have no components.
+// NewChoice returns a Choice for a rule whose score has no components.
 func NewChoice(score, probability float64) Choice {
 	none := Unknown()
 	return Choice{Score: score, Probability: probability, Components: Components{none, none, none, none, none}}
 }
 
-// Components are those of heteroselect's score, in the order of Names; NaN for other rules.
+// Components holds the components of HeteroSelect's score, in the order of Names. They are NaN for
+// other rules.
 type Components [5]float64
 
-// The components.
+// Indices into Components.
 const (
 	Value = iota
 	Diversity
@@ -131,11 +135,12 @@ const (
 // Names returns the components' names.
 func Names() []string { return []string{"value", "diversity", "fairness", "staleness", "speed"} }
 
-// Selector draws clients. It holds only scratch memory.
+// Selector samples clients. It keeps no state between calls, only scratch buffers.
 type Selector interface {
-	// Choose moves m of the free clients, or all if there are fewer, to the end of free, in the
-	// order in which they start. It returns the reason for each, valid until the next call.
+	// Choose selects m of the idle clients in free, or all if there are fewer, and moves them to
+	// the end of free in the order in which they start. It returns a Choice for each, valid until
+	// the next call.
 	Choose(s Situation, free []uint32, m int, random *rand.Rand) []Choice
 }
 
-func finite(v float64) bool { return v-v == 0 }
+func isFinite(v float64) bool { return v-v == 0 }

@@ -12,8 +12,8 @@ import (
 	"weir/kind"
 )
 
-// some draws what may be known of n clients, of whom some were never heard and some sent nonsense.
-func some(t *rapid.T, n int) Situation {
+// anySituation draws what may be known of n clients, of whom some were never heard and some sent nonsense.
+func anySituation(t *rapid.T, n int) Situation {
 	random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "clients"), 0))
 	s := Situation{Round: 1 + random.Uint64N(200), Progress: random.Float64(), Clients: make([]Client, n)}
 	for i := range s.Clients {
@@ -52,7 +52,7 @@ func TestChosenAreDistinctAndNobodyIsLost(t *testing.T) {
 		m := rapid.IntRange(0, n+5).Draw(t, "m") // more than are free: all that are
 		s := anyRule(t).New()
 		free := numbered(n)
-		choices := s.Choose(some(t, n), free, m, rand.New(rand.NewPCG(1, 2)))
+		choices := s.Choose(anySituation(t, n), free, m, rand.New(rand.NewPCG(1, 2)))
 		if len(choices) != min(m, n) {
 			t.Fatalf("chose %d of %d, want %d", len(choices), n, min(m, n))
 		}
@@ -74,10 +74,10 @@ func TestChosenAreDistinctAndNobodyIsLost(t *testing.T) {
 func TestChoiceDependsOnItsArgumentsAlone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rule, n := anyRule(t), rapid.IntRange(1, 40).Draw(t, "n")
-		s, m := some(t, n), rapid.IntRange(1, n).Draw(t, "m")
+		s, m := anySituation(t, n), rapid.IntRange(1, n).Draw(t, "m")
 		one := rule.New()
 		two := rule.New()
-		two.Choose(some(t, 60), numbered(60), 7, rand.New(rand.NewPCG(9, 9)))
+		two.Choose(anySituation(t, 60), numbered(60), 7, rand.New(rand.NewPCG(9, 9)))
 		a, b := numbered(n), numbered(n)
 		one.Choose(s, a, m, rand.New(rand.NewPCG(3, 4)))
 		two.Choose(s, b, m, rand.New(rand.NewPCG(3, 4)))
@@ -157,7 +157,7 @@ func TestSmallestByRank(t *testing.T) {
 		}
 		k := rapid.IntRange(0, len(values)-1).Draw(t, "k")
 		want := slices.Sorted(slices.Values(values))[k]
-		if got := kth(slices.Clone(values), k); got != want {
+		if got := quickselect(slices.Clone(values), k); got != want {
 			t.Fatalf("%v, want %v", got, want)
 		}
 	})

@@ -6,51 +6,51 @@ import (
 	"weir/kind"
 )
 
-// Size draws clients in proportion to their data.
+// Size samples clients in proportion to their dataset size.
 type Size struct{}
 
-var size = kind.Kind[Rule]{Name: "size", Doc: "in proportion to the client's data", Default: Size{}}
+var sizeKind = kind.Kind[Rule]{Name: "size", Doc: "sampling proportional to the client's dataset size", Default: Size{}}
 
 // New implements Rule.
-func (Size) New() Selector { return &bySize{} }
+func (Size) New() Selector { return &sizeSelector{} }
 
 // UsesClients implements Informed.
 func (Size) UsesClients() {}
 
-// bySize draws clients in proportion to their data. O(n).
-type bySize struct{ weighted }
+// sizeSelector is the Selector of the Size rule. It takes O(n).
+type sizeSelector struct{ weightedSampler }
 
-func (b *bySize) Choose(s Situation, free []uint32, m int, random *rand.Rand) []Choice {
-	b.draw(s, free, min(m, len(free)), random)
-	b.picked.toEnd(free)
+func (b *sizeSelector) Choose(s Situation, free []uint32, m int, random *rand.Rand) []Choice {
+	b.sampleBySize(s, free, min(m, len(free)), random)
+	b.selected.moveToEnd(free)
 	return b.choices
 }
 
-// draw picks m places of free.
-func (b *bySize) draw(s Situation, free []uint32, m int, random *rand.Rand) {
+// sampleBySize samples m indices of free, in proportion to the clients' dataset sizes.
+func (b *sizeSelector) sampleBySize(s Situation, free []uint32, m int, random *rand.Rand) {
 	b.weights = b.weights[:0]
 	for _, id := range free {
 		b.weights = append(b.weights, s.Clients[id].Samples)
 	}
-	b.pick(m, random)
+	b.sample(m, random)
 }
 
-// weighted picks places in proportion to their weights.
-type weighted struct {
-	weights []float64
-	urn     urn
-	picked  picked
-	choices []Choice
+// weightedSampler samples indices without replacement, in proportion to their weights.
+type weightedSampler struct {
+	weights  []float64
+	tree     sumTree
+	selected selectedSet
+	choices  []Choice
 }
 
-func (w *weighted) pick(m int, random *rand.Rand) {
-	w.urn.fill(w.weights)
-	w.picked.none(len(w.weights))
+func (w *weightedSampler) sample(m int, random *rand.Rand) {
+	w.tree.setWeights(w.weights)
+	w.selected.reset(len(w.weights))
 	w.choices = w.choices[:0]
-	total := w.urn.total()
+	total := w.tree.totalWeight()
 	for range m {
-		at := w.urn.draw(random)
-		w.picked.add(at)
+		at := w.tree.draw(random)
+		w.selected.add(at)
 		w.choices = append(w.choices, NewChoice(w.weights[at], w.weights[at]/total))
 	}
 }

@@ -6,33 +6,32 @@ import (
 	"weir/kind"
 )
 
-// Random draws every free client with the same probability.
+// Random samples uniformly from the idle clients.
 type Random struct{}
 
-var random = kind.Kind[Rule]{Name: "random", Doc: "every free client with the same probability", Default: Random{}}
+var randomKind = kind.Kind[Rule]{Name: "random", Doc: "uniform random sampling of the idle clients", Default: Random{}}
 
 // New implements Rule.
-func (Random) New() Selector { return &uniform{} }
+func (Random) New() Selector { return &uniformSelector{} }
 
-// All keeps every client at work.
+// All selects every idle client (full participation).
 type All struct{}
 
-var all = kind.Kind[Rule]{Name: "all", Doc: "every free client", Default: All{}}
+var allKind = kind.Kind[Rule]{Name: "all", Doc: "full participation: every idle client is selected", Default: All{}}
 
 // New implements Rule.
-func (All) New() Selector { return &everyone{} }
+func (All) New() Selector { return &allSelector{} }
 
 // ChoosesAll implements Everyone.
 func (All) ChoosesAll() {}
 
-// uniform draws every free client with the same probability, by a Fisher-Yates shuffle that stops
-// after m. O(m).
-type uniform struct{ choices []Choice }
+// uniformSelector samples uniformly, in O(m), with a Fisher-Yates shuffle that stops after m steps.
+type uniformSelector struct{ choices []Choice }
 
-func (u *uniform) Choose(_ Situation, free []uint32, m int, random *rand.Rand) []Choice {
+func (u *uniformSelector) Choose(_ Situation, free []uint32, m int, random *rand.Rand) []Choice {
 	rest := len(free)
 	m = min(m, rest)
-	u.choices = alike(u.choices, m, rest)
+	u.choices = uniformChoices(u.choices, m, rest)
 	for range m {
 		pick := random.IntN(rest)
 		rest--
@@ -41,16 +40,16 @@ func (u *uniform) Choose(_ Situation, free []uint32, m int, random *rand.Rand) [
 	return u.choices
 }
 
-// everyone takes the free clients in their order, for runs in which all clients always work.
-type everyone struct{ choices []Choice }
+// allSelector takes the idle clients in list order, for runs with full participation.
+type allSelector struct{ choices []Choice }
 
-func (e *everyone) Choose(_ Situation, free []uint32, m int, _ *rand.Rand) []Choice {
-	e.choices = alike(e.choices, min(m, len(free)), len(free))
+func (e *allSelector) Choose(_ Situation, free []uint32, m int, _ *rand.Rand) []Choice {
+	e.choices = uniformChoices(e.choices, min(m, len(free)), len(free))
 	return e.choices
 }
 
-// alike returns the reasons of m clients drawn uniformly out of n.
-func alike(dst []Choice, m, n int) []Choice {
+// uniformChoices returns the Choices of m clients that were sampled uniformly from n.
+func uniformChoices(dst []Choice, m, n int) []Choice {
 	dst = dst[:0]
 	for range m {
 		dst = append(dst, NewChoice(1, 1/float64(n)))

@@ -25,43 +25,43 @@ func published() HeteroSelect {
 }
 
 func TestHeteroSelectWorked(t *testing.T) {
-	h := scored{HeteroSelect: published()}
+	h := heteroSelector{HeteroSelect: published()}
 	s, ids := worked()
-	h.scorer.measure(s, ids, h.Value)
-	h.scorer.add(h.Weights.list())
-	h.softmax(h.temperature(s.Progress))
+	h.scorer.computeComponents(s, ids, h.Value)
+	h.scorer.combineAdditive(h.Weights.toArray())
+	h.computeSoftmax(h.temperatureAt(s.Progress))
 	total := 0.0
-	for _, c := range h.chances {
+	for _, c := range h.samplingWeights {
 		total += c
 	}
-	for i := range h.chances {
-		h.chances[i] /= total
+	for i := range h.samplingWeights {
+		h.samplingWeights[i] /= total
 	}
-	near(t, "V", h.scorer.parts[Value], []float64{1, 1.0 / 3, 2.0 / 3, 0})
-	near(t, "D", h.scorer.parts[Diversity], []float64{1 - math.Sqrt(0.5), 1, 1, 0.5})
-	near(t, "F", h.scorer.parts[Fairness], []float64{-1, 0, 1, 1})
-	near(t, "S", h.scorer.parts[Staleness], []float64{0, 0.63093, 1, 1})
+	near(t, "V", h.scorer.components[Value], []float64{1, 1.0 / 3, 2.0 / 3, 0})
+	near(t, "D", h.scorer.components[Diversity], []float64{1 - math.Sqrt(0.5), 1, 1, 0.5})
+	near(t, "F", h.scorer.components[Fairness], []float64{-1, 0, 1, 1})
+	near(t, "S", h.scorer.components[Staleness], []float64{0, 0.63093, 1, 1})
 	near(t, "score", h.scorer.scores, []float64{0.413716, 0.256554, 1, 0})
-	near(t, "temperature", []float64{h.temperature(s.Progress)}, []float64{0.975})
-	near(t, "P", h.chances, []float64{0.230954, 0.196572, 0.421381, 0.151093})
+	near(t, "temperature", []float64{h.temperatureAt(s.Progress)}, []float64{0.975})
+	near(t, "P", h.samplingWeights, []float64{0.230954, 0.196572, 0.421381, 0.151093})
 }
 
 // The worked example of docs/algorithms.md#oort: t = 10, rewards 3, 1, 2, durations 10, 40, 20,
 // last chosen in 9, 2, 5. The pacer prefers the fastest 30% of three durations: up to 10.
 func TestOortWorked(t *testing.T) {
-	o := utility{Oort: Oort{Penalty: 2}}
+	o := oortSelector{Oort: Oort{Penalty: 2}}
 	s := Situation{Round: 10, Clients: []Client{
 		{Samples: 1, RMS: 3, Duration: 10, Last: 9},
 		{Samples: 1, RMS: 1, Duration: 40, Last: 2},
 		{Samples: 1, RMS: 2, Duration: 20, Last: 5},
 	}}
 	ids := []uint32{0, 1, 2}
-	o.sort(s, ids, 1)
-	if got := o.preferred(s.Pace); got != 10 {
+	o.partitionClients(s, ids, 1)
+	if got := o.preferredDuration(s.Pace); got != 10 {
 		t.Fatalf("prefers up to %v s, want 10", got)
 	}
-	o.score(s)
-	near(t, "utility", o.scores, []float64{1.159951, 0.021238, 0.178712})
+	o.computeUtilities(s)
+	near(t, "utility", o.utilities, []float64{1.159951, 0.021238, 0.178712})
 }
 
 func near(t *testing.T, what string, got, want []float64) {
