@@ -5,40 +5,42 @@ import (
 	"slices"
 )
 
-// Change is what the machines would be with one thing changed.
+// Change is a what-if scenario: the measured machines with one property changed.
 type Change struct {
 	Name     string
 	Machines *Machines
 }
 
-// Changes returns the changes that tell what a run waits for: slow clients, links, the
-// coordinator's log and outages. Those without effect are left out.
+// Changes returns what-if scenarios that each remove one possible bottleneck: slow clients, network
+// delay, the coordinator's log, or outages. Scenarios that change nothing are omitted.
 func (m *Machines) Changes() []Change {
 	work := make([]float64, len(m.Clients))
 	for i := range work {
-		work[i] = m.Clients[i].Typical()[working]
+		work[i] = m.Clients[i].Typical()[computeTime]
 	}
 	median := slices.Sorted(slices.Values(work))[(len(work)-1)/2]
 	slowest := slices.Index(work, slices.Max(work))
 	all := []Change{
-		m.with(fmt.Sprintf("client %d at median speed", slowest), func(i int, c *Machine) {
+		m.whatIf(fmt.Sprintf("client %d at median speed", slowest), func(i int, c *Machine) {
 			if i == slowest {
-				c.each(func(t *Times) { t[working] *= median / work[i] })
+				c.editRounds(func(t *Times) { t[computeTime] *= median / work[i] })
 			}
 		}),
-		m.with("slower half at median speed", func(i int, c *Machine) {
+		m.whatIf("slower half at median speed", func(i int, c *Machine) {
 			if work[i] > median {
-				c.each(func(t *Times) { t[working] *= median / work[i] })
+				c.editRounds(func(t *Times) { t[computeTime] *= median / work[i] })
 			}
 		}),
-		m.with("links without delay", func(_ int, c *Machine) {
+		m.whatIf("links without delay", func(_ int, c *Machine) {
 			c.Up, c.Down = 0, 0
-			c.each(func(t *Times) { t[before], t[asking], t[after] = t[logged], t[logged], 0 })
+			c.editRounds(func(t *Times) { t[delayBefore], t[requestDelay], t[delayAfter] = t[logDelay], t[logDelay], 0 })
 		}),
-		m.with("log without delay", func(_ int, c *Machine) {
-			c.each(func(t *Times) { t[before], t[asking], t[logged] = t[before]-t[logged], max(0, t[asking]-t[logged]), 0 })
+		m.whatIf("log without delay", func(_ int, c *Machine) {
+			c.editRounds(func(t *Times) {
+				t[delayBefore], t[requestDelay], t[logDelay] = t[delayBefore]-t[logDelay], max(0, t[requestDelay]-t[logDelay]), 0
+			})
 		}),
-		m.with("no outages", func(_ int, c *Machine) { c.Outages = nil }),
+		m.whatIf("no outages", func(_ int, c *Machine) { c.Outages = nil }),
 	}
 	seen := map[string]bool{m.Digest(): true}
 	return slices.DeleteFunc(all, func(c Change) bool {
@@ -49,28 +51,30 @@ func (m *Machines) Changes() []Change {
 	})
 }
 
-// with returns changed machines. Cycles that clients declare change as their rounds do.
-func (m *Machines) with(name string, edit func(i int, c *Machine)) Change {
+// whatIf returns a copy of the machines with edit applied to each. Declared cycle times change by
+// as much as the typical round does.
+func (m *Machines) whatIf(name string, edit func(i int, c *Machine)) Change {
 	changed := &Machines{Seed: m.Seed, Clients: slices.Clone(m.Clients)}
 	for i := range changed.Clients {
 		c := &changed.Clients[i]
 		c.Rounds = slices.Clone(c.Rounds)
-		old := c.typicalRound()
+		old := c.typicalRoundSeconds()
 		if edit(i, c); c.Cycle > 0 {
-			c.Cycle = max(1e-9, c.Cycle+c.typicalRound()-old)
+			c.Cycle = max(1e-9, c.Cycle+c.typicalRoundSeconds()-old)
 		}
 	}
 	return Change{name, changed}
 }
 
-// typicalRound is the typical duration of a round in seconds, without what depends on sizes.
-func (m *Machine) typicalRound() float64 {
+// typicalRoundSeconds returns the typical duration of a round, excluding size-dependent transfer
+// time.
+func (m *Machine) typicalRoundSeconds() float64 {
 	t := m.Typical()
-	return t[before] + t[working] + t[after]
+	return t[delayBefore] + t[computeTime] + t[delayAfter]
 }
 
-// each edits the rounds, except lost ones.
-func (m *Machine) each(edit func(*Times)) {
+// editRounds applies edit to every round in which the client did not drop out.
+func (m *Machine) editRounds(edit func(*Times)) {
 	for i := range m.Rounds {
 		if t := &m.Rounds[i]; !t.Lost() {
 			edit(t)

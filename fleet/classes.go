@@ -7,12 +7,12 @@ import (
 
 // Classes groups the clients by speed.
 func (f *Fleet) Classes(cycles []int64) (names []string, members [][]int) {
-	return Classes(f.compute, cycles)
+	return Classes(f.computeTimes, cycles)
 }
 
-// Classes groups clients by speed, given the times of their work and of their whole cycles: into
-// two classes if there are two speeds, into one if all cycles are equal, else into quarters by
-// cycle time. Fewer than four clients have a class each.
+// Classes groups clients by speed, given their compute times and cycle times: one class if all
+// cycle times are equal, two if there are exactly two compute times, and otherwise quartiles by
+// cycle time. With fewer than four clients, each client is its own class.
 func Classes(compute, cycles []int64) (names []string, members [][]int) {
 	order := make([]int, len(cycles))
 	for i := range order {

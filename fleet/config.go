@@ -10,45 +10,45 @@ import (
 	"weir/kind"
 )
 
-// Config is the section clients: the clients and their simulated machines.
+// Config is the clients section of a run's config: the clients and their simulated machines.
 type Config struct {
 	Count       int           `yaml:"count" range:"[1,10000000]" doc:"number of clients"`
-	Concurrency int           `yaml:"concurrency" most:"clients.count" doc:"clients at work at the same time; 0 is all"`
-	Minimum     int           `yaml:"minimum" most:"clients.count" doc:"clients with which the run of a cluster begins, while others may still join; 0 is all"`
-	Speed       Speed         `yaml:"speed" doc:"how long the rounds of the clients take"`
-	Durations   []float64     `yaml:"durations" unit:"seconds" range:"(0,1000000000]" doc:"each client's whole cycle, exactly, instead of speed and link"`
-	Link        Link          `yaml:"link" doc:"the network between a client and the coordinator"`
-	Dropout     float64       `yaml:"dropout" range:"[0,1)" doc:"chance that a client drops out during a round"`
-	Away        kind.Duration `yaml:"away" doc:"mean time until a client that dropped out returns"`
-	File        kind.Path     `yaml:"file" example:"measured.yaml" doc:"machines that weir calibrate measured, instead of speed, link and dropout"`
-	Digest      string        `yaml:"digest" doc:"of the machines in the file; the config of a run has it, and refuses other machines"`
+	Concurrency int           `yaml:"concurrency" most:"clients.count" doc:"concurrency: number of clients that train at the same time; 0 is all"`
+	Minimum     int           `yaml:"minimum" most:"clients.count" doc:"minimum number of clients needed to start a cluster run; others may join later; 0 is all"`
+	Speed       Speed         `yaml:"speed" doc:"simulated compute speed: how long the clients' rounds take"`
+	Durations   []float64     `yaml:"durations" unit:"seconds" range:"(0,1000000000]" doc:"exact cycle time (assignment to arrival) of each client, instead of speed and link"`
+	Link        Link          `yaml:"link" doc:"simulated network link between a client and the coordinator"`
+	Dropout     float64       `yaml:"dropout" range:"[0,1)" doc:"dropout probability of a client in each round"`
+	Away        kind.Duration `yaml:"away" doc:"mean downtime of a client after a dropout"`
+	File        kind.Path     `yaml:"file" example:"measured.yaml" doc:"file of machine timings measured by weir calibrate, instead of speed, link and dropout"`
+	Digest      string        `yaml:"digest" doc:"digest of the timings in clients.file; a run's config stores it, and rejects a file with other timings"`
 
 	Machines *Machines // the content of File
 }
 
 // Speed chooses the distribution of the clients' speeds.
 type Speed struct {
-	speed.Distribution `yaml:"kind" doc:"how fast the clients are"`
+	speed.Distribution `yaml:"kind" doc:"distribution of the clients' round durations"`
 
-	Samples int `yaml:"samples" range:"[0,)" doc:"samples that a client uses in the time of a round, so that more work takes longer; 0: a round takes its time whatever the work"`
+	Samples int `yaml:"samples" range:"[0,)" doc:"reference workload: samples processed in the configured round time, so that more work takes longer; with 0, round time does not depend on the work"`
 }
 
 // Link is the network between a client and the coordinator. Zero rates are unlimited.
 type Link struct {
 	Up      Rate          `yaml:"up" doc:"bandwidth from a client; 0 is unlimited"`
 	Down    Rate          `yaml:"down" doc:"bandwidth to a client; 0 is unlimited"`
-	Latency kind.Duration `yaml:"latency" doc:"of a message, one way"`
+	Latency kind.Duration `yaml:"latency" doc:"one-way latency of a message"`
 }
 
-// DefaultConfig has ten of a hundred clients at work, whose speeds differ widely.
+// DefaultConfig returns 100 clients with widely varying speeds, 10 of which train at a time.
 func DefaultConfig() Config {
 	return Config{Count: 100, Concurrency: 10, Speed: Speed{Distribution: speed.Default}, Away: 10e9}
 }
 
-// Rate is a bandwidth in bits a second, written 10Mbit, 1.5Gbit, 56kbit. 0 is unlimited.
+// Rate is a bandwidth in bits per second, written as 10Mbit, 1.5Gbit or 56kbit. 0 is unlimited.
 type Rate float64
 
-// Time is how long a link needs for so many bytes, in nanoseconds and without its latency.
+// Time returns the transfer time of the given number of bytes in nanoseconds, excluding latency.
 func (r Rate) Time(bytes int) int64 {
 	if r == 0 {
 		return 0
@@ -56,7 +56,7 @@ func (r Rate) Time(bytes int) int64 {
 	return int64(float64(bytes) * 8e9 / float64(r))
 }
 
-// Rounded is the rate with four significant digits, which is all that a measurement gives.
+// Rounded returns the rate rounded to four significant digits, the precision of a measurement.
 func (r Rate) Rounded() Rate {
 	v, err := strconv.ParseFloat(strconv.FormatFloat(float64(r), 'g', 4, 64), 64)
 	if err != nil || math.IsInf(v, 0) {
@@ -85,10 +85,10 @@ func (r Rate) String() string {
 // Pattern is a regular expression for the values that are not plain numbers.
 func (Rate) Pattern() string { return `[\d.eE+-]+([GMk]?bit)` }
 
-// MarshalText writes the rate as UnmarshalText reads it.
+// MarshalText implements encoding.TextMarshaler.
 func (r Rate) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads 10Mbit, 1.5Gbit, 56kbit, or 0 for unlimited.
+// UnmarshalText parses a bandwidth such as 10Mbit, 1.5Gbit or 56kbit, or 0 for unlimited.
 func (r *Rate) UnmarshalText(b []byte) error {
 	s := string(b)
 	if s == "0" {

@@ -7,8 +7,8 @@ import (
 	"weir/vec"
 )
 
-// ExpectedCycles estimates the clients' cycle times in a run of dim parameters with compression c.
-// Transfers have the size of compressed random vectors.
+// ExpectedCycles estimates the clients' cycle times for a model of dim parameters with compression
+// c. Transfer sizes are estimated by compressing a random vector.
 func ExpectedCycles[T vec.Float](f *Fleet, c compress.Config, dim int) ([]int64, error) {
 	random := rand.New(rand.NewPCG(0, 0))
 	x := make([]T, dim)

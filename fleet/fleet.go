@@ -8,58 +8,59 @@ import (
 	"weir/kind"
 )
 
-// Random streams: each use of the run's seed has its own, so that a new one does not change the
-// others. Package speed has the first two.
+// IDs of the random streams derived from the run's seed. Each use has its own stream, so adding a
+// use does not change the others. Package speed uses IDs 1 and 2.
 const (
 	roundStream = iota + 3
-	dropStream
+	dropoutStream
 	machineStream
-	drawStream
+	repetitionStream
 )
 
-// Redraw is the seed of another repetition of a run.
-func Redraw(seed, draw uint64) uint64 { return mix(seed, drawStream, draw) }
+// Redraw returns the seed for repetition number draw of a run.
+func Redraw(seed, draw uint64) uint64 { return hashSeed(seed, repetitionStream, draw) }
 
-// Fate returns the random source that decides whether and when a client drops out of a round.
+// Fate returns the random source that decides whether, and when, a client drops out of a round.
 func Fate(seed uint64, client uint32, seq uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(seed, mix(dropStream, uint64(client), seq)))
+	return rand.New(rand.NewPCG(seed, hashSeed(dropoutStream, uint64(client), seq)))
 }
 
-// Round is the seed of one round of a client's local work, the same in the simulator and on a
-// worker.
+// Round returns the seed for one round of a client's local training. The simulator and workers use
+// the same seed.
 func Round(seed uint64, client uint32, seq uint64) uint64 {
-	return mix(seed, roundStream, uint64(client), seq)
+	return hashSeed(seed, roundStream, uint64(client), seq)
 }
 
-// Return returns the random source that decides how long a client stays away after a dropout.
+// Return returns the random source that decides a client's downtime after a dropout.
 func Return(seed uint64, client uint32, seq uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(seed, mix(dropStream, uint64(client), seq, 1)))
+	return rand.New(rand.NewPCG(seed, hashSeed(dropoutStream, uint64(client), seq, 1)))
 }
 
-// Fleet is the clients' simulated machines. Times are nanoseconds.
+// Fleet models the clients' machines. All times are in nanoseconds.
 type Fleet struct {
-	compute []int64 // a client's configured round of local work
-	epochs  []float64
-	steps   []int
-	link    Link
-	dropout float64
-	exact   bool      // compute is the whole cycle: transfers take no time
-	measure *measured // nil for machines that the config describes
+	computeTimes       []int64 // each client's local training time for a round as configured
+	localEpochs        []float64
+	localSteps         []int
+	link               Link
+	dropoutProbability float64
+	exactCycleTimes    bool             // computeTimes holds whole cycle times (clients.durations), so transfers take no time
+	measured           *measuredTimings // nil unless the timings come from clients.file
 }
 
-// Work is the amount of work in the clients' rounds.
+// Work describes the amount of local training in the clients' rounds.
 type Work struct {
-	Budget kind.Duration // if positive, the duration of every round of local work
-	Steps  int           // if positive, those of the fastest client's round; slower clients do fewer
-	// Samples is the number of samples that a round uses, after so many passes over a client's data, or
-	// so many steps; both 0 is a round as configured. Nil is unknown: then rounds take their time
-	// whatever the work.
+	Budget kind.Duration // if positive, the time budget of every round of local training
+	Steps  int           // if positive, the fastest client's local steps per round; slower clients do fewer
+	// Samples returns the number of samples that a client processes in the given number of epochs
+	// or steps, or in a round as configured if both are 0. If Samples is nil, round durations do
+	// not depend on the amount of work.
 	Samples func(client int, epochs float64, steps int) int
 }
 
-// scale turns the time in which each client uses the given number of samples into that of its
-// round: with a time budget, of a pass over its data. 0 samples are unknown, and change nothing.
-func (w Work) scale(times []float64, samples func(client int) int) {
+// scaleToWorkload converts each client's time for samples(client) samples into its time for a round
+// or, with a time budget, for one epoch. A sample count of 0 means unknown, and leaves the time
+// unchanged.
+func (w Work) scaleToWorkload(times []float64, samples func(client int) int) {
 	epochs := 0.
 	if w.Budget > 0 {
 		epochs = 1
@@ -71,148 +72,152 @@ func (w Work) scale(times []float64, samples func(client int) int) {
 	}
 }
 
-// New returns the machines of c, in which Durations is empty or has one value for each client.
+// New returns the fleet that c describes. c.Durations must be empty or have one value per client.
 func New(c Config, seed uint64, w Work) *Fleet {
 	n := c.Count
-	f := &Fleet{compute: make([]int64, n), link: c.Link, dropout: c.Dropout}
+	f := &Fleet{computeTimes: make([]int64, n), link: c.Link, dropoutProbability: c.Dropout}
 	if len(c.Durations) > 0 {
-		f.exact = true
+		f.exactCycleTimes = true
 		for i, seconds := range c.Durations {
-			f.compute[i] = int64(math.Round(seconds * 1e9))
+			f.computeTimes[i] = int64(math.Round(seconds * 1e9))
 		}
-		f.level(w.Steps)
+		f.assignStepsBySpeed(w.Steps)
 		return f
 	}
 	rounds := make([]float64, n)
 	if c.Machines != nil {
-		f.measure = c.Machines.assign(n, seed)
-		f.measure.draw(rounds, w)
+		f.measured = c.Machines.assignToClients(n, seed)
+		f.measured.fillComputeTimes(rounds, w)
 	} else {
 		c.Speed.Draw(rounds, seed)
-		w.scale(rounds, func(int) int { return c.Speed.Samples })
+		w.scaleToWorkload(rounds, func(int) int { return c.Speed.Samples })
 	}
 	for i, t := range rounds {
-		f.compute[i] = max(1, int64(math.Min(t, math.MaxInt64/1e6)))
+		f.computeTimes[i] = max(1, int64(math.Min(t, math.MaxInt64/1e6)))
 	}
 	if w.Budget > 0 {
-		f.spend(int64(w.Budget))
+		f.applyTimeBudget(int64(w.Budget))
 	}
-	f.level(w.Steps)
+	f.assignStepsBySpeed(w.Steps)
 	return f
 }
 
-// level gives every client as many steps as it does in the fastest client's time.
-func (f *Fleet) level(steps int) {
+// assignStepsBySpeed gives each client as many local steps as it completes in the fastest client's
+// round time.
+func (f *Fleet) assignStepsBySpeed(steps int) {
 	if steps == 0 {
 		return
 	}
-	fastest := slices.Min(f.compute)
-	f.steps = make([]int, len(f.compute))
-	for i, t := range f.compute {
-		f.steps[i] = StepsBySpeed(steps, float64(fastest), float64(t))
-		f.compute[i] = max(1, int64(float64(t)*float64(f.steps[i])/float64(steps)))
+	fastest := slices.Min(f.computeTimes)
+	f.localSteps = make([]int, len(f.computeTimes))
+	for i, t := range f.computeTimes {
+		f.localSteps[i] = StepsBySpeed(steps, float64(fastest), float64(t))
+		f.computeTimes[i] = max(1, int64(float64(t)*float64(f.localSteps[i])/float64(steps)))
 	}
 }
 
-// StepsBySpeed is the number of steps of a client that needs the time own for what takes the fastest
-// client the time fastest: docs/algorithms.md#steps-by-speed. The fastest client does all steps.
+// StepsBySpeed returns a client's number of local steps, given its own time and the fastest
+// client's time for the same work: docs/algorithms.md#steps-by-speed. The fastest client does all
+// steps.
 func StepsBySpeed(steps int, fastest, own float64) int {
-	return min(steps, max(1, int(float64(steps)*fastest/own))) // the product first: a third of 3 steps is 1
+	return min(steps, max(1, int(float64(steps)*fastest/own))) // multiply first, so that a third of 3 steps is exactly 1
 }
 
-// spend gives every client the same time, in which it makes as many passes over its data as it can.
-func (f *Fleet) spend(budget int64) {
-	f.epochs = make([]float64, len(f.compute))
-	for i, pass := range f.compute {
-		f.epochs[i] = float64(budget) / float64(pass)
-		f.compute[i] = budget
+// applyTimeBudget gives every client the same training time, and computes the epochs that each
+// completes in it.
+func (f *Fleet) applyTimeBudget(budget int64) {
+	f.localEpochs = make([]float64, len(f.computeTimes))
+	for i, epochTime := range f.computeTimes {
+		f.localEpochs[i] = float64(budget) / float64(epochTime)
+		f.computeTimes[i] = budget
 	}
 }
 
-// Compute is the duration of the local work in a client's round; with clients.durations, of its
-// whole cycle.
+// Compute returns the local training time of a client's round or, with clients.durations, its whole
+// cycle time.
 func (f *Fleet) Compute(client uint32, seq uint64) int64 {
-	typical := f.compute[client]
-	if f.measure == nil {
+	typical := f.computeTimes[client]
+	if f.measured == nil {
 		return typical
 	}
-	return max(1, int64(math.Round(float64(typical)*f.measure.pace(client, seq))))
+	return max(1, int64(math.Round(float64(typical)*f.measured.relativeComputeTime(client, seq))))
 }
 
-// Drops reports whether a client drops out of a round, and after which fraction of it.
+// Drops reports whether a client drops out of a round, and after what fraction of the round.
 func (f *Fleet) Drops(seed uint64, client uint32, seq uint64) (after float64, drops bool) {
-	if f.measure == nil && f.dropout == 0 {
+	if f.measured == nil && f.dropoutProbability == 0 {
 		return 0, false
 	}
 	random := Fate(seed, client, seq)
-	drops = random.Float64() < f.dropout
-	if f.measure != nil {
-		drops = f.measure.round(client, seq).Lost()
+	drops = random.Float64() < f.dropoutProbability
+	if f.measured != nil {
+		drops = f.measured.sampleRound(client, seq).Lost()
 	}
 	return random.Float64(), drops
 }
 
-// Epochs is the number of passes over its data that a client makes within a time budget; 0 without
-// one.
+// Epochs returns the number of epochs that a client completes within the time budget, or 0 if there
+// is no budget.
 func (f *Fleet) Epochs(client uint32) float64 {
-	if f.epochs == nil {
+	if f.localEpochs == nil {
 		return 0
 	}
-	return f.epochs[client]
+	return f.localEpochs[client]
 }
 
-// Steps is the number of steps of a client's round if that depends on its speed, else 0.
+// Steps returns a client's local steps per round if they depend on its speed, and otherwise 0.
 func (f *Fleet) Steps(client uint32) int {
-	if f.steps == nil {
+	if f.localSteps == nil {
 		return 0
 	}
-	return f.steps[client]
+	return f.localSteps[client]
 }
 
-// Ask is the time from the assignment of a client's round until the coordinator sends the newest
+// Ask returns the delay from a round's assignment until the coordinator sends the newest model
 // version, from which the round starts.
 func (f *Fleet) Ask(client uint32, seq uint64) int64 {
-	if f.measure == nil {
+	if f.measured == nil {
 		return 0
 	}
-	return nanoseconds(f.measure.times(client, seq)[asking])
+	return toNanoseconds(f.measured.roundTimes(client, seq)[requestDelay])
 }
 
-// Down is the duration of the download before a client's round, with its size in bytes.
+// Down returns the duration of a download of the given size before a client's round.
 func (f *Fleet) Down(client uint32, seq uint64, bytes int) int64 {
-	if f.measure == nil {
-		return f.transfer(bytes, f.link.Down)
+	if f.measured == nil {
+		return f.transferTime(bytes, f.link.Down)
 	}
-	return f.measure.machines[client].Down.Time(bytes) + nanoseconds(f.measure.times(client, seq)[before])
+	return f.measured.machines[client].Down.Time(bytes) + toNanoseconds(f.measured.roundTimes(client, seq)[delayBefore])
 }
 
-// Up is the duration of the upload after a client's round, with its size in bytes.
+// Up returns the duration of an upload of the given size after a client's round.
 func (f *Fleet) Up(client uint32, seq uint64, bytes int) int64 {
-	if f.measure == nil {
-		return f.transfer(bytes, f.link.Up)
+	if f.measured == nil {
+		return f.transferTime(bytes, f.link.Up)
 	}
-	return f.measure.machines[client].Up.Time(bytes) + nanoseconds(f.measure.times(client, seq)[after])
+	return f.measured.machines[client].Up.Time(bytes) + toNanoseconds(f.measured.roundTimes(client, seq)[delayAfter])
 }
 
-// Through is the end of a transfer that would take from begin to end: it pauses during outages.
+// Through returns the actual end time of a transfer planned from begin to end, which pauses during
+// the client's outages.
 func (f *Fleet) Through(client uint32, begin, end int64) int64 {
-	if f.measure == nil {
+	if f.measured == nil {
 		return end
 	}
-	for _, o := range f.measure.machines[client].Outages {
-		if from, to := max(begin, nanoseconds(o[0])), nanoseconds(o[1]); from < min(end, to) {
+	for _, o := range f.measured.machines[client].Outages {
+		if from, to := max(begin, toNanoseconds(o[0])), toNanoseconds(o[1]); from < min(end, to) {
 			end += to - from
 		}
 	}
 	return end
 }
 
-// Expires is the first time from now on at which a client has been cut off for a whole lease, or
-// the largest number.
+// Expires returns the first time, not before now, at which the client's lease expires during an
+// outage, or math.MaxInt64 if it never does.
 func (f *Fleet) Expires(client uint32, now, lease int64) int64 {
-	if f.measure != nil {
-		for _, o := range f.measure.machines[client].Outages {
-			if at := max(now, nanoseconds(o[0])+lease); at < nanoseconds(o[1]) {
+	if f.measured != nil {
+		for _, o := range f.measured.machines[client].Outages {
+			if at := max(now, toNanoseconds(o[0])+lease); at < toNanoseconds(o[1]) {
 				return at
 			}
 		}
@@ -222,34 +227,35 @@ func (f *Fleet) Expires(client uint32, now, lease int64) int64 {
 
 // FreeUp reports whether uploads take no time.
 func (f *Fleet) FreeUp() bool {
-	return f.measure == nil && (f.exact || f.link == Link{Down: f.link.Down})
+	return f.measured == nil && (f.exactCycleTimes || f.link == Link{Down: f.link.Down})
 }
 
-func (f *Fleet) transfer(bytes int, rate Rate) int64 {
-	if f.exact {
+func (f *Fleet) transferTime(bytes int, rate Rate) int64 {
+	if f.exactCycleTimes {
 		return 0
 	}
 	return int64(f.link.Latency) + rate.Time(bytes)
 }
 
-func nanoseconds(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }
+func toNanoseconds(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }
 
-// Cycles are the times from assignment to arrival that the clients declare when they join, for
-// transfers of the given sizes in bytes. 0 is unknown: the ledger measures them.
+// Cycles returns the cycle times (assignment to arrival) that the clients declare when they join,
+// for the given download and upload sizes in bytes. 0 means unknown: the ledger then measures the
+// cycle time.
 func (f *Fleet) Cycles(down, up int) []int64 {
-	cycles := make([]int64, len(f.compute))
-	for i, t := range f.compute {
-		if f.measure != nil {
-			cycles[i] = nanoseconds(f.measure.machines[i].Cycle)
+	cycles := make([]int64, len(f.computeTimes))
+	for i, t := range f.computeTimes {
+		if f.measured != nil {
+			cycles[i] = toNanoseconds(f.measured.machines[i].Cycle)
 			continue
 		}
-		cycles[i] = t + f.transfer(down, f.link.Down) + f.transfer(up, f.link.Up)
+		cycles[i] = t + f.transferTime(down, f.link.Down) + f.transferTime(up, f.link.Up)
 	}
 	return cycles
 }
 
-// mix hashes numbers into a seed (splitmix64, Steele et al. 2014).
-func mix(values ...uint64) uint64 {
+// hashSeed hashes numbers into a seed (splitmix64, Steele et al. 2014).
+func hashSeed(values ...uint64) uint64 {
 	var h uint64
 	for _, v := range values {
 		h += v + 0x9e3779b97f4a7c15

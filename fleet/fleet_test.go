@@ -13,10 +13,10 @@ import (
 // steps.
 func TestStepsBySpeed(t *testing.T) {
 	f := New(Config{Count: 5, Durations: []float64{11.6, 15, 30.2, 66.6, 1000}}, 1, Work{Steps: 20})
-	if diff := cmp.Diff([]int{20, 15, 7, 3, 1}, f.steps); diff != "" {
+	if diff := cmp.Diff([]int{20, 15, 7, 3, 1}, f.localSteps); diff != "" {
 		t.Errorf("steps: -want +got\n%s", diff)
 	}
-	if diff := cmp.Diff([]int64{11.6e9, 11.25e9, 10.57e9, 9.99e9, 50e9}, f.compute); diff != "" {
+	if diff := cmp.Diff([]int64{11.6e9, 11.25e9, 10.57e9, 9.99e9, 50e9}, f.computeTimes); diff != "" {
 		t.Errorf("nanoseconds: -want +got\n%s", diff)
 	}
 	for steps := 1; steps < 100; steps++ { // a share is exact, however it is rounded
@@ -33,7 +33,7 @@ func TestWorkTakesTime(t *testing.T) {
 	work := Work{Samples: func(client int, _ float64, _ int) int { return 50 << client }}
 	for samples, want := range map[int][]int64{0: {1e9, 1e9}, 50: {1e9, 2e9}, 200: {25e7, 5e8}} {
 		c.Speed.Samples = samples
-		if diff := cmp.Diff(want, New(c, 1, work).compute); diff != "" {
+		if diff := cmp.Diff(want, New(c, 1, work).computeTimes); diff != "" {
 			t.Errorf("a second for %d samples: -want +got\n%s", samples, diff)
 		}
 	}

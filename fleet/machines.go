@@ -9,58 +9,64 @@ import (
 	"weir/kind"
 )
 
-// Machines are the measured machines of a run's clients: the content of clients.file.
+// Machines holds the measured timings of a run's clients: the content of clients.file.
 type Machines struct {
-	// Seed is that of the measured run. A simulation with this seed repeats the recorded times;
-	// other seeds draw other times of the same machines.
+	// Seed is the measured run's seed. A simulation with this seed replays the recorded times; with
+	// another seed it resamples them.
 	Seed    uint64    `yaml:"seed"`
-	Clients []Machine `yaml:"machines"` // by client
+	Clients []Machine `yaml:"machines"` // indexed by client
 }
 
-// Machine is the measured machine of one client, with its link. Zero rates mean that the size of a
-// transfer does not change its duration.
+// Machine holds the measured timings of one client's machine and link. A rate of 0 means that
+// transfer time does not depend on size.
 type Machine struct {
-	Cycle   float64 `yaml:"cycle"`   // seconds from assignment to arrival that the client declares; 0 if the ledger measures them
-	Samples int     `yaml:"samples"` // that a round used, counted once for each use; 0 if unknown
-	Up      Rate    `yaml:"up"`      // bandwidth from the client
-	Down    Rate    `yaml:"down"`    // bandwidth to the client
-	Rounds  []Times `yaml:"rounds"`  // in their order
-	// Unfinished is the least duration in seconds of the work of the round after the recorded ones,
-	// which was under way when the run ended; 0 if there was none.
+	Cycle   float64 `yaml:"cycle"`   // declared cycle time (assignment to arrival) in seconds; 0 if the ledger measures it
+	Samples int     `yaml:"samples"` // samples processed per round, counting repeats; 0 if unknown
+	Up      Rate    `yaml:"up"`      // upload bandwidth
+	Down    Rate    `yaml:"down"`    // download bandwidth
+	Rounds  []Times `yaml:"rounds"`  // the recorded rounds, in chronological order
+	// Unfinished is a lower bound, in seconds, on the compute time of the round that was in
+	// progress when the run ended. It is 0 if there was no such round.
 	Unfinished float64 `yaml:"unfinished"`
-	// Outages are the intervals in which the client was cut off, in seconds from the run's start.
+	// Outages lists the intervals in which the client was disconnected, in seconds from the run's
+	// start.
 	Outages [][2]float64 `yaml:"outages"`
 }
 
-// Times are the parts of one round in seconds: before the work, the work, and after it. The first
-// and the last exclude what the size of the transfer takes at the machine's bandwidth. The fourth
-// is the part of the first until the coordinator has the client's request for the newest version,
-// from which the round starts, and the fifth the part that the assignment took through the log of
-// the coordinator's nodes. All are 0 for a round in which the client dropped out.
+// Times holds the durations of one round's phases, in seconds:
+//
+//	0  delay before training
+//	1  local training
+//	2  delay after training
+//	3  the part of 0 until the coordinator receives the client's request for the newest version
+//	4  the part of 0 that the assignment spent in the coordinator's raft log
+//
+// The delays 0 and 2 exclude the size-dependent transfer time. All values are 0 for a round in
+// which the client dropped out.
 type Times [5]float64
 
 // Lost reports whether the client dropped out.
 func (t Times) Lost() bool { return t == Times{} }
 
-// Parts of Times.
+// Indices into Times.
 const (
-	before = iota
-	working
-	after
-	asking
-	logged
+	delayBefore = iota
+	computeTime
+	delayAfter
+	requestDelay
+	logDelay
 )
 
-// longest is the longest part of a round in seconds. Durations are nanoseconds in 64 bits.
-const longest = 1e9
+// maxPhaseSeconds is the maximum duration of a round's phase. It keeps nanoseconds within an int64.
+const maxPhaseSeconds = 1e9
 
-// Check returns the first value that no machine can have, a *kind.Fault.
+// Check validates the timings, and returns the first invalid value as a *kind.Fault.
 func (m *Machines) Check() error {
 	if len(m.Clients) == 0 {
-		return fault("machines", "has no machines; weir calibrate RUN -o FILE measures some")
+		return invalidValue("machines", "has no machines; weir calibrate RUN -o FILE measures some")
 	}
 	for i := range m.Clients {
-		if f := m.Clients[i].check(); f != nil {
+		if f := m.Clients[i].validate(); f != nil {
 			f.Key = fmt.Sprintf("machines[%d].%s", i, f.Key)
 			return f
 		}
@@ -68,41 +74,41 @@ func (m *Machines) Check() error {
 	return nil
 }
 
-func fault(key, format string, args ...any) *kind.Fault {
+func invalidValue(key, format string, args ...any) *kind.Fault {
 	return &kind.Fault{Key: key, Err: fmt.Errorf(format, args...)}
 }
 
-func (m *Machine) check() *kind.Fault {
-	possible := func(seconds float64) bool { return seconds >= 0 && seconds <= longest }
+func (m *Machine) validate() *kind.Fault {
+	inRange := func(seconds float64) bool { return seconds >= 0 && seconds <= maxPhaseSeconds }
 	switch {
 	case !slices.ContainsFunc(m.Rounds, func(t Times) bool { return !t.Lost() }):
-		return fault("rounds", "has no rounds, or only lost ones")
-	case !possible(m.Cycle):
-		return fault("cycle", "must be seconds from 0 to %g", longest)
-	case !possible(m.Unfinished):
-		return fault("unfinished", "must be seconds from 0 to %g", longest)
+		return invalidValue("rounds", "must list at least one round in which the client did not drop out")
+	case !inRange(m.Cycle):
+		return invalidValue("cycle", "must be between 0 and %g seconds", maxPhaseSeconds)
+	case !inRange(m.Unfinished):
+		return invalidValue("unfinished", "must be between 0 and %g seconds", maxPhaseSeconds)
 	case m.Samples < 0:
-		return fault("samples", "must be at least 0")
+		return invalidValue("samples", "must be at least 0")
 	}
 	for i, round := range m.Rounds {
 		key := func() string { return fmt.Sprintf("rounds[%d]", i) }
-		if slices.ContainsFunc(round[:], func(t float64) bool { return !possible(t) }) {
-			return fault(key(), "the times in seconds must be from 0 to %g", longest)
+		if slices.ContainsFunc(round[:], func(t float64) bool { return !inRange(t) }) {
+			return invalidValue(key(), "the times in seconds must be from 0 to %g", maxPhaseSeconds)
 		}
-		if round[asking] > round[before] {
-			return fault(key(), "the fourth time must not be longer than the first, of which it is a part")
+		if round[requestDelay] > round[delayBefore] {
+			return invalidValue(key(), "the fourth value (model request delay) must not exceed the first (total delay before training)")
 		}
-		if round[logged] > round[before] {
-			return fault(key(), "the fifth time must not be longer than the first, of which it is a part")
+		if round[logDelay] > round[delayBefore] {
+			return invalidValue(key(), "the fifth value (raft log delay) must not exceed the first (total delay before training)")
 		}
 	}
 	last := 0.
 	for i, o := range m.Outages {
-		if !(o[0] >= last && o[1] > o[0] && o[1] <= longest) {
-			return fault(
+		if !(o[0] >= last && o[1] > o[0] && o[1] <= maxPhaseSeconds) {
+			return invalidValue(
 				fmt.Sprintf("outages[%d]", i),
-				"must begin after the last one and end after its own beginning, in seconds up to %g",
-				longest,
+				"must be [start, end] in seconds, with start < end <= %g, and must not start before the previous outage ends",
+				maxPhaseSeconds,
 			)
 		}
 		last = o[1]
@@ -110,7 +116,7 @@ func (m *Machine) check() *kind.Fault {
 	return nil
 }
 
-// Typical has the medians of the parts of the machine's rounds.
+// Typical returns the median duration of each phase over the machine's completed rounds.
 func (m *Machine) Typical() (t Times) {
 	for part := range t {
 		var all []float64
@@ -125,19 +131,20 @@ func (m *Machine) Typical() (t Times) {
 	return t
 }
 
-// measured are the machines of a fleet whose times were measured.
-type measured struct {
-	seed     uint64
-	repeats  bool      // rounds take the recorded times in their order
-	machines []Machine // by client
-	typical  []Times   // by client
+// measuredTimings supplies round times by replaying or resampling measured Machines.
+type measuredTimings struct {
+	seed             uint64
+	replaysRecording bool      // rounds use the recorded times in their original order
+	machines         []Machine // indexed by client
+	typicalTimes     []Times   // median phase durations, indexed by client
 }
 
-// assign gives each of n clients its own machine or, if another number was measured, a random one.
-func (m *Machines) assign(n int, seed uint64) *measured {
-	all := &measured{seed: seed, repeats: seed == m.Seed, machines: m.Clients, typical: make([]Times, n)}
+// assignToClients gives each of n clients its own measured machine or, if the number of machines is
+// not n, a random machine.
+func (m *Machines) assignToClients(n int, seed uint64) *measuredTimings {
+	all := &measuredTimings{seed: seed, replaysRecording: seed == m.Seed, machines: m.Clients, typicalTimes: make([]Times, n)}
 	if n != len(m.Clients) {
-		all.repeats = false
+		all.replaysRecording = false
 		all.machines = make([]Machine, n)
 		random := rand.New(rand.NewPCG(seed, machineStream))
 		for i := range all.machines {
@@ -145,54 +152,54 @@ func (m *Machines) assign(n int, seed uint64) *measured {
 		}
 	}
 	for i := range all.machines {
-		all.typical[i] = all.machines[i].Typical()
+		all.typicalTimes[i] = all.machines[i].Typical()
 	}
 	return all
 }
 
-// round returns the times of a client's round. A round that is not a repeated one takes the place
-// of a recorded one. Successive rounds are successive in the record, too, in blocks of the square
-// root of its length, which begin at random places. So slow phases stay together (Künsch 1989). The
-// round that was under way when the measured run ended takes at least as long as it had by then.
-func (m *measured) round(client uint32, seq uint64) Times {
+// sampleRound returns the times of a client's round. Rounds that are not replayed are resampled
+// from the recorded rounds by a circular block bootstrap (Künsch 1989), with blocks of
+// sqrt(recorded rounds), so that slow periods stay together. The round that was in progress when
+// the measured run ended takes at least as long as it had run by then.
+func (m *measuredTimings) sampleRound(client uint32, seq uint64) Times {
 	own := &m.machines[client]
 	n, k := uint64(len(own.Rounds)), max(seq, 1)-1
-	if m.repeats && k < n {
+	if m.replaysRecording && k < n {
 		return own.Rounds[k]
 	}
 	length := uint64(math.Ceil(math.Sqrt(float64(n))))
-	begin := mix(m.seed, machineStream, uint64(client), k/length)
+	begin := hashSeed(m.seed, machineStream, uint64(client), k/length)
 	t := own.Rounds[(begin%n+k%length)%n]
-	if m.repeats && k == n && own.Unfinished > 0 {
+	if m.replaysRecording && k == n && own.Unfinished > 0 {
 		if t.Lost() {
-			t = m.typical[client]
+			t = m.typicalTimes[client]
 		}
-		t[working] = max(t[working], own.Unfinished)
+		t[computeTime] = max(t[computeTime], own.Unfinished)
 	}
 	return t
 }
 
-// draw writes the typical duration of each client's rounds, in nanoseconds: with a time budget,
-// that of a pass over its data.
-func (m *measured) draw(rounds []float64, w Work) {
+// fillComputeTimes writes each client's typical compute time for a round or, with a time budget,
+// for one epoch, in nanoseconds.
+func (m *measuredTimings) fillComputeTimes(rounds []float64, w Work) {
 	for i := range rounds {
-		rounds[i] = m.typical[i][working] * 1e9
+		rounds[i] = m.typicalTimes[i][computeTime] * 1e9
 	}
-	w.scale(rounds, func(i int) int { return m.machines[i].Samples })
+	w.scaleToWorkload(rounds, func(i int) int { return m.machines[i].Samples })
 }
 
-// times are those of a client's round, or the typical ones if it dropped out.
-func (m *measured) times(client uint32, seq uint64) Times {
-	if t := m.round(client, seq); !t.Lost() {
+// roundTimes returns the times of a client's round, or the typical times if the client dropped out.
+func (m *measuredTimings) roundTimes(client uint32, seq uint64) Times {
+	if t := m.sampleRound(client, seq); !t.Lost() {
 		return t
 	}
-	return m.typical[client]
+	return m.typicalTimes[client]
 }
 
-// pace is the duration of a round's work, by that of a typical one.
-func (m *measured) pace(client uint32, seq uint64) float64 {
-	if typical := m.typical[client][working]; typical > 0 {
-		return m.times(client, seq)[working] / typical
+// relativeComputeTime returns a round's compute time divided by the client's typical compute time.
+func (m *measuredTimings) relativeComputeTime(client uint32, seq uint64) float64 {
+	if typical := m.typicalTimes[client][computeTime]; typical > 0 {
+		return m.roundTimes(client, seq)[computeTime] / typical
 	}
 	return 1
 }

@@ -9,19 +9,19 @@ import (
 	"strings"
 )
 
-// MarshalYAML writes the machines for people, too: a line for each client.
+// MarshalYAML writes the machines as readable YAML, with one line per client.
 func (m *Machines) MarshalYAML() ([]byte, error) {
-	b := m.head(nil)
+	b := m.appendHeader(nil)
 	for i := range m.Clients {
 		b = m.Clients[i].appendLine(b)
 	}
 	return b, nil
 }
 
-// Digest is equal for equal machines: that of their YAML.
+// Digest returns a hash of the machines' YAML encoding, so equal machines have equal digests.
 func (m *Machines) Digest() string {
 	sum := sha256.New()
-	line := m.head(nil)
+	line := m.appendHeader(nil)
 	for i := range m.Clients {
 		sum.Write(line)
 		line = m.Clients[i].appendLine(line[:0])
@@ -30,9 +30,11 @@ func (m *Machines) Digest() string {
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-func (m *Machines) head(b []byte) []byte { return fmt.Appendf(b, "seed: %d\nmachines:\n", m.Seed) }
+func (m *Machines) appendHeader(b []byte) []byte {
+	return fmt.Appendf(b, "seed: %d\nmachines:\n", m.Seed)
+}
 
-// appendLine appends the machine as YAML, without the keys that are 0.
+// appendLine appends the machine as one line of YAML, omitting keys whose value is 0.
 func (m *Machine) appendLine(b []byte) []byte {
 	b = append(b, "- {"...)
 	if m.Cycle != 0 {
@@ -50,8 +52,8 @@ func (m *Machine) appendLine(b []byte) []byte {
 	b = append(b, "rounds: ["...)
 	for i, t := range m.Rounds {
 		parts := t[:]
-		if t[logged] == 0 { // so machines without a fifth time have the digest of builds that had none
-			parts = t[:logged]
+		if t[logDelay] == 0 { // omit a zero fifth value, to keep the digests of files from builds that had only four
+			parts = t[:logDelay]
 		}
 		b = appendList(b, i, parts)
 	}
@@ -84,7 +86,7 @@ func appendList(b []byte, i int, numbers []float64) []byte {
 	return append(b, ']')
 }
 
-// appendNumber appends a number that has a point or an exponent.
+// appendNumber appends v as a YAML float, which always has a decimal point or an exponent.
 func appendNumber(b []byte, v float64) []byte {
 	from := len(b)
 	b = strconv.AppendFloat(b, v, 'g', -1, 64)
@@ -94,26 +96,26 @@ func appendNumber(b []byte, v float64) []byte {
 	return b
 }
 
-// ParseWritten reads machines as MarshalYAML writes them, below lines of comments. Files of many
-// megabytes need little more memory than the machines. It reports false for any other text, which
-// may be YAML that somebody wrote.
+// ParseWritten is a fast parser for exactly the output of MarshalYAML, optionally preceded by
+// comment lines. It needs little memory beyond the result, even for files of many megabytes. It
+// returns false for any other text, which may still be valid hand-written YAML.
 func ParseWritten(text []byte) (*Machines, bool) {
-	c := &cursor{text: text}
-	for c.next("#") {
-		c.line()
+	c := &parser{input: text}
+	for c.consume("#") {
+		c.skipLine()
 	}
 	m := &Machines{}
-	if !c.next("seed: ") {
+	if !c.consume("seed: ") {
 		return nil, false
 	}
-	seed, err := strconv.ParseUint(string(c.until("\n")), 10, 64)
-	if m.Seed = seed; err != nil || !c.next("\nmachines:\n") {
+	seed, err := strconv.ParseUint(string(c.readUntil("\n")), 10, 64)
+	if m.Seed = seed; err != nil || !c.consume("\nmachines:\n") {
 		return nil, false
 	}
-	m.Clients = make([]Machine, 0, bytes.Count(c.text, []byte("\n")))
-	for len(c.text) > 0 {
+	m.Clients = make([]Machine, 0, bytes.Count(c.input, []byte("\n")))
+	for len(c.input) > 0 {
 		machine := Machine{}
-		if !c.machine(&machine) {
+		if !c.parseMachine(&machine) {
 			return nil, false
 		}
 		m.Clients = append(m.Clients, machine)
@@ -121,99 +123,99 @@ func ParseWritten(text []byte) (*Machines, bool) {
 	return m, true
 }
 
-// cursor is the rest of a text.
-type cursor struct{ text []byte }
+// parser holds the input that ParseWritten has not consumed yet.
+type parser struct{ input []byte }
 
-// next takes a prefix, if the text has it.
-func (c *cursor) next(prefix string) bool {
-	found := len(c.text) >= len(prefix) && string(c.text[:len(prefix)]) == prefix
+// consume skips prefix if the input starts with it, and reports whether it did.
+func (c *parser) consume(prefix string) bool {
+	found := len(c.input) >= len(prefix) && string(c.input[:len(prefix)]) == prefix
 	if found {
-		c.text = c.text[len(prefix):]
+		c.input = c.input[len(prefix):]
 	}
 	return found
 }
 
-// line takes the rest of a line.
-func (c *cursor) line() {
-	c.until("\n")
-	c.next("\n")
+// skipLine consumes the rest of the current line.
+func (c *parser) skipLine() {
+	c.readUntil("\n")
+	c.consume("\n")
 }
 
-// until takes what comes before the first of some characters.
-func (c *cursor) until(any string) []byte {
+// readUntil consumes and returns the input up to the first of the delimiters.
+func (c *parser) readUntil(delimiters string) []byte {
 	end := 0
-	for end < len(c.text) && strings.IndexByte(any, c.text[end]) < 0 {
+	for end < len(c.input) && strings.IndexByte(delimiters, c.input[end]) < 0 {
 		end++
 	}
-	taken := c.text[:end]
-	c.text = c.text[end:]
+	taken := c.input[:end]
+	c.input = c.input[end:]
 	return taken
 }
 
-// machine takes the line of a client. Its keys come in the order in which they are written.
-func (c *cursor) machine(m *Machine) bool {
-	if !c.next("- {") {
+// parseMachine parses one client's line. The keys must be in the order that appendLine writes.
+func (c *parser) parseMachine(m *Machine) bool {
+	if !c.consume("- {") {
 		return false
 	}
 	ok := true
 	number := func(key string, v *float64) {
-		if ok && c.next(key) {
-			ok = c.number(v)
+		if ok && c.consume(key) {
+			ok = c.parseNumber(v)
 		}
 	}
 	rate := func(key string, r *Rate) {
-		if ok && c.next(key) {
-			ok = r.UnmarshalText(c.until(",}\n")) == nil && c.next(", ")
+		if ok && c.consume(key) {
+			ok = r.UnmarshalText(c.readUntil(",}\n")) == nil && c.consume(", ")
 		}
 	}
 	if number("cycle: ", &m.Cycle); m.Cycle != 0 {
-		ok = ok && c.next(", ")
+		ok = ok && c.consume(", ")
 	}
-	if ok && c.next("samples: ") {
-		n, err := strconv.Atoi(string(c.until(",}\n")))
-		m.Samples, ok = n, err == nil && c.next(", ")
+	if ok && c.consume("samples: ") {
+		n, err := strconv.Atoi(string(c.readUntil(",}\n")))
+		m.Samples, ok = n, err == nil && c.consume(", ")
 	}
 	rate("up: ", &m.Up)
 	rate("down: ", &m.Down)
-	ok = ok && c.next("rounds: [")
-	end := max(0, bytes.IndexByte(c.text, '\n'))
-	m.Rounds = make([]Times, 0, bytes.Count(c.text[:end], []byte("[")))
-	for more := ok; more && ok; more = c.next(", ") {
+	ok = ok && c.consume("rounds: [")
+	end := max(0, bytes.IndexByte(c.input, '\n'))
+	m.Rounds = make([]Times, 0, bytes.Count(c.input[:end], []byte("[")))
+	for more := ok; more && ok; more = c.consume(", ") {
 		t := Times{}
-		ok = c.list(t[:], logged)
+		ok = c.parseList(t[:], logDelay)
 		m.Rounds = append(m.Rounds, t)
 	}
-	ok = ok && c.next("]")
+	ok = ok && c.consume("]")
 	number(", unfinished: ", &m.Unfinished)
-	if ok && c.next(", outages: [") {
-		for more := true; more && ok; more = c.next(", ") {
+	if ok && c.consume(", outages: [") {
+		for more := true; more && ok; more = c.consume(", ") {
 			o := [2]float64{}
-			ok = c.list(o[:], len(o))
+			ok = c.parseList(o[:], len(o))
 			m.Outages = append(m.Outages, o)
 		}
-		ok = ok && c.next("]")
+		ok = ok && c.consume("]")
 	}
-	return ok && c.next("}\n")
+	return ok && c.consume("}\n")
 }
 
-// list takes a list of at least so many numbers, and at most as many as to has.
-func (c *cursor) list(to []float64, least int) bool {
-	if !c.next("[") {
+// parseList parses a list of between minLen and len(dst) numbers into dst.
+func (c *parser) parseList(dst []float64, minLen int) bool {
+	if !c.consume("[") {
 		return false
 	}
 	n := 0
-	for more := true; more; more = c.next(", ") {
-		if n == len(to) || !c.number(&to[n]) {
+	for more := true; more; more = c.consume(", ") {
+		if n == len(dst) || !c.parseNumber(&dst[n]) {
 			return false
 		}
 		n++
 	}
-	return n >= least && c.next("]")
+	return n >= minLen && c.consume("]")
 }
 
-// number takes a number as appendNumber writes it.
-func (c *cursor) number(v *float64) (ok bool) {
-	text := c.until(",]}\n")
+// parseNumber parses a number in the form that appendNumber writes.
+func (c *parser) parseNumber(v *float64) (ok bool) {
+	text := c.readUntil(",]}\n")
 	parsed, err := strconv.ParseFloat(string(text), 64)
 	*v = parsed
 	return err == nil && len(text) > 0 && (text[0] == '-' || text[0] >= '0' && text[0] <= '9') && bytes.ContainsAny(text, ".e")
