@@ -1,5 +1,5 @@
-// Package speed distributes the clients' speeds: each kind draws how long every client takes for a
-// round of local work.
+// Package speed provides distributions of client speeds. Each distribution samples how long every
+// client takes for a round of local training.
 package speed
 
 import (
@@ -11,33 +11,34 @@ import (
 
 // Distribution is a distribution of the clients' speeds.
 type Distribution interface {
-	// Draw writes the duration of each client's rounds, in nanoseconds. It depends on the seed alone.
+	// Draw writes each client's round duration into rounds, in nanoseconds. The result is
+	// determined by the seed.
 	Draw(rounds []float64, seed uint64)
 }
 
-// Distributions are all kinds of clients.speed.
+// Distributions is the table of all kinds of clients.speed.
 var Distributions = kind.NewTable(
-	"distribution of speeds",
+	"speed distribution",
 	kind.Kind[Distribution]{Name: "fixed", Doc: "all clients are equally fast", Default: Fixed{second}},
-	kind.Kind[Distribution]{Name: "uniform", Doc: "evenly spread around the median", Default: Uniform{second, 0.5}},
-	kind.Kind[Distribution]{Name: "lognormal", Doc: "most are near the median, a few far slower", Default: Default},
-	kind.Kind[Distribution]{Name: "two-class", Doc: "some are slower than the others by a factor", Default: TwoClass{second, 0.1, 10}},
+	kind.Kind[Distribution]{Name: "uniform", Doc: "round durations distributed uniformly around the median", Default: Uniform{second, 0.5}},
+	kind.Kind[Distribution]{Name: "lognormal", Doc: "log-normal round durations: most clients are near the median, a few are far slower", Default: Default},
+	kind.Kind[Distribution]{Name: "two-class", Doc: "fast clients, and stragglers that are slower by a fixed factor", Default: TwoClass{second, 0.1, 10}},
 )
 
-// Default spreads clients widely around a second.
+// Default is a wide log-normal distribution with a median of one second.
 var Default = Lognormal{second, 1}
 
 const second = kind.Duration(1e9)
 
-// Random streams of the seed: other values draw other clients.
+// IDs of the random streams derived from the seed. Changing them changes the clients' speeds.
 const (
 	speedStream = iota + 1
-	slowStream
+	stragglerStream
 )
 
 // Fixed makes all clients equally fast.
 type Fixed struct {
-	Median kind.Duration `yaml:"median" range:"(0,)" doc:"time of a round"`
+	Median kind.Duration `yaml:"median" range:"(0,)" doc:"round duration of every client"`
 }
 
 // Draw implements Distribution.
@@ -47,10 +48,10 @@ func (d Fixed) Draw(rounds []float64, _ uint64) {
 	}
 }
 
-// Uniform spreads the times evenly.
+// Uniform samples round durations uniformly around the median.
 type Uniform struct {
-	Median kind.Duration `yaml:"median" range:"(0,)" doc:"time of a round of the client in the middle"`
-	Spread float64       `yaml:"spread" range:"[0,1)" doc:"half width as a fraction of the median"`
+	Median kind.Duration `yaml:"median" range:"(0,)" doc:"median round duration over the clients"`
+	Spread float64       `yaml:"spread" range:"[0,1)" doc:"half-width of the range, as a fraction of the median"`
 }
 
 // Draw implements Distribution.
@@ -61,10 +62,10 @@ func (d Uniform) Draw(rounds []float64, seed uint64) {
 	}
 }
 
-// Lognormal spreads the logarithms of the times normally.
+// Lognormal samples round durations from a log-normal distribution.
 type Lognormal struct {
-	Median kind.Duration `yaml:"median" range:"(0,)" doc:"time of a round of the client in the middle"`
-	Sigma  float64       `yaml:"sigma" range:"[0,5]" doc:"standard deviation of the logarithm; 1 spreads clients over a factor of 100"`
+	Median kind.Duration `yaml:"median" range:"(0,)" doc:"median round duration over the clients"`
+	Sigma  float64       `yaml:"sigma" range:"[0,5]" doc:"standard deviation of the log of the round duration; 1 spreads clients over a factor of 100"`
 }
 
 // Draw implements Distribution.
@@ -75,17 +76,17 @@ func (d Lognormal) Draw(rounds []float64, seed uint64) {
 	}
 }
 
-// TwoClass makes some clients slower than the others.
+// TwoClass makes a fraction of the clients stragglers, which are slower by a fixed factor.
 type TwoClass struct {
-	Median kind.Duration `yaml:"median" range:"(0,)" doc:"time of a round of the fast clients"`
-	Slow   float64       `yaml:"slow" range:"[0,1]" doc:"share of clients that are slow; at least one is, unless it is 0"`
-	Factor float64       `yaml:"factor" range:"[1,1000000]" doc:"how many times slower they are"`
+	Median kind.Duration `yaml:"median" range:"(0,)" doc:"round duration of the fast clients"`
+	Slow   float64       `yaml:"slow" range:"[0,1]" doc:"fraction of clients that are stragglers; any value above 0 gives at least one"`
+	Factor float64       `yaml:"factor" range:"[1,1000000]" doc:"slowdown factor of the stragglers"`
 }
 
 // Draw implements Distribution.
 func (d TwoClass) Draw(rounds []float64, seed uint64) {
 	Fixed{d.Median}.Draw(rounds, seed)
-	order := rand.New(rand.NewPCG(seed, slowStream)).Perm(len(rounds))
+	order := rand.New(rand.NewPCG(seed, stragglerStream)).Perm(len(rounds))
 	slow := int(math.Round(d.Slow * float64(len(rounds))))
 	if slow == 0 && d.Slow > 0 && len(rounds) > 1 {
 		slow = 1
