@@ -19,6 +19,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator"
+	"weir/internal/supervise"
 	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem/none"
@@ -143,11 +144,11 @@ func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (
 	group, ctx := errgroup.WithContext(ctx)
 	defer group.Wait() //nolint:errcheck // a failure cancels ctx, whose cause is returned below
 	defer end()
-	all, err := newSupervisor(filepath.Join(dir, "logs"))
+	supervisor, err := supervise.NewGroup(filepath.Join(dir, "logs"))
 	if err != nil {
 		return ingestResult{}, err
 	}
-	cluster, err := startNodes(ctx, group, all, dir, cfg, nodes)
+	cluster, err := startNodes(ctx, group, supervisor, dir, cfg, nodes)
 	if err != nil {
 		return ingestResult{}, err
 	}
@@ -160,8 +161,8 @@ func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (
 	if err != nil {
 		return ingestResult{}, err
 	}
-	l.maxNodeMemory = func() uint64 { return maxResidentBytes(all.running()) }
-	l.nodeCPUTime = func() time.Duration { return totalCPUTime(all.running()) }
+	l.maxNodeMemory = func() uint64 { return maxResidentBytes(supervisor.PIDs()) }
+	l.nodeCPUTime = func() time.Duration { return totalCPUTime(supervisor.PIDs()) }
 	r, err := l.run(ctx, c.Length)
 	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.params, nodes, ingestClients
 	r.MemoryMost = coordinator.Memory(cfg, k.params)
@@ -185,7 +186,7 @@ func totalCPUTime(pids map[string]int) (used time.Duration) {
 }
 
 // startNodes starts a coordinator with this number of nodes.
-func startNodes(ctx context.Context, group *errgroup.Group, all *supervisor, dir string, cfg config.Config,
+func startNodes(ctx context.Context, group *errgroup.Group, supervisor *supervise.Group, dir string, cfg config.Config,
 	nodes int,
 ) (config.Cluster, error) {
 	text, err := newLocalClusterFile(nodes, 1, cfg.Clients.Count)
@@ -208,7 +209,7 @@ func startNodes(ctx context.Context, group *errgroup.Group, all *supervisor, dir
 	}
 	for _, n := range cluster.Nodes {
 		group.Go(func() error {
-			return all.keep(ctx, n.ID, 0, "coordinator", "--config", configPath, "--cluster", clusterPath, "--id", n.ID,
+			return supervisor.Run(ctx, n.ID, 0, "coordinator", "--config", configPath, "--cluster", clusterPath, "--id", n.ID,
 				"--dir", filepath.Join(dir, n.ID))
 		})
 	}

@@ -1,12 +1,42 @@
 package cli
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
+	"sync"
+	"time"
 
 	"weir/internal/json"
+	"weir/internal/supervise"
 	"weir/worker"
 )
+
+// diskFullNoticeInterval is the minimum time between two notices about a full disk.
+const diskFullNoticeInterval = 10 * time.Second
+
+// notifier tells the user about the problems of a local cluster's processes.
+type notifier struct {
+	runDir string
+	notify func(text string)
+
+	mu                 sync.Mutex
+	lastDiskFullNotice time.Time
+	complaints         complaints
+}
+
+// handleLine handles a line of a process's output.
+func (n *notifier) handleLine(name, line string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if text := n.complaints.hear(line); text != "" {
+		n.notify(name + ": " + text)
+	}
+	if supervise.MentionsFullDisk(line) && time.Since(n.lastDiskFullNotice) > diskFullNoticeInterval {
+		n.lastDiskFullNotice = time.Now()
+		n.notify(fmt.Sprintf("%s cannot write: the disk of %s is full: make room there, and the run continues", name, n.runDir))
+	}
+}
 
 // complaints picks out of the logs of a cluster's workers what their trainers do wrong, each fault
 // once: with a typo every client fails alike. Faults that differ in numbers are one.

@@ -22,6 +22,7 @@ import (
 	"weir/coordinator/quorum"
 	"weir/internal/build"
 	"weir/internal/json"
+	"weir/internal/supervise"
 	"weir/service/member"
 	"weir/transport"
 	"weir/worker"
@@ -30,7 +31,7 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1
-	exitUsage   = 2
+	exitUsage   = supervise.ExitPermanent // 2
 )
 
 // commands lists the subcommands of weir, each in its own file, grouped as in --help.

@@ -18,6 +18,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
 	"weir/internal/json"
+	"weir/internal/supervise"
 	"weir/record"
 	"weir/report"
 )
@@ -63,7 +64,7 @@ type clusterRun struct {
 	dir             string
 	folderLock      *dirlock.Folder // this process's lock on dir
 	cluster         config.Cluster
-	supervisor      *supervisor
+	supervisor      *supervise.Group
 	alreadyFinished bool // the run finished earlier, but its record may not be collected yet
 }
 
@@ -80,7 +81,7 @@ func (c *upCmd) Run(ctx context.Context, term terminal) error {
 	printWarnings(term, r.cluster)
 	p := newProgress(term.err, r.cfg, c.Quiet)
 	p.printPolicy(r.cfg)
-	r.supervisor.note = p.printNotice
+	r.supervisor.OnLine = (&notifier{runDir: r.dir, notify: p.printNotice}).handleLine
 	if !r.alreadyFinished {
 		err = r.run(ctx, p)
 	}
@@ -90,7 +91,7 @@ func (c *upCmd) Run(ctx context.Context, term terminal) error {
 		return errAlreadyReported
 	}
 	if err != nil {
-		return fmt.Errorf("%w (the logs of all processes are in %s)", err, r.supervisor.logs)
+		return fmt.Errorf("%w (the logs of all processes are in %s)", err, filepath.Join(r.dir, "logs"))
 	}
 	loaded, err := r.collectResults()
 	if err != nil {
@@ -140,7 +141,7 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 		return nil, err
 	}
 	if r.cluster, err = config.LoadCluster(filepath.Join(r.dir, record.ClusterFile)); err == nil {
-		r.supervisor, err = newSupervisor(filepath.Join(r.dir, "logs"))
+		r.supervisor, err = supervise.NewGroup(filepath.Join(r.dir, "logs"))
 	}
 	if err == nil && c.Resume != "" && len(c.Set) > 0 {
 		err = r.applyStopOverrides()
@@ -261,7 +262,7 @@ func (r *clusterRun) run(ctx context.Context, p *progress) error {
 			args = append(args, "--resume")
 		}
 		group.Go(func() error {
-			ended <- nodeExit{n.ID, r.supervisor.keep(nodes, n.ID, 0, args...)}
+			ended <- nodeExit{n.ID, r.supervisor.Run(nodes, n.ID, 0, args...)}
 			return nil
 		})
 	}
@@ -269,7 +270,7 @@ func (r *clusterRun) run(ctx context.Context, p *progress) error {
 		dir := filepath.Join(r.dir, "workers", w.ID)
 		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--emulate", "--drain", "0s"}, shared...)
 		args = append(args, trainerFlags(&r.cfg, i, len(r.cluster.Workers))...)
-		group.Go(func() error { return r.supervisor.keep(workers, w.ID, 5, args...) })
+		group.Go(func() error { return r.supervisor.Run(workers, w.ID, 5, args...) })
 	}
 	watching, endWatch := context.WithCancel(ctx)
 	group.Go(func() error {
@@ -304,11 +305,10 @@ func (r *clusterRun) waitForNodes(ended <-chan nodeExit, p *progress) error {
 		select {
 		case e := <-ended:
 			out[e.node] = true
-			var given *lostError
 			switch {
 			case e.err == nil && late == nil:
 				late = time.After(lateNodeTimeout)
-			case errors.As(e.err, &given) && 2*(lost+1) < len(r.cluster.Nodes):
+			case errors.Is(e.err, supervise.ErrCrashLoop) && 2*(lost+1) < len(r.cluster.Nodes):
 				lost++
 				p.printNotice("the run continues without a node: " + e.err.Error())
 			case e.err != nil:
@@ -317,7 +317,7 @@ func (r *clusterRun) waitForNodes(ended <-chan nodeExit, p *progress) error {
 		case <-late:
 			for _, n := range r.cluster.Nodes {
 				if !out[n.ID] {
-					p.printNotice(fmt.Sprintf("%s did not finish with the other nodes: see %s", n.ID, r.supervisor.log(n.ID)))
+					p.printNotice(fmt.Sprintf("%s did not finish with the other nodes: see %s", n.ID, r.supervisor.LogPath(n.ID)))
 				}
 			}
 			return nil
@@ -347,7 +347,7 @@ func (r *clusterRun) watchProgress(ctx context.Context, p *progress) {
 	defer tick.Stop()
 	told, data := p.out == nil, ""
 	for {
-		at.PIDs = r.supervisor.running()
+		at.PIDs = r.supervisor.PIDs()
 		if text, err := json.Marshal(at); err == nil {
 			_ = atomicfile.SwapBytes(filepath.Join(r.dir, "cluster.json"), append(text, '\n'))
 		}

@@ -8,12 +8,13 @@ import (
 	"testing/synctest"
 
 	"weir/config"
+	"weir/internal/supervise"
 )
 
 // A run ends with the majority of its nodes: one that is given up or does not come to the end is
 // told, and no more.
 func TestUpEndsWithTheMajority(t *testing.T) {
-	broken := &lostError{errors.New("node-2 died 10 times in a row")}
+	broken := fmt.Errorf("node-2 %w", supervise.ErrCrashLoop)
 	wrong := errors.New("node-2: config.yaml: no")
 	for _, test := range []struct {
 		name string
@@ -34,12 +35,12 @@ func TestUpEndsWithTheMajority(t *testing.T) {
 			"one late",
 			[]nodeExit{{"node-1", nil}, {"node-3", nil}},
 			nil,
-			"weir: node-2 did not finish with the other nodes: see logs/node-2.log\n",
+			"weir: node-2 did not finish with the other nodes: see node-2.log\n",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var said strings.Builder
-			r := &clusterRun{supervisor: &supervisor{logs: "logs"}}
+			r := &clusterRun{supervisor: new(supervise.Group)}
 			for i := range 3 {
 				r.cluster.Nodes = append(r.cluster.Nodes, config.Node{ID: fmt.Sprintf("node-%d", i+1)})
 			}

@@ -4,6 +4,7 @@
 // A run's process has its own session, and holds a lock on the run's log file through its standard
 // output. The next Keeper can therefore tell at any moment whether the process is still running. A
 // Keeper has no control goroutine: its caller's reconcile loop repeatedly states what should run.
+// Package supervise decides whether and when a process is restarted.
 package keeper
 
 import (
@@ -16,6 +17,8 @@ import (
 const (
 	// Logs is the subfolder of a run's folder that holds the logs.
 	Logs = "logs"
+
+	stopPollInterval = 100 * time.Millisecond
 
 	runsFolder = "runs"
 	pidFile    = ".pid" // created before the start, removed after the exit; the process writes its own PID
@@ -65,6 +68,7 @@ func (k *Keeper) Process(run uint64) *Process {
 	p := k.processes[run]
 	if p == nil {
 		p = &Process{Dir: Folder(k.dir, run), keeper: k, Alive: true} // assumed alive until polled
+		p.policy.FailureWindow = failureWindow
 		k.processes[run] = p
 	}
 	p.poll()
@@ -103,6 +107,6 @@ func (k *Keeper) EndOthers(wanted map[uint64]bool) (gone []uint64) {
 // EndAll stops all processes, and waits until they have exited.
 func (k *Keeper) EndAll() {
 	for k.EndOthers(nil); len(k.processes) > 0; k.EndOthers(nil) {
-		time.Sleep(restartAfter)
+		time.Sleep(stopPollInterval)
 	}
 }

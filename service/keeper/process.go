@@ -16,16 +16,13 @@ import (
 	"time"
 
 	"weir/internal/atomicfile"
+	"weir/internal/supervise"
 )
 
 const (
-	restartAfter = 100 * time.Millisecond // doubled with every successive strike
-	restartLast  = 2 * time.Second
-	killedSoon   = 2 * time.Second // a process that is killed so soon after its start gets a strike
-	failedSoon   = time.Minute     // and one that fails so soon
-	mostStrikes  = 10
-	stopTimeout  = time.Minute // from SIGTERM to SIGKILL
-	exitWrong    = 2           // status of a process that would fail again
+	// failureWindow is the uptime within which an exit with an error counts towards a crash loop.
+	failureWindow = time.Minute
+	stopTimeout   = time.Minute // from SIGTERM to SIGKILL
 )
 
 // Job describes how to run the process of a run.
@@ -44,11 +41,10 @@ type Process struct {
 	Exited bool // the last process exited by itself with an error, as far as this Keeper saw
 
 	keeper          *Keeper
-	exited          chan *os.ProcessState // receives a child's exit; nil for a process adopted from an earlier Keeper
-	startTime       time.Time
-	stopRequestTime time.Time // when SIGTERM was sent; zero if it was not
-	nextStartTime   time.Time // the backoff forbids a restart before this time
-	strikes         int
+	exited          chan supervise.Exit // receives a child's exit; nil for a process adopted from an earlier Keeper
+	stopRequestTime time.Time           // when SIGTERM was sent; zero if it was not
+	nextStartTime   time.Time           // the backoff forbids a restart before this time
+	policy          supervise.RestartPolicy
 	permanentErr    error
 }
 
@@ -67,31 +63,26 @@ func (p *Process) poll() {
 		return
 	}
 	select {
-	case state := <-p.exited:
+	case exit := <-p.exited:
 		p.Alive, p.exited = false, nil
 		if p.stopRequestTime.IsZero() {
-			p.handleExit(state)
+			p.handleExit(exit)
 		}
 	default:
 	}
 }
 
-// handleExit decides whether and when a process that has exited is restarted.
-func (p *Process) handleExit(state *os.ProcessState) {
-	lived, said := time.Since(p.startTime), LastWords(p.Log())
-	full := strings.Contains(said, syscall.ENOSPC.Error()) // which the user must mend
-	p.Exited = state.ExitCode() > 0 && !full
-	if p.strikes++; full || state.Success() || lived > failedSoon || lived > killedSoon && !p.Exited {
-		p.strikes = 1
-	}
-	p.nextStartTime = time.Now().Add(min(restartAfter<<(p.strikes-1), restartLast))
-	switch {
-	case state.Success() || full: // it has seen the run's end, which the list will soon have, or was sent a signal
-		p.nextStartTime = time.Now().Add(restartLast)
-	case state.ExitCode() == exitWrong:
-		p.permanentErr = errors.New(said)
-	case p.strikes >= mostStrikes:
-		p.permanentErr = fmt.Errorf("its process died %d times in a row (%v): %s", p.strikes, state, said)
+// handleExit schedules the restart of a process that has exited, or records its permanent failure.
+// Even a process that succeeded is restarted if its caller still wants it: either it saw the end of
+// the run before the service did, or somebody sent it a signal.
+func (p *Process) handleExit(exit supervise.Exit) {
+	p.Exited = exit.Failed()
+	delay, err := p.policy.Next(exit)
+	p.nextStartTime = time.Now().Add(delay)
+	if errors.Is(err, supervise.ErrPermanent) {
+		p.permanentErr = errors.New(LastWords(p.Log()))
+	} else if err != nil {
+		p.permanentErr = fmt.Errorf("its process %w (%s): %s", err, exit.Status, LastWords(p.Log()))
 	}
 }
 
@@ -158,11 +149,14 @@ func (p *Process) start(job *Job) error {
 	if err := c.Start(); err != nil {
 		return err
 	}
-	ended := make(chan *os.ProcessState, 1)
-	p.Alive, p.Exited, p.exited, p.startTime, p.stopRequestTime = true, false, ended, time.Now(), time.Time{}
+	ended := make(chan supervise.Exit, 1)
+	p.Alive, p.Exited, p.exited, p.stopRequestTime = true, false, ended, time.Time{}
+	startTime := time.Now()
 	go func() { // runs until the child or this process exits
 		c.Wait() //nolint:errcheck // ProcessState has the result
-		ended <- c.ProcessState
+		exit := supervise.NewExit(c.ProcessState, startTime)
+		exit.DiskFull = supervise.MentionsFullDisk(LastWords(p.Log()))
+		ended <- exit
 		Signal(p.keeper.wake)
 	}()
 	return nil
