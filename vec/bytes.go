@@ -7,19 +7,19 @@ import (
 	"unsafe"
 )
 
-// Vectors as bytes on the wire: little-endian, 4 bytes a float32 and 8 a float64, at any alignment.
+// The wire format of a vector is little-endian, 4 bytes per float32 or 8 per float64, unaligned.
 
-// Size is the number of bytes of one T.
+// Size returns the size of one T in bytes.
 func Size[T Float]() int { return int(unsafe.Sizeof(T(0))) }
 
-var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
+var isLittleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
 
 // Append appends the bytes of x to dst.
 func Append[T Float](dst []byte, x []T) []byte {
 	if len(x) == 0 {
 		return dst
 	}
-	if littleEndian {
+	if isLittleEndian {
 		return append(dst, Bytes(x)...)
 	}
 	for _, v := range x {
@@ -28,11 +28,11 @@ func Append[T Float](dst []byte, x []T) []byte {
 	return dst
 }
 
-// Write writes the bytes of x to w, in pieces that stay in the processor's cache.
+// Write writes the bytes of x to w, in chunks small enough to stay in the CPU cache.
 func Write[T Float](w io.Writer, x []T) error {
-	const piece = 1 << 15
+	const chunkLen = 1 << 15
 	for len(x) > 0 {
-		n := min(piece, len(x))
+		n := min(chunkLen, len(x))
 		if _, err := w.Write(Bytes(x[:n])); err != nil {
 			return err
 		}
@@ -41,9 +41,9 @@ func Write[T Float](w io.Writer, x []T) error {
 	return nil
 }
 
-// Bytes returns the bytes of x: its own memory, or a copy on a machine with another order of bytes.
+// Bytes returns x as little-endian bytes. The result aliases x, except on a big-endian machine.
 func Bytes[T Float](x []T) []byte {
-	if len(x) == 0 || !littleEndian {
+	if len(x) == 0 || !isLittleEndian {
 		return Append(nil, x)
 	}
 	return unsafe.Slice((*byte)(unsafe.Pointer(&x[0])), len(x)*Size[T]())
@@ -57,7 +57,7 @@ func AppendOne[T Float](dst []byte, v T) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(float64(v)))
 }
 
-// Load reads value i of b.
+// Load decodes the i-th value of the encoded vector b.
 func Load[T Float](b []byte, i int) T {
 	if Size[T]() == 4 {
 		return T(math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:])))
@@ -65,13 +65,13 @@ func Load[T Float](b []byte, i int) T {
 	return T(math.Float64frombits(binary.LittleEndian.Uint64(b[8*i:])))
 }
 
-// Read fills x from the bytes b, which are as many as x needs.
+// Read decodes len(x) values from b into x.
 func Read[T Float](x []T, b []byte) {
 	if len(x) == 0 {
 		return
 	}
 	b = b[:len(x)*Size[T]()]
-	if littleEndian {
+	if isLittleEndian {
 		Copy(Bytes(x), b)
 		return
 	}
@@ -80,7 +80,7 @@ func Read[T Float](x []T, b []byte) {
 	}
 }
 
-// AxpyBytes adds a*x to y, where b holds x.
+// AxpyBytes computes y += a*x, where b is the encoding of x.
 func AxpyBytes[T Float](y []T, a T, b []byte) {
 	b = b[:len(y)*Size[T]()]
 	if y32, ok := any(y).([]float32); ok {
@@ -90,7 +90,7 @@ func AxpyBytes[T Float](y []T, a T, b []byte) {
 	axpyBytes(y, a, b)
 }
 
-// Norm2Bytes is Norm2 of the vector that b holds.
+// Norm2Bytes returns the squared Euclidean norm (Norm2) of the encoded vector b.
 func Norm2Bytes[T Float](b []byte) float64 {
 	if Size[T]() == 4 {
 		return norm2Bytes32(b)
@@ -101,7 +101,7 @@ func Norm2Bytes[T Float](b []byte) float64 {
 // FiniteBytes reports whether no value in b is NaN or infinite.
 func FiniteBytes[T Float](b []byte) bool {
 	if Size[T]() == 4 {
-		return finiteBytes32(b)
+		return allFiniteBytes32(b)
 	}
-	return finiteBytes[T](b)
+	return allFiniteBytes[T](b)
 }

@@ -2,7 +2,7 @@
 
 #include "textflag.h"
 
-// Products and sums are separate instructions: the plain Go twins round in between.
+// Products and sums are separate instructions: the plain Go kernels round in between.
 
 // func axpySIMD(y *float32, x *byte, n int, a float32)
 TEXT ·axpySIMD(SB), NOSPLIT, $0-28
@@ -61,7 +61,7 @@ subLoop:
 
 // func changeAVX2(out, x, y *float32, n int) bool
 //
-// The stores go around the cache: out must be a multiple of 32. See finiteSIMD for the check.
+// The stores are non-temporal, so out must be 32-byte aligned. See finiteSIMD for the finite check.
 TEXT ·changeAVX2(SB), NOSPLIT, $0-33
 	MOVQ         out+0(FP), DI
 	MOVQ         x+8(FP), SI
@@ -201,7 +201,7 @@ finiteLoop:
 
 // func dotSIMD(lane *[16]float64, x, y *float32, n int)
 //
-// The product of two float32 is exact in float64, so a fused multiply-add rounds as the plain twin.
+// The product of two float32 is exact in float64, so a fused multiply-add rounds like the plain Go kernel.
 TEXT ·dotSIMD(SB), NOSPLIT, $0-32
 	MOVQ   lane+0(FP), DI
 	MOVQ   x+8(FP), SI

@@ -2,7 +2,7 @@
 
 #include "textflag.h"
 
-// Products and sums are separate instructions: the plain Go twins round in between.
+// Products and sums are separate instructions: the plain Go kernels round in between.
 
 // Go's assembler has no names for these instructions. Operands are numbers of vector registers, in
 // its order: the result is last, and FSUB subtracts the first from the second.
@@ -174,7 +174,7 @@ dotLoop:
 
 // func zerosSIMD(x *float32, n int) int
 //
-// A zero of either sign has no bit but the first.
+// A zero of either sign has no bit set except the sign bit.
 TEXT ·zerosSIMD(SB), NOSPLIT, $0-24
 	MOVD x+0(FP), R1
 	MOVD n+8(FP), R3

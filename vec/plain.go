@@ -1,6 +1,6 @@
 package vec
 
-// The plain Go twins. Their results define, bit by bit, what the package guarantees.
+// These plain Go kernels are the reference: the assembly must match their results bit for bit.
 
 func axpy[T Float](y []T, a T, x []T) {
 	for i, v := range x {
@@ -14,9 +14,9 @@ func sub[T Float](out, x, y []T) {
 	}
 }
 
-func change[T Float](out, x, y []T) bool {
+func subFinite[T Float](out, x, y []T) bool {
 	sub(out, x, y)
-	return finite(out)
+	return allFinite(out)
 }
 
 func scale[T Float](x []T, a T) {
@@ -25,15 +25,15 @@ func scale[T Float](x []T, a T) {
 	}
 }
 
-func step[T Float](out, x []T, lr T, acc []T) {
+func sgdStep[T Float](out, x []T, lr T, acc []T) {
 	for i := range out {
 		out[i] = x[i] - T(lr*acc[i])
 		acc[i] = 0
 	}
 }
 
-// finite uses that v-v is 0 for a finite v and NaN for any other.
-func finite[T Float](x []T) bool {
+// allFinite relies on v-v being 0 for a finite v, and NaN otherwise.
+func allFinite[T Float](x []T) bool {
 	for _, v := range x {
 		if v-v != 0 {
 			return false
@@ -42,7 +42,7 @@ func finite[T Float](x []T) bool {
 	return true
 }
 
-func zeros[T Float](x []T) (n int) {
+func countZeros[T Float](x []T) (n int) {
 	for _, v := range x {
 		if v == 0 {
 			n++
@@ -51,7 +51,7 @@ func zeros[T Float](x []T) (n int) {
 	return n
 }
 
-// dotInto adds products to the lanes, which hold a multiple of 16 of them.
+// dotInto adds x[i]*y[i] to lane i mod 16. Earlier calls must have added a multiple of 16 products.
 func dotInto[T Float](lane *[16]float64, x, y []T) {
 	for ; len(x) >= 16; x, y = x[16:], y[16:] {
 		y := y[:16]
@@ -64,7 +64,7 @@ func dotInto[T Float](lane *[16]float64, x, y []T) {
 	}
 }
 
-func total(lane *[16]float64) float64 {
+func sumLanes(lane *[16]float64) float64 {
 	for half := 8; half > 0; half /= 2 {
 		for j := range half {
 			lane[j] += lane[j+half]
@@ -81,16 +81,16 @@ func axpyBytes[T Float](y []T, a T, b []byte) {
 
 func norm2Bytes[T Float](b []byte) float64 { return norm2BytesFrom[T](new([16]float64), b) }
 
-// norm2BytesFrom continues from the sums in lane, like dotInto.
+// norm2BytesFrom adds the squares of the values in b to the partial sums in lane, and totals them.
 func norm2BytesFrom[T Float](lane *[16]float64, b []byte) float64 {
 	for i := range len(b) / Size[T]() {
 		v := float64(Load[T](b, i))
 		lane[i%16] += float64(v * v)
 	}
-	return total(lane)
+	return sumLanes(lane)
 }
 
-func finiteBytes[T Float](b []byte) bool {
+func allFiniteBytes[T Float](b []byte) bool {
 	for i := range len(b) / Size[T]() {
 		if v := Load[T](b, i); v-v != 0 {
 			return false

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// awkward returns n values among which are zeros of both signs, denormals, the largest values and,
-// where asked for, NaN and infinities.
-func awkward(r *rand.Rand, n int, special bool) []float32 {
+// edgeCaseValues returns n values among which are zeros of both signs, denormals, the largest
+// values and, where asked for, NaN and infinities.
+func edgeCaseValues(r *rand.Rand, n int, special bool) []float32 {
 	odd := []float32{0, float32(math.Copysign(0, -1)), 1e-45, -1e-40, math.MaxFloat32, 1, -1}
 	if special {
 		odd = append(odd, float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1)))
@@ -37,7 +37,7 @@ func TestKernelsEqualTheirTwins(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for n := range 140 {
 		for offset := range 8 {
-			x, y := awkward(r, n+offset, true)[offset:], awkward(r, n+offset, true)[offset:]
+			x, y := edgeCaseValues(r, n+offset, true)[offset:], edgeCaseValues(r, n+offset, true)[offset:]
 			a := float32(r.NormFloat64())
 			same := func(name string, kernel, twin func(out, x, y []float32)) {
 				gotX, gotY, got := slices.Clone(x), slices.Clone(y), make([]float32, n+offset)[offset:]
@@ -51,14 +51,14 @@ func TestKernelsEqualTheirTwins(t *testing.T) {
 			same("axpy", func(_, x, y []float32) { Axpy(y, a, x) }, func(_, x, y []float32) { axpy(y, a, x) })
 			same("sub", func(o, x, y []float32) { Sub(o, x, y) }, func(o, x, y []float32) { sub(o, x, y) })
 			same("scale", func(_, x, _ []float32) { Scale(x, a) }, func(_, x, _ []float32) { scale(x, a) })
-			same("step", func(o, x, y []float32) { Step(o, x, a, y) }, func(o, x, y []float32) { step(o, x, a, y) })
+			same("step", func(o, x, y []float32) { Step(o, x, a, y) }, func(o, x, y []float32) { sgdStep(o, x, a, y) })
 			same("axpy of bytes", func(_, x, y []float32) { AxpyBytes(y, a, Append([]byte("odd"), x)[3:]) },
 				func(_, x, y []float32) { axpy(y, a, x) })
 
-			finiteX, finiteY := awkward(r, n+offset, false)[offset:], awkward(r, n+offset, false)[offset:]
+			finiteX, finiteY := edgeCaseValues(r, n+offset, false)[offset:], edgeCaseValues(r, n+offset, false)[offset:]
 			var lane [16]float64
 			dotInto(&lane, finiteX, finiteY)
-			if got, want := Dot(finiteX, finiteY), total(&lane); got != want {
+			if got, want := Dot(finiteX, finiteY), sumLanes(&lane); got != want {
 				t.Fatalf("dot of %d values, offset %d: %v, plain %v", n, offset, got, want)
 			}
 			var squares Squares[float32]
@@ -71,10 +71,10 @@ func TestKernelsEqualTheirTwins(t *testing.T) {
 			if got, want := Norm2Bytes[float32](Append([]byte("odd"), finiteX)[3:]), Norm2(finiteX); got != want {
 				t.Fatalf("squared norm of the bytes of %d values: %v, of the values %v", n, got, want)
 			}
-			if Finite(x) != finite(x) || !Finite(finiteX) {
+			if Finite(x) != allFinite(x) || !Finite(finiteX) {
 				t.Fatalf("finite of %d values, offset %d", n, offset)
 			}
-			if got, want := Zeros(x), zeros(x); got != want {
+			if got, want := Zeros(x), countZeros(x); got != want {
 				t.Fatalf("zeros of %d values, offset %d: %d, plain %d", n, offset, got, want)
 			}
 		}
@@ -86,7 +86,7 @@ func TestChange(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{0, 1, 31, 33, 1<<18 - 1, 1<<18 + 57} {
 		for offset := range min(n+1, 9) {
-			x, y := awkward(r, n, false)[offset:], awkward(r, n, false)[offset:]
+			x, y := edgeCaseValues(r, n, false)[offset:], edgeCaseValues(r, n, false)[offset:]
 			for i := range x { // no sum of the largest values
 				x[i] /= 2
 				y[i] /= 2

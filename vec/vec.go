@@ -1,13 +1,13 @@
-// Package vec is vector arithmetic for replicated state.
+// Package vec provides deterministic vector arithmetic for replicated state.
 //
-// Every function gives the same bits on every build: GOAMD64=v1 and v3, assembly and plain Go,
-// amd64 and arm64. Three rules make it so. Products are rounded before they are added (float32(a*b)
-// + c keeps the compiler from fusing the two, which it does for v3 and arm64). Sums run in a fixed
-// order of lanes, documented at each sum. And every assembly kernel has a plain Go twin that the
-// tests compare with it bit by bit; the build tag purego selects the twins.
+// Every function is bit-for-bit reproducible on every build: GOAMD64=v1 and v3, assembly and plain
+// Go, amd64 and arm64. Three rules ensure this. Products are rounded before they are added: the
+// conversion in float32(a*b) + c prevents the fused multiply-add that the compiler emits for v3 and
+// arm64. Sums use a fixed order of lanes, documented at each sum. And every assembly kernel has a
+// plain Go reference that tests compare it with bit by bit; the build tag purego selects these.
 //
-// Vectors that belong together have the same length; a function panics when the others are shorter
-// than the first. They may not overlap unless they are the same.
+// The vectors passed to one call must have the same length; a function panics if the others are
+// shorter than the first. They must be either identical or disjoint in memory.
 package vec
 
 import "runtime"
@@ -38,19 +38,19 @@ func Sub[T Float](out, x, y []T) {
 	sub(out, x, y)
 }
 
-// Copy copies x to out, and lets other goroutines run after every piece. The garbage collector
-// stops all goroutines at once, and none can be stopped within a copy. Without pieces, 100 MB into
-// new memory would halt a process for .1 to .4 s: enough to lose a leader.
+// Copy copies x to out in chunks, and yields to the scheduler after each. A goroutine cannot be
+// preempted inside a copy, so one large copy prolongs the garbage collector's stop-the-world pause.
+// Copying 100 MB into new memory would stall the process for 0.1 to 0.4 s, enough to lose a leader.
 func Copy[T any](out, x []T) {
-	const piece = 1 << 16
-	for out = out[:len(x)]; len(x) > piece; out, x = out[piece:], x[piece:] {
-		copy(out, x[:piece])
+	const chunkLen = 1 << 16
+	for out = out[:len(x)]; len(x) > chunkLen; out, x = out[chunkLen:], x[chunkLen:] {
+		copy(out, x[:chunkLen])
 		runtime.Gosched()
 	}
 	copy(out, x)
 }
 
-// Clone returns a copy of x, made by Copy. That of nil is nil.
+// Clone returns a copy of x, made with Copy. It returns nil for nil.
 func Clone[T Float](x []T) []T {
 	if x == nil {
 		return nil
@@ -60,13 +60,13 @@ func Clone[T Float](x []T) []T {
 	return out
 }
 
-// Change is Sub, and reports whether all of out is finite.
+// Change writes the difference x - y to out, like Sub, and reports whether all of out is finite.
 func Change[T Float](out, x, y []T) bool {
 	x, y = x[:len(out)], y[:len(out)]
 	if o, ok := any(out).([]float32); ok {
-		return change32(o, any(x).([]float32), any(y).([]float32))
+		return subFinite32(o, any(x).([]float32), any(y).([]float32))
 	}
-	return change(out, x, y)
+	return subFinite(out, x, y)
 }
 
 // Scale multiplies x by a.
@@ -78,34 +78,34 @@ func Scale[T Float](x []T, a T) {
 	scale(x, a)
 }
 
-// Step writes x - lr*acc to out and clears acc: the server's outer step in one pass. Out may be x.
+// Step is the server's SGD step in one pass: out = x - lr*acc, then acc = 0. Out may alias x.
 func Step[T Float](out, x []T, lr T, acc []T) {
 	x, acc = x[:len(out)], acc[:len(out)]
 	if o, ok := any(out).([]float32); ok {
-		step32(o, any(x).([]float32), float32(lr), any(acc).([]float32))
+		sgdStep32(o, any(x).([]float32), float32(lr), any(acc).([]float32))
 		return
 	}
-	step(out, x, lr, acc)
+	sgdStep(out, x, lr, acc)
 }
 
 // Finite reports whether no value is NaN or infinite.
 func Finite[T Float](x []T) bool {
 	if x32, ok := any(x).([]float32); ok {
-		return finite32(x32)
+		return allFinite32(x32)
 	}
-	return finite(x)
+	return allFinite(x)
 }
 
-// Zeros is the number of values that are 0.
+// Zeros returns the number of zeros in x.
 func Zeros[T Float](x []T) int {
 	if x32, ok := any(x).([]float32); ok {
-		return zeros32(x32)
+		return countZeros32(x32)
 	}
-	return zeros(x)
+	return countZeros(x)
 }
 
-// Dot is the sum of x[i]*y[i] in float64: products go to lane i mod 16, and the lanes are added as
-// a tree of halves.
+// Dot returns the dot product of x and y in float64. Product i is accumulated in lane i mod 16, and
+// the lanes are then summed pairwise.
 func Dot[T Float](x, y []T) float64 {
 	y = y[:len(x)]
 	var lane [16]float64
@@ -114,24 +114,24 @@ func Dot[T Float](x, y []T) float64 {
 	} else {
 		dotInto(&lane, x, y)
 	}
-	return total(&lane)
+	return sumLanes(&lane)
 }
 
-// Norm2 is the sum of squares in float64, in the order of Dot. It is the square of the Euclidean
-// norm.
+// Norm2 returns the squared Euclidean norm of x in float64, summed in the same order as Dot.
 func Norm2[T Float](x []T) float64 { return Dot(x, x) }
 
-// Squares is Norm2 of a vector that comes in pieces. All but the last have a multiple of 16 values.
-type Squares[T Float] struct{ lane [16]float64 }
+// Squares accumulates Norm2 of a vector that arrives in chunks. The length of every chunk except
+// the last must be a multiple of 16.
+type Squares[T Float] struct{ lanes [16]float64 }
 
-// Add adds the next piece.
+// Add accumulates the squares of the next chunk.
 func (s *Squares[T]) Add(x []T) {
 	if x32, ok := any(x).([]float32); ok {
-		dotInto32(&s.lane, x32, x32)
+		dotInto32(&s.lanes, x32, x32)
 		return
 	}
-	dotInto(&s.lane, x, x)
+	dotInto(&s.lanes, x, x)
 }
 
-// Sum returns the sum of squares. It ends the vector.
-func (s *Squares[T]) Sum() float64 { return total(&s.lane) }
+// Sum returns the sum of squares. It consumes the accumulator, so call it once, at the end.
+func (s *Squares[T]) Sum() float64 { return sumLanes(&s.lanes) }
