@@ -2,7 +2,7 @@ package portable
 
 import "math"
 
-// CosPi is cos(pi x) for x in [0, 1]: its Taylor series about 1/2, exact to 1e-15.
+// CosPi returns cos(pi x) for x in [0, 1], by the Taylor series about 1/2. It is accurate to 1e-15.
 func CosPi(x float64) float64 {
 	y := float64(math.Pi * (0.5 - x)) // cos(pi x) = sin(y), |y| <= pi/2
 	square := float64(y * y)

@@ -1,14 +1,14 @@
-// Package portable has the elementary functions whose results enter replicated state.
+// Package portable provides deterministic elementary functions for use in replicated state.
 //
-// math.Exp takes another path on processors with FMA, and math.Log and math.Pow are compiled with
-// fused multiply-adds under GOAMD64=v3, so two nodes could disagree in the last bit. Here every
-// product is rounded by an explicit conversion, which the language forbids to fuse, and the results
-// are equal on every build. Accuracy: a few units in the last place.
+// math.Exp takes a different code path on processors with FMA, and math.Log and math.Pow are
+// compiled with fused multiply-adds under GOAMD64=v3, so two nodes could disagree in the last bit.
+// Here every product is rounded by an explicit conversion, which the compiler must not fuse, so the
+// results are identical on every build. They are accurate to a few units in the last place (ULP).
 package portable
 
 import "math"
 
-// ln 2 split in two, so that k*ln2High is exact for |k| < 2^20 (Cody and Waite 1980).
+// ln 2 is split into two parts, so that k*ln2High is exact for |k| < 2^20 (Cody and Waite 1980).
 const (
 	ln2High = 6.93147180369123816490e-01
 	ln2Low  = 1.90821492927058770002e-10
@@ -28,8 +28,8 @@ func Exp(x float64) float64 {
 	r := x - float64(k*ln2High)
 	r -= float64(k * ln2Low)
 	// |r| <= ln(2)/2: the Taylor series to r^13/13! is exact to the last place.
-	sum := factorials[0]
-	for _, c := range factorials[1:] {
+	sum := expCoefficients[0]
+	for _, c := range expCoefficients[1:] {
 		sum = c + float64(r*sum)
 	}
 	if k < -1022 || k > 1023 {
@@ -38,13 +38,13 @@ func Exp(x float64) float64 {
 	return float64(sum * math.Float64frombits(uint64(int(k)+1023)<<52)) // times 2^k, exactly
 }
 
-// factorials are 1/n!, from n = 13 down to 0.
-var factorials = [...]float64{
+// expCoefficients are the Taylor coefficients 1/n! of e^x, from n = 13 down to 0.
+var expCoefficients = [...]float64{
 	1. / 6227020800, 1. / 479001600, 1. / 39916800, 1. / 3628800, 1. / 362880, 1. / 40320, 1. / 5040, 1. / 720, 1. / 120,
 	1. / 24, 1. / 6, 1. / 2, 1, 1,
 }
 
-// Log returns the natural logarithm of x: -Inf at 0, NaN below.
+// Log returns the natural logarithm of x. It returns -Inf for 0, and NaN for a negative x.
 func Log(x float64) float64 {
 	switch {
 	case math.IsNaN(x) || math.IsInf(x, 1):
@@ -63,17 +63,19 @@ func Log(x float64) float64 {
 	s := (f - 1) / (f + 1)
 	square := float64(s * s)
 	sum := 0.0
-	for _, c := range odds {
+	for _, c := range artanhCoefficients {
 		sum = float64(square*sum) + c
 	}
 	return float64(float64(k)*ln2High) + (float64(2*float64(s*sum)) + float64(float64(k)*ln2Low))
 }
 
-// odds are 1/n, for n = 25 down to 1 in steps of 2.
-var odds = [...]float64{1. / 25, 1. / 23, 1. / 21, 1. / 19, 1. / 17, 1. / 15, 1. / 13, 1. / 11, 1. / 9, 1. / 7, 1. / 5, 1. / 3, 1}
+// artanhCoefficients are the series coefficients 1/n of artanh, for odd n from 25 down to 1.
+var artanhCoefficients = [...]float64{
+	1. / 25, 1. / 23, 1. / 21, 1. / 19, 1. / 17, 1. / 15, 1. / 13, 1. / 11, 1. / 9, 1. / 7, 1. / 5, 1. / 3, 1,
+}
 
-// Pow returns x^y for x > 0. Whole and half powers up to 64 come from products and roots alone, so
-// that 4^-0.5 is exactly 0.5.
+// Pow returns x^y for x > 0. Integer and half-integer exponents up to 64 use only multiplication
+// and a square root, so that 4^-0.5 is exactly 0.5.
 func Pow(x, y float64) float64 {
 	doubled := float64(2 * y)
 	if doubled != math.Trunc(doubled) || math.Abs(y) > 64 {
