@@ -5,27 +5,27 @@ import (
 	"slices"
 )
 
-// Described is a config key, and the kinds that have it. A key whose default or meaning differs
-// between kinds is described several times.
+// Described is a schema entry: a config key with its default and the kinds that have it. A key
+// whose default or meaning differs between kinds has one entry for each variant.
 type Described struct {
 	Key
-	Name    string        // the full name: aggregate.size; in list elements it begins with the list's
-	Default reflect.Value // zero for keys of list elements
-	Chooser string        // the key whose value decides, such as aggregate.kind; empty for a key that is always there
-	Kinds   []string      // the values of Chooser that have the key
+	Name    string        // the full name, such as aggregate.size; a list element's keys start with the list's name
+	Default reflect.Value // the zero value for the keys of list elements
+	Chooser string        // the key that selects the kind, such as aggregate.kind; empty if the key always exists
+	Kinds   []string      // the values of Chooser for which the key exists
 }
 
-// Describe lists the keys of a struct that holds the defaults, and those of all kinds that it may
-// choose. Sections and choosers come before the keys that they have.
+// Describe returns the schema of the struct defaults: its own keys, and the keys of every kind that
+// it can select. A section or a kind-selecting key precedes the keys that belong to it.
 func Describe(defaults any) []Described {
 	var all []Described
-	describe(&all, reflect.ValueOf(defaults), "", "", "")
+	appendDescriptions(&all, reflect.ValueOf(defaults), "", "", "")
 	return all
 }
 
-func describe(all *[]Described, v reflect.Value, section, chooser, chosen string) {
+func appendDescriptions(all *[]Described, v reflect.Value, section, chooser, chosen string) {
 	for _, k := range Keys(v.Type()) {
-		d := Described{Key: k, Name: Join(section, k.Name), Default: v.FieldByIndex(k.index), Chooser: chooser}
+		d := Described{Key: k, Name: Join(section, k.Name), Default: v.FieldByIndex(k.fieldIndex), Chooser: chooser}
 		if chosen != "" {
 			d.Kinds = []string{chosen}
 		}
@@ -37,18 +37,18 @@ func describe(all *[]Described, v reflect.Value, section, chooser, chosen string
 		}
 		switch {
 		case k.IsSection():
-			describe(all, d.Default, d.Name, "", "")
+			appendDescriptions(all, d.Default, d.Name, "", "")
 		case k.Type.Kind() == reflect.Slice && IsSection(k.Type.Elem()):
-			describe(all, reflect.Zero(k.Type.Elem()), d.Name, "", "")
+			appendDescriptions(all, reflect.Zero(k.Type.Elem()), d.Name, "", "")
 		case k.List() != nil:
 			for _, m := range k.List().Members {
-				describe(all, m.Default, section, d.Name, m.Name)
+				appendDescriptions(all, m.Default, section, d.Name, m.Name)
 			}
 		}
 	}
 }
 
-// equals reports whether two kinds have the key in common.
+// equals reports whether d and other describe the same key, which two kinds then share.
 func (d Described) equals(other Described) bool {
 	return d.Name == other.Name && d.Chooser == other.Chooser && d.Doc == other.Doc && d.Type == other.Type &&
 		reflect.DeepEqual(d.Default.Interface(), other.Default.Interface())

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Duration is a span of time, written as Go writes them: 1.5s, 40ms, 2h.
+// Duration is a time.Duration that is written in Go's syntax in a config: 1.5s, 40ms, 2h.
 type Duration time.Duration
 
-// Seconds is the span in seconds.
+// Seconds returns the duration in seconds.
 func (d Duration) Seconds() float64 { return time.Duration(d).Seconds() }
 
 func (d Duration) String() string { return time.Duration(d).String() }
@@ -16,10 +16,10 @@ func (d Duration) String() string { return time.Duration(d).String() }
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (Duration) Pattern() string { return `([\d.]+(ns|us|µs|ms|s|m|h))+` }
 
-// MarshalText writes the span as UnmarshalText reads it.
+// MarshalText formats the duration in the form that UnmarshalText parses.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// UnmarshalText reads 1.5s, 40ms, 2h, or 0.
+// UnmarshalText parses a non-negative duration such as 1.5s, 40ms, 2h or 0.
 func (d *Duration) UnmarshalText(b []byte) error {
 	if string(b) == "0" {
 		*d = 0

@@ -13,43 +13,43 @@ import (
 // Key describes a config key: a field with a yaml tag, of a struct or of a struct embedded in it.
 // The tags are:
 //
-//	yaml     the key's name
-//	doc      one line about it
-//	unit     of a number: seconds, versions
-//	range    where a number must lie: [0,) by default, (0,1], [1,100]; (,) is anywhere
-//	options  the allowed texts, separated by commas
-//	most     a key of the config, such as clients.count, whose value is the largest allowed
+//	yaml     the name of the key
+//	doc      a one-line description
+//	unit     the unit of a number, such as seconds or versions
+//	range    the valid interval: [0,) by default, (0,1], [1,100]; (,) allows any number
+//	options  the allowed strings, separated by commas
+//	most     another key, such as clients.count, whose value is this key's maximum
 //	example  a valid value, for a key without a usable default
-//	before   what a config means that weir wrote before it had the key, if that is not the default
+//	before   the value implied by a stored config that predates the key, if not the default
 type Key struct {
 	Name, Doc, Unit string
 	Range           Range
 	Options         []string
 	Example         string
 	Type            reflect.Type
-	Most            string // the key whose value is the largest allowed
-	Before          string // of a key that a release lacks: the value that is what it does; empty for other keys
-	index           []int
-	section         bool // caches IsSection for Walk
+	Most            string // names the key whose value is this key's maximum
+	Before          string // legacy value: the behaviour of releases that lack the key; empty for other keys
+	fieldIndex      []int
+	isSection       bool // cached result of IsSection, for Walk
 }
 
-// List is the list of kinds among which the key chooses, nil for other keys.
-func (k *Key) List() *List { return lists[k.Type] }
+// List returns the kinds that the key selects among, or nil if the key does not select a kind.
+func (k *Key) List() *List { return registries[k.Type] }
 
 // IsSection reports whether the key is a section: a struct that has no text form of its own.
 func (k *Key) IsSection() bool { return IsSection(k.Type) }
 
-// IsSection reports whether t is a struct with further keys.
+// IsSection reports whether t is a section: a struct that does not implement TextUnmarshaler.
 func IsSection(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// keys caches Keys: tags are slow to read.
-var keys sync.Map
+// keysCache caches the results of Keys by type, because parsing struct tags is slow.
+var keysCache sync.Map
 
 // Keys lists the keys of a struct type.
 func Keys(t reflect.Type) []Key {
-	if all, seen := keys.Load(t); seen {
+	if all, seen := keysCache.Load(t); seen {
 		return all.([]Key)
 	}
 	var all []Key
@@ -59,7 +59,7 @@ func Keys(t reflect.Type) []Key {
 		if name == "" {
 			if f.Anonymous && f.Type.Kind() == reflect.Struct {
 				for _, k := range Keys(f.Type) {
-					k.index = append([]int{i}, k.index...)
+					k.fieldIndex = append([]int{i}, k.fieldIndex...)
 					all = append(all, k)
 				}
 			}
@@ -67,7 +67,7 @@ func Keys(t reflect.Type) []Key {
 		}
 		k := Key{
 			Name: name, Doc: f.Tag.Get("doc"), Unit: f.Tag.Get("unit"), Example: f.Tag.Get("example"), Most: f.Tag.Get("most"),
-			Before: f.Tag.Get("before"), Type: f.Type, index: []int{i}, section: IsSection(f.Type),
+			Before: f.Tag.Get("before"), Type: f.Type, fieldIndex: []int{i}, isSection: IsSection(f.Type),
 		}
 		if options := f.Tag.Get("options"); options != "" {
 			k.Options = strings.Split(options, ",")
@@ -78,21 +78,21 @@ func Keys(t reflect.Type) []Key {
 		}
 		all = append(all, k)
 	}
-	keys.Store(t, all)
+	keysCache.Store(t, all)
 	return all
 }
 
-// Walk visits the keys below the struct v, which is addressable: each section before its keys, and
-// each choice before the keys of the kind that it chose. Names begin with section. Visit may change
-// the value.
+// Walk calls visit for every key below the addressable struct v, in pre-order: a section before its
+// keys, and a kind-selecting key before the keys of the selected kind. Names are prefixed with
+// section. Visit may modify the value.
 func Walk(v reflect.Value, section string, visit func(name string, k *Key, v reflect.Value)) {
-	all, names := Keys(v.Type()), namesIn(v.Type(), section)
+	all, names := Keys(v.Type()), fullNames(v.Type(), section)
 	for i := range all {
 		k := &all[i]
-		f, name := v.FieldByIndex(k.index), names[i]
+		f, name := v.FieldByIndex(k.fieldIndex), names[i]
 		visit(name, k, f)
 		switch {
-		case k.section:
+		case k.isSection:
 			Walk(f, name, visit)
 		case f.Kind() == reflect.Interface && k.List() != nil && f.Elem().Kind() == reflect.Struct:
 			chosen := reflect.New(f.Elem().Type()).Elem()
@@ -103,23 +103,23 @@ func Walk(v reflect.Value, section string, visit func(name string, k *Key, v ref
 	}
 }
 
-// fullNames caches namesIn: loading one config takes hundreds of walks.
-var fullNames sync.Map
+// fullNamesCache caches the results of fullNames: loading one config calls Walk hundreds of times.
+var fullNamesCache sync.Map
 
-// namesIn returns the full names of Keys(t) in a section.
-func namesIn(t reflect.Type, section string) []string {
-	type place struct {
+// fullNames returns the names of Keys(t), each prefixed with section.
+func fullNames(t reflect.Type, section string) []string {
+	type cacheKey struct {
 		t       reflect.Type
 		section string
 	}
-	if names, seen := fullNames.Load(place{t, section}); seen {
+	if names, seen := fullNamesCache.Load(cacheKey{t, section}); seen {
 		return names.([]string)
 	}
 	var names []string
 	for _, k := range Keys(t) {
 		names = append(names, Join(section, k.Name))
 	}
-	fullNames.Store(place{t, section}, names)
+	fullNamesCache.Store(cacheKey{t, section}, names)
 	return names
 }
 
@@ -129,13 +129,13 @@ func Lookup(v reflect.Value, name string) (found reflect.Value, ok bool) {
 	all := Keys(v.Type())
 	for i := range all {
 		k := &all[i]
-		f := v.FieldByIndex(k.index)
+		f := v.FieldByIndex(k.fieldIndex)
 		var inner reflect.Value
-		rest, below := strings.CutPrefix(name, k.Name)
+		rest, hasPrefix := strings.CutPrefix(name, k.Name)
 		switch {
-		case below && rest == "":
+		case hasPrefix && rest == "":
 			found, ok = f, true
-		case below && k.section && rest[0] == '.':
+		case hasPrefix && k.isSection && rest[0] == '.':
 			inner, _ = Lookup(f, rest[1:])
 		case f.Kind() == reflect.Interface && k.List() != nil && f.Elem().Kind() == reflect.Struct:
 			inner, _ = Lookup(f.Elem(), name)
@@ -147,7 +147,7 @@ func Lookup(v reflect.Value, name string) (found reflect.Value, ok bool) {
 	return found, ok
 }
 
-// Join is the name of a key in a section; the empty section is the whole config.
+// Join returns the dotted name of a key in a section. The empty section is the top level.
 func Join(section, name string) string {
 	if section == "" {
 		return name
@@ -155,7 +155,7 @@ func Join(section, name string) string {
 	return section + "." + name
 }
 
-// Fault is an invalid value of a key.
+// Fault is a validation error: a key has an invalid value.
 type Fault struct {
 	Key string
 	Err error // describes a valid value
@@ -165,10 +165,10 @@ func (f *Fault) Error() string { return f.Key + ": " + f.Err.Error() }
 
 func (f *Fault) Unwrap() error { return f.Err }
 
-// Checker is a kind with rules that tags cannot express, such as a rule for several keys together.
+// Checker is implemented by kinds with constraints that tags cannot express, such as across keys.
 type Checker interface{ Check() Faults }
 
-// Faults lists all invalid values of a struct.
+// Faults lists all validation errors of a struct.
 type Faults []*Fault
 
 func (f Faults) Error() string {
@@ -179,26 +179,26 @@ func (f Faults) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Check checks a struct by the tags of its keys and by the rules of its chosen kinds (Checker). It
-// returns Faults or nil.
+// Check validates a struct against the tags of its keys and the constraints of its selected kinds
+// (see Checker). It returns Faults or nil.
 func Check(config any) error {
 	v := reflect.New(reflect.TypeOf(config)).Elem()
 	v.Set(reflect.ValueOf(config))
 	var faults Faults
-	Walk(v, "", func(name string, k *Key, v reflect.Value) { faults = append(faults, k.check(name, v)...) })
+	Walk(v, "", func(name string, k *Key, v reflect.Value) { faults = append(faults, k.validateValue(name, v)...) })
 	if len(faults) == 0 {
 		return nil
 	}
 	return faults
 }
 
-func (k *Key) check(name string, v reflect.Value) (faults Faults) {
+func (k *Key) validateValue(name string, v reflect.Value) (faults Faults) {
 	fault := func(format string, args ...any) {
 		faults = append(faults, &Fault{name, fmt.Errorf(format, args...)})
 	}
 	var number float64
 	switch {
-	case k.List() != nil && v.IsNil() && k.Before != "": // from a program that is older than the key
+	case k.List() != nil && v.IsNil() && k.Before != "": // left nil by a Go program that predates the key
 		return nil
 	case k.List() != nil:
 		if l := k.List(); l.NameOf(v.Interface()) == "" {
@@ -211,7 +211,7 @@ func (k *Key) check(name string, v reflect.Value) (faults Faults) {
 		return faults
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
-			faults = append(faults, k.check(fmt.Sprintf("%s[%d]", name, i), v.Index(i))...)
+			faults = append(faults, k.validateValue(fmt.Sprintf("%s[%d]", name, i), v.Index(i))...)
 		}
 		return faults
 	case len(k.Options) > 0:

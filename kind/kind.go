@@ -1,8 +1,8 @@
-// Package kind has tables of implementations from which a config chooses, such as aggregation
-// policies, staleness rules, compressors and models.
+// Package kind provides registries of the implementations that a config selects by name, such as
+// aggregation policies, staleness rules, compressors and models.
 //
-// A kind is a struct. Its exported fields with a yaml tag are its keys, and its methods do the
-// work. It declares itself in its own file:
+// A kind is one such implementation: a struct whose exported fields with a yaml tag are its config
+// keys, and whose methods implement an interface. Each kind is declared in its own file:
 //
 //	// Polynomial is (1+s)^-a.
 //	type Polynomial struct {
@@ -11,15 +11,15 @@
 //
 //	var polynomial = kind.Kind[Rule]{Name: "polynomial", Doc: "falls as a power of staleness", Default: Polynomial{A: 0.5}}
 //
-// One table lists the kinds of an interface, and other modules add theirs in an init function:
+// A table registers the kinds of one interface. Other modules add theirs in an init function:
 //
 //	var Rules = kind.NewTable("staleness rule", constant, polynomial)
 //
 //	func init() { staleness.Rules.Add(kind.Kind[staleness.Rule]{Name: "mine", Doc: "...", Default: Mine{}}) }
 //
-// A section of the config is a struct too. A field of the interface's type chooses: the field's key
-// takes the name of a kind, and the keys of that kind are further keys of the section. From tables
-// and tags follow parsing, defaults, validation, and the description of every key.
+// A config section is also a struct. A field of the interface type selects a kind: its key takes
+// the kind's name, and the keys of that kind become further keys of the section. Parsing, defaults,
+// validation and the reference documentation are all derived from the tables and tags.
 package kind
 
 import (
@@ -30,63 +30,64 @@ import (
 	"strings"
 )
 
-// Kind declares one kind of T.
+// Kind declares a named implementation of the interface T.
 type Kind[T any] struct {
 	Name    string
-	Doc     string // one line
-	Default T      // a struct with the default of every key
-	// Brings are defaults for keys anywhere in the config, each KEY=VALUE. Those of one list belong
-	// together: none of them applies if the config sets the first.
+	Doc     string // a one-line description
+	Default T      // a struct that holds the default of every key
+	// Brings are implied defaults for keys anywhere in the config, each KEY=VALUE. Each inner list
+	// is a group: none of its defaults applies if the config gives the first key a different value.
 	Brings [][]string
-	// Uses are keys of other sections that have no effect unless a kind that uses them is chosen.
+	// Uses lists keys of other sections that have an effect only if a kind that uses them is
+	// selected.
 	Uses []string
 }
 
 // Member is an entry of a List: a Kind without its type parameter.
 type Member struct {
 	Name, Doc string
-	Default   reflect.Value // the struct
+	Default   reflect.Value // the struct with the default values
 	Brings    [][]string
 	Uses      []string
 }
 
-// List holds the kinds of one interface.
+// List is the registry of the kinds of one interface.
 type List struct {
-	What    string // name for one of the kinds, such as staleness rule
+	What    string // the noun for a kind in messages, such as "staleness rule"
 	Members []Member
 }
 
-// Table is the List of the kinds of T.
+// Table is a typed List: the registry of the kinds that implement T.
 type Table[T any] struct{ *List }
 
-// lists holds all tables by their interface. Packages fill it while they are initialised.
-var lists = map[reflect.Type]*List{}
+// registries maps each interface type to its List. Packages fill it during initialisation.
+var registries = map[reflect.Type]*List{}
 
-// ListOf returns the list of the kinds of an interface, nil for other types.
-func ListOf(t reflect.Type) *List { return lists[t] }
+// ListOf returns the registry of the interface type t, or nil if t has none.
+func ListOf(t reflect.Type) *List { return registries[t] }
 
-// NewTable returns the table of the kinds of T, an interface. Each interface may have only one
-// table.
+// NewTable creates and registers the table of kinds for the interface T. Each interface may have
+// only one table.
 func NewTable[T any](what string, kinds ...Kind[T]) Table[T] {
 	t := Table[T]{&List{What: what}}
-	lists[reflect.TypeFor[T]()] = t.List
+	registries[reflect.TypeFor[T]()] = t.List
 	for _, k := range kinds {
 		t.Add(k)
 	}
 	return t
 }
 
-// Add adds a kind. Call it from an init function: tables do not change once the program runs.
+// Add registers a kind. Call it from an init function: tables must not change after start-up.
 func (t Table[T]) Add(k Kind[T]) {
 	v := reflect.ValueOf(k.Default)
 	if v.Kind() != reflect.Struct {
-		panic(fmt.Sprintf("%s %s: its default is %T, not a struct", t.What, k.Name, k.Default))
+		panic(fmt.Sprintf("%s %s: Default must be a struct, got %T", t.What, k.Name, k.Default))
 	}
 	if _, taken := t.Find(k.Name); taken || t.NameOf(k.Default) != "" {
-		panic(fmt.Sprintf("%s %s: its name or type %T is in the table already", t.What, k.Name, k.Default))
+		panic(fmt.Sprintf("%s %s: the name or the type %T is already registered", t.What, k.Name, k.Default))
 	}
 	if err := Check(k.Default); err != nil {
-		panic(fmt.Sprintf("%s %s: its defaults are wrong: %v", t.What, k.Name, err))
+		panic(fmt.Sprintf("%s %s: invalid defaults: %v", t.What, k.Name, err))
 	}
 	t.Members = append(t.Members, Member{k.Name, k.Doc, v, k.Brings, k.Uses})
 }
@@ -96,7 +97,7 @@ func (t Table[T]) Get(name string) (T, error) {
 	m, ok := t.Find(name)
 	if !ok {
 		var none T
-		return none, fmt.Errorf("%q is no %s: there are %v", name, t.What, t.Names())
+		return none, fmt.Errorf("unknown %s %q: must be one of %v", t.What, name, t.Names())
 	}
 	return m.Default.Interface().(T), nil
 }
@@ -110,17 +111,17 @@ func (t Table[T]) All() []T {
 	return all
 }
 
-// Such returns the names of the kinds whose defaults fit.
-func (t Table[T]) Such(fits func(T) bool) (names []string) {
+// Such filters the table: it returns the names of the kinds whose defaults satisfy the predicate.
+func (t Table[T]) Such(predicate func(T) bool) (names []string) {
 	for _, k := range t.All() {
-		if fits(k) {
+		if predicate(k) {
 			names = append(names, t.NameOf(k))
 		}
 	}
 	return names
 }
 
-// Find returns the kind with the given name, in any letter case: people write FedAvg.
+// Find returns the kind with the given name, ignoring case, because users write FedAvg for fedavg.
 func (l *List) Find(name string) (Member, bool) {
 	i := slices.IndexFunc(l.Members, func(m Member) bool { return strings.EqualFold(m.Name, name) })
 	if i < 0 {
@@ -138,7 +139,7 @@ func (l *List) Names() []string {
 	return names
 }
 
-// NameOf returns the name of v's kind, empty if v is of no kind on the list.
+// NameOf returns the name of v's kind, or "" if v's type is not registered in the list.
 func (l *List) NameOf(v any) string {
 	for _, m := range l.Members {
 		if m.Default.Type() == reflect.TypeOf(v) {
@@ -148,15 +149,15 @@ func (l *List) NameOf(v any) string {
 	return ""
 }
 
-// Or writes a list of choices: a, b or c.
-func Or(of []string) string {
-	if len(of) < 2 {
-		return strings.Join(of, "")
+// Or formats a list of alternatives as "a, b or c".
+func Or(choices []string) string {
+	if len(choices) < 2 {
+		return strings.Join(choices, "")
 	}
-	return strings.Join(of[:len(of)-1], ", ") + " or " + of[len(of)-1]
+	return strings.Join(choices[:len(choices)-1], ", ") + " or " + choices[len(choices)-1]
 }
 
-// Text returns the value of a key as written in a config. For a chosen kind that is its name.
+// Text formats the value of a key as it is written in a config. A kind is written as its name.
 func Text(v reflect.Value) string {
 	if l := ListOf(v.Type()); l != nil {
 		return l.NameOf(v.Interface())

@@ -4,8 +4,8 @@ import (
 	"reflect"
 )
 
-// Path is the name of a file or folder. In a config it is relative to the folder of the config's
-// file. The machines of a run must agree only on its last part.
+// Path is the path of a file or folder. A relative path in a config is resolved against the folder
+// of the config file. The machines of a run need to agree only on its base name.
 type Path string
 
 // Move implements Located.
@@ -15,13 +15,13 @@ func (p *Path) Move(to func(path string) string) {
 	}
 }
 
-// Located is a value that is a Path, or contains one.
+// Located is implemented by values that are, or contain, a file path.
 type Located interface {
-	// Move replaces the path, if there is one.
+	// Move rewrites the path with the function to. It does nothing if the value has no path.
 	Move(to func(path string) string)
 }
 
-// IsLocated reports whether the key's value is Located.
+// IsLocated reports whether the key's value holds a file path, that is, implements Located.
 func (k *Key) IsLocated() bool {
 	return reflect.PointerTo(k.Type).Implements(reflect.TypeFor[Located]())
 }

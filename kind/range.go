@@ -10,7 +10,7 @@ import (
 // Range is an interval of numbers.
 type Range struct {
 	Low, High         float64
-	LowOpen, HighOpen bool // the bound itself is outside
+	LowOpen, HighOpen bool // true if the bound itself is excluded
 }
 
 // ParseRange parses an interval such as [0,1). The empty text is [0,).
@@ -18,9 +18,9 @@ func ParseRange(text string) (Range, error) {
 	if text == "" {
 		text = "[0,)"
 	}
-	low, high, two := strings.Cut(text, ",")
-	if !two || !strings.ContainsAny(low[:min(1, len(low))], "[(") || !strings.HasSuffix(high, "]") && !strings.HasSuffix(high, ")") {
-		return Range{}, fmt.Errorf("the range %q is not like [0,1)", text)
+	low, high, hasComma := strings.Cut(text, ",")
+	if !hasComma || !strings.ContainsAny(low[:min(1, len(low))], "[(") || !strings.HasSuffix(high, "]") && !strings.HasSuffix(high, ")") {
+		return Range{}, fmt.Errorf("invalid range %q: must be an interval such as [0,1)", text)
 	}
 	r := Range{Low: math.Inf(-1), High: math.Inf(1), LowOpen: low[0] == '(', HighOpen: strings.HasSuffix(high, ")")}
 	for _, bound := range []struct {
@@ -32,7 +32,7 @@ func ParseRange(text string) (Range, error) {
 		}
 		v, err := strconv.ParseFloat(bound.text, 64)
 		if err != nil {
-			return Range{}, fmt.Errorf("the range %q: %w", text, err)
+			return Range{}, fmt.Errorf("invalid range %q: %w", text, err)
 		}
 		*bound.to = v
 	}
@@ -44,7 +44,7 @@ func (r Range) Has(v float64) bool {
 	return (v > r.Low || v == r.Low && !r.LowOpen) && (v < r.High || v == r.High && !r.HighOpen)
 }
 
-// String returns the condition on a number in the range, such as "be above 0 and at most 1".
+// String describes the range as a phrase to follow "must", such as "be above 0 and at most 1".
 func (r Range) String() string {
 	text := func(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 	low, high := "", ""
