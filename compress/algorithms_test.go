@@ -20,7 +20,7 @@ type run struct {
 	seq     uint64
 }
 
-func newRun(t testing.TB, clients int, x0 []float64, set func(*flat)) *run {
+func newRun(t testing.TB, clients int, x0 []float64, set func(*flatConfig)) *run {
 	c := codec[float64](t, len(x0), set)
 	r := &run{t: t, codec: c, encoder: c.NewEncoder(), x: append([]float64(nil), x0...), mean: make([]float64, len(x0))}
 	for range clients {
@@ -65,8 +65,8 @@ func (r *run) decode(sum []float64, weight float64, client int, update []byte) {
 	}
 }
 
-func rule1(feedback string) func(*flat) {
-	return func(c *flat) { c.Kind, c.K, c.Feedback, c.Eta, c.Momentum = "topk", 1, feedback, 0.25, 0.5 }
+func rule1(feedback string) func(*flatConfig) {
+	return func(c *flatConfig) { c.Kind, c.K, c.Feedback, c.Eta, c.Momentum = "topk", 1, feedback, 0.25, 0.5 }
 }
 
 // quadratic is f_i = ||x-c_i||^2/2 of
@@ -100,7 +100,7 @@ func TestWorkedExample(t *testing.T) {
 		{"econtrol", xs{{3. / 4, 0, 1}, {3. / 2, 15. / 16, 2}, {93. / 64, 15. / 8, 39. / 16}}},
 	} {
 		for _, memory := range []string{"per-client", "mean"} {
-			r := newRun(t, 2, make([]float64, 3), func(c *flat) {
+			r := newRun(t, 2, make([]float64, 3), func(c *flatConfig) {
 				rule1(tt.feedback)(c)
 				c.Memory = memory
 			})
@@ -123,8 +123,8 @@ func TestWorkedExample(t *testing.T) {
 func TestWorkedExampleFromKnownGradients(t *testing.T) {
 	r := newRun(t, 2, make([]float64, 3), rule1("econtrol"))
 	for i, m := range r.clients {
-		m.h = quadratic(i, r.x)
-		copy(r.mirrors[i].h, m.h)
+		m.estimate = quadratic(i, r.x)
+		copy(r.mirrors[i].estimate, m.estimate)
 	}
 	for _, want := range [][]float64{{1. / 2, 3. / 4, 1}, {1, 3. / 2, 3. / 2}, {3. / 2, 45. / 32, 2}} {
 		r.step(0.5, quadratic)
@@ -205,7 +205,7 @@ func TestWorkedCompressors(t *testing.T) {
 		{"sign", []float64{1.5, -1.5, 1.5, 0}, 0},
 		{"identity", v, 1},
 	} {
-		c := codec[float64](t, 4, func(c *flat) { c.Kind, c.K = tt.kind, 2 })
+		c := codec[float64](t, 4, func(c *flatConfig) { c.Kind, c.K = tt.kind, 2 })
 		update, stats, err := c.NewEncoder().Encode(nil, ID{}, nil, v)
 		if err != nil {
 			t.Fatal(err)

@@ -48,7 +48,7 @@ func BenchmarkEncode(b *testing.B) {
 		{"quant", "int2", "none"},
 	} {
 		b.Run(fmt.Sprintf("%s-%s-%s", bb.kind, bb.values, bb.feedback), func(b *testing.B) {
-			c := codec[float32](b, benchSize, func(c *flat) {
+			c := codec[float32](b, benchSize, func(c *flatConfig) {
 				c.Kind, c.Values, c.Feedback = bb.kind, bb.values, bb.feedback
 			})
 			g := gaussian[float32](benchSize, 1)
@@ -79,7 +79,7 @@ func BenchmarkDecode(b *testing.B) {
 		{"quant", "int4"},
 		{"quant", "int2"},
 	} {
-		c := codec[float32](b, benchSize, func(c *flat) { c.Kind, c.Values = bb.kind, bb.values })
+		c := codec[float32](b, benchSize, func(c *flatConfig) { c.Kind, c.Values = bb.kind, bb.values })
 		update, _, err := c.NewEncoder().Encode(nil, ID{}, nil, g)
 		if err != nil {
 			b.Fatal(err)
@@ -109,12 +109,12 @@ func BenchmarkDecode(b *testing.B) {
 }
 
 // BenchmarkWindow is what a coordinator node does with one window of eight updates of a million
-// parameters at 1%: verify, bound and add them, and move the model. Three nodes' vectors take turns,
-// so that none stays in the cache.
+// parameters at 1%: verify, bound and add them, and move the model. Three nodes' vectors take
+// turns, so that none stays in the cache.
 func BenchmarkWindow(b *testing.B) {
 	const d, updates, nodes = 1_000_000, 8, 3
-	c := codec[float32](b, d, func(c *flat) { c.Kind, c.Values, c.Feedback, c.Density = "topk", "int8", "none", 0.01 })
-	whole := codec[float32](b, d, func(*flat) {})
+	c := codec[float32](b, d, func(c *flatConfig) { c.Kind, c.Values, c.Feedback, c.Density = "topk", "int8", "none", 0.01 })
+	whole := codec[float32](b, d, func(*flatConfig) {})
 	var sent [updates][]byte
 	for i := range sent {
 		sent[i], _, _ = c.NewEncoder().Encode(nil, ID{}, nil, gaussian[float32](d, uint64(i)))

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Bytes is an amount of memory, written 500MB or 2GB.
+// Bytes is a memory size, written as 500MB or 2GB in a config.
 type Bytes int64
 
 var byteUnits = []struct {
@@ -27,10 +27,10 @@ func (b Bytes) String() string {
 // Pattern returns a regular expression for the values that are not plain numbers.
 func (Bytes) Pattern() string { return `[\d.eE+-]+([TGMk]?B)` }
 
-// MarshalText writes the amount as UnmarshalText reads it.
+// MarshalText formats the size in the form that UnmarshalText parses.
 func (b Bytes) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// UnmarshalText reads a number and a unit of B, kB, MB, GB or TB.
+// UnmarshalText parses a number followed by the unit B, kB, MB, GB or TB.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	for _, u := range byteUnits {
 		number, found := strings.CutSuffix(string(text), u.suffix)

@@ -8,70 +8,70 @@ import (
 	"weir/vec"
 )
 
-// Codec defines how a run's updates are cut into fragments, compressed and encoded. Client and
-// server need equal codecs. A codec follows from configuration, dimension and seed, never changes,
-// and may be shared between goroutines.
+// Codec defines how a run's updates are split into fragments, compressed and encoded. Client and
+// server need equal codecs. A codec is determined by configuration, dimension and seed. It is
+// immutable and safe for concurrent use.
 type Codec[T vec.Float] struct {
-	dim   int
-	seed  uint64
-	spans []span[T] // one, or two with Config.Means
+	dim      int
+	seed     uint64
+	segments []segment[T] // the trained parameters, then the statistics if Config.Means > 0
 
-	rule rule[T]
-	traits
-	mean bool // the server keeps one memory for all clients
+	rule feedbackRule[T]
+	feedbackTraits
+	meanMemory bool // the server keeps only the mean of all clients' estimates
 }
 
-// NewCodec returns the codec of a run with dim parameters. The error lists every fault of cfg.
+// NewCodec returns a codec for dim parameters. The error lists every invalid value in cfg.
 func NewCodec[T vec.Float](cfg Config, dim int, seed uint64) (*Codec[T], error) {
 	if err := kind.Check(cfg); err != nil {
 		return nil, fmt.Errorf("compress: %w", err)
 	}
 	if dim < 0 || dim > math.MaxInt32 {
-		return nil, fmt.Errorf("compress: %d parameters: must be 0 to %d", dim, math.MaxInt32)
+		return nil, fmt.Errorf("compress: invalid number of parameters %d: must be between 0 and %d", dim, math.MaxInt32)
 	}
 	if cfg.Means < 0 || cfg.Means > dim {
-		return nil, fmt.Errorf("compress: %d statistics among %d parameters", cfg.Means, dim)
+		return nil, fmt.Errorf("compress: invalid number of statistics %d for a model of %d parameters", cfg.Means, dim)
 	}
-	code, rules := cfg.Compressor.Code(), cfg.Feedback.rules()
-	if a, adapts := cfg.Compressor.(adapting); adapts {
-		code = a.roomy(cfg.Headroom)
+	code, impl := cfg.Compressor.Code(), cfg.Feedback.implementation()
+	if a, adapts := cfg.Compressor.(variableDensityCompressor); adapts {
+		code = a.codeWithHeadroom(cfg.Headroom)
 	}
-	c := &Codec[T]{dim: dim, seed: seed, traits: rules.traits, mean: cfg.Mean()}
-	var chosen coder[T]
+	c := &Codec[T]{dim: dim, seed: seed, feedbackTraits: impl.feedbackTraits, meanMemory: cfg.Mean()}
+	var chosen fragmentCoder[T]
 	if vec.Size[T]() == 4 {
-		chosen, c.rule = any(code.single).(coder[T]), any(rules.single).(rule[T])
+		chosen, c.rule = any(code.coder32).(fragmentCoder[T]), any(impl.rule32).(feedbackRule[T])
 	} else {
-		chosen, c.rule = any(code.double).(coder[T]), any(rules.double).(rule[T])
+		chosen, c.rule = any(code.coder64).(fragmentCoder[T]), any(impl.rule64).(feedbackRule[T])
 	}
 	trained := dim - cfg.Means
-	if k, ok := chosen.(fixed); ok {
-		if err := k.fits(min(trained, maxFragment)); err != nil {
+	if k, ok := chosen.(fragmentSizeChecker); ok {
+		if err := k.checkFragmentSize(min(trained, maxFragmentLen)); err != nil {
 			return nil, err
 		}
 	}
-	c.spans = append(c.spans, newSpan(chosen, 0, trained, 0))
+	c.segments = append(c.segments, newSegment(chosen, 0, trained, 0))
 	if cfg.Means > 0 {
-		c.spans = append(c.spans, newSpan(coder[T](identity[T]{}), trained, dim, c.Fragments()))
+		c.segments = append(c.segments, newSegment(fragmentCoder[T](identityCoder[T]{}), trained, dim, c.Fragments()))
 	}
 	return c, nil
 }
 
-// Dim is the number of parameters.
+// Dim returns the number of parameters.
 func (c *Codec[T]) Dim() int { return c.dim }
 
-// Parse verifies the frame at the start of b, and returns it and the bytes after it. Sizes,
-// checksum, place, indices and values are checked, so the frame is safe for Add. Parse allocates
-// only for errors, which wrap one of the package's Err values.
+// Parse verifies the frame at the start of b, and returns it with the remaining bytes. It checks
+// sizes, checksum, position, indices and values, so the frame is safe to pass to Add. Parse
+// allocates only for errors, which wrap one of the package's sentinel errors.
 func (c *Codec[T]) Parse(b []byte) (Frame, []byte, error) {
-	f, rest, err := open(b)
+	f, rest, err := readFrame(b)
 	if err != nil {
 		return Frame{}, nil, fmt.Errorf("parse frame: %w", err)
 	}
-	f.key = drawKey(c.seed, f.Header)
-	err = c.check(f)
+	f.randomKey = frameRandomKey(c.seed, f.Header)
+	err = c.checkFrame(f)
 	if err == nil && f.Kind == KindDense {
-		// Norm2 needs the squares, and now the values are in the cache.
-		if f.squares = vec.Norm2Bytes[T](f.payload); f.squares-f.squares != 0 && !vec.FiniteBytes[T](f.payload) {
+		// Compute the squared norm for Norm2 now, while the values are in the CPU cache.
+		if f.cachedNorm2 = vec.Norm2Bytes[T](f.payload); f.cachedNorm2-f.cachedNorm2 != 0 && !vec.FiniteBytes[T](f.payload) {
 			err = ErrNotFinite
 		}
 	}
@@ -81,11 +81,11 @@ func (c *Codec[T]) Parse(b []byte) (Frame, []byte, error) {
 	return f, rest, nil
 }
 
-// Check verifies a whole update: all its frames in order, and nothing else. It returns the first
-// header.
+// Check verifies that update consists of exactly the frames of one update, in order. It returns the
+// first frame's header.
 func (c *Codec[T]) Check(update []byte) (Header, error) {
 	var first Header
-	err := c.walk([][]byte{update}, false, func(f Frame) {
+	err := c.forEachFrame([][]byte{update}, false, func(f Frame) {
 		if f.Fragment == 0 {
 			first = f.Header
 		}
@@ -93,36 +93,36 @@ func (c *Codec[T]) Check(update []byte) (Header, error) {
 	return first, err
 }
 
-// Frames verifies an update like Check, and appends its frames to dst. The update may come in
-// pieces of whole frames.
+// Frames verifies an update like Check, and appends its frames to dst. The update may be split into
+// several slices at frame boundaries.
 func (c *Codec[T]) Frames(dst []Frame, update ...[]byte) ([]Frame, error) {
-	return c.frames(dst, update, false)
+	return c.appendFrames(dst, update, false)
 }
 
-// Reopen is Frames for an update each of whose frames this process has parsed before. It verifies
-// only that they belong together.
+// Reopen is like Frames for an update whose frames this process has already passed through Parse.
+// It verifies only that they belong to the same update.
 func (c *Codec[T]) Reopen(dst []Frame, update ...[]byte) ([]Frame, error) {
-	return c.frames(dst, update, true)
+	return c.appendFrames(dst, update, true)
 }
 
-func (c *Codec[T]) frames(dst []Frame, update [][]byte, parsed bool) ([]Frame, error) {
+func (c *Codec[T]) appendFrames(dst []Frame, update [][]byte, parsed bool) ([]Frame, error) {
 	n := len(dst)
-	if err := c.walk(update, parsed, func(f Frame) { dst = append(dst, f) }); err != nil {
+	if err := c.forEachFrame(update, parsed, func(f Frame) { dst = append(dst, f) }); err != nil {
 		return dst[:n], err
 	}
 	return dst, nil
 }
 
-// reopen is Parse for a frame that this process has parsed before.
-func (c *Codec[T]) reopen(b []byte) (Frame, []byte, error) {
-	f, rest, err := split(b)
-	f.key = drawKey(c.seed, f.Header)
+// parseTrusted is like Parse, but skips verification. The frame must have passed Parse before.
+func (c *Codec[T]) parseTrusted(b []byte) (Frame, []byte, error) {
+	f, rest, err := splitFrame(b)
+	f.randomKey = frameRandomKey(c.seed, f.Header)
 	return f, rest, err
 }
 
-// walk verifies an update and calls do with each frame. Parsed tells that Parse has passed them
-// all.
-func (c *Codec[T]) walk(pieces [][]byte, parsed bool, do func(Frame)) error {
+// forEachFrame verifies an update and calls do with each frame. If parsed is true, the frames have
+// already passed Parse and are not verified again.
+func (c *Codec[T]) forEachFrame(pieces [][]byte, parsed bool, do func(Frame)) error {
 	var first Header
 	var update []byte
 	for i := range c.Fragments() {
@@ -131,7 +131,7 @@ func (c *Codec[T]) walk(pieces [][]byte, parsed bool, do func(Frame)) error {
 		}
 		read := c.Parse
 		if parsed {
-			read = c.reopen
+			read = c.parseTrusted
 		}
 		f, rest, err := read(update)
 		if err != nil {
@@ -141,7 +141,7 @@ func (c *Codec[T]) walk(pieces [][]byte, parsed bool, do func(Frame)) error {
 			first = f.Header
 		}
 		if int(f.Fragment) != i || f.ID != first.ID || f.Epoch != first.Epoch {
-			return fmt.Errorf("check update %d of client %d: %w: frame %d stands where frame %d belongs", first.Seq, first.Client,
+			return fmt.Errorf("check update %d of client %d: %w: got frame %d, expected frame %d of this update", first.Seq, first.Client,
 				ErrLayout, f.Fragment, i)
 		}
 		do(f)
@@ -157,17 +157,17 @@ func (c *Codec[T]) walk(pieces [][]byte, parsed bool, do func(Frame)) error {
 	return nil
 }
 
-// check verifies that an opened frame belongs to this run and that its payload is valid.
-func (c *Codec[T]) check(f Frame) error {
+// checkFrame verifies that f matches this run's layout and that its payload is valid.
+func (c *Codec[T]) checkFrame(f Frame) error {
 	if int(f.Width) != vec.Size[T]() || int64(f.Fragments) != int64(c.Fragments()) || f.Fragment >= f.Fragments {
 		return fmt.Errorf("%w: fragment %d of %d, %d-byte arithmetic", ErrLayout, f.Fragment, f.Fragments, f.Width)
 	}
 	lo, hi := c.Bounds(int(f.Fragment))
 	if f.Offset != uint64(lo) || int64(f.Length) != int64(hi-lo) {
-		return fmt.Errorf("%w: %d coordinates from %d, must be %d from %d", ErrLayout, f.Length, f.Offset, hi-lo, lo)
+		return fmt.Errorf("%w: %d coordinates at offset %d, expected %d at offset %d", ErrLayout, f.Length, f.Offset, hi-lo, lo)
 	}
 	if f.HasValues() {
 		return c.checkValueFrame(f)
 	}
-	return c.coder(f.Fragment).check(f)
+	return c.coderOf(f.Fragment).checkPayload(f)
 }

@@ -2,74 +2,76 @@ package compress
 
 import "weir/vec"
 
-// Compressor is a kind of compressor: a struct whose fields are its config keys. A compressor from
-// another module also implements Block, and its method Code returns Blocks of itself.
+// Compressor is a compression method: a struct whose fields are its config keys. An external
+// compressor also implements Block, and its Code method returns Blocks called on itself.
 type Compressor interface{ Code() Code }
 
-// Code encodes and decodes the fragments of updates for a compressor, in either precision.
+// Code holds a compressor's float32 and float64 implementations, which encode and decode fragments.
 type Code struct {
-	single coder[float32]
-	double coder[float64]
+	coder32 fragmentCoder[float32]
+	coder64 fragmentCoder[float64]
 }
 
-// coder compresses the fragments of updates. Many goroutines share it.
-type coder[T vec.Float] interface {
-	// unit divides the number of coordinates of every fragment except the last.
-	unit() int
-	// bound is the largest payload for n coordinates, in bytes.
-	bound(n int) int
-	// contraction is delta for a fragment of n coordinates.
+// fragmentCoder encodes and decodes the fragments of updates. It must be safe for concurrent use.
+type fragmentCoder[T vec.Float] interface {
+	// alignment returns the number that divides the length of every fragment except the last.
+	alignment() int
+	// payloadBound returns the maximum payload size in bytes for n coordinates.
+	payloadBound(n int) int
+	// contraction returns the contraction factor delta for a fragment of n coordinates.
 	contraction(n int) float64
-	// encode appends the payload of the fragment that h describes, and returns its ||p - q||^2. It
-	// sets the kind, the values and the count of h.
+	// encode appends the payload of the fragment that h describes, and returns the compression
+	// error ||p - q||^2. It sets h.Kind, h.Values and h.Count.
 	encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64)
-	// check verifies the payload of a frame from the network, whose checksum and place have been
-	// verified.
-	check(f Frame) error
-	// add adds weight times the values of a verified frame to y, the frame's part of a vector.
-	add(y []T, weight T, f Frame)
+	// checkPayload verifies the payload of an untrusted frame. The caller has already verified the
+	// checksum and the frame's position.
+	checkPayload(f Frame) error
+	// addDecoded adds weight times the values of a verified frame to y, the slice that it covers.
+	addDecoded(y []T, weight T, f Frame)
 }
 
-// fixed is a coder that may send a fixed number of coordinates of each fragment, whatever its
-// length. Cutting a fragment whose payload is too large for a frame would then send more
-// coordinates in total.
-type fixed interface {
-	// fits returns an error if a fragment of n coordinates must be cut.
-	fits(n int) error
+// fragmentSizeChecker is a coder that may send a fixed number of coordinates per fragment,
+// regardless of its length. Splitting an oversized fragment would then increase the total number of
+// coordinates sent, so it is an error instead.
+type fragmentSizeChecker interface {
+	// checkFragmentSize returns an error if a fragment of n coordinates does not fit into one
+	// frame.
+	checkFragmentSize(n int) error
 }
 
-// tile is the number of coordinates that are processed at a time, so that they stay in the cache.
-const tile = 4096
+// tileSize is the number of coordinates processed at a time, chosen to fit the CPU cache.
+const tileSize = 4096
 
-// tiler is a coder that sends every coordinate, and encodes each tile independently.
-type tiler[T vec.Float] interface {
-	// appendTile appends the code of p, the coordinates from at on of a fragment, and returns
-	// ||p - q||^2. Key seeds its random numbers.
+// tileCoder is a coder that sends every coordinate, and encodes each tile independently.
+type tileCoder[T vec.Float] interface {
+	// appendTile appends the encoding of p, the tile at offset at within its fragment, and returns
+	// the compression error ||p - q||^2. Key seeds the random numbers.
 	appendTile(dst []byte, p []T, at int, key uint64) ([]byte, float64)
-	// addTiles adds weight times the first values of a payload to y: a whole fragment, or whole tiles
-	// of it that were made with the same at and key. It returns the rest of the payload.
+	// addTiles decodes the first len(y) values of payload and adds weight times them to y. They
+	// must be a whole fragment, or whole tiles encoded with the same at and key. It returns the
+	// unread payload.
 	addTiles(y []T, weight T, payload []byte, at int, key uint64) []byte
 }
 
-// appendTiles appends the payload of a fragment, tile by tile, and returns its ||p - q||^2.
-func (enc *Encoder[T]) appendTiles(dst []byte, h *Header, code tiler[T]) ([]byte, float64) {
-	s, key := &enc.step, drawKey(enc.codec.seed, *h)
-	var lost float64
+// appendTiles encodes a fragment tile by tile, and returns its compression error ||p - q||^2.
+func (enc *Encoder[T]) appendTiles(dst []byte, h *Header, code tileCoder[T]) ([]byte, float64) {
+	s, key := &enc.step, frameRandomKey(enc.codec.seed, *h)
+	var errorNorm2 float64
 	lo, hi := int(h.Offset), int(h.Offset)+int(h.Length)
-	for at := lo; at < hi; at += tile {
-		end := min(at+tile, hi)
-		owed := s.ee
-		p := s.rule.advance(s, at, end)
-		start, left := len(dst), 0.0
-		dst, left = code.appendTile(dst, p, at-lo, key)
-		lost += left
-		if s.owes {
-			code.addTiles(s.e[at:end], -1, dst[start:], at-lo, key)
-			s.ee = owed + sumSquares(s.e[at:end])
+	for at := lo; at < hi; at += tileSize {
+		end := min(at+tileSize, hi)
+		priorResidualNorm2 := s.residualNorm2
+		p := s.rule.advanceTile(s, at, end)
+		start, tileError := len(dst), 0.0
+		dst, tileError = code.appendTile(dst, p, at-lo, key)
+		errorNorm2 += tileError
+		if s.keepsResidual {
+			code.addTiles(s.residual[at:end], -1, dst[start:], at-lo, key)
+			s.residualNorm2 = priorResidualNorm2 + sumSquares(s.residual[at:end])
 		}
-		if s.estimates {
-			code.addTiles(s.h[at:end], 1, dst[start:], at-lo, key)
+		if s.keepsEstimate {
+			code.addTiles(s.estimate[at:end], 1, dst[start:], at-lo, key)
 		}
 	}
-	return dst, lost
+	return dst, errorNorm2
 }

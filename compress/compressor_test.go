@@ -15,7 +15,7 @@ import (
 )
 
 // everyConfig calls do with every way to compress.
-func everyConfig(do func(name string, set func(*flat))) {
+func everyConfig(do func(name string, set func(*flatConfig))) {
 	for _, kind := range Compressors.Names() {
 		values := valueNames[1:]
 		switch kind {
@@ -25,7 +25,7 @@ func everyConfig(do func(name string, set func(*flat))) {
 			values = values[2:]
 		}
 		for _, v := range values {
-			do(kind+" "+v, func(c *flat) { c.Kind, c.Values, c.Density = kind, v, 0.05 })
+			do(kind+" "+v, func(c *flatConfig) { c.Kind, c.Values, c.Density = kind, v, 0.05 })
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestTopKIsExact(t *testing.T) {
 	for _, n := range []int{1, 2, 17, 100, 4096, 4097, 20_000, 150_000} {
 		for name, g := range shapes(r, n) {
 			for _, k := range []int{1, max(1, n/100), max(1, n/7), n} {
-				c := codec[float32](t, n, func(c *flat) { c.Kind, c.Density = "topk", float64(k)/float64(n) })
+				c := codec[float32](t, n, func(c *flatConfig) { c.Kind, c.Density = "topk", float64(k)/float64(n) })
 				if c.Fragments() > 1 {
 					continue
 				}
@@ -110,11 +110,11 @@ func TestTopKIsExact(t *testing.T) {
 
 // The sample must be a good guide for few coordinates, too. Otherwise the fragment is read again.
 func TestSampleFindsTheCandidates(t *testing.T) {
-	c := codec[float32](t, 1<<21, func(c *flat) { c.Kind, c.Feedback = "topk", "none" })
+	c := codec[float32](t, 1<<21, func(c *flatConfig) { c.Kind, c.Feedback = "topk", "none" })
 	g, enc := gaussian[float32](c.Dim(), 1), c.NewEncoder()
-	c.begin(&enc.step, nil, g)
+	c.beginUpdate(&enc.step, nil, g)
 	for _, k := range []int{20, 200, 2000, 20_000, 200_000} {
-		threshold, most := enc.sampled(&enc.step, 0, len(g), k)
+		threshold, most := enc.estimateThreshold(&enc.step, 0, len(g), k)
 		found := 0
 		for _, v := range g {
 			if abs(v) >= threshold {
@@ -130,7 +130,7 @@ func TestSampleFindsTheCandidates(t *testing.T) {
 func TestBlockTopKIsExactInEveryBlock(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for name, g := range shapes(r, 30_000) {
-		c := codec[float32](t, len(g), func(c *flat) { c.Kind, c.Density = "blocktopk", 0.02 })
+		c := codec[float32](t, len(g), func(c *flatConfig) { c.Kind, c.Density = "blocktopk", 0.02 })
 		update, _, _ := c.NewEncoder().Encode(nil, ID{}, nil, g)
 		want := make([]float32, len(g))
 		for at := 0; at < len(g); at += 4096 {
@@ -148,7 +148,7 @@ func TestBlockTopKIsExactInEveryBlock(t *testing.T) {
 // Every compressor contracts as much as it states, on average over what is random in it, and
 // measures what it does.
 func TestContraction(t *testing.T) {
-	everyConfig(func(name string, set func(*flat)) {
+	everyConfig(func(name string, set func(*flatConfig)) {
 		rapid.Check(t, func(rt *rapid.T) {
 			n := rapid.IntRange(1, 3000).Draw(rt, "n")
 			g := make([]float64, n)
@@ -172,22 +172,22 @@ func TestContraction(t *testing.T) {
 					lost += square(g[i] - got[i])
 				}
 				measured := 1 - lost/vec.Norm2(g)
-				if _, random := c.coder(0).(quant[float64]); !random && math.Abs(measured-stats.Contraction) > 1e-9 {
+				if _, random := c.coderOf(0).(quantCoder[float64]); !random && math.Abs(measured-stats.Contraction) > 1e-9 {
 					rt.Fatalf("%s: contraction %v, says %v", name, measured, stats.Contraction)
 				}
 				mean += measured / draws
 			}
 			stated := c.Contraction()
-			switch coder := c.coder(0).(type) {
+			switch coder := c.coderOf(0).(type) {
 			// the mean over few draws of a heavy tail is anywhere; they have tests of their own
-			case randK[float64], quant[float64], *blocks[float64]:
+			case randKCoder[float64], quantCoder[float64], *blockCoder[float64]:
 				return
-			case sign[float64]:
-				stated = 1 / float64(min(n, signBlock))
-			case topK[float64]:
-				stated *= sure(coder.Values)
-			case blockTopK[float64]:
-				stated *= sure(coder.Values)
+			case signCoder[float64]:
+				stated = 1 / float64(min(n, signBlockSize))
+			case topKCoder[float64]:
+				stated *= guaranteedContraction(coder.Values)
+			case blockTopKCoder[float64]:
+				stated *= guaranteedContraction(coder.Values)
 			}
 			if mean < stated-0.02 {
 				rt.Fatalf("%s: mean contraction %v, states %v", name, mean, stated)
@@ -196,8 +196,8 @@ func TestContraction(t *testing.T) {
 	})
 }
 
-// sure is 0 for values whose rounding the stated contraction ignores, else 1.
-func sure(v Values) float64 {
+// guaranteedContraction is 0 for values whose rounding the stated contraction ignores, else 1.
+func guaranteedContraction(v Values) float64 {
 	if v == Int4 || v == Int2 {
 		return 0
 	}
@@ -210,7 +210,7 @@ func TestRandomKDrawsEveryCoordinateEquallyOften(t *testing.T) {
 	var count [n]int
 	for seq := range draws {
 		seen := map[int]bool{}
-		draw(drawKey(1, Header{ID: ID{Seq: uint64(seq)}}), n, k, func(_, i int) {
+		sampleStratified(frameRandomKey(1, Header{ID: ID{Seq: uint64(seq)}}), n, k, func(_, i int) {
 			if seen[i] {
 				t.Fatalf("coordinate %d drawn twice", i)
 			}
@@ -231,7 +231,7 @@ func TestRandomKDrawsEveryCoordinateEquallyOften(t *testing.T) {
 func TestQuantIsUnbiasedButForItsShrinking(t *testing.T) {
 	for _, values := range []string{"int8", "int4", "int2"} {
 		g := gaussian[float64](256, 5)
-		c := codec[float64](t, len(g), func(c *flat) { c.Kind, c.Values = "quant", values })
+		c := codec[float64](t, len(g), func(c *flatConfig) { c.Kind, c.Values = "quant", values })
 		enc, mean := c.NewEncoder(), make([]float64, len(g))
 		const draws = 4000
 		var lost, says float64
@@ -261,7 +261,7 @@ func TestQuantIsUnbiasedButForItsShrinking(t *testing.T) {
 // No configuration makes a frame larger than an entry of the raft log, however unlucky the update.
 func TestFramesFit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		cfg := plain()
+		cfg := defaultFlatConfig()
 		cfg.Kind = rapid.SampledFrom(Compressors.Names()).Draw(t, "kind")
 		cfg.Density = math.Exp(-rapid.Float64Range(0, 16).Draw(t, "log density"))
 		cfg.Values = rapid.SampledFrom(valueNames[1:]).Draw(t, "values")
@@ -279,8 +279,9 @@ func TestFramesFit(t *testing.T) {
 		at := 0
 		for i := range c.Fragments() {
 			lo, hi := c.Bounds(i)
-			if lo != at || hi < lo || c.coder(0).bound(hi-lo) > maxPayload {
-				t.Fatalf("fragment %d of %d spans %d to %d and takes up to %d bytes", i, c.Fragments(), lo, hi, c.coder(0).bound(hi-lo))
+			if lo != at || hi < lo || c.coderOf(0).payloadBound(hi-lo) > maxPayloadBytes {
+				t.Fatalf("fragment %d of %d spans %d to %d and takes up to %d bytes", i, c.Fragments(), lo, hi,
+					c.coderOf(0).payloadBound(hi-lo))
 			}
 			at = hi
 		}
@@ -291,7 +292,7 @@ func TestFramesFit(t *testing.T) {
 }
 
 func TestKTooLargeForAFrame(t *testing.T) {
-	cfg := plain()
+	cfg := defaultFlatConfig()
 	cfg.Kind, cfg.K = "topk", 250_000
 	if _, err := NewCodec[float32](cfg.config(), 25_000_000, 1); err == nil {
 		t.Error("250,000 float32 values do not fit into a frame")
@@ -299,8 +300,8 @@ func TestKTooLargeForAFrame(t *testing.T) {
 }
 
 func ExampleCodec_Contraction() {
-	everyConfig(func(name string, set func(*flat)) {
-		cfg := plain()
+	everyConfig(func(name string, set func(*flatConfig)) {
+		cfg := defaultFlatConfig()
 		set(&cfg)
 		c, _ := NewCodec[float32](cfg.config(), 1<<20, 1)
 		fmt.Printf("%s %.3g\n", name, c.Contraction())

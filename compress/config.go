@@ -2,25 +2,25 @@ package compress
 
 import "weir/kind"
 
-// Config chooses the compression of updates.
+// Config configures the compression of updates (uplink) and of new model versions (downlink).
 type Config struct {
-	Compressor Compressor `yaml:"kind" doc:"compressor of the updates"`
-	Feedback   Feedback   `yaml:"feedback" doc:"how a client makes up for what compression left out"`
-	Down       Down       `yaml:"down" doc:"how new versions travel to the clients"`
+	Compressor Compressor `yaml:"kind" doc:"compression method for client updates: sparsification or quantization"`
+	Feedback   Feedback   `yaml:"feedback" doc:"error feedback: how a client compensates for the compression error"`
+	Down       Down       `yaml:"down" doc:"downlink compression of the model versions sent to clients"`
 
-	// Means is the number of coordinates at the end of the vector that hold statistics, such as
-	// BatchNorm's. They travel as they are. The problem decides it, so it is no config key.
+	// Means is the number of trailing coordinates that hold statistics, such as BatchNorm's. They
+	// are sent uncompressed. The problem determines it, so it is not a config key.
 	Means int
-	// Headroom is the most that Encoder.Density may ask for, in times the compressor's density; 0 is
-	// as 1. Selection decides it.
+	// Headroom is the maximum of Encoder.Density, as a multiple of the configured density; 0 means
+	// 1. The client selection rule determines it.
 	Headroom float64
 }
 
-// Down chooses the compression of new versions. The server sends C(x - x^), and the published model
-// x^ moves by what was sent. So the next difference contains what was left out: EF21-P (Gruntkowska
-// et al. 2023).
+// Down configures downlink compression. The server sends C(x - x^), and adds what it sent to the
+// published model x^. The next difference therefore includes the compression error: EF21-P
+// (Gruntkowska et al. 2023).
 type Down struct {
-	Compressor Compressor `yaml:"kind" doc:"compressor of the versions"`
+	Compressor Compressor `yaml:"kind" doc:"compression method for model versions"`
 }
 
 // Compressors is the table of all compressors.
@@ -34,37 +34,37 @@ func DefaultConfig() Config {
 	return Config{Compressor: Identity{}, Feedback: None{}, Down: Down{Identity{}}}
 }
 
-// Versions returns the equivalent of Down for a codec: a configuration without feedback.
+// Versions returns the codec configuration for the downlink: Down's compressor, without feedback.
 func (c Config) Versions() Config {
 	return Config{Compressor: c.Down.Compressor, Feedback: None{}, Down: Down{Identity{}}, Means: c.Means}
 }
 
-// Lossless reports whether compression loses nothing: the compressor is identity.
+// Lossless reports whether updates are uncompressed, that is, whether the compressor is identity.
 func (c Config) Lossless() bool { return c.Compressor == Identity{} }
 
-// Few reports whether an update changes few coordinates of the model.
+// Few reports whether decoded updates are sparse, so that each changes few model coordinates.
 func (c Config) Few() bool {
-	_, chosen := c.Compressor.(choosing)
-	rules := c.Feedback.rules()
+	_, sparsifies := c.Compressor.(sparsifier)
+	impl := c.Feedback.implementation()
 	// Under rule forget each client sends only its own block.
-	return !rules.estimates && chosen || rules.forgets && c.Lossless()
+	return !impl.keepsEstimate && sparsifies || impl.dropsReturned && c.Lossless()
 }
 
-// Adapts reports whether Encoder.Density has an effect.
+// Adapts reports whether the density can vary per update, through Encoder.Density.
 func (c Config) Adapts() bool {
-	_, adapts := c.Compressor.(adapting)
+	_, adapts := c.Compressor.(variableDensityCompressor)
 	return adapts
 }
 
-// adapting is a Compressor whose updates may differ in their density.
-type adapting interface {
-	// roomy returns the code with a Config.Headroom.
-	roomy(headroom float64) Code
+// variableDensityCompressor is a Compressor whose density can vary from update to update.
+type variableDensityCompressor interface {
+	// codeWithHeadroom returns a Code that accepts up to headroom times the configured density.
+	codeWithHeadroom(headroom float64) Code
 }
 
-// Density is the share of the coordinates that is sent, 0 if the compressor names none.
+// Density returns the fraction of coordinates that is sent, or 0 if no density is configured.
 func (c Config) Density() float64 {
-	if chosen, ok := c.Compressor.(choosing); ok {
+	if chosen, ok := c.Compressor.(sparsifier); ok {
 		return chosen.share().Density
 	}
 	return 0
@@ -72,19 +72,19 @@ func (c Config) Density() float64 {
 
 // ServerMemory returns the settings of the server's memory, zero for a feedback rule without one.
 func (c Config) ServerMemory() ServerMemory {
-	if f, ok := c.Feedback.(mirrored); ok {
-		return f.memory()
+	if f, ok := c.Feedback.(mirroredFeedback); ok {
+		return f.serverMemory()
 	}
 	return ServerMemory{}
 }
 
-// Budget is the memory for the clients' vectors.
+// Budget returns the memory limit for the server's per-client vectors.
 func (c Config) Budget() Bytes {
-	if f, ok := c.Feedback.(mirrored); ok {
-		return f.memory().Budget
+	if f, ok := c.Feedback.(mirroredFeedback); ok {
+		return f.serverMemory().Budget
 	}
-	return PerClient.Budget // the other rules have no key for it
+	return PerClient.Budget // rules without mirrors have no budget key
 }
 
-// Mean reports whether the server keeps one memory for all clients, as Codec.Mean.
+// Mean reports whether the server keeps only the mean of the clients' estimates; see Codec.Mean.
 func (c Config) Mean() bool { return c.ServerMemory().Memory == "mean" }

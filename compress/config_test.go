@@ -7,8 +7,9 @@ import (
 	"weir/kind"
 )
 
-// flat is a Config with the keys of all kinds side by side, from which tests vary one at a time.
-type flat struct {
+// flatConfig is a Config with the keys of all kinds side by side, from which tests vary one at a
+// time.
+type flatConfig struct {
 	Kind     string
 	Density  float64
 	K        int
@@ -20,11 +21,11 @@ type flat struct {
 	Memory   string
 }
 
-func plain() flat {
-	return flat{Kind: "identity", Density: 0.01, Values: "fp32", Feedback: "none", Beta: 1, Momentum: 0.1, Memory: "per-client"}
+func defaultFlatConfig() flatConfig {
+	return flatConfig{Kind: "identity", Density: 0.01, Values: "fp32", Feedback: "none", Beta: 1, Momentum: 0.1, Memory: "per-client"}
 }
 
-func (f flat) config() Config {
+func (f flatConfig) config() Config {
 	c := DefaultConfig()
 	c.Compressor, _ = Compressors.Get(f.Kind)
 	c.Feedback, _ = Feedbacks.Get(f.Feedback)

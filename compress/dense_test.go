@@ -48,9 +48,9 @@ func equal[T vec.Float](t testing.TB, got, want []T) {
 	}
 }
 
-func codec[T vec.Float](t testing.TB, dim int, set func(*flat)) *Codec[T] {
+func codec[T vec.Float](t testing.TB, dim int, set func(*flatConfig)) *Codec[T] {
 	t.Helper()
-	cfg := plain()
+	cfg := defaultFlatConfig()
 	if set != nil {
 		set(&cfg)
 	}
@@ -121,10 +121,10 @@ func TestRefusedUpdateIsFoldedIntoTheNext(t *testing.T) {
 
 // Whatever the compressor, NaN and infinities in g are refused, and nothing is written.
 func TestEncodeRefusesWhatIsNotFinite(t *testing.T) {
-	everyConfig(func(name string, set func(*flat)) {
+	everyConfig(func(name string, set func(*flatConfig)) {
 		for _, feedback := range Feedbacks.Names() {
 			for _, bad := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
-				c := codec[float32](t, 5000, func(c *flat) { set(c); c.Feedback = feedback })
+				c := codec[float32](t, 5000, func(c *flatConfig) { set(c); c.Feedback = feedback })
 				g := gaussian[float32](5000, 1)
 				g[4321] = float32(bad)
 				out, _, err := c.NewEncoder().Encode([]byte("kept"), ID{}, c.NewMemory(0), g)
@@ -137,9 +137,9 @@ func TestEncodeRefusesWhatIsNotFinite(t *testing.T) {
 }
 
 func TestNothingIsAllocatedInSteadyState(t *testing.T) {
-	everyConfig(func(name string, set func(*flat)) {
+	everyConfig(func(name string, set func(*flatConfig)) {
 		for _, feedback := range []string{"none", "econtrol"} {
-			c := codec[float32](t, 100_000, func(c *flat) { set(c); c.Feedback = feedback })
+			c := codec[float32](t, 100_000, func(c *flatConfig) { set(c); c.Feedback = feedback })
 			enc, m, mirror := c.NewEncoder(), c.NewMemory(0), c.NewMirror()
 			g, acc := gaussian[float32](100_000, 1), make([]float32, 100_000)
 			var buf []byte

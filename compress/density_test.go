@@ -14,9 +14,9 @@ import (
 // takes; what it left out is in the error memory.
 func TestEncoderSendsLessWhenTold(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		cfg := plain()
+		cfg := defaultFlatConfig()
 		cfg.Kind, cfg.Density, cfg.Feedback = rapid.SampledFrom([]string{"topk", "blocktopk"}).Draw(t, "kind"), 0.2, "ec"
-		n := rapid.IntRange(1, 3*tile).Draw(t, "n")
+		n := rapid.IntRange(1, 3*tileSize).Draw(t, "n")
 		roomy := cfg.config()
 		roomy.Headroom = rapid.SampledFrom([]float64{0, 3}).Draw(t, "headroom")
 		codec, err := NewCodec[float32](roomy, n, 1)
@@ -45,7 +45,7 @@ func TestEncoderSendsLessWhenTold(t *testing.T) {
 				sent += int(f.Count)
 				codec.Add(sum, 1, f)
 			}
-			vec.Add(sum, memory.e)
+			vec.Add(sum, memory.residual)
 			for i := range g {
 				if sum[i] != g[i] {
 					t.Fatalf("coordinate %d: %v was sent or is owed, want %v", i, sum[i], g[i])
@@ -56,7 +56,7 @@ func TestEncoderSendsLessWhenTold(t *testing.T) {
 		whole, configured := count(0)
 		less, update := count(density)
 		want := min(density, cfg.Density*max(1, roomy.Headroom)) * float64(n)
-		if blocks := 1 + n/tile; math.Abs(float64(less)-want) > float64(blocks) || less < 1 {
+		if blocks := 1 + n/tileSize; math.Abs(float64(less)-want) > float64(blocks) || less < 1 {
 			t.Fatalf("%d of %d sent at density %v, %d as configured", less, n, density, whole)
 		}
 		if density >= cfg.Density && roomy.Headroom == 0 && !bytes.Equal(update, configured) {

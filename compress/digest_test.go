@@ -45,7 +45,7 @@ func golden(t *testing.T, name, got string) {
 func testVector[T vec.Float](n int, seed uint64) []T {
 	x := make([]T, n)
 	for i := range x {
-		r := mix(seed<<32 + uint64(i))
+		r := splitmix64(seed<<32 + uint64(i))
 		v := T(int64(r%2001)-1000) / T(uint64(1)<<(r>>32%16))
 		x[i] = v
 	}
@@ -58,8 +58,8 @@ func testVector[T vec.Float](n int, seed uint64) []T {
 func TestDigests(t *testing.T) {
 	var out strings.Builder
 	for _, feedback := range Feedbacks.Names() {
-		everyConfig(func(name string, set func(*flat)) {
-			with := func(c *flat) { set(c); c.Feedback = feedback }
+		everyConfig(func(name string, set func(*flatConfig)) {
+			with := func(c *flatConfig) { set(c); c.Feedback = feedback }
 			fmt.Fprintf(&out, "%s %s float32 %s float64 %s\n", feedback, name, digest[float32](t, with), digest[float64](t, with))
 		})
 	}
@@ -67,7 +67,7 @@ func TestDigests(t *testing.T) {
 }
 
 // digest runs three updates and returns a digest of all frames, memories and the model.
-func digest[T vec.Float](t *testing.T, set func(*flat)) string {
+func digest[T vec.Float](t *testing.T, set func(*flatConfig)) string {
 	c := codec[T](t, 70_001, set)
 	enc, m, mirror, acc := c.NewEncoder(), c.NewMemory(0), c.NewMirror(), make([]T, c.Dim())
 	sum := sha256.New()

@@ -7,33 +7,33 @@ import (
 
 // EC is error feedback: p = beta e + g; q = C(p); e = p - q (EF14, Seide et al. 2014).
 type EC struct {
-	Beta float64 `yaml:"beta" range:"[0,1]" doc:"share of the error memory that is kept"`
+	Beta float64 `yaml:"beta" range:"[0,1]" doc:"residual decay: the fraction of the accumulated error that is kept"`
 }
 
 var ecKind = kind.Kind[Feedback]{
-	Name: "ec", Doc: "error feedback: what is left out goes with the next update (EF14, Seide et al. 2014)",
+	Name: "ec", Doc: "classic error feedback: the compression error is added to the next update (EF14, Seide et al. 2014)",
 	Default: EC{Beta: 1},
 }
 
-func (f EC) rules() rules {
-	return rules{traits{owes: true}, ec[float32]{beta: float32(f.Beta)}, ec[float64]{beta: f.Beta}}
+func (f EC) implementation() feedbackImpl {
+	return feedbackImpl{feedbackTraits{keepsResidual: true}, ecRule[float32]{beta: float32(f.Beta)}, ecRule[float64]{beta: f.Beta}}
 }
 
-type ec[T vec.Float] struct {
-	none[T]
+type ecRule[T vec.Float] struct {
+	noFeedbackRule[T]
 	beta T
 }
 
-func (r ec[T]) advance(s *step[T], lo, hi int) []T {
-	p := s.e[lo:hi]
-	ecStep(p, s.g[lo:hi], r.beta)
-	return s.measured(lo, p)
+func (r ecRule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
+	p := s.residual[lo:hi]
+	ecStep(p, s.update[lo:hi], r.beta)
+	return s.accumulateNorms(lo, p)
 }
 
-func (ec[T]) again(s *step[T], lo, hi int) []T { return s.e[lo:hi] }
+func (ecRule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T { return s.residual[lo:hi] }
 
-func (r ec[T]) guess(s *step[T], p []T, lo int) {
+func (r ecRule[T]) approximateInput(s *feedbackStep[T], p []T, lo int) {
 	for i := range p {
-		p[i] = T(r.beta*s.e[lo+i]) + s.g[lo+i]
+		p[i] = T(r.beta*s.residual[lo+i]) + s.update[lo+i]
 	}
 }

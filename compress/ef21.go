@@ -5,24 +5,30 @@ import (
 	"weir/vec"
 )
 
-// EF21 sends changes of an estimate: q = C(g - h); h += q (Richtarik et al. 2021).
+// EF21 sends compressed corrections to an estimate h: q = C(g - h); h += q (Richtarik et al. 2021).
 type EF21 struct{ ServerMemory }
 
 var ef21Kind = kind.Kind[Feedback]{
-	Name: "ef21", Doc: "changes of an estimate that the server mirrors (Richtarik et al. 2021)",
+	Name: "ef21", Doc: "EF21: sends corrections to a gradient estimate that the server mirrors (Richtarik et al. 2021)",
 	Default: EF21{PerClient},
 }
 
-func (EF21) rules() rules { return rules{traits{estimates: true}, ef21[float32]{}, ef21[float64]{}} }
+func (EF21) implementation() feedbackImpl {
+	return feedbackImpl{feedbackTraits{keepsEstimate: true}, ef21Rule[float32]{}, ef21Rule[float64]{}}
+}
 
-type ef21[T vec.Float] struct{ none[T] }
+type ef21Rule[T vec.Float] struct{ noFeedbackRule[T] }
 
-func (r ef21[T]) advance(s *step[T], lo, hi int) []T { return s.measured(lo, r.again(s, lo, hi)) }
+func (r ef21Rule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
+	return s.accumulateNorms(lo, r.recomputeTile(s, lo, hi))
+}
 
-func (r ef21[T]) again(s *step[T], lo, hi int) []T {
+func (r ef21Rule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T {
 	p := s.scratch[:hi-lo]
-	r.guess(s, p, lo)
+	r.approximateInput(s, p, lo)
 	return p
 }
 
-func (ef21[T]) guess(s *step[T], p []T, lo int) { vec.Sub(p, s.g[lo:lo+len(p)], s.h[lo:lo+len(p)]) }
+func (ef21Rule[T]) approximateInput(s *feedbackStep[T], p []T, lo int) {
+	vec.Sub(p, s.update[lo:lo+len(p)], s.estimate[lo:lo+len(p)])
+}

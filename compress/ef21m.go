@@ -5,49 +5,52 @@ import (
 	"weir/vec"
 )
 
-// EF21M is EF21 for a running mean of g: v = (1-m) v + m g, v_0 = g_0; q = C(v - h); h += q
+// EF21M is EF21 with momentum: v = (1-m) v + m g, v_0 = g_0; q = C(v - h); h += q
 // (Fatkhullin et al. 2023).
 type EF21M struct {
-	Momentum float64 `yaml:"momentum" range:"(0,1]" doc:"m, the share of the newest gradient"`
+	Momentum float64 `yaml:"momentum" range:"(0,1]" doc:"momentum coefficient: the weight of the newest gradient in the moving average"`
 	ServerMemory
 }
 
 var ef21mKind = kind.Kind[Feedback]{
-	Name: "ef21m", Doc: "ef21 for a running mean of the gradient (Fatkhullin et al. 2023)",
+	Name: "ef21m", Doc: "EF21 with momentum (Fatkhullin et al. 2023)",
 	Default: EF21M{0.1, PerClient},
 }
 
-func (f EF21M) rules() rules {
-	return rules{traits{estimates: true}, ef21m[float32]{momentum: float32(f.Momentum)}, ef21m[float64]{momentum: f.Momentum}}
+func (f EF21M) implementation() feedbackImpl {
+	return feedbackImpl{
+		feedbackTraits{keepsEstimate: true},
+		ef21mRule[float32]{momentum: float32(f.Momentum)}, ef21mRule[float64]{momentum: f.Momentum},
+	}
 }
 
-type ef21m[T vec.Float] struct {
-	none[T]
+type ef21mRule[T vec.Float] struct {
+	noFeedbackRule[T]
 	momentum T
 }
 
-func (r ef21m[T]) begin(s *step[T], m *Memory[T]) {
-	s.factor = r.momentum
-	if m.v == nil {
-		m.v, s.factor = make([]T, len(s.g)), 1 // v starts as g
+func (r ef21mRule[T]) beginUpdate(s *feedbackStep[T], m *Memory[T]) {
+	s.coefficient = r.momentum
+	if m.momentum == nil {
+		m.momentum, s.coefficient = make([]T, len(s.update)), 1 // a coefficient of 1 initialises v to g
 	}
-	s.v = m.v
+	s.momentum = m.momentum
 }
 
-func (ef21m[T]) advance(s *step[T], lo, hi int) []T {
+func (ef21mRule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
 	p := s.scratch[:hi-lo]
-	ef21mStep(p, s.v[lo:hi], s.g[lo:hi], s.h[lo:hi], s.factor)
-	return s.measured(lo, p)
+	ef21mStep(p, s.momentum[lo:hi], s.update[lo:hi], s.estimate[lo:hi], s.coefficient)
+	return s.accumulateNorms(lo, p)
 }
 
-func (ef21m[T]) again(s *step[T], lo, hi int) []T {
+func (ef21mRule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T {
 	p := s.scratch[:hi-lo]
-	vec.Sub(p, s.v[lo:hi], s.h[lo:hi])
+	vec.Sub(p, s.momentum[lo:hi], s.estimate[lo:hi])
 	return p
 }
 
-func (ef21m[T]) guess(s *step[T], p []T, lo int) {
+func (ef21mRule[T]) approximateInput(s *feedbackStep[T], p []T, lo int) {
 	for i := range p {
-		p[i] = T((1-s.factor)*s.v[lo+i]) + T(s.factor*s.g[lo+i]) - s.h[lo+i]
+		p[i] = T((1-s.coefficient)*s.momentum[lo+i]) + T(s.coefficient*s.update[lo+i]) - s.estimate[lo+i]
 	}
 }

@@ -2,110 +2,110 @@ package compress
 
 import "weir/vec"
 
-// Feedback is a feedback rule with its settings: docs/algorithms.md#error-feedback.
-type Feedback interface{ rules() rules }
+// Feedback is an error-feedback rule with its settings. See docs/algorithms.md#error-feedback.
+type Feedback interface{ implementation() feedbackImpl }
 
-// rules are a feedback rule in either precision.
-type rules struct {
-	traits
-	single rule[float32]
-	double rule[float64]
+// feedbackImpl holds the float32 and float64 implementations of a feedback rule.
+type feedbackImpl struct {
+	feedbackTraits
+	rule32 feedbackRule[float32]
+	rule64 feedbackRule[float64]
 }
 
-// traits are the properties of a feedback rule on which other code depends.
-type traits struct {
-	owes      bool // it keeps e, the error that is still to be sent
-	estimates bool // it keeps h, an estimate of g that the server mirrors
-	forgets   bool // it drops updates that come back
+// feedbackTraits are the properties of a feedback rule that the codec depends on.
+type feedbackTraits struct {
+	keepsResidual bool // the rule keeps e, the error not yet sent
+	keepsEstimate bool // the rule keeps h, an estimate of g that the server mirrors
+	dropsReturned bool // the rule drops returned updates instead of resending them
 }
 
-// ServerMemory says where the server keeps its copies of h.
+// ServerMemory configures how the server stores its copies of the clients' estimates h.
 type ServerMemory struct {
-	Memory string `yaml:"memory" options:"per-client,mean" doc:"the server's memory: a vector for each client, or their mean"`
-	Budget Bytes  `yaml:"budget" doc:"memory for the clients' vectors; more vectors are kept on disk"`
+	Memory string `yaml:"memory" options:"per-client,mean" doc:"server state for error feedback: per-client keeps one vector for each client, mean keeps only their mean"`
+	Budget Bytes  `yaml:"budget" doc:"memory limit for the server's per-client vectors; the rest are kept on disk"`
 }
 
-// PerClient is the default memory: a vector for each client.
+// PerClient is the default ServerMemory: one vector for each client.
 var PerClient = ServerMemory{Memory: "per-client", Budget: 1e9}
 
-// mirrored is a Feedback with a ServerMemory.
-type mirrored interface{ memory() ServerMemory }
+// mirroredFeedback is a Feedback whose estimates the server mirrors, so it has a ServerMemory.
+type mirroredFeedback interface{ serverMemory() ServerMemory }
 
-func (m ServerMemory) memory() ServerMemory { return m }
+func (m ServerMemory) serverMemory() ServerMemory { return m }
 
-// rule computes p, the vector to compress, tile by tile.
-type rule[T vec.Float] interface {
-	// begin prepares s for the next update of m, whose vectors e and h are allocated if needed.
-	begin(s *step[T], m *Memory[T])
-	// advance returns p for the coordinates from lo to hi, at most a tile, and updates the state as
-	// if nothing was sent. It is valid until the next call.
-	advance(s *step[T], lo, hi int) []T
-	// again repeats the result of advance for the same coordinates, bit for bit.
-	again(s *step[T], lo, hi int) []T
-	// guess fills p with approximately the result of advance for the coordinates from lo on. It serves
-	// to sample a threshold.
-	guess(s *step[T], p []T, lo int)
-	// end completes the statistics of an update, and adapts the rule to them. Delta is the
+// feedbackRule computes the compressor's input p from the update g, one tile at a time.
+type feedbackRule[T vec.Float] interface {
+	// beginUpdate prepares s for m's next update. The residual and estimate are already allocated.
+	beginUpdate(s *feedbackStep[T], m *Memory[T])
+	// advanceTile returns p for the coordinates [lo, hi), at most one tile, and updates the state
+	// as if nothing were sent. The result is valid until the next call.
+	advanceTile(s *feedbackStep[T], lo, hi int) []T
+	// recomputeTile returns what advanceTile returned for the same coordinates, bit for bit.
+	recomputeTile(s *feedbackStep[T], lo, hi int) []T
+	// approximateInput fills p with an approximation of what advanceTile will return from
+	// coordinate lo on. Top-k uses it to estimate its threshold from a sample.
+	approximateInput(s *feedbackStep[T], p []T, lo int)
+	// finishUpdate completes the update's Stats and adapts the rule to them. Delta is the
 	// compressor's contraction.
-	end(stats Stats, s *step[T], m *Memory[T], delta float64) Stats
+	finishUpdate(stats Stats, s *feedbackStep[T], m *Memory[T], delta float64) Stats
 }
 
-// step takes one update through the feedback rule. Advance computes p and updates the state as if
-// nothing was sent; account then corrects it for what was sent. The vectors are those of the client,
-// nil if the rule does not use them.
-type step[T vec.Float] struct {
-	rule rule[T]
-	traits
-	factor     T // the rule's own: beta, momentum or eta
-	g, e, h, v []T
-	scratch    [tile]T
-	threshold  T              // of marks
-	marked     bool           // advance also marks p
-	bits       [tile / 8]byte // once marked: where |p| reaches threshold, in the last tile of advance
+// feedbackStep is the working state of one update under a feedback rule. advanceTile computes p and
+// updates the state as if nothing were sent; applySent then corrects the state for what was sent.
+// The vectors alias the client's Memory, and are nil if the rule does not use them.
+type feedbackStep[T vec.Float] struct {
+	rule feedbackRule[T]
+	feedbackTraits
+	coefficient                          T   // beta, momentum or eta, depending on the rule
+	update, residual, estimate, momentum []T // g, e, h and v in the formulas
+	scratch                              [tileSize]T
+	threshold                            T                  // top-k candidates have |p| >= threshold
+	marksCandidates                      bool               // advanceTile also fills markBits
+	markBits                             [tileSize / 8]byte // bitmap of the candidates in the current tile
 
-	gg, pp float64 // ||g||^2 and ||p||^2 so far
-	ee     float64 // econtrol: ||e||^2 so far
-	before float64 // pp at the start of the fragment
+	updateNorm2, inputNorm2 float64 // running sums of ||g||^2 and ||p||^2
+	residualNorm2           float64 // running sum of ||e||^2, used by econtrol
+	priorInputNorm2         float64 // inputNorm2 at the start of the current fragment
 }
 
-// measured adds p and its part of g, from lo on, to the sums of squares, and returns p.
-func (s *step[T]) measured(lo int, p []T) []T {
-	s.gg += sumSquares(s.g[lo : lo+len(p)])
-	s.pp += sumSquares(p)
+// accumulateNorms adds the squared norms of p and of g's part from lo on to the sums. It returns p.
+func (s *feedbackStep[T]) accumulateNorms(lo int, p []T) []T {
+	s.updateNorm2 += sumSquares(s.update[lo : lo+len(p)])
+	s.inputNorm2 += sumSquares(p)
 	return p
 }
 
-// marks returns the bits of p, the last result of advance.
-func (s *step[T]) marks(p []T) []byte {
-	if !s.marked {
-		mark(s.bits[:], p, s.threshold)
+// candidateBits returns the bitmap of |p| >= threshold, where p is the last result of advanceTile.
+func (s *feedbackStep[T]) candidateBits(p []T) []byte {
+	if !s.marksCandidates {
+		markAtLeast(s.markBits[:], p, s.threshold)
 	}
-	return s.bits[:(len(p)+7)/8]
+	return s.markBits[:(len(p)+7)/8]
 }
 
-// account accounts for the values q that were sent for the coordinates idx, counted from lo. Scratch
-// is as long as q. Each loop touches one vector: the loops wait for memory, and short loops have
-// more reads in flight.
-func (s *step[T]) account(lo int, idx []uint32, q, scratch []T) {
+// applySent subtracts the sent values q from the residual and adds them to the estimate, at the
+// coordinates lo+idx. Scratch must be as long as q. Each loop touches only one vector, because the
+// loops are memory-bound and a short loop keeps more reads in flight.
+func (s *feedbackStep[T]) applySent(lo int, idx []uint32, q, scratch []T) {
 	q = q[:len(idx)]
-	if s.owes {
-		e, u := s.e[lo:], scratch[:len(idx)]
+	if s.keepsResidual {
+		e, u := s.residual[lo:], scratch[:len(idx)]
 		for j, i := range idx {
 			u[j] = e[i]
 			e[i] = u[j] - q[j]
 		}
-		s.ee += kept(u, q)
+		s.residualNorm2 += norm2Change(u, q)
 	}
-	if s.estimates {
-		h := s.h[lo:]
+	if s.keepsEstimate {
+		h := s.estimate[lo:]
 		for j, i := range idx {
 			h[i] += q[j]
 		}
 	}
 }
 
-// kept is the change of ||u||^2 when u becomes u - q.
-func kept[T vec.Float](u, q []T) (change float64) {
+// norm2Change returns ||u - q||^2 - ||u||^2.
+func norm2Change[T vec.Float](u, q []T) (change float64) {
 	q = q[:len(u)]
 	for j, v := range u {
 		change += square(v-q[j]) - square(v)

@@ -14,15 +14,15 @@ import (
 )
 
 // drawConfig draws a compressor, with the given feedback rule.
-func drawConfig(t *rapid.T, feedback string) func(*flat) {
+func drawConfig(t *rapid.T, feedback string) func(*flatConfig) {
 	var names []string
-	sets := map[string]func(*flat){}
-	everyConfig(func(name string, set func(*flat)) {
+	sets := map[string]func(*flatConfig){}
+	everyConfig(func(name string, set func(*flatConfig)) {
 		names = append(names, name)
 		sets[name] = set
 	})
 	set := sets[rapid.SampledFrom(names).Draw(t, "compressor")]
-	return func(c *flat) {
+	return func(c *flatConfig) {
 		set(c)
 		c.Density, c.Feedback, c.Eta, c.Momentum = 0.2, feedback, 0.3, 0.4
 	}
@@ -45,15 +45,15 @@ func nearAll(t *rapid.T, what string, got, want []float64) {
 // rule.
 func TestMirrorIsTheEstimate(t *testing.T) {
 	for _, feedback := range []string{"ef21", "ef21m", "econtrol"} {
-		everyConfig(func(name string, set func(*flat)) {
-			set2 := func(c *flat) { set(c); c.Feedback = feedback }
+		everyConfig(func(name string, set func(*flatConfig)) {
+			set2 := func(c *flatConfig) { set(c); c.Feedback = feedback }
 			testMirror[float32](t, feedback+" "+name, set2)
 			testMirror[float64](t, feedback+" "+name, set2)
 		})
 	}
 }
 
-func testMirror[T vec.Float](t *testing.T, name string, set func(*flat)) {
+func testMirror[T vec.Float](t *testing.T, name string, set func(*flatConfig)) {
 	c := codec[T](t, 9_000, set)
 	enc, m, mirror, acc := c.NewEncoder(), c.NewMemory(0), c.NewMirror(), make([]T, c.Dim())
 	for seq := range uint64(4) {
@@ -70,10 +70,10 @@ func testMirror[T vec.Float](t *testing.T, name string, set func(*flat)) {
 			c.Advance(mirror, acc, 1, f)
 			update = rest
 		}
-		if !bytes.Equal(vec.Append(nil, m.Estimate()), vec.Append(nil, mirror.h)) {
+		if !bytes.Equal(vec.Append(nil, m.Estimate()), vec.Append(nil, mirror.estimate)) {
 			t.Fatalf("%s: mirror differs from h", name)
 		}
-		if !slices.Equal(acc, mirror.h) {
+		if !slices.Equal(acc, mirror.estimate) {
 			t.Fatalf("%s: the update does not decode to h", name)
 		}
 	}
@@ -100,7 +100,7 @@ func TestEControlFollowsSGD(t *testing.T) {
 }
 
 // sameRun says whether two configurations make the same x over a few steps from the same gradients.
-func sameRun(rt *rapid.T, t *testing.T, a, b func(*flat), tweak func(*run)) {
+func sameRun(rt *rapid.T, t *testing.T, a, b func(*flatConfig), tweak func(*run)) {
 	const n = 60
 	ra, rb := newRun(t, 2, make([]float64, n), a), newRun(t, 2, make([]float64, n), b)
 	tweak(rb)
@@ -116,9 +116,9 @@ func sameRun(rt *rapid.T, t *testing.T, a, b func(*flat), tweak func(*run)) {
 func TestEControlWithoutEtaIsEF21(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		set := drawConfig(rt, "ef21")
-		sameRun(rt, t, set, func(c *flat) { set(c); c.Feedback, c.Eta = "econtrol", 0 }, func(r *run) {
+		sameRun(rt, t, set, func(c *flatConfig) { set(c); c.Feedback, c.Eta = "econtrol", 0 }, func(r *run) {
 			for _, m := range r.clients {
-				m.guard.eta = 0
+				m.etaGuard.eta = 0
 			}
 		})
 	})
@@ -127,20 +127,21 @@ func TestEControlWithoutEtaIsEF21(t *testing.T) {
 func TestEF21MWithoutMeanIsEF21(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		set := drawConfig(rt, "ef21")
-		sameRun(rt, t, set, func(c *flat) { set(c); c.Feedback, c.Momentum = "ef21m", 1 }, func(*run) {})
+		sameRun(rt, t, set, func(c *flatConfig) { set(c); c.Feedback, c.Momentum = "ef21m", 1 }, func(*run) {})
 	})
 }
 
 func TestIdentityIsSGDUnderEveryRule(t *testing.T) {
 	for _, feedback := range []string{"ec", "ef21", "econtrol"} {
 		rapid.Check(t, func(rt *rapid.T) {
-			sameRun(rt, t, func(*flat) {}, func(c *flat) { c.Feedback, c.Eta = feedback, 0.3 }, func(*run) {})
+			sameRun(rt, t, func(*flatConfig) {}, func(c *flatConfig) { c.Feedback, c.Eta = feedback, 0.3 }, func(*run) {})
 		})
 	}
 }
 
-// journey is one client and the server through refusals, losses, expiries, restarts and duplicates.
-type journey struct {
+// clientServerModel is one client and the server through refusals, losses, expiries, restarts and
+// duplicates.
+type clientServerModel struct {
 	t         *rapid.T
 	codec     *Codec[float64]
 	encoder   *Encoder[float64]
@@ -153,14 +154,14 @@ type journey struct {
 	committed []float64 // sum of what was decoded with weight 1
 }
 
-func newJourney(t *rapid.T, c *Codec[float64]) *journey {
-	return &journey{
+func newClientServerModel(t *rapid.T, c *Codec[float64]) *clientServerModel {
+	return &clientServerModel{
 		t: t, codec: c, encoder: c.NewEncoder(), memory: c.NewMemory(0), mirror: c.NewMirror(),
 		worked: make([]float64, c.Dim()), committed: make([]float64, c.Dim()),
 	}
 }
 
-func (j *journey) work() {
+func (j *clientServerModel) work() {
 	g := gaussian[float64](j.codec.Dim(), rapid.Uint64().Draw(j.t, "g"))
 	vec.Add(j.worked, g)
 	j.seq++
@@ -172,7 +173,7 @@ func (j *journey) work() {
 }
 
 // decode has the server decode an update, and says whether it could.
-func (j *journey) decode(update []byte, weight float64) error {
+func (j *clientServerModel) decode(update []byte, weight float64) error {
 	h, err := j.codec.Check(update)
 	if err != nil {
 		j.t.Fatal(err)
@@ -197,7 +198,7 @@ func (j *journey) decode(update []byte, weight float64) error {
 }
 
 // deliver brings the oldest update to the server, which commits it or gives it no weight.
-func (j *journey) deliver(weight float64) {
+func (j *clientServerModel) deliver(weight float64) {
 	if len(j.outbox) == 0 {
 		return
 	}
@@ -219,12 +220,12 @@ func (j *journey) deliver(weight float64) {
 }
 
 // lose has the server refuse, or never see, an update.
-func (j *journey) lose() {
+func (j *clientServerModel) lose() {
 	if len(j.outbox) == 0 {
 		return
 	}
 	at := 0
-	if !j.codec.estimates {
+	if !j.codec.keepsEstimate {
 		at = rapid.IntRange(0, len(j.outbox)-1).Draw(j.t, "lost")
 	} else if len(j.outbox) > 1 {
 		if err := j.decode(j.outbox[1], 1); !errors.Is(err, ErrGap) {
@@ -232,7 +233,7 @@ func (j *journey) lose() {
 		}
 	}
 	back := j.outbox[at : at+1]
-	if j.codec.estimates {
+	if j.codec.keepsEstimate {
 		back = j.outbox
 	}
 	if err := j.codec.Return(j.memory, back...); err != nil {
@@ -247,7 +248,7 @@ func (j *journey) lose() {
 	}
 }
 
-func (j *journey) restart() {
+func (j *clientServerModel) restart() {
 	var err error
 	if j.memory, err = j.codec.RestoreMemory(j.memory.Append(nil)); err != nil {
 		j.t.Fatal(err)
@@ -259,16 +260,16 @@ func (j *journey) restart() {
 
 // check holds the conservation law: what is committed, what is owed and what is in the outbox make
 // up all local work.
-func (j *journey) check() { nearAll(j.t, "committed + owed + outbox", j.found(), j.worked) }
+func (j *clientServerModel) check() { nearAll(j.t, "committed + owed + outbox", j.found(), j.worked) }
 
-func (j *journey) found() []float64 {
+func (j *clientServerModel) found() []float64 {
 	total := slices.Clone(j.committed)
 	if e := j.memory.Owed(); e != nil {
 		vec.Add(total, e)
 	}
 	h := slices.Clone(j.memory.Estimate())
 	for i := len(j.outbox) - 1; i >= 0; i-- {
-		if !j.codec.estimates {
+		if !j.codec.keepsEstimate {
 			j.codec.addUpdate(total, 1, j.outbox[i])
 			continue
 		}
@@ -278,7 +279,7 @@ func (j *journey) found() []float64 {
 	return total
 }
 
-func (j *journey) travel() {
+func (j *clientServerModel) travel() {
 	j.t.Repeat(map[string]func(*rapid.T){
 		"work": func(*rapid.T) {
 			if len(j.outbox) < 3 {
@@ -299,14 +300,14 @@ func TestConservation(t *testing.T) {
 	for _, feedback := range []string{"ec", "econtrol"} {
 		t.Run(feedback, func(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
-				newJourney(rt, codec[float64](t, 40, drawConfig(rt, feedback))).travel()
+				newClientServerModel(rt, codec[float64](t, 40, drawConfig(rt, feedback))).travel()
 			})
 		})
 	}
 	for _, feedback := range []string{"none", "ef21"} {
 		t.Run("identity "+feedback, func(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
-				newJourney(rt, codec[float64](t, 40, func(c *flat) { c.Feedback = feedback })).travel()
+				newClientServerModel(rt, codec[float64](t, 40, func(c *flatConfig) { c.Feedback = feedback })).travel()
 			})
 		})
 	}
@@ -316,8 +317,8 @@ func TestConservation(t *testing.T) {
 func TestMeanMemoryIsTheMeanOfEstimates(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		set := drawConfig(rt, "econtrol")
-		c := codec[float64](t, 40, func(cfg *flat) { set(cfg); cfg.Memory = "mean" })
-		j := newJourney(rt, c)
+		c := codec[float64](t, 40, func(cfg *flatConfig) { set(cfg); cfg.Memory = "mean" })
+		j := newClientServerModel(rt, c)
 		rt.Repeat(map[string]func(*rapid.T){
 			"work":   func(*rapid.T) { j.work() },
 			"commit": func(*rapid.T) { j.deliver(1) },
@@ -338,9 +339,9 @@ func TestMeanMemoryIsTheMeanOfEstimates(t *testing.T) {
 func TestGuardHalvesEta(t *testing.T) {
 	errorNorm := func(start float64, guarded bool) (norm float64, halved int) {
 		const n = 500
-		c := codec[float64](t, n, func(c *flat) { c.Kind, c.Density, c.Feedback = "topk", 0.02, "econtrol" })
+		c := codec[float64](t, n, func(c *flatConfig) { c.Kind, c.Density, c.Feedback = "topk", 0.02, "econtrol" })
 		m, enc := c.NewMemory(0), c.NewEncoder()
-		m.guard.eta = start
+		m.etaGuard.eta = start
 		r := rand.New(rand.NewPCG(1, 1))
 		mean, g := gaussian[float64](n, 1), make([]float64, n)
 		for seq := range uint64(3000) {
@@ -355,7 +356,7 @@ func TestGuardHalvesEta(t *testing.T) {
 				halved++
 			}
 			if !guarded {
-				m.guard.eta = start
+				m.etaGuard.eta = start
 			}
 		}
 		return norm, halved
@@ -372,7 +373,7 @@ func TestGuardHalvesEta(t *testing.T) {
 }
 
 func TestReturnWantsTheNewestUpdates(t *testing.T) {
-	c := codec[float64](t, 10, func(c *flat) { c.Kind, c.Feedback = "topk", "econtrol" })
+	c := codec[float64](t, 10, func(c *flatConfig) { c.Kind, c.Feedback = "topk", "econtrol" })
 	enc, m := c.NewEncoder(), c.NewMemory(0)
 	first, _, _ := enc.Encode(nil, ID{Seq: 1}, m, gaussian[float64](10, 1))
 	if _, _, err := enc.Encode(nil, ID{Seq: 2}, m, gaussian[float64](10, 2)); err != nil {
@@ -390,7 +391,7 @@ func TestReturnWantsTheNewestUpdates(t *testing.T) {
 }
 
 func TestRestoreRefusesWhatIsNotAMemory(t *testing.T) {
-	c := codec[float32](t, 10, func(c *flat) { c.Kind, c.Feedback = "topk", "econtrol" })
+	c := codec[float32](t, 10, func(c *flatConfig) { c.Kind, c.Feedback = "topk", "econtrol" })
 	m := c.NewMemory(0)
 	if _, _, err := c.NewEncoder().Encode(nil, ID{}, m, gaussian[float32](10, 1)); err != nil {
 		t.Fatal(err)
@@ -411,7 +412,7 @@ func TestRestoreRefusesWhatIsNotAMemory(t *testing.T) {
 		{"long", append(slices.Clone(good), 0), ErrLayout},
 		{"version", change(0, 9), ErrVersion},
 		{"float64", change(1, 8), ErrLayout},
-		{"a caution that there is not", change(2, 3|(maxCaution+1)<<3), ErrLayout},
+		{"a caution that there is not", change(2, 3|(maxBackoffLevel+1)<<3), ErrLayout},
 		{"NaN", vec.Append(good[:len(good)-4], []float32{float32(math.NaN())}), ErrNotFinite},
 	} {
 		if _, err := c.RestoreMemory(tt.b); !errors.Is(err, tt.want) {
@@ -423,8 +424,8 @@ func TestRestoreRefusesWhatIsNotAMemory(t *testing.T) {
 // With an uptake, an update is that of the vector which lies so far on the way from h to g: under
 // every compressor, in the statistics too, and whether it is sent or lent.
 func TestUptakeSendsAPartOfTheWay(t *testing.T) {
-	const dim = 3*tile + 5
-	for _, compressor := range []Compressor{Identity{}, TopK{usualShare}} {
+	const dim = 3*tileSize + 5
+	for _, compressor := range []Compressor{Identity{}, TopK{defaultShare}} {
 		for _, feedback := range []Feedback{EF21{PerClient}, EControl{ServerMemory: PerClient}} {
 			cfg := DefaultConfig()
 			cfg.Compressor, cfg.Feedback, cfg.Means = compressor, feedback, 7

@@ -2,13 +2,15 @@ package compress
 
 import "weir/kind"
 
-// Forget sends as None does, and drops updates that come back. It is for a client that alone
-// changes its part of x: the next difference contains them.
+// Forget is like None, but drops returned updates instead of resending them. It suits a client that
+// exclusively owns a block of the model, whose next difference includes them anyway.
 type Forget struct{}
 
 var forgetKind = kind.Kind[Feedback]{
-	Name: "forget", Doc: "as none, and refused updates are dropped: the next difference contains them",
+	Name: "forget", Doc: "no error feedback, and refused updates are not resent: for clients that each own a block of the model",
 	Default: Forget{},
 }
 
-func (Forget) rules() rules { return rules{traits{forgets: true}, none[float32]{}, none[float64]{}} }
+func (Forget) implementation() feedbackImpl {
+	return feedbackImpl{feedbackTraits{dropsReturned: true}, noFeedbackRule[float32]{}, noFeedbackRule[float64]{}}
+}

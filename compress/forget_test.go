@@ -6,7 +6,7 @@ import "testing"
 // the next difference.
 func TestForgetTakesNothingBack(t *testing.T) {
 	for feedback, want := range map[string]float64{"none": 5, "forget": 2} {
-		c := plain()
+		c := defaultFlatConfig()
 		c.Feedback = feedback
 		codec, err := NewCodec[float64](c.config(), 1, 0)
 		if err != nil {

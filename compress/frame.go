@@ -8,42 +8,42 @@ import (
 )
 
 const (
-	// MaxFrame is the largest size of a frame in bytes, header included: what fits into one raft
-	// entry.
+	// MaxFrame is the maximum size of a frame in bytes, including the header. A frame must fit into
+	// one raft log entry.
 	MaxFrame = 256 << 10
 	// HeaderSize is the size of a frame's header in bytes.
 	HeaderSize = 64
-	// maxPayload is the largest size of a payload in bytes.
-	maxPayload = MaxFrame - HeaderSize
+	// maxPayloadBytes is the maximum size of a frame's payload.
+	maxPayloadBytes = MaxFrame - HeaderSize
 
 	formatVersion = 1
 )
 
-// Reasons for refusing a frame. Parse wraps them with the frame's place; test with errors.Is.
+// Errors for invalid frames. Parse wraps them with the frame's identity; test with errors.Is.
 var (
-	ErrTruncated = errors.New("frame is cut short")
-	ErrVersion   = errors.New("frame has a format version this build does not know")
-	ErrSize      = errors.New("frame declares sizes that cannot be")
-	ErrChecksum  = errors.New("frame does not match its checksum")
-	ErrLayout    = errors.New("frame does not match the layout of this run")
+	ErrTruncated = errors.New("frame is truncated")
+	ErrVersion   = errors.New("unsupported frame format version")
+	ErrSize      = errors.New("frame header declares invalid sizes")
+	ErrChecksum  = errors.New("frame checksum mismatch")
+	ErrLayout    = errors.New("frame does not match this run's model size or compression settings")
 	ErrIndex     = errors.New("frame has indices out of range")
 	ErrNotFinite = errors.New("a value is NaN or infinite")
 )
 
-// Kind is the form of a frame's payload. FORMAT.md describes each.
+// Kind identifies the encoding of a frame's payload. FORMAT.md describes each kind.
 type Kind uint8
 
 // The kinds of payload.
 const (
 	KindDense  Kind = 1   // every coordinate
-	KindSparse Kind = 2   // chosen coordinates and their indices
-	KindRandom Kind = 3   // coordinates that both sides draw from the seed
+	KindSparse Kind = 2   // selected coordinates and their indices
+	KindRandom Kind = 3   // random coordinates, whose indices both sides derive from the seed
 	KindSign   Kind = 4   // one bit for each coordinate and one scale for each block
-	KindQuant  Kind = 5   // a few bits for each coordinate and one step for each block
-	KindOther  Kind = 255 // from a compressor of another module, which the config names
+	KindQuant  Kind = 5   // a quantized code for each coordinate and one step size for each block
+	KindOther  Kind = 255 // the format of an external compressor, named by the config
 
-	KindValues        Kind = 6 // statistics as values: every coordinate
-	KindChangedValues Kind = 7 // statistics as values: those that the round changed, and their indices
+	KindValues        Kind = 6 // absolute values of all statistics
+	KindChangedValues Kind = 7 // absolute values of the statistics that the round changed, and their indices
 )
 
 func (k Kind) String() string {
@@ -59,57 +59,58 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// ID identifies an update: the client's Seq-th, made from version Base.
+// ID identifies an update by its client, its sequence number and the version it was trained from.
 type ID struct {
 	Client uint32
 	Seq    uint64
 	Base   uint64
 }
 
-// Header is the fixed start of a frame.
+// Header is the fixed-size header of a frame.
 type Header struct {
 	ID
 	Epoch     uint32 // feedback epoch, see the package comment
-	Step      uint32 // updates that the client made in the epoch before this one; 0 where the order does not matter
+	Step      uint32 // index of the update within the epoch; 0 if the feedback rule needs no ordering
 	Kind      Kind
 	Values    Values
-	Width     uint8  // bytes of the problem's own arithmetic: 4 or 8
-	Fragment  uint32 // which fragment of the update this is, from 0
-	Fragments uint32 // how many the update has
+	Width     uint8  // size of the model's float type in bytes: 4 or 8
+	Fragment  uint32 // index of this fragment within the update, from 0
+	Fragments uint32 // number of fragments in the update
 	Offset    uint64 // the fragment's first coordinate
-	Length    uint32 // coordinates it spans
-	Count     uint32 // values that are sent
-	Payload   uint32 // bytes after the header, when it is sent; Encode fills it in
+	Length    uint32 // number of coordinates in the fragment
+	Count     uint32 // number of values in the payload
+	Payload   uint32 // size of the payload on the wire, in bytes; set by Encode
 }
 
-// Frame is a verified frame, made by Codec.Parse or Encoder.Make. It shares the bytes that were
-// parsed, or the vector that was encoded.
+// Frame is a verified frame, produced by Codec.Parse or Encoder.Make. It aliases the parsed bytes
+// or the encoded vector.
 type Frame struct {
 	Header
-	payload []byte  // every coordinate, if it is longer than Payload: only the others than 0 are sent
-	key     uint64  // seed of the frame's random choices
-	squares float64 // vec.Norm2 of the values of a dense frame; 0 if it is not known
+	payload     []byte  // if longer than Payload, it is dense, and only its nonzero values are sent
+	randomKey   uint64  // seed of the frame's random choices
+	cachedNorm2 float64 // cached vec.Norm2 of a dense frame's values; 0 if unknown
 }
 
-// chosen reports whether the payload begins with the Count values that were chosen.
-func (f Frame) chosen() bool { return f.Kind == KindSparse || f.Kind == KindRandom }
+// isSparsified reports whether the payload starts with Count selected values.
+func (f Frame) isSparsified() bool { return f.Kind == KindSparse || f.Kind == KindRandom }
 
-// mustBe refuses a frame that has another kind, other values, or more values than most.
-func (f Frame) mustBe(kind Kind, values Values, most int) error {
+// checkHeader returns an error unless f has the given kind and encoding, and at most maxCount
+// values.
+func (f Frame) checkHeader(kind Kind, values Values, maxCount int) error {
 	if f.Kind != kind || f.Values != values {
-		return fmt.Errorf("%w: %v %v, must be %v %v", ErrLayout, f.Kind, f.Values, kind, values)
+		return fmt.Errorf("%w: payload is %v %v, expected %v %v", ErrLayout, f.Kind, f.Values, kind, values)
 	}
-	if int(f.Count) > most {
-		return fmt.Errorf("%w: %d values of %d coordinates, must be at most %d", ErrLayout, f.Count, f.Length, most)
+	if int(f.Count) > maxCount {
+		return fmt.Errorf("%w: %d values for %d coordinates, expected at most %d", ErrLayout, f.Count, f.Length, maxCount)
 	}
 	return nil
 }
 
-// Size is the size of the frame in bytes, when it is sent.
+// Size returns the size of the frame on the wire, in bytes.
 func (f Frame) Size() int { return HeaderSize + int(f.Payload) }
 
-// seal writes the header, with sizes and checksum, over the first HeaderSize bytes of frame.
-func seal(frame []byte, h Header) {
+// writeHeader writes h, with the payload size and checksum, to the first HeaderSize bytes of frame.
+func writeHeader(frame []byte, h Header) {
 	le := binary.LittleEndian
 	frame[0], frame[1], frame[2], frame[3] = formatVersion, byte(h.Kind), byte(h.Values), h.Width
 	le.PutUint32(frame[8:], h.Client)
@@ -126,18 +127,18 @@ func seal(frame []byte, h Header) {
 	le.PutUint32(frame[4:], checksum(frame))
 }
 
-// open reads the header at the start of b, and returns the frame and the bytes after it. It checks
-// only lengths and checksum.
-func open(b []byte) (Frame, []byte, error) {
-	f, rest, err := split(b)
+// readFrame decodes the frame at the start of b, and returns it with the remaining bytes. It
+// verifies only the lengths and the checksum.
+func readFrame(b []byte) (Frame, []byte, error) {
+	f, rest, err := splitFrame(b)
 	if err == nil && binary.LittleEndian.Uint32(b[4:]) != checksum(b[:f.Size()]) {
 		return Frame{}, nil, ErrChecksum
 	}
 	return f, rest, err
 }
 
-// split is open without the checksum.
-func split(b []byte) (Frame, []byte, error) {
+// splitFrame is like readFrame, but does not verify the checksum.
+func splitFrame(b []byte) (Frame, []byte, error) {
 	if len(b) < HeaderSize {
 		return Frame{}, nil, ErrTruncated
 	}
@@ -159,7 +160,7 @@ func split(b []byte) (Frame, []byte, error) {
 		Payload:   le.Uint32(b[56:]),
 		Step:      le.Uint32(b[60:]),
 	}
-	if h.Payload > maxPayload || h.Count > h.Length {
+	if h.Payload > maxPayloadBytes || h.Count > h.Length {
 		return Frame{}, nil, fmt.Errorf("%w: %d bytes for %d of %d coordinates", ErrSize, h.Payload, h.Count, h.Length)
 	}
 	end := HeaderSize + int(h.Payload)
@@ -169,15 +170,15 @@ func split(b []byte) (Frame, []byte, error) {
 	return Frame{Header: h, payload: b[HeaderSize:end:end]}, b[end:], nil
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var crc32cTable = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum is the CRC-32C of a frame without its checksum field.
+// checksum returns the CRC-32C of a frame, excluding its checksum field.
 func checksum(frame []byte) uint32 {
-	return crc32.Update(crc32.Checksum(frame[:4], castagnoli), castagnoli, frame[8:])
+	return crc32.Update(crc32.Checksum(frame[:4], crc32cTable), crc32cTable, frame[8:])
 }
 
-// FragmentOf returns the fragment number in the header at the start of b, without verification: 0
-// if b is too short. Only Parse verifies a frame.
+// FragmentOf returns the fragment index from the header at the start of b, or 0 if b is too short.
+// It does not verify the frame; Parse does.
 func FragmentOf(b []byte) uint32 {
 	if len(b) < HeaderSize {
 		return 0
@@ -185,8 +186,8 @@ func FragmentOf(b []byte) uint32 {
 	return binary.LittleEndian.Uint32(b[32:])
 }
 
-// SizeOf returns the size of the frame at the start of b, without verification: 0 if b is too
-// short.
+// SizeOf returns the size of the frame at the start of b, or 0 if b is too short. It does not
+// verify the frame.
 func SizeOf(b []byte) int {
 	if len(b) < HeaderSize {
 		return 0
@@ -198,7 +199,7 @@ func SizeOf(b []byte) int {
 	return n
 }
 
-// Readdress turns a frame into that of another update of the same client, with a new checksum. A
+// Readdress overwrites the sequence number, base and step of a frame, and updates its checksum. A
 // load generator uses it to send one encoded update repeatedly.
 func Readdress(frame []byte, seq, base uint64, step uint32) {
 	le := binary.LittleEndian

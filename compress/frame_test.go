@@ -16,8 +16,8 @@ import (
 
 // small is a codec of every kind over a handful of coordinates, and one update of it.
 func everyFrame(t testing.TB, do func(name string, c *Codec[float32], frame []byte)) {
-	everyConfig(func(name string, set func(*flat)) {
-		c := codec[float32](t, 12, func(c *flat) { set(c); c.Density = 0.25 })
+	everyConfig(func(name string, set func(*flatConfig)) {
+		c := codec[float32](t, 12, func(c *flatConfig) { set(c); c.Density = 0.25 })
 		g := []float32{0.5, -3, 0, 0.25, 8, -0.125, 0, 1, 2, -2, 0.0625, 4}
 		frame, _, err := c.NewEncoder().Encode(nil, ID{Client: 1, Seq: 2, Base: 3}, nil, g)
 		if err != nil {
@@ -57,7 +57,7 @@ func resealed(frame []byte, change func(b []byte) []byte) []byte {
 }
 
 func TestBadFramesAreRefused(t *testing.T) {
-	c := codec[float32](t, 1000, func(c *flat) { c.Kind, c.Density, c.Values = "topk", 0.05, "int8" })
+	c := codec[float32](t, 1000, func(c *flatConfig) { c.Kind, c.Density, c.Values = "topk", 0.05, "int8" })
 	good, _, err := c.NewEncoder().Encode(nil, ID{Client: 1, Seq: 2, Base: 3}, nil, gaussian[float32](1000, 1))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestBadFramesAreRefused(t *testing.T) {
 		{"a count beyond the length", put32(52, 1001), ErrSize},
 		{"a count that the density does not allow", put32(52, 51), ErrLayout},
 		{"a count that the payload does not hold", put32(52, 49), ErrIndex},
-		{"a payload beyond a frame", put32(56, maxPayload+1), ErrSize},
+		{"a payload beyond a frame", put32(56, maxPayloadBytes+1), ErrSize},
 		{"a payload that is missing", put32(56, uint32(len(good))), ErrTruncated},
 		{"a scale that is NaN", resealed(good, func(b []byte) []byte {
 			binary.LittleEndian.PutUint32(b[HeaderSize:], math.Float32bits(float32(math.NaN())))
@@ -179,10 +179,10 @@ func TestRiceReadsWhatItWrote(t *testing.T) {
 				}
 			}
 			code := appendRice(nil, n, idx)
-			if len(code) > riceBound(n, count) || !checkRice(code, n, count) {
-				t.Fatalf("%d of %d: %d bytes, bound %d, sound %v", count, n, len(code), riceBound(n, count), checkRice(code, n, count))
+			if len(code) > maxRiceBytes(n, count) || !isValidRice(code, n, count) {
+				t.Fatalf("%d of %d: %d bytes, bound %d, sound %v", count, n, len(code), maxRiceBytes(n, count), isValidRice(code, n, count))
 			}
-			for _, step := range []int{group, 77} {
+			for _, step := range []int{groupSize, 77} {
 				reader, _ := newRiceReader(code, n, count)
 				got := make([]uint32, count)
 				for at := 0; at < count; at += step {
@@ -213,7 +213,7 @@ func TestIndexCost(t *testing.T) {
 
 // fuzzed are the codecs that the fuzz targets choose from.
 func fuzzed(t testing.TB) (codecs []*Codec[float32]) {
-	everyConfig(func(_ string, set func(*flat)) {
+	everyConfig(func(_ string, set func(*flatConfig)) {
 		codecs = append(codecs, codec[float32](t, 600, set))
 	})
 	return codecs
@@ -275,13 +275,15 @@ func FuzzPayload(f *testing.F) {
 		i := int(which) % len(codecs)
 		c, frame := codecs[i], good[i]
 		b := append(make([]byte, HeaderSize), payload...)
-		seal(b, Header{Kind: Kind(frame[1]), Values: Values(frame[2]), Width: 4, Fragments: 1, Length: uint32(c.Dim()), Count: count})
+		writeHeader(b, Header{
+			Kind: Kind(frame[1]), Values: Values(frame[2]), Width: 4, Fragments: 1, Length: uint32(c.Dim()), Count: count,
+		})
 		tryFrame(t, c, b)
 	})
 }
 
 func FuzzRestore(f *testing.F) {
-	c := codec[float32](f, 20, func(c *flat) { c.Kind, c.Feedback = "topk", "ef21m" })
+	c := codec[float32](f, 20, func(c *flatConfig) { c.Kind, c.Feedback = "topk", "ef21m" })
 	m, enc := c.NewMemory(0), c.NewEncoder()
 	if _, _, err := enc.Encode(nil, ID{}, m, gaussian[float32](20, 1)); err != nil {
 		f.Fatal(err)

@@ -2,8 +2,8 @@
 
 package compress
 
-// Kernels for the indices of sparse updates. Each does most of a slice, and says how far it came.
-// Its caller does the rest.
+// These SIMD kernels code the indices of sparse updates. Each processes a prefix of its slice and
+// returns the prefix length; the caller processes the rest in Go.
 
 //go:noescape
 func onesAVX2(idx *uint32, n int, bits *byte, of *[256][8]uint8, first, base uint32) int
@@ -20,8 +20,8 @@ func sumLowAVX2(low *byte, n int, b *lowBits, width int) uint32
 //go:noescape
 func putLowAVX2(code *byte, idx *uint32, n, b int)
 
-// onesOf has the positions of the ones in every byte.
-var onesOf = func() (positions [256][8]uint8) {
+// onePositions is a lookup table of the positions of the set bits in each byte value.
+var onePositions = func() (positions [256][8]uint8) {
 	for b := range positions {
 		n := 0
 		for i := range uint8(8) {
@@ -34,36 +34,36 @@ var onesOf = func() (positions [256][8]uint8) {
 	return positions
 }()
 
-// ones fills most of idx with the positions of the next ones in bits, from bit at on, and returns
-// their number.
-func ones(idx []uint32, bits []byte, at int) int {
-	if !avx2 || len(idx) < 16 {
+// findOnes fills a prefix of idx with the positions of the set bits in bits, starting at bit at. It
+// returns the number of positions written.
+func findOnes(idx []uint32, bits []byte, at int) int {
+	if !useAVX2 || len(idx) < 16 {
 		return 0
 	}
-	return onesAVX2(&idx[0], len(idx), &bits[at/8], &onesOf, 0xff<<(at&7)&0xff, uint32(at&^7))
+	return onesAVX2(&idx[0], len(idx), &bits[at/8], &onePositions, 0xff<<(at&7)&0xff, uint32(at&^7))
 }
 
-// fewOnes writes the positions of the ones in most words of bits to idx. It returns how many there
-// are, and the number of bytes that were read. It is for bits that are mostly 0.
-func fewOnes(idx []uint32, bits []byte) (found, done int) {
-	if !avx2 || len(idx) < 64 || len(bits) < 8 {
+// findSparseOnes writes the positions of the set bits in a prefix of bits to idx. It returns the
+// number of positions and of bytes read. It is optimised for bitmaps that are mostly 0.
+func findSparseOnes(idx []uint32, bits []byte) (found, done int) {
+	if !useAVX2 || len(idx) < 64 || len(bits) < 8 {
 		return 0, 0
 	}
 	found, done = fewOnesBMI(&idx[0], len(idx), &bits[0], len(bits)/8)
 	return found, 8 * done
 }
 
-// lowBits says how to take 8 numbers of b bits from b bytes: which bytes go to each number, and how
-// far to shift them. The upper four are taken from byte b/2 on.
+// lowBits holds the byte shuffle and the shifts that unpack 8 numbers of b bits from b bytes. The
+// byte offsets of the upper four numbers are relative to byte b/2.
 type lowBits struct {
 	bytes  [8][4]uint8
 	shifts [8]uint32
 }
 
-// widest is the largest b for which a number is always within four bytes.
-const widest = 25
+// maxLowBits is the largest bit width at which a packed number always lies within four bytes.
+const maxLowBits = 25
 
-var lowBitsOf = func() (all [widest + 1]lowBits) {
+var lowBitsByWidth = func() (all [maxLowBits + 1]lowBits) {
 	for b := range all {
 		for i := range 8 {
 			at := i * b
@@ -79,48 +79,49 @@ var lowBitsOf = func() (all [widest + 1]lowBits) {
 	return all
 }()
 
-// groupsOfLow returns how many of the next n numbers of b bits, from byte at on, the kernels can
-// read. They take 16 bytes from byte b/2 of each b bytes on.
-func groupsOfLow(low []byte, b, at, n int) int {
+// simdReadableCount returns how many of the next n b-bit numbers, from byte at on, the kernels can
+// read within bounds. For each group of b bytes they load 16 bytes starting at byte b/2.
+func simdReadableCount(low []byte, b, at, n int) int {
 	return max(0, min(n, (len(low)-at-16+b-b/2)/b*8)) &^ 7
 }
 
-// readLowGroups makes indices of most of the positions in idx. It returns their number, and the sum
-// of the low bits up to there.
+// readLowGroups converts a prefix of idx from bit positions to indices. It returns the length of
+// the prefix and the running sum of the low bits at its end.
 func readLowGroups(idx []uint32, r *riceReader) (done int, sum uint32) {
-	if !avx2 || r.count%8 != 0 || r.b == 0 || r.b > widest {
-		return 0, r.sum
+	if !useAVX2 || r.numRead%8 != 0 || r.lowWidth == 0 || r.lowWidth > maxLowBits {
+		return 0, r.lowSum
 	}
-	b := int(r.b)
-	at := r.count / 8 * b
-	n := groupsOfLow(r.low, b, at, len(idx))
+	b := int(r.lowWidth)
+	at := r.numRead / 8 * b
+	n := simdReadableCount(r.low, b, at, len(idx))
 	if n == 0 {
-		return 0, r.sum
+		return 0, r.lowSum
 	}
-	return n, readLowAVX2(&idx[0], n, &r.low[at], &lowBitsOf[b], uint32(b), uint32(r.count), r.sum)
+	return n, readLowAVX2(&idx[0], n, &r.low[at], &lowBitsByWidth[b], uint32(b), uint32(r.numRead), r.lowSum)
 }
 
-// sumLowGroups adds most of the first count numbers of b bits, and returns how many.
+// sumLowGroups sums a prefix of the first count b-bit numbers, and returns its length and sum.
 func sumLowGroups(low []byte, b uint, count int) (done int, sum uint64) {
-	const atOnce = 1 << 7 // the kernel sums in 32 bits
-	if !avx2 || b > widest {
+	const maxBatch = 1 << 7 // the kernel sums in 32 bits
+	if !useAVX2 || b > maxLowBits {
 		return 0, 0
 	}
 	for n := 1; n > 0; done += n {
 		at := done / 8 * int(b)
-		if n = groupsOfLow(low, int(b), at, min(atOnce, count-done)); n > 0 {
-			sum += uint64(sumLowAVX2(&low[at], n, &lowBitsOf[b], int(b)))
+		if n = simdReadableCount(low, int(b), at, min(maxBatch, count-done)); n > 0 {
+			sum += uint64(sumLowAVX2(&low[at], n, &lowBitsByWidth[b], int(b)))
 		}
 	}
 	return done, sum
 }
 
-// putLowGroups writes the low b bits of the gaps before most of idx, and returns how many.
+// putLowGroups writes the low b bits of the gaps for a prefix of idx, and returns its length.
 func putLowGroups(code []byte, idx []uint32, b uint) int {
-	if !avx2 || b == 0 || b > 8 || len(idx) < 9 {
+	if !useAVX2 || b == 0 || b > 8 || len(idx) < 9 {
 		return 0
 	}
-	// The kernel reads the index before each, which the first lacks.
+	// The kernel reads each index's predecessor, so the first group is copied behind a sentinel of
+	// -1.
 	var first [9]uint32
 	first[0] = ^uint32(0)
 	copy(first[1:], idx)

@@ -28,12 +28,13 @@ func quantise[T vec.Float](codes []byte, x []T, inverse, s T, first uint32, key 
 	return l[0].sum(), l[1].sum()
 }
 
-func ecStep[T vec.Float](e, g []T, beta T)              { plainECStep(e, g, beta) }
-func ef21mStep[T vec.Float](p, v, g, h []T, m T)        { plainEF21MStep(p, v, g, h, m) }
-func maxAbs[T vec.Float](x []T) T                       { return plainMaxAbs(x) }
-func addSigns[T vec.Float](y []T, a T, signs []byte)    { plainAddSigns(y, a, signs) }
-func addCodes[T vec.Float](y []T, step T, codes []byte) { plainAddCodes(y, step, codes) }
-func oddCodes[T vec.Float](x []T, a T, codes []byte)    { plainOddCodes(x, a, codes) }
+func ecStep[T vec.Float](e, g []T, beta T)                 { plainECStep(e, g, beta) }
+func ef21mStep[T vec.Float](p, v, g, h []T, m T)           { plainEF21MStep(p, v, g, h, m) }
+func maxAbs[T vec.Float](x []T) T                          { return plainMaxAbs(x) }
+func addSigns[T vec.Float](y []T, a T, signs []byte)       { plainAddSigns(y, a, signs) }
+func addCodes[T vec.Float](y []T, step T, codes []byte)    { plainAddCodes(y, step, codes) }
+func decodeOddCodes[T vec.Float](x []T, a T, codes []byte) { plainDecodeOddCodes(x, a, codes) }
 
-// roundOdd does nothing here, and its caller everything.
-func roundOdd[T vec.Float]([]T, T, T, []byte) int { return 0 }
+// encodeOddCodes is a stub for the amd64 kernel. It encodes nothing, so the caller encodes all of
+// x.
+func encodeOddCodes[T vec.Float]([]T, T, T, []byte) int { return 0 }

@@ -2,9 +2,9 @@
 
 #include "textflag.h"
 
-// What each kernel computes is defined by its plain twin in plain.go. Products and sums are separate instructions, as
-// the twins round in between, and value i of a sum goes to lane i mod 16: two registers of 8 lanes. The kernels for
-// indices do what their callers do in plain Go: rice.go and selector.gather.
+// The plain Go kernels in plain.go define what each kernel computes. Products and sums are separate
+// instructions, because the Go kernels round in between. Value i of a sum goes to lane i mod 16: two
+// registers of 8 lanes. The index kernels match the Go code in rice.go and topKSelector.gatherMarked.
 
 DATA absMask<>+0(SB)/8, $0x7fffffff7fffffff
 DATA absMask<>+8(SB)/8, $0x7fffffff7fffffff
@@ -371,7 +371,7 @@ addSignsLoop:
 	RET
 
 // One group of 8 in quantiseAVX2: out gets the codes as int32. Y3 holds the coordinates, Y4 and Y5 the key's halves, Y6
-// inverse, Y8 s, Y9 -s. First the hash of uniform, then u, t, floor(t+u) within -s and s, f and the sums.
+// inverse, Y8 s, Y9 -s. First the hash of hashUniform, then u, t, floor(t+u) within -s and s, f and the sums.
 #define QUANTISE8(offset, out, tt, ff) \
 	VPADDD       Y3, Y4, Y1        \
 	VPSRLD       $16, Y1, Y2       \
@@ -452,8 +452,8 @@ quantise2Loop:
 
 // func quantiseAVX512(l *[2]lanes[float32], codes *byte, x *float32, n int, inverse, s float32, first, low, high uint32)
 //
-// The same with room for all constants in registers, and one instruction that packs the codes. The arithmetic leaves
-// memory idle, so the tile after this one is called up meanwhile: it makes the whole encoding a fifth faster.
+// Like quantiseAVX2, but all constants fit into registers and one instruction packs the codes. The
+// kernel is compute-bound, so it prefetches the next tile, which makes encoding a fifth faster.
 TEXT ·quantiseAVX512(SB), NOSPLIT, $0-52
 	MOVQ         l+0(FP), DI
 	MOVQ         codes+8(FP), R8
@@ -572,7 +572,7 @@ oddCodesLoop:
 // func roundOddAVX2(x *float32, codes *byte, n int, a, half float32)
 //
 // With t the integer part of |x|/(2a), at most 127, and s = -1 for negative x, else 0: the multiple is 2(t^s)+1, and
-// its code 128 more than t^s. It is oddCode of values.go.
+// its code 128 more than t^s. This matches nearestOddCode in values.go.
 TEXT ·roundOddAVX2(SB), NOSPLIT, $0-32
 	MOVQ         x+0(FP), DI
 	MOVQ         codes+8(FP), SI
@@ -628,7 +628,7 @@ roundOddLoop:
 
 // func onesAVX2(idx *uint32, n int, bits *byte, of *[256][8]uint8, first, base uint32) int
 //
-// First is the mask of the first byte. A store writes 8 positions, of which those of the byte's ones count.
+// First masks the first byte. Each store writes 8 positions; only one per set bit is valid.
 TEXT ·onesAVX2(SB), NOSPLIT, $0-48
 	MOVQ         idx+0(FP), DI
 	MOVQ         n+8(FP), CX
@@ -661,8 +661,8 @@ onesLoop:
 
 // func fewOnesBMI(idx *uint32, n int, bits *byte, words int) (found, done int)
 //
-// Of each word it writes four positions, of which those of its ones count. So there is a branch only
-// for words with more. It ends where idx might have no room for the next word.
+// The kernel always writes four positions per word, of which one per set bit is valid, so it branches
+// only for words with more than four set bits. It stops when idx might not hold the next word's.
 TEXT ·fewOnesBMI(SB), NOSPLIT, $0-48
 	MOVQ idx+0(FP), DI
 	MOVQ n+8(FP), CX
@@ -738,7 +738,7 @@ readLowLoop:
 	VPSRLVD     Y11, Y1, Y1
 	VPANDN      Y1, Y12, Y1
 
-	// Sums up to each number: within four, then of the lower four for the upper.
+	// Prefix sums: within each half of four, then the lower half is carried into the upper.
 	VPSLLDQ    $4, Y1, Y2
 	VPADDD     Y2, Y1, Y1
 	VPSLLDQ    $8, Y1, Y2

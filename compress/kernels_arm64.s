@@ -2,7 +2,7 @@
 
 #include "textflag.h"
 
-// What each kernel computes is defined by its plain twin in plain.go. Products and sums are
+// The plain Go kernels in plain.go define what each kernel computes. Products and sums are
 // separate instructions, and value i of a sum goes to lane i mod 16: four registers of 4 lanes.
 
 // Go's assembler has no names for these instructions. Operands are numbers of vector registers, in

@@ -10,4 +10,4 @@ func sumSquares[T vec.Float](x []T) float64 {
 	return l.sum()
 }
 
-func mark[T vec.Float](bits []byte, x []T, threshold T) { plainMark(bits, x, threshold) }
+func markAtLeast[T vec.Float](bits []byte, x []T, threshold T) { plainMarkAtLeast(bits, x, threshold) }

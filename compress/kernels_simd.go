@@ -4,7 +4,7 @@ package compress
 
 import "weir/vec"
 
-// The kernels that every processor has.
+// These kernels exist on both amd64 and arm64.
 
 //go:noescape
 func sumSquaresSIMD(l *lanes[float32], x *float32, n int)
@@ -14,7 +14,7 @@ func markSIMD(bits *byte, x *float32, n int, threshold float32)
 
 func sumSquares[T vec.Float](x []T) float64 {
 	var l lanes[T]
-	x32, n := fast(x)
+	x32, n := simdPrefix(x)
 	if n > 0 {
 		sumSquaresSIMD(any(&l).(*lanes[float32]), &x32[0], n)
 	}
@@ -22,10 +22,10 @@ func sumSquares[T vec.Float](x []T) float64 {
 	return l.sum()
 }
 
-func mark[T vec.Float](bits []byte, x []T, threshold T) {
-	x32, n := fast(x)
+func markAtLeast[T vec.Float](bits []byte, x []T, threshold T) {
+	x32, n := simdPrefix(x)
 	if n > 0 {
 		markSIMD(&bits[0], &x32[0], n, float32(threshold))
 	}
-	plainMark(bits[n/8:], x[n:], threshold)
+	plainMarkAtLeast(bits[n/8:], x[n:], threshold)
 }

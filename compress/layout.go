@@ -2,70 +2,70 @@ package compress
 
 import "weir/vec"
 
-// maxFragment is the largest number of coordinates in a fragment. Sparse frames are then full,
-// except at extremely low densities.
-const maxFragment = 1 << 24
+// maxFragmentLen is the maximum number of coordinates in a fragment. It is large enough that sparse
+// frames are full, except at extremely low densities.
+const maxFragmentLen = 1 << 24
 
-// span is a range of coordinates that share a compressor. Their fragments are about equally long.
-type span[T vec.Float] struct {
-	coder     coder[T]
-	lo, hi    int // coordinates
-	fragment  int // coordinates of every fragment except the last
-	first     int // number of the first fragment
-	fragments int
+// segment is a range of coordinates with one compressor, split into fragments of similar length.
+type segment[T vec.Float] struct {
+	coder         fragmentCoder[T]
+	lo, hi        int // the range of coordinates [lo, hi)
+	fragmentLen   int // number of coordinates in every fragment except the last
+	firstFragment int // index of the segment's first fragment within the update
+	numFragments  int
 }
 
-// newSpan lays out the fragments of a span: as few as possible, with no frame above MaxFrame.
-func newSpan[T vec.Float](code coder[T], lo, hi, first int) span[T] {
-	s := span[T]{coder: code, lo: lo, hi: hi, first: first}
-	unit, dim := code.unit(), hi-lo
-	units := min((dim+unit-1)/unit, maxFragment/unit)
-	low, high := 0, units // bound(low units) fits
+// newSegment splits [lo, hi) into the fewest fragments whose frames do not exceed MaxFrame.
+func newSegment[T vec.Float](code fragmentCoder[T], lo, hi, first int) segment[T] {
+	s := segment[T]{coder: code, lo: lo, hi: hi, firstFragment: first}
+	unit, dim := code.alignment(), hi-lo
+	units := min((dim+unit-1)/unit, maxFragmentLen/unit)
+	low, high := 0, units // binary search; the payload of low units always fits
 	for low < high {
-		if mid := (low + high + 1) / 2; code.bound(mid*unit) <= maxPayload {
+		if mid := (low + high + 1) / 2; code.payloadBound(mid*unit) <= maxPayloadBytes {
 			low = mid
 		} else {
 			high = mid - 1
 		}
 	}
 	if units == 0 {
-		s.fragment, s.fragments = unit, 1
+		s.fragmentLen, s.numFragments = unit, 1
 		return s
 	}
-	s.fragments = (dim + low*unit - 1) / (low * unit)
-	each := (dim + s.fragments - 1) / s.fragments
-	s.fragment = (each + unit - 1) / unit * unit
-	s.fragments = (dim + s.fragment - 1) / s.fragment
+	s.numFragments = (dim + low*unit - 1) / (low * unit)
+	each := (dim + s.numFragments - 1) / s.numFragments
+	s.fragmentLen = (each + unit - 1) / unit * unit
+	s.numFragments = (dim + s.fragmentLen - 1) / s.fragmentLen
 	return s
 }
 
-// span is the span of a fragment.
-func (c *Codec[T]) span(fragment int) *span[T] {
-	if last := &c.spans[len(c.spans)-1]; fragment >= last.first {
+// segmentOf returns the segment that contains the given fragment.
+func (c *Codec[T]) segmentOf(fragment int) *segment[T] {
+	if last := &c.segments[len(c.segments)-1]; fragment >= last.firstFragment {
 		return last
 	}
-	return &c.spans[0]
+	return &c.segments[0]
 }
 
-// coder is the compressor of a fragment.
-func (c *Codec[T]) coder(fragment uint32) coder[T] { return c.span(int(fragment)).coder }
+// coderOf returns the coder for the given fragment.
+func (c *Codec[T]) coderOf(fragment uint32) fragmentCoder[T] { return c.segmentOf(int(fragment)).coder }
 
-// Fragments is the number of frames of an update, at least 1.
+// Fragments returns the number of frames in an update, which is at least 1.
 func (c *Codec[T]) Fragments() int {
-	last := &c.spans[len(c.spans)-1]
-	return last.first + last.fragments
+	last := &c.segments[len(c.segments)-1]
+	return last.firstFragment + last.numFragments
 }
 
 // Bounds returns the range of coordinates of a fragment.
 func (c *Codec[T]) Bounds(fragment int) (lo, hi int) {
-	s := c.span(fragment)
-	lo = s.lo + (fragment-s.first)*s.fragment
-	return lo, min(lo+s.fragment, s.hi)
+	s := c.segmentOf(fragment)
+	lo = s.lo + (fragment-s.firstFragment)*s.fragmentLen
+	return lo, min(lo+s.fragmentLen, s.hi)
 }
 
-// Contraction is the compressor's delta: E||C(v)-v||^2 <= (1-delta) ||v||^2. If the worst-case
-// bound is too loose to be useful, it is the value for typical vectors.
+// Contraction returns the compressor's delta: E||C(v)-v||^2 <= (1-delta) ||v||^2. If the worst-case
+// bound is too loose to be useful, it returns the value for typical vectors.
 func (c *Codec[T]) Contraction() float64 {
-	s := &c.spans[0]
-	return s.coder.contraction(min(s.fragment, s.hi-s.lo))
+	s := &c.segments[0]
+	return s.coder.contraction(min(s.fragmentLen, s.hi-s.lo))
 }

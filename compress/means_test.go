@@ -8,8 +8,8 @@ import (
 	"weir/vec"
 )
 
-// Statistics at the end of the vector arrive exactly under every compressor and feedback rule, while
-// the parameters before them are compressed.
+// Statistics at the end of the vector arrive exactly under every compressor and feedback rule,
+// while the parameters before them are compressed.
 func TestMeansArriveExactly(t *testing.T) {
 	const dim, means = 1000, 30
 	random := rand.New(rand.NewPCG(1, 1))
@@ -113,9 +113,9 @@ func FuzzValues(f *testing.F) {
 	}
 	c, _ := valueUpdate(f, 1)
 	f.Fuzz(func(t *testing.T, kind uint8, count uint32, payload []byte) {
-		h, b := c.header(ID{}, 1), append(make([]byte, HeaderSize), payload...)
+		h, b := c.newHeader(ID{}, 1), append(make([]byte, HeaderSize), payload...)
 		h.Kind, h.Values, h.Count = Kind(kind), FP32, count
-		seal(b, h)
+		writeHeader(b, h)
 		if frame, _, err := c.Parse(b); err == nil && frame.HasValues() {
 			got := make([]float32, 64)
 			if c.ReadValues(got, []Frame{frame}); !vec.Finite(got) {

@@ -11,194 +11,194 @@ import (
 	"weir/vec"
 )
 
-// Memory is one client's state under its feedback rule. Vectors are allocated when they are first
-// needed, so it is small until the client sends an update.
+// Memory is the error-feedback state of one client. Its vectors are allocated lazily, so it is
+// small until the client sends an update.
 type Memory[T vec.Float] struct {
-	e     []T // ec, econtrol: the error still to be sent; other rules: returned updates to send again
-	h     []T // ef21, ef21m, econtrol: the estimate of g that the server mirrors
-	v     []T // ef21m: the running mean of g
-	epoch uint32
-	steps uint32 // updates made in this epoch, under a rule with h
-	guard guard
+	residual       []T // e: the error not yet sent (ec, econtrol), or returned updates to resend (other rules)
+	estimate       []T // h: the estimate of g that the server mirrors (ef21, ef21m, econtrol)
+	momentum       []T // v: the moving average of g (ef21m)
+	epoch          uint32
+	updatesInEpoch uint32 // counted only under a rule with an estimate
+	etaGuard       etaGuard
 
-	caution uint8 // the higher, the less of the owed content the next update holds: see Refused
+	backoffLevel uint8 // a higher level scales the next update down further: see Refused
 }
 
-// NewMemory returns an empty memory: with epoch 0 for a new client, and with an epoch above all
-// earlier ones for a client that has lost its memory.
+// NewMemory returns an empty memory. Use epoch 0 for a new client, and an epoch above all earlier
+// ones for a client that has lost its memory.
 func (c *Codec[T]) NewMemory(epoch uint32) *Memory[T] {
-	return &Memory[T]{epoch: epoch, guard: guard{eta: min(c.Contraction(), autoEta)}}
+	return &Memory[T]{epoch: epoch, etaGuard: etaGuard{eta: min(c.Contraction(), maxInitialEta)}}
 }
 
-// Epoch is the feedback epoch of the client's next update.
+// Epoch returns the feedback epoch of the client's next update.
 func (m *Memory[T]) Epoch() uint32 { return m.epoch }
 
-// Estimate is h, equal to the server's mirror once that has decoded every update; nil before the
-// first. It is read-only and valid until the next call.
-func (m *Memory[T]) Estimate() []T { return m.h }
+// Estimate returns h, or nil before the first update. It equals the server's mirror once the server
+// has decoded every update. The slice is read-only and valid until the next call.
+func (m *Memory[T]) Estimate() []T { return m.estimate }
 
-// Owed is e, the error that is still to be sent; nil is 0. It is read-only and valid until the next
-// call.
-func (m *Memory[T]) Owed() []T { return m.e }
+// Owed returns the residual e, the error not yet sent; nil means zero. The slice is read-only and
+// valid until the next call.
+func (m *Memory[T]) Owed() []T { return m.residual }
 
 // Clone returns a copy of the memory.
 func (m *Memory[T]) Clone() *Memory[T] {
 	next := *m
-	next.e, next.h, next.v = slices.Clone(m.e), slices.Clone(m.h), slices.Clone(m.v)
+	next.residual, next.estimate, next.momentum = slices.Clone(m.residual), slices.Clone(m.estimate), slices.Clone(m.momentum)
 	return &next
 }
 
-// begin prepares the step for one update, and returns the update's epoch and number within it.
-func (c *Codec[T]) begin(s *step[T], m *Memory[T], g []T) (epoch, step uint32) {
-	s.rule, s.traits, s.marked = c.rule, c.traits, false
-	s.g, s.e, s.h, s.v = g, nil, nil, nil
-	s.gg, s.pp, s.ee = 0, 0, 0
+// beginUpdate prepares s for one update, and returns the update's epoch and its index in the epoch.
+func (c *Codec[T]) beginUpdate(s *feedbackStep[T], m *Memory[T], g []T) (epoch, step uint32) {
+	s.rule, s.feedbackTraits, s.marksCandidates = c.rule, c.feedbackTraits, false
+	s.update, s.residual, s.estimate, s.momentum = g, nil, nil, nil
+	s.updateNorm2, s.inputNorm2, s.residualNorm2 = 0, 0, 0
 	if m == nil {
-		if c.owes || c.estimates {
-			panic("compress: this feedback rule needs a memory")
+		if c.keepsResidual || c.keepsEstimate {
+			panic("compress: this feedback rule requires a non-nil Memory")
 		}
 		return 0, 0
 	}
-	if c.estimates && m.h == nil {
-		m.h = make([]T, c.dim)
+	if c.keepsEstimate && m.estimate == nil {
+		m.estimate = make([]T, c.dim)
 	}
-	if c.owes && m.e == nil {
-		m.e = make([]T, c.dim)
+	if c.keepsResidual && m.residual == nil {
+		m.residual = make([]T, c.dim)
 	}
-	if !c.owes && m.e != nil {
-		vec.Add(m.e, g)
-		s.g = m.e
+	if !c.keepsResidual && m.residual != nil {
+		vec.Add(m.residual, g)
+		s.update = m.residual
 	}
-	s.e, s.h = m.e, m.h
-	c.rule.begin(s, m)
-	return m.epoch, m.steps
+	s.residual, s.estimate = m.residual, m.estimate
+	c.rule.beginUpdate(s, m)
+	return m.epoch, m.updatesInEpoch
 }
 
-// sent records that an update was encoded.
-func (m *Memory[T]) sent(t traits) {
-	if t.estimates {
-		m.steps++
+// recordSent advances the memory after an update has been encoded.
+func (m *Memory[T]) recordSent(t feedbackTraits) {
+	if t.keepsEstimate {
+		m.updatesInEpoch++
 	}
-	if !t.owes {
-		m.e = nil // it went with the update
+	if !t.keepsResidual {
+		m.residual = nil // the update included the residual
 	}
 }
 
-// Return takes back updates that the server never decoded, oldest first. Their content is part of
-// the next update. Under a rule with h no later update can be decoded either, so the updates must
-// be all from the first one not decoded to the client's newest. Without any update, Return only
-// resets h.
+// Return takes back updates that the server never decoded, oldest first, so that the next update
+// includes their content. Under a rule with an estimate no later update can be decoded either, so
+// updates must range from the first undecoded one to the client's newest. With no updates, Return
+// only resets the estimate.
 //
-// With memory per-client a new feedback epoch begins. With memory mean the client steps back to the
-// h that is part of the server's mean, and the next update replaces the returned ones. Under rule
-// forget the updates are dropped.
+// With memory per-client, a new feedback epoch starts. With memory mean, the client rolls back to
+// the estimate that the server's mean includes, and the next update replaces the returned ones.
+// Under rule forget the updates are dropped.
 func (c *Codec[T]) Return(m *Memory[T], updates ...[]byte) error {
-	if err := c.checkRun(m, updates); err != nil {
+	if err := c.checkConsecutive(m, updates); err != nil {
 		return fmt.Errorf("return update: %w", err)
 	}
-	if c.forgets {
+	if c.dropsReturned {
 		return nil
 	}
-	if !c.estimates {
+	if !c.keepsEstimate {
 		for _, u := range updates {
-			c.addUpdate(m.owing(c.dim), 1, u)
+			c.addUpdate(m.ensureResidual(c.dim), 1, u)
 		}
 		return nil
 	}
 	for i := range updates {
-		if !c.mean {
-			vec.Add(m.owing(c.dim), m.h) // what this update decodes to is h after it
+		if !c.meanMemory {
+			vec.Add(m.ensureResidual(c.dim), m.estimate) // an update decodes to the estimate after it was applied
 		}
-		c.addUpdate(m.h, -1, updates[len(updates)-1-i])
+		c.addUpdate(m.estimate, -1, updates[len(updates)-1-i])
 	}
-	m.steps -= uint32(len(updates))
-	if !c.mean {
+	m.updatesInEpoch -= uint32(len(updates))
+	if !c.meanMemory {
 		m.Restart(m.epoch + 1)
 	}
 	return nil
 }
 
-// Restart begins a feedback epoch, with h = 0.
+// Restart starts the given feedback epoch and resets the estimate to zero.
 func (m *Memory[T]) Restart(epoch uint32) {
-	clear(m.h)
-	m.epoch, m.steps = epoch, 0
+	clear(m.estimate)
+	m.epoch, m.updatesInEpoch = epoch, 0
 }
 
-// Expire takes back an update that the server decoded with weight 0. Its content is part of the
-// next update. Later are the client's updates after it, oldest first, whatever their outcome.
+// Expire takes back an update that the server decoded with weight 0, so that the next update
+// includes its content. Later must hold all subsequent updates of the client, oldest first.
 func (c *Codec[T]) Expire(m *Memory[T], update []byte, later ...[]byte) error {
-	if !c.estimates {
+	if !c.keepsEstimate {
 		return c.Return(m, update)
 	}
-	if err := c.checkRun(m, append([][]byte{update}, later...)); err != nil {
+	if err := c.checkConsecutive(m, append([][]byte{update}, later...)); err != nil {
 		return fmt.Errorf("expire update: %w", err)
 	}
-	e := m.owing(c.dim)
-	vec.Add(e, m.h)
+	e := m.ensureResidual(c.dim)
+	vec.Add(e, m.estimate)
 	for _, u := range later {
 		c.addUpdate(e, -1, u)
 	}
 	return nil
 }
 
-// owing returns e, allocated if needed.
-func (m *Memory[T]) owing(dim int) []T {
-	if m.e == nil {
-		m.e = make([]T, dim)
+// ensureResidual returns the residual, allocating it if necessary.
+func (m *Memory[T]) ensureResidual(dim int) []T {
+	if m.residual == nil {
+		m.residual = make([]T, dim)
 	}
-	return m.e
+	return m.residual
 }
 
-// errRun is returned by Return and Expire for updates that do not run up to the client's newest.
-var errRun = errors.New("not the updates up to the client's newest, in order")
+// errNotConsecutive is returned by Return and Expire if updates are missing or out of order.
+var errNotConsecutive = errors.New("updates must be consecutive and end with the client's newest")
 
-// checkRun verifies updates; under a rule with h they must run up to the client's newest without a
-// gap.
-func (c *Codec[T]) checkRun(m *Memory[T], updates [][]byte) error {
+// checkConsecutive verifies each update. Under a rule with an estimate, the updates must also be
+// consecutive and end with the client's newest.
+func (c *Codec[T]) checkConsecutive(m *Memory[T], updates [][]byte) error {
 	for i, u := range updates {
 		h, err := c.Check(u)
 		if err != nil {
 			return err
 		}
-		if c.estimates && (h.Epoch != m.epoch || int64(h.Step) != int64(m.steps)-int64(len(updates)-i)) {
-			return fmt.Errorf("%w: step %d of epoch %d, the client has made %d of epoch %d", errRun, h.Step, h.Epoch, m.steps, m.epoch)
+		if c.keepsEstimate && (h.Epoch != m.epoch || int64(h.Step) != int64(m.updatesInEpoch)-int64(len(updates)-i)) {
+			return fmt.Errorf("%w: got step %d of epoch %d, the client is at step %d of epoch %d", errNotConsecutive, h.Step, h.Epoch, m.updatesInEpoch, m.epoch)
 		}
 	}
 	return nil
 }
 
-// addUpdate adds weight times the differences in a verified update to y.
+// addUpdate adds weight times a verified update to y, skipping frames with absolute values.
 func (c *Codec[T]) addUpdate(y []T, weight T, update []byte) {
 	for len(update) > 0 {
 		f, rest, err := c.Parse(update)
 		if err != nil {
-			panic(err) // it has been checked
+			panic(err) // unreachable: the caller has verified the update
 		}
 		if !f.HasValues() {
-			c.coder(f.Fragment).add(y[f.Offset:][:f.Length], weight, f)
+			c.coderOf(f.Fragment).addDecoded(y[f.Offset:][:f.Length], weight, f)
 		}
 		update = rest
 	}
 }
 
-// Size is the length of the encoded memory.
+// Size returns the length of the serialised memory in bytes.
 func (m *Memory[T]) Size() int {
-	return memoryHeader + (len(m.e)+len(m.h)+len(m.v))*vec.Size[T]()
+	return memoryHeaderBytes + (len(m.residual)+len(m.estimate)+len(m.momentum))*vec.Size[T]()
 }
 
-// Append appends the encoded memory to dst, for RestoreMemory.
+// Append serialises the memory and appends it to dst. RestoreMemory is the inverse.
 func (m *Memory[T]) Append(dst []byte) []byte {
-	dst = m.appendHead(dst)
-	for _, x := range [][]T{m.e, m.h, m.v} {
+	dst = m.appendHeader(dst)
+	for _, x := range [][]T{m.residual, m.estimate, m.momentum} {
 		dst = vec.Append(dst, x)
 	}
 	return dst
 }
 
-// Write writes the bytes that Append appends.
+// Write serialises the memory to w, in the format of Append.
 func (m *Memory[T]) Write(w io.Writer) error {
-	_, err := w.Write(m.appendHead(nil))
-	for _, x := range [][]T{m.e, m.h, m.v} {
+	_, err := w.Write(m.appendHeader(nil))
+	for _, x := range [][]T{m.residual, m.estimate, m.momentum} {
 		if err == nil {
 			err = vec.Write(w, x)
 		}
@@ -206,45 +206,47 @@ func (m *Memory[T]) Write(w io.Writer) error {
 	return err
 }
 
-func (m *Memory[T]) appendHead(dst []byte) []byte {
+func (m *Memory[T]) appendHeader(dst []byte) []byte {
 	le := binary.LittleEndian
-	dst = append(dst, formatVersion, byte(vec.Size[T]()), present(m.e)|present(m.h)<<1|present(m.v)<<2|m.caution<<3, byte(m.guard.count))
+	flags := presenceBit(m.residual) | presenceBit(m.estimate)<<1 | presenceBit(m.momentum)<<2 | m.backoffLevel<<3
+	dst = append(dst, formatVersion, byte(vec.Size[T]()), flags, byte(m.etaGuard.windowUpdates))
 	dst = le.AppendUint32(dst, m.epoch)
-	dst = le.AppendUint32(dst, m.steps)
-	dst = le.AppendUint64(dst, math.Float64bits(m.guard.eta))
-	return le.AppendUint64(dst, math.Float64bits(m.guard.start))
+	dst = le.AppendUint32(dst, m.updatesInEpoch)
+	dst = le.AppendUint64(dst, math.Float64bits(m.etaGuard.eta))
+	return le.AppendUint64(dst, math.Float64bits(m.etaGuard.windowStartNorm))
 }
 
-func present[T vec.Float](x []T) byte {
+func presenceBit[T vec.Float](x []T) byte {
 	if x == nil {
 		return 0
 	}
 	return 1
 }
 
-const memoryHeader = 28
+const memoryHeaderBytes = 28
 
-// RestoreMemory decodes what Append appended. For anything else it returns ErrTruncated, ErrVersion,
-// ErrLayout or ErrNotFinite, wrapped.
+// RestoreMemory decodes the output of Append. For invalid input it returns an error that wraps
+// ErrTruncated, ErrVersion, ErrLayout or ErrNotFinite.
 func (c *Codec[T]) RestoreMemory(b []byte) (*Memory[T], error) {
-	vectors, err := c.restore(b, memoryHeader, 3, maxCaution)
+	vectors, err := c.decodeVectors(b, memoryHeaderBytes, 3, maxBackoffLevel)
 	if err != nil {
 		return nil, fmt.Errorf("restore feedback memory: %w", err)
 	}
 	le := binary.LittleEndian
 	return &Memory[T]{
-		e: vectors[0], h: vectors[1], v: vectors[2], epoch: le.Uint32(b[4:]), steps: le.Uint32(b[8:]),
-		guard: guard{
-			eta: math.Float64frombits(le.Uint64(b[12:])), start: math.Float64frombits(le.Uint64(b[20:])), count: int(b[3]),
+		residual: vectors[0], estimate: vectors[1], momentum: vectors[2], epoch: le.Uint32(b[4:]), updatesInEpoch: le.Uint32(b[8:]),
+		etaGuard: etaGuard{
+			eta: math.Float64frombits(le.Uint64(b[12:])), windowStartNorm: math.Float64frombits(le.Uint64(b[20:])),
+			windowUpdates: int(b[3]),
 		},
-		caution: b[2] >> 3,
+		backoffLevel: b[2] >> 3,
 	}, nil
 }
 
-// restore decodes the vectors after a header of the given size; absent ones are nil. The bits of
-// the flags above those for the vectors hold a number, at most extra.
-func (c *Codec[T]) restore(b []byte, header, count int, extra byte) ([]([]T), error) {
-	if len(b) < header {
+// decodeVectors decodes up to count vectors that follow a header of the given size; absent vectors
+// are nil. The flag bits above the presence bits hold a number, which must not exceed maxExtra.
+func (c *Codec[T]) decodeVectors(b []byte, headerBytes, count int, maxExtra byte) ([]([]T), error) {
+	if len(b) < headerBytes {
 		return nil, ErrTruncated
 	}
 	if b[0] != formatVersion {
@@ -252,7 +254,7 @@ func (c *Codec[T]) restore(b []byte, header, count int, extra byte) ([]([]T), er
 	}
 	flags, size := b[2], c.dim*vec.Size[T]()
 	vectors := make([][]T, count)
-	rest := b[header:]
+	rest := b[headerBytes:]
 	for i := range vectors {
 		if flags>>i&1 == 0 {
 			continue
@@ -267,7 +269,7 @@ func (c *Codec[T]) restore(b []byte, header, count int, extra byte) ([]([]T), er
 		vec.Read(vectors[i], rest)
 		rest = rest[size:]
 	}
-	if int(b[1]) != vec.Size[T]() || flags>>count > extra || len(rest) > 0 {
+	if int(b[1]) != vec.Size[T]() || flags>>count > maxExtra || len(rest) > 0 {
 		return nil, fmt.Errorf("%w: %d bytes for %d parameters", ErrLayout, len(b), c.dim)
 	}
 	return vectors, nil

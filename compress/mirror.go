@@ -11,91 +11,93 @@ import (
 
 // Mirror is the server's copy of one client's estimate h.
 type Mirror[T vec.Float] struct {
-	h     []T
-	epoch uint32
+	estimate []T
+	epoch    uint32
 }
 
 // Ordered reports whether a client's updates must be decoded in order and without a gap, as Cursor
 // ensures: under ef21, ef21m and econtrol.
-func (c *Codec[T]) Ordered() bool { return c.estimates }
+func (c *Codec[T]) Ordered() bool { return c.keepsEstimate }
 
-// Mirrored reports whether the server keeps a Mirror for every client: under Ordered rules with
-// memory per-client.
-func (c *Codec[T]) Mirrored() bool { return c.estimates && !c.mean }
+// Mirrored reports whether the server keeps a Mirror for every client, as it does under an Ordered
+// rule with memory per-client.
+func (c *Codec[T]) Mirrored() bool { return c.keepsEstimate && !c.meanMemory }
 
-// Owes reports whether the feedback rule sends later what an update leaves out. Otherwise the next
-// round asks for it again.
-func (c *Codec[T]) Owes() bool { return c.owes || c.estimates }
+// Owes reports whether the feedback rule keeps a residual or an estimate, and so sends the
+// compression error in later updates. Otherwise the next round has to produce it again.
+func (c *Codec[T]) Owes() bool { return c.keepsResidual || c.keepsEstimate }
 
-// Mean reports whether the server keeps the mean memory: under Ordered rules with memory mean. Add
-// then adds to H = sum_i p_i h_i, which is applied at every version and never cleared.
-func (c *Codec[T]) Mean() bool { return c.mean }
+// Mean reports whether the server keeps only the mean of the clients' estimates (memory mean). Add
+// then accumulates H = sum_i p_i h_i, which is applied at every version and never cleared.
+func (c *Codec[T]) Mean() bool { return c.meanMemory }
 
 // NewMirror returns the mirror of a client that has sent nothing.
-func (c *Codec[T]) NewMirror() *Mirror[T] { return &Mirror[T]{h: make([]T, c.dim)} }
+func (c *Codec[T]) NewMirror() *Mirror[T] { return &Mirror[T]{estimate: make([]T, c.dim)} }
 
 // Clone returns a copy of m.
-func (m *Mirror[T]) Clone() *Mirror[T] { return &Mirror[T]{h: slices.Clone(m.h), epoch: m.epoch} }
+func (m *Mirror[T]) Clone() *Mirror[T] {
+	return &Mirror[T]{estimate: slices.Clone(m.estimate), epoch: m.epoch}
+}
 
 // Add adds weight times the frame's values to its part of acc, a vector of Dim values. It panics if
 // the codec is Mirrored: use Advance.
 func (c *Codec[T]) Add(acc []T, weight T, f Frame) {
 	if c.Mirrored() {
-		panic("compress: decoding this feedback rule needs a mirror")
+		panic("compress: Add called on a codec that needs a mirror; use Advance")
 	}
-	c.coder(f.Fragment).add(acc[f.Offset:][:f.Length], weight, f)
+	c.coderOf(f.Fragment).addDecoded(acc[f.Offset:][:f.Length], weight, f)
 }
 
-// Advance adds the frame to the mirror's h, whatever the weight, and then weight times the new h to
-// the frame's part of acc, a vector of Dim values. Frames must come in order, and updates in the
-// order of Cursor.
+// Advance adds the frame to the mirror's estimate h, regardless of weight, and then adds weight
+// times the new h to the frame's part of acc, a vector of Dim values. Frames must arrive in order,
+// and updates in the order that Cursor enforces.
 func (c *Codec[T]) Advance(m *Mirror[T], acc []T, weight T, f Frame) {
 	if f.Fragment == 0 && f.Epoch != m.epoch {
-		clear(m.h)
+		clear(m.estimate)
 		m.epoch = f.Epoch
 	}
-	h := m.h[f.Offset:][:f.Length]
-	c.coder(f.Fragment).add(h, 1, f)
+	h := m.estimate[f.Offset:][:f.Length]
+	c.coderOf(f.Fragment).addDecoded(h, 1, f)
 	if weight != 0 {
 		vec.Axpy(acc[f.Offset:][:f.Length], weight, h)
 	}
 }
 
-// Size is the length of the encoded mirror.
-func (m *Mirror[T]) Size() int { return mirrorHeader + len(m.h)*vec.Size[T]() }
+// Size returns the length of the serialised mirror in bytes.
+func (m *Mirror[T]) Size() int { return mirrorHeaderBytes + len(m.estimate)*vec.Size[T]() }
 
-// Append appends the encoded mirror to dst, for RestoreMirror.
+// Append serialises the mirror and appends it to dst. RestoreMirror is the inverse.
 func (m *Mirror[T]) Append(dst []byte) []byte {
 	dst = append(dst, formatVersion, byte(vec.Size[T]()), 1, 0)
 	dst = binary.LittleEndian.AppendUint32(dst, m.epoch)
-	return vec.Append(dst, m.h)
+	return vec.Append(dst, m.estimate)
 }
 
-const mirrorHeader = 8
+const mirrorHeaderBytes = 8
 
-// RestoreMirror decodes what Append wrote. Its errors are those of RestoreMemory.
+// RestoreMirror decodes the output of Append. It returns the same errors as RestoreMemory.
 func (c *Codec[T]) RestoreMirror(b []byte) (*Mirror[T], error) {
-	vectors, err := c.restore(b, mirrorHeader, 1, 0)
+	vectors, err := c.decodeVectors(b, mirrorHeaderBytes, 1, 0)
 	if err != nil {
 		return nil, fmt.Errorf("restore mirror: %w", err)
 	}
 	if vectors[0] == nil {
-		return nil, fmt.Errorf("restore mirror: %w: it has no vector", ErrLayout)
+		return nil, fmt.Errorf("restore mirror: %w: the estimate vector is missing", ErrLayout)
 	}
-	return &Mirror[T]{h: vectors[0], epoch: binary.LittleEndian.Uint32(b[4:])}, nil
+	return &Mirror[T]{estimate: vectors[0], epoch: binary.LittleEndian.Uint32(b[4:])}, nil
 }
 
-// Reasons of Cursor.Next for refusing a valid update.
+// Errors that Cursor.Next returns for a well-formed update that arrives out of order.
 var (
-	ErrOld = errors.New("update has been decoded, or its feedback epoch is over")
-	ErrGap = errors.New("update before this one is missing: a new feedback epoch is needed")
+	ErrOld = errors.New("update was already decoded, or belongs to an earlier feedback epoch")
+	ErrGap = errors.New("the client's previous update is missing: a new feedback epoch is needed")
 )
 
 // Cursor is the server's position in one client's updates when the codec is Ordered. The zero value
 // is the start.
 type Cursor struct {
 	Epoch uint32
-	Step  uint32 // updates of the epoch that have been decoded
+	Step  uint32 // number of updates decoded in this epoch
 }
 
 // Next returns the cursor after the update with header h, or ErrOld or ErrGap if that update must

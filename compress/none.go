@@ -5,27 +5,31 @@ import (
 	"weir/vec"
 )
 
-// None sends q = C(g).
+// None disables error feedback: it sends q = C(g) and discards the compression error.
 type None struct{}
 
-var noneKind = kind.Kind[Feedback]{Name: "none", Doc: "nothing: what is left out is lost", Default: None{}}
+var noneKind = kind.Kind[Feedback]{Name: "none", Doc: "no error feedback: the compression error is discarded", Default: None{}}
 
-func (None) rules() rules { return rules{traits{}, none[float32]{}, none[float64]{}} }
+func (None) implementation() feedbackImpl {
+	return feedbackImpl{feedbackTraits{}, noFeedbackRule[float32]{}, noFeedbackRule[float64]{}}
+}
 
-// none is also embedded in other rules, which inherit its empty begin and end.
-type none[T vec.Float] struct{}
+// noFeedbackRule implements None. Other rules embed it for its no-op beginUpdate and finishUpdate.
+type noFeedbackRule[T vec.Float] struct{}
 
-func (none[T]) begin(*step[T], *Memory[T]) {}
+func (noFeedbackRule[T]) beginUpdate(*feedbackStep[T], *Memory[T]) {}
 
-func (none[T]) advance(s *step[T], lo, hi int) []T {
-	g := s.g[lo:hi]
+func (noFeedbackRule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
+	g := s.update[lo:hi]
 	gg := sumSquares(g)
-	s.gg += gg
-	s.pp += gg
+	s.updateNorm2 += gg
+	s.inputNorm2 += gg
 	return g
 }
 
-func (none[T]) again(s *step[T], lo, hi int) []T { return s.g[lo:hi] }
-func (none[T]) guess(s *step[T], p []T, lo int)  { copy(p, s.g[lo:]) }
+func (noFeedbackRule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T   { return s.update[lo:hi] }
+func (noFeedbackRule[T]) approximateInput(s *feedbackStep[T], p []T, lo int) { copy(p, s.update[lo:]) }
 
-func (none[T]) end(stats Stats, _ *step[T], _ *Memory[T], _ float64) Stats { return stats }
+func (noFeedbackRule[T]) finishUpdate(stats Stats, _ *feedbackStep[T], _ *Memory[T], _ float64) Stats {
+	return stats
+}

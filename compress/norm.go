@@ -6,117 +6,118 @@ import (
 	"weir/vec"
 )
 
-// Norm2 is the squared Euclidean norm of what an update adds to a sum at weight 1: the values sent
-// or, if the codec is Mirrored, the client's new h. Mirror is the client's, or nil, and only read.
-// Scratch is reused and returned for the next call.
+// Norm2 returns the squared Euclidean norm of the decoded update: of the sent values or, if the
+// codec is Mirrored, of the client's new estimate h. Mirror is the client's mirror or nil, and is
+// not modified. The scratch buffer is returned for reuse in the next call.
 func (c *Codec[T]) Norm2(mirror *Mirror[T], update []Frame, scratch []T) (float64, []T) {
 	sum := 0.0
 	for _, f := range update {
 		if mirror == nil {
-			scratch = room(scratch, tile)
-			sum += c.squares(f, scratch)
+			scratch = ensureLen(scratch, tileSize)
+			sum += c.frameNorm2(f, scratch)
 			continue
 		}
-		scratch = room(scratch, int(f.Length))
+		scratch = ensureLen(scratch, int(f.Length))
 		y := scratch[:f.Length]
 		if f.Epoch == mirror.epoch {
-			copy(y, mirror.h[f.Offset:])
+			copy(y, mirror.estimate[f.Offset:])
 		} else {
 			clear(y)
 		}
-		c.coder(f.Fragment).add(y, 1, f)
+		c.coderOf(f.Fragment).addDecoded(y, 1, f)
 		sum += vec.Norm2(y)
 	}
 	return sum, scratch
 }
 
-// room returns scratch, or a new one if it has not n values.
-func room[T vec.Float](scratch []T, n int) []T {
+// ensureLen returns scratch if it has at least n elements, and otherwise a new slice of length n.
+func ensureLen[T vec.Float](scratch []T, n int) []T {
 	if len(scratch) < n {
 		return make([]T, n)
 	}
 	return scratch
 }
 
-// squares is the sum of squares of a frame's values. Scratch is at least a tile.
-func (c *Codec[T]) squares(f Frame, scratch []T) float64 {
+// frameNorm2 returns the sum of squares of a frame's values. Scratch must hold at least one tile.
+func (c *Codec[T]) frameNorm2(f Frame, scratch []T) float64 {
 	switch {
-	case f.squares > 0:
-		return f.squares
+	case f.cachedNorm2 > 0:
+		return f.cachedNorm2
 	case f.Kind == KindDense:
 		return vec.Norm2Bytes[T](f.payload)
-	case f.chosen():
+	case f.isSparsified():
 		sum := 0.0
-		for first := 0; first < int(f.Count); first += group {
-			x := scratch[:min(group, int(f.Count)-first)]
+		for first := 0; first < int(f.Count); first += groupSize {
+			x := scratch[:min(groupSize, int(f.Count)-first)]
 			readValues(x, f.Values, f.payload, first, 1)
 			sum += vec.Norm2(x)
 		}
 		return sum
 	}
-	code := c.coder(f.Fragment).(tiler[T]) // as all others
+	code := c.coderOf(f.Fragment).(tileCoder[T]) // every remaining kind of frame has a tileCoder
 	var sum vec.Squares[T]
-	for at, rest := 0, f.payload; at < int(f.Length); at += tile {
-		x := scratch[:min(tile, int(f.Length)-at)]
+	for at, rest := 0, f.payload; at < int(f.Length); at += tileSize {
+		x := scratch[:min(tileSize, int(f.Length)-at)]
 		clear(x)
-		rest = code.addTiles(x, 1, rest, at, f.key)
+		rest = code.addTiles(x, 1, rest, at, f.randomKey)
 		sum.Add(x)
 	}
 	return sum.Sum()
 }
 
-// withhold removes from m and g the share that the next update must leave out after a refusal (see
-// Memory.Refused). It returns this rest, nil if the update holds everything, and the part of g to
-// send.
-func (c *Codec[T]) withhold(m *Memory[T], g []T) (rest, part []T) {
-	if m == nil || m.caution == 0 || c.forgets {
+// applyBackoff scales the update down after a refusal (see Memory.Refused). It returns the withheld
+// part, which the caller adds to the residual after encoding (nil if there is none to add), and the
+// part of g to send.
+func (c *Codec[T]) applyBackoff(m *Memory[T], g []T) (withheld, part []T) {
+	if m == nil || m.backoffLevel == 0 || c.dropsReturned {
 		return nil, g
 	}
-	share := T(0.75)
-	if m.caution > 1 {
-		share = T(math.Ldexp(1, 1-int(m.caution)))
+	fraction := T(0.75)
+	if m.backoffLevel > 1 {
+		fraction = T(math.Ldexp(1, 1-int(m.backoffLevel)))
 	}
-	m.caution--
-	if c.mean { // the rest of the way from h to g is part of the next difference
+	m.backoffLevel--
+	if c.meanMemory { // nothing is withheld: the next g - h includes the remainder
 		part = append(make([]T, 0, c.dim), g...)
-		vec.Scale(part, share)
-		if m.h != nil {
-			vec.Axpy(part, 1-share, m.h)
+		vec.Scale(part, fraction)
+		if m.estimate != nil {
+			vec.Axpy(part, 1-fraction, m.estimate)
 		}
 		return nil, part
 	}
-	owed := m.owing(c.dim)
-	rest = append(make([]T, 0, c.dim), owed...)
-	vec.Add(rest, g)
-	vec.Scale(rest, 1-share)
-	vec.Scale(owed, share)
+	residual := m.ensureResidual(c.dim)
+	withheld = append(make([]T, 0, c.dim), residual...)
+	vec.Add(withheld, g)
+	vec.Scale(withheld, 1-fraction)
+	vec.Scale(residual, fraction)
 	part = append(make([]T, 0, c.dim), g...)
-	vec.Scale(part, share)
-	return rest, part
+	vec.Scale(part, fraction)
+	return withheld, part
 }
 
-// maxCaution keeps the share to send above a millionth, and fits the memory's encoding.
-const maxCaution = 20
+// maxBackoffLevel keeps the sent fraction above one millionth, and fits the Memory encoding.
+const maxBackoffLevel = 20
 
-// Refused records that the server refused the last update for its size, after Return. What is out
-// of scale is not sent again: the client forgets all that it owes, and goes on with its next round.
-// Its next updates hold 3/4, 1/2, 1/4, ... of what it has to send, for a caution of 1, 2, 3, ... A
-// refusal raises the caution by 2, and every update lowers it by 1.
+// Refused starts an exponential backoff after the server has refused an update for its norm. Call
+// it after Return. The client discards its residual and momentum, so the oversized content is not
+// resent. At backoff level 1, 2, 3, ... an update carries 3/4, 1/2, 1/4, ... of what the client has
+// to send. A refusal raises the level by 2, and every update lowers it by 1.
 func (m *Memory[T]) Refused() {
-	m.e, m.v = nil, nil
+	m.residual, m.momentum = nil, nil
 	m.RaiseCaution()
 }
 
-// RaiseCaution is Refused for a client that keeps what it owes, and sends it in parts.
-func (m *Memory[T]) RaiseCaution() { m.caution = min(m.caution+2, maxCaution) }
+// RaiseCaution raises the backoff level like Refused, but keeps the residual, to be sent in parts.
+func (m *Memory[T]) RaiseCaution() { m.backoffLevel = min(m.backoffLevel+2, maxBackoffLevel) }
 
-// Insist limits the caution after Refused: the next update holds at least an eighth. So work that
-// is always far too large stays out, and does not get in by parts. With Mean it holds at least
-// half: parts add up in the server's memory, and the bound of differences does not fall.
+// Insist caps the backoff level after Refused, so that the next update carries at least 1/8. A
+// client whose updates are always far too large then cannot get them accepted in small parts. With
+// Mean the minimum is 1/2: parts add up in the server's memory, and the norm bound on differences
+// does not shrink.
 func (c *Codec[T]) Insist(m *Memory[T]) {
-	most := uint8(4)
+	maxLevel := uint8(4)
 	if c.Mean() {
-		most = 2
+		maxLevel = 2
 	}
-	m.caution = min(m.caution, most)
+	m.backoffLevel = min(m.backoffLevel, maxLevel)
 }

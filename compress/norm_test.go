@@ -10,8 +10,8 @@ import (
 // The norm of an update is that of what it decodes to, for every compressor and rule.
 func TestNormIsThatOfWhatIsDecoded(t *testing.T) {
 	for _, feedback := range []string{"ec", "ef21", "econtrol"} {
-		everyConfig(func(name string, set func(*flat)) {
-			c := codec[float32](t, 9_000, func(c *flat) { set(c); c.Feedback = feedback })
+		everyConfig(func(name string, set func(*flatConfig)) {
+			c := codec[float32](t, 9_000, func(c *flatConfig) { set(c); c.Feedback = feedback })
 			encoder, memory, mirror := c.NewEncoder(), c.NewMemory(0), c.NewMirror()
 			var scratch []float32
 			for seq := range uint64(4) {
@@ -51,7 +51,7 @@ func TestNormIsThatOfWhatIsDecoded(t *testing.T) {
 // A client that is refused for its size forgets what it sent, sends less the next time, and then by
 // degrees all that it owes.
 func TestRefusedClientSendsLess(t *testing.T) {
-	c := codec[float64](t, 3, func(*flat) {})
+	c := codec[float64](t, 3, func(*flatConfig) {})
 	encoder, memory := c.NewEncoder(), c.NewMemory(0)
 	var sent []float64
 	for seq := range uint64(7) {
@@ -76,7 +76,7 @@ func TestRefusedClientSendsLess(t *testing.T) {
 			t.Errorf("norms %v: want what is owed to go out by degrees", sent)
 		}
 	}
-	if math.Abs(total-5) > 1e-12 || memory.caution != 0 {
+	if math.Abs(total-5) > 1e-12 || memory.backoffLevel != 0 {
 		t.Errorf("norms %v: all work since then is to be sent in the end", sent)
 	}
 }

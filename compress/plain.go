@@ -6,9 +6,9 @@ import (
 	"weir/vec"
 )
 
-// The plain Go kernels. Their results are the definition, bit by bit; assembly only computes them
-// faster. Sums run in 16 lanes, value i in lane i mod 16, over a tile at most; the lanes are added
-// as a tree of halves.
+// These plain Go kernels are the reference: the assembly must match their results bit for bit. A
+// sum covers at most one tile. Value i is accumulated in lane i mod 16, and the 16 lanes are then
+// summed pairwise.
 
 type lanes[T vec.Float] [16]T
 
@@ -29,15 +29,15 @@ func plainSumSquares[T vec.Float](l *lanes[T], x []T) {
 	}
 }
 
-// plainECStep: e = beta*e + g.
+// plainECStep updates the residual of error feedback: e = beta*e + g.
 func plainECStep[T vec.Float](e, g []T, beta T) {
 	for i, v := range g {
 		e[i] = T(beta*e[i]) + v
 	}
 }
 
-// plainEF21Step: p = g - h; h += p, as if all of p was sent. P may be g. The lanes gather g^2 and
-// p^2.
+// plainEF21Step computes p = g - h and h += p, as if all of p were sent. P may alias g. Sums
+// accumulates g^2 and p^2.
 func plainEF21Step[T vec.Float](sums *[2]lanes[T], p, g, h []T) {
 	p, h = p[:len(g)], h[:len(g)]
 	for i, x := range g {
@@ -49,7 +49,7 @@ func plainEF21Step[T vec.Float](sums *[2]lanes[T], p, g, h []T) {
 	}
 }
 
-// plainEF21MStep: v = (1-m)v + m g; p = v - h.
+// plainEF21MStep updates the momentum, v = (1-m)v + m g, and computes p = v - h.
 func plainEF21MStep[T vec.Float](p, v, g, h []T, m T) {
 	v, h, p = v[:len(g)], h[:len(g)], p[:len(g)]
 	rest := 1 - m
@@ -60,9 +60,9 @@ func plainEF21MStep[T vec.Float](p, v, g, h []T, m T) {
 	}
 }
 
-// plainEControlStep: d = g - h; e += d; p = eta*(e - d) + d. Taking the old e as e - d lets p be
-// computed again after e has changed. It marks p as plainMark does; the lanes gather g^2, e^2 and
-// p^2.
+// plainEControlStep computes d = g - h; e += d; p = eta*(e - d) + d. Writing the old e as e - d
+// allows p to be recomputed exactly after e has changed. It marks p like plainMarkAtLeast. Sums
+// accumulates g^2, e^2 and p^2.
 func plainEControlStep[T vec.Float](sums *[3]lanes[T], bits []byte, p, e, g, h []T, eta, threshold T) {
 	p, e, h = p[:len(g)], e[:len(g)], h[:len(g)]
 	for i, x := range g {
@@ -74,12 +74,12 @@ func plainEControlStep[T vec.Float](sums *[3]lanes[T], bits []byte, p, e, g, h [
 		sums[1][i&15] += T(u * u)
 		sums[2][i&15] += T(w * w)
 	}
-	plainMark(bits, p, threshold)
+	plainMarkAtLeast(bits, p, threshold)
 }
 
-// plainMark sets bit i of bits where |x[i]| is not below threshold, which includes NaN. It clears
-// the other bits of the bytes that it writes.
-func plainMark[T vec.Float](bits []byte, x []T, threshold T) {
+// plainMarkAtLeast sets bit i of bits if |x[i]| >= threshold or x[i] is NaN. It clears the other
+// bits of the bytes that it writes.
+func plainMarkAtLeast[T vec.Float](bits []byte, x []T, threshold T) {
 	for len(x) > 0 {
 		n := min(8, len(x))
 		var b byte
@@ -108,8 +108,8 @@ func abs[T vec.Float](v T) T {
 	return T(math.Abs(float64(v)))
 }
 
-// plainSignBits sets bit j of bits, which are 0, where x[j] < 0, gathers |x| and x^2 in lanes and
-// counts zeros.
+// plainSignBits sets bit j of the zeroed bitmap bits if x[j] < 0, accumulates |x| and x^2 in sums,
+// and returns the number of zeros in x.
 func plainSignBits[T vec.Float](sums *[2]lanes[T], bits []byte, x []T) (zeros int) {
 	for i, v := range x {
 		if v < 0 {
@@ -135,19 +135,20 @@ func plainAddSigns[T vec.Float](y []T, a T, signs []byte) {
 	}
 }
 
-// plainQuantise writes floor(t + u), no larger than s, for t = x*inverse and u drawn for coordinate
-// first+i; the lanes gather t^2 and f(1-f), with f the fraction of t.
+// plainQuantise rounds t = x*inverse stochastically: code i is floor(t + u) clamped to [-s, s],
+// with u drawn for coordinate first+i. Sums accumulates t^2 and f(1-f), f being t's fractional
+// part.
 func plainQuantise[T vec.Float](sums *[2]lanes[T], codes []byte, x []T, inverse, s T, first uint32, key uint64) {
 	for i, v := range x {
 		t := T(v * inverse)
-		codes[i] = byte(int8(min(max(floor(t+uniform[T](first+uint32(i), key)), -s), s)))
+		codes[i] = byte(int8(min(max(floor(t+hashUniform[T](first+uint32(i), key)), -s), s)))
 		f := t - floor(t)
 		sums[0][i&15] += T(t * t)
 		sums[1][i&15] += T(f * (1 - f))
 	}
 }
 
-// floor is for values well inside the range of int32.
+// floor rounds v down. The value must lie well within the range of int32.
 func floor[T vec.Float](v T) T {
 	c := T(int32(v))
 	if c > v {
@@ -156,9 +157,9 @@ func floor[T vec.Float](v T) T {
 	return c
 }
 
-// uniform draws from [0, 1) in steps of 2^-24, for coordinate i. The hash is of the murmur3 family,
-// with Wellons' constants (lowbias32, 2018) and the key's halves before and inside it.
-func uniform[T vec.Float](i uint32, key uint64) T {
+// hashUniform returns a pseudo-random number in [0, 1), in steps of 2^-24, for coordinate i. It is
+// a murmur3-style hash with Wellons' constants (lowbias32, 2018), keyed by the two halves of key.
+func hashUniform[T vec.Float](i uint32, key uint64) T {
 	x := i + uint32(key)
 	x = (x ^ x>>16) * 0x21f0aaad
 	x = (x ^ x>>15) + uint32(key>>32)
@@ -174,8 +175,8 @@ func plainAddCodes[T vec.Float](y []T, step T, codes []byte) {
 	}
 }
 
-// plainOddCodes writes a*c for the odd numbers c from -255 to 255 whose codes are (c + 255)/2.
-func plainOddCodes[T vec.Float](x []T, a T, codes []byte) {
+// plainDecodeOddCodes decodes 8-bit codes: x[i] = a*c for the odd number c = 2*codes[i] - 255.
+func plainDecodeOddCodes[T vec.Float](x []T, a T, codes []byte) {
 	for i, code := range codes[:len(x)] {
 		x[i] = T(a * T(2*int32(code)-255))
 	}

@@ -9,59 +9,62 @@ import (
 	"weir/vec"
 )
 
-// A quant payload has, for every block of 256 coordinates, one step, and a b-bit two's complement
-// code for each coordinate: value j is step * code_j. Codes go from -s to s, s = 2^(b-1) - 1.
+// quantBlockSize is the number of coordinates that share a step size. Each block of a quant payload
+// has the step size, then a b-bit two's complement code per coordinate: value j is step * code_j.
+// Codes range from -s to s, with s = 2^(b-1) - 1.
 //
-// Rounding is stochastic: with t_j = v_j s/max|v|, code_j is floor(t_j + u_j), u_j uniform on [0,
-// 1), so that E[code_j] = t_j (QSGD, Alistarh et al. 2017, with the maximum norm). Its variance is
-// f(1-f), f the fraction of t_j. An unbiased code is not a contraction. Divided by 1+omega it is
-// one, with omega = sum f(1-f) / sum t^2 of the same block: E||C(v)-v||^2 = (1 - 1/(1+omega))
-// ||v||^2 exactly. The step that is sent includes the division.
-const quantBlock = 256
+// Rounding is stochastic: with t_j = v_j s/max|v|, code_j is floor(t_j + u_j), where u_j is uniform
+// on [0, 1). So E[code_j] = t_j (QSGD, Alistarh et al. 2017, with the maximum norm), and the
+// variance is f(1-f), where f is the fractional part of t_j. An unbiased quantizer is not a
+// contraction, but becomes one when divided by 1+omega, with omega = sum f(1-f) / sum t^2 over the
+// block: E||C(v)-v||^2 = (1 - 1/(1+omega)) ||v||^2 exactly. The step size includes this division.
+const quantBlockSize = 256
 
-// Quant sends a few bits of every coordinate, and a step for every 256.
+// Quant is stochastic quantization (QSGD): a few bits per coordinate, and a step size per 256.
 type Quant struct {
-	Values Values `yaml:"values" options:"int8,int4,int2" doc:"size of a coordinate's code"`
+	Values Values `yaml:"values" options:"int8,int4,int2" doc:"quantization bit width per coordinate: int8, int4 or int2"`
 }
 
 var quantKind = kind.Kind[Compressor]{
-	Name: "quant", Doc: "stochastic codes of 8, 4 or 2 bits (QSGD, Alistarh et al. 2017)",
+	Name: "quant", Doc: "stochastic quantization to 8, 4 or 2 bits (QSGD, Alistarh et al. 2017)",
 	Default: Quant{Int8},
 }
 
 // Code implements Compressor.
-func (q Quant) Code() Code { return Code{quant[float32](q), quant[float64](q)} }
+func (q Quant) Code() Code { return Code{quantCoder[float32](q), quantCoder[float64](q)} }
 
-type quant[T vec.Float] struct{ Values Values }
+type quantCoder[T vec.Float] struct{ Values Values }
 
-func (quant[T]) unit() int                 { return quantBlock }
-func (q quant[T]) contraction(int) float64 { return 1 / (1 + omega(q.Values.bits())) }
-
-func (q quant[T]) bound(n int) int {
-	return (n+quantBlock-1)/quantBlock*vec.Size[T]() + (n*q.Values.bits()+7)/8
+func (quantCoder[T]) alignment() int { return quantBlockSize }
+func (q quantCoder[T]) contraction(int) float64 {
+	return 1 / (1 + maxRelativeVariance(q.Values.codeBits()))
 }
 
-func (q quant[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
+func (q quantCoder[T]) payloadBound(n int) int {
+	return (n+quantBlockSize-1)/quantBlockSize*vec.Size[T]() + (n*q.Values.codeBits()+7)/8
+}
+
+func (q quantCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
 	h.Kind, h.Values = KindQuant, q.Values
 	return enc.appendTiles(dst, h, q)
 }
 
-// omega is the largest value of sum f(1-f) / sum t^2 over blocks whose largest |t| is s. It is
-// reached when the other 255 values are equal.
-func omega(bits int) float64 {
+// maxRelativeVariance returns the worst-case omega = sum f(1-f) / sum t^2 over blocks whose largest
+// |t| is s. The maximum is reached when the other 255 values are equal.
+func maxRelativeVariance(bits int) float64 {
 	s := float64(int(1)<<(bits-1) - 1)
-	return (math.Sqrt(1+(quantBlock-1)/(s*s)) - 1) / 2
+	return (math.Sqrt(1+(quantBlockSize-1)/(s*s)) - 1) / 2
 }
 
-// appendTile returns E||x - q||^2: the mean over the random rounding, not the loss of this
-// rounding.
-func (q quant[T]) appendTile(dst []byte, x []T, first int, key uint64) ([]byte, float64) {
+// appendTile quantizes x. It returns the expected error E||x - q||^2 over the stochastic rounding,
+// not the error of this particular rounding.
+func (q quantCoder[T]) appendTile(dst []byte, x []T, first int, key uint64) ([]byte, float64) {
 	var lost float64
-	bits := q.Values.bits()
-	var block [quantBlock]byte
+	bits := q.Values.codeBits()
+	var block [quantBlockSize]byte
 	s := T(int(1)<<(bits-1) - 1)
 	for len(x) > 0 {
-		n := min(quantBlock, len(x))
+		n := min(quantBlockSize, len(x))
 		top := maxAbs(x[:n])
 		inverse := s / top
 		if inverse-inverse != 0 { // all values are 0, or so small that the inverse overflows
@@ -82,8 +85,8 @@ func (q quant[T]) appendTile(dst []byte, x []T, first int, key uint64) ([]byte, 
 	return dst, lost
 }
 
-// appendCodes packs codes of b bits, the first in the lowest bits of a byte. Eight at a time are
-// gathered in a word by halving the gaps between them.
+// appendCodes packs codes of the given bit width, least significant bits first. It packs eight
+// codes at a time within a 64-bit word (SWAR), halving the gaps between them at each stage.
 func appendCodes(dst []byte, bits int, codes []byte) []byte {
 	if bits == 8 {
 		return append(dst, codes...)
@@ -138,29 +141,29 @@ func unpackCodes(codes []byte, bits int, b []byte) {
 	}
 }
 
-func (q quant[T]) check(f Frame) error {
-	if err := f.mustBe(KindQuant, q.Values, int(f.Length)); err != nil {
+func (q quantCoder[T]) checkPayload(f Frame) error {
+	if err := f.checkHeader(KindQuant, q.Values, int(f.Length)); err != nil {
 		return err
 	}
-	if f.Count != f.Length || len(f.payload) != q.bound(int(f.Length)) {
-		return fmt.Errorf("%w: quant, %d bytes for %d of %d coordinates", ErrSize, len(f.payload), f.Count, f.Length)
+	if f.Count != f.Length || len(f.payload) != q.payloadBound(int(f.Length)) {
+		return fmt.Errorf("%w: quant payload of %d bytes for %d of %d coordinates", ErrSize, len(f.payload), f.Count, f.Length)
 	}
-	size := vec.Size[T]() + quantBlock*q.Values.bits()/8
+	size := vec.Size[T]() + quantBlockSize*q.Values.codeBits()/8
 	for b := f.payload; len(b) > 0; b = b[min(size, len(b)):] {
-		if !sound(vec.Load[T](b, 0)) {
+		if !isValidScale(vec.Load[T](b, 0)) {
 			return ErrNotFinite
 		}
 	}
 	return nil
 }
 
-func (q quant[T]) add(y []T, weight T, f Frame) { q.addTiles(y, weight, f.payload, 0, 0) }
+func (q quantCoder[T]) addDecoded(y []T, weight T, f Frame) { q.addTiles(y, weight, f.payload, 0, 0) }
 
-func (q quant[T]) addTiles(y []T, weight T, payload []byte, _ int, _ uint64) []byte {
-	bits := q.Values.bits()
-	var block [quantBlock]byte
+func (q quantCoder[T]) addTiles(y []T, weight T, payload []byte, _ int, _ uint64) []byte {
+	bits := q.Values.codeBits()
+	var block [quantBlockSize]byte
 	for len(y) > 0 {
-		n := min(quantBlock, len(y))
+		n := min(quantBlockSize, len(y))
 		step := T(weight * vec.Load[T](payload, 0))
 		payload = payload[vec.Size[T]():]
 		codes := payload[:(n*bits+7)/8]

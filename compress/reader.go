@@ -2,22 +2,22 @@ package compress
 
 import "weir/vec"
 
-// Reader adds the values of sparse frames to a vector that is visited piece by piece, from its
-// first coordinate to its last.
+// Reader is a streaming decoder for sparse frames. It adds their values to a vector that the caller
+// visits in consecutive chunks, from the first coordinate to the last.
 type Reader[T vec.Float] struct {
-	frames  []Frame // that follow
-	frame   Frame
-	weight  T
-	indices riceReader
-	read    int // values of the frame that were read
-	size    int // of its values in bytes
+	remaining  []Frame // the frames after the current one
+	frame      Frame
+	weight     T
+	indices    riceReader
+	numRead    int // values decoded so far from the current frame
+	valuesSize int // size of the current frame's encoded values
 
-	idx      [group]uint32 // of the newest group, within the frame
-	x        [group]T
-	next, to int // the part of the group that is still to come
+	groupIndices       [groupSize]uint32 // indices of the current group, relative to the frame
+	groupValues        [groupSize]T
+	groupPos, groupLen int // the group's values from groupPos to groupLen have not been added yet
 }
 
-// Sparse reports whether a Reader can read the frames.
+// Sparse reports whether all frames are sparse, which Reader requires.
 func Sparse(frames []Frame) bool {
 	for i := range frames {
 		if frames[i].Kind != KindSparse {
@@ -27,44 +27,45 @@ func Sparse(frames []Frame) bool {
 	return true
 }
 
-// Reset makes r read the frames of a verified update from the start, times weight.
+// Reset makes r read the frames of a verified update from the start, scaling the values by weight.
 func (r *Reader[T]) Reset(frames []Frame, weight T) {
-	r.frames, r.weight = frames, weight
-	r.frame, r.read, r.next, r.to = Frame{}, 0, 0, 0
+	r.remaining, r.weight = frames, weight
+	r.frame, r.numRead, r.groupPos, r.groupLen = Frame{}, 0, 0, 0
 }
 
-// Add adds the next values to y, the coordinates from lo on. It must have had all before them.
+// Add adds the update's values to y, the chunk that starts at coordinate lo. Earlier calls must
+// have covered all coordinates below lo.
 func (r *Reader[T]) Add(y []T, lo int) {
-	for r.next < r.to || r.group() {
+	for r.groupPos < r.groupLen || r.readGroup() {
 		from := lo - int(r.frame.Offset)
 		end := from + len(y)
-		idx := r.idx[r.next:r.to]
-		x := r.x[r.next:][:len(idx)]
+		idx := r.groupIndices[r.groupPos:r.groupLen]
+		x := r.groupValues[r.groupPos:][:len(idx)]
 		for j, i := range idx {
 			if int(i) >= end {
-				r.next += j
+				r.groupPos += j
 				return
 			}
 			y[int(i)-from] += x[j]
 		}
-		r.next = r.to
+		r.groupPos = r.groupLen
 	}
 }
 
-// group reads the next group, and reports whether there is one.
-func (r *Reader[T]) group() bool {
-	for r.read == int(r.frame.Count) {
-		if len(r.frames) == 0 {
+// readGroup decodes the next group of values. It returns false at the end of the update.
+func (r *Reader[T]) readGroup() bool {
+	for r.numRead == int(r.frame.Count) {
+		if len(r.remaining) == 0 {
 			return false
 		}
-		f := r.frames[0]
-		r.frame, r.frames, r.read = f, r.frames[1:], 0
-		r.size = valueBytes[T](f.Values, int(f.Count))
-		r.indices, _ = newRiceReader(f.payload[r.size:], int(f.Length), int(f.Count))
+		f := r.remaining[0]
+		r.frame, r.remaining, r.numRead = f, r.remaining[1:], 0
+		r.valuesSize = valueBytes[T](f.Values, int(f.Count))
+		r.indices, _ = newRiceReader(f.payload[r.valuesSize:], int(f.Length), int(f.Count))
 	}
-	n := min(group, int(r.frame.Count)-r.read)
-	r.indices.read(r.idx[:n])
-	readValues(r.x[:n], r.frame.Values, r.frame.payload[:r.size], r.read, r.weight)
-	r.read, r.next, r.to = r.read+n, 0, n
+	n := min(groupSize, int(r.frame.Count)-r.numRead)
+	r.indices.read(r.groupIndices[:n])
+	readValues(r.groupValues[:n], r.frame.Values, r.frame.payload[:r.valuesSize], r.numRead, r.weight)
+	r.numRead, r.groupPos, r.groupLen = r.numRead+n, 0, n
 	return true
 }

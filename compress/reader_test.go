@@ -8,7 +8,7 @@ import (
 // A Reader adds what Codec.Add does, in pieces of any length.
 func TestReaderAddsInPieces(t *testing.T) {
 	for _, values := range []Values{FP32, BF16, Int8, Int4} {
-		c := codec[float32](t, 3_000_000, func(f *flat) { f.Kind, f.Density, f.Values = "topk", 0.1, values.String() })
+		c := codec[float32](t, 3_000_000, func(f *flatConfig) { f.Kind, f.Density, f.Values = "topk", 0.1, values.String() })
 		if c.Fragments() < 2 {
 			t.Fatal("one fragment")
 		}

@@ -6,38 +6,38 @@ import (
 	"weir/vec"
 )
 
-// Statistics, such as BatchNorm's running variance, are the last Config.Means coordinates. With
-// Encoder.Base an update carries their new values instead of differences, so that the server can
-// average them whatever version the round started from. Values are outside error feedback: they
-// are sent exactly, enter no memory, and do not return when an update is late or refused.
+// Statistics, such as BatchNorm's running variance, are the last Config.Means coordinates. If
+// Encoder.Base is set, an update carries their absolute values instead of deltas, so that the
+// server can average them regardless of the round's base version. These values bypass error
+// feedback: they are sent exactly, and are not resent if an update is late or refused.
 
 // Statistics returns the part of a vector that holds statistics.
-func (c *Codec[T]) Statistics(x []T) []T { return x[c.spans[0].hi:] }
+func (c *Codec[T]) Statistics(x []T) []T { return x[c.segments[0].hi:] }
 
-// SplitStatistics divides the verified frames of an update into those of the trained parameters and
-// those of the statistics.
+// SplitStatistics splits the verified frames of an update into the frames of the trained parameters
+// and the frames of the statistics.
 func (c *Codec[T]) SplitStatistics(frames []Frame) (trained, statistics []Frame) {
-	n := c.spans[0].fragments
+	n := c.segments[0].numFragments
 	return frames[:n], frames[n:]
 }
 
-// HasValues reports whether a frame has values of statistics instead of differences.
+// HasValues reports whether the frame holds absolute values of statistics instead of deltas.
 func (f Frame) HasValues() bool { return f.Kind == KindValues || f.Kind == KindChangedValues }
 
-// ReadValues writes the values in verified frames into statistics, which has Config.Means elements.
-// Elements that the frames leave out stay as they are.
+// ReadValues decodes the absolute values in verified frames into statistics, which has Config.Means
+// elements. Elements that the frames omit are left unchanged.
 func (c *Codec[T]) ReadValues(statistics []T, frames []Frame) {
 	for _, f := range frames {
-		y := statistics[int(f.Offset)-c.spans[0].hi:][:f.Length]
+		y := statistics[int(f.Offset)-c.segments[0].hi:][:f.Length]
 		if f.Kind == KindValues {
 			vec.Read(y, f.payload)
 			continue
 		}
 		count := int(f.Count)
 		r, _ := newRiceReader(f.payload[count*vec.Size[T]():], len(y), count)
-		var idx [group]uint32
-		for first := 0; first < count; first += group {
-			part := idx[:min(group, count-first)]
+		var idx [groupSize]uint32
+		for first := 0; first < count; first += groupSize {
+			part := idx[:min(groupSize, count-first)]
 			r.read(part)
 			for j, i := range part {
 				y[i] = vec.Load[T](f.payload, first+j)
@@ -46,17 +46,17 @@ func (c *Codec[T]) ReadValues(statistics []T, frames []Frame) {
 	}
 }
 
-// checkValueFrame verifies a frame that HasValues.
+// checkValueFrame verifies a frame that holds absolute values of statistics.
 func (c *Codec[T]) checkValueFrame(f Frame) error {
-	if int(f.Fragment) < c.spans[0].fragments {
-		return fmt.Errorf("%w: %v in a fragment of trained parameters", ErrLayout, f.Kind)
+	if int(f.Fragment) < c.segments[0].numFragments {
+		return fmt.Errorf("%w: payload kind %v is only valid for statistics, not for trained parameters", ErrLayout, f.Kind)
 	}
 	if f.Kind == KindChangedValues {
 		f.Kind = KindSparse
-		return identity[T]{}.check(f)
+		return identityCoder[T]{}.checkPayload(f)
 	}
 	f.Kind = KindDense
-	if err := (identity[T]{}).check(f); err != nil {
+	if err := (identityCoder[T]{}).checkPayload(f); err != nil {
 		return err
 	}
 	if !vec.FiniteBytes[T](f.payload) {
@@ -65,27 +65,27 @@ func (c *Codec[T]) checkValueFrame(f Frame) error {
 	return nil
 }
 
-// hideStatistics moves the statistics' differences from g to enc.differences, so that the feedback
-// rule sees zeros. It returns the part of g to which the caller copies them back.
+// hideStatistics moves the statistics part of g to enc.statisticDeltas, so that the feedback rule
+// sees zeros. It returns that part of g, which the caller must restore afterwards.
 func (enc *Encoder[T]) hideStatistics(g []T) []T {
 	part := enc.codec.Statistics(g)
-	enc.differences = append(enc.differences[:0], part...)
+	enc.statisticDeltas = append(enc.statisticDeltas[:0], part...)
 	clear(part)
 	return part
 }
 
 // appendStatistics appends the payload of a fragment of statistics, and reports whether its values
-// are finite. If most did not change, as in a constant buffer, only the others are sent.
+// are finite. If most are unchanged, as in a constant buffer, only the changed values are sent.
 func (enc *Encoder[T]) appendStatistics(dst []byte, h *Header) ([]byte, bool) {
 	n := int(h.Length)
-	base, difference := enc.Base[h.Offset:][:n], enc.differences[int(h.Offset)-enc.codec.spans[0].hi:][:n]
+	base, difference := enc.Base[h.Offset:][:n], enc.statisticDeltas[int(h.Offset)-enc.codec.segments[0].hi:][:n]
 	h.Values = FP32
-	if !fewNonzero(difference) {
-		h.Kind, enc.q = KindValues, append(enc.q[:0], base...)
-		vec.Sub(enc.q, base, difference)
-		return vec.Append(dst, enc.q), vec.Finite(enc.q)
+	if !isSparseEnough(difference) {
+		h.Kind, enc.decoded = KindValues, append(enc.decoded[:0], base...)
+		vec.Sub(enc.decoded, base, difference)
+		return vec.Append(dst, enc.decoded), vec.Finite(enc.decoded)
 	}
-	idx, values := enc.nonzero(difference)
+	idx, values := enc.gatherNonzero(difference)
 	for j, i := range idx {
 		values[j] = base[i] - values[j]
 	}

@@ -5,35 +5,41 @@ import (
 	"weir/vec"
 )
 
-// TopK sends the k largest coordinates of every fragment.
+// TopK is top-k sparsification: it sends the k largest coordinates of each fragment, by magnitude.
 type TopK struct{ Share }
 
-var topKKind = kind.Kind[Compressor]{Name: "topk", Doc: "the k largest coordinates of every fragment", Default: TopK{usualShare}}
+var topKKind = kind.Kind[Compressor]{
+	Name: "topk", Doc: "top-k sparsification: the k largest coordinates of each fragment", Default: TopK{defaultShare},
+}
 
 // Code implements Compressor.
-func (k TopK) Code() Code { return k.roomy(0) }
+func (k TopK) Code() Code { return k.codeWithHeadroom(0) }
 
-func (k TopK) roomy(headroom float64) Code {
-	most := k.times(headroom)
-	return Code{topK[float32]{k.Share, most}, topK[float64]{k.Share, most}}
+func (k TopK) codeWithHeadroom(headroom float64) Code {
+	maxShare := k.withHeadroom(headroom)
+	return Code{topKCoder[float32]{k.Share, maxShare}, topKCoder[float64]{k.Share, maxShare}}
 }
 
-type topK[T vec.Float] struct {
-	Share       // what is usually sent
-	most  Share // what a frame may have
+type topKCoder[T vec.Float] struct {
+	Share          // the configured density
+	maxShare Share // the highest density that a frame may have
 }
 
-func (topK[T]) unit() int                   { return tile }
-func (c topK[T]) bound(n int) int           { return sparseBound[T](c.Values, n, c.most.of(n)) }
-func (c topK[T]) contraction(n int) float64 { return c.Share.contraction(n, c.of(n)) }
-func (c topK[T]) fits(n int) error          { return c.within(c.bound(n)) }
+func (topKCoder[T]) alignment() int { return tileSize }
+func (c topKCoder[T]) payloadBound(n int) int {
+	return maxSparseBytes[T](c.Values, n, c.maxShare.countOf(n))
+}
+func (c topKCoder[T]) contraction(n int) float64     { return c.Share.contraction(n, c.countOf(n)) }
+func (c topKCoder[T]) checkFragmentSize(n int) error { return c.checkPayloadSize(c.payloadBound(n)) }
 
-func (c topK[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
+func (c topKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
 	lo, n := int(h.Offset), int(h.Length)
-	idx, p := enc.top(&enc.step, lo, lo+n, enc.count(c.Share, c.most, n))
+	idx, p := enc.selectTopK(&enc.step, lo, lo+n, enc.coordinatesToSend(c.Share, c.maxShare, n))
 	return enc.appendSparse(dst, h, c.Values, idx, p)
 }
 
-func (c topK[T]) check(f Frame) error { return checkSparse[T](f, c.Values, c.most.of(int(f.Length))) }
+func (c topKCoder[T]) checkPayload(f Frame) error {
+	return checkSparse[T](f, c.Values, c.maxShare.countOf(int(f.Length)))
+}
 
-func (topK[T]) add(y []T, weight T, f Frame) { addSparse(y, weight, f) }
+func (topKCoder[T]) addDecoded(y []T, weight T, f Frame) { addSparse(y, weight, f) }

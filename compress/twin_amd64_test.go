@@ -6,14 +6,14 @@ import "testing"
 
 // The AVX2 kernels and the plain twins, on a machine that has AVX-512.
 func TestKernelsWithoutAVX512(t *testing.T) {
-	defer func(had bool) { avx512 = had }(avx512)
-	avx512 = false
+	defer func(had bool) { useAVX512 = had }(useAVX512)
+	useAVX512 = false
 	TestKernelsEqualTheirTwins(t)
 	TestDigests(t)
 }
 
 func TestDigestsWithoutAVX2(t *testing.T) {
-	defer func(had bool) { avx2 = had }(avx2)
-	avx2 = false
+	defer func(had bool) { useAVX2 = had }(useAVX2)
+	useAVX2 = false
 	TestDigests(t)
 }

@@ -10,8 +10,9 @@ import (
 	"weir/vec"
 )
 
-// awkward returns n values among which are zeros of both signs, denormals, ties and large values.
-func awkward(r *rand.Rand, n int) []float32 {
+// edgeCaseValues returns n values among which are zeros of both signs, denormals, ties and large
+// values.
+func edgeCaseValues(r *rand.Rand, n int) []float32 {
 	odd := []float32{0, float32(math.Copysign(0, -1)), 1e-45, -1e-40, 1e15, 1, -1}
 	x := make([]float32, n)
 	for i := range x {
@@ -31,11 +32,11 @@ func TestKernelsEqualTheirTwins(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for n := range 70 {
 		for offset := range 8 {
-			testTwins(t, r, n, func() []float32 { return awkward(r, n+offset)[offset:] })
+			testTwins(t, r, n, func() []float32 { return edgeCaseValues(r, n+offset)[offset:] })
 		}
 	}
-	for _, n := range []int{255, 256, tile - 1, tile} {
-		testTwins(t, r, n, func() []float32 { return awkward(r, n) })
+	for _, n := range []int{255, 256, tileSize - 1, tileSize} {
+		testTwins(t, r, n, func() []float32 { return edgeCaseValues(r, n) })
 	}
 }
 
@@ -92,9 +93,9 @@ func testTwins(t *testing.T, r *rand.Rand, n int, draw func() []float32) {
 	plainEF21MStep(want[0], want[1], x, h, a)
 	same("ef21m", got, want, nil, nil)
 
-	for _, threshold := range []float32{smallest[float32](), 1, 2, 1e30, -1, float32(math.NaN())} {
-		mark(bits, x, threshold)
-		plainMark(wantBits, x, threshold)
+	for _, threshold := range []float32{smallestPositive[float32](), 1, 2, 1e30, -1, float32(math.NaN())} {
+		markAtLeast(bits, x, threshold)
+		plainMarkAtLeast(wantBits, x, threshold)
 		if !bytes.Equal(bits, wantBits) {
 			t.Fatalf("marks of %d values at %v: %x, plain %x", n, threshold, bits, wantBits)
 		}
@@ -107,8 +108,8 @@ func testTwins(t *testing.T, r *rand.Rand, n int, draw func() []float32) {
 	scale := maxAbs(x) / 255
 	half := halfInverse(scale)
 	got, codes := clones(x), make([]byte, n)
-	for i := range roundOdd(got[0], scale, half, codes) {
-		c := oddCode(x[i], half, 255)
+	for i := range encodeOddCodes(got[0], scale, half, codes) {
+		c := nearestOddCode(x[i], half, 255)
 		if want := scale * c; !sameBits(got[0][i:i+1], []float32{want}) || codes[i] != byte((c+255)/2) {
 			t.Fatalf("%v is rounded to %v, with code %d; plain %v", x[i], got[0][i], codes[i], want)
 		}
@@ -149,8 +150,8 @@ func testTwins(t *testing.T, r *rand.Rand, n int, draw func() []float32) {
 		same("add codes", got, want, nil, nil)
 
 		got, want = clones(e), clones(e)
-		oddCodes(got[0], a, codes)
-		plainOddCodes(want[0], a, codes)
+		decodeOddCodes(got[0], a, codes)
+		plainDecodeOddCodes(want[0], a, codes)
 		same("odd codes", got, want, nil, nil)
 	}
 }

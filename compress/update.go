@@ -6,16 +6,16 @@ import (
 	"weir/vec"
 )
 
-// Update is an encoded update that stays in the process that made it. Its frames are as verified as
-// those of Codec.Frames, and nobody has to copy, seal or parse them.
+// Update is an encoded update that is consumed in the process that produced it. Its frames count as
+// verified, like those from Codec.Frames, without being copied, checksummed or parsed.
 type Update struct {
 	Frames []Frame
-	Shares bool // the frames share the encoded vector, which must not change while they are used
+	Shares bool // the frames alias the encoded vector, which must not change while they are in use
 
-	code []byte // payloads that are not shared
+	payloadBuffer []byte // backing store for the payloads that do not alias the vector
 }
 
-// Size is the size of the update in bytes, once it is sent.
+// Size returns the size of the update on the wire, in bytes.
 func (u *Update) Size() (bytes int) {
 	for _, f := range u.Frames {
 		bytes += f.Size()
@@ -23,13 +23,13 @@ func (u *Update) Size() (bytes int) {
 	return bytes
 }
 
-// Copy makes u a copy of verified frames. It reuses the memory of u.
+// Copy makes u a deep copy of verified frames, reusing u's buffers.
 func (u *Update) Copy(frames []Frame) {
-	u.Frames, u.Shares, u.code = append(u.Frames[:0], frames...), false, u.code[:0]
+	u.Frames, u.Shares, u.payloadBuffer = append(u.Frames[:0], frames...), false, u.payloadBuffer[:0]
 	for _, f := range frames {
-		u.code = append(u.code, f.payload...)
+		u.payloadBuffer = append(u.payloadBuffer, f.payload...)
 	}
-	rest := u.code
+	rest := u.payloadBuffer
 	for i := range u.Frames {
 		f := &u.Frames[i]
 		n := len(f.payload)
@@ -37,11 +37,11 @@ func (u *Update) Copy(frames []Frame) {
 	}
 }
 
-// Append appends the update as Encode would have written it.
+// Append serialises the update to dst, producing the same bytes as Encode.
 func (u *Update) Append(dst []byte) []byte {
 	for _, f := range u.Frames {
 		start := len(dst)
-		dst = grow(dst, HeaderSize)
+		dst = appendZeros(dst, HeaderSize)
 		switch {
 		case int(f.Payload) == len(f.payload):
 			dst = append(dst, f.payload...)
@@ -50,12 +50,12 @@ func (u *Update) Append(dst []byte) []byte {
 		default:
 			dst = appendNonzero[float64](dst, &f)
 		}
-		seal(dst[start:], f.Header)
+		writeHeader(dst[start:], f.Header)
 	}
 	return dst
 }
 
-// appendNonzero appends the payload of a sparse frame to dst, and makes f one.
+// appendNonzero appends f's dense payload to dst in sparse form, and sets f.Kind to KindSparse.
 func appendNonzero[T vec.Float](dst []byte, f *Frame) []byte {
 	idx := make([]uint32, 0, f.Count)
 	for i := range f.Length {
@@ -67,7 +67,7 @@ func appendNonzero[T vec.Float](dst []byte, f *Frame) []byte {
 	return appendRice(dst, int(f.Length), idx)
 }
 
-// Seal returns the update as bytes, and lets it share them instead of the vector.
+// Seal serialises the update. Afterwards its frames alias the returned bytes instead of the vector.
 func (u *Update) Seal() []byte {
 	sealed := u.Append(make([]byte, 0, u.Size()))
 	rest := sealed
@@ -76,48 +76,48 @@ func (u *Update) Seal() []byte {
 		end := f.Size()
 		f.Kind, f.payload, rest = Kind(rest[1]), rest[HeaderSize:end:end], rest[end:]
 	}
-	u.Shares, u.code = false, nil
+	u.Shares, u.payloadBuffer = false, nil
 	return sealed
 }
 
-// Open verifies an update as Frames does. The result shares its bytes.
+// Open verifies an update like Frames. The result aliases the bytes of update.
 func (c *Codec[T]) Open(update []byte) (Update, error) {
 	frames, err := c.Frames(nil, update)
 	return Update{Frames: frames}, err
 }
 
-// Make is Encode for an update that is decoded in this process. It reuses the memory of u. If the
-// frames share g (Update.Shares), g has changed to what they send.
+// Make is the zero-copy form of Encode, for an update that is decoded in this process. It reuses
+// u's buffers. If the frames alias g (Update.Shares), g now holds the values that they send.
 func (enc *Encoder[T]) Make(u *Update, id ID, m *Memory[T], g []T) (Stats, error) {
 	c := enc.codec
-	_, whole := c.coder(0).(identity[T])
-	enc.lends = whole && !c.owes && (c.sendsChanges() || !c.estimates)
+	_, isIdentity := c.coderOf(0).(identityCoder[T])
+	enc.zeroCopy = isIdentity && !c.keepsResidual && (c.sendsEstimateDeltas() || !c.keepsEstimate)
 	u.Frames, u.Shares = u.Frames[:0], false
-	code, stats, err := enc.encode(u.code[:0], id, m, g, func(frame []byte, h Header) {
-		f := Frame{Header: h, payload: frame[HeaderSize:], key: drawKey(c.seed, h)}
+	code, stats, err := enc.encode(u.payloadBuffer[:0], id, m, g, func(frame []byte, h Header) {
+		f := Frame{Header: h, payload: frame[HeaderSize:], randomKey: frameRandomKey(c.seed, h)}
 		f.Payload = uint32(len(f.payload))
-		if enc.lends && h.Kind == KindDense {
-			enc.lend(&f, enc.step.g[h.Offset:][:h.Length])
+		if enc.zeroCopy && h.Kind == KindDense {
+			enc.aliasPayload(&f, enc.step.update[h.Offset:][:h.Length])
 			u.Shares = true
 		}
 		u.Frames = append(u.Frames, f)
 	})
-	u.code, enc.lends = code, false
+	u.payloadBuffer, enc.zeroCopy = code, false
 	return stats, err
 }
 
-// lend makes x the payload of a dense frame, which gets the size and the norm that it would be sent
-// with.
-func (enc *Encoder[T]) lend(f *Frame, x []T) {
+// aliasPayload makes x the payload of the dense frame f without copying. It sets the size and norm
+// that the frame would have on the wire.
+func (enc *Encoder[T]) aliasPayload(f *Frame, x []T) {
 	f.payload = vec.Bytes(x)
 	f.Payload = uint32(len(f.payload))
-	if !enc.mostlyZero(x) {
-		f.squares = vec.Norm2(x)
+	if !enc.shouldSendSparse(x) {
+		f.cachedNorm2 = vec.Norm2(x)
 		return
 	}
-	idx, values := enc.nonzero(x)
-	f.Count, f.Payload = uint32(len(idx)), uint32(len(values)*vec.Size[T]()+riceSize(len(x), idx))
-	for part := range slices.Chunk(values, group) {
-		f.squares += vec.Norm2(part)
+	idx, values := enc.gatherNonzero(x)
+	f.Count, f.Payload = uint32(len(idx)), uint32(len(values)*vec.Size[T]()+riceBytes(len(x), idx))
+	for part := range slices.Chunk(values, groupSize) {
+		f.cachedNorm2 += vec.Norm2(part)
 	}
 }

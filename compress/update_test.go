@@ -9,8 +9,8 @@ import (
 // and sum.
 func TestMadeIsWhatIsSent(t *testing.T) {
 	for _, feedback := range Feedbacks.Names() {
-		everyConfig(func(name string, set func(*flat)) {
-			c := codec[float32](t, 70_000, func(f *flat) {
+		everyConfig(func(name string, set func(*flatConfig)) {
+			c := codec[float32](t, 70_000, func(f *flatConfig) {
 				set(f)
 				f.Feedback = feedback
 			})
@@ -60,7 +60,7 @@ func same(t *testing.T, c *Codec[float32], frames []Frame, update []byte) {
 	for i, frames := range [][]Frame{frames, parsed} {
 		norms[i], _ = c.Norm2(nil, frames, nil)
 		for _, f := range frames {
-			c.coder(f.Fragment).add(sums[i][f.Offset:][:f.Length], 0.3, f)
+			c.coderOf(f.Fragment).addDecoded(sums[i][f.Offset:][:f.Length], 0.3, f)
 		}
 	}
 	if norms[0] != norms[1] {

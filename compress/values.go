@@ -10,13 +10,13 @@ import (
 	"weir/vec"
 )
 
-// Values is the encoding of numbers in a frame.
+// Values is the number format (quantization) of the values in a frame.
 type Values uint8
 
-// The encodings.
+// The number formats.
 const (
-	FP32 Values = 1 // the problem's own precision: float32, or float64 where the problem works in it
-	BF16 Values = 2 // the upper half of a float32, rounded to even
+	FP32 Values = 1 // the model's own precision: float32, or float64 for a float64 model
+	BF16 Values = 2 // bfloat16: the upper half of a float32, rounded to nearest even
 	Int8 Values = 3
 	Int4 Values = 4
 	Int2 Values = 5
@@ -31,10 +31,10 @@ func (v Values) String() string {
 	return fmt.Sprintf("values %d", uint8(v))
 }
 
-// MarshalText writes the name.
+// MarshalText returns the name of the format.
 func (v Values) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
-// UnmarshalText reads the name.
+// UnmarshalText parses the name of a format.
 func (v *Values) UnmarshalText(text []byte) error {
 	i := slices.Index(valueNames[:], string(text))
 	if i <= 0 {
@@ -44,8 +44,8 @@ func (v *Values) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// bits is the size of an integer code; 0 for the values that are not codes.
-func (v Values) bits() int {
+// codeBits returns the bit width of an integer format, or 0 for a floating-point format.
+func (v Values) codeBits() int {
 	switch v {
 	case Int8:
 		return 8
@@ -57,12 +57,12 @@ func (v Values) bits() int {
 	return 0
 }
 
-// Chosen values are written in groups of 256. An integer group has one scale a, and value j is
-// a*c_j with c_j an odd number from -(2^b-1) to 2^b-1, written as (c_j + 2^b - 1)/2: no code is
-// spent on 0, since chosen values are never 0.
-const group = 256
+// groupSize is the number of selected values that share one quantization scale a. Value j decodes
+// to a*c_j, where c_j is an odd number from -(2^b-1) to 2^b-1, stored as (c_j + 2^b - 1)/2. No code
+// is spent on 0, since selected values are never 0.
+const groupSize = 256
 
-// valueBytes is the size of n values in bytes.
+// valueBytes returns the encoded size of n values in bytes.
 func valueBytes[T vec.Float](v Values, n int) int {
 	switch v {
 	case FP32:
@@ -70,10 +70,11 @@ func valueBytes[T vec.Float](v Values, n int) int {
 	case BF16:
 		return 2 * n
 	}
-	return (n+group-1)/group*vec.Size[T]() + (n*v.bits()+7)/8
+	return (n+groupSize-1)/groupSize*vec.Size[T]() + (n*v.codeBits()+7)/8
 }
 
-// appendValues appends x and replaces it by the values that the receiver will decode.
+// appendValues appends the encoding of x, and overwrites x with the values the receiver will
+// decode.
 func appendValues[T vec.Float](dst []byte, v Values, x []T) []byte {
 	switch v {
 	case FP32:
@@ -87,22 +88,22 @@ func appendValues[T vec.Float](dst []byte, v Values, x []T) []byte {
 		return dst
 	}
 	for len(x) > 0 {
-		n := min(group, len(x))
-		dst = appendGroup(dst, v.bits(), x[:n])
+		n := min(groupSize, len(x))
+		dst = appendGroup(dst, v.codeBits(), x[:n])
 		x = x[n:]
 	}
 	return dst
 }
 
-// appendGroup rounds a group to the nearest codes. Stochastic rounding is not needed, since the
-// feedback rule corrects a bias, and the nearest code contracts more. With 4 or 2 bits the best
-// scale is below max/(2^b-1), so scale and codes are optimised in turn (Lloyd 1982). The last step
-// optimises the scale, which guarantees contraction.
+// appendGroup quantizes one group to b bits, rounding to nearest. Stochastic rounding is not
+// needed: error feedback corrects the bias, and rounding to nearest contracts more. With 4 or 2
+// bits the best scale is below max/(2^b-1), so scale and codes are optimised alternately (Lloyd
+// 1982). The last iteration optimises the scale, which guarantees contraction.
 func appendGroup[T vec.Float](dst []byte, b int, x []T) []byte {
 	levels := T(int(1)<<b - 1)
 	a := maxAbs(x) / levels
 	if b <= 4 {
-		a = bestScale(bestScale(a, levels, x), levels, x)
+		a = leastSquaresScale(leastSquaresScale(a, levels, x), levels, x)
 	}
 	half := halfInverse(a)
 	if half == 0 {
@@ -112,13 +113,13 @@ func appendGroup[T vec.Float](dst []byte, b int, x []T) []byte {
 	if b == 8 {
 		start := len(dst)
 		dst = slices.Grow(dst, len(x))
-		done := roundOdd(x, a, half, dst[start:start+len(x)])
+		done := encodeOddCodes(x, a, half, dst[start:start+len(x)])
 		dst, x = dst[:start+done], x[done:]
 	}
 	var word uint32
 	filled := 0
 	for i, v := range x {
-		c := oddCode(v, half, levels)
+		c := nearestOddCode(v, half, levels)
 		x[i] = T(a * c)
 		word |= uint32(int32(c)+int32(levels)) >> 1 << filled
 		if filled += b; filled == 8 {
@@ -132,7 +133,7 @@ func appendGroup[T vec.Float](dst []byte, b int, x []T) []byte {
 	return dst
 }
 
-// halfInverse is 1/(2a), or 0 when a is so small that it has no finite inverse.
+// halfInverse returns 1/(2a), or 0 if a is so small that the result would not be finite.
 func halfInverse[T vec.Float](a T) T {
 	half := 1 / (2 * a)
 	if half-half != 0 {
@@ -141,32 +142,34 @@ func halfInverse[T vec.Float](a T) T {
 	return half
 }
 
-// oddCode is the odd number c, at most levels in size, for which v is nearest to a*c.
-func oddCode[T vec.Float](v, half, levels T) T {
+// nearestOddCode returns the odd c with |c| <= levels for which a*c is nearest to v; half is
+// 1/(2a).
+func nearestOddCode[T vec.Float](v, half, levels T) T {
 	t := min(abs(v)*half, (levels-1)/2)
-	// A branch on the sign, -1 or 0 here, would often be mispredicted. Adding 0 makes -0 positive.
+	// sign is -1 or 0, which avoids a frequently mispredicted branch. Adding 0 turns -0 into +0.
 	sign := int64(math.Float64bits(float64(v)+0)) >> 63
 	return T((2*int64(t) + 1) ^ sign - sign)
 }
 
-// bestScale is the least-squares scale for x and the codes that scale a gives: sum |x||c| / sum
-// c^2.
-func bestScale[T vec.Float](a, levels T, x []T) T {
+// leastSquaresScale quantizes x with scale a, and returns the least-squares scale for the resulting
+// codes c: sum |x||c| / sum c^2.
+func leastSquaresScale[T vec.Float](a, levels T, x []T) T {
 	half := halfInverse(a)
 	if half == 0 {
 		return 0
 	}
 	var xc, cc float64
 	for _, v := range x {
-		c := float64(oddCode(v, half, levels))
+		c := float64(nearestOddCode(v, half, levels))
 		xc += float64(float64(v) * c)
-		cc += c * c // whole numbers: exact
+		cc += c * c // exact, because c is a small integer
 	}
 	return T(xc / cc)
 }
 
-// checkValues reports whether b, of the right length, holds n finite values.
-func checkValues[T vec.Float](v Values, b []byte, n int) bool {
+// areValuesFinite reports whether the n values encoded in b are finite. B must have the right
+// length.
+func areValuesFinite[T vec.Float](v Values, b []byte, n int) bool {
 	switch v {
 	case FP32:
 		return vec.FiniteBytes[T](b)
@@ -178,22 +181,22 @@ func checkValues[T vec.Float](v Values, b []byte, n int) bool {
 		}
 		return true
 	}
-	for size := vec.Size[T]() + group*v.bits()/8; len(b) > 0; b = b[min(size, len(b)):] {
-		if !sound(vec.Load[T](b, 0)) {
+	for size := vec.Size[T]() + groupSize*v.codeBits()/8; len(b) > 0; b = b[min(size, len(b)):] {
+		if !isValidScale(vec.Load[T](b, 0)) {
 			return false
 		}
 	}
 	return true
 }
 
-// sound reports whether the largest multiple of a scale is finite.
-func sound[T vec.Float](a T) bool {
+// isValidScale reports whether the scale a stays finite when multiplied by any code.
+func isValidScale[T vec.Float](a T) bool {
 	a *= 512
 	return a-a == 0
 }
 
-// readValues fills x with the values in b from index first on, each times weight. First is a
-// multiple of group.
+// readValues decodes len(x) values from b into x, starting at index first, and scales them by
+// weight. First must be a multiple of groupSize.
 func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 	switch v {
 	case FP32:
@@ -207,12 +210,12 @@ func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 		}
 		return
 	}
-	bits := v.bits()
-	b = b[first/group*(vec.Size[T]()+group*bits/8):]
+	bits := v.codeBits()
+	b = b[first/groupSize*(vec.Size[T]()+groupSize*bits/8):]
 	a := T(weight * vec.Load[T](b, 0))
 	b = b[vec.Size[T]():]
 	if bits == 8 {
-		oddCodes(x, a, b[:len(x)])
+		decodeOddCodes(x, a, b[:len(x)])
 		return
 	}
 	levels, perByte := int32(1)<<bits-1, 8/bits
@@ -222,8 +225,8 @@ func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 	}
 }
 
-// toBF16 rounds to the nearest, ties to even, and to the largest finite value instead of to
-// infinity.
+// toBF16 converts v to bfloat16, rounding to nearest with ties to even. It saturates at the largest
+// finite value instead of overflowing to infinity.
 func toBF16(v float32) uint16 {
 	b := math.Float32bits(v)
 	b += 0x7fff + b>>16&1
