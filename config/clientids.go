@@ -8,27 +8,27 @@ import (
 	"strings"
 )
 
-// ClientIDs is a set of clients, written 0-12,20.
+// ClientIDs is a set of client ids, written as a list of ranges such as 0-12,20.
 type ClientIDs struct {
-	spans []span // ascending, neither overlapping nor adjacent
+	ranges []idRange // ascending, neither overlapping nor adjacent
 }
 
-// span is the range of ids from first to last, both included.
-type span struct{ first, last uint32 }
+// idRange is the inclusive range of ids from first to last.
+type idRange struct{ first, last uint32 }
 
 // NewClientIDs returns the set of the given ids.
 func NewClientIDs(ids []uint32) ClientIDs {
-	spans := make([]span, len(ids))
+	spans := make([]idRange, len(ids))
 	for i, id := range ids {
-		spans[i] = span{id, id}
+		spans[i] = idRange{id, id}
 	}
-	return joined(spans)
+	return mergeRanges(spans)
 }
 
-// joined returns the union of spans.
-func joined(spans []span) ClientIDs {
-	slices.SortFunc(spans, func(a, b span) int { return int(int64(a.first) - int64(b.first)) })
-	var out []span
+// mergeRanges returns the union of the ranges.
+func mergeRanges(spans []idRange) ClientIDs {
+	slices.SortFunc(spans, func(a, b idRange) int { return int(int64(a.first) - int64(b.first)) })
+	var out []idRange
 	for _, s := range spans {
 		if n := len(out); n > 0 && int64(s.first) <= int64(out[n-1].last)+1 {
 			out[n-1].last = max(out[n-1].last, s.last)
@@ -42,7 +42,7 @@ func joined(spans []span) ClientIDs {
 // All returns the ids in ascending order.
 func (c ClientIDs) All() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
-		for _, s := range c.spans {
+		for _, s := range c.ranges {
 			for id := s.first; ; id++ {
 				if !yield(id) {
 					return
@@ -57,7 +57,7 @@ func (c ClientIDs) All() iter.Seq[uint32] {
 
 // Has reports whether the set contains a client.
 func (c ClientIDs) Has(id uint32) bool {
-	_, found := slices.BinarySearchFunc(c.spans, id, func(s span, id uint32) int {
+	_, found := slices.BinarySearchFunc(c.ranges, id, func(s idRange, id uint32) int {
 		switch {
 		case s.last < id:
 			return -1
@@ -69,19 +69,19 @@ func (c ClientIDs) Has(id uint32) bool {
 	return found
 }
 
-// Len is the number of clients.
+// Len returns the number of clients in the set.
 func (c ClientIDs) Len() int {
 	n := 0
-	for _, s := range c.spans {
+	for _, s := range c.ranges {
 		n += int(s.last-s.first) + 1
 	}
 	return n
 }
 
-// shared returns an id that is in both sets.
-func (c ClientIDs) shared(other ClientIDs) (uint32, bool) {
-	for _, a := range c.spans {
-		for _, b := range other.spans {
+// findCommonID returns an id that is in both sets, and false if they are disjoint.
+func (c ClientIDs) findCommonID(other ClientIDs) (uint32, bool) {
+	for _, a := range c.ranges {
+		for _, b := range other.ranges {
 			if first := max(a.first, b.first); first <= min(a.last, b.last) {
 				return first, true
 			}
@@ -90,10 +90,10 @@ func (c ClientIDs) shared(other ClientIDs) (uint32, bool) {
 	return 0, false
 }
 
-// String writes the set as UnmarshalText reads it.
+// String formats the set in the form that UnmarshalText parses.
 func (c ClientIDs) String() string {
 	var parts []string
-	for _, s := range c.spans {
+	for _, s := range c.ranges {
 		part := strconv.FormatUint(uint64(s.first), 10)
 		if s.last > s.first {
 			part += "-" + strconv.FormatUint(uint64(s.last), 10)
@@ -103,17 +103,17 @@ func (c ClientIDs) String() string {
 	return strings.Join(parts, ",")
 }
 
-// MarshalText writes the set as UnmarshalText reads it.
+// MarshalText formats the set in the form that UnmarshalText parses.
 func (c ClientIDs) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
 // UnmarshalText reads ids and ranges separated by commas, such as 0-12,20. Each id may occur once.
 // Empty text is the empty set.
 func (c *ClientIDs) UnmarshalText(text []byte) error {
-	var spans []span
+	var spans []idRange
 	size := 0
 	if len(text) > 0 {
 		for part := range strings.SplitSeq(string(text), ",") {
-			s, err := readSpan(strings.TrimSpace(part))
+			s, err := parseIDRange(strings.TrimSpace(part))
 			if err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ func (c *ClientIDs) UnmarshalText(text []byte) error {
 			size += int(s.last-s.first) + 1
 		}
 	}
-	set := joined(spans)
+	set := mergeRanges(spans)
 	if set.Len() != size {
 		return fmt.Errorf("must name each client once")
 	}
@@ -129,21 +129,21 @@ func (c *ClientIDs) UnmarshalText(text []byte) error {
 	return nil
 }
 
-func readSpan(part string) (span, error) {
+func parseIDRange(part string) (idRange, error) {
 	low, high, isRange := strings.Cut(part, "-")
 	if !isRange {
 		high = low
 	}
 	first, err := strconv.ParseUint(low, 10, 32)
 	if err != nil {
-		return span{}, fmt.Errorf("must be client numbers and ranges such as 0-12,20: %q is neither", part)
+		return idRange{}, fmt.Errorf("must be client numbers and ranges such as 0-12,20: %q is neither", part)
 	}
 	last, err := strconv.ParseUint(high, 10, 32)
 	if err != nil || last < first {
-		return span{}, fmt.Errorf("must be client numbers and ranges such as 0-12,20: %q is neither", part)
+		return idRange{}, fmt.Errorf("must be client numbers and ranges such as 0-12,20: %q is neither", part)
 	}
 	if last >= maxClients {
-		return span{}, fmt.Errorf("must be below %d: a run has at most so many clients", maxClients)
+		return idRange{}, fmt.Errorf("must be below %d, the maximum number of clients", maxClients)
 	}
-	return span{uint32(first), uint32(last)}, nil
+	return idRange{uint32(first), uint32(last)}, nil
 }

@@ -14,11 +14,12 @@ import (
 // Cluster is the cluster file: the processes of a run and their addresses. It is separate from the
 // config, so that one config runs on any cluster.
 type Cluster struct {
-	Run     string       `yaml:"run"` // separates this run's messages from others'; see For
+	Run     string       `yaml:"run"` // namespace for this run's messages; see For
 	Nodes   []Node       `yaml:"nodes"`
 	Workers []Worker     `yaml:"workers"`
 	NATS    ExistingNATS `yaml:"nats"`
-	// Timeouts are those of leader elections; 0 follows the nodes' measured links and disks.
+	// Timeouts configure leader election; 0 derives them from the measured network and disk
+	// latency.
 	Timeouts Timeouts `yaml:"timeouts"`
 
 	origin *origin // nil for a cluster that was not loaded
@@ -28,12 +29,12 @@ type Cluster struct {
 type Node struct {
 	ID     string `yaml:"id"`
 	Host   string `yaml:"host"`
-	Raft   int    `yaml:"raft"`   // other nodes: the log
-	NATS   int    `yaml:"nats"`   // workers: the run's messages
-	Routes int    `yaml:"routes"` // other nodes: messages from one NATS server to the next
-	HTTP   int    `yaml:"http"`   // people: status and metrics
-	// Gate is the HTTPS address at which a service passes workers on to the port NATS; empty for
-	// none.
+	Raft   int    `yaml:"raft"`   // port for raft traffic from other nodes
+	NATS   int    `yaml:"nats"`   // port for messages from workers
+	Routes int    `yaml:"routes"` // port for routes between the nodes' NATS servers
+	HTTP   int    `yaml:"http"`   // port for the status page and metrics
+	// Gate is the HTTPS address of a service's tunnel, which forwards workers to the NATS port. It
+	// is empty if workers connect directly.
 	Gate string `yaml:"gate"`
 }
 
@@ -45,27 +46,27 @@ type Worker struct {
 
 // Timeouts are raft's timeouts.
 type Timeouts struct {
-	Heartbeat Duration `yaml:"heartbeat"` // a node starts an election after so long without its leader; several round trips
-	Election  Duration `yaml:"election"`  // how long a candidate waits for votes, each of which waits for a disk
+	Heartbeat Duration `yaml:"heartbeat"` // a follower starts an election after this long without a leader; several round trips
+	Election  Duration `yaml:"election"`  // how long a candidate waits for votes, each of which needs a disk write
 }
 
 // ExistingNATS is a NATS server to use instead of the nodes' embedded ones.
 type ExistingNATS struct {
-	URL         string `yaml:"url"`         // nats://host:4222 or tls://host:4222; several with commas between them
+	URL         string `yaml:"url"`         // nats://host:4222 or tls://host:4222, or a comma-separated list
 	Credentials string `yaml:"credentials"` // file with credentials or an nkey seed; relative to the cluster file
-	CA          string `yaml:"ca"`          // file with the authority of its certificate, PEM; the system's authorities if empty
+	CA          string `yaml:"ca"`          // PEM file with the server's certificate authority; if empty, the system's are used
 }
 
 // The default ports of a node.
 const (
-	defaultRaft   = 7001
-	defaultNATS   = 4222
-	defaultRoutes = 6222
-	defaultHTTP   = 8080
+	defaultRaftPort   = 7001
+	defaultNATSPort   = 4222
+	defaultRoutesPort = 6222
+	defaultHTTPPort   = 8080
 )
 
-// LoadCluster reads the cluster file at path. Unknown keys are errors. All faults are returned
-// together, each an *Error.
+// LoadCluster reads the cluster file at path. Unknown keys are errors. All errors are returned
+// joined, each an *Error.
 func LoadCluster(path string) (Cluster, error) {
 	text, err := ReadFile(path)
 	if err != nil {
@@ -76,14 +77,14 @@ func LoadCluster(path string) (Cluster, error) {
 
 func loadCluster(path string, text []byte) (Cluster, error) {
 	s := readSource(path, text)
-	c := Cluster{origin: &origin{file: path, given: s.given}}
-	r := decode(&c, path, s.given)
-	r.unknown(kind.Describe(c))
-	if faults := append(s.faults, r.faults...); len(faults) > 0 {
-		return c, list(faults)
+	c := Cluster{origin: &origin{file: path, explicit: s.values}}
+	r := decode(&c, path, s.values)
+	r.checkUnknownKeys(kind.Describe(c))
+	if faults := append(s.errs, r.errs...); len(faults) > 0 {
+		return c, joinErrors(faults)
 	}
 	for i := range c.Nodes {
-		c.Nodes[i].fillPorts()
+		c.Nodes[i].setDefaultPorts()
 	}
 	for key, file := range map[string]*string{"nats.credentials": &c.NATS.Credentials, "nats.ca": &c.NATS.CA} {
 		if *file == "" {
@@ -94,29 +95,29 @@ func loadCluster(path string, text []byte) (Cluster, error) {
 		}
 		abs, err := filepath.Abs(*file)
 		if err != nil {
-			return c, c.fault(key, "%w", err)
+			return c, c.newError(key, "%w", err)
 		}
 		*file = abs
 	}
 	return c, c.Validate()
 }
 
-// fillPorts adds the default ports.
-func (n *Node) fillPorts() {
+// setDefaultPorts assigns the default to every port that is unset.
+func (n *Node) setDefaultPorts() {
 	for _, port := range []struct {
 		set      *int
 		standard int
-	}{{&n.Raft, defaultRaft}, {&n.NATS, defaultNATS}, {&n.Routes, defaultRoutes}, {&n.HTTP, defaultHTTP}} {
+	}{{&n.Raft, defaultRaftPort}, {&n.NATS, defaultNATSPort}, {&n.Routes, defaultRoutesPort}, {&n.HTTP, defaultHTTPPort}} {
 		if *port.set == 0 {
 			*port.set = port.standard
 		}
 	}
 }
 
-// For checks the cluster against a config: every client must be on exactly one worker. The result
-// has the config's name if other runs may use the same NATS, unless the cluster file sets one. On
-// the nodes' own NATS servers processes with configs of different names hear each other, and say
-// so.
+// For validates the cluster against a run's config: every client must be on exactly one worker.
+// Unless the cluster file sets Run, it becomes the config's name on an external NATS server, which
+// other runs may share. On embedded servers it is a constant, so that processes whose configs have
+// different names still reach each other and can report the mismatch.
 func (c Cluster) For(run Config) (Cluster, error) {
 	switch {
 	case c.Run != "":
@@ -125,33 +126,33 @@ func (c Cluster) For(run Config) (Cluster, error) {
 	default:
 		c.Run = "run"
 	}
-	here := make([]bool, run.Clients.Count)
+	hosted := make([]bool, run.Clients.Count)
 	var faults []error
 	for i, w := range c.Workers {
 		for id := range w.Clients.All() {
-			if int64(id) >= int64(len(here)) {
-				faults = append(faults, c.fault(fmt.Sprintf("workers[%d].clients", i),
-					"client %d is not one of the config's: clients.count is %d, so they are 0-%d", id, len(here), len(here)-1))
+			if int64(id) >= int64(len(hosted)) {
+				faults = append(faults, c.newError(fmt.Sprintf("workers[%d].clients", i),
+					"client %d is out of range: clients.count is %d, so the ids are 0-%d", id, len(hosted), len(hosted)-1))
 				break
 			}
-			here[id] = true
+			hosted[id] = true
 		}
 	}
 	var missing []uint32
-	for id, found := range here {
+	for id, found := range hosted {
 		if !found {
 			missing = append(missing, uint32(id))
 		}
 	}
 	if len(missing) > 0 {
-		faults = append(faults, c.fault("workers", "no worker has clients %s: each of the %d is needed (clients.count)",
-			shorten(NewClientIDs(missing).String()), len(here)))
+		faults = append(faults, c.newError("workers", "no worker has clients %s: all %d clients (clients.count) must be assigned",
+			truncate(NewClientIDs(missing).String()), len(hosted)))
 	}
-	return c, list(faults)
+	return c, joinErrors(faults)
 }
 
-func (c Cluster) fault(key, format string, args ...any) error {
-	return c.origin.fault(reflect.ValueOf(c), key, fmt.Errorf(format, args...))
+func (c Cluster) newError(key, format string, args ...any) error {
+	return c.origin.newError(reflect.ValueOf(c), key, fmt.Errorf(format, args...))
 }
 
 // Node finds a node by its id.
@@ -174,8 +175,8 @@ func (c Cluster) Worker(id string) (Worker, bool) {
 	return Worker{}, false
 }
 
-// NATSURLs are the addresses to which a worker connects: those of all nodes, or of the existing
-// NATS.
+// NATSURLs returns the addresses that a worker connects to: the external NATS servers if
+// configured, and otherwise the embedded server of every node.
 func (c Cluster) NATSURLs() []string {
 	if c.NATS.URL != "" {
 		return strings.Split(c.NATS.URL, ",")
@@ -199,8 +200,8 @@ func (n Node) RoutesAddr() string { return hostPort(n.Host, n.Routes) }
 // HTTPAddr is the address of the node's live page and metrics.
 func (n Node) HTTPAddr() string { return hostPort(n.Host, n.HTTP) }
 
-// Bind returns the host that the node listens on: loopback if its address is loopback, else every
-// interface, since the machine may not know itself by the name that others use.
+// Bind returns the host that the node listens on: its own host if that is loopback, and otherwise
+// all interfaces, because the name that others use may not resolve to a local address.
 func (n Node) Bind() string {
 	if IsLoopback(n.Host) {
 		return n.Host

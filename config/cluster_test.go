@@ -78,8 +78,8 @@ func TestClusterNeedsEachClientOfTheConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	for count, want := range map[int]string{
-		23: `:6: workers: no worker has clients 20-22: each of the 23 is needed (clients.count)`,
-		19: `:8: workers[1].clients: "13,15-19": client 19 is not one of the config's: clients.count is 19, so they are 0-18`,
+		23: `:6: workers: no worker has clients 20-22: all 23 clients (clients.count) must be assigned`,
+		19: `:8: workers[1].clients: "13,15-19": client 19 is out of range: clients.count is 19, so the ids are 0-18`,
 	} {
 		run := Default()
 		run.Clients.Count = count
@@ -98,10 +98,10 @@ func TestClusterFaults(t *testing.T) {
 			"port that is none", "nodes:\n  - {id: node-1, host: a, raft: 70000}",
 			`:2: nodes[0].raft: "70000": must be a port between 1 and 65535`,
 		},
-		{"id twice", "nodes:\n- {id: a, host: a}\n- {id: a, host: b}", `:3: nodes[1].id: "a": is the name of nodes[0].id already`},
+		{"id twice", "nodes:\n- {id: a, host: a}\n- {id: a, host: b}", `:3: nodes[1].id: "a": duplicates nodes[0].id`},
 		{
 			"id of a folder", node + "workers: [{id: operator, clients: 0}]",
-			`:2: workers[0].id: "operator": must be another name: this one is the folder of keys that is no node's`,
+			`:2: workers[0].id: "operator": is reserved for a folder of credentials: choose another id`,
 		},
 		{
 			"id no folder can have", "nodes: [{id: a/b, host: a}]",
@@ -109,15 +109,15 @@ func TestClusterFaults(t *testing.T) {
 		},
 		{
 			"address twice", "nodes:\n- {id: a, host: h}\n- {id: b, host: h, raft: 1, routes: 2, http: 3}",
-			`:3: nodes[1].nats: h:4222 is the address of nodes[0].nats already`,
+			`:3: nodes[1].nats: address h:4222 is already used by nodes[0].nats`,
 		},
 		{
 			"host with a port", "nodes: [{id: a, host: 'h:1'}]",
-			`:1: nodes[0].host: "h:1": must be the machine's name or IP address, without a port, as the other machines call it`,
+			`:1: nodes[0].host: "h:1": must be a host name or IP address that the other machines can reach, without a port`,
 		},
 		{
 			"host of all interfaces", "nodes: [{id: a, host: 0.0.0.0}]",
-			`:1: nodes[0].host: "0.0.0.0": must be the address that others connect to, not one to listen on`,
+			`:1: nodes[0].host: "0.0.0.0": must be the address that others connect to, not a wildcard listen address`,
 		},
 		{"no clients", node + "workers: [{id: w}]", `:2: workers[0].clients: must name the clients that the worker hosts, such as 0-12,20`},
 		{
@@ -130,7 +130,7 @@ func TestClusterFaults(t *testing.T) {
 		},
 		{
 			"too many clients", node + "workers: [{id: w, clients: 0-99999999}]",
-			`:2: workers[0].clients: "0-99999999": must be below 10000000: a run has at most so many clients`,
+			`:2: workers[0].clients: "0-99999999": must be below 10000000, the maximum number of clients`,
 		},
 		{
 			"a client twice on one", node + "workers: [{id: w, clients: '0-5,3'}]",
@@ -142,7 +142,7 @@ func TestClusterFaults(t *testing.T) {
 		},
 		{
 			"NATS of another kind", node + "nats: {url: 'http://x'}",
-			`:2: nats.url: "http://x": must be nats://host:4222, or tls://host:4222, or several with commas between them; credentials belong into nats.credentials`,
+			`:2: nats.url: "http://x": must be nats://host:4222 or tls://host:4222, or a comma-separated list; put credentials in nats.credentials`,
 		},
 		{
 			"a heartbeat that no machine keeps to", node + "timeouts: {heartbeat: 1ms}",
@@ -150,11 +150,11 @@ func TestClusterFaults(t *testing.T) {
 		},
 		{
 			"elections shorter than heartbeats", node + "timeouts: {heartbeat: 1s, election: 300ms}",
-			`:2: timeouts.election: "300ms": must be at least timeouts.heartbeat: votes wait for disks, heartbeats do not`,
+			`:2: timeouts.election: "300ms": must be at least timeouts.heartbeat, because a vote also waits for a disk write`,
 		},
 		{
 			"credentials for nothing", node + "nats: {credentials: x}",
-			`nats.credentials: is of no use without nats.url: the embedded server has its own keys`,
+			`nats.credentials: has no effect without nats.url: the embedded server has its own keys`,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -165,8 +165,8 @@ func TestClusterFaults(t *testing.T) {
 			}
 			got := strings.ReplaceAll(err.Error(), fault.File, "")
 			if test.name == "credentials for nothing" {
-				got = got[strings.Index(got, "is of"):]
-				test.want = test.want[strings.Index(test.want, "is of"):] // the value is the file's path here
+				got = got[strings.Index(got, "has no"):]
+				test.want = test.want[strings.Index(test.want, "has no"):] // the value is the file's path here
 			}
 			if !strings.HasSuffix(got, test.want) || strings.Contains(got, "\n") {
 				t.Errorf("got  %s\nwant %s", got, test.want)

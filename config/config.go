@@ -1,8 +1,8 @@
-// Package config reads the YAML file that describes a run. The simulator and a cluster take the
-// same file.
+// Package config loads and validates the YAML file that describes a run. The simulator and a
+// cluster use the same file.
 //
-// Every key has a default. An unknown key is an error that suggests the nearest known one. Every
-// error names the line, the key and a valid value. The structs below are the whole schema.
+// Every key has a default. An unknown key is an error, which suggests the closest known key. Every
+// error names the line, the key and a valid value. The structs below define the whole schema.
 package config
 
 import (
@@ -18,89 +18,89 @@ import (
 	"weir/staleness"
 )
 
-// Config is the config of one run.
+// Config is the resolved configuration of one run.
 type Config struct {
-	Name        string           `yaml:"name" doc:"of the run and its folder; by default the file's"`
-	Seed        uint64           `yaml:"seed" doc:"of everything random: the same config and seed give the same model"`
-	Problem     Problem          `yaml:"problem" doc:"what the clients solve"`
-	Clients     fleet.Config     `yaml:"clients" doc:"the clients and their simulated machines"`
-	Local       Local            `yaml:"local" doc:"a client's work in one round"`
-	Compress    compress.Config  `yaml:"compress" doc:"how updates and new versions are compressed"`
-	Aggregate   aggregate.Config `yaml:"aggregate" doc:"when updates become a new version, and how much each counts"`
-	Staleness   staleness.Config `yaml:"staleness" doc:"how much less an old update counts"`
-	Outer       Outer            `yaml:"outer" doc:"the server's optimiser, which applies a window's mean update"`
-	Selection   selection.Config `yaml:"selection" doc:"which free client works next"`
-	Stop        Stop             `yaml:"stop" doc:"what ends a run: the first condition that is reached"`
-	Evaluate    Evaluate         `yaml:"evaluate" doc:"when and on what data the model is evaluated"`
-	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"what a run saves while it goes on"`
-	Coordinator Coordinator      `yaml:"coordinator" doc:"the replicated service of a cluster"`
+	Name        string           `yaml:"name" doc:"run name, also used for the run folder; by default the name of the config file"`
+	Seed        uint64           `yaml:"seed" doc:"random seed, for reproducibility: the same config and seed give the same model"`
+	Problem     Problem          `yaml:"problem" doc:"training task: the model, the data set and its IID or non-IID partition"`
+	Clients     fleet.Config     `yaml:"clients" doc:"client population: its size, its concurrency and its simulated system heterogeneity"`
+	Local       Local            `yaml:"local" doc:"local training: the hyperparameters of a client's round"`
+	Compress    compress.Config  `yaml:"compress" doc:"compression of updates and model versions: sparsification, quantization and error feedback"`
+	Aggregate   aggregate.Config `yaml:"aggregate" doc:"aggregation: when updates are combined into a new model version, and how they are weighted"`
+	Staleness   staleness.Config `yaml:"staleness" doc:"staleness weighting: how updates trained on an older version are discounted"`
+	Outer       Outer            `yaml:"outer" doc:"server optimiser, which applies the aggregated update to the global model"`
+	Selection   selection.Config `yaml:"selection" doc:"client sampling: which idle clients train next"`
+	Stop        Stop             `yaml:"stop" doc:"stopping conditions: the run ends as soon as one of them is met"`
+	Evaluate    Evaluate         `yaml:"evaluate" doc:"evaluation: when, where and on which data the global model is evaluated"`
+	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"checkpointing: the models and the resumable state that a run saves"`
+	Coordinator Coordinator      `yaml:"coordinator" doc:"coordinator of a cluster, replicated with raft for fault tolerance"`
 
-	origin   *origin      // nil for a config that was not loaded
-	rulesAge ledger.Rules // how many numbers the run's rules are behind the newest; 0 for a new run
+	origin      *origin      // where each key was set; nil if the config was not loaded
+	rulesOffset ledger.Rules // ledger.NewestRules minus the run's semantics version; 0 for a new run
 }
 
-// Problem chooses what the clients solve.
+// Problem selects the training task and its initial model.
 type Problem struct {
-	problem.Config `yaml:"kind" doc:"what the clients solve"`
-	Start          kind.Path `yaml:"start" example:"model.safetensors" doc:"initial model: a safetensors file, or the folder of a sharded checkpoint; by default the problem's own model"`
+	problem.Config `yaml:"kind" doc:"problem type: what the clients train or solve"`
+	Start          kind.Path `yaml:"start" example:"model.safetensors" doc:"initial model, for a warm start: a safetensors file, or the folder of a sharded checkpoint; by default the problem initialises the model"`
 }
 
-// Outer chooses the server's optimiser.
+// Outer selects the server optimiser and its learning rate schedule.
 type Outer struct {
-	outer.Optimiser `yaml:"kind" doc:"the server's optimiser"`
-	Schedule        schedule.Config `yaml:"schedule" doc:"how the server's learning rate changes with the version"`
+	outer.Optimiser `yaml:"kind" doc:"server optimiser"`
+	Schedule        schedule.Config `yaml:"schedule" doc:"learning rate schedule of the server optimiser, by model version"`
 }
 
-// Local is a client's local work in one round. Exactly one of Epochs, Steps,
+// Local holds the hyperparameters of a client's local training. Exactly one of Epochs, Steps,
 // StepsBySpeed and Budget is positive.
 type Local struct {
-	Optimizer    string   `yaml:"optimizer" options:"sgd" doc:"the clients' optimiser"`
-	LR           float64  `yaml:"lr" range:"(0,)" doc:"learning rate"`
-	Momentum     float64  `yaml:"momentum" range:"[0,1)" doc:"of the clients' optimiser; begins at 0 in every round"`
-	WeightDecay  float64  `yaml:"weight_decay" doc:"pull of every step towards 0"`
-	Clip         float64  `yaml:"clip" doc:"largest norm of a step's gradient; 0 is no bound"`
-	Batch        Batch    `yaml:"batch" range:"[0,1048576]" doc:"samples of one step, or full"`
-	Epochs       float64  `yaml:"epochs" range:"[0,1000000000]" doc:"passes over a client's data in one round"`
-	Steps        int      `yaml:"steps" range:"[0,1000000000]" doc:"steps of one round, instead of epochs"`
-	StepsBySpeed int      `yaml:"steps_by_speed" range:"[0,1000000000]" doc:"steps of the fastest client's round, instead of epochs: slower ones do fewer, so that all take about as long"`
-	Budget       Duration `yaml:"budget" doc:"time of one round, instead of epochs: fast clients do more steps"`
-	Prox         float64  `yaml:"prox" doc:"mu of FedProx, the pull towards the version that a round began with (Li et al. 2020)"`
-	Pipeline     int      `yaml:"pipeline" range:"[0,1]" doc:"rounds that may begin while earlier updates are in flight"`
-	Start        string   `yaml:"start" options:"newest,predicted" doc:"with a pipeline, what a round starts from: the newest version, or a prediction of the next"`
+	Optimizer    string   `yaml:"optimizer" options:"sgd" doc:"client optimiser"`
+	LR           float64  `yaml:"lr" range:"(0,)" doc:"learning rate of the clients"`
+	Momentum     float64  `yaml:"momentum" range:"[0,1)" doc:"momentum of the client optimiser; its buffer is reset in every round"`
+	WeightDecay  float64  `yaml:"weight_decay" doc:"weight decay, applied in every local step"`
+	Clip         float64  `yaml:"clip" doc:"gradient clipping: the maximum gradient norm in a local step; 0 disables it"`
+	Batch        Batch    `yaml:"batch" range:"[0,1048576]" doc:"batch size, or full for all of a client's data"`
+	Epochs       float64  `yaml:"epochs" range:"[0,1000000000]" doc:"local epochs: passes over a client's data per round"`
+	Steps        int      `yaml:"steps" range:"[0,1000000000]" doc:"local steps per round, instead of epochs"`
+	StepsBySpeed int      `yaml:"steps_by_speed" range:"[0,1000000000]" doc:"local steps of the fastest client, instead of epochs; slower clients do fewer, so that all rounds take about the same time"`
+	Budget       Duration `yaml:"budget" doc:"time budget per round, instead of epochs; faster clients do more steps"`
+	Prox         float64  `yaml:"prox" doc:"proximal term mu of FedProx, which penalises the distance from the round's starting model (Li et al. 2020)"`
+	Pipeline     int      `yaml:"pipeline" range:"[0,1]" doc:"pipeline depth: with 1, a client starts its next round while its last update is still in flight"`
+	Start        string   `yaml:"start" options:"newest,predicted" doc:"starting model of a pipelined round: the newest version, or a prediction of the next version"`
 
-	Schedule schedule.Config `yaml:"schedule" doc:"how the learning rate changes with the version that a round starts from"`
+	Schedule schedule.Config `yaml:"schedule" doc:"learning rate schedule of the clients, by the model version that a round starts from"`
 }
 
-// Stop has the conditions that end a run: the first one reached ends it. Zero is no condition.
+// Stop holds the stopping conditions. The first one met ends the run; a zero value disables it.
 type Stop struct {
-	Versions int      `yaml:"versions" range:"[0,1000000000]" doc:"number of the last version; 0 is no limit"`
-	Time     Duration `yaml:"time" doc:"length of the run, virtual in a simulation; 0 is no limit"`
-	Target   Target   `yaml:"target" doc:"a metric that is good enough: the mean of the last five evaluations, or one residual of a game"`
-	Patience int      `yaml:"patience" range:"[0,1000000000]" doc:"evaluations without a better figure of checkpoint.best, or of the first metric if that is empty; 0 is no condition"`
+	Versions int      `yaml:"versions" range:"[0,1000000000]" doc:"number of server rounds: the run ends at this model version; 0 is no limit"`
+	Time     Duration `yaml:"time" doc:"time limit of the run, in virtual time in a simulation; 0 is no limit"`
+	Target   Target   `yaml:"target" doc:"target metric: the run ends when the mean of the last five evaluations reaches it, or for a game a single residual"`
+	Patience int      `yaml:"patience" range:"[0,1000000000]" doc:"early stopping: the run ends after this many evaluations without improvement in the checkpoint.best metric, or else in the first metric; 0 disables it"`
 }
 
 // Target ends a run when the mean of the last five evaluations of a metric reaches a value.
 type Target struct {
-	Metric string  `yaml:"metric" example:"test_accuracy" doc:"one that evaluations measure; none by default"`
-	Value  float64 `yaml:"value" range:"(,)" example:"0.8" doc:"what the metric must reach, in its own unit: docs/record.md lists them"`
+	Metric string  `yaml:"metric" example:"test_accuracy" doc:"name of the target metric, which evaluation must report; none by default"`
+	Value  float64 `yaml:"value" range:"(,)" example:"0.8" doc:"target value, in the metric's own unit; docs/record.md lists the metrics"`
 }
 
-// Evaluate chooses how often, and on what data, the model is evaluated.
+// Evaluate configures how often, by whom and on which data the model is evaluated.
 type Evaluate struct {
-	Every Interval `yaml:"every" doc:"versions, or time such as 10s, between two evaluations"`
-	By    string   `yaml:"by" options:"worker,node,clients" doc:"who evaluates: a worker; the leading node of a cluster, which then needs the data; or all clients, each on data that it holds out"`
-	Split string   `yaml:"split" options:"test,validation" doc:"data to evaluate on; validation is a sixth of the training data, which the clients then lack"`
+	Every Interval `yaml:"every" doc:"evaluation interval: a number of versions, or a time such as 10s"`
+	By    string   `yaml:"by" options:"worker,node,clients" doc:"evaluator: a worker; the leader node, which then needs the data; or all clients, each on its held-out data (federated evaluation)"`
+	Split string   `yaml:"split" options:"test,validation" doc:"evaluation split; validation holds out a sixth of the training data from the clients"`
 }
 
-// Checkpoint chooses the models that a run keeps besides the last, and how much of a simulation is
-// lost when its process is killed. A cluster has its log instead.
+// Checkpoint configures which models a run saves besides the final one, and how often a simulation
+// saves its state for resuming. A cluster resumes from its raft log instead.
 type Checkpoint struct {
-	Best  string `yaml:"best" example:"test_accuracy" doc:"metric whose best model is kept, in models/best.safetensors; none by default"`
-	Every Saving `yaml:"every" doc:"versions, such as 50, between two models that are kept; or real time, such as 2s, between two states from which --resume continues, longer where one takes more than 1% of it; 0 is never"`
+	Best  string `yaml:"best" example:"test_accuracy" doc:"best-model checkpoint: the metric that selects the model saved as models/best.safetensors; none by default"`
+	Every Saving `yaml:"every" doc:"checkpoint interval: a number such as 50 saves the model every 50 versions; a wall-clock time such as 2s saves the state for --resume, less often if saving takes over 1% of the time; 0 is never"`
 }
 
 // Coordinator has the settings of the coordinator.
 type Coordinator struct {
-	Nodes           int `yaml:"nodes" range:"[1,9]" doc:"coordinator nodes that weir up starts"`
-	CheckpointEvery int `yaml:"checkpoint_every" unit:"versions" range:"[1,1000000000]" doc:"versions between two digests of the model, which the nodes compare"`
+	Nodes           int `yaml:"nodes" range:"[1,9]" doc:"number of coordinator nodes that weir up starts"`
+	CheckpointEvery int `yaml:"checkpoint_every" unit:"versions" range:"[1,1000000000]" doc:"digest interval: the nodes compare a hash of their models every this many versions"`
 }

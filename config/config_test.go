@@ -45,9 +45,9 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"nothing is near", "evaluate: {banana: 1}", nil, `x.yaml:1: evaluate.banana: unknown key; evaluate has by, every, split`},
 		{"wrong type", "clients:\n  count: ten", nil, `x.yaml:2: clients.count: "ten": must be a whole number`},
 		{"fraction for a count", "clients: {count: 1.5}", nil, `x.yaml:1: clients.count: "1.5": must be a whole number`},
-		{"quoted number", "clients: {count: '5'}", nil, `x.yaml:1: clients.count: "5": must stand without quotes`},
-		{"a tab", "clients:\n\tcount: 5", nil, `x.yaml:2: is indented by a tab: YAML wants spaces`},
-		{"Markdown", "```yaml\nseed: 1\n```", nil, `x.yaml:1: is a mark of Markdown: leave out such lines`},
+		{"quoted number", "clients: {count: '5'}", nil, `x.yaml:1: clients.count: "5": must be written without quotes`},
+		{"a tab", "clients:\n\tcount: 5", nil, `x.yaml:2: is indented with a tab: YAML requires spaces`},
+		{"Markdown", "```yaml\nseed: 1\n```", nil, `x.yaml:1: is a Markdown code fence: remove the line`},
 		{
 			"too large to hold", "clients: {count: 99999999999999999999}", nil,
 			`x.yaml:1: clients.count: "99999999999999999999": must be a whole number`,
@@ -61,9 +61,9 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"element of a list", "problem: {model: {hidden: [8, x]}}", nil, `x.yaml:1: problem.model.hidden[1]: "x": must be a whole number`},
 		{"empty value", "name:\nseed: 1", nil, `x.yaml:1: name: has no value`},
 		{"set twice", "seed: 1\nname: a\nseed: 2", nil, `x.yaml:3: seed: is set twice, first on line 1`},
-		{"anchor", "seed: &s 1", nil, `x.yaml:1: seed: anchors, aliases and tags are not part of a config: write the value itself`},
+		{"anchor", "seed: &s 1", nil, `x.yaml:1: seed: YAML anchors, aliases and tags are not supported: write the value itself`},
 		{"not YAML", "seed: 1\nclients: [", nil, `x.yaml:2: is not YAML: while parsing a flow node: did not find expected node content`},
-		{"two documents", "seed: 1\n---\nseed: 2", nil, `x.yaml:3: a config is one document: nothing may follow the line ---`},
+		{"two documents", "seed: 1\n---\nseed: 2", nil, `x.yaml:3: a config must be a single YAML document: remove the --- separator`},
 		{"deep", strings.Repeat("[", 1_000_000), nil, `x.yaml:1: is nested more than 64 deep`},
 		{
 			"durations with a unit", "clients: {count: 1, durations: [100ms]}", nil,
@@ -122,17 +122,17 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		},
 		{
 			"a duration for each", "clients: {count: 3, durations: [1, 2]}", nil,
-			`x.yaml:1: clients.durations: has 2 durations for 3 clients: there must be one for each`,
+			`x.yaml:1: clients.durations: has 2 durations for 3 clients: must have one per client`,
 		},
 		{
 			"durations and speed", "clients:\n  durations: [1]\n  speed: {kind: fixed}", nil,
-			`x.yaml:3: clients.speed: is set beside clients.durations: keep one of the two`,
+			`x.yaml:3: clients.speed: cannot be set together with clients.durations: keep one of the two`,
 		},
 		{
 			"epochs and steps", "local:\n  epochs: 1\n  steps: 3", nil,
-			`x.yaml:3: local.steps: is set beside local.epochs: keep one of the two`,
+			`x.yaml:3: local.steps: cannot be set together with local.epochs: keep one of the two`,
 		},
-		{"no work", "local: {steps: 0}", nil, `x.yaml:1: local.steps: "0": a round needs some work: must be above 0`},
+		{"no work", "local: {steps: 0}", nil, `x.yaml:1: local.steps: "0": must be above 0: a round needs at least one training step`},
 		{"who never delivers", "clients: {dropout: 1}", nil, `x.yaml:1: clients.dropout: "1": must be at least 0 and below 1`},
 		{
 			"a target out of range", "stop: {versions: 0, target: {metric: test_accuracy, value: 1.5}}", nil,
@@ -141,19 +141,19 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"a target below all losses", "stop: {target: {metric: loss, value: 0}}", nil, `x.yaml:1: stop.target.value: "0": must be above 0`},
 		{
 			"a target that nothing measures", "problem: {kind: none}\nstop: {target: {metric: loss, value: 1}}", nil,
-			`x.yaml:2: stop.target.metric: "loss": nothing is measured where problem.kind is none: leave it out`,
+			`x.yaml:2: stop.target.metric: "loss": problem.kind none reports no metrics: remove this key`,
 		},
 		{
 			"a target of another split", "evaluate: {split: validation}\nstop: {target: {metric: test_accuracy, value: 0.5}}", nil,
-			`x.yaml:2: stop.target.metric: "test_accuracy": is not measured where evaluate.split is validation`,
+			`x.yaml:2: stop.target.metric: "test_accuracy": is not measured when evaluate.split is validation`,
 		},
 		{
 			"a target of a convex model", "stop: {target: {metric: grad_norm, value: 0.1}}", nil,
-			`x.yaml:1: stop.target.metric: "grad_norm": is only measured of problem.model.kind logistic, which is convex`,
+			`x.yaml:1: stop.target.metric: "grad_norm": is only measured for a convex model: problem.model.kind must be logistic`,
 		},
 		{
 			"a target without a metric", "stop: {target: {value: 0.5}}", nil,
-			`x.yaml:1: stop.target.value: "0.5": needs stop.target.metric: the metric that is to reach it`,
+			`x.yaml:1: stop.target.value: "0.5": needs stop.target.metric, the metric that must reach this value`,
 		},
 
 		{
@@ -184,7 +184,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 			`x.yaml:1: aggregate.size: "3": needs aggregate.kind fedbuff, not fedfix`,
 		},
 
-		{"no end", "stop: {versions: 0}", nil, `x.yaml:1: stop: a run needs an end: set stop.versions, stop.time or stop.target`},
+		{"no end", "stop: {versions: 0}", nil, `x.yaml:1: stop: no stopping condition: set stop.versions, stop.time or stop.target`},
 		{"fault of another package", "outer: {kind: sgd, lr: 0}", nil, `x.yaml:1: outer.lr: "0": must be above 0`},
 		{
 			"selection", "selection: {kind: hetroselect}", nil,
@@ -205,20 +205,20 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"split", "evaluate: {split: train}", nil, `x.yaml:1: evaluate.split: "train": must be one of test, validation`},
 		{
 			"a name with a slash", "name: a/b", nil,
-			`x.yaml:1: name: "a/b": must be fit for a folder's name: not empty, no slashes, at most 100 bytes`,
+			`x.yaml:1: name: "a/b": must be a valid folder name: not empty, no slashes, at most 100 bytes`,
 		},
 
 		{
 			"who works ahead chooses its base", "local: {pipeline: 1}\nstaleness: {cutoff: 3}", nil,
-			`x.yaml:2: staleness.cutoff: "3": must be 0 with local.pipeline 1: what a round started from is the client's choice`,
+			`x.yaml:2: staleness.cutoff: "3": must be 0 with local.pipeline 1: pipelined clients choose their own base version`,
 		},
 		{
 			"who works ahead is never free", "clients: {count: 5, concurrency: 3}\nlocal: {pipeline: 1}", nil,
-			`x.yaml:1: clients.concurrency: "3": clients work without a break with local.pipeline 1: must be 0, which means all`,
+			`x.yaml:1: clients.concurrency: "3": must be 0 (all clients) with local.pipeline 1: pipelined clients train continuously`,
 		},
 		{
 			"co2 works ahead", "aggregate: {kind: co2}\nclients: {dropout: 0.1}", nil,
-			`x.yaml:2: clients.dropout: "0.1": clients work without a break with aggregate.kind co2, unless local.pipeline is 0: must be 0`,
+			`x.yaml:2: clients.dropout: "0.1": must be 0 with aggregate.kind co2, unless local.pipeline is 0: dropouts are not simulated for pipelined clients`,
 		},
 		{
 			"beside an unreadable key", "seed: x\nlocal: {lr: 0}", nil,
@@ -232,15 +232,15 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"two rounds ahead", "local: {pipeline: 2}", nil, `x.yaml:1: local.pipeline: "2": must be between 0 and 1`},
 		{
 			"prediction of nothing", "local: {start: predicted}", nil,
-			`x.yaml:1: local.start: "predicted": must be newest without a pipeline: nothing is on its way when a round starts`,
+			`x.yaml:1: local.start: "predicted": must be newest unless local.pipeline is 1: no update is in flight to predict from`,
 		},
 		{
 			"prediction of a part", "aggregate: {kind: fedfix}\nlocal: {start: predicted, pipeline: 1}", nil,
-			`x.yaml:2: local.start: "predicted": must be newest where aggregate.kind is fedfix: only of a round with everybody can a client know what it will come to`,
+			`x.yaml:2: local.start: "predicted": must be newest with aggregate.kind fedfix: clients can predict the next version only in synchronous rounds`,
 		},
 		{
 			"prediction of adam", "aggregate: {kind: co2}\nlocal: {start: predicted}\nouter: {kind: adam}", nil,
-			`x.yaml:3: outer.kind: "adam": must be co2 or sgd with local.start predicted: a client plays the server's optimiser forward`,
+			`x.yaml:3: outer.kind: "adam": must be co2 or sgd with local.start predicted: clients must simulate the server optimiser`,
 		},
 		{"a phi of 0", "outer: {kind: co2, phi: 0}", nil, `x.yaml:1: outer.phi: "0": must be a number above 0, or relative`},
 		{
@@ -333,7 +333,7 @@ func TestDefaultsFollowFromWhatIsSet(t *testing.T) {
 			},
 		},
 		{"in rounds with the server's mean memory", "compress: {kind: topk}\naggregate: {kind: fedavg}", nil, func(c Config) bool {
-			return c.choices()["compress.feedback"] == "econtrol" && c.Compress.Mean()
+			return c.selectedKinds()["compress.feedback"] == "econtrol" && c.Compress.Mean()
 		}},
 		{"unless it is told otherwise", "compress: {kind: topk, k: 7, feedback: none, values: bf16}", nil, func(c Config) bool {
 			return c.Compress.Feedback == compress.None{} &&
@@ -347,26 +347,27 @@ func TestDefaultsFollowFromWhatIsSet(t *testing.T) {
 			return c.Local.Pipeline == 0 && c.Clients.Concurrency == 10
 		}},
 		{"policies as they were published", "aggregate: {kind: fedavg}", nil, func(c Config) bool {
-			return c.choices()["aggregate.weights"] == "share" && c.choices()["staleness.kind"] == "constant"
+			return c.selectedKinds()["aggregate.weights"] == "share" && c.selectedKinds()["staleness.kind"] == "constant"
 		}},
 		{"equal weights with a discount", "aggregate: {kind: fedbuff}", nil, func(c Config) bool {
-			return c.choices()["aggregate.weights"] == "identical" && c.choices()["staleness.kind"] == "polynomial"
+			return c.selectedKinds()["aggregate.weights"] == "identical" && c.selectedKinds()["staleness.kind"] == "polynomial"
 		}},
 		{"chosen weights without one", "aggregate: {kind: fedbuff, weights: unbiased}", nil, func(c Config) bool {
-			return c.choices()["aggregate.weights"] == "unbiased" && c.choices()["staleness.kind"] == "constant"
+			return c.selectedKinds()["aggregate.weights"] == "unbiased" && c.selectedKinds()["staleness.kind"] == "constant"
 		}},
 		{"fedfix is unbiased", "aggregate: {kind: fedfix}", nil, func(c Config) bool {
-			return c.choices()["aggregate.weights"] == "unbiased" && c.choices()["staleness.kind"] == "constant"
+			return c.selectedKinds()["aggregate.weights"] == "unbiased" && c.selectedKinds()["staleness.kind"] == "constant"
 		}},
 		{"the server remembers updates", "", nil, func(c Config) bool {
 			return c.Aggregate.Memory == aggregate.MeanMemory{Fresh: 0.5} &&
-				c.choices()["aggregate.weights"] == "share" && c.Compress.Mean()
+				c.selectedKinds()["aggregate.weights"] == "share" && c.Compress.Mean()
 		}},
 		{"unless a published policy is chosen", "aggregate: {kind: fedbuff}", nil, func(c Config) bool {
 			return c.Aggregate.Memory == aggregate.NoMemory{} && c.Compress.Feedback == compress.None{}
 		}},
 		{"which can remember too", "aggregate: {kind: fedbuff, memory: mean}", nil, func(c Config) bool {
-			return c.choices()["aggregate.weights"] == "share" && c.choices()["staleness.kind"] == "constant" && c.Compress.Mean()
+			return c.selectedKinds()["aggregate.weights"] == "share" && c.selectedKinds()["staleness.kind"] == "constant" &&
+				c.Compress.Mean()
 		}},
 		{
 			"another kind by --set leaves the old one's keys behind",
@@ -536,12 +537,12 @@ func TestWarnings(t *testing.T) {
 		{"outside with prediction", "aggregate: {kind: co2}\nouter: {lr: 1, momentum: 0.9}\nlocal: {start: predicted}", nil, nil},
 		{
 			"slow", "aggregate: {kind: co2}\nouter: {lr: 0.1, momentum: 0.8}", nil,
-			[]string{`x.yaml:2: outer.lr: "0.1": lr/(1 - momentum) is 0.5: a steady direction moves at that share of the pace of averaging (try outer.lr=0.7 outer.momentum=0.2)`},
+			[]string{`x.yaml:2: outer.lr: "0.1": the effective learning rate lr/(1 - momentum) is 0.5, so training is slower than with plain averaging (try outer.lr=0.7 outer.momentum=0.2)`},
 		},
 		{"just fast enough", "aggregate: {kind: co2}\nouter: {lr: 0.4, momentum: 0.5}", nil, nil},
 		{
 			"grace without a quorum", "aggregate: {kind: fedavg, grace: 1s}", nil,
-			[]string{`x.yaml:1: aggregate.grace: "1s": begins after a quorum, and there is none (try aggregate.quorum=0.8)`},
+			[]string{`x.yaml:1: aggregate.grace: "1s": has no effect without a quorum (try aggregate.quorum=0.8)`},
 		},
 		{"plain averaging, late", "local: {pipeline: 1}", nil, []string{`x.yaml: outer.lr: "1": ` + fmt.Sprintf(outside, "1", "")}},
 	} {

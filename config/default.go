@@ -20,14 +20,14 @@ import (
 	"weir/staleness"
 )
 
-// Default is the config of an empty file.
+// Default returns the config that an empty file resolves to.
 func Default() Config {
 	c, _ := resolve("", nil)
 	return c
 }
 
-// plain returns the defaults that do not depend on other keys.
-func plain() Config {
+// baseDefaults returns the defaults that do not depend on other keys.
+func baseDefaults() Config {
 	return Config{
 		Name:        "run",
 		Seed:        1,
@@ -46,9 +46,9 @@ func plain() Config {
 	}
 }
 
-// rivals are keys that exclude each other. Two of them in one file are a fault. Otherwise the one
-// that was set last counts, and the other is cleared.
-var rivals = [][2]string{
+// exclusiveKeyPairs lists mutually exclusive keys. Setting both in one file is an error. Across a
+// file and --set arguments, the key that was set last wins and the other is cleared.
+var exclusiveKeyPairs = [][2]string{
 	{"local.epochs", "local.steps"},
 	{"local.epochs", "local.budget"},
 	{"local.steps", "local.budget"},
@@ -66,36 +66,37 @@ var rivals = [][2]string{
 	{"compress.down.density", "compress.down.k"},
 }
 
-// Rivals lists the pairs of keys that exclude each other.
-func Rivals() [][2]string { return slices.Clone(rivals) }
+// Rivals returns the pairs of mutually exclusive keys.
+func Rivals() [][2]string { return slices.Clone(exclusiveKeyPairs) }
 
-// resolve returns the config with the given settings and the defaults that follow from them.
-func resolve(file string, given settings) (Config, *reader) {
-	var brought settings
+// resolve builds a config from explicit settings. Implied defaults can imply further defaults, so
+// it iterates until they reach a fixed point.
+func resolve(file string, given settings) (Config, *decoder) {
+	var implied settings
 	for {
-		all := maps.Clone(brought)
+		all := maps.Clone(implied)
 		if all == nil {
 			all = settings{}
 		}
 		maps.Copy(all, given)
-		c := plain()
+		c := baseDefaults()
 		r := decode(&c, file, all)
-		c.clearRivals(given)
-		if c.remembers() && c.leavesOutNothing(given) {
+		c.clearExcludedKeys(given)
+		if c.hasUpdateMemory() && c.isFeedbackRedundant(given) {
 			c.Compress.Feedback = compress.EF21{ServerMemory: compress.ServerMemory{Memory: "mean", Budget: compress.PerClient.Budget}}
 		}
 		c.Compress.Headroom = c.Selection.Headroom()
-		next := c.derive(given)
-		if maps.EqualFunc(brought, next, func(a, b setting) bool { return a.text == b.text }) {
+		next := c.deriveDefaults(given)
+		if maps.EqualFunc(implied, next, func(a, b setting) bool { return a.text == b.text }) {
 			return c, r
 		}
-		brought = next
+		implied = next
 	}
 }
 
-// clearRivals clears the keys that a given one excludes. Of an excluded section the defaults stay.
-func (c *Config) clearRivals(given settings) {
-	for _, pair := range rivals {
+// clearExcludedKeys zeroes the keys that an explicit key excludes. Sections keep their defaults.
+func (c *Config) clearExcludedKeys(given settings) {
+	for _, pair := range exclusiveKeyPairs {
 		for i, key := range pair {
 			if given.has(pair[1-i]) && !given.has(key) {
 				kind.Walk(reflect.ValueOf(c).Elem(), "", func(name string, k *kind.Key, v reflect.Value) {
@@ -108,163 +109,166 @@ func (c *Config) clearRivals(given settings) {
 	}
 }
 
-// defaults collects defaults that follow from other keys.
-type defaults struct{ given, brought settings }
+// impliedDefaults collects the defaults that depend on other keys.
+type impliedDefaults struct{ explicit, implied settings }
 
-// bring adds defaults, each KEY=VALUE, that belong together: none of them counts if the first key
-// has another value. Whether somebody wrote that value down makes no difference.
-func (d defaults) bring(sets ...string) {
+// imply adds a group of defaults, each KEY=VALUE. The whole group is skipped if its first key
+// already has a different value, whether explicit or implied.
+func (d impliedDefaults) imply(sets ...string) {
 	for i, set := range sets {
 		key, value, _ := strings.Cut(set, "=")
-		own, known := d.given[key]
+		own, known := d.explicit[key]
 		if !known {
-			own, known = d.brought[key]
+			own, known = d.implied[key]
 		}
 		switch {
-		case !known && !d.given.has(key):
-			d.brought[key] = setting{place: place{text: value}}
+		case !known && !d.explicit.has(key):
+			d.implied[key] = setting{location: location{text: value}}
 		case i == 0 && own.text != value:
 			return
 		}
 	}
 }
 
-// derive returns the defaults that follow from c. The first to bring a key decides.
-func (c *Config) derive(given settings) settings {
-	d := defaults{given, settings{}}
-	if c.ownBlocks() {
-		c.deriveBlocks(d)
+// deriveDefaults returns the defaults that c implies. The first rule to imply a key wins.
+func (c *Config) deriveDefaults(given settings) settings {
+	d := impliedDefaults{given, settings{}}
+	if c.hasOwnedBlocks() {
+		c.deriveBlockDefaults(d)
 	}
-	c.deriveMemory(d)
+	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
-		d.bring(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2))) // else every window waits for the slowest client
+		d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2))) // otherwise every window would wait for the slowest client
 	}
 	kind.Walk(reflect.ValueOf(c).Elem(), "", func(_ string, k *kind.Key, v reflect.Value) {
 		if l := k.List(); l != nil {
 			m, _ := l.Find(l.NameOf(v.Interface()))
 			for _, sets := range m.Brings {
-				d.bring(sets...)
+				d.imply(sets...)
 			}
 		}
 	})
-	c.deriveCompression(d)
+	c.deriveCompressionDefaults(d)
 	if h, ok := c.Selection.Rule.(selection.HeteroSelect); ok && h.AdaptDensity && c.Compress.Density() > 0 {
-		d.bring("selection.headroom=4")
+		d.imply("selection.headroom=4")
 	}
 	if n := len(c.Clients.Durations); n > 0 {
-		d.bring(fmt.Sprint("clients.count=", n))
+		d.imply(fmt.Sprint("clients.count=", n))
 	}
 	if c.Selection.ChoosesAll() || c.Local.Pipeline > 0 {
-		d.bring(fmt.Sprint("clients.concurrency=", c.Clients.Count))
+		d.imply(fmt.Sprint("clients.concurrency=", c.Clients.Count))
 	}
-	c.limit(func(key string, most int64, _ string) {
+	c.forEachBoundedKey(func(key string, maximum int64, _ string) {
 		i := slices.IndexFunc(allKeys(), func(k kind.Described) bool { return k.Name == key })
-		d.bring(fmt.Sprint(key, "=", min(allKeys()[i].Default.Int(), most)))
+		d.imply(fmt.Sprint(key, "=", min(allKeys()[i].Default.Int(), maximum)))
 	})
 	if c.Stop.Time > 0 {
-		d.bring("stop.versions=0")
+		d.imply("stop.versions=0")
 	}
-	return d.brought
+	return d.implied
 }
 
-// limit visits the keys whose value may not exceed that of another key.
-func (c *Config) limit(visit func(key string, most int64, by string)) {
+// forEachBoundedKey visits each key whose maximum is the value of another key, boundKey.
+func (c *Config) forEachBoundedKey(visit func(key string, maximum int64, boundKey string)) {
 	kind.Walk(reflect.ValueOf(c).Elem(), "", func(key string, k *kind.Key, _ reflect.Value) {
 		if k.Most != "" {
-			most, _ := field(reflect.ValueOf(*c), k.Most)
-			visit(key, most.Int(), k.Most)
+			maximum, _ := lookupField(reflect.ValueOf(*c), k.Most)
+			visit(key, maximum.Int(), k.Most)
 		}
 	})
 }
 
-// deriveMemory brings the default policy to learning problems whose config chooses none: small
-// windows of updates, and a memory of every client's last one. Rounds of compressed updates get the
-// memory, too. It brings what suits an update memory.
-func (c *Config) deriveMemory(d defaults) {
-	unchosen := c.learns() && !d.given.has("aggregate.kind") && !d.given.needsFedFix()
-	if unchosen {
-		d.bring("aggregate.kind=fedbuff")
+// deriveMemoryDefaults gives a learning problem without aggregate.kind the default policy: fedbuff
+// with a small buffer and an update memory (variance reduction). Synchronous rounds with compressed
+// updates also get the memory. It then adds the defaults that an update memory requires.
+func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
+	usesDefaultPolicy := c.isLearningProblem() && !d.explicit.has("aggregate.kind") && !d.explicit.needsFedFix()
+	if usesDefaultPolicy {
+		d.imply("aggregate.kind=fedbuff")
 	}
-	_, rounds := c.Aggregate.Policy.(aggregate.FedAvg)
-	compressed := rounds && !c.Compress.Lossless() && !c.ownBlocks() && d.given.allow("compress.feedback", "econtrol")
-	if (unchosen || compressed) && c.suitsMemory(d.given) || c.Compress.Mean() {
-		d.bring("aggregate.memory=mean")
+	_, isFedAvg := c.Aggregate.Policy.(aggregate.FedAvg)
+	compressed := isFedAvg && !c.Compress.Lossless() && !c.hasOwnedBlocks() && d.explicit.isUnsetOr("compress.feedback", "econtrol")
+	if (usesDefaultPolicy || compressed) && c.allowsUpdateMemory(d.explicit) || c.Compress.Mean() {
+		d.imply("aggregate.memory=mean")
 	}
-	if !c.remembers() {
+	if !c.hasUpdateMemory() {
 		return
 	}
-	d.bring(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/4))) // docs/results.md
-	d.bring("aggregate.weights=share")
-	d.bring("staleness.kind=constant")
+	d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/4))) // measured in docs/results.md
+	d.imply("aggregate.weights=share")
+	d.imply("staleness.kind=constant")
 	if !c.Compress.Lossless() {
-		d.bring("compress.feedback=econtrol")
+		d.imply("compress.feedback=econtrol")
 	}
 }
 
-// needsFedFix reports whether a key is set that the default policy lacks and fedfix has. A config
-// without aggregate.kind then runs under fedfix.
+// needsFedFix reports whether s sets a key that fedfix has and the default policy lacks. A config
+// without aggregate.kind then uses fedfix.
 func (s settings) needsFedFix() bool {
 	return s.has("aggregate.window") || s.has("aggregate.weight_cap") && !s.has("aggregate.weights")
 }
 
-// suitsMemory reports whether every value that was set may stand beside an update memory.
-func (c *Config) suitsMemory(given settings) bool {
+// allowsUpdateMemory reports whether all explicit settings are compatible with an update memory.
+func (c *Config) allowsUpdateMemory(given settings) bool {
 	if c.Combines() {
 		return false
 	}
 	feedback, err := compress.Feedbacks.Get(given["compress.feedback"].text)
-	return (err != nil || estimates(feedback) || c.leavesOutNothing(given)) &&
-		given.allow("compress.memory", "mean") && given.allow("aggregate.weights", "share") && given.allow("staleness.kind", "constant")
+	return (err != nil || usesServerEstimate(feedback) || c.isFeedbackRedundant(given)) &&
+		given.isUnsetOr("compress.memory", "mean") && given.isUnsetOr("aggregate.weights", "share") &&
+		given.isUnsetOr("staleness.kind", "constant")
 }
 
-// allow reports whether key has this value or none.
-func (s settings) allow(key, value string) bool {
+// isUnsetOr reports whether key is unset or has the given value.
+func (s settings) isUnsetOr(key, value string) bool {
 	own, set := s[key]
 	return !set || own.text == value
 }
 
-// estimates reports whether clients send differences to what the server remembers of them.
-func estimates(f compress.Feedback) bool {
+// usesServerEstimate reports whether, under f, clients send differences from a server-side
+// estimate.
+func usesServerEstimate(f compress.Feedback) bool {
 	return compress.Config{Feedback: f}.ServerMemory().Memory != ""
 }
 
-// leavesOutNothing reports whether feedback none asks for nothing, since there is no compression. A
-// budget belongs to another feedback, and is a fault with none.
-func (c *Config) leavesOutNothing(given settings) bool {
+// isFeedbackRedundant reports whether compress.feedback none is irrelevant because nothing is
+// compressed. It is false if compress.budget is set, which must remain an error with none.
+func (c *Config) isFeedbackRedundant(given settings) bool {
 	return c.Compress.Lossless() && c.Compress.Feedback == compress.None{} && !given.has("compress.budget")
 }
 
-// learns reports whether all clients train one model.
-func (c *Config) learns() bool {
+// isLearningProblem reports whether all clients train one shared model.
+func (c *Config) isLearningProblem() bool {
 	switch c.Problem.Config.(type) {
 	case learn.Config, program.Config:
-		return !c.ownBlocks()
+		return !c.hasOwnedBlocks()
 	}
 	return false
 }
 
-// deriveCompression brings the feedback rule of lossy compressors: the one that lost the least at a
-// hundred times fewer bytes (docs/results.md). In rounds that is econtrol with the server's
-// mean memory, elsewhere ec.
-func (c *Config) deriveCompression(d defaults) {
-	if _, chosen := field(reflect.ValueOf(*c), "compress.down.density"); chosen { // every client starts from what is left
-		d.bring("compress.down.density=0.01")
-		d.bring("compress.down.values=fp32")
+// deriveCompressionDefaults adds the downlink defaults, and error feedback ec for lossy
+// compressors. Synchronous rounds get econtrol from deriveMemoryDefaults instead. These rules lost
+// the least accuracy at 100x compression (docs/results.md).
+func (c *Config) deriveCompressionDefaults(d impliedDefaults) {
+	// The downlink has its own defaults, because its error affects every client's starting model.
+	if _, chosen := lookupField(reflect.ValueOf(*c), "compress.down.density"); chosen {
+		d.imply("compress.down.density=0.01")
+		d.imply("compress.down.values=fp32")
 	}
 	if c.Compress.Lossless() {
 		return
 	}
-	d.bring("compress.feedback=ec")
+	d.imply("compress.feedback=ec")
 }
 
-// deriveBlocks brings the defaults for clients that each own a part of the vector, as in waterfill.
-// All of them take part, updates are applied whole, and the next difference contains what
-// compression left out.
-func (c *Config) deriveBlocks(d defaults) {
-	d.bring(fmt.Sprint("clients.concurrency=", c.Clients.Count))
-	d.bring("aggregate.weights=block")
-	d.bring("aggregate.alpha=1")
-	d.bring("aggregate.max_norm=0") // a client harms its own block only, and the last to converge are not too large
-	d.bring("staleness.kind=constant")
-	d.bring("compress.feedback=forget")
+// deriveBlockDefaults adds the defaults for clients that each own a block of the model, as in
+// waterfill. All clients take part, updates are applied at full weight, and error feedback is not
+// needed because the next difference includes the compression error.
+func (c *Config) deriveBlockDefaults(d impliedDefaults) {
+	d.imply(fmt.Sprint("clients.concurrency=", c.Clients.Count))
+	d.imply("aggregate.weights=block")
+	d.imply("aggregate.alpha=1")
+	d.imply("aggregate.max_norm=0") // a client can harm only its own block, and late convergers are not outliers
+	d.imply("staleness.kind=constant")
+	d.imply("compress.feedback=forget")
 }

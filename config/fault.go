@@ -14,13 +14,13 @@ import (
 	"weir/kind"
 )
 
-// Error is a fault of a config, with the file and line, or the --set, that caused it.
+// Error is a config error, with the file and line, or the --set argument, that caused it.
 type Error struct {
 	File  string // as given to Load; empty for a config that was not loaded
-	Line  int    // 0 where no line is to blame
-	Set   string // the --set argument that is to blame, instead of File and Line
-	Key   string // such as aggregate.window; empty for a fault of the whole file
-	Value string // as written; empty where it says nothing
+	Line  int    // 0 if the error has no specific line
+	Set   string // the offending --set argument, which replaces File and Line
+	Key   string // such as aggregate.window; empty for an error about the whole file
+	Value string // the value as written; empty if it is not relevant
 	Err   error  // describes a valid value
 }
 
@@ -29,7 +29,7 @@ func (e *Error) Error() string {
 	var parts []string
 	switch {
 	case e.Set != "":
-		parts = append(parts, "--set "+shorten(e.Set))
+		parts = append(parts, "--set "+truncate(e.Set))
 	case e.File != "" && e.Line > 0:
 		parts = append(parts, e.File+":"+strconv.Itoa(e.Line))
 	case e.File != "":
@@ -37,7 +37,7 @@ func (e *Error) Error() string {
 	}
 	setKey, _, _ := strings.Cut(e.Set, "=")
 	if e.Key != "" && e.Key != setKey {
-		parts = append(parts, shorten(e.Key))
+		parts = append(parts, truncate(e.Key))
 	}
 	if e.Value != "" && e.Set == "" {
 		parts = append(parts, strconv.Quote(e.Value))
@@ -47,8 +47,8 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// list joins faults in the order of their places, those of --set last.
-func list(faults []error) error {
+// joinErrors joins errors in line order, with those from --set last.
+func joinErrors(faults []error) error {
 	at := func(err error) int {
 		var e *Error
 		if errors.As(err, &e) && e.Set == "" {
@@ -60,83 +60,84 @@ func list(faults []error) error {
 	return errors.Join(faults...)
 }
 
-// place is where a key was set.
-type place struct {
-	line int
-	set  string // the --set argument, instead of a line
-	text string // a scalar as written
+// location records where a key was set, and the text of its value.
+type location struct {
+	line   int
+	setArg string // the --set argument, if the key was not set in a file
+	text   string // the value as written, if it is a scalar
 }
 
-// fault returns an *Error about the value of key at p.
-func (p place) fault(file, key string, err error) error {
-	e := &Error{Set: p.set, Key: key, Value: shorten(p.text), Err: err}
-	if p.set == "" {
+// newError returns an *Error about the value of key at this location.
+func (p location) newError(file, key string, err error) error {
+	e := &Error{Set: p.setArg, Key: key, Value: truncate(p.text), Err: err}
+	if p.setArg == "" {
 		e.File, e.Line = file, p.line
 	}
 	return e
 }
 
-// origin is the source of a config.
+// origin records the file that a config was loaded from, and the keys that were set explicitly.
 type origin struct {
-	file  string
-	given settings
+	file     string
+	explicit settings
 
-	fromFirstRelease bool // the file is a config.yaml that 0.1.0 wrote
+	fromFirstRelease bool // the file is a run's config.yaml written by release 0.1.0
 }
 
-// Fault returns an *Error about key at the place where it was set. It is for faults that are found
-// after loading, such as a missing data set.
+// Fault returns an *Error about key, located where the key was set. Use it for errors that are
+// found after loading, such as a missing data set.
 func (c Config) Fault(key, format string, args ...any) error {
-	return c.origin.fault(reflect.ValueOf(c), key, fmt.Errorf(format, args...))
+	return c.origin.newError(reflect.ValueOf(c), key, fmt.Errorf(format, args...))
 }
 
-// fault returns an *Error about key, which names a field of root, at the place where it was set.
-func (o *origin) fault(root reflect.Value, key string, err error) error {
+// newError returns an *Error about key, a field of root, located where it or its section was set.
+func (o *origin) newError(root reflect.Value, key string, err error) error {
 	e := &Error{Key: key, Err: err}
 	if o != nil {
 		e.File = o.file
-		p, own := o.given.at(key)
+		p, own := o.explicit.locationOf(key)
 		for at := key; !own && at != ""; {
-			at = parent(at)
-			if above, found := o.given.at(at); found {
+			at = parentKey(at)
+			if above, found := o.explicit.locationOf(at); found {
 				p = above
 				break
 			}
 		}
-		e.Line, e.Set = p.line, p.set
+		e.Line, e.Set = p.line, p.setArg
 		if own {
 			e.Value = p.text
 		}
 	}
 	if e.Value == "" {
-		if v, ok := field(root, key); ok && !kind.IsSection(v.Type()) && v.Kind() != reflect.Slice && v.Kind() != reflect.Map &&
+		if v, ok := lookupField(root, key); ok && !kind.IsSection(v.Type()) && v.Kind() != reflect.Slice && v.Kind() != reflect.Map &&
 			!v.IsZero() {
 			e.Value = kind.Text(v)
 		}
 	}
-	e.Value = shorten(e.Value)
+	e.Value = truncate(e.Value)
 	return e
 }
 
-// parent is the key above key: clients.durations for clients.durations[3], clients for
-// clients.durations.
-func parent(key string) string {
+// parentKey returns the key that contains key: clients.durations for clients.durations[3], and
+// clients for clients.durations.
+func parentKey(key string) string {
 	if at := strings.LastIndexAny(key, ".["); at >= 0 {
 		return key[:at]
 	}
 	return ""
 }
 
-func shorten(s string) string {
-	const longest = 100
-	if r := []rune(s); len(r) > longest {
-		return string(r[:longest]) + "..."
+func truncate(s string) string {
+	const maxRunes = 100
+	if r := []rune(s); len(r) > maxRunes {
+		return string(r[:maxRunes]) + "..."
 	}
 	return s
 }
 
-// oneOf lists the allowed values, and suggests the nearest to the given one.
-func oneOf(wrong string, allowed []string) string {
+// mustBeOneOf returns an error text that lists the allowed values and suggests the closest to
+// wrong.
+func mustBeOneOf(wrong string, allowed []string) string {
 	must := "must be " + allowed[0]
 	if len(allowed) > 1 {
 		must = "must be one of " + strings.Join(allowed, ", ")

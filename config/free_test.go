@@ -57,7 +57,7 @@ func TestArgs(t *testing.T) {
 	for set, want := range map[string]string{
 		"problem.args=3":                   "must be a section such as {depth: 3}",
 		"problem.command=python x.py":      "must be a list such as [python, train.py]",
-		"problem.args.x=!!binary aGVsbG8=": "anchors, aliases and tags are not part of a config",
+		"problem.args.x=!!binary aGVsbG8=": "YAML anchors, aliases and tags are not supported",
 	} {
 		if _, err := Load(path, []string{set}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("--set %s: got %v, want %s", set, err, want)

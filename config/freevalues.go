@@ -11,30 +11,30 @@ import (
 	"weir/ledger"
 )
 
-// freeScalar returns the conversion of values in sections that take anything, such as problem.args,
-// under the run's rules. The config must have been loaded.
-func (c *Config) freeScalar() func(text string) any {
+// freeFormParser returns the scalar parser for free-form sections, such as problem.args, under the
+// run's semantics version. The config must have been loaded.
+func (c *Config) freeFormParser() func(text string) any {
 	switch rules := c.Rules(); {
 	case rules == ledger.FirstRules:
-		return firstScalar
+		return parseScalarFirstRelease
 	case rules < ledger.RulesV4:
-		return scalar
+		return parseScalar
 	case c.origin.fromFirstRelease:
-		return scalarOrWhole
+		return parseScalarPreferringInts
 	}
-	return scalarOrCount
+	return parseScalarWithLargeInts
 }
 
-// convertFreeValues gives these sections, which were read by before, the types of the run's rules.
-// A section that a Go program has changed since stays as it is.
+// convertFreeValues re-parses the free-form sections, which were parsed with before, using the
+// run's parser. A section that a Go program has modified since loading is left unchanged.
 func (c *Config) convertFreeValues(before func(text string) any) {
-	for _, key := range freeKeys() {
-		own := c.origin.given[key]
+	for _, key := range freeFormSections() {
+		own := c.origin.explicit[key]
 		if own.node == nil {
 			continue
 		}
-		was, _ := anythingBy(own.node, before)         //nolint:errcheck // loading has told
-		now, _ := anythingBy(own.node, c.freeScalar()) //nolint:errcheck // the same
+		was, _ := decodeAnyWith(own.node, before)             //nolint:errcheck // already reported by load
+		now, _ := decodeAnyWith(own.node, c.freeFormParser()) //nolint:errcheck // already reported by load
 		kind.Walk(reflect.ValueOf(c).Elem(), "", func(name string, _ *kind.Key, v reflect.Value) {
 			if name == key && reflect.DeepEqual(v.Interface(), was) {
 				v.Set(reflect.ValueOf(now))
@@ -43,32 +43,32 @@ func (c *Config) convertFreeValues(before func(text string) any) {
 	}
 }
 
-// largeCount matches the ways in which people write large whole numbers: 1e6 and 1_000_000.
-var largeCount = regexp.MustCompile(`^[-+]?(?:[0-9]+[eE]\+?[0-9]+|[1-9][0-9]{0,2}(?:_[0-9]{3})+)$`)
+// largeIntegerPattern matches the usual notations for large integers: 1e6 and 1_000_000.
+var largeIntegerPattern = regexp.MustCompile(`^[-+]?(?:[0-9]+[eE]\+?[0-9]+|[1-9][0-9]{0,2}(?:_[0-9]{3})+)$`)
 
-// scalarOrCount is scalar, except that 1e3 and 1_000 are whole numbers. A number with a decimal
-// point stays a float: libraries give 1.0 and 1 different meanings.
-func scalarOrCount(text string) any {
-	if largeCount.MatchString(text) {
-		if n, err := strconv.ParseInt(whole(strings.ReplaceAll(text, "_", "")), 10, 64); err == nil {
+// parseScalarWithLargeInts is like parseScalar, but reads 1e3 and 1_000 as integers. A number with
+// a decimal point stays a float, because libraries give 1.0 and 1 different meanings.
+func parseScalarWithLargeInts(text string) any {
+	if largeIntegerPattern.MatchString(text) {
+		if n, err := strconv.ParseInt(normaliseInteger(strings.ReplaceAll(text, "_", "")), 10, 64); err == nil {
 			return n
 		}
 	}
-	return scalar(text)
+	return parseScalar(text)
 }
 
-// scalarOrWhole is scalarOrCount for a config.yaml of 0.1.0, which has 1000.0 where its trainer got
-// the whole number.
-func scalarOrWhole(text string) any {
-	if n, err := strconv.ParseInt(whole(text), 10, 64); err == nil {
+// parseScalarPreferringInts also reads 1000.0 as an integer. Release 0.1.0 wrote that form to
+// config.yaml for values that its trainer received as integers.
+func parseScalarPreferringInts(text string) any {
+	if n, err := strconv.ParseInt(normaliseInteger(text), 10, 64); err == nil {
 		return n
 	}
-	return scalarOrCount(text)
+	return parseScalarWithLargeInts(text)
 }
 
-// firstScalar returns the value of a text without quotes as 0.1.0 read it.
-func firstScalar(text string) any {
-	if scalar(text) == nil {
+// parseScalarFirstRelease converts an unquoted scalar as release 0.1.0 did.
+func parseScalarFirstRelease(text string) any {
+	if parseScalar(text) == nil {
 		return nil
 	}
 	if v, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// odd are texts in YAML that no one would write.
-var odd = []string{
+// unusualYAML are texts in YAML that no one would write.
+var unusualYAML = []string{
 	"", "seed: 1", "clients: {durations: [1, 2]}", "a: &a [*a]", "? x\n: y", "<<: {a: 1}", "- - - -", "a: |\n  b",
 	"a: &a [x, x]\nb: &b [*a, *a, *a, *a, *a, *a, *a, *a]\nc: &c [*b, *b, *b, *b, *b, *b, *b, *b]\nd: [*c, *c, *c, *c, *c, *c, *c, *c]",
 }
@@ -16,7 +16,7 @@ var odd = []string{
 // FuzzLoad reads any text as a config: the answer is a config, which is written and read again, or
 // faults.
 func FuzzLoad(f *testing.F) {
-	for _, text := range odd {
+	for _, text := range unusualYAML {
 		f.Add(text, "seed=1")
 	}
 	files, err := filepath.Glob("../configs/*.yaml")
@@ -51,7 +51,7 @@ func FuzzLoad(f *testing.F) {
 // FuzzCluster reads any text as a cluster file: the answer is faults, or a cluster whose nodes and
 // workers are found by their names.
 func FuzzCluster(f *testing.F) {
-	for _, text := range append(odd, threeNodes,
+	for _, text := range append(unusualYAML, threeNodes,
 		threeNodes+"timeouts: {heartbeat: 1s, election: 2s}\nnats: {url: \"tls://a:4222,tls://b:4222\", credentials: x.creds}") {
 		f.Add(text)
 	}

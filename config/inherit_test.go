@@ -94,7 +94,7 @@ func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
 		if got := run.Problem.Config.(program.Config).Args["a"]; !reflect.DeepEqual(got, want) {
 			t.Errorf("rules %d: got %#v, want %#v", rules, got, want)
 		}
-		path := filepath.Join(t.TempDir(), written)
+		path := filepath.Join(t.TempDir(), storedConfigName)
 		if err := os.WriteFile(path, run.Written(), 0o666); err != nil {
 			t.Fatal(err)
 		}
@@ -103,8 +103,9 @@ func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
 			t.Errorf("rules %d, resumed: rules %d, %+v, %v", rules, resumed.Rules(), resumed.Problem, err)
 		}
 	}
-	// 0.1.0 wrote 1000.0 for what it gave to trainers as 1000. A new run from its file gets that too.
-	stored := loadText(t, written, string(loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1000.0}}").YAML()))
+	// 0.1.0 wrote 1000.0 for what it gave to trainers as 1000. A new run from its file gets that
+	// too.
+	stored := loadText(t, storedConfigName, string(loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1000.0}}").YAML()))
 	if got := stored.Problem.Config.(program.Config).Args["rows"]; got != int64(1000) {
 		t.Errorf("from a config.yaml of 0.1.0: got %#v, want 1000", got)
 	}

@@ -27,19 +27,19 @@ func (c Config) Ledger() ledger.Config {
 	return l
 }
 
-// Fleet returns the clients' simulated machines. Measured ones need the description of the problem,
-// if its rounds can be compared by their samples.
+// Fleet returns the clients' simulated machines. Measured machines need the problem's description
+// d, to scale a round's time by its number of samples if the problem can predict that number.
 func (c Config) Fleet(d *problem.Description) *fleet.Fleet {
 	w := fleet.Work{Budget: c.Local.Budget, Steps: c.Local.StepsBySpeed}
 	if p, planned := c.Problem.Config.(problem.Planned); planned && d != nil {
 		w.Samples = func(client int, epochs float64, steps int) int {
-			return p.Plan(c.local(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})
+			return p.Plan(c.localSettings(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})
 		}
 	}
 	return fleet.New(c.Clients, c.Seed, w)
 }
 
-// InFlight is the number of clients that work at the same time.
+// InFlight returns the effective concurrency: the number of clients that train at the same time.
 func (c Config) InFlight() int {
 	if c.Clients.Concurrency == 0 {
 		return c.Clients.Count

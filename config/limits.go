@@ -15,19 +15,19 @@ import (
 	"weir/internal/bom"
 )
 
-// Limits of every YAML file that people write. A file past one of them is refused before it takes
-// much memory.
+// These limits apply to every user-written YAML file. A file that exceeds one is rejected before it
+// can use much memory.
 const (
-	maxFile   = 16 << 20
-	maxDepth  = 64
-	maxLines  = 1_000_000
-	maxValues = 1_000_000 // keys, and elements of lists
-	maxKeys   = 100_000
-	maxFaults = 20 // that are listed
+	maxFileBytes      = 16 << 20
+	maxNestingDepth   = 64
+	maxLines          = 1_000_000
+	maxValues         = 1_000_000 // keys plus list elements
+	maxKeys           = 100_000
+	maxReportedErrors = 20 // further errors are dropped
 )
 
-// stdin is the path of a file that comes from the standard input.
-const stdin = "-"
+// stdinPath is the path that stands for standard input.
+const stdinPath = "-"
 
 // ReadFile returns the text of a YAML file in UTF-8, without a byte order mark.
 func ReadFile(path string) ([]byte, error) {
@@ -35,7 +35,7 @@ func ReadFile(path string) ([]byte, error) {
 		return []byte(Quickstart), nil
 	}
 	f, err := os.Stdin, error(nil)
-	if path != stdin {
+	if path != stdinPath {
 		f, err = os.Open(path)
 	}
 	if err != nil {
@@ -46,18 +46,18 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // nothing was written
-	b, err := io.ReadAll(io.LimitReader(bom.Reader(f), maxFile+1))
-	if err == nil && len(b) > maxFile {
-		return nil, errTooLong
+	b, err := io.ReadAll(io.LimitReader(bom.Reader(f), maxFileBytes+1))
+	if err == nil && len(b) > maxFileBytes {
+		return nil, errFileTooLarge
 	}
 	return bytes.TrimPrefix(b, []byte("\ufeff")), err
 }
 
-var errTooLong = fmt.Errorf("is longer than %d MiB: not a config", maxFile>>20)
+var errFileTooLarge = fmt.Errorf("is larger than the limit of %d MiB for a config", maxFileBytes>>20)
 
-// excess refuses a text with too many lines, keys or values. It counts the signs that come before
-// or after them, so it may count too many in long texts, and never too few.
-func excess(text []byte) error {
+// checkSizeLimits rejects a text with too many lines, keys or values. It counts punctuation instead
+// of parsing, so it can overcount within long strings, but never undercounts.
+func checkSizeLimits(text []byte) error {
 	lines := bytes.Count(text, []byte("\n"))
 	keys := bytes.Count(text, []byte(": ")) + bytes.Count(text, []byte(":\n")) + bytes.Count(text, []byte("? "))
 	values := bytes.Count(
@@ -74,8 +74,8 @@ func excess(text []byte) error {
 		[]byte("- "),
 	) + keys
 	switch {
-	case len(text) > maxFile:
-		return errTooLong
+	case len(text) > maxFileBytes:
+		return errFileTooLarge
 	case lines > maxLines:
 		return fmt.Errorf("has more than %d lines", maxLines)
 	case keys > maxKeys:
@@ -86,47 +86,47 @@ func excess(text []byte) error {
 	return nil
 }
 
-// version matches a directive before a document, such as %YAML 1.2, which changes nothing.
-var version = regexp.MustCompile(`\A(?:[ \t]*(?:#[^\n]*)?\r?\n)*%YAML +1\.\d+`)
+// yamlDirective matches a leading version directive such as %YAML 1.2, which is ignored.
+var yamlDirective = regexp.MustCompile(`\A(?:[ \t]*(?:#[^\n]*)?\r?\n)*%YAML +1\.\d+`)
 
-// parse returns the one value that a YAML text holds, nil if it holds none.
-func parse(text []byte) (*yaml.Node, error) {
-	if err := excess(text); err != nil {
+// parseYAML returns the root node of a YAML text, or nil if the text is empty.
+func parseYAML(text []byte) (*yaml.Node, error) {
+	if err := checkSizeLimits(text); err != nil {
 		return nil, err
 	}
-	if at := version.FindIndex(text); at != nil {
+	if at := yamlDirective.FindIndex(text); at != nil {
 		text = bytes.Replace(text, []byte("%"), []byte("#"), 1)
 	}
-	root, err := document(text)
-	if bytes.Contains(text, []byte("\u00a0")) && (err != nil || pasted(root)) {
-		return document(bytes.ReplaceAll(text, []byte("\u00a0"), []byte(" ")))
+	root, err := parseDocument(text)
+	if bytes.Contains(text, []byte("\u00a0")) && (err != nil || hasMisplacedNBSP(root)) {
+		return parseDocument(bytes.ReplaceAll(text, []byte("\u00a0"), []byte(" ")))
 	}
 	return root, err
 }
 
-// pasted reports whether no-break spaces, which come with text from web pages, stand where YAML
-// wants spaces. Inside a text they are letters like others.
-func pasted(n *yaml.Node) bool {
+// hasMisplacedNBSP reports whether no-break spaces, typically pasted from a web page, appear where
+// YAML expects ordinary spaces. Inside a string they are normal characters.
+func hasMisplacedNBSP(n *yaml.Node) bool {
 	if n == nil {
 		return false
 	}
-	if n.Kind == yaml.ScalarNode && !quoted(n) {
+	if n.Kind == yaml.ScalarNode && !isQuoted(n) {
 		return strings.Trim(n.Value, "\u00a0") != n.Value || strings.Contains(n.Value, ":\u00a0") || strings.Contains(n.Value, "\u00a0#")
 	}
 	for _, c := range n.Content {
-		if pasted(c) {
+		if hasMisplacedNBSP(c) {
 			return true
 		}
 	}
 	return false
 }
 
-// document parses a text that has at most one document.
-func document(text []byte) (*yaml.Node, error) {
+// parseDocument parses a text that contains at most one non-empty YAML document.
+func parseDocument(text []byte) (*yaml.Node, error) {
 	in, err := yaml.NewLoader(
 		bytes.NewReader(text),
 		yaml.WithUniqueKeys(false),
-		yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthValue(maxDepth))),
+		yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthValue(maxNestingDepth))),
 	)
 	if err != nil {
 		return nil, err
@@ -138,19 +138,19 @@ func document(text []byte) (*yaml.Node, error) {
 		if errors.Is(err, io.EOF) {
 			return body, nil
 		} else if err != nil {
-			return nil, syntax(text, err)
+			return nil, newSyntaxError(text, err)
 		}
-		if len(doc.Content) == 0 || doc.Content[0].Kind == yaml.ScalarNode && doc.Content[0].Value == "" && !quoted(doc.Content[0]) {
-			continue // an empty one
+		if len(doc.Content) == 0 || doc.Content[0].Kind == yaml.ScalarNode && doc.Content[0].Value == "" && !isQuoted(doc.Content[0]) {
+			continue // skip empty documents
 		}
 		if body != nil {
-			return nil, &syntaxError{doc.Content[0].Line, "a config is one document: nothing may follow the line ---"}
+			return nil, &syntaxError{doc.Content[0].Line, "a config must be a single YAML document: remove the --- separator"}
 		}
 		body = doc.Content[0]
 	}
 }
 
-// syntaxError is a fault of a text that is not YAML, or not the part of YAML that files have here.
+// syntaxError reports invalid YAML, or YAML that configs do not support.
 type syntaxError struct {
 	line int
 	text string
@@ -158,25 +158,25 @@ type syntaxError struct {
 
 func (e *syntaxError) Error() string { return e.text }
 
-// syntax names the line of an error, the last one for what has no end.
-func syntax(text []byte, err error) error {
+// newSyntaxError adds a line to a parser error. An unterminated construct gets the last line.
+func newSyntaxError(text []byte, err error) error {
 	var at *yaml.LoadError
 	if !errors.As(err, &at) {
 		return fmt.Errorf("is not YAML: %w", err)
 	}
 	last := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
-	line, what := min(at.Mark.Line, last), at.Message
-	there := string(bytes.Split(text, []byte("\n"))[max(line, 1)-1])
-	switch indent := there[:len(there)-len(strings.TrimLeft(there, " \t"))]; {
-	case strings.Contains(what, "max depth"):
-		return &syntaxError{line, fmt.Sprintf("is nested more than %d deep", maxDepth)}
+	line, message := min(at.Mark.Line, last), at.Message
+	lineText := string(bytes.Split(text, []byte("\n"))[max(line, 1)-1])
+	switch indent := lineText[:len(lineText)-len(strings.TrimLeft(lineText, " \t"))]; {
+	case strings.Contains(message, "max depth"):
+		return &syntaxError{line, fmt.Sprintf("is nested more than %d deep", maxNestingDepth)}
 	case strings.Contains(indent, "\t"):
-		return &syntaxError{line, "is indented by a tab: YAML wants spaces"}
-	case strings.HasPrefix(there[len(indent):], "```"):
-		return &syntaxError{line, "is a mark of Markdown: leave out such lines"}
+		return &syntaxError{line, "is indented with a tab: YAML requires spaces"}
+	case strings.HasPrefix(lineText[len(indent):], "```"):
+		return &syntaxError{line, "is a Markdown code fence: remove the line"}
 	}
 	if at.ContextMsg != "" {
-		what = at.ContextMsg + ": " + what
+		message = at.ContextMsg + ": " + message
 	}
-	return &syntaxError{line, "is not YAML: " + what}
+	return &syntaxError{line, "is not YAML: " + message}
 }

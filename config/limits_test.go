@@ -16,11 +16,11 @@ func TestFreeValues(t *testing.T) {
 		"0x10": int64(16), "0o10": int64(8), "1_000": "1_000", "2026-12-23": "2026-12-23", "1:30": "1:30", "+": "+", "-": "-",
 		".inf": math.Inf(1), "-.INF": math.Inf(-1), "inf": "inf", "1e999": math.Inf(1),
 	} {
-		if got := scalar(text); !reflect.DeepEqual(got, want) {
+		if got := parseScalar(text); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is %T %v, not %T %v", text, got, got, want, want)
 		}
 	}
-	if got := fmt.Sprint(scalar("12345678901234567890")); got != "12345678901234567890" {
+	if got := fmt.Sprint(parseScalar("12345678901234567890")); got != "12345678901234567890" {
 		t.Errorf("a large number is %s", got)
 	}
 }
@@ -31,7 +31,7 @@ func TestNamesOfFreeValuesAreWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	args, _ := field(reflect.ValueOf(c), "problem.args")
+	args, _ := lookupField(reflect.ValueOf(c), "problem.args")
 	want := map[string]any{
 		"layers[0]": int64(5), "a.b": int64(2), "key": 1., "new": true,
 		"lr": map[string]any{"enc.w": .2, "enc": int64(3), "dec": map[string]any{"w": int64(4)}},
@@ -40,7 +40,7 @@ func TestNamesOfFreeValuesAreWhole(t *testing.T) {
 		t.Errorf("got  %v\nwant %v", args.Interface(), want)
 	}
 	again, err := load("x.yaml", c.YAML(), nil)
-	if got, _ := field(reflect.ValueOf(again), "problem.args"); err != nil || !reflect.DeepEqual(got.Interface(), want) {
+	if got, _ := lookupField(reflect.ValueOf(again), "problem.args"); err != nil || !reflect.DeepEqual(got.Interface(), want) {
 		t.Errorf("written and read again: %v, %v", got, err)
 	}
 }
@@ -71,7 +71,7 @@ func TestManyFaults(t *testing.T) {
 		fmt.Fprintf(&text, "key%d: 1\n", i)
 	}
 	_, err := read(t, text.String())
-	if n := strings.Count(fmt.Sprint(err), "\n"); n != maxFaults-1 {
+	if n := strings.Count(fmt.Sprint(err), "\n"); n != maxReportedErrors-1 {
 		t.Errorf("%d faults", n+1)
 	}
 }

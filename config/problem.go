@@ -11,20 +11,21 @@ import (
 	"weir/kind"
 	"weir/ledger"
 	"weir/problem"
-	_ "weir/problem/none" // adds its kind
+	_ "weir/problem/none" // registers its kind
 	"weir/problem/program"
-	_ "weir/problem/quadratic" // adds its kind
-	_ "weir/problem/waterfill" // adds its kind
+	_ "weir/problem/quadratic" // registers its kind
+	_ "weir/problem/waterfill" // registers its kind
 )
 
-// endsWithin is the time that the processes of a problem have to end before it is open.
-const endsWithin = 500 * time.Millisecond
+// openCancelTimeout is how long a cancelled OpenProblem waits for the problem's processes to exit.
+const openCancelTimeout = 500 * time.Millisecond
 
-// OpenProblem returns the problem that c describes: a problem.Problem[float32] or a
-// problem.Problem[float64]. Faults are those of Fault. Close the problem with problem.Close.
+// OpenProblem opens the problem that c describes: a problem.Problem[float32] or a
+// problem.Problem[float64]. Errors about a key are located as by Fault. Close the problem with
+// problem.Close.
 //
-// Reading data can take minutes. Once ctx is done, OpenProblem returns its error, and what is still
-// being read is closed when it is there.
+// Reading data can take minutes. If ctx is cancelled, OpenProblem returns its error, and closes the
+// problem in the background once it has loaded.
 func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error) {
 	type result struct {
 		problem any
@@ -43,7 +44,7 @@ func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error
 	select {
 	case r := <-opened:
 		return r.problem, r.err
-	case <-time.After(endsWithin):
+	case <-time.After(openCancelTimeout):
 	}
 	go func() {
 		if r := <-opened; r.err == nil {
@@ -54,15 +55,15 @@ func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error
 }
 
 func (c Config) openProblem(ctx context.Context, on problem.Machine) (any, error) {
-	p, err := c.Problem.Open(ctx, c.run(on))
-	return p, c.placed(err)
+	p, err := c.Problem.Open(ctx, c.problemRun(on))
+	return p, c.withLocation(err)
 }
 
-func (c Config) run(on problem.Machine) problem.Run {
+func (c Config) problemRun(on problem.Machine) problem.Run {
 	r := problem.Run{
 		Name: c.Name, Clients: c.Clients.Count, Seed: c.Seed, Machine: on, Validation: c.Evaluate.Split == "validation",
 		Target: c.Stop.Target.Metric, Best: c.Checkpoint.Best,
-		Local: c.local(), Rules: problem.RulesNumbered(uint8(c.Rules())),
+		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
 	if c.Rules() >= ledger.RulesV4 {
 		r.Start = string(c.Problem.Start)
@@ -73,31 +74,31 @@ func (c Config) run(on problem.Machine) problem.Run {
 	return r
 }
 
-// placed returns the fault of a key with the place where it was set, and other errors as they are.
-func (c Config) placed(err error) error {
+// withLocation adds to a *kind.Fault the location where its key was set. Other errors pass through.
+func (c Config) withLocation(err error) error {
 	if f := new(kind.Fault); errors.As(err, &f) {
 		return c.Fault(f.Key, "%w", f.Err)
 	}
 	return err
 }
 
-// Described is a problem, or its description.
+// Described is an open problem, or only its description.
 type Described = program.Described
 
-// OpenCombiner starts the program that combines the updates of a run of p, and returns nil if the
-// config has none. Close it with problem.Close, unless it is p.
+// OpenCombiner starts the user's aggregation program for a run of p, or returns nil if the config
+// has none. Close the result with problem.Close, unless it is p itself.
 func OpenCombiner[T problem.Float](ctx context.Context, c Config, on problem.Machine, p Described) (problem.Combiner[T], error) {
 	by, combines := c.Aggregate.Combine.(aggregate.ByProgram)
 	if !combines {
 		return nil, nil //nolint:nilnil // the config has none
 	}
-	run := c.run(on)
+	run := c.problemRun(on)
 	combiner, err := program.OpenCombiner[T](ctx, by, c.Problem.Config, &run, p)
-	return combiner, c.placed(err)
+	return combiner, c.withLocation(err)
 }
 
-// local returns the problem's part of the section local.
-func (c Config) local() problem.Local {
+// localSettings returns the part of the local section that the problem uses.
+func (c Config) localSettings() problem.Local {
 	l := c.Local
 	return problem.Local{
 		LR: l.LR, Momentum: l.Momentum, WeightDecay: l.WeightDecay, Clip: l.Clip, Prox: l.Prox,
@@ -105,7 +106,7 @@ func (c Config) local() problem.Local {
 	}
 }
 
-// Open is OpenProblem for a problem whose arithmetic is known.
+// Open is like OpenProblem, for a caller that knows the problem's float type.
 func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (problem.Problem[T], error) {
 	opened, err := c.OpenProblem(ctx, on)
 	if err != nil {
@@ -114,18 +115,18 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 	p, ok := opened.(problem.Problem[T])
 	if !ok {
 		return nil, errors.Join(
-			fmt.Errorf("problem.kind: %q: %T must be a problem of %T", problem.Kinds.NameOf(c.Problem.Config), opened, T(0)),
+			fmt.Errorf("problem.kind: %q: opened %T, expected a problem with %T values", problem.Kinds.NameOf(c.Problem.Config), opened, T(0)),
 			problem.Close(opened),
 		)
 	}
 	return p, nil
 }
 
-// Fits returns the difference between the config and the problem that was opened for it. Every
-// client must hold data. In a private description 0 stands for a client of another worker.
+// Fits returns an error if the opened problem does not match the config. Every client must have
+// data. In a private description, a sample count of 0 marks a client of another worker.
 func (c Config) Fits(d *problem.Description) error {
 	if n := d.Clients(); n != c.Clients.Count {
-		return c.Fault("clients.count", "must be %d: the problem has data for as many", n)
+		return c.Fault("clients.count", "must be %d, the number of clients that the problem has data for", n)
 	}
 	for _, k := range []Setting{{"stop.target.metric", c.Stop.Target.Metric}, {"checkpoint.best", c.Checkpoint.Best}} {
 		measured := slices.ContainsFunc(d.Measures, func(m problem.Measure) bool { return m.Name == k.Value })
@@ -133,11 +134,11 @@ func (c Config) Fits(d *problem.Description) error {
 			return c.Fault(k.Key, "%q: must be %s, which the trainer measures", k.Value, d.MeasureNames())
 		}
 		if d.IsNeutral(k.Value) {
-			return c.Fault(k.Key, "%q: the trainer says that it is better neither up nor down: take %s", k.Value, d.Measures[0].Name)
+			return c.Fault(k.Key, "%q: the trainer declares that this metric improves neither up nor down: take %s", k.Value, d.Measures[0].Name)
 		}
 	}
 	if i := slices.IndexFunc(d.Samples, func(n int) bool { return n < 0 || n == 0 && !d.Private }); i >= 0 {
-		return c.Fault("clients.count", "client %d of %d holds no data: take fewer clients or another partition", i, c.Clients.Count)
+		return c.Fault("clients.count", "client %d of %d holds no data: use fewer clients or another partition", i, c.Clients.Count)
 	}
 	return nil
 }

@@ -5,17 +5,17 @@ import (
 	"os"
 )
 
-// Quickstart is the config of a first run, which needs no other file.
+// Quickstart is the text of the built-in example config, which needs no other file.
 //
 //go:embed quickstart.yaml
 var Quickstart string
 
-const quickstart = "quickstart"
+const quickstartName = "quickstart"
 
-// isQuickstart reports whether a path stands for Quickstart. Who has a file of that name means the
-// file.
+// isQuickstart reports whether path refers to the built-in Quickstart config. A file with that
+// name takes precedence.
 func isQuickstart(path string) bool {
-	if path != quickstart {
+	if path != quickstartName {
 		return false
 	}
 	there, err := os.Stat(path)

@@ -20,51 +20,51 @@ import (
 	"weir/kind"
 )
 
-// reader fills a struct with settings.
-type reader struct {
-	file   string
-	given  settings
-	taken  map[string]bool // by key of the struct: whether its setting could be read
-	free   []string        // keys of sections that take anything
-	faults []error
+// decoder fills a struct from settings.
+type decoder struct {
+	file         string
+	values       settings
+	parsedOK     map[string]bool // for each struct key that has a setting: whether it was parsed successfully
+	freeFormKeys []string        // the free-form sections that were decoded
+	errs         []error
 }
 
-// decode fills the struct that root points to. Keys that the struct lacks are reported by unknown.
-func decode(root any, file string, given settings) *reader {
-	r := &reader{file: file, given: given, taken: map[string]bool{}}
-	r.fill(reflect.ValueOf(root).Elem(), "")
+// decode fills the struct that root points to. Call checkUnknownKeys to report keys that it lacks.
+func decode(root any, file string, given settings) *decoder {
+	r := &decoder{file: file, values: given, parsedOK: map[string]bool{}}
+	r.decodeStruct(reflect.ValueOf(root).Elem(), "")
 	return r
 }
 
-func (r *reader) fill(v reflect.Value, section string) {
-	kind.Walk(v, section, func(key string, k *kind.Key, v reflect.Value) { r.into(v, key, k) })
+func (r *decoder) decodeStruct(v reflect.Value, section string) {
+	kind.Walk(v, section, func(key string, k *kind.Key, v reflect.Value) { r.decodeKey(v, key, k) })
 }
 
-// into reads the setting of key, if there is one, into v.
-func (r *reader) into(v reflect.Value, key string, k *kind.Key) {
-	if s, given := r.given[key]; given {
-		r.read(v, key, k, s)
+// decodeKey decodes the setting of key into v, if the key is set.
+func (r *decoder) decodeKey(v reflect.Value, key string, k *kind.Key) {
+	if s, given := r.values[key]; given {
+		r.decodeAndRecord(v, key, k, s)
 	}
 }
 
-func (r *reader) read(v reflect.Value, key string, k *kind.Key, s setting) {
-	err := r.value(v, key, k, &s)
-	r.taken[key] = err == nil
+func (r *decoder) decodeAndRecord(v reflect.Value, key string, k *kind.Key, s setting) {
+	err := r.decodeValue(v, key, k, &s)
+	r.parsedOK[key] = err == nil
 	if err != nil {
-		r.faults = few(r.faults, s.fault(r.file, key, err))
+		r.errs = appendLimited(r.errs, s.newError(r.file, key, err))
 	}
 }
 
-// value reads a setting into v. Its error describes a valid value.
-func (r *reader) value(v reflect.Value, key string, k *kind.Key, s *setting) error {
+// decodeValue decodes a setting into v. Its error describes a valid value.
+func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setting) error {
 	isMap, isList := false, false
 	if n := s.node; n != nil {
 		isMap, isList = n.Kind == yaml.MappingNode, n.Kind == yaml.SequenceNode
-		if err := refuse(n); err != nil {
+		if err := checkPlainNode(n); err != nil {
 			s.text = ""
 			return err
 		}
-		if n.Kind == yaml.ScalarNode && !quoted(n) && scalar(n.Value) == nil {
+		if n.Kind == yaml.ScalarNode && !isQuoted(n) && parseScalar(n.Value) == nil {
 			s.text = ""
 			return errors.New("has no value")
 		}
@@ -72,25 +72,25 @@ func (r *reader) value(v reflect.Value, key string, k *kind.Key, s *setting) err
 	switch {
 	case kind.IsSection(v.Type()):
 		if !isMap {
-			return fmt.Errorf("must be a section with the keys %s", strings.Join(names(v.Type()), ", "))
+			return fmt.Errorf("must be a section with the keys %s", strings.Join(keyNames(v.Type()), ", "))
 		}
 	case v.Kind() == reflect.Map:
 		if !isMap {
 			return errors.New("must be a section such as {depth: 3}")
 		}
-		r.free = append(r.free, key)
-		if all, err := anything(s.node); err == nil { // else the source has told
+		r.freeFormKeys = append(r.freeFormKeys, key)
+		if all, err := decodeAny(s.node); err == nil { // otherwise the source has already reported the error
 			v.Set(reflect.ValueOf(all))
 		}
 	case v.Kind() == reflect.Slice, v.Kind() == reflect.Array:
 		if !isList {
 			return fmt.Errorf("must be a list such as %s", cmp.Or(k.Example, "[1, 2]"))
 		}
-		return r.list(v, key, k, *s)
+		return r.decodeList(v, key, k, *s)
 	case isMap || isList:
 		return errors.New("must be a single value, not a list or a section")
 	default:
-		err := readScalar(v, s.text, s.node != nil && quoted(s.node))
+		err := readScalar(v, s.text, s.node != nil && isQuoted(s.node))
 		if err != nil && v.Kind() == reflect.Float64 && k.Unit != "" {
 			err = fmt.Errorf("%w of %s", err, k.Unit)
 		}
@@ -99,46 +99,46 @@ func (r *reader) value(v reflect.Value, key string, k *kind.Key, s *setting) err
 	return nil
 }
 
-func (r *reader) list(v reflect.Value, key string, k *kind.Key, s setting) error {
+func (r *decoder) decodeList(v reflect.Value, key string, k *kind.Key, s setting) error {
 	n := len(s.node.Content)
 	items := v
 	if v.Kind() == reflect.Slice {
 		items = reflect.MakeSlice(v.Type(), n, n)
 	} else if n > v.Len() {
-		return fmt.Errorf("must be a list of at most %d", v.Len())
+		return fmt.Errorf("must be a list of at most %d elements", v.Len())
 	}
 	for i := range n {
 		name := fmt.Sprintf("%s[%d]", key, i)
-		r.read(items.Index(i), name, k, s.element(i))
+		r.decodeAndRecord(items.Index(i), name, k, s.element(i))
 		if kind.IsSection(v.Type().Elem()) {
-			r.fill(items.Index(i), name)
+			r.decodeStruct(items.Index(i), name)
 		}
 	}
 	v.Set(items)
 	return nil
 }
 
-// unknown adds a fault for every key that is not in the schema. An unknown section is one fault.
-func (r *reader) unknown(s schema) {
-	over := map[string]bool{} // keys below these are skipped
-	for _, key := range slices.Sorted(maps.Keys(r.given)) {
-		taken, met := r.taken[key]
+// checkUnknownKeys records an error for every key not in the schema, and one per unknown section.
+func (r *decoder) checkUnknownKeys(s schema) {
+	skipped := map[string]bool{} // keys below these are skipped
+	for _, key := range slices.Sorted(maps.Keys(r.values)) {
+		parsed, visited := r.parsedOK[key]
 		switch {
-		case over[parent(key)] || met && !taken || slices.Contains(r.free, key):
-			over[key] = true
-		case !met && !s.has(key):
-			over[key] = true
-			at := r.given[key].place
-			at.text = "" // the value is not to blame
-			r.faults = few(r.faults, at.fault(r.file, key, errors.New(s.suggest(key))))
-			if len(r.faults) == maxFaults {
+		case skipped[parentKey(key)] || visited && !parsed || slices.Contains(r.freeFormKeys, key):
+			skipped[key] = true
+		case !visited && !s.has(key):
+			skipped[key] = true
+			at := r.values[key].location
+			at.text = "" // the error is about the key, so omit the value
+			r.errs = appendLimited(r.errs, at.newError(r.file, key, errors.New(s.suggest(key))))
+			if len(r.errs) == maxReportedErrors {
 				return
 			}
 		}
 	}
 }
 
-func names(section reflect.Type) []string {
+func keyNames(section reflect.Type) []string {
 	var names []string
 	for _, k := range kind.Keys(section) {
 		names = append(names, k.Name)
@@ -146,28 +146,28 @@ func names(section reflect.Type) []string {
 	return names
 }
 
-// schema lists all keys of a struct, of all kinds.
+// schema lists all keys of a struct, including the keys of every kind.
 type schema []kind.Described
 
 // Describe lists every key of a config with its default, and the kinds that have it.
 func Describe() []kind.Described { return slices.Clone(allKeys()) }
 
-// Suggest says what is wrong with an unknown key, and suggests a known one.
+// Suggest returns the error text for an unknown key, with a suggestion for a known one.
 func Suggest(key string) string { return allKeys().suggest(key) }
 
-// allKeys is the schema of a config.
-var allKeys = sync.OnceValue(func() schema { return kind.Describe(plain()) })
+// allKeys returns the schema of Config.
+var allKeys = sync.OnceValue(func() schema { return kind.Describe(baseDefaults()) })
 
-// index matches the index of a list's element in a key.
-var index = regexp.MustCompile(`\[\d+\]`)
+// listIndexPattern matches a list index such as [3] in a key.
+var listIndexPattern = regexp.MustCompile(`\[\d+\]`)
 
 func (s schema) has(key string) bool {
-	key = index.ReplaceAllString(key, "")
+	key = listIndexPattern.ReplaceAllString(key, "")
 	return slices.ContainsFunc(s, func(d kind.Described) bool { return d.Name == key })
 }
 
-// names lists the keys of a section, without its name.
-func (s schema) names(section string) []string {
+// keysIn lists the keys directly in a section, without the section prefix.
+func (s schema) keysIn(section string) []string {
 	var names []string
 	for _, d := range s {
 		if name := d.Key.Name; kind.Join(section, name) == d.Name && !slices.Contains(names, name) {
@@ -177,17 +177,17 @@ func (s schema) names(section string) []string {
 	return names
 }
 
-// suggest suggests a key for an unknown one: the nearest in its section, the same name in another
-// section, or else all keys of its section.
+// suggest returns the error text for an unknown key. It offers the closest key in the same section,
+// or a key with the same name in another section, or else lists all keys of the section.
 func (s schema) suggest(key string) string {
-	for above := parent(key); above != ""; above = parent(above) {
+	for above := parentKey(key); above != ""; above = parentKey(above) {
 		if !s.has(above) {
 			key = above
 		}
 	}
-	section := index.ReplaceAllString(parent(key), "")
-	name := strings.TrimPrefix(key[len(parent(key)):], ".")
-	known := s.names(section)
+	section := listIndexPattern.ReplaceAllString(parentKey(key), "")
+	name := strings.TrimPrefix(key[len(parentKey(key)):], ".")
+	known := s.keysIn(section)
 	if len(known) == 0 {
 		return fmt.Sprintf("unknown key; %s has no keys below it", section)
 	}
@@ -205,8 +205,8 @@ func (s schema) suggest(key string) string {
 	return fmt.Sprintf("unknown key; %s has %s", section, strings.Join(slices.Sorted(slices.Values(known)), ", "))
 }
 
-// field finds the value of key in v, a struct. Elements of lists have no key here.
-func field(v reflect.Value, key string) (found reflect.Value, ok bool) {
+// lookupField returns a copy of the value of key in the struct v. It does not find list elements.
+func lookupField(v reflect.Value, key string) (found reflect.Value, ok bool) {
 	if v, ok = kind.Lookup(v, key); ok {
 		found = reflect.New(v.Type()).Elem()
 		found.Set(v)
@@ -214,12 +214,12 @@ func field(v reflect.Value, key string) (found reflect.Value, ok bool) {
 	return found, ok
 }
 
-// readScalar reads text into v, which is addressable. The error describes a valid value.
+// readScalar parses text into the addressable value v. The error describes a valid value.
 func readScalar(v reflect.Value, text string, quoted bool) error {
 	if l := kind.ListOf(v.Type()); l != nil {
 		m, ok := l.Find(text)
 		if !ok {
-			return errors.New(oneOf(text, l.Names()))
+			return errors.New(mustBeOneOf(text, l.Names()))
 		}
 		v.Set(m.Default)
 		return nil
@@ -228,7 +228,7 @@ func readScalar(v reflect.Value, text string, quoted bool) error {
 		return u.UnmarshalText([]byte(text))
 	}
 	if quoted && v.Kind() != reflect.String && readScalar(reflect.New(v.Type()).Elem(), text, false) == nil {
-		return fmt.Errorf("must stand without quotes")
+		return fmt.Errorf("must be written without quotes")
 	}
 	bits := 0
 	if v.Kind() != reflect.String && v.Kind() != reflect.Bool {
@@ -242,7 +242,7 @@ func readScalar(v reflect.Value, text string, quoted bool) error {
 		v.SetString(text)
 		return nil
 	case v.Kind() == reflect.Bool:
-		if b, is := scalar(text).(bool); is && !quoted {
+		if b, is := parseScalar(text).(bool); is && !quoted {
 			v.SetBool(b)
 			return nil
 		}
@@ -255,14 +255,14 @@ func readScalar(v reflect.Value, text string, quoted bool) error {
 		}
 		return fmt.Errorf("must be a number")
 	case v.CanInt():
-		n, err := strconv.ParseInt(whole(text), 10, bits)
+		n, err := strconv.ParseInt(normaliseInteger(text), 10, bits)
 		if err == nil && !quoted {
 			v.SetInt(n)
 			return nil
 		}
 		return fmt.Errorf("must be a whole number")
 	default: // CanUint
-		n, err := strconv.ParseUint(whole(text), 10, bits)
+		n, err := strconv.ParseUint(normaliseInteger(text), 10, bits)
 		if err == nil && !quoted {
 			v.SetUint(n)
 			return nil

@@ -10,26 +10,26 @@ import (
 	"weir/ledger"
 )
 
-// Rules returns the number of the rules that the run follows: the newest, unless UnderRules has
-// chosen others.
-func (c Config) Rules() ledger.Rules { return ledger.NewestRules - c.rulesAge }
+// Rules returns the semantics version that the run follows: the newest, unless UnderRules has
+// selected an older one.
+func (c Config) Rules() ledger.Rules { return ledger.NewestRules - c.rulesOffset }
 
-// UnderRules returns the config of a run that began with the given rules, which this build must
-// know. The rules also choose the data reader, the types of problem.args and what trainers do.
+// UnderRules returns c with the given semantics version, which this build must support. The version
+// also determines the data reader, the types in problem.args and the behaviour of trainers.
 func (c Config) UnderRules(rules ledger.Rules) Config {
 	next := c
-	next.rulesAge = ledger.NewestRules - min(rules, ledger.NewestRules)
-	if c.origin != nil && next.rulesAge != c.rulesAge {
-		next.convertFreeValues(c.freeScalar())
+	next.rulesOffset = ledger.NewestRules - min(rules, ledger.NewestRules)
+	if c.origin != nil && next.rulesOffset != c.rulesOffset {
+		next.convertFreeValues(c.freeFormParser())
 	}
 	return next
 }
 
-// rulesComment is the line of a run's config.yaml that names its rules. As a comment it is no
-// setting, so earlier builds read the file, and a new run from it has the newest rules.
+// rulesComment is the line of a run's config.yaml that records its semantics version. It is a
+// comment, so older builds can read the file, and a new run from it uses the newest version.
 const rulesComment = "# The run began under rules %d.\n"
 
-// RulesOf returns the rules of the run whose config.yaml has this text.
+// RulesOf returns the semantics version of a run, given the text of its config.yaml.
 func RulesOf(text []byte) ledger.Rules {
 	for line := range bytes.Lines(text) {
 		var rules ledger.Rules
@@ -40,13 +40,13 @@ func RulesOf(text []byte) ledger.Rules {
 			break
 		}
 	}
-	if hasMarks(text) { // 0.2.0 wrote marks, and 0.1.0 did not
+	if hasDefaultMarks(text) { // release 0.2.0 marked defaults; 0.1.0 did not
 		return ledger.RulesV3
 	}
 	return ledger.FirstRules
 }
 
-// LoadRun is Load for the config.yaml of a run that is resumed. The result has the run's rules.
+// LoadRun loads the config.yaml of a run to resume. The result keeps the run's semantics version.
 func LoadRun(path string, sets []string) (Config, error) {
 	c, err := Load(path, sets)
 	if err != nil {
@@ -56,28 +56,29 @@ func LoadRun(path string, sets []string) (Config, error) {
 	return c.UnderRules(RulesOf(text)), err
 }
 
-// WithDefaultsOf returns the config that the release with the given rules made of the same file
-// and settings. A sweep that this release began needs it to recognise its runs.
+// WithDefaultsOf resolves c's explicit settings with the defaults of the release that had the given
+// semantics version. A sweep started by that release needs this to recognise its runs.
 func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	c = c.UnderRules(rules)
 	if rules != ledger.FirstRules || c.origin == nil { // no default has changed since 0.2.0
 		return c, nil
 	}
-	given := maps.Clone(c.origin.given)
+	given := maps.Clone(c.origin.explicit)
 	given.addFirstPolicyDefaults(&c)
 	resolved, _ := resolve(c.origin.file, given)
-	given.addEarlierValues(resolved.choices())
+	given.addLegacyValues(resolved.selectedKinds())
 	next := c.withSettings(given)
 	return next, next.Validate()
 }
 
-// policyKeys are the keys of which any one turned the default policy off in 0.1.0.
+// policyKeys lists the keys that disabled the default policy in release 0.1.0, if any was set.
 var policyKeys = []string{
 	"aggregate.kind", "aggregate.window", "aggregate.weights", "aggregate.weight_cap", "staleness.kind",
 	"compress.feedback", "compress.memory", "outer.kind",
 }
 
-// addFirstPolicyDefaults adds what 0.1.0 derived differently for c, the config of s.
+// addFirstPolicyDefaults adds the defaults that release 0.1.0 derived differently. C is s,
+// resolved.
 func (s settings) addFirstPolicyDefaults(c *Config) {
 	if s["aggregate.memory"].text == "mean" || s["compress.memory"].text == "mean" {
 		return
@@ -96,6 +97,6 @@ func (s settings) addFirstPolicyDefaults(c *Config) {
 
 func (s settings) setIfMissing(key, value string) {
 	if !s.has(key) {
-		s[key] = setting{place: place{text: value}}
+		s[key] = setting{location: location{text: value}}
 	}
 }

@@ -13,20 +13,20 @@ import (
 )
 
 var (
-	errNotPlain = errors.New("anchors, aliases and tags are not part of a config: write the value itself")
-	errNaN      = errors.New("no number: leave it out, or write it in quotes")
+	errUnsupportedYAML = errors.New("YAML anchors, aliases and tags are not supported: write the value itself")
+	errNaN             = errors.New("NaN is not allowed: remove it, or quote it to get a string")
 )
 
-// Numbers of YAML's core schema (YAML 1.2.2, 10.3.2).
+// These patterns match the numbers of the YAML core schema (YAML 1.2.2, section 10.3.2).
 var (
-	decimal = regexp.MustCompile(`^[-+]?[0-9]+$`)
-	based   = regexp.MustCompile(`^0(?:o[0-7]+|x[0-9a-fA-F]+)$`)
-	float   = regexp.MustCompile(`^[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?$`)
+	decimalPattern    = regexp.MustCompile(`^[-+]?[0-9]+$`)
+	octalOrHexPattern = regexp.MustCompile(`^0(?:o[0-7]+|x[0-9a-fA-F]+)$`)
+	floatPattern      = regexp.MustCompile(`^[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?$`)
 )
 
-// scalar returns the value of a text without quotes by YAML's core schema: nil, a bool, an int64 or
-// *big.Int, a float64, or else the text.
-func scalar(text string) any {
+// parseScalar converts an unquoted scalar according to the YAML core schema. The result is nil, a
+// bool, an int64, a *big.Int, a float64 or a string.
+func parseScalar(text string) any {
 	switch text {
 	case "", "~", "null", "Null", "NULL":
 		return nil
@@ -46,11 +46,11 @@ func scalar(text string) any {
 	}
 	base := 10
 	switch {
-	case based.MatchString(text):
+	case octalOrHexPattern.MatchString(text):
 		base = 0
-	case !decimal.MatchString(text):
-		if float.MatchString(text) {
-			v, _ := strconv.ParseFloat(text, 64) //nolint:errcheck // a larger number is infinite
+	case !decimalPattern.MatchString(text):
+		if floatPattern.MatchString(text) {
+			v, _ := strconv.ParseFloat(text, 64) //nolint:errcheck // overflow yields infinity
 			return v
 		}
 		return text
@@ -62,10 +62,10 @@ func scalar(text string) any {
 	return v
 }
 
-// whole returns the whole number that a text without quotes stands for, such as 10, 0x10 or 1e3, in
-// decimal digits.
-func whole(text string) string {
-	switch v := scalar(text).(type) {
+// normaliseInteger rewrites an unquoted integer such as 0x10 or 1e3 in decimal digits. It returns
+// any other text unchanged.
+func normaliseInteger(text string) string {
+	switch v := parseScalar(text).(type) {
 	case int64, *big.Int:
 		return fmt.Sprint(v)
 	case float64:
@@ -76,13 +76,13 @@ func whole(text string) string {
 	return text
 }
 
-// anything returns the value of a node that may hold anything: what scalar returns, a list or a
-// section.
-func anything(n *yaml.Node) (any, error) { return anythingBy(n, scalar) }
+// decodeAny converts a YAML node to a generic value: a result of parseScalar, a []any or a
+// map[string]any.
+func decodeAny(n *yaml.Node) (any, error) { return decodeAnyWith(n, parseScalar) }
 
-// anythingBy is anything with another conversion of texts without quotes.
-func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
-	if err := refuse(n); err != nil {
+// decodeAnyWith is like decodeAny, but converts unquoted scalars with convert.
+func decodeAnyWith(n *yaml.Node, convert func(text string) any) (any, error) {
+	if err := checkPlainNode(n); err != nil {
 		return nil, err
 	}
 	switch n.Kind {
@@ -90,7 +90,7 @@ func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			var err error
-			if list[i], err = anythingBy(item, convert); err != nil {
+			if list[i], err = decodeAnyWith(item, convert); err != nil {
 				return nil, err
 			}
 		}
@@ -98,7 +98,7 @@ func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
 	case yaml.MappingNode:
 		section := make(map[string]any, len(n.Content)/2)
 		for i := 0; i < len(n.Content); i += 2 {
-			v, err := anythingBy(n.Content[i+1], convert)
+			v, err := decodeAnyWith(n.Content[i+1], convert)
 			if err != nil {
 				return nil, err
 			}
@@ -106,7 +106,7 @@ func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
 		}
 		return section, nil
 	}
-	if quoted(n) {
+	if isQuoted(n) {
 		return n.Value, nil
 	}
 	v := convert(n.Value)
@@ -116,15 +116,15 @@ func anythingBy(n *yaml.Node, convert func(text string) any) (any, error) {
 	return v, nil
 }
 
-// refuse returns an error for what YAML has and configs do not.
-func refuse(n *yaml.Node) error {
+// checkPlainNode returns an error if n uses an anchor, alias or tag, which configs do not support.
+func checkPlainNode(n *yaml.Node) error {
 	if n.Kind == yaml.AliasNode || n.Anchor != "" || n.Style&yaml.TaggedStyle != 0 {
-		return errNotPlain
+		return errUnsupportedYAML
 	}
 	return nil
 }
 
-// quoted reports whether a scalar is a text, whatever it says.
-func quoted(n *yaml.Node) bool {
+// isQuoted reports whether a scalar is quoted or in block style, and so is always a string.
+func isQuoted(n *yaml.Node) bool {
 	return n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) != 0
 }

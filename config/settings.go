@@ -19,14 +19,14 @@ import (
 // Setting is one key of a resolved config with its value as text.
 type Setting struct{ Key, Value string }
 
-// Flatten lists the settings of a YAML document in its order.
+// Flatten lists the values of a YAML document under their dotted keys, in document order.
 func Flatten(config []byte) ([]Setting, error) {
-	root, err := parse(config)
+	root, err := parseYAML(config)
 	if err != nil || root == nil {
 		return nil, err
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, errors.New("is no section")
+		return nil, errors.New("is not a YAML mapping")
 	}
 	var flat []Setting
 	var walk func(prefix string, section *yaml.Node) error
@@ -39,7 +39,7 @@ func Flatten(config []byte) ([]Setting, error) {
 				}
 				continue
 			}
-			v, err := anything(value)
+			v, err := decodeAny(value)
 			if err != nil {
 				return fmt.Errorf("%s: %w", key, err)
 			}
@@ -50,19 +50,19 @@ func Flatten(config []byte) ([]Setting, error) {
 	return flat, walk("", root)
 }
 
-// SettingsOfRun is Flatten for a run's config.yaml. It adds the keys that an earlier release did
-// not have, with the values that it followed, so that runs of different releases can be compared.
+// SettingsOfRun is Flatten for a run's config.yaml. It adds the keys that an older release lacked,
+// with values matching its behaviour, so that runs of different releases can be compared.
 func SettingsOfRun(config []byte) ([]Setting, error) {
 	own, err := Flatten(config)
 	if err != nil || RulesOf(config) == ledger.NewestRules {
 		return own, err
 	}
-	given := readSource(written, config).given
-	if !given.recall(written) {
+	given := readSource(storedConfigName, config).values
+	if !given.upgradeStoredConfig(storedConfigName) {
 		return own, nil
 	}
-	c, r := resolve(written, given)
-	if len(r.faults) > 0 {
+	c, r := resolve(storedConfigName, given)
+	if len(r.errs) > 0 {
 		return own, nil
 	}
 	all, err := Flatten(c.YAML())
@@ -74,8 +74,8 @@ func SettingsOfRun(config []byte) ([]Setting, error) {
 	return own, err
 }
 
-// agreed is the part of a value that all machines must share: of a path only the file name.
-func (s Setting) agreed() string {
+// sharedValue returns the part of the value that all machines must agree on: a path's base name.
+func (s Setting) sharedValue() string {
 	isPath := func(d kind.Described) bool { return d.Name == s.Key && d.IsLocated() }
 	if strings.Contains(s.Value, "/") && slices.ContainsFunc(allKeys(), isPath) {
 		return filepath.Base(s.Value)
@@ -83,30 +83,30 @@ func (s Setting) agreed() string {
 	return s.Value
 }
 
-// Digest is equal for configs that agree in everything that the machines of a run must share.
+// Digest returns a hash of the settings that all machines of a run must agree on.
 func (c Config) Digest() string {
 	settings, err := Flatten(c.Shared())
 	if err != nil {
-		panic(err) // not reached: YAML wrote it
+		panic(err) // unreachable: Shared produces valid YAML
 	}
 	slices.SortFunc(settings, func(a, b Setting) int { return strings.Compare(a.Key, b.Key) })
 	sum := sha256.New()
 	for _, s := range settings {
-		fmt.Fprintf(sum, "%q %q\n", s.Key, s.agreed())
+		fmt.Fprintf(sum, "%q %q\n", s.Key, s.sharedValue())
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-// Differences lists the settings in which the resolved config own differs from the run's, one line
-// each. The config of a run that an earlier version of weir began lacks newer keys. Their defaults
-// do not count as differences.
+// Differences compares the resolved config own with the run's, and returns one line per differing
+// key. The config of a run started by an older release lacks newer keys; their defaults do not
+// count as differences.
 func Differences(run, own []byte) []string {
 	if bytes.Equal(run, own) {
 		return nil
 	}
 	for _, text := range []*[]byte{&run, &own} {
-		if c, err := load(written, *text, nil); err == nil {
-			*text = c.UnderRules(ledger.RulesV3).Shared() // whose free values are those of the text
+		if c, err := load(storedConfigName, *text, nil); err == nil {
+			*text = c.UnderRules(ledger.RulesV3).Shared() // RulesV3 leaves free-form values as written
 		}
 	}
 	theirs, err := Flatten(run)
@@ -120,7 +120,7 @@ func Differences(run, own []byte) []string {
 	value := func(in []Setting, key string) string {
 		for _, s := range in {
 			if s.Key == key {
-				return s.agreed()
+				return s.sharedValue()
 			}
 		}
 		return "not set"

@@ -9,7 +9,7 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-func on(data dataset.Name) problem.Config {
+func learnConfigWith(data dataset.Name) problem.Config {
 	c := learn.DefaultConfig()
 	c.Dataset = data
 	return c
@@ -18,14 +18,14 @@ func on(data dataset.Name) problem.Config {
 // Machines whose configurations differ in nothing but where files lie have the same digest.
 func TestDigest(t *testing.T) {
 	run := Default()
-	run.Problem.Config = on("libsvm:/data/a9a")
+	run.Problem.Config = learnConfigWith("libsvm:/data/a9a")
 	for name, test := range map[string]struct {
 		change func(*Config)
 		same   bool
 	}{
 		"nothing":        {func(*Config) {}, true},
-		"another folder": {func(c *Config) { c.Problem.Config = on("libsvm:/home/alice/a9a") }, true},
-		"another file":   {func(c *Config) { c.Problem.Config = on("libsvm:/data/w8a") }, false},
+		"another folder": {func(c *Config) { c.Problem.Config = learnConfigWith("libsvm:/home/alice/a9a") }, true},
+		"another file":   {func(c *Config) { c.Problem.Config = learnConfigWith("libsvm:/data/w8a") }, false},
 		"another rate":   {func(c *Config) { c.Local.LR *= 2 }, false},
 	} {
 		own := run

@@ -15,22 +15,22 @@ import (
 	"weir/kind"
 )
 
-// setting is the value that a source gives to a key.
+// setting is the value of one key, with the location where it was set.
 type setting struct {
-	place
-	node  *yaml.Node // nil for a default, whose value is text
-	below string     // of --set: where the value belongs in a section that takes anything
-	found bool       // in the file of measured machines, not chosen
+	location
+	node             *yaml.Node // nil for a default, which has only location.text
+	subPath          string     // for --set into a free-form section: the path of the value within it
+	fromMachinesFile bool       // derived from the machines in clients.file, not set by the user
 }
 
-// element is the value of an element of a list.
+// element returns the setting for element i of a list.
 func (s setting) element(i int) setting {
 	n := s.node.Content[i]
-	return setting{place: place{line: n.Line, set: s.set, text: valueOf(n)}, node: n}
+	return setting{location: location{line: n.Line, setArg: s.setArg, text: scalarText(n)}, node: n}
 }
 
-// settings are the settings of one or several sources, by key. Sections have entries of their own,
-// also those in lists, such as nodes[2]. A section that takes anything is one value.
+// settings maps dotted keys to their values, from one or more sources. Sections have their own
+// entries, including sections in lists, such as nodes[2]. A free-form section is a single value.
 type settings map[string]setting
 
 // has reports whether key, or a key below it, is set.
@@ -39,36 +39,36 @@ func (s settings) has(key string) bool {
 	return set
 }
 
-// find returns the place where key, or a key below it, was set.
-func (s settings) find(key string) (place, bool) {
+// find returns the location where key, or a key below it, was set.
+func (s settings) find(key string) (location, bool) {
 	if own, ok := s[key]; ok {
-		return own.place, true
+		return own.location, true
 	}
 	for k, at := range s {
-		if below(k, key) {
-			return at.place, true
+		if isBelow(k, key) {
+			return at.location, true
 		}
 	}
-	return place{}, false
+	return location{}, false
 }
 
-func below(key, section string) bool {
+func isBelow(key, section string) bool {
 	rest, ok := strings.CutPrefix(key, section)
 	return ok && rest != "" && (rest[0] == '.' || rest[0] == '[')
 }
 
-// at returns the place of a key, or of an element of a list.
-func (s settings) at(key string) (place, bool) {
-	own, set := s.setting(key)
-	return own.place, set
+// locationOf returns the location of a key or of a list element.
+func (s settings) locationOf(key string) (location, bool) {
+	own, set := s.lookup(key)
+	return own.location, set
 }
 
-func (s settings) setting(key string) (setting, bool) {
+func (s settings) lookup(key string) (setting, bool) {
 	if own, set := s[key]; set || !strings.HasSuffix(key, "]") {
 		return own, set
 	}
 	open := strings.LastIndexByte(key, '[')
-	list, set := s.setting(key[:max(0, open)])
+	list, set := s.lookup(key[:max(0, open)])
 	i, err := strconv.Atoi(key[open+1 : len(key)-1])
 	if !set || err != nil || list.node == nil || list.node.Kind != yaml.SequenceNode || i < 0 || i >= len(list.node.Content) {
 		return setting{}, false
@@ -76,93 +76,93 @@ func (s settings) setting(key string) (setting, bool) {
 	return list.element(i), true
 }
 
-// forget removes key and everything below it.
-func (s settings) forget(key string) {
-	maps.DeleteFunc(s, func(k string, _ setting) bool { return k == key || below(k, key) })
+// remove deletes key and every key below it.
+func (s settings) remove(key string) {
+	maps.DeleteFunc(s, func(k string, _ setting) bool { return k == key || isBelow(k, key) })
 }
 
-// source is one file or one --set argument.
+// source is one parsed input: a config file or a --set argument.
 type source struct {
 	file   string
-	set    string
-	given  settings
-	faults []error
+	setArg string
+	values settings
+	errs   []error
 }
 
 func newSource(file, set string) *source {
-	return &source{file: file, set: set, given: settings{}}
+	return &source{file: file, setArg: set, values: settings{}}
 }
 
-// readSource reads the settings of a file's text.
+// readSource parses the text of a config file into settings.
 func readSource(file string, text []byte) *source {
 	s := newSource(file, "")
 	if root := s.parse(text); root != nil {
 		if root.Kind == yaml.MappingNode {
 			s.flatten("", root, root.Line)
 		} else {
-			s.fault(root.Line, "", valueOf(root), "must be a config: lines such as seed: 1")
+			s.addError(root.Line, "", scalarText(root), "must be a YAML mapping, with lines such as seed: 1")
 		}
 	}
 	return s
 }
 
-// readSet reads one --set argument, KEY=VALUE.
+// readSet parses one --set argument, KEY=VALUE.
 func readSet(set string) *source {
 	s := newSource("", set)
 	key, value, ok := strings.Cut(set, "=")
 	if !ok {
-		s.fault(0, "", "", "must be key=value, such as stop.versions=10")
+		s.addError(0, "", "", "must be key=value, such as stop.versions=10")
 		return s
 	}
 	n := s.parse([]byte(value))
-	switch section, rest := free(key); {
-	case n == nil && len(s.faults) == 0:
-		s.fault(0, key, "", "has no value")
+	switch section, rest := splitFreeFormKey(key); {
+	case n == nil && len(s.errs) == 0:
+		s.addError(0, key, "", "has no value")
 	case n == nil:
 	case rest != "":
-		s.sound(key, n)
-		s.given[section] = setting{place: place{set: set}, node: n, below: rest}
+		s.checkFreeForm(key, n)
+		s.values[section] = setting{location: location{setArg: set}, node: n, subPath: rest}
 	default:
 		s.flatten(key, n, 0)
 	}
 	return s
 }
 
-// fault returns an error about the value of key on a line of the source's file.
-func (s *source) fault(line int, key, value, format string, args ...any) {
-	s.faults = few(s.faults, place{line: line, set: s.set, text: value}.fault(s.file, key, fmt.Errorf(format, args...)))
+// addError records an error about the value of key on the given line of the source.
+func (s *source) addError(line int, key, value, format string, args ...any) {
+	s.errs = appendLimited(s.errs, location{line: line, setArg: s.setArg, text: value}.newError(s.file, key, fmt.Errorf(format, args...)))
 }
 
-// few adds a fault to a list that does not grow past maxFaults.
-func few(faults []error, next error) []error {
-	if len(faults) >= maxFaults {
+// appendLimited appends an error unless the list already has maxReportedErrors entries.
+func appendLimited(faults []error, next error) []error {
+	if len(faults) >= maxReportedErrors {
 		return faults
 	}
 	return append(faults, next)
 }
 
-// parse returns the one value that text holds, nil when it holds none.
+// parse returns the root node of text, or nil if it is empty. It records syntax errors in s.
 func (s *source) parse(text []byte) *yaml.Node {
-	root, err := parse(text)
+	root, err := parseYAML(text)
 	if at := (*syntaxError)(nil); errors.As(err, &at) {
-		s.fault(at.line, "", "", "%w", err)
+		s.addError(at.line, "", "", "%w", err)
 	} else if err != nil {
-		s.fault(0, "", "", "%w", err)
+		s.addError(0, "", "", "%w", err)
 	}
 	return root
 }
 
-// flatten adds the value n of key, which begins on line at, and all values in it.
-func (s *source) flatten(key string, n *yaml.Node, at int) {
+// flatten adds n, the value of key that starts on the given line, and all nested values.
+func (s *source) flatten(key string, n *yaml.Node, line int) {
 	if key != "" {
-		s.given[key] = setting{place: place{line: at, set: s.set, text: valueOf(n)}, node: n}
+		s.values[key] = setting{location: location{line: line, setArg: s.setArg, text: scalarText(n)}, node: n}
 	}
-	section, _ := free(key)
+	section, _ := splitFreeFormKey(key)
 	switch {
 	case section != "":
-		s.sound(key, n)
+		s.checkFreeForm(key, n)
 	case n.Kind == yaml.MappingNode:
-		s.each(key, n, func(name string, k, v *yaml.Node) { s.flatten(name, v, k.Line) })
+		s.forEachKey(key, n, func(name string, k, v *yaml.Node) { s.flatten(name, v, k.Line) })
 	case n.Kind == yaml.SequenceNode:
 		for i, item := range n.Content {
 			if item.Kind == yaml.MappingNode {
@@ -172,18 +172,18 @@ func (s *source) flatten(key string, n *yaml.Node, at int) {
 	}
 }
 
-// each visits the keys of a section. One that is there twice, or that is no text, is a fault.
-func (s *source) each(section string, n *yaml.Node, visit func(name string, key, value *yaml.Node)) {
+// forEachKey visits the keys of a mapping. It records an error for a duplicate or non-scalar key.
+func (s *source) forEachKey(section string, n *yaml.Node, visit func(name string, key, value *yaml.Node)) {
 	lines := make(map[string]int, len(n.Content)/2)
 	for i := 0; i < len(n.Content); i += 2 {
 		k := n.Content[i]
 		name := kind.Join(section, k.Value)
-		first, again := lines[k.Value]
+		first, duplicate := lines[k.Value]
 		switch {
-		case k.Kind != yaml.ScalarNode || refuse(k) != nil:
-			s.fault(k.Line, section, "", "a key must be a name")
-		case again:
-			s.fault(k.Line, name, "", "is set twice, first on line %d", first)
+		case k.Kind != yaml.ScalarNode || checkPlainNode(k) != nil:
+			s.addError(k.Line, section, "", "a key must be a plain name")
+		case duplicate:
+			s.addError(k.Line, name, "", "is set twice, first on line %d", first)
 		default:
 			lines[k.Value] = k.Line
 			visit(name, k, n.Content[i+1])
@@ -191,26 +191,26 @@ func (s *source) each(section string, n *yaml.Node, visit func(name string, key,
 	}
 }
 
-// sound adds the faults of a value that may be anything.
-func (s *source) sound(key string, n *yaml.Node) {
+// checkFreeForm records the errors in the value of a free-form section.
+func (s *source) checkFreeForm(key string, n *yaml.Node) {
 	switch {
-	case refuse(n) != nil || n.Kind == yaml.ScalarNode:
-		if _, err := anything(n); err != nil {
-			s.fault(n.Line, key, "", "%w", err)
+	case checkPlainNode(n) != nil || n.Kind == yaml.ScalarNode:
+		if _, err := decodeAny(n); err != nil {
+			s.addError(n.Line, key, "", "%w", err)
 		}
 	case n.Kind == yaml.MappingNode:
-		s.each(key, n, func(name string, _, v *yaml.Node) { s.sound(name, v) })
+		s.forEachKey(key, n, func(name string, _, v *yaml.Node) { s.checkFreeForm(name, v) })
 	default:
 		for i, item := range n.Content {
-			s.sound(fmt.Sprintf("%s[%d]", key, i), item)
+			s.checkFreeForm(fmt.Sprintf("%s[%d]", key, i), item)
 		}
 	}
 }
 
-// free returns the section that takes anything to which key belongs, and the rest of key below it.
-// Both are empty for other keys.
-func free(key string) (section, rest string) {
-	for _, section := range freeKeys() {
+// splitFreeFormKey returns the free-form section that contains key, and the rest of key below it.
+// Both are empty if key is not in such a section.
+func splitFreeFormKey(key string) (section, rest string) {
+	for _, section := range freeFormSections() {
 		if rest, inside := strings.CutPrefix(key+".", section+"."); inside {
 			return section, strings.TrimSuffix(rest, ".")
 		}
@@ -218,8 +218,8 @@ func free(key string) (section, rest string) {
 	return "", ""
 }
 
-// freeKeys are the sections that take anything. Their names and values are the user's own.
-var freeKeys = sync.OnceValue(func() (sections []string) {
+// freeFormSections lists the sections with user-defined keys and values, such as problem.args.
+var freeFormSections = sync.OnceValue(func() (sections []string) {
 	for _, d := range allKeys() {
 		if d.Type.Kind() == reflect.Map {
 			sections = append(sections, d.Name)
@@ -228,8 +228,8 @@ var freeKeys = sync.OnceValue(func() (sections []string) {
 	return sections
 })
 
-// join returns a section with the values of another one, which count where both have one.
-func join(section, other *yaml.Node) *yaml.Node {
+// mergeNodes merges two YAML mappings recursively. If both have a key, the value in other wins.
+func mergeNodes(section, other *yaml.Node) *yaml.Node {
 	if section == nil || section.Kind != yaml.MappingNode || other.Kind != yaml.MappingNode {
 		return other
 	}
@@ -237,8 +237,8 @@ func join(section, other *yaml.Node) *yaml.Node {
 	both.Content = slices.Clone(section.Content)
 	for i := 0; i < len(other.Content); i += 2 {
 		k, v := other.Content[i], other.Content[i+1]
-		if at := find(section, k.Value); at >= 0 {
-			both.Content[at+1] = join(section.Content[at+1], v)
+		if at := keyIndex(section, k.Value); at >= 0 {
+			both.Content[at+1] = mergeNodes(section.Content[at+1], v)
 		} else {
 			both.Content = append(both.Content, k, v)
 		}
@@ -246,7 +246,7 @@ func join(section, other *yaml.Node) *yaml.Node {
 	return &both
 }
 
-func find(section *yaml.Node, name string) int {
+func keyIndex(section *yaml.Node, name string) int {
 	for i := 0; i < len(section.Content); i += 2 {
 		if section.Content[i].Value == name {
 			return i
@@ -255,9 +255,9 @@ func find(section *yaml.Node, name string) int {
 	return -1
 }
 
-// nest returns a section that has value at path, where dots stand between names. A name with dots
-// is one that section has already.
-func nest(section *yaml.Node, path string, value *yaml.Node) *yaml.Node {
+// nestValue returns nested mappings that hold value at the dotted path. A path element contains
+// dots only if section already has a key with that name.
+func nestValue(section *yaml.Node, path string, value *yaml.Node) *yaml.Node {
 	name, rest, deeper := strings.Cut(path, ".")
 	var inner *yaml.Node
 	if section != nil && section.Kind == yaml.MappingNode {
@@ -270,14 +270,14 @@ func nest(section *yaml.Node, path string, value *yaml.Node) *yaml.Node {
 		}
 	}
 	if deeper {
-		value = nest(inner, rest, value)
+		value = nestValue(inner, rest, value)
 	}
 	key := &yaml.Node{Kind: yaml.ScalarNode, Value: name}
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{key, value}}
 }
 
-// valueOf is a scalar as written, without quotes; empty for a list or a section.
-func valueOf(n *yaml.Node) string {
+// scalarText returns a scalar as written, without quotes, or "" for a list or a mapping.
+func scalarText(n *yaml.Node) string {
 	if n.Kind == yaml.ScalarNode {
 		return n.Value
 	}

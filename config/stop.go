@@ -10,12 +10,12 @@ func StopOf(resolved []byte) (Stop, error) {
 	var only struct {
 		Stop Stop `yaml:"stop"`
 	}
-	s := readSource(written, resolved)
-	r := decode(&only, written, s.given)
-	return only.Stop, list(append(s.faults, r.faults...))
+	s := readSource(storedConfigName, resolved)
+	r := decode(&only, storedConfigName, s.values)
+	return only.Stop, joinErrors(append(s.errs, r.errs...))
 }
 
-// DifferencesExceptStop is Differences without the stop conditions, which a resumed run may change.
+// DifferencesExceptStop is like Differences, but ignores stop keys, which a resumed run may change.
 func DifferencesExceptStop(run, own []byte) []string {
 	return slices.DeleteFunc(Differences(run, own), func(line string) bool { return strings.HasPrefix(line, "stop.") })
 }

@@ -9,28 +9,28 @@ import (
 	"weir/problem/learn/network"
 )
 
-// target refuses targets that no run can reach.
-func (c *check) target() {
+// checkTarget rejects a stop target that the run can never reach.
+func (c *validator) checkTarget() {
 	t := c.Stop.Target
 	const metric, value = "stop.target.metric", "stop.target.value"
 	if t.Metric == "" {
-		c.want(!c.written(value), value, "needs stop.target.metric: the metric that is to reach it")
+		c.require(!c.isExplicit(value), value, "needs stop.target.metric, the metric that must reach this value")
 		return
 	}
-	values, ok := c.measured(metric, t.Metric)
+	values, ok := c.checkMetric(metric, t.Metric)
 	if !ok {
 		return
 	}
-	within, err := kind.ParseRange(values)
+	validRange, err := kind.ParseRange(values)
 	if err != nil {
 		panic(err)
 	}
-	c.want(within.Has(t.Value), value, "must %s", within)
+	c.require(validRange.Has(t.Value), value, "must %s", validRange)
 }
 
-// measured refuses a metric that the run does not measure. It returns the range of its values, and
-// false if they are not known.
-func (c *check) measured(key, name string) (values string, ok bool) {
+// checkMetric rejects a metric that the run does not measure. It returns the range of the metric's
+// values, or false if the range is unknown.
+func (c *validator) checkMetric(key, name string) (values string, ok bool) {
 	var measured []string
 	for _, m := range c.Problem.Measures() {
 		measured = append(measured, m.Name)
@@ -41,22 +41,22 @@ func (c *check) measured(key, name string) (values string, ok bool) {
 	l, learns := c.Problem.Config.(learn.Config)
 	switch {
 	case measured == nil:
-		c.fault(key, "nothing is measured where problem.kind is %s: leave it out", c.problem())
+		c.addError(key, "problem.kind %s reports no metrics: remove this key", c.problemKind())
 		return "", false
-	case slices.Contains(measured, ""): // see Fits
-	case !c.kind(key, name, measured...):
+	case slices.Contains(measured, ""): // the trainer defines its own metrics; Fits checks them later
+	case !c.requireOneOf(key, name, measured...):
 		return "", false
 	case learns && name == "grad_norm":
 		convex := func(m network.Model) bool { _, is := m.(network.Convex); return is }
-		c.want(
+		c.require(
 			convex(l.Model.Model),
 			key,
-			"is only measured of problem.model.kind %s, which is convex",
+			"is only measured for a convex model: problem.model.kind must be %s",
 			kind.Or(network.Models.Such(convex)),
 		)
 	case learns && strings.HasSuffix(name, "accuracy"):
 		validation := c.Evaluate.Split == "validation"
-		c.want(validation == (name == "validation_accuracy"), key, "is not measured where evaluate.split is %s", c.Evaluate.Split)
+		c.require(validation == (name == "validation_accuracy"), key, "is not measured when evaluate.split is %s", c.Evaluate.Split)
 	}
 	return values, true
 }

@@ -8,10 +8,10 @@ import (
 	"weir/kind"
 )
 
-// Duration is a span of time.
+// Duration is a duration written as 1.5s, 40ms or 2h.
 type Duration = kind.Duration
 
-// Batch is the number of samples in a step; 0 is full, all of a client's data.
+// Batch is the batch size. Zero means full batch: all of a client's data.
 type Batch int
 
 func (b Batch) String() string {
@@ -24,10 +24,10 @@ func (b Batch) String() string {
 // Pattern is a regular expression for the values that are not numbers.
 func (Batch) Pattern() string { return `full` }
 
-// MarshalText writes the batch as UnmarshalText reads it.
+// MarshalText formats the batch size in the form that UnmarshalText parses.
 func (b Batch) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// UnmarshalText reads a positive whole number or the word full.
+// UnmarshalText parses a positive integer or the word full.
 func (b *Batch) UnmarshalText(text []byte) error {
 	if string(text) == "full" {
 		*b = 0
@@ -41,7 +41,7 @@ func (b *Batch) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Interval is a number of versions or, where that is 0, a time.
+// Interval is a period, measured in versions or, if Versions is 0, in time.
 type Interval struct {
 	Versions int
 	Time     Duration
@@ -57,10 +57,10 @@ func (i Interval) String() string {
 // Pattern is a regular expression for the values that are not numbers.
 func (Interval) Pattern() string { return Duration(0).Pattern() }
 
-// MarshalText writes the interval as UnmarshalText reads it.
+// MarshalText formats the interval in the form that UnmarshalText parses.
 func (i Interval) MarshalText() ([]byte, error) { return []byte(i.String()), nil }
 
-// UnmarshalText reads a number of versions or a duration.
+// UnmarshalText parses a number of versions or a duration.
 func (i *Interval) UnmarshalText(text []byte) error {
 	next := Interval{}
 	var err error
@@ -76,11 +76,11 @@ func (i *Interval) UnmarshalText(text []byte) error {
 
 var errInterval = errors.New("must be a number of versions such as 5, or a time such as 10s")
 
-// Saving is how often a run saves its model or its state. A text sets one of them, and a number of
-// versions leaves the time as it is.
+// Saving holds the checkpoint intervals for the model and for the resumable state. A config value
+// sets one of the two; a number of versions leaves Time unchanged.
 type Saving struct {
-	Versions int      // between two models that are kept; 0 keeps none
-	Time     Duration // between two states from which a simulation continues; 0 is never
+	Versions int      // interval between saved models; 0 saves none
+	Time     Duration // interval between a simulation's resumable checkpoints; 0 is never
 }
 
 func (s Saving) String() string {
@@ -93,10 +93,10 @@ func (s Saving) String() string {
 // Pattern is a regular expression for the values that are not numbers.
 func (Saving) Pattern() string { return Duration(0).Pattern() }
 
-// MarshalText writes the value as UnmarshalText reads it.
+// MarshalText formats the interval in the form that UnmarshalText parses.
 func (s Saving) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads a number of versions or a duration.
+// UnmarshalText parses a number of versions or a duration.
 func (s *Saving) UnmarshalText(text []byte) error {
 	if n, err := strconv.Atoi(string(text)); err == nil && n > 0 {
 		s.Versions = n

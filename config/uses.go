@@ -8,15 +8,15 @@ import (
 	"weir/kind"
 )
 
-// Use names the choices for which a key, or a section, has an effect. Keys without a Use always
-// have one. A key without effect is an error: the run would differ from what its author meant.
+// Use states that a key or section has an effect only with certain kinds. Keys without a Use always
+// have one. Setting a key that has no effect is an error, since the run would silently ignore it.
 type Use struct {
 	Key string
-	By  string   // the key that decides
-	For []string // with these values
+	By  string   // the key that selects the kind
+	For []string // the values of By with which Key has an effect
 }
 
-// Uses lists the keys that only some choices use.
+// Uses lists the keys that have an effect only with certain kinds.
 func Uses() []Use { return slices.Clone(allUses()) }
 
 var allUses = sync.OnceValue(func() []Use {
@@ -40,20 +40,20 @@ var allUses = sync.OnceValue(func() []Use {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(u Use) bool { // all kinds have it
+	return slices.DeleteFunc(all, func(u Use) bool { // drop the keys that every kind uses
 		return slices.ContainsFunc(allKeys(), func(d kind.Described) bool {
 			return d.Name == u.By && d.List() != nil && len(u.For) == len(d.List().Members)
 		})
 	})
 })
 
-// unused lists the keys that have no effect under c's choices; of an unused section only the
-// section.
-func (c Config) unused() []Use {
-	chosen := c.choices()
+// unusedKeys lists the keys that have no effect with c's kinds. For an unused section it lists only
+// the section, not its keys.
+func (c Config) unusedKeys() []Use {
+	chosen := c.selectedKinds()
 	var all []Use
 	for _, u := range allUses() {
-		inUnused := slices.ContainsFunc(all, func(above Use) bool { return below(u.Key, above.Key) })
+		inUnused := slices.ContainsFunc(all, func(above Use) bool { return isBelow(u.Key, above.Key) })
 		if !inUnused && !slices.Contains(u.For, chosen[u.By]) {
 			all = append(all, u)
 		}
@@ -61,13 +61,13 @@ func (c Config) unused() []Use {
 	return all
 }
 
-// Uses reports whether key has an effect under c's choices.
+// Uses reports whether key has an effect with the kinds that c selects.
 func (c Config) Uses(key string) bool {
-	return !slices.ContainsFunc(c.unused(), func(u Use) bool { return key == u.Key || below(key, u.Key) })
+	return !slices.ContainsFunc(c.unusedKeys(), func(u Use) bool { return key == u.Key || isBelow(key, u.Key) })
 }
 
-// choices returns the values of the keys that may decide whether other keys have an effect.
-func (c Config) choices() map[string]string {
+// selectedKinds returns the values of the keys that can decide whether other keys have an effect.
+func (c Config) selectedKinds() map[string]string {
 	chosen := map[string]string{}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
 		if v.Kind() == reflect.String || k.List() != nil {
@@ -77,44 +77,44 @@ func (c Config) choices() map[string]string {
 	return chosen
 }
 
-// leave removes the keys of a file that are unused because --set has replaced the kind that they
-// belong to, and reports whether there were any. Those that were unused in the file already stay,
-// and are faults.
-func (s settings) leave(c Config, file settings) bool {
+// removeKeysOfReplacedKinds removes the file's keys that became unused because --set replaced their
+// kind, and reports whether there were any. Keys that were already unused in the file remain, and
+// are reported as errors.
+func (s settings) removeKeysOfReplacedKinds(c Config, file settings) bool {
 	own, _ := resolve("", file)
-	faults, left := own.unused(), false
-	for _, u := range c.unused() {
+	unusedInFile, removed := own.unusedKeys(), false
+	for _, u := range c.unusedKeys() {
 		p, set := s.find(u.Key)
-		if !set || p.set != "" || slices.ContainsFunc(faults, func(o Use) bool { return o.Key == u.Key }) {
+		if !set || p.setArg != "" || slices.ContainsFunc(unusedInFile, func(o Use) bool { return o.Key == u.Key }) {
 			continue
 		}
-		s.forget(u.Key)
-		left = true
+		s.remove(u.Key)
+		removed = true
 	}
-	return left
+	return removed
 }
 
-// uses refuses keys that are set and have no effect.
-func (c *check) uses() {
+// checkUnusedKeys rejects keys that are set but have no effect.
+func (c *validator) checkUnusedKeys() {
 	if c.origin == nil {
 		return
 	}
-	for _, u := range c.unused() {
-		if c.origin.given.has(u.Key) {
-			c.fault(c.firstOf(u.Key), "needs %s %s, not %s", u.By, kind.Or(u.For), c.choices()[u.By])
+	for _, u := range c.unusedKeys() {
+		if c.origin.explicit.has(u.Key) {
+			c.addError(c.keyToReport(u.Key), "needs %s %s, not %s", u.By, kind.Or(u.For), c.selectedKinds()[u.By])
 		}
 	}
 }
 
-// firstOf is the key to blame for a fault about key: key itself, or the first key that was set in a
-// section.
-func (c *check) firstOf(key string) string {
-	if _, itself := c.origin.given[key]; itself {
+// keyToReport returns the key that an error about key should name: key itself, or the first
+// explicit key within that section.
+func (c *validator) keyToReport(key string) string {
+	if _, itself := c.origin.explicit[key]; itself {
 		return key
 	}
 	var set []string
-	for k := range c.origin.given {
-		if below(k, key) {
+	for k := range c.origin.explicit {
+		if isBelow(k, key) {
 			set = append(set, k)
 		}
 	}

@@ -14,211 +14,212 @@ import (
 	"weir/staleness"
 )
 
-// Upper bounds that keep a typing error from allocating all memory.
+// These upper bounds keep a typo from exhausting memory.
 const (
 	maxClients   = 10_000_000
 	maxNodes     = 9
 	maxNameBytes = 100
 )
 
-// check collects the faults of one config.
-type check struct {
+// validator collects the validation errors of one config.
+type validator struct {
 	Config
-	faults []error
-	wrong  []string // their keys
+	errs        []error
+	invalidKeys []string // the keys that already have an error
 }
 
-// fault adds the first fault of a key, or of a section; others would only follow from it.
-func (c *check) fault(key, format string, args ...any) {
-	if !slices.ContainsFunc(c.wrong, func(k string) bool { return k == key || below(k, key) }) {
-		c.wrong = append(c.wrong, key)
-		c.faults = append(c.faults, c.Fault(key, format, args...))
+// addError records only the first error of a key or section, since later ones tend to follow from
+// it.
+func (c *validator) addError(key, format string, args ...any) {
+	if !slices.ContainsFunc(c.invalidKeys, func(k string) bool { return k == key || isBelow(k, key) }) {
+		c.invalidKeys = append(c.invalidKeys, key)
+		c.errs = append(c.errs, c.Fault(key, format, args...))
 	}
 }
 
-func (c *check) want(ok bool, key, format string, args ...any) {
+func (c *validator) require(ok bool, key, format string, args ...any) {
 	if !ok {
-		c.fault(key, format, args...)
+		c.addError(key, format, args...)
 	}
 }
 
-// kind checks that value is one of allowed and reports whether it is.
-func (c *check) kind(key, value string, allowed ...string) bool {
+// requireOneOf records an error unless value is in allowed, and reports whether it is.
+func (c *validator) requireOneOf(key, value string, allowed ...string) bool {
 	ok := slices.Contains(allowed, value)
-	c.want(ok, key, "%s", oneOf(value, allowed))
+	c.require(ok, key, "%s", mustBeOneOf(value, allowed))
 	return ok
 }
 
-// Validate returns every fault of c, each an *Error, or nil.
+// Validate returns all errors in c joined, each an *Error, or nil.
 func (c Config) Validate() error {
-	v := &check{Config: c}
-	chosen := true
-	for _, f := range c.keyFaults() {
-		v.fault(f.Key, "%w", f.Err)
-		at, _ := field(reflect.ValueOf(c), f.Key)
-		chosen = chosen && at.Kind() != reflect.Interface
+	v := &validator{Config: c}
+	kindsValid := true
+	for _, f := range c.validateKeys() {
+		v.addError(f.Key, "%w", f.Err)
+		at, _ := lookupField(reflect.ValueOf(c), f.Key)
+		kindsValid = kindsValid && at.Kind() != reflect.Interface
 	}
-	if chosen { // else methods of a missing kind would be called
-		v.uses()
-		v.names()
-		v.blocks()
-		v.evaluators()
-		v.clients()
-		v.local()
-		v.compress()
-		v.aggregate()
-		v.ends()
+	if kindsValid { // the checks below call methods on the kinds, so none may be nil
+		v.checkUnusedKeys()
+		v.checkName()
+		v.checkOwnedBlocks()
+		v.checkEvaluator()
+		v.checkClients()
+		v.checkLocal()
+		v.checkCompression()
+		v.checkAggregation()
+		v.checkStopConditions()
 	}
-	return list(v.faults)
+	return joinErrors(v.errs)
 }
 
-// keyFaults returns the faults of keys that can be judged without other sections.
-func (c Config) keyFaults() kind.Faults {
+// validateKeys returns the errors that can be detected per key, without looking at other sections.
+func (c Config) validateKeys() kind.Faults {
 	faults, _ := kind.Check(c).(kind.Faults) //nolint:errorlint // it is not wrapped
 	for _, f := range faults {
-		at, _ := field(reflect.ValueOf(c), f.Key)
+		at, _ := lookupField(reflect.ValueOf(c), f.Key)
 		if i := slices.IndexFunc(allKeys(), func(d kind.Described) bool { return d.Name == f.Key && len(d.Options) > 0 }); i >= 0 &&
 			at.Kind() == reflect.String {
-			f.Err = errors.New(oneOf(at.String(), allKeys()[i].Options)) // with a suggestion
+			f.Err = errors.New(mustBeOneOf(at.String(), allKeys()[i].Options)) // adds a "did you mean" hint
 		}
 	}
 	return faults
 }
 
-func (c *check) names() {
+func (c *validator) checkName() {
 	ok := c.Name != "" && c.Name != "." && c.Name != ".." && len(c.Name) <= maxNameBytes && !strings.ContainsAny(c.Name, `/\`)
-	c.want(ok, "name", "must be fit for a folder's name: not empty, no slashes, at most %d bytes", maxNameBytes)
+	c.require(ok, "name", "must be a valid folder name: not empty, no slashes, at most %d bytes", maxNameBytes)
 }
 
-// problem is the name of the kind of problem.
-func (c Config) problem() string { return problem.Kinds.NameOf(c.Problem.Config) }
+// problemKind returns the value of problem.kind.
+func (c Config) problemKind() string { return problem.Kinds.NameOf(c.Problem.Config) }
 
-// ownBlocks reports whether each client owns a part of the vector that nobody else changes.
-func (c Config) ownBlocks() bool {
+// hasOwnedBlocks reports whether each client exclusively owns a block of the model.
+func (c Config) hasOwnedBlocks() bool {
 	p, is := c.Problem.Config.(problem.ByBlock)
 	return is && p.OwnsBlocks()
 }
 
-// evaluators refuses evaluation by clients that hold out no data.
-func (c *check) evaluators() {
+// checkEvaluator rejects evaluation by clients if the problem gives them no held-out data.
+func (c *validator) checkEvaluator() {
 	holds := func(p problem.Config) bool { _, is := p.(problem.HoldsOut); return is }
 	if c.Evaluate.By == "clients" {
-		c.want(
+		c.require(
 			holds(c.Problem.Config),
 			"evaluate.by",
-			"clients hold out data only where problem.kind is %s",
+			"evaluation by clients needs held-out data, which requires problem.kind %s",
 			kind.Or(problem.Kinds.Such(holds)),
 		)
 	}
 }
 
-// blocks refuses settings under which a client's block would differ from its last update.
-func (c *check) blocks() {
-	if !c.ownBlocks() {
+// checkOwnedBlocks rejects settings that would make a client's block differ from its last update.
+func (c *validator) checkOwnedBlocks() {
+	if !c.hasOwnedBlocks() {
 		return
 	}
-	const why = "where each client owns a part of the vector: "
+	const why = "when each client owns a block of the model: "
 	o, linear := c.Outer.Optimiser.(outer.Linear)
-	c.want(linear, "outer.kind", "must be sgd %san update is the part's new value, not a gradient to be smoothed", why)
-	c.want(!linear || o.LearningRate() <= 1, "outer.lr", "must be at most 1 %sit is the relaxation", why)
-	c.want(c.Local.Pipeline == 0, "local.pipeline", "must be 0 %sa round starts from a vector that holds the client's last answer", why)
-	c.want(
+	c.require(linear, "outer.kind", "must be sgd %san update is the block's new value, not a gradient", why)
+	c.require(!linear || o.LearningRate() <= 1, "outer.lr", "must be at most 1 %sit acts as the relaxation factor", why)
+	c.require(c.Local.Pipeline == 0, "local.pipeline", "must be 0 %sa round must start from a model that has the client's last update", why)
+	c.require(
 		c.Compress.Feedback == (compress.Forget{}),
 		"compress.feedback",
-		"must be forget %swhat was left out is in the next difference already",
+		"must be forget %sthe next update already includes the compression error",
 		why,
 	)
 }
 
-func (c *check) clients() {
+func (c *validator) checkClients() {
 	k := c.Clients
-	c.limit(func(key string, most int64, by string) {
-		v, _ := field(reflect.ValueOf(c.Config), key)
-		c.want(v.Int() <= most, key, "must be at most %s, which is %d", by, most)
+	c.forEachBoundedKey(func(key string, maximum int64, by string) {
+		v, _ := lookupField(reflect.ValueOf(c.Config), key)
+		c.require(v.Int() <= maximum, key, "must be at most %s, which is %d", by, maximum)
 	})
 	if k.Concurrency <= k.Count && c.Selection.ChoosesAll() {
-		c.want(
+		c.require(
 			k.Concurrency == 0 || k.Concurrency == k.Count,
 			"clients.concurrency",
-			"selection all keeps every client at work: must be %d or left out",
+			"must be %d or unset, because selection.kind all keeps every client training",
 			k.Count,
 		)
 	}
 	planned := func(p problem.Config) bool { _, is := p.(problem.Planned); return is }
-	c.want(
+	c.require(
 		k.Speed.Samples == 0 || planned(c.Problem.Config),
 		"clients.speed.samples",
-		"the samples of a round are known only where problem.kind is %s",
+		"requires problem.kind %s, for which the number of samples per round is known",
 		kind.Or(problem.Kinds.Such(planned)),
 	)
 	if len(k.Durations) > 0 {
-		c.want(
+		c.require(
 			len(k.Durations) == k.Count,
 			"clients.durations",
-			"has %d durations for %d clients: there must be one for each",
+			"has %d durations for %d clients: must have one per client",
 			len(k.Durations),
 			k.Count,
 		)
 	}
 }
 
-func (c *check) local() {
+func (c *validator) checkLocal() {
 	l := c.Local
-	switch positive := count(l.Epochs > 0, l.Steps > 0, l.StepsBySpeed > 0, l.Budget > 0); {
+	switch positive := countTrue(l.Epochs > 0, l.Steps > 0, l.StepsBySpeed > 0, l.Budget > 0); {
 	case positive == 0:
-		c.fault(
-			c.firstSet("local.epochs", "local.steps", "local.steps_by_speed", "local.budget"),
-			"a round needs some work: must be above 0",
+		c.addError(
+			c.firstExplicitKey("local.epochs", "local.steps", "local.steps_by_speed", "local.budget"),
+			"must be above 0: a round needs at least one training step",
 		)
 	case positive > 1:
-		c.fault("local", "must have one of epochs, steps, steps_by_speed and budget, not several")
+		c.addError("local", "must set only one of epochs, steps, steps_by_speed and budget")
 	}
-	c.pipeline()
+	c.checkPipeline()
 }
 
-// pipeline checks the conditions of a pipeline. Clients with a pipeline are never free, so
-// selection has no choice. Dropouts in the middle of two rounds are not simulated.
-func (c *check) pipeline() {
+// checkPipeline checks the requirements of pipelining. Pipelined clients are never idle, so client
+// sampling has no choice to make, and dropouts during overlapping rounds are not simulated.
+func (c *validator) checkPipeline() {
 	l := c.Local
 	if l.Pipeline == 0 {
-		c.want(l.Start != "predicted", "local.start", "must be newest without a pipeline: nothing is on its way when a round starts")
+		c.require(l.Start != "predicted", "local.start", "must be newest unless local.pipeline is 1: no update is in flight to predict from")
 		return
 	}
 	why := "with local.pipeline 1"
-	if !c.written("local.pipeline") {
-		why = "with aggregate.kind " + c.policy() + ", unless local.pipeline is 0"
+	if !c.isExplicit("local.pipeline") {
+		why = "with aggregate.kind " + c.policyKind() + ", unless local.pipeline is 0"
 	}
-	c.want(c.InFlight() == c.Clients.Count, "clients.concurrency", "clients work without a break %s: must be 0, which means all", why)
-	c.want(c.Staleness.Cutoff == 0, "staleness.cutoff", "must be 0 %s: what a round started from is the client's choice", why)
-	c.want(c.Clients.Dropout == 0, "clients.dropout", "clients work without a break %s: must be 0", why)
+	c.require(c.InFlight() == c.Clients.Count, "clients.concurrency", "must be 0 (all clients) %s: pipelined clients train continuously", why)
+	c.require(c.Staleness.Cutoff == 0, "staleness.cutoff", "must be 0 %s: pipelined clients choose their own base version", why)
+	c.require(c.Clients.Dropout == 0, "clients.dropout", "must be 0 %s: dropouts are not simulated for pipelined clients", why)
 	if l.Start == "predicted" {
-		c.want(
+		c.require(
 			aggregate.Rounds(c.Aggregate.Policy),
 			"local.start",
-			"must be newest where aggregate.kind is %s: only of a round with everybody can a client know what it will come to",
-			c.policy(),
+			"must be newest with aggregate.kind %s: clients can predict the next version only in synchronous rounds",
+			c.policyKind(),
 		)
 		_, predictable := c.Outer.Optimiser.(outer.Predictable)
-		c.want(predictable, "outer.kind", "must be co2 or sgd with local.start predicted: a client plays the server's optimiser forward")
-		c.want(!c.Outer.Schedule.Changes(), c.firstSet("outer.schedule.kind", "outer.schedule.warmup"),
-			"must be left out with local.start predicted: a client plays the server's optimiser forward at a constant rate")
+		c.require(predictable, "outer.kind", "must be co2 or sgd with local.start predicted: clients must simulate the server optimiser")
+		c.require(!c.Outer.Schedule.Changes(), c.firstExplicitKey("outer.schedule.kind", "outer.schedule.warmup"),
+			"must be unset with local.start predicted: clients simulate the server optimiser with a constant learning rate")
 	}
 }
 
-// written reports whether the config sets key itself.
-func (c *check) written(key string) bool { return c.origin != nil && c.origin.given.has(key) }
+// isExplicit reports whether the config file or a --set argument sets key.
+func (c *validator) isExplicit(key string) bool { return c.origin != nil && c.origin.explicit.has(key) }
 
-// firstSet returns the first of keys that the config sets, or the first key if it sets none.
-func (c *check) firstSet(keys ...string) string {
+// firstExplicitKey returns the first of keys that is set explicitly, or keys[0] if none is.
+func (c *validator) firstExplicitKey(keys ...string) string {
 	for _, key := range keys {
-		if c.written(key) {
+		if c.isExplicit(key) {
 			return key
 		}
 	}
 	return keys[0]
 }
 
-func count(conditions ...bool) int {
+func countTrue(conditions ...bool) int {
 	n := 0
 	for _, c := range conditions {
 		if c {
@@ -228,109 +229,109 @@ func count(conditions ...bool) int {
 	return n
 }
 
-// policy is the name of the aggregation policy.
-func (c Config) policy() string { return aggregate.Policies.NameOf(c.Aggregate.Policy) }
+// policyKind returns the value of aggregate.kind.
+func (c Config) policyKind() string { return aggregate.Policies.NameOf(c.Aggregate.Policy) }
 
-// Policy names the aggregation policy and what the server remembers, as a run's first line does.
+// Policy describes the aggregation policy and its update memory, for a run's first line of output.
 func (c Config) Policy() string {
-	if c.remembers() {
-		return c.policy() + " with aggregate.memory " + aggregate.Memories.NameOf(c.Aggregate.Memory)
+	if c.hasUpdateMemory() {
+		return c.policyKind() + " with aggregate.memory " + aggregate.Memories.NameOf(c.Aggregate.Memory)
 	}
-	return c.policy()
+	return c.policyKind()
 }
 
-// remembers reports whether the server keeps an update memory.
-func (c Config) remembers() bool {
+// hasUpdateMemory reports whether the server keeps the mean of every client's last update.
+func (c Config) hasUpdateMemory() bool {
 	_, remembers := c.Aggregate.Memory.(aggregate.MeanMemory)
 	return remembers
 }
 
-func (c *check) compress() {
+func (c *validator) checkCompression() {
 	for _, section := range []string{"compress", "compress.down"} {
-		density, chosen := field(reflect.ValueOf(c.Config), section+".density")
-		if k, _ := field(reflect.ValueOf(c.Config), section+".k"); chosen {
-			c.want(!density.IsZero() || !k.IsZero(), section+".density", "must be above 0 and at most 1")
+		density, chosen := lookupField(reflect.ValueOf(c.Config), section+".density")
+		if k, _ := lookupField(reflect.ValueOf(c.Config), section+".k"); chosen {
+			c.require(!density.IsZero() || !k.IsZero(), section+".density", "must be above 0 and at most 1")
 		}
 	}
-	c.want(
+	c.require(
 		!c.Selection.AdaptsDensity() || c.Compress.Adapts(),
 		"selection.adapt_density",
 		"needs compress.kind topk or blocktopk, which can send less than compress.density",
 	)
-	c.want(c.Selection.Headroom() == 0 || c.Compress.Density() > 0, "selection.headroom",
-		"needs compress.density, of which it is a multiple")
+	c.require(c.Selection.Headroom() == 0 || c.Compress.Density() > 0, "selection.headroom",
+		"needs compress.density, because it is a multiple of that density")
 }
 
-// memory checks what an update memory needs.
-func (c *check) memory() {
-	if !c.remembers() {
-		c.want(!c.Compress.Mean(), "compress.memory", "must be per-client without aggregate.memory mean")
+// checkUpdateMemory checks the settings that an update memory requires.
+func (c *validator) checkUpdateMemory() {
+	if !c.hasUpdateMemory() {
+		c.require(!c.Compress.Mean(), "compress.memory", "must be per-client without aggregate.memory mean")
 		return
 	}
-	c.want(
-		estimates(c.Compress.Feedback),
+	c.require(
+		usesServerEstimate(c.Compress.Feedback),
 		"compress.feedback",
-		"must be %s with aggregate.memory mean: clients send differences to what the server remembers",
-		kind.Or(compress.Feedbacks.Such(estimates)),
+		"must be %s with aggregate.memory mean: clients send differences from the server's estimate",
+		kind.Or(compress.Feedbacks.Such(usesServerEstimate)),
 	)
-	c.want(c.Compress.Mean() || !estimates(c.Compress.Feedback), "compress.memory", "must be mean with aggregate.memory mean")
-	c.want(
+	c.require(c.Compress.Mean() || !usesServerEstimate(c.Compress.Feedback), "compress.memory", "must be mean with aggregate.memory mean")
+	c.require(
 		c.Aggregate.Weights == aggregate.Share{},
 		"aggregate.weights",
-		"must be share with aggregate.memory mean: every client counts by its data, at any speed",
+		"must be share with aggregate.memory mean: clients are weighted by their data, regardless of speed",
 	)
-	c.want(
+	c.require(
 		c.Staleness.Rule == staleness.Constant{},
 		"staleness.kind",
-		"must be constant with aggregate.memory mean: what is old is in the memory already",
+		"must be constant with aggregate.memory mean: the update memory already accounts for stale updates",
 	)
 }
 
-// Combines reports whether a program of the user's combines the updates of a window.
+// Combines reports whether a user-supplied program aggregates the updates of a window.
 func (c Config) Combines() bool {
 	_, combines := c.Aggregate.Combine.(aggregate.ByProgram)
 	return combines
 }
 
-// combine refuses what would change the model beside the program that makes it.
-func (c *check) combine() {
+// checkCombine rejects settings that would change the model outside the user's aggregation program.
+func (c *validator) checkCombine() {
 	if !c.Combines() {
 		return
 	}
-	const why = "with aggregate.combine program, which makes the next model"
-	c.want(!c.ownBlocks(), "aggregate.combine", "must be sum where each client owns a part of the vector")
-	c.want(!c.remembers(), "aggregate.memory", "must be none %s from the window's updates alone", why)
-	c.want(c.Outer.Optimiser == outer.Default, "outer.kind", "must be left out %s", why)
-	c.want(!c.Outer.Schedule.Changes(), c.firstSet("outer.schedule.kind", "outer.schedule.warmup"), "must be left out %s", why)
-	c.want(c.Local.Start != "predicted", "local.start", "must be newest %s: nobody can predict it", why)
+	const why = "with aggregate.combine program, which computes the next model"
+	c.require(!c.hasOwnedBlocks(), "aggregate.combine", "must be sum when each client owns a block of the model")
+	c.require(!c.hasUpdateMemory(), "aggregate.memory", "must be none %s from the window's updates alone", why)
+	c.require(c.Outer.Optimiser == outer.Default, "outer.kind", "must be unset %s", why)
+	c.require(!c.Outer.Schedule.Changes(), c.firstExplicitKey("outer.schedule.kind", "outer.schedule.warmup"), "must be unset %s", why)
+	c.require(c.Local.Start != "predicted", "local.start", "must be newest %s: clients cannot predict its result", why)
 }
 
-func (c *check) aggregate() {
-	c.combine()
-	c.memory()
+func (c *validator) checkAggregation() {
+	c.checkCombine()
+	c.checkUpdateMemory()
 	_, isBlock := c.Aggregate.Weights.(aggregate.Block)
-	if c.ownBlocks() {
-		c.want(isBlock, "aggregate.weights", "must be block where each client owns a part of the vector")
+	if c.hasOwnedBlocks() {
+		c.require(isBlock, "aggregate.weights", "must be block when each client owns a block of the model")
 		return
 	}
 	unless := ""
-	if _, may := field(reflect.ValueOf(c.Config), "problem.blocks"); may {
+	if _, may := lookupField(reflect.ValueOf(c.Config), "problem.blocks"); may {
 		unless = ", unless problem.blocks is true"
 	}
-	c.want(
+	c.require(
 		!isBlock,
 		"aggregate.weights",
-		"must be share, identical or unbiased where problem.kind is %s: all clients change all of the vector%s",
-		c.problem(),
+		"must be share, identical or unbiased with problem.kind %s: every client updates the whole model%s",
+		c.problemKind(),
 		unless,
 	)
 }
 
-func (c *check) ends() {
+func (c *validator) checkStopConditions() {
 	s := c.Stop
-	c.want(s.Versions > 0 || s.Time > 0 || s.Target.Metric != "", "stop", "a run needs an end: set stop.versions, stop.time or stop.target")
-	c.target()
+	c.require(s.Versions > 0 || s.Time > 0 || s.Target.Metric != "", "stop", "no stopping condition: set stop.versions, stop.time or stop.target")
+	c.checkTarget()
 	if best := c.Checkpoint.Best; best != "" {
-		c.measured("checkpoint.best", best)
+		c.checkMetric("checkpoint.best", best)
 	}
 }

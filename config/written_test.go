@@ -47,8 +47,8 @@ func TestDefaultsOfAWrittenConfigFollowTheKind(t *testing.T) {
 // Only what weir wrote has spelled-out defaults. In a file by hand every value was chosen.
 func TestChosenValuesStay(t *testing.T) {
 	c, err := read(t, "aggregate: {kind: fedavg, weights: share}", "aggregate.kind=fedbuff")
-	if err != nil || c.choices()["aggregate.weights"] != "share" {
-		t.Errorf("weights are %s: %v", c.choices()["aggregate.weights"], err)
+	if err != nil || c.selectedKinds()["aggregate.weights"] != "share" {
+		t.Errorf("weights are %s: %v", c.selectedKinds()["aggregate.weights"], err)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestChangedDefaultsCount(t *testing.T) {
 	}
 	text := strings.Replace(string(c.Written()), "lr: 0.05 # default", "lr: 0.5 # default", 1)
 	again, err := load("x.yaml", []byte(text), []string{"aggregate.kind=fedbuff"})
-	if err != nil || again.Local.LR != .5 || again.choices()["aggregate.weights"] != "identical" {
+	if err != nil || again.Local.LR != .5 || again.selectedKinds()["aggregate.weights"] != "identical" {
 		t.Errorf("%v in\n%s", err, again.YAML())
 	}
 }
@@ -149,12 +149,12 @@ func TestConfigsOfTheRelease(t *testing.T) {
 			t.Errorf("%s: %v", file, err)
 			continue
 		}
-		if differ := Differences(text, c.YAML()); len(differ) > 0 || !c.namesEverything(text) {
+		if differ := Differences(text, c.YAML()); len(differ) > 0 || !c.isFullyWrittenIn(text) {
 			t.Errorf("%s: %q\n%s", file, differ, c.YAML())
 		}
 		fedavg, err := load("config.yaml", text, []string{"aggregate.kind=fedavg"})
-		if err != nil || fedavg.choices()["aggregate.weights"] != "share" ||
-			fedavg.choices()["staleness.kind"] == "constant" != !strings.Contains(file, "polynomial") {
+		if err != nil || fedavg.selectedKinds()["aggregate.weights"] != "share" ||
+			fedavg.selectedKinds()["staleness.kind"] == "constant" != !strings.Contains(file, "polynomial") {
 			t.Errorf("%s with fedavg: %v\n%s", file, err, fedavg.YAML())
 		}
 	}

@@ -15,166 +15,167 @@ import (
 	"weir/kind"
 )
 
-// YAML encodes c so that Load returns an equal config. It leaves out keys that have no effect, and
-// zeros that are the default.
-func (c Config) YAML() []byte { return c.yaml(nil, false) }
+// YAML encodes c so that Load returns an equal config. It omits keys that have no effect, and zero
+// values that are the default.
+func (c Config) YAML() []byte { return c.encodeYAML(nil, false) }
 
-// Shared is the YAML that all machines of a run must agree on, which logs and folders keep. It
-// leaves out newer keys whose value is what weir did before it had them. So builds of before and
-// after agree on a config as long as both can follow it.
-func (c Config) Shared() []byte { return c.yaml(nil, true) }
+// Shared encodes the settings that all machines of a run must agree on, as stored in logs and run
+// folders. It omits newer keys that have their legacy value, so that older and newer builds agree
+// on any config that both can run.
+func (c Config) Shared() []byte { return c.encodeYAML(nil, true) }
 
-// Written is YAML for a run's config.yaml. The values that were not chosen have a mark, so that
-// --set on the file does what it does on the user's own.
+// Written encodes c for a run's config.yaml. Default values are marked with a comment, so that
+// --set has the same effect on this file as on the user's original.
 func (c Config) Written() []byte {
 	rules := fmt.Sprintf(rulesComment, c.Rules())
 	if c.origin == nil {
 		return append([]byte(rules), c.YAML()...)
 	}
-	return append([]byte(marks+"\n"+rules), c.yaml(c.origin.given, false)...)
+	return append([]byte(defaultMarksHeader+"\n"+rules), c.encodeYAML(c.origin.explicit, false)...)
 }
 
-// The first line of a file with marks, and the mark of a default.
+// The first line of a file with marked defaults, and the comment that marks each. Both are parsed.
 const (
-	marks = `# Values with the mark "default" follow from the others. A changed one counts as chosen.`
-	mark  = "# default"
+	defaultMarksHeader = `# Values with the mark "default" follow from the others. A changed one counts as chosen.`
+	defaultMark        = "# default"
 )
 
-// yaml encodes c. Where chosen is not nil, it writes all chosen values, and marks the others.
-func (c Config) yaml(chosen settings, shared bool) []byte {
-	defaults, hidden := c.untouched(), c.hidden()
+// encodeYAML encodes c. If chosen is not nil, it writes every chosen value and marks the others.
+func (c Config) encodeYAML(chosen settings, shared bool) []byte {
+	defaults, hidden := c.defaultValues(), c.omittedKeys()
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
-		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || below(key, h) }) {
+		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isBelow(key, h) }) {
 			return
 		}
 		if k.Before != "" && (shared && kind.Text(v) == k.Before || k.List() != nil && v.IsNil()) {
 			return
 		}
 		own := chosen.has(key)
-		if d, ok := defaults[key]; !own && isNothing(v) && (!ok || isNothing(d)) {
+		if d, ok := defaults[key]; !own && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
 			return
 		}
-		n := encoded(v)
-		_, isPath := v.Addr().Interface().(kind.Located) // absolute, and so another one in another folder
-		if chosen != nil && !isPath && (!own || chosen[key].found) {
-			n.LineComment = mark
+		n := valueNode(v)
+		_, isPath := v.Addr().Interface().(kind.Located) // paths are absolute, so their default would differ in another folder
+		if chosen != nil && !isPath && (!own || chosen[key].fromMachinesFile) {
+			n.LineComment = defaultMark
 		}
-		insert(doc, strings.Split(key, "."), n)
+		insertValue(doc, strings.Split(key, "."), n)
 	})
 	if len(doc.Content) == 0 {
 		return []byte("{}\n")
 	}
 	b, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
 	if err != nil {
-		panic(fmt.Sprintf("config: a tree of plain values: %v", err)) // every leaf is a number, a text or a list of them
+		panic(fmt.Sprintf("config: cannot encode as YAML: %v", err)) // unreachable: every leaf is a number, a string or a list
 	}
 	return b
 }
 
-// isNothing reports whether v is a zero that is not written as a word of its own, such as median.
-func isNothing(v reflect.Value) bool {
+// isEmptyValue reports whether v is a zero value that has no keyword of its own, such as median.
+func isEmptyValue(v reflect.Value) bool {
 	text := kind.Text(v)
 	return v.IsZero() && (text == "" || text == "false" || text == "[]" || text == "map[]" || text[0] == '0')
 }
 
-func encoded(v reflect.Value) *yaml.Node {
+func valueNode(v reflect.Value) *yaml.Node {
 	switch v.Kind() {
 	case reflect.Slice:
 		list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 		for i := range v.Len() {
-			list.Content = append(list.Content, encoded(v.Index(i)))
+			list.Content = append(list.Content, valueNode(v.Index(i)))
 		}
 		return list
 	case reflect.Map:
-		return literal(v.Interface())
+		return freeFormNode(v.Interface())
 	case reflect.String, reflect.Interface:
-		return text(kind.Text(v))
+		return stringNode(kind.Text(v))
 	}
-	return word(kind.Text(v))
+	return unquotedNode(kind.Text(v))
 }
 
-// word is a number, or a text that no reader takes for anything else: 12, 0.5, 30s, median.
-func word(text string) *yaml.Node {
-	if mantissa, exponent, found := strings.Cut(text, "e"); found && decimal.MatchString(mantissa) && decimal.MatchString(exponent) {
-		text = mantissa + ".0e" + exponent // YAML 1.1 knows no 1e-05
+// unquotedNode returns a node for a number or an unambiguous word: 12, 0.5, 30s, median.
+func unquotedNode(text string) *yaml.Node {
+	mantissa, exponent, found := strings.Cut(text, "e")
+	if found && decimalPattern.MatchString(mantissa) && decimalPattern.MatchString(exponent) {
+		text = mantissa + ".0e" + exponent // YAML 1.1 does not read 1e-05 as a number
 	}
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: text}
 }
 
-// harmless matches texts that are texts without quotes, too, but for the words of YAML 1.1.
+// A string needs no quotes if it matches plainStringPattern and is not a YAML 1.1 keyword.
 var (
-	harmless = regexp.MustCompile(`^[A-Za-z/](?:[\w./:+-]*[\w./+-])?$`)
-	reserved = regexp.MustCompile(`(?i)^(?:y|n|yes|no|on|off|true|false|null)$`)
+	plainStringPattern = regexp.MustCompile(`^[A-Za-z/](?:[\w./:+-]*[\w./+-])?$`)
+	yamlKeywordPattern = regexp.MustCompile(`(?i)^(?:y|n|yes|no|on|off|true|false|null)$`)
 )
 
-func text(value string) *yaml.Node {
+func stringNode(value string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
-	if !harmless.MatchString(value) || reserved.MatchString(value) {
+	if !plainStringPattern.MatchString(value) || yamlKeywordPattern.MatchString(value) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n
 }
 
-// literal encodes what anything has read, on one line and with quotes, so that text stays text.
-func literal(value any) *yaml.Node {
+// freeFormNode encodes a result of decodeAny in flow style, quoting strings to keep their type.
+func freeFormNode(value any) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode}
 	switch v := value.(type) {
 	case map[string]any:
 		n.Kind, n.Style = yaml.MappingNode, yaml.FlowStyle
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			name := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Style: yaml.DoubleQuotedStyle}
-			n.Content = append(n.Content, name, literal(v[key]))
+			n.Content = append(n.Content, name, freeFormNode(v[key]))
 		}
 	case []any:
 		n.Kind, n.Style = yaml.SequenceNode, yaml.FlowStyle
 		for _, item := range v {
-			n.Content = append(n.Content, literal(item))
+			n.Content = append(n.Content, freeFormNode(item))
 		}
 	case nil:
 		n.Value = "null"
 	case string:
 		n.Value, n.Style, n.Tag = v, yaml.DoubleQuotedStyle, "!!str"
 	case float64:
-		n.Value = number(v)
+		n.Value = formatFloat(v)
 	default:
 		n.Value = fmt.Sprint(v)
 	}
 	return n
 }
 
-// number writes a float so that it is read as one: with a point or as .inf.
-func number(v float64) string {
+// formatFloat formats v so that YAML reads it as a float: with a decimal point, or as .inf.
+func formatFloat(v float64) string {
 	switch text := strconv.FormatFloat(v, 'g', -1, 64); {
 	case math.IsInf(v, 0):
 		return strings.Replace(strings.TrimPrefix(strings.ToLower(text), "+"), "inf", ".inf", 1)
-	case decimal.MatchString(text):
+	case decimalPattern.MatchString(text):
 		return text + ".0"
 	default:
-		return word(text).Value
+		return unquotedNode(text).Value
 	}
 }
 
-// insert adds a value to a section, under the names of its sections and its own.
-func insert(section *yaml.Node, names []string, value *yaml.Node) {
+// insertValue adds value to section at the path names, creating nested mappings as needed.
+func insertValue(section *yaml.Node, names []string, value *yaml.Node) {
 	if len(names) > 1 {
 		n := len(section.Content)
 		if n == 0 || section.Content[n-2].Value != names[0] {
-			section.Content = append(section.Content, text(names[0]), &yaml.Node{Kind: yaml.MappingNode})
+			section.Content = append(section.Content, stringNode(names[0]), &yaml.Node{Kind: yaml.MappingNode})
 		}
-		insert(section.Content[len(section.Content)-1], names[1:], value)
+		insertValue(section.Content[len(section.Content)-1], names[1:], value)
 		return
 	}
-	section.Content = append(section.Content, text(names[0]), value)
+	section.Content = append(section.Content, stringNode(names[0]), value)
 }
 
-// untouched has the values of the config with c's choices and default numbers, to tell which
-// numbers are defaults.
-func (c Config) untouched() map[string]reflect.Value {
+// defaultValues returns the value of every key in a config with c's kinds and nothing else set. It
+// is used to tell which of c's values are defaults.
+func (c Config) defaultValues() map[string]reflect.Value {
 	given := settings{}
-	for key, value := range c.choices() {
+	for key, value := range c.selectedKinds() {
 		if value != "" {
-			given[key] = setting{place: place{text: value}}
+			given[key] = setting{location: location{text: value}}
 		}
 	}
 	d, _ := resolve("", given)
@@ -183,17 +184,17 @@ func (c Config) untouched() map[string]reflect.Value {
 	return values
 }
 
-// hidden lists the keys that are left out: rivals of set keys, and keys without effect.
-func (c Config) hidden() []string {
+// omittedKeys lists the keys that are not encoded: those without effect or excluded by another key.
+func (c Config) omittedKeys() []string {
 	var keys []string
-	for _, u := range c.unused() {
+	for _, u := range c.unusedKeys() {
 		keys = append(keys, u.Key)
 	}
 	isZero := func(key string) bool {
-		v, ok := field(reflect.ValueOf(c), key)
+		v, ok := lookupField(reflect.ValueOf(c), key)
 		return !ok || v.IsZero()
 	}
-	for _, pair := range rivals {
+	for _, pair := range exclusiveKeyPairs {
 		if !isZero(pair[0]) {
 			keys = append(keys, pair[1])
 		} else if !isZero(pair[1]) {
