@@ -1,8 +1,8 @@
-// Package advice chooses the settings that weir's messages propose. They depend on the config: a
-// setting is proposed only if the config accepts it and does not have it already. Every function
-// returns a sentence, or an empty text if no setting helps.
+// Package advice chooses the config changes that weir's warnings and reports suggest. A change is
+// suggested only if it is valid for the config and not already in effect. Each function returns a
+// phrase for a message, or "" if no change helps.
 //
-// TestAdviceHelps of package cli follows each sentence, and measures what it promises.
+// TestAdviceHelps in package cli applies each suggestion and measures the promised effect.
 package advice
 
 import (
@@ -21,7 +21,7 @@ import (
 	"weir/problem/program"
 )
 
-// After returns advice behind a separator, and nothing if there is none.
+// After returns separator followed by advice, or "" if advice is empty.
 func After(separator, advice string) string {
 	if advice == "" {
 		return ""
@@ -29,35 +29,37 @@ func After(separator, advice string) string {
 	return separator + advice
 }
 
-// SendLess is for updates that take long on their way.
+// SendLess suggests stronger compression, for updates that take long to upload.
 func SendLess(c config.Config) string {
-	const does = "sends less"
+	const effect = "sends less data"
 	if c.Compress.Lossless() {
-		return offer(c, "compress.kind=topk", does)
+		return suggestIfAccepted(c, "compress.kind=topk", effect)
 	}
-	return cmp.Or(offer(c, scaled(c, "compress.density", .25), does), offer(c, scaled(c, "compress.k", .25), does),
-		offer(c, "compress.kind=topk", does))
+	return cmp.Or(suggestIfAccepted(c, scaledSetting(c, "compress.density", .25), effect),
+		suggestIfAccepted(c, scaledSetting(c, "compress.k", .25), effect),
+		suggestIfAccepted(c, "compress.kind=topk", effect))
 }
 
-// WorkMore is for transfers that smaller updates would not shorten.
+// WorkMore suggests more local training per round, for transfers that compression cannot shorten.
 func WorkMore(c config.Config) string {
-	const does = "does more work for each transfer"
+	const effect = "does more work for each transfer"
 	if c.Local.Budget > 0 {
-		return offer(c, fmt.Sprint("local.budget=", 2*time.Duration(c.Local.Budget)), does)
+		return suggestIfAccepted(c, fmt.Sprint("local.budget=", 2*time.Duration(c.Local.Budget)), effect)
 	}
-	return offer(c, cmp.Or(scaled(c, "local.epochs", 2), scaled(c, "local.steps", 2), scaled(c, "local.steps_by_speed", 2)), does)
+	set := cmp.Or(scaledSetting(c, "local.epochs", 2), scaledSetting(c, "local.steps", 2), scaledSetting(c, "local.steps_by_speed", 2))
+	return suggestIfAccepted(c, set, effect)
 }
 
-// SpareSlow is for a client whose rounds, of about so many steps, take longer than the others'.
+// SpareSlow suggests fewer local steps for stragglers. Steps is the typical number per round.
 func SpareSlow(c config.Config, steps int) string {
 	if steps = cmp.Or(c.Local.Steps, steps); steps < 2 || c.Local.Budget > 0 || c.Local.StepsBySpeed > 0 {
 		return ""
 	}
-	return offer(c, fmt.Sprint("local.steps_by_speed=", steps), "gives slow clients less to do")
+	return suggestIfAccepted(c, fmt.Sprint("local.steps_by_speed=", steps), "gives slow clients fewer steps")
 }
 
-// WaitLess is for a run that waits for a slow client: rounds go on without it, and under other
-// policies it is spared.
+// WaitLess suggests how to stop waiting for a straggler: a lower quorum for synchronous rounds, and
+// otherwise the advice of SpareSlow.
 func WaitLess(c config.Config, steps int) string {
 	rounds, is := c.Aggregate.Policy.(aggregate.Quorate)
 	if !is {
@@ -72,10 +74,10 @@ func WaitLess(c config.Config, steps int) string {
 	if share == 0 || c.InFlight() < 2 {
 		return SpareSlow(c, steps)
 	}
-	return offer(c, fmt.Sprint("aggregate.quorum=", share), "goes on without the slowest clients")
+	return suggestIfAccepted(c, fmt.Sprint("aggregate.quorum=", share), "closes rounds without the slowest clients")
 }
 
-// HearLate is for updates that come too late to count.
+// HearLate suggests which limit to relax so that late updates are aggregated.
 func HearLate(c config.Config) string {
 	if rounds, is := c.Aggregate.Policy.(aggregate.Quorate); is {
 		if share, _ := rounds.Enough(); share > 0 && share < 1 {
@@ -91,55 +93,57 @@ func HearLate(c config.Config) string {
 	return "a larger staleness.max counts them"
 }
 
-// Remember is for late updates, too: with an update memory they count in later versions.
+// Remember suggests an update memory, with which late updates still count in later versions.
 func Remember(c config.Config) string {
-	return offer(c, "aggregate.memory=mean", "remembers all clients")
+	return suggestIfAccepted(c, "aggregate.memory=mean", "remembers every client's last update")
 }
 
-// Fresher is for updates that are too stale.
+// Fresher suggests a lower concurrency, which reduces staleness.
 func Fresher(c config.Config) string {
 	if c.InFlight() < 2 {
 		return ""
 	}
-	return offer(c, fmt.Sprint("clients.concurrency=", c.InFlight()/2), "makes them newer")
+	return suggestIfAccepted(c, fmt.Sprint("clients.concurrency=", c.InFlight()/2), "reduces staleness")
 }
 
-// SelectAll is for a client that selection passes over.
-func SelectAll(c config.Config) string { return offer(c, "selection.kind=random", "selects everybody") }
+// SelectAll suggests uniform client sampling, for a client that the selection rule never picks.
+func SelectAll(c config.Config) string {
+	return suggestIfAccepted(c, "selection.kind=random", "selects clients uniformly")
+}
 
-// Steady is for a run that diverges or falls. Plain averaging cannot be the cause, but it is the
-// only rate that counts for certain where a program trains.
+// Steady suggests lower learning rates for a run that diverges or gets worse. It leaves plain
+// averaging alone, which cannot be the cause, unless an external trainer might ignore local.lr.
 func Steady(c config.Config) string {
 	var sets []string
-	_, own := c.Problem.Config.(program.Config)
+	_, isExternalTrainer := c.Problem.Config.(program.Config)
 	for _, key := range []string{"local.lr", "outer.lr"} {
-		set := scaled(c, key, .1)
-		if (key == "local.lr" || own || c.Outer.Optimiser != outer.Default) && set != "" && c.Accepts(set) {
+		set := scaledSetting(c, key, .1)
+		if (key == "local.lr" || isExternalTrainer || c.Outer.Optimiser != outer.Default) && set != "" && c.Accepts(set) {
 			sets = append(sets, set)
 		}
 	}
 	if sets == nil {
 		return ""
 	}
-	return "try shorter steps: " + strings.Join(sets, " ")
+	return "try a lower learning rate: " + strings.Join(sets, " ")
 }
 
-// offer returns a setting with what it does, if the config takes it.
-func offer(c config.Config, set, does string) string {
+// suggestIfAccepted returns the override followed by its effect, or "" if c does not accept it.
+func suggestIfAccepted(c config.Config, set, effect string) string {
 	if set == "" || !c.Accepts(set) {
 		return ""
 	}
-	return set + " " + does
+	return set + " " + effect
 }
 
-// scaled returns the setting of a key to a multiple of its value, with two digits. It is empty if
-// the config has no such number, or if the multiple is 0.
-func scaled(c config.Config, key string, factor float64) (set string) {
+// scaledSetting returns KEY=VALUE with key's value multiplied by factor; floats are rounded to two
+// significant digits. It returns "" if c has no such numeric key, or if the result would be 0.
+func scaledSetting(c config.Config, key string, factor float64) (set string) {
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(name string, _ *kind.Key, v reflect.Value) {
 		switch {
 		case name != key || v.IsZero():
 		case v.CanFloat():
-			value, _ := strconv.ParseFloat(strconv.FormatFloat(factor*v.Float(), 'g', 2, 64), 64) // it was written as a number
+			value, _ := strconv.ParseFloat(strconv.FormatFloat(factor*v.Float(), 'g', 2, 64), 64) // a formatted float always parses
 			set = key + "=" + strconv.FormatFloat(value, 'f', -1, 64)
 		case v.CanInt() && factor*float64(v.Int()) >= 1:
 			set = fmt.Sprint(key, "=", int64(factor*float64(v.Int())))
