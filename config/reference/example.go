@@ -11,53 +11,53 @@ import (
 	"weir/config"
 )
 
-// inForce are the settings of an empty config.
-var inForce = sync.OnceValue(func() []config.Setting {
+// defaultSettings returns the resolved settings of an empty config.
+var defaultSettings = sync.OnceValue(func() []config.Setting {
 	settings, err := config.Flatten(config.Default().YAML())
 	if err != nil {
-		panic(err) // not reached: YAML wrote it
+		panic(err) // unreachable: Config.YAML produces valid YAML
 	}
 	return settings
 })
 
-// example returns a config that sets the key and the keys that it needs. All has the other keys.
-func (k Key) example(all []Key) string {
-	set := [][2]string{{k.Name, k.value()}}
+// buildExample returns a config that sets k and the keys that k requires. All lists every key.
+func (k Key) buildExample(all []Key) string {
+	set := [][2]string{{k.Name, k.exampleValue()}}
 	add := func(key, value string) {
 		if !slices.ContainsFunc(set, func(s [2]string) bool { return s[0] == key }) {
 			set = append([][2]string{{key, value}}, set...)
 		}
 	}
-	for _, other := range all { // needed keys without a usable default belong to every example of their section
-		d := other.described
+	for _, other := range all { // include the section's required keys, which have no usable default
+		d := other.schemaEntry
 		sameKind := d.Chooser == "" || len(k.Of) > 0 && slices.Contains(d.Kinds, k.Of[0])
-		if d.Example != "" && len(other.Excludes) == 0 && parent(d.Name) == parent(k.Name) && sameKind {
+		if d.Example != "" && len(other.Excludes) == 0 && parentKey(d.Name) == parentKey(k.Name) && sameKind {
 			add(d.Name, d.Example)
 		}
 	}
 	for at := k; ; {
 		byDefault := func(other Key) bool { return other.Name == at.Needs && slices.Contains(at.Of, other.Default) }
 		now := func(s config.Setting) bool { return s.Key == at.Needs && slices.Contains(at.Of, s.Value) }
-		if at.Needs != "" && !(slices.ContainsFunc(all, byDefault) && slices.ContainsFunc(inForce(), now)) {
+		if at.Needs != "" && !(slices.ContainsFunc(all, byDefault) && slices.ContainsFunc(defaultSettings(), now)) {
 			add(at.Needs, at.Of[0])
 		}
-		i := slices.IndexFunc(all, func(above Key) bool { return above.Name == parent(at.Name) })
+		i := slices.IndexFunc(all, func(above Key) bool { return above.Name == parentKey(at.Name) })
 		if i < 0 {
-			return strings.Join(flow(set), "\n")
+			return strings.Join(formatFlowYAML(set), "\n")
 		}
 		at = all[i]
 	}
 }
 
-var suchAs = regexp.MustCompile(`such as ([\w./:-]*\w)`)
+var suchAsPattern = regexp.MustCompile(`such as ([\w./:-]*\w)`)
 
-// value returns the default of the key, or else another valid value.
-func (k Key) value() string {
-	d := k.described
+// exampleValue returns a valid value for k: its example, its default or a made-up number.
+func (k Key) exampleValue() string {
+	d := k.schemaEntry
 	if d.Example != "" {
 		return d.Example
 	}
-	if found := suchAs.FindStringSubmatch(k.Type); found != nil && d.Default.IsZero() {
+	if found := suchAsPattern.FindStringSubmatch(k.Type); found != nil && d.Default.IsZero() {
 		return found[1]
 	}
 	number := "1"
@@ -67,7 +67,7 @@ func (k Key) value() string {
 	switch {
 	case d.Type.Kind() == reflect.String && k.Default == "":
 		return `""`
-	case !d.Default.IsZero() || !isNumber(d.Type) || d.Before != "": // other values of a newer key may need others
+	case !d.Default.IsZero() || !isNumber(d.Type) || d.Before != "": // a newer key's other values may require further keys
 		return k.Default
 	case d.Type.Kind() == reflect.Slice:
 		return "[" + number + "]"
@@ -75,8 +75,8 @@ func (k Key) value() string {
 	return number
 }
 
-// flow writes settings, each a key and its value, with one line for each section of the config.
-func flow(set [][2]string) []string {
+// formatFlowYAML formats key-value pairs as YAML, with one flow-style line per top-level section.
+func formatFlowYAML(set [][2]string) []string {
 	var lines []string
 	for len(set) > 0 {
 		name, _, nested := strings.Cut(set[0][0], ".")
@@ -92,7 +92,7 @@ func flow(set [][2]string) []string {
 				others = append(others, s)
 			}
 		}
-		lines, set = append(lines, fmt.Sprintf("%s: {%s}", name, strings.Join(flow(below), ", "))), others
+		lines, set = append(lines, fmt.Sprintf("%s: {%s}", name, strings.Join(formatFlowYAML(below), ", "))), others
 	}
 	return lines
 }

@@ -1,5 +1,6 @@
-// Package reference describes every key of a config: for people, for editors and for shells. All of
-// it follows from the structs of package config and the tables of kinds.
+// Package reference generates the config reference: the documentation page, the JSON Schema for
+// editors and the data for shell completion. All of it is derived from the structs of package
+// config and the tables of kinds.
 package reference
 
 import (
@@ -13,7 +14,7 @@ import (
 	"weir/kind"
 )
 
-// Key is a key of the config. A key whose meaning depends on the kind is listed once a meaning.
+// Key describes a config key. A key whose meaning depends on the kind has one entry per meaning.
 type Key struct {
 	Name     string   `json:"key"`
 	Doc      string   `json:"doc"`
@@ -22,27 +23,27 @@ type Key struct {
 	Range    string   `json:"range,omitempty"`
 	Default  string   `json:"default,omitempty"`
 	Options  []Option `json:"options,omitempty"`  // the allowed values
-	Needs    string   `json:"needs,omitempty"`    // the key that decides whether this one is used
-	Of       []string `json:"of,omitempty"`       // the values of Needs with which it is used
+	Needs    string   `json:"needs,omitempty"`    // the key that decides whether this key has an effect
+	Of       []string `json:"of,omitempty"`       // the values of Needs with which it has an effect
 	Excludes []string `json:"excludes,omitempty"` // keys that cannot be set together with it
-	Example  string   `json:"example,omitempty"`  // lines of a config
+	Example  string   `json:"example,omitempty"`  // an example config that sets the key
 
-	described kind.Described
+	schemaEntry kind.Described
 }
 
 // Option is an allowed value.
 type Option struct {
 	Name   string   `json:"name"`
 	Doc    string   `json:"doc,omitempty"`
-	Brings []string `json:"brings,omitempty"` // other defaults, each KEY=VALUE
+	Brings []string `json:"brings,omitempty"` // implied defaults of other keys, each KEY=VALUE
 }
 
 // IsSection reports whether the key is a section, which has further keys.
-func (k Key) IsSection() bool { return k.Type == section }
+func (k Key) IsSection() bool { return k.Type == sectionType }
 
-const section = "section"
+const sectionType = "section"
 
-// Meaning returns the key's line of documentation, after the kinds that have the key.
+// Meaning returns the key's description, prefixed with the kinds that have the key.
 func (k Key) Meaning() string {
 	if k.Needs == "" {
 		return k.Doc
@@ -54,25 +55,25 @@ func (k Key) Meaning() string {
 func Keys() []Key {
 	var keys []Key
 	for _, d := range config.Describe() {
-		keys = append(keys, describe(d))
+		keys = append(keys, newKey(d))
 	}
 	for i, k := range keys {
 		if !k.IsSection() {
-			keys[i].Example = k.example(keys)
+			keys[i].Example = k.buildExample(keys)
 		}
 	}
 	return keys
 }
 
-// Below lists the key called name and the keys of the section called name. An empty name lists all.
+// Below returns the key called name and all keys within it. An empty name returns every key.
 func Below(name string) []Key {
 	return slices.DeleteFunc(Keys(), func(k Key) bool {
 		return name != "" && k.Name != name && !strings.HasPrefix(k.Name, name+".")
 	})
 }
 
-func describe(d kind.Described) Key {
-	k := Key{described: d, Name: d.Name, Doc: d.Doc, Unit: d.Unit, Type: typeOf(d.Type), Needs: d.Chooser, Of: d.Kinds}
+func newKey(d kind.Described) Key {
+	k := Key{schemaEntry: d, Name: d.Name, Doc: d.Doc, Unit: d.Unit, Type: typeDescription(d.Type), Needs: d.Chooser, Of: d.Kinds}
 	if k.Needs == "" {
 		if i := slices.IndexFunc(config.Uses(), func(u config.Use) bool { return u.Key == d.Name }); i >= 0 {
 			k.Needs, k.Of = config.Uses()[i].By, config.Uses()[i].For
@@ -98,24 +99,24 @@ func describe(d kind.Described) Key {
 		}
 	}
 	if !d.IsSection() {
-		k.Default = written(d.Default)
+		k.Default = formatValue(d.Default)
 	}
 	return k
 }
 
-// typeOf describes the values of a type.
-func typeOf(t reflect.Type) string {
+// typeDescription describes the valid values of a type in words.
+func typeDescription(t reflect.Type) string {
 	switch v, isText := reflect.New(t).Interface().(encoding.TextUnmarshaler); {
-	case isText: // its error describes a valid value
+	case isText: // the parse error describes a valid value
 		return strings.TrimPrefix(v.UnmarshalText([]byte("?")).Error(), "must be ")
 	case kind.ListOf(t) != nil:
 		return kind.ListOf(t).What
 	case kind.IsSection(t):
-		return section
+		return sectionType
 	case t.Kind() == reflect.Map:
-		return "section with names of your own"
+		return "section with user-defined keys"
 	case t.Kind() == reflect.Slice:
-		return "list: each " + typeOf(t.Elem())
+		return "list: each " + typeDescription(t.Elem())
 	case t.Kind() == reflect.Bool:
 		return "true or false"
 	case t.Kind() == reflect.String:
@@ -131,12 +132,12 @@ func isNumber(t reflect.Type) bool {
 	if t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
-	name := typeOf(t)
+	name := typeDescription(t)
 	return name == "number" || name == "whole number"
 }
 
-// written returns a value as it is written in a config.
-func written(v reflect.Value) string {
+// formatValue formats v as it is written in a config.
+func formatValue(v reflect.Value) string {
 	switch _, isText := v.Interface().(encoding.TextMarshaler); {
 	case v.Kind() == reflect.Map:
 		return "{}"
@@ -148,4 +149,4 @@ func written(v reflect.Value) string {
 	return kind.Text(v)
 }
 
-func parent(key string) string { return key[:max(0, strings.LastIndexByte(key, '.'))] }
+func parentKey(key string) string { return key[:max(0, strings.LastIndexByte(key, '.'))] }

@@ -11,36 +11,36 @@ import (
 	"weir/kind"
 )
 
-// schema is a JSON Schema, as far as configs need it. A false in Properties forbids a key; a true
-// allows it, and another part of the schema says what it is. Editors suggest neither.
+// schema is the subset of JSON Schema that configs need. In Properties, false forbids a key, and
+// true allows a key that another part of the schema defines. Editors suggest neither.
 type schema struct {
-	Schema      string         `json:"$schema,omitempty"`
-	Title       string         `json:"title,omitempty"`
-	Description string         `json:"description,omitempty"`
-	Type        any            `json:"type,omitempty"` // a name or several
-	Enum        []string       `json:"enum,omitempty"`
-	EnumDocs    []string       `json:"enumDescriptions,omitempty"` // what yaml-language-server shows beside them
-	Const       any            `json:"const,omitempty"`
-	Pattern     string         `json:"pattern,omitempty"`
-	PatternSays string         `json:"patternErrorMessage,omitempty"` // what yaml-language-server says
-	Says        string         `json:"errorMessage,omitempty"`        // the same, of a wrong type
-	AnyOf       []schema       `json:"anyOf,omitempty"`
-	Minimum     *float64       `json:"minimum,omitempty"`
-	Above       *float64       `json:"exclusiveMinimum,omitempty"`
-	Maximum     *float64       `json:"maximum,omitempty"`
-	Below       *float64       `json:"exclusiveMaximum,omitempty"`
-	Items       *schema        `json:"items,omitempty"`
-	Properties  map[string]any `json:"properties,omitempty"` // schemas or booleans
-	Additional  *bool          `json:"additionalProperties,omitempty"`
-	Required    []string       `json:"required,omitempty"`
-	Not         *schema        `json:"not,omitempty"`
-	AllOf       []schema       `json:"allOf,omitempty"`
-	If          *schema        `json:"if,omitempty"`
-	Then        *schema        `json:"then,omitempty"`
+	Schema           string         `json:"$schema,omitempty"`
+	Title            string         `json:"title,omitempty"`
+	Description      string         `json:"description,omitempty"`
+	Type             any            `json:"type,omitempty"` // one type name or a list of them
+	Enum             []string       `json:"enum,omitempty"`
+	EnumDocs         []string       `json:"enumDescriptions,omitempty"` // shown by yaml-language-server beside each value
+	Const            any            `json:"const,omitempty"`
+	Pattern          string         `json:"pattern,omitempty"`
+	PatternError     string         `json:"patternErrorMessage,omitempty"` // yaml-language-server's message for a pattern mismatch
+	TypeError        string         `json:"errorMessage,omitempty"`        // yaml-language-server's message for a wrong type
+	AnyOf            []schema       `json:"anyOf,omitempty"`
+	Minimum          *float64       `json:"minimum,omitempty"`
+	ExclusiveMinimum *float64       `json:"exclusiveMinimum,omitempty"`
+	Maximum          *float64       `json:"maximum,omitempty"`
+	ExclusiveMaximum *float64       `json:"exclusiveMaximum,omitempty"`
+	Items            *schema        `json:"items,omitempty"`
+	Properties       map[string]any `json:"properties,omitempty"` // schemas or booleans
+	Additional       *bool          `json:"additionalProperties,omitempty"`
+	Required         []string       `json:"required,omitempty"`
+	Not              *schema        `json:"not,omitempty"`
+	AllOf            []schema       `json:"allOf,omitempty"`
+	If               *schema        `json:"if,omitempty"`
+	Then             *schema        `json:"then,omitempty"`
 }
 
-// Schema returns the JSON Schema (2020-12) of a config. It refuses nothing that config.Load
-// accepts; conditions between sections are left to Load.
+// Schema returns the JSON Schema (2020-12) of a config. It accepts everything that config.Load
+// accepts; constraints across sections are checked only by Load.
 func Schema() any {
 	s := sectionSchema(config.Describe(), "")
 	s.Schema, s.Title = "https://json-schema.org/draft/2020-12/schema", "weir config"
@@ -51,7 +51,7 @@ func sectionSchema(all []kind.Described, name string) schema {
 	s := schema{Type: "object", Properties: map[string]any{}, Additional: new(bool)}
 	var own []kind.Described
 	for _, d := range all {
-		if parent(d.Name) != name {
+		if parentKey(d.Name) != name {
 			continue
 		}
 		own = append(own, d)
@@ -69,8 +69,8 @@ func sectionSchema(all []kind.Described, name string) schema {
 		}
 	}
 	for _, pair := range config.Rivals() {
-		if parent(pair[0]) == name {
-			one, other := pair[0][len(parent(pair[0])):], pair[1][len(parent(pair[1])):]
+		if parentKey(pair[0]) == name {
+			one, other := pair[0][len(parentKey(pair[0])):], pair[1][len(parentKey(pair[1])):]
 			s.AllOf = append(s.AllOf, schema{
 				If:   &schema{Required: []string{strings.TrimPrefix(one, ".")}},
 				Then: &schema{Properties: map[string]any{strings.TrimPrefix(other, "."): false}},
@@ -80,8 +80,8 @@ func sectionSchema(all []kind.Described, name string) schema {
 	return s
 }
 
-// kindSchema allows the keys of one kind where the chooser names it, and forbids those of other
-// kinds.
+// kindSchema returns a conditional schema: if chooser selects the named kind, that kind's keys are
+// allowed and the keys of other kinds are forbidden.
 func kindSchema(all, own []kind.Described, chooser kind.Described, name string) schema {
 	then := map[string]any{}
 	for _, d := range own {
@@ -109,7 +109,7 @@ func keySchema(all []kind.Described, d kind.Described) schema {
 	if d.Unit != "" {
 		s.Description += " (" + d.Unit + ")"
 	}
-	if text := written(d.Default); text != "" { // as default, editors would write it into every new section
+	if text := formatValue(d.Default); text != "" { // not the "default" keyword, which editors would insert into every new section
 		s.Description += ". Default: " + text
 	}
 	return s
@@ -152,24 +152,24 @@ func numberSchema(name string, r kind.Range) schema {
 			*closedBound = &v
 		}
 	}
-	bound(r.Low, r.LowOpen, &s.Minimum, &s.Above)
-	bound(r.High, r.HighOpen, &s.Maximum, &s.Below)
+	bound(r.Low, r.LowOpen, &s.Minimum, &s.ExclusiveMinimum)
+	bound(r.High, r.HighOpen, &s.Maximum, &s.ExclusiveMaximum)
 	return s
 }
 
-// textSchema returns the schema of a type with its own text form. It finds the accepted numbers by
-// trial.
+// textSchema returns the schema of a type that implements TextUnmarshaler. It probes the type to
+// find out which numbers it accepts.
 func textSchema(v encoding.TextUnmarshaler) schema {
 	must := v.UnmarshalText([]byte("?")).Error()
-	text := schema{Type: "string", PatternSays: must, Says: must}
+	text := schema{Type: "string", PatternError: must, TypeError: must}
 	if p, ok := v.(interface{ Pattern() string }); ok {
 		text.Pattern = "^(" + p.Pattern() + ")$"
 	}
-	takes := func(text string) bool { return v.UnmarshalText([]byte(text)) == nil }
+	accepts := func(text string) bool { return v.UnmarshalText([]byte(text)) == nil }
 	switch {
-	case takes("1"):
+	case accepts("1"):
 		return schema{AnyOf: []schema{text, {Type: "number", Minimum: new(float64)}}}
-	case takes("0"):
+	case accepts("0"):
 		return schema{AnyOf: []schema{text, {Const: 0}}}
 	}
 	return text
