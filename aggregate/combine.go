@@ -12,7 +12,9 @@ var Combiners = kind.NewTable("aggregation function", sumKind, byProgramKind)
 // optimiser applies.
 type Sum struct{}
 
-var sumKind = kind.Kind[Combiner]{Name: "sum", Doc: "weighted sum of the updates, applied by the server optimiser (outer.kind)", Default: Sum{}}
+var sumKind = kind.Kind[Combiner]{
+	Name: "sum", Doc: "weighted sum of the updates, applied by the server optimiser (outer.kind)", Default: Sum{},
+}
 
 // ByProgram is the aggregation function that runs a user's program to compute the next model from
 // the individual updates. The struct holds only the settings: the ledger buffers the updates, and

@@ -118,7 +118,7 @@ func (k *runVariant) recorded(tb testing.TB, entries int) (log []byte) {
 	return log
 }
 
-// repairUpdate gives the frames of an update a checksum that is right, so that what is in them counts.
+// repairUpdate gives an update's frames a valid checksum, so that their content is decoded.
 func repairUpdate(c *Command, update []byte) {
 	if len(update) >= compress.HeaderSize {
 		compress.Readdress(update, c.Seq, c.Base, binary.LittleEndian.Uint32(update[60:]))

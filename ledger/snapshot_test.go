@@ -49,8 +49,8 @@ func (h *history) next(l *Ledger) Command {
 	return c
 }
 
-// applyAndReport applies a command as a Machine does, with a model of which every step is longer than the one
-// before.
+// applyAndReport applies a command as a Machine does, for a model whose steps grow with every
+// version.
 func applyAndReport(l *Ledger, c Command) *Decision {
 	d := l.Apply(c)
 	if d.Commit != nil && l.Measures() {

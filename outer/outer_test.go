@@ -91,7 +91,8 @@ func TestDelayedNesterovIsItsFormulas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lr, beta := rapid.Float64Range(.01, 2).Draw(t, "lr"), rapid.Float64Range(0, .99).Draw(t, "momentum")
 		n := rapid.IntRange(1, 8).Draw(t, "every")
-		o, whole := newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: n}, 1), newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: 1}, 1)
+		o := newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: n}, 1)
+		whole := newStatefulOptimiser(Nesterov{LR: lr, Momentum: beta, Every: 1}, 1)
 		x, plain, rounds := []float64{0}, 0.0, []float64{0}
 		m, sum := 0.0, 0.0
 		for step, g := range rapid.SliceOfN(rapid.Float64Range(-1, 1), 3*n, 3*n).Draw(t, "gradients") {
