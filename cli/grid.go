@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,9 +85,9 @@ func validateTarget(t *report.Target, path string, sets []string) error {
 		return nil
 	}
 	_, err := config.Load(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
-	if err != nil {
-		if _, why, found := strings.Cut(err.Error(), "}: stop.target."); found {
-			return usageErrorf("--target: %s", why)
+	if invalid := (*config.Error)(nil); errors.As(err, &invalid) && invalid.Set != "" {
+		if field, inTarget := strings.CutPrefix(invalid.Key, "stop.target."); inTarget {
+			return usageErrorf("--target: %s: %v", field, invalid.Err)
 		}
 	}
 	return err

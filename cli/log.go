@@ -5,6 +5,9 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"weir/internal/supervise"
+	"weir/worker"
 )
 
 // logFlags are the flags of the commands that write a log.
@@ -27,5 +30,50 @@ func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 	if f.LogLevel != "" {
 		level, _ = zapcore.ParseLevel(f.LogLevel) //nolint:errcheck // the flag's enum allows only valid levels
 	}
-	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(out)), level))
+	return zap.New(zapcore.NewTee(
+		zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(out)), level),
+		eventCore{max(level, zapcore.WarnLevel), supervise.Report},
+	))
 }
+
+// eventCore is a zapcore.Core that reports the log entries that a supervisor acts on as structured
+// events: the errors of a trainer, and errors caused by a full disk.
+type eventCore struct {
+	zapcore.LevelEnabler
+	report func(supervise.Event)
+}
+
+// With implements zapcore.Core. Events need none of a logger's context fields.
+func (c eventCore) With([]zapcore.Field) zapcore.Core { return c }
+
+// Check implements zapcore.Core.
+func (c eventCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if c.Enabled(entry.Level) {
+		return checked.AddCore(entry, c)
+	}
+	return checked
+}
+
+// Write implements zapcore.Core.
+func (c eventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+	var cause error
+	for _, f := range fields {
+		if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
+			cause = err
+		}
+	}
+	if entry.LoggerName == worker.TrainerLog {
+		e := supervise.Event{Kind: supervise.TrainerError, Message: entry.Message}
+		if cause != nil {
+			e.Error = cause.Error()
+		}
+		c.report(e)
+	}
+	if supervise.IsDiskFull(cause) {
+		c.report(supervise.Event{Kind: supervise.DiskFull})
+	}
+	return nil
+}
+
+// Sync implements zapcore.Core.
+func (eventCore) Sync() error { return nil }

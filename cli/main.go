@@ -110,6 +110,7 @@ func Main() {
 	if len(os.Args) > 1 && slices.Contains([]string{"coordinator", "worker", "up"}, os.Args[1]) {
 		reexecWithTimerSlack()
 	}
+	supervise.Connect()
 	os.Exit(run(os.Args[1:], terminal{out: os.Stdout, err: os.Stderr}))
 }
 
@@ -147,6 +148,9 @@ func run(args []string, term terminal) int {
 	case err = <-ended:
 	case <-ctx.unobserved:
 		err = context.Canceled
+	}
+	if supervise.IsDiskFull(err) {
+		supervise.Report(supervise.Event{Kind: supervise.DiskFullExit})
 	}
 	return reportError(err, term)
 }

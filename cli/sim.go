@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"weir/config"
 	"weir/internal/dirlock"
+	"weir/internal/supervise"
 	"weir/problem"
 	"weir/record"
 	"weir/report"
@@ -158,7 +158,7 @@ func (j *localRun) resumeHint(saved bool) string {
 
 // diskFullHint returns a hint if err is caused by a full disk or quota, or else "".
 func diskFullHint(err error) string {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if supervise.IsDiskFull(err) {
 		return ": make room there"
 	}
 	return ""

@@ -81,7 +81,7 @@ func (c *upCmd) Run(ctx context.Context, term terminal) error {
 	printWarnings(term, r.cluster)
 	p := newProgress(term.err, r.cfg, c.Quiet)
 	p.printPolicy(r.cfg)
-	r.supervisor.OnLine = (&notifier{runDir: r.dir, notify: p.printNotice}).handleLine
+	r.supervisor.OnEvent = (&notifier{runDir: r.dir, notify: p.printNotice}).handleEvent
 	if !r.alreadyFinished {
 		err = r.run(ctx, p)
 	}

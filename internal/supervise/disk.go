@@ -1,11 +1,28 @@
 package supervise
 
 import (
-	"strings"
+	"cmp"
+	"errors"
+	"os"
 	"syscall"
 )
 
-// MentionsFullDisk reports whether a line of output is about a full disk or an exceeded quota.
-func MentionsFullDisk(line string) bool {
-	return strings.Contains(line, syscall.ENOSPC.Error()) || strings.Contains(line, syscall.EDQUOT.Error())
+// IsDiskFull reports whether err is caused by a full disk or an exceeded quota.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// probeBytes is the size of the file with which probeDiskFull tests for free space.
+const probeBytes = 64 << 10
+
+// probeDiskFull writes and removes a small file in dir, and reports whether the disk was too full
+// for it. Unlike statfs, a write also detects an exceeded quota.
+func probeDiskFull(dir string) bool {
+	f, err := os.CreateTemp(dir, ".probe-*")
+	if err != nil {
+		return IsDiskFull(err)
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // a leftover file is harmless
+	_, err = f.Write(make([]byte, probeBytes))
+	return IsDiskFull(cmp.Or(err, f.Close()))
 }

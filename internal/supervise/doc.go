@@ -4,4 +4,7 @@
 // users, which differ in how long their children live. Group, in this package, runs children that
 // die with their parent, for weir up. Package service/keeper runs detached children that outlive
 // their parent, and that its successor adopts.
+//
+// No decision depends on the text of a log, so messages can be reworded freely. A supervisor learns
+// what happened from the exit status, and from the Events that the child sends with Report.
 package supervise

@@ -22,8 +22,8 @@ const stopTimeout = 5 * time.Second
 // Group supervises named child processes of this binary, each with its own log file. The children
 // die with this process.
 type Group struct {
-	// OnLine, if set, receives every line of output. It may be called concurrently.
-	OnLine func(name, line string)
+	// OnEvent, if set, receives the events of all processes. It may be called concurrently.
+	OnEvent func(name string, e Event)
 
 	executable string
 	logDir     string
@@ -70,30 +70,39 @@ func (g *Group) Run(ctx context.Context, name string, nice int, args ...string) 
 
 // runOnce starts a process and waits for it to exit. The error is nil only for exit status 0.
 func (g *Group) runOnce(ctx context.Context, name string, nice int, args []string, out *output) (Exit, error) {
-	exit, startTime := Exit{Code: -1}, time.Now()
+	notStarted := Exit{Code: -1}
+	onEvent := func(e Event) {
+		if g.OnEvent != nil {
+			g.OnEvent(name, e)
+		}
+	}
 	log, err := os.OpenFile(g.LogPath(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
-	if err != nil && !MentionsFullDisk(err.Error()) {
-		return exit, err
+	if err != nil && !IsDiskFull(err) {
+		return notStarted, err
 	}
 	defer log.Close()
-	out.log = log
-	if g.OnLine != nil {
-		out.onLine = func(line string) { g.OnLine(name, line) }
-	}
+	out.log, out.onDiskFull = log, func() { onEvent(Event{Kind: DiskFull}) }
 	child := exec.CommandContext(ctx, g.executable, args...)
 	child.Stdout, child.Stderr = out, out
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.WaitDelay = stopTimeout
+	monitor, err := NewMonitor(child, onEvent)
+	if err != nil {
+		return notStarted, err
+	}
 	process, err := childproc.Start(child)
 	if err != nil {
-		return exit, err
+		monitor.Close()
+		return notStarted, err
 	}
 	renice(child.Process.Pid, nice)
 	g.setPID(name, child.Process.Pid)
-	defer g.setPID(name, 0)
 	err = process.Wait()
-	exit = NewExit(child.ProcessState, startTime)
-	exit.DiskFull = MentionsFullDisk(out.lastMessage())
+	g.setPID(name, 0)
+	exit := monitor.Exit(child.ProcessState, g.logDir)
+	if exit.DiskFull {
+		onEvent(Event{Kind: DiskFullExit}) // the child has not sent it if the probe found the full disk
+	}
 	return exit, err
 }
 

@@ -15,14 +15,16 @@ const errorPrefix = "weir: "
 // user, since the log cannot be written on a full disk.
 type output struct {
 	log         *os.File // nil if the log could not be opened
-	onLine      func(line string)
-	partialLine string // text after the last newline
-	message     string // the last line, or the last error with its indented details
+	onDiskFull  func()   // called when the log cannot be written because the disk is full
+	partialLine string   // text after the last newline
+	message     string   // the last line, or the last error with its indented details
 }
 
 // Write never fails: a log that cannot be written must not end the process.
 func (o *output) Write(b []byte) (int, error) {
-	o.log.Write(b) //nolint:errcheck // see above
+	if _, err := o.log.Write(b); IsDiskFull(err) {
+		o.onDiskFull()
+	}
 	o.partialLine += string(b)
 	for {
 		line, rest, complete := strings.Cut(o.partialLine, "\n")
@@ -42,9 +44,6 @@ func (o *output) addLine(line string) {
 		o.message += "\n" + line
 	} else {
 		o.message = line
-	}
-	if o.onLine != nil {
-		o.onLine(line)
 	}
 }
 

@@ -3,7 +3,6 @@ package supervise
 import (
 	"errors"
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -32,11 +31,6 @@ type Exit struct {
 	Status   string // for messages, such as "exit status 1" or "signal: killed"
 	Uptime   time.Duration
 	DiskFull bool // the process failed because its disk or quota is full
-}
-
-// NewExit describes a process that was started at startTime, and has just exited.
-func NewExit(state *os.ProcessState, startTime time.Time) Exit {
-	return Exit{Code: state.ExitCode(), Status: state.String(), Uptime: time.Since(startTime)}
 }
 
 // Failed reports whether the process exited by itself with an error other than a full disk.

@@ -146,17 +146,19 @@ func (p *Process) start(job *Job) error {
 	}
 	c := exec.Command("/bin/sh", append([]string{"-c", `echo $$ >"$0"; exec "$@"`, pid, program}, job.Args...)...)
 	c.Dir, c.Env, c.Stdout, c.Stderr, c.SysProcAttr = p.Dir, job.Env, log, log, newSessionAttr()
+	monitor, err := supervise.NewMonitor(c, nil)
+	if err != nil {
+		return err
+	}
 	if err := c.Start(); err != nil {
+		monitor.Close()
 		return err
 	}
 	ended := make(chan supervise.Exit, 1)
 	p.Alive, p.Exited, p.exited, p.stopRequestTime = true, false, ended, time.Time{}
-	startTime := time.Now()
 	go func() { // runs until the child or this process exits
 		c.Wait() //nolint:errcheck // ProcessState has the result
-		exit := supervise.NewExit(c.ProcessState, startTime)
-		exit.DiskFull = supervise.MentionsFullDisk(LastWords(p.Log()))
-		ended <- exit
+		ended <- monitor.Exit(c.ProcessState, p.Dir)
 		Signal(p.keeper.wake)
 	}()
 	return nil

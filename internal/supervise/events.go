@@ -1,0 +1,153 @@
+package supervise
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/internal/json"
+)
+
+// A child reports events as lines of JSON on an inherited pipe. A file would not do, since the most
+// important event is a full disk. Supervisor and child may be of different releases: a child that
+// knows no events ignores the pipe, and a supervisor ignores kinds and fields that it does not
+// know.
+const (
+	// supervisorEnvVar holds the supervisor's PID. A process uses eventFD only if that is its
+	// parent, since a child of an older release passes the variable on to its own children.
+	supervisorEnvVar = "WEIR_SUPERVISOR_PID"
+	eventFD          = 3
+
+	maxEventBytes = 1 << 20 // enough for two texts of maxMessageBytes, even if every byte is escaped
+	// pipeTimeout limits how long either side waits for the other on the pipe.
+	pipeTimeout = time.Second
+)
+
+// EventKind says what an Event is about. The values are a protocol between releases.
+type EventKind string
+
+const (
+	// DiskFull says that a write has failed on a full disk, and that the process continues.
+	DiskFull EventKind = "disk_full"
+	// DiskFullExit says that the process is about to exit because of a full disk.
+	DiskFullExit EventKind = "disk_full_exit"
+	// TrainerError says that a worker's trainer has failed or misbehaved.
+	TrainerError EventKind = "trainer_error"
+)
+
+// Event is a structured report from a child to its supervisor.
+type Event struct {
+	Kind    EventKind `json:"kind"`
+	Message string    `json:"message,omitempty"` // what happened, for the user
+	Error   string    `json:"error,omitempty"`   // the cause, which may include a traceback
+}
+
+// Monitor receives the events of one child process, and describes its exit.
+type Monitor struct {
+	reader, writer *os.File
+	startTime      time.Time
+	done           chan struct{} // closed when readEvents returns
+	diskFullExit   bool          // the child has sent DiskFullExit; valid once done is closed
+}
+
+// NewMonitor gives cmd an event pipe. Call it when cmd's environment is set, just before cmd is
+// started. onEvent may be nil. The caller must call Exit or Close.
+func NewMonitor(cmd *exec.Cmd, onEvent func(Event)) (*Monitor, error) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	if canInheritPipe {
+		cmd.Env = append(cmd.Environ(), supervisorEnvVar+"="+strconv.Itoa(os.Getpid()))
+		cmd.ExtraFiles = []*os.File{writer} // becomes eventFD
+	}
+	m := &Monitor{reader: reader, writer: writer, startTime: time.Now(), done: make(chan struct{})}
+	go m.readEvents(onEvent)
+	return m, nil
+}
+
+func (m *Monitor) readEvents(onEvent func(Event)) {
+	defer close(m.done)
+	lines := bufio.NewScanner(m.reader)
+	lines.Buffer(nil, maxEventBytes)
+	for lines.Scan() {
+		var e Event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			continue
+		}
+		m.diskFullExit = m.diskFullExit || e.Kind == DiskFullExit
+		if onEvent != nil {
+			onEvent(e)
+		}
+	}
+	io.Copy(io.Discard, m.reader) //nolint:errcheck // after an overlong line, keeps the child from blocking
+}
+
+// Close delivers the remaining events of a child that has exited, and releases the pipe.
+func (m *Monitor) Close() {
+	m.writer.Close()
+	// A grandchild may have inherited the pipe from an older release, so EOF may never come.
+	m.reader.SetReadDeadline(time.Now().Add(pipeTimeout)) //nolint:errcheck // unsupported only where no child has the pipe
+	<-m.done
+	m.reader.Close()
+}
+
+// Exit closes the Monitor, and describes how its child ended. If the child failed without blaming a
+// full disk, Exit probes the disk of dir itself: the child may be of an older release, or a library
+// may have dropped the type of the error.
+func (m *Monitor) Exit(state *os.ProcessState, dir string) Exit {
+	exit := Exit{Code: state.ExitCode(), Status: state.String(), Uptime: time.Since(m.startTime)}
+	m.Close()
+	exit.DiskFull = m.diskFullExit || exit.Failed() && exit.Code != ExitPermanent && probeDiskFull(dir)
+	return exit
+}
+
+// parent is this process's end of the pipe to its supervisor.
+var parent struct {
+	mu   sync.Mutex
+	pipe *os.File // nil without a supervisor, or after a failed write
+}
+
+// Connect takes over the event pipe if this process has a supervisor. Call it at start-up, after
+// any re-exec and before any child is started, so that no child inherits the pipe.
+func Connect() {
+	pid := os.Getenv(supervisorEnvVar)
+	os.Unsetenv(supervisorEnvVar) //nolint:errcheck // the name is valid
+	if pid == strconv.Itoa(os.Getppid()) {
+		parent.mu.Lock()
+		defer parent.mu.Unlock()
+		parent.pipe = openEventPipe()
+	}
+}
+
+// Report sends an event to this process's supervisor, if it has one. A detached process outlives
+// its supervisor, so Report gives up for good once the pipe is broken or has stalled.
+func Report(e Event) {
+	parent.mu.Lock()
+	defer parent.mu.Unlock()
+	if parent.pipe == nil {
+		return
+	}
+	e.Message, e.Error = truncateText(e.Message), truncateText(e.Error)
+	line, err := json.Marshal(e)
+	if err == nil {
+		err = parent.pipe.SetWriteDeadline(time.Now().Add(pipeTimeout))
+	}
+	if err == nil {
+		_, err = parent.pipe.Write(append(line, '\n'))
+	}
+	if err != nil {
+		parent.pipe.Close()
+		parent.pipe = nil
+	}
+}
+
+// truncateText limits text to maxMessageBytes of valid UTF-8, which JSON requires.
+func truncateText(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxMessageBytes)], "?")
+}

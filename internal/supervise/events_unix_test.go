@@ -1,0 +1,102 @@
+//go:build unix
+
+package supervise
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// With SUPERVISE_TEST_CHILD set, the test binary is a child that behaves as its argument says.
+func TestMain(m *testing.M) {
+	if os.Getenv("SUPERVISE_TEST_CHILD") == "" {
+		m.Run()
+		return
+	}
+	Connect()
+	switch os.Args[1] {
+	case "full":
+		Report(Event{Kind: TrainerError, Message: "client 1 failed", Error: "bad \xff\n" + strings.Repeat("\x01", 2*maxMessageBytes)})
+		Report(Event{Kind: DiskFullExit})
+		os.Exit(1)
+	case "invalid":
+		os.Stderr.WriteString("weir: bad config\n") //nolint:errcheck // the test notices
+		os.Exit(ExitPermanent)
+	case "crash once":
+		if os.Mkdir(os.Args[2], 0o700) == nil {
+			os.Exit(1)
+		}
+	}
+}
+
+// monitor runs a command to its end, and returns its exit and the kinds of its events.
+func monitor(t *testing.T, dir string, args ...string) (exit Exit, kinds []EventKind) {
+	t.Helper()
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = append(os.Environ(), "SUPERVISE_TEST_CHILD=1")
+	m, err := NewMonitor(cmd, func(e Event) { kinds = append(kinds, e.Kind) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	exit = m.Exit(cmd.ProcessState, dir)
+	return exit, kinds
+}
+
+func TestOnlyEventsSayThatTheDiskIsFull(t *testing.T) {
+	for _, c := range []struct {
+		name, script string
+		diskFull     bool
+		kinds        []EventKind
+	}{
+		{"reported", `exec "$0" full`, true, []EventKind{TrainerError, DiskFullExit}},
+		{"reported by a grandchild", `"$0" full; exit 1`, false, nil},
+		{"only mentioned in the output", "echo weir: " + syscall.ENOSPC.Error() + "; exit 1", false, nil},
+		{"survived", `echo '{"kind":"disk_full"}' >&3; exit 1`, false, []EventKind{DiskFull}},
+		{"a later release", `echo nonsense >&3; echo '{"kind":"disk_full_exit","new":1}' >&3; exit 1`, true, []EventKind{DiskFullExit}},
+	} {
+		dir := t.TempDir()
+		exit, kinds := monitor(t, dir, "sh", "-c", c.script, os.Args[0])
+		if exit.Code != 1 || exit.DiskFull != c.diskFull || !slices.Equal(kinds, c.kinds) {
+			t.Errorf("%s: %+v with events %q", c.name, exit, kinds)
+		}
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("%s: the probe left %v", c.name, left)
+		}
+	}
+}
+
+// An older release leaks the pipe to its own children, which may outlive it.
+func TestExitDoesNotWaitForALeakedPipe(t *testing.T) {
+	start := time.Now()
+	if exit, _ := monitor(t, t.TempDir(), "sh", "-c", "sleep 10 &"); exit.Code != 0 || time.Since(start) > 9*time.Second {
+		t.Errorf("%+v after %v", exit, time.Since(start))
+	}
+}
+
+func TestGroupRestartsCrashesButNotInvalidCommands(t *testing.T) {
+	t.Setenv("SUPERVISE_TEST_CHILD", "1")
+	dir := t.TempDir()
+	g, err := NewGroup(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Run(t.Context(), "a", 0, "crash once", filepath.Join(dir, "crashed")); err != nil {
+		t.Error(err)
+	}
+	if err := g.Run(t.Context(), "b", 0, "invalid"); err == nil || err.Error() != "b: bad config" || errors.Is(err, ErrCrashLoop) {
+		t.Errorf("status 2: %v", err)
+	}
+	if log, _ := os.ReadFile(g.LogPath("b")); string(log) != "weir: bad config\n" || len(g.PIDs()) > 0 {
+		t.Errorf("log %q, PIDs %v", log, g.PIDs())
+	}
+}
