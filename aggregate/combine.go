@@ -3,7 +3,52 @@ package aggregate
 import "weir/kind"
 
 // Combiner is an aggregation function: it turns the updates of a window into the next server step.
+// A function written in Go implements Aggregator; ByProgram runs an external program. Combiner
+// itself has no methods, so that types written for earlier releases still satisfy it.
 type Combiner interface{}
+
+// Aggregator is an aggregation function written in Go. It scales the weight of each update before
+// the update enters the window's sum, which is enough for robust rules such as clipping to the
+// median norm. It needs no vectors, so it also works with sparse and pre-aggregated updates. Add an
+// implementation to Combiners to make it a value of aggregate.combine.
+//
+// Every replica calls the methods, so they must be deterministic and keep no state.
+type Aggregator interface {
+	// ScalesWeights reports whether WeightFactor can differ from 1. If so, the ledger tracks the
+	// median norm for Arrival, and refuses MeanMemory, which ignores the weights of updates.
+	ScalesWeights() bool
+	// WeightFactor returns the multiplier, in [0, 1], for the weight of an admitted update. The
+	// normaliser is not scaled, so a factor below 1 shortens the server step.
+	WeightFactor(a Arrival) float64
+}
+
+// Arrival describes an admitted update to an Aggregator.
+type Arrival struct {
+	Norm        float64 // L2 norm of the decoded update
+	Clients     int     // number of clients that have registered
+	Concurrency int     // maximum number of clients that train at the same time
+
+	// MedianNorm is the upper median of the clients' newest norms, including this update's, with the
+	// precision of a NormCode. ClientsInMedian is the number of clients that it covers. Both are 0
+	// unless the Aggregator scales weights.
+	MedianNorm      float64
+	ClientsInMedian int
+}
+
+// Aggregator returns c.Combine if it implements Aggregator, and otherwise Sum, which leaves the
+// weights unchanged.
+func (c Config) Aggregator() Aggregator {
+	if a, ok := c.Combine.(Aggregator); ok {
+		return a
+	}
+	return Sum{}
+}
+
+// UsesProgram reports whether an external program aggregates the updates.
+func (c Config) UsesProgram() bool {
+	_, ok := c.Combine.(ByProgram)
+	return ok
+}
 
 // Combiners is the table of all aggregation functions.
 var Combiners = kind.NewTable("aggregation function", sumKind, byProgramKind)
@@ -15,6 +60,12 @@ type Sum struct{}
 var sumKind = kind.Kind[Combiner]{
 	Name: "sum", Doc: "weighted sum of the updates, applied by the server optimiser (outer.kind)", Default: Sum{},
 }
+
+// ScalesWeights implements Aggregator.
+func (Sum) ScalesWeights() bool { return false }
+
+// WeightFactor implements Aggregator.
+func (Sum) WeightFactor(Arrival) float64 { return 1 }
 
 // ByProgram is the aggregation function that runs a user's program to compute the next model from
 // the individual updates. The struct holds only the settings: the ledger buffers the updates, and

@@ -13,7 +13,8 @@
 //     the other weightings.
 //   - The server optimiser applies the weighted sum to the model (package weir/outer).
 //
-// Alternatively, an external program computes the next model from the window's updates: combine.go.
+// An Aggregator can further scale each weight, for example to clip updates. Alternatively, an
+// external program computes the next model from the window's updates. Both are in combine.go.
 //
 // The staleness factor s_i multiplies the weight after normalisation. A staleness discount
 // therefore always shrinks the step, even if every update in the window is stale.

@@ -113,6 +113,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		Factor:    l.config.Staleness.Rule.Factor(age),
 		Score:     d.Choice.Score,
 	})
+	weight = float64(weight * l.weightFactor(k, c.Norm))
 	d.Verdict, d.Weight = Admitted, weight
 	l.weightNormaliser += part
 	l.windowUpdates = append(l.windowUpdates, Update{
@@ -120,6 +121,17 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	})
 	l.verdictCounts.Admitted++
 	l.stalenessHistogram.Add(d.Staleness)
+}
+
+// weightFactor returns the aggregation function's multiplier for the weight of a client's update.
+// The norm is recorded only if the function scales weights, because recorded norms are part of
+// snapshots and digests.
+func (l *Ledger) weightFactor(k *clientState, norm float64) float64 {
+	arrival := aggregate.Arrival{Norm: norm, Clients: len(l.clients), Concurrency: l.config.Concurrency}
+	if l.aggregator.ScalesWeights() {
+		arrival.MedianNorm, arrival.ClientsInMedian = l.updateNorms.Observe(&k.normHistory, norm)
+	}
+	return l.aggregator.WeightFactor(arrival)
 }
 
 // refreshWeigher recomputes the participation estimates after the client population has changed,

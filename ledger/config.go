@@ -80,5 +80,8 @@ func (c Config) Validate() error {
 	if t := c.Stop.Target; c.Stop.Time < 0 || t != nil && (math.IsNaN(t.Value) || math.IsInf(t.Value, 0) || t.Mean < 1) {
 		errs = append(errs, errors.New("stop: time must not be negative, and target must be a finite number, averaged over at least 1 evaluation"))
 	}
+	if _, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok && c.Aggregate.Aggregator().ScalesWeights() {
+		errs = append(errs, errors.New("aggregate.memory: must be none, because mean would ignore the weights that aggregate.combine sets"))
+	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)
 }

@@ -3,7 +3,6 @@ package ledger
 import (
 	"slices"
 
-	"weir/aggregate"
 	"weir/compress"
 	"weir/internal/wire"
 	"weir/vec"
@@ -168,10 +167,7 @@ func (m *Machine[T]) Combine(answer []T) *Decision {
 }
 
 // Gathers reports whether an external program aggregates the updates of each window.
-func (l *Ledger) Gathers() bool {
-	_, gathers := l.config.Aggregate.Combine.(aggregate.ByProgram)
-	return gathers
-}
+func (l *Ledger) Gathers() bool { return l.config.Aggregate.UsesProgram() }
 
 // restore reads the buffered updates from a snapshot.
 func (g *updateBuffer[T]) restore(r *wire.Reader, dim int) {

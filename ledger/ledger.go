@@ -18,6 +18,7 @@ type Ledger struct {
 	quorum      float64 // fraction of a round's clients that must answer (aggregate.Quorate); 0 means all
 	gracePeriod int64   // nanoseconds that a round stays open after reaching its quorum
 	weigher     *aggregate.Weigher
+	aggregator  aggregate.Aggregator
 	selector    selection.Selector
 	rngSource   *rand.PCG
 	rng         *rand.Rand
@@ -77,7 +78,7 @@ func New(c Config) (*Ledger, error) {
 	}
 	source := rand.NewPCG(c.Seed, 0x6c6564676572) // a separate random stream: "ledger" in ASCII
 	l := &Ledger{
-		config: c, selector: c.Selection.Rule.New(), rngSource: source, rng: rand.New(source),
+		config: c, aggregator: c.Aggregate.Aggregator(), selector: c.Selection.Rule.New(), rngSource: source, rng: rand.New(source),
 		clients: make([]clientState, 0, c.Clients), idleClients: make([]uint32, 0, c.Clients),
 	}
 	if c.Staleness.UsesGap() {

@@ -111,7 +111,7 @@ func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
 	if _, ok := cfg.Aggregate.Memory.(aggregate.MeanMemory); ok {
 		state++
 	}
-	if _, gathers := cfg.Aggregate.Combine.(aggregate.ByProgram); gathers { // a snapshot shares the updates
+	if cfg.Aggregate.UsesProgram() { // a snapshot shares the updates
 		scratch += 1 + cmp.Or(aggregate.Quota(cfg.Aggregate.Policy), cfg.Concurrency)
 	}
 	if cfg.Staleness.UsesGap() {
