@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/cli/console"
 	"weir/internal/dirlock"
 	"weir/service"
 	"weir/service/member"
@@ -29,7 +30,7 @@ func serviceFolder() (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", usageErrorf("cannot locate the service folder; set WEIR_SERVICE: %v", err)
+		return "", console.Usagef("cannot locate the service folder; set WEIR_SERVICE: %v", err)
 	}
 	return filepath.Join(home, ".weir"), nil
 }
@@ -67,11 +68,11 @@ func connectToService(name string) (*member.Link, error) {
 	folders[service.Local] = dir
 	switch {
 	case name == "" && len(names) > 1:
-		return nil, usageErrorf("you are logged in to several services; choose one with --to: %s:", strings.Join(names, ": or "))
+		return nil, console.Usagef("you are logged in to several services; choose one with --to: %s:", strings.Join(names, ": or "))
 	case name == "":
 		name = append(names, service.Local)[0]
 	case folders[name] == "":
-		return nil, usageErrorf("%s: no such folder, and you are not logged in to a service of that name: use weir login with an invitation", name)
+		return nil, console.Usagef("%s: no such folder, and you are not logged in to a service of that name: use weir login with an invitation", name)
 	}
 	l, err := member.Open(folders[name])
 	if errors.Is(err, member.ErrNone) {
@@ -96,7 +97,7 @@ func findServiceRun(ctx context.Context, address string) (*serviceRun, error) {
 	name, text, _ := strings.Cut(address, ":")
 	number, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return nil, usageErrorf("%s: must have a run's number, such as %s:1; weir runs %s: lists them", address, name, name)
+		return nil, console.Usagef("%s: must have a run's number, such as %s:1; weir runs %s: lists them", address, name, name)
 	}
 	f := &serviceRun{Shown: service.Shown{Run: service.Run{Number: number}}}
 	if f.link, err = connectToService(name); err != nil {
@@ -104,7 +105,7 @@ func findServiceRun(ctx context.Context, address string) (*serviceRun, error) {
 	}
 	err = f.refresh(ctx)
 	if refused := (*member.Refusal)(nil); errors.As(err, &refused) {
-		return nil, usageErrorf("%s: %v; weir runs %s: lists them", address, err, name)
+		return nil, console.Usagef("%s: %v; weir runs %s: lists them", address, err, name)
 	}
 	return f, err
 }
@@ -144,7 +145,7 @@ func (f *serviceRun) stateDetail() string {
 	if !f.State.Works() {
 		return f.Result + f.Waits
 	}
-	parts := []string{f.Progress, "for " + formatSeconds(max(0, time.Since(time.UnixMilli(f.Began)).Seconds())), f.Waits}
+	parts := []string{f.Progress, "for " + console.FormatSeconds(max(0, time.Since(time.UnixMilli(f.Began)).Seconds())), f.Waits}
 	return strings.Trim(strings.Join(parts, ", "), ", ")
 }
 

@@ -19,6 +19,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
 
+	"weir/cli/bench"
+	"weir/cli/local"
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/web"
@@ -200,7 +202,7 @@ func besiege(t *testing.T, run string, clients int) *siege {
 	for client := 4; client < clients; client++ {
 		s.own = append(s.own, uint32(client))
 	}
-	text, err := newLocalClusterFile(3, 3, 6)
+	text, err := local.NewClusterFile(3, 3, 6)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +305,7 @@ func (s *siege) under(attack func(*mallory), do func(context.Context)) (largest 
 	}
 	do(ctx)
 	for _, n := range s.nodes {
-		largest = max(largest, processMemory(s.all[n].Process.Pid, "VmRSS:"))
+		largest = max(largest, bench.ProcessMemory(s.all[n].Process.Pid, "VmRSS:"))
 	}
 	return largest
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/cli/console"
 	"weir/internal/json"
 )
 
@@ -41,7 +42,7 @@ func TestBenchCompressAsJSON(t *testing.T) {
 func benchJSON(t *testing.T, args ...string) []map[string]any {
 	t.Helper()
 	var out strings.Builder
-	if got := run(append([]string{"bench"}, append(args, "--json")...), terminal{out: &out, err: io.Discard}); got != exitOK {
+	if got := run(append([]string{"bench"}, append(args, "--json")...), console.Terminal{Out: &out, Err: io.Discard}); got != exitOK {
 		t.Fatalf("bench %s: exit status %d", args[0], got)
 	}
 	var results []map[string]any
@@ -98,51 +99,22 @@ func expectedSize(name string) (ratio, bitsPerIndex float64) {
 	return 1, 0
 }
 
-// What is timed allocates nothing, so that no collector's work is in the figures.
-func TestBenchedWorkAllocatesNothing(t *testing.T) {
-	g := (&vectorFlags{N: 30_000}).gaussianVector()
-	cases, err := compressCases(g)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range cases {
-		for range 5 { // buffers grow to what they need
-			if err := c.run(&c); err != nil {
-				t.Fatalf("%s: %v", c.name, err)
-			}
-		}
-		if allocs := testing.AllocsPerRun(3, func() { err = c.run(&c) }); allocs != 0 || err != nil {
-			t.Errorf("%s: %v allocations, error %v", c.name, allocs, err)
-		}
-	}
-}
-
-// A stage is marked when axpy would read and write its floor in less than two thirds of its time.
-func TestOfAxpy(t *testing.T) {
-	stages := []stage{
-		{name: "axpy", minVectors: 3}, {name: "digest", minVectors: 1}, {name: "add", minVectors: 2, minUpdates: 1}, {name: "norm"},
-	}
-	times := []vectorResult{{N: 1000, NS: 12_000}, {N: 1000, NS: 8000}, {N: 1000, NS: 12_000}, {N: 1000, NS: 20_000}}
-	for i, want := range []stageResult{
-		{N: 1000, NS: 8000, Bytes: 4000, Share: .2, OfAxpy: .5},
-		{N: 1000, NS: 12_000, Bytes: 9000, Share: .3, OfAxpy: .75},
-		{N: 1000, NS: 20_000, Share: .5},
-	} {
-		got := compareStages(stages, times, 1000)[i]
-		if got != want || got.isSlow() != (i == 0) {
-			t.Errorf("%s: %+v, marked %v, want %+v", stages[i+1].name, got, got.isSlow(), want)
-		}
-	}
-}
-
 // The clients that are chosen do not depend on the machine.
 func TestBenchSelectionAsJSON(t *testing.T) {
 	var out strings.Builder
 	args := []string{"bench", "selection", "--json", "--clients", "2000", "--chosen", "50", "--rounds", "4"}
-	if got := run(args, terminal{out: &out, err: io.Discard}); got != exitOK {
+	if got := run(args, console.Terminal{Out: &out, Err: io.Discard}); got != exitOK {
 		t.Fatalf("exit status %d", got)
 	}
-	var results []selectionResult
+	var results []struct {
+		Name    string `json:"name"`
+		Clients int    `json:"clients"`
+		Chosen  int    `json:"chosen"`
+		Rounds  int    `json:"rounds"`
+		NS      int64  `json:"ns"`
+		BestNS  int64  `json:"best_ns"`
+		Digest  string `json:"digest"`
+	}
 	if err := json.Unmarshal([]byte(out.String()), &results); err != nil {
 		t.Fatalf("%v in\n%s", err, out.String())
 	}

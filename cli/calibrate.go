@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"weir/cli/console"
 	"weir/fleet"
 	"weir/internal/atomicfile"
 	"weir/internal/words"
@@ -37,7 +38,7 @@ Examples:
 }
 
 // Run measures the machines of the runs' clients.
-func (c *calibrateCmd) Run(term terminal) error {
+func (c *calibrateCmd) Run(term console.Terminal) error {
 	runs, err := openRuns(c.Dirs)
 	if err != nil {
 		return err
@@ -61,10 +62,10 @@ func (c *calibrateCmd) Run(term terminal) error {
 }
 
 // printCalibration prints a summary of the measured machines, and warns about unreliable input.
-func (c *calibrateCmd) printCalibration(term terminal, runs []*record.Loaded, found *measure.Calibration) error {
+func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Loaded, found *measure.Calibration) error {
 	machines := found.Machines.Clients
-	fmt.Fprintf(term.out, "%d machines from %d rounds\n", len(machines), found.Rounds)
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(term.Out, "%d machines from %d rounds\n", len(machines), found.Rounds)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "  CLIENTS\tMIN\tMEDIAN\tMAX")
 	row := func(name string, write func(float64) string, value func(m *fleet.Machine) float64) {
 		all := make([]float64, len(machines))
@@ -75,7 +76,7 @@ func (c *calibrateCmd) printCalibration(term terminal, runs []*record.Loaded, fo
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\n", name, write(all[0]), write(all[len(all)/2]), write(all[len(all)-1]))
 	}
 	for part, name := range []string{"time before the work", "time of the work", "time after it"} {
-		row(name, formatSeconds, func(m *fleet.Machine) float64 { return m.Typical()[part] })
+		row(name, console.FormatSeconds, func(m *fleet.Machine) float64 { return m.Typical()[part] })
 	}
 	rate := func(v float64) string {
 		if v == 0 {
@@ -88,7 +89,7 @@ func (c *calibrateCmd) printCalibration(term terminal, runs []*record.Loaded, fo
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	warn := func(format string, args ...any) { fmt.Fprintf(term.err, "weir: warning: "+format+"\n", args...) }
+	warn := func(format string, args ...any) { fmt.Fprintf(term.Err, "weir: warning: "+format+"\n", args...) }
 	if !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
 		warn("predictions ignore the size of updates, since those of %s do not show the bandwidth: add a run with another compress.kind",
 			formatSizeRange(found.Up))
@@ -105,14 +106,14 @@ func (c *calibrateCmd) printCalibration(term terminal, runs []*record.Loaded, fo
 		case l.Summary.Kind == "sim":
 			warn("%s was simulated, so these are no real machines: to measure a cluster, pass the run folder that weir up printed", l.Dir)
 		case l.Emulated():
-			fmt.Fprintf(term.out, "the round times of %s were emulated from clients.speed; start workers with weir worker for real times\n",
+			fmt.Fprintf(term.Out, "the round times of %s were emulated from clients.speed; start workers with weir worker for real times\n",
 				l.Dir)
 		}
 	}
 	if len(found.Unseen) > 0 {
 		warn("%d clients finished no round, so their profiles are estimates: measure a longer run", len(found.Unseen))
 	}
-	_, err := fmt.Fprintf(term.out, "next: weir predict %s %s\n", c.Out, filepath.Join(c.Dirs[0], "config.yaml"))
+	_, err := fmt.Fprintf(term.Out, "next: weir predict %s %s\n", c.Out, filepath.Join(c.Dirs[0], "config.yaml"))
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/problem"
 	"weir/problem/program"
@@ -42,7 +43,7 @@ Examples:
 }
 
 // Run checks a trainer.
-func (c *checkCmd) Run(ctx context.Context, term terminal) error {
+func (c *checkCmd) Run(ctx context.Context, term console.Terminal) error {
 	cfg := config.Default()
 	if name := c.Trainer[0]; slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)) {
 		flags := flag.NewFlagSet("", flag.ContinueOnError) // kong passes these arguments through unparsed
@@ -55,7 +56,7 @@ func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 		flags.StringVar(&c.Data, "data", c.Data, "")
 		err := flags.Parse(c.Trainer[1:])
 		if err != nil || flags.NArg() > 0 {
-			return usageErrorf("%s: after a config come only --set KEY=VALUE and --data DIR", strings.Join(c.Trainer[1:], " "))
+			return console.Usagef("%s: after a config come only --set KEY=VALUE and --data DIR", strings.Join(c.Trainer[1:], " "))
 		}
 		if cfg, err = config.Load(name, sets); err != nil {
 			return err
@@ -68,11 +69,11 @@ func (c *checkCmd) Run(ctx context.Context, term terminal) error {
 		p.Processes, p.Retries = 1, 0
 		cfg.Problem.Config = p
 	}
-	on := problem.Machine{Data: c.Data, Warn: func(err error) { fmt.Fprintf(term.err, "warning: %v\n", err) }}
+	on := problem.Machine{Data: c.Data, Warn: func(err error) { fmt.Fprintf(term.Err, "warning: %v\n", err) }}
 	if cfg.Problem.Float64() {
-		return checkDeterminism[float64](ctx, cfg, on, term.out)
+		return checkDeterminism[float64](ctx, cfg, on, term.Out)
 	}
-	return checkDeterminism[float32](ctx, cfg, on, term.out)
+	return checkDeterminism[float32](ctx, cfg, on, term.Out)
 }
 
 // checkDeterminism opens a problem twice, so that a trainer has two processes, and compares their
@@ -108,8 +109,8 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "a round takes %s; loss %.4g, samples: %d, steps: %d\n", formatSeconds(time.Since(began).Seconds()), first.Loss,
-		first.Samples, first.Steps)
+	fmt.Fprintf(out, "a round takes %s; loss %.4g, samples: %d, steps: %d\n",
+		console.FormatSeconds(time.Since(began).Seconds()), first.Loss, first.Samples, first.Steps)
 	if err := p.checkTrained(first, out); err != nil {
 		return err
 	}

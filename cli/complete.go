@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"weir/cli/console"
 	"weir/config/reference"
 )
 
@@ -62,8 +63,8 @@ compdef _weir weir
 }
 
 // Run prints the completion script for the chosen shell.
-func (c *completionCmd) Run(term terminal) error {
-	_, err := fmt.Fprint(term.out, completionScripts[c.Shell])
+func (c *completionCmd) Run(term console.Terminal) error {
+	_, err := fmt.Fprint(term.Out, completionScripts[c.Shell])
 	return err
 }
 
@@ -72,7 +73,7 @@ type completeCmd struct {
 }
 
 // Run prints the candidates for the last word of the line.
-func (c *completeCmd) Run(parsed *kong.Context, term terminal) error {
+func (c *completeCmd) Run(parsed *kong.Context, term console.Terminal) error {
 	words := strings.Fields(c.Line)
 	if c.Line == "" || strings.HasSuffix(c.Line, " ") {
 		words = append(words, "")
@@ -80,7 +81,7 @@ func (c *completeCmd) Run(parsed *kong.Context, term terminal) error {
 	last, shown := words[len(words)-1], map[string]bool{}
 	for _, w := range completeLastWord(parsed.Model.Node, words[1:]) {
 		if strings.HasPrefix(w.text, last) && !shown[w.text] { // several kinds may share a key
-			fmt.Fprintf(term.out, "%s\t%s\n", w.text, w.description)
+			fmt.Fprintf(term.Out, "%s\t%s\n", w.text, w.description)
 			shown[w.text] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/config/reference"
 )
@@ -32,9 +33,9 @@ Examples:
 }
 
 // Run prints one line per key.
-func (c *configListCmd) Run(term terminal) error {
+func (c *configListCmd) Run(term console.Terminal) error {
 	if c.Page {
-		_, err := io.WriteString(term.out, reference.Page())
+		_, err := io.WriteString(term.Out, reference.Page())
 		return err
 	}
 	keys, err := lookUpKeys(c.Section)
@@ -42,9 +43,9 @@ func (c *configListCmd) Run(term terminal) error {
 		return err
 	}
 	if c.JSON {
-		return printJSON(term.out, keys)
+		return console.PrintJSON(term.Out, keys)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "KEY\tDEFAULT\tMEANING")
 	for _, k := range keys {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", k.Name, k.Default, k.Meaning())
@@ -62,7 +63,7 @@ func (c *configListCmd) Run(term terminal) error {
 func lookUpKeys(name string) ([]reference.Key, error) {
 	keys := reference.Below(name)
 	if len(keys) == 0 {
-		return nil, usageErrorf("%s: %s", name, config.Suggest(name))
+		return nil, console.Usagef("%s: %s", name, config.Suggest(name))
 	}
 	return keys, nil
 }
@@ -79,7 +80,7 @@ func (configExplainCmd) Help() string {
 }
 
 // Run prints the full description of a key, once for each kind that defines it.
-func (c *configExplainCmd) Run(term terminal) error {
+func (c *configExplainCmd) Run(term console.Terminal) error {
 	keys, err := lookUpKeys(c.Key)
 	if err != nil {
 		return err
@@ -92,16 +93,16 @@ func (c *configExplainCmd) Run(term terminal) error {
 		return k.Name != c.Key
 	})
 	if c.JSON {
-		return printJSON(term.out, keys)
+		return console.PrintJSON(term.Out, keys)
 	}
 	for i, k := range keys {
 		if i > 0 {
-			fmt.Fprintln(term.out)
+			fmt.Fprintln(term.Out)
 		}
-		explainKey(term.out, k)
+		explainKey(term.Out, k)
 	}
 	if len(below) > 0 {
-		fmt.Fprintf(term.out, "  keys      %s\n", strings.Join(below, "\n            "))
+		fmt.Fprintf(term.Out, "  keys      %s\n", strings.Join(below, "\n            "))
 	}
 	return nil
 }
@@ -146,4 +147,6 @@ Example:
 }
 
 // Run prints the schema.
-func (configSchemaCmd) Run(term terminal) error { return printJSON(term.out, reference.Schema()) }
+func (configSchemaCmd) Run(term console.Terminal) error {
+	return console.PrintJSON(term.Out, reference.Schema())
+}

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/coordinator"
 	"weir/coordinator/quorum"
@@ -50,7 +51,7 @@ Examples:
 }
 
 // Run runs one node until the run has finished.
-func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
+func (c *coordinatorCmd) Run(ctx context.Context, term console.Terminal) error {
 	cfg, cluster, folder, err := c.load()
 	if err != nil {
 		return err
@@ -59,7 +60,7 @@ func (c *coordinatorCmd) Run(ctx context.Context, term terminal) error {
 	node := coordinator.Config{
 		Node: c.ID, Dir: c.Dir, Data: c.Data, Run: coordinator.InheritFromFolder(cfg, c.Dir), Written: &cfg,
 		Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
-		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: c.newLogger(term.err, c.JSONLog), OwnProcess: true,
+		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, Log: c.newLogger(term.Err, c.JSONLog), OwnProcess: true,
 	}
 	for _, w := range cluster.Warnings() {
 		node.Log.Warn(w.Error())
@@ -81,7 +82,7 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 	defer stop()
 	at, known := cluster.Node(c.ID)
 	if !known {
-		return usageErrorf("--id %s: %s names no such node", c.ID, c.Cluster)
+		return console.Usagef("--id %s: %s names no such node", c.ID, c.Cluster)
 	}
 	log := node.Log
 	restrictToOwner(node.Dir)
@@ -163,10 +164,10 @@ func (c *clusterFlags) load() (config.Config, config.Cluster, *keys.Folder, erro
 	}
 	folder, err := keys.Open(c.Keys, c.Insecure, cluster)
 	if err != nil {
-		return cfg, cluster, nil, usageErrorf("%v", err)
+		return cfg, cluster, nil, console.Usagef("%v", err)
 	}
 	if folder != nil && folder.Name != c.ID {
-		return cfg, cluster, nil, usageErrorf("--keys %s: has the keys of %s, this is %s", c.Keys, folder.Name, c.ID)
+		return cfg, cluster, nil, console.Usagef("--keys %s: has the keys of %s, this is %s", c.Keys, folder.Name, c.ID)
 	}
 	return cfg, cluster, folder, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
+	"weir/cli/console"
 	"weir/internal/words"
 	"weir/problem/learn/dataset"
 )
@@ -53,8 +54,8 @@ func (dataListCmd) Help() string {
 }
 
 // Run prints a line for each known data set, and a line for each supported file format.
-func (c *dataListCmd) Run(term terminal) error {
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+func (c *dataListCmd) Run(term console.Terminal) error {
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tSIZE\tHERE\tLICENCE\tCONTENT")
 	var damaged error
 	for _, d := range dataSets {
@@ -65,7 +66,7 @@ func (c *dataListCmd) Run(term terminal) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintf(term.out, "folder: %s (change it with --data or WEIR_DATA); get one with: weir data get NAME\n\n", c.Data)
+	fmt.Fprintf(term.Out, "folder: %s (change it with --data or WEIR_DATA); get one with: weir data get NAME\n\n", c.Data)
 	fmt.Fprintln(table, "YOUR OWN\tCONTENT")
 	for _, format := range dataset.Formats.Members {
 		fmt.Fprintf(table, "%s:PATH\t%s\n", format.Name, format.Doc)
@@ -161,7 +162,7 @@ Example:
 }
 
 // Run downloads the files of a data set that are missing or damaged.
-func (c *dataGetCmd) Run(ctx context.Context, term terminal) error {
+func (c *dataGetCmd) Run(ctx context.Context, term console.Terminal) error {
 	set, err := findDataSet(c.Name)
 	if err != nil {
 		return err
@@ -170,7 +171,7 @@ func (c *dataGetCmd) Run(ctx context.Context, term terminal) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	shown := term.err
+	shown := term.Err
 	if c.Quiet {
 		shown = io.Discard
 	}
@@ -195,7 +196,7 @@ func findDataSet(name string) (dataSet, error) {
 		}
 		names = append(names, d.name)
 	}
-	return dataSet{}, usageErrorf("no data set called %q: weir knows %s", name, strings.Join(names, ", "))
+	return dataSet{}, console.Usagef("no data set called %q: weir knows %s", name, strings.Join(names, ", "))
 }
 
 // download fetches the file into dir atomically: the file appears only after it is verified.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/problem"
 	"weir/problem/learn"
@@ -32,27 +33,27 @@ Examples:
 const maxShownColumns = 50
 
 // Run prints what a run would read.
-func (c *dataShowCmd) Run(term terminal) error {
+func (c *dataShowCmd) Run(term console.Terminal) error {
 	cfg, err := c.loadConfig()
 	if err != nil {
 		return err
 	}
 	own, learns := cfg.Problem.Config.(learn.Config)
 	if !learns {
-		return usageErrorf("%s: this problem.kind reads no data set; weir data show needs problem.kind learn", c.File)
+		return console.Usagef("%s: this problem.kind reads no data set; weir data show needs problem.kind learn", c.File)
 	}
 	set, err := own.Read(problem.Run{Seed: cfg.Seed, Machine: problem.Machine{Data: c.Data}})
 	if err != nil && c.isConfig() {
 		return cfg.Fault("problem.dataset", "%w", err)
 	} else if err != nil {
 		path, _ := filepath.Abs(c.File) // parse errors begin with the absolute path
-		return usageErrorf("%s: %v", c.File, strings.TrimPrefix(err.Error(), path+": "))
+		return console.Usagef("%s: %v", c.File, strings.TrimPrefix(err.Error(), path+": "))
 	}
-	fmt.Fprintln(term.out, learn.Summary(set, nil))
+	fmt.Fprintln(term.Out, learn.Summary(set, nil))
 	if len(set.Columns) == 0 {
 		return nil
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nCOLUMN\tUSED AS\tFIRST ROWS")
 	for i, column := range set.Columns {
 		if i == maxShownColumns {

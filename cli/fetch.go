@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/cli/console"
 	"weir/record"
 	"weir/report"
 	"weir/service"
@@ -29,25 +30,25 @@ Example:
 }
 
 // Run copies the run's folder.
-func (c *fetchCmd) Run(ctx context.Context, term terminal) error {
+func (c *fetchCmd) Run(ctx context.Context, term console.Terminal) error {
 	f, err := findServiceRun(ctx, c.Address)
 	if err != nil {
 		return err
 	}
 	if !f.State.Over() || f.Began == 0 {
-		return usageErrorf("%s: there is nothing to fetch", f.statusLine())
+		return console.Usagef("%s: there is nothing to fetch", f.statusLine())
 	}
 	folder, err := createRunFolder(c.Out, runsFolder, filepath.Base(f.Name))
 	if err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(folder.Dir, record.ConfigFile)); err == nil {
-		return errors.Join(usageErrorf("--out %s: already holds a run: choose another folder", c.Out), folder.Close())
+		return errors.Join(console.Usagef("--out %s: already holds a run: choose another folder", c.Out), folder.Close())
 	}
 	if err := f.download(ctx, folder.Dir); err != nil {
 		return errors.Join(refusalAsUsageError(err), folder.Remove())
 	}
-	fmt.Fprintln(term.out, folder.Dir)
+	fmt.Fprintln(term.Out, folder.Dir)
 	return folder.Close()
 }
 

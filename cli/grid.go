@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/report"
 )
@@ -21,10 +22,10 @@ func parseGrid(flags []string) ([][]string, error) {
 	for _, one := range splitOutsideBrackets(strings.Join(flags, " "), ' ') {
 		key, values, found := strings.Cut(one, "=")
 		if !found || key == "" || values == "" {
-			return nil, usageErrorf("--over %s: must be a key with its values, such as aggregate.kind=fedavg,fedbuff", one)
+			return nil, console.Usagef("--over %s: must be a key with its values, such as aggregate.kind=fedavg,fedbuff", one)
 		}
 		if seen[key] {
-			return nil, usageErrorf("--over %s: is there twice: list all its values once, separated by commas", key)
+			return nil, console.Usagef("--over %s: is there twice: list all its values once, separated by commas", key)
 		}
 		seen[key] = true
 		var next [][]string
@@ -34,7 +35,7 @@ func parseGrid(flags []string) ([][]string, error) {
 			}
 		}
 		if all = next; len(all) > maxGridSize {
-			return nil, usageErrorf("--over: the grid has more than %d configs: use fewer keys or values", maxGridSize)
+			return nil, console.Usagef("--over: the grid has more than %d configs: use fewer keys or values", maxGridSize)
 		}
 	}
 	return all, nil
@@ -72,7 +73,7 @@ func withMeasuredMachines(file string, sets, over []string) ([]string, error) {
 		key, _, _ := strings.Cut(set, "=")
 		for _, pair := range config.Rivals() {
 			if pair[0] == "clients.file" && strings.HasPrefix(key+".", pair[1]+".") {
-				return nil, usageErrorf("%s: is what %s has measured: remove this override, or edit the times in that file", key, file)
+				return nil, console.Usagef("%s: is what %s has measured: remove this override, or edit the times in that file", key, file)
 			}
 		}
 	}
@@ -87,7 +88,7 @@ func validateTarget(t *report.Target, path string, sets []string) error {
 	_, err := config.Load(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
 	if invalid := (*config.Error)(nil); errors.As(err, &invalid) && invalid.Set != "" {
 		if field, inTarget := strings.CutPrefix(invalid.Key, "stop.target."); inTarget {
-			return usageErrorf("--target: %s: %v", field, invalid.Err)
+			return console.Usagef("--target: %s: %v", field, invalid.Err)
 		}
 	}
 	return err
@@ -113,7 +114,7 @@ func (v configVariant) name() string {
 // an earlier one.
 func loadVariants(path string, sets []string, combinations [][]string) (all []configVariant, err error) {
 	if path == "-" && len(combinations) > 0 {
-		return nil, usageErrorf("--over needs a config file, since standard input can be read only once")
+		return nil, console.Usagef("--over needs a config file, since standard input can be read only once")
 	}
 	seen := map[string]bool{}
 	for _, own := range append([][]string{nil}, combinations...) {

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/cli/console"
 	"weir/config"
 )
 
@@ -37,7 +38,7 @@ Example:
 }
 
 // Run writes the starter files. It writes nothing if any of them exists.
-func (c *initCmd) Run(term terminal) error {
+func (c *initCmd) Run(term console.Terminal) error {
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
 	trainConfig := strings.Replace(starterConfig, "[python,", "["+pythonCommand(self)+",", 1)
@@ -45,7 +46,7 @@ func (c *initCmd) Run(term terminal) error {
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
 		if _, err := os.Lstat(in(name)); !errors.Is(err, fs.ErrNotExist) {
-			return usageErrorf("%s is there already, and stays as it is: weir init FOLDER writes into another folder", in(name))
+			return console.Usagef("%s is there already, and stays as it is: weir init FOLDER writes into another folder", in(name))
 		}
 	}
 	if err := os.MkdirAll(c.Dir, 0o777); err != nil {
@@ -56,7 +57,7 @@ func (c *initCmd) Run(term terminal) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(term.out, `wrote %s, %s and %s
+	_, err := fmt.Fprintf(term.Out, `wrote %s, %s and %s
 next: %[4]s sim %[1]s    a built-in model
       %[4]s sim %[2]s         your own, in PyTorch: change %[3]s
 `, in("quickstart.yaml"), in("train.yaml"), in("train.py"), weirCommand(self))

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"weir/cli/console"
 	"weir/internal/words"
 	"weir/service"
 	"weir/service/agent"
@@ -39,7 +40,7 @@ func siteFolderPath() (string, error) {
 }
 
 // Run runs the site's agent until ctx is cancelled.
-func (c *joinCmd) Run(ctx context.Context, term terminal) error {
+func (c *joinCmd) Run(ctx context.Context, term console.Terminal) error {
 	dir, err := siteFolderPath()
 	if err != nil {
 		return err
@@ -49,11 +50,11 @@ func (c *joinCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
-	a := agent.Config{Dir: dir, Log: c.newLogger(term.err, false)}
+	a := agent.Config{Dir: dir, Log: c.newLogger(term.Err, false)}
 	if c.Invitation.Name != "" {
 		a.Link, err = member.Join(ctx, dir, c.Invitation, service.Member{Role: service.Site})
 	} else if a.Link, err = member.Open(dir); errors.Is(err, member.ErrNone) {
-		return usageErrorf("this machine has not joined a service yet: pass the invitation that weir invite NAME prints on a server")
+		return console.Usagef("this machine has not joined a service yet: pass the invitation that weir invite NAME prints on a server")
 	}
 	if err != nil {
 		return refusalAsUsageError(err)
@@ -61,10 +62,10 @@ func (c *joinCmd) Run(ctx context.Context, term terminal) error {
 	if first, err := agent.WriteSite(dir); err != nil {
 		return err
 	} else if first {
-		fmt.Fprintf(term.err, "weir: wrote %s: nothing runs here until you approve it with weir allow\n", filepath.Join(dir, agent.SiteFile))
+		fmt.Fprintf(term.Err, "weir: wrote %s: nothing runs here until you approve it with weir allow\n", filepath.Join(dir, agent.SiteFile))
 	}
 	card := a.Link.Card()
-	a.Ready = func() { fmt.Fprintf(term.err, "weir: %s is connected to %s\n", card.Me.Name, card.Service) }
+	a.Ready = func() { fmt.Fprintf(term.Err, "weir: %s is connected to %s\n", card.Me.Name, card.Service) }
 	return agent.Run(ctx, a)
 }
 
@@ -85,28 +86,28 @@ Examples:
 }
 
 // Run lists the pending reviews, or approves one.
-func (c *allowCmd) Run(term terminal) error {
+func (c *allowCmd) Run(term console.Terminal) error {
 	dir, err := siteFolderPath()
 	if err != nil {
 		return err
 	}
 	if _, err := member.ReadCard(dir); err != nil {
-		return usageErrorf("this user has not joined a service as a site (check WEIR_SERVICE): %s: %v", dir, err)
+		return console.Usagef("this user has not joined a service as a site (check WEIR_SERVICE): %s: %v", dir, err)
 	}
 	if c.ID != "" {
 		file, err := agent.Allow(dir, c.ID)
 		if err != nil {
-			return usageErrorf("%v", err)
+			return console.Usagef("%v", err)
 		}
-		_, err = fmt.Fprintf(term.out, "allowed; to revoke the approval, remove %s\n", file)
+		_, err = fmt.Fprintf(term.Out, "allowed; to revoke the approval, remove %s\n", file)
 		return err
 	}
 	all, err := agent.Pending(dir)
 	if err == nil && len(all) == 0 {
-		_, err = fmt.Fprintln(term.out, "no run is waiting for review")
+		_, err = fmt.Fprintln(term.Out, "no run is waiting for review")
 	}
 	for _, r := range all {
-		err = errors.Join(err, printColumns(term.out, formatReview(dir, &r)))
+		err = errors.Join(err, printColumns(term.Out, formatReview(dir, &r)))
 	}
 	return err
 }

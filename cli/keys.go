@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/keys"
 )
@@ -49,9 +50,9 @@ type keysClusterFlags struct {
 // maxCertificateDays is the approximate lifetime of the certificate authority itself.
 const maxCertificateDays = 3650
 
-func (c keysClusterFlags) loadCluster(term terminal) (config.Cluster, time.Duration, error) {
+func (c keysClusterFlags) loadCluster(term console.Terminal) (config.Cluster, time.Duration, error) {
 	if c.Days < 1 || c.Days > maxCertificateDays {
-		return config.Cluster{}, 0, usageErrorf("--days: must be between 1 and %d", maxCertificateDays)
+		return config.Cluster{}, 0, console.Usagef("--days: must be between 1 and %d", maxCertificateDays)
 	}
 	cluster, err := config.LoadCluster(c.Cluster)
 	if err == nil {
@@ -78,7 +79,7 @@ Example:
 }
 
 // Run creates keys for the nodes, the workers and the operator.
-func (c *keysMakeCmd) Run(term terminal) error {
+func (c *keysMakeCmd) Run(term console.Terminal) error {
 	cluster, life, err := c.loadCluster(term)
 	if err != nil {
 		return err
@@ -112,7 +113,7 @@ Examples:
 }
 
 // Run updates the folders to match the cluster file.
-func (c *keysAddCmd) Run(term terminal) error {
+func (c *keysAddCmd) Run(term console.Terminal) error {
 	cluster, life, err := c.loadCluster(term)
 	if err != nil {
 		return err
@@ -127,21 +128,21 @@ func (c *keysAddCmd) Run(term terminal) error {
 // withAuthorityHint adds a hint to err if the certificate authority is missing from dir.
 func withAuthorityHint(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return usageErrorf("%s: there is no authority here: set --out to the folder that `weir keys make` created (%v)", dir, err)
+		return console.Usagef("%s: there is no authority here: set --out to the folder that `weir keys make` created (%v)", dir, err)
 	}
 	return err
 }
 
 // printCreated lists the created key folders, and where to copy each.
-func (c keysClusterFlags) printCreated(term terminal, made []keys.Made) error {
+func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.Made) error {
 	if c.JSON {
-		return printJSON(term.out, map[string]any{"authority": filepath.Join(c.Out, "authority"), "folders": made})
+		return console.PrintJSON(term.Out, map[string]any{"authority": filepath.Join(c.Out, "authority"), "folders": made})
 	}
 	if len(made) == 0 {
-		fmt.Fprintln(term.out, "Everybody in the cluster has keys already.")
+		fmt.Fprintln(term.Out, "Everybody in the cluster has keys already.")
 		return nil
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	for _, m := range made {
 		what, until := m.Folder, ", good until "+m.Expires.Format(time.DateOnly)
 		if m.Changed {
@@ -165,7 +166,7 @@ func (c keysClusterFlags) printCreated(term terminal, made []keys.Made) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	c.printExample(term.out, made)
+	c.printExample(term.Out, made)
 	return nil
 }
 
@@ -183,15 +184,15 @@ func (c keysClusterFlags) printExample(out io.Writer, made []keys.Made) {
 type keysShowCmd struct{ keysOutputFlags }
 
 // Run lists the owners of keys.
-func (c *keysShowCmd) Run(term terminal) error {
+func (c *keysShowCmd) Run(term console.Terminal) error {
 	all, err := keys.List(c.Out)
 	if err != nil {
 		return withAuthorityHint(c.Out, err)
 	}
 	if c.JSON {
-		return printJSON(term.out, all)
+		return console.PrintJSON(term.Out, all)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tROLE\tCLIENTS\tGOOD UNTIL\tKEY")
 	for _, l := range all {
 		until := "moved away"

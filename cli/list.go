@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"weir/cli/console"
 	"weir/internal/dirlock"
 	"weir/record"
 	"weir/service"
@@ -48,13 +49,13 @@ type runListing struct {
 }
 
 // Run lists the runs.
-func (c *runsCmd) Run(ctx context.Context, term terminal) error {
+func (c *runsCmd) Run(ctx context.Context, term console.Terminal) error {
 	if isServiceAddress(c.Dir) {
 		return c.listServiceRuns(ctx, term)
 	}
 	entries, err := os.ReadDir(c.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return usageErrorf("%s: no such folder: weir sim configs/quickstart.yaml makes a first run, and weir runs local: lists the queue", c.Dir)
+		return console.Usagef("%s: no such folder: weir sim configs/quickstart.yaml makes a first run, and weir runs local: lists the queue", c.Dir)
 	} else if err != nil {
 		return err
 	}
@@ -74,9 +75,9 @@ func (c *runsCmd) Run(ctx context.Context, term terminal) error {
 	}
 	slices.SortStableFunc(runs, func(a, b runListing) int { return a.Began.Compare(b.Began) })
 	if c.JSON {
-		return printJSON(term.out, runs)
+		return console.PrintJSON(term.Out, runs)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "RUN\tBEGAN\tVERSIONS\tTIME\tBEST\tSTOPPED BY")
 	for _, r := range runs {
 		fmt.Fprintf(table, "%s\t%s\t", r.Dir, r.Began.Format("2 Jan 15:04"))
@@ -87,19 +88,19 @@ func (c *runsCmd) Run(ctx context.Context, term terminal) error {
 		best := "-"
 		switch {
 		case r.Unsettled:
-			best = fmt.Sprintf("%s %s at the end, not at rest", r.Metric, formatNumber(r.Final))
+			best = fmt.Sprintf("%s %s at the end, not at rest", r.Metric, console.FormatNumber(r.Final))
 		case r.Proof != "":
-			best = fmt.Sprintf("%s %s at the end", r.Metric, formatNumber(r.Final))
+			best = fmt.Sprintf("%s %s at the end", r.Metric, console.FormatNumber(r.Final))
 		case r.Metric != "":
-			best = r.Metric + " " + formatNumber(r.Best)
+			best = r.Metric + " " + console.FormatNumber(r.Best)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", r.Versions, formatSeconds(r.Seconds), best, r.StoppedBy)
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", r.Versions, console.FormatSeconds(r.Seconds), best, r.StoppedBy)
 	}
 	return table.Flush()
 }
 
 // listServiceRuns lists the runs of a service.
-func (c *runsCmd) listServiceRuns(ctx context.Context, term terminal) error {
+func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) error {
 	name, _, _ := strings.Cut(c.Dir, ":")
 	l, err := connectToService(name)
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term terminal) error {
 		return refusalAsUsageError(err)
 	}
 	if c.JSON {
-		return printJSON(term.out, runs)
+		return console.PrintJSON(term.Out, runs)
 	}
 	first := slices.IndexFunc(runs, func(r service.Shown) bool { return !r.State.Over() })
 	if first < 0 {
@@ -130,10 +131,10 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term terminal) error {
 			rows[i] = slices.Delete(row, 2, 3)
 		}
 	}
-	if err := printColumns(term.out, rows); err != nil || older == 0 {
+	if err := printColumns(term.Out, rows); err != nil || older == 0 {
 		return err
 	}
-	_, err = fmt.Fprintf(term.out, "%d older runs are not shown; --json lists all\n", older)
+	_, err = fmt.Fprintf(term.Out, "%d older runs are not shown; --json lists all\n", older)
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"weir/cli/console"
 	"weir/internal/dirlock"
 )
 
@@ -35,7 +36,7 @@ Examples:
 const followInterval = 200 * time.Millisecond
 
 // Run prints the logs.
-func (c *logsCmd) Run(ctx context.Context, term terminal) error {
+func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 	works := func() (bool, error) {
 		free, err := dirlock.Free(c.Dir)
 		return !free, err
@@ -46,7 +47,7 @@ func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 			return err
 		}
 		if f.Began == 0 && (!c.Follow || f.State.Over()) {
-			return usageErrorf("%s", f.statusLine())
+			return console.Usagef("%s", f.statusLine())
 		}
 		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {
 			return err
@@ -61,7 +62,7 @@ func (c *logsCmd) Run(ctx context.Context, term terminal) error {
 			l.file.Close() //nolint:errcheck // nothing was written
 		}
 	}()
-	out := bufio.NewWriter(term.out)
+	out := bufio.NewWriter(term.Out)
 	for {
 		working, err := works() // checked before reading, so that the last read misses nothing
 		if err == nil {
@@ -101,11 +102,11 @@ func (c *logsCmd) openNewLogs(logs []*processLog) ([]*processLog, error) {
 		names = append(names, strings.TrimSuffix(filepath.Base(path), ".log"))
 	}
 	if len(paths) == 0 && !c.isServiceRun {
-		return logs, usageErrorf("%s: has no logs: only runs of weir up have", c.Dir)
+		return logs, console.Usagef("%s: has no logs: only runs of weir up have", c.Dir)
 	}
 	for _, m := range c.Members {
 		if !slices.Contains(names, m) && !(c.isServiceRun && c.Follow) {
-			return logs, usageErrorf("%s: must be one of %s", m, strings.Join(names, ", "))
+			return logs, console.Usagef("%s: must be one of %s", m, strings.Join(names, ", "))
 		}
 	}
 	for i, path := range paths {

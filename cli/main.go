@@ -10,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"runtime"
@@ -18,10 +17,10 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/coordinator/quorum"
 	"weir/internal/build"
-	"weir/internal/json"
 	"weir/internal/supervise"
 	"weir/service/member"
 	"weir/transport"
@@ -90,18 +89,6 @@ var commandGroups = []kong.Group{
 	{Key: "more", Title: "More:"},
 }
 
-// terminal holds the output streams of a command.
-type terminal struct {
-	out, err io.Writer
-}
-
-// usageError is an error in the command line that the parser cannot detect.
-type usageError struct{ text string }
-
-func (e usageError) Error() string { return e.text }
-
-func usageErrorf(format string, args ...any) error { return usageError{fmt.Sprintf(format, args...)} }
-
 // errAlreadyReported ends a command with status 1 after the command has printed the reason itself.
 var errAlreadyReported = errors.New("error already reported")
 
@@ -111,16 +98,16 @@ func Main() {
 		reexecWithTimerSlack()
 	}
 	supervise.Connect()
-	os.Exit(run(os.Args[1:], terminal{out: os.Stdout, err: os.Stderr}))
+	os.Exit(run(os.Args[1:], console.Terminal{Out: os.Stdout, Err: os.Stderr}))
 }
 
 // newParser returns the parser of the command line.
-func newParser(term terminal) *kong.Kong {
+func newParser(term console.Terminal) *kong.Kong {
 	parser := kong.Must(new(commands),
 		kong.Name("weir"),
 		kong.Description("Asynchronous and federated training, simulated or on a cluster.\n\n"+
 			"Start with:\n  weir sim configs/quickstart.yaml"),
-		kong.Writers(term.out, term.err),
+		kong.Writers(term.Out, term.Err),
 		kong.Vars{"version": versionString()},
 		kong.ExplicitGroups(commandGroups),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
@@ -129,7 +116,7 @@ func newParser(term terminal) *kong.Kong {
 	return parser
 }
 
-func run(args []string, term terminal) int {
+func run(args []string, term console.Terminal) int {
 	parsed, err := newParser(term).Parse(expandAliases(args))
 	if err != nil {
 		command := "weir"
@@ -137,7 +124,7 @@ func run(args []string, term terminal) int {
 			command = fault.Context.Selected().FullPath()
 		}
 		text := missingValuePattern.ReplaceAllString(err.Error(), "needs a value")
-		fmt.Fprintf(term.err, "weir: %s (%s --help shows what there is)\n", text, command)
+		fmt.Fprintf(term.Err, "weir: %s (%s --help shows what there is)\n", text, command)
 		return exitUsage
 	}
 	ctx := catchSignals()
@@ -175,25 +162,25 @@ func expandAliases(args []string) []string {
 }
 
 // reportError prints err, if there is one, and returns the exit status for it.
-func reportError(err error, term terminal) int {
+func reportError(err error, term console.Terminal) int {
 	var fault *config.Error
-	var wrong usageError
+	var wrong console.UsageError
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errAlreadyReported):
 		return exitFailure
 	case errors.Is(err, context.Canceled):
-		fmt.Fprintln(term.err, "weir: interrupted")
+		fmt.Fprintln(term.Err, "weir: interrupted")
 		return exitFailure
 	case errors.As(err, &fault):
-		fmt.Fprintln(term.err, err) // the message begins with the file and the line
+		fmt.Fprintln(term.Err, err) // the message begins with the file and the line
 		return exitUsage
 	case errors.As(err, &wrong), isPermanentError(err):
-		fmt.Fprintf(term.err, "weir: %v\n", err)
+		fmt.Fprintf(term.Err, "weir: %v\n", err)
 		return exitUsage
 	default:
-		fmt.Fprintf(term.err, "weir: %v\n", err)
+		fmt.Fprintf(term.Err, "weir: %v\n", err)
 		return exitFailure
 	}
 }
@@ -208,15 +195,6 @@ func isPermanentError(err error) bool {
 	return errors.As(err, &folder) || errors.As(err, &refused) || errors.As(err, &unopened) ||
 		errors.Is(err, worker.ErrState) || errors.Is(err, member.ErrRevoked) ||
 		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrKeys)
-}
-
-// printJSON prints one indented JSON document.
-func printJSON(out io.Writer, v any) error {
-	text, err := json.Indent(v)
-	if err == nil {
-		_, err = out.Write(text)
-	}
-	return err
 }
 
 // versionString describes the binary: its build, Go version and platform.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"weir/cli/console"
 	"weir/coordinator/quorum"
 	"weir/internal/dirlock"
 	"weir/internal/suite"
@@ -134,7 +135,7 @@ func TestStatusOfUnfitProcesses(t *testing.T) {
 		exitFailure: {errors.New("disk full"), dirlock.ErrTaken},
 	} {
 		for _, err := range errs {
-			if got := reportError(err, terminal{err: io.Discard}); got != want {
+			if got := reportError(err, console.Terminal{Err: io.Discard}); got != want {
 				t.Errorf("%v: status %d, want %d", err, got, want)
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"weir/cli/console"
 )
 
 type manCmd struct{}
@@ -20,13 +22,13 @@ func (manCmd) Help() string {
 const manWidth = 72
 
 // Run prints the help of all commands as a manual page.
-func (manCmd) Run(parsed *kong.Context, term terminal) error {
+func (manCmd) Run(parsed *kong.Context, term console.Terminal) error {
 	var help strings.Builder
 	parsed.Stdout = &help
 	if err := kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: manWidth}).Apply(parsed.Kong); err != nil {
 		return err
 	}
-	fmt.Fprint(term.out, `.TH WEIR 1
+	fmt.Fprint(term.Out, `.TH WEIR 1
 .SH NAME
 weir \- asynchronous and federated training, simulated or on a cluster
 .SH SYNOPSIS
@@ -44,7 +46,7 @@ weir \- asynchronous and federated training, simulated or on a cluster
 		if err := traced.PrintUsage(false); err != nil {
 			return err
 		}
-		fmt.Fprintf(term.out, ".SS %s\n.nf\n%s.fi\n", path, roffEscaper.Replace("\n" + help.String())[1:])
+		fmt.Fprintf(term.Out, ".SS %s\n.nf\n%s.fi\n", path, roffEscaper.Replace("\n" + help.String())[1:])
 		help.Reset()
 	}
 	return nil

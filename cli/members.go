@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"weir/cli/console"
 	"weir/service"
 	"weir/service/member"
 )
@@ -31,10 +32,10 @@ Examples:
 }
 
 // Run prints an invitation.
-func (c *inviteCmd) Run(ctx context.Context, term terminal) error {
+func (c *inviteCmd) Run(ctx context.Context, term console.Terminal) error {
 	l, err := connectToService(service.Local)
 	if errors.Is(err, errNoService) {
-		return usageErrorf("no server is running on this machine: run weir invite on a server, or start one with weir serve --host NAME")
+		return console.Usagef("no server is running on this machine: run weir invite on a server, or start one with weir serve --host NAME")
 	} else if err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func (c *inviteCmd) Run(ctx context.Context, term terminal) error {
 		return refusalAsUsageError(err)
 	}
 	command := map[service.Role]string{service.Site: "join", service.Submitter: "login", service.Server: "serve --host HOST --join"}
-	_, err = fmt.Fprintf(term.out, "weir %s '%s'\n", command[c.Role], i)
+	_, err = fmt.Fprintf(term.Out, "weir %s '%s'\n", command[c.Role], i)
 	return err
 }
 
@@ -54,7 +55,7 @@ func refusalAsUsageError(err error) error {
 		for i := range lines {
 			lines[i] = sanitize(lines[i])
 		}
-		return usageErrorf("%s", strings.Join(lines, "\n"))
+		return console.Usagef("%s", strings.Join(lines, "\n"))
 	}
 	return err
 }
@@ -76,7 +77,7 @@ Examples:
 }
 
 // Run lists the members, or revokes one.
-func (c *membersCmd) Run(ctx context.Context, term terminal) error {
+func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 	l, err := connectToService(c.Service)
 	if err != nil {
 		return err
@@ -85,7 +86,7 @@ func (c *membersCmd) Run(ctx context.Context, term terminal) error {
 		if err := l.Await(ctx, "/members/"+url.PathEscape(c.Revoke)+"/revoke", true, nil); err != nil {
 			return refusalAsUsageError(err)
 		}
-		_, err := fmt.Fprintf(term.out, "%s is no longer a member of %s\n", c.Revoke, l.Card().Service)
+		_, err := fmt.Fprintf(term.Out, "%s is no longer a member of %s\n", c.Revoke, l.Card().Service)
 		return err
 	}
 	var all []service.Present
@@ -93,7 +94,7 @@ func (c *membersCmd) Run(ctx context.Context, term terminal) error {
 		return refusalAsUsageError(err)
 	}
 	if c.JSON {
-		return printJSON(term.out, all)
+		return console.PrintJSON(term.Out, all)
 	}
 	rows := [][]string{{"NAME", "ROLE", "STATE", "BUILD", "KEY", ""}}
 	for _, m := range all {
@@ -108,7 +109,7 @@ func (c *membersCmd) Run(ctx context.Context, term terminal) error {
 		}
 		rows = append(rows, []string{m.Name, string(m.Role), m.Says, build, m.Key, more})
 	}
-	return printColumns(term.out, rows)
+	return printColumns(term.Out, rows)
 }
 
 type loginCmd struct {
@@ -125,7 +126,7 @@ Example:
 }
 
 // Run registers the user as a member who may submit runs.
-func (c *loginCmd) Run(ctx context.Context, term terminal) error {
+func (c *loginCmd) Run(ctx context.Context, term console.Terminal) error {
 	dir, err := serviceFolder()
 	if err != nil {
 		return err
@@ -140,7 +141,7 @@ func (c *loginCmd) Run(ctx context.Context, term terminal) error {
 		return refusalAsUsageError(err)
 	}
 	me := l.Card().Me
-	_, err = fmt.Fprintf(term.out, "logged in as %s to %s; sites know you as %s:%s; weir submit CONFIG adds a run\n",
+	_, err = fmt.Fprintf(term.Out, "logged in as %s to %s; sites know you as %s:%s; weir submit CONFIG adds a run\n",
 		me.Name, v.Name, me.Name, me.Key)
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"weir/cli/bench"
+	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator"
 )
@@ -21,7 +23,7 @@ func TestMemoryOfProcesses(t *testing.T) {
 	if raced {
 		t.Skip("with the race detector: measures memory")
 	}
-	if processMemory(os.Getpid(), "VmHWM:") == 0 {
+	if bench.ProcessMemory(os.Getpid(), "VmHWM:") == 0 {
 		t.Skip("this system does not say how much memory a process takes")
 	}
 	sizes := []string{"1000000"}
@@ -51,7 +53,7 @@ func measureProcesses(t *testing.T, dim int, sections string) {
 	t.Helper()
 	const clients = 2
 	m := newMachines(t)
-	text, err := newLocalClusterFile(1, 1, clients)
+	text, err := local.NewClusterFile(1, 1, clients)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func measureProcesses(t *testing.T, dim int, sections string) {
 		m.commits(1)
 	}
 	for name, most := range map[string]int64{"node-1": coordinator.Memory(run, dim), "worker-1": workerMemory(run, dim)} {
-		took := int64(processMemory(m.all[name].Process.Pid, "VmHWM:"))
+		took := int64(bench.ProcessMemory(m.all[name].Process.Pid, "VmHWM:"))
 		t.Logf("%s took %d MB of %d", name, took/1e6, most/1e6)
 		if took > most {
 			t.Errorf("%s took %d MB, not %d", name, took/1e6, most/1e6)

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"weir/cli/local"
 )
 
 // Every node gets other addresses while all are down: the run goes on, with the new cluster file.
@@ -21,7 +23,7 @@ func TestNodesMove(t *testing.T) {
 	for _, name := range all {
 		m.kill(name)
 	}
-	text, err := newLocalClusterFile(3, 2, 4)
+	text, err := local.NewClusterFile(3, 2, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +33,7 @@ func TestNodesMove(t *testing.T) {
 	m.commits(10)
 
 	// One node moves while the others run. Without one of these, the run needs it.
-	if text, err = newLocalClusterFile(3, 2, 4); err != nil {
+	if text, err = local.NewClusterFile(3, 2, 4); err != nil {
 		t.Fatal(err)
 	}
 	was, err := os.ReadFile(m.path("cluster.yaml"))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/coordinator"
 	"weir/keys"
@@ -43,10 +44,10 @@ Example:
 }
 
 // Run adds a node.
-func (c *nodesAddCmd) Run(ctx context.Context, term terminal) error {
+func (c *nodesAddCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.sendControl(ctx, term, c.ID+" is added", func(cluster config.Cluster) (protocol.Control, error) {
 		if _, known := cluster.Node(c.ID); !known {
-			return protocol.Control{}, usageErrorf("%s has no node %s: add it to that file first", c.Cluster, c.ID)
+			return protocol.Control{}, console.Usagef("%s has no node %s: add it to that file first", c.Cluster, c.ID)
 		}
 		return protocol.Control{Add: c.ID}, nil
 	})
@@ -58,7 +59,7 @@ type nodesRemoveCmd struct {
 }
 
 // Run removes a node.
-func (c *nodesRemoveCmd) Run(ctx context.Context, term terminal) error {
+func (c *nodesRemoveCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.sendControl(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Remove: c.ID}, nil
 	})
@@ -84,16 +85,16 @@ Example:
 }
 
 // Run makes one node the only voter of its cluster.
-func (c *nodesRescueCmd) Run(term terminal) error {
+func (c *nodesRescueCmd) Run(term console.Terminal) error {
 	umask(0o077)
 	r, err := coordinator.Rescue(c.Dir, c.ID)
 	if err != nil {
 		return err
 	}
 	if r.Lost > 0 {
-		fmt.Fprintf(term.out, "at least %d log entries that the other nodes had committed are lost\n", r.Lost)
+		fmt.Fprintf(term.Out, "at least %d log entries that the other nodes had committed are lost\n", r.Lost)
 	}
-	_, err = fmt.Fprintf(term.out,
+	_, err = fmt.Fprintf(term.Out,
 		"%s is now the only voter, with the log up to entry %d: start it, then the other nodes with empty folders\n", r.Node, r.Last)
 	return err
 }
@@ -104,7 +105,7 @@ type nodesStopCmd struct {
 }
 
 // Run stops the run.
-func (c *nodesStopCmd) Run(ctx context.Context, term terminal) error {
+func (c *nodesStopCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.sendControl(ctx, term, "the run is stopping", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Stop: c.Why}, nil
 	})
@@ -125,7 +126,7 @@ Example:
 }
 
 // Run retires a client.
-func (c *nodesRetireCmd) Run(ctx context.Context, term terminal) error {
+func (c *nodesRetireCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.sendControl(ctx, term, fmt.Sprintf("client %d is retired", c.Client), func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Retire: &c.Client}, nil
 	})
@@ -135,7 +136,7 @@ func (c *nodesRetireCmd) Run(ctx context.Context, term terminal) error {
 const controlTimeout = 15 * time.Second
 
 // sendControl sends the request made by build to the leader, and prints success once it is applied.
-func (c *operatorFlags) sendControl(ctx context.Context, term terminal, success string,
+func (c *operatorFlags) sendControl(ctx context.Context, term console.Terminal, success string,
 	build func(config.Cluster) (protocol.Control, error),
 ) error {
 	cfg, err := config.Load(c.Config, nil)
@@ -151,7 +152,7 @@ func (c *operatorFlags) sendControl(ctx context.Context, term terminal, success 
 	}
 	folder, err := keys.Open(c.Keys, c.Insecure, cluster)
 	if err != nil {
-		return usageErrorf("%v", err)
+		return console.Usagef("%v", err)
 	}
 	order, err := build(cluster)
 	if err != nil {
@@ -163,6 +164,6 @@ func (c *operatorFlags) sendControl(ctx context.Context, term terminal, success 
 	if err := transport.Order(ctx, cluster, folder, order); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(term.out, success)
+	_, err = fmt.Fprintln(term.Out, success)
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/childproc"
@@ -54,7 +55,7 @@ type machine struct {
 func newMachines(t *testing.T) *machines {
 	t.Helper()
 	m := &machines{t: t, dir: t.TempDir(), all: map[string]*machine{}}
-	text, err := newLocalClusterFile(3, 2, 4)
+	text, err := local.NewClusterFile(3, 2, 4)
 	if err != nil {
 		t.Fatal(err)
 	}

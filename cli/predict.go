@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/cli/console"
 	"weir/internal/words"
 	"weir/measure"
 	"weir/problem"
@@ -43,13 +44,13 @@ Examples:
 }
 
 // Run compares the configs.
-func (c *predictCmd) Run(ctx context.Context, term terminal) error {
+func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 	all, err := c.loadCandidates()
 	if err != nil {
 		return err
 	}
 	if c.Seeds < 1 {
-		return usageErrorf("--seeds %d: must be at least 1", c.Seeds)
+		return console.Usagef("--seeds %d: must be at least 1", c.Seeds)
 	}
 	p := measure.Predictor{Draws: c.Seeds, Machine: problem.Machine{Data: c.Data}}
 	if p.Target, err = parseTarget(c.Target); err != nil {
@@ -58,7 +59,7 @@ func (c *predictCmd) Run(ctx context.Context, term terminal) error {
 	if err := validateTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
 		return err
 	}
-	progress := newProgress(term.err, all[0].Config, c.Quiet)
+	progress := newProgress(term.Err, all[0].Config, c.Quiet)
 	p.Progress = progress.trackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
 	found, err := p.Predict(ctx, all)
 	progress.clearLine()
@@ -74,7 +75,7 @@ func (c *predictCmd) Run(ctx context.Context, term terminal) error {
 		}
 	}
 	if c.JSON {
-		return printJSON(term.out, found)
+		return console.PrintJSON(term.Out, found)
 	}
 	show := printPredictions
 	if c.WhatIf {
@@ -83,7 +84,7 @@ func (c *predictCmd) Run(ctx context.Context, term terminal) error {
 	if err := show(term, found); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(term.out, "%s shows more: open it in a browser\n", c.Out)
+	_, err = fmt.Fprintf(term.Out, "%s shows more: open it in a browser\n", c.Out)
 	return err
 }
 
@@ -120,11 +121,11 @@ func (c *predictCmd) loadCandidates() (all []measure.Candidate, err error) {
 // whatIfCandidates returns the single config on the measured machines, and on improved machines.
 func (c *predictCmd) whatIfCandidates(all []measure.Candidate) ([]measure.Candidate, error) {
 	if len(all) > 1 {
-		return nil, usageErrorf("--what-if: looks at one config at a time: give one")
+		return nil, console.Usagef("--what-if: looks at one config at a time: give one")
 	}
 	clients := all[0].Config.Clients
 	if n := len(clients.Machines.Clients); clients.Count != n {
-		return nil, usageErrorf("clients.count %d: must be %d with --what-if, as in %s", clients.Count, n, c.Machines)
+		return nil, console.Usagef("clients.count %d: must be %d with --what-if, as in %s", clients.Count, n, c.Machines)
 	}
 	return measure.WhatIf(all[0]), nil
 }
@@ -136,7 +137,7 @@ func parseTarget(text string) (*report.Target, error) {
 	}
 	t, err := report.ParseTarget(text)
 	if err != nil {
-		return nil, usageErrorf("--target: %v", err)
+		return nil, console.Usagef("--target: %v", err)
 	}
 	return &t, nil
 }
@@ -162,16 +163,17 @@ func countOccurrences(names []string, name string) (n int) {
 	return n
 }
 
-func printPredictions(term terminal, f *report.Forecast) error {
+func printPredictions(term console.Terminal, f *report.Forecast) error {
 	rows := [][]string{{
-		"CONFIG", "TO " + f.Target.Metric + " " + formatNumber(f.Target.Value), "BYTES UP", "BIAS", "STALENESS", "UPDATES/S",
+		"CONFIG", "TO " + f.Target.Metric + " " + console.FormatNumber(f.Target.Value), "BYTES UP", "BIAS", "STALENESS", "UPDATES/S",
 		"VERSIONS", "LAST FIVE",
 	}}
 	for _, p := range f.Predictions {
 		size := func(v float64) string { return words.Bytes(uint64(v)) }
 		row := []string{
-			p.Name, p.Seconds.Text(formatSeconds), p.BytesUp.Text(size), p.Bias.Text(formatNumber), p.Staleness.Text(formatNumber),
-			p.Updates.Text(formatNumber), p.Versions.Text(formatNumber), p.Final.Text(formatNumber),
+			p.Name, p.Seconds.Text(console.FormatSeconds), p.BytesUp.Text(size),
+			p.Bias.Text(console.FormatNumber), p.Staleness.Text(console.FormatNumber),
+			p.Updates.Text(console.FormatNumber), p.Versions.Text(console.FormatNumber), p.Final.Text(console.FormatNumber),
 		}
 		if p.Efficient {
 			row[0] += " *"
@@ -190,29 +192,29 @@ func printPredictions(term terminal, f *report.Forecast) error {
 	case none:
 		last = "no config reaches the target: choose a lower one with --target, or longer runs"
 	}
-	_, err := fmt.Fprintln(term.out, last)
+	_, err := fmt.Fprintln(term.Out, last)
 	return err
 }
 
 // printWhatIf prints how much time each improvement to the machines would have saved.
-func printWhatIf(term terminal, f *report.Forecast) error {
-	rows := [][]string{{"CHANGE", "TO " + f.Target.Metric + " " + formatNumber(f.Target.Value), "SAVED"}}
+func printWhatIf(term console.Terminal, f *report.Forecast) error {
+	rows := [][]string{{"CHANGE", "TO " + f.Target.Metric + " " + console.FormatNumber(f.Target.Value), "SAVED"}}
 	for _, p := range f.Predictions {
 		saved := ""
 		if p.Saved != nil {
-			saved = p.Saved.Text(formatSeconds)
+			saved = p.Saved.Text(console.FormatSeconds)
 		}
-		rows = append(rows, []string{p.Name, p.Seconds.Text(formatSeconds), saved})
+		rows = append(rows, []string{p.Name, p.Seconds.Text(console.FormatSeconds), saved})
 	}
 	if err := printRows(term, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(term.out, f.Summary())
+	_, err := fmt.Fprintln(term.Out, f.Summary())
 	return err
 }
 
-func printRows(term terminal, rows [][]string) error {
-	text := chooseLayout(terminalWidth(term.out), formatAligned(rows), formatAligned(transpose(rows)), formatStacked(rows))
-	_, err := fmt.Fprint(term.out, text)
+func printRows(term console.Terminal, rows [][]string) error {
+	text := chooseLayout(terminalWidth(term.Out), formatAligned(rows), formatAligned(transpose(rows)), formatStacked(rows))
+	_, err := fmt.Fprint(term.Out, text)
 	return err
 }

@@ -5,13 +5,13 @@ import (
 	"io"
 	"math"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
 	"golang.org/x/term"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/words"
@@ -170,8 +170,8 @@ func formatSimProgress(at simulate.Progress) string {
 	if !measured {
 		loss = r.TrainLoss
 	}
-	return fmt.Sprintf("version %d  %s virtual", r.Version, formatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
-		fmt.Sprintf("  staleness %s  %s up", formatNumber(r.StalenessMean), words.Bytes(r.BytesUp))
+	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
+		fmt.Sprintf("  staleness %s  %s up", console.FormatNumber(r.StalenessMean), words.Bytes(r.BytesUp))
 }
 
 // formatModelMetrics describes a model by its loss, unless that is NaN, and its accuracy, naming
@@ -179,10 +179,10 @@ func formatSimProgress(at simulate.Progress) string {
 func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) (text string) {
 	if residual, isGame := metric("residual"); isGame {
 		rate, _ := metric("sum_rate")
-		return fmt.Sprintf("  residual %s  sum rate %s", formatNumber(residual), formatNumber(rate))
+		return fmt.Sprintf("  residual %s  sum rate %s", console.FormatNumber(residual), console.FormatNumber(rate))
 	}
 	if !math.IsNaN(loss) {
-		text += "  loss " + formatNumber(loss)
+		text += "  loss " + console.FormatNumber(loss)
 	}
 	for _, name := range problem.Accuracies() {
 		if v, measured := metric(name); measured && !math.IsNaN(v) {
@@ -223,7 +223,7 @@ func formatClusterProgress(s web.Status) string {
 	}
 	stale := ""
 	if !math.IsNaN(s.Staleness) {
-		stale = "  staleness " + formatNumber(s.Staleness)
+		stale = "  staleness " + console.FormatNumber(s.Staleness)
 	}
 	up := 0
 	for _, n := range s.Nodes {
@@ -231,7 +231,7 @@ func formatClusterProgress(s web.Status) string {
 			up++
 		}
 	}
-	return formatAwaited(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, formatSeconds(s.Time)) +
+	return formatAwaited(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
 		formatModelMetrics(loss, metric) + stale +
 		fmt.Sprintf("  %s up  %s leads, %d of %d nodes", words.Bytes(s.BytesUp), s.Leader, up, len(s.Nodes))
 }
@@ -242,25 +242,4 @@ func formatAwaited(who []string) string {
 		return ""
 	}
 	return "waits for " + words.Some(who) + "  "
-}
-
-// formatNumber formats a measured value with three significant digits.
-func formatNumber(v float64) string { return strconv.FormatFloat(v, 'g', 3, 64) }
-
-// formatSeconds formats a duration in seconds, such as 340ms, 12.3s, 4m05s or 3h12m.
-func formatSeconds(s float64) string {
-	switch d := time.Duration(s * float64(time.Second)); {
-	case s < 0:
-		return "-" + formatSeconds(-s)
-	case s >= 1e9:
-		return formatNumber(s) + "s"
-	case d >= time.Hour:
-		return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
-	case d >= time.Minute:
-		return fmt.Sprintf("%dm%02ds", int(d.Minutes()), int(d.Seconds())%60)
-	case d >= time.Second:
-		return fmt.Sprintf("%.1fs", s)
-	default:
-		return fmt.Sprintf("%dms", d.Milliseconds())
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/coordinator/raftlog"
 	"weir/coordinator/replay"
@@ -33,7 +34,7 @@ Example:
 }
 
 // Run replays a run.
-func (c *replayCmd) Run(ctx context.Context, term terminal) error {
+func (c *replayCmd) Run(ctx context.Context, term console.Terminal) error {
 	run, logs, err := c.findLogs()
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 	r, err := replay.Run(ctx, cfg, logs, func(at replay.Result) {
 		if time.Since(last) >= progressLineInterval {
 			last = time.Now()
-			fmt.Fprintf(term.err, "version %d, %d of %d digests checked\n", at.Versions, at.Checked, at.Versions)
+			fmt.Fprintf(term.Err, "version %d, %d of %d digests checked\n", at.Versions, at.Checked, at.Versions)
 		}
 	})
 	if errors.Is(err, raftlog.ErrFormat) {
@@ -61,12 +62,12 @@ func (c *replayCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	if c.JSON {
-		return printJSON(term.out, r)
+		return console.PrintJSON(term.Out, r)
 	}
 	if r.Stopped == "" {
-		fmt.Fprintf(term.out, "the log ends before the run does: ")
+		fmt.Fprintf(term.Out, "the log ends before the run does: ")
 	}
-	_, err = fmt.Fprintf(term.out, "%d entries make %d versions of %d updates; %d digests are those of the log\nmodel %s\n",
+	_, err = fmt.Fprintf(term.Out, "%d entries make %d versions of %d updates; %d digests are those of the log\nmodel %s\n",
 		r.Entries, r.Versions, r.Updates, r.Checked, r.Digest)
 	return err
 }
@@ -85,7 +86,7 @@ func (c *replayCmd) findLogs() (run string, logs []string, err error) {
 			return filepath.Dir(runs[0]), logs, nil
 		}
 	}
-	return "", nil, usageErrorf("%s has no recorded log: start the run with --record frames", c.Dir)
+	return "", nil, console.Usagef("%s has no recorded log: start the run with --record frames", c.Dir)
 }
 
 // glob returns the paths in the folder that match pattern. The folder's own name is not a pattern.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"weir/cli/console"
 	"weir/record"
 	"weir/report"
 )
@@ -33,12 +34,12 @@ Examples:
 }
 
 // Run compares the runs and writes their HTML report.
-func (c *reportCmd) Run(term terminal) error {
+func (c *reportCmd) Run(term console.Terminal) error {
 	var target *report.Target
 	if c.Target != "" {
 		t, err := report.ParseTarget(c.Target)
 		if err != nil {
-			return usageErrorf("--target: %v", err)
+			return console.Usagef("--target: %v", err)
 		}
 		target = &t
 	}
@@ -48,10 +49,10 @@ func (c *reportCmd) Run(term terminal) error {
 	}
 	page := c.outputPath()
 	if c.JSON {
-		return printJSON(term.out, comparison)
+		return console.PrintJSON(term.Out, comparison)
 	}
 	if c.LaTeX {
-		_, err := io.WriteString(term.out, formatLaTeX(comparison.Table()))
+		_, err := io.WriteString(term.Out, formatLaTeX(comparison.Table()))
 		return err
 	}
 	if c.CSV {
@@ -59,17 +60,17 @@ func (c *reportCmd) Run(term terminal) error {
 		if err != nil {
 			return err
 		}
-		return csv.NewWriter(term.out).WriteAll(rows)
+		return csv.NewWriter(term.Out).WriteAll(rows)
 	}
 	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.Trouble() == "" || r.Unsettled != "") {
 		if j, err := loadFinishedRun(one); err == nil { // this fails for a config that an earlier build wrote
 			return j.printSummary(term, one, false, false)
 		}
 	}
-	if err := printComparison(term.out, comparison); err != nil {
+	if err := printComparison(term.Out, comparison); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(term.out, "%s shows more: open it in a browser\n", page)
+	_, err = fmt.Fprintf(term.Out, "%s shows more: open it in a browser\n", page)
 	return err
 }
 
@@ -103,7 +104,7 @@ func (c *reportCmd) writeComparison(target *report.Target) (found report.Compari
 func checkFoldersExist(dirs []string) error {
 	for _, dir := range dirs {
 		if _, err := os.Stat(dir); err != nil {
-			return usageErrorf("%s: no such folder: want that of a run", dir)
+			return console.Usagef("%s: no such folder: want that of a run", dir)
 		}
 	}
 	return nil

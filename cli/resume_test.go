@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/cli/console"
 	"weir/record"
 )
 
@@ -36,14 +37,14 @@ func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, parts := filepath.Join(dir, "whole"), filepath.Join(dir, "parts")
-	quiet := terminal{out: io.Discard, err: io.Discard}
+	quiet := console.Terminal{Out: io.Discard, Err: io.Discard}
 	if got := run([]string{"sim", config, "--out", whole}, quiet); got != exitOK {
 		t.Fatalf("the whole run: exit status %d", got)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	first := simCmd{Config: config, Out: parts}
-	err = first.Run(ctx, terminal{out: io.Discard, err: interrupter{"version 5 ", cancel}})
+	err = first.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{"version 5 ", cancel}})
 	if !errors.Is(err, errAlreadyReported) {
 		t.Fatalf("the interrupted run: %v", err)
 	}

@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"weir/aggregate"
+	"weir/cli/console"
+	"weir/cli/local"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
@@ -23,8 +25,8 @@ import (
 	"weir/report"
 )
 
-// localRun is a run in a folder on this machine: new, resumed, or finished and being summarised.
-type localRun struct {
+// folderRun is a run in a folder on this machine: new, resumed, or finished and being summarised.
+type folderRun struct {
 	cfg        config.Config
 	dir        string
 	command    string          // the command line that runs the config again
@@ -35,14 +37,14 @@ type localRun struct {
 	inSweep    bool // the run is part of a sweep
 }
 
-// loadFinishedRun returns the localRun for the record of a finished run.
-func loadFinishedRun(l *record.Loaded) (*localRun, error) {
+// loadFinishedRun returns the folderRun for the record of a finished run.
+func loadFinishedRun(l *record.Loaded) (*folderRun, error) {
 	command, path := "up", filepath.Join(l.Dir, record.ConfigFile)
 	if l.Summary.Kind == "sim" {
 		command = "sim"
 	}
 	cfg, err := config.Load(path, nil)
-	return &localRun{cfg: cfg, dir: l.Dir, command: formatCommand(command, path, nil)}, err
+	return &folderRun{cfg: cfg, dir: l.Dir, command: formatCommand(command, path, nil)}, err
 }
 
 // formatCommand returns the command line that runs a config with the given overrides.
@@ -70,7 +72,7 @@ func createRunFolder(out, parent, name string) (*dirlock.Folder, error) {
 	if out != "" {
 		folder, err := dirlock.Take(out)
 		if errors.Is(err, dirlock.ErrTaken) || errors.Is(err, syscall.ENOTDIR) {
-			return nil, usageErrorf("--out %v: choose another", err)
+			return nil, console.Usagef("--out %v: choose another", err)
 		}
 		return folder, err
 	}
@@ -101,7 +103,7 @@ const runsFolder = "runs"
 func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock.Folder, error) {
 	folder, err := dirlock.Take(dir)
 	if errors.Is(err, dirlock.ErrTaken) {
-		return nil, usageErrorf("--resume %s: the run is still going on: another process has locked its folder", dir)
+		return nil, console.Usagef("--resume %s: the run is still going on: another process has locked its folder", dir)
 	}
 	if err != nil {
 		return nil, err
@@ -109,7 +111,7 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 	if err = checkResumable(dir, cfg.Stop, sets); err == nil {
 		var file string
 		if file, err = (fileDigests{}).findChanged(dir, cfg); file != "" {
-			err = usageErrorf("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
+			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
 				filepath.Join(dir, "config.yaml"))
 		}
 	}
@@ -139,7 +141,7 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	}
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
-	case by == "diverged" || record.OnCluster(dir) && by != "" && !isStopCondition(by):
+	case by == "diverged" || record.OnCluster(dir) && by != "" && !local.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
@@ -150,7 +152,7 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	default:
 		return nil
 	}
-	return usageErrorf("--resume %s: %s; %s", dir, state, next)
+	return console.Usagef("--resume %s: %s; %s", dir, state, next)
 }
 
 // nextRunFolder returns parent/name-N, where N is one more than the highest number in use.
@@ -178,55 +180,57 @@ func parseFolderNumber(folder, name string) (int, bool) {
 }
 
 // printWarnings prints the warnings of a config or a cluster file: valid but doubtful settings.
-func printWarnings(term terminal, cfg interface{ Warnings() []error }) {
+func printWarnings(term console.Terminal, cfg interface{ Warnings() []error }) {
 	for _, w := range cfg.Warnings() {
-		fmt.Fprintf(term.err, "weir: warning: %v\n", w)
+		fmt.Fprintf(term.Err, "weir: warning: %v\n", w)
 	}
 }
 
 // printSummary prints the results of the run and suggests the next command.
-func (j *localRun) printSummary(term terminal, l *record.Loaded, quiet, asJSON bool) error {
+func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
 	for _, w := range s.Warnings {
-		fmt.Fprintf(term.err, "weir: warning: %s\n", w)
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
 	}
 	if asJSON {
 		text, err := os.ReadFile(filepath.Join(j.dir, "summary.json"))
 		if err != nil {
 			return err
 		}
-		_, err = term.out.Write(text)
+		_, err = term.Out.Write(text)
 		return err
 	}
 	if quiet {
-		_, err := fmt.Fprintln(term.out, j.dir)
+		_, err := fmt.Fprintln(term.Out, j.dir)
 		return err
 	}
-	out := term.out
-	span := formatSeconds(s.WallSeconds)
+	out := term.Out
+	span := console.FormatSeconds(s.WallSeconds)
 	if s.Kind == "sim" {
-		span = fmt.Sprintf("%s of virtual time (%s here)", formatSeconds(s.VirtualSeconds), span)
+		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
 	}
 	fmt.Fprintf(out, "%s: %s in %s, stopped by %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.StoppedBy)
 	for _, name := range s.Headlines() {
 		m := s.Metrics[name]
 		if s.Proof() != "" {
 			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n",
-				name, formatNumber(m.Final), formatNumber(m.Best), m.AtBestVersion)
+				name, console.FormatNumber(m.Final), console.FormatNumber(m.Best), m.AtBestVersion)
 			continue
 		}
 		fmt.Fprintf(out, "  %-19s best %s at version %d, final %s, mean of the last %s %s\n",
-			name, formatNumber(m.Best), m.AtBestVersion, formatNumber(m.Final), formatLast10Count(m), formatNumber(m.Last10Mean))
+			name, console.FormatNumber(m.Best), m.AtBestVersion, console.FormatNumber(m.Final),
+			formatLast10Count(m), console.FormatNumber(m.Last10Mean))
 	}
 	for _, name := range s.Measures {
 		if m := s.Metrics[name]; m.Neutral {
-			fmt.Fprintf(out, "  %-19s final %s\n", name, formatNumber(m.Final))
+			fmt.Fprintf(out, "  %-19s final %s\n", name, console.FormatNumber(m.Final))
 		}
 	}
 	for _, name := range s.Headlines() {
 		if c, each := s.ByClient[name]; each {
 			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
-				formatNumber(c.Worst), formatNumber(c.Median), formatNumber(c.Best), formatNumber(c.Deviation))
+				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
+				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
 			break
 		}
 	}
@@ -237,9 +241,9 @@ func (j *localRun) printSummary(term terminal, l *record.Loaded, quiet, asJSON b
 		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
 	}
 	fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
-	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", formatNumber(s.Staleness.Mean), s.Staleness.Max)
+	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", console.FormatNumber(s.Staleness.Mean), s.Staleness.Max)
 	if s.WindowSeconds > 0 {
-		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", formatSeconds(s.WindowSeconds))
+		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", console.FormatSeconds(s.WindowSeconds))
 	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].Waited() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].Waited())
@@ -250,7 +254,7 @@ func (j *localRun) printSummary(term terminal, l *record.Loaded, quiet, asJSON b
 	}
 	_, isBlock := j.cfg.Aggregate.Weights.(aggregate.Block)
 	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // block weights average nothing, and NaN means unknown
-		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", formatNumber(s.Bias.TotalVariation))
+		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
 	}
 	fmt.Fprintf(out, "%s shows %s\n", filepath.Join(j.dir, "report.html"), shows)
 	fact, next := report.Unrest(l)
@@ -273,7 +277,7 @@ func formatLast10Count(m record.Metric) string {
 
 // suggestNextCommand suggests a comparison with an earlier run that solved the same problem in
 // another way, or else a second run to compare this run with.
-func (j *localRun) suggestNextCommand() string {
+func (j *folderRun) suggestNextCommand() string {
 	siblings := listEarlierRuns(j.dir, j.cfg.Name)
 	for _, dir := range slices.Backward(siblings) {
 		if areComparable(dir, j.dir) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
@@ -57,9 +58,9 @@ const (
 )
 
 // Run serves until ctx is cancelled.
-func (c *serveCmd) Run(ctx context.Context, term terminal) error {
+func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Runs < 0 || c.Runs > service.Slots {
-		return usageErrorf("--runs %d: must be at least 1, and at most %d", c.Runs, service.Slots)
+		return console.Usagef("--runs %d: must be at least 1, and at most %d", c.Runs, service.Slots)
 	}
 	dir, err := serviceFolder()
 	if err != nil {
@@ -70,7 +71,7 @@ func (c *serveCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
-	s := server.Config{Dir: dir, Log: c.newLogger(term.err, false)}
+	s := server.Config{Dir: dir, Log: c.newLogger(term.Err, false)}
 	if s.Link, s.HTTP, err = c.setUpServer(ctx, dir); err != nil {
 		return err
 	}
@@ -81,11 +82,11 @@ func (c *serveCmd) Run(ctx context.Context, term terminal) error {
 		s.Runs = cmp.Or(c.Runs, min(max(1, runtime.GOMAXPROCS(0)/4), 4))
 		next = words.Count(s.Runs, "run") + " at a time; weir submit CONFIG adds one, and weir runs local: lists them"
 	}
-	s.Ready = func() { fmt.Fprintln(term.err, "weir:", next) }
+	s.Ready = func() { fmt.Fprintln(term.Err, "weir:", next) }
 	if err := server.Run(ctx, s); err != nil {
 		return err
 	}
-	fmt.Fprintln(term.err, "weir: active runs continue without the service, and the next weir serve adopts them")
+	fmt.Fprintln(term.Err, "weir: active runs continue without the service, and the next weir serve adopts them")
 	return nil
 }
 
@@ -99,7 +100,7 @@ func lockServiceFolder(dir, lockedFormat string) (*dirlock.Folder, error) {
 			return folder, err
 		}
 		if time.Since(began) > time.Second {
-			return nil, usageErrorf(lockedFormat, dir)
+			return nil, console.Usagef(lockedFormat, dir)
 		}
 	}
 }
@@ -138,7 +139,7 @@ func (c *serveCmd) resolveIdentity(stored *member.Card, dir string) (me service.
 	me, name = stored.Me, cmp.Or(c.Name, stored.Service, defaultServiceName)
 	if c.Host == "" && (stored.ID == "" || stored.Service == service.Local) {
 		if c.Name != "" || c.Ports != 0 || c.Join.Name != "" {
-			return me, "", usageErrorf("--name, --ports and --join need --host: the name or address at which others reach this machine")
+			return me, "", console.Usagef("--name, --ports and --join need --host: the name or address at which others reach this machine")
 		}
 		return service.Member{Name: "you", Role: service.Server, Host: "127.0.0.1"}, service.Local, nil // port 0 selects any free port
 	}
@@ -154,16 +155,16 @@ func (c *serveCmd) resolveIdentity(stored *member.Card, dir string) (me service.
 	moved := me.Host != stored.Me.Host || me.Port != stored.Me.Port || me.Ports != stored.Me.Ports || name != stored.Service
 	switch {
 	case stored.Service == service.Local:
-		return me, "", usageErrorf("%s has the queue of this machine: for a team's service, set WEIR_SERVICE to another folder", dir)
+		return me, "", console.Usagef("%s has the queue of this machine: for a team's service, set WEIR_SERVICE to another folder", dir)
 	case stored.ID != "" && moved && (c.Join.Name == "" || stored.Invitation == member.Hash(c.Join.Secret)):
-		return me, "", usageErrorf("%s belongs to server %s of %s, with --host %s:%d --ports %d: to move it, invite it again and add --join",
+		return me, "", console.Usagef("%s belongs to server %s of %s, with --host %s:%d --ports %d: to move it, invite it again and add --join",
 			dir, stored.Me.Name, stored.Service, stored.Me.Host, stored.Me.Port, stored.Me.Ports)
 	case name == service.Local || service.CheckName(name) != nil:
-		return me, "", usageErrorf("--name %s: must be letters, digits and -, and not local", name)
+		return me, "", console.Usagef("--name %s: must be letters, digits and -, and not local", name)
 	case me.Ports < 1 || member.NodeOf(me, service.Slots).HTTP > 65535:
-		return me, "", usageErrorf("--ports %d: must be the first of 100 ports, such as %d", me.Ports, defaultFirstPeerPort)
+		return me, "", console.Usagef("--ports %d: must be the first of 100 ports, such as %d", me.Ports, defaultFirstPeerPort)
 	case me.Port < 1 || me.Port > 65535 || config.Cluster{Nodes: []config.Node{member.NodeOf(me, 0)}}.Validate() != nil:
-		return me, "", usageErrorf("--host %s: must be the name or address by which others reach this machine, such as srv1.example.org:443", c.Host)
+		return me, "", console.Usagef("--host %s: must be the name or address by which others reach this machine, such as srv1.example.org:443", c.Host)
 	}
 	return me, name, nil
 }

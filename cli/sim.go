@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"weir/cli/console"
+	"weir/cli/local"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/supervise"
@@ -46,14 +48,14 @@ Examples:
 }
 
 // Run simulates one config.
-func (c *simCmd) Run(ctx context.Context, term terminal) error {
+func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	j, err := c.openRun()
 	if err != nil {
 		return err
 	}
 	j.command, j.dataFlag = formatCommand("sim", cmp.Or(c.Config, filepath.Join(j.dir, "config.yaml")), c.Set), c.repeatDataFlag()
 	printWarnings(term, j.cfg)
-	p := newProgress(term.err, j.cfg, c.Quiet)
+	p := newProgress(term.Err, j.cfg, c.Quiet)
 	p.printPolicy(j.cfg)
 	live := newLivePage(j.rec, p)
 	loaded, result, err := j.simulate(ctx, simulate.Options{
@@ -77,10 +79,10 @@ func (c *simCmd) Run(ctx context.Context, term terminal) error {
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		fmt.Fprintf(term.err, "weir: interrupted after version %d; %s\n", result.Summary.Versions, j.resumeHint(result.Saved))
+		fmt.Fprintf(term.Err, "weir: interrupted after version %d; %s\n", result.Summary.Versions, j.resumeHint(result.Saved))
 		return errAlreadyReported
 	case err != nil:
-		fmt.Fprintf(term.err, "weir: %v; its record is in %s\n", err, j.dir)
+		fmt.Fprintf(term.Err, "weir: %v; its record is in %s\n", err, j.dir)
 		return errAlreadyReported
 	}
 	return nil
@@ -88,7 +90,7 @@ func (c *simCmd) Run(ctx context.Context, term terminal) error {
 
 // simulate runs the simulation and completes its folder. It returns the record even with a
 // *simulate.DivergedError or context.Canceled; with any other error the record is nil.
-func (j *localRun) simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
+func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
 	defer j.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
 	ctx, end := j.folderLock.Until(ctx)
 	defer end()
@@ -111,7 +113,7 @@ func (j *localRun) simulate(ctx context.Context, opt simulate.Options) (*record.
 		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.dir, diskFullHint(err), j.resumeHint(result.Saved))
 	}
 	// Delete a checkpoint that cannot be resumed, or that is too costly to keep.
-	if diverged != nil || !interrupted && (j.inSweep || fileSize(j.checkpointPath()) > maxKeptCheckpointBytes) {
+	if diverged != nil || !interrupted && (j.inSweep || fileSize(j.checkpointPath()) > local.MaxKeptCheckpointBytes) {
 		if err := os.Remove(j.checkpointPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, result, err
 		}
@@ -131,10 +133,7 @@ func writeClientStates(dir string, states [][]byte) error {
 	return nil
 }
 
-const (
-	checkpointFile         = "checkpoint.bin"
-	maxKeptCheckpointBytes = 1 << 30 // larger checkpoints are deleted when the run finishes
-)
+const checkpointFile = "checkpoint.bin"
 
 // fileSize returns the size of a file in bytes, or 0 if it does not exist.
 func fileSize(path string) int64 {
@@ -146,10 +145,10 @@ func fileSize(path string) int64 {
 }
 
 // checkpointPath returns the path of the simulation's checkpoint.
-func (j *localRun) checkpointPath() string { return filepath.Join(j.dir, checkpointFile) }
+func (j *folderRun) checkpointPath() string { return filepath.Join(j.dir, checkpointFile) }
 
 // resumeHint returns a hint on how to continue an unfinished simulation.
-func (j *localRun) resumeHint(saved bool) string {
+func (j *folderRun) resumeHint(saved bool) string {
 	if saved {
 		return "go on with: weir sim --resume " + shellQuote(j.dir) + j.dataFlag
 	}
@@ -166,7 +165,7 @@ func diskFullHint(err error) string {
 
 // abandon closes the record of a run that did not start, and removes its files. A run that could
 // not be resumed is left unchanged.
-func (j *localRun) abandon(err error) error {
+func (j *folderRun) abandon(err error) error {
 	if !j.resumed {
 		os.Remove(filepath.Join(j.dir, digestsFile)) //nolint:errcheck // the file may not exist
 		return errors.Join(err, j.rec.Abandon(), j.folderLock.Remove())
@@ -175,25 +174,25 @@ func (j *localRun) abandon(err error) error {
 	s, _, _ := record.ReadSummary(j.dir)
 	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
 	case nothing && by != "":
-		err = usageErrorf("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
+		err = console.Usagef("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
 			j.dir, j.command+j.dataFlag)
 	case nothing && s.StoppedBy == "error":
-		err = usageErrorf("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
+		err = console.Usagef("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
 			j.dir, j.command+j.dataFlag)
 	case nothing:
-		err = usageErrorf("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
+		err = console.Usagef("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
 			j.dir, j.cfg.Checkpoint.Every.Time, filepath.Join(j.dir, "config.yaml"))
 	}
 	return errors.Join(err, j.rec.Close())
 }
 
 // openRun loads the config and prepares the run's folder, for a new or a resumed run.
-func (c *simCmd) openRun() (*localRun, error) {
+func (c *simCmd) openRun() (*folderRun, error) {
 	if c.Resume != "" {
 		return c.reopenRun()
 	}
 	if c.Config == "" {
-		return nil, usageErrorf("which config? Try: weir sim quickstart")
+		return nil, console.Usagef("which config? Try: weir sim quickstart")
 	}
 	cfg, err := config.Load(c.Config, c.Set)
 	if err != nil {
@@ -207,10 +206,10 @@ func (c *simCmd) openRun() (*localRun, error) {
 }
 
 // beginRun creates the record of a new run in its folder.
-func beginRun(cfg config.Config, folder *dirlock.Folder) (*localRun, error) {
+func beginRun(cfg config.Config, folder *dirlock.Folder) (*folderRun, error) {
 	rec, err := record.Create(folder.Dir, cfg.Written())
 	if errors.Is(err, record.ErrHoldsRun) {
-		err = usageErrorf("%v", err)
+		err = console.Usagef("%v", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, folder.Remove())
@@ -218,14 +217,14 @@ func beginRun(cfg config.Config, folder *dirlock.Folder) (*localRun, error) {
 	if err := (fileDigests{}).save(folder.Dir, cfg); err != nil {
 		return nil, errors.Join(err, rec.Abandon(), folder.Remove())
 	}
-	return &localRun{cfg: cfg, dir: folder.Dir, folderLock: folder, rec: rec}, nil
+	return &folderRun{cfg: cfg, dir: folder.Dir, folderLock: folder, rec: rec}, nil
 }
 
 // reopenRun resumes a run with its stored config. Only the stop conditions may change, since any
 // other change would make it a different run.
-func (c *simCmd) reopenRun() (*localRun, error) {
+func (c *simCmd) reopenRun() (*folderRun, error) {
 	if c.Config != "" || c.Out != "" {
-		return nil, usageErrorf("--resume continues a run with its own config: leave out CONFIG and --out")
+		return nil, console.Usagef("--resume continues a run with its own config: leave out CONFIG and --out")
 	}
 	if err := checkResumeOverrides(c.Set); err != nil {
 		return nil, err
@@ -237,21 +236,21 @@ func (c *simCmd) reopenRun() (*localRun, error) {
 func checkResumeOverrides(sets []string) error {
 	for _, set := range sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return usageErrorf("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
+			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
 		}
 	}
 	return nil
 }
 
 // resumeRun reopens the record of a simulation. The overrides change its stop conditions.
-func resumeRun(dir string, sets []string) (*localRun, error) {
+func resumeRun(dir string, sets []string) (*folderRun, error) {
 	path := filepath.Join(dir, "config.yaml")
 	cfg, err := config.LoadRun(path, sets)
 	if err != nil {
 		return nil, err
 	}
 	if record.OnCluster(dir) {
-		return nil, usageErrorf("--resume %s: this is the run of a cluster: weir up --resume %s", dir, dir)
+		return nil, console.Usagef("--resume %s: this is the run of a cluster: weir up --resume %s", dir, dir)
 	}
 	folder, err := lockFolderForResume(dir, cfg, sets)
 	if err != nil {
@@ -264,5 +263,5 @@ func resumeRun(dir string, sets []string) (*localRun, error) {
 	if len(sets) > 0 {
 		rec.Config = cfg.Written()
 	}
-	return &localRun{cfg: cfg, dir: dir, folderLock: folder, rec: rec, resumed: true}, nil
+	return &folderRun{cfg: cfg, dir: dir, folderLock: folder, rec: rec, resumed: true}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/json"
 	"weir/problem/learn"
@@ -25,14 +26,14 @@ Example:
 }
 
 // Run prints the partition.
-func (c *dataSplitCmd) Run(term terminal) error {
+func (c *dataSplitCmd) Run(term console.Terminal) error {
 	cfg, err := config.New("problem.partition="+c.Partition, fmt.Sprintf("clients.count=%d", c.Clients), "clients.concurrency=0")
 	if err != nil {
 		return err
 	}
 	labels, err := dataset.ReadLabels(os.Stdin)
 	if err != nil {
-		return usageErrorf("labels: %v", err)
+		return console.Usagef("labels: %v", err)
 	}
 	p, err := cfg.Problem.Config.(learn.Config).Partition.Split(labels, c.Clients, c.Seed)
 	if err != nil {
@@ -44,7 +45,7 @@ func (c *dataSplitCmd) Run(term terminal) error {
 	}
 	text, err := json.Marshal(lists)
 	if err == nil {
-		_, err = fmt.Fprintln(term.out, string(text))
+		_, err = fmt.Fprintln(term.Out, string(text))
 	}
 	return err
 }

@@ -18,6 +18,8 @@ import (
 	"time"
 	"unicode"
 
+	"weir/cli/console"
+	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/json"
@@ -57,7 +59,7 @@ func connectToServiceRun(ctx context.Context, address string) (a *web.Asker, s w
 	}
 	card := f.link.Card()
 	if !f.Opens(card.Me) {
-		return nil, s, "", usageErrorf("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
+		return nil, s, "", console.Usagef("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
 	}
 	var urls []string
 	for _, server := range card.Servers {
@@ -73,7 +75,7 @@ func connectToServiceRun(ctx context.Context, address string) (a *web.Asker, s w
 		return unanswered == nil || time.Since(began) > runStartTimeout
 	})
 	if err == nil && !f.State.Works() {
-		err = usageErrorf("%s", f.statusLine())
+		err = console.Usagef("%s", f.statusLine())
 	}
 	if err = cmp.Or(err, unanswered); err == nil {
 		f.link.Ask(ctx, f.apiPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
@@ -92,14 +94,14 @@ func (f queryFlags) newClient() (*web.Asker, error) {
 	if f.Keys != "" {
 		folder, err := keys.Load(f.Keys)
 		if err != nil {
-			return nil, usageErrorf("--keys: %v", err)
+			return nil, console.Usagef("--keys: %v", err)
 		}
 		token, trust = folder.Token, folder.Client()
 	}
 	if f.TokenFile != "" {
 		text, err := os.ReadFile(f.TokenFile)
 		if err != nil {
-			return nil, usageErrorf("--token-file: %v", err)
+			return nil, console.Usagef("--token-file: %v", err)
 		}
 		token = strings.TrimSpace(string(text))
 	}
@@ -111,11 +113,11 @@ func (f queryFlags) nodeURLs() ([]string, error) {
 	run := cmp.Or(f.Folder, f.Dir)
 	switch {
 	case run != "" && len(f.At) > 0:
-		return nil, usageErrorf("%s is a run on this machine, --at names nodes anywhere: give one of them", run)
+		return nil, console.Usagef("%s is a run on this machine, --at names nodes anywhere: give one of them", run)
 	case run != "":
 		return readNodeURLs(run)
 	case len(f.At) == 0:
-		return nil, usageErrorf("which cluster? The folder of a run that weir up started here, or --at URL for any other")
+		return nil, console.Usagef("which cluster? The folder of a run that weir up started here, or --at URL for any other")
 	}
 	var urls []string
 	for _, at := range f.At {
@@ -133,14 +135,14 @@ func readNodeURLs(dir string) ([]string, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(dir, "summary.json")); err == nil {
-			return nil, usageErrorf("%s: that run is over: weir report %s shows its results", dir, dir)
+			return nil, console.Usagef("%s: that run is over: weir report %s shows its results", dir, dir)
 		}
-		return nil, usageErrorf("%s: no cluster is running there: give the folder of a run that weir up is running", dir)
+		return nil, console.Usagef("%s: no cluster is running there: give the folder of a run that weir up is running", dir)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var c clusterInfo
+	var c local.Info
 	if err := json.Unmarshal(text, &c); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -170,7 +172,7 @@ type clientFilterFlags struct {
 func (f clientFilterFlags) parseFilter() (web.Browse, error) {
 	look := web.Browse{Find: f.Find, Sort: f.Sort}
 	if err := look.Validate(); err != nil {
-		return look, usageErrorf("--sort: %v", err)
+		return look, console.Usagef("--sort: %v", err)
 	}
 	return look, nil
 }
@@ -195,7 +197,7 @@ Examples:
 }
 
 // Run queries the cluster once.
-func (c *statusCmd) Run(ctx context.Context, term terminal) error {
+func (c *statusCmd) Run(ctx context.Context, term console.Terminal) error {
 	look, err := c.parseFilter()
 	if err != nil {
 		return err
@@ -208,12 +210,12 @@ func (c *statusCmd) Run(ctx context.Context, term terminal) error {
 	defer asker.Close()
 	if c.JSON {
 		s.Clients = look.Of(s.Clients)
-		return printJSON(term.out, s)
+		return console.PrintJSON(term.Out, s)
 	}
-	if err := printStatus(term.out, s, look); err != nil || page == "" {
+	if err := printStatus(term.Out, s, look); err != nil || page == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(term.out, "\nlive page:", sanitize(page))
+	_, err = fmt.Fprintln(term.Out, "\nlive page:", sanitize(page))
 	return err
 }
 
@@ -276,7 +278,7 @@ func sanitize(text string) string {
 func formatHeadline(s web.Status) string {
 	switch {
 	case s.Stopped != "":
-		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, formatSeconds(s.Time))
+		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, console.FormatSeconds(s.Time))
 	case s.Leader != "" && s.Waiting == 0:
 		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, formatClusterProgress(s))
 	}
@@ -301,10 +303,10 @@ func nodeRows(s web.Status) [][]string {
 			digest = fmt.Sprintf("%.12s of %d", n.Digest, n.DigestAt)
 		}
 		if ago, known := n.Contact(); known {
-			contact = formatSeconds(ago) + " ago"
+			contact = console.FormatSeconds(ago) + " ago"
 		}
 		if n.Sync > 0 {
-			disk = formatSeconds(n.Sync / 1e3)
+			disk = console.FormatSeconds(n.Sync / 1e3)
 		}
 		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, abbreviateBuild(n.Build), pid, n.HTTP})
 	}
@@ -318,7 +320,7 @@ func workerRows(s web.Status) [][]string {
 			rows = append(rows, []string{w.ID, w.Process, "gone", "-"})
 			continue
 		}
-		rows = append(rows, []string{w.ID, w.Process, formatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()})
+		rows = append(rows, []string{w.ID, w.Process, console.FormatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()})
 	}
 	return rows
 }
@@ -345,7 +347,7 @@ func clientRows(s web.Status) [][]string {
 			worker = "-"
 		}
 		if !math.IsNaN(c.LastLoss) {
-			loss = formatNumber(c.LastLoss)
+			loss = console.FormatNumber(c.LastLoss)
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(c.ID), c.State, worker, fmt.Sprint(c.Staleness), fmt.Sprint(c.Updates), loss, fmt.Sprintf("%.1f%%", 100*c.Blocked),

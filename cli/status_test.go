@@ -16,6 +16,8 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/google/go-cmp/cmp"
 
+	"weir/cli/console"
+	"weir/cli/local"
 	"weir/coordinator/web"
 	"weir/internal/json"
 )
@@ -107,7 +109,7 @@ func serve(t *testing.T, token string) string {
 // whole as JSON. weir top prints the same where there is no terminal.
 func TestStatusOfACluster(t *testing.T) {
 	dir := t.TempDir()
-	text, err := json.Marshal(clusterInfo{HTTP: []string{"http://127.0.0.1:1", serve(t, "")}})
+	text, err := json.Marshal(local.Info{HTTP: []string{"http://127.0.0.1:1", serve(t, "")}})
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "cluster.json"), text, 0o666)
 	}
@@ -116,7 +118,7 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 	for _, command := range []string{"status", "top"} {
 		var out strings.Builder
-		if code := run([]string{command, "--dir", dir}, terminal{out: &out, err: io.Discard}); code != 0 {
+		if code := run([]string{command, "--dir", dir}, console.Terminal{Out: &out, Err: io.Discard}); code != 0 {
 			t.Errorf("weir %s: exit status %d", command, code)
 		}
 		if diff := cmp.Diff(wantStatus, out.String()); diff != "" {
@@ -125,7 +127,7 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 	var out strings.Builder
 	var got web.Status
-	code := run([]string{"status", "--dir", dir, "--json"}, terminal{out: &out, err: io.Discard})
+	code := run([]string{"status", "--dir", dir, "--json"}, console.Terminal{Out: &out, Err: io.Discard})
 	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || code != 0 {
 		t.Fatalf("exit status %d, %v", code, err)
 	}
@@ -151,11 +153,11 @@ func TestStatusShowsTheToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, complaint strings.Builder
-	if code := run([]string{"status", "--at", url, "--token-file", file}, terminal{out: &out, err: io.Discard}); code != 0 ||
+	if code := run([]string{"status", "--at", url, "--token-file", file}, console.Terminal{Out: &out, Err: io.Discard}); code != 0 ||
 		out.String() != wantStatus {
 		t.Errorf("with the token: exit status %d, %s", code, out.String())
 	}
-	code := run([]string{"status", "--at", url}, terminal{out: io.Discard, err: &complaint})
+	code := run([]string{"status", "--at", url}, console.Terminal{Out: io.Discard, Err: &complaint})
 	if code != exitFailure || !strings.Contains(complaint.String(), "pass the token with --token-file") {
 		t.Errorf("without it: exit status %d, %s", code, complaint.String())
 	}

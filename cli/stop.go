@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/cli/console"
 	"weir/internal/dirlock"
 )
 
@@ -25,26 +26,26 @@ Examples:
 }
 
 // Run stops the runs, one after another.
-func (c *stopCmd) Run(ctx context.Context, term terminal) error {
+func (c *stopCmd) Run(ctx context.Context, term console.Terminal) error {
 	for _, dir := range c.Runs {
 		if isServiceAddress(dir) {
 			said, err := stopServiceRun(ctx, dir)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(term.out, said)
+			fmt.Fprintln(term.Out, said)
 			continue
 		}
 		if _, err := os.Stat(dir); err != nil {
-			return usageErrorf("%s: no such folder: weir runs lists all runs", dir)
+			return console.Usagef("%s: no such folder: weir runs lists all runs", dir)
 		}
 		if isClusterProcessFolder(dir) {
-			return usageErrorf("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM stops only that process",
+			return console.Usagef("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM stops only that process",
 				dir)
 		}
 		err := dirlock.End(ctx, dir)
 		if errors.Is(err, dirlock.ErrFree) {
-			return usageErrorf("%s: is not running", dir)
+			return console.Usagef("%s: is not running", dir)
 		} else if err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ func (c *stopCmd) Run(ctx context.Context, term terminal) error {
 				text += "; " + run.Next
 			}
 		}
-		fmt.Fprintln(term.out, text)
+		fmt.Fprintln(term.Out, text)
 	}
 	return nil
 }
@@ -80,7 +81,7 @@ func stopServiceRun(ctx context.Context, address string) (string, error) {
 		return "", err
 	}
 	if f.State.Over() {
-		return "", usageErrorf("%s", f.statusLine())
+		return "", console.Usagef("%s", f.statusLine())
 	}
 	if err := f.link.Ask(ctx, f.apiPath("/stop"), true, nil); err != nil {
 		return "", refusalAsUsageError(err)

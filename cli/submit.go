@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/words"
 	"weir/service"
@@ -49,7 +50,7 @@ Examples:
 const siteAnswerTimeout = 2 * time.Second
 
 // Run submits a run.
-func (c *submitCmd) Run(ctx context.Context, term terminal) error {
+func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 	cfg, err := config.Load(c.Config, c.Set)
 	if err != nil {
 		return err
@@ -68,14 +69,14 @@ func (c *submitCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	if c.DryRun {
-		return printBundleFiles(term.out, &b)
+		return printBundleFiles(term.Out, &b)
 	}
 	f := &serviceRun{link: l}
 	if f.Number, err = c.upload(ctx, l, &b); err != nil {
 		return refusalAsUsageError(err)
 	}
 	if c.Quiet {
-		_, err := fmt.Fprintln(term.out, f.address())
+		_, err := fmt.Fprintln(term.Out, f.address())
 		return err
 	}
 	began, next := time.Now(), "begins now"
@@ -84,18 +85,18 @@ func (c *submitCmd) Run(ctx context.Context, term terminal) error {
 	} else if f.State == service.Queued && f.Waits != "" {
 		next = f.withDetail("waits")
 	}
-	_, err = fmt.Fprintln(term.out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.Size(), next)))
+	_, err = fmt.Fprintln(term.Out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.Size(), next)))
 	return err
 }
 
 // packForLocalQueue bundles a run for the queue of this machine.
-func (c *submitCmd) packForLocalQueue(term terminal, cfg config.Config) (b bundle.Bundle, err error) {
+func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) (b bundle.Bundle, err error) {
 	if len(c.Sites) > 0 {
-		return b, usageErrorf("--sites: the local queue has no sites; remove the flag, or choose a service with --to")
+		return b, console.Usagef("--sites: the local queue has no sites; remove the flag, or choose a service with --to")
 	}
 	printWarnings(term, cfg)
 	if b, err = bundle.Pack(c.Config, cfg); err != nil {
-		return b, usageErrorf("%v", err)
+		return b, console.Usagef("%v", err)
 	}
 	b.Order.Sim, b.Order.Env = c.Sim, os.Environ()
 	b.Order.Data, err = filepath.Abs(c.Data)
@@ -103,20 +104,22 @@ func (c *submitCmd) packForLocalQueue(term terminal, cfg config.Config) (b bundl
 }
 
 // packForSites bundles a run for other machines. If each site is one client, it sets clients.count.
-func (c *submitCmd) packForSites(ctx context.Context, term terminal, l *member.Link, cfg *config.Config) (b bundle.Bundle, err error) {
+func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *member.Link,
+	cfg *config.Config,
+) (b bundle.Bundle, err error) {
 	list := service.List{Name: l.Card().Service}
 	if c.Sim {
-		return b, usageErrorf("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
+		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
 	}
 	if err := l.Ask(ctx, "/members", nil, &list.Members); err != nil {
 		return b, refusalAsUsageError(err)
 	}
 	seats, err := list.Seats(c.Sites)
 	if err != nil {
-		return b, usageErrorf("%v", err)
+		return b, console.Usagef("%v", err)
 	}
 	if own := service.Owners(seats); own == len(seats) && own != cfg.Clients.Count {
-		fmt.Fprintf(term.err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
+		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
 		if *cfg, err = config.Load(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
@@ -126,10 +129,10 @@ func (c *submitCmd) packForSites(ctx context.Context, term terminal, l *member.L
 	}
 	printWarnings(term, *cfg)
 	if b, err = bundle.Pack(c.Config, *cfg); err != nil {
-		return b, usageErrorf("%v", err)
+		return b, console.Usagef("%v", err)
 	}
 	if err := b.Travel(c.Config); err != nil {
-		return b, usageErrorf("%v", err)
+		return b, console.Usagef("%v", err)
 	}
 	return b, nil
 }

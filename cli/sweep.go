@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
@@ -90,7 +91,7 @@ type sweepRunSpec struct {
 func readSweep(path string) (sweepSpec, error) {
 	text, err := config.ReadFile(path)
 	if err != nil {
-		return sweepSpec{}, usageErrorf("%s: %v", path, err)
+		return sweepSpec{}, console.Usagef("%s: %v", path, err)
 	}
 	s := sweepSpec{Title: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), Seeds: 3, Target: math.NaN()}
 	places, err := config.Decode(path, text, &s)
@@ -127,13 +128,13 @@ func (s sweepSpec) target() *report.Target {
 }
 
 // Run runs the sweep and prints its table.
-func (c *sweepCmd) Run(ctx context.Context, term terminal) error {
+func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	s, err := readSweep(c.File)
 	if err != nil {
 		return err
 	}
 	if s.Seeds = cmp.Or(c.Seeds, s.Seeds); s.Seeds < 1 {
-		return usageErrorf("--seeds %d: must be at least 1", s.Seeds)
+		return console.Usagef("--seeds %d: must be at least 1", s.Seeds)
 	}
 	configs, err := c.expandConfigs(s)
 	if err != nil {
@@ -142,7 +143,7 @@ func (c *sweepCmd) Run(ctx context.Context, term terminal) error {
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))))
 	folder, err := dirlock.Take(dir)
 	if errors.Is(err, dirlock.ErrTaken) {
-		return usageErrorf("%v", err)
+		return console.Usagef("%v", err)
 	} else if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (c *sweepCmd) Run(ctx context.Context, term terminal) error {
 	defer end()
 	runs, err := c.simulateAll(ctx, term, configs, dir)
 	if errors.Is(err, context.Canceled) {
-		fmt.Fprintln(term.err, "weir: interrupted; the same command continues the sweep")
+		fmt.Fprintln(term.Err, "weir: interrupted; the same command continues the sweep")
 		return errAlreadyReported
 	} else if err != nil {
 		return err
@@ -207,7 +208,7 @@ func (s sweepSpec) validateMetric(path string, sets []string) error {
 	}
 	_, err := config.Load(path, append(sets, fmt.Sprintf("stop.target={metric: %s, value: %g}", s.Metric, value)))
 	if fault := (*config.Error)(nil); errors.As(err, &fault) {
-		return usageErrorf("metric %s, target %g: %s: %v", s.Metric, value, path, fault.Err)
+		return console.Usagef("metric %s, target %g: %s: %v", s.Metric, value, path, fault.Err)
 	}
 	return err
 }
@@ -216,12 +217,12 @@ func (s sweepSpec) validateMetric(path string, sets []string) error {
 const maxParallelSimulations = 4
 
 // simulateAll runs the configs in parallel, and reuses the results of earlier invocations.
-func (c *sweepCmd) simulateAll(ctx context.Context, term terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
+func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
 	earlier, changed, rules, err := scanSweepFolder(dir)
 	if err != nil {
 		return nil, err
 	}
-	p := &sweepProgress{display: newProgress(term.err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs))}
+	p := &sweepProgress{display: newProgress(term.Err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs))}
 	defer p.display.clearLine()
 	runs := make([]*record.Loaded, len(configs))
 	group, running := errgroup.WithContext(ctx)
@@ -266,7 +267,7 @@ func (c *sweepCmd) simulateAll(ctx context.Context, term terminal, configs []con
 
 // openSweepRun returns the record in existingDir if that run has finished. Otherwise it returns the
 // run to simulate: the unfinished run in existingDir, or a new run if existingDir is "".
-func openSweepRun(cfg config.Config, dir, existingDir string) (*record.Loaded, *localRun, error) {
+func openSweepRun(cfg config.Config, dir, existingDir string) (*record.Loaded, *folderRun, error) {
 	if existingDir == "" {
 		folder, err := createRunFolder("", dir, cfg.Name)
 		if err != nil {
@@ -320,7 +321,7 @@ func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger
 }
 
 // writeResults writes the report and the charts, and prints the tables.
-func (c *sweepCmd) writeResults(term terminal, s sweepSpec, runs []*record.Loaded, dir string) error {
+func (c *sweepCmd) writeResults(term console.Terminal, s sweepSpec, runs []*record.Loaded, dir string) error {
 	comparison, err := report.Compare(runs, s.target())
 	if err != nil {
 		return err
@@ -333,7 +334,7 @@ func (c *sweepCmd) writeResults(term terminal, s sweepSpec, runs []*record.Loade
 		return err
 	}
 	if c.JSON {
-		err = printJSON(term.out, comparison)
+		err = console.PrintJSON(term.Out, comparison)
 	} else {
 		err = s.printTables(term, comparison, runs)
 	}
@@ -350,7 +351,7 @@ func (c *sweepCmd) writeResults(term terminal, s sweepSpec, runs []*record.Loade
 		}
 	}
 	if !c.Quiet && !c.JSON {
-		fmt.Fprintf(term.err, "%s shows more: open it in a browser\n", page)
+		fmt.Fprintf(term.Err, "%s shows more: open it in a browser\n", page)
 	}
 	return nil
 }
@@ -376,25 +377,25 @@ func (s sweepSpec) writeReport(path string, runs []*record.Loaded) error {
 }
 
 // printTables prints the main comparison, and a table for each budget.
-func (s sweepSpec) printTables(term terminal, comparison report.Comparison, runs []*record.Loaded) error {
+func (s sweepSpec) printTables(term console.Terminal, comparison report.Comparison, runs []*record.Loaded) error {
 	seeds := "1 seed"
 	if s.Seeds > 1 {
 		seeds = fmt.Sprintf("%d seeds; mean ± standard error", s.Seeds)
 	}
-	fmt.Fprintf(term.out, "%s (%s)\n\n", s.Title, seeds)
-	if err := printMetricTable(term.out, comparison.Table()); err != nil {
+	fmt.Fprintf(term.Out, "%s (%s)\n\n", s.Title, seeds)
+	if err := printMetricTable(term.Out, comparison.Table()); err != nil {
 		return err
 	}
 	for _, caution := range comparison.Cautions() {
-		fmt.Fprintf(term.out, "\n%s\n", caution)
+		fmt.Fprintf(term.Out, "\n%s\n", caution)
 	}
 	for _, b := range s.Budgets {
 		table, err := comparison.Within(runs, b)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.out, "\n%s\n\n", b.Title)
-		if err := printMetricTable(term.out, table); err != nil {
+		fmt.Fprintf(term.Out, "\n%s\n\n", b.Title)
+		if err := printMetricTable(term.Out, table); err != nil {
 			return err
 		}
 	}
@@ -449,7 +450,7 @@ func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
 }
 
 // simulate runs run i of the sweep. Divergence counts as a result, not as an error.
-func (p *sweepProgress) simulate(ctx context.Context, j *localRun, data string, i int) (*record.Loaded, error) {
+func (p *sweepProgress) simulate(ctx context.Context, j *folderRun, data string, i int) (*record.Loaded, error) {
 	run, _, err := j.simulate(ctx, simulate.Options{
 		Machine: problem.Machine{Data: data}, Progress: func(at simulate.Progress) { p.update(i, j.cfg, at) }, Warn: p.printNotice,
 	})

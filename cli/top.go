@@ -10,6 +10,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"weir/cli/console"
 	"weir/coordinator/web"
 )
 
@@ -29,7 +30,7 @@ Examples:
 }
 
 // Run shows the cluster until the user quits.
-func (c *topCmd) Run(ctx context.Context, term terminal) error {
+func (c *topCmd) Run(ctx context.Context, term console.Terminal) error {
 	look, err := c.parseFilter()
 	if err != nil {
 		return err
@@ -39,12 +40,12 @@ func (c *topCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	defer asker.Close()
-	if !isTerminal(term.out) || !isTerminal(os.Stdin) {
-		return printStatus(term.out, first, look)
+	if !isTerminal(term.Out) || !isTerminal(os.Stdin) {
+		return printStatus(term.Out, first, look)
 	}
 	screen := &topScreen{ctx: ctx, client: asker, filter: look}
 	screen.setStatus(first)
-	_, err = tea.NewProgram(screen, tea.WithContext(ctx), tea.WithOutput(term.out), tea.WithoutSignalHandler()).Run()
+	_, err = tea.NewProgram(screen, tea.WithContext(ctx), tea.WithOutput(term.Out), tea.WithoutSignalHandler()).Run()
 	if ctx.Err() != nil {
 		return nil // Ctrl-C is a normal way to quit
 	}

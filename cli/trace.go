@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/record"
@@ -36,9 +37,9 @@ Examples:
 }
 
 // Run writes the trace of a run.
-func (c *traceCmd) Run(ctx context.Context, term terminal) error {
+func (c *traceCmd) Run(ctx context.Context, term console.Terminal) error {
 	if _, err := os.Stat(c.Dir); err != nil {
-		return usageErrorf("%s: no such folder: want that of a run", c.Dir)
+		return console.Usagef("%s: no such folder: want that of a run", c.Dir)
 	}
 	run, err := record.Open(c.Dir)
 	if err != nil {
@@ -49,7 +50,7 @@ func (c *traceCmd) Run(ctx context.Context, term terminal) error {
 		if err != nil {
 			return fmt.Errorf("sending the trace: %w", err)
 		}
-		_, err = fmt.Fprintf(term.out, "%d spans sent under the service name weir; each version is one trace\n", spans)
+		_, err = fmt.Fprintf(term.Out, "%d spans sent under the service name weir; each version is one trace\n", spans)
 		return err
 	}
 	cluster, err := config.LoadCluster(filepath.Join(c.Dir, record.ClusterFile))
@@ -64,6 +65,6 @@ func (c *traceCmd) Run(ctx context.Context, term terminal) error {
 	if err != nil {
 		return fmt.Errorf("writing the trace: %w", err)
 	}
-	_, err = fmt.Fprintf(term.out, "%s shows who did what when: open it at https://ui.perfetto.dev\n", path)
+	_, err = fmt.Fprintf(term.Out, "%s shows who did what when: open it at https://ui.perfetto.dev\n", path)
 	return err
 }

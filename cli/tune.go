@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/measure"
@@ -43,7 +44,7 @@ Examples:
 }
 
 // Run searches the grid for the best config.
-func (c *tuneCmd) Run(ctx context.Context, term terminal) error {
+func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	over, err := parseGrid(c.Over)
 	if err != nil {
 		return err
@@ -66,7 +67,7 @@ func (c *tuneCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	if own.Stop.Time == 0 {
-		return usageErrorf("weir tune needs the duration of a full run: add --set stop.time=10m, or however long the config takes")
+		return console.Usagef("weir tune needs the duration of a full run: add --set stop.time=10m, or however long the config takes")
 	}
 	held, why := validationOverrides(own)
 	if held != nil && target != nil && strings.HasSuffix(target.Metric, "_accuracy") {
@@ -77,12 +78,12 @@ func (c *tuneCmd) Run(ctx context.Context, term terminal) error {
 		return err
 	}
 	if why != "" {
-		fmt.Fprintf(term.err, "weir: warning: %s\n", why)
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", why)
 	}
 	least := measure.LeastBudget(len(all))
 	budget := cmp.Or(c.Budget, max(least, float64(len(all))/6))
 	if budget < least {
-		return usageErrorf("--budget %g: is too little for %d configs: must be at least %.2g", budget, len(all), least)
+		return console.Usagef("--budget %g: is too little for %d configs: must be at least %.2g", budget, len(all), least)
 	}
 	return c.tune(ctx, term, own, all, target, budget)
 }
@@ -105,14 +106,14 @@ func validationOverrides(c config.Config) (sets []string, warning string) {
 }
 
 // tune searches, writes the best config, and prints the finalists.
-func (c *tuneCmd) tune(ctx context.Context, term terminal, own config.Config, all []configVariant,
+func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Config, all []configVariant,
 	target *report.Target, budget float64,
 ) error {
 	candidates := make([]measure.Candidate, len(all))
 	for i, v := range all {
 		candidates[i] = measure.Candidate{Name: cmp.Or(strings.Join(v.overrides, " "), unchangedConfigLabel), Config: v.Config}
 	}
-	show := newProgress(term.err, own, c.Quiet)
+	show := newProgress(term.Err, own, c.Quiet)
 	p := measure.Predictor{
 		Target: target, Machine: problem.Machine{Data: c.Data},
 		Progress: show.trackSimulations(func(at measure.Candidate) float64 {
@@ -136,7 +137,7 @@ func (c *tuneCmd) tune(ctx context.Context, term terminal, own config.Config, al
 		return err
 	}
 	if errors.Is(failed, context.Canceled) {
-		fmt.Fprintf(term.err, "weir: interrupted: the finalists were simulated on few seeds (%d)\n", found.Draws)
+		fmt.Fprintf(term.Err, "weir: interrupted: the finalists were simulated on few seeds (%d)\n", found.Draws)
 		return errAlreadyReported
 	}
 	if failed == nil && !reached {
@@ -146,14 +147,14 @@ func (c *tuneCmd) tune(ctx context.Context, term terminal, own config.Config, al
 }
 
 // printFinalists prints the best configs, and the command to run next.
-func (c *tuneCmd) printFinalists(term terminal, found *measure.Tuning, reached bool) error {
+func (c *tuneCmd) printFinalists(term console.Terminal, found *measure.Tuning, reached bool) error {
 	if c.JSON {
-		return printJSON(term.out, found)
+		return console.PrintJSON(term.Out, found)
 	}
 	if err := printPredictions(term, &found.Forecast); err != nil || !reached {
 		return err
 	}
-	_, err := fmt.Fprintf(term.out, "%s\nnext: %s%s\n", describeTuning(found), formatCommand("sim", c.Out, nil), c.repeatDataFlag())
+	_, err := fmt.Fprintf(term.Out, "%s\nnext: %s%s\n", describeTuning(found), formatCommand("sim", c.Out, nil), c.repeatDataFlag())
 	return err
 }
 
@@ -163,14 +164,14 @@ func describeTuning(t *measure.Tuning) string {
 	unchanged := slices.IndexFunc(t.Predictions, func(p report.Prediction) bool { return p.Name == unchangedConfigLabel })
 	own := t.Predictions[unchanged].Seconds.Median
 	text := fmt.Sprintf("%s reaches %s %s after %s",
-		best.Name, t.Target.Metric, formatNumber(t.Target.Value), formatSeconds(best.Seconds.Median))
+		best.Name, t.Target.Metric, console.FormatNumber(t.Target.Value), console.FormatSeconds(best.Seconds.Median))
 	switch {
 	case best.Name == unchangedConfigLabel:
 		text = "the config " + text + ", and no other config is faster"
 	case !(own < math.Inf(1)):
 		text += ", and the config as it is does not"
 	default:
-		text += ", and the config as it is after " + formatSeconds(own)
+		text += ", and the config as it is after " + console.FormatSeconds(own)
 	}
 	return text + fmt.Sprintf(" (medians; seeds: %d).\nThe best of %d configs, for the time of %.1f full runs.", t.Draws, t.Configs, t.Runs)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"weir/cli/console"
 	"weir/problem/certificate"
 	"weir/problem/waterfill"
 	"weir/report"
@@ -95,16 +96,16 @@ func (c *waterfillCmd) Validate(parsed *kong.Context) error {
 }
 
 // Run plays the game and prints how it ended.
-func (c *waterfillCmd) Run(ctx context.Context, term terminal) error {
+func (c *waterfillCmd) Run(ctx context.Context, term console.Terminal) error {
 	opt := waterfill.Options{
 		Schedule: c.Schedule, Relax: c.Relax, Tol: c.Tol, Max: c.Max, Seed: c.Seed, Delay: c.Delay, Pause: c.Pause,
 		Measurement: waterfill.Measurement{Noise: c.Noise, Share: c.Measured},
 	}
 	if err := opt.Validate(); err != nil {
-		return usageErrorf("--%v", strings.ReplaceAll(err.Error(), "\n", "\n  --"))
+		return console.Usagef("--%v", strings.ReplaceAll(err.Error(), "\n", "\n  --"))
 	}
 	if c.Measured == 0 {
-		return usageErrorf("--measured: 0: must be above 0 and at most 1")
+		return console.Usagef("--measured: 0: must be above 0 and at most 1")
 	}
 	g, err := c.loadGame(term)
 	if err != nil {
@@ -113,7 +114,7 @@ func (c *waterfillCmd) Run(ctx context.Context, term terminal) error {
 	if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil {
 		return err
 	}
-	watch := &gameProgress{out: term.err, lastPrintTime: time.Now(), maxIterations: c.Max}
+	watch := &gameProgress{out: term.Err, lastPrintTime: time.Now(), maxIterations: c.Max}
 	var page *report.Play
 	opt.Observe = watch.observeStep
 	if c.Out != "" {
@@ -136,9 +137,9 @@ func (c *waterfillCmd) Run(ctx context.Context, term terminal) error {
 		}
 	}
 	if c.JSON {
-		err = printJSON(term.out, result)
+		err = console.PrintJSON(term.Out, result)
 	} else {
-		err = c.printResult(term.out, g, result)
+		err = c.printResult(term.Out, g, result)
 	}
 	if err == nil && !played.Converged {
 		err = errAlreadyReported
@@ -160,7 +161,7 @@ func (c *waterfillCmd) suggestSettings(ctx context.Context, g *waterfill.Game, o
 			return err
 		case exact.Converged && c.Noise > 0:
 			r.Next = fmt.Sprintf("without --noise it settles: measurements are wrong by %v, so the residual stays around %s", c.Noise,
-				formatNumber(watch.lateResidualSum/float64(watch.lateResidualCount)))
+				console.FormatNumber(watch.lateResidualSum/float64(watch.lateResidualCount)))
 			return nil
 		case exact.Converged:
 			r.Next = "--measured 1 settles"
@@ -177,7 +178,7 @@ func (c *waterfillCmd) suggestSettings(ctx context.Context, g *waterfill.Game, o
 		played, err := waterfill.Solve(ctx, g, opt)
 		if err == nil && played.Converged {
 			ways = append(ways, fmt.Sprintf("%s settles, at a sum rate of %s", flag,
-				formatNumber(newGameResult(g, played, opt.Certificate).SumRate)))
+				console.FormatNumber(newGameResult(g, played, opt.Certificate).SumRate)))
 		}
 		return err
 	}
@@ -209,7 +210,7 @@ func (c *waterfillCmd) suggestSettings(ctx context.Context, g *waterfill.Game, o
 }
 
 // loadGame reads the game's file. With --draw it generates the file first.
-func (c *waterfillCmd) loadGame(term terminal) (*waterfill.Game, error) {
+func (c *waterfillCmd) loadGame(term console.Terminal) (*waterfill.Game, error) {
 	if c.Draw != "" {
 		if err := c.generateGame(term); err != nil {
 			return nil, err
@@ -218,12 +219,12 @@ func (c *waterfillCmd) loadGame(term terminal) (*waterfill.Game, error) {
 	g, err := waterfill.Read(c.Game)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, usageErrorf("%s: %v (--draw rayleigh makes a game there)", c.Game, err)
+		return nil, console.Usagef("%s: %v (--draw rayleigh makes a game there)", c.Game, err)
 	case err != nil:
-		return nil, usageErrorf("%s: %v", c.Game, err)
+		return nil, console.Usagef("%s: %v", c.Game, err)
 	}
 	for _, q := range g.Saturated() {
-		fmt.Fprintf(term.err, "%s: budget[%d] is not below what mask[%d] holds: user %d sends at its mask\n", c.Game, q, q, q)
+		fmt.Fprintf(term.Err, "%s: budget[%d] is not below what mask[%d] holds: user %d sends at its mask\n", c.Game, q, q, q)
 	}
 	return g, nil
 }
@@ -234,9 +235,9 @@ const generatedGainDigits = 6
 // maxGeneratedGains limits the number of gains in a generated game's file, to about 600 MB.
 const maxGeneratedGains = 1 << 26
 
-func (c *waterfillCmd) generateGame(term terminal) error {
+func (c *waterfillCmd) generateGame(term console.Terminal) error {
 	if gains := float64(c.Users) * float64(c.Users) * float64(c.Carriers); gains > maxGeneratedGains {
-		return usageErrorf(
+		return console.Usagef(
 			"--draw: %d users on %d carriers have %.3g gains: must be at most %.3g",
 			c.Users,
 			c.Carriers,
@@ -249,17 +250,17 @@ func (c *waterfillCmd) generateGame(term terminal) error {
 	}
 	g, err := generator.Draw()
 	if err != nil {
-		return usageErrorf("--draw: %v", err)
+		return console.Usagef("--draw: %v", err)
 	}
 	f, err := os.OpenFile(c.Game, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
-		return usageErrorf("--draw: %v: choose the name of a new file", err)
+		return console.Usagef("--draw: %v: choose the name of a new file", err)
 	}
 	_, err = f.Write(g.AppendJSON(nil, generatedGainDigits))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintf(term.err, "%s: drew %d users on %d carriers\n", c.Game, c.Users, c.Carriers)
+	fmt.Fprintf(term.Err, "%s: drew %d users on %d carriers\n", c.Game, c.Users, c.Carriers)
 	return nil
 }
 
@@ -290,22 +291,22 @@ func (c *waterfillCmd) printResult(out io.Writer, g *waterfill.Game, r gameResul
 	k := r.Certificate
 	if k.Certified {
 		fmt.Fprintf(out, "certified: rho %s is below 1, so every schedule reaches the one equilibrium, by a factor of %s a cycle\n",
-			formatNumber(k.Rho), formatNumber(*k.AsyncRate))
+			console.FormatNumber(k.Rho), console.FormatNumber(*k.AsyncRate))
 	} else {
 		fmt.Fprintf(out, "not certified: rho %s is not below 1, which proves nothing: it may settle, cycle, or have several equilibria\n",
-			formatNumber(k.Rho))
+			console.FormatNumber(k.Rho))
 	}
 	switch {
 	case r.Converged:
-		fmt.Fprintf(out, "settled after %d iterations: residual %s", r.Iterations, formatNumber(r.Residual))
+		fmt.Fprintf(out, "settled after %d iterations: residual %s", r.Iterations, console.FormatNumber(r.Residual))
 		if r.ErrorBound != nil {
-			fmt.Fprintf(out, ", at most %s from the equilibrium in the certificate's norm", formatNumber(*r.ErrorBound))
+			fmt.Fprintf(out, ", at most %s from the equilibrium in the certificate's norm", console.FormatNumber(*r.ErrorBound))
 		}
 		fmt.Fprintln(out)
 	case r.CycleLength > 0:
-		fmt.Fprintf(out, "goes round in a cycle of %d iterations: residual %s\n", r.CycleLength, formatNumber(r.Residual))
+		fmt.Fprintf(out, "goes round in a cycle of %d iterations: residual %s\n", r.CycleLength, console.FormatNumber(r.Residual))
 	default:
-		fmt.Fprintf(out, "did not settle in %d iterations: residual %s\n", r.Iterations, formatNumber(r.Residual))
+		fmt.Fprintf(out, "did not settle in %d iterations: residual %s\n", r.Iterations, console.FormatNumber(r.Residual))
 	}
 	if r.Next != "" {
 		fmt.Fprintln(out, "next: "+r.Next)
@@ -322,9 +323,9 @@ func (c *waterfillCmd) printResult(out io.Writer, g *waterfill.Game, r gameResul
 			power += v
 		}
 		fmt.Fprintf(table, "%d\t%s\t%d of %d\t%s\t\n",
-			q, formatNumber(r.RateBits[q]), len(waterfill.InUse(p)), g.Carriers, formatNumber(power))
+			q, console.FormatNumber(r.RateBits[q]), len(waterfill.InUse(p)), g.Carriers, console.FormatNumber(power))
 	}
-	fmt.Fprintf(table, "sum\t%s\t\t\t\n", formatNumber(r.SumRate))
+	fmt.Fprintf(table, "sum\t%s\t\t\t\n", console.FormatNumber(r.SumRate))
 	if err := table.Flush(); err != nil {
 		return err
 	}
@@ -357,13 +358,13 @@ func (w *gameProgress) observeStep(s waterfill.Step) {
 	}
 	if time.Since(w.lastPrintTime) >= progressLineInterval {
 		w.lastPrintTime = time.Now()
-		fmt.Fprintf(w.out, "iteration %d of at most %d: residual %s\n", s.Iteration, w.maxIterations, formatNumber(s.Residual))
+		fmt.Fprintf(w.out, "iteration %d of at most %d: residual %s\n", s.Iteration, w.maxIterations, console.FormatNumber(s.Residual))
 	}
 }
 
 func (w *gameProgress) observeRelaxation(relax float64) {
 	if time.Since(w.lastPrintTime) >= progressLineInterval {
 		w.lastPrintTime = time.Now()
-		fmt.Fprintf(w.out, "checking convergence with --relax %s\n", formatNumber(relax))
+		fmt.Fprintf(w.out, "checking convergence with --relax %s\n", console.FormatNumber(relax))
 	}
 }

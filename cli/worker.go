@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/cli/console"
 	"weir/config"
 	"weir/internal/build"
 	"weir/trainer"
@@ -59,7 +60,7 @@ Examples:
 }
 
 // Run hosts clients until the run has stopped.
-func (c *workerCmd) Run(ctx context.Context, term terminal) error {
+func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 	cfg, cluster, folder, err := c.load()
 	if err != nil {
 		return err
@@ -75,19 +76,19 @@ func (c *workerCmd) Run(ctx context.Context, term terminal) error {
 	w := worker.Config{
 		Name: c.ID, Clients: clients, Dir: c.Dir, Data: c.Data, Processes: c.Processes, Run: cfg,
 		Subjects: transport.NewSubjects(cluster.Run),
-		Emulate:  c.Emulate, Drain: c.Drain, Log: c.newLogger(term.err, c.JSONLog).With(zap.String("worker", c.ID)),
+		Emulate:  c.Emulate, Drain: c.Drain, Log: c.newLogger(term.Err, c.JSONLog).With(zap.String("worker", c.ID)),
 	}
 	if w.Rules, err = worker.ReadRules(c.Rules); err != nil {
-		return usageErrorf("--rules: %v", err)
+		return console.Usagef("--rules: %v", err)
 	}
 	if w.Rules.Devices == nil { // a site's rules take precedence over --device
 		w.Rules.Devices = c.Devices
 	}
 	if err := w.Validate(); err != nil {
-		return usageErrorf("%v", err)
+		return console.Usagef("%v", err)
 	}
-	if isTerminal(term.err) && !c.JSONLog {
-		fmt.Fprintf(term.err, "%s hosts %d clients of %s; Ctrl-C stops it after the current rounds, a second Ctrl-C at once\n",
+	if isTerminal(term.Err) && !c.JSONLog {
+		fmt.Fprintf(term.Err, "%s hosts %d clients of %s; Ctrl-C stops it after the current rounds, a second Ctrl-C at once\n",
 			c.ID, len(clients), cfg.Name)
 	}
 	w.Log.Info("worker starts", zap.String("build", build.Version()), zap.Int("clients", len(clients)))
@@ -100,7 +101,7 @@ func (c *workerCmd) Run(ctx context.Context, term terminal) error {
 	}
 	err = worker.Run(ctx, w)
 	if errors.Is(err, trainer.ErrUnsupported) { // exit status 2 tells a supervisor not to restart the worker
-		return usageErrorf("%v", err)
+		return console.Usagef("%v", err)
 	}
 	return ignoreCanceled(err)
 }
@@ -120,7 +121,7 @@ func (c *workerCmd) hostedClients(cluster config.Cluster) ([]uint32, error) {
 	}
 	w, known := cluster.Worker(c.ID)
 	if !known {
-		return nil, usageErrorf("--id %s: %s names no such worker: add it to that file, or pass --clients", c.ID, c.Cluster)
+		return nil, console.Usagef("--id %s: %s names no such worker: add it to that file, or pass --clients", c.ID, c.Cluster)
 	}
 	return slices.Collect(w.Clients.All()), nil
 }

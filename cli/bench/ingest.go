@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"cmp"
@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weir/aggregate"
+	"weir/cli/console"
+	"weir/cli/local"
 	"weir/client"
 	"weir/compress"
 	"weir/config"
@@ -28,13 +30,15 @@ import (
 	"weir/worker"
 )
 
-type benchIngestCmd struct {
+// IngestCmd is the command weir bench ingest.
+type IngestCmd struct {
 	JSON   bool          `name:"json" help:"Print the results as JSON."`
 	Nodes  []int         `default:"3,1" help:"Cluster sizes to measure, in coordinator nodes (default ${default})."`
 	Length time.Duration `default:"5s" help:"Duration of each case (default ${default})."`
 }
 
-func (benchIngestCmd) Help() string {
+// Help returns the command's long help text.
+func (IngestCmd) Help() string {
 	return `Starts coordinator nodes, each in its own process, and eight clients that do no training. Each client sends its next
 update as soon as the ledger expects it, and pipelines one more. An update counts when it is committed: verified, written to
 the disks of a majority, applied, and acknowledged to its client.
@@ -105,11 +109,11 @@ func (k ingestCase) config() config.Config {
 }
 
 // Run measures every case.
-func (c *benchIngestCmd) Run(ctx context.Context, term terminal) error {
+func (c *IngestCmd) Run(ctx context.Context, term console.Terminal) error {
 	var results []ingestResult
 	for _, nodes := range c.Nodes {
 		for _, k := range ingestCases {
-			fmt.Fprintf(term.err, "%s, %d nodes\n", k.name, nodes)
+			fmt.Fprintf(term.Err, "%s, %d nodes\n", k.name, nodes)
 			r, err := c.measure(ctx, k, nodes)
 			if err != nil {
 				return fmt.Errorf("%s, %d nodes: %w", k.name, nodes, err)
@@ -118,9 +122,9 @@ func (c *benchIngestCmd) Run(ctx context.Context, term terminal) error {
 		}
 	}
 	if c.JSON {
-		return printJSON(term.out, results)
+		return console.PrintJSON(term.Out, results)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "nodes\tupdates/s\tframes/s\tp50\tp99\tcpu\tmemory\t  case\t")
 	for _, r := range results {
 		fmt.Fprintf(table, "%d\t%.0f\t%s\t%.1fms\t%.1fms\t%.2fms\t%s\t  %s\t\n", r.Nodes, r.UpdatesPerSecond,
@@ -130,7 +134,7 @@ func (c *benchIngestCmd) Run(ctx context.Context, term terminal) error {
 }
 
 // measure runs one case on a new cluster.
-func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (ingestResult, error) {
+func (c *IngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (ingestResult, error) {
 	dir, err := os.MkdirTemp("", "weir-ingest-*")
 	if err != nil {
 		return ingestResult{}, err
@@ -172,7 +176,7 @@ func (c *benchIngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (
 // maxResidentBytes returns the resident memory of the largest of these processes.
 func maxResidentBytes(pids map[string]int) (bytes uint64) {
 	for _, pid := range pids {
-		bytes = max(bytes, processMemory(pid, "VmRSS:"))
+		bytes = max(bytes, ProcessMemory(pid, "VmRSS:"))
 	}
 	return bytes
 }
@@ -189,7 +193,7 @@ func totalCPUTime(pids map[string]int) (used time.Duration) {
 func startNodes(ctx context.Context, group *errgroup.Group, supervisor *supervise.Group, dir string, cfg config.Config,
 	nodes int,
 ) (config.Cluster, error) {
-	text, err := newLocalClusterFile(nodes, 1, cfg.Clients.Count)
+	text, err := local.NewClusterFile(nodes, 1, cfg.Clients.Count)
 	if err != nil {
 		return config.Cluster{}, err
 	}

@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"encoding/binary"
@@ -11,28 +11,28 @@ import (
 // systems were measured with. The pixels are noise: the speed of a step does not depend on what is
 // learned.
 const (
-	benchClients          = 500
-	benchSamplesPerClient = 20
-	benchImageSide        = 28
-	benchClasses          = 10
+	clientCount      = 500
+	samplesPerClient = 20
+	imageSidePixels  = 28
+	classCount       = 10
 )
 
-// writeBenchImages writes an idx data set into a temporary folder, which the caller must remove.
-func writeBenchImages() (dir string, err error) {
+// writeNoiseImages writes an idx data set into a temporary folder, which the caller must remove.
+func writeNoiseImages() (dir string, err error) {
 	if dir, err = os.MkdirTemp("", "weir-bench-*"); err != nil {
 		return "", err
 	}
-	for part, n := range map[string]int{"train": benchClients * benchSamplesPerClient, "t10k": 100} {
+	for part, n := range map[string]int{"train": clientCount * samplesPerClient, "t10k": 100} {
 		pixels := binary.BigEndian.AppendUint32(nil, 0x803) // idx: unsigned bytes, 3 dimensions
 		labels := binary.BigEndian.AppendUint32(nil, 0x801)
 		labels = binary.BigEndian.AppendUint32(labels, uint32(n))
-		for _, size := range []int{n, benchImageSide, benchImageSide} {
+		for _, size := range []int{n, imageSidePixels, imageSidePixels} {
 			pixels = binary.BigEndian.AppendUint32(pixels, uint32(size))
 		}
 		random := rand.New(rand.NewPCG(1, uint64(n)))
 		for i := range n {
-			labels = append(labels, byte(i%benchClasses))
-			for range benchImageSide * benchImageSide {
+			labels = append(labels, byte(i%classCount))
+			for range imageSidePixels * imageSidePixels {
 				pixels = append(pixels, byte(random.Uint32()))
 			}
 		}

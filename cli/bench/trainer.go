@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"context"
@@ -10,12 +10,14 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"weir/cli/console"
 	"weir/internal/words"
 	"weir/problem"
 	"weir/trainer"
 )
 
-type benchTrainerCmd struct {
+// TrainerCmd is the command weir bench trainer.
+type TrainerCmd struct {
 	JSON   bool   `name:"json" help:"Print the results as JSON."`
 	N      []int  `name:"n" default:"25000000,124000000" help:"Model sizes to hand over to a trainer, in float32 values (default ${default})."`
 	Reps   int    `default:"15" help:"Number of repetitions of each case; the median is reported (default ${default})."`
@@ -25,7 +27,8 @@ type benchTrainerCmd struct {
 	Play int `hidden:""`
 }
 
-func (benchTrainerCmd) Help() string {
+// Help returns the command's long help text.
+func (TrainerCmd) Help() string {
 	return `A hand-over is a round of a no-op trainer: weir passes the model to the trainer, and computes the update from the model that
 comes back. Sizes that exceed the available memory are skipped.
 
@@ -42,7 +45,7 @@ Example:
 }
 
 // Validate is called by the parser of the command line.
-func (c *benchTrainerCmd) Validate() error {
+func (c *TrainerCmd) Validate() error {
 	for _, n := range c.N {
 		if n < 1 || n > maxTrainerValues {
 			return fmt.Errorf("--n=%d: must be 1 to %d", n, maxTrainerValues)
@@ -70,7 +73,7 @@ type trainerResult struct {
 }
 
 // Run measures every case and prints a table or JSON.
-func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
+func (c *TrainerCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Play > 0 {
 		return runNoopTrainer(c.Play)
 	}
@@ -79,11 +82,11 @@ func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 		// The model, the update and the trainer's two slots make four vectors; double that for
 		// headroom.
 		if need, free := 8*4*uint64(n), availableMemory(); free > 0 && need > free {
-			fmt.Fprintf(term.err, "skipping the hand-over of %d values: it needs %s of memory, but only %s is available\n",
+			fmt.Fprintf(term.Err, "skipping the hand-over of %d values: it needs %s of memory, but only %s is available\n",
 				n, words.Bytes(need), words.Bytes(free))
 			continue
 		}
-		fmt.Fprintf(term.err, "hand-over of %d values, repetitions: %d\n", n, c.Reps)
+		fmt.Fprintf(term.Err, "hand-over of %d values, repetitions: %d\n", n, c.Reps)
 		r, err := c.measureHandOver(ctx, n)
 		if err != nil {
 			return err
@@ -98,7 +101,7 @@ func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 		results = append(results, torch...)
 	}
 	if c.JSON {
-		return printJSON(term.out, results)
+		return console.PrintJSON(term.Out, results)
 	}
 	known := func(v float64) string {
 		if v == 0 {
@@ -106,7 +109,7 @@ func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 		}
 		return fmt.Sprintf("%.2f", v)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "parameters\tmedian\tbest\tof memcpy\tof bare\tCPU of bare\tof one\t  case")
 	for _, r := range results {
 		fmt.Fprintf(table, "%d\t%.3f ms\t%.3f ms\t%s\t%s\t%s\t%s\t  %s\n", r.N, float64(r.NS)/1e6, float64(r.BestNS)/1e6,
@@ -116,7 +119,7 @@ func (c *benchTrainerCmd) Run(ctx context.Context, term terminal) error {
 }
 
 // measureHandOver times the rounds of a no-op trainer, interleaved with plain copies of its vector.
-func (c *benchTrainerCmd) measureHandOver(ctx context.Context, n int) (trainerResult, error) {
+func (c *TrainerCmd) measureHandOver(ctx context.Context, n int) (trainerResult, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return trainerResult{}, err
@@ -156,18 +159,18 @@ func medianAndMin(times []time.Duration) (median, best int64) {
 }
 
 // measureTorch times the rounds of torch trainers. Without --python, a missing torch is no error.
-func (c *benchTrainerCmd) measureTorch(ctx context.Context, term terminal) ([]trainerResult, error) {
+func (c *TrainerCmd) measureTorch(ctx context.Context, term console.Terminal) ([]trainerResult, error) {
 	var results []trainerResult
 	for _, widths := range [][]int{{784, 10}, {784, 200, 10}} {
 		b, err := openTorchBench(ctx, c.Python, widths)
 		if missing := new(trainer.Error); c.Python == "" && errors.As(err, &missing) {
-			fmt.Fprintf(term.err, "torch trainers: left out; --python names a Python with torch and the package weir\n%v\n", err)
+			fmt.Fprintf(term.Err, "torch trainers: left out; --python names a Python with torch and the package weir\n%v\n", err)
 			return nil, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(term.err, "torch trainers of %d parameters, repetitions: %d\n", b.oneProcess.Dim, c.Reps)
+		fmt.Fprintf(term.Err, "torch trainers of %d parameters, repetitions: %d\n", b.oneProcess.Dim, c.Reps)
 		r, err := b.measure(ctx, c.Reps)
 		b.close()
 		if err != nil {

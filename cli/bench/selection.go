@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"context"
@@ -13,19 +13,22 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/cli/console"
 	"weir/ledger"
 	"weir/selection"
 	"weir/staleness"
 )
 
-type benchSelectionCmd struct {
+// SelectionCmd is the command weir bench selection.
+type SelectionCmd struct {
 	JSON    bool `name:"json" help:"Print the results as JSON."`
 	Clients int  `default:"1000000" help:"Number of registered clients (default ${default})."`
 	Chosen  int  `default:"1000" help:"Number of clients in a round (default ${default})."`
 	Rounds  int  `default:"20" help:"Number of measured rounds; the median is reported (default ${default})."`
 }
 
-func (benchSelectionCmd) Help() string {
+// Help returns the command's long help text.
+func (SelectionCmd) Help() string {
 	return `Each case drives the ledger on one thread, with all clients registered and idle. It times the last update of a round, which
 closes the round and samples the clients of the next. Losses and cosines are drawn from a fixed seed.
 
@@ -48,16 +51,16 @@ type selectionResult struct {
 }
 
 // Run measures every selection rule and prints a table or JSON.
-func (c *benchSelectionCmd) Run(ctx context.Context, term terminal) error {
+func (c *SelectionCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Clients < 1 || c.Clients > 1<<24 || c.Chosen < 1 || c.Chosen > c.Clients || c.Rounds < 1 {
-		return usageErrorf("--clients must be 1 to %d, --chosen 1 to --clients, --rounds at least 1", 1<<24)
+		return console.Usagef("--clients must be 1 to %d, --chosen 1 to --clients, --rounds at least 1", 1<<24)
 	}
 	var results []selectionResult
 	for _, kind := range selection.Rules.Names() {
 		if kind == "all" {
 			continue // this rule makes no choice to measure
 		}
-		fmt.Fprintf(term.err, "%s: %d rounds\n", kind, c.Rounds)
+		fmt.Fprintf(term.Err, "%s: %d rounds\n", kind, c.Rounds)
 		r, err := c.measure(ctx, kind)
 		if err != nil {
 			return err
@@ -65,9 +68,9 @@ func (c *benchSelectionCmd) Run(ctx context.Context, term terminal) error {
 		results = append(results, r)
 	}
 	if c.JSON {
-		return printJSON(term.out, results)
+		return console.PrintJSON(term.Out, results)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "median\tbest\tclients\tchosen\t  selection")
 	for _, r := range results {
 		fmt.Fprintf(table, "%.2f ms\t%.2f ms\t%d\t%d\t  %s\n", float64(r.NS)/1e6, float64(r.BestNS)/1e6, r.Clients, r.Chosen, r.Name)
@@ -76,7 +79,7 @@ func (c *benchSelectionCmd) Run(ctx context.Context, term terminal) error {
 }
 
 // measure times the rounds of one selection rule.
-func (c *benchSelectionCmd) measure(ctx context.Context, kind string) (selectionResult, error) {
+func (c *SelectionCmd) measure(ctx context.Context, kind string) (selectionResult, error) {
 	rule, err := selection.Rules.Get(kind)
 	if err != nil {
 		return selectionResult{}, err

@@ -1,4 +1,4 @@
-package cli
+package local
 
 import (
 	"slices"
@@ -19,7 +19,7 @@ func TestUpDealsDevicesAcrossItsWorkers(t *testing.T) {
 		cfg.Clients.Count = 10
 		cfg.Problem.Config = program.Config{Devices: []string{"a", "b", "c", "d"}, Processes: c.processes}
 		if c.workers == 0 {
-			c.workers = defaultWorkerCount(&cfg)
+			c.workers = DefaultWorkerCount(&cfg)
 		}
 		got := ""
 		for worker := range c.workers {

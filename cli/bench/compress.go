@@ -1,16 +1,19 @@
-package cli
+package bench
 
 import (
 	"context"
 
+	"weir/cli/console"
 	"weir/compress"
 )
 
-type benchCompressCmd struct {
+// CompressCmd is the command weir bench compress.
+type CompressCmd struct {
 	vectorFlags
 }
 
-func (benchCompressCmd) Help() string {
+// Help returns the command's long help text.
+func (CompressCmd) Help() string {
 	return `Each case encodes complete updates of one client from a Gaussian vector, on one thread: error feedback, compressor, frames
 and checksums. Topk and randk send 1% of the coordinates (sparsification), with values as fp32 or int8; int8, int4 and sign
 alone send every coordinate (quantization). There is no error feedback unless the case names a rule.
@@ -60,7 +63,7 @@ func (e encoding) newCodec(n int) (*compress.Codec[float32], error) {
 }
 
 // Run measures every encoding and prints a table or JSON.
-func (c *benchCompressCmd) Run(ctx context.Context, term terminal) error {
+func (c *CompressCmd) Run(ctx context.Context, term console.Terminal) error {
 	cases, err := compressCases(c.gaussianVector())
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package cli
+package local
 
 import (
 	"errors"
@@ -27,28 +27,28 @@ func TestUpEndsWithTheMajority(t *testing.T) {
 			"one lost",
 			[]nodeExit{{"node-2", broken}, {"node-1", nil}, {"node-3", nil}},
 			nil,
-			"weir: the run continues without a node: node-2 died 10 times in a row\n",
+			"the run continues without a node: node-2 died 10 times in a row\n",
 		},
-		{"two lost", []nodeExit{{"node-2", broken}, {"node-1", broken}}, broken, "weir: the run continues without a node: node-2"},
+		{"two lost", []nodeExit{{"node-2", broken}, {"node-1", broken}}, broken, "the run continues without a node: node-2"},
 		{"one told wrong", []nodeExit{{"node-2", wrong}}, wrong, ""},
 		{
 			"one late",
 			[]nodeExit{{"node-1", nil}, {"node-3", nil}},
 			nil,
-			"weir: node-2 did not finish with the other nodes: see node-2.log\n",
+			"node-2 did not finish with the other nodes: see node-2.log\n",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var said strings.Builder
-			r := &clusterRun{supervisor: new(supervise.Group)}
+			r := &Cluster{supervisor: new(supervise.Group)}
 			for i := range 3 {
-				r.cluster.Nodes = append(r.cluster.Nodes, config.Node{ID: fmt.Sprintf("node-%d", i+1)})
+				r.Layout.Nodes = append(r.Layout.Nodes, config.Node{ID: fmt.Sprintf("node-%d", i+1)})
 			}
 			ended := make(chan nodeExit, 3)
 			for _, e := range test.ends {
 				ended <- e
 			}
-			err := r.waitForNodes(ended, newProgress(&said, config.Default(), true))
+			err := r.waitForNodes(ended, func(text string) { fmt.Fprintln(&said, text) })
 			if !errors.Is(err, test.err) || !strings.HasPrefix(said.String(), test.says) || test.says == "" && said.Len() > 0 {
 				t.Errorf("%s: %v, said %q", test.name, err, said.String())
 			}

@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 	"weir/trainer"
 )
 
-//go:embed bench_torch.py
+//go:embed torch_trainer.py
 var torchTrainerSource string
 
 // torchRounds is the number of rounds in one timing. It is large enough to amortise start-up and
@@ -35,7 +35,7 @@ func openTorchBench(ctx context.Context, python string, widths []int) (*torchBen
 	open := func(processes int) (*trainer.Pool[float32], error) {
 		c := trainer.Config{Command: []string{cmp.Or(python, "python3"), "-c", torchTrainerSource}, Processes: processes, Threads: 1}
 		return trainer.Open[float32](ctx, c, trainer.Run{
-			Name: "bench", Kind: "sim", Clients: benchClients, Args: map[string]any{"widths": widths}, Local: map[string]any{"epochs": 1},
+			Name: "bench", Kind: "sim", Clients: clientCount, Args: map[string]any{"widths": widths}, Local: map[string]any{"epochs": 1},
 		})
 	}
 	one, err := open(1)
@@ -165,7 +165,7 @@ func runRounds(ctx context.Context, r *torchRun) error {
 func runSimulated(ctx context.Context, r *torchRun) error {
 	c := config.Default()
 	c.Problem.Config = preopenedProblem{r}
-	c.Clients.Count, c.Clients.Concurrency = benchClients, 30
+	c.Clients.Count, c.Clients.Concurrency = clientCount, 30
 	c.Aggregate.Policy = aggregate.FedBuff{Size: 10}
 	c.Stop.Versions = torchRounds / 10
 	c.Evaluate.Every.Versions = c.Stop.Versions

@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"weir/cli/console"
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/raftlog"
@@ -17,11 +18,13 @@ import (
 	"weir/vec"
 )
 
-type benchPathCmd struct {
+// PathCmd is the command weir bench path.
+type PathCmd struct {
 	vectorFlags
 }
 
-func (benchPathCmd) Help() string {
+// Help returns the command's long help text.
+func (PathCmd) Help() string {
 	return `Takes updates of n float32 values from the local model to the next version, on one thread, through the functions that a
 real run calls. An update is read and written many times on the way; docs/benchmarks.md#passes counts every pass.
 
@@ -81,7 +84,7 @@ type stageResult struct {
 func (r *stageResult) isSlow() bool { return r.Bytes > 0 && r.OfAxpy < 1/1.5 }
 
 // Run measures every kind of update and prints a table or JSON.
-func (c *benchPathCmd) Run(ctx context.Context, term terminal) error {
+func (c *PathCmd) Run(ctx context.Context, term console.Terminal) error {
 	var all []stageResult
 	delta := c.gaussianVector()
 	for _, k := range pathCases {
@@ -95,9 +98,9 @@ func (c *benchPathCmd) Run(ctx context.Context, term terminal) error {
 		}
 	}
 	if c.JSON {
-		return printJSON(term.out, all)
+		return console.PrintJSON(term.Out, all)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "median\tbest\tbytes\tshare\tof axpy\t  stage")
 	for _, r := range all {
 		mark := ""
@@ -112,7 +115,7 @@ func (c *benchPathCmd) Run(ctx context.Context, term terminal) error {
 }
 
 // measurePath measures the stages of one kind of update.
-func (c *benchPathCmd) measurePath(ctx context.Context, term terminal, sets []string, delta []float32) ([]stageResult, error) {
+func (c *PathCmd) measurePath(ctx context.Context, term console.Terminal, sets []string, delta []float32) ([]stageResult, error) {
 	dir, err := os.MkdirTemp("", "weir-bench-")
 	if err != nil {
 		return nil, err
@@ -189,9 +192,9 @@ func newUpdatePath(sets []string, delta []float32, dir string) (*updatePath, err
 }
 
 const (
-	benchUpdateWeight = 0.5
-	logSegmentBytes   = 64 << 20 // size of a log segment file, as on a node
-	entriesPerSync    = 8        // log entries that a node stores with one fsync
+	updateWeight    = 0.5
+	logSegmentBytes = 64 << 20 // size of a log segment file, as on a node
+	entriesPerSync  = 8        // log entries that a node stores with one fsync
 )
 
 // stages returns axpy and the stages, in the order in which an update passes them.
@@ -214,7 +217,7 @@ func (w *updatePath) stages() []stage {
 		norm, add, copies = 1, 3, 1
 	}
 	return []stage{
-		{"axpy", 3, 0, func() error { vec.Axpy(sum, benchUpdateWeight, w.delta); return nil }},
+		{"axpy", 3, 0, func() error { vec.Axpy(sum, updateWeight, w.delta); return nil }},
 		{"difference", 3, 0, func() error { vec.Change(change, w.model.Newest().X, sum); return nil }},
 		{"make", encode, codes, func() error {
 			_, err := simulator.Make(&made, compress.ID{Seq: w.seq}, simulators, w.delta)
@@ -228,10 +231,10 @@ func (w *updatePath) stages() []stage {
 		{"log", 0, 2, w.appendToLog},
 		{"verify", 0, 1, w.verifyUpdate},
 		{"norm", norm, codes, func() error { w.model.Norm(w.frames); return nil }},
-		{"add", add, copies, func() error { w.model.Decode(w.frames, benchUpdateWeight, 1); return nil }},
+		{"add", add, copies, func() error { w.model.Decode(w.frames, updateWeight, 1); return nil }},
 		{"version", 4, 0, func() error {
 			base := w.model.Hold(w.model.Newest()) // clients hold their base version too
-			w.model.Commit(benchUpdateWeight, 1, 1)
+			w.model.Commit(updateWeight, 1, 1)
 			w.model.Release(base)
 			return nil
 		}},

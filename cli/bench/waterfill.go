@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"context"
@@ -9,15 +9,18 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"weir/cli/console"
 	"weir/problem/waterfill"
 )
 
-type benchWaterfillCmd struct {
+// WaterfillCmd is the command weir bench waterfill.
+type WaterfillCmd struct {
 	JSON bool `name:"json" help:"Print the results as JSON."`
 	Reps int  `default:"12" help:"Number of repetitions of each case; the median is reported (default ${default})."`
 }
 
-func (benchWaterfillCmd) Help() string {
+// Help returns the command's long help text.
+func (WaterfillCmd) Help() string {
 	return `A sweep is one simultaneous iteration of 1,000 users on 1,024 carriers, on all cores: interference from 20 others,
 water-filling and residual of every user. A fill is one water-filling of 4,096 carriers, on one thread.
 
@@ -31,7 +34,7 @@ Example:
 }
 
 // waterfillResult is the result of one water-filling case.
-type waterfillBenchResult struct {
+type waterfillResult struct {
 	Name      string  `json:"name"`
 	Cores     int     `json:"cores"`
 	NS        int64   `json:"ns"` // median
@@ -40,40 +43,40 @@ type waterfillBenchResult struct {
 }
 
 // Run measures every case and prints a table or JSON.
-func (c *benchWaterfillCmd) Run(ctx context.Context, term terminal) error {
+func (c *WaterfillCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Reps < 1 {
-		return usageErrorf("--reps=%d: must be at least 1", c.Reps)
+		return console.Usagef("--reps=%d: must be at least 1", c.Reps)
 	}
-	fmt.Fprintf(term.err, "3 cases, repetitions: %d\n", c.Reps)
+	fmt.Fprintf(term.Err, "3 cases, repetitions: %d\n", c.Reps)
 	sweeps, err := c.timeSweeps(ctx)
 	if err != nil {
 		return err
 	}
-	results := []waterfillBenchResult{
+	results := []waterfillResult{
 		summarizeTimings("sweep 1,000 x 1,024, 20 neighbours", runtime.GOMAXPROCS(0), sweeps),
 		summarizeTimings("fill 4,096", 1, c.timeFills(false)),
 		summarizeTimings("fill 4,096 with masks", 1, c.timeFills(true)),
 	}
 	if c.JSON {
-		return printJSON(term.out, results)
+		return console.PrintJSON(term.Out, results)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "median\tbest\tper second\tcores\t  case\t")
 	for _, r := range results {
 		fmt.Fprintf(table, "%.1f us\t%.1f us\t%s\t%d\t  %s\t\n", float64(r.NS)/1e3, float64(r.BestNS)/1e3,
-			formatNumber(r.PerSecond), r.Cores, r.Name)
+			console.FormatNumber(r.PerSecond), r.Cores, r.Name)
 	}
 	return table.Flush()
 }
 
-func summarizeTimings(name string, cores int, times []time.Duration) waterfillBenchResult {
+func summarizeTimings(name string, cores int, times []time.Duration) waterfillResult {
 	slices.Sort(times)
 	median := times[len(times)/2]
-	return waterfillBenchResult{Name: name, Cores: cores, NS: int64(median), BestNS: int64(times[0]), PerSecond: 1 / median.Seconds()}
+	return waterfillResult{Name: name, Cores: cores, NS: int64(median), BestNS: int64(times[0]), PerSecond: 1 / median.Seconds()}
 }
 
 // timeSweeps times the iterations of a game that is far from converged.
-func (c *benchWaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, error) {
+func (c *WaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, error) {
 	g, err := waterfill.Generator{Kind: waterfill.Rayleigh, Users: 1000, Carriers: 1024, Cross: 1, Neighbours: 20, Seed: 1}.Draw()
 	if err != nil {
 		return nil, err
@@ -93,7 +96,7 @@ func (c *benchWaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, er
 }
 
 // timeFills times single water-fillings, each on freshly drawn noise levels.
-func (c *benchWaterfillCmd) timeFills(masked bool) []time.Duration {
+func (c *WaterfillCmd) timeFills(masked bool) []time.Duration {
 	const carriers, each = 4096, 50
 	r := rand.New(rand.NewPCG(1, 1))
 	insr, p := make([]float64, carriers), make([]float64, carriers)

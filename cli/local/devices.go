@@ -1,4 +1,4 @@
-package cli
+package local
 
 import (
 	"runtime"
@@ -9,8 +9,8 @@ import (
 	"weir/problem/program"
 )
 
-// defaultWorkerCount returns the number of workers that weir up starts without --workers.
-func defaultWorkerCount(cfg *config.Config) int {
+// DefaultWorkerCount returns the number of workers that weir up starts without --workers.
+func DefaultWorkerCount(cfg *config.Config) int {
 	workers := 8
 	if p, is := cfg.Problem.Config.(program.Config); is && p.Processes == 0 { // each starts a trainer, which may be large
 		workers = defaultTrainerProcesses(&p)

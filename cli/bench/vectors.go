@@ -1,4 +1,4 @@
-package cli
+package bench
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"weir/cli/console"
 	"weir/compress"
 )
 
@@ -20,13 +21,13 @@ type vectorFlags struct {
 	Reps int  `default:"15" help:"Number of repetitions of each case; the median is reported (default ${default})."`
 }
 
-// maxBenchValues limits --n, since the cases together allocate up to 90 bytes per value.
-const maxBenchValues = 1_000_000_000
+// maxVectorValues limits --n, since the cases together allocate up to 90 bytes per value.
+const maxVectorValues = 1_000_000_000
 
 // Validate is called by the parser of the command line.
 func (f *vectorFlags) Validate() error {
-	if f.N < 1 || f.N > maxBenchValues {
-		return fmt.Errorf("--n=%d: must be 1 to %d", f.N, maxBenchValues)
+	if f.N < 1 || f.N > maxVectorValues {
+		return fmt.Errorf("--n=%d: must be 1 to %d", f.N, maxVectorValues)
 	}
 	if f.Reps < 1 {
 		return fmt.Errorf("--reps=%d: must be at least 1", f.Reps)
@@ -68,8 +69,8 @@ type vectorResult struct {
 
 // measure times every case. The cases are interleaved, so that other load on the machine affects
 // them equally.
-func (f *vectorFlags) measure(ctx context.Context, term terminal, cases []vectorCase) ([]vectorResult, error) {
-	fmt.Fprintf(term.err, "%d cases, repetitions: %d\n", len(cases), f.Reps)
+func (f *vectorFlags) measure(ctx context.Context, term console.Terminal, cases []vectorCase) ([]vectorResult, error) {
+	fmt.Fprintf(term.Err, "%d cases, repetitions: %d\n", len(cases), f.Reps)
 	times := make([][]time.Duration, len(cases))
 	for i := range times {
 		times[i] = make([]time.Duration, 0, f.Reps)
@@ -132,11 +133,11 @@ func bitsPerIndex(codec *compress.Codec[float32], update []byte) float64 {
 }
 
 // printResults prints the results as a table, or as JSON.
-func (f *vectorFlags) printResults(term terminal, results []vectorResult) error {
+func (f *vectorFlags) printResults(term console.Terminal, results []vectorResult) error {
 	if f.JSON {
-		return printJSON(term.out, results)
+		return console.PrintJSON(term.Out, results)
 	}
-	table := tabwriter.NewWriter(term.out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	table := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "median\tbest\tGB/s of input\tratio\tbits/index\t  case")
 	for _, r := range results {
 		fmt.Fprintf(table, "%.2f ms\t%.2f ms\t%.2f\t%.1f\t%s\t  %s\n",

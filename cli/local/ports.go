@@ -1,4 +1,4 @@
-package cli
+package local
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// newLocalClusterFile returns a cluster file for this machine, with ports that are currently free.
-func newLocalClusterFile(nodes, workers, clients int) ([]byte, error) {
+// NewClusterFile returns a cluster file for this machine, with ports that are currently free.
+func NewClusterFile(nodes, workers, clients int) ([]byte, error) {
 	ports, err := findFreePorts(make([]int, 4*nodes))
 	if err != nil {
 		return nil, err
@@ -35,9 +35,9 @@ func newLocalClusterFile(nodes, workers, clients int) ([]byte, error) {
 
 var portSettingPattern = regexp.MustCompile(`\b(raft|nats|routes|http): \d+`)
 
-// replaceBusyPorts rewrites a cluster file, replacing the ports that other processes now use. The
+// ReplaceBusyPorts rewrites a cluster file, replacing the ports that other processes now use. The
 // nodes still find each other, since they read the addresses from the file.
-func replaceBusyPorts(path string) error {
+func ReplaceBusyPorts(path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err

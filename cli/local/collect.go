@@ -1,0 +1,143 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"weir/record"
+	"weir/report"
+)
+
+// LedgerFolder holds the logs of a recorded run. It is created at the start, since recording is a
+// property of the run and not of the command that resumes it.
+const LedgerFolder = "ledger"
+
+// IsRecorded reports whether the run in dir records its log. Its LedgerFolder is empty until the
+// run finishes, and may be missing from copies of the run.
+func IsRecorded(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, LedgerFolder))
+	nodes, _ := fs.Glob(os.DirFS(dir), "nodes/*/"+LedgerFolder) // the pattern is valid
+	return err == nil || len(nodes) > 0
+}
+
+// CollectResults moves the record of one node and the clients' states into the run's folder, cleans
+// up the processes' folders, and returns the record.
+func (c *Cluster) CollectResults() (*record.Loaded, error) {
+	if err := c.checkModelsAgree(); err != nil {
+		return nil, err
+	}
+	if err := c.moveRecord(); err != nil {
+		return nil, err
+	}
+	for _, other := range c.nodeRecordDirs() {
+		if err := record.Gather(other, c.Dir); err != nil {
+			return nil, err
+		}
+	}
+	for _, w := range c.Layout.Workers {
+		if err := record.MoveStates(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.collectLogs(); err != nil {
+		return nil, err
+	}
+	if err := c.saveCheckpoint(); err != nil {
+		return nil, fmt.Errorf("saving the checkpoint for --resume: %w", err)
+	}
+	if !c.Keep { // frees disk space before the report is written
+		if err := c.removeProcessFolders(); err != nil {
+			return nil, err
+		}
+	}
+	loaded, err := record.Open(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	return loaded, report.WriteFile(filepath.Join(c.Dir, record.ReportFile), []*record.Loaded{loaded}, nil)
+}
+
+// moveRecord moves the record of one node into the run's folder.
+func (c *Cluster) moveRecord() error {
+	if c.Finished {
+		return nil
+	}
+	var last error
+	for _, from := range c.nodeRecordDirs() {
+		if _, last = os.Stat(filepath.Join(from, "summary.json")); last == nil {
+			return record.Move(from, c.Dir)
+		}
+	}
+	return fmt.Errorf("no node wrote a complete record of the run: %w", last)
+}
+
+// nodeRecordDirs returns the folders of the nodes' records. Records that have the best model come
+// first, since a node that was offline at that version lacks it.
+func (c *Cluster) nodeRecordDirs() (folders []string) {
+	var others []string
+	for _, n := range c.Layout.Nodes {
+		dir := filepath.Join(c.Dir, "nodes", n.ID, "run")
+		if s, _, err := record.ReadSummary(dir); err == nil && s.BestModel != nil {
+			folders = append(folders, dir)
+		} else {
+			others = append(others, dir)
+		}
+	}
+	return append(folders, others...)
+}
+
+// removeProcessFolders removes the folders of this run's processes, and nothing else: --out may
+// name a folder that weir coordinator and weir worker also use. The workers' folders are kept if
+// the run failed, since its error may refer to a trainer's log.
+func (c *Cluster) removeProcessFolders() error {
+	s, _, unread := record.ReadSummary(c.Dir)
+	failed := unread == nil && s.StoppedBy == "error"
+	err := os.RemoveAll(filepath.Join(c.Dir, "cluster.json")) // the file may already be gone
+	for _, n := range c.Layout.Nodes {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "nodes", n.ID)))
+	}
+	for _, w := range c.Layout.Workers {
+		if !failed {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "workers", w.ID)))
+		}
+	}
+	for _, name := range []string{"nodes", "workers"} {
+		os.Remove(filepath.Join(c.Dir, name)) //nolint:errcheck // a folder that is not empty stays
+	}
+	return err
+}
+
+// checkModelsAgree checks that all nodes that finished the run have the same model.
+func (c *Cluster) checkModelsAgree() error {
+	digest, first := "", ""
+	for _, n := range c.Layout.Nodes {
+		run, err := record.Open(filepath.Join(c.Dir, "nodes", n.ID, "run"))
+		switch {
+		case err != nil || run.Summary.ModelDigest == "":
+			continue // this node did not finish
+		case digest == "":
+			digest, first = run.Summary.ModelDigest, n.ID
+		case digest != run.Summary.ModelDigest:
+			return fmt.Errorf("the nodes' models differ: %s has %.12s, %s has %.12s", first, digest, n.ID, run.Summary.ModelDigest)
+		}
+	}
+	return nil
+}
+
+// collectLogs moves the recorded logs of all nodes into the run's folder. One log may not be
+// enough, since the log of a node that received a snapshot has a gap.
+func (c *Cluster) collectLogs() error {
+	if !c.Record {
+		return nil
+	}
+	for _, n := range c.Layout.Nodes {
+		err := os.Rename(filepath.Join(c.Dir, "nodes", n.ID, LedgerFolder), filepath.Join(c.Dir, LedgerFolder, n.ID))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a node that never started has no log
+			return err
+		}
+	}
+	return nil
+}
