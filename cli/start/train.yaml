@@ -1,5 +1,5 @@
 problem: {kind: program, command: [python, train.py]}
 clients: {count: 100}
 local: {lr: 0.05}
-aggregate: {kind: fedfix, window: median}
+# With no aggregate section, the default policy applies: fedbuff with an update memory.
 stop: {versions: 200}
