@@ -56,13 +56,13 @@ func attack(t *testing.T, cfg config.Config, often float64) (accuracy float64, f
 	}
 	all := &rows{}
 	f = misled{opened.(problem.Problem[float32]), cfg.Seed, often}
-	r, err := prepare(t.Context(), cfg, Options{Rows: all}, problem.Problem[float32](f))
+	r, err := newRun(t.Context(), cfg, Options{Rows: all}, problem.Problem[float32](f))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
-	if err = r.launch(); err == nil {
-		err = r.loop(t.Context())
+	if err = r.startRun(); err == nil {
+		err = r.runEventLoop(t.Context())
 	}
 	if err != nil {
 		t.Fatal(err)

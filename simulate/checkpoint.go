@@ -28,22 +28,21 @@ import (
 	"weir/vec"
 )
 
-// A checkpoint's file begins with a line that names its format. The checkpoint, each flight and
-// each pipeline follow in gob. The vectors come last: the bases and the feedback memories that the
-// checkpoint lists, each memory after its length, the clients' states likewise, and the snapshot of
-// the model to the end. So at most one of these is copied at a time, when the file is written and
-// when it is read.
+// A checkpoint file begins with a line that names its format. Gob encodings of the checkpoint
+// struct, each flight and each pipeline follow. The vectors come last: the base versions, the
+// length-prefixed feedback memories and client states, and the model snapshot up to the end of the
+// file. With this layout, writing and reading copy at most one vector at a time.
 
-// checkpointFormat is the format of the checkpoint of a run with ledger.FirstRules. That of later
-// rules is larger by their number, so that builds which do not know these refuse it. Every change
-// of the content comes with new rules.
+// checkpointFormat is the format number for a run with ledger.FirstRules. Later semantics versions
+// (ledger.Rules) add their number to it, so that older builds reject the file. Every change to the
+// file's content needs a new semantics version.
 const checkpointFormat = 2
 
-// A run that ended before its first checkpoint leaves only the first line: it goes on from its
-// beginning, by the rules that it had.
+// A run that finished before its first checkpoint leaves only the header line. Resuming it restarts
+// the run from the beginning, with its original semantics version.
 
-// checkpoint is the state of a run between two events. It contains finished work that has not
-// arrived. Of unfinished work it contains the base: repeating the work gives the same bits.
+// checkpoint is the state of a run between two events. It stores updates that are computed but have
+// not arrived. For unfinished rounds it stores only the base version, as training is deterministic.
 type checkpoint[T vec.Float] struct {
 	Config   []byte
 	Ledger   []byte
@@ -52,25 +51,25 @@ type checkpoint[T vec.Float] struct {
 	Events   []event
 	Flights  int
 	Ahead    int                               // number of clients, if they have pipelines
-	Bases    []uint64                          // versions that are needed again
-	Toward   map[uint64]selection.Direction[T] // of the model up to a base
+	Bases    []uint64                          // base versions that unfinished rounds need
+	Toward   map[uint64]selection.Direction[T] // the model's direction of movement at each base version
 	Newest   selection.Direction[T]
-	Memories []uint32 // clients with feedback state, those at work first
-	States   []uint32 // clients whose next round needs what the last one returned
+	Memories []uint32 // clients with error feedback state, active clients first
+	States   []uint32 // clients with trainer state
 	Held     []uint64
 	Tally    tally
 	Journal  *replica.Journal
 	Failures client.Failures
 	Combine  replica.Combining
-	Measured record.States // see run.measured
+	Measured record.States // see run.statesAtEvaluation
 	// Validated says that the clients have evaluated the newest version: gob drops an empty Measured.
 	Validated   bool
 	StartDigest string // problem.Description.StartDigest
 
-	flights []savedFlight[T]
-	ahead   []savedPipeline[T] // by client
-	bases   map[uint64][]T
-	atWork  []*compress.Memory[T] // the first of Memories
+	flights        []savedFlight[T]
+	pipelines      []savedPipeline[T] // by client
+	bases          map[uint64][]T
+	activeMemories []*compress.Memory[T] // memories of the active clients, which lead the list Memories
 }
 
 type savedFlight[T vec.Float] struct {
@@ -88,70 +87,70 @@ type savedFlight[T vec.Float] struct {
 	Density, Cosine                      float64
 	Fault                                string
 
-	update *compress.Update // becomes Update when the flight is written
+	update *compress.Update // serialised into Update when the flight is written
 }
 
-func (s savedFlight[T]) sealed() savedFlight[T] {
+func (s savedFlight[T]) withEncodedUpdate() savedFlight[T] {
 	if s.update != nil {
 		s.Update = s.update.Append(nil)
 	}
 	return s
 }
 
-// state returns the run's state without its vectors. It shares data that the run changes later.
-func (r *run[T]) state() *checkpoint[T] {
+// captureCheckpoint returns the run's state without its vectors. The result aliases live run data.
+func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 	c := &checkpoint[T]{
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
-		Now: r.now, Wall: r.wall + time.Since(r.began), Events: r.events, Tally: r.tally, Journal: r.replica.Journal,
-		Failures: r.failures, Combine: r.replica.Combining, Held: r.held, Newest: r.direction,
-		Measured: r.measured, Validated: r.measured != nil, StartDigest: r.replica.Problem.StartDigest,
+		Now: r.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.events, Tally: r.counters, Journal: r.replica.Journal,
+		Failures: r.failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.direction,
+		Measured: r.statesAtEvaluation, Validated: r.statesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
-	for i, s := range r.states {
+	for i, s := range r.clientStates {
 		if s != nil {
 			c.States = append(c.States, uint32(i))
 		}
 	}
 	for _, f := range r.flights {
 		if f != nil {
-			c.flights = append(c.flights, c.save(f, r.pool.isDone(f) && f.err == nil && f.undo == nil))
-			if f.undo != nil { // its work is repeated
-				c.remember(f.client, f.undo)
+			c.flights = append(c.flights, c.saveFlight(f, r.pool.isDone(f) && f.err == nil && f.rollbackMemory == nil))
+			if f.rollbackMemory != nil { // the round is recomputed on resume, so save the earlier memory
+				c.addActiveMemory(f.client, f.rollbackMemory)
 			} else {
-				c.remember(f.client, f.memory)
+				c.addActiveMemory(f.client, f.memory)
 			}
 		}
 	}
-	c.saveAhead(r)
+	c.savePipelines(r)
 	for i := range r.flights {
 		if r.memories.Has(uint32(i)) {
 			c.Memories = append(c.Memories, uint32(i))
 		}
 	}
-	c.Flights, c.Ahead = len(c.flights), len(c.ahead)
+	c.Flights, c.Ahead = len(c.flights), len(c.pipelines)
 	c.Bases = slices.Sorted(maps.Keys(c.bases))
 	return c
 }
 
-// remember adds the memory of a client at work, if it has one.
-func (c *checkpoint[T]) remember(client uint32, m *compress.Memory[T]) {
+// addActiveMemory adds the feedback memory of an active client, if it has one.
+func (c *checkpoint[T]) addActiveMemory(client uint32, m *compress.Memory[T]) {
 	if m != nil {
-		c.Memories, c.atWork = append(c.Memories, client), append(c.atWork, m)
+		c.Memories, c.activeMemories = append(c.Memories, client), append(c.activeMemories, m)
 	}
 }
 
-// write writes the checkpoint's file. It calls release once it needs no memory that the pool may
-// change.
-func (r *run[T]) write(out io.Writer, release func()) error {
-	c := r.state()
-	fmt.Fprintf(out, formatLine, checkpointFormat+int(r.replica.Ledger.Rules())) // the next write has the error too
+// encodeCheckpoint writes the content of the checkpoint file. It calls release as soon as it has
+// written all feedback memories that the pool may modify.
+func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
+	c := r.captureCheckpoint()
+	fmt.Fprintf(out, formatLine, checkpointFormat+int(r.replica.Ledger.Rules())) // the next write reports any error
 	scalars := gob.NewEncoder(out)
 	err := scalars.Encode(c)
 	for i := 0; i < c.Flights && err == nil; i++ {
-		err = scalars.Encode(c.flights[i].sealed())
+		err = scalars.Encode(c.flights[i].withEncodedUpdate())
 	}
 	for i := 0; i < c.Ahead && err == nil; i++ {
-		err = scalars.Encode(c.ahead[i].sealed())
+		err = scalars.Encode(c.pipelines[i].withEncodedUpdates())
 	}
 	if err != nil {
 		return err
@@ -165,8 +164,8 @@ func (r *run[T]) write(out io.Writer, release func()) error {
 	}
 	for i, client := range c.Memories {
 		piece = append(piece[:0], make([]byte, 8)...)
-		if i < len(c.atWork) {
-			piece = c.atWork[i].Append(piece)
+		if i < len(c.activeMemories) {
+			piece = c.activeMemories[i].Append(piece)
 		} else {
 			release()
 			piece = r.memories.Append(piece, client)
@@ -178,37 +177,37 @@ func (r *run[T]) write(out io.Writer, release func()) error {
 	}
 	release()
 	for _, client := range c.States {
-		length := binary.LittleEndian.AppendUint64(nil, uint64(len(r.states[client])))
+		length := binary.LittleEndian.AppendUint64(nil, uint64(len(r.clientStates[client])))
 		if _, err := out.Write(length); err != nil {
 			return err
 		}
-		if _, err := out.Write(r.states[client]); err != nil {
+		if _, err := out.Write(r.clientStates[client]); err != nil {
 			return err
 		}
 	}
 	return r.replica.Model.WriteSnapshot(out)
 }
 
-// formatLine begins a checkpoint's file.
+// formatLine is the header line of a checkpoint file.
 const formatLine = "weir checkpoint %d\n"
 
-// readRules reads the first line of a checkpoint's file, and returns the rules of its run.
+// readRules reads the header line of a checkpoint file and returns the run's semantics version.
 func readRules(in *bufio.Reader) (ledger.Rules, error) {
-	format := 1 // which had no such line
+	format := 1 // format 1 had no header line
 	line, err := in.ReadSlice('\n')
 	if errors.Is(err, io.EOF) && strings.HasPrefix(formatLine, string(line)) {
-		return 0, errOther
+		return 0, errTruncatedCheckpoint
 	}
 	const newest = checkpointFormat + int(ledger.NewestRules)
 	if n, err := fmt.Sscanf(string(line), formatLine, &format); n != 1 || err != nil || format < checkpointFormat || format > newest {
-		return 0, fmt.Errorf("it has format %d, this weir reads %d to %d: go on with the weir that began the run", format,
+		return 0, fmt.Errorf("it has format %d, this weir reads %d to %d: resume with the weir version that started the run", format,
 			checkpointFormat, newest)
 	}
 	return ledger.Rules(format - checkpointFormat), nil
 }
 
-// read decodes a checkpoint's file from the second line up to the vectors.
-func (c *checkpoint[T]) read(in *bufio.Reader) error {
+// decode reads the gob section of a checkpoint file, between the header line and the vectors.
+func (c *checkpoint[T]) decode(in *bufio.Reader) error {
 	scalars := gob.NewDecoder(in)
 	err := scalars.Decode(c)
 	for i := 0; i < c.Flights && err == nil; i++ {
@@ -219,14 +218,14 @@ func (c *checkpoint[T]) read(in *bufio.Reader) error {
 	for i := 0; i < c.Ahead && err == nil; i++ {
 		var p savedPipeline[T]
 		err = scalars.Decode(&p)
-		c.ahead = append(c.ahead, p)
+		c.pipelines = append(c.pipelines, p)
 	}
 	return err
 }
 
-// readVectors decodes the rest of the file. Model is the snapshot of the model.
+// readVectors decodes the rest of the checkpoint file and returns the model snapshot.
 func (r *run[T]) readVectors(in io.Reader, c *checkpoint[T]) (model []byte, err error) {
-	var piece bytes.Buffer // grows with what is read, so a damaged length allocates little
+	var piece bytes.Buffer // grows only as data arrives, so a corrupt length allocates little
 	take := func(n int64) []byte {
 		piece.Reset()
 		if err == nil {
@@ -252,7 +251,7 @@ func (r *run[T]) readVectors(in io.Reader, c *checkpoint[T]) (model []byte, err 
 	}
 	for _, client := range c.States {
 		if b := counted(); err == nil {
-			err = r.keep(client, slices.Clone(b))
+			err = r.storeClientState(client, slices.Clone(b))
 		}
 	}
 	if err != nil {
@@ -261,32 +260,33 @@ func (r *run[T]) readVectors(in io.Reader, c *checkpoint[T]) (model []byte, err 
 	return io.ReadAll(in)
 }
 
-// errOther refuses a checkpoint that has less than the problem needs.
-var errOther = errors.New("it ends too soon: this weir reads the run's data otherwise, or the file is damaged; " +
-	"go on with the weir that began the run")
+// errTruncatedCheckpoint reports a checkpoint that holds less data than the problem needs.
+var errTruncatedCheckpoint = errors.New("it ends too soon: the file is damaged, or this weir version loads the run's data differently; " +
+	"resume with the weir version that started the run")
 
-// restoreMemory stores a client's memory.
+// restoreMemory decodes and stores a client's error feedback memory.
 func (r *run[T]) restoreMemory(client uint32, b []byte) error {
 	m, err := r.codec.RestoreMemory(b)
 	if err != nil || int(client) >= len(r.flights) {
-		return errors.Join(errors.New("feedback memory does not fit"), err)
+		return errors.Join(fmt.Errorf("the saved feedback memory of client %d is corrupt or belongs to another run", client), err)
 	}
-	r.epochs += epoch(m)
+	r.feedbackResets += feedbackEpoch(m)
 	r.memories.Set(client, m)
 	return nil
 }
 
-// save adds a flight, and the base of an unfinished one.
-func (c *checkpoint[T]) save(f *flight[T], isDone bool) savedFlight[T] {
+// saveFlight returns a flight's stored form. If the flight is unfinished, it also adds its base.
+func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
 	s := savedFlight[T]{
-		Client: f.client, Seq: f.seq, Base: f.base.Number, Round: f.round, Assigned: f.assigned, Started: f.started,
-		Finished: f.finished, Arrives: f.arrives, Drops: f.drops, Downloaded: f.downloaded, Done: isDone, Here: f.here,
-		Void: f.void, Density: f.density, Fault: f.fault,
+		Client: f.client, Seq: f.seq, Base: f.base.Number, Round: f.round, Assigned: f.assignTime, Started: f.startTime,
+		Finished: f.finishTime, Arrives: f.arrivalTime, Drops: f.dropoutTime, Downloaded: f.downloadedBytes,
+		Done: isDone, Here: f.hasArrived,
+		Void: f.recalled, Density: f.density, Fault: f.failure,
 	}
 	if isDone {
 		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.stats, f.cosine
 	} else {
-		s.Start = f.start
+		s.Start = f.startParams
 		c.bases[f.base.Number] = f.base.X
 		if f.direction != nil {
 			c.Toward[f.base.Number] = f.direction
@@ -295,39 +295,40 @@ func (c *checkpoint[T]) save(f *flight[T], isDone bool) savedFlight[T] {
 	return s
 }
 
-// bases finds a checkpoint's versions by number, and the model's direction up to each. The result
-// is not held.
-type bases[T vec.Float] struct {
-	known  map[uint64]*ledger.Version[T]
-	saved  map[uint64][]T
-	toward map[uint64]selection.Direction[T]
+// baseVersions looks up a checkpoint's base versions, and the model's direction at each, by version
+// number. Callers must take their own reference to a version with Model.Hold.
+type baseVersions[T vec.Float] struct {
+	byNumber    map[uint64]*ledger.Version[T]
+	savedParams map[uint64][]T
+	directions  map[uint64]selection.Direction[T]
 }
 
-func (b bases[T]) get(number uint64) *ledger.Version[T] {
-	v := b.known[number]
+func (b baseVersions[T]) get(number uint64) *ledger.Version[T] {
+	v := b.byNumber[number]
 	if v == nil {
-		v = &ledger.Version[T]{Number: number, X: b.saved[number]}
-		b.known[number] = v
+		v = &ledger.Version[T]{Number: number, X: b.savedParams[number]}
+		b.byNumber[number] = v
 	}
 	return v
 }
 
-// load restores a flight.
-func (r *run[T]) load(s savedFlight[T], from bases[T]) (*flight[T], error) {
+// restoreFlight rebuilds a flight from its stored form.
+func (r *run[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*flight[T], error) {
 	base := from.get(s.Base)
 	if int(s.Client) >= len(r.flights) || !s.Done && len(base.X) != r.replica.Problem.Dim {
-		return nil, errors.New("reading the checkpoint: a client in flight does not fit the problem")
+		return nil, fmt.Errorf("reading the checkpoint: the saved round of client %d does not match the client count or model size", s.Client)
 	}
 	f := &flight[T]{
-		client: s.Client, seq: s.Seq, base: r.replica.Model.Hold(base), round: s.Round, assigned: s.Assigned, started: s.Started,
-		finished: s.Finished, arrives: s.Arrives, drops: s.Drops, downloaded: s.Downloaded, here: s.Here, void: s.Void, start: s.Start,
-		report: s.Report, stats: s.Stats, density: s.Density, cosine: s.Cosine, fault: s.Fault, direction: from.toward[s.Base],
+		client: s.Client, seq: s.Seq, base: r.replica.Model.Hold(base), round: s.Round, assignTime: s.Assigned, startTime: s.Started,
+		finishTime: s.Finished, arrivalTime: s.Arrives, dropoutTime: s.Drops, downloadedBytes: s.Downloaded,
+		hasArrived: s.Here, recalled: s.Void, startParams: s.Start,
+		report: s.Report, stats: s.Stats, density: s.Density, cosine: s.Cosine, failure: s.Fault, direction: from.directions[s.Base],
 	}
 	if !s.Done {
 		return f, nil
 	}
 	f.state = done
-	if s.Fault != "" { // it has no update
+	if s.Fault != "" { // a failed round has no update
 		return f, nil
 	}
 	var err error
@@ -335,14 +336,14 @@ func (r *run[T]) load(s savedFlight[T], from bases[T]) (*flight[T], error) {
 	return f, err
 }
 
-// saved is the file of the last checkpoint, after its first line.
-type saved struct {
+// checkpointReader is an open checkpoint file, positioned after its header line.
+type checkpointReader struct {
 	file  *os.File
 	in    *bufio.Reader
 	rules ledger.Rules
 }
 
-func openCheckpoint(path string) (*saved, error) {
+func openCheckpoint(path string) (*checkpointReader, error) {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNothingToResume
@@ -355,28 +356,28 @@ func openCheckpoint(path string) (*saved, error) {
 		file.Close() //nolint:errcheck // it was only read
 		return nil, fmt.Errorf("reading the checkpoint %s: %w", path, err)
 	}
-	return &saved{file, in, rules}, nil
+	return &checkpointReader{file, in, rules}, nil
 }
 
-// begins reports whether the run goes on from its beginning.
-func (s *saved) begins() bool {
+// isHeaderOnly reports whether the file has only its header, so that the run restarts from scratch.
+func (s *checkpointReader) isHeaderOnly() bool {
 	_, err := s.in.Peek(1)
 	return errors.Is(err, io.EOF)
 }
 
-// restore continues from the last checkpoint, or drops the rows of a run that begins again.
-func (r *run[T]) restore(begins bool) error {
-	if begins {
+// restore loads the last checkpoint. If the run restarts from scratch, it only discards the old rows.
+func (r *run[T]) restore(fromScratch bool) error {
+	if fromScratch {
 		return r.replica.Journal.Record(r.opt.Rows)
 	}
 	var c checkpoint[T]
-	in := r.opt.from.in
-	err := c.read(in)
+	in := r.opt.resumeFrom.in
+	err := c.decode(in)
 	if err == nil && len(config.DifferencesExceptStop(c.Config, r.config.Shared())) > 0 {
 		return fmt.Errorf("the checkpoint %s was left by another configuration", r.opt.Checkpoint)
 	}
 	if err == nil && c.StartDigest != r.replica.Problem.StartDigest {
-		return r.config.Fault("problem.start", "has changed since the run began: restore it, or begin another run")
+		return r.config.Fault("problem.start", "has changed since the run began: restore the file, or start a new run")
 	}
 	var model []byte
 	if err == nil {
@@ -386,39 +387,39 @@ func (r *run[T]) restore(begins bool) error {
 		err = errors.Join(r.replica.Ledger.Restore(c.Ledger), r.replica.Model.Restore(model))
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ledger.ErrSnapshot) {
-		err = errOther
+		err = errTruncatedCheckpoint
 	}
 	if err != nil {
 		return fmt.Errorf("reading the checkpoint %s: %w", r.opt.Checkpoint, err)
 	}
-	r.saver.saved = true
-	r.now, r.wall, r.events, r.tally = c.Now, c.Wall, c.Events, c.Tally
+	r.checkpoints.saved = true
+	r.now, r.priorWallTime, r.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
 	r.replica.Journal, r.failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
-	r.replica.Aim() // the target may be another one
+	r.replica.Aim() // the resumed config may have a different target
 	r.direction = c.Newest
 	if c.Validated {
-		r.measured = record.States{}
-		maps.Copy(r.measured, c.Measured)
+		r.statesAtEvaluation = record.States{}
+		maps.Copy(r.statesAtEvaluation, c.Measured)
 	}
-	if r.before != nil {
-		copy(r.before, r.replica.Model.Newest().X)
+	if r.previousParams != nil {
+		copy(r.previousParams, r.replica.Model.Newest().X)
 	}
-	if len(c.Held) != len(r.held) {
-		return errors.New("reading the checkpoint: its clients are not those of the problem")
+	if len(c.Held) != len(r.downloadedVersions) {
+		return fmt.Errorf("reading the checkpoint: it has %d clients, but the run has %d", len(c.Held), len(r.downloadedVersions))
 	}
-	r.held = c.Held
-	if err := r.board(&c); err != nil {
+	r.downloadedVersions = c.Held
+	if err := r.restoreFlights(&c); err != nil {
 		return err
 	}
 	return r.replica.Journal.Record(r.opt.Rows)
 }
 
-// board restores the clients in flight.
-func (r *run[T]) board(c *checkpoint[T]) error {
+// restoreFlights restores the rounds that were in progress, and requeues their unfinished training.
+func (r *run[T]) restoreFlights(c *checkpoint[T]) error {
 	newest := r.replica.Model.Newest()
-	from := bases[T]{map[uint64]*ledger.Version[T]{newest.Number: newest}, c.bases, c.Toward}
+	from := baseVersions[T]{map[uint64]*ledger.Version[T]{newest.Number: newest}, c.bases, c.Toward}
 	for _, s := range c.flights {
-		f, err := r.load(s, from)
+		f, err := r.restoreFlight(s, from)
 		if err != nil {
 			return err
 		}
@@ -428,5 +429,5 @@ func (r *run[T]) board(c *checkpoint[T]) error {
 			r.pool.submit(f)
 		}
 	}
-	return r.boardAhead(c, from)
+	return r.restorePipelines(c, from)
 }

@@ -9,7 +9,7 @@ import (
 	"weir/problem"
 )
 
-// openCombiner starts the program that combines updates, if the run has one.
+// openCombiner starts the external aggregation program, if the run has one.
 func (r *run[T]) openCombiner(ctx context.Context) (err error) {
 	r.combiner, err = config.OpenCombiner[T](ctx, r.config, r.opt.Machine, r.problem)
 	return err
@@ -17,11 +17,11 @@ func (r *run[T]) openCombiner(ctx context.Context) (err error) {
 
 func (r *run[T]) closeCombiner() {
 	if r.combiner != nil && any(r.combiner) != any(r.problem) {
-		problem.Close(r.combiner) //nolint:errcheck // the run has all that it wanted
+		problem.Close(r.combiner) //nolint:errcheck // the run already has all its results
 	}
 }
 
-// combine has the program make the next version of a sealed window. That takes no virtual time.
+// combine calls the aggregation program on the sealed window. The call takes no virtual time.
 func (r *run[T]) combine() (*ledger.Decision, error) {
 	w := r.replica.Window()
 	next, state, err := r.combiner.Combine(w)

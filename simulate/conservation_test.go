@@ -97,28 +97,28 @@ func conserves(t *testing.T, sets []string) *arrivals {
 	p := &ledgerOfWork{Problem: quadratic.(problem.Problem[float64]), done: map[[2]uint64][]float64{}}
 	record := &arrivals{sent: map[[2]uint64][]byte{}, verdict: map[[2]uint64]string{}}
 	damaged := 0
-	opt := Options{Rows: record, forges: func(client uint32, seq uint64, update []byte) []byte {
+	opt := Options{Rows: record, tamperUpdate: func(client uint32, seq uint64, update []byte) []byte {
 		if fleet.Round(0, client, seq)%7 == 0 {
 			damaged++
 			update[len(update)-1] ^= 1
 		}
 		return update
 	}}
-	r, err := prepare(context.Background(), cfg, opt, problem.Problem[float64](p))
+	r, err := newRun(context.Background(), cfg, opt, problem.Problem[float64](p))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
 	r.opt.Log = record.keep
-	if err := r.launch(); err != nil {
+	if err := r.startRun(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.loop(context.Background()); err != nil {
+	if err := r.runEventLoop(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	r.pool.close()
 	n := r.replica.Ledger.Counts()
-	alone := r.ahead != nil && !r.codec.Ordered() // a refused update, which takes none along
+	alone := r.pipelines != nil && !r.codec.Ordered() // a refused update, which takes none along
 	if damaged == 0 || n.Refused == 0 || r.replica.Journal.Returned <= n.Refused && !alone ||
 		aggregate.Policies.NameOf(cfg.Aggregate.Policy) == "fedavg" && n.Late == 0 {
 		t.Fatalf("nothing went wrong in this run: %d damaged, %+v, %d taken back", damaged, n, r.replica.Journal.Returned)
@@ -198,20 +198,20 @@ func account(t *testing.T, r *run[float64], a *arrivals, client int, work []floa
 	if f := r.flights[client]; f != nil && f.state == done {
 		add(f.update.Append(nil), 1) // the outbox
 	}
-	if r.ahead != nil {
-		for _, u := range r.ahead[client].Pending {
+	if r.pipelines != nil {
+		for _, u := range r.pipelines[client].Pending {
 			add(u.Frames, 1) // nothing is left of those that the ledger has
 		}
-		if f := r.ahead[client].busy; f != nil && f.state == done {
-			vec.Add(found, f.raw) // this machine was faster than the client's
+		if f := r.pipelines[client].activeRound; f != nil && f.state == done {
+			vec.Add(found, f.rawUpdate) // this machine was faster than the client's
 		}
 	}
 	var m *compress.Memory[float64]
 	switch f := r.flights[client]; {
 	case f != nil:
 		m = f.memory
-	case r.ahead != nil:
-		m = r.ahead[client].Memory
+	case r.pipelines != nil:
+		m = r.pipelines[client].Memory
 	default:
 		m = r.memories.Take(uint32(client))
 	}

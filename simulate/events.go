@@ -3,13 +3,13 @@ package simulate
 // Kinds of events. Events at the same time are handled in this order, then by client. Ticks come
 // last, so that an arrival at the end of a window belongs to it.
 const (
-	dropped  = iota // the client vanishes in the middle of its round
-	returned        // a client that vanished is back
-	fetched         // a client that works ahead holds a newer version
-	computed        // the local work is done, the update goes out
-	arrived         // the update is at the coordinator
-	asked           // the coordinator sends a client the newest version
-	awaited         // the ledger asks a client that works ahead for its next round
+	eventDropout        = iota // the client drops out in the middle of its round
+	eventReconnect             // a client that dropped out reconnects
+	eventDownloadDone          // a pipelined client has downloaded a newer version
+	eventTrainingDone          // local training is done and the upload starts
+	eventUpdateArrived         // the update reaches the coordinator
+	eventModelRequested        // the coordinator sends a client the newest version
+	eventRoundAwaited          // the ledger asks a pipelined client for its next round
 )
 
 type event struct {
@@ -34,11 +34,11 @@ type heap[E interface{ before(E) bool }] []E
 
 func (h *heap[E]) push(e E) {
 	*h = append(*h, e)
-	h.rise(len(*h)-1, e)
+	h.siftUp(len(*h)-1, e)
 }
 
-// rise puts e at i or at one of the places above it.
-func (h heap[E]) rise(i int, e E) {
+// siftUp places e at index i or at one of its ancestors, restoring the heap order.
+func (h heap[E]) siftUp(i int, e E) {
 	for i > 0 {
 		parent := (i - 1) / 2
 		if !e.before(h[parent]) {
@@ -77,6 +77,6 @@ func (h *heap[E]) remove(i int) E {
 		s[i] = s[child]
 		i = child
 	}
-	s.rise(i, last)
+	s.siftUp(i, last)
 	return removed
 }

@@ -59,7 +59,7 @@ func TestTheRunGoesOnWithoutAClientThatFails(t *testing.T) {
 			cfg := load(t, "small.yaml", append(policy, "clients.dropout=0")...)
 			run := func(ctx context.Context, r *rows, opt Options) (Result, error) {
 				opt.Rows = r
-				return start(ctx, cfg, opt, faulty{opened(t, cfg), fails})
+				return runProblem(ctx, cfg, opt, faulty{opened(t, cfg), fails})
 			}
 			whole := &rows{}
 			want, err := run(t.Context(), whole, Options{})
@@ -104,7 +104,7 @@ func TestTheRunGoesOnWithoutAClientThatFails(t *testing.T) {
 func TestTheRunEndsIfEverybodyFails(t *testing.T) {
 	for name, fault := range map[string]error{"an error": errors.New("KeyError: 'y'"), "no number": errNotFinite} {
 		cfg, rounds := load(t, "small.yaml"), make(chan struct{}, 1000)
-		_, err := start(t.Context(), cfg, Options{}, faulty{opened(t, cfg), func(int, uint64) error {
+		_, err := runProblem(t.Context(), cfg, Options{}, faulty{opened(t, cfg), func(int, uint64) error {
 			rounds <- struct{}{}
 			return fault
 		}})

@@ -48,22 +48,22 @@ func settled(t *testing.T, cfg config.Config) (x []float64, damaged int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opt := Options{forges: func(client uint32, seq uint64, update []byte) []byte {
+	opt := Options{tamperUpdate: func(client uint32, seq uint64, update []byte) []byte {
 		if fleet.Round(0, client, seq)%7 == 0 {
 			damaged++
 			update[len(update)-1] ^= 1
 		}
 		return update
 	}}
-	r, err := prepare(context.Background(), cfg, opt, opened.(problem.Problem[float64]))
+	r, err := newRun(context.Background(), cfg, opt, opened.(problem.Problem[float64]))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
-	if err := r.launch(); err != nil {
+	if err := r.startRun(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.loop(context.Background()); err != nil {
+	if err := r.runEventLoop(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	r.pool.close()

@@ -48,16 +48,16 @@ func observe(t *testing.T, sets []string, every float64, see func(x []float32)) 
 	t.Helper()
 	cfg := configured(t, sets)
 	o := &observer{every: every, see: see}
-	r, err := prepare(context.Background(), cfg, Options{Rows: o}, opened(t, cfg))
+	r, err := newRun(context.Background(), cfg, Options{Rows: o}, opened(t, cfg))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
 	o.run = r
-	if err := r.launch(); err != nil {
+	if err := r.startRun(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.loop(context.Background()); err != nil {
+	if err := r.runEventLoop(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	o.until(time.Duration(cfg.Stop.Time).Seconds())

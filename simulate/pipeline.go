@@ -11,233 +11,236 @@ import (
 	"weir/vec"
 )
 
-// pipeline is a client that starts its next round as soon as it has sent the last, from the newest
-// version that it holds. The ledger waits for one round of a client at a time. So an update that
-// arrives early waits at the coordinator.
+// pipeline is a client that overlaps training with communication: it starts its next round as soon
+// as it has sent the last one, from the newest version that it holds. The ledger accepts one round
+// per client at a time, so an update that arrives early waits at the coordinator.
 //
 // Downloads run in the background, one at a time. Updates are sent one after another.
 type pipeline[T vec.Float] struct {
 	client.Client[T]
-	busy *flight[T]
-	out  []*flight[T] // finished rounds whose updates the ledger has not received, oldest first
+	activeRound *flight[T]
+	outbox      []*flight[T] // finished rounds whose updates the ledger has not received, oldest first
 
-	held       *ledger.Version[T]
-	before     *ledger.Version[T] // the version held before, where rounds start from predictions
-	fetching   *ledger.Version[T] // the version that is being downloaded
-	next       *ledger.Assignment // assigned during the download; its base is fetched next
-	downloaded int                // bytes, since the last round began
+	currentVersion     *ledger.Version[T]
+	previousVersion    *ledger.Version[T] // the previously held version, used if local.start is predicted
+	downloadingVersion *ledger.Version[T] // the version that is being downloaded
+	nextAssignment     *ledger.Assignment // assignment received during a download; its base is fetched next
+	downloadedBytes    int                // bytes downloaded since the last round began
 
-	free    int64 // when the client last finished computing, or got its first assignment
-	network int64 // until when the network kept the client from computing
-	link    int64 // when its last update had left
+	idleSince      int64 // time when the client last finished computing, or got its first assignment
+	blockedUntil   int64 // time until which the network keeps the client from computing
+	uplinkFreeTime int64 // time when the last update has left the uplink
 }
 
 func (r *run[T]) newClient(id uint32) client.Client[T] {
 	return client.Client[T]{Codec: r.codec, Pipeline: r.config.Local.Pipeline, Memory: r.memories.Take(id)}
 }
 
-func (r *run[T]) predicts() bool { return r.config.Local.Start == "predicted" }
+func (r *run[T]) startsFromPrediction() bool { return r.config.Local.Start == "predicted" }
 
-// await records that the ledger waits for a round, downloads its base, and delivers an update that
-// is already there.
-func (r *run[T]) await(a ledger.Assignment) {
-	p := r.ahead[a.Client]
+// awaitRound records that the ledger expects a round from a pipelined client. It downloads the
+// round's base, and schedules delivery of an update that has already arrived.
+func (r *run[T]) awaitRound(a ledger.Assignment) {
+	p := r.pipelines[a.Client]
 	p.Learn(protocol.Note{Seq: a.Seq, Base: a.Base, Awaited: true})
-	r.events.push(event{r.now, awaited, a.Client})
-	if p.fetching != nil {
-		p.next = &a
+	r.events.push(event{r.now, eventRoundAwaited, a.Client})
+	if p.downloadingVersion != nil {
+		p.nextAssignment = &a
 		return
 	}
-	r.fetch(a)
+	r.startDownload(a)
 }
 
-// fetch starts a download of the newest version, unless the client holds it.
-func (r *run[T]) fetch(a ledger.Assignment) {
-	p := r.ahead[a.Client]
-	p.next = nil
-	if a.Base = r.replica.Model.Newest().Number; p.held != nil && p.held.Number == a.Base {
+// startDownload starts downloading the newest version, unless the client already holds it.
+func (r *run[T]) startDownload(a ledger.Assignment) {
+	p := r.pipelines[a.Client]
+	p.nextAssignment = nil
+	if a.Base = r.replica.Model.Newest().Number; p.currentVersion != nil && p.currentVersion.Number == a.Base {
 		return
 	}
-	bytes := r.download(a.Client, a.Base)
-	p.fetching = r.replica.Model.Hold(r.replica.Model.Newest())
-	p.downloaded += bytes
+	bytes := r.recordDownload(a.Client, a.Base)
+	p.downloadingVersion = r.replica.Model.Hold(r.replica.Model.Newest())
+	p.downloadedBytes += bytes
 	r.replica.Journal.Downloaded(bytes)
 	took := r.fleet.Through(a.Client, r.now, r.now+r.fleet.Down(a.Client, a.Seq, bytes)) - r.now
 	r.replica.Journal.Communicated(took)
-	if p.held == nil {
-		p.free, p.network = r.now, r.now+took
+	if p.currentVersion == nil {
+		p.idleSince, p.blockedUntil = r.now, r.now+took
 	}
-	r.events.push(event{r.now + took, fetched, a.Client})
+	r.events.push(event{r.now + took, eventDownloadDone, a.Client})
 }
 
-// fetched ends a download.
-func (r *run[T]) fetched(id uint32) {
-	p := r.ahead[id]
-	old := p.held
-	if r.predicts() {
-		old, p.before = p.before, p.held
+// finishDownload makes the downloaded version the client's current one.
+func (r *run[T]) finishDownload(id uint32) {
+	p := r.pipelines[id]
+	old := p.currentVersion
+	if r.startsFromPrediction() {
+		old, p.previousVersion = p.previousVersion, p.currentVersion
 	}
 	if old != nil {
 		r.replica.Model.Release(old)
 	}
-	p.held, p.fetching = p.fetching, nil
-	if p.next != nil {
-		r.fetch(*p.next)
+	p.currentVersion, p.downloadingVersion = p.downloadingVersion, nil
+	if p.nextAssignment != nil {
+		r.startDownload(*p.nextAssignment)
 	}
-	r.begin(id)
+	r.startPipelinedRound(id)
 }
 
-// begin starts the client's next round if it holds a version and may work.
-func (r *run[T]) begin(id uint32) {
-	p := r.ahead[id]
-	if p.held == nil {
+// startPipelinedRound starts the client's next round if it holds a version and its pipeline has space.
+func (r *run[T]) startPipelinedRound(id uint32) {
+	p := r.pipelines[id]
+	if p.currentVersion == nil {
 		return
 	}
 	seq, ok := p.Begin()
 	if !ok {
 		return
 	}
-	r.replica.Journal.Spent(0, r.blocked(p))
+	r.replica.Journal.Spent(0, r.networkWaitTime(p))
 	f := &flight[T]{
-		client: id, seq: seq, base: r.replica.Model.Hold(p.held), raw: make([]T, r.replica.Problem.Dim),
-		round:    r.round(id, seq, p.held.Number),
-		assigned: p.free, started: r.now, finished: r.now + r.fleet.Compute(id, seq), drops: aggregate.Never, downloaded: p.downloaded,
+		client: id, seq: seq, base: r.replica.Model.Hold(p.currentVersion), rawUpdate: make([]T, r.replica.Problem.Dim),
+		round:      r.newRound(id, seq, p.currentVersion.Number),
+		assignTime: p.idleSince, startTime: r.now, finishTime: r.now + r.fleet.Compute(id, seq),
+		dropoutTime: aggregate.Never, downloadedBytes: p.downloadedBytes,
 	}
-	if r.predicts() {
-		f.start = make([]T, len(f.raw))
-		p.Prediction(r.config.Outer.Optimiser, p.held, p.before)(f.start)
+	if r.startsFromPrediction() {
+		f.startParams = make([]T, len(f.rawUpdate))
+		p.Prediction(r.config.Outer.Optimiser, p.currentVersion, p.previousVersion)(f.startParams)
 		if r.replica.Ledger.Rules().AveragesValues() { // a predicted variance could be negative
-			copy(r.codec.Statistics(f.start), r.codec.Statistics(p.held.X))
+			copy(r.codec.Statistics(f.startParams), r.codec.Statistics(p.currentVersion.X))
 		}
 	}
-	p.busy, p.downloaded = f, 0
-	r.events.push(event{f.finished, computed, id})
+	p.activeRound, p.downloadedBytes = f, 0
+	r.events.push(event{f.finishTime, eventTrainingDone, id})
 	if r.replica.Problem.Dim > 0 {
 		r.pool.submit(f)
 	}
 }
 
-// blocked is the time for which the network has kept an idle client from computing.
-func (r *run[T]) blocked(p *pipeline[T]) int64 { return max(0, min(r.now, p.network)-p.free) }
+// networkWaitTime returns how long the network has kept an idle client from computing.
+func (r *run[T]) networkWaitTime(p *pipeline[T]) int64 {
+	return max(0, min(r.now, p.blockedUntil)-p.idleSince)
+}
 
-// made encodes a finished round, sends it, and starts the next. The event loop encodes it, since
-// returned updates must enter the client's memory first.
-func (r *run[T]) made(id uint32) error {
-	p := r.ahead[id]
-	f := p.busy
-	if err := r.collect(f); err != nil {
+// sendPipelinedUpdate encodes a finished round, sends it, and starts the next round. Encoding runs on
+// the event loop, because rejected updates must return to the client's feedback memory first.
+func (r *run[T]) sendPipelinedUpdate(id uint32) error {
+	p := r.pipelines[id]
+	f := p.activeRound
+	if err := r.collectResult(f); err != nil {
 		return err
 	}
 	f.memory = p.Memory
-	if f.fault == "" && r.predicts() {
-		p.Remember(f.seq, slices.Clone(f.raw)) // encoding may change it
+	if f.failure == "" && r.startsFromPrediction() {
+		p.Remember(f.seq, slices.Clone(f.rawUpdate)) // encoding may modify the vector
 	}
-	if f.fault == "" {
-		r.pool.main.encode(f, f.raw)
+	if f.failure == "" {
+		r.pool.loopWorkspace.encode(f, f.rawUpdate)
 	}
-	if err := r.collect(f); err != nil {
+	if err := r.collectResult(f); err != nil {
 		return err
 	}
-	f.raw, f.start = nil, nil
-	p.Made(f.pending(f.update.Seal()))
-	r.replica.Journal.Spent(f.finished-f.started, 0)
+	f.rawUpdate, f.startParams = nil, nil
+	p.Made(f.pendingUpdate(f.update.Seal()))
+	r.replica.Journal.Spent(f.finishTime-f.startTime, 0)
 	r.replica.Journal.Communicated(r.fleet.Up(id, f.seq, f.update.Size()))
-	leaves := max(r.now, p.link)
-	f.arrives = r.fleet.Through(id, leaves, leaves+r.fleet.Up(id, f.seq, f.update.Size()))
-	p.link = f.arrives - r.fleet.Up(id, f.seq, 0)
-	p.busy, p.out = nil, append(p.out, f)
-	r.events.push(event{f.arrives, arrived, id})
-	p.free, p.network = r.now, r.now
-	if first := p.out[0]; first.seq == p.Over+1 && !first.void { // nothing else keeps the client from going on
-		p.network = first.arrives
+	leaves := max(r.now, p.uplinkFreeTime)
+	f.arrivalTime = r.fleet.Through(id, leaves, leaves+r.fleet.Up(id, f.seq, f.update.Size()))
+	p.uplinkFreeTime = f.arrivalTime - r.fleet.Up(id, f.seq, 0)
+	p.activeRound, p.outbox = nil, append(p.outbox, f)
+	r.events.push(event{f.arrivalTime, eventUpdateArrived, id})
+	p.idleSince, p.blockedUntil = r.now, r.now
+	if first := p.outbox[0]; first.seq == p.Over+1 && !first.recalled { // only this upload blocks the client
+		p.blockedUntil = first.arrivalTime
 	}
-	r.begin(id)
+	r.startPipelinedRound(id)
 	return nil
 }
 
-// received records that the oldest update on the link is at the coordinator.
-func (r *run[T]) received(id uint32) error {
-	p := r.ahead[id]
-	i := slices.IndexFunc(p.out, func(f *flight[T]) bool { return !f.here })
-	f := p.out[i]
-	f.here = true
-	if f.void {
+// receivePipelinedUpdate records that the oldest update in transit has reached the coordinator.
+func (r *run[T]) receivePipelinedUpdate(id uint32) error {
+	p := r.pipelines[id]
+	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
+	f := p.outbox[i]
+	f.hasArrived = true
+	if f.recalled {
 		r.replica.Journal.BytesUp += uint64(f.update.Size())
 		r.replica.Model.Release(f.base)
-		p.out = slices.Delete(p.out, i, i+1)
+		p.outbox = slices.Delete(p.outbox, i, i+1)
 	}
-	return r.deliver(id)
+	return r.deliverAwaitedUpdate(id)
 }
 
-// deliver gives the ledger the update that it waits for, if that is at the coordinator.
-func (r *run[T]) deliver(id uint32) error {
-	p := r.ahead[id]
+// deliverAwaitedUpdate submits the update that the ledger expects, if it has reached the coordinator.
+func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
+	p := r.pipelines[id]
 	due := p.Due()
-	if due == nil || !p.out[0].here {
+	if due == nil || !p.outbox[0].hasArrived {
 		return nil
 	}
-	f := p.out[0]
-	p.out = p.out[1:]
+	f := p.outbox[0]
+	p.outbox = p.outbox[1:]
 	d, err := r.admit(f)
 	if err == nil {
-		err = r.judge(f, d)
+		err = r.recordOutcome(f, d)
 	}
 	if err != nil {
 		return err
 	}
 	if d.Verdict == ledger.Admitted {
-		due.Frames = nil // it cannot come back
+		due.Frames = nil // an admitted update never returns to the client
 	}
-	returned, err := r.conclude(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
+	returned, err := r.settleOutcome(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
 	if returned > 1 {
-		r.recall(p)
+		r.recallUpdates(p)
 	}
 	r.replica.Model.Release(f.base)
 	if err != nil {
 		return err
 	}
 	if d.Verdict != ledger.Admitted && !r.failures.Aside(id) {
-		r.begin(id)
+		r.startPipelinedRound(id)
 	}
-	if err := r.carryOut(d); err != nil {
+	if err := r.executeDecision(d); err != nil {
 		return err
 	}
-	return r.setAside(id)
+	return r.excludeIfFailing(id)
 }
 
-// recall takes back all updates that are on the link or at the coordinator: their rounds are
-// repeated.
-func (r *run[T]) recall(p *pipeline[T]) {
-	p.out = slices.DeleteFunc(p.out, func(f *flight[T]) bool {
-		f.void = true
-		if f.here {
+// recallUpdates invalidates all of a client's updates that are in transit or waiting at the
+// coordinator. Their rounds are repeated.
+func (r *run[T]) recallUpdates(p *pipeline[T]) {
+	p.outbox = slices.DeleteFunc(p.outbox, func(f *flight[T]) bool {
+		f.recalled = true
+		if f.hasArrived {
 			r.replica.Model.Release(f.base)
 		}
-		return f.here
+		return f.hasArrived
 	})
 }
 
-// committed tells clients with a pipeline which of their updates a version contains. The clients
-// continue when the ledger asks for the next update.
-func (r *run[T]) committed(c *ledger.Commit) error {
+// notifyCommitted tells pipelined clients which of their updates a version contains. The clients
+// continue when the ledger asks for their next update.
+func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
 	for _, e := range c.Updates {
 		o := protocol.Outcome{Seq: e.Seq, Verdict: ledger.Admitted, Version: c.Version}
-		if _, err := r.conclude(e.Client, &r.ahead[e.Client].Client, o); err != nil {
+		if _, err := r.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// conclude tells a client the outcome of an update, and returns how many updates went back into its
-// memory.
-func (r *run[T]) conclude(id uint32, c *client.Client[T], o protocol.Outcome) (returned int, err error) {
+// settleOutcome tells a client the outcome of an update, and returns how many updates went back
+// into the client's error feedback memory.
+func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) (returned int, err error) {
 	c.Debts = r.replica.Ledger.Rules() == ledger.FirstRules
-	c.Ordinary = o.Reason == ledger.TooLarge && r.ordinary(id) // nothing else asks
+	c.Ordinary = o.Reason == ledger.TooLarge && r.isOrdinaryClient(id) // only this reason needs the flag
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
-	r.epochs -= epoch(c.Memory)
+	r.feedbackResets -= feedbackEpoch(c.Memory)
 	s, err := c.Settle()
-	r.epochs += epoch(c.Memory)
+	r.feedbackResets += feedbackEpoch(c.Memory)
 	if s == nil {
 		return 0, err
 	}
@@ -245,8 +248,8 @@ func (r *run[T]) conclude(id uint32, c *client.Client[T], o protocol.Outcome) (r
 	return s.Returned, err
 }
 
-// epoch is the feedback epoch of a client that may have no memory yet.
-func epoch[T vec.Float](m *compress.Memory[T]) uint64 {
+// feedbackEpoch returns the feedback epoch of a memory, or 0 if the client has no memory yet.
+func feedbackEpoch[T vec.Float](m *compress.Memory[T]) uint64 {
 	if m == nil {
 		return 0
 	}

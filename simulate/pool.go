@@ -18,84 +18,84 @@ type flight[T vec.Float] struct {
 	seq    uint64
 	base   *ledger.Version[T]
 	round  problem.Round
-	memory *compress.Memory[T] // the client's; nil when it needs none
+	memory *compress.Memory[T] // the client's error feedback state; nil if it needs none
 
-	direction selection.Direction[T] // of the model up to the base; nil if no cosine is needed
-	density   float64                // that the ledger chose; 0 is as configured
+	direction selection.Direction[T] // the model's direction of movement at base; nil if no cosine is needed
+	density   float64                // sparsification density chosen by the ledger; 0 uses the config's
 
-	assigned, started, finished int64
-	drops                       int64 // when the client vanishes, or aggregate.Never
+	assignTime, startTime, finishTime int64
+	dropoutTime                       int64 // time of the client's dropout, or aggregate.Never
 
-	downloaded int // bytes that it took to hold the base
+	downloadedBytes int // bytes downloaded to obtain the base version
 
-	// Of a client that works ahead:
-	raw, start []T   // the work before it is encoded; what it starts from, nil for the base
-	arrives    int64 // at the coordinator
-	here, void bool  // it has arrived; it was recalled, and counts for nothing
+	// These fields are for pipelined clients.
+	rawUpdate, startParams []T   // the unencoded update; the starting parameters, or nil to start from base
+	arrivalTime            int64 // time of arrival at the coordinator
+	hasArrived, recalled   bool  // the update has reached the coordinator; it was recalled and is discarded
 
-	state  state               // guarded by the pool
-	cancel context.CancelFunc  // of running work
-	undo   *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
-	update compress.Update
-	delta  []T // from the pool: the work, while it is done or shared by the update
-	report problem.Report
-	stats  compress.Stats
-	cosine float64
-	err    error
-	fault  string // why the round does not count; empty if it is sound
+	state          flightState         // guarded by the pool
+	cancel         context.CancelFunc  // cancels training while it runs
+	rollbackMemory *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
+	update         compress.Update
+	delta          []T // pooled buffer for the update, held during training or while update aliases it
+	report         problem.Report
+	stats          compress.Stats
+	cosine         float64
+	err            error
+	failure        string // why the round failed; empty on success
 }
 
-type state uint8
+type flightState uint8
 
 const (
-	idle state = iota // not queued: the goroutine that waits for it does the work
+	idle flightState = iota // not queued: the goroutine that waits for the flight trains it
 	queued
 	running
 	done
 )
 
 func (f *flight[T]) before(o *flight[T]) bool {
-	if f.finished != o.finished {
-		return f.finished < o.finished
+	if f.finishTime != o.finishTime {
+		return f.finishTime < o.finishTime
 	}
 	return f.client < o.client
 }
 
-// bench is the scratch memory of one goroutine of the pool.
-type bench[T vec.Float] struct {
+// workspace holds the training and encoding buffers of one pool goroutine.
+type workspace[T vec.Float] struct {
 	operator problem.Operator[T]
 	encoder  *compress.Encoder[T]
 	rules    ledger.Rules
 }
 
-func newBench[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules ledger.Config) *bench[T] {
-	b := &bench[T]{operator: p.Operator(), encoder: c.NewEncoder(), rules: rules.Rules}
+func newWorkspace[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules ledger.Config) *workspace[T] {
+	b := &workspace[T]{operator: p.Operator(), encoder: c.NewEncoder(), rules: rules.Rules}
 	b.encoder.Uptake = rules.Uptake()
 	return b
 }
 
-// work does a flight's local work.
-func (b *bench[T]) work(ctx context.Context, f *flight[T]) (delta []T) {
+// train runs a flight's local training and returns the unencoded update.
+func (b *workspace[T]) train(ctx context.Context, f *flight[T]) (delta []T) {
 	from, delta := f.base.X, f.delta
-	if f.start != nil {
-		from = f.start
+	if f.startParams != nil {
+		from = f.startParams
 	}
-	if f.raw != nil {
-		delta = f.raw
+	if f.rawUpdate != nil {
+		delta = f.rawUpdate
 	}
 	f.report, f.err = b.operator.Work(ctx, f.round, from, delta)
 	return delta
 }
 
-// complete encodes the result of a flight, except for clients with a pipeline, which encode it
-// later.
-func (b *bench[T]) complete(f *flight[T], delta []T) {
-	if f.err == nil && f.raw == nil {
+// encodeUnlessPipelined encodes the update of a successful round. Pipelined clients encode later,
+// on the event loop.
+func (b *workspace[T]) encodeUnlessPipelined(f *flight[T], delta []T) {
+	if f.err == nil && f.rawUpdate == nil {
 		b.encode(f, delta)
 	}
 }
 
-func (b *bench[T]) encode(f *flight[T], delta []T) {
+func (b *workspace[T]) encode(f *flight[T], delta []T) {
 	f.cosine = f.direction.Cosine(delta)
 	b.encoder.Density = f.density
 	if b.rules.AveragesValues() {
@@ -105,44 +105,44 @@ func (b *bench[T]) encode(f *flight[T], delta []T) {
 	f.stats, f.err = b.encoder.Make(&f.update, id, f.memory, delta)
 }
 
-// pool computes several flights at once, soonest needed first. The event loop works too while it
-// waits.
+// pool is a worker pool that trains several flights in parallel, earliest virtual finish time first.
+// The event loop also runs tasks while it waits.
 type pool[T vec.Float] struct {
-	ctx     context.Context
-	main    *bench[T]
-	cancels bool // rounds may be cancelled
-	dim     int
+	ctx           context.Context
+	loopWorkspace *workspace[T]
+	cancellable   bool // whether rounds may be cancelled
+	dim           int
 
-	mu     sync.Mutex
-	change *sync.Cond // a flight was queued or done, parts were handed out or done, or the pool closes
-	queue  heap[*flight[T]]
-	parts  parts
-	spare  [][]T // for the work of flights, the last used last
-	closed bool
-	all    sync.WaitGroup
+	mu           sync.Mutex
+	stateChanged *sync.Cond // signalled when a flight or parallel job is queued or done, and on close
+	queue        heap[*flight[T]]
+	job          parallelJob
+	freeBuffers  [][]T // free list of update buffers, most recently used last
+	closed       bool
+	goroutines   sync.WaitGroup
 
-	// memories protects the clients' feedback memories. A goroutine that encodes an update holds it
-	// for reading until the flight is done. A checkpoint holds it for writing, so it sees each
-	// memory before its flight's update or after it. Lock it before mu.
-	memories sync.RWMutex
+	// memoriesMu protects the clients' feedback memories. A goroutine that encodes an update holds the
+	// read lock until the flight is done. A checkpoint holds the write lock, so it never sees a
+	// half-updated memory. Lock memoriesMu before mu.
+	memoriesMu sync.RWMutex
 }
 
-// parts is a job that is divided among all cores, such as an evaluation.
-type parts struct {
-	do          func(part int)
+// parallelJob is a job that is split among all cores, such as an evaluation.
+type parallelJob struct {
+	runPart     func(part int)
 	next, total int
-	left        int
+	unfinished  int
 }
 
-// newPool starts goroutines for all rounds at once but one, which is the caller's. They end with
-// close.
+// newPool returns a pool that trains the given number of rounds in parallel. It starts one goroutine
+// fewer than that, because the caller also runs tasks. The goroutines stop on close.
 func newPool[T vec.Float](
 	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], rules ledger.Config, rounds int, cancels bool,
 ) *pool[T] {
-	w := &pool[T]{ctx: ctx, main: newBench(p, c, rules), cancels: cancels, dim: c.Dim()}
-	w.change = sync.NewCond(&w.mu)
+	w := &pool[T]{ctx: ctx, loopWorkspace: newWorkspace(p, c, rules), cancellable: cancels, dim: c.Dim()}
+	w.stateChanged = sync.NewCond(&w.mu)
 	for range rounds - 1 {
-		w.all.Go(func() { w.serve(newBench(p, c, rules)) })
+		w.goroutines.Go(func() { w.runWorker(newWorkspace(p, c, rules)) })
 	}
 	return w
 }
@@ -151,32 +151,32 @@ func newPool[T vec.Float](
 func (p *pool[T]) close() {
 	p.mu.Lock()
 	p.closed = true
-	p.change.Broadcast()
+	p.stateChanged.Broadcast()
 	p.mu.Unlock()
-	p.all.Wait()
+	p.goroutines.Wait()
 }
 
-func (p *pool[T]) serve(b *bench[T]) {
+func (p *pool[T]) runWorker(b *workspace[T]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for !p.closed {
-		if !p.one(b) {
-			p.change.Wait()
+		if !p.runTaskLocked(b) {
+			p.stateChanged.Wait()
 		}
 	}
 }
 
-// one does one piece of work if there is any: parts before flights, since the event loop waits for
-// all parts. It is called with the lock held, and releases it while it works.
-func (p *pool[T]) one(b *bench[T]) bool {
-	if p.parts.next < p.parts.total {
-		part, do := p.parts.next, p.parts.do
-		p.parts.next++
+// runTaskLocked runs one task and reports whether there was one. Parts of a parallel job come before
+// flights, because the event loop waits for them. The caller holds mu, which is released meanwhile.
+func (p *pool[T]) runTaskLocked(b *workspace[T]) bool {
+	if p.job.next < p.job.total {
+		part, do := p.job.next, p.job.runPart
+		p.job.next++
 		p.mu.Unlock()
 		do(part)
 		p.mu.Lock()
-		if p.parts.left--; p.parts.left == 0 {
-			p.change.Broadcast()
+		if p.job.unfinished--; p.job.unfinished == 0 {
+			p.stateChanged.Broadcast()
 		}
 		return true
 	}
@@ -185,58 +185,58 @@ func (p *pool[T]) one(b *bench[T]) bool {
 	}
 	f := p.queue.pop()
 	f.state = running
-	p.lend(f)
+	p.acquireBuffer(f)
 	ctx := p.ctx
-	if p.cancels {
+	if p.cancellable {
 		ctx, f.cancel = context.WithCancel(ctx)
 		defer f.cancel()
 	}
 	p.mu.Unlock()
-	delta := b.work(ctx, f)
-	p.memories.RLock()
-	defer p.memories.RUnlock()
-	if p.cancels && f.memory != nil {
-		f.undo = f.memory.Clone()
+	delta := b.train(ctx, f)
+	p.memoriesMu.RLock()
+	defer p.memoriesMu.RUnlock()
+	if p.cancellable && f.memory != nil {
+		f.rollbackMemory = f.memory.Clone()
 	}
-	b.complete(f, delta)
+	b.encodeUnlessPipelined(f, delta)
 	p.mu.Lock()
-	p.finish(f)
-	p.change.Broadcast()
+	p.markDone(f)
+	p.stateChanged.Broadcast()
 	return true
 }
 
-// lend gives a flight the vector that was used last, which is the most likely one to be in a cache.
-func (p *pool[T]) lend(f *flight[T]) {
-	if f.raw != nil {
+// acquireBuffer gives a flight the most recently used buffer, which is most likely still cached.
+func (p *pool[T]) acquireBuffer(f *flight[T]) {
+	if f.rawUpdate != nil {
 		return
 	}
-	if n := len(p.spare); n > 0 {
-		f.delta, p.spare = p.spare[n-1], p.spare[:n-1]
+	if n := len(p.freeBuffers); n > 0 {
+		f.delta, p.freeBuffers = p.freeBuffers[n-1], p.freeBuffers[:n-1]
 	} else {
 		f.delta = make([]T, p.dim)
 	}
 }
 
-// finish ends a flight's work.
-func (p *pool[T]) finish(f *flight[T]) {
+// markDone marks a flight's training as done, and frees its buffer unless the update aliases it.
+func (p *pool[T]) markDone(f *flight[T]) {
 	f.state = done
 	if !f.update.Shares {
-		p.reclaim(f)
+		p.releaseBufferLocked(f)
 	}
 }
 
-// reclaim takes back a flight's vector, if it has one.
-func (p *pool[T]) reclaim(f *flight[T]) {
+// releaseBufferLocked returns a flight's buffer, if it has one, to the free list.
+func (p *pool[T]) releaseBufferLocked(f *flight[T]) {
 	if f.delta != nil {
-		p.spare, f.delta = append(p.spare, f.delta), nil
+		p.freeBuffers, f.delta = append(p.freeBuffers, f.delta), nil
 	}
 }
 
-// release ends the use of a flight's update.
-func (p *pool[T]) release(f *flight[T]) {
+// releaseBuffer frees a flight's buffer once its update is no longer needed.
+func (p *pool[T]) releaseBuffer(f *flight[T]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.reclaim(f)
+	p.releaseBufferLocked(f)
 }
 
 // isDone reports whether a flight's work is done.
@@ -251,12 +251,12 @@ func (p *pool[T]) submit(f *flight[T]) {
 	p.mu.Lock()
 	f.state = queued
 	p.queue.push(f)
-	p.change.Signal()
+	p.stateChanged.Signal()
 	p.mu.Unlock()
 }
 
-// drop ends the work of a flight whose result is not wanted.
-func (p *pool[T]) drop(f *flight[T]) {
+// cancelFlight dequeues a flight, or cancels its training and waits for the training to stop.
+func (p *pool[T]) cancelFlight(f *flight[T]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f.state == queued {
@@ -265,35 +265,35 @@ func (p *pool[T]) drop(f *flight[T]) {
 	}
 	for f.state == running {
 		f.cancel()
-		p.change.Wait()
+		p.stateChanged.Wait()
 	}
 }
 
-// wait returns when f is done, and works meanwhile.
+// wait blocks until f is done, and runs queued tasks meanwhile.
 func (p *pool[T]) wait(f *flight[T]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f.state == idle {
-		p.lend(f)
-		p.main.complete(f, p.main.work(p.ctx, f))
-		p.finish(f)
+		p.acquireBuffer(f)
+		p.loopWorkspace.encodeUnlessPipelined(f, p.loopWorkspace.train(p.ctx, f))
+		p.markDone(f)
 	}
 	for f.state != done {
-		if !p.one(p.main) {
-			p.change.Wait()
+		if !p.runTaskLocked(p.loopWorkspace) {
+			p.stateChanged.Wait()
 		}
 	}
 }
 
-// each is a problem.Each on all cores.
-func (p *pool[T]) each(total int, do func(part int)) {
+// parallelFor implements problem.Each on all cores.
+func (p *pool[T]) parallelFor(total int, do func(part int)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.parts = parts{do: do, total: total, left: total}
-	p.change.Broadcast()
-	for p.parts.left > 0 {
-		if p.parts.next == p.parts.total || !p.one(p.main) {
-			p.change.Wait()
+	p.job = parallelJob{runPart: do, total: total, unfinished: total}
+	p.stateChanged.Broadcast()
+	for p.job.unfinished > 0 {
+		if p.job.next == p.job.total || !p.runTaskLocked(p.loopWorkspace) {
+			p.stateChanged.Wait()
 		}
 	}
 }

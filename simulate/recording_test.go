@@ -79,15 +79,15 @@ func TestLogRebuildsTheRun(t *testing.T) {
 				rec.Log = ledger.AppendEntry(rec.Log, &c, update)
 				return nil
 			}}
-			r, err := prepare(context.Background(), cfg, opt, p)
+			r, err := newRun(context.Background(), cfg, opt, p)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer r.close()
-			if err := r.launch(); err != nil {
+			if err := r.startRun(); err != nil {
 				t.Fatal(err)
 			}
-			if err := r.loop(context.Background()); err != nil {
+			if err := r.runEventLoop(context.Background()); err != nil {
 				t.Fatal(err)
 			}
 			rec.Digest = (&ledger.Machine[float32]{Ledger: r.replica.Ledger, Model: r.replica.Model}).Digest()

@@ -127,7 +127,7 @@ func ringleader(t *testing.T, sets []string, every float64) descent {
 	var queue heap[event]
 	for i := range bases {
 		bases[i] = slices.Clone(x)
-		queue.push(event{machines.Compute(uint32(i), 1), computed, uint32(i)})
+		queue.push(event{machines.Compute(uint32(i), 1), eventTrainingDone, uint32(i)})
 	}
 	for {
 		e := queue.pop()
@@ -155,7 +155,7 @@ func ringleader(t *testing.T, sets []string, every float64) descent {
 			clear(served)
 		}
 		copy(bases[i], x)
-		queue.push(event{e.Time + machines.Compute(e.Client, rounds[i]+1), computed, e.Client})
+		queue.push(event{e.Time + machines.Compute(e.Client, rounds[i]+1), eventTrainingDone, e.Client})
 	}
 }
 

@@ -26,55 +26,55 @@ import (
 	"weir/vec"
 )
 
-// run is one simulation, owned by the event loop.
+// run holds the state of one simulation. Only the event loop accesses it.
 type run[T vec.Float] struct {
-	config   config.Config
-	opt      Options
-	problem  problem.Problem[T]
-	fleet    *fleet.Fleet
-	cycles   []int64 // expected, with dense transfers
-	codec    *compress.Codec[T]
-	ordinary func(client uint32) bool // problem.Description.Ordinary
-	replica  *replica.Run[T]
-	mirrors  *spill.Store[*compress.Mirror[T]] // the server's; nil if it has none by client
-	pool     *pool[T]
+	config           config.Config
+	opt              Options
+	problem          problem.Problem[T]
+	fleet            *fleet.Fleet
+	expectedCycles   []int64 // expected cycle time per client, assuming uncompressed transfers
+	codec            *compress.Codec[T]
+	isOrdinaryClient func(client uint32) bool // problem.Description.Ordinary
+	replica          *replica.Run[T]
+	mirrors          *spill.Store[*compress.Mirror[T]] // server-side copies of feedback state; nil if there are none per client
+	pool             *pool[T]
 
-	combiner problem.Combiner[T] // nil unless a program combines updates
+	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 
-	now       int64
-	events    heap[event]
-	flights   []*flight[T] // by client; nil for one that is not in flight
-	spare     []*flight[T]
-	memories  *spill.Store[*compress.Memory[T]] // the feedback state of idle clients; those at work hold their own
-	epochs    uint64                            // feedback epochs that clients have begun after their first
-	states    [][]byte                          // by client: what its next round needs; nil if no client has any
-	measured  record.States                     // those that changed since the clients evaluated the newest version; nil if they have not
-	before    []T                               // the newest version's parameters, when the direction is kept
-	direction selection.Direction[T]            // in which the model has moved
+	now                int64
+	events             heap[event]
+	flights            []*flight[T] // current round per client; nil for an idle client
+	freeFlights        []*flight[T]
+	memories           *spill.Store[*compress.Memory[T]] // error feedback state of idle clients; active clients hold their own
+	feedbackResets     uint64                            // total number of feedback resets over all clients
+	clientStates       [][]byte                          // per-client trainer state; nil if no client has any
+	statesAtEvaluation record.States                     // states replaced since clients evaluated the newest version; nil before
+	previousParams     []T                               // copy of the newest parameters, used to update direction
+	direction          selection.Direction[T]            // recent direction of the model's movement, for client selection
 
-	held []uint64 // by client: 1 + the version it holds; 0 before it holds any
+	downloadedVersions []uint64 // per client: 1 + the version that it has downloaded, or 0 for none
 
-	ahead []*pipeline[T] // by client, in a run with pipelines, which has no flights; else empty
+	pipelines []*pipeline[T] // per-client pipelines, which replace flights; empty without local.pipeline
 
 	failures client.Failures
-	refusals refusals
+	refusals refusalStreak
 
-	tally tally
-	began time.Time
-	wall  time.Duration // before the run was resumed
-	saver saver
+	counters      tally
+	startTime     time.Time
+	priorWallTime time.Duration // wall time spent before the run was resumed
+	checkpoints   checkpointTimer
 }
 
-func start[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p problem.Problem[T]) (Result, error) {
+func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p problem.Problem[T]) (Result, error) {
 	if opt.Resume {
 		from, err := openCheckpoint(opt.Checkpoint)
 		if err != nil {
 			return Result{}, err
 		}
 		defer from.file.Close() //nolint:errcheck // it was only read
-		opt.from, cfg = from, cfg.UnderRules(from.rules)
+		opt.resumeFrom, cfg = from, cfg.UnderRules(from.rules)
 	}
-	r, err := prepare(ctx, cfg, opt, p)
+	r, err := newRun(ctx, cfg, opt, p)
 	if err != nil {
 		return Result{}, err
 	}
@@ -85,24 +85,24 @@ func start[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p p
 	if opt.Opened != nil {
 		opt.Opened(p.Describe())
 	}
-	begins := !opt.Resume || opt.from.begins()
+	fromScratch := !opt.Resume || opt.resumeFrom.isHeaderOnly()
 	if opt.Resume {
-		if err := r.restore(begins); err != nil {
+		if err := r.restore(fromScratch); err != nil {
 			return Result{}, err
 		}
 	}
-	if begins {
-		err = r.launch()
+	if fromScratch {
+		err = r.startRun()
 	}
 	if err == nil {
-		err = r.loop(ctx)
+		err = r.runEventLoop(ctx)
 	}
 	switch {
 	case err == nil:
-		r.leave()
-		err = r.finish()
+		r.ensureResumable()
+		err = r.evaluateFinalModel()
 	case errors.Is(err, context.Canceled):
-		r.checkpoint()
+		r.tryCheckpoint()
 	}
 	result := r.result(err)
 	if rest := r.replica.Journal.Flush(); rest != nil && !errors.Is(err, rest) {
@@ -111,9 +111,9 @@ func start[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p p
 	return result, err
 }
 
-// close ends the pool and removes the clients' vectors.
+// close stops the worker pool and the aggregation program, and deletes the spill files.
 func (r *run[T]) close() {
-	r.saver.stop()
+	r.checkpoints.stop()
 	r.pool.close()
 	r.closeCombiner()
 	r.memories.Close()
@@ -122,7 +122,7 @@ func (r *run[T]) close() {
 	}
 }
 
-func prepare[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p problem.Problem[T]) (*run[T], error) {
+func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p problem.Problem[T]) (*run[T], error) {
 	d := p.Describe()
 	if err := cfg.Fits(d); err != nil {
 		return nil, err
@@ -142,38 +142,38 @@ func prepare[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p
 	if err != nil {
 		return nil, err
 	}
-	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, began: time.Now()}
+	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
 	if cfg.Selection.Directed() {
-		r.before = slices.Clone(m.Model.Newest().X)
+		r.previousParams = slices.Clone(m.Model.Newest().X)
 	}
-	if r.cycles, err = fleet.ExpectedCycles[T](r.fleet, cfg.Compress, d.Dim); err != nil {
+	if r.expectedCycles, err = fleet.ExpectedCycles[T](r.fleet, cfg.Compress, d.Dim); err != nil {
 		return nil, err
 	}
-	r.codec, r.ordinary = r.replica.Model.Codec(), d.Ordinary()
+	r.codec, r.isOrdinaryClient = r.replica.Model.Codec(), d.Ordinary()
 	r.openStores()
 	r.flights = make([]*flight[T], cfg.Clients.Count)
-	r.held = make([]uint64, cfg.Clients.Count)
-	r.tally.Published = []uint64{0}
+	r.downloadedVersions = make([]uint64, cfg.Clients.Count)
+	r.counters.Published = []uint64{0}
 	if cfg.Local.Pipeline > 0 {
 		for i := range cfg.Clients.Count {
-			r.ahead = append(r.ahead, &pipeline[T]{Client: r.newClient(uint32(i))})
+			r.pipelines = append(r.pipelines, &pipeline[T]{Client: r.newClient(uint32(i))})
 		}
 	}
 	r.pool = newPool(ctx, p, r.codec, rules, cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
 	return r, nil
 }
 
-// openStores opens the stores of the clients' vectors. If the server has vectors too, both have
-// half of the budget.
+// openStores opens the spill stores for per-client vectors. If the server also keeps a vector per
+// client, each of the two stores gets half of the memory budget.
 func (r *run[T]) openStores() {
 	warned := r.opt.Warn == nil
 	c := spill.Config{Budget: int64(r.config.Compress.Budget()), Warn: func(err error) {
 		if !warned {
 			warned = true
-			r.opt.Warn(fmt.Errorf("the clients' vectors stay in memory, beyond compress.budget: %w", err))
+			r.opt.Warn(fmt.Errorf("cannot spill to disk, so the clients' vectors stay in memory, beyond compress.budget: %w", err))
 		}
 	}}
-	if r.opt.Checkpoint != "" { // there is room for all vectors, or no checkpoint; the system's folder may be in memory
+	if r.opt.Checkpoint != "" { // a disk that holds checkpoints has space for all vectors; the temp folder may be in RAM
 		c.Dir = filepath.Dir(r.opt.Checkpoint)
 	}
 	if r.codec.Mirrored() {
@@ -184,8 +184,8 @@ func (r *run[T]) openStores() {
 	r.memories = spill.New(c, r.newMemory, r.codec.RestoreMemory)
 }
 
-// newMemory returns the feedback state of a new client; nil if it needs none before an update comes
-// back.
+// newMemory returns the error feedback state of a new client. Without error feedback it returns
+// nil: such a client needs no state until one of its updates is rejected.
 func (r *run[T]) newMemory() *compress.Memory[T] {
 	if r.config.Compress.Feedback == (compress.None{}) {
 		return nil
@@ -193,51 +193,51 @@ func (r *run[T]) newMemory() *compress.Memory[T] {
 	return r.codec.NewMemory(0)
 }
 
-// launch evaluates the initial model, registers all clients and starts the run.
-func (r *run[T]) launch() error {
-	if _, err := r.version(nil); err != nil {
+// startRun evaluates the initial model, registers all clients and starts the run.
+func (r *run[T]) startRun() error {
+	if _, err := r.recordVersion(nil); err != nil {
 		return err
 	}
 	for i := range r.flights {
-		if err := r.tell(r.registration(uint32(i))); err != nil {
+		if err := r.applyAndExecute(r.registerCommand(uint32(i))); err != nil {
 			return err
 		}
 	}
-	return r.tell(ledger.Command{Kind: ledger.Start})
+	return r.applyAndExecute(ledger.Command{Kind: ledger.Start})
 }
 
-func (r *run[T]) registration(client uint32) ledger.Command {
+func (r *run[T]) registerCommand(client uint32) ledger.Command {
 	return ledger.Command{
 		Kind: ledger.Register, Time: r.now, Client: client,
-		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.cycles[client],
+		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.expectedCycles[client],
 	}
 }
 
-// loop handles events in virtual time until the ledger stops the run.
-func (r *run[T]) loop(ctx context.Context) error {
-	r.saver.wait(r.config.Checkpoint.Every.Time, 0)
+// runEventLoop handles events in virtual time until the ledger stops the run.
+func (r *run[T]) runEventLoop(ctx context.Context) error {
+	r.checkpoints.schedule(r.config.Checkpoint.Every.Time, 0)
 	for steps := 0; r.replica.Ledger.Stopped() == ""; steps++ {
 		if steps%64 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if r.saver.due.Load() || r.opt.saveEvery > 0 && steps%r.opt.saveEvery == 0 {
-			r.checkpoint()
+		if r.checkpoints.due.Load() || r.opt.eventsPerCheckpoint > 0 && steps%r.opt.eventsPerCheckpoint == 0 {
+			r.tryCheckpoint()
 		}
-		r.tally.Events++
+		r.counters.Events++
 		var err error
 		switch due := r.replica.Ledger.Due(); {
 		case len(r.events) > 0 && r.events[0].Time <= due:
 			e := r.events.pop()
 			r.now = e.Time
-			if err = r.handle(e); errors.Is(err, context.Canceled) { // it comes again when the run is resumed
+			if err = r.handleEvent(e); errors.Is(err, context.Canceled) { // requeue the event for a resumed run
 				r.events.push(e)
-				r.tally.Events--
+				r.counters.Events--
 			}
 		case due == aggregate.Never:
-			err = r.deserted()
+			err = r.stalledError()
 		default:
 			r.now = due
-			err = r.tell(ledger.Command{Kind: ledger.Tick, Time: r.now})
+			err = r.applyAndExecute(ledger.Command{Kind: ledger.Tick, Time: r.now})
 		}
 		if err != nil {
 			return err
@@ -246,7 +246,7 @@ func (r *run[T]) loop(ctx context.Context) error {
 	return nil
 }
 
-// apply logs a command and applies it to the machine.
+// apply logs a command and applies it to the replicated state machine.
 func (r *run[T]) apply(c ledger.Command, update []byte) (*ledger.Decision, error) {
 	if r.opt.Log != nil {
 		if err := r.opt.Log(c, update); err != nil {
@@ -256,200 +256,201 @@ func (r *run[T]) apply(c ledger.Command, update []byte) (*ledger.Decision, error
 	return r.replica.Decide(c, update), nil
 }
 
-// decide is apply for an admit. The update becomes bytes only where somebody needs them.
-func (r *run[T]) decide(c ledger.Command, update *compress.Update) (*ledger.Decision, error) {
-	if r.opt.Log == nil && r.opt.forges == nil {
+// applyAdmit is apply for an Admit command. It serialises the update only if Options.Log or a test
+// hook needs the bytes.
+func (r *run[T]) applyAdmit(c ledger.Command, update *compress.Update) (*ledger.Decision, error) {
+	if r.opt.Log == nil && r.opt.tamperUpdate == nil {
 		return r.replica.Admit(c, update.Frames), nil
 	}
 	sent := update.Append(nil)
-	if r.opt.forges != nil {
-		sent = r.opt.forges(c.Client, c.Seq, sent)
+	if r.opt.tamperUpdate != nil {
+		sent = r.opt.tamperUpdate(c.Client, c.Seq, sent)
 	}
 	return r.apply(c, sent)
 }
 
-// tell applies a command without an update and carries out the decision.
-func (r *run[T]) tell(c ledger.Command) error {
+// applyAndExecute applies a command that carries no update, and executes the resulting decision.
+func (r *run[T]) applyAndExecute(c ledger.Command) error {
 	d, err := r.apply(c, nil)
 	if err != nil {
 		return err
 	}
-	return r.carryOut(d)
+	return r.executeDecision(d)
 }
 
-func (r *run[T]) handle(e event) error {
-	if r.ahead != nil && r.failures.Aside(e.Client) {
-		return nil // what it did ahead counts for nothing
+func (r *run[T]) handleEvent(e event) error {
+	if r.pipelines != nil && r.failures.Aside(e.Client) {
+		return nil // the client is excluded, so its pipelined work is discarded
 	}
 	switch e.Kind {
-	case dropped:
+	case eventDropout:
 		f := r.flights[e.Client]
-		sent := f.drops >= f.finished // the update was on its way
+		sent := f.dropoutTime >= f.finishTime // the upload had already started
 		if sent {
-			if err := r.collect(f); err != nil {
+			if err := r.collectResult(f); err != nil {
 				return err
 			}
 		}
-		r.abort(f)
+		r.recordAbortedTime(f)
 		if sent {
-			if err := r.takeBack(f, protocol.Outcome{Seq: f.seq, Verdict: ledger.Refused}); err != nil {
+			if err := r.returnUpdate(f, protocol.Outcome{Seq: f.seq, Verdict: ledger.Refused}); err != nil {
 				return err
 			}
 		}
-		r.end(f)
+		r.releaseFlight(f)
 		random := fleet.Return(r.config.Seed, e.Client, f.seq)
 		away := random.ExpFloat64() * float64(r.config.Clients.Away)
 		if r.fleet.Expires(e.Client, r.now, protocol.Lease) == r.now {
-			away = 0 // it returns when the outage ends
+			away = 0 // the client returns as soon as the outage ends
 		}
-		r.events.push(event{r.fleet.Through(e.Client, r.now, r.now+max(1, int64(away))), returned, e.Client})
-		return r.tell(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
-	case returned:
-		return r.tell(r.registration(e.Client))
-	case asked:
-		r.serve(r.flights[e.Client])
+		r.events.push(event{r.fleet.Through(e.Client, r.now, r.now+max(1, int64(away))), eventReconnect, e.Client})
+		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
+	case eventReconnect:
+		return r.applyAndExecute(r.registerCommand(e.Client))
+	case eventModelRequested:
+		r.sendModel(r.flights[e.Client])
 		return nil
-	case fetched:
-		r.fetched(e.Client)
+	case eventDownloadDone:
+		r.finishDownload(e.Client)
 		return nil
-	case awaited:
-		r.begin(e.Client)
-		return r.deliver(e.Client)
-	case computed:
-		if r.ahead != nil {
-			return r.made(e.Client)
+	case eventRoundAwaited:
+		r.startPipelinedRound(e.Client)
+		return r.deliverAwaitedUpdate(e.Client)
+	case eventTrainingDone:
+		if r.pipelines != nil {
+			return r.sendPipelinedUpdate(e.Client)
 		}
 		f := r.flights[e.Client]
-		if err := r.collect(f); err != nil {
+		if err := r.collectResult(f); err != nil {
 			return err
 		}
-		at, kind := r.fleet.Through(f.client, r.now, r.now+r.fleet.Up(f.client, f.seq, f.update.Size())), uint8(arrived)
-		if f.drops < at {
-			at, kind = f.drops, dropped
+		at, kind := r.fleet.Through(f.client, r.now, r.now+r.fleet.Up(f.client, f.seq, f.update.Size())), uint8(eventUpdateArrived)
+		if f.dropoutTime < at {
+			at, kind = f.dropoutTime, eventDropout
 		}
 		r.events.push(event{at, kind, e.Client})
 		return nil
 	default:
-		if r.ahead != nil {
-			return r.received(e.Client)
+		if r.pipelines != nil {
+			return r.receivePipelinedUpdate(e.Client)
 		}
-		return r.arrive(r.flights[e.Client])
+		return r.handleArrival(r.flights[e.Client])
 	}
 }
 
-// collect waits for a flight's work and checks the result. A round that failed has no update.
-func (r *run[T]) collect(f *flight[T]) error {
+// collectResult waits for a round's training and validates the result. A failed round has no update.
+func (r *run[T]) collectResult(f *flight[T]) error {
 	r.pool.wait(f)
 	var failure *problem.Failure
 	switch {
-	case f.fault != "": // it was checked before
+	case f.failure != "": // an earlier call already found the failure
 		return nil
 	case errors.As(f.err, &failure):
-		f.fault = failure.What
+		f.failure = failure.What
 	case errors.Is(f.err, compress.ErrNotFinite), f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)):
-		f.fault = notANumber
+		f.failure = nonFiniteFailure
 	case errors.Is(f.err, context.Canceled):
 		return context.Canceled
 	case f.err != nil:
 		return fmt.Errorf("client %d, round %d: %w", f.client, f.seq, f.err)
 	}
-	if f.fault != "" {
+	if f.failure != "" {
 		f.update.Copy(nil)
 		f.report = problem.Report{Unmeasured: true}
 		return nil
 	}
-	if f.report.State != nil || r.states != nil {
-		return r.keep(f.client, f.report.State)
+	if f.report.State != nil || r.clientStates != nil {
+		return r.storeClientState(f.client, f.report.State)
 	}
 	return nil
 }
 
-// keep keeps what a client's next round needs.
-func (r *run[T]) keep(client uint32, state []byte) error {
-	if r.states == nil {
-		r.states = make([][]byte, len(r.flights))
+// storeClientState stores the trainer state that a client's next round needs.
+func (r *run[T]) storeClientState(client uint32, state []byte) error {
+	if r.clientStates == nil {
+		r.clientStates = make([][]byte, len(r.flights))
 	}
-	if int(client) >= len(r.states) {
-		return fmt.Errorf("there is no client %d", client)
+	if int(client) >= len(r.clientStates) {
+		return fmt.Errorf("cannot store the state of unknown client %d", client)
 	}
 	r.setState(client, state)
 	return nil
 }
 
-// arrive admits an update and ends its flight.
-func (r *run[T]) arrive(f *flight[T]) error {
-	if err := r.collect(f); err != nil {
+// handleArrival submits an arrived update to the ledger and ends its round.
+func (r *run[T]) handleArrival(f *flight[T]) error {
+	if err := r.collectResult(f); err != nil {
 		return err
 	}
-	f.arrives = r.now
-	r.replica.Journal.Spent(f.finished-f.started, f.started-f.assigned+r.now-f.finished)
+	f.arrivalTime = r.now
+	r.replica.Journal.Spent(f.finishTime-f.startTime, f.startTime-f.assignTime+r.now-f.finishTime)
 	d, err := r.admit(f)
 	if err == nil && d.Verdict != ledger.Admitted {
-		err = r.takeBack(f, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
+		err = r.returnUpdate(f, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
 	}
 	if err == nil {
-		err = r.judge(f, d)
+		err = r.recordOutcome(f, d)
 	}
 	if err != nil {
 		return err
 	}
 	id := f.client
-	r.end(f)
-	if err := r.carryOut(d); err != nil {
+	r.releaseFlight(f)
+	if err := r.executeDecision(d); err != nil {
 		return err
 	}
-	return r.setAside(id)
+	return r.excludeIfFailing(id)
 }
 
-// admit applies an update to the machine.
+// admit submits an update to the state machine and records its arrival in the journal.
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	c := ledger.Command{
 		Kind: ledger.Admit, Time: r.now, Client: f.client, Seq: f.seq, Base: f.base.Number,
 		Samples: uint64(f.report.Samples), Loss: f.report.TrainLoss(), RMS: f.report.RMS, Cosine: f.cosine, Norm: f.stats.Norm,
 		Value: f.report.Effective(),
 	}
-	if f.fault != "" {
+	if f.failure != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0
-		if f.fault != notANumber {
-			c.Why = f.fault
+		if f.failure != nonFiniteFailure {
+			c.Why = f.failure
 		}
 	}
-	d, err := r.decide(c, &f.update)
+	d, err := r.applyAdmit(c, &f.update)
 	if err != nil {
 		return nil, err
 	}
 	r.replica.Reported(&c, d, &f.report)
 	report := protocol.Report{
-		Report: f.report, Contraction: f.stats.Contraction, ErrorNorm: f.stats.ErrorNorm, Eta: f.stats.Eta, Downloaded: f.downloaded,
+		Report: f.report, Contraction: f.stats.Contraction, ErrorNorm: f.stats.ErrorNorm, Eta: f.stats.Eta, Downloaded: f.downloadedBytes,
 	}
-	at := replica.Times{Assigned: f.assigned, Started: f.started, Finished: f.finished, Arrived: f.arrives}
+	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
 	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
 }
 
-// takeBack ends the round of a client without a pipeline whose update does not count. The
-// client.Client exists only during this call: an idle client has a memory and nothing else.
-func (r *run[T]) takeBack(f *flight[T], o protocol.Outcome) error {
+// returnUpdate puts a rejected update back into the error feedback memory of a client without a
+// pipeline. The client.Client is temporary, because an idle client has no state but its memory.
+func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
 	c := client.Client[T]{Codec: r.codec, Memory: f.memory}
-	c.Made(f.pending(f.update.Append(nil)))
-	_, err := r.conclude(f.client, &c, o)
+	c.Made(f.pendingUpdate(f.update.Append(nil)))
+	_, err := r.settleOutcome(f.client, &c, o)
 	f.memory = c.Memory
 	return err
 }
 
-// end frees a flight and its base, and stores the client's memory.
-func (r *run[T]) end(f *flight[T]) {
+// releaseFlight frees a finished round and its base version, and stores the client's memory.
+func (r *run[T]) releaseFlight(f *flight[T]) {
 	if f.memory != nil {
 		r.memories.Set(f.client, f.memory)
 	}
 	r.replica.Model.Release(f.base)
-	r.pool.release(f)
+	r.pool.releaseBuffer(f)
 	r.flights[f.client] = nil
-	r.spare = append(r.spare, f)
+	r.freeFlights = append(r.freeFlights, f)
 }
 
-// carryOut carries out a decision: it starts the assigned rounds, and evaluates and records a new
-// version. Rounds start first, so that they are computed during the evaluation.
-func (r *run[T]) carryOut(d *ledger.Decision) error {
+// executeDecision starts the rounds that the ledger assigned, then evaluates and records any new
+// version. Rounds start first, so that training overlaps with the evaluation.
+func (r *run[T]) executeDecision(d *ledger.Decision) error {
 	if r.replica.Ledger.Sealed() {
 		var err error
 		if d, err = r.combine(); err != nil {
@@ -458,40 +459,40 @@ func (r *run[T]) carryOut(d *ledger.Decision) error {
 	}
 	c := d.Commit
 	if c != nil {
-		n := len(r.tally.Published)
-		r.tally.Published = append(r.tally.Published, r.tally.Published[n-1]+uint64(r.replica.Model.Newest().Bytes))
+		n := len(r.counters.Published)
+		r.counters.Published = append(r.counters.Published, r.counters.Published[n-1]+uint64(r.replica.Model.Newest().Bytes))
 	}
 	if c != nil && r.config.Selection.Directed() {
-		r.direction = r.direction.Moved(r.before, r.replica.Model.Newest().X)
-		copy(r.before, r.replica.Model.Newest().X)
+		r.direction = r.direction.Moved(r.previousParams, r.replica.Model.Newest().X)
+		copy(r.previousParams, r.replica.Model.Newest().X)
 	}
-	if c != nil && r.ahead != nil {
-		if err := r.committed(c); err != nil {
+	if c != nil && r.pipelines != nil {
+		if err := r.notifyCommitted(c); err != nil {
 			return err
 		}
 	}
 	for _, a := range d.Cancel {
-		r.cancel(a.Client)
+		r.cancelRound(a.Client)
 	}
 	for _, a := range d.Assign {
-		if r.ahead != nil {
-			r.await(a)
+		if r.pipelines != nil {
+			r.awaitRound(a)
 		} else {
-			r.depart(a)
+			r.startRound(a)
 		}
 	}
 	if c == nil {
 		return nil
 	}
-	next, err := r.version(c)
+	next, err := r.recordVersion(c)
 	if err != nil {
 		return err
 	}
 	if why := r.replica.Journal.Diverged(); why != "" {
-		return r.diverged(c.Version-1, -1, why)
+		return r.newDivergedError(c.Version-1, -1, why)
 	}
 	if d.Stopped == "diverged" {
-		return r.diverged(c.Version-1, -1, "the model is not a number")
+		return r.newDivergedError(c.Version-1, -1, "the model is not a number")
 	}
 	if next.Kind != 0 {
 		_, err = r.apply(next, nil)
@@ -499,43 +500,43 @@ func (r *run[T]) carryOut(d *ledger.Decision) error {
 	return err
 }
 
-// cancel ends a client's round as if it had not begun.
-func (r *run[T]) cancel(client uint32) {
+// cancelRound cancels a client's round and rolls the client's state back to before the round.
+func (r *run[T]) cancelRound(client uint32) {
 	f := r.flights[client]
-	r.events.remove(slices.IndexFunc(r.events, func(e event) bool { return e.Client == client })) // its only one
-	r.pool.drop(f)
-	if f.undo != nil {
-		f.memory = f.undo
+	r.events.remove(slices.IndexFunc(r.events, func(e event) bool { return e.Client == client })) // a client has at most one event
+	r.pool.cancelFlight(f)
+	if f.rollbackMemory != nil {
+		f.memory = f.rollbackMemory
 	}
-	if r.states != nil {
+	if r.clientStates != nil {
 		r.setState(client, f.round.State)
 	}
-	r.abort(f)
-	r.end(f)
+	r.recordAbortedTime(f)
+	r.releaseFlight(f)
 }
 
-// abort records the time of a flight that ends before its arrival.
-func (r *run[T]) abort(f *flight[T]) {
-	worked := max(0, min(r.now, f.finished)-f.started)
-	r.replica.Journal.Spent(worked, r.now-f.assigned-worked)
+// recordAbortedTime records the compute and waiting time of a round that ends before it arrives.
+func (r *run[T]) recordAbortedTime(f *flight[T]) {
+	worked := max(0, min(r.now, f.finishTime)-f.startTime)
+	r.replica.Journal.Spent(worked, r.now-f.assignTime-worked)
 }
 
-// evaluate evaluates a version on all cores. It is not cancelled with the run, whose state is that
-// between two events only after it.
+// evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state
+// is consistent enough for a checkpoint only once the current event has been handled in full.
 func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 	model := r.replica.Model
 	defer model.Release(model.Hold(v))
 	if r.config.Evaluate.By != "clients" {
-		return problem.Evaluate(context.Background(), r.problem, v.Number, v.X, r.pool.each)
+		return problem.Evaluate(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
 	}
 	clients := make([]problem.Validation, len(r.flights))
 	for i := range clients {
 		clients[i] = problem.Validation{Client: i, Version: v.Number}
-		if r.states != nil {
-			clients[i].State = r.states[i]
+		if r.clientStates != nil {
+			clients[i].State = r.clientStates[i]
 		}
 	}
-	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.each)
+	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.parallelFor)
 	if err != nil {
 		return nil, err
 	}

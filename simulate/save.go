@@ -11,52 +11,52 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// saver decides when the next checkpoint is due.
-type saver struct {
+// checkpointTimer decides when the next checkpoint is due.
+type checkpointTimer struct {
 	due   atomic.Bool
 	timer *time.Timer
 
-	saved  bool // there is a checkpoint of this run
-	failed bool // the last one could not be written
+	saved           bool // whether a checkpoint of this run exists
+	lastWriteFailed bool // whether the last attempt to write a checkpoint failed
 }
 
-// saveShare limits the cost of checkpoints: the next one is written after this many times the
-// duration of the last, or later.
-const saveShare = 100
+// minCheckpointIntervalFactor limits checkpoint overhead: the interval between checkpoints is at
+// least this many times the duration of the last write.
+const minCheckpointIntervalFactor = 100
 
-// wait makes a checkpoint due after every, or later if the last one took long.
-func (s *saver) wait(every config.Duration, took time.Duration) {
+// schedule makes a checkpoint due after the interval every, or later if the last write was slow.
+func (s *checkpointTimer) schedule(every config.Duration, took time.Duration) {
 	if every > 0 {
-		s.timer = time.AfterFunc(max(time.Duration(every), saveShare*took), func() { s.due.Store(true) })
+		s.timer = time.AfterFunc(max(time.Duration(every), minCheckpointIntervalFactor*took), func() { s.due.Store(true) })
 	}
 }
 
-func (s *saver) stop() {
+func (s *checkpointTimer) stop() {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
 }
 
-// checkpoint writes a checkpoint if the run has a file for it. If that fails, the last one stays.
-func (r *run[T]) checkpoint() {
-	r.saver.due.Store(false)
+// tryCheckpoint writes a checkpoint if one is configured. On failure the previous file remains.
+func (r *run[T]) tryCheckpoint() {
+	r.checkpoints.due.Store(false)
 	if r.opt.Checkpoint == "" {
 		return
 	}
 	began := time.Now()
-	err := r.save()
-	if err != nil && !r.saver.failed && r.opt.Warn != nil {
+	err := r.writeCheckpoint()
+	if err != nil && !r.checkpoints.lastWriteFailed && r.opt.Warn != nil {
 		r.opt.Warn(err)
 	}
-	r.saver.failed = err != nil
-	r.saver.wait(r.config.Checkpoint.Every.Time, time.Since(began))
+	r.checkpoints.lastWriteFailed = err != nil
+	r.checkpoints.schedule(r.config.Checkpoint.Every.Time, time.Since(began))
 }
 
-// leave makes sure that a run which has ended can go on with later limits. What the last event did
-// depends on the limits, so the run goes on from an earlier state: that of the last checkpoint or,
-// if the run was too short for one, its beginning.
-func (r *run[T]) leave() {
-	if r.opt.Checkpoint == "" || r.saver.saved {
+// ensureResumable lets a finished run be extended with later stop conditions. The effect of the
+// last event depends on those conditions, so the run resumes from an earlier state: the last
+// checkpoint or, if the run was too short to write one, the beginning.
+func (r *run[T]) ensureResumable() {
+	if r.opt.Checkpoint == "" || r.checkpoints.saved {
 		return
 	}
 	beginning := fmt.Appendf(nil, formatLine, checkpointFormat+int(r.replica.Ledger.Rules()))
@@ -65,20 +65,20 @@ func (r *run[T]) leave() {
 	}
 }
 
-// save writes a checkpoint between two events. Clients at work continue meanwhile; updates are
-// encoded once their memories are written.
-func (r *run[T]) save() error {
-	r.pool.memories.Lock()
-	release := sync.OnceFunc(r.pool.memories.Unlock)
+// writeCheckpoint writes a checkpoint between two events. Training continues meanwhile, but
+// encoding waits until the feedback memories have been written.
+func (r *run[T]) writeCheckpoint() error {
+	r.pool.memoriesMu.Lock()
+	release := sync.OnceFunc(r.pool.memoriesMu.Unlock)
 	defer release()
 	if r.opt.Sync != nil {
 		if err := r.opt.Sync(); err != nil {
 			return fmt.Errorf("writing a checkpoint: %w", err)
 		}
 	}
-	if err := atomicfile.Write(r.opt.Checkpoint, func(out io.Writer) error { return r.write(out, release) }); err != nil {
+	if err := atomicfile.Write(r.opt.Checkpoint, func(out io.Writer) error { return r.encodeCheckpoint(out, release) }); err != nil {
 		return fmt.Errorf("writing a checkpoint: %w", err)
 	}
-	r.saver.saved = true
+	r.checkpoints.saved = true
 	return nil
 }

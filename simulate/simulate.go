@@ -19,53 +19,53 @@ import (
 type Options struct {
 	Machine problem.Machine
 	Rows    replica.Rows // where versions and updates are recorded; nil records nothing
-	// Keep takes the models that the config's section checkpoint asks for. It must not keep their
-	// vectors. It may be nil.
+	// Keep receives the models that the config's checkpoint section asks to save. It must not
+	// retain their vectors. It may be nil.
 	Keep     func(record.Model, record.Kept) error
 	Opened   func(*problem.Description) // called before the first version; may be nil
 	Progress func(Progress)             // called on the event loop after every version, so it must be quick; may be nil
-	// Log is called with every command before it is applied, and with the frames of an admit:
-	// enough to replay the run. It may be nil, and must not keep the frames.
+	// Log is called before each command is applied, with the update's frames for an Admit command.
+	// That is enough to replay the run. Log may be nil, and must not retain the frames.
 	Log func(c ledger.Command, update []byte) error
-	// Checkpoint is the file for checkpoints, written every checkpoint.every and when ctx is done.
-	// It is replaced atomically. A run that has ended leaves it, so that it can go on. Empty is
-	// none.
+	// Checkpoint is the path of the checkpoint file; empty disables checkpoints. The file is replaced
+	// atomically at the interval checkpoint.every and when ctx is done. A finished run leaves the
+	// file in place, so that the run can be extended.
 	Checkpoint string
-	// Resume goes on from the checkpoint. The config may have another section stop.
+	// Resume continues the run from the checkpoint. Only the config's stop section may differ.
 	Resume bool
-	// Draw numbers repetitions of a run. They differ in everything random, except the problem with
-	// its data and initial model; 0 is the run itself.
+	// Draw is the index of a repeated trial; 0 is the original run. Trials use different random
+	// seeds, but share the problem, its data and the initial model.
 	Draw uint64
-	Sync func() error // puts the rows so far on disk, before a checkpoint relies on them; may be nil
-	Warn func(error)  // told when the disk takes no more checkpoints or vectors; the run goes on. May be nil
+	Sync func() error // flushes recorded rows to disk before a checkpoint refers to them; may be nil
+	Warn func(error)  // receives non-fatal errors, such as a failed checkpoint or spill write; may be nil
 
-	from      *saved                                                // with Resume
-	forges    func(client uint32, seq uint64, update []byte) []byte // for tests: what arrives instead of an update
-	saveEvery int                                                   // for tests: events between two checkpoints
+	resumeFrom          *checkpointReader                                     // the open checkpoint, if Resume is set
+	tamperUpdate        func(client uint32, seq uint64, update []byte) []byte // test hook: replaces an update in transit
+	eventsPerCheckpoint int                                                   // test hook: events between two checkpoints
 }
 
 // Progress is the state of a run in progress.
 type Progress struct {
 	Row  record.VersionRow // the newest version; metrics are those of the newest evaluation
-	Done float64           // fraction of the run that is over, by the nearest of its bounds; 0 when it has none
+	Done float64           // completed fraction of the run, by the nearest stop condition; 0 if there is none
 }
 
 // Result is the result of a run.
 type Result struct {
 	Summary record.Summary
-	Saved   bool // there is a checkpoint of this run
+	Saved   bool // whether a checkpoint of this run exists
 	Model   record.Model
-	States  [][]byte // by client: what its next round would need; nil if no client remembers anything
+	States  [][]byte // per-client trainer state for the next round; nil if no client has state
 }
 
 // DivergedError reports that the model or a loss is not finite, or that the loss has grown too
-// large. The result with it is valid up to the version before.
+// large. The Result returned with it is valid up to the last version before the divergence.
 type DivergedError struct {
-	Version uint64 // the last version before
-	Client  int    // whose loss or update was not finite, or -1 when it was the model
-	Why     string // of the model: which figure shows it
+	Version uint64 // the last version before the divergence
+	Client  int    // the client whose loss or update was not finite, or -1 if the model diverged
+	Why     string // which metric shows that the model diverged; used if Client is -1
 
-	next string // what to try
+	suggestion string // suggested config change
 }
 
 func (e *DivergedError) Error() string {
@@ -73,12 +73,12 @@ func (e *DivergedError) Error() string {
 	if e.Client >= 0 {
 		why = fmt.Sprintf("the loss or the update of client %d is not a number", e.Client)
 	}
-	return fmt.Sprintf("diverged after version %d: %s%s", e.Version, why, advice.After("; ", e.next))
+	return fmt.Sprintf("diverged after version %d: %s%s", e.Version, why, advice.After("; ", e.suggestion))
 }
 
-// diverged returns the error of a run that has diverged after a version.
-func (r *run[T]) diverged(version uint64, client int, why string) error {
-	return &DivergedError{Version: version, Client: client, Why: why, next: advice.Steady(r.config)}
+// newDivergedError returns the error for a run that diverged after the given version.
+func (r *run[T]) newDivergedError(version uint64, client int, why string) error {
+	return &DivergedError{Version: version, Client: client, Why: why, suggestion: advice.Steady(r.config)}
 }
 
 // ErrNothingToResume is returned when Options.Resume finds no checkpoint.
@@ -89,13 +89,13 @@ var ErrNothingToResume = errors.New("there is no checkpoint")
 // is needed to continue.
 func Run(ctx context.Context, cfg config.Config, opt Options) (Result, error) {
 	if cfg.Problem.Float64() {
-		return open[float64](ctx, cfg, opt)
+		return openAndRun[float64](ctx, cfg, opt)
 	}
-	return open[float32](ctx, cfg, opt)
+	return openAndRun[float32](ctx, cfg, opt)
 }
 
-func open[T vec.Float](ctx context.Context, cfg config.Config, opt Options) (Result, error) {
-	if opt.Resume { // the rules say how the data are read
+func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options) (Result, error) {
+	if opt.Resume { // the run's semantics version determines how the data is loaded
 		from, err := openCheckpoint(opt.Checkpoint)
 		if err != nil {
 			return Result{}, err
@@ -110,6 +110,6 @@ func open[T vec.Float](ctx context.Context, cfg config.Config, opt Options) (Res
 	if opt.Draw > 0 {
 		cfg.Seed = fleet.Redraw(cfg.Seed, opt.Draw)
 	}
-	result, err := start(ctx, cfg, opt, p)
+	result, err := runProblem(ctx, cfg, opt, p)
 	return result, errors.Join(err, problem.Close(p))
 }

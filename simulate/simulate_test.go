@@ -126,7 +126,7 @@ func TestUpdatesNeedNoBytes(t *testing.T) {
 				return result, r
 			}
 			seen := 0
-			want, wanted := run(Options{forges: func(_ uint32, _ uint64, update []byte) []byte {
+			want, wanted := run(Options{tamperUpdate: func(_ uint32, _ uint64, update []byte) []byte {
 				seen += len(update)
 				return update
 			}})
@@ -225,7 +225,7 @@ func TestCheckpointsOfARunThatGoesOn(t *testing.T) {
 				t.Fatal(err)
 			}
 			all := &rows{}
-			opt := Options{Rows: all, Checkpoint: filepath.Join(t.TempDir(), "checkpoint.bin"), saveEvery: 37}
+			opt := Options{Rows: all, Checkpoint: filepath.Join(t.TempDir(), "checkpoint.bin"), eventsPerCheckpoint: 37}
 			saving, err := Run(context.Background(), cfg, opt)
 			if err != nil || !saving.Saved {
 				t.Fatal(err, saving.Saved)
@@ -260,7 +260,7 @@ func TestCheckpointsOfARunThatGoesOn(t *testing.T) {
 // too short for a checkpoint.
 func TestGoesOnToAnotherTarget(t *testing.T) {
 	for _, every := range []int{0, 37} {
-		opt := Options{Rows: &rows{}, Checkpoint: filepath.Join(t.TempDir(), "checkpoint.bin"), saveEvery: every}
+		opt := Options{Rows: &rows{}, Checkpoint: filepath.Join(t.TempDir(), "checkpoint.bin"), eventsPerCheckpoint: every}
 		first := load(t, "small.yaml", "evaluate.every=1", "stop={versions: 10, target: {metric: loss, value: 0.001}}")
 		next := load(t, "small.yaml", "evaluate.every=1", "stop={versions: 40, target: {metric: test_accuracy, value: 0.1}}")
 		if _, err := Run(t.Context(), first, opt); err != nil {
@@ -304,7 +304,7 @@ func TestCheckpointThatCannotBeRead(t *testing.T) {
 func TestCheckpointThatIsCutShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "checkpoint.bin")
 	cfg := load(t, "small.yaml")
-	if saved, err := Run(t.Context(), cfg, Options{Checkpoint: path, saveEvery: 37}); err != nil || !saved.Saved {
+	if saved, err := Run(t.Context(), cfg, Options{Checkpoint: path, eventsPerCheckpoint: 37}); err != nil || !saved.Saved {
 		t.Fatal(err, saved.Saved)
 	}
 	whole, err := os.ReadFile(path)
@@ -317,7 +317,7 @@ func TestCheckpointThatIsCutShort(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true})
-		if !errors.Is(err, errOther) {
+		if !errors.Is(err, errTruncatedCheckpoint) {
 			t.Errorf("%d of %d bytes: %v", length, len(whole), err)
 		}
 	}

@@ -6,19 +6,19 @@ import (
 	"weir/record"
 )
 
-// setState replaces a client's state. The one with which the newest version was evaluated stays in
-// r.measured, since the run may end before the next version.
+// setState replaces a client's state. The state with which the newest version was evaluated is
+// preserved in r.statesAtEvaluation, because the run may end before the next version.
 func (r *run[T]) setState(client uint32, state []byte) {
-	if _, saved := r.measured[client]; r.measured != nil && !saved {
-		r.measured[client] = r.states[client]
+	if _, saved := r.statesAtEvaluation[client]; r.statesAtEvaluation != nil && !saved {
+		r.statesAtEvaluation[client] = r.clientStates[client]
 	}
-	r.states[client] = state
+	r.clientStates[client] = state
 }
 
 // finalStates returns the states that belong to the newest version, by client.
 func (r *run[T]) finalStates() [][]byte {
-	states := slices.Clone(r.states)
-	for client, state := range r.measured {
+	states := slices.Clone(r.clientStates)
+	for client, state := range r.statesAtEvaluation {
 		if int(client) < len(states) {
 			states[client] = nil
 			if len(state) > 0 {
@@ -29,13 +29,13 @@ func (r *run[T]) finalStates() [][]byte {
 	return states
 }
 
-// keptModel returns the newest model with the clients' present states.
-func (r *run[T]) keptModel() record.Model {
+// modelWithStates returns the newest model together with the clients' current states.
+func (r *run[T]) modelWithStates() record.Model {
 	m := r.replica.Final()
-	if r.states != nil {
+	if r.clientStates != nil {
 		m.States = record.States{}
 	}
-	for client, state := range r.states {
+	for client, state := range r.clientStates {
 		if state != nil {
 			m.States[uint32(client)] = state
 		}

@@ -19,28 +19,30 @@ func (r *run[T]) result(err error) Result {
 	case err != nil:
 		stopped = "error"
 	}
-	r.countInFlight()
-	s := r.replica.Summary(replica.End{Kind: "sim", Now: r.now, Wall: r.elapsed(), StoppedBy: stopped, Error: err, Epochs: r.epochs})
-	s.Extra = map[string]float64{"events": float64(r.tally.Events)}
-	result := Result{Summary: s, Saved: r.saver.saved, States: r.finalStates()}
+	r.recordUnfinishedTime()
+	s := r.replica.Summary(replica.End{
+		Kind: "sim", Now: r.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.feedbackResets,
+	})
+	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
+	result := Result{Summary: s, Saved: r.checkpoints.saved, States: r.finalStates()}
 	result.Model = r.replica.Final()
 	return result
 }
 
-// countInFlight adds the time of the clients that are in flight at the end.
-func (r *run[T]) countInFlight() {
-	for _, p := range r.ahead {
-		if f := p.busy; f != nil {
-			r.replica.Journal.Spent(max(0, min(r.now, f.finished)-f.started), 0)
+// recordUnfinishedTime adds the time spent on rounds that are still in progress when the run ends.
+func (r *run[T]) recordUnfinishedTime() {
+	for _, p := range r.pipelines {
+		if f := p.activeRound; f != nil {
+			r.replica.Journal.Spent(max(0, min(r.now, f.finishTime)-f.startTime), 0)
 		} else {
-			r.replica.Journal.Spent(0, r.blocked(p))
+			r.replica.Journal.Spent(0, r.networkWaitTime(p))
 		}
 	}
 	for _, f := range r.flights {
 		if f == nil {
 			continue
 		}
-		worked := max(0, min(r.now, f.finished)-f.started)
-		r.replica.Journal.Spent(worked, r.now-f.assigned-worked)
+		worked := max(0, min(r.now, f.finishTime)-f.startTime)
+		r.replica.Journal.Spent(worked, r.now-f.assignTime-worked)
 	}
 }

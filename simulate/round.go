@@ -1,0 +1,101 @@
+package simulate
+
+import (
+	"weir/aggregate"
+	"weir/fleet"
+	"weir/ledger"
+	"weir/problem"
+	"weir/protocol"
+)
+
+// This file covers a round from its assignment to the start of training, and simulates dropouts.
+
+// startRound creates the flight for an assignment and schedules the client's model download.
+func (r *run[T]) startRound(a ledger.Assignment) {
+	var f *flight[T]
+	if n := len(r.freeFlights); n > 0 {
+		f, r.freeFlights = r.freeFlights[n-1], r.freeFlights[:n-1]
+	} else {
+		f = &flight[T]{}
+	}
+	model := r.replica.Model
+	*f = flight[T]{
+		client: a.Client, seq: a.Seq, base: model.Hold(model.Newest()), update: f.update, assignTime: r.now,
+		round: r.newRound(a.Client, a.Seq, model.Newest().Number), density: a.Choice.Density, memory: r.memories.Take(a.Client),
+	}
+	r.flights[a.Client] = f
+	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
+	if after := r.fleet.Ask(a.Client, a.Seq); after > 0 {
+		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)
+		if f.dropoutTime < at {
+			at, kind = f.dropoutTime, eventDropout
+		}
+		r.events.push(event{at, kind, a.Client})
+		return
+	}
+	r.sendModel(f)
+}
+
+// sendModel sends a client the newest version, which becomes the base of its round.
+func (r *run[T]) sendModel(f *flight[T]) {
+	model := r.replica.Model
+	last := f.base
+	f.base, f.direction = model.Hold(model.Newest()), r.direction
+	model.Release(last)
+	f.round.Version = f.base.Number
+	f.downloadedBytes = r.recordDownload(f.client, f.base.Number)
+	r.replica.Journal.Downloaded(f.downloadedBytes)
+	f.startTime = r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes))
+	f.finishTime = f.startTime + r.fleet.Compute(f.client, f.seq)
+	f.dropoutTime = max(r.now, min(f.dropoutTime, r.dropoutTime(f)))
+	r.scheduleTraining(f)
+}
+
+// recordDownload notes that a client now holds base, and returns the download size in bytes: the
+// frames of all versions since the client's last one, or the full model if that is smaller.
+func (r *run[T]) recordDownload(client uint32, base uint64) int {
+	dense := r.replica.Model.Dense()
+	held := r.downloadedVersions[client]
+	r.downloadedVersions[client] = base + 1
+	if held == 0 {
+		return dense
+	}
+	return int(min(uint64(dense), r.counters.Published[base]-r.counters.Published[held-1]))
+}
+
+// newRound returns the parameters of a client's next round, which starts from the given version.
+func (r *run[T]) newRound(client uint32, seq, version uint64) problem.Round {
+	next := problem.Round{
+		Client: int(client), Number: seq, Version: version,
+		Seed: fleet.Round(r.config.Seed, client, seq), Epochs: r.fleet.Epochs(client), Steps: r.fleet.Steps(client),
+	}
+	if r.clientStates != nil {
+		next.State = r.clientStates[client]
+	}
+	return next
+}
+
+// dropoutTime returns the time at which the client drops out of this round, or aggregate.Never.
+func (r *run[T]) dropoutTime(f *flight[T]) int64 {
+	after, drops := r.fleet.Drops(r.config.Seed, f.client, f.seq)
+	if !drops {
+		return aggregate.Never
+	}
+	return f.assignTime + int64(after*float64(f.finishTime+r.fleet.Up(f.client, f.seq, 0)-f.assignTime))
+}
+
+// scheduleTraining queues a flight's training, and the event for its completion or dropout.
+func (r *run[T]) scheduleTraining(f *flight[T]) {
+	if f.dropoutTime < f.finishTime {
+		r.events.push(event{f.dropoutTime, eventDropout, f.client})
+		return
+	}
+	if r.replica.Problem.Dim > 0 { // without a model, another core would gain nothing
+		r.pool.submit(f)
+	}
+	kind := uint8(eventTrainingDone)
+	if r.fleet.FreeUp() {
+		kind = eventUpdateArrived
+	}
+	r.events.push(event{f.finishTime, kind, f.client})
+}
