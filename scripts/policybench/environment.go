@@ -15,17 +15,17 @@ import (
 	"weir/internal/json"
 )
 
-// Env is a random environment.
+// Env is a randomly generated benchmark scenario: data set, clients and hyperparameters.
 type Env struct {
 	ID, Train, Clients, AtWork, Epochs, Steps, Batch, Hidden int
 	Data, Speed, Split, Compress                             string
-	Noise, LR, Horizon                                       float64 // horizon in cycles of the median client
+	Noise, LR, Horizon                                       float64 // Horizon is the run length in cycle times of the median client
 	Seed                                                     int
 }
 
 func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
-func environment(id int) Env {
+func generateEnv(id int) Env {
 	r := rand.New(rand.NewPCG(uint64(id), 20261222))
 	e := Env{ID: id, Seed: 1 + id%7}
 	e.Data = pick(r, "mixture", "mixture", "mixture", "fashion-mnist", "fashion-mnist", "mnist")
@@ -57,27 +57,27 @@ func environment(id int) Env {
 	return e
 }
 
-const width, tests, classes = 14, 500, 10
+const imageWidth, testSamples, numClasses = 14, 500, 10
 
-// images returns n + tests images of width^2 bytes, with their labels.
+// images returns Train + testSamples images of imageWidth^2 bytes, with their labels.
 func (e Env) images(dir string) (x [][]byte, y []byte) {
 	r := rand.New(rand.NewPCG(uint64(e.ID), 7))
-	n := e.Train + tests
+	n := e.Train + testSamples
 	if e.Data != "mixture" {
-		pixels := unzip(filepath.Join(dir, e.Data, "train-images-idx3-ubyte.gz"))[16:]
-		labels := unzip(filepath.Join(dir, e.Data, "train-labels-idx1-ubyte.gz"))[8:]
+		pixels := readGzip(filepath.Join(dir, e.Data, "train-images-idx3-ubyte.gz"))[16:]
+		labels := readGzip(filepath.Join(dir, e.Data, "train-labels-idx1-ubyte.gz"))[8:]
 		for _, i := range r.Perm(len(labels))[:n] {
-			image, small := pixels[i*784:], make([]byte, width*width)
+			image, small := pixels[i*784:], make([]byte, imageWidth*imageWidth)
 			for k := range small {
-				at := k/width*56 + k%width*2
+				at := k/imageWidth*56 + k%imageWidth*2
 				small[k] = byte((int(image[at]) + int(image[at+1]) + int(image[at+28]) + int(image[at+29])) / 4)
 			}
 			x, y = append(x, small), append(y, labels[i])
 		}
 		return x, y
 	}
-	var centres [2 * classes][width * width]float64 // two for each class, in 8 directions of 196
-	basis := make([][width * width]float64, 12)
+	var centres [2 * numClasses][imageWidth * imageWidth]float64 // two cluster centres per class, in a low-dimensional subspace
+	basis := make([][imageWidth * imageWidth]float64, 12)
 	for i := range basis {
 		for j := range basis[i] {
 			basis[i][j] = r.NormFloat64()
@@ -92,8 +92,8 @@ func (e Env) images(dir string) (x [][]byte, y []byte) {
 		}
 	}
 	for range n {
-		c := r.IntN(2 * classes)
-		sample := make([]byte, width*width)
+		c := r.IntN(2 * numClasses)
+		sample := make([]byte, imageWidth*imageWidth)
 		var z [12]float64
 		for k := range z {
 			z[k] = 9 * r.NormFloat64()
@@ -107,22 +107,22 @@ func (e Env) images(dir string) (x [][]byte, y []byte) {
 		}
 		label := byte(c / 2)
 		if len(x) < e.Train && r.Float64() < e.Noise {
-			label = byte(r.IntN(classes))
+			label = byte(r.IntN(numClasses))
 		}
 		x, y = append(x, sample), append(y, label)
 	}
 	return x, y
 }
 
-var unzipped = map[string][]byte{}
+var gzipCache = map[string][]byte{}
 
-func unzip(path string) []byte {
-	if unzipped[path] == nil {
+func readGzip(path string) []byte {
+	if gzipCache[path] == nil {
 		f := must(os.Open(path))
 		defer f.Close()
-		unzipped[path] = must(io.ReadAll(must(gzip.NewReader(f))))
+		gzipCache[path] = must(io.ReadAll(must(gzip.NewReader(f))))
 	}
-	return unzipped[path]
+	return gzipCache[path]
 }
 
 func must[T any](v T, err error) T {
@@ -132,15 +132,15 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// write puts the data into a folder, and returns the settings of the environment.
-func (e Env) write(data, dir string) []string {
+// writeDataset writes the data set into dir, and returns the environment's config overrides.
+func (e Env) writeDataset(data, dir string) []string {
 	x, y := e.images(data)
 	for _, part := range []struct {
 		name     string
 		from, to int
-	}{{"train", 0, e.Train}, {"t10k", e.Train, e.Train + tests}} {
+	}{{"train", 0, e.Train}, {"t10k", e.Train, e.Train + testSamples}} {
 		var images, labels bytes.Buffer
-		must(0, binary.Write(&images, binary.BigEndian, []uint32{0x803, uint32(part.to - part.from), width, width}))
+		must(0, binary.Write(&images, binary.BigEndian, []uint32{0x803, uint32(part.to - part.from), imageWidth, imageWidth}))
 		must(0, binary.Write(&labels, binary.BigEndian, []uint32{0x801, uint32(part.to - part.from)}))
 		for i := part.from; i < part.to; i++ {
 			images.Write(x[i])
@@ -184,7 +184,7 @@ func (e Env) write(data, dir string) []string {
 		fmt.Sprintf("problem={kind: learn, dataset: 'idx:%s', model: %s, partition: %s}", dir, model, split),
 		fmt.Sprintf("clients={count: %d, concurrency: %d, speed: %s}", e.Clients, e.AtWork, e.Speed),
 		fmt.Sprintf("local={lr: %g, batch: %d, %s}", e.LR, e.Batch, work),
-		fmt.Sprintf("stop.time=%gs", e.Horizon), fmt.Sprintf("evaluate.every=%gs", e.Horizon/points), "checkpoint.every=0s",
+		fmt.Sprintf("stop.time=%gs", e.Horizon), fmt.Sprintf("evaluate.every=%gs", e.Horizon/curvePoints), "checkpoint.every=0s",
 		fmt.Sprintf("seed=%d", e.Seed),
 	}
 	if e.Compress != "" {

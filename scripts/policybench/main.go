@@ -1,6 +1,6 @@
-// Command bed compares weir's default policy with fedavg, fedbuff and fedfix in small random
-// environments, at equal virtual time. Each run appends a line of JSON to -out; runs that are there
-// already are skipped. Then it prints a table of all policies in -out:
+// Command policybench compares weir's default policy with fedavg, fedbuff and fedfix in small random
+// environments, at equal virtual time. Each run appends a line of JSON to -out, and runs that are
+// already in that file are skipped. Finally it prints a table of all policies in -out:
 //
 //	go run ./scripts/policybench -data DIR -envs 400-499 -draws 2 -out runs.jsonl
 //
@@ -8,9 +8,8 @@
 //
 //	go run ./scripts/policybench -data DIR -envs 400-499 -draws 2 -out runs.jsonl -policies default-new
 //
-// With -most 5 it fails if the default loses more than 5% of the environments by more than 5
-// points. Without the images of fashion-mnist and mnist in -data, every environment has generated
-// ones.
+// With -most 5 it fails if the default trails by more than 5 accuracy points in more than 5% of the
+// environments. If -data lacks fashion-mnist and mnist, every environment uses synthetic images.
 package main
 
 import (
@@ -26,12 +25,12 @@ import (
 )
 
 func main() {
-	data := flag.String("data", "data", "folder of fashion-mnist and mnist")
-	envs := flag.String("envs", "0-99", "environments")
-	out := flag.String("out", "runs.jsonl", "results")
-	only := flag.String("policies", "default,fedavg,fedbuff,fedfix", "default, or a kind; NAME:SET has a setting of its own")
-	draws := flag.Int("draws", 1, "repetitions")
-	most := flag.Float64("most", 100, "largest share of environments, in %, that the first of -policies may lose by more than 5 points")
+	data := flag.String("data", "data", "folder that contains the fashion-mnist and mnist data sets")
+	envs := flag.String("envs", "0-99", "range of environment ids, as FIRST-LAST")
+	out := flag.String("out", "runs.jsonl", "JSON Lines file to which results are appended")
+	policies := flag.String("policies", "default,fedavg,fedbuff,fedfix", "policies to run: default, an aggregate.kind, or NAME:KEY=VALUE")
+	draws := flag.Int("draws", 1, "number of trials per environment and policy")
+	maxLostPercent := flag.Float64("most", 100, "maximum percentage of environments in which the first policy may trail by over 5 points")
 	flag.Parse()
 	done := map[string]bool{}
 	if f, err := os.Open(*out); err == nil {
@@ -47,12 +46,12 @@ func main() {
 	var from, to int
 	must(fmt.Sscanf(*envs, "%d-%d", &from, &to))
 	for id := from; id <= to; id++ {
-		e := environment(id)
+		e := generateEnv(id)
 		if _, err := os.Stat(filepath.Join(*data, e.Data)); err != nil {
 			e.Data = "mixture"
 		}
 		var sets []string
-		for _, name := range strings.Split(*only, ",") {
+		for _, name := range strings.Split(*policies, ",") {
 			name, set, own := strings.Cut(name, ":")
 			if !own && name != "default" {
 				set = "aggregate.kind=" + name
@@ -65,27 +64,27 @@ func main() {
 					continue
 				}
 				if sets == nil {
-					dir := must(os.MkdirTemp("", "bed"))
+					dir := must(os.MkdirTemp("", "policybench"))
 					defer os.RemoveAll(dir)
-					sets = e.write(*data, dir)
+					sets = e.writeDataset(*data, dir)
 				}
 				must(w.Write(append(must(json.Marshal(e.run(sets, set, name, draw))), '\n')))
 			}
 		}
 	}
 	must(0, w.Close())
-	if lost := table(*out, strings.SplitN(strings.Split(*only, ",")[0], ":", 2)[0]); lost > *most {
-		fmt.Printf("lost by more than 5 points: %.0f%% of the environments, allowed %g%%\n", lost, *most)
+	if lost := printComparison(*out, strings.SplitN(strings.Split(*policies, ",")[0], ":", 2)[0]); lost > *maxLostPercent {
+		fmt.Printf("lost by more than 5 points: %.0f%% of the environments, allowed %g%%\n", lost, *maxLostPercent)
 		os.Exit(1)
 	}
 }
 
-// published are the policies that a default is compared with.
-var published = []string{"fedavg", "fedbuff", "fedfix"}
+// baselines are the published policies that the default is compared with.
+var baselines = []string{"fedavg", "fedbuff", "fedfix"}
 
-// fall is the largest number of points by which a curve is below both its own best so far and
-// FedAvg at the same time: what a user loses by not having chosen FedAvg.
-func fall(c, fedavg []float64) (worst float64) {
+// maxAccuracyDrop returns the largest number of points by which an accuracy curve is below both its
+// own best so far and FedAvg at the same time: what a user loses by not choosing FedAvg.
+func maxAccuracyDrop(c, fedavg []float64) (worst float64) {
 	best := 0.
 	for i, a := range c {
 		best = max(best, a)
@@ -94,9 +93,9 @@ func fall(c, fedavg []float64) (worst float64) {
 	return 100 * worst
 }
 
-// table prints how each policy compares with the best of the published ones, and returns in how
-// many percent of the environments the policy named own is more than 5 points worse.
-func table(path, own string) (lost float64) {
+// printComparison prints how each policy compares with the best baseline. It returns the percentage
+// of environments in which the policy named own is more than 5 points worse.
+func printComparison(path, own string) (lost float64) {
 	type score struct{ mean, fall, n float64 }
 	all, avg, names := map[int]map[string]*score{}, map[string][]float64{}, []string{}
 	var lines []Line
@@ -106,7 +105,7 @@ func table(path, own string) (lost float64) {
 	for s.Buffer(nil, 1<<20); s.Scan(); {
 		var l Line
 		if json.Unmarshal(s.Bytes(), &l) != nil {
-			continue // a run that was killed
+			continue // skip the partial line of a killed run
 		}
 		lines = append(lines, l)
 		if l.Policy == "fedavg" {
@@ -127,17 +126,17 @@ func table(path, own string) (lost float64) {
 		c.n++
 		c.mean += (100*l.Mean - c.mean) / c.n
 		if other := avg[fmt.Sprint(l.ID, l.Draw)]; other != nil {
-			c.fall += (fall(l.Curve, other) - c.fall) / c.n
+			c.fall += (maxAccuracyDrop(l.Curve, other) - c.fall) / c.n
 		}
 	}
-	fmt.Println("Points against the best of the other published policies; falls below both FedAvg and the own best")
+	fmt.Println("Accuracy points relative to the best other baseline | drops below both FedAvg and the policy's own best")
 	fmt.Printf("%-16s %5s %6s %5s %5s %6s | %5s %5s %6s\n", "policy", "envs", "mean", "<-1", "<-5", "worst", ">5", ">10", "worst")
 	for _, name := range names {
 		n, mean, worst, deepest := 0., 0., 0., 0.
 		var one, five, fell, deep float64
 		for _, by := range all {
 			best, known := 0., by[name] != nil
-			for _, p := range published {
+			for _, p := range baselines {
 				if by[p] == nil {
 					known = false
 				} else if p != name {

@@ -7,13 +7,13 @@ import "testing"
 func TestDefaultIsNeverTheBadChoice(t *testing.T) {
 	var sum, n float64
 	for id := range 12 {
-		e := environment(id)
+		e := generateEnv(id)
 		e.Data = "mixture"
 		if e.Clients > 60 || e.Epochs > 2 {
 			continue
 		}
-		sets, best := e.write("", t.TempDir()), 0.
-		for _, kind := range published {
+		sets, best := e.writeDataset("", t.TempDir()), 0.
+		for _, kind := range baselines {
 			best = max(best, e.run(sets, "aggregate.kind="+kind, kind, 0).Mean)
 		}
 		gap := 100 * (e.run(sets, "", "default", 0).Mean - best)
