@@ -7,7 +7,7 @@ Subclass `Trainer`, end the program with `weir.serve(MyTrainer)`, and name it in
 `weir sim` and `weir up` then start it. `weir.simulate(MyTrainer, "config.yaml")` runs the same
 trainer in this process, under a debugger or in a notebook.
 
-A training script of your own joins a run with `weir.join()`, and keeps its loop.
+An existing training script can join a run with `weir.join()` and keep its own training loop.
 """
 
 from weir.joined import Joined, join
@@ -19,6 +19,9 @@ from weir.trainer import Client, Report, Round, Run, Trainer, batches
 
 __version__ = "0.3.0.dev0"
 
+TrainResult = Report
+"""The result of one round of local training: an alias of `Report`."""
+
 __all__ = [
     "Client",
     "Joined",
@@ -26,6 +29,7 @@ __all__ = [
     "Report",
     "Round",
     "Run",
+    "TrainResult",
     "Trainer",
     "Updates",
     "batches",

@@ -1,4 +1,4 @@
-"""Models that are dicts of arrays, from trainers with `start()`."""
+"""Adapter for trainers that define `start()`, whose models are dicts of arrays."""
 
 from __future__ import annotations
 
@@ -13,13 +13,19 @@ from weir.layout import Layout
 from weir.notices import warn
 from weir.trainer import Client, Round, Trainer
 
-_MAX_ROUNDING = 0.01  # float32 loses more only of numbers above 260,000
+_MAX_ROUNDING = 0.01  # float32 rounding errors exceed this only for values above 260,000
 
 
 class ArrayModel:
-    """Hands the model to a trainer as a dict of arrays, of the types that `start()` returned."""
+    """Passes the model to a trainer as a dict of arrays, with the dtypes from `start()`."""
 
     def __init__(self, trainer: Trainer) -> None:
+        """Wraps the trainer's initial model.
+
+        Args:
+            trainer: The user's trainer.
+
+        """
         self._trainer = trainer
         # Copies, since the trainer may go on to use its own arrays.
         self._initial = {k: np.array(v) for k, v in trainer._flatten(trainer.start()).items()}
@@ -30,7 +36,7 @@ class ArrayModel:
                 )
         self._rounds = 0
         narrow = np.dtype(trainer.dtype).itemsize
-        self._wide = [n for n, a in self._initial.items() if a.dtype.itemsize > narrow]
+        self._float64_names = [n for n, a in self._initial.items() if a.dtype.itemsize > narrow]
         self._statistics = match_statistics(trainer.statistics, self._initial)
         order = sorted(self._initial, key=lambda n: n in self._statistics)  # statistics are last
         self.layout = Layout(
@@ -42,19 +48,36 @@ class ArrayModel:
         )
 
     def slot(self, vector: NDArray[Any]) -> dict[str, NDArray[Any]]:
-        """Returns the tensors in a vector of shared memory."""
+        """Returns the model's arrays as views of a vector in shared memory.
+
+        Args:
+            vector: The flat parameter vector.
+
+        """
         names = (t.name for t in self.layout.tensors)
         views = dict(zip(names, self.layout.views(vector), strict=True))
         return {name: views[name] for name in self._initial}  # in the order of start()
 
     def start(self, slot: dict[str, NDArray[Any]]) -> None:
-        """Writes the initial model."""
+        """Writes the initial model.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
         for name, view in slot.items():
             view[...] = self._initial[name]
 
     def work(self, slot: dict[str, NDArray[Any]], client: Client, round: Round) -> Any:
-        """Trains the model in the slot, and returns the trainer's report."""
-        answer = self._trainer.work(client, self._read(slot), round)
+        """Trains the model in the slot, and returns the trainer's report.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            client: The client, with its persistent state.
+            round: The settings of the round.
+
+        """
+        answer = self._trainer.work(client, self._copy_model(slot), round)
         if not isinstance(answer, tuple) or len(answer) != 2:
             raise TypeError("work returned no pair: return the new model and a weir.Report")
         model, report = answer
@@ -69,7 +92,7 @@ class ArrayModel:
                     f"work returned {name!r} with the shape {new[name].shape}: it has {view.shape}"
                 )
         self._rounds += 1
-        if self._rounds.bit_count() == 1:  # 1, 2, 4, 8, ...: rounds are not slower for it
+        if self._rounds.bit_count() == 1:  # only in rounds 1, 2, 4, 8, ..., to keep it cheap
             self._check_rounding(slot, new, round.version)
         for name, view in slot.items():
             low = self._initial[name].dtype
@@ -80,41 +103,59 @@ class ArrayModel:
         return report
 
     def evaluate(self, slot: dict[str, NDArray[Any]], **more: int) -> Any:
-        """Returns the metrics of the model in the slot."""
-        return self._trainer.evaluate(self._read(slot), **more)
+        """Returns the metrics of the model in the slot.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            **more: Keyword arguments for the trainer's `evaluate`.
+
+        """
+        return self._trainer.evaluate(self._copy_model(slot), **more)
 
     def validate(self, slot: dict[str, NDArray[Any]], client: Client) -> Any:
-        """Returns the metrics of the model in the slot on the client's data."""
-        return self._trainer.validate(client, self._read(slot))
+        """Returns the metrics of the model in the slot on the client's data.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            client: The client, with its persistent state.
+
+        """
+        return self._trainer.validate(client, self._copy_model(slot))
 
     def _check_rounding(
         self, old: dict[str, NDArray[Any]], new: dict[str, NDArray[Any]], version: int
     ) -> None:
         """Warns once if float32 is too coarse for an array of float64."""
-        for name in self._wide:
+        for name in self._float64_names:
             with np.errstate(all="ignore"):
                 lost = np.abs(new[name] - new[name].astype(old[name].dtype)).max(initial=0)
                 step = np.abs(new[name] - old[name]).max(initial=0)
-            # Small steps are to be expected near an optimum, but not at the start. A model that
-            # diverges has large steps, and another cause.
+            # Small steps are normal near an optimum, but not at the start. A diverging model has
+            # large steps, and rounding is not the cause of its trouble.
             if lost > (step / 2 if version == 0 else max(_MAX_ROUNDING, step / 1000)):
-                self._wide = []
+                self._float64_names = []
                 warn(
-                    f"{name} is float64, and travels as float32, which loses {lost:.2g} of a "
+                    f"{name} is float64, but is sent as float32, which loses {lost:.2g} of a "
                     f'change of {step:.2g}: set dtype = "float64" in the trainer, and '
                     "problem.dtype: float64"
                 )
                 return
 
-    def _read(self, slot: dict[str, NDArray[Any]]) -> Any:
-        # Copies, which the trainer may change and keep.
+    def _copy_model(self, slot: dict[str, NDArray[Any]]) -> Any:
+        # Return copies, which the trainer may modify and retain.
         return self._trainer._unflatten(
             {n: view.astype(self._initial[n].dtype) for n, view in slot.items()}
         )
 
 
 def match_statistics(patterns: Any, names: Collection[str]) -> set[str]:
-    """Returns the names that `Trainer.statistics` selects."""
+    """Returns the names that `Trainer.statistics` selects.
+
+    Args:
+        patterns: Tensor names or glob patterns.
+        names: The names of the model's tensors.
+
+    """
     if isinstance(patterns, str):
         patterns = [patterns]
     # Trainers older than this attribute may keep something else under its name.

@@ -1,4 +1,4 @@
-"""Keeps a torch module and weir's vector in step, whatever the program does to the module."""
+"""Keeps a torch module in sync with weir's parameter vector, even if the module is modified."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ Values = Mapping[str, torch.Tensor]
 
 
 class Module:
-    """A torch module whose tensors travel: trained parameters, and floating-point buffers.
+    """A torch module whose trained parameters and floating-point buffers are synchronised.
 
-    After the program has run, `follow` finds the tensors again by name, and `verify` refuses
-    changes that the saved model would lack. In runs that began under earlier rules the module
-    keeps the objects that it had at first.
+    After user code has run, `follow` looks the tensors up again by name, and `verify` rejects
+    changes that the saved model would miss. Runs with an earlier semantics version keep using the
+    original tensor objects.
     """
 
     def __init__(
@@ -39,7 +39,18 @@ class Module:
         resets: bool = True,
         stored: Stored | None = None,
     ) -> None:
-        """With `resets` every round begins with the devices and types that the module has now."""
+        """Assigns each tensor its role, and lays out the parameter vector.
+
+        Args:
+            module: The torch module.
+            buffers: Whether floating-point buffers are averaged (`mean`) or stay `local`.
+            dtype: Precision of the model vector: `float32` or `float64`.
+            statistics: Names or glob patterns of frozen tensors to average.
+            rules: The run's semantics version.
+            resets: Whether every round starts with the module's current devices and dtypes.
+            stored: Locations of the tensors in `problem.start`, if it is set.
+
+        """
         self.follows = rules >= RULES_V4
         self.index = Index(module)
         self._resets = resets
@@ -51,41 +62,60 @@ class Module:
         self.travelling = self._select("param") + self._select("mean")
         staying = [b.tensor for b in self._select("local", "reset", "constant")]
         self.start_use = load_start(module, staying, stored)
-        """What was taken from `stored`, the tensors of `problem.start`: fields for `describe`."""
+        """Which tensors were loaded from `problem.start`, as fields of the `describe` message."""
         self.layout = self._lay_out(dtype)
-        self._lent = self._find_lendable(dtype)
-        self._start = [b.own.to("cpu", copy=True) for b in self.travelling]
-        self._kept = {b: b.own.clone() for b in self._select("local", "reset")}
+        self._uses_shared_memory = self._find_shareable(dtype)
+        self._initial_tensors = [b.own.to("cpu", copy=True) for b in self.travelling]
+        self._initial_buffers = {b: b.own.clone() for b in self._select("local", "reset")}
         self.local = self._select("local")
-        """The buffers that stay with their client, and would travel otherwise."""
+        """Buffers that stay with their client instead of being averaged."""
         reset = self._select("reset")
         self._generators = [b for b in reset if b.name.endswith("/seed_generator_state")]
         self.counters = Counters([b for b in reset if self._is_counter(b)])
         self._constants = Constants(self._select("constant") if self.follows else [], resets=resets)
-        self._personal: list[Bound] = []  # constants that the trainer keeps in client.state
-        self._added: Values = {}
-        self._personal_additions: set[str] = set()
+        self._client_constants: list[Bound] = []  # constants that the trainer keeps in client.state
+        self._added_tensors: Values = {}
+        self._client_additions: set[str] = set()
 
     def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
-        """Returns the tensors in a vector of shared memory."""
+        """Returns the model's tensors as views of a vector in shared memory.
+
+        Args:
+            vector: The flat parameter vector.
+
+        """
         return [torch.from_numpy(v) for v in self.layout.views(vector)]
 
     def start(self, slot: list[torch.Tensor]) -> None:
-        """Writes the initial model."""
-        for view, tensor in zip(slot, self._start, strict=True):
+        """Writes the initial model.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
+        for view, tensor in zip(slot, self._initial_tensors, strict=True):
             view.copy_(tensor)
 
     def load(self, slot: list[torch.Tensor]) -> None:
-        """Reads the model in the slot."""
+        """Copies the model from the slot into the module.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
         for bound, view in zip(self.travelling, slot, strict=True):
             self._write(bound, view)
 
     def move(self, slot: list[torch.Tensor]) -> None:
-        """Has the module train in the slot's own memory, until the next `load` or `move`.
+        """Makes the module train directly in the slot's memory, until the next `load` or `move`.
 
         Tensors on other devices, or of another precision, are copied.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
         """
-        for bound, lent, view in zip(self.travelling, self._lent, slot, strict=True):
+        for bound, lent, view in zip(self.travelling, self._uses_shared_memory, slot, strict=True):
             if lent:
                 bound.tensor.data = view
             elif self.follows:
@@ -94,7 +124,12 @@ class Module:
                 bound.tensor.detach().copy_(view)
 
     def store(self, slot: list[torch.Tensor]) -> None:
-        """Replaces the model in the slot, from which this one was trained."""
+        """Writes the trained model into the slot that holds its starting point.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
         for bound, view in zip(self.travelling, slot, strict=True):
             if bound.tensor.data_ptr() == view.data_ptr() and view.numel():
                 continue
@@ -105,7 +140,7 @@ class Module:
             if low.itemsize >= view.dtype.itemsize:
                 view.copy_(tensor)
                 continue
-            # The module started from a rounded x, which must not count as training.
+            # Training started from rounded weights. The rounding error must not enter the update.
             trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
             if self.follows and self._roles[bound] == "mean":  # a variance stays positive
                 view.copy_(torch.where(trained == rounded, view, trained))
@@ -113,20 +148,36 @@ class Module:
                 view.add_(trained - rounded)
 
     def restore(self, values: Values) -> None:
-        """Sets the buffers that do not travel: to `values`, or else to their initial values."""
-        for bound, initial in self._kept.items():
+        """Sets the buffers that are not synchronised.
+
+        Args:
+            values: Values by name. Buffers that are not listed get their initial values.
+
+        """
+        for bound, initial in self._initial_buffers.items():
             if self.follows:
                 self._write(bound, values.get(bound.name, initial))
             else:
                 bound.tensor.detach().copy_(values.get(bound.name, initial))
 
     def seed(self, seed: int) -> None:
-        """Seeds the generators that Keras keeps in a model, so that rounds differ in Dropout."""
+        """Seeds the generators that Keras keeps in a model, so that Dropout differs by round.
+
+        Args:
+            seed: The random seed.
+
+        """
         for bound in self._generators:
             bound.tensor.detach()[0].add_(seed % 2**30)
 
     def follow(self, model: Any, *, always: bool = False) -> None:
-        """Finds the tensors by name in the model, unless it still consists of the same objects."""
+        """Rebinds the tensors by name if any object in the model has been replaced.
+
+        Args:
+            model: The torch module.
+            always: Whether to rebind in runs with an earlier semantics version too.
+
+        """
         if self.index.is_current(model):
             return
         if not (self.follows or always):
@@ -145,14 +196,19 @@ class Module:
             self._replace(bound, found[bound])
         self.index = Index(model) if replaced else index
         known = {id(b.tensor) for b in self._roles}
-        self._added = {
+        self._added_tensors = {
             path: p.tensor
             for path, p in self.index.places.items()
             if self.follows and id(p.tensor) not in known and p.is_saved
         }
 
     def continue_in(self, model: torch.nn.Module) -> None:
-        """Follows another model of the same structure, and gives it this one's weights."""
+        """Switches to another model of the same structure, and copies the weights into it.
+
+        Args:
+            model: The torch module.
+
+        """
         self.follow(self.index.model, always=True)
         before = [bound.tensor.detach() for bound in self.travelling]
         self.follow(model, always=True)
@@ -162,29 +218,34 @@ class Module:
                 bound.own.copy_(values)
 
     def verify(self, state: Any = None, *, sample: bool = True) -> None:
-        """Ends the run if a tensor has changed that neither travels nor is in the client's state.
+        """Ends the run if a tensor changed that is neither synchronised nor in client state.
 
-        Without a state, the module must be what its saved file and `setup` make together.
-        Without `sample` a write through `.data` may be found only by a later call.
+        Args:
+            state: The client's state. If None, the module must equal its saved file plus `setup`.
+            sample: Whether to compare sampled values. If False, a write through `.data` may be
+                detected only by a later call.
+
         """
         changed = self._constants.find_changed(sample=sample)
         if state is None:
-            changed += [b for b in self._personal if not self._constants.has_initial_values(b)]
+            changed += [
+                b for b in self._client_constants if not self._constants.has_initial_values(b)
+            ]
         for bound in changed:
             if not is_in_state(bound.tensor, state):
                 raise UnsupportedError(self._explain_change(bound))
         if changed:
             self._constants.release(changed)
-            self._personal += changed
-        for name, tensor in self._added.items():
-            if state is not None and name in self._personal_additions:
+            self._client_constants += changed
+        for name, tensor in self._added_tensors.items():
+            if state is not None and name in self._client_additions:
                 continue
             if not is_in_state(tensor, state):
                 raise UnsupportedError(
                     f"{name} was added to the model during the run, and would not be saved: "
                     "create it before the first round, or keep it outside the model"
                 )
-            self._personal_additions.add(name)
+            self._client_additions.add(name)
 
     def _select(self, *roles: Role) -> list[Bound]:
         return [bound for bound, role in self._roles.items() if role in roles]
@@ -208,9 +269,9 @@ class Module:
             {name: others for name, others in saved.items() if others != [name]},
         )
 
-    def _find_lendable(self, dtype: str) -> list[bool]:
-        """Returns for each travelling tensor whether it can be trained in shared memory."""
-        # Tensors that share memory would no longer do so elsewhere.
+    def _find_shareable(self, dtype: str) -> list[bool]:
+        """Returns for each synchronised tensor whether it can be trained in shared memory."""
+        # Tensors that share storage would stop sharing it if they moved to shared memory.
         storages = Counter(b.own.untyped_storage().data_ptr() for b in self.travelling)
         return [
             b.own.device.type == "cpu"
@@ -242,7 +303,7 @@ class Module:
         role, old = self._roles[bound], bound.tensor
         unsaved = role in ("reset", "constant") and not self._was_saved(bound)
         if unsaved and (not places or places[0].tensor.shape != bound.own.shape):
-            self._forget(bound)  # a cache that the module manages itself
+            self._untrack(bound)  # a cache that the module manages itself
             return
         if not places:
             raise UnsupportedError(
@@ -271,13 +332,13 @@ class Module:
     def _was_saved(self, bound: Bound) -> bool:
         return any(place.is_saved for place in bound.locate(self.index))
 
-    def _forget(self, bound: Bound) -> None:
+    def _untrack(self, bound: Bound) -> None:
         del self._roles[bound]
-        self._kept.pop(bound, None)
+        self._initial_buffers.pop(bound, None)
         self._constants.release([bound])
 
     def _explain_change(self, bound: Bound) -> str:
-        what = f"{bound.name} has changed, but does not travel and would not be saved"
+        what = f"{bound.name} has changed, but is not synchronised and would not be saved"
         if isinstance(bound.tensor, torch.nn.Parameter):
             return (
                 f"{what}: it was frozen at first. To train it later, leave requires_grad on until "
@@ -300,7 +361,7 @@ class Module:
                 self._warned = True
                 warn(
                     f"{bound.name} was replaced, and the saved model will lack its changes: this "
-                    "run keeps the rules of an earlier weir. Start a new run with the current one"
+                    "run began with an earlier weir version. Start a new run with the current one"
                 )
                 return
 

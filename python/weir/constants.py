@@ -1,7 +1,7 @@
-"""Notices changes of tensors that do not travel, such as frozen weights, without copying them.
+"""Detects changes to unsynchronised tensors, such as frozen weights, without copying them.
 
-torch counts most writes in a tensor's version, but not those through `.data`. So some checks also
-compare a sample of each tensor, and checks 1, 2, 4, 8, ... compare a checksum of all of it.
+torch counts most writes in a tensor's version counter, but not writes through `.data`. Some checks
+therefore also compare a sample of each tensor, and checks 1, 2, 4, 8, ... compare a full checksum.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import torch
 from weir.tensors import Bound
 
 _SAMPLE_SIZE = 64  # elements of a tensor
-_SAMPLE_INTERVAL = 16  # checks: samples miss the cache, which a short round would notice
+_SAMPLE_INTERVAL = 16  # in checks; sampling causes cache misses, which would slow short rounds
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}  # by size in bytes
 
 
@@ -23,46 +23,64 @@ class Constants:
     """Tensors that must keep their values, since the saved model does not have them."""
 
     def __init__(self, tensors: list[Bound], *, resets: bool) -> None:
-        """With `resets` a tensor that was moved or cast gets its own memory back."""
+        """Records the checksums of the tensors.
+
+        Args:
+            tensors: The tensors to watch.
+            resets: Whether a tensor that was moved or cast gets its original storage back.
+
+        """
         self._resets = resets
-        self._checks = 0
+        self._check_count = 0
         self._watched = [b for b in tensors if _is_plain(b.own)]
         self._checksums = {b: _checksum(b.own) for b in self._watched}
-        self._remember()
+        self._take_snapshot()
 
     def find_changed(self, *, sample: bool) -> list[Bound]:
-        """Returns the tensors with other values than at first. A move or a cast is no change.
+        """Returns the tensors whose values have changed. Moves and casts are not changes.
 
-        With `sample` this check is among those that compare samples.
+        Args:
+            sample: Whether this check must also compare sampled values.
+
         """
         if not self._watched:
             return []
-        self._checks += 1
-        marks = self._read_marks()
-        thorough = self._checks.bit_count() == 1
-        if not thorough and (sample or self._checks % _SAMPLE_INTERVAL == 0):
+        self._check_count += 1
+        marks = self._read_write_stamps()
+        thorough = self._check_count.bit_count() == 1
+        if not thorough and (sample or self._check_count % _SAMPLE_INTERVAL == 0):
             thorough = not all(torch.cat(parts).equal(before) for parts, before in self._samples)
-        if not thorough and marks == self._marks:
+        if not thorough and marks == self._write_stamps:
             return []
         changed = [
             bound
-            for bound, mark, before in zip(self._watched, marks, self._marks, strict=True)
-            if (thorough or mark != before) and not self._accept(bound)
+            for bound, mark, before in zip(self._watched, marks, self._write_stamps, strict=True)
+            if (thorough or mark != before) and not self._accept_move_or_cast(bound)
         ]
         if not changed:
-            self._remember()
+            self._take_snapshot()
         return changed
 
     def release(self, tensors: list[Bound]) -> None:
-        """Stops watching some tensors."""
+        """Stops watching some tensors.
+
+        Args:
+            tensors: The tensors that may change from now on.
+
+        """
         self._watched = [b for b in self._watched if b not in tensors]
-        self._remember()
+        self._take_snapshot()
 
     def has_initial_values(self, bound: Bound) -> bool:
-        """Returns whether a tensor, also a released one, is exactly as at first."""
+        """Returns whether a tensor, even a released one, has exactly its initial values.
+
+        Args:
+            bound: The tensor to check.
+
+        """
         return _checksum(bound.tensor) == self._checksums.get(bound)
 
-    def _accept(self, bound: Bound) -> bool:
+    def _accept_move_or_cast(self, bound: Bound) -> bool:
         """Takes note of a tensor's move or cast. Returns False if its values have changed."""
         now = bound.tensor.detach()
         if now.data_ptr() == bound.own.data_ptr():
@@ -75,11 +93,11 @@ class Constants:
             bound.own, self._checksums[bound] = now.data, _checksum(now)
         return True
 
-    def _read_marks(self) -> list[tuple[int, int]]:
+    def _read_write_stamps(self) -> list[tuple[int, int]]:
         return [(b.tensor._version, b.tensor.data_ptr()) for b in self._watched]
 
-    def _remember(self) -> None:
-        self._marks = self._read_marks()
+    def _take_snapshot(self) -> None:
+        self._write_stamps = self._read_write_stamps()
         groups: dict[Any, list[torch.Tensor]] = {}
         for bound in self._watched:
             if bound.own.is_contiguous():  # else the sample would be a copy
@@ -89,7 +107,13 @@ class Constants:
 
 
 def is_in_state(tensor: torch.Tensor, state: Any) -> bool:
-    """Returns whether a client's state has an array or a tensor with the values of this one."""
+    """Returns whether a client's state contains an array or tensor equal to `tensor`.
+
+    Args:
+        tensor: The tensor.
+        state: The client's state.
+
+    """
     values = tensor.detach().cpu()
     return any(
         other.shape == values.shape and torch.equal(other.detach().to(values), values)

@@ -15,18 +15,30 @@ _TOLERANCE = 1e-4  # relative: evaluations on a GPU differ in their last digits
 
 
 class Counters:
-    """Measures a model with the initial values of its integer buffers, as its file will give it.
+    """Evaluates a model with its integer buffers at their initial values, as in the saved model.
 
-    If training has changed some, measurements 1, 2, 4, 8, ... are repeated with the trained values.
-    Other metrics then mean that the model has learnt something that the run would lose.
+    If training has changed such buffers, evaluations 1, 2, 4, 8, ... are repeated with the trained
+    values. Different metrics then mean that the model has learnt something that the run would lose.
     """
 
     def __init__(self, buffers: list[Bound]) -> None:
+        """Records the initial values.
+
+        Args:
+            buffers: The integer buffers to watch.
+
+        """
         self._initial = {bound: bound.own.clone() for bound in buffers}
-        self._changes = 0
+        self._change_count = 0
 
     def measure(self, prepare: Callable[[], None], evaluate: Callable[[], Any]) -> Any:
-        """Returns the result of `evaluate`. `prepare` loads the model, and seeds the generators."""
+        """Returns the result of `evaluate` with the initial buffer values.
+
+        Args:
+            prepare: Loads the model and seeds the random generators.
+            evaluate: Computes the metrics.
+
+        """
 
         def attempt(values: Mapping[Bound, torch.Tensor]) -> Any:
             prepare()
@@ -36,10 +48,10 @@ class Counters:
         trained = {bound: bound.tensor.detach().clone() for bound in self._initial}
         changed = [b.name for b, t in trained.items() if not t.equal(self._initial[b].to(t))]
         result = attempt(self._initial)
-        self._changes += bool(changed)
-        if changed and self._changes.bit_count() == 1:
+        self._change_count += bool(changed)
+        if changed and self._change_count.bit_count() == 1:
             differing = _find_differences(result, attempt(trained))
-            # A metric such as a duration differs in any case.
+            # Ignore nondeterministic metrics, such as durations, which differ on every call.
             if differing and (
                 differing := differing - _find_differences(result, attempt(self._initial))
             ):
@@ -62,7 +74,7 @@ def _find_differences(a: Any, b: Any) -> set[str]:
     if isinstance(a, tuple) and isinstance(b, tuple) and a and b:
         a, b = a[0], b[0]
     if not isinstance(a, Mapping) or not isinstance(b, Mapping):
-        return set()  # the caller refuses it
+        return set()  # the caller rejects such a result
     pairs = {
         n: (float(x), float(b[n])) for n, x in a.items() if x is not None and b.get(n) is not None
     }

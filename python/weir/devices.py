@@ -13,16 +13,16 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import IO, Any
 
-# A device's `computation` is what the forward pass of one sample takes, in ms. Training takes about
-# three times as long: FedScale's own factor.
+# A device's `computation` is the time of one sample's forward pass, in ms. Training takes about
+# three times as long, which is the factor that FedScale uses.
 TRAINING = 3
 
-# The samples of the round that a machine describes. Rounds of other sizes take proportionally long.
+# Samples in the reference round of a machine profile. Other rounds scale in proportion.
 SAMPLES = 100
 
 
-class _Numbers(pickle.Unpickler):
-    """Reads traces only: other pickles may run code."""
+class _TraceUnpickler(pickle.Unpickler):
+    """An unpickler restricted to numbers, because arbitrary pickles can run code."""
 
     def find_class(self, module: str, name: str) -> Any:
         if (module.split(".")[0], name) in {("numpy", "dtype"), ("numpy", "scalar")}:
@@ -31,8 +31,13 @@ class _Numbers(pickle.Unpickler):
 
 
 def load(file: IO[bytes]) -> dict[Any, Mapping[str, Any]]:
-    """Reads a trace: a pickled dictionary with an entry for each device."""
-    trace = _Numbers(file).load()
+    """Reads a trace: a pickled dictionary with an entry for each device.
+
+    Args:
+        file: The trace, opened in binary mode.
+
+    """
+    trace = _TraceUnpickler(file).load()
     if not isinstance(trace, dict) or not trace:
         raise ValueError("not a device trace: want a dictionary with an entry for each device")
     return trace
@@ -43,6 +48,11 @@ def outages(behaviour: Mapping[str, Any], seconds: float) -> Iterator[tuple[floa
 
     The trace repeats after `finish_time`. Within it, the device is available from `active[i]` to
     `inactive[i]`.
+
+    Args:
+        behaviour: One device's entry in the availability trace.
+        seconds: Length of the run.
+
     """
     away = start = 0.0
     while start < seconds:
@@ -62,23 +72,34 @@ def machines(
     seconds: float = 86400,
     seed: int = 1,
 ) -> str:
-    """Returns the content of `clients.file` for randomly chosen devices."""
+    """Returns the content of `clients.file` for randomly chosen devices.
+
+    Args:
+        capacity: The trace of compute and link speeds, by device.
+        behaviour: The availability trace, by device; None for no outages.
+        clients: Number of devices to sample.
+        seconds: Length of the run, for which outages are generated.
+        seed: The random seed.
+
+    """
     devices = sorted(capacity)
     if clients > len(devices):
         raise ValueError(f"{clients} clients: the trace has {len(devices)} devices")
     lines = [f"seed: {seed}", "machines:"]
     chosen = random.Random(seed).sample(devices, clients)
-    habits = sorted(behaviour) if behaviour else []
+    availability_keys = sorted(behaviour) if behaviour else []
     for number, device in enumerate(chosen):
         work = TRAINING * SAMPLES * float(capacity[device]["computation"]) / 1000
         rate = f"{float(capacity[device]['communication']):.4g}kbit"
         line = f"samples: {SAMPLES}, up: {rate}, down: {rate}, rounds: [[0, {work:.4g}, 0, 0]]"
         if behaviour:
-            gone = [
+            offline = [
                 [round(a, 3), round(b, 3)]
-                for a, b in outages(behaviour[habits[number % len(habits)]], seconds)
+                for a, b in outages(
+                    behaviour[availability_keys[number % len(availability_keys)]], seconds
+                )
             ]
-            line += f", outages: {gone}"
+            line += f", outages: {offline}"
         lines.append(f"- {{{line}}}")
     return "\n".join(lines) + "\n"
 
@@ -87,7 +108,7 @@ def main() -> None:
     """Prints machines for the traces named on the command line."""
     parser = argparse.ArgumentParser(
         prog="python -m weir.devices",
-        description="Machines of clients from device traces of FedScale.",
+        description="Generate client machine profiles from FedScale device traces.",
     )
     parser.add_argument(
         "capacity",
@@ -110,7 +131,7 @@ def main() -> None:
         help="length of the run, for outages (default: a day)",
     )
     parser.add_argument(
-        "--seed", type=int, default=1, help="chooses the devices (default: %(default)s)"
+        "--seed", type=int, default=1, help="seed for sampling devices (default: %(default)s)"
     )
     given = parser.parse_args()
     try:
@@ -118,8 +139,8 @@ def main() -> None:
         sys.stdout.write(
             machines(load(given.capacity), behaviour, given.clients, given.seconds, given.seed)
         )
-    except (ValueError, KeyError, pickle.UnpicklingError) as fault:
-        sys.exit(f"weir.devices: {fault}")
+    except (ValueError, KeyError, pickle.UnpicklingError) as error:
+        sys.exit(f"weir.devices: {error}")
 
 
 if __name__ == "__main__":

@@ -12,17 +12,24 @@ from weir.joined import Joined, size
 
 
 class Callback(transformers.TrainerCallback):
-    """Exchanges the model of a `transformers.Trainer` every few steps.
+    """Exchanges the model of a `transformers.Trainer` with weir every few steps.
 
-    `options` are those of `Joined.attach`. By default a client's weight is the size of its
-    training set. The trainer must have more steps than the run needs.
+    By default a client's weight is the size of its training set. The trainer must be configured for
+    more steps than the run needs.
     """
 
     def __init__(self, run: Joined, **options: Any) -> None:
+        """Creates the callback.
+
+        Args:
+            run: The result of `weir.join()`.
+            **options: Keyword arguments for `Joined.attach`.
+
+        """
         self._run = run
         self._options = options
         self._trainer: Any = None
-        self._forget()
+        self._reset_loss()
 
     def on_train_begin(
         self,
@@ -34,56 +41,86 @@ class Callback(transformers.TrainerCallback):
         train_dataloader: Any = None,
         **_: Any,
     ) -> None:
-        """Loads the newest version. `auto_find_batch_size` calls it again, with a new optimiser."""
-        self._run._refuse_processes(args.world_size)
+        """Loads the newest version.
+
+        `auto_find_batch_size` calls this method again, with a new optimiser.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            model: The torch module.
+            optimizer: The torch optimiser.
+            train_dataloader: The training data, whose size is the client's default weight.
+            **_: Further arguments, which are ignored.
+
+        """
+        self._run._require_single_process(args.world_size)
         inner = getattr(optimizer, "optimizer", optimizer)  # accelerate wraps it
         if (trainer := _trainer()) is not self._trainer:
             self._trainer = trainer
-            self._listen(trainer)
-        inner.register_step_pre_hook(self._note)  # before the step that ends the round
+            self._wrap_training_step(trainer)
+        inner.register_step_pre_hook(self._log_step_loss)  # before the step that ends the round
         self._options.setdefault("samples", size(train_dataloader))
         self._run.attach(model, inner, **self._options)
 
-    def _listen(self, trainer: transformers.Trainer) -> None:
-        """Adds up the loss of every batch, as the trainer itself does for its log.
+    def _wrap_training_step(self, trainer: transformers.Trainer) -> None:
+        """Wraps `training_step` to sum the loss of every batch.
 
-        That log comes only every `logging_steps`, and after the optimiser's step.
+        The trainer's own log is no use: it comes only every `logging_steps`, after the optimiser's
+        step.
         """
         train = trainer.training_step
 
         def training_step(model: Any, inputs: Any, *more: Any, **named: Any) -> Any:
             samples = find_batch_size(inputs) or 1
             loss = train(model, inputs, *more, **named)  # this batch's part of the step's loss
-            self._loss += self._run._widen(loss)
+            self._loss += self._run._detach_loss(loss)
             self._samples += samples
             return loss
 
         trainer.training_step = training_step
 
-    def _note(self, *_: Any) -> None:
+    def _log_step_loss(self, *_: Any) -> None:
         if self._samples:
             self._run.log(self._loss, self._samples)
-        self._forget()
+        self._reset_loss()
 
-    def _forget(self) -> None:
+    def _reset_loss(self) -> None:
         self._loss: Any = 0.0
         self._samples = 0
 
     def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """Forgets a step that mixed precision has skipped."""
-        self._forget()
+        """Discards the loss of a step that mixed precision has skipped.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            **_: Further arguments, which are ignored.
+
+        """
+        self._reset_loss()
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """Ends the training with the run."""
+        """Stops training when the run has finished.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            **_: Further arguments, which are ignored.
+
+        """
         control.should_training_stop |= self._run.over
 
 
 def _trainer() -> transformers.Trainer:
-    """Returns the trainer that calls a callback: transformers does not hand it over."""
+    """Finds the calling trainer on the stack, as transformers does not pass it to callbacks."""
     frame = sys._getframe()
     while frame:
         trainer = frame.f_locals.get("self")
         if isinstance(trainer, transformers.Trainer):
             return trainer
         frame = frame.f_back  # type: ignore[assignment]
-    raise RuntimeError("weir.hf.Callback is for a transformers.Trainer")
+    raise RuntimeError("weir.hf.Callback must be called by a transformers.Trainer")

@@ -20,18 +20,22 @@ from weir.wire import Wire
 
 
 def join() -> Joined:
-    """Joins the run for which weir has started this script, as one of its clients.
+    """Joins the run that started this script, as one of its clients.
 
-    Started by hand, the script says how to run it, and ends.
+    If weir did not start the script, this function prints usage instructions and exits.
+
+    Returns:
+        The handle with which the script attaches its model.
+
     """
     return Joined(connect("problem: {{kind: program, command: [python, {script}], isolate: true}}"))
 
 
 class Joined:
-    """A client's part in a run."""
+    """A training script's connection to a run, as returned by `weir.join()`."""
 
     client: int
-    """The client that this process is, from 0."""
+    """Index of the client that this process runs, from 0."""
     clients: int
     """Number of clients."""
     seed: int
@@ -39,16 +43,22 @@ class Joined:
     args: Mapping[str, Any]
     """`problem.args` of the config."""
     local: Mapping[str, Any]
-    """The section `local` of the config: `steps`, `lr` as `local.schedule` has it now, ..."""
+    """The config's `local` section: `steps`, `lr` (the current scheduled learning rate), ..."""
     over: bool = False
-    """Whether the run has ended. The script then has some seconds to end too."""
+    """Whether the run has finished. The script then has a few seconds to exit."""
 
     def __init__(self, wire: Wire) -> None:
+        """Performs the handshake with weir. Use `weir.join()` instead of calling this.
+
+        Args:
+            wire: The connection to weir.
+
+        """
         self._wire = wire
         self._slot = 0
         self._module: Any = None
-        sys.excepthook = self._failed
-        atexit.register(self._left)
+        sys.excepthook = self._report_exception
+        atexit.register(self._report_early_exit)
         greet(wire)
         message, _ = wire.receive()
         if message["op"] == "stop":
@@ -62,9 +72,9 @@ class Joined:
         self.args = message.get("args") or {}
         self.local = message.get("local") or {}
         self._rules = read_rules(message)
-        self._stored = message.get("start")
+        self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
-        self._clear()
+        self._reset_losses()
 
     def attach(
         self,
@@ -77,25 +87,32 @@ class Joined:
         metrics: Mapping[str, Literal["up", "down", "neither"]] | None = None,
         statistics: Sequence[str] = (),
     ) -> None:
-        """Loads the newest version into a torch model, and again after `every` optimiser steps.
+        """Loads the global model into a torch model, now and after every `every` steps.
 
-        The last of these steps hands the trained model over, and returns when the next version is
-        there. By default `every` is `local.steps` of the config, or with `local.steps_by_speed`
-        what this client's speed allows.
-
-        `samples` is the size of this client's data set, which is its weight. Without it, all
-        clients count the same.
-
-        weir calls `evaluate` between rounds, with the version to measure in `model`: in one
-        client's process, or with `evaluate.by: clients` in all. `metrics` says what it returns, as
-        in `Trainer`; by default a loss. `statistics` names frozen parameters that are averaged too.
+        The last optimiser step of a round sends the trained model to weir, and blocks until the
+        next version arrives.
 
         With several optimisers, as in a GAN, attach a module that holds all networks, and any of
-        the optimisers or a list of them: the first one's steps count, and the exchange follows the
-        step that ends an iteration.
+        the optimisers or a list of them. The first optimiser's steps are counted, and the exchange
+        follows the step that ends an iteration.
 
-        A script that replaces its model calls `attach` again. The round then continues in the new
-        model, and of the options only `evaluate` counts.
+        A script that replaces its model calls `attach` again. The round then continues with the new
+        model, and all options except `evaluate` are ignored.
+
+        Args:
+            model: The torch module to train.
+            optimizer: The torch optimiser, or a list of optimisers.
+            every: Optimiser steps per round. The default is `local.steps` of the config or, with
+                `local.steps_by_speed`, what this client's speed allows.
+            samples: Size of this client's data set, which is its aggregation weight. By default all
+                clients have equal weight.
+            evaluate: Returns the metrics of `model`. weir calls it between rounds, after loading
+                the version to evaluate: in one client's process, or in all with `evaluate.by:
+                clients`.
+            metrics: The metrics that `evaluate` returns and which direction is better, as in
+                `Trainer.metrics`. The default is a loss.
+            statistics: Names of frozen parameters that are averaged too.
+
         """
         import torch
 
@@ -108,14 +125,14 @@ class Joined:
         if self._module is not None:
             self._attach_again(model, optimizer, evaluate)
             return
-        self._own = every
-        self._every = every or self.local.get("steps") or 0
+        self._fixed_steps = every
+        self._steps_per_round = every or self.local.get("steps") or 0
         if samples is not None and samples < 1:
             raise ValueError(f"samples is {samples}: a client needs data to train on")
-        if self._every < 1:
-            raise ValueError("a round has no length: set local.steps in the config, or every")
+        if self._steps_per_round < 1:
+            raise ValueError("the round length is not set: set local.steps in the config, or every")
         if isinstance(model, torch.nn.parallel.DistributedDataParallel):
-            self._refuse_processes(model.process_group.size())
+            self._require_single_process(model.process_group.size())
         self._model, self._evaluate, self._weight = model, evaluate, samples or 1
         self._metrics = (metrics or {"loss": "down"}) if evaluate else {}
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
@@ -126,7 +143,7 @@ class Joined:
             statistics=statistics,
             rules=self._rules,
             resets=False,
-            stored=self._stored,
+            stored=self._start_tensors,
         )
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": samples}
         self._wire.send(
@@ -139,15 +156,20 @@ class Joined:
         )
         self._schedule = Schedule(self.local)
         self.local = self._schedule.local
-        self._optimizers = Optimizers(self._module, self._schedule, self._stepped)
+        self._optimizers = Optimizers(self._module, self._schedule, self._after_iteration)
         self._optimizers.attach(optimizer)
-        self._wait()
+        self._wait_for_round()
 
     def log(self, loss: Any, samples: int = 1) -> None:
-        """Notes the mean loss of some samples: a number or a tensor.
+        """Records the training loss of a batch.
 
-        Called before the optimiser's step, it counts in the round of that step. A loss that is not
-        finite, whose step GradScaler skips, is left out of the round's mean.
+        Call it before the optimiser's step, so that the loss counts in the round of that step. A
+        non-finite loss, whose step GradScaler skips, is left out of the round's mean.
+
+        Args:
+            loss: The mean loss, as a number or a tensor.
+            samples: Number of samples that the loss averages over.
+
         """
         self._losses.add(loss, samples)
 
@@ -160,46 +182,46 @@ class Joined:
             self._evaluate = evaluate
         self._optimizers.attach(optimizer)
 
-    def _refuse_processes(self, count: int) -> None:
+    def _require_single_process(self, count: int) -> None:
         """Ends the run if a library trains this client in several processes."""
         if count > 1:
             raise UnsupportedError(f"the script trains in {count} processes. {ONE_PROCESS}")
 
-    def _widen(self, loss: Any) -> Any:
+    def _detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""
         loss = loss.detach()
         return loss.float() if self._rules >= RULES_V4 and loss.element_size() < 4 else loss
 
-    def _clear(self) -> None:
+    def _reset_losses(self) -> None:
         self._losses = Losses() if self._rules >= RULES_V4 else NarrowLosses()
 
-    def _stepped(self) -> None:
+    def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
         steps = self._optimizers.steps
-        if self.over or (steps < self._every and not self._cancelled()):
+        if self.over or (steps < self._steps_per_round and not self._is_cancelled()):
             return
         self._noise.check_round()
-        self._follow()
+        self._rebind_tensors()
         self._module.verify()
         self._module.store(self._slots[self._slot])
         loss, samples = self._losses.summarize()
-        # Without a loss weir knows that nobody measured it. 0 would be a very good one.
+        # Omit a loss that was not measured: 0 would look like a perfect loss.
         more: dict[str, Any] = {} if loss is None else {"loss": number(loss)}
         if warning := take_warning():
             more["warning"] = warning
         self._wire.send(op="done", slot=self._slot, rms=0, samples=samples, steps=steps, **more)
-        self._wait()
+        self._wait_for_round()
 
-    def _follow(self) -> None:
+    def _rebind_tensors(self) -> None:
         self._module.follow(self._module.index.model)
 
-    def _cancelled(self) -> bool:
+    def _is_cancelled(self) -> bool:
         """Whether weir no longer wants this round: the next one begins at once."""
         cancel = self._cancel[self._slot]
         return cancel is not None and bool(cancel[0])
 
-    def _wait(self) -> None:
-        """Answers weir until it has work for this client, or the run is over."""
+    def _wait_for_round(self) -> None:
+        """Serves weir's requests until this client gets its next round or the run finishes."""
         while True:
             message, _ = self._wire.receive()
             op, slot = message["op"], message.get("slot", 0)
@@ -225,21 +247,23 @@ class Joined:
                 self._slot, self._optimizers.steps = slot, 0
                 if self._rules >= RULES_V4:
                     self._schedule.begin_round(message.get("lr"))
-                self._every = self._own or message.get("steps") or self._every
-                self._clear()
+                self._steps_per_round = (
+                    self._fixed_steps or message.get("steps") or self._steps_per_round
+                )
+                self._reset_losses()
                 return
             else:
                 self._slot = slot
                 raise ValueError(f"weir sent {op!r}: this package is older than the program weir")
 
     def _measure(self, slot: int) -> dict[str, float | None]:
-        """Returns the metrics of the model, which keeps its modes. Work loads all else anew."""
+        """Evaluates the model in a slot, and restores its train/eval modes afterwards."""
         import torch
 
         def evaluate() -> Any:
-            assert self._evaluate is not None  # else there are no metrics, and weir does not ask
+            assert self._evaluate is not None  # weir only evaluates if metrics were declared
             measured = self._evaluate()
-            self._follow()
+            self._rebind_tensors()
             return measured
 
         modes = [(m, m.training) for m in self._model.modules()]
@@ -259,15 +283,15 @@ class Joined:
             )
         return metrics({k: None if v is None else float(v) for k, v in measured.items()})
 
-    def _failed(
+    def _report_exception(
         self, kind: type[BaseException], error: BaseException, stack: TracebackType | None
     ) -> None:
         """Runs when an exception ends the script."""
         complain(self._wire, error, self._slot)
-        self.over = True  # for _left
+        self.over = True  # for _report_early_exit
         sys.__excepthook__(kind, error, stack)
 
-    def _left(self) -> None:
+    def _report_early_exit(self) -> None:
         """Runs at the end of the script."""
         if not self.over:
             complain(
@@ -278,7 +302,12 @@ class Joined:
 
 
 def size(loader: Any) -> int | None:
-    """Returns the length of a DataLoader's data set, None if it has none, as that of a stream."""
+    """Returns the length of a DataLoader's data set, or None if it has none (a stream).
+
+    Args:
+        loader: The DataLoader.
+
+    """
     try:
         return len(loader.dataset)
     except (AttributeError, TypeError):

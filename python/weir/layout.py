@@ -1,4 +1,4 @@
-"""Where each tensor of the model lies in weir's vector: trainer/PROTOCOL.md, "Channels"."""
+"""The layout of the model's tensors in weir's vector; see trainer/PROTOCOL.md, "Channels"."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 ALIGN = 64  # bytes: torch, numpy and XLA compute on such tensors without a copy
 
 RULES_V4 = 4
-"""The first rules of a run under which tensors are found by name, and constants stay at home. A run
-with earlier rules keeps its layout and its results."""
+"""The first semantics version in which tensors are tracked by name and constant buffers are not
+sent. A run with an earlier version keeps its layout and its results."""
 
 
 class Tensor(NamedTuple):
@@ -33,7 +33,7 @@ class Tensor(NamedTuple):
 
 
 class Layout:
-    """The tensors of a model in one vector. The numbers between them are always 0."""
+    """The positions of a model's tensors in one flat vector. Padding between them is always 0."""
 
     def __init__(
         self,
@@ -41,7 +41,14 @@ class Layout:
         dtype: str,
         saved: Mapping[str, list[str]] | None = None,
     ) -> None:
-        """`saved` has the names in the model's file of tensors with other ones there."""
+        """Places the tensors in order, at aligned offsets.
+
+        Args:
+            tensors: The name, shape and role of each tensor.
+            dtype: Precision of the model vector: `float32` or `float64`.
+            saved: The names in the model file, for tensors that are saved under other names.
+
+        """
         self._saved = saved or {}
         self.dtype = np.dtype(dtype).newbyteorder("<")
         self.tensors: list[Tensor] = []
@@ -63,7 +70,12 @@ class Layout:
 
     @classmethod
     def of(cls, model: dict[str, Any]) -> Layout:
-        """Returns the layout that `describe` returned elsewhere."""
+        """Rebuilds a layout that another process described.
+
+        Args:
+            model: The fields that `describe` returned.
+
+        """
         layout = cls.__new__(cls)
         layout._saved = {}
         layout.dtype = np.dtype(f"<f{model['float'] // 8}")
@@ -83,5 +95,10 @@ class Layout:
         }
 
     def views(self, vector: NDArray[Any]) -> list[NDArray[Any]]:
-        """Returns the tensors in a vector, as views."""
+        """Returns the tensors in a vector, as views.
+
+        Args:
+            vector: The flat parameter vector.
+
+        """
         return [vector[t.at : t.at + t.size].reshape(t.shape) for t in self.tensors]

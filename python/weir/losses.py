@@ -5,50 +5,62 @@ from __future__ import annotations
 import math
 from typing import Any
 
-_MAX_PENDING = 1024  # losses that may stay on their device before the script waits for them
+_MAX_PENDING = 1024  # losses buffered on their device before a synchronising read
 
 
 class Losses:
-    """Adds up losses in double precision, without waiting for a GPU in every step.
+    """Sums losses in double precision, without a GPU synchronisation in every step.
 
-    A loss that is not finite is left out: GradScaler skips its step. If it has spoilt the model,
-    weir sees that in the update.
+    A non-finite loss is left out, because GradScaler skips its step. If it has corrupted the model,
+    weir detects that in the update.
     """
 
     def __init__(self) -> None:
         self._pending: list[tuple[Any, int]] = []
         self._sum: Any = 0.0
         self._samples = 0
-        self._skipped = 0
+        self._skipped_samples = 0
 
     def add(self, loss: Any, samples: int) -> None:
-        """Notes the mean loss of some samples: a number or a tensor."""
+        """Records the mean loss of a batch.
+
+        Args:
+            loss: The mean loss, as a number or a tensor.
+            samples: Number of samples that the loss averages over.
+
+        """
         # A copy, since the script may go on to scale its loss in place.
         self._pending.append((loss.detach().clone() if hasattr(loss, "detach") else loss, samples))
         if len(self._pending) >= _MAX_PENDING:
-            self._fold()
+            self._flush_pending()
 
     def summarize(self) -> tuple[float | None, int]:
         """Returns the mean and its number of samples. The mean is None if nothing was logged."""
-        self._fold()
+        self._flush_pending()
         if self._samples:
             return float(self._sum) / self._samples, self._samples
-        return (math.nan if self._skipped else None), self._skipped
+        return (math.nan if self._skipped_samples else None), self._skipped_samples
 
-    def _fold(self) -> None:
+    def _flush_pending(self) -> None:
         for loss, samples in self._pending:
             if math.isfinite(value := float(loss)):
                 self._sum += samples * value
                 self._samples += samples
             else:
-                self._skipped += samples
+                self._skipped_samples += samples
         self._pending.clear()
 
 
 class NarrowLosses(Losses):
-    """Adds up all losses in their own type, in runs that began so: selection may depend on it."""
+    """Sums losses in their own dtype, for older runs whose client selection may depend on it."""
 
     def add(self, loss: Any, samples: int) -> None:
-        """Notes the mean loss of some samples: a number or a tensor."""
+        """Records the mean loss of a batch.
+
+        Args:
+            loss: The mean loss, as a number or a tensor.
+            samples: Number of samples that the loss averages over.
+
+        """
         self._sum += samples * (loss.detach() if hasattr(loss, "detach") else loss)
         self._samples += samples

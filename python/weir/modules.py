@@ -18,18 +18,27 @@ from weir.trainer import Client, Report, Round, Trainer
 
 __all__ = ["Module", "TorchModel", "bare"]
 
-_BUFFERS = "weir.buffers"  # the key in a client's state
-_MAX_HALF = 65504  # the largest float16: weights beyond it have diverged
+_BUFFERS_KEY = "weir.buffers"  # the key in a client's state
+_MAX_FLOAT16 = 65504  # the largest float16: weights beyond it have diverged
 
 
 class TorchModel:
     """Trains a trainer's module.
 
     Every call finds the module on the device and in the type that `setup` gave it, and with the
-    initial values of buffers that do not travel, so that nothing passes from client to client.
+    initial values of unsynchronised buffers, so that nothing leaks from client to client.
     """
 
     def __init__(self, trainer: Trainer, seed: int, rules: int, stored: Stored | None) -> None:
+        """Binds the trainer's module to a parameter vector.
+
+        Args:
+            trainer: The user's trainer.
+            seed: The random seed.
+            rules: The run's semantics version.
+            stored: Locations of the tensors in `problem.start`, if it is set.
+
+        """
         self._trainer = trainer
         self._seed = seed
         self._warned = False
@@ -47,23 +56,30 @@ class TorchModel:
             rules=rules,
             stored=stored,
         )
-        # In runs of 0.1.0 a model works in the modes that setup left, and is validated with the
-        # initial buffers.
-        self._first_rules = rules == 0
+        # Runs that began with 0.1.0 train in the train/eval modes that setup left, and validate
+        # with the initial buffers.
+        self._is_first_semantics = rules == 0
         training = {m: m.training for m in module.modules()}
-        if not self._first_rules:
+        if not self._is_first_semantics:
             training = dict(modes(module))
         self._training = {path: training[m] for path, m in self._module.index.modules}
-        self._bind(self._module.index)
+        self._cache_modules(self._module.index)
         self.layout = self._module.layout
         self.start_use = self._module.start_use
         self.slot = self._module.slot
         self.start = self._module.start
 
     def work(self, slot: list[torch.Tensor], client: Client, round: Round) -> Any:
-        """Trains the model in the slot, and returns the trainer's report."""
+        """Trains the model in the slot, and returns the trainer's report.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            client: The client, with its persistent state.
+            round: The settings of the round.
+
+        """
         self._module.move(slot)
-        self._module.restore(client.state.pop(_BUFFERS, {}))
+        self._module.restore(client.state.pop(_BUFFERS_KEY, {}))
         self._module.seed(round.seed)
         for parameter in self._parameters:
             parameter.grad = None
@@ -72,32 +88,44 @@ class TorchModel:
                 module.training = training
         try:
             report = self._trainer.work(client, round)
-        finally:  # other rounds follow one that has failed
-            self._follow()
+        finally:  # later rounds run even if this one fails
+            self._rebind_tensors()
         self._module.verify(client.state, sample=False)
         self._module.store(slot)
         if self._module.local:
-            client.state[_BUFFERS] = {b.name: b.tensor for b in self._module.local}
+            client.state[_BUFFERS_KEY] = {b.name: b.tensor for b in self._module.local}
         if isinstance(report, Report) and report.loss is not None and not isfinite(report.loss):
             return self._drop_loss(report, slot)
         return report
 
     def evaluate(self, slot: list[torch.Tensor], **more: int) -> Any:
-        """Returns the metrics of the model in the slot."""
+        """Returns the metrics of the model in the slot.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            **more: Keyword arguments for the trainer's `evaluate`.
+
+        """
         metrics = self._measure(slot, {}, lambda: self._trainer.evaluate(**more))
         self._module.verify()
         return metrics
 
     def validate(self, slot: list[torch.Tensor], client: Client) -> Any:
-        """Returns the metrics of the model in the slot, with the client's buffers, on its data."""
-        own = client.state.pop(_BUFFERS, {})
+        """Returns the metrics of the model in the slot, with the client's buffers, on its data.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            client: The client, with its persistent state.
+
+        """
+        own = client.state.pop(_BUFFERS_KEY, {})
 
         def validate() -> Any:
-            again = copy(client)  # a repetition needs what the trainer takes out of the state
+            again = copy(client)  # validate may be repeated, and the trainer may pop state entries
             again.state = dict(client.state)
             return self._trainer.validate(again)
 
-        answer = self._measure(slot, {} if self._first_rules else own, validate)
+        answer = self._measure(slot, {} if self._is_first_semantics else own, validate)
         self._module.verify(client.state)
         return answer
 
@@ -107,7 +135,7 @@ class TorchModel:
         GradScaler skips a batch that overflows, whose loss still spoils the trainer's mean.
         """
         trained = (v for t, v in zip(self.layout.tensors, slot, strict=True) if t.role == "param")
-        if not self._module.follows or not all((v.abs() <= _MAX_HALF).all() for v in trained):
+        if not self._module.follows or not all((v.abs() <= _MAX_FLOAT16).all() for v in trained):
             return report
         if not self._warned:
             self._warned = True
@@ -129,18 +157,18 @@ class TorchModel:
                 with torch.no_grad():
                     return how()
             finally:
-                self._follow()
+                self._rebind_tensors()
 
         return self._module.counters.measure(prepare, evaluate)
 
-    def _follow(self) -> None:
+    def _rebind_tensors(self) -> None:
         model = self._trainer.model
-        # The attribute of a module that has none is slow to miss.
+        # Avoid bare() where possible: looking up a missing attribute of a module is slow.
         self._module.follow(model if model is self._index.model else bare(model))
         if self._module.follows and self._module.index is not self._index:
-            self._bind(self._module.index)
+            self._cache_modules(self._module.index)
 
-    def _bind(self, index: Index) -> None:
+    def _cache_modules(self, index: Index) -> None:
         """Notes the objects that every round resets."""
         self._index = index
         self._parameters = list(index.model.parameters())
@@ -148,10 +176,15 @@ class TorchModel:
 
 
 def modes(model: torch.nn.Module) -> list[tuple[torch.nn.Module, bool]]:
-    """Returns for each module whether it works in train mode.
+    """Returns for each submodule whether it should be in train mode during a round.
 
-    Pretrained models arrive in eval mode as a whole, and would be trained without Dropout. What was
-    frozen, or is a single layer that alone was set to eval mode, such as a BatchNorm, stays so.
+    Pretrained models arrive entirely in eval mode, and would be trained without Dropout. Frozen
+    parts, and single layers that were set to eval mode on their own (such as a BatchNorm), stay in
+    eval mode.
+
+    Args:
+        model: The torch module.
+
     """
     kept: set[torch.nn.Module] = set()
     for module in model.modules():

@@ -1,7 +1,7 @@
-"""Keeps the privacy noise of Opacus from following the config's seed.
+"""Keeps the differential privacy noise of Opacus independent of the config's seed.
 
 Opacus draws noise and batches from torch's global generators, which weir seeds before each round.
-Everybody with the config could compute that noise, and subtract it from an update.
+Anyone with the config could compute that noise and subtract it from an update.
 """
 
 from __future__ import annotations
@@ -17,25 +17,30 @@ _WORDS = 624
 
 
 class NoiseGuard:
-    """Gives the rounds of a cluster's trainer that uses Opacus randomness that nobody else knows.
+    """Reseeds torch from the operating system in cluster rounds that use Opacus.
 
-    Simulations keep their seeds: they protect nothing, and must be reproducible.
+    Simulations keep their seeds: they have no privacy to protect, and must be reproducible.
     """
 
     def __init__(self, kind: str) -> None:
-        """`kind` is that of the run: "sim" or "cluster"."""
-        self._protects = kind == "cluster"
-        self._seeded = False
+        """Creates the guard.
+
+        Args:
+            kind: The kind of run: `sim` or `cluster`.
+
+        """
+        self._is_cluster = kind == "cluster"
+        self._has_public_seed = False
 
     def begin_round(self) -> None:
         """Replaces the round's seed in torch. Call it after the generators were seeded."""
-        self._seeded = self._protects and "opacus" not in sys.modules
-        if self._protects and not self._seeded:
+        self._has_public_seed = self._is_cluster and "opacus" not in sys.modules
+        if self._is_cluster and not self._has_public_seed:
             _randomize_torch()
 
     def check_round(self) -> None:
         """Refuses the result of a round whose noise may have followed from its seed."""
-        if self._seeded and "opacus" in sys.modules:
+        if self._has_public_seed and "opacus" in sys.modules:
             raise RuntimeError(
                 "opacus was imported during a round, so its privacy noise follows from the "
                 "config's seed, and the update is not sent: import opacus at the top of the file"
@@ -47,7 +52,7 @@ def _randomize_torch() -> None:
     torch = sys.modules["torch"]
     seed = int.from_bytes(os.urandom(8), "little") >> 1
     torch.manual_seed(seed)  # enough for GPUs
-    # The CPU's generator takes only 32 bits of a seed, and these can all be tried.
+    # The CPU generator uses only 32 bits of a seed, which can be brute-forced. Fill its state.
     state = torch.get_rng_state()
     words = state.numpy()[_HEADER_BYTES : _HEADER_BYTES + 8 * _WORDS].view(np.uint64)
     if len(words) != _WORDS or int(words[0]) != seed % 2**32:

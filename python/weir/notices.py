@@ -1,4 +1,4 @@
-"""What the package tells the person who runs a trainer: warnings, and errors that end the run."""
+"""Warnings for the user of a trainer, and errors that end the run."""
 
 from __future__ import annotations
 
@@ -9,14 +9,19 @@ _pending: deque[str] = deque(maxlen=16)
 
 
 class UnsupportedError(RuntimeError):
-    """The program does something that would give a wrong result. It ends the run, not one round.
+    """Raised when the program would give a wrong result. It ends the run, not just a round.
 
-    The message begins with the name of the tensor or setting, since weir shortens it in places.
+    The message begins with the name of the tensor or setting, because weir may truncate it.
     """
 
 
 def warn(text: str) -> None:
-    """Writes a warning into the trainer's log, and has weir show it after this round."""
+    """Writes a warning into the trainer's log, and has weir show it after this round.
+
+    Args:
+        text: The warning.
+
+    """
     print(f"warning: {text}", file=sys.stderr)
     _pending.append(text)
 

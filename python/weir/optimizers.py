@@ -1,4 +1,4 @@
-"""Watches the optimisers of a joined script: counts their steps, and schedules their rates."""
+"""Hooks a joined script's optimisers, to count steps and apply the learning rate schedule."""
 
 from __future__ import annotations
 
@@ -15,21 +15,30 @@ from torch.optim.optimizer import (
 from weir.binding import Module
 from weir.notices import UnsupportedError
 
-_MAX_WAIT_STEPS = 100  # for the optimiser that ends an iteration, which the script may have dropped
-_MAX_FOREIGN_STEPS = 1000  # in a row, of an optimiser for a copy of the model
+_MAX_WAIT_STEPS = 100  # steps to wait for an iteration's last optimiser, which may be discarded
+_MAX_FOREIGN_STEPS = 1000  # consecutive steps on a copy of the model before the run fails
 
 
 class Optimizers:
     """Calls `stepped` after each step that leaves the model ready for an exchange.
 
-    The steps of the attached optimiser count, or those of one that has taken its place. Others may
-    train the rest of the model, as in a GAN. The one that began last ends an iteration: an exchange
-    before its step would overwrite weights from which it has a graph or gradients.
+    Only the steps of the attached optimiser, or of its replacement, are counted. Other optimisers
+    may train the rest of the model, as in a GAN. The optimiser that stepped last for the first time
+    ends an iteration: an earlier exchange would overwrite weights that its graph or gradients
+    depend on.
     """
 
     def __init__(self, module: Module, schedule: Schedule, stepped: Callable[[], None]) -> None:
+        """Installs the global optimiser hooks.
+
+        Args:
+            module: The synchronised module.
+            schedule: The learning rate schedule.
+            stepped: Called after each step that ends an iteration.
+
+        """
         self.steps = 0
-        """Steps in this round."""
+        """Number of optimiser steps in this round."""
         self._module = module
         self._schedule = schedule
         self._stepped = stepped
@@ -39,24 +48,33 @@ class Optimizers:
             register_optimizer_step_post_hook(self._after_other_step)
 
     def attach(self, optimizer: Any) -> None:
-        """Counts the steps of this optimiser from now on."""
+        """Counts the steps of this optimiser from now on.
+
+        Args:
+            optimizer: The torch optimiser.
+
+        """
         if self._hook is not None:
             self._hook.remove()
         self._hook = optimizer.register_step_post_hook(self._after_step)
-        self._attached = self._last = optimizer
+        self._attached = self._last_optimizer = optimizer
         self._seen: weakref.WeakSet[Any] = weakref.WeakSet()
         held = {id(p) for p in _parameters(optimizer)}
         trained = [b for b in self._module.travelling if b.tensor.requires_grad]
         self._anchor = next((b for b in trained if id(b.tensor) in held), None)
         # Only the script's first iteration shows whether another optimiser trains the rest.
         self._expects_other = any(id(b.tensor) not in held for b in trained)
-        self._waited = 0  # steps since the last optimiser's
-        self._substitutes = 0  # steps of others on the anchor since the attached optimiser's
-        self._foreign = 0
+        self._steps_waited = 0  # steps since the iteration's last optimiser stepped
+        self._substitute_steps = (
+            0  # others' steps on the anchor since the attached optimiser stepped
+        )
+        self._foreign_steps = 0
         self._schedule.note_rates(optimizer)
 
     def _before_step(self, optimizer: Any, *_: Any) -> None:
-        if self._schedule.factor != 1 and (optimizer is self._attached or self._trains(optimizer)):
+        if self._schedule.factor != 1 and (
+            optimizer is self._attached or self._trains_model(optimizer)
+        ):
             self._schedule.apply(optimizer)
 
     def _after_step(self, *_: Any) -> None:
@@ -65,40 +83,40 @@ class Optimizers:
             self._stepped()
             return
         self._schedule.undo()
-        self._substitutes = self._foreign = 0
-        self._continue(self._attached)
+        self._substitute_steps = self._foreign_steps = 0
+        self._maybe_end_iteration(self._attached)
 
     def _after_other_step(self, optimizer: Any, *_: Any) -> None:
         if optimizer is self._attached:
             return
         self._schedule.undo()
-        if not self._trains(optimizer):
-            self._note_foreign(optimizer)
-        elif self._anchor is not None and _holds(optimizer, self._anchor.tensor):
+        if not self._trains_model(optimizer):
+            self._count_foreign_step(optimizer)
+        elif self._anchor is not None and _has_parameter(optimizer, self._anchor.tensor):
             # One such step may be that of a wrapper around the attached optimiser, such as SAM.
-            self._substitutes += 1
-            if self._substitutes > 1:
-                self.steps += 2 if self._substitutes == 2 else 1
-                self._continue(self._attached)
+            self._substitute_steps += 1
+            if self._substitute_steps > 1:
+                self.steps += 2 if self._substitute_steps == 2 else 1
+                self._maybe_end_iteration(self._attached)
         else:
-            self._continue(optimizer)
+            self._maybe_end_iteration(optimizer)
 
-    def _continue(self, optimizer: Any) -> None:
+    def _maybe_end_iteration(self, optimizer: Any) -> None:
         """Calls `stepped` if the optimiser's step has ended an iteration."""
         if optimizer not in self._seen:
             self._seen.add(optimizer)
-            self._last = optimizer
+            self._last_optimizer = optimizer
             if self._expects_other and len(self._seen) == 1:
                 return
-        self._waited += 1
-        if self._waited > _MAX_WAIT_STEPS:
-            self._seen.discard(self._last)
-            self._last = optimizer
-        if optimizer is self._last:
-            self._waited = 0
+        self._steps_waited += 1
+        if self._steps_waited > _MAX_WAIT_STEPS:
+            self._seen.discard(self._last_optimizer)
+            self._last_optimizer = optimizer
+        if optimizer is self._last_optimizer:
+            self._steps_waited = 0
             self._stepped()
 
-    def _trains(self, optimizer: Any) -> bool:
+    def _trains_model(self, optimizer: Any) -> bool:
         """Returns whether an optimiser has parameters of the model."""
 
         def is_known() -> bool:
@@ -109,15 +127,15 @@ class Optimizers:
         self._module.follow(self._module.index.model)  # its parameters may be new ones
         return is_known()
 
-    def _note_foreign(self, optimizer: Any) -> None:
-        """Ends the run if the script has gone on with a copy of the model: no round would end."""
-        self._foreign += 1
-        if self._foreign != _MAX_FOREIGN_STEPS:
+    def _count_foreign_step(self, optimizer: Any) -> None:
+        """Ends the run if the script trains a copy of the model, as no round would ever end."""
+        self._foreign_steps += 1
+        if self._foreign_steps != _MAX_FOREIGN_STEPS:
             return
         shapes = sorted(p.shape for p in _parameters(optimizer))
         if shapes == sorted(p.shape for p in _parameters(self._attached)):
             raise UnsupportedError(
-                f"the attached model has had no step, and a copy of it {self._foreign}: "
+                f"the attached model took no step, but a copy took {self._foreign_steps}: "
                 "call run.attach(model, optimizer) again after replacing them"
             )
 
@@ -132,36 +150,63 @@ class Settings(dict[str, Any]):
         return super().__getitem__(key)
 
     def get(self, key: str, default: Any = None) -> Any:
-        """Returns a setting, or the default."""
+        """Returns a setting, or the default.
+
+        Args:
+            key: The name of the setting.
+            default: The value to return if the setting is absent.
+
+        """
         return self[key] if key in self else default
 
 
 class Schedule:
-    """Applies `local.schedule`: multiplies the optimisers' rates for the duration of each step.
+    """Applies `local.schedule` by scaling the learning rates for the duration of each step.
 
     Between steps the rates are the script's own, so its schedulers work as they do without weir.
     """
 
     def __init__(self, local: Mapping[str, Any]) -> None:
+        """Creates the schedule.
+
+        Args:
+            local: The config's `local` section.
+
+        """
         self.local = Settings(local)
-        """`lr` is that of this round."""
+        """The config's `local` section, with this round's learning rate as `lr`."""
         self.factor = 1.0
-        self._configured = local.get("lr")
+        self._base_lr = local.get("lr")
         self._first_rates: dict[int, Any] = {}
         self._unscaled: dict[int, tuple[dict[str, Any], Any]] = {}
 
     def begin_round(self, lr: float | None) -> None:
-        """Takes the rate of a round; None without a schedule."""
-        if lr is not None and self._configured:
-            self.local["lr"], self.factor = lr, lr / self._configured
+        """Sets the learning rate of a round.
+
+        Args:
+            lr: The scheduled learning rate, or None without a schedule.
+
+        """
+        if lr is not None and self._base_lr:
+            self.local["lr"], self.factor = lr, lr / self._base_lr
             self.local.lr_was_read = False
 
     def note_rates(self, optimizer: Any) -> None:
-        """Remembers the rates with which an optimiser was attached."""
+        """Remembers the rates with which an optimiser was attached.
+
+        Args:
+            optimizer: The torch optimiser.
+
+        """
         self._first_rates = {id(group): group.get("lr") for group in optimizer.param_groups}
 
     def apply(self, optimizer: Any) -> None:
-        """Multiplies the rates, unless the script has set them from `run.local["lr"]` itself."""
+        """Multiplies the rates, unless the script has set them from `run.local["lr"]` itself.
+
+        Args:
+            optimizer: The torch optimiser.
+
+        """
         for group in optimizer.param_groups:
             rate = group.get("lr")
             if rate is None or id(group) in self._unscaled:
@@ -171,7 +216,7 @@ class Schedule:
                 group["lr"] = rate * self.factor
 
     def undo(self) -> None:
-        """Gives the optimisers their own rates back."""
+        """Restores the optimisers' own learning rates."""
         while self._unscaled:
             _, (group, rate) = self._unscaled.popitem()
             group["lr"] = rate
@@ -181,5 +226,5 @@ def _parameters(optimizer: Any) -> Iterator[torch.Tensor]:
     return (p for group in optimizer.param_groups for p in group["params"])
 
 
-def _holds(optimizer: Any, tensor: torch.Tensor) -> bool:
+def _has_parameter(optimizer: Any, tensor: torch.Tensor) -> bool:
     return any(p is tensor for p in _parameters(optimizer))

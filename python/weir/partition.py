@@ -1,4 +1,4 @@
-"""Divides data among clients, as the program weir does for its own data sets."""
+"""Partitions data among clients (IID or non-IID), as weir does for its built-in data sets."""
 
 from __future__ import annotations
 
@@ -15,14 +15,22 @@ from weir.running import binary
 def split(
     labels: ArrayLike, clients: int, kind: str = "dirichlet", *, seed: int = 1, **options: Any
 ) -> list[NDArray[np.int64]]:
-    """Returns the indices of each client's samples, given the labels of all samples.
+    """Partitions a data set among clients, IID or non-IID.
 
-    `kind` and the options are those below `problem.partition` in a config: for example
-    `split(y, run.clients, "dirichlet", alpha=0.1, seed=run.seed)`. The result is the partition that
-    the program weir makes of a data set with these labels. Labels are numbers or words.
+    The result is the partition that weir itself makes of a data set with these labels. For example:
+    `split(y, run.clients, "dirichlet", alpha=0.1, seed=run.seed)`.
 
-    They may be measured targets, too: `sorted` and `shards` then go by their order, and other kinds
-    take their deciles as classes.
+    Args:
+        labels: One label per sample, as numbers or strings. For regression targets, `sorted` and
+            `shards` use their order, and other kinds use their deciles as classes.
+        clients: Number of clients.
+        kind: The partitioning method, as in `problem.partition.kind`.
+        seed: The random seed.
+        **options: Further keys of `problem.partition`, such as `alpha`.
+
+    Returns:
+        The indices of each client's samples.
+
     """
     command = [binary(), "data", "split", json.dumps({"kind": kind, **options})]
     command += [f"--clients={clients}", f"--seed={seed}"]
@@ -34,19 +42,19 @@ def split(
         )
     found = found.ravel()
     try:
-        return _deal(command, found)
+        return _run_split(command, found)
     except ValueError as error:
         if found.dtype.kind not in "iuf" or "must be classes" not in str(error):
             raise
     ranks = np.searchsorted(np.sort(found), found)  # equal targets have the same
     deciles = ranks * 10 // len(found)
     if kind not in ("sorted", "shards"):
-        return _deal(command, deciles)
+        return _run_split(command, deciles)
     order = np.argsort(found, kind="stable")  # within a class these kinds keep the order
-    return [order[part] for part in _deal(command, deciles[order])]
+    return [order[part] for part in _run_split(command, deciles[order])]
 
 
-def _deal(command: list[str], labels: NDArray[Any]) -> list[NDArray[np.int64]]:
+def _run_split(command: list[str], labels: NDArray[Any]) -> list[NDArray[np.int64]]:
     text = "\n".join(" ".join(str(label).split()) for label in labels.tolist())
     done = subprocess.run(command, input=text, capture_output=True, encoding="utf-8")
     if done.returncode:

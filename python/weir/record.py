@@ -1,4 +1,4 @@
-"""Reads run folders: docs/record.md."""
+"""Reads run folders, whose format is described in docs/record.md."""
 
 from __future__ import annotations
 
@@ -22,39 +22,43 @@ Table = Literal["versions", "updates", "clients"]
 
 @dataclass(frozen=True)
 class Record:
-    """What a run has left."""
+    """The results in a run folder: summary, metrics, models and client states."""
 
     folder: Path
     summary: dict[str, Any]
     """The result, as in summary.json; empty if the run was killed or still runs."""
 
     @property
-    def _rows(self) -> Path:
-        return _rows_of(self.folder)
+    def _tables_dir(self) -> Path:
+        return _find_tables_dir(self.folder)
 
     def versions(self) -> dict[str, NDArray[Any]]:
         """Returns versions.csv by column: a row for every version of the model."""
-        return _columns(self._rows / "versions.csv")
+        return _read_columns(self._tables_dir / "versions.csv")
 
     def updates(self) -> dict[str, NDArray[Any]]:
         """Returns updates.csv by column: a row for every update of a client."""
-        return _columns(self._rows / "updates.csv")
+        return _read_columns(self._tables_dir / "updates.csv")
 
     def clients(self) -> dict[str, NDArray[Any]]:
         """Returns clients.csv by column: a row for every client and evaluation.
 
         Runs with `evaluate: {by: clients}` have it.
         """
-        return _columns(self.folder / "clients.csv")
+        return _read_columns(self.folder / "clients.csv")
 
     def model(self, which: int | Literal["final", "best"] = "final") -> dict[str, NDArray[Any]]:
-        """Returns a model by tensor: the final one, the best one, or that of a version.
+        """Returns a saved model as a dict of arrays, by tensor name.
 
-        The section `checkpoint` of the config chooses which models a run keeps besides the final.
-        Tied weights have all their names.
+        The config's `checkpoint` section chooses which models a run saves besides the final one.
+        Tied weights appear under all their names.
+
+        Args:
+            which: `"final"`, `"best"`, or a version number.
+
         """
-        data = self._model(which).read_bytes()
-        tensors, begin = _header(data)
+        data = self._model_path(which).read_bytes()
+        tensors, begin = _parse_header(data)
         tied = json.loads(tensors.pop("__metadata__", {}).get("tied", "{}"))
         tensors |= {again: tensors[name] for again, name in tied.items()}
         return {
@@ -66,12 +70,17 @@ class Record:
         }
 
     def state_dict(self, which: int | Literal["final", "best"] = "final") -> dict[str, Any]:
-        """Returns a model as torch's `load_state_dict` takes it."""
+        """Returns a model as torch's `load_state_dict` takes it.
+
+        Args:
+            which: `"final"`, `"best"`, or a version number.
+
+        """
         import torch
 
         return {name: torch.tensor(array) for name, array in self.model(which).items()}
 
-    def _model(self, which: int | str) -> Path:
+    def _model_path(self, which: int | str) -> Path:
         """Returns the file of a model."""
         if which in ("final", self.summary.get("versions")):
             return self.folder / "model.safetensors"
@@ -87,14 +96,19 @@ class Record:
     def client(self, id: int, which: int | Literal["final", "best"] = "final") -> Client:
         """Returns a client with the state that belongs to `model(which)`.
 
-        With `evaluate: {by: clients}` that is the state with which the model was measured.
+        With `evaluate: {by: clients}` that is the state with which the model was evaluated.
+
+        Args:
+            id: Index of the client, from 0.
+            which: `"final"`, `"best"`, or a version number.
+
         """
-        path = self._states(which) / f"{id}.state"
+        path = self._states_dir(which) / f"{id}.state"
         return Client(id, decode(bytearray(path.read_bytes())) if path.exists() else {})
 
-    def _states(self, which: int | str) -> Path:
+    def _states_dir(self, which: int | str) -> Path:
         """Returns the folder with the clients' states of a model; it is missing if none had any."""
-        final, model = self.folder / "clients", self._model(which)
+        final, model = self.folder / "clients", self._model_path(which)
         if model.parent == self.folder:
             return final
         with model.open("rb") as file:
@@ -111,25 +125,35 @@ class Record:
         )
 
     def preprocessing(self) -> dict[str, list[Any]]:
-        """Returns what the model needs to classify other rows.
+        """Returns the preprocessing needed to apply the model to new rows.
 
-        These are the columns, mean and scale of its inputs, and the classes of its outputs, as far
-        as the data has them.
+        The result has the columns, mean and scale of the inputs, and the classes of the outputs, as
+        far as the data set has them.
         """
-        header, _ = _header((self.folder / "model.safetensors").read_bytes())
+        header, _ = _parse_header((self.folder / "model.safetensors").read_bytes())
         return dict(json.loads(header["__metadata__"].get("preprocessing", "{}")))
 
     def to_pandas(self, table: Table = "versions") -> Any:
-        """Returns a table as a pandas DataFrame."""
+        """Returns a table as a pandas DataFrame.
+
+        Args:
+            table: `"versions"`, `"updates"` or `"clients"`.
+
+        """
         import pandas
 
-        return pandas.DataFrame(_columns(self._rows / f"{table}.csv"))
+        return pandas.DataFrame(_read_columns(self._tables_dir / f"{table}.csv"))
 
     def to_polars(self, table: Table = "versions") -> Any:
-        """Returns a table as a polars DataFrame."""
+        """Returns a table as a polars DataFrame.
+
+        Args:
+            table: `"versions"`, `"updates"` or `"clients"`.
+
+        """
         import polars
 
-        return polars.DataFrame(_columns(self._rows / f"{table}.csv"))
+        return polars.DataFrame(_read_columns(self._tables_dir / f"{table}.csv"))
 
     def to_tensorboard(self) -> None:
         """Writes versions.csv for TensorBoard: `tensorboard --logdir runs` shows all such runs."""
@@ -139,7 +163,7 @@ class Record:
         for earlier in folder.glob("events.*"):  # both would be shown
             earlier.unlink()
         writer = Writer(DirectoryOutput(str(folder)))
-        for name, value, seconds, version in self._points():
+        for name, value, seconds, version in self._metric_points():
             writer.add_scalar(name, value, version, wall_time=seconds)
         writer.close()
 
@@ -150,12 +174,12 @@ class Record:
 
         metrics = [
             mlflow.entities.Metric(name, value, int(1000 * seconds), version)
-            for name, value, seconds, version in self._points()
+            for name, value, seconds, version in self._metric_points()
         ]
         with mlflow.start_run(run_name=self.folder.name, nested=True) as run:
             config = yaml.safe_load((self.folder / "config.yaml").read_text("utf-8"))
-            mlflow.log_params(dict(_flat(config)))
-            for i in range(0, len(metrics), 1000):  # the most that MLflow takes at once
+            mlflow.log_params(dict(_flatten_config(config)))
+            for i in range(0, len(metrics), 1000):  # MLflow's maximum batch size
                 mlflow.MlflowClient().log_batch(run.info.run_id, metrics[i : i + 1000])
             for name in ("config.yaml", "summary.json", "report.html"):
                 if (self.folder / name).exists():
@@ -163,9 +187,11 @@ class Record:
         return str(run.info.run_id)
 
     def to_wandb(self, **init: Any) -> Path:
-        """Writes the run for Weights & Biases, and returns the folder for `wandb sync`.
+        """Exports the run for Weights & Biases, and returns the folder for `wandb sync`.
 
-        `init` goes to `wandb.init`: `mode="online"` sends the run at once.
+        Args:
+            **init: Keyword arguments for `wandb.init`. `mode="online"` uploads the run at once.
+
         """
         import wandb
         import yaml  # comes with wandb
@@ -173,15 +199,15 @@ class Record:
         config = yaml.safe_load((self.folder / "config.yaml").read_text("utf-8"))
         usual = {"mode": "offline", "project": "weir", "name": self.folder.name, "dir": self.folder}
         rows: dict[int, dict[str, float]] = {}
-        for name, value, _, version in self._points():
+        for name, value, _, version in self._metric_points():
             rows.setdefault(version, {})[name] = value
         versions = self.versions()
-        with wandb.init(**{**usual, "config": dict(_flat(config)), **init}) as run:
+        with wandb.init(**{**usual, "config": dict(_flatten_config(config)), **init}) as run:
             for version, time in zip(versions["version"], versions["time"], strict=True):
                 run.log({"time": float(time), **rows.get(version, {})}, step=int(version))
             return Path(run.dir).parent
 
-    def _points(self) -> Iterator[tuple[str, float, float, int]]:
+    def _metric_points(self) -> Iterator[tuple[str, float, float, int]]:
         """Yields every measured value: name, value, time in seconds since 1970, and version."""
         columns = self.versions()
         began = (self.folder / "config.yaml").stat().st_mtime
@@ -198,21 +224,21 @@ class Record:
         """A notebook shows the learning curve and a link to the report."""
         columns = self.versions()
         metrics = list(columns)[list(columns).index("samples") + 1 :]  # the last columns
-        curves = "".join(_curve(name, columns["time"], columns[name]) for name in metrics)
+        curves = "".join(_svg_chart(name, columns["time"], columns[name]) for name in metrics)
         report = self.folder / "report.html"
         return f'<div>{curves}</div><a href="{escape(str(report))}">{escape(str(report))}</a>'
 
 
-def _flat(config: dict[str, Any], section: str = "") -> Iterator[tuple[str, Any]]:
+def _flatten_config(config: dict[str, Any], section: str = "") -> Iterator[tuple[str, Any]]:
     """Yields every key of a config, such as aggregate.kind, with its value."""
     for key, value in config.items():
         if isinstance(value, dict):
-            yield from _flat(value, f"{section}{key}.")
+            yield from _flatten_config(value, f"{section}{key}.")
         else:
             yield section + key, value
 
 
-def _curve(name: str, time: NDArray[Any], values: NDArray[Any]) -> str:
+def _svg_chart(name: str, time: NDArray[Any], values: NDArray[Any]) -> str:
     """Returns a small SVG chart of a metric; nothing if it was measured less than twice."""
     measured = np.isfinite(values)
     x, y = time[measured], values[measured]
@@ -231,11 +257,10 @@ def _curve(name: str, time: NDArray[Any], values: NDArray[Any]) -> str:
     )
 
 
-def _rows_of(folder: Path) -> Path:
-    """Returns the folder with the tables.
+def _find_tables_dir(folder: Path) -> Path:
+    """Returns the folder that contains the CSV tables.
 
-    A cluster's run that goes on or was interrupted has them in the folders of its nodes: the one
-    that has written most counts.
+    An active or interrupted cluster run has them in its nodes' folders; the longest copy is used.
     """
     if (folder / "versions.csv").exists():
         return folder
@@ -244,31 +269,39 @@ def _rows_of(folder: Path) -> Path:
 
 
 def read(folder: str | os.PathLike[str]) -> Record:
-    """Reads a run folder, also of a run that goes on or was interrupted."""
+    """Reads a run folder. The run may be finished, active or interrupted.
+
+    Args:
+        folder: Path of the run folder.
+
+    Returns:
+        The run's results.
+
+    """
     path = Path(folder)
-    if not (_rows_of(path) / "versions.csv").exists():
+    if not (_find_tables_dir(path) / "versions.csv").exists():
         raise FileNotFoundError(f"{path} holds no run: it has no versions.csv")
     summary = path / "summary.json"
     return Record(path, json.loads(summary.read_text("utf-8")) if summary.exists() else {})
 
 
-def _header(model: bytes) -> tuple[dict[str, Any], int]:
+def _parse_header(model: bytes) -> tuple[dict[str, Any], int]:
     """Returns the header of a safetensors file, and where the numbers begin."""
     begin = 8 + int.from_bytes(model[:8], "little")
     return json.loads(model[8:begin]), begin
 
 
-def _columns(path: Path) -> dict[str, NDArray[Any]]:
+def _read_columns(path: Path) -> dict[str, NDArray[Any]]:
     """Reads a CSV file. Numbers are integers, or floats with NaN for a missing value."""
     text = path.read_text("utf-8")
     header, *rows = csv.reader(
         text[: text.rfind("\n") + 1].splitlines()
     )  # a killed run may end within a line
     cells = zip(*rows, strict=True) if rows else [()] * len(header)
-    return {name: _column(name, column) for name, column in zip(header, cells, strict=True)}
+    return {name: _parse_column(name, column) for name, column in zip(header, cells, strict=True)}
 
 
-def _column(name: str, cells: tuple[str, ...]) -> NDArray[Any]:
+def _parse_column(name: str, cells: tuple[str, ...]) -> NDArray[Any]:
     if name in ("verdict", "reason"):
         return np.array(cells, dtype=np.str_)
     try:

@@ -1,4 +1,4 @@
-"""Decides which tensors of a torch module travel, before any round has shown what changes."""
+"""Decides, before the first round, which tensors of a torch module are synchronised."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from weir.layout import RULES_V4
 from weir.tensors import Index, Place
 
 Role = Literal["param", "mean", "local", "reset", "constant"]
-"""`param` and `mean` travel. `local` stays with its client, `reset` begins every round with its
-initial values, and `constant` is neither copied nor may it change."""
+"""`param` and `mean` tensors are synchronised. `local` tensors stay with their client, `reset`
+tensors start every round at their initial values, and `constant` tensors must never change."""
 
 _KERAS_STATISTICS = ("moving_mean", "moving_variance")  # Keras 3 has them as frozen parameters
 
@@ -20,7 +20,15 @@ _KERAS_STATISTICS = ("moving_mean", "moving_variance")  # Keras 3 has them as fr
 def assign_roles(
     index: Index, buffers: Literal["mean", "local"], statistics: Any, rules: int
 ) -> list[tuple[str, torch.Tensor, Role]]:
-    """Returns every tensor of a model with its name and role: parameters first, then buffers."""
+    """Returns every tensor of a model with its name and role: parameters first, then buffers.
+
+    Args:
+        index: The index of the model's tensors.
+        buffers: Whether floating-point buffers are averaged (`mean`) or stay `local`.
+        statistics: Names or glob patterns of frozen tensors to average.
+        rules: The run's semantics version.
+
+    """
     model = index.model
     saved = model.state_dict(keep_vars=True).keys()
     averaged: Role = "local" if buffers == "local" else "mean"
@@ -68,7 +76,12 @@ def _is_constant(place: Place, role: Role) -> bool:
 
 
 def is_quantised(layer: torch.nn.Module) -> bool:
-    """Returns whether a layer saves a matrix of narrow numbers. Indices are int64, masks bool."""
+    """Returns whether a layer saves a quantized matrix. Indices (int64) and masks do not count.
+
+    Args:
+        layer: The module to inspect.
+
+    """
     unsaved = getattr(layer, "_non_persistent_buffers_set", ())
     return any(
         t is not None

@@ -1,4 +1,4 @@
-"""Aggregation rules: functions that make the next model from the updates of a window."""
+"""Custom aggregation rules: functions that compute the next model from a window's updates."""
 
 from __future__ import annotations
 
@@ -17,35 +17,44 @@ from weir.trainer import Report, Run
 
 
 class Updates:
-    """The updates of a window, in the order of their arrival.
+    """The updates in a window (the aggregation buffer), in order of arrival.
 
-    Everything has one entry an update. It belongs to weir, and is valid during the call.
+    All attributes except `part` and `run` have one entry per update. The data belongs to weir, and
+    is valid only during the call of the aggregation function.
     """
 
     delta: NDArray[Any]
     """How each update would change the model: a row of `delta` has as many numbers as the model.
     For statistics, such as BatchNorm's, `model + delta[i]` is the client's value."""
     client: NDArray[np.int64]
-    """Whose update it is."""
+    """The client that sent each update."""
     samples: NDArray[np.int64]
     """Size of the client's data set."""
     staleness: NDArray[np.int64]
-    """Number of versions that were made since the one from which the client started."""
+    """Number of versions committed since the version from which the client started."""
     weight: NDArray[np.float64]
-    """What weir would multiply the update by: `aggregate.weights` times the discount for staleness.
+    """Aggregation weight of each update: `aggregate.weights` times the staleness discount.
     Without a rule the next model is `model + updates.weight @ updates.delta`."""
     report: list[Report]
-    """What the trainer returned."""
+    """The report that the trainer returned with each update."""
     part: dict[str, slice]
-    """Where each tensor lies: `model[updates.part["bias"]]`. This has one entry a tensor."""
+    """Each tensor's slice of the model vector, by name: `model[updates.part["bias"]]`."""
 
     run: Run
-    """The run, with its number of clients. This is one for all updates."""
+    """The run's settings, such as its number of clients."""
 
     def __init__(
         self, delta: NDArray[Any], part: dict[str, slice], run: Run, message: dict[str, Any]
     ) -> None:
-        """`message` has a list for each property."""
+        """Wraps the updates of a window. weir creates this object for the rule.
+
+        Args:
+            delta: The updates, one per row.
+            part: Each tensor's slice of the model vector.
+            run: The run's settings.
+            message: The updates' metadata, as one list per attribute.
+
+        """
         self.delta, self.part, self.run = delta, part, run
         self.client = np.array(message["client"], np.int64)
         self.samples = np.array(message["samples"], np.int64)
@@ -59,56 +68,73 @@ class Updates:
 
 
 Rule = Callable[[NDArray[Any], Updates, dict[str, Any]], NDArray[Any]]
-"""Gets the model as a vector, the updates, and a dict for whatever it has to remember. Returns the
-next model."""
+"""An aggregation function. It receives the model as a vector, the updates, and a dict of state that
+persists between calls. It returns the next model."""
 
 
 class Combiner:
-    """Calls a rule with what lies in shared memory."""
+    """Calls an aggregation function on the model and updates in shared memory."""
 
     def __init__(self, rule: Rule, memory: int, layout: Layout, run: Run) -> None:
-        """`memory` is a descriptor."""
+        """Maps the shared memory.
+
+        Args:
+            rule: The aggregation function.
+            memory: File descriptor of the shared memory.
+            layout: The layout of the model vector.
+            run: The run's settings.
+
+        """
         self._rule = rule
         self._memory = memory
         self._run = run
         self._shared = mmap.mmap(memory, 1)
         self._layout = layout
         # Statistics follow the parameters.
-        self._trained = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
+        self._parameter_dim = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
         self._warned = False
 
     def combine(self, vector: NDArray[Any], message: dict[str, Any], kept: bytearray) -> bytes:
-        """Replaces the model in a slot by the next one, and returns what the rule remembers."""
+        """Overwrites the model with the next one, and returns the rule's encoded state.
+
+        Args:
+            vector: The flat parameter vector.
+            message: The `combine` message from weir.
+            kept: The rule's encoded state from the previous call.
+
+        """
         updates = message["updates"]
-        count, dim = len(updates["client"]), updates.get("dim", self._trained)
+        count, dim = len(updates["client"]), updates.get("dim", self._parameter_dim)
         model = vector[:dim]
         end = updates["at"] + count * model.nbytes
         if end > len(self._shared):
             self._shared = mmap.mmap(self._memory, end)
         delta = np.frombuffer(self._shared, model.dtype, count * dim, updates["at"])
         delta = delta.reshape(count, dim)
-        if dim == self._trained:
-            return self._call(model, delta, updates, kept)
+        if dim == self._parameter_dim:
+            return self._call_rule(model, delta, updates, kept)
         before = model.copy()
         try:
-            return self._call(model, delta, updates, bytearray(kept))
+            return self._call_rule(model, delta, updates, bytearray(kept))
         except Exception as error:
-            # Rules got no statistics up to release 0.2.0, and may rely on the parameters' number.
+            # Rules written for 0.2.0 or earlier may assume a vector without statistics.
             model[:] = before
             try:
-                after = self._call(model[: self._trained], delta[:, : self._trained], updates, kept)
+                after = self._call_rule(
+                    model[: self._parameter_dim], delta[:, : self._parameter_dim], updates, kept
+                )
             except Exception:
                 raise error from error.__cause__
             if not self._warned:
                 self._warned = True
                 print(
-                    f"{_name(self._rule)} fails on a model with statistics ({error}): "
+                    f"{_describe_rule(self._rule)} fails on a model with statistics ({error}): "
                     "it gets only the parameters, and the statistics are averaged",
                     file=sys.stderr,
                 )
             return after
 
-    def _call(
+    def _call_rule(
         self, model: NDArray[Any], delta: NDArray[Any], updates: dict[str, Any], kept: bytearray
     ) -> bytes:
         tensors = [t for t in self._layout.tensors if t.role == "param" or t.at < len(model)]
@@ -116,14 +142,14 @@ class Combiner:
         memory = state.decode(kept) if kept else {}
         answer = self._rule(model, Updates(delta, part, self._run, updates), memory)
         after = state.encode(memory, "state") if memory else b""  # it may have views of the slot
-        model[:] = self._check(answer, model)
+        model[:] = self._check_result(answer, model)
         begins = [*(t.at for t in tensors[1:]), len(model)]
         for tensor, begin in zip(tensors, begins, strict=True):
             model[tensor.at + tensor.size : begin] = 0
         return after
 
-    def _check(self, answer: Any, model: NDArray[Any]) -> NDArray[Any]:
-        name = _name(self._rule)
+    def _check_result(self, answer: Any, model: NDArray[Any]) -> NDArray[Any]:
+        name = _describe_rule(self._rule)
         if answer is None:
             raise TypeError(f"{name} returned None: return the next model")
         result = np.asarray(answer)
@@ -135,7 +161,7 @@ class Combiner:
         return result
 
 
-def _name(rule: Rule) -> str:
+def _describe_rule(rule: Rule) -> str:
     code = getattr(rule, "__code__", None)
     if code is None:
         return repr(rule)

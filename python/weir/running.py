@@ -27,25 +27,31 @@ from weir.wire import Wire
 
 
 def serve(trainer: type[Trainer] | None = None, *, combine: Rule | None = None) -> None:
-    """Works for weir, which has started this program. Started by hand, it says how to run it.
+    """Serves training and aggregation requests from weir, which has started this program.
 
-    `combine(model, updates, state)` makes the next model with `aggregate.kind: program`: see
-    `Updates`. A program may train, combine, or both.
+    A program may train, aggregate, or both. If weir did not start the program, this function prints
+    usage instructions and exits.
+
+    Args:
+        trainer: The `Trainer` subclass (not an instance); None if the program only aggregates.
+        combine: The aggregation function for `aggregate.kind: program`. `combine(model, updates,
+            state)` returns the next model; see `Updates`.
+
     """
     if trainer is not None and not isinstance(trainer, type):
-        raise TypeError(f"{trainer!r} is no class: a rule is served by weir.serve(combine=rule)")
+        raise TypeError(f"{trainer!r} is not a class: for a rule, call weir.serve(combine=rule)")
     usage = TRAINER if trainer else COMBINER
     Session(trainer() if trainer else None, connect(usage), MEMORY, combine=combine).run()
 
 
-MEMORY = 4  # the descriptor
+MEMORY = 4  # file descriptor of the shared memory
 
 
 TRAINER = "problem: {{kind: program, command: [python, {script}]}}"
 COMBINER = "aggregate: {{kind: program, command: [python, {script}]}}"
 
-# weir shows the rest of such a line as the reason, whatever a launcher writes after it.
-_REASON = "weir cannot run this trainer: "
+# weir reports the rest of a line with this prefix as the cause, whatever a launcher prints later.
+_REASON_PREFIX = "weir cannot run this trainer: "
 ONE_PROCESS = (
     "A client is one process: torchrun, DDP and Lightning with several devices are not supported. "
     "Use one device (devices=1), and problem.devices for more GPUs"
@@ -53,18 +59,20 @@ ONE_PROCESS = (
 
 
 def connect(usage: str = TRAINER) -> Wire:
-    """Connects with weir, which has started this program.
+    """Connects to weir, or prints usage instructions and exits if weir did not start us.
 
-    Started by hand, the program says how to run it, and ends. `usage` is its line in a config.
+    Args:
+        usage: The config line to show in the instructions.
+
     """
     started = os.environ.pop("WEIR_TRAINER", None) == "1"
     if not started and os.environ.get("WEIR_TRAINER_PID") == str(os.getppid()):
         sys.exit(
-            f"{_REASON}it has started its script again. {ONE_PROCESS}. "
+            f"{_REASON_PREFIX}it has started its script again. {ONE_PROCESS}. "
             'With multiprocessing, call weir under `if __name__ == "__main__":`'
         )
     if started and not _has_channels():
-        sys.exit(f"{_REASON}a launcher has closed descriptors 3 and 4. {ONE_PROCESS}")
+        sys.exit(f"{_REASON_PREFIX}a launcher has closed descriptors 3 and 4. {ONE_PROCESS}")
     if not started:
         script = Path(sys.argv[0])
         config = script.with_suffix(".yaml")
@@ -80,7 +88,7 @@ Then one of:
             file=sys.stderr,
         )
         sys.exit(2)
-    # weir asks a trainer that hangs where it is. Ctrl-C is for weir, which then says stop.
+    # SIGUSR1 makes a hung trainer dump its stack. weir handles Ctrl-C and then sends `stop`.
     faulthandler.register(signal.SIGUSR1, all_threads=True)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     for descriptor in (3, MEMORY):
@@ -107,13 +115,22 @@ def simulate(
     progress: bool = True,
     combine: Rule | None = None,
 ) -> Record:
-    """Simulates a run whose clients work in this process, in this thread: breakpoints work.
+    """Simulates a run, training all clients in this thread, so that breakpoints work.
 
-    `set` changes keys of the config, such as {"stop.versions": 10}. `out` is the run's folder, by
-    default runs/NAME-N, and `data` the folder of data sets.
+    Args:
+        trainer: A `Trainer` subclass, or an instance of one.
+        config: Path of the YAML config.
+        set: Config overrides by key, such as `{"stop.versions": 10}`.
+        out: The run folder; by default runs/NAME-N.
+        data: The folder of data sets.
+        progress: Whether to print evaluations to stderr, at most one per second.
+        combine: An aggregation function that replaces `aggregate.combine`. `combine(model, updates,
+            state)` returns the next model; see `Updates`. `aggregate.kind` still decides which
+            updates make a version.
 
-    `combine(model, updates, state)` returns the next model in place of `aggregate.combine`: see
-    `Updates`. `aggregate.kind` decides which updates make a version, as without it.
+    Returns:
+        The run's results.
+
     """
     if os.name != "posix":
         raise RuntimeError("trainers need Linux or macOS: on Windows, run this program in WSL")
@@ -141,10 +158,10 @@ def simulate(
         theirs.close()
         try:
             worker = trainer() if isinstance(trainer, type) else trainer
-            show = _show() if progress else None
+            show = _progress_printer() if progress else None
             Session(worker, wire, memory, show, raises=True, combine=combine).run()
         except KeyboardInterrupt:
-            host.send_signal(signal.SIGINT)  # it completes the record
+            host.send_signal(signal.SIGINT)  # weir then finishes writing the run folder
             with contextlib.suppress(subprocess.TimeoutExpired):
                 host.wait(timeout=10)
             raise
@@ -153,11 +170,11 @@ def simulate(
             folder = host.communicate()[0].strip()
             os.close(memory)
             errors.seek(0)
-            said = errors.read().strip()
-            if folder and said:
-                print(said, file=sys.stderr)
+            error_output = errors.read().strip()
+            if folder and error_output:
+                print(error_output, file=sys.stderr)
     if not folder:
-        raise RuntimeError(said or f"weir ended with status {host.returncode}")
+        raise RuntimeError(error_output or f"weir ended with status {host.returncode}")
     return read(folder)
 
 
@@ -165,12 +182,12 @@ def _memory() -> int:
     """Returns a descriptor of memory that can be shared."""
     if hasattr(os, "memfd_create") and os.environ.get("WEIR_PORTABLE") != "1":
         return os.memfd_create("weir", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
-    # Python lacks it on macOS, and where it was built with an old C library.
+    # Python lacks memfd_create on macOS, and where it was built with an old C library.
     with tempfile.TemporaryFile(dir="/dev/shm" if os.path.isdir("/dev/shm") else None) as file:
         return os.dup(file.fileno())
 
 
-def _show() -> Measured:
+def _progress_printer() -> Measured:
     """Returns a function that prints evaluations, at most one a second."""
     last = 0.0
 
@@ -185,7 +202,7 @@ def _show() -> Measured:
 
 
 def binary() -> str:
-    """Returns the path of the program weir: $WEIR_BINARY, that of the package, or one on PATH."""
+    """Returns the path of the weir executable: $WEIR_BINARY, the packaged one, or one on PATH."""
     installed = shutil.which("weir", path=sysconfig.get_path("scripts"))
     found = os.environ.get("WEIR_BINARY") or installed or shutil.which("weir")
     if not found:

@@ -11,7 +11,12 @@ import numpy as np
 
 
 def seed_everything(seed: int) -> None:
-    """Seeds the global generators of Python, numpy and torch, on every device."""
+    """Seeds the global generators of Python, numpy and torch, on every device.
+
+    Args:
+        seed: The random seed.
+
+    """
     random.seed(seed)
     np.random.seed(seed % 2**32)
     if "torch" in sys.modules:
@@ -24,7 +29,12 @@ def seed_everything(seed: int) -> None:
 
 
 def queue_cuda_seed(seed: int) -> None:
-    """Leaves a seed for CUDA, which torch applies at the first use of a GPU."""
+    """Queues a CUDA seed, which torch applies when a GPU is first used.
+
+    Args:
+        seed: The random seed.
+
+    """
     if "torch" in sys.modules:
         sys.modules["torch"].cuda.manual_seed_all(seed)
 
@@ -37,7 +47,7 @@ def _has_gpu() -> bool:
 
 @cache
 def _other_devices() -> list[Callable[[int], None]]:
-    """Returns what seeds torch's generators on Apple's and Intel's GPUs, where there are any."""
+    """Returns torch's seeding functions for the available Apple and Intel GPUs."""
     torch = sys.modules["torch"]
     seeds = []
     if torch.backends.mps.is_available():

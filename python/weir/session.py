@@ -24,12 +24,12 @@ from weir.trainer import Round, Run, Trainer
 from weir.wire import Wire
 from weir.worker import Worker
 
-# Gets the number of rounds so far, and the metrics.
+# Callback that receives the number of rounds so far, and the metrics of an evaluation.
 Measured = Callable[[int, Mapping[str, float]], None]
 
 
 class Session:
-    """Answers weir's messages with a trainer."""
+    """Dispatches weir's requests to a trainer or an aggregation function."""
 
     def __init__(
         self,
@@ -40,34 +40,39 @@ class Session:
         raises: bool = False,
         combine: Rule | None = None,
     ) -> None:
-        """`memory` is a descriptor; `measured` gets the results of evaluations.
+        """Creates a session.
 
-        A program that combines updates may have no trainer.
+        Args:
+            trainer: The trainer; None if the program only aggregates.
+            wire: The connection to weir.
+            memory: File descriptor of the shared memory.
+            measured: Called with the result of each evaluation.
+            raises: Whether every trainer exception propagates to the caller. Otherwise the session
+                continues after a failed round.
+            combine: The aggregation function, if any.
 
-        With `raises` every exception of the trainer reaches the caller. Otherwise the next round
-        follows one that has failed.
         """
         self._raises = raises
         self._trainer = trainer
         self._wire = wire
         self._memory = memory
-        self._measured = measured
+        self._on_evaluation = measured
         self._rounds = 0
         self._rule = combine
         self._run: Run
         self._combiner: Combiner
         self._layout: Layout
         self._vectors: list[NDArray[Any]]
-        self._worker: Any = None  # of a process that trains
+        self._worker: Any = None  # None in a process that only aggregates
         self._slots: list[Any]
         self._cancel: list[Any]
 
     def run(self) -> None:
-        """Works until weir says stop."""
+        """Serves requests until weir sends `stop`."""
         greet(self._wire)
         answers = {
             "welcome": self._welcome,
-            "memory": self._map,
+            "memory": self._map_memory,
             "start": self._start,
             "work": self._work,
             "evaluate": self._evaluate,
@@ -84,10 +89,10 @@ class Session:
                         f"weir sent {message['op']!r}: this package is older than the program weir"
                     )
                 answers[message["op"]](message, state)
-            except (Exception, SystemExit) as error:  # a library may end the program for one file
+            except (Exception, SystemExit) as error:  # a library may call sys.exit on a bad file
                 complain(self._wire, error, message.get("slot", 0))
-                fatal = isinstance(error, UnsupportedError) or message["op"] not in _ROUNDS
-                if self._raises or fatal or _on_gpu():
+                fatal = isinstance(error, UnsupportedError) or message["op"] not in _RECOVERABLE_OPS
+                if self._raises or fatal or _is_cuda_initialized():
                     raise
                 traceback.print_exception(error)
 
@@ -117,7 +122,7 @@ class Session:
         self._worker = Worker(self._trainer, run, read_rules(message), message.get("start"))
         self._layout = self._worker.model.layout
         sizes: dict[str, Any] = {"samples": 1, "unweighted": True}
-        if type(self._trainer).samples is not Trainer.samples:  # else nobody knows them
+        if type(self._trainer).samples is not Trainer.samples:  # else the sizes are unknown
             samples = [int(self._trainer.samples(i)) for i in range(run.clients)]
             sizes = {"samples": samples[0] if len(set(samples)) == 1 else samples}
         self._wire.send(
@@ -128,7 +133,7 @@ class Session:
             **self._worker.start_use,
         )
 
-    def _map(self, message: dict[str, Any], _: bytearray) -> None:
+    def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
         self._vectors = vectors(self._memory, message, self._layout)
         if self._worker is not None:
             self._slots = [self._worker.model.slot(v) for v in self._vectors]
@@ -157,15 +162,15 @@ class Session:
         )
         self._rounds += 1
         report, state_after = self._worker.work(self._slots[slot], round, state)
-        more = f'"ess":{_json(report.ess)},' if report.ess else ""
+        more = f'"ess":{_json_number(report.ess)},' if report.ess else ""
         if report.metrics:
             more += f'"metrics":{json.dumps(measured(report.metrics))},'
         if warning := take_warning():
             more += f'"warning":{json.dumps(warning)},'
-        # The only frequent message: the module json takes twice as long.
-        loss = "" if report.loss is None else f'"loss":{_json(report.loss)},'
+        # This is the only frequent message, so it is formatted by hand: json takes twice as long.
+        loss = "" if report.loss is None else f'"loss":{_json_number(report.loss)},'
         self._wire.write(
-            f'{{"op":"done","slot":{slot},{loss}"rms":{_json(report.rms)},'
+            f'{{"op":"done","slot":{slot},{loss}"rms":{_json_number(report.rms)},'
             f'"samples":{int(report.samples)},"steps":{int(report.steps)},{more}"state":{len(state_after)}}}',
             state_after,
         )
@@ -174,8 +179,8 @@ class Session:
         slot = message["slot"]
         metrics = self._worker.evaluate(self._slots[slot], message.get("version", 0))
         self._wire.send(op="measured", slot=slot, metrics=measured(metrics))
-        if self._measured:
-            self._measured(self._rounds, {k: v for k, v in metrics.items() if v is not None})
+        if self._on_evaluation:
+            self._on_evaluation(self._rounds, {k: v for k, v in metrics.items() if v is not None})
 
     def _validate(self, message: dict[str, Any], state: bytearray) -> None:
         slot = message["slot"]
@@ -196,18 +201,23 @@ class Session:
         self._wire.send(after, op="combined", slot=slot)
 
 
-_ROUNDS = {"work", "evaluate", "validate"}
+_RECOVERABLE_OPS = {"work", "evaluate", "validate"}
 _NO_SLOT = -1  # a failure that answers no request ends the run
 
 
-def _on_gpu() -> bool:
+def _is_cuda_initialized() -> bool:
     """Returns whether an error may have left a GPU unusable, so that only a new process helps."""
     torch = sys.modules.get("torch")
     return torch is not None and torch.cuda.is_initialized()
 
 
 def greet(wire: Wire) -> None:
-    """Sends the first message."""
+    """Sends the `hello` message that opens the protocol.
+
+    Args:
+        wire: The connection to weir.
+
+    """
     libraries = {
         n: str(sys.modules[n].__version__) for n in ("numpy", "torch", "jax") if n in sys.modules
     }
@@ -224,12 +234,22 @@ def greet(wire: Wire) -> None:
 
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
-    """Returns the rules that the run began with. A weir that does not say has at most rules 3."""
+    """Returns the run's semantics version. A weir that does not send one has at most 3.
+
+    Args:
+        welcome: The `welcome` message from weir.
+
+    """
     return int(welcome.get("rules", 3))
 
 
 def directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Returns the field `metrics` of the message `describe`."""
+    """Returns the field `metrics` of the message `describe`.
+
+    Args:
+        metrics: For each metric, which direction is better: `up`, `down` or `neither`.
+
+    """
     for name, better in metrics.items():
         if better not in ("up", "down", "neither"):
             raise ValueError(
@@ -243,37 +263,64 @@ def directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:
 
 
 def vectors(memory: int, message: dict[str, Any], layout: Layout) -> list[NDArray[Any]]:
-    """Returns the vector in each slot of the shared memory."""
+    """Returns the vector in each slot of the shared memory.
+
+    Args:
+        memory: File descriptor of the shared memory.
+        message: The `memory` message from weir.
+        layout: The layout of the model vector.
+
+    """
     shared = mmap.mmap(memory, message["bytes"])
     return [np.frombuffer(shared, layout.dtype, layout.dim, at) for at in message["slots"]]
 
 
 def slots(memory: int, message: dict[str, Any], model: Any) -> list[Any]:
-    """Returns the model's tensors in each slot of the shared memory."""
+    """Returns the model's tensors in each slot of the shared memory.
+
+    Args:
+        memory: File descriptor of the shared memory.
+        message: The `memory` message from weir.
+        model: The model adapter, which has `layout` and `slot`.
+
+    """
     return [model.slot(v) for v in vectors(memory, message, model.layout)]
 
 
 def cancels(memory: int, message: dict[str, Any]) -> list[Any]:
-    """Returns for each slot a byte that is not 0 once its round is cancelled."""
+    """Returns each slot's cancellation flag: a byte that becomes nonzero on cancellation.
+
+    Args:
+        memory: File descriptor of the shared memory.
+        message: The `memory` message from weir.
+
+    """
     shared = np.frombuffer(mmap.mmap(memory, message["bytes"]), np.uint8)
     offsets = message.get("cancel") or [None] * len(message["slots"])
     return [None if at is None else shared[at : at + 1] for at in offsets]
 
 
 def complain(wire: Wire, error: BaseException, slot: int) -> None:
-    """Sends an error of the trainer. weir decides what becomes of the run."""
+    """Reports a trainer error to weir, which decides whether the run continues.
+
+    Args:
+        wire: The connection to weir.
+        error: The exception.
+        slot: Index of the slot of the failed request.
+
+    """
     if isinstance(error, UnsupportedError):
         wire.send(op="failed", slot=_NO_SLOT, error=str(error))
         return
     what = "".join(traceback.format_exception_only(error)).strip()
-    stack = error.__traceback__  # from where this package calls the trainer
+    stack = error.__traceback__  # skip this package's frames, up to the call of the trainer
     while stack and stack.tb_frame.f_code.co_filename.startswith(os.path.dirname(__file__)):
         stack = stack.tb_next
     details = "".join(traceback.format_exception(type(error), error, stack))
-    wire.send(op="failed", slot=slot, error=_place(stack) + what, traceback=details)
+    wire.send(op="failed", slot=slot, error=_user_code_location(stack) + what, traceback=details)
 
 
-def _place(stack: TracebackType | None) -> str:
+def _user_code_location(stack: TracebackType | None) -> str:
     """Returns the innermost line that is the user's own, not a library's: `train.py:15: `."""
     for frame in reversed(traceback.extract_tb(stack)):
         path = frame.filename
@@ -282,15 +329,25 @@ def _place(stack: TracebackType | None) -> str:
     return ""
 
 
-def _json(value: float) -> str:
+def _json_number(value: float) -> str:
     return repr(float(value)) if math.isfinite(value) else "null"
 
 
 def measured(metrics: Mapping[str, float | None]) -> dict[str, float | None]:
-    """Returns the metrics for JSON, without those that are None: nobody could measure them."""
+    """Converts metrics for JSON, omitting those that were not measured (None).
+
+    Args:
+        metrics: The values by name.
+
+    """
     return {name: number(value) for name, value in metrics.items() if value is not None}
 
 
 def number(value: float) -> float | None:
-    """Returns what JSON has for a number: weir decides what becomes of a run that diverges."""
+    """Converts a number for JSON. NaN and infinities become None, and weir handles them.
+
+    Args:
+        value: The number.
+
+    """
     return float(value) if math.isfinite(value) else None

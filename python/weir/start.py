@@ -1,6 +1,6 @@
-"""Loads the tensors of `problem.start` that do not travel, such as frozen layers and counters.
+"""Loads the unsynchronised tensors of `problem.start`, such as frozen layers and counters.
 
-weir itself gives the initial model those that travel.
+weir itself loads the synchronised tensors into the initial model.
 """
 
 from __future__ import annotations
@@ -40,7 +40,14 @@ _DTYPES = {
 def load_start(
     model: torch.nn.Module, tensors: Iterable[torch.Tensor], stored: Stored | None
 ) -> dict[str, Any]:
-    """Gives these tensors of the model their stored values, and returns fields for `describe`."""
+    """Loads stored values into tensors of the model, and returns fields for `describe`.
+
+    Args:
+        model: The torch module.
+        tensors: The tensors to load.
+        stored: Locations of the tensors in `problem.start`, if it is set.
+
+    """
     if not stored:
         return {}
     saved = saved_names(model)
@@ -54,8 +61,8 @@ def load_start(
             if isinstance(tensor, torch.nn.Parameter):
                 missing += names[:1]
             continue
-        data = _read(found[0], stored[found[0]])
-        _copy(found[0], stored[found[0]], data, tensor)
+        data = _read_tensor(found[0], stored[found[0]])
+        _copy_tensor(found[0], stored[found[0]], data, tensor)
         loaded += found
         if not found[0].endswith("num_batches_tracked"):  # workers need no file for counters alone
             digest.update(data)
@@ -64,7 +71,7 @@ def load_start(
     return {"start": use | ({"digest": digest.hexdigest()[:16]} if counts else {})}
 
 
-def _read(name: str, place: Mapping[str, Any]) -> bytearray:
+def _read_tensor(name: str, place: Mapping[str, Any]) -> bytearray:
     data = bytearray(place["bytes"])
     try:
         with open(place["file"], "rb") as file:
@@ -76,7 +83,9 @@ def _read(name: str, place: Mapping[str, Any]) -> bytearray:
     return data
 
 
-def _copy(name: str, place: Mapping[str, Any], data: bytearray, tensor: torch.Tensor) -> None:
+def _copy_tensor(
+    name: str, place: Mapping[str, Any], data: bytearray, tensor: torch.Tensor
+) -> None:
     dtype = getattr(torch, _DTYPES.get(place["dtype"], "unknown"), None)
     shape = tuple(place["shape"])
     if shape != tuple(tensor.shape):

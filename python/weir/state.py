@@ -24,7 +24,13 @@ _SPARSE = ("sparse_coo", "sparse_csr", "sparse_csc")
 
 
 def encode(state: Any, name: str = "client.state") -> bytes:
-    """Returns the state as bytes. Errors call it by its name."""
+    """Serialises a state to bytes.
+
+    Args:
+        state: The client's state.
+        name: What error messages call the state.
+
+    """
     chunks: list[Any] = []  # arrays as they are: they are copied once, at the end
     size = 0
 
@@ -89,7 +95,12 @@ def _sparse(layout: str, shape: list[int], indices: Any, values: Any) -> Any:
 
 
 def decode(data: bytearray) -> Any:
-    """Returns the state. Its arrays share the memory of `data`, and may be written to."""
+    """Returns the state. Its arrays share the memory of `data`, and may be written to.
+
+    Args:
+        data: The output of `encode`.
+
+    """
     begin = 4 + int.from_bytes(data[:4], "little")
 
     def get(value: Any) -> Any:

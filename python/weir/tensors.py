@@ -25,7 +25,12 @@ class Place(NamedTuple):
         return self.key not in getattr(self.owner, "_non_persistent_buffers_set", ())
 
     def put(self, tensor: torch.Tensor) -> None:
-        """Replaces the tensor in its module."""
+        """Replaces the tensor in its module.
+
+        Args:
+            tensor: The new tensor.
+
+        """
         (self.owner._parameters if self.is_parameter else self.owner._buffers)[self.key] = tensor
 
 
@@ -36,29 +41,40 @@ class Index:
     """
 
     def __init__(self, model: torch.nn.Module) -> None:
+        """Indexes the model's current submodules and tensors.
+
+        Args:
+            model: The torch module.
+
+        """
         self.model = model
         self.modules: list[tuple[str, torch.nn.Module]] = []
         self.places: dict[str, Place] = {}
-        self._add(model, "")
+        self._add_module(model, "")
         self.paths: dict[int, list[str]] = {}
         """The paths of each tensor by its `id`. A tied weight has several."""
         for path, place in self.places.items():
             self.paths.setdefault(id(place.tensor), []).append(path)
         tables = [t for _, m in self.modules for t in (m._modules, m._parameters, m._buffers)]
         # TorchScript has tables of its own type, which cannot be watched.
-        self._watches = all(isinstance(table, dict) for table in tables)
+        self._is_watchable = all(isinstance(table, dict) for table in tables)
         self._views = [table.values() for table in tables if isinstance(table, dict)]
         self._ids = list(map(id, chain.from_iterable(self._views)))
 
     def is_current(self, model: Any) -> bool:
-        """Returns whether the model still consists of the same objects. Every round asks this."""
+        """Returns whether the model still consists of the same objects. Every round asks this.
+
+        Args:
+            model: The torch module.
+
+        """
         return (
             model is self.model
-            and self._watches
+            and self._is_watchable
             and list(map(id, chain.from_iterable(self._views))) == self._ids
         )
 
-    def _add(self, module: torch.nn.Module, prefix: str) -> None:
+    def _add_module(self, module: torch.nn.Module, prefix: str) -> None:
         self.modules.append((prefix, module))
         for table, is_parameter in ((module._parameters, True), (module._buffers, False)):
             for key, tensor in table.items():
@@ -67,21 +83,26 @@ class Index:
         for key, child in module._modules.items():
             wraps = key == "_orig_mod" or (key == "module" and isinstance(module, _PARALLEL))
             if child is not None:
-                self._add(child, prefix if wraps else f"{prefix}{key}.")
+                self._add_module(child, prefix if wraps else f"{prefix}{key}.")
 
 
 @dataclass(slots=True, eq=False)
 class Bound:
-    """A tensor of the model, whichever object holds it now."""
+    """A named model tensor, tracked even if its Python object is replaced."""
 
     name: str
     paths: list[str]
     tensor: torch.Tensor
     own: torch.Tensor
-    """Memory on the device and with the type that the tensor has when a round begins."""
+    """The tensor's original storage, with the device and dtype that each round starts with."""
 
     def locate(self, index: Index) -> list[Place]:
-        """Returns the places of the tensor: by name, or else wherever its object has gone."""
+        """Returns the places of the tensor: by name, or else wherever its object has gone.
+
+        Args:
+            index: The index of the model's tensors.
+
+        """
         paths = [p for p in self.paths if p in index.places]
         return [index.places[p] for p in paths or index.paths.get(id(self.tensor), [])]
 
@@ -92,9 +113,13 @@ class Bound:
 
 
 def saved_names(model: torch.nn.Module) -> dict[int, list[str]]:
-    """Returns by `id` the names that tensors have in the state dict of the model as it was written.
+    """Returns each tensor's state dict names by `id`, without wrapper prefixes.
 
-    A tied weight has several. `torch.compile` and `DataParallel` add their own to the path.
+    A tied weight has several names. The prefixes of `torch.compile` and `DataParallel` are removed.
+
+    Args:
+        model: The torch module.
+
     """
     wrapped = [
         n for n, m in model.named_modules(remove_duplicate=False) if isinstance(m, _PARALLEL)
@@ -110,5 +135,10 @@ def saved_names(model: torch.nn.Module) -> dict[int, list[str]]:
 
 
 def bare(module: Any) -> Any:
-    """Returns the module that torch.compile has wrapped."""
+    """Returns the module that torch.compile has wrapped.
+
+    Args:
+        module: A compiled module, or a plain one, which is returned unchanged.
+
+    """
     return getattr(module, "_orig_mod", module)

@@ -1,4 +1,4 @@
-"""Finds what makes a trainer's rounds depend on earlier ones, or its saved model wrong, for tests.
+"""Test helpers that check that a trainer is deterministic and keeps no hidden state.
 
 `weir check` runs a trainer in any language in two processes, and checks more.
 """
@@ -17,7 +17,7 @@ from weir.notices import UnsupportedError
 from weir.trainer import Report, Round, Run, Trainer
 from weir.worker import Worker
 
-_LOCAL = {"lr": 0.01, "batch": 32, "epochs": 1}
+_DEFAULT_LOCAL = {"lr": 0.01, "batch": 32, "epochs": 1}
 _LATE_VERSION = 1000
 
 
@@ -28,17 +28,22 @@ def assert_pure(
     args: Mapping[str, Any] | None = None,
     local: Mapping[str, Any] | None = None,
 ) -> None:
-    """Fails if a round gives another result when it is repeated, and says what differs.
+    """Asserts that a repeated round gives the same result, and reports what differs.
 
-    Also fails if no round changes a trained parameter, or if a round, early or late in a run,
-    changes a tensor that does not travel.
+    It also fails if no round changes a trained parameter, or if a round, early or late in a run,
+    changes a tensor that is not synchronised.
 
-    `args` and `local` stand for `problem.args` and the section `local` of a config.
+    Args:
+        trainer: The `Trainer` subclass to check.
+        clients: Number of clients.
+        args: The value of `problem.args`.
+        local: Overrides for the config's `local` section.
+
     """
-    run = Run(clients, seed=1, args=args or {}, local=_LOCAL | dict(local or {}))
+    run = Run(clients, seed=1, args=args or {}, local=_DEFAULT_LOCAL | dict(local or {}))
     process = _Process(trainer, run)
     try:
-        _compare(process, _Process(trainer, run))
+        _check_repeatability(process, _Process(trainer, run))
         _check_training(process)
     except UnsupportedError as error:
         raise AssertionError(str(error)) from None
@@ -90,16 +95,16 @@ class _Process:
         }
 
 
-def _compare(process: _Process, other: _Process) -> None:
+def _check_repeatability(process: _Process, other: _Process) -> None:
     """Fails if rounds and evaluations influence later rounds."""
     first = process.work(client=0)
     process.work(client=1)
     process.work(client=0, kept=first.state)
     process.evaluate()
-    difference = _difference(process, first, process.work(client=0))
+    difference = _describe_difference(process, first, process.work(client=0))
     if not difference:
         return
-    if _difference(process, first, other.work(client=0)):
+    if _describe_difference(process, first, other.work(client=0)):
         raise AssertionError(
             f"{difference} when a round is repeated, and in a new process too: does something "
             "random have no seed? Use round.rng, or seed it with round.seed"
@@ -118,7 +123,7 @@ def _compare(process: _Process, other: _Process) -> None:
 
 
 def _check_training(process: _Process) -> None:
-    """Fails if rounds train nothing, or later train what does not travel."""
+    """Fails if rounds train nothing, or if a late round trains an unsynchronised tensor."""
     first = process.work(client=0)
     results = [first, process.work(client=1), process.work(client=0, kept=first.state)]
     try:
@@ -138,7 +143,7 @@ def _check_training(process: _Process) -> None:
         )
 
 
-def _difference(process: _Process, a: _Result, b: _Result) -> str:
+def _describe_difference(process: _Process, a: _Result, b: _Result) -> str:
     """Returns what differs between two results of a round; nothing if all bits are the same."""
     for tensor, x, y in zip(
         process.layout.tensors, process.views(a.model), process.views(b.model), strict=True

@@ -1,4 +1,4 @@
-"""What a trainer is, and what weir hands to it."""
+"""The `Trainer` base class, and the values that weir exchanges with it."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from numpy.typing import NDArray
 
 @dataclass(frozen=True)
 class Run:
-    """The run that a trainer works for."""
+    """The settings of a run, as passed to `Trainer.setup`."""
 
     clients: int
     """Number of clients, from the config."""
     seed: int
-    """For everything random in `setup`, such as the initial model and the partition of the data."""
+    """Seed for `setup`, for example for the initial model and the data partition."""
     args: Mapping[str, Any]
     """`problem.args` of the config."""
     local: Mapping[str, Any]
@@ -29,23 +29,29 @@ class Run:
 
 @dataclass(init=False, repr=False, eq=False)
 class Client(int):
-    """A client: its number, with what the client remembers.
+    """A client's index, together with its persistent state.
 
-    It may stand wherever a number may, such as in `self.parts[client]` or `f"{client}.csv"`.
-    Unlike a number it is always true.
+    It can be used wherever an integer can, as in `self.parts[client]` or `f"{client}.csv"`. Unlike
+    an integer it is always truthy.
     """
 
     id: int
     """The client's number, from 0."""
     state: dict[str, Any] = field(default_factory=dict)
-    """What the client remembers from round to round; weir keeps it.
+    """State that persists between the client's rounds; weir stores it.
 
     Values are arrays, tensors, numbers, strings, and dicts, lists and tuples of them, such as an
     optimiser's `state_dict()`. Tensors return on the CPU.
     """
 
     def __new__(cls, id: int, state: dict[str, Any] | None = None) -> Client:
-        """Returns the client with this number."""
+        """Creates a client.
+
+        Args:
+            id: Index of the client, from 0.
+            state: The client's persistent state; empty by default.
+
+        """
         client = int.__new__(cls, id)
         client.id = int(client)
         client.state = {} if state is None else state
@@ -72,7 +78,7 @@ class Client(int):
 
 
 class WorkingClient(Client):
-    """The client that `work` gets. Trainers name files and key caches by it, whatever its state."""
+    """The client passed to `work`. It prints and compares as its index, to serve as a key."""
 
     __str__ = int.__repr__
     __eq__ = int.__eq__
@@ -81,35 +87,36 @@ class WorkingClient(Client):
 
 
 class ValidatingClient(WorkingClient):
-    """The client that `validate` gets. It has always been a number there, so client 0 is false."""
+    """The client passed to `validate`. For compatibility, client 0 is falsy like an integer."""
 
     __bool__ = int.__bool__
 
 
 @dataclass
 class Round:
-    """One round of a client's local work."""
+    """The settings of one round of a client's local training."""
 
     client: int
+    """Index of the client, from 0."""
     number: int
-    """How often this client has worked, from 1."""
+    """Number of this round among the client's rounds, from 1."""
     version: int
     """Version of the model that the round starts from."""
     seed: int
-    """For everything random. `random`, numpy and torch are already seeded with it."""
+    """Seed of this round. `random`, numpy and torch are already seeded with it."""
     epochs: float
     """Passes over the client's data: `local.epochs`, or what the run's time budget allows."""
     local: Mapping[str, Any]
-    """The section `local` of the config: `batch`, `lr` as `local.schedule` has it now, ..."""
+    """The config's `local` section: `batch` (batch size), `lr` (scheduled learning rate), ..."""
     steps: int = 0
     """Steps of the optimiser: `local.steps`, or what the client's speed allows; 0 with `epochs`."""
     cancel: Any = field(default=None, repr=False, compare=False)
 
     @property
     def cancelled(self) -> bool:
-        """Whether weir no longer wants this round (`staleness.cutoff`).
+        """Whether weir has cancelled this round as too stale (`staleness.cutoff`).
 
-        A long round may ask between two steps, and return any report at once.
+        A long round can check this between steps, and return any report at once.
         """
         return self.cancel is not None and bool(self.cancel[0])
 
@@ -119,23 +126,23 @@ class Round:
         return np.random.default_rng(self.seed)
 
 
-class _Figures(NamedTuple):
+class _ReportFields(NamedTuple):
     loss: float | None
     """Mean training loss; None if nobody measured it."""
     samples: int
-    """Samples used, counted once for each use."""
+    """Number of samples processed; a sample counts again in each epoch."""
     steps: int = 0
     """Steps of the optimiser."""
     rms: float = 0.0
     """Root mean square of the samples' losses; 0 if unknown. Oort's selection uses it."""
 
 
-class Report(_Figures):
-    """What a round of training was like: a tuple of `loss`, `samples`, `steps` and `rms`.
+class Report(_ReportFields):
+    """The result of a round of training: a tuple of `loss`, `samples`, `steps` and `rms`.
 
-    `ess` and `metrics` are further attributes. Further keywords are metrics of the round, such as
-    `accuracy=0.9`. They become columns of updates.csv, here `round_accuracy`, and a rule finds them
-    in `updates.report[i].metrics`.
+    `weir.TrainResult` is an alias. `ess` and `metrics` are additional attributes. Other keyword
+    arguments, such as `accuracy=0.9`, are metrics of the round. They become columns of updates.csv
+    (here `round_accuracy`), and an aggregation rule finds them in `updates.report[i].metrics`.
     """
 
     ess: float
@@ -143,7 +150,7 @@ class Report(_Figures):
     such as by importance ratios of an old policy; 0 if all count alike. `staleness.kind: ess` uses
     it."""
     metrics: Mapping[str, float | None]
-    """Further figures by name, at most 32. None is a figure that was not measured."""
+    """Additional metrics by name, at most 32. None marks a metric that was not measured."""
 
     __match_args__ = ("loss", "samples", "steps", "rms", "ess", "metrics")
 
@@ -157,12 +164,23 @@ class Report(_Figures):
         metrics: Mapping[str, float | None] | None = None,
         **more: float | None,
     ) -> Report:
-        """Returns a report, with `more` among its metrics."""
+        """Creates a report.
+
+        Args:
+            loss: Mean training loss; None if it was not measured.
+            samples: Number of samples processed; a sample counts again in each epoch.
+            steps: Number of optimiser steps.
+            rms: Root mean square of the per-sample losses, for Oort selection; 0 if unknown.
+            ess: Effective sample size, for `staleness.kind: ess`; 0 if samples have equal weight.
+            metrics: Additional metrics by name.
+            **more: Additional metrics as keywords, which are merged into `metrics`.
+
+        """
         report = tuple.__new__(cls, (loss, samples, steps, rms))
         report.ess, report.metrics = ess, {**metrics, **more} if metrics else more
         return report
 
-    # In 0.2.0 `ess` and `metrics` were the fifth and sixth element. What used them still works.
+    # Compatibility with 0.2.0, where `ess` and `metrics` were the fifth and sixth tuple elements.
     @classmethod
     def _make(cls, iterable: Iterable[Any]) -> Report:  # type: ignore[override]
         return cls(*iterable)
@@ -200,18 +218,18 @@ class Report(_Figures):
 
 
 class Trainer:
-    """Does the clients' local work. Subclass it in one of two ways.
+    """Base class for the clients' local training. Subclass it in one of two ways.
 
-    A torch trainer sets `self.model` in `setup`. weir loads the model before each call of
-    `work(client, round)` and `evaluate()`, and reads it after `work`.
+    A torch trainer sets `self.model` in `setup`. weir loads the global model into it before each
+    call of `work(client, round)` and `evaluate()`, and reads it back after `work`.
 
-    Any other trainer defines `start()`, which returns the initial model as a dict of arrays.
-    `work(client, x, round)` gets such a dict and returns the new one with its report, and
-    `evaluate(x)` gets one too.
+    Any other trainer defines `start()`, which returns the initial parameters as a dict of arrays.
+    `work(client, x, round)` receives such a dict and returns the new one with its report, and
+    `evaluate(x)` receives one too.
 
-    A round may depend on its arguments alone, never on earlier rounds: clients come in any order,
-    and after a crash another process repeats a round. `client.state` is for what a client must
-    remember.
+    A round must depend only on its arguments, never on earlier rounds: clients come in any order,
+    and after a crash another process repeats a round. Keep anything that a client needs in its next
+    round in `client.state`.
     """
 
     metrics: Mapping[str, Literal["up", "down", "neither"]] = {"loss": "down"}
@@ -224,40 +242,84 @@ class Trainer:
     names, or patterns such as `batch_stats.*`. They are averaged as values, and no optimiser moves
     them. In a torch model it names frozen parameters that are averaged, such as an EMA copy."""
     dtype: Literal["float32", "float64"] = "float32"
-    """Precision of the model on its way to weir and back."""
+    """Precision in which the model is exchanged with weir."""
     model: Any = None
     """The torch module, set in `setup`."""
 
     def setup(self, run: Run) -> None:
-        """Loads data and makes the model, once in a process."""
+        """Loads the data and builds the model. weir calls it once per process.
+
+        Args:
+            run: The run's settings.
+
+        """
 
     def start(self) -> Any:
-        """Returns the initial model as a dict of arrays, unless `self.model` is a torch module."""
+        """Returns the initial parameters as a dict of arrays, if `self.model` is not set."""
         raise NotImplementedError("set self.model to a torch module in setup, or define start()")
 
     def samples(self, client: int) -> int:
-        """Returns the size of a client's data set, which is the client's weight."""
+        """Returns the size of a client's data set, which is its aggregation weight.
+
+        Args:
+            client: Index of the client, from 0.
+
+        """
         return 1
 
     def work(self, *args: Any, **kwargs: Any) -> Any:
-        """Trains on a client's data. A torch model is in train mode, but for what is frozen."""
+        """Trains the model on one client's data for one round.
+
+        Override it as `work(client, round)` in a torch trainer, and as `work(client, x, round)`
+        otherwise. A torch model is in train mode, except for its frozen parts.
+
+        Args:
+            client: The `Client`, with its persistent `state`.
+            x: The global model as a dict of arrays; not passed to a torch trainer.
+            round: The `Round`, with its seed, learning rate and batch size.
+            *args: Placeholder for the arguments above, which an override declares by name.
+            **kwargs: Placeholder, like `*args`.
+
+        Returns:
+            A `Report` from a torch trainer; otherwise the trained arrays and a `Report`.
+
+        """
         raise NotImplementedError(f"{type(self).__name__} has no method work")
 
     def evaluate(self, *args: Any, **kwargs: Any) -> Mapping[str, float | None]:
-        """Measures the model. A torch model is in eval mode, and without gradients.
+        """Evaluates the global model.
 
-        A metric that the data do not tell, such as the AUC of a single class, is None. A parameter
-        called `version` gets the number of the model.
+        Override it as `evaluate()` in a torch trainer, and as `evaluate(x)` otherwise. A torch
+        model is in eval mode, with gradients disabled.
+
+        Args:
+            x: The global model as a dict of arrays; not passed to a torch trainer.
+            version: The version number of the model; passed only if the method has this parameter.
+            *args: Placeholder for the arguments above, which an override declares by name.
+            **kwargs: Placeholder, like `*args`.
+
+        Returns:
+            A value for each name in `metrics`. A metric that is undefined for the data, such as the
+            AUC of a single class, is None.
+
         """
         raise NotImplementedError(f"{type(self).__name__} has no method evaluate")
 
     def validate(self, *args: Any, **kwargs: Any) -> tuple[Mapping[str, float | None], int]:
-        """Measures the model on data that a client holds out: `validate(client[, x])`.
+        """Evaluates the global model on a client's held-out data, for `evaluate.by: clients`.
 
-        The client has its state, which does not change here, and a torch model the client's own
-        buffers, if they stay with it.
+        Override it as `validate(client)` in a torch trainer, and as `validate(client, x)`
+        otherwise. A torch model has the client's own buffers if `buffers` is `local`.
 
-        Returns the metrics and the number of samples. Used with `evaluate.by: clients`.
+        Args:
+            client: The `Client`, with its state. Changes to the state are not saved.
+            x: The global model as a dict of arrays; not passed to a torch trainer.
+            *args: Placeholder for the arguments above, which an override declares by name.
+            **kwargs: Placeholder, like `*args`.
+
+        Returns:
+            The metrics and the number of samples.
+
         """
         raise NotImplementedError(f"{type(self).__name__} has no method validate")
 
@@ -274,9 +336,13 @@ class Trainer:
 def batches(
     indices: NDArray[np.integer[Any]] | int, size: int, rng: np.random.Generator
 ) -> Iterator[NDArray[np.integer[Any]]]:
-    """Yields the indices in random order, `size` at a time; the last batch may be smaller.
+    """Yields shuffled mini-batches of indices for one epoch. The last batch may be smaller.
 
-    An integer n stands for the indices 0 to n-1.
+    Args:
+        indices: The sample indices. An integer n stands for 0 to n-1.
+        size: The batch size.
+        rng: The generator that shuffles the indices, such as `round.rng`.
+
     """
     order = rng.permutation(indices)
     for at in range(0, len(order), size):

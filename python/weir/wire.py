@@ -12,32 +12,49 @@ _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode  # json.loads takes twice as long, for bytes and white space
 
 
-_LARGE = 1 << 16  # bytes from which a copy takes longer than a system call
+_LARGE_BYTES = 1 << 16  # size in bytes above which a copy costs more than a system call
 
 
 class Wire:
     """A stream socket that carries messages. Each is a length, JSON, and a client's state."""
 
     def __init__(self, connection: socket.socket) -> None:
+        """Wraps a socket.
+
+        Args:
+            connection: A connected stream socket.
+
+        """
         self._socket = connection
         self._unread = bytearray()
-        _open.add(self)
+        _open_wires.add(self)
 
     def send(self, state: bytes = b"", **message: Any) -> None:
-        """Sends a message, and the state that follows it.
+        """Sends a message, followed by a state.
 
-        If weir has gone, the next message that is received says so.
+        If weir has disconnected, the next `receive` reports it.
+
+        Args:
+            state: The encoded state; may be empty.
+            **message: The fields of the message.
+
         """
         if state:
             message["state"] = len(state)
         self.write(_encode(message), state)
 
     def write(self, text: str, state: bytes = b"") -> None:
-        """Sends a message that is JSON already."""
+        """Sends a message that is already encoded as JSON.
+
+        Args:
+            text: The JSON text.
+            state: The encoded state; may be empty.
+
+        """
         data = text.encode()
         head = len(data).to_bytes(4, "little") + data
         try:
-            if len(state) < _LARGE:
+            if len(state) < _LARGE_BYTES:
                 self._socket.sendall(head + state)
             else:  # without a copy
                 self._socket.sendall(head)
@@ -59,7 +76,7 @@ class Wire:
             return {"op": "stop", "reason": "weir has gone"}, bytearray()
 
     def _read(self, size: int) -> bytearray:
-        if size >= _LARGE:
+        if size >= _LARGE_BYTES:
             return self._read_large(size)
         while len(self._unread) < size:
             more = self._socket.recv(1 << 16)
@@ -86,15 +103,15 @@ class Wire:
 
     def close(self) -> None:
         """Closes the socket. A second call does nothing."""
-        _open.discard(self)
+        _open_wires.discard(self)
         self._socket.close()
 
 
-_open: weakref.WeakSet[Wire] = weakref.WeakSet()
+_open_wires: weakref.WeakSet[Wire] = weakref.WeakSet()
 
 
 def _close_all() -> None:
-    for wire in list(_open):
+    for wire in list(_open_wires):
         wire.close()
 
 

@@ -19,12 +19,20 @@ class Worker:
     def __init__(
         self, trainer: Trainer, run: Run, rules: int = RULES_V4, stored: Any = None
     ) -> None:
-        """`rules` are those that the run began with; `stored` has the start file's tensors."""
+        """Seeds the generators, runs the trainer's `setup`, and wraps its model.
+
+        Args:
+            trainer: The user's trainer.
+            run: The run's settings.
+            rules: The run's semantics version.
+            stored: Locations of the tensors in `problem.start`, if it is set.
+
+        """
         self.start_use: dict[str, Any] = {}
         self.run = run
         self._trainer = trainer
         self._noise = NoiseGuard(run.kind)
-        self._dated = "version" in inspect.signature(trainer.evaluate).parameters
+        self._evaluate_takes_version = "version" in inspect.signature(trainer.evaluate).parameters
         seed_everything(run.seed)
         if rules >= RULES_V4:
             queue_cuda_seed(run.seed)
@@ -38,7 +46,14 @@ class Worker:
             self.start_use = self.model.start_use
 
     def work(self, slot: Any, round: Round, kept: bytearray) -> tuple[Report, bytes]:
-        """Trains the model in the slot. `kept` is the client's state; the new one is returned."""
+        """Trains the model in the slot, and returns the report and the new encoded state.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            round: The settings of the round.
+            kept: The client's encoded state; empty if it has none.
+
+        """
         client = WorkingClient(round.client, state.decode(kept) if kept else {})
         seed_everything(round.seed)
         self._noise.begin_round()
@@ -52,24 +67,37 @@ class Worker:
         return report, state.encode(client.state) if client.state else b""
 
     def evaluate(self, slot: Any, version: int = 0) -> dict[str, float | None]:
-        """Measures the model in the slot."""
+        """Measures the model in the slot.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            version: The version number of the model.
+
+        """
         seed_everything(self.run.seed)
-        more = {"version": version} if self._dated else {}
-        return self._check(self.model.evaluate(slot, **more), "evaluate")
+        more = {"version": version} if self._evaluate_takes_version else {}
+        return self._check_metrics(self.model.evaluate(slot, **more), "evaluate")
 
     def validate(
         self, slot: Any, client: int, kept: bytearray | None = None
     ) -> tuple[dict[str, float | None], int]:
-        """Measures the model in the slot on data that the client holds out."""
+        """Evaluates the model in the slot on a client's held-out data.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            client: Index of the client.
+            kept: The client's encoded state; empty if it has none.
+
+        """
         seed_everything(self.run.seed)
         own = state.decode(kept) if kept else {}
         answer = self.model.validate(slot, ValidatingClient(client, own))
         if not isinstance(answer, tuple) or len(answer) != 2:
             raise TypeError("validate returned no pair: return the metrics and the samples")
         metrics, samples = answer
-        return self._check(metrics, "validate"), int(samples)
+        return self._check_metrics(metrics, "validate"), int(samples)
 
-    def _check(self, metrics: Any, method: str) -> dict[str, float | None]:
+    def _check_metrics(self, metrics: Any, method: str) -> dict[str, float | None]:
         expected = self._trainer.metrics
         if not isinstance(metrics, dict) or metrics.keys() != expected.keys():
             raise ValueError(
