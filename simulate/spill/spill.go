@@ -1,5 +1,5 @@
-// Package spill keeps the vectors of many clients in bounded memory: the most recently used ones in
-// memory, the others in a temporary file.
+// Package spill is an LRU cache for per-client vectors that spills to disk: the most recently used
+// values stay in a bounded amount of memory, and the others go to a temporary file.
 package spill
 
 import (
@@ -12,33 +12,33 @@ import (
 // Value is a client's state: a *compress.Memory, or the server's *compress.Mirror of it.
 type Value interface {
 	Append(dst []byte) []byte // appends the encoded value
-	Size() int                // bytes that Append appends, about as many as the value takes in memory
+	Size() int                // encoded size in bytes, which approximates the size in memory
 }
 
 // Config has the settings of a Store.
 type Config struct {
-	Budget int64       // bytes of values in memory; the last one used is there in any case
-	Dir    string      // for the file; empty is the system's folder for temporary files
-	Warn   func(error) // told whenever a value cannot be written
+	Budget int64       // memory limit in bytes; the most recently used value always stays in memory
+	Dir    string      // directory of the spill file; empty means the system's temporary directory
+	Warn   func(error) // called whenever a value cannot be written to the file
 }
 
-// Store has a value for each client. One that cannot be written stays in memory beyond the budget,
-// so a full disk loses nothing.
+// Store holds one value per client. A value that cannot be written to disk stays in memory, even
+// over budget, so a full disk loses nothing.
 //
 // A Store of mirrors is a ledger.Mirrors.
 type Store[V Value] struct {
-	config  Config
-	fresh   func() V
-	restore func([]byte) (V, error)
+	config      Config
+	newValue    func() V
+	decodeValue func([]byte) (V, error)
 
-	recent *list.List // of entries, the last used first
-	inside map[uint32]*list.Element
-	used   int64 // size of the values in memory
+	lru       *list.List // entries in memory, most recently used first
+	inMemory  map[uint32]*list.Element
+	usedBytes int64 // total size of the values in memory
 
-	file   *os.File // nil until a value is written
-	places map[uint32]place
-	end    int64  // of the file
-	buffer []byte // for one encoded value
+	file     *os.File // nil until a value is written
+	extents  map[uint32]extent
+	fileSize int64  // offset at which the next extent is allocated
+	buffer   []byte // scratch space for one encoded value
 }
 
 type entry[V Value] struct {
@@ -47,30 +47,30 @@ type entry[V Value] struct {
 	size   int64
 }
 
-// place is a client's part of the file.
-type place struct {
-	offset       int64
-	length, room int // bytes of the value, 0 if it is not in the file; bytes up to the next place
+// extent is the region of the spill file that is reserved for a client.
+type extent struct {
+	offset           int64
+	length, capacity int // size of the value, 0 if it is not in the file; reserved size (both in bytes)
 }
 
 // New returns an empty store. Fresh makes the value of a new client, and restore decodes one.
 func New[V Value](config Config, fresh func() V, restore func([]byte) (V, error)) *Store[V] {
 	return &Store[V]{
-		config: config, fresh: fresh, restore: restore,
-		recent: list.New(), inside: map[uint32]*list.Element{}, places: map[uint32]place{},
+		config: config, newValue: fresh, decodeValue: restore,
+		lru: list.New(), inMemory: map[uint32]*list.Element{}, extents: map[uint32]extent{},
 	}
 }
 
 // Has reports whether the client has a value.
 func (s *Store[V]) Has(client uint32) bool {
-	return s.inside[client] != nil || s.places[client].length > 0
+	return s.inMemory[client] != nil || s.extents[client].length > 0
 }
 
-// Get returns the client's value, a new one if it has none. The caller may change it until the next
-// call, but not its size.
+// Get returns the client's value, or a new one if it has none. The caller may modify the value,
+// but not its size, until the next call to the Store.
 func (s *Store[V]) Get(client uint32) V {
-	if e := s.inside[client]; e != nil {
-		s.recent.MoveToFront(e)
+	if e := s.inMemory[client]; e != nil {
+		s.lru.MoveToFront(e)
 		return e.Value.(entry[V]).value
 	}
 	v := s.Take(client)
@@ -78,42 +78,42 @@ func (s *Store[V]) Get(client uint32) V {
 	return v
 }
 
-// Take removes the client's value and returns it, a new one if it has none. The caller may change it,
-// and stores it again with Set.
+// Take removes and returns the client's value, or a new one if it has none. The caller may modify
+// the value, and stores it again with Set.
 //
 // Take panics if the value cannot be read back, since that part of the state is gone.
 func (s *Store[V]) Take(client uint32) V {
-	if e := s.inside[client]; e != nil {
+	if e := s.inMemory[client]; e != nil {
 		s.remove(e)
 		return e.Value.(entry[V]).value
 	}
-	at := s.places[client]
+	at := s.extents[client]
 	if at.length == 0 {
-		return s.fresh()
+		return s.newValue()
 	}
-	s.buffer = s.read(s.buffer[:0], at)
-	v, err := s.restore(s.buffer)
+	s.buffer = s.readExtent(s.buffer[:0], at)
+	v, err := s.decodeValue(s.buffer)
 	if err != nil {
 		panic(fmt.Errorf("the vectors of client %d in %s are damaged: %w", client, s.file.Name(), err))
 	}
 	at.length = 0
-	s.places[client] = at
+	s.extents[client] = at
 	return v
 }
 
 // Set stores a client's value.
 func (s *Store[V]) Set(client uint32, v V) {
-	if e := s.inside[client]; e != nil {
+	if e := s.inMemory[client]; e != nil {
 		s.remove(e)
 	}
-	if at := s.places[client]; at.length > 0 {
+	if at := s.extents[client]; at.length > 0 {
 		at.length = 0
-		s.places[client] = at
+		s.extents[client] = at
 	}
 	size := int64(v.Size())
-	s.inside[client] = s.recent.PushFront(entry[V]{client, v, size})
-	s.used += size
-	for s.used > s.config.Budget && s.recent.Len() > 1 {
+	s.inMemory[client] = s.lru.PushFront(entry[V]{client, v, size})
+	s.usedBytes += size
+	for s.usedBytes > s.config.Budget && s.lru.Len() > 1 {
 		if err := s.evict(); err != nil {
 			s.config.Warn(err)
 			return
@@ -122,9 +122,9 @@ func (s *Store[V]) Set(client uint32, v V) {
 }
 
 func (s *Store[V]) remove(e *list.Element) {
-	old := s.recent.Remove(e).(entry[V])
-	delete(s.inside, old.client)
-	s.used -= old.size
+	old := s.lru.Remove(e).(entry[V])
+	delete(s.inMemory, old.client)
+	s.usedBytes -= old.size
 }
 
 // evict moves the least recently used value to the file.
@@ -134,39 +134,39 @@ func (s *Store[V]) evict() error {
 		if err != nil {
 			return err
 		}
-		os.Remove(file.Name()) //nolint:errcheck // where the system allows it, so that a killed process leaves nothing behind
+		os.Remove(file.Name()) //nolint:errcheck // unlink early where possible, so a killed process leaves no file
 		s.file = file
 	}
-	e := s.recent.Back()
+	e := s.lru.Back()
 	old := e.Value.(entry[V])
 	s.buffer = old.value.Append(s.buffer[:0])
-	at := s.places[old.client]
-	if at.length = len(s.buffer); at.length > at.room {
-		at.offset, at.room = s.end, at.length
+	at := s.extents[old.client]
+	if at.length = len(s.buffer); at.length > at.capacity {
+		at.offset, at.capacity = s.fileSize, at.length
 	}
 	if _, err := s.file.WriteAt(s.buffer, at.offset); err != nil {
 		return err
 	}
-	s.end = max(s.end, at.offset+int64(at.room))
-	s.places[old.client] = at
+	s.fileSize = max(s.fileSize, at.offset+int64(at.capacity))
+	s.extents[old.client] = at
 	s.remove(e)
 	return nil
 }
 
 // Append appends a client's encoded value to dst. A value in the file stays there.
 func (s *Store[V]) Append(dst []byte, client uint32) []byte {
-	if at := s.places[client]; at.length > 0 {
-		return s.read(dst, at)
+	if at := s.extents[client]; at.length > 0 {
+		return s.readExtent(dst, at)
 	}
 	return s.Get(client).Append(dst)
 }
 
-// read appends a part of the file to dst.
-func (s *Store[V]) read(dst []byte, at place) []byte {
+// readExtent appends a region of the spill file to dst.
+func (s *Store[V]) readExtent(dst []byte, at extent) []byte {
 	n := len(dst)
 	dst = slices.Grow(dst, at.length)[:n+at.length]
 	if _, err := s.file.ReadAt(dst[n:], at.offset); err != nil {
-		panic(fmt.Errorf("reading the clients' vectors back: %w", err))
+		panic(fmt.Errorf("reading client vectors from the spill file: %w", err))
 	}
 	return dst
 }

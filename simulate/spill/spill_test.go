@@ -83,8 +83,8 @@ func TestSpilledVectorsAreTheSame(t *testing.T) {
 			t.Fatalf("client %d: the mirrors differ", client)
 		}
 	}
-	if n := few.memories.recent.Len(); few.memories.used > 400 || n > 4 || all.memories.file != nil {
-		t.Errorf("%d memories of %d bytes in memory with room for 400", n, few.memories.used)
+	if n := few.memories.lru.Len(); few.memories.usedBytes > 400 || n > 4 || all.memories.file != nil {
+		t.Errorf("%d memories of %d bytes in memory with room for 400", n, few.memories.usedBytes)
 	}
 	for _, s := range []stores{few, all} {
 		s.mirrors.Close()
@@ -102,7 +102,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	defer s.Close()
 	first := s.Get(1)
 	s.Get(2)
-	if s.Get(3); s.Get(1) != first || s.recent.Len() != 3 {
+	if s.Get(3); s.Get(1) != first || s.lru.Len() != 3 {
 		t.Error("a mirror that could not be written is gone")
 	}
 	if warnings != 2 {
@@ -111,7 +111,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if s.Get(4); s.recent.Len() != 1 || !s.Has(1) {
-		t.Errorf("%d mirrors in memory with room for none", s.recent.Len())
+	if s.Get(4); s.lru.Len() != 1 || !s.Has(1) {
+		t.Errorf("%d mirrors in memory with room for none", s.lru.Len())
 	}
 }
