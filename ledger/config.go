@@ -21,12 +21,15 @@ type Rules uint8
 const (
 	// FirstRules is the semantics version of release 0.1.0, whose logs and snapshots name none. The
 	// step scale of the update memory is constant.
-	FirstRules  Rules = iota
-	strideRules       // it adapts, and is at most aggregate.LongestStride
-	foldRules         // it may be longer, and the log may have sums in place of updates
+	FirstRules Rules = iota
+
+	// No release used the numbers 1 and 2. They are not supported, and must not be reused.
+	_
+	_
 
 	// RulesV3 is the semantics version of release 0.2.0: each client's update memory is an
-	// exponential moving average, the step scale adapts, and slow clients reduce it.
+	// exponential moving average, the step scale adapts, slow clients reduce it, and the log may
+	// hold pre-aggregated updates.
 	RulesV3
 
 	// RulesV4 follows release 0.2.0: statistics are averaged as values, not as differences.
@@ -36,6 +39,9 @@ const (
 	// the version that introduced the change, never with NewestRules.
 	NewestRules Rules = iota - 1
 )
+
+// IsSupported reports whether this build implements the semantics version.
+func (r Rules) IsSupported() bool { return r == FirstRules || r >= RulesV3 && r <= NewestRules }
 
 // Config holds all inputs of the ledger's decisions other than the commands.
 type Config struct {
@@ -71,6 +77,9 @@ type Target struct {
 // Validate returns all errors in c, each prefixed with its config key.
 func (c Config) Validate() error {
 	var errs []error
+	if !c.Rules.IsSupported() {
+		errs = append(errs, fmt.Errorf("rules: %d: this build does not support that semantics version", c.Rules))
+	}
 	if c.Clients < 0 {
 		errs = append(errs, fmt.Errorf("clients: %d: must not be negative", c.Clients))
 	}

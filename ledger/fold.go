@@ -31,7 +31,7 @@ type Fold[T vec.Float] struct {
 // Folds reports whether the run's updates can be pre-aggregated. They cannot if individual updates
 // are needed: by an external aggregation program, or for per-client mirrors.
 func (m *Machine[T]) Folds() bool {
-	return m.Ledger.Rules() >= foldRules && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored()
+	return m.Ledger.Rules() >= RulesV3 && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored()
 }
 
 var checksumTable = crc64.MakeTable(crc64.ECMA)

@@ -32,6 +32,8 @@ func openSnapshot(b []byte) (wire.Reader, Rules, error) {
 	case b[0] < baseSnapshotFormat || b[0] > newest:
 		return wire.Reader{}, 0, fmt.Errorf("%w: snapshot format %d is not supported; this build reads formats %d to %d",
 			ErrSnapshot, b[0], baseSnapshotFormat, newest)
+	case !Rules(b[0] - baseSnapshotFormat).IsSupported():
+		return wire.Reader{}, 0, fmt.Errorf("%w: snapshot format %d comes from an unreleased build: use that build", ErrSnapshot, b[0])
 	}
 	return wire.Reader{Rest: b[1:]}, Rules(b[0] - baseSnapshotFormat), nil
 }
@@ -76,11 +78,8 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.Staleness.Cutoff > 0 {
 		l.appendCancellableRounds(&w)
 	}
-	if g := l.config.adaptiveStepParams(); g != nil {
-		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates))
-		if g.Caution > 0 {
-			w.putUints(math.Float64bits(l.stepScale.Lag))
-		}
+	if l.config.adaptiveStepParams() != nil {
+		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates), math.Float64bits(l.stepScale.Lag))
 	}
 	return w
 }
@@ -160,11 +159,8 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			}
 		}
 	}
-	if g := l.config.adaptiveStepParams(); g != nil {
-		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64())}
-		if g.Caution > 0 {
-			l.stepScale.Lag = r.Float()
-		}
+	if l.config.adaptiveStepParams() != nil {
+		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64()), Lag: r.Float()}
 	}
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: the ledger state is truncated or corrupt", ErrSnapshot)

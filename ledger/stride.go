@@ -7,13 +7,9 @@ import (
 	"weir/vec"
 )
 
-// gaits are the constants of the stride by the rules that brought them.
-var gaits = [...]aggregate.Gait{
-	strideRules: {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Uptake: 1},
-	foldRules:   {First: 1, Shortest: .5, Period: 1, Base: .2, Slope: 2, Growth: 4. / 3, Widest: .6, Uptake: 1},
-	RulesV3: {
-		First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
-	},
+// adaptiveStepV3 holds the parameters of the adaptive step size from RulesV3 on.
+var adaptiveStepV3 = aggregate.Gait{
+	First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
 }
 
 // adaptiveStepParams returns the parameters of the adaptive step size, or nil if the run does not
@@ -24,7 +20,7 @@ func (c *Config) adaptiveStepParams() *aggregate.Gait {
 	if !ok || memory.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
 		return nil
 	}
-	return &gaits[min(c.Rules, RulesV3)]
+	return &adaptiveStepV3
 }
 
 // Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
@@ -47,7 +43,7 @@ func (l *Ledger) nextStepSize(memory aggregate.MeanMemory) float64 {
 		return memory.Step.Of(updates, active, l.dominantClientOvershoot())
 	}
 	g.Begin(&l.stepScale, active, len(l.clients))
-	if l.needsMemoryCosine = g.Add(&l.stepScale, updates, active, len(l.clients)); l.needsMemoryCosine && g.Caution > 0 {
+	if l.needsMemoryCosine = g.Add(&l.stepScale, updates, active, len(l.clients)); l.needsMemoryCosine {
 		l.stepScale.Lag = l.memoryLag()
 	}
 	return g.Step(&l.stepScale, updates, active, l.dominantClientOvershoot())

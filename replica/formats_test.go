@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"testing"
 
 	"weir/ledger"
@@ -18,6 +19,26 @@ func TestFormatNumbersOfRules(t *testing.T) {
 	} {
 		if n := int(c.rules); n != c.number || LogFormat+n != c.log || baseSnapshotFormat+n != c.snapshot {
 			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, baseSnapshotFormat+n, c)
+		}
+	}
+}
+
+// A log or snapshot of a semantics version that no release had is refused, not read as another.
+func TestUnsupportedRulesAreRefused(t *testing.T) {
+	for _, rules := range []ledger.Rules{1, 2, ledger.NewestRules + 1} {
+		s, err := New[float32](testConfig(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		snapshot := s.Ledger.AppendSnapshot(nil)
+		snapshot[0] += byte(rules) - byte(s.Ledger.Rules())
+		if err := s.Ledger.Restore(snapshot); !errors.Is(err, ledger.ErrSnapshot) {
+			t.Errorf("snapshot with rules %d: got error %v", rules, err)
+		}
+		genesis := s.Identity()
+		genesis.Rules = rules
+		if _, err := s.Apply(genesis.Append(nil)); !errors.Is(err, ErrOtherRun) {
+			t.Errorf("log with rules %d: got error %v", rules, err)
 		}
 	}
 }

@@ -207,9 +207,9 @@ func (s *State[T]) applyGenesis(b []byte) error {
 // adoptGenesis takes over the run's semantics version. It returns ErrOtherRun if this build does
 // not support that version, or if this process's config differs from the run's.
 func (s *State[T]) adoptGenesis(g Genesis) error {
-	if g.Rules > ledger.NewestRules {
-		return fmt.Errorf("%w: the run uses training semantics version %d (\"rules\"), but this build supports at most %d: use the build that started the run, or a newer one", ErrOtherRun,
-			g.Rules, ledger.NewestRules)
+	if !g.Rules.IsSupported() {
+		return fmt.Errorf("%w: the run uses training semantics version %d, which this build does not support (its newest is %d): use the build that started the run",
+			ErrOtherRun, g.Rules, ledger.NewestRules)
 	}
 	s.ledgerConfig.Rules = g.Rules
 	if err := s.adoptStopConditions(g.Config); err != nil {
