@@ -16,7 +16,7 @@ workers:
   - {id: worker-2, clients: 2-3}
 `
 
-// TestClusterDryRun wants every command that would run, as a person would read it. What the hosts
+// TestClusterDryRun expects every command that would run, as a person would read it. What the hosts
 // file says is one word on the machine, whatever is in it: the shell there must see no command in
 // it.
 func TestClusterDryRun(t *testing.T) {
@@ -63,7 +63,7 @@ func TestClusterDryRun(t *testing.T) {
 	}
 }
 
-// TestClusterBuilds wants the binary built where none is given, and nothing left of it.
+// TestClusterBuilds expects the binary built where none is given, and nothing left of it.
 func TestClusterBuilds(t *testing.T) {
 	temporary := t.TempDir()
 	b := newBash(t, "cluster", "WEIR=", "TMPDIR="+temporary)
@@ -88,12 +88,12 @@ func TestClusterRefuses(t *testing.T) {
 	b.write(t, "evil", "worker worker-1 -oProxyCommand=reboot\n")
 	b.write(t, "role", "boss node-1 h1\n")
 	b.refuse(t, "usage: scripts/cluster")
-	b.refuse(t, "there is no command or option begin", "begin")
-	b.refuse(t, "start wants --config and a file", "start")
+	b.refuse(t, "unknown command or option begin", "begin")
+	b.refuse(t, "start needs --config and a file", "start")
 	b.refuse(t, "keys: has no folder node-1", "start", "--config", "run.yaml")
 	b.refuse(t, "--hosts none: there is no such file", "status", "--hosts", "none")
-	b.refuse(t, "twice:2: node-1: is there already", "status", "--hosts", "twice")
-	b.refuse(t, "evil:1: -oProxyCommand=reboot: must be where ssh finds the machine", "status", "--hosts", "evil")
+	b.refuse(t, "twice:2: node-1: duplicate id", "status", "--hosts", "twice")
+	b.refuse(t, "evil:1: -oProxyCommand=reboot: must be an ssh destination", "status", "--hosts", "evil")
 	b.refuse(t, "role:1: boss: must be coordinator or worker", "status", "--hosts", "role")
 	b.refuse(t, "--dir a b: must be a path", "status", "--dir", "a b")
 	if help := b.run(t, "--help"); !strings.Contains(help, "Example: the file hosts") {
@@ -153,7 +153,7 @@ func TestCluster_Long(t *testing.T) {
 	}
 }
 
-// TestClusterStartFails wants a failure, with the reason, when the processes end at once.
+// TestClusterStartFails expects a failure, with the reason, when the processes end at once.
 func TestClusterStartFails(t *testing.T) {
 	bin, err := filepath.Abs("testdata/bin")
 	if err != nil {

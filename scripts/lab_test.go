@@ -10,14 +10,14 @@ import (
 )
 
 // TestLab runs three nodes and two workers, each on a host of its own, unplugs a node, plugs it in
-// again, and wants the same record of all.
+// again, and expects the same record of all.
 func TestLab(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("the lab wants root")
+		t.Skip("the lab needs root")
 	}
 	for _, program := range []string{"ip", "setsid"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("the lab wants %s, of iproute2", program)
+			t.Skipf("the lab needs %s, of iproute2", program)
 		}
 	}
 	if out, err := exec.Command("unshare", "--net", "ip", "link", "add", "name", "left", "type", "veth", "peer", "name",
@@ -37,7 +37,7 @@ stop: {versions: 40}
 `)
 	t.Cleanup(func() { b.command("-n", "weirtest", "down").Run() }) //nolint:errcheck // up may have failed
 	lab("up", "--workers", "2", "--clients", "4")
-	b.refuse(t, "is no host of weirtest", "-n", "weirtest", "cut", "node-4")
+	b.refuse(t, "is not a host of weirtest", "-n", "weirtest", "cut", "node-4")
 	lab("rate", "10Mbit", "10Mbit")
 	run := b.command("-n", "weirtest", "run", "run.yaml", "--emulate", "--out", "out")
 	var said bytes.Buffer
@@ -78,11 +78,11 @@ stop: {versions: 40}
 func TestLabRefuses(t *testing.T) {
 	b := newBash(t, "lab")
 	b.refuse(t, "usage: scripts/lab")
-	b.refuse(t, "there is no command begin", "begin")
+	b.refuse(t, "unknown command begin", "begin")
 	b.refuse(t, "there is no lab lab", "cut", "node-1")
 	b.refuse(t, "must be a number from 1 to 999", "up", "--nodes", "many")
 	b.refuse(t, "must be at least one for each of the region's 3 workers", "up", "--workers", "3", "--clients", "2")
-	b.refuse(t, "run wants a config", "run", "--emulate")
+	b.refuse(t, "run needs a config", "run", "--emulate")
 	if help := b.run(t, "--help"); !strings.Contains(help, "Example:") {
 		t.Error("--help shows no example")
 	}

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Labnet is the network of scripts/lab. It carries the packets of all hosts, at the rates and with
-// the latencies of a scenario. The kernel's own emulator, netem, is a module that many machines
-// lack.
+// Labnet is the network emulator of scripts/lab. It forwards the packets of all hosts with the
+// bandwidths and latencies of a scenario. The kernel's emulator, netem, is a module that many
+// machines lack.
 package main
 
 import (
@@ -23,12 +23,12 @@ import (
 
 type commands struct {
 	Plan planCmd `cmd:"" help:"Write the hosts, the cluster file and the events of a lab's scenario."`
-	Run  runCmd  `cmd:"" help:"Carry packets, until SIGTERM."`
+	Run  runCmd  `cmd:"" help:"Forward packets until SIGTERM."`
 	Tell tellCmd `cmd:"" help:"Change the network: rate HOST UP DOWN, cut HOST or heal HOST."`
 }
 
 type runCmd struct {
-	Lab string `arg:"" help:"The lab's folder. Its name begins the names of the hosts' namespaces."`
+	Lab string `arg:"" help:"The lab's folder. Its name is the prefix of the network namespaces."`
 }
 
 type tellCmd struct {
@@ -41,21 +41,21 @@ func main() {
 	k.FatalIfErrorf(k.Run())
 }
 
-func socket(lab string) string { return filepath.Join(lab, "network") }
+func socketPath(lab string) string { return filepath.Join(lab, "network") }
 
-// Run carries packets, and obeys one command at a time.
+// Run forwards packets, and executes control commands one at a time.
 func (c *runCmd) Run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	s, err := load(c.Lab)
+	s, err := loadScenario(c.Lab)
 	if err != nil {
 		return err
 	}
-	n, err := open(s, filepath.Base(c.Lab))
+	n, err := startNetwork(s, filepath.Base(c.Lab))
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("unix", socket(c.Lab))
+	listener, err := net.Listen("unix", socketPath(c.Lab))
 	if err != nil {
 		return err
 	}
@@ -63,11 +63,11 @@ func (c *runCmd) Run() error {
 	for {
 		caller, err := listener.Accept()
 		if err != nil {
-			return nil //nolint:nilerr // it was told to end
+			return nil //nolint:nilerr // a signal closed the listener
 		}
 		command, err := bufio.NewReader(caller).ReadString('\n')
 		if err == nil {
-			err = n.obey(strings.Fields(command))
+			err = n.execute(strings.Fields(command))
 		}
 		if err != nil {
 			fmt.Fprint(caller, err)
@@ -78,7 +78,7 @@ func (c *runCmd) Run() error {
 
 // Run sends a command and waits until it is done.
 func (c *tellCmd) Run() error {
-	network, err := net.Dial("unix", socket(c.Lab))
+	network, err := net.Dial("unix", socketPath(c.Lab))
 	if err != nil {
 		return err
 	}

@@ -21,14 +21,14 @@ import (
 
 // network moves packets between hosts.
 type network struct {
-	mu      sync.Mutex
-	hosts   []*host
-	paths   map[[2]int]*pipe // between regions, by direction
-	waiting packets
-	due     *time.Timer // for the first of them
+	mu            sync.Mutex
+	hosts         []*host
+	paths         map[[2]int]*pipe // between regions, by direction
+	inFlight      packetHeap
+	deliveryTimer *time.Timer // fires when the earliest packet in flight is due
 }
 
-// host is a network namespace. Its device has all packets that it sends, and takes those for it.
+// host is a network namespace. All its traffic passes through its TUN device.
 type host struct {
 	name     string
 	address  netip.Addr
@@ -40,49 +40,49 @@ type host struct {
 
 // pipe is a link in one direction.
 type pipe struct {
-	rate    fleet.Rate
-	latency time.Duration
-	free    time.Time // when it has sent its queue
+	rate      fleet.Rate
+	latency   time.Duration
+	busyUntil time.Time // when the link will have sent all queued packets
 }
 
-// A packet may wait for those before it as long as in a home router, or on a thin link for some of
-// them. Others are dropped.
+// A link drops a packet that would queue for longer than maxQueueDelay, like a home router. A slow
+// link still queues at least minQueueBytes.
 const (
-	mostQueued = 100 * time.Millisecond
-	someQueued = 8 << 10 // bytes
+	maxQueueDelay = 100 * time.Millisecond
+	minQueueBytes = 8 << 10 // bytes
 )
 
-// pass returns when a packet has passed that is sent now, and false if the link drops it.
-func (p *pipe) pass(now time.Time, size int) (time.Time, bool) {
+// enqueue queues a packet, and returns its arrival time, or false if the link drops it.
+func (p *pipe) enqueue(now time.Time, size int) (time.Time, bool) {
 	if p.rate > 0 {
-		if p.free.Before(now) {
-			p.free = now
+		if p.busyUntil.Before(now) {
+			p.busyUntil = now
 		}
-		if p.free.Sub(now) > max(mostQueued, time.Duration(p.rate.Time(someQueued))) {
+		if p.busyUntil.Sub(now) > max(maxQueueDelay, time.Duration(p.rate.Time(minQueueBytes))) {
 			return now, false
 		}
-		p.free = p.free.Add(time.Duration(p.rate.Time(size)))
-		now = p.free
+		p.busyUntil = p.busyUntil.Add(time.Duration(p.rate.Time(size)))
+		now = p.busyUntil
 	}
 	return now.Add(p.latency), true
 }
 
-// packet is on its way.
+// packet is an IP packet in flight.
 type packet struct {
-	at    time.Time // when it has passed the link that it is on
-	links []*pipe   // that follow
-	to    *host
-	data  []byte
+	arrivalTime time.Time // arrival at the end of the current link
+	links       []*pipe   // remaining links of the route
+	to          *host
+	data        []byte
 }
 
-// packets is a heap, with the first to arrive on top.
-type packets []packet
+// packetHeap is a heap, with the first to arrive on top.
+type packetHeap []packet
 
-func (p packets) Len() int           { return len(p) }
-func (p packets) Less(i, j int) bool { return p[i].at.Before(p[j].at) }
-func (p packets) Swap(i, j int)      { p[i], p[j] = p[j], p[i] }
-func (p *packets) Push(x any)        { *p = append(*p, x.(packet)) }
-func (p *packets) Pop() any {
+func (p packetHeap) Len() int           { return len(p) }
+func (p packetHeap) Less(i, j int) bool { return p[i].arrivalTime.Before(p[j].arrivalTime) }
+func (p packetHeap) Swap(i, j int)      { p[i], p[j] = p[j], p[i] }
+func (p *packetHeap) Push(x any)        { *p = append(*p, x.(packet)) }
+func (p *packetHeap) Pop() any {
 	last := len(*p) - 1
 	x := (*p)[last]
 	(*p)[last] = packet{}
@@ -90,17 +90,17 @@ func (p *packets) Pop() any {
 	return x
 }
 
-// open makes the devices of all hosts, and carries packets from then on.
-func open(s *scenario, lab string) (*network, error) {
+// startNetwork creates the TUN devices of all hosts, and starts forwarding packets.
+func startNetwork(s *scenario, lab string) (*network, error) {
 	n := &network{paths: map[[2]int]*pipe{}}
-	n.due = time.AfterFunc(time.Hour, n.deliver)
+	n.deliveryTimer = time.AfterFunc(time.Hour, n.deliver)
 	for _, p := range s.Between {
-		a, b := s.region(p.Regions[0]), s.region(p.Regions[1])
+		a, b := s.regionIndex(p.Regions[0]), s.regionIndex(p.Regions[1])
 		for _, way := range [][2]int{{a, b}, {b, a}} {
 			n.paths[way] = &pipe{rate: p.Rate, latency: time.Duration(p.Latency)}
 		}
 	}
-	for _, h := range append(s.hosts(), planned{name: "operator", address: subnet + "250"}) {
+	for _, h := range append(s.hosts(), hostSpec{name: "operator", address: subnet + "250"}) {
 		device, err := openDevice("/run/netns/" + lab + "-" + h.name)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", h.name, err)
@@ -112,7 +112,7 @@ func open(s *scenario, lab string) (*network, error) {
 		n.hosts = append(n.hosts, at)
 	}
 	for _, h := range n.hosts {
-		go n.listen(h)
+		go n.readPackets(h)
 	}
 	return n, nil
 }
@@ -122,14 +122,14 @@ func openDevice(namespace string) (device *os.File, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // for good: the thread ends with this goroutine
-		device, err = enter(namespace)
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
+		device, err = createTUNInNamespace(namespace)
 	}()
 	<-done
 	return device, err
 }
 
-func enter(namespace string) (*os.File, error) {
+func createTUNInNamespace(namespace string) (*os.File, error) {
 	space, err := os.Open(namespace)
 	if err != nil {
 		return nil, err
@@ -153,8 +153,8 @@ func enter(namespace string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "eth0"), nil
 }
 
-// listen carries what a host sends, until its device is closed.
-func (n *network) listen(from *host) {
+// readPackets carries what a host sends, until its device is closed.
+func (n *network) readPackets(from *host) {
 	buffer := make([]byte, 1<<16)
 	for {
 		size, err := from.device.Read(buffer)
@@ -162,13 +162,13 @@ func (n *network) listen(from *host) {
 			return
 		}
 		if err == nil && size >= 20 && buffer[0]>>4 == 4 { // with a whole header of IPv4
-			n.carry(from, netip.AddrFrom4([4]byte(buffer[16:20])), buffer[:size])
+			n.route(from, netip.AddrFrom4([4]byte(buffer[16:20])), buffer[:size])
 		}
 	}
 }
 
-// carry sends a packet on its way.
-func (n *network) carry(from *host, address netip.Addr, data []byte) {
+// route routes a packet over the sender's uplink, the inter-region link and the downlink.
+func (n *network) route(from *host, address netip.Addr, data []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	i := slices.IndexFunc(n.hosts, func(h *host) bool { return h.address == address })
@@ -182,27 +182,27 @@ func (n *network) carry(from *host, address netip.Addr, data []byte) {
 		}
 	}
 	if len(p.links) > 0 {
-		p.data = slices.Clone(data) // the caller reads the next one into it
+		p.data = slices.Clone(data) // the caller reuses the buffer
 	}
-	n.move(p)
+	n.forward(p)
 }
 
-// move puts a packet on its next link, or hands it over at its end.
-func (n *network) move(p packet) {
+// forward puts a packet on its next link, or hands it over at its end.
+func (n *network) forward(p packet) {
 	if len(p.links) == 0 {
 		if !p.to.cut {
 			p.to.device.Write(p.data) //nolint:errcheck // a packet may be lost
 		}
 		return
 	}
-	at, passes := p.links[0].pass(time.Now(), len(p.data))
+	at, passes := p.links[0].enqueue(time.Now(), len(p.data))
 	if !passes {
 		return
 	}
-	p.at, p.links = at, p.links[1:]
-	heap.Push(&n.waiting, p)
-	if n.waiting[0].at.Equal(at) {
-		n.due.Reset(time.Until(at))
+	p.arrivalTime, p.links = at, p.links[1:]
+	heap.Push(&n.inFlight, p)
+	if n.inFlight[0].arrivalTime.Equal(at) {
+		n.deliveryTimer.Reset(time.Until(at))
 	}
 }
 
@@ -210,17 +210,17 @@ func (n *network) move(p packet) {
 func (n *network) deliver() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for len(n.waiting) > 0 {
-		if wait := time.Until(n.waiting[0].at); wait > 0 {
-			n.due.Reset(wait)
+	for len(n.inFlight) > 0 {
+		if wait := time.Until(n.inFlight[0].arrivalTime); wait > 0 {
+			n.deliveryTimer.Reset(wait)
 			return
 		}
-		n.move(heap.Pop(&n.waiting).(packet))
+		n.forward(heap.Pop(&n.inFlight).(packet))
 	}
 }
 
-// obey changes the network: rate HOST UP DOWN, cut HOST, or heal HOST.
-func (n *network) obey(command []string) error {
+// execute changes the network: rate HOST UP DOWN, cut HOST, or heal HOST.
+func (n *network) execute(command []string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(command) < 2 {

@@ -29,9 +29,9 @@ type region struct {
 	Name    string     `yaml:"name"`
 	Nodes   int        `yaml:"nodes" range:"[0,9]"`
 	Workers int        `yaml:"workers" range:"[0,200]"`
-	Clients int        `yaml:"clients" range:"[0,10000000]"` // of all of its workers
-	Seconds []float64  `yaml:"seconds" unit:"seconds"`       // that a round takes, by client; without it the config decides
-	Up      fleet.Rate `yaml:"up"`                           // of the link of each worker; 0 is unlimited
+	Clients int        `yaml:"clients" range:"[0,10000000]"` // total over the region's workers
+	Seconds []float64  `yaml:"seconds" unit:"seconds"`       // round duration by client; default: from the config
+	Up      fleet.Rate `yaml:"up"`                           // uplink rate of each worker; 0 is unlimited
 	Down    fleet.Rate `yaml:"down"`
 }
 
@@ -51,13 +51,13 @@ type event struct {
 // subnet has the addresses of all hosts. They exist only in the hosts' namespaces.
 const subnet = "10.77.0."
 
-type planned struct {
+type hostSpec struct {
 	name, address string
 	region        int
 }
 
-// load reads and checks the scenario of a lab.
-func load(lab string) (*scenario, error) {
+// loadScenario reads and checks the scenario of a lab.
+func loadScenario(lab string) (*scenario, error) {
 	path := filepath.Join(lab, "scenario.yaml")
 	text, err := config.ReadFile(path)
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *scenario) check() *kind.Fault {
 			return fault(key, "must be two regions")
 		}
 		for _, name := range p.Regions {
-			if s.region(name) < 0 {
+			if s.regionIndex(name) < 0 {
 				return fault(key, "there is no region %q", name)
 			}
 		}
@@ -109,14 +109,14 @@ func (s *scenario) check() *kind.Fault {
 	return nil
 }
 
-func (s *scenario) region(name string) int {
+func (s *scenario) regionIndex(name string) int {
 	return slices.IndexFunc(s.Regions, func(r region) bool { return r.Name == name })
 }
 
-// packet is the size of the region's largest packets. Larger ones cost less time on free links.
-func (r *region) packet() int {
+// mtu returns the region's MTU. Fast links get a larger MTU, which costs less processor time.
+func (r *region) mtu() int {
 	for _, rate := range []fleet.Rate{r.Up, r.Down} {
-		if rate > 0 && rate.Time(4500) > int64(mostQueued)/10 {
+		if rate > 0 && rate.Time(4500) > int64(maxQueueDelay)/10 {
 			return 1500
 		}
 	}
@@ -124,13 +124,13 @@ func (r *region) packet() int {
 }
 
 // hosts lists the nodes, and then the workers.
-func (s *scenario) hosts() (all []planned) {
+func (s *scenario) hosts() (all []hostSpec) {
 	add := func(role string, first int, count func(region) int) {
 		n := 0
 		for i, r := range s.Regions {
 			for range count(r) {
 				n++
-				all = append(all, planned{fmt.Sprintf("%s-%d", role, n), fmt.Sprint(subnet, first+n), i})
+				all = append(all, hostSpec{fmt.Sprintf("%s-%d", role, n), fmt.Sprint(subnet, first+n), i})
 			}
 		}
 	}
@@ -139,8 +139,8 @@ func (s *scenario) hosts() (all []planned) {
 	return all
 }
 
-// cluster returns the cluster file.
-func (s *scenario) cluster() string {
+// clusterYAML returns the cluster file.
+func (s *scenario) clusterYAML() string {
 	var nodes, workers strings.Builder
 	client, n := 0, 0
 	for _, h := range s.hosts() {
@@ -163,7 +163,7 @@ type planCmd struct {
 	Lab string `arg:"" help:"The lab's folder, with scenario.yaml."`
 }
 
-// machines returns the speeds of the clients, as clients.file of the config. Their links are real.
+// machines returns the clients' compute times for clients.file. Links are emulated by the lab.
 func (s *scenario) machines() *fleet.Machines {
 	all := &fleet.Machines{}
 	for _, r := range s.Regions {
@@ -176,13 +176,13 @@ func (s *scenario) machines() *fleet.Machines {
 
 // Run writes what the shell script needs of the scenario.
 func (c *planCmd) Run() error {
-	s, err := load(c.Lab)
+	s, err := loadScenario(c.Lab)
 	if err != nil {
 		return err
 	}
 	var hosts, events strings.Builder
 	for _, h := range s.hosts() {
-		fmt.Fprintln(&hosts, h.name, h.address, s.Regions[h.region].packet())
+		fmt.Fprintln(&hosts, h.name, h.address, s.Regions[h.region].mtu())
 	}
 	for _, e := range s.Events {
 		fmt.Fprintln(&events, time.Duration(e.At).Microseconds(), e.Do)
@@ -192,7 +192,7 @@ func (c *planCmd) Run() error {
 		machines = nil
 	}
 	for name, text := range map[string]string{
-		"machines.yaml": string(machines), "cluster.yaml": s.cluster(), "events": events.String(), "hosts": hosts.String(),
+		"machines.yaml": string(machines), "cluster.yaml": s.clusterYAML(), "events": events.String(), "hosts": hosts.String(),
 	} {
 		err = errors.Join(err, atomicfile.WriteBytes(filepath.Join(c.Lab, name), []byte(text)))
 	}

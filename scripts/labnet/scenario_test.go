@@ -17,7 +17,7 @@ func TestScenarios(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err := load(dir)
+		_, err := loadScenario(dir)
 		return err
 	}
 	unordered := "regions: [{nodes: 1, workers: 1, clients: 1}]\nevents:\n- {at: 2s}\n- {at: 1s}"

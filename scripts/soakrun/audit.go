@@ -18,100 +18,100 @@ import (
 	"weir/internal/json"
 )
 
-// audited is what the audit counted.
-type audited struct {
+// auditResult holds the totals that the final audit counted.
+type auditResult struct {
 	Versions  uint64 `json:"versions"`
 	Committed int    `json:"committed"` // updates in the record
-	Told      int    `json:"told"`      // updates that a worker was told are committed
-	Replayed  uint64 `json:"replayed"`  // versions that the recorded log leads to
-	// Off is the largest difference, in any parameter, between a client's work and the sum of what
-	// is committed, owed and pending.
+	Told      int    `json:"told"`      // updates whose commit was acknowledged to a worker
+	Replayed  uint64 `json:"replayed"`  // versions that a replay of the recorded log produces
+	// Off is the largest difference, in any parameter, between what a client computed and the sum
+	// of its committed updates, pending updates and error-feedback residual.
 	Off  float64 `json:"off,omitzero"`
-	Loss float64 `json:"loss,omitzero"` // in place of that, where the run learns
+	Loss float64 `json:"loss,omitzero"` // final loss; replaces Off with --run learning
 }
 
-func (a audited) String() string {
-	text := fmt.Sprintf("%d versions, %d updates committed, workers were told of %d", a.Versions, a.Committed, a.Told)
+func (a auditResult) String() string {
+	text := fmt.Sprintf("%d versions, %d updates committed, %d acknowledged to workers", a.Versions, a.Committed, a.Told)
 	if a.Replayed > 0 {
-		text += fmt.Sprintf("; the log leads to %d versions", a.Replayed)
+		text += fmt.Sprintf("; replaying the log gives %d versions", a.Replayed)
 	}
 	if a.Loss > 0 {
-		return text + fmt.Sprintf("\nthe loss ends at %.2g", a.Loss)
+		return text + fmt.Sprintf("\nfinal loss: %.2g", a.Loss)
 	}
-	return text + fmt.Sprintf("\nwork and what became of it differ by %.2g, of numbers up to 1", a.Off)
+	return text + fmt.Sprintf("\ncomputed and accounted updates differ by %.2g (values are at most 1)", a.Off)
 }
 
 // updateID names an update.
 type updateID struct{ client, round uint64 }
 
 // audit ends the run, and compares what the processes have recorded of it.
-func (c *cluster) audit(ctx context.Context) (a audited) {
-	c.finish(ctx)
+func (c *cluster) audit(ctx context.Context) (a auditResult) {
+	c.stopRun(ctx)
 	records := map[string]string{} // by node
 	for _, node := range c.nodes {
 		for _, file := range []string{"versions.csv", "updates.csv", "model.safetensors"} {
 			b, err := os.ReadFile(filepath.Join(c.folder(node), "run", file))
 			if err != nil {
-				c.find("%s left no record: %v", node, err)
+				c.reportFinding("%s left no record: %v", node, err)
 				continue
 			}
-			if file == "model.safetensors" && len(b) >= 8 { // the values: releases write other headers
+			if file == "model.safetensors" && len(b) >= 8 { // skip the header, which differs by release
 				b = b[min(8+binary.LittleEndian.Uint64(b), uint64(len(b))):]
 			}
 			if first, known := records[file]; known && first != string(b) {
-				c.find("%s has another %s than %s", node, file, c.nodes[0])
+				c.reportFinding("%s: %s differs from the copy on %s", node, file, c.nodes[0])
 			}
 			records[file] = string(b)
 		}
 	}
-	committed := c.committed(records["updates.csv"])
+	committed := c.parseCommitted(records["updates.csv"])
 	a.Committed = len(committed)
 	a.Versions = uint64(max(0, strings.Count(records["versions.csv"], "\n")-2)) // without the head and version 0
-	a.Told = c.told(committed)
+	a.Told = c.checkAcknowledged(committed)
 	if a.Committed > 0 && a.Told == 0 {
-		c.find("%d updates are committed, and no worker was told of any", a.Committed)
+		c.reportFinding("%d updates are committed, but none was acknowledged to a worker", a.Committed)
 	}
 	if c.Run == "learning" {
-		a.Loss = c.learned()
+		a.Loss = c.checkFinalLoss()
 	} else {
-		a.Off = c.conserve(committed)
+		a.Off = c.checkBalance(committed)
 	}
-	if !c.records() {
+	if !c.recordsFullLog() {
 		return a
 	}
 	a.Replayed = c.replay(ctx)
 	if a.Replayed != a.Versions {
-		c.find("the record has %d versions, the log leads to %d", a.Versions, a.Replayed)
+		c.reportFinding("the record has %d versions, but replaying the log gives %d", a.Versions, a.Replayed)
 	}
 	return a
 }
 
-// finish stops the run, and waits for all processes to end.
-func (c *cluster) finish(ctx context.Context) {
-	deadline := time.Now().Add(recovery)
-	for !c.whole(ctx) && time.Now().Before(deadline) {
-		c.restore(c.last, c.nodes)
+// stopRun stops the run, and waits for all processes to end.
+func (c *cluster) stopRun(ctx context.Context) {
+	deadline := time.Now().Add(recoveryTimeout)
+	for !c.awaitHealthy(ctx) && time.Now().Before(deadline) {
+		c.restartExited(c.lastNodeFault, c.nodes)
 	}
-	stop := exec.CommandContext(ctx, c.binary, "nodes", "stop", "--config", "run.yaml", "--cluster", c.lab("cluster.yaml"),
-		"--keys", c.lab("keys", "operator"))
+	stop := exec.CommandContext(ctx, c.binary, "nodes", "stop", "--config", "run.yaml", "--cluster", c.labPath("cluster.yaml"),
+		"--keys", c.labPath("keys", "operator"))
 	if out, err := stop.CombinedOutput(); err != nil {
-		c.find("the run cannot be stopped: %s", bytes.TrimSpace(out))
+		c.reportFinding("the run cannot be stopped: %s", bytes.TrimSpace(out))
 	}
 	for _, name := range append(c.nodes, c.workers...) {
-		for c.running(name) && time.Now().Before(deadline) {
+		for c.isRunning(name) && time.Now().Before(deadline) {
 			time.Sleep(50 * time.Millisecond)
 		}
-		if c.running(name) {
-			c.find("%s did not end with the run", name)
+		if c.isRunning(name) {
+			c.reportFinding("%s did not exit after the run finished", name)
 			c.kill(name)
 		} else if p := c.process(name); p.err != nil {
-			c.find("%s did not end well with the run: %v: %s", name, p.err, lastWords(logOf(name)))
+			c.reportFinding("%s exited with an error after the run finished: %v: %s", name, p.err, exitMessage(logPath(name)))
 		}
 	}
 }
 
-// committed returns the version of every committed update in a record.
-func (c *cluster) committed(text string) map[updateID]uint64 {
+// parseCommitted returns the version of every committed update in a record.
+func (c *cluster) parseCommitted(text string) map[updateID]uint64 {
 	in := map[updateID]uint64{}
 	rows := csv.NewReader(strings.NewReader(text))
 	column := map[string]int{}
@@ -121,7 +121,7 @@ func (c *cluster) committed(text string) map[updateID]uint64 {
 			return in
 		}
 		if err != nil {
-			c.find("updates.csv: %v", err)
+			c.reportFinding("updates.csv: %v", err)
 			return in
 		}
 		if line == 0 {
@@ -139,43 +139,43 @@ func (c *cluster) committed(text string) map[updateID]uint64 {
 			continue
 		}
 		if in[id] != 0 {
-			c.find("update %v is committed twice, in versions %d and %d", id, in[id], version)
+			c.reportFinding("update %v is committed twice, in versions %d and %d", id, in[id], version)
 		}
 		in[id] = version
 	}
 }
 
-// told counts the updates that a worker was told are committed, and finds those that the record
-// lacks or has in another version.
-func (c *cluster) told(committed map[updateID]uint64) int {
+// checkAcknowledged counts the commits that were acknowledged to workers, and reports each one that
+// the record lacks or has in a different version.
+func (c *cluster) checkAcknowledged(committed map[updateID]uint64) int {
 	told := map[updateID]bool{}
 	for _, worker := range c.workers {
-		c.logged(worker, func(e event) {
-			if e.what != "committed" {
+		c.scanWorkerLog(worker, func(e updateEvent) {
+			if e.outcome != "committed" {
 				return
 			}
 			told[e.id] = true
 			if committed[e.id] != e.version {
-				c.find("%s was told that %v is in version %d, the record has it in %d", worker, e.id, e.version, committed[e.id])
+				c.reportFinding("%s was told that %v is in version %d, the record has it in %d", worker, e.id, e.version, committed[e.id])
 			}
 		})
 	}
 	return len(told)
 }
 
-// event is a line of a worker's log about an update.
-type event struct {
+// updateEvent is a line of a worker's log about an update.
+type updateEvent struct {
 	at      time.Time
-	what    string
+	outcome string
 	id      updateID
 	version uint64 // 0 for none
 }
 
-// logged reads a worker's log for the outcomes of its updates.
-func (c *cluster) logged(worker string, do func(event)) {
-	f, err := os.Open(logOf(worker))
+// scanWorkerLog reads a worker's log for the outcomes of its updates.
+func (c *cluster) scanWorkerLog(worker string, do func(updateEvent)) {
+	f, err := os.Open(logPath(worker))
 	if err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 		return
 	}
 	defer f.Close()
@@ -191,10 +191,10 @@ func (c *cluster) logged(worker string, do func(event)) {
 			Version uint64  `json:"version"`
 		}
 		if json.Unmarshal([]byte(parts[3]), &fields) != nil || fields.Client == nil || fields.Round == nil {
-			continue // it is of something else, or was cut by a kill
+			continue // the line is not about an update, or was truncated by a kill
 		}
-		at, _ := time.Parse(time.RFC3339Nano, parts[0]) //nolint:errcheck // it follows a line that was cut
-		do(event{at, parts[2], updateID{*fields.Client, *fields.Round}, fields.Version})
+		at, _ := time.Parse(time.RFC3339Nano, parts[0]) //nolint:errcheck // fails only after a truncated line
+		do(updateEvent{at, parts[2], updateID{*fields.Client, *fields.Round}, fields.Version})
 	}
 }
 
@@ -205,14 +205,14 @@ func (c *cluster) replay(ctx context.Context) uint64 {
 	replay.Stderr = &said
 	out, err := replay.Output()
 	if err != nil {
-		c.find("replay: %v: %s", err, said.String())
+		c.reportFinding("replay: %v: %s", err, said.String())
 		return 0
 	}
 	var r struct {
 		Versions uint64 `json:"versions"`
 	}
 	if err := json.Unmarshal(out, &r); err != nil {
-		c.find("replay: %v", err)
+		c.reportFinding("replay: %v", err)
 	}
 	return r.Versions
 }

@@ -26,71 +26,71 @@ const diskSize = "600M"
 // cluster is the processes under test.
 type cluster struct {
 	options
-	binary  string
-	file    config.Cluster
-	asker   *web.Asker
-	trust   *tls.Config
-	token   string
-	nodes   []string
-	workers []string
+	binary       string
+	topology     config.Cluster
+	statusClient *web.Asker
+	tlsConfig    *tls.Config
+	token        string
+	nodes        []string
+	workers      []string
 
-	memory, routines series
-	last             fault // of nodes; the end of the faults may come before the cluster has recovered
+	memory, goroutines series
+	lastNodeFault      fault // latest node fault; the soak may end before the cluster recovers from it
 
-	working   sync.Mutex // held by a fault of workers, and by one that changes keys or the cluster file
-	starting  sync.Mutex // held while a process is started: both lanes may do so
-	mu        sync.Mutex // guards what follows
-	processes map[string]*process
-	found     []string
-	restarts  []float64 // seconds until a node was ready
+	workerFaultMu  sync.Mutex // held during worker faults and changes of keys or the cluster file
+	startMu        sync.Mutex // serialises process starts, which both fault loops perform
+	mu             sync.Mutex // guards what follows
+	processes      map[string]*process
+	findingLog     []string
+	restartSeconds []float64 // seconds until a node was ready
 }
 
 // process is a process that was started.
 type process struct {
-	child *exec.Cmd
-	told  atomic.Bool   // the soak has told it to end
-	ended chan struct{} // closed when it has
-	err   error         // of its end, once it has ended
+	child        *exec.Cmd
+	exitExpected atomic.Bool   // the soak sent SIGTERM or SIGKILL, so an exit is expected
+	exited       chan struct{} // closed when the process has exited
+	err          error         // exit error; valid after the exit
 }
 
-func open(o options) (*cluster, error) {
+func newCluster(o options) (*cluster, error) {
 	c := &cluster{options: o, binary: os.Getenv("WEIR"), processes: map[string]*process{}}
-	if err := o.writeRun(); err != nil {
+	if err := o.writeRunConfig(); err != nil {
 		return nil, err
 	}
 	var err error
-	if c.file, err = config.LoadCluster(c.lab("cluster.yaml")); err != nil {
+	if c.topology, err = config.LoadCluster(c.labPath("cluster.yaml")); err != nil {
 		return nil, err
 	}
-	operator, err := keys.Load(c.lab("keys", "operator"))
+	operator, err := keys.Load(c.labPath("keys", "operator"))
 	if err != nil {
 		return nil, err
 	}
-	c.trust, c.token = operator.Client(), operator.Token
+	c.tlsConfig, c.token = operator.Client(), operator.Token
 	var urls []string
-	for _, n := range c.file.Nodes {
+	for _, n := range c.topology.Nodes {
 		c.nodes = append(c.nodes, n.ID)
 		urls = append(urls, "https://"+n.HTTPAddr())
 		if err := c.mount(n.ID); err != nil {
 			return nil, err
 		}
 	}
-	for _, w := range c.file.Workers {
+	for _, w := range c.topology.Workers {
 		c.workers = append(c.workers, w.ID)
 	}
-	c.asker = web.NewAsker(urls, c.token, c.trust)
+	c.statusClient = web.NewAsker(urls, c.token, c.tlsConfig)
 	return c, os.MkdirAll("logs", 0o777)
 }
 
-// lab returns a path in the lab's folder.
-func (c *cluster) lab(path ...string) string {
+// labPath returns a path in the lab's folder.
+func (c *cluster) labPath(path ...string) string {
 	return filepath.Join(append([]string{c.Name}, path...)...)
 }
 
-// host runs a command of the lab's script on hosts.
-func (c *cluster) host(args ...string) {
+// runLabCommand runs a scripts/lab command, and reports a failure as a finding.
+func (c *cluster) runLabCommand(args ...string) {
 	if out, err := exec.Command(c.Lab, append([]string{"-n", c.Name}, args...)...).CombinedOutput(); err != nil {
-		c.find("the lab's %s: %v: %s", strings.Join(args, " "), err, out)
+		c.reportFinding("scripts/lab %s: %v: %s", strings.Join(args, " "), err, out)
 	}
 }
 
@@ -128,9 +128,9 @@ func (c *cluster) close() {
 		c.kill(name)
 	}
 	for _, node := range c.nodes {
-		_ = exec.Command("umount", filepath.Join("disks", node)).Run() //nolint:errcheck // it goes with this process
+		_ = exec.Command("umount", filepath.Join("disks", node)).Run() //nolint:errcheck // the mount ends with this process
 	}
-	c.asker.Close()
+	c.statusClient.Close()
 }
 
 func (c *cluster) startAll() {
@@ -142,24 +142,24 @@ func (c *cluster) startAll() {
 // arguments returns the arguments of a process.
 func (c *cluster) arguments(name, dir string) []string {
 	args := []string{"coordinator"}
-	if c.records() {
+	if c.recordsFullLog() {
 		args = append(args, "--record", "frames")
 	}
 	if slices.Contains(c.workers, name) {
 		args = []string{"worker", "--emulate", "--log-level", "debug"}
 	}
-	return append(args, "--config", "run.yaml", "--cluster", c.lab("cluster.yaml"), "--keys", c.lab("keys", name),
+	return append(args, "--config", "run.yaml", "--cluster", c.labPath("cluster.yaml"), "--keys", c.labPath("keys", name),
 		"--id", name, "--dir", dir)
 }
 
 // start starts a process on its host, unless it runs.
 func (c *cluster) start(name string) {
-	c.starting.Lock()
-	defer c.starting.Unlock()
-	if c.running(name) {
+	c.startMu.Lock()
+	defer c.startMu.Unlock()
+	if c.isRunning(name) {
 		return
 	}
-	p := c.launch(name, name, c.folder(name), logOf(name))
+	p := c.launch(name, name, c.folder(name), logPath(name))
 	c.mu.Lock()
 	again := c.processes[name] != nil
 	c.processes[name] = p
@@ -171,8 +171,9 @@ func (c *cluster) start(name string) {
 
 // launch starts the process that has this name on a host, with a folder and a log file.
 func (c *cluster) launch(name, host, dir, file string) *process {
-	p := &process{ended: make(chan struct{})}
-	p.child = exec.Command("ip", slices.Concat([]string{"netns", "exec", c.Name + "-" + host, c.buildOf(name)}, c.arguments(name, dir))...)
+	p := &process{exited: make(chan struct{})}
+	p.child = exec.Command("ip",
+		slices.Concat([]string{"netns", "exec", c.Name + "-" + host, c.pickBinary(name)}, c.arguments(name, dir))...)
 	log, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
 	if err == nil {
 		defer log.Close()
@@ -181,19 +182,19 @@ func (c *cluster) launch(name, host, dir, file string) *process {
 		err = p.child.Start()
 	}
 	if err != nil {
-		c.find("%s does not start: %v", name, err)
+		c.reportFinding("cannot start %s: %v", name, err)
 		p.err = err
-		close(p.ended)
+		close(p.exited)
 		return p
 	}
 	go func() { // ends with the process, which close kills
 		p.err = p.child.Wait()
-		close(p.ended)
+		close(p.exited)
 	}()
 	return p
 }
 
-func logOf(name string) string { return filepath.Join("logs", name+".log") }
+func logPath(name string) string { return filepath.Join("logs", name+".log") }
 
 func (c *cluster) process(name string) *process {
 	c.mu.Lock()
@@ -201,13 +202,13 @@ func (c *cluster) process(name string) *process {
 	return c.processes[name]
 }
 
-func (c *cluster) running(name string) bool {
+func (c *cluster) isRunning(name string) bool {
 	p := c.process(name)
 	if p == nil {
 		return false
 	}
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return false
 	default:
 		return true
@@ -215,17 +216,17 @@ func (c *cluster) running(name string) bool {
 }
 
 func (c *cluster) signal(name string, s syscall.Signal) {
-	if p := c.process(name); p != nil && c.running(name) {
-		p.told.Store(p.told.Load() || s == syscall.SIGKILL || s == syscall.SIGTERM)
+	if p := c.process(name); p != nil && c.isRunning(name) {
+		p.exitExpected.Store(p.exitExpected.Load() || s == syscall.SIGKILL || s == syscall.SIGTERM)
 		_ = p.child.Process.Signal(s) //nolint:errcheck // it may have ended just now
 	}
 }
 
 // kill kills a process and waits for its end.
-func (c *cluster) kill(name string) { c.end(name, syscall.SIGKILL) }
+func (c *cluster) kill(name string) { c.signalAndWait(name, syscall.SIGKILL) }
 
-// end signals a process and waits for its end; after 15 s it is killed.
-func (c *cluster) end(name string, s syscall.Signal) {
+// signalAndWait signals a process and waits for it to exit; after 40 s the process is killed.
+func (c *cluster) signalAndWait(name string, s syscall.Signal) {
 	p := c.process(name)
 	if p == nil {
 		return
@@ -233,33 +234,33 @@ func (c *cluster) end(name string, s syscall.Signal) {
 	c.signal(name, s)
 	c.signal(name, syscall.SIGCONT)
 	select {
-	case <-p.ended:
-	case <-time.After(40 * time.Second): // a worker that cannot deliver tries for 25 s
-		c.find("%s did not end within 40 s of signal %v", name, s)
+	case <-p.exited:
+	case <-time.After(40 * time.Second): // a worker retries undelivered updates for 25 s
+		c.reportFinding("%s did not end within 40 s of signal %v", name, s)
 		c.signal(name, syscall.SIGKILL)
-		<-p.ended
+		<-p.exited
 	}
 }
 
-// find records a finding: something that should not have happened.
-func (c *cluster) find(format string, args ...any) {
+// reportFinding records a finding: something that should not have happened.
+func (c *cluster) reportFinding(format string, args ...any) {
 	text := time.Now().Format("15:04:05 ") + fmt.Sprintf(format, args...)
 	fmt.Fprintln(os.Stderr, "soak: finding: "+text)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.found = append(c.found, text)
+	c.findingLog = append(c.findingLog, text)
 }
 
 func (c *cluster) findings() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.found)
+	return slices.Clone(c.findingLog)
 }
 
 // status returns the cluster's status; false if no node answers.
 func (c *cluster) status(ctx context.Context) (web.Status, bool) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	s, err := c.asker.Status(ctx)
+	s, err := c.statusClient.Status(ctx)
 	return s, err == nil
 }

@@ -15,73 +15,73 @@ import (
 	"weir/worker"
 )
 
-// rounding is the largest difference between sums of thousands of float32 that rounding explains. A
-// round that is lost or counted twice makes a difference of up to 1 in some parameter.
-const rounding = 0.02
+// roundingTolerance is the largest difference between sums of thousands of float32 that rounding
+// explains. A round that is lost or counted twice makes a difference of up to 1 in some parameter.
+const roundingTolerance = 0.02
 
-// balance compares the work of every client with the sum of what is committed, what the client
-// owes, and what is pending.
+// balance checks that no update is lost or counted twice: what a client computed must equal the
+// sum of its committed updates, pending updates and error-feedback residual.
 type balance struct {
 	cfg       config.Config
 	codec     *compress.Codec[float32]
 	committed map[updateID]uint64
-	made      map[updateID]bool // rounds that were worked
-	sums      [][]float32       // by client: what is committed, owed and pending, less the work
+	computed  map[updateID]bool // updates that clients computed
+	sums      [][]float32       // by client: committed + pending + residual - computed
 }
 
-// conserve returns the largest difference of any client in any parameter. It skips the forgetful
-// worker, which loses what only its newest folder held.
-func (c *cluster) conserve(committed map[updateID]uint64) float64 {
-	b, err := c.balance(committed)
+// checkBalance returns the largest imbalance of any client in any parameter. It skips the worker
+// that may be restored from an older folder, since that worker loses state by design.
+func (c *cluster) checkBalance(committed map[updateID]uint64) float64 {
+	b, err := c.computeBalance(committed)
 	if err != nil {
-		c.find("adding up all work: %v", err)
+		c.reportFinding("summing the clients' updates: %v", err)
 		return 0
 	}
-	if !c.records() {
-		return c.conserveAll(b)
+	if !c.recordsFullLog() {
+		return c.checkTotalBalance(b)
 	}
 	worst := 0.0
-	for _, w := range c.file.Workers {
-		if w.ID == c.forgetful() {
+	for _, w := range c.topology.Workers {
+		if w.ID == c.stateLosingWorker() {
 			continue
 		}
 		for client := range w.Clients.All() {
-			off := b.off(client)
-			if worst = max(worst, off); off > rounding {
-				c.find("client %d of %s: its work and what became of it differ by %.3g", client, w.ID, off)
+			off := b.maxImbalance(client)
+			if worst = max(worst, off); off > roundingTolerance {
+				c.reportFinding("client %d of %s: computed and accounted updates differ by %.3g", client, w.ID, off)
 			}
 		}
 	}
 	return worst
 }
 
-// conserveAll is conserve for all clients together, with the model in place of the committed
-// updates.
-func (c *cluster) conserveAll(b *balance) float64 {
+// checkTotalBalance checks the balance of all clients together, using the final model in place of
+// the committed updates.
+func (c *cluster) checkTotalBalance(b *balance) float64 {
 	model, err := record.ReadModel(filepath.Join(c.folder(c.nodes[0]), "run"))
 	if err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 		return 0
 	}
 	for _, sum := range b.sums[1:] {
 		vec.Add(b.sums[0], sum)
 	}
 	vec.Axpy(b.sums[0], -denseWindow, model.X32)
-	if b.off(0) > rounding {
-		c.find("all work and what became of it differ by %.3g", b.off(0))
+	if b.maxImbalance(0) > roundingTolerance {
+		c.reportFinding("computed and accounted updates of all clients differ by %.3g", b.maxImbalance(0))
 	}
-	return b.off(0)
+	return b.maxImbalance(0)
 }
 
-// forgetful returns the worker that may be restarted with an older folder.
-func (c *cluster) forgetful() string { return c.workers[len(c.workers)-1] }
+// stateLosingWorker returns the worker that may be restarted with an older folder.
+func (c *cluster) stateLosingWorker() string { return c.workers[len(c.workers)-1] }
 
-func (c *cluster) balance(committed map[updateID]uint64) (*balance, error) {
+func (c *cluster) computeBalance(committed map[updateID]uint64) (*balance, error) {
 	cfg, err := config.Load("run.yaml", nil)
 	if err != nil {
 		return nil, err
 	}
-	b := &balance{cfg: cfg, committed: committed, made: map[updateID]bool{}, sums: make([][]float32, cfg.Clients.Count)}
+	b := &balance{cfg: cfg, committed: committed, computed: map[updateID]bool{}, sums: make([][]float32, cfg.Clients.Count)}
 	dim := cfg.Problem.Config.(none.Config).Dim
 	if b.codec, err = compress.NewCodec[float32](cfg.Compress, dim, cfg.Seed); err != nil {
 		return nil, err
@@ -89,23 +89,23 @@ func (c *cluster) balance(committed map[updateID]uint64) (*balance, error) {
 	for i := range b.sums {
 		b.sums[i] = make([]float32, dim)
 	}
-	if !c.records() {
+	if !c.recordsFullLog() {
 		for id := range committed {
-			b.made[id] = true
+			b.computed[id] = true
 		}
 	} else if err := b.addCommitted(); err != nil {
 		return nil, err
 	}
-	for _, w := range c.file.Workers {
-		c.logged(w.ID, func(e event) { b.made[e.id] = true })
+	for _, w := range c.topology.Workers {
+		c.scanWorkerLog(w.ID, func(e updateEvent) { b.computed[e.id] = true })
 		for client := range w.Clients.All() {
-			if err := b.addKept(c.folder(w.ID), client); err != nil {
+			if err := b.addSavedState(c.folder(w.ID), client); err != nil {
 				return nil, err
 			}
 		}
 	}
 	noise := make([]float32, dim)
-	for id := range b.made {
+	for id := range b.computed {
 		none.Noise(noise, fleet.Round(cfg.Seed, uint32(id.client), id.round))
 		for i, v := range noise {
 			b.sums[id.client][i] -= v
@@ -131,16 +131,16 @@ func (b *balance) addCommitted() error {
 	}
 	var faults []error
 	err = replay.Updates(logs, func(client uint32, round uint64, frames []byte) {
-		if id := (updateID{uint64(client), round}); b.committed[id] > 0 && !b.made[id] {
-			b.made[id] = true
+		if id := (updateID{uint64(client), round}); b.committed[id] > 0 && !b.computed[id] {
+			b.computed[id] = true
 			faults = append(faults, b.add(client, frames))
 		}
 	})
 	return errors.Join(append(faults, err)...)
 }
 
-// addKept adds what a client's folder holds.
-func (b *balance) addKept(dir string, client uint32) error {
+// addSavedState adds the residual and the pending updates that a client saved on disk.
+func (b *balance) addSavedState(dir string, client uint32) error {
 	kept, err := worker.ReadClient(worker.Config{Dir: dir, Run: b.cfg}, b.codec, client)
 	if kept == nil || err != nil {
 		return err
@@ -150,7 +150,7 @@ func (b *balance) addKept(dir string, client uint32) error {
 	}
 	for _, u := range kept.Pending {
 		id := updateID{uint64(client), u.Seq}
-		b.made[id] = true
+		b.computed[id] = true
 		if b.committed[id] == 0 {
 			if err := b.add(client, u.Frames); err != nil {
 				return err
@@ -160,7 +160,7 @@ func (b *balance) addKept(dir string, client uint32) error {
 	return nil
 }
 
-func (b *balance) off(client uint32) (worst float64) {
+func (b *balance) maxImbalance(client uint32) (worst float64) {
 	for _, v := range b.sums[client] {
 		worst = max(worst, math.Abs(float64(v)))
 	}

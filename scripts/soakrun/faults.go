@@ -11,73 +11,84 @@ import (
 	"time"
 )
 
-// fault is a kind of fault. Do injects it into a process and repairs what it broke. The cluster
-// must then recover by itself.
+// fault is a kind of fault. Its inject function applies the fault to a process and then removes
+// the cause. The cluster must then recover by itself.
 type fault struct {
-	name string
-	what string // in one line
-	// ends says that the process may exit because of the fault, with a reason in its log: its
+	name        string
+	description string // one line, for --list
+	// mayExit says that the process may exit because of the fault, with a reason in its log: its
 	// folder can no longer be trusted, or its disk is full. The soak then restarts it, with an
 	// empty folder unless the disk was full.
-	ends bool
-	// forgets says that the fault may lose the client's newest memory, which the worker logs. Only
-	// the last worker gets such faults, and the audit does not add up its work.
-	forgets bool
-	// operates says that it changes keys or the cluster file.
-	operates bool
-	do       befalls
+	mayExit bool
+	// losesClientState says that the fault may lose a client's latest state, which the worker logs.
+	// Only the last worker gets such faults, and the audit skips its balance.
+	losesClientState bool
+	// changesConfig says that the fault changes keys or the cluster file.
+	changesConfig bool
+	inject        injectFunc
 }
 
-// befalls is a method of the cluster that injects a fault into the process of this name.
-type befalls func(*cluster, context.Context, string, *rand.Rand)
+// injectFunc is a method of the cluster that injects a fault into the process of this name.
+type injectFunc func(*cluster, context.Context, string, *rand.Rand)
 
 var nodeFaults = []fault{
-	{name: "leader-killed", what: "kill -9 of the leader", do: onLeader((*cluster).killed)},
-	{name: "node-killed", what: "kill -9 of any node", do: (*cluster).killed},
-	{name: "node-restarted", what: "a node ends cleanly and comes back", do: (*cluster).restarted},
-	{name: "all-killed", what: "kill -9 of every process at once", do: (*cluster).allKilled},
-	{name: "majority-killed", what: "kill -9 of two nodes, which come back one after the other", do: (*cluster).majorityKilled},
-	{name: "leader-paused", what: "the leader stands still for up to 12 s", do: onLeader((*cluster).paused)},
-	{name: "node-paused", what: "a node stands still for up to 12 s", do: (*cluster).paused},
-	{name: "leader-cut", what: "the leader's cable is unplugged", do: onLeader((*cluster).unplugged)},
-	{name: "node-cut", what: "a node's cable is unplugged", do: (*cluster).unplugged},
-	{name: "node-slow-link", what: "a node's link carries 2 Mbit/s", do: (*cluster).slowLink},
-	{name: "disk-lost", what: "a node comes back with an empty folder", do: (*cluster).diskLost},
+	{name: "leader-killed", description: "kill -9 of the leader", inject: onLeader((*cluster).killAndRestart)},
+	{name: "node-killed", description: "kill -9 of any node", inject: (*cluster).killAndRestart},
+	{name: "node-restarted", description: "a node shuts down cleanly and restarts", inject: (*cluster).restartCleanly},
+	{name: "all-killed", description: "kill -9 of every process at once", inject: (*cluster).killAllAndRestart},
+	{name: "majority-killed", description: "kill -9 of two nodes, which come back one after the other", inject: (*cluster).killMajority},
+	{name: "leader-paused", description: "the leader is paused (SIGSTOP) for up to 12 s", inject: onLeader((*cluster).pauseProcess)},
+	{name: "node-paused", description: "a node is paused (SIGSTOP) for up to 12 s", inject: (*cluster).pauseProcess},
+	{name: "leader-cut", description: "the leader's network link is cut", inject: onLeader((*cluster).cutLink)},
+	{name: "node-cut", description: "a node's network link is cut", inject: (*cluster).cutLink},
+	{name: "node-slow-link", description: "a node's link carries 2 Mbit/s", inject: (*cluster).throttleLink},
+	{name: "disk-lost", description: "a node comes back with an empty folder", inject: (*cluster).wipeDisk},
 	{
-		name: "disk-lost-and-away", what: "the same, while another node is away, and the leader is killed then",
-		do: (*cluster).diskLostAndAway,
+		name: "disk-lost-and-away", description: "a node loses its disk while another is down; then the leader is killed",
+		inject: (*cluster).wipeDiskWhileNodeDown,
 	},
-	{name: "disk-put-back", what: "a node comes back with its folder of some seconds ago", ends: true, do: (*cluster).putBack},
-	{name: "disk-damaged", what: "a bit of a node's log flips while it is away", ends: true, do: (*cluster).diskDamaged},
-	{name: "disk-torn", what: "garbage after the end of a node's log, as after a power cut", ends: true, do: (*cluster).diskTorn},
-	{name: "disk-full", what: "a node's disk is full for some seconds", ends: true, do: (*cluster).diskFull},
-	{name: "disk-hangs", what: "the leader's disk answers nothing for some seconds", ends: true, do: onLeader((*cluster).diskHangs)},
-	{name: "disk-slow", what: "every write of a node's disk takes up to 80 ms", do: (*cluster).diskSlow},
-	{name: "keys-renewed", what: "a node and a worker get new keys", operates: true, do: (*cluster).keysRenewed},
-	{name: "node-replaced", what: "a node is removed, and added again with an empty folder", do: (*cluster).nodeReplaced},
-	{name: "node-moved", what: "a node gets another address", operates: true, do: (*cluster).nodeMoved},
-	{name: "client-moved", what: "a client moves to another worker, and back", operates: true, forgets: true, do: (*cluster).clientMoved},
+	{
+		name: "disk-put-back", description: "a node restarts from a folder a few seconds old",
+		mayExit: true, inject: (*cluster).restoreOldFolder,
+	},
+	{name: "disk-damaged", description: "a bit of a node's log flips while it is down", mayExit: true, inject: (*cluster).flipLogBit},
+	{
+		name: "disk-torn", description: "garbage after the end of a node's log, as after a power cut",
+		mayExit: true, inject: (*cluster).appendLogGarbage,
+	},
+	{name: "disk-full", description: "a node's disk is full for some seconds", mayExit: true, inject: (*cluster).fillDisk},
+	{name: "disk-hangs", description: "the leader's disk hangs for some seconds", mayExit: true, inject: onLeader((*cluster).hangDisk)},
+	{name: "disk-slow", description: "every write of a node's disk takes up to 80 ms", inject: (*cluster).slowDownDisk},
+	{name: "keys-renewed", description: "a node and a worker get new keys", changesConfig: true, inject: (*cluster).renewKeys},
+	{name: "node-replaced", description: "a node is removed, and added again with an empty folder", inject: (*cluster).replaceNode},
+	{name: "node-moved", description: "a node gets another address", changesConfig: true, inject: (*cluster).moveNode},
+	{
+		name: "client-moved", description: "a client moves to another worker, and back",
+		changesConfig: true, losesClientState: true, inject: (*cluster).moveClient,
+	},
 }
 
 var workerFaults = []fault{
-	{name: "worker-killed", what: "kill -9 of a worker", do: (*cluster).killed},
-	{name: "worker-restarted", what: "a worker leaves and comes back", do: (*cluster).restarted},
-	{name: "worker-paused", what: "a worker stands still for up to 12 s", do: (*cluster).paused},
-	{name: "worker-cut", what: "a worker's cable is unplugged", do: (*cluster).unplugged},
-	{name: "worker-slow-link", what: "a worker's link carries 2 Mbit/s", do: (*cluster).slowLink},
-	{name: "worker-thin-link", what: "a worker's link carries 64 kbit/s", do: (*cluster).thinLink},
+	{name: "worker-killed", description: "kill -9 of a worker", inject: (*cluster).killAndRestart},
+	{name: "worker-restarted", description: "a worker leaves and comes back", inject: (*cluster).restartCleanly},
+	{name: "worker-paused", description: "a worker is paused (SIGSTOP) for up to 12 s", inject: (*cluster).pauseProcess},
+	{name: "worker-cut", description: "a worker's network link is cut", inject: (*cluster).cutLink},
+	{name: "worker-slow-link", description: "a worker's link carries 2 Mbit/s", inject: (*cluster).throttleLink},
+	{name: "worker-thin-link", description: "a worker's link carries 64 kbit/s", inject: (*cluster).throttleLinkSeverely},
 	{
-		name: "worker-put-back", what: "the last worker comes back with its folder of some seconds ago", forgets: true,
-		do: (*cluster).putBack,
+		name: "worker-put-back", description: "the last worker restarts from a folder a few seconds old", losesClientState: true,
+		inject: (*cluster).restoreOldFolder,
 	},
 	{
-		name: "worker-doubled", what: "a second process has the last worker's name and an empty folder", forgets: true,
-		do: (*cluster).workerDoubled,
+		name: "worker-doubled", description: "a second process has the last worker's name and an empty folder", losesClientState: true,
+		inject: (*cluster).startDuplicateWorker,
 	},
 }
 
-// span is a random time from least to most.
-func span(r *rand.Rand, least, most time.Duration) time.Duration { return least + rand.N(most-least) }
+// randomDuration returns a uniformly random duration in [low, high).
+func randomDuration(r *rand.Rand, low, high time.Duration) time.Duration {
+	return low + rand.N(high-low)
+}
 
 // sleep waits, and reports whether the soak continues.
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -90,7 +101,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // onLeader injects a fault into the leader, or into the named process while there is none.
-func onLeader(do befalls) befalls {
+func onLeader(do injectFunc) injectFunc {
 	return func(c *cluster, ctx context.Context, name string, r *rand.Rand) {
 		if s, ok := c.status(ctx); ok && s.Leader != "" {
 			name = s.Leader
@@ -99,41 +110,41 @@ func onLeader(do befalls) befalls {
 	}
 }
 
-func (c *cluster) killed(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) killAndRestart(ctx context.Context, name string, r *rand.Rand) {
 	c.kill(name)
-	sleep(ctx, span(r, 0, 2*time.Second))
+	sleep(ctx, randomDuration(r, 0, 2*time.Second))
 	c.start(name)
 }
 
-func (c *cluster) restarted(ctx context.Context, name string, r *rand.Rand) {
-	c.end(name, syscall.SIGTERM)
-	sleep(ctx, span(r, 0, time.Second))
+func (c *cluster) restartCleanly(ctx context.Context, name string, r *rand.Rand) {
+	c.signalAndWait(name, syscall.SIGTERM)
+	sleep(ctx, randomDuration(r, 0, time.Second))
 	c.start(name)
 }
 
-func (c *cluster) allKilled(ctx context.Context, _ string, r *rand.Rand) {
+func (c *cluster) killAllAndRestart(ctx context.Context, _ string, r *rand.Rand) {
 	for _, name := range append(c.nodes, c.workers...) {
 		c.signal(name, syscall.SIGKILL)
 	}
 	for _, name := range append(c.nodes, c.workers...) {
 		c.kill(name)
 	}
-	sleep(ctx, span(r, 0, time.Second))
+	sleep(ctx, randomDuration(r, 0, time.Second))
 	c.startAll()
 }
 
-func (c *cluster) majorityKilled(ctx context.Context, name string, r *rand.Rand) {
-	other := c.another(name, r)
+func (c *cluster) killMajority(ctx context.Context, name string, r *rand.Rand) {
+	other := c.randomOtherNode(name, r)
 	c.kill(name)
 	c.kill(other)
-	sleep(ctx, span(r, 0, 3*time.Second))
+	sleep(ctx, randomDuration(r, 0, 3*time.Second))
 	c.start(other)
-	sleep(ctx, span(r, 0, 2*time.Second))
+	sleep(ctx, randomDuration(r, 0, 2*time.Second))
 	c.start(name)
 }
 
-// another returns a random node other than this one.
-func (c *cluster) another(name string, r *rand.Rand) string {
+// randomOtherNode returns a random node other than this one.
+func (c *cluster) randomOtherNode(name string, r *rand.Rand) string {
 	for {
 		if other := c.nodes[r.IntN(len(c.nodes))]; other != name {
 			return other
@@ -141,115 +152,116 @@ func (c *cluster) another(name string, r *rand.Rand) string {
 	}
 }
 
-func (c *cluster) paused(ctx context.Context, name string, r *rand.Rand) {
-	length := span(r, 200*time.Millisecond, 3*time.Second)
+func (c *cluster) pauseProcess(ctx context.Context, name string, r *rand.Rand) {
+	length := randomDuration(r, 200*time.Millisecond, 3*time.Second)
 	if r.IntN(4) == 0 { // longer than a worker's lease
-		length = span(r, 10*time.Second, 12*time.Second)
+		length = randomDuration(r, 10*time.Second, 12*time.Second)
 	}
 	c.signal(name, syscall.SIGSTOP)
 	sleep(ctx, length)
 	c.signal(name, syscall.SIGCONT)
 }
 
-func (c *cluster) unplugged(ctx context.Context, name string, r *rand.Rand) {
-	c.host("cut", name)
-	sleep(ctx, span(r, 500*time.Millisecond, 5*time.Second))
-	c.host("heal", name)
+func (c *cluster) cutLink(ctx context.Context, name string, r *rand.Rand) {
+	c.runLabCommand("cut", name)
+	sleep(ctx, randomDuration(r, 500*time.Millisecond, 5*time.Second))
+	c.runLabCommand("heal", name)
 }
 
-func (c *cluster) slowLink(ctx context.Context, name string, r *rand.Rand) {
-	c.host("rate", "2Mbit", "2Mbit", name)
-	sleep(ctx, span(r, time.Second, 4*time.Second))
-	c.host("rate", "0", "0", name)
+func (c *cluster) throttleLink(ctx context.Context, name string, r *rand.Rand) {
+	c.runLabCommand("rate", "2Mbit", "2Mbit", name)
+	sleep(ctx, randomDuration(r, time.Second, 4*time.Second))
+	c.runLabCommand("rate", "0", "0", name)
 }
 
-func (c *cluster) thinLink(ctx context.Context, name string, r *rand.Rand) {
-	c.host("rate", "64kbit", "64kbit", name)
-	sleep(ctx, span(r, 4*time.Second, 12*time.Second))
-	c.host("rate", "0", "0", name)
+func (c *cluster) throttleLinkSeverely(ctx context.Context, name string, r *rand.Rand) {
+	c.runLabCommand("rate", "64kbit", "64kbit", name)
+	sleep(ctx, randomDuration(r, 4*time.Second, 12*time.Second))
+	c.runLabCommand("rate", "0", "0", name)
 }
 
-// empty removes everything in a process's folder.
-func (c *cluster) empty(name string) {
+// clearFolder removes everything in a process's folder.
+func (c *cluster) clearFolder(name string) {
 	inside, err := filepath.Glob(filepath.Join(c.folder(name), "*"))
 	for _, path := range inside {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	if err != nil {
-		c.find("emptying the folder of %s: %v", name, err)
+		c.reportFinding("emptying the folder of %s: %v", name, err)
 	}
 }
 
-func (c *cluster) diskLost(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) wipeDisk(ctx context.Context, name string, r *rand.Rand) {
 	c.kill(name)
-	c.empty(name)
-	sleep(ctx, span(r, 0, time.Second))
+	c.clearFolder(name)
+	sleep(ctx, randomDuration(r, 0, time.Second))
 	c.start(name)
 }
 
-// diskLostAndAway repeats how nodes without their disks once elected the node with the oldest log:
-// the leader A and B commit while C is away, B loses its disk, C comes back, A is killed.
-func (c *cluster) diskLostAndAway(ctx context.Context, away string, r *rand.Rand) {
+// wipeDiskWhileNodeDown tests that nodes with empty disks cannot elect the node with the oldest
+// log: leader A and B commit while C is down, B loses its disk, C restarts, and A is killed.
+func (c *cluster) wipeDiskWhileNodeDown(ctx context.Context, away string, r *rand.Rand) {
 	s, ok := c.status(ctx)
 	if !ok || s.Leader == "" || s.Leader == away {
 		return
 	}
 	c.kill(away)
-	sleep(ctx, span(r, time.Second, 2*time.Second))
+	sleep(ctx, randomDuration(r, time.Second, 2*time.Second))
 	for _, name := range c.nodes {
 		if name != away && name != s.Leader {
 			c.kill(name)
-			c.empty(name)
+			c.clearFolder(name)
 			c.start(name)
 		}
 	}
-	sleep(ctx, span(r, 0, time.Second))
+	sleep(ctx, randomDuration(r, 0, time.Second))
 	c.start(away)
-	sleep(ctx, span(r, 0, time.Second))
+	sleep(ctx, randomDuration(r, 0, time.Second))
 	c.kill(s.Leader)
-	sleep(ctx, span(r, 0, 2*time.Second))
+	sleep(ctx, randomDuration(r, 0, 2*time.Second))
 	c.start(s.Leader)
 }
 
 // copy copies the contents of a folder into another, existing folder.
 func (c *cluster) copy(from, to string) {
 	if out, err := exec.Command("cp", "-a", "--sparse=always", from+"/.", to).CombinedOutput(); err != nil {
-		c.find("copying %s: %v: %s", from, err, out)
+		c.reportFinding("copying %s: %v: %s", from, err, out)
 	}
 }
 
-// putBack lets a process run for a while, and then restarts it with an earlier copy of its folder.
-func (c *cluster) putBack(ctx context.Context, name string, r *rand.Rand) {
+// restoreOldFolder lets a process run for a while, and then restarts it with an earlier copy of its
+// folder.
+func (c *cluster) restoreOldFolder(ctx context.Context, name string, r *rand.Rand) {
 	before, err := os.MkdirTemp(".", "before")
 	if err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 		return
 	}
 	defer os.RemoveAll(before)
 	c.kill(name)
 	c.copy(c.folder(name), before)
 	c.start(name)
-	sleep(ctx, span(r, 2*time.Second, 4*time.Second))
+	sleep(ctx, randomDuration(r, 2*time.Second, 4*time.Second))
 	c.kill(name)
-	c.empty(name)
+	c.clearFolder(name)
 	c.copy(before, c.folder(name))
 	c.start(name)
 }
 
-// logs returns the files of a node's raft log and of its recorded log.
-func (c *cluster) logs(node string) (files []string) {
+// logFiles returns the files of a node's raft log and of its recorded log.
+func (c *cluster) logFiles(node string) (files []string) {
 	for _, in := range []string{"raft", "ledger"} {
 		some, err := filepath.Glob(filepath.Join(c.folder(node), in, "*"))
 		if err != nil {
-			c.find("%v", err)
+			c.reportFinding("%v", err)
 		}
 		files = append(files, some...)
 	}
 	return files
 }
 
-// written returns the bytes of a file, and the offset after the last one that is not 0.
-func written(path string) ([]byte, int) {
+// readNonZeroExtent returns the bytes of a file, and the offset after the last one that is not 0.
+func readNonZeroExtent(path string) ([]byte, int) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return nil, 0
@@ -261,23 +273,23 @@ func written(path string) ([]byte, int) {
 	return b, end
 }
 
-func (c *cluster) diskDamaged(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) flipLogBit(ctx context.Context, name string, r *rand.Rand) {
 	c.kill(name)
-	files := c.logs(name)
+	files := c.logFiles(name)
 	if len(files) > 0 {
 		path := files[r.IntN(len(files))]
-		if b, end := written(path); end > 0 {
+		if b, end := readNonZeroExtent(path); end > 0 {
 			c.overwrite(path, int64(r.IntN(end)), func(at int64) []byte { return []byte{b[at] ^ 1<<r.IntN(8)} })
 		}
 	}
 	c.start(name)
 }
 
-func (c *cluster) diskTorn(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) appendLogGarbage(ctx context.Context, name string, r *rand.Rand) {
 	c.kill(name)
-	if files := c.logs(name); len(files) > 0 {
+	if files := c.logFiles(name); len(files) > 0 {
 		path := files[len(files)-1]
-		_, end := written(path)
+		_, end := readNonZeroExtent(path)
 		garbage := make([]byte, 1+r.IntN(5000))
 		for i := range garbage {
 			garbage[i] = byte(r.Uint32())
@@ -291,14 +303,14 @@ func (c *cluster) overwrite(path string, at int64, with func(at int64) []byte) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err == nil {
 		_, err = f.WriteAt(with(at), at)
-		err = firstOf(err, f.Close())
+		err = firstError(err, f.Close())
 	}
 	if err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 	}
 }
 
-func firstOf(errs ...error) error {
+func firstError(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -307,13 +319,13 @@ func firstOf(errs ...error) error {
 	return nil
 }
 
-func (c *cluster) diskFull(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) fillDisk(ctx context.Context, name string, r *rand.Rand) {
 	fill := filepath.Join("disks", name, "fill")
-	// It ends when there is no room left.
-	_ = exec.Command("dd", "if=/dev/zero", "of="+fill, "bs=1M").Run() //nolint:errcheck // that is the point
-	sleep(ctx, span(r, time.Second, 4*time.Second))
+	// dd fills the disk, and then fails.
+	_ = exec.Command("dd", "if=/dev/zero", "of="+fill, "bs=1M").Run() //nolint:errcheck // the failure is expected
+	sleep(ctx, randomDuration(r, time.Second, 4*time.Second))
 	if err := os.Remove(fill); err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 	}
 }
 
@@ -321,34 +333,34 @@ func (c *cluster) diskFull(ctx context.Context, name string, r *rand.Rand) {
 func (c *cluster) freeze(name string, length time.Duration) {
 	at := filepath.Join("disks", name)
 	if out, err := exec.Command("fsfreeze", "-f", at).CombinedOutput(); err != nil {
-		c.find("fsfreeze: %v: %s", err, out)
+		c.reportFinding("fsfreeze: %v: %s", err, out)
 		return
 	}
 	time.Sleep(length) // even when the soak ends: a frozen disk blocks other processes too
 	if out, err := exec.Command("fsfreeze", "-u", at).CombinedOutput(); err != nil {
-		c.find("fsfreeze: %v: %s", err, out)
+		c.reportFinding("fsfreeze: %v: %s", err, out)
 	}
 }
 
-func (c *cluster) diskHangs(_ context.Context, name string, r *rand.Rand) {
-	c.freeze(name, span(r, 2*time.Second, 8*time.Second))
+func (c *cluster) hangDisk(_ context.Context, name string, r *rand.Rand) {
+	c.freeze(name, randomDuration(r, 2*time.Second, 8*time.Second))
 }
 
-func (c *cluster) diskSlow(ctx context.Context, name string, r *rand.Rand) {
-	for end := time.Now().Add(span(r, 2*time.Second, 4*time.Second)); time.Now().Before(end) && ctx.Err() == nil; {
-		c.freeze(name, span(r, 10*time.Millisecond, 80*time.Millisecond))
+func (c *cluster) slowDownDisk(ctx context.Context, name string, r *rand.Rand) {
+	for end := time.Now().Add(randomDuration(r, 2*time.Second, 4*time.Second)); time.Now().Before(end) && ctx.Err() == nil; {
+		c.freeze(name, randomDuration(r, 10*time.Millisecond, 80*time.Millisecond))
 		sleep(ctx, 5*time.Millisecond)
 	}
 }
 
-func (c *cluster) workerDoubled(ctx context.Context, name string, r *rand.Rand) {
+func (c *cluster) startDuplicateWorker(ctx context.Context, name string, r *rand.Rand) {
 	host := c.workers[r.IntN(len(c.workers))]
 	dir := filepath.Join("workers", name+"-double")
-	twin := c.launch(name, host, dir, logOf(name+"-double"))
-	sleep(ctx, span(r, time.Second, 5*time.Second))
+	twin := c.launch(name, host, dir, logPath(name+"-double"))
+	sleep(ctx, randomDuration(r, time.Second, 5*time.Second))
 	_ = twin.child.Process.Kill() //nolint:errcheck // it may have ended by itself
-	<-twin.ended
+	<-twin.exited
 	if err := os.RemoveAll(dir); err != nil {
-		c.find("%v", err)
+		c.reportFinding("%v", err)
 	}
 }

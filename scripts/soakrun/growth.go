@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-const measureEvery = 5 * time.Second
+const sampleInterval = 5 * time.Second
 
-// series is a figure of the nodes over time.
+// series holds samples of a node metric over time.
 type series struct {
 	mu     sync.Mutex
 	values []float64
@@ -25,7 +25,7 @@ func (s *series) add(v float64) {
 	s.values = append(s.values, v)
 }
 
-// growth is the mean of a figure in the second and in the last third of the time.
+// growth is the mean of a metric in the second and in the last third of the soak.
 type growth struct {
 	Second float64 `json:"second_third"`
 	Last   float64 `json:"last_third"`
@@ -52,16 +52,16 @@ func mean(of []float64) (m float64) {
 
 // watchGrowth measures the nodes until ctx is done.
 func (c *cluster) watchGrowth(ctx context.Context) {
-	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{TLSClientConfig: c.trust}}
+	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{TLSClientConfig: c.tlsConfig}}
 	defer client.CloseIdleConnections()
-	for sleep(ctx, measureEvery) {
-		for _, n := range c.file.Nodes {
+	for sleep(ctx, sampleInterval) {
+		for _, n := range c.topology.Nodes {
 			figures, err := c.metrics(ctx, client, "https://"+n.HTTPAddr()+"/metrics")
 			if err != nil {
-				continue // it is away
+				continue // the node is down
 			}
 			c.memory.add(figures["process_resident_memory_bytes"] / 1e6)
-			c.routines.add(figures["go_goroutines"])
+			c.goroutines.add(figures["go_goroutines"])
 		}
 	}
 }
@@ -90,12 +90,12 @@ func (c *cluster) metrics(ctx context.Context, client *http.Client, url string) 
 	return figures, lines.Err()
 }
 
-// judgeGrowth finds figures that grow by more than half plus a margin for noise.
-func (c *cluster) judgeGrowth(memory, routines growth) {
+// checkForLeaks reports a leak if a metric grew by more than 50% plus a margin for noise.
+func (c *cluster) checkForLeaks(memory, routines growth) {
 	if memory.Last > 1.5*memory.Second+20 {
-		c.find("the nodes' memory grows: %s MB", memory)
+		c.reportFinding("the nodes' memory grows: %s MB", memory)
 	}
 	if routines.Last > 1.5*routines.Second+20 {
-		c.find("the nodes' goroutines grow: %s", routines)
+		c.reportFinding("the nodes' goroutines grow: %s", routines)
 	}
 }

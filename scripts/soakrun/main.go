@@ -1,9 +1,9 @@
 // Soakrun injects random faults into a cluster of real processes, and audits the result: see
 // scripts/soak, which gives every process a host of its own and starts this program among them.
 //
-// Two lanes run in parallel, each with its own random numbers from the seed. One injects faults
-// into nodes, one at a time, since the cluster survives the loss of one. The other injects faults
-// into workers. After a fault of nodes the cluster must recover, and commit, before the next one.
+// Two fault loops run in parallel, each with its own random stream from the seed. One injects
+// faults into nodes, one at a time, since the cluster tolerates the loss of one node. The other
+// injects faults into workers. After a node fault the cluster must recover and commit again.
 package main
 
 import (
@@ -26,15 +26,15 @@ import (
 type options struct {
 	Lab     string   `help:"The lab's script."`
 	Name    string   `help:"The lab's name."`
-	Hours   float64  `help:"How long faults go on, in hours."`
-	Minutes float64  `default:"30" help:"The same in minutes."`
+	Hours   float64  `help:"Duration of fault injection, in hours."`
+	Minutes float64  `default:"30" help:"Duration of fault injection, in minutes."`
 	Seed    uint64   `help:"Seed of the faults."`
-	Run     string   `default:"sparse" enum:"sparse,dense,learning" help:"What the cluster computes."`
-	Before  string   `help:"The weir of the release before, which half of all processes are."`
-	Only    []string `help:"Only these kinds."`
-	Without []string `help:"All but these kinds."`
+	Run     string   `default:"sparse" enum:"sparse,dense,learning" help:"Workload of the cluster."`
+	Before  string   `help:"Binary of the previous release; half of the processes run it."`
+	Only    []string `help:"Inject only these kinds of fault."`
+	Without []string `help:"Do not inject these kinds of fault."`
 	JSON    bool     `name:"json" help:"Print the report as JSON."`
-	List    bool     `help:"Name every kind of fault, and end."`
+	List    bool     `help:"List the kinds of fault, and exit."`
 }
 
 func main() {
@@ -42,7 +42,7 @@ func main() {
 	k := kong.Parse(&o, kong.Name("soakrun"), kong.Description("Random faults, and an audit: started by scripts/soak."))
 	if o.List {
 		for _, f := range slices.Concat(nodeFaults, workerFaults) {
-			fmt.Printf("%-22s %s\n", f.name, f.what)
+			fmt.Printf("%-22s %s\n", f.name, f.description)
 		}
 		return
 	}
@@ -57,7 +57,7 @@ type report struct {
 	Seconds   float64        `json:"seconds"`
 	Faults    int            `json:"faults"`
 	Kinds     map[string]int `json:"kinds"`
-	Audit     audited        `json:"audit"`
+	Audit     auditResult    `json:"audit"`
 	Available availability   `json:"availability"`
 	Memory    growth         `json:"node_memory_mb"`
 	Routines  growth         `json:"node_goroutines"`
@@ -65,11 +65,11 @@ type report struct {
 }
 
 func soak(ctx context.Context, o options) error {
-	nodes, err := choose(nodeFaults, o)
+	nodes, err := selectFaults(nodeFaults, o)
 	if err != nil {
 		return err
 	}
-	workers, err := choose(workerFaults, o)
+	workers, err := selectFaults(workerFaults, o)
 	if err != nil {
 		return err
 	}
@@ -77,18 +77,18 @@ func soak(ctx context.Context, o options) error {
 	if o.Hours > 0 {
 		length = time.Duration(o.Hours * float64(time.Hour))
 	}
-	c, err := open(o)
+	c, err := newCluster(o)
 	if err != nil {
 		return err
 	}
 	defer c.close()
 	fmt.Fprintf(os.Stderr, "soak: %v of faults, seed %d\n", length, o.Seed)
 	c.startAll()
-	if !c.whole(ctx) {
+	if !c.awaitHealthy(ctx) {
 		return errors.New("the cluster does not start: see logs/")
 	}
 	r := report{Seed: o.Seed, Kinds: map[string]int{}}
-	sleep(ctx, calmFor)
+	sleep(ctx, baselineDuration)
 	began := time.Now()
 	faults, end := context.WithTimeout(ctx, length)
 	defer end()
@@ -101,7 +101,7 @@ func soak(ctx context.Context, o options) error {
 				if faults.Err() != nil {
 					return
 				}
-				c.befall(faults, kinds[i], random)
+				c.injectAndRecover(faults, kinds[i], random)
 				mu.Lock()
 				r.Kinds[kinds[i].name]++
 				r.Faults++
@@ -118,15 +118,15 @@ func soak(ctx context.Context, o options) error {
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
-	r.Audit, r.Available = c.audit(ctx), c.available(began, ended)
-	r.Memory, r.Routines = c.memory.growth(), c.routines.growth()
-	c.judgeGrowth(r.Memory, r.Routines)
+	r.Audit, r.Available = c.audit(ctx), c.measureAvailability(began, ended)
+	r.Memory, r.Routines = c.memory.growth(), c.goroutines.growth()
+	c.checkForLeaks(r.Memory, r.Routines)
 	r.Findings = c.findings()
 	return r.print(o.JSON)
 }
 
-// choose returns the kinds that the options ask for.
-func choose(all []fault, o options) ([]fault, error) {
+// selectFaults returns the kinds that the options ask for.
+func selectFaults(all []fault, o options) ([]fault, error) {
 	for _, name := range slices.Concat(o.Only, o.Without) {
 		if !slices.ContainsFunc(slices.Concat(nodeFaults, workerFaults), func(f fault) bool { return f.name == name }) {
 			return nil, fmt.Errorf("there is no fault %s: scripts/soak --list names them", name)
@@ -134,7 +134,7 @@ func choose(all []fault, o options) ([]fault, error) {
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
 		return len(o.Only) > 0 && !slices.Contains(o.Only, f.name) || slices.Contains(o.Without, f.name) ||
-			f.forgets && !o.records() // the audit cannot tell one client's work from another's
+			f.losesClientState && !o.recordsFullLog() // the audit cannot tell one client's work from another's
 	}), nil
 }
 

@@ -69,9 +69,9 @@ aggregate: {kind: fedfix, window: 200ms}
 stop: {time: 1h}
 END
 on ada weir submit chest/chest.yaml
-shows 'team:1 .* queued .* review a new program; off is away; refuses says no (ada:.* is not among those whose runs it takes)'
+shows 'team:1 .* queued .* are reviewing a new program; off is offline; refuses refused the run (submitter ada:.* is not listed under from in site.yaml)'
 for site in st-mary karolinska proxied; do allow $site; done
-shows 'team:1 .* running .* version [1-9].* 3 of 6 sites: reviews reviews a new program; off is away; refuses says no'
+shows 'team:1 .* running .* version [1-9].* 3 of 6 sites: reviews is reviewing a new program; off is offline; refuses refused the run'
 on ada weir top team:1
 on ada weir submit chest/chest.yaml --set local.lr=1 --set stop.time=2s
 shows 'team:2 .* queued *behind team:1 at st-mary, karolinska, proxied'

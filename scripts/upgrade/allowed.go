@@ -52,9 +52,9 @@ func (a allowList) requireKnown(checks []check) error {
 	return nil
 }
 
-// judge returns a message for each difference that is not allowed, and for each allowed one that
-// did not occur.
-func (a allowList) judge(check string, differences []difference) (failures []string) {
+// findFailures returns a message for each difference that is not allowed, and for each allowed one
+// that did not occur.
+func (a allowList) findFailures(check string, differences []difference) (failures []string) {
 	for _, d := range differences {
 		if !d.skipped && !slices.Contains(a[check], d.item) {
 			failures = append(failures, d.item+": "+d.detail)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-func (p *pair) apiChecks() []check {
+func (p *releasePair) apiChecks() []check {
 	return []check{
 		{name: "api/go", run: p.compareGoAPI},
 		{name: "api/python", needsPython: true, run: p.comparePythonAPI},
@@ -28,7 +28,7 @@ func (p *pair) apiChecks() []check {
 
 // compareGoAPI runs apidiff over the packages that the release's own page calls public, and over
 // the types of other packages that their users can reach.
-func (p *pair) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
+func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
 	page, err := os.ReadFile(filepath.Join(p.old.source, releasesPage))
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (p *pair) compareGoAPI(ctx context.Context, _ string) ([]difference, error)
 	if err != nil {
 		return nil, err
 	}
-	today, err := newImporter(ctx, p.today.source, public)
+	today, err := newImporter(ctx, p.current.source, public)
 	if err != nil {
 		return nil, err
 	}
@@ -157,12 +157,12 @@ func (r reachedTypes) visitExported(method *types.Func) {
 }
 
 // comparePythonAPI has python_api.py describe the release's package, and compare today's with it.
-func (p *pair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
-	script := filepath.Join(p.today.source, "scripts", "upgrade", "python_api.py")
+func (p *releasePair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
+	script := filepath.Join(p.current.source, "scripts", "upgrade", "python_api.py")
 	if _, err := p.old.in(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
 		return nil, err
 	}
-	out, err := p.today.in(dir).output(ctx, p.today.python, script, "compare", "api.json")
+	out, err := p.current.in(dir).output(ctx, p.current.python, script, "compare", "api.json")
 	for line := range strings.Lines(out) {
 		item, detail, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		differences = append(differences, difference{item: item, detail: detail})
@@ -171,16 +171,16 @@ func (p *pair) comparePythonAPI(ctx context.Context, dir string) (differences []
 }
 
 // testModule runs the tests of the release's examples/extend, with today's tree as its weir.
-func (p *pair) testModule(ctx context.Context, dir string) ([]difference, error) {
+func (p *releasePair) testModule(ctx context.Context, dir string) ([]difference, error) {
 	if err := p.extract(ctx, dir, "examples/extend"); err != nil {
 		return nil, err
 	}
 	module := command{dir: filepath.Join(dir, "examples", "extend"), timeout: buildTimeout}
-	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.today.source); err != nil {
+	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.current.source); err != nil {
 		return nil, err
 	}
 	// Today's weir may need other libraries, which its users add with go mod tidy.
-	sums, err := os.ReadFile(filepath.Join(p.today.source, "go.sum"))
+	sums, err := os.ReadFile(filepath.Join(p.current.source, "go.sum"))
 	if err != nil {
 		return nil, err
 	}

@@ -16,29 +16,29 @@ import (
 
 // runCase is a config that a user of the release could have.
 type runCase struct {
-	name        string
-	config      string   // path of the file
-	endless     string   // for clusters: a copy without the section stop, if that could end the run too soon
-	sets        []string // that shorten a shipped config
-	slow        bool
-	slowJoin    bool // the short form does not run it on a cluster
-	slowResume  bool // the short form does not resume it
-	needsPython bool
-	emulate     bool // its rounds are short enough for a worker to wait them out
-	isSweep     bool
+	name          string
+	config        string   // path of the file
+	endlessConfig string   // for clusters: a copy without the section stop, if that could end the run too soon
+	overrides     []string // --set overrides that shorten a shipped config
+	slow          bool
+	slowJoin      bool // the short form does not run it on a cluster
+	slowResume    bool // the short form does not resume it
+	needsPython   bool
+	emulate       bool // rounds are short enough to run with --emulate
+	isSweep       bool
 }
 
 // args returns the flags with which a command reads the case.
 func (c runCase) args(more ...string) []string {
 	args := []string{"--data", "data"}
-	for _, set := range slices.Concat(c.sets, more) {
+	for _, set := range slices.Concat(c.overrides, more) {
 		args = append(args, "--set", set)
 	}
 	return args
 }
 
 // collectCases writes the release's inputs, and returns its cases.
-func (p *pair) collectCases(ctx context.Context) ([]runCase, error) {
+func (p *releasePair) collectCases(ctx context.Context) ([]runCase, error) {
 	if err := p.writeInputs(ctx); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (p *pair) collectCases(ctx context.Context) ([]runCase, error) {
 var caseTag = regexp.MustCompile(`(?m)^# (since|until): (\S+)$`)
 
 // writtenCases are those of testdata/cases.txtar that the release can run.
-func (p *pair) writtenCases() (cases []runCase, err error) {
+func (p *releasePair) writtenCases() (cases []runCase, err error) {
 	for _, file := range writtenConfigs() {
 		if slices.ContainsFunc(caseTag.FindAllStringSubmatch(string(file.Data), -1), func(tag []string) bool {
 			return tag[1] == "since" && slices.Contains(p.later, tag[2]) || tag[1] == "until" && slices.Contains(p.earlier, tag[2])
@@ -86,7 +86,7 @@ var heavyTrainer = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|g
 var stopSection = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
 
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.
-func (p *pair) shippedCases() (cases []runCase, err error) {
+func (p *releasePair) shippedCases() (cases []runCase, err error) {
 	inputs := os.DirFS(p.inputs)
 	for _, pattern := range []string{"configs/*.yaml", "configs/*/*.yaml", "examples/*/*.yaml"} {
 		files, err := fs.Glob(inputs, pattern)
@@ -107,18 +107,20 @@ func (p *pair) shippedCases() (cases []runCase, err error) {
 			}
 			c := runCase{
 				name: strings.ReplaceAll(strings.TrimSuffix(file, ".yaml"), "/", ":"), config: filepath.Join(p.inputs, file),
-				sets: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"), isSweep: sections["runs"] != nil,
+				overrides: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"),
+				isSweep:  sections["runs"] != nil,
 				slowJoin: true,
 			}
 			if file == "configs/experiments/selection.yaml" { // its tables need the whole length
-				c.sets = []string{"problem.model={kind: logistic}"}
+				c.overrides = []string{"problem.model={kind: logistic}"}
 			}
-			c.endless = strings.TrimSuffix(c.config, ".yaml") + "-endless.yml"
-			if err := os.WriteFile(c.endless, stopSection.ReplaceAll(text, nil), 0o666); err != nil {
+			c.endlessConfig = strings.TrimSuffix(c.config, ".yaml") + "-endless.yml"
+			if err := os.WriteFile(c.endlessConfig, stopSection.ReplaceAll(text, nil), 0o666); err != nil {
 				return nil, err
 			}
 			if heavyTrainer.MatchString(file) {
-				c.sets = append(c.sets, "problem.command=[python, trainer_numpy.py]", "problem.folder="+p.inputs, "problem.dtype=float32")
+				c.overrides = append(c.overrides, "problem.command=[python, trainer_numpy.py]",
+					"problem.folder="+p.inputs, "problem.dtype=float32")
 			}
 			cases = append(cases, c)
 		}

@@ -34,7 +34,7 @@ type cluster struct {
 const firstPort, portCount = 12000, 8000
 
 var (
-	portOffset = rand.Uint32N(portCount) // two commands at once seldom meet
+	portOffset = rand.Uint32N(portCount) // makes port collisions between concurrent invocations unlikely
 	portsTaken atomic.Uint32
 )
 
@@ -49,7 +49,7 @@ func reservePort() (uint32, error) {
 }
 
 // newCluster writes the cluster file.
-func (p *pair) newCluster(dir string, rc runCase, nodes, workers, clients int) (*cluster, error) {
+func (p *releasePair) newCluster(dir string, rc runCase, nodes, workers, clients int) (*cluster, error) {
 	c := &cluster{dir: dir, runCase: rc, processes: map[string]*process{}}
 	var text strings.Builder
 	text.WriteString("nodes:\n")
@@ -88,7 +88,8 @@ func (c *cluster) start(ctx context.Context, b build, name string) error {
 	case c.audited:
 		args = append(args, "--record", "frames")
 	}
-	args = append(args, "--config", cmp.Or(c.runCase.endless, c.runCase.config), "--cluster", "cluster.yaml", "--id", name, "--dir", name)
+	args = append(args, "--config", cmp.Or(c.runCase.endlessConfig, c.runCase.config),
+		"--cluster", "cluster.yaml", "--id", name, "--dir", name)
 	args = append(args, c.runCase.args("stop.versions=1000000")...)
 	p, err := b.in(c.dir).start(ctx, name+".log", b.binary(), args...)
 	if err == nil {
@@ -162,7 +163,7 @@ func fetchStatus(ctx context.Context, url string) (s status, err error) {
 	return s, err
 }
 
-// awaitProgress waits until all processes take part, and make further versions of new updates.
+// awaitProgress waits until all processes have joined and new updates produce new versions.
 func (c *cluster) awaitProgress(ctx context.Context) error {
 	var first *status
 	return poll(ctx, "further versions", func() (bool, error) {

@@ -14,18 +14,18 @@ import (
 	"time"
 )
 
-// Only what hangs reaches these limits, also on a busy machine.
+// The timeouts are generous: only a hung process reaches them, even on a busy machine.
 const (
 	commandTimeout = 10 * time.Minute
-	buildTimeout   = 30 * time.Minute // also of a file of tests
+	buildTimeout   = 30 * time.Minute // also limits one test file
 	pollInterval   = 50 * time.Millisecond
 )
 
-// command is where and how programs run. Each gets a process group, which ends with it.
+// command holds the folder and environment for programs. Each runs in its own process group.
 type command struct {
 	dir     string
-	env     []string      // in addition to this process's
-	timeout time.Duration // of output; commandTimeout by default
+	env     []string      // added to this process's environment
+	timeout time.Duration // limits the output method; commandTimeout by default
 }
 
 func (c command) with(env ...string) command {

@@ -17,8 +17,8 @@ import (
 var slowTests = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
 	`example/(actors|cifar10|classp|fashion|graph|halpern|languages|lora|operators|personal|spirals))$`)
 
-// frozenChecks run the release's own tests against today's build.
-func (p *pair) frozenChecks() (checks []check) {
+// releaseTestChecks run the release's own tests against today's build.
+func (p *releasePair) releaseTestChecks() (checks []check) {
 	glob := func(pattern string) []string {
 		files, _ := fs.Glob(os.DirFS(p.old.source), pattern) //nolint:errcheck // the patterns are valid
 		return files
@@ -51,8 +51,8 @@ func (p *pair) frozenChecks() (checks []check) {
 var scriptFailure = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.txtar:(\d+): .*`)
 
 // runScript runs one testscript. Each line that fails is a difference.
-func (p *pair) runScript(ctx context.Context, name string) (differences []difference, err error) {
-	c := p.today.in(filepath.Join(p.old.source, "cli"))
+func (p *releasePair) runScript(ctx context.Context, name string) (differences []difference, err error) {
+	c := p.current.in(filepath.Join(p.old.source, "cli"))
 	c.timeout = buildTimeout
 	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunner.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
 	for _, at := range scriptFailure.FindAllStringSubmatchIndex(out, -1) {
@@ -69,17 +69,17 @@ func (p *pair) runScript(ctx context.Context, name string) (differences []differ
 
 // runPytest runs one file of tests in a copy of the release, whose Python package is today's. Each
 // test that fails is a difference.
-func (p *pair) runPytest(ctx context.Context, dir, file string) ([]difference, error) {
+func (p *releasePair) runPytest(ctx context.Context, dir, file string) ([]difference, error) {
 	if err := p.extract(ctx, dir, "python", "examples", "configs", "docs", "trainer"); err != nil {
 		return nil, err
 	}
 	pkg := filepath.Join(dir, "python", "weir")
-	if err := errors.Join(os.RemoveAll(pkg), os.Symlink(filepath.Join(p.today.source, "python", "weir"), pkg)); err != nil {
+	if err := errors.Join(os.RemoveAll(pkg), os.Symlink(filepath.Join(p.current.source, "python", "weir"), pkg)); err != nil {
 		return nil, err
 	}
-	c := p.today.in(dir)
+	c := p.current.in(dir)
 	c.timeout = buildTimeout
-	_, failed := c.output(ctx, p.today.python, "-m", "pytest", "-q", "--tb=short", "--junitxml=report.xml", "--basetemp=tmp", file)
+	_, failed := c.output(ctx, p.current.python, "-m", "pytest", "-q", "--tb=short", "--junitxml=report.xml", "--basetemp=tmp", file)
 	text, err := os.ReadFile(filepath.Join(dir, "report.xml"))
 	if err != nil {
 		return nil, errors.Join(failed, err)

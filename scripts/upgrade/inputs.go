@@ -24,7 +24,7 @@ var (
 func writtenConfigs() []txtar.File { return txtar.Parse(casesText).Files }
 
 // writeInputs fills the folder in which the release's configs run.
-func (p *pair) writeInputs(ctx context.Context) error {
+func (p *releasePair) writeInputs(ctx context.Context) error {
 	if err := p.extract(ctx, p.inputs, "configs", "examples"); err != nil {
 		return err
 	}

@@ -113,11 +113,11 @@ func findTempDir() string {
 	return os.TempDir()
 }
 
-// pair is a release and today's build, which its checks compare.
-type pair struct {
+// releasePair is a release and today's build, which its checks compare.
+type releasePair struct {
 	release
-	old, today build
-	inputs     string // folder of the configs, trainers and data that both builds read
+	old, current build
+	inputs       string // folder of the configs, trainers and data that both builds read
 }
 
 // collectChecks builds what is not cached, and returns the checks of all releases.
@@ -131,14 +131,14 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 	if err != nil {
 		return nil, err
 	}
-	today, err := buildToday(ctx, o, filepath.Join(work, "today"))
+	today, err := buildCurrent(ctx, o, filepath.Join(work, "today"))
 	if err != nil {
 		return nil, err
 	}
 	today.python = python
 	var checks []check
 	for _, r := range releases {
-		p := &pair{release: r, today: today, inputs: filepath.Join(work, r.version, "inputs")}
+		p := &releasePair{release: r, current: today, inputs: filepath.Join(work, r.version, "inputs")}
 		if p.old, err = r.build(ctx, filepath.Join(cache, "releases")); err != nil {
 			return nil, fmt.Errorf("building release %s: %w", r.version, err)
 		}
@@ -147,7 +147,7 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		if err != nil {
 			return nil, fmt.Errorf("listing the configs of release %s: %w", r.version, err)
 		}
-		for _, c := range slices.Concat(p.apiChecks(), p.frozenChecks(), p.storedChecks(), p.caseChecks(cases)) {
+		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
 			if c.needsPython && python == "" {
 				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }

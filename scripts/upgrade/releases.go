@@ -105,7 +105,7 @@ func findPython(given, cache string) (string, error) {
 	return filepath.Abs(path)
 }
 
-func buildToday(ctx context.Context, o options, dir string) (b build, err error) {
+func buildCurrent(ctx context.Context, o options, dir string) (b build, err error) {
 	b.dir = dir
 	if b.source, err = os.Getwd(); err != nil {
 		return b, err

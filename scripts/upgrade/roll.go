@@ -13,28 +13,28 @@ import (
 // rollPrefix begins the names of the cases with which a whole cluster is upgraded.
 const rollPrefix = "cluster-"
 
-// join starts a run on a node and a worker of the release. Today's worker, and then today's node,
-// must continue it with the same files.
-func (p *pair) join(ctx context.Context, dir string, rc runCase, ref *reference) error {
+// checkJoin starts a run on a node and a worker of the release. Today's worker, and then today's
+// node, must continue it with the same files.
+func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref *reference) error {
 	c, err := p.newCluster(dir, rc, 1, 1, ref.result.Clients)
 	if err != nil {
 		return err
 	}
 	defer c.close()
 	if err := c.startAll(ctx, p.old); err != nil {
-		return fmt.Errorf("the release does not run this case: %w", err)
+		return fmt.Errorf("the release fails on this case: %w", err)
 	}
 	for _, name := range []string{"worker-1", "node-1"} {
-		if err := c.replace(ctx, p.today, name); err != nil {
+		if err := c.replace(ctx, p.current, name); err != nil {
 			return fmt.Errorf("after the upgrade of %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// roll starts a run with the release, upgrades every process, and downgrades it again. Then it
-// stops the run, and checks that nothing was lost.
-func (p *pair) roll(ctx context.Context, dir string, rc runCase, ref *reference) error {
+// checkRollingUpgrade starts a run with the release, upgrades every process, and downgrades it
+// again. Then it stops the run, and checks that nothing was lost.
+func (p *releasePair) checkRollingUpgrade(ctx context.Context, dir string, rc runCase, ref *reference) error {
 	c, err := p.newCluster(dir, rc, 3, 2, ref.result.Clients)
 	if err != nil {
 		return err
@@ -42,18 +42,18 @@ func (p *pair) roll(ctx context.Context, dir string, rc runCase, ref *reference)
 	defer c.close()
 	c.audited = true
 	if err := c.startAll(ctx, p.old); err != nil {
-		return fmt.Errorf("the release does not run this case: %w", err)
+		return fmt.Errorf("the release fails on this case: %w", err)
 	}
 	// Each worker meets a leader of the other build, in both directions.
 	order := []string{"worker-1", "node-1", "node-2", "worker-2", "node-3"}
-	for i, b := range []build{p.today, p.old} {
+	for i, b := range []build{p.current, p.old} {
 		for _, name := range order {
 			if err := c.replace(ctx, b, name); err != nil {
 				return fmt.Errorf("after the %s of %s: %w", []string{"upgrade", "downgrade"}[i], name, err)
 			}
 		}
 	}
-	if _, err := p.today.weir(ctx, dir, "nodes", "stop", "--config", rc.config, "--cluster", "cluster.yaml"); err != nil {
+	if _, err := p.current.weir(ctx, dir, "nodes", "stop", "--config", rc.config, "--cluster", "cluster.yaml"); err != nil {
 		return err
 	}
 	for _, process := range c.processes {
@@ -63,11 +63,11 @@ func (p *pair) roll(ctx context.Context, dir string, rc runCase, ref *reference)
 			return process.exitError()
 		}
 	}
-	return c.audit(ctx, p.old, p.today)
+	return c.audit(ctx, p.old, p.current)
 }
 
-// audit compares the nodes' records with each other, with what the workers were told, and with what
-// each build makes of the log.
+// audit compares the nodes' records with each other, with the commits acknowledged to workers, and
+// with each build's replay of the log.
 func (c *cluster) audit(ctx context.Context, builds ...build) error {
 	var records [3][]byte
 	for i, file := range []string{"versions.csv", "updates.csv", "model.safetensors"} {
@@ -77,7 +77,7 @@ func (c *cluster) audit(ctx context.Context, builds ...build) error {
 				return err
 			}
 			if records[i] != nil && !bytes.Equal(records[i], b) {
-				return fmt.Errorf("%s has another %s than %s", node, file, c.nodes[0])
+				return fmt.Errorf("%s: %s differs from the copy on %s", node, file, c.nodes[0])
 			}
 			records[i] = b
 		}
@@ -98,17 +98,17 @@ func (c *cluster) audit(ctx context.Context, builds ...build) error {
 	return nil
 }
 
-// What a worker logs of a committed update, and the columns of the record that say the same.
+// These patterns extract client, round and version from a worker's log and from updates.csv.
 var (
-	acknowledged = regexp.MustCompile(`\tcommitted\t.*"client": (\d+), "round": (\d+), .*"version": (\d+)`)
-	recorded     = regexp.MustCompile(`(?m)^(\d+),(\d+),(?:[^,]*,){7}(\d+),`)
+	acknowledgedLogLine = regexp.MustCompile(`\tcommitted\t.*"client": (\d+), "round": (\d+), .*"version": (\d+)`)
+	updatesCSVRow       = regexp.MustCompile(`(?m)^(\d+),(\d+),(?:[^,]*,){7}(\d+),`)
 )
 
 // requireAcknowledged requires that the record has every update that was acknowledged to a worker,
 // exactly once.
 func (c *cluster) requireAcknowledged(updates []byte) error {
 	in := map[string]string{}
-	for _, row := range recorded.FindAllSubmatch(updates, -1) {
+	for _, row := range updatesCSVRow.FindAllSubmatch(updates, -1) {
 		id := string(row[1]) + "," + string(row[2])
 		if before, twice := in[id]; twice {
 			return fmt.Errorf("update %s is in the versions %s and %s", id, before, row[3])
@@ -120,9 +120,9 @@ func (c *cluster) requireAcknowledged(updates []byte) error {
 		if err != nil {
 			return err
 		}
-		all := acknowledged.FindAllSubmatch(log, -1)
+		all := acknowledgedLogLine.FindAllSubmatch(log, -1)
 		if len(all) == 0 {
-			return fmt.Errorf("%s was told of no update", worker)
+			return fmt.Errorf("no update was acknowledged to %s", worker)
 		}
 		for _, update := range all {
 			if id := string(update[1]) + "," + string(update[2]); in[id] != string(update[3]) {

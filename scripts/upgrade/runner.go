@@ -25,12 +25,12 @@ type check struct {
 // checkFunc works in the empty folder dir. An error is a failure that allowed.txt cannot excuse.
 type checkFunc func(ctx context.Context, dir string) ([]difference, error)
 
-// failsOnly makes a check that no entry of allowed.txt applies to.
-func failsOnly(run func(ctx context.Context, dir string) error) checkFunc {
+// withoutAllowList makes a check that no entry of allowed.txt applies to.
+func withoutAllowList(run func(ctx context.Context, dir string) error) checkFunc {
 	return func(ctx context.Context, dir string) ([]difference, error) { return nil, run(ctx, dir) }
 }
 
-// difference is something that today's build does otherwise than the release.
+// difference is one way in which the current build behaves differently from the release.
 type difference struct {
 	item    string // one word that names it within its check: a line, a test, a key, a Go name
 	detail  string
@@ -46,7 +46,7 @@ type runner struct {
 	out     io.Writer
 
 	mu                      sync.Mutex
-	passed, failed, leftOut int
+	passed, failed, skipped int
 }
 
 func (r *runner) runAll(ctx context.Context, checks []check) error {
@@ -64,12 +64,12 @@ func (r *runner) runAll(ctx context.Context, checks []check) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if r.leftOut > 0 {
-		fmt.Fprintf(r.out, "left out: %d checks: %v\n", r.leftOut, errNoPython)
+	if r.skipped > 0 {
+		fmt.Fprintf(r.out, "left out: %d checks: %v\n", r.skipped, errNoPython)
 	}
 	fmt.Fprintf(r.out, "%d checks passed, %d failed, in %v\n", r.passed, r.failed, time.Since(began).Round(time.Second))
 	if r.failed > 0 {
-		return errors.New("the upgrade breaks something; to look at one check: go run ./scripts/upgrade --run NAME --keep DIR")
+		return errors.New("upgrade checks failed; to inspect one check: go run ./scripts/upgrade --run NAME --keep DIR")
 	}
 	return nil
 }
@@ -89,14 +89,14 @@ func (r *runner) runCheck(ctx context.Context, c check) error {
 	if err != nil {
 		failures = []string{err.Error()}
 	} else {
-		failures = r.allowed.judge(c.name, differences)
+		failures = r.allowed.findFailures(c.name, differences)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, errNoPython):
-		r.leftOut++
+		r.skipped++
 	case len(failures) > 0:
 		r.failed++
 		fmt.Fprintf(r.out, "FAIL %s (%.1f s)\n", c.name, time.Since(began).Seconds())

@@ -62,7 +62,7 @@ var placeholders = []string{"problem.start", "problem.label", "problem.clients",
 
 // schemaCases returns a config for each kind and switch of the release's schema, and one for each
 // other key.
-func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
+func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err error) {
 	out, err := p.old.weir(ctx, p.inputs, "config", "list", "--json")
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(variants)) {
 			example[key.Name] = variants[name]
-			text := complete(example, key.Name).render()
+			text := completeExample(example, key.Name).render()
 			needsPython := strings.Contains(text, "[python,")
 			c := runCase{
 				name: name, config: filepath.Join(p.inputs, fmt.Sprintf("schema-%d.yaml", len(cases))),
@@ -124,8 +124,8 @@ func (p *pair) schemaCases(ctx context.Context) (cases []runCase, err error) {
 	return cases, nil
 }
 
-// complete makes a small run of the example of a key.
-func complete(example settings, key string) settings {
+// completeExample extends the schema's example for a key to the config of a small run.
+func completeExample(example settings, key string) settings {
 	s := settings{"clients.count": "6", "clients.speed.median": "40ms", "stop.versions": "24"}
 	for _, name := range slices.Sorted(maps.Keys(example)) {
 		if name == key || !slices.Contains(placeholders, name) {

@@ -63,7 +63,7 @@ type reference struct {
 	err    error
 }
 
-func (p *pair) simulate(ctx context.Context, b build, c runCase, out string) (result, error) {
+func (p *releasePair) simulate(ctx context.Context, b build, c runCase, out string) (result, error) {
 	if _, err := b.weir(ctx, p.inputs, append([]string{"sim", c.config, "--quiet", "--out", out}, c.args()...)...); err != nil {
 		return result{}, err
 	}
@@ -71,7 +71,7 @@ func (p *pair) simulate(ctx context.Context, b build, c runCase, out string) (re
 }
 
 // caseChecks returns the checks of each config.
-func (p *pair) caseChecks(cases []runCase) (checks []check) {
+func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 	for _, c := range cases {
 		add := func(group string, slow bool, run checkFunc) {
 			checks = append(checks, check{name: group + "/" + c.name, slow: c.slow || slow, needsPython: c.needsPython, run: run})
@@ -79,14 +79,14 @@ func (p *pair) caseChecks(cases []runCase) (checks []check) {
 		if c.isSweep {
 			add("new", true, func(ctx context.Context, dir string) ([]difference, error) {
 				args := append([]string{"sweep", c.config, "--seeds=1", "--quiet", "--out", dir}, c.args()...)
-				_, err := p.today.weir(ctx, p.inputs, args...)
-				return refusal(err), nil
+				_, err := p.current.weir(ctx, p.inputs, args...)
+				return refusalDifference(err), nil
 			})
 			continue
 		}
 		ref := &reference{}
 		withReference := func(run func(context.Context, string, runCase, *reference) error) checkFunc {
-			return failsOnly(func(ctx context.Context, dir string) error {
+			return withoutAllowList(func(ctx context.Context, dir string) error {
 				if err := p.makeReference(ctx, dir, c, ref); err != nil {
 					return err
 				}
@@ -94,9 +94,9 @@ func (p *pair) caseChecks(cases []runCase) (checks []check) {
 			})
 		}
 		add("resume", c.slowResume, withReference(p.resumeSimulation))
-		add("join", c.slowJoin, withReference(p.join))
+		add("join", c.slowJoin, withReference(p.checkJoin))
 		if strings.HasPrefix(c.name, rollPrefix) {
-			add("roll", c.name != rollPrefix+"logistic", withReference(p.roll))
+			add("roll", c.name != rollPrefix+"logistic", withReference(p.checkRollingUpgrade))
 		}
 		add("new", false, func(ctx context.Context, dir string) ([]difference, error) { return p.compareNewRun(ctx, dir, c, ref) })
 	}
@@ -104,17 +104,17 @@ func (p *pair) caseChecks(cases []runCase) (checks []check) {
 }
 
 // makeReference simulates the case with the release, unless another check has done so.
-func (p *pair) makeReference(ctx context.Context, dir string, c runCase, ref *reference) error {
+func (p *releasePair) makeReference(ctx context.Context, dir string, c runCase, ref *reference) error {
 	ref.once.Do(func() {
 		ref.dir = filepath.Join(dir, "reference")
 		if ref.result, ref.err = p.simulate(ctx, p.old, c, ref.dir); ref.err != nil {
-			ref.err = fmt.Errorf("the release does not run this case: %w", ref.err)
+			ref.err = fmt.Errorf("the release fails on this case: %w", ref.err)
 		}
 	})
 	return ref.err
 }
 
-func refusal(err error) []difference {
+func refusalDifference(err error) []difference {
 	if err == nil {
 		return nil
 	}
@@ -122,13 +122,13 @@ func refusal(err error) []difference {
 }
 
 // resumeSimulation has the release simulate the first third of a run, and today's build the rest.
-func (p *pair) resumeSimulation(ctx context.Context, dir string, c runCase, ref *reference) error {
+func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCase, ref *reference) error {
 	for _, rule := range []struct {
 		prefix string
 		count  int
 	}{{"refused-", ref.result.Updates.Refused}, {"late-", ref.result.Updates.Late}} {
 		if strings.HasPrefix(c.name, rule.prefix) && rule.count < 5 {
-			return fmt.Errorf("the case has too few of the updates that it is named for: %v", ref.result)
+			return fmt.Errorf("the case needs at least 5 refused or late updates, as its name says: %v", ref.result)
 		}
 	}
 	run := filepath.Join(dir, "run")
@@ -139,9 +139,9 @@ func (p *pair) resumeSimulation(ctx context.Context, dir string, c runCase, ref 
 	if err != nil || begun.StoppedBy != "interrupt" || begun.Versions == 0 || begun.Versions >= ref.result.Versions {
 		return errors.Join(fmt.Errorf("the release's run was not interrupted half-way: %v", begun), err, exit)
 	}
-	finishers := []build{p.today}
+	finishers := []build{p.current}
 	if strings.HasPrefix(c.name, "trainer-") { // the binary is upgraded, and the Python package is not
-		finishers = append(finishers, build{dir: p.today.dir, source: p.old.source, python: p.old.python})
+		finishers = append(finishers, build{dir: p.current.dir, source: p.old.source, python: p.old.python})
 	}
 	for i, b := range finishers {
 		copied := fmt.Sprint(run, "-", i+1)
@@ -162,14 +162,14 @@ func (p *pair) resumeSimulation(ctx context.Context, dir string, c runCase, ref 
 
 // compareNewRun starts a run with today's build. It must have the settings, files and result of the
 // newest release's run. Earlier releases, which that one may contradict, only require that it runs.
-func (p *pair) compareNewRun(ctx context.Context, dir string, c runCase, ref *reference) (differences []difference, err error) {
+func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, ref *reference) (differences []difference, err error) {
 	if err := p.makeReference(ctx, dir, c, ref); err != nil {
 		return nil, err
 	}
 	run := filepath.Join(dir, "run")
-	got, err := p.simulate(ctx, p.today, c, run)
+	got, err := p.simulate(ctx, p.current, c, run)
 	if err != nil || len(p.later) > 0 {
-		return refusal(err), nil
+		return refusalDifference(err), nil
 	}
 	if got != ref.result {
 		differences = append(differences, difference{item: "result", detail: fmt.Sprintf("%v\nthe release has %v", got, ref.result)})

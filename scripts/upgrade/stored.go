@@ -12,22 +12,22 @@ import (
 	"weir/internal/json"
 )
 
-// storedChecks finish what the release left in other ways than by an interrupted simulation.
-func (p *pair) storedChecks() []check {
+// resumeChecks resume the release's sweeps, killed simulations, cluster runs and services.
+func (p *releasePair) resumeChecks() []check {
 	checks := []check{
-		{name: "resume/sweep", run: failsOnly(p.resumeSweep)},
-		{name: "resume/killed", needsPython: true, run: failsOnly(p.resumeKilled)},
-		{name: "resume/up", needsPython: true, run: failsOnly(p.resumeCluster)},
+		{name: "resume/sweep", run: withoutAllowList(p.resumeSweep)},
+		{name: "resume/killed", needsPython: true, run: withoutAllowList(p.resumeKilled)},
+		{name: "resume/up", needsPython: true, run: withoutAllowList(p.resumeCluster)},
 	}
 	if _, err := os.Stat(filepath.Join(p.old.source, "service")); err == nil {
-		checks = append(checks, check{name: "resume/service", needsPython: true, run: failsOnly(p.resumeService)})
+		checks = append(checks, check{name: "resume/service", needsPython: true, run: withoutAllowList(p.resumeService)})
 	}
 	return checks
 }
 
 // resumeSweep adds a seed to the release's sweep. The table must be that of the release's own sweep
 // with all seeds: the same rows, of runs with the same digests.
-func (p *pair) resumeSweep(ctx context.Context, dir string) error {
+func (p *releasePair) resumeSweep(ctx context.Context, dir string) error {
 	sweep := func(b build, out string, seeds int) (rows []string, err error) {
 		text, err := b.weir(ctx, dir, "sweep", filepath.Join(p.inputs, "sweep.yaml"), "--over", "local.lr=0.1,0.3",
 			fmt.Sprint("--seeds=", seeds), "--out", out, "--quiet", "--json")
@@ -59,7 +59,7 @@ func (p *pair) resumeSweep(ctx context.Context, dir string) error {
 	if _, err := sweep(p.old, "sweep", 2); err != nil {
 		return err
 	}
-	got, err := sweep(p.today, "sweep", 3)
+	got, err := sweep(p.current, "sweep", 3)
 	if err == nil && !slices.Equal(got, want) {
 		err = fmt.Errorf("the sweep has\n%s\nthe release's has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -90,21 +90,21 @@ func (g gate) awaitArrival(ctx context.Context, p *process) error {
 }
 
 // resumeKilled finishes a simulation of the unmodified release after kill -9.
-func (p *pair) resumeKilled(ctx context.Context, dir string) error {
+func (p *releasePair) resumeKilled(ctx context.Context, dir string) error {
 	return p.killAndResume(ctx, dir, "sim", "--set", "checkpoint.every=1ms")
 }
 
 // resumeCluster finishes a cluster's run after kill -9. Both builds must replay its log.
-func (p *pair) resumeCluster(ctx context.Context, dir string) error {
+func (p *releasePair) resumeCluster(ctx context.Context, dir string) error {
 	if err := p.killAndResume(ctx, dir, "up", "--workers=1", "--coordinators=1", "--record=frames"); err != nil {
 		return err
 	}
 	_, errOld := p.old.weir(ctx, dir, "replay", "run")
-	_, errToday := p.today.weir(ctx, dir, "replay", "run")
+	_, errToday := p.current.weir(ctx, dir, "replay", "run")
 	return errors.Join(errOld, errToday)
 }
 
-func (p *pair) killAndResume(ctx context.Context, dir string, verb string, flags ...string) error {
+func (p *releasePair) killAndResume(ctx context.Context, dir string, verb string, flags ...string) error {
 	args := slices.Concat([]string{verb, filepath.Join(p.inputs, "gated.yaml"), "--quiet"}, flags, []string{"--out"})
 	if _, err := p.old.weir(ctx, dir, append(args, "reference")...); err != nil {
 		return err
@@ -126,14 +126,14 @@ func (p *pair) killAndResume(ctx context.Context, dir string, verb string, flags
 	if err != nil {
 		return err
 	}
-	if _, err := p.today.weir(ctx, dir, verb, "--resume", "run", "--quiet"); err != nil {
+	if _, err := p.current.weir(ctx, dir, verb, "--resume", "run", "--quiet"); err != nil {
 		return err
 	}
 	return requireResult(filepath.Join(dir, "run"), want)
 }
 
 // resumeService upgrades a service that has a finished, a running and a queued run.
-func (p *pair) resumeService(ctx context.Context, dir string) error {
+func (p *releasePair) resumeService(ctx context.Context, dir string) error {
 	g, err := closeGate(dir)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (p *pair) resumeService(ctx context.Context, dir string) error {
 	if err := errors.Join(g.awaitArrival(ctx, old), old.terminate(ctx)); err != nil {
 		return err
 	}
-	today, err := serve(p.today)
+	today, err := serve(p.current)
 	if today != nil {
 		defer today.kill()
 	}
@@ -184,7 +184,7 @@ func (p *pair) resumeService(ctx context.Context, dir string) error {
 			return err
 		}
 		for _, args := range [][]string{{"logs", address, "--follow"}, {"fetch", address, "--out", run}} {
-			if _, err := in(p.today).output(ctx, p.today.binary(), args...); err != nil {
+			if _, err := in(p.current).output(ctx, p.current.binary(), args...); err != nil {
 				return err
 			}
 		}

@@ -73,7 +73,7 @@ func TestAllowedDifferences(t *testing.T) {
 		{"0.1.0/script/run", []difference{{item: "7"}}, []string{"9: no longer differs: remove it from allowed.txt"}},
 		{"0.2.0/script/run", []difference{{item: "7", detail: "x"}}, []string{"7: x"}},
 	} {
-		if got := allowed.judge(c.check, c.differences); !slices.Equal(got, c.want) {
+		if got := allowed.findFailures(c.check, c.differences); !slices.Equal(got, c.want) {
 			t.Errorf("%s %v: got %q, want %q", c.check, c.differences, got, c.want)
 		}
 	}

@@ -31,8 +31,8 @@ import (
 
 var flags struct {
 	Scenarios []string `arg:"" help:"Scenarios of the lab, such as configs/lab/straggler.yaml."`
-	Config    string   `default:"configs/lab/train.yaml" help:"What the clients train."`
-	Target    string   `default:"test_accuracy=0.8" placeholder:"METRIC=VALUE" help:"What the runs are timed by."`
+	Config    string   `default:"configs/lab/train.yaml" help:"Training config."`
+	Target    string   `default:"test_accuracy=0.8" placeholder:"METRIC=VALUE" help:"Metric value whose time-to-target is compared."`
 	Seeds     int      `default:"3" help:"Runs of each policy."`
 	Time      string   `default:"60s" help:"How long each run takes."`
 	Out       string   `default:"runs/validate" help:"Where the runs' folders go."`
@@ -55,7 +55,7 @@ func main() {
 	for _, scenario := range flags.Scenarios {
 		s, err := validate(ctx, scenario)
 		k.FatalIfErrorf(err)
-		fmt.Printf("## %s\n\n%s\n", s.Name, table(s))
+		fmt.Printf("## %s\n\n%s\n", s.Name, formatTable(s))
 		all = append(all, *s)
 	}
 	path := filepath.Join(flags.Out, "report.html")
@@ -70,7 +70,7 @@ func validate(ctx context.Context, scenario string) (*report.Scenario, error) {
 		return nil, err
 	}
 	dir := filepath.Join(flags.Out, name)
-	runs, err := measured(ctx, scenario, dir)
+	runs, err := loadOrMeasureRuns(ctx, scenario, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func validate(ctx context.Context, scenario string) (*report.Scenario, error) {
 		}
 	}
 	for i := range policies {
-		if runs[i][0].Setting("local.pipeline") == "1" { // it cannot be measured
+		if runs[i][0].Setting("local.pipeline") == "1" { // a pipelined run cannot be calibrated
 			continue
 		}
 		for seed := range runs[i] {
@@ -98,8 +98,8 @@ func validate(ctx context.Context, scenario string) (*report.Scenario, error) {
 	return s, nil
 }
 
-// measured returns the runs by policy and seed. It runs those that are missing.
-func measured(ctx context.Context, scenario, dir string) ([][]*record.Loaded, error) {
+// loadOrMeasureRuns returns the runs by policy and seed. It runs those that are missing.
+func loadOrMeasureRuns(ctx context.Context, scenario, dir string) ([][]*record.Loaded, error) {
 	up := false
 	runs := make([][]*record.Loaded, len(policies))
 	for seed := 1; seed <= flags.Seeds; seed++ {
@@ -107,16 +107,16 @@ func measured(ctx context.Context, scenario, dir string) ([][]*record.Loaded, er
 			out := filepath.Join(dir, fmt.Sprintf("%s-%d", p.name, seed))
 			if _, err := record.Open(filepath.Join(out, "run")); err != nil {
 				if !up {
-					if err := lab(ctx, "up", scenario); err != nil {
+					if err := runLabCommand(ctx, "up", scenario); err != nil {
 						return nil, err
 					}
-					defer lab(context.WithoutCancel(ctx), "down") //nolint:errcheck // it says so itself
+					defer runLabCommand(context.WithoutCancel(ctx), "down") //nolint:errcheck // the script prints its errors
 					up = true
 				}
 				if err := os.RemoveAll(out); err != nil {
 					return nil, err
 				}
-				err := lab(ctx, "run", flags.Config, "--out", out, "--set", "name="+p.name, "--set", p.set,
+				err := runLabCommand(ctx, "run", flags.Config, "--out", out, "--set", "name="+p.name, "--set", p.set,
 					"--set", fmt.Sprintf("seed=%d", seed), "--set", "evaluate.every=1", "--set", "stop.time="+flags.Time)
 				if err != nil {
 					return nil, fmt.Errorf("%s: %w", out, err)
@@ -132,15 +132,15 @@ func measured(ctx context.Context, scenario, dir string) ([][]*record.Loaded, er
 	return runs, nil
 }
 
-// lab runs a command of scripts/lab.
-func lab(ctx context.Context, args ...string) error {
+// runLabCommand runs a command of scripts/lab.
+func runLabCommand(ctx context.Context, args ...string) error {
 	c := exec.CommandContext(ctx, "scripts/lab", args...)
 	c.Stdout, c.Stderr = os.Stderr, os.Stderr
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) } // which ends the run
 	return c.Run()
 }
 
-// predict predicts all policies from one run. File is for its machines.
+// predict calibrates on one run, writes the machine timings to file, and predicts all policies.
 func predict(ctx context.Context, s *report.Scenario, runs [][]*record.Loaded, from, seed int, file string) error {
 	found, err := measure.Calibrate(runs[from][seed : seed+1])
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"weir/report"
 )
 
-// table has the predictions of each policy from runs of others, in Markdown.
-func table(s *report.Scenario) string {
+// formatTable has the predictions of each policy from runs of others, in Markdown.
+func formatTable(s *report.Scenario) string {
 	var b strings.Builder
 	b.WriteString("| policy |")
 	for _, f := range report.Validations {
@@ -21,7 +21,7 @@ func table(s *report.Scenario) string {
 		fmt.Fprintf(&b, "| %s |", v.Name)
 		for _, f := range report.Validations {
 			measured, predicted, missed := f.Across(v.Others())
-			fmt.Fprintf(&b, " %s | %s | %s |", figure(measured.Median), figure(predicted.Median), report.Off(missed))
+			fmt.Fprintf(&b, " %s | %s | %s |", formatValue(measured.Median), formatValue(predicted.Median), report.Off(missed))
 		}
 		b.WriteString("\n")
 	}
@@ -30,7 +30,7 @@ func table(s *report.Scenario) string {
 	return b.String()
 }
 
-func figure(v float64) string {
+func formatValue(v float64) string {
 	if math.IsInf(v, 1) {
 		return "never"
 	}
