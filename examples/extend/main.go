@@ -1,5 +1,5 @@
-// Command extend is weir with kinds of its own. Each file declares one: they are chosen in the config
-// like those of weir, and work in simulations and on clusters.
+// Command extend is weir with custom algorithms. Each file registers one kind, which a config
+// selects like a built-in kind, and which works in simulations and on clusters.
 package main
 
 import "weir/cli"

@@ -17,7 +17,7 @@ func init() {
 	})
 }
 
-// InRounds has clients selected together.
+// InRounds marks the policy as synchronous: the clients of a round are selected together.
 func (Quorum) InRounds() {}
 
 // Full implements aggregate.Policy.

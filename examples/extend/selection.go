@@ -9,7 +9,7 @@ import (
 	"weir/selection"
 )
 
-// Turns gives work to the clients that have waited for the longest time.
+// Turns is round-robin client selection: it picks the clients that have waited longest.
 type Turns struct{}
 
 func init() {
@@ -19,7 +19,7 @@ func init() {
 // New implements selection.Rule.
 func (Turns) New() selection.Selector { return Turns{} }
 
-// UsesClients has the run keep what is known of each client.
+// UsesClients asks the run to keep per-client statistics, which Choose reads.
 func (Turns) UsesClients() {}
 
 // Choose implements selection.Selector.

@@ -5,7 +5,7 @@ import (
 	"weir/staleness"
 )
 
-// Grace counts updates in full up to a staleness, and older ones by half.
+// Grace gives updates full weight up to a staleness threshold, and half weight beyond it.
 type Grace struct {
 	Versions int `yaml:"grace" range:"[0,)" unit:"versions" doc:"staleness up to which an update counts in full"`
 }
