@@ -6,19 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-
-	"weir/config"
 )
-
-// defaultSettings returns the resolved settings of an empty config.
-var defaultSettings = sync.OnceValue(func() []config.Setting {
-	settings, err := config.Flatten(config.Default().YAML())
-	if err != nil {
-		panic(err) // unreachable: Config.YAML produces valid YAML
-	}
-	return settings
-})
 
 // buildExample returns a config that sets k and the keys that k requires. All lists every key.
 func (k Key) buildExample(all []Key) string {
@@ -37,8 +25,7 @@ func (k Key) buildExample(all []Key) string {
 	}
 	for at := k; ; {
 		byDefault := func(other Key) bool { return other.Name == at.Needs && slices.Contains(at.Of, other.Default) }
-		now := func(s config.Setting) bool { return s.Key == at.Needs && slices.Contains(at.Of, s.Value) }
-		if at.Needs != "" && !(slices.ContainsFunc(all, byDefault) && slices.ContainsFunc(defaultSettings(), now)) {
+		if at.Needs != "" && !slices.ContainsFunc(all, byDefault) {
 			add(at.Needs, at.Of[0])
 		}
 		i := slices.IndexFunc(all, func(above Key) bool { return above.Name == parentKey(at.Name) })

@@ -14,6 +14,10 @@ const pageIntro = `# Configuration
 A run is described by one YAML file, in which every key has a default. Each table below lists the keys of one section, and
 under a key that selects a kind, the available kinds. If a key applies only to some kinds, they follow its name in brackets.
 
+The defaults are those of an otherwise empty config. Where a default depends on another key, the description says how. An
+update memory is ` + "`aggregate.memory: mean`" + `. Block ownership means that each client owns a part of the model, as with
+` + "`problem.kind: waterfill`" + ` or ` + "`problem.blocks: true`" + `.
+
 ` + "`weir config explain KEY`" + ` prints a key's valid range, the keys that it excludes and an example. To override a key for one
 run, use ` + "`weir sim CONFIG --set aggregate.kind=fedavg`" + `. Editors with yaml-language-server can complete and validate
 configs with [weir.schema.json](../configs/weir.schema.json).

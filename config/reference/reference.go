@@ -51,10 +51,10 @@ func (k Key) Meaning() string {
 	return strings.Join(k.Of, ", ") + ": " + k.Doc
 }
 
-// Keys lists all keys in the order of the config.
+// Keys lists all keys in the order of the config, with the defaults that a run gets.
 func Keys() []Key {
 	var keys []Key
-	for _, d := range config.Describe() {
+	for _, d := range resolvedSchema() {
 		keys = append(keys, newKey(d))
 	}
 	for i, k := range keys {
@@ -73,12 +73,9 @@ func Below(name string) []Key {
 }
 
 func newKey(d kind.Described) Key {
-	k := Key{schemaEntry: d, Name: d.Name, Doc: d.Doc, Unit: d.Unit, Type: typeDescription(d.Type), Needs: d.Chooser, Of: d.Kinds}
-	if k.Needs == "" {
-		if i := slices.IndexFunc(config.Uses(), func(u config.Use) bool { return u.Key == d.Name }); i >= 0 {
-			k.Needs, k.Of = config.Uses()[i].By, config.Uses()[i].For
-		}
-	}
+	k := Key{schemaEntry: d, Name: d.Name, Doc: d.Doc, Unit: d.Unit, Type: typeDescription(d.Type)}
+	k.Needs, k.Of = requirement(d)
+	k.Of = slices.Clone(k.Of) // the schema is cached
 	for _, name := range d.Options {
 		k.Options = append(k.Options, Option{Name: name})
 	}

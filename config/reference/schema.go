@@ -42,7 +42,7 @@ type schema struct {
 // Schema returns the JSON Schema (2020-12) of a config. It accepts everything that config.Load
 // accepts; constraints across sections are checked only by Load.
 func Schema() any {
-	s := sectionSchema(config.Describe(), "")
+	s := sectionSchema(resolvedSchema(), "")
 	s.Schema, s.Title = "https://json-schema.org/draft/2020-12/schema", "weir config"
 	return s
 }
