@@ -126,7 +126,7 @@ func (r *decoder) checkUnknownKeys(s schema) {
 		switch {
 		case skipped[parentKey(key)] || visited && !parsed || slices.Contains(r.freeFormKeys, key):
 			skipped[key] = true
-		case !visited && !s.has(key):
+		case !visited && !s.has(key) && !s.containsSynonym(key, r.values[key]):
 			skipped[key] = true
 			at := r.values[key].location
 			at.text = "" // the error is about the key, so omit the value
@@ -177,9 +177,13 @@ func (s schema) keysIn(section string) []string {
 	return names
 }
 
-// suggest returns the error text for an unknown key. It offers the closest key in the same section,
-// or a key with the same name in another section, or else lists all keys of the section.
+// suggest returns the error text for an unknown key. It offers the key that it is a synonym of, the
+// closest key in the same section, or a key with the same name in another section. Otherwise it
+// lists all keys of the section.
 func (s schema) suggest(key string) string {
+	if meant := s.keyForSynonym(key); meant != "" {
+		return fmt.Sprintf("unknown key (did you mean %s?)", meant)
+	}
 	for above := parentKey(key); above != ""; above = parentKey(above) {
 		if !s.has(above) {
 			key = above

@@ -18,9 +18,10 @@ The defaults are those of an otherwise empty config. Where a default depends on 
 update memory is ` + "`aggregate.memory: mean`" + `. Block ownership means that each client owns a part of the model, as with
 ` + "`problem.kind: waterfill`" + ` or ` + "`problem.blocks: true`" + `.
 
-` + "`weir config explain KEY`" + ` prints a key's valid range, the keys that it excludes and an example. To override a key for one
-run, use ` + "`weir sim CONFIG --set aggregate.kind=fedavg`" + `. Editors with yaml-language-server can complete and validate
-configs with [weir.schema.json](../configs/weir.schema.json).
+` + "`weir config explain KEY`" + ` prints a key's valid range, the keys that it excludes and an example. Given a name from another
+framework, such as ` + "`batch_size`" + ` or ` + "`num_rounds`" + `, it suggests weir's key. To override a key for one run, use
+` + "`weir sim CONFIG --set aggregate.kind=fedavg`" + `. Editors with yaml-language-server can complete and validate configs with
+[weir.schema.json](../configs/weir.schema.json).
 
 A YAML file may have at most 16 MiB, 100,000 keys and a million values. Anchors, aliases and tags are not supported.
 Free-form values, as in ` + "`problem.args`" + `, follow YAML 1.2: ` + "`True`" + ` is a boolean, ` + "`1.0`" + ` a float and
