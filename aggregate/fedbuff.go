@@ -7,7 +7,7 @@ const DefaultSize = 10
 
 // FedBuff is the policy that commits once K updates are buffered: docs/algorithms.md#fedbuff.
 type FedBuff struct {
-	Size int `yaml:"size" range:"[1,)" most:"clients.count" unit:"updates" doc:"buffer size K: updates aggregated into each version; by default at most half of the concurrently training clients"`
+	Size int `yaml:"size" range:"[1,)" most:"clients.count" unit:"updates" doc:"buffer size K: updates aggregated into each version"`
 }
 
 var fedBuffKind = kind.Kind[Policy]{

@@ -77,10 +77,10 @@ func Gain(p Policy) float64 {
 
 // Config is the aggregate section of a run's config.
 type Config struct {
-	Policy  Policy    `yaml:"kind" doc:"aggregation policy: when buffered updates become the next model version; fedbuff for models without this key"`
-	Memory  Memory    `yaml:"memory" doc:"variance reduction (update memory): what the server stores of earlier updates; mean for models without aggregate.kind"`
+	Policy  Policy    `yaml:"kind" doc:"aggregation policy: when buffered updates become the next model version"`
+	Memory  Memory    `yaml:"memory" doc:"variance reduction (update memory): what the server stores of earlier updates"`
 	Combine Combiner  `yaml:"combine" before:"sum" doc:"aggregation function: how the buffered updates are combined into the next model version"`
-	Weights Weighting `yaml:"weights" doc:"aggregation weights of the updates; by default as in the policy's paper"`
+	Weights Weighting `yaml:"weights" doc:"aggregation weights of the updates"`
 	MaxNorm NormBound `yaml:"max_norm" doc:"norm bound: larger updates are refused; a number, or a multiple of the clients' median norm such as 12x; 0 is no bound"`
 }
 

@@ -225,7 +225,7 @@ func besiege(t *testing.T, run string, clients int) *siege {
 	s.start(s.nodes...)
 	s.start("worker-1", "worker-2")
 	s.await("the problem, which mallory would not describe", func() bool {
-		return slices.ContainsFunc(s.nodes, func(name string) bool { return strings.Contains(s.log(name), "the run has its problem") })
+		return slices.ContainsFunc(s.nodes, func(name string) bool { return strings.Contains(s.log(name), "received the problem description") })
 	})
 	s.take() // the run begins with all of its clients
 	s.listen()

@@ -158,7 +158,7 @@ func (l *loss) obey(node, said string) {
 			l.remove(id)
 		}
 		l.start(l.nodes...)
-	case strings.Contains(said, "start the nodes that are away"):
+	case strings.Contains(said, "start the nodes that are down"):
 		l.start(node)
 	case strings.Contains(said, "remove its folder") || strings.Contains(said, "remove this folder") ||
 		strings.Contains(said, "move the folder away"):

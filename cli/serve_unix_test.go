@@ -214,7 +214,7 @@ func TestALargeBundleNeedsLittleMemory_Long(t *testing.T) {
 		before[name] = memoryOf(c.Process.Pid, "VmHWM")
 	}
 	m.must("ada", "submit", "large/run.yaml")
-	m.shows("team:1", "a reviews")
+	m.shows("team:1", "a is reviewing")
 	for name, c := range m.running {
 		after := memoryOf(c.Process.Pid, "VmHWM")
 		if t.Logf("%s: at most %d MB before, and %d MB after", name, before[name], after); after-before[name] > 50 {

@@ -124,14 +124,14 @@ func TestStrangersOfAService(t *testing.T) {
 	// An invitation is good once. A revoked site ends its workers, and its run fails for want of
 	// it.
 	used := m.invite("cleo", "submit")
-	m.refuses("give it to weir login", "cleo", "join", used)
+	m.refuses("use it with weir login", "cleo", "join", used)
 	m.must("cleo", "login", used)
 	m.refuses("this invitation was used", "eve", "login", used)
 	m.must("srv1", "members", "--revoke", "b")
 	if m.running["b"].Wait(); m.running["b"].ProcessState.ExitCode() != exitUsage || len(processesOf(filepath.Join(m.dir, "b")+"/")) > 0 { //nolint:errcheck // the state has it
 		t.Errorf("b: %v", m.running["b"].ProcessState)
 	}
-	m.shows("team:2", "b says no (it has left the service)")
+	m.shows("team:2", "b refused the run (it has left the service)")
 }
 
 func init() {
@@ -170,39 +170,39 @@ func TestASiteDecides(t *testing.T) {
 	text, _ := os.ReadFile(bundles[0])
 	write(t, bundles[0], strings.Replace(string(text), "harmless", "harmles5", 1))
 	m.start("a")
-	m.shows(run, "a says no (the files that came are not those that were signed)")
+	m.shows(run, "a refused the run (the received bundle does not match its signed digest)")
 	if exists(filepath.Join(m.dir, "a/site/runs/1/submitted")) {
 		t.Error("it has unpacked them")
 	}
 	m.must("ada", "stop", run)
 
-	m.shows(submit(), "a reviews a new program")
+	m.shows(submit(), "a is reviewing a new program")
 	allow()
 	m.shows("team:2", "5 versions, stopped by versions")
 	m.shows(submit("--set", "local.lr=0.5"), "5 versions, stopped by versions") // the same program
 
 	m.rules("a", "{data: shared, leaves: {norm: 0.001}}")
-	m.shows(submit(), "the update does not leave this site: its norm is above 0.001")
+	m.shows(submit(), "the site's egress limits block the update: its norm is above 0.001")
 	m.rules("a", "{data: shared, leaves: {samples: 1000}}")
-	m.shows(submit(), "it is of fewer than 1000 samples")
+	m.shows(submit(), "it was trained on fewer than 1000 samples")
 
 	// Another file is another program. One that does not start says why, if the site lets it.
 	write(t, filepath.Join(m.dir, "own", "run.sh"), "echo patient $PATIENT >&2; exit 3\n")
 	m.rules("a", "{data: shared, env: {PATIENT: 17}, logs: all}")
 	run = submit()
-	m.shows(run, "a reviews")
+	m.shows(run, "a is reviewing")
 	allow()
-	m.shows(run, "a says no (the trainer does not start")
+	m.shows(run, "a refused the run (the trainer failed to start")
 	until(t, "the site's log", func() bool { return strings.Contains(m.must("ada", "logs", run), "patient 17") })
 	m.rules("a", "{data: shared, env: {PATIENT: 17}, logs: none}")
 	run = submit()
-	if m.shows(run, "the site keeps the reason"); strings.Contains(m.must("ada", "logs", run), "patient") {
+	if m.shows(run, "the site does not disclose the reason"); strings.Contains(m.must("ada", "logs", run), "patient") {
 		t.Error("its log has left the site")
 	}
 
 	for rules, want := range map[string]string{
-		"from: ['ben:" + strings.Repeat("0", 32) + "']": "is not among those whose runs it takes",
-		"programs: known": "runs only programs that it has allowed",
+		"from: ['ben:" + strings.Repeat("0", 32) + "']": "is not listed under from in site.yaml",
+		"programs: known": "runs only programs that it has already approved",
 	} {
 		m.rules("a", "data: shared\n"+rules)
 		run = m.submit()
@@ -220,7 +220,7 @@ func TestASiteDecides(t *testing.T) {
 	}
 	m.shows(learns(filepath.Join(m.dir, "a/site/data/rows.csv")), "5 versions, stopped by versions")
 	m.rules("a", "programs: all")
-	m.hears("a", "the rules of before stay in force")
-	m.shows(learns(filepath.Join(m.dir, "a/site/data/../key.pem")), "key.pem is neither among the run's files nor among the site's data sets")
+	m.hears("a", "keeping the previous settings")
+	m.shows(learns(filepath.Join(m.dir, "a/site/data/../key.pem")), "key.pem is outside both the run's files and the site's datasets folder")
 	m.refuses("servers have no data", "ada", "submit", "short.yaml", "--set", "evaluate.by=node")
 }

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=weir.schema.json
-# FedFix on the task of fashion-fedavg.yaml: versions are made at fixed times, from whatever has arrived (Fraboni et al. 2022).
+# FedFix on the task of fashion-fedavg.yaml: versions are made at fixed times, from whatever has arrived (Fraboni et al. 2023).
 # Ten clients work at the same time, as in a round of FedAvg.
 #
 #   weir sim configs/fashion-fedfix.yaml

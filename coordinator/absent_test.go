@@ -33,19 +33,19 @@ func TestAbsentNodesAreLoggedOnce(t *testing.T) {
 		logs.TakeAll()
 		l.kill(others[0])
 		time.Sleep(90 * time.Second)
-		if n, warnings := counts("a node does not answer"),
+		if n, warnings := counts("a node is unreachable"),
 			logs.Filter(func(e observer.LoggedEntry) bool { return e.Level > zap.InfoLevel }).Len(); n != 2 || warnings != n {
 			t.Errorf("%d lines in 90 s say who is away, and %d are warnings", n, warnings)
 		}
 		l.startNode(others[0])
 		time.Sleep(10 * time.Second)
-		if n := counts("a node answers again"); n != 1 {
+		if n := counts("a node is reachable again"); n != 1 {
 			t.Errorf("%d lines say who is back", n)
 		}
 		l.kill(others[0])
 		l.kill(others[1])
 		time.Sleep(30 * time.Second)
-		if n := counts("nobody can lead without a majority of the nodes, unless the run is over; no answer from " + others[0] + ", " +
+		if n := counts("cannot elect a leader without a majority of the nodes (expected if the run has finished); no answer from " + others[0] + ", " +
 			others[1]); n != 1 {
 			t.Errorf("%d lines say why nobody leads", n)
 		}

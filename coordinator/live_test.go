@@ -51,7 +51,7 @@ func TestLivePage(t *testing.T) {
 	s.startWorker("worker-1", 0, 1, 2)
 	s.startWorker("worker-2", 3, 4, 5)
 	seen(t, b, "node-1 is the leader", "node-2 is the leader", "node-3 is the leader") // a busy machine may change the leader
-	for _, words := range []string{"Test accuracy", "Staleness as the run went on", "follower", "worker-2", "1–6 of 6 clients"} {
+	for _, words := range []string{"Test accuracy", "Staleness over time", "follower", "worker-2", "1–6 of 6 clients"} {
 		seen(t, b, words)
 	}
 	for _, scheme := range []string{"light", "dark"} {

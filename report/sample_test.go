@@ -256,7 +256,7 @@ func (m *sampleBuilder) summary() record.Summary {
 	s.Name, s.Seed, s.Clients, s.Parameters, s.StoppedBy, s.ModelDigest = m.name, m.seed, m.clients, 101_770, m.stopped,
 		"2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881"
 	if m.stopped == "diverged" {
-		s.Error = fmt.Sprintf("diverged after version %d: client 17 returned a loss or an update that is not a number; try shorter steps: local.lr=0.01", m.versions)
+		s.Error = fmt.Sprintf("diverged after version %d: client 17 returned a loss or an update that is not a number; try a lower learning rate: local.lr=0.01", m.versions)
 	}
 	s.Bytes.UpUncompressed, s.Bytes.DownUncompressed = s.Updates.Sent*636_072, s.Updates.Sent*636_072
 	all := float64(m.clients) * m.now

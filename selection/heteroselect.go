@@ -17,7 +17,7 @@ type HeteroSelect struct {
 	Value        string  `yaml:"value" options:"loss,size-rms" doc:"utility measure of the value component: the client's loss, or its sample count times its RMS loss"`
 	Temperature  float64 `yaml:"temperature" range:"[0.01,1000000]" doc:"softmax temperature at the start of the run; it decays linearly to half"`
 	AdaptDensity bool    `yaml:"adapt_density" doc:"adaptive sparsification: each client's density is proportional to its score, with mean compress.density (arXiv 2508.06692v2)"`
-	Headroom     float64 `yaml:"headroom" before:"0" range:"[0,64]" doc:"maximum density under adapt_density, as a multiple of compress.density; 4 by default. With 0, scores scale a density that decays from 1 to 0.08"`
+	Headroom     float64 `yaml:"headroom" before:"0" range:"[0,64]" doc:"maximum density under adapt_density, as a multiple of compress.density. With 0, scores scale a density that decays from 1 to 0.08"`
 }
 
 // Weights holds the weights of HeteroSelect's score components.

@@ -16,7 +16,7 @@ func TestDescriptions(t *testing.T) {
 		{`"float": 32, "dim": 1`, "it has no tensors"},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [1], "at": 0}, {"name": "a", "shape": [1], "at": 1}]`,
-			`two tensors are called "a": each needs a name of its own`,
+			`tensor name "a" is empty or duplicate: names must be unique`,
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [1], "role": "buffer", "at": 0}]`,
@@ -24,23 +24,23 @@ func TestDescriptions(t *testing.T) {
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [-1], "at": 0}]`,
-			"tensor a, of shape [-1] at 0, does not fit between its neighbours in a vector of 5",
+			"tensor a (shape [-1], offset 0) overlaps another tensor or lies outside the 5 parameters",
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [4294967296, 4294967296], "at": 0}]`,
-			"tensor a, of shape [4294967296 4294967296] at 0, does not fit between its neighbours in a vector of 5",
+			"tensor a (shape [4294967296 4294967296], offset 0) overlaps another tensor or lies outside the 5 parameters",
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [1], "at": -1}]`,
-			"tensor a, of shape [1] at -1, does not fit between its neighbours in a vector of 5",
+			"tensor a (shape [1], offset -1) overlaps another tensor or lies outside the 5 parameters",
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [5], "at": 1}]`,
-			"tensor a, of shape [5] at 1, does not fit between its neighbours in a vector of 5",
+			"tensor a (shape [5], offset 1) overlaps another tensor or lies outside the 5 parameters",
 		},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [1], "at": 9223372036854775807}]`,
-			"tensor a, of shape [1] at 9223372036854775807, does not fit between its neighbours in a vector of 5",
+			"tensor a (shape [1], offset 9223372036854775807) overlaps another tensor or lies outside the 5 parameters",
 		},
 		{
 			`"float": 32, "dim": 1, "tensors": [{"name": "a", "shape": [1], "at": 0}], "samples": [1, 2, 3]`,

@@ -171,7 +171,7 @@ func TestErrorsAtTheStart(t *testing.T) {
 		"killed":   "the program was killed (signal 9): out of memory?; its log: LOG/0.log",
 		"old":      "the program uses protocol version 7, but this weir uses version 1: install the same version of both",
 		"huge":     "the program sent a message of ",
-		"overlaps": "the program sent an invalid model description: tensor mean, of shape [] at 0, does not fit between its neighbours in a vector of 5",
+		"overlaps": "the program sent an invalid model description: tensor mean (shape [], offset 0) overlaps another tensor or lies outside the 5 parameters",
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()

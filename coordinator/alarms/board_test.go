@@ -68,9 +68,9 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 	for _, e := range said.All() {
 		got = append(got, e.Message)
 	}
-	idle := "client 2 is available but was not selected while the others were selected 20 times each: selection.kind=random selects everybody"
-	late := "client 1's updates have arrived too late to count since round 0: a larger staleness.max counts them, or local.steps_by_speed=2 gives slow clients less to do"
-	stale := "mean staleness has risen to 8 versions since version 40 (was 2): clients.concurrency=5 makes them newer"
+	idle := "client 2 is available but was not selected while the others were selected 20 times each: selection.kind=random selects clients uniformly"
+	late := "client 1's updates have arrived too late to count since round 0: a larger staleness.max counts them, or local.steps_by_speed=2 gives slow clients fewer steps"
+	stale := "mean staleness has risen to 8 versions since version 40 (was 2): clients.concurrency=5 reduces staleness"
 	if want := []string{idle, "resolved: " + idle, late, "resolved: " + late, stale, "resolved: " + stale}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

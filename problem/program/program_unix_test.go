@@ -121,7 +121,7 @@ func TestErrors(t *testing.T) {
 		on   problem.Machine
 		want string
 	}{
-		{[]string{"problem.dtype=float64"}, problem.Machine{}, "the program trains with numbers of 32 bits: set problem.dtype: float32"},
+		{[]string{"problem.dtype=float64"}, problem.Machine{}, "the program trains with 32-bit floats, but the config does not: set problem.dtype: float32"},
 		{[]string{"problem.command=[]"}, problem.Machine{}, "problem.command=[]: must be the command that starts the trainer, such as [python, train.py]"},
 		{[]string{"problem.isolate=true", "problem.processes=2"}, problem.Machine{}, "problem.processes=2: must be 0 with problem.isolate"},
 		{nil, problem.Machine{Attached: []int{7}}, "attached file descriptors [7]: must be two, a socket and shared memory"},
@@ -147,7 +147,7 @@ func TestBlocks(t *testing.T) {
 		}
 	}
 	_, err := config.New("problem.kind=program", "problem.command=[x]", "aggregate.weights=block")
-	if want := "all clients change all of the vector, unless problem.blocks is true"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "every client updates the whole model, unless problem.blocks is true"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }

@@ -142,7 +142,7 @@ func TestWrongFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		``:                              key + `line 1: ends too early` + like,
 		"{\n\"A\": [}":                  key + `line 2: A[0]: invalid character '}' at start of value` + like,
-		`{"B": 1}`:                      key + `line 1: unknown field "B"; there are A, c, theta0, samples` + like,
+		`{"B": 1}`:                      key + `line 1: unknown field "B"; valid fields are A, c, theta0, samples` + like,
 		worked + `{}`:                   key + `line 1: invalid character '{' after top-level value` + like,
 		`{"c": [[6]]}`:                  key + `A: must have a matrix for each client`,
 		`{"A": [[[1]]]}`:                key + `theta0: must have a number for each parameter`,

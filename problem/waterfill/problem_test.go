@@ -216,10 +216,10 @@ func TestWhatDoesNotFitIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for set, want := range map[string]string{
-		"aggregate.weights=share":    "must be block where each client owns a part of the vector",
-		"outer.kind=nesterov":        "must be sgd where each client owns a part of the vector: an update is the part's new value, not a gradient to be smoothed",
-		"outer.lr=1.5":               "must be at most 1 where each client owns a part of the vector: it is the relaxation",
-		"compress.feedback=econtrol": "must be forget where each client owns a part of the vector: what was left out is in the next difference already",
+		"aggregate.weights=share":    "must be block when each client owns a block of the model",
+		"outer.kind=nesterov":        "must be sgd when each client owns a block of the model: an update is the block's new value, not a gradient",
+		"outer.lr=1.5":               "must be at most 1 when each client owns a block of the model: it acts as the relaxation factor",
+		"compress.feedback=econtrol": "must be forget when each client owns a block of the model: the next update already includes the compression error",
 		"problem.measured=0":         "must be above 0 and at most 1",
 		"problem.noise=-1":           "must not be negative",
 		"problem.kind=quadratic":     "", // the weights follow the kind
@@ -234,7 +234,7 @@ func TestWhatDoesNotFitIsRefused(t *testing.T) {
 	}
 	if _, err := config.Load(path, []string{"problem.kind=learn", "aggregate.weights=block"}); err == nil ||
 		!strings.Contains(err.Error(),
-			"must be share, identical or unbiased where problem.kind is learn: all clients change all of the vector") {
+			"must be share, identical or unbiased with problem.kind learn: every client updates the whole model") {
 		t.Errorf("%v", err)
 	}
 	c := load(t, workedGame, text, "clients.count=3")

@@ -85,7 +85,7 @@ func TestAForeignConfigIsConfined(t *testing.T) {
 		"problem: {dataset: 'csv:/srv/data/a.csv, csv:/srv/database'}": "/srv/database is outside both",
 		"problem: {start: ../keys/nats.seed}":                          "problem.start: ",
 		"problem: {kind: program, command: [x], folder: /}":            "problem.folder: ",
-		"clients: {file: /etc/passwd}":                                 "names another file",
+		"clients: {file: /etc/passwd}":                                 "refers to another file",
 		"aggregate: {kind: program, command: [x]}":                     "servers do not run user programs",
 	} {
 		write(t, filepath.Join(dir, "config.yaml"), text)

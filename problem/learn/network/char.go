@@ -19,7 +19,7 @@ var charKind = kind.Kind[Model]{
 	Name: "char", Doc: "character-level language model: predicts the next character (Bengio et al. 2003)", Default: Char{Default, 16, 16},
 }
 
-// ContextLength implements OfText.
+// ContextLength implements TextModel.
 func (c Char) ContextLength() int { return c.Context }
 
 // New implements Model.

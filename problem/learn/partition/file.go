@@ -27,7 +27,7 @@ func (f File) Check() kind.Faults {
 	return nil
 }
 
-// NeedsAll implements Whole.
+// NeedsAll implements Predefined.
 func (File) NeedsAll() {}
 
 // Deal implements Rule.

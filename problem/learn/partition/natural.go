@@ -18,7 +18,7 @@ var naturalKind = kind.Kind[Rule]{
 	Default: Natural{},
 }
 
-// NeedsAll implements Whole.
+// NeedsAll implements Predefined.
 func (Natural) NeedsAll() {}
 
 // Deal implements Rule.

@@ -50,7 +50,7 @@
 // NaN and infinity propagate as in the naive triple loop, 0*NaN included (gonum skips zeros). As in
 // BLAS, C is not read if beta = 0, and A and B are not read if alpha = 0.
 //
-// [Change] fuses a step of gradient descent with the computation of the resulting weight delta.
+// [StepDelta] fuses a step of gradient descent with the computation of the resulting weight delta.
 //
 // Sgemm starts no goroutine, allocates nothing once the pool is warm, and may be called from many
 // goroutines at once.
