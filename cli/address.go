@@ -58,29 +58,29 @@ func connectToService(name string) (*member.Link, error) {
 	logins, _ := os.ReadDir(filepath.Join(dir, loginsFolder)) //nolint:errcheck // a missing folder means no logins
 	for _, e := range logins {
 		login := filepath.Join(dir, loginsFolder, e.Name())
-		if _, err := member.ReadCard(login); !errors.Is(err, member.ErrNone) { // a rejected login leaves no membership file
+		if _, err := member.ReadMembership(login); !errors.Is(err, member.ErrNotMember) { // a rejected login leaves no membership file
 			folders[e.Name()], names = login, append(names, e.Name())
 		}
 	}
-	if own, err := member.ReadCard(dir); err == nil && folders[own.Service] == "" {
+	if own, err := member.ReadMembership(dir); err == nil && folders[own.Service] == "" {
 		folders[own.Service], names = dir, append(names, own.Service)
 	}
-	folders[service.Local] = dir
+	folders[service.LocalName] = dir
 	switch {
 	case name == "" && len(names) > 1:
 		return nil, console.Usagef("you are logged in to several services; choose one with --to: %s:", strings.Join(names, ": or "))
 	case name == "":
-		name = append(names, service.Local)[0]
+		name = append(names, service.LocalName)[0]
 	case folders[name] == "":
 		return nil, console.Usagef("%s: no such folder, and you are not logged in to a service of that name: use weir login with an invitation", name)
 	}
 	l, err := member.Open(folders[name])
-	if errors.Is(err, member.ErrNone) {
+	if errors.Is(err, member.ErrNotMember) {
 		return nil, errNoService
-	} else if err != nil || l.Card().Service != service.Local {
+	} else if err != nil || l.Membership().Service != service.LocalName {
 		return l, err
 	}
-	if free, err := dirlock.Free(dir); err != nil || free {
+	if free, err := dirlock.IsUnlocked(dir); err != nil || free {
 		return nil, errors.Join(err, errNoService)
 	}
 	return l, nil
@@ -88,7 +88,7 @@ func connectToService(name string) (*member.Link, error) {
 
 // serviceRun is a submitted run as its service last reported it, with the connection to refresh it.
 type serviceRun struct {
-	service.Shown
+	service.RunStatus
 	link *member.Link
 }
 
@@ -99,23 +99,23 @@ func findServiceRun(ctx context.Context, address string) (*serviceRun, error) {
 	if err != nil {
 		return nil, console.Usagef("%s: must have a run's number, such as %s:1; weir runs %s: lists them", address, name, name)
 	}
-	f := &serviceRun{Shown: service.Shown{Run: service.Run{Number: number}}}
+	f := &serviceRun{RunStatus: service.RunStatus{Run: service.Run{Number: number}}}
 	if f.link, err = connectToService(name); err != nil {
 		return nil, err
 	}
 	err = f.refresh(ctx)
-	if refused := (*member.Refusal)(nil); errors.As(err, &refused) {
+	if refused := (*member.StatusError)(nil); errors.As(err, &refused) {
 		return nil, console.Usagef("%s: %v; weir runs %s: lists them", address, err, name)
 	}
 	return f, err
 }
 
 func (f *serviceRun) refresh(ctx context.Context) error {
-	var now service.Shown
-	if err := f.link.Ask(ctx, f.apiPath(""), nil, &now); err != nil {
+	var now service.RunStatus
+	if err := f.link.Call(ctx, f.apiPath(""), nil, &now); err != nil {
 		return err
 	}
-	f.Shown = now
+	f.RunStatus = now
 	return nil
 }
 
@@ -137,12 +137,14 @@ func (f *serviceRun) pollUntil(ctx context.Context, condition func() bool) error
 // apiPath returns the URL path of the run in the service's API, with suffix appended.
 func (f *serviceRun) apiPath(suffix string) string { return fmt.Sprint("/runs/", f.Number, suffix) }
 
-func (f *serviceRun) address() string { return service.Address(f.link.Card().Service, f.Number) }
+func (f *serviceRun) address() string {
+	return service.RunAddress(f.link.Membership().Service, f.Number)
+}
 
 // stateDetail returns what a queued run is waiting for, the progress of a running run, or the
 // result of a finished run.
 func (f *serviceRun) stateDetail() string {
-	if !f.State.Works() {
+	if !f.State.IsActive() {
 		return f.Result + f.Waits
 	}
 	parts := []string{f.Progress, "for " + console.FormatSeconds(max(0, time.Since(time.UnixMilli(f.Began)).Seconds())), f.Waits}

@@ -118,21 +118,28 @@ var hints = []hint{
 		sets:  []string{straggler, "aggregate.kind=fedasync", "staleness.max=20", "stop.versions=300"},
 		alarm: func(c config.Config) string { return advice.SpareSlow(c, 0) }, says: "local.steps_by_speed=4", less: lateUpdates,
 	},
-	{sets: []string{"aggregate.kind=fedasync"}, alarm: advice.Fresher, says: "clients.concurrency=4 reduces staleness", less: staleVersions},
+	{
+		sets: []string{"aggregate.kind=fedasync"}, alarm: advice.Fresher, says: "clients.concurrency=4 reduces staleness",
+		less: staleVersions,
+	},
 	{
 		sets:  []string{"clients.concurrency=2", "problem.partition={kind: dirichlet, alpha: 0.1}", "stop.versions=400"},
 		more:  "selection: {kind: powerofchoice, candidates: 8}",
 		alarm: advice.SelectAll, says: "selection.kind=random selects", less: unequalTurns,
 	},
 	{
-		sets: []string{"problem.model={kind: mlp, hidden: [16, 16]}", "local={lr: 5, steps: 20}"}, says: "lower learning rate: local.lr=0.5",
+		sets: []string{"problem.model={kind: mlp, hidden: [16, 16]}", "local={lr: 5, steps: 20}"},
+		says: "lower learning rate: local.lr=0.5",
 		less: finalLoss,
 	},
 	{
 		sets: []string{"problem.model={kind: mlp, hidden: [16, 16]}", inRounds, "outer.lr=50"},
 		says: "lower learning rate: local.lr=0.01 outer.lr=5", less: finalLoss,
 	},
-	{sets: []string{"local={lr: 8, weight_decay: 1, steps: 60}"}, says: "not a number; try a lower learning rate: local.lr=0.8", less: finalLoss},
+	{
+		sets: []string{"local={lr: 8, weight_decay: 1, steps: 60}"}, says: "not a number; try a lower learning rate: local.lr=0.8",
+		less: finalLoss,
+	},
 	{sets: []string{"local.lr=30"}, alarm: advice.Steady, says: "lower learning rate: local.lr=3", less: finalLoss},
 	{
 		sets: []string{inRounds, "local.lr=0.001", "outer={kind: nesterov, lr: 1}", "stop.versions=60"}, says: "a smaller outer.lr",
@@ -170,7 +177,7 @@ var advisedSet = regexp.MustCompile(`\b[a-z]+\.[a-z_]+=[\w.]+`)
 func TestAdviceHelps(t *testing.T) {
 	t.Parallel()
 	for i, h := range hints {
-		if !suite.Runs(t, i%5 == 0) {
+		if !suite.ShouldRun(t, i%5 == 0) {
 			continue
 		}
 		t.Run(h.says, func(t *testing.T) {

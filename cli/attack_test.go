@@ -166,7 +166,9 @@ var floods = slices.Concat(requests, []attack{
 	{"100 kB of brackets", hellos(strings.Repeat("[", 100_000))},
 	{"100 kB of brackets as JSON", func(m *mallory) { m.send(m.subjects.Hello(), brackets) }},
 	{"flood of forbidden messages", func(m *mallory) { m.send(m.subjects.Beat(), junk) }},
-	{"flood to nobody", func(m *mallory) { m.send(transport.NewSubjects("run").For("other").By("mallory").Hello(), junk) }},
+	{"flood to nobody", func(m *mallory) {
+		m.send(transport.NewSubjects("run").WithRun("other").WithSender("mallory").Hello(), junk)
+	}},
 	{"stalled readers", (*mallory).stall},
 })
 
@@ -225,7 +227,9 @@ func besiege(t *testing.T, run string, clients int) *siege {
 	s.start(s.nodes...)
 	s.start("worker-1", "worker-2")
 	s.await("the problem, which mallory would not describe", func() bool {
-		return slices.ContainsFunc(s.nodes, func(name string) bool { return strings.Contains(s.log(name), "received the problem description") })
+		return slices.ContainsFunc(s.nodes, func(name string) bool {
+			return strings.Contains(s.log(name), "received the problem description")
+		})
 	})
 	s.take() // the run begins with all of its clients
 	s.listen()
@@ -326,7 +330,7 @@ func (s *siege) rate(over time.Duration) float64 {
 
 // refused says whether a node has refused anything for a reason.
 func (s *siege) refused(reason string) bool {
-	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: s.keys.Client(), DisableKeepAlives: true}}
+	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: s.keys.ClientTLS(), DisableKeepAlives: true}}
 	for _, n := range s.cluster.Nodes {
 		request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "https://"+n.HTTPAddr()+"/metrics", http.NoBody)
 		if err != nil {
@@ -393,15 +397,15 @@ func (s *siege) mallory() *mallory {
 	if err != nil {
 		panic(err)
 	}
-	conn, err := nats.Connect(strings.Join(s.cluster.NATSURLs(), ","), nats.Secure(s.folder.Client()), nkey,
+	conn, err := nats.Connect(strings.Join(s.cluster.NATSURLs(), ","), nats.Secure(s.folder.ClientTLS()), nkey,
 		nats.CustomInboxPrefix("_INBOX.mallory"), nats.NoReconnect(), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	if err != nil {
 		return nil
 	}
 	if s.run == (transport.Subjects{}) {
-		s.run = transport.NewSubjects("run").For(s.beat(conn).Run)
+		s.run = transport.NewSubjects("run").WithRun(s.beat(conn).Run)
 	}
-	return &mallory{Conn: conn, s: s, subjects: s.run.By("mallory"), inbox: "_INBOX.mallory.x"}
+	return &mallory{Conn: conn, s: s, subjects: s.run.WithSender("mallory"), inbox: "_INBOX.mallory.x"}
 }
 
 func (s *siege) beat(conn *nats.Conn) (b protocol.Beat) {
@@ -482,7 +486,7 @@ func (m *mallory) takeover() {
 // deputy has nodes answer where it may not publish itself.
 func (m *mallory) deputy() {
 	for _, reply := range []string{
-		m.subjects.By("worker-1").Update(0, "p"), m.subjects.By("worker-1").Hello(), m.subjects.Beat(),
+		m.subjects.WithSender("worker-1").Update(0, "p"), m.subjects.WithSender("worker-1").Hello(), m.subjects.Beat(),
 		m.subjects.Worker("worker-1", "p"),
 	} {
 		m.ask(m.subjects.Fetch(), reply, protocol.Encode(protocol.Want{}))

@@ -96,7 +96,7 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 	}
 	if c, err := report.Compare(runs, nil); err == nil {
 		for _, r := range c.Runs {
-			if trouble := r.Trouble(); trouble != "" {
+			if trouble := r.DescribeFailure(); trouble != "" {
 				warn("%s", trouble)
 			}
 		}
@@ -118,7 +118,7 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 }
 
 // formatSizeRange formats a range of sizes, or a single size if both ends print the same.
-func formatSizeRange(s measure.Sizes) string {
+func formatSizeRange(s measure.SizeRange) string {
 	if least, most := words.Bytes(uint64(s.Least)), words.Bytes(uint64(s.Most)); least != most {
 		return least + " to " + most
 	}

@@ -16,7 +16,7 @@ func init() { programs["faulty"] = playChecked }
 // playChecked is a trainer with the fault that its first argument names.
 func playChecked() {
 	fault, rounds := os.Args[1], 0
-	p := faketrainer.Player{Dim: 3}
+	p := faketrainer.Trainer{Dim: 3}
 	p.Describe = faketrainer.Message{"tensors": []any{
 		faketrainer.Message{"name": "weight", "shape": []int{2}, "role": "param", "at": 0},
 		faketrainer.Message{"name": "bias", "shape": []int{1}, "role": "param", "at": 2},
@@ -39,7 +39,7 @@ func playChecked() {
 			state = fmt.Append(nil, rounds)
 		case "late":
 			if m["version"].(float64) >= 3 {
-				p.Say(faketrainer.Message{"op": "failed", "slot": -1, "error": "head.bias has changed"})
+				p.Send(faketrainer.Message{"op": "failed", "slot": -1, "error": "head.bias has changed"})
 			}
 		case "warns":
 			return faketrainer.Message{"warning": fmt.Sprint("weight is rounded in round ", rounds)}, state
@@ -51,5 +51,5 @@ func playChecked() {
 	if fault == "hides" {
 		p.Evaluate = func([]float32) faketrainer.Message { return faketrainer.Message{"loss": rounds} }
 	}
-	p.Play()
+	p.Serve()
 }

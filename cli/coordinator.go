@@ -98,9 +98,9 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 		return fmt.Errorf("%s: http: %w%s", c.ID, err, portInUseHint(err, "http"))
 	}
 	if folder != nil {
-		node.HTTP, node.Keys = tls.NewListener(node.HTTP, folder.Web()), folder
+		node.HTTP, node.Keys = tls.NewListener(node.HTTP, folder.HTTPServerTLS()), folder
 	}
-	peers, err := quorum.ListenPeers(net.JoinHostPort(at.Bind(), strconv.Itoa(at.Raft)), folder.Peer(), log)
+	peers, err := quorum.ListenTCP(net.JoinHostPort(at.Bind(), strconv.Itoa(at.Raft)), folder.PeerTLS(), log)
 	if err != nil {
 		return fmt.Errorf("%s: raft: %w%s", c.ID, err, portInUseHint(err, "raft"))
 	}
@@ -113,10 +113,10 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 			return fmt.Errorf("%w%s", err, portInUseHint(err, "nats, routes"))
 		}
 		defer dial.Server.Close()
-		node.Bar = dial.Server.Bar
+		node.Bar = dial.Server.Ban
 	}
 	if folder != nil {
-		go folder.Users.Follow(ctx, func(err error) { reloadUsers(err, dial.Server, log) })
+		go folder.Users.Watch(ctx, func(err error) { reloadUsers(err, dial.Server, log) })
 	}
 	if node.Conn, err = transport.Dial(ctx, dial); err != nil {
 		return ignoreCanceled(err)
@@ -131,7 +131,7 @@ func (c *coordinatorCmd) runNode(ctx context.Context, node coordinator.Config, c
 // file.
 func reloadUsers(err error, server *transport.Server, log *zap.Logger) {
 	if err == nil && server != nil {
-		err = server.Admit()
+		err = server.ReloadUsers()
 	}
 	if err != nil {
 		log.Warn("cannot apply the new users.json", zap.Error(err))

@@ -63,7 +63,7 @@ func (d fileDigests) save(dir string, cfg config.Config) error {
 	if len(own) == 0 {
 		return nil
 	}
-	text, err := json.Indent(own)
+	text, err := json.MarshalIndent(own)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (c *fetchCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if !f.State.Over() || f.Began == 0 {
+	if !f.State.IsFinished() || f.Began == 0 {
 		return console.Usagef("%s: there is nothing to fetch", f.statusLine())
 	}
 	folder, err := createRunFolder(c.Out, runsFolder, filepath.Base(f.Name))
@@ -57,8 +57,8 @@ func (c *fetchCmd) Run(ctx context.Context, term console.Terminal) error {
 func (f *serviceRun) download(ctx context.Context, dir string) error {
 	part := filepath.Join(dir, ".part")
 	defer os.RemoveAll(part) //nolint:errcheck // the wanted files have been moved out
-	get := func(path string, take bundle.Take) error {
-		err := f.link.Any(ctx, func(server service.Member, _ int) error {
+	get := func(path string, take bundle.UnpackMode) error {
+		err := f.link.TryServers(ctx, func(server service.Member, _ int) error {
 			body, err := f.link.Send(ctx, server, http.MethodGet, path, nil)
 			if err != nil {
 				return err
@@ -71,20 +71,20 @@ func (f *serviceRun) download(ctx context.Context, dir string) error {
 		})
 		came, _ := os.ReadDir(part) //nolint:errcheck // if this fails, err has the cause
 		for _, e := range came {
-			if err == nil && e.Name() != bundle.OrderFile {
+			if err == nil && e.Name() != bundle.LaunchOptionsFile {
 				err = os.Rename(filepath.Join(part, e.Name()), filepath.Join(dir, e.Name()))
 			}
 		}
 		return err
 	}
-	err := get(f.apiPath("/record?whole"), bundle.Record)
-	if member.Refused(err, http.StatusNotFound) {
-		err = get(f.apiPath("/record"), bundle.Record)
+	err := get(f.apiPath("/record?whole"), bundle.UnpackRecord)
+	if member.HasStatus(err, http.StatusNotFound) {
+		err = get(f.apiPath("/record"), bundle.UnpackRecord)
 	}
-	if err != nil || f.link.Card().Service == service.Local {
+	if err != nil || f.link.Membership().Service == service.LocalName {
 		return err
 	}
-	if err := get("/bundles/"+f.Bundle, bundle.Program); err != nil {
+	if err := get("/bundles/"+f.Bundle, bundle.UnpackProgram); err != nil {
 		return err
 	}
 	if _, err := newLogMirror(f, dir).update(ctx); err != nil {

@@ -52,19 +52,19 @@ func (c *joinCmd) Run(ctx context.Context, term console.Terminal) error {
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
 	a := agent.Config{Dir: dir, Log: c.newLogger(term.Err, false)}
 	if c.Invitation.Name != "" {
-		a.Link, err = member.Join(ctx, dir, c.Invitation, service.Member{Role: service.Site})
-	} else if a.Link, err = member.Open(dir); errors.Is(err, member.ErrNone) {
+		a.Link, err = member.Join(ctx, dir, c.Invitation, service.Member{Role: service.RoleSite})
+	} else if a.Link, err = member.Open(dir); errors.Is(err, member.ErrNotMember) {
 		return console.Usagef("this machine has not joined a service yet: pass the invitation that weir invite NAME prints on a server")
 	}
 	if err != nil {
 		return refusalAsUsageError(err)
 	}
-	if first, err := agent.WriteSite(dir); err != nil {
+	if first, err := agent.WriteDefaultSite(dir); err != nil {
 		return err
 	} else if first {
 		fmt.Fprintf(term.Err, "weir: wrote %s: nothing runs here until you approve it with weir allow\n", filepath.Join(dir, agent.SiteFile))
 	}
-	card := a.Link.Card()
+	card := a.Link.Membership()
 	a.Ready = func() { fmt.Fprintf(term.Err, "weir: %s is connected to %s\n", card.Me.Name, card.Service) }
 	return agent.Run(ctx, a)
 }
@@ -91,18 +91,18 @@ func (c *allowCmd) Run(term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if _, err := member.ReadCard(dir); err != nil {
+	if _, err := member.ReadMembership(dir); err != nil {
 		return console.Usagef("this user has not joined a service as a site (check WEIR_SERVICE): %s: %v", dir, err)
 	}
 	if c.ID != "" {
-		file, err := agent.Allow(dir, c.ID)
+		file, err := agent.ApproveReview(dir, c.ID)
 		if err != nil {
 			return console.Usagef("%v", err)
 		}
 		_, err = fmt.Fprintf(term.Out, "allowed; to revoke the approval, remove %s\n", file)
 		return err
 	}
-	all, err := agent.Pending(dir)
+	all, err := agent.PendingReviews(dir)
 	if err == nil && len(all) == 0 {
 		_, err = fmt.Fprintln(term.Out, "no run is waiting for review")
 	}
@@ -121,7 +121,7 @@ func formatReview(dir string, r *agent.Review) [][]string {
 		for _, word := range r.Code.Command {
 			command = append(command, shellQuote(word))
 		}
-		rows = append(rows, []string{"command", strings.Join(command, " ")}, []string{"files in", r.Files(dir)})
+		rows = append(rows, []string{"command", strings.Join(command, " ")}, []string{"files in", r.FilesFolder(dir)})
 	}
 	for _, f := range r.Code.Files {
 		rows = append(rows, []string{"", f.Name + ", " + words.Bytes(uint64(f.Size))})

@@ -134,7 +134,7 @@ func withAuthorityHint(dir string, err error) error {
 }
 
 // printCreated lists the created key folders, and where to copy each.
-func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.Made) error {
+func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.FolderChange) error {
 	if c.JSON {
 		return console.PrintJSON(term.Out, map[string]any{"authority": filepath.Join(c.Out, "authority"), "folders": made})
 	}
@@ -171,7 +171,7 @@ func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.Made) 
 }
 
 // printExample prints the commands that copy the keys of one node.
-func (c keysClusterFlags) printExample(out io.Writer, made []keys.Made) {
+func (c keysClusterFlags) printExample(out io.Writer, made []keys.FolderChange) {
 	for _, m := range made {
 		if m.Role == keys.Node && !m.Changed && !m.Removed {
 			fmt.Fprintf(out, "\nCopy each folder as in this example, and pass it to its process with --keys:\n"+

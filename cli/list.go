@@ -106,14 +106,14 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) er
 	if err != nil {
 		return err
 	}
-	var runs []service.Shown
-	if err := l.Ask(ctx, "/runs", nil, &runs); err != nil {
+	var runs []service.RunStatus
+	if err := l.Call(ctx, "/runs", nil, &runs); err != nil {
 		return refusalAsUsageError(err)
 	}
 	if c.JSON {
 		return console.PrintJSON(term.Out, runs)
 	}
-	first := slices.IndexFunc(runs, func(r service.Shown) bool { return !r.State.Over() })
+	first := slices.IndexFunc(runs, func(r service.RunStatus) bool { return !r.State.IsFinished() })
 	if first < 0 {
 		first = len(runs)
 	}
@@ -126,7 +126,7 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) er
 			f.stateDetail(),
 		})
 	}
-	if l.Card().Service == service.Local { // the local queue has one user, so drop the column BY
+	if l.Membership().Service == service.LocalName { // the local queue has one user, so drop the column BY
 		for i, row := range rows {
 			rows[i] = slices.Delete(row, 2, 3)
 		}
@@ -148,7 +148,7 @@ func readRunListing(dir string) (runListing, error) {
 	if err != nil || ended && s.StoppedBy != "interrupt" {
 		return r, err
 	}
-	if free, err := dirlock.Free(dir); err != nil {
+	if free, err := dirlock.IsUnlocked(dir); err != nil {
 		return r, err
 	} else if !free {
 		r.Next = "still going on"

@@ -62,7 +62,7 @@ func (c eventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 			cause = err
 		}
 	}
-	if entry.LoggerName == worker.TrainerLog {
+	if entry.LoggerName == worker.TrainerLogName {
 		e := supervise.Event{Kind: supervise.TrainerError, Message: entry.Message}
 		if cause != nil {
 			e.Error = cause.Error()

@@ -17,7 +17,7 @@ import (
 func TestLogEntriesBecomeEvents(t *testing.T) {
 	var got []supervise.Event
 	log := zap.New(eventCore{zap.WarnLevel, func(e supervise.Event) { got = append(got, e) }}).With(zap.String("worker", "worker-1"))
-	trainer := log.Named(worker.TrainerLog)
+	trainer := log.Named(worker.TrainerLogName)
 	trainer.Info("ready")
 	trainer.Warn("setup hangs")
 	trainer.Error("client 1 failed", zap.Error(errors.New("KeyError")))

@@ -38,7 +38,7 @@ const followInterval = 200 * time.Millisecond
 // Run prints the logs.
 func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 	works := func() (bool, error) {
-		free, err := dirlock.Free(c.Dir)
+		free, err := dirlock.IsUnlocked(c.Dir)
 		return !free, err
 	}
 	if isServiceAddress(c.Dir) {
@@ -46,7 +46,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err != nil {
 			return err
 		}
-		if f.Began == 0 && (!c.Follow || f.State.Over()) {
+		if f.Began == 0 && (!c.Follow || f.State.IsFinished()) {
 			return console.Usagef("%s", f.statusLine())
 		}
 		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {

@@ -31,10 +31,10 @@ const logFetchTimeout = 10 * time.Second
 
 // update copies the new lines from all servers, and reports whether the run is still unfinished.
 func (m *logMirror) update(ctx context.Context) (bool, error) {
-	if err := errors.Join(m.run.refresh(ctx), os.MkdirAll(filepath.Join(m.dir, keeper.Logs), 0o700)); err != nil {
+	if err := errors.Join(m.run.refresh(ctx), os.MkdirAll(filepath.Join(m.dir, keeper.LogsFolder), 0o700)); err != nil {
 		return false, err
 	}
-	servers := m.run.link.Card().Servers
+	servers := m.run.link.Membership().Servers
 	faults := make([]error, len(servers))
 	var all sync.WaitGroup
 	for i, server := range servers {
@@ -47,7 +47,7 @@ func (m *logMirror) update(ctx context.Context) (bool, error) {
 	all.Wait()
 	for _, fault := range faults {
 		if fault == nil {
-			return !m.run.State.Over(), nil
+			return !m.run.State.IsFinished(), nil
 		}
 	}
 	return false, refusalAsUsageError(faults[0])
@@ -57,14 +57,14 @@ func (m *logMirror) copyFromServer(ctx context.Context, server service.Member, o
 	for more := true; more; {
 		var news map[string][]byte
 		within, cancel := context.WithTimeout(ctx, logFetchTimeout)
-		err := m.run.link.AskAt(within, server, m.run.apiPath("/logs"), offsets, &news)
+		err := m.run.link.CallServer(within, server, m.run.apiPath("/logs"), offsets, &news)
 		cancel()
 		if err != nil {
 			return err
 		}
 		size := 0
 		for name, text := range news {
-			f, err := os.OpenFile(filepath.Join(m.dir, keeper.Logs, filepath.Base(name)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+			f, err := os.OpenFile(filepath.Join(m.dir, keeper.LogsFolder, filepath.Base(name)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 			if err == nil {
 				_, err = f.Write(text)
 				err = errors.Join(err, f.Close())
@@ -74,7 +74,7 @@ func (m *logMirror) copyFromServer(ctx context.Context, server service.Member, o
 			}
 			offsets[name], size = offsets[name]+int64(len(text)), size+len(text)
 		}
-		more = size >= service.LogsAtOnce
+		more = size >= service.MaxLogResponseBytes
 	}
 	return nil
 }

@@ -191,10 +191,10 @@ func reportError(err error, term console.Terminal) int {
 func isPermanentError(err error) bool {
 	var folder *quorum.FolderError
 	var refused *worker.RefusedError
-	var unopened *worker.OpenError
+	var unopened *worker.TrainerStartError
 	return errors.As(err, &folder) || errors.As(err, &refused) || errors.As(err, &unopened) ||
 		errors.Is(err, worker.ErrState) || errors.Is(err, member.ErrRevoked) ||
-		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrKeys)
+		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrUnexpectedKeys)
 }
 
 // versionString describes the binary: its build, Go version and platform.

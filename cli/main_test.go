@@ -130,9 +130,9 @@ func TestStatusOfUnfitProcesses(t *testing.T) {
 	for want, errs := range map[int][]error{
 		exitUsage: {
 			&worker.RefusedError{}, fmt.Errorf("client 3: %w", worker.ErrState),
-			errors.Join(errors.New("x"), &quorum.FolderError{Err: quorum.ErrRemoved}), transport.ErrNoKeys, transport.ErrKeys,
+			errors.Join(errors.New("x"), &quorum.FolderError{Err: quorum.ErrRemoved}), transport.ErrNoKeys, transport.ErrUnexpectedKeys,
 		},
-		exitFailure: {errors.New("disk full"), dirlock.ErrTaken},
+		exitFailure: {errors.New("disk full"), dirlock.ErrLocked},
 	} {
 		for _, err := range errs {
 			if got := reportError(err, console.Terminal{Err: io.Discard}); got != want {

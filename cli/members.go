@@ -33,24 +33,27 @@ Examples:
 
 // Run prints an invitation.
 func (c *inviteCmd) Run(ctx context.Context, term console.Terminal) error {
-	l, err := connectToService(service.Local)
+	l, err := connectToService(service.LocalName)
 	if errors.Is(err, errNoService) {
 		return console.Usagef("no server is running on this machine: run weir invite on a server, or start one with weir serve --host NAME")
 	} else if err != nil {
 		return err
 	}
-	i := member.NewInvitation(c.Name, l.Card().Me)
-	if err := l.Ask(ctx, "/invitations", service.Invitation{Name: c.Name, Role: c.Role, Secret: member.Hash(i.Secret)}, nil); err != nil {
+	i := member.NewInvitation(c.Name, l.Membership().Me)
+	hashed := service.Invitation{Name: c.Name, Role: c.Role, Secret: member.HashSecret(i.Secret)}
+	if err := l.Call(ctx, "/invitations", hashed, nil); err != nil {
 		return refusalAsUsageError(err)
 	}
-	command := map[service.Role]string{service.Site: "join", service.Submitter: "login", service.Server: "serve --host HOST --join"}
+	command := map[service.Role]string{
+		service.RoleSite: "join", service.RoleSubmitter: "login", service.RoleServer: "serve --host HOST --join",
+	}
 	_, err = fmt.Fprintf(term.Out, "weir %s '%s'\n", command[c.Role], i)
 	return err
 }
 
 // refusalAsUsageError turns a server's refusal into a usage error. Other errors pass through.
 func refusalAsUsageError(err error) error {
-	if r := (*member.Refusal)(nil); errors.As(err, &r) {
+	if r := (*member.StatusError)(nil); errors.As(err, &r) {
 		lines := strings.Split(r.Text, "\n")
 		for i := range lines {
 			lines[i] = sanitize(lines[i])
@@ -83,14 +86,14 @@ func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	if c.Revoke != "" {
-		if err := l.Await(ctx, "/members/"+url.PathEscape(c.Revoke)+"/revoke", true, nil); err != nil {
+		if err := l.CallLongRunning(ctx, "/members/"+url.PathEscape(c.Revoke)+"/revoke", true, nil); err != nil {
 			return refusalAsUsageError(err)
 		}
-		_, err := fmt.Fprintf(term.Out, "%s is no longer a member of %s\n", c.Revoke, l.Card().Service)
+		_, err := fmt.Fprintf(term.Out, "%s is no longer a member of %s\n", c.Revoke, l.Membership().Service)
 		return err
 	}
-	var all []service.Present
-	if err := l.Ask(ctx, "/members", nil, &all); err != nil {
+	var all []service.MemberStatus
+	if err := l.Call(ctx, "/members", nil, &all); err != nil {
 		return refusalAsUsageError(err)
 	}
 	if c.JSON {
@@ -104,7 +107,7 @@ func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		if m.Host != "" {
 			more = member.URL(m.Member)
-		} else if m.Role == service.Site && m.Works {
+		} else if m.Role == service.RoleSite && m.Works {
 			more = map[bool]string{true: "own data", false: "shared data"}[m.Own]
 		}
 		rows = append(rows, []string{m.Name, string(m.Role), m.Says, build, m.Key, more})
@@ -131,16 +134,16 @@ func (c *loginCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	v, err := c.Invitation.Greet(ctx)
+	v, err := c.Invitation.FetchServers(ctx)
 	if err != nil {
 		return err
 	}
 	umask(0o077)
-	l, err := member.Join(ctx, filepath.Join(dir, loginsFolder, v.Name), c.Invitation, service.Member{Role: service.Submitter})
+	l, err := member.Join(ctx, filepath.Join(dir, loginsFolder, v.Name), c.Invitation, service.Member{Role: service.RoleSubmitter})
 	if err != nil {
 		return refusalAsUsageError(err)
 	}
-	me := l.Card().Me
+	me := l.Membership().Me
 	_, err = fmt.Fprintf(term.Out, "logged in as %s to %s; sites know you as %s:%s; weir submit CONFIG adds a run\n",
 		me.Name, v.Name, me.Name, me.Key)
 	return err

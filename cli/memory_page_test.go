@@ -40,7 +40,7 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := fmt.Sprint(coordinator.Memory(run, c.parameters) / 1e6)
+		want := fmt.Sprint(coordinator.MaxMemoryBytes(run, c.parameters) / 1e6)
 		if m := regexp.MustCompile(c.pattern).FindStringSubmatch(string(page)); m == nil || strings.ReplaceAll(m[1], ",", "") != want {
 			t.Errorf("%s has %q for %s, and the bound is %s MB", c.page, m, c.pattern, want)
 		}

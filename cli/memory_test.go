@@ -69,7 +69,7 @@ func measureProcesses(t *testing.T, dim int, sections string) {
 	for range 6 { // one by one, since large ones take long
 		m.commits(1)
 	}
-	for name, most := range map[string]int64{"node-1": coordinator.Memory(run, dim), "worker-1": workerMemory(run, dim)} {
+	for name, most := range map[string]int64{"node-1": coordinator.MaxMemoryBytes(run, dim), "worker-1": workerMemory(run, dim)} {
 		took := int64(bench.ProcessMemory(m.all[name].Process.Pid, "VmHWM:"))
 		t.Logf("%s took %d MB of %d", name, took/1e6, most/1e6)
 		if took > most {

@@ -161,7 +161,7 @@ func (c *operatorFlags) sendControl(ctx context.Context, term console.Terminal, 
 	order.Name = cfg.Name
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
-	if err := transport.Order(ctx, cluster, folder, order); err != nil {
+	if err := transport.SendControl(ctx, cluster, folder, order); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(term.Out, success)

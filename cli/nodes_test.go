@@ -175,11 +175,11 @@ func (m *machines) await(what string, so func() bool) {
 	m.t.Fatalf("waited in vain for %s", what)
 }
 
-func (m *machines) asker(n config.Node) *web.Asker {
+func (m *machines) asker(n config.Node) *web.StatusClient {
 	if m.keys != nil {
-		return web.NewAsker([]string{"https://" + n.HTTPAddr()}, m.keys.Token, m.keys.Client())
+		return web.NewStatusClient([]string{"https://" + n.HTTPAddr()}, m.keys.Token, m.keys.ClientTLS())
 	}
-	return web.NewAsker([]string{"http://" + n.HTTPAddr()}, "", nil)
+	return web.NewStatusClient([]string{"http://" + n.HTTPAddr()}, "", nil)
 }
 
 // status is what the newest of the nodes says.

@@ -127,7 +127,7 @@ func (c *predictCmd) whatIfCandidates(all []measure.Candidate) ([]measure.Candid
 	if n := len(clients.Machines.Clients); clients.Count != n {
 		return nil, console.Usagef("clients.count %d: must be %d with --what-if, as in %s", clients.Count, n, c.Machines)
 	}
-	return measure.WhatIf(all[0]), nil
+	return measure.WhatIfCandidates(all[0]), nil
 }
 
 // parseTarget parses --target, and returns nil if it is empty.
@@ -171,9 +171,10 @@ func printPredictions(term console.Terminal, f *report.Forecast) error {
 	for _, p := range f.Predictions {
 		size := func(v float64) string { return words.Bytes(uint64(v)) }
 		row := []string{
-			p.Name, p.Seconds.Text(console.FormatSeconds), p.BytesUp.Text(size),
-			p.Bias.Text(console.FormatNumber), p.Staleness.Text(console.FormatNumber),
-			p.Updates.Text(console.FormatNumber), p.Versions.Text(console.FormatNumber), p.Final.Text(console.FormatNumber),
+			p.Name, p.Seconds.FormatWith(console.FormatSeconds), p.BytesUp.FormatWith(size),
+			p.Bias.FormatWith(console.FormatNumber), p.Staleness.FormatWith(console.FormatNumber),
+			p.Updates.FormatWith(console.FormatNumber), p.Versions.FormatWith(console.FormatNumber),
+			p.Final.FormatWith(console.FormatNumber),
 		}
 		if p.Efficient {
 			row[0] += " *"
@@ -184,7 +185,7 @@ func printPredictions(term console.Terminal, f *report.Forecast) error {
 		return err
 	}
 	last := "* " + f.Summary()
-	switch few, none := f.Few(), len(f.Front()) == 0; {
+	switch few, none := f.EvaluationWarning(), len(f.ParetoFront()) == 0; {
 	case few != "" && none:
 		last = few
 	case few != "":
@@ -202,9 +203,9 @@ func printWhatIf(term console.Terminal, f *report.Forecast) error {
 	for _, p := range f.Predictions {
 		saved := ""
 		if p.Saved != nil {
-			saved = p.Saved.Text(console.FormatSeconds)
+			saved = p.Saved.FormatWith(console.FormatSeconds)
 		}
-		rows = append(rows, []string{p.Name, p.Seconds.Text(console.FormatSeconds), saved})
+		rows = append(rows, []string{p.Name, p.Seconds.FormatWith(console.FormatSeconds), saved})
 	}
 	if err := printRows(term, rows); err != nil {
 		return err

@@ -198,7 +198,7 @@ func formatClusterProgress(s web.Status) string {
 	case s.Leader == "":
 		return "electing a leader"
 	case s.Waiting > 0 && len(s.Awaits) > 0:
-		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, words.Some(s.Awaits))
+		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, words.ShortList(s.Awaits))
 	case s.Waiting > 0:
 		var absent []uint32
 		for _, c := range s.Clients {
@@ -241,5 +241,5 @@ func formatAwaited(who []string) string {
 	if len(who) == 0 {
 		return ""
 	}
-	return "waits for " + words.Some(who) + "  "
+	return "waits for " + words.ShortList(who) + "  "
 }

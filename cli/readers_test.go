@@ -191,7 +191,7 @@ func laughs(out io.Writer) {
 func TestReadersRefuseExcess(t *testing.T) {
 	binary, dir := weir(t)
 	for _, r := range readers {
-		if r.open == "" || !suite.Runs(t, r.name == "config") {
+		if r.open == "" || !suite.ShouldRun(t, r.name == "config") {
 			continue
 		}
 		for name, write := range excess {

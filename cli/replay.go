@@ -105,9 +105,9 @@ func compareWithSummary(r replay.Result, dir string) error {
 		return nil //nolint:nilerr // an unfinished run has no summary
 	}
 	if r.Versions < run.Summary.Versions {
-		return fmt.Errorf("%w: it ends with version %d, the run with version %d: was it recorded to its end?", replay.ErrContradiction,
+		return fmt.Errorf("%w: it ends with version %d, the run with version %d: was it recorded to its end?", replay.ErrInconsistentLog,
 			r.Versions, run.Summary.Versions)
 	}
 	return fmt.Errorf("%w: the replay produces model %.12s, but the run ended with %.12s",
-		replay.ErrContradiction, r.Digest, run.Summary.ModelDigest)
+		replay.ErrInconsistentLog, r.Digest, run.Summary.ModelDigest)
 }

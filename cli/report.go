@@ -56,13 +56,13 @@ func (c *reportCmd) Run(term console.Terminal) error {
 		return err
 	}
 	if c.CSV {
-		rows, err := comparison.Sheet()
+		rows, err := comparison.SpreadsheetRows()
 		if err != nil {
 			return err
 		}
 		return csv.NewWriter(term.Out).WriteAll(rows)
 	}
-	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.Trouble() == "" || r.Unsettled != "") {
+	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.DescribeFailure() == "" || r.Unsettled != "") {
 		if j, err := loadFinishedRun(one); err == nil { // this fails for a config that an earlier build wrote
 			return j.printSummary(term, one, false, false)
 		}
@@ -90,7 +90,7 @@ func (c *reportCmd) writeComparison(target *report.Target) (found report.Compari
 	if err := checkFoldersExist(c.Dirs); err != nil {
 		return found, nil, err
 	}
-	runs, err := report.Read(c.Dirs)
+	runs, err := report.ReadRuns(c.Dirs)
 	if err != nil {
 		return found, nil, err
 	}
@@ -147,11 +147,11 @@ func printComparison(out io.Writer, c report.Comparison) error {
 	if len(c.Pools) > 1 && !slices.ContainsFunc(rows[1:], differs) {
 		fmt.Fprintln(out, "the runs do not differ in any other figure")
 	}
-	for _, caution := range c.Cautions() {
+	for _, caution := range c.Caveats() {
 		fmt.Fprintln(out, caution)
 	}
 	for _, r := range c.Runs {
-		if trouble := r.Trouble(); trouble != "" {
+		if trouble := r.DescribeFailure(); trouble != "" {
 			fmt.Fprintln(out, trouble)
 		}
 	}

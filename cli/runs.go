@@ -70,8 +70,8 @@ func shellQuote(word string) string {
 // NAME-2, ... in parent. Runs that start at the same time get different folders.
 func createRunFolder(out, parent, name string) (*dirlock.Folder, error) {
 	if out != "" {
-		folder, err := dirlock.Take(out)
-		if errors.Is(err, dirlock.ErrTaken) || errors.Is(err, syscall.ENOTDIR) {
+		folder, err := dirlock.Lock(out)
+		if errors.Is(err, dirlock.ErrLocked) || errors.Is(err, syscall.ENOTDIR) {
 			return nil, console.Usagef("--out %v: choose another", err)
 		}
 		return folder, err
@@ -89,8 +89,8 @@ func createRunFolder(out, parent, name string) (*dirlock.Folder, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		folder, err := dirlock.Take(dir)
-		if !errors.Is(err, dirlock.ErrTaken) { // a run with --out of the same name may have locked it first
+		folder, err := dirlock.Lock(dir)
+		if !errors.Is(err, dirlock.ErrLocked) { // a run with --out of the same name may have locked it first
 			return folder, err
 		}
 	}
@@ -101,8 +101,8 @@ const runsFolder = "runs"
 // lockFolderForResume locks the folder of a run that is to be resumed with the given overrides. It
 // rejects a run that has finished, is still running, or whose input files have changed.
 func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock.Folder, error) {
-	folder, err := dirlock.Take(dir)
-	if errors.Is(err, dirlock.ErrTaken) {
+	folder, err := dirlock.Lock(dir)
+	if errors.Is(err, dirlock.ErrLocked) {
 		return nil, console.Usagef("--resume %s: the run is still going on: another process has locked its folder", dir)
 	}
 	if err != nil {
@@ -245,8 +245,8 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if s.WindowSeconds > 0 {
 		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", console.FormatSeconds(s.WindowSeconds))
 	}
-	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].Waited() != "" {
-		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].Waited())
+	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
+		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
 	}
 	shows := "loss and accuracy against time and bytes, staleness, who took part, and who computed when"
 	if _, isGame := j.cfg.Problem.Config.(waterfill.Config); isGame {
@@ -257,7 +257,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
 	}
 	fmt.Fprintf(out, "%s shows %s\n", filepath.Join(j.dir, "report.html"), shows)
-	fact, next := report.Unrest(l)
+	fact, next := report.DescribeNonConvergence(l)
 	if fact != "" {
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}

@@ -26,10 +26,10 @@ func (m *team) firstVersion(args ...string) time.Duration {
 		var status struct {
 			Version uint64 `json:"version"`
 		}
-		var r service.Shown
-		if l.AskAt(m.t.Context(), l.Card().Servers[0], "/runs/"+number+"/live/status.json", nil, &status) != nil {
+		var r service.RunStatus
+		if l.CallServer(m.t.Context(), l.Membership().Servers[0], "/runs/"+number+"/live/status.json", nil, &status) != nil {
 			time.Sleep(15 * time.Millisecond)
-			return l.Ask(m.t.Context(), "/runs/"+number, nil, &r) == nil && r.State.Over()
+			return l.Call(m.t.Context(), "/runs/"+number, nil, &r) == nil && r.State.IsFinished()
 		}
 		return status.Version > 0
 	})

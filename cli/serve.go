@@ -59,8 +59,8 @@ const (
 
 // Run serves until ctx is cancelled.
 func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
-	if c.Runs < 0 || c.Runs > service.Slots {
-		return console.Usagef("--runs %d: must be at least 1, and at most %d", c.Runs, service.Slots)
+	if c.Runs < 0 || c.Runs > service.MaxActiveRuns {
+		return console.Usagef("--runs %d: must be at least 1, and at most %d", c.Runs, service.MaxActiveRuns)
 	}
 	dir, err := serviceFolder()
 	if err != nil {
@@ -75,10 +75,10 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if s.Link, s.HTTP, err = c.setUpServer(ctx, dir); err != nil {
 		return err
 	}
-	card := s.Link.Card()
+	card := s.Link.Membership()
 	next := fmt.Sprintf("%s serves %s at %s; add sites, people and servers with weir invite NAME",
 		card.Me.Name, card.Service, member.URL(card.Me))
-	if s.Runs = cmp.Or(c.Runs, defaultConcurrentRuns); card.Service == service.Local {
+	if s.Runs = cmp.Or(c.Runs, defaultConcurrentRuns); card.Service == service.LocalName {
 		s.Runs = cmp.Or(c.Runs, min(max(1, runtime.GOMAXPROCS(0)/4), 4))
 		next = words.Count(s.Runs, "run") + " at a time; weir submit CONFIG adds one, and weir runs local: lists them"
 	}
@@ -94,8 +94,8 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 // process that is exiting, or a command that probes the lock, may hold it briefly.
 func lockServiceFolder(dir, lockedFormat string) (*dirlock.Folder, error) {
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		folder, err := dirlock.Take(dir)
-		if !errors.Is(err, dirlock.ErrTaken) {
+		folder, err := dirlock.Lock(dir)
+		if !errors.Is(err, dirlock.ErrLocked) {
 			restrictToOwner(dir)
 			return folder, err
 		}
@@ -107,23 +107,23 @@ func lockServiceFolder(dir, lockedFormat string) (*dirlock.Folder, error) {
 
 // setUpServer opens the server's port, and initialises dir as a server's folder unless it is one.
 func (c *serveCmd) setUpServer(ctx context.Context, dir string) (link *member.Link, l net.Listener, err error) {
-	was, err := member.ReadCard(dir)
-	if err != nil && !errors.Is(err, member.ErrNone) {
+	was, err := member.ReadMembership(dir)
+	if err != nil && !errors.Is(err, member.ErrNotMember) {
 		return nil, nil, err
 	}
 	me, name, err := c.resolveIdentity(&was, dir)
 	if err != nil {
 		return nil, nil, err
 	}
-	if l, err = net.Listen("tcp", net.JoinHostPort(member.NodeOf(me, 0).Bind(), strconv.Itoa(me.Port))); err != nil {
+	if l, err = net.Listen("tcp", net.JoinHostPort(member.NodeInSlot(me, 0).Bind(), strconv.Itoa(me.Port))); err != nil {
 		return nil, nil, fmt.Errorf("%w (--host %s:PORT sets another port)", err, me.Host)
 	}
 	me.Port = l.Addr().(*net.TCPAddr).Port
 	switch {
 	case c.Join.Name != "":
 		link, err = member.Join(ctx, dir, c.Join, me)
-	case was.ID == "" || name == service.Local:
-		link, err = member.Found(dir, name, cmp.Or(was.ID, rand.Text()), me)
+	case was.ID == "" || name == service.LocalName:
+		link, err = member.CreateFirstServer(dir, name, cmp.Or(was.ID, rand.Text()), me)
 	default:
 		link, err = member.Open(dir)
 	}
@@ -135,13 +135,14 @@ func (c *serveCmd) setUpServer(ctx context.Context, dir string) (link *member.Li
 
 // resolveIdentity merges the flags with the stored membership, and returns the description of this
 // server and the name of its service.
-func (c *serveCmd) resolveIdentity(stored *member.Card, dir string) (me service.Member, name string, err error) {
+func (c *serveCmd) resolveIdentity(stored *member.Membership, dir string) (me service.Member, name string, err error) {
 	me, name = stored.Me, cmp.Or(c.Name, stored.Service, defaultServiceName)
-	if c.Host == "" && (stored.ID == "" || stored.Service == service.Local) {
+	if c.Host == "" && (stored.ID == "" || stored.Service == service.LocalName) {
 		if c.Name != "" || c.Ports != 0 || c.Join.Name != "" {
 			return me, "", console.Usagef("--name, --ports and --join need --host: the name or address at which others reach this machine")
 		}
-		return service.Member{Name: "you", Role: service.Server, Host: "127.0.0.1"}, service.Local, nil // port 0 selects any free port
+		// port 0 selects any free port
+		return service.Member{Name: "you", Role: service.RoleServer, Host: "127.0.0.1"}, service.LocalName, nil
 	}
 	if c.Host != "" {
 		me.Host, me.Port = strings.Trim(c.Host, "[]"), defaultServicePort
@@ -150,20 +151,20 @@ func (c *serveCmd) resolveIdentity(stored *member.Card, dir string) (me service.
 			me.Port, _ = strconv.Atoi(port) //nolint:errcheck // an invalid port becomes 0, which is rejected below
 		}
 	}
-	me.Name, me.Role = cmp.Or(me.Name, defaultServerName(me.Host)), service.Server
+	me.Name, me.Role = cmp.Or(me.Name, defaultServerName(me.Host)), service.RoleServer
 	me.Ports = cmp.Or(c.Ports, me.Ports, defaultFirstPeerPort)
 	moved := me.Host != stored.Me.Host || me.Port != stored.Me.Port || me.Ports != stored.Me.Ports || name != stored.Service
 	switch {
-	case stored.Service == service.Local:
+	case stored.Service == service.LocalName:
 		return me, "", console.Usagef("%s has the queue of this machine: for a team's service, set WEIR_SERVICE to another folder", dir)
-	case stored.ID != "" && moved && (c.Join.Name == "" || stored.Invitation == member.Hash(c.Join.Secret)):
+	case stored.ID != "" && moved && (c.Join.Name == "" || stored.Invitation == member.HashSecret(c.Join.Secret)):
 		return me, "", console.Usagef("%s belongs to server %s of %s, with --host %s:%d --ports %d: to move it, invite it again and add --join",
 			dir, stored.Me.Name, stored.Service, stored.Me.Host, stored.Me.Port, stored.Me.Ports)
-	case name == service.Local || service.CheckName(name) != nil:
+	case name == service.LocalName || service.CheckName(name) != nil:
 		return me, "", console.Usagef("--name %s: must be letters, digits and -, and not local", name)
-	case me.Ports < 1 || member.NodeOf(me, service.Slots).HTTP > 65535:
+	case me.Ports < 1 || member.NodeInSlot(me, service.MaxActiveRuns).HTTP > 65535:
 		return me, "", console.Usagef("--ports %d: must be the first of 100 ports, such as %d", me.Ports, defaultFirstPeerPort)
-	case me.Port < 1 || me.Port > 65535 || config.Cluster{Nodes: []config.Node{member.NodeOf(me, 0)}}.Validate() != nil:
+	case me.Port < 1 || me.Port > 65535 || config.Cluster{Nodes: []config.Node{member.NodeInSlot(me, 0)}}.Validate() != nil:
 		return me, "", console.Usagef("--host %s: must be the name or address by which others reach this machine, such as srv1.example.org:443", c.Host)
 	}
 	return me, name, nil

@@ -51,13 +51,13 @@ func TestAServiceOutlivesKills_Long(t *testing.T) {
 // kills keeps three runs in the queue, each with one of the flags, and kills processes at random.
 func (m *team) kills(name string, flags [][]string) {
 	t, random := m.t, mathrand.New(mathrand.NewPCG(uint64(setting("WEIR_SEED", 1)), 0))
-	var runs []service.Shown
-	unfinished := func() []service.Shown {
+	var runs []service.RunStatus
+	unfinished := func() []service.RunStatus {
 		runs = nil
 		m.read(&runs, "runs", name)
-		return slices.DeleteFunc(slices.Clone(runs), func(r service.Shown) bool { return r.State.Over() })
+		return slices.DeleteFunc(slices.Clone(runs), func(r service.RunStatus) bool { return r.State.IsFinished() })
 	}
-	killed, asked, submitted := map[string]int{}, map[uint64]service.State{}, 0
+	killed, asked, submitted := map[string]int{}, map[uint64]service.RunState{}, 0
 	for n := 0; n < setting("WEIR_SERVICE_KILLS", 8); {
 		for range 3 - len(unfinished()) {
 			m.submit(flags[random.IntN(len(flags))]...)
@@ -152,7 +152,7 @@ func TestTheListSurvivesItsLeaders(t *testing.T) {
 		leader := m.servers[slices.IndexFunc(m.servers, func(name string) bool { return says[name] == "leads" })]
 		at := time.Now()
 		m.kill(leader)
-		if err := l.Ask(t.Context(), "/members", nil, nil); err != nil {
+		if err := l.Call(t.Context(), "/members", nil, nil); err != nil {
 			t.Fatal(err)
 		}
 		took = append(took, time.Since(at))

@@ -92,7 +92,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 // *simulate.DivergedError or context.Canceled; with any other error the record is nil.
 func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
 	defer j.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
-	ctx, end := j.folderLock.Until(ctx)
+	ctx, end := j.folderLock.WithStopRequest(ctx)
 	defer end()
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.dir, "trainers"), opt.Warn
 	opt.Rows, opt.Sync, opt.Keep = j.rec, j.rec.Sync, j.rec.Keep

@@ -36,11 +36,11 @@ func TestStrangersOfAService(t *testing.T) {
 	endless := []string{"--set", "stop.versions=1000000000", "--set", "aggregate={kind: fedfix, window: 200ms}", "--sites"}
 	m.shows(m.submit(append(endless, "a")...), ", version ")
 	m.shows(m.submit(append(endless, "b")...), ", version ")
-	var runs []service.Shown
+	var runs []service.RunStatus
 	m.read(&runs, "runs", "team:")
-	nobody, err := member.Found(filepath.Join(m.dir, "nobody"), "team", "", service.Member{Name: "ada"})
+	nobody, err := member.CreateFirstServer(filepath.Join(m.dir, "nobody"), "team", "", service.Member{Name: "ada"})
 	if err == nil {
-		err = nobody.Learn(&service.View{Revision: 1, Servers: m.link("srv1").Card().Servers})
+		err = nobody.UpdateServers(&service.View{Revision: 1, Servers: m.link("srv1").Membership().Servers})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestStrangersOfAService(t *testing.T) {
 	links := map[string]*member.Link{
 		"nobody": nobody, "ada": m.link("ada/logins/team"), "ben": m.link("ben/logins/team"), "a": m.link("a/site"), "b": m.link("b/site"),
 	}
-	server := nobody.Card().Servers[0]
+	server := nobody.Membership().Servers[0]
 	for _, c := range []struct {
 		path string
 		in   any
@@ -58,9 +58,9 @@ func TestStrangersOfAService(t *testing.T) {
 		{"/runs", nil, "ada ben"},
 		{"/members", nil, "ada ben"},
 		{"/view", nil, "a b"},
-		{"/invitations", service.Invitation{Name: "eve", Role: service.Server}, ""},
+		{"/invitations", service.Invitation{Name: "eve", Role: service.RoleServer}, ""},
 		{"/members/a/revoke", true, ""},
-		{"/members", service.Application{Member: service.Member{Name: "eve", Role: service.Site}, Secret: "guessed"}, ""},
+		{"/members", service.JoinRequest{Member: service.Member{Name: "eve", Role: service.RoleSite}, Secret: "guessed"}, ""},
 		{"/bundles/" + runs[0].Bundle, nil, "ada a"},
 		{"/bundles/" + runs[0].Bundle, true, ""},
 		{"/bundles/..%2Fkey.pem", nil, ""},
@@ -73,14 +73,15 @@ func TestStrangersOfAService(t *testing.T) {
 		{"/runs/1/record", nil, ""},
 	} {
 		for name, l := range links {
-			err := l.AskAt(t.Context(), server, c.path, c.in, nil)
-			if may := strings.Contains(" "+c.may+" ", " "+name+" "); may && err != nil || !may && !errors.As(err, new(*member.Refusal)) {
+			err := l.CallServer(t.Context(), server, c.path, c.in, nil)
+			may := strings.Contains(" "+c.may+" ", " "+name+" ")
+			if may && err != nil || !may && !errors.As(err, new(*member.StatusError)) {
 				t.Errorf("%s, %s with %v: %v", name, c.path, c.in, err)
 			}
 		}
 	}
 	var v service.View
-	if err := links["b"].Ask(t.Context(), "/view", nil, &v); err != nil || len(v.Runs) != 1 || v.Runs[0].Number != 2 {
+	if err := links["b"].Call(t.Context(), "/view", nil, &v); err != nil || len(v.Runs) != 1 || v.Runs[0].Number != 2 {
 		t.Errorf("b sees %+v: %v", v.Runs, err)
 	}
 	m.refuses("team:1 is a run of ada, and you are ben", "ben", "stop", "team:1")
@@ -135,13 +136,13 @@ func TestStrangersOfAService(t *testing.T) {
 }
 
 func init() {
-	programs["stateless"] = (&faketrainer.Player{
+	programs["stateless"] = (&faketrainer.Trainer{
 		Dim: 1, Evaluate: func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} },
 		Work: func(_ faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
 			x[0]--
 			return nil, nil
 		},
-	}).Play
+	}).Serve
 }
 
 // A site runs what it has allowed, as it was signed, on the files that it shows, and sends what may

@@ -41,7 +41,7 @@ func (c *dataSplitCmd) Run(term console.Terminal) error {
 	}
 	lists := make([][]int32, c.Clients)
 	for client := range lists {
-		lists[client] = p.Of(client)
+		lists[client] = p.SamplesOf(client)
 	}
 	text, err := json.Marshal(lists)
 	if err == nil {

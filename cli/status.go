@@ -38,12 +38,12 @@ type queryFlags struct {
 
 // connect returns a client for the nodes that the flags select, and their current status. For a
 // submitted run it also returns the URL of the run's live page.
-func (f queryFlags) connect(ctx context.Context) (a *web.Asker, s web.Status, page string, err error) {
+func (f queryFlags) connect(ctx context.Context) (a *web.StatusClient, s web.Status, page string, err error) {
 	if isServiceAddress(f.Folder) && len(f.At) == 0 {
 		return connectToServiceRun(ctx, f.Folder)
 	}
 	if a, err = f.newClient(); err == nil {
-		s, err = a.Newest(ctx)
+		s, err = a.NewestStatus(ctx)
 	}
 	return a, s, "", withCredentialsHint(err)
 }
@@ -52,39 +52,39 @@ func (f queryFlags) connect(ctx context.Context) (a *web.Asker, s web.Status, pa
 // starting.
 const runStartTimeout = 10 * time.Second
 
-func connectToServiceRun(ctx context.Context, address string) (a *web.Asker, s web.Status, page string, err error) {
+func connectToServiceRun(ctx context.Context, address string) (a *web.StatusClient, s web.Status, page string, err error) {
 	f, err := findServiceRun(ctx, address)
 	if err != nil {
 		return nil, s, "", err
 	}
-	card := f.link.Card()
-	if !f.Opens(card.Me) {
+	card := f.link.Membership()
+	if !f.IsAccessibleBy(card.Me) {
 		return nil, s, "", console.Usagef("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
 	}
 	var urls []string
 	for _, server := range card.Servers {
 		urls = append(urls, member.URL(server)+f.apiPath("/live"))
 	}
-	a, began := web.NewAskerOver(urls, "", f.link.Transport), time.Now()
+	a, began := web.NewStatusClientWithTransport(urls, "", f.link.Transport), time.Now()
 	var unanswered error
 	err = f.pollUntil(ctx, func() bool {
-		if !f.State.Works() {
-			return f.State.Over() || !f.Undecided || time.Since(began) > runStartTimeout
+		if !f.State.IsActive() {
+			return f.State.IsFinished() || !f.Undecided || time.Since(began) > runStartTimeout
 		}
-		s, unanswered = a.Newest(ctx)
+		s, unanswered = a.NewestStatus(ctx)
 		return unanswered == nil || time.Since(began) > runStartTimeout
 	})
-	if err == nil && !f.State.Works() {
+	if err == nil && !f.State.IsActive() {
 		err = console.Usagef("%s", f.statusLine())
 	}
 	if err = cmp.Or(err, unanswered); err == nil {
-		f.link.Ask(ctx, f.apiPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
+		f.link.Call(ctx, f.apiPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
 	}
 	return a, s, page, err
 }
 
 // newClient returns a status client for the nodes that the flags select.
-func (f queryFlags) newClient() (*web.Asker, error) {
+func (f queryFlags) newClient() (*web.StatusClient, error) {
 	urls, err := f.nodeURLs()
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (f queryFlags) newClient() (*web.Asker, error) {
 		if err != nil {
 			return nil, console.Usagef("--keys: %v", err)
 		}
-		token, trust = folder.Token, folder.Client()
+		token, trust = folder.Token, folder.ClientTLS()
 	}
 	if f.TokenFile != "" {
 		text, err := os.ReadFile(f.TokenFile)
@@ -105,7 +105,7 @@ func (f queryFlags) newClient() (*web.Asker, error) {
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	return web.NewAsker(urls, token, trust), nil
+	return web.NewStatusClient(urls, token, trust), nil
 }
 
 // nodeURLs returns the HTTP addresses of the nodes.
@@ -169,8 +169,8 @@ type clientFilterFlags struct {
 	Sort string `placeholder:"COLUMN" help:"Sort clients by client, state, worker, staleness, updates, loss or blocked; --sort=-COLUMN puts the largest first."`
 }
 
-func (f clientFilterFlags) parseFilter() (web.Browse, error) {
-	look := web.Browse{Find: f.Find, Sort: f.Sort}
+func (f clientFilterFlags) parseFilter() (web.ClientQuery, error) {
+	look := web.ClientQuery{Find: f.Find, Sort: f.Sort}
 	if err := look.Validate(); err != nil {
 		return look, console.Usagef("--sort: %v", err)
 	}
@@ -209,7 +209,7 @@ func (c *statusCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	defer asker.Close()
 	if c.JSON {
-		s.Clients = look.Of(s.Clients)
+		s.Clients = look.FilterAndSort(s.Clients)
 		return console.PrintJSON(term.Out, s)
 	}
 	if err := printStatus(term.Out, s, look); err != nil || page == "" {
@@ -220,10 +220,10 @@ func (c *statusCmd) Run(ctx context.Context, term console.Terminal) error {
 }
 
 // printStatus prints a status as human-readable tables.
-func printStatus(out io.Writer, s web.Status, filter web.Browse) error {
+func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 	all := len(s.Clients)
-	found := filter.Of(s.Clients)
-	first, end := filter.Part(len(found))
+	found := filter.FilterAndSort(s.Clients)
+	first, end := filter.PageRange(len(found))
 	lines := append([]string{sanitize(s.Run + ": " + formatHeadline(s))}, alarmLines(s)...)
 	s.Clients = found[first:end]
 	lines = append(append(lines, ""), formatColumns(nodeRows(s))...)
@@ -302,7 +302,7 @@ func nodeRows(s web.Status) [][]string {
 		if n.Digest != "" {
 			digest = fmt.Sprintf("%.12s of %d", n.Digest, n.DigestAt)
 		}
-		if ago, known := n.Contact(); known {
+		if ago, known := n.SecondsSinceContact(); known {
 			contact = console.FormatSeconds(ago) + " ago"
 		}
 		if n.Sync > 0 {

@@ -78,7 +78,7 @@ func TestStatusOfAGame(t *testing.T) {
 	s := shown()
 	s.TrainLoss, s.Metrics = 0, map[string]float64{"residual": 0.0123, "sum_rate": 7.94}
 	var out strings.Builder
-	if err := printStatus(&out, s, web.Browse{}); err != nil {
+	if err := printStatus(&out, s, web.ClientQuery{}); err != nil {
 		t.Fatal(err)
 	}
 	if text := out.String(); strings.Contains(strings.ToLower(text), "loss") ||
@@ -172,13 +172,13 @@ func TestStatusOfThousands(t *testing.T) {
 			web.ClientStatus{ID: id, Worker: fmt.Sprintf("worker-%d", id%100), State: "idle", Updates: uint64(id)})
 	}
 	for _, c := range []struct {
-		look        web.Browse
+		look        web.ClientQuery
 		first, last string
 	}{
-		{web.Browse{}, "0 ", "clients 1-25 of 10000 found; there are 10000: --page, --find and --sort show others"},
-		{web.Browse{Find: "worker-17 9917"}, "9917 ", "clients 1-1 of 1 found; there are 10000: --page, --find and --sort show others"},
+		{web.ClientQuery{}, "0 ", "clients 1-25 of 10000 found; there are 10000: --page, --find and --sort show others"},
+		{web.ClientQuery{Find: "worker-17 9917"}, "9917 ", "clients 1-1 of 1 found; there are 10000: --page, --find and --sort show others"},
 		{
-			web.Browse{Sort: "-updates", Page: 400},
+			web.ClientQuery{Sort: "-updates", Page: 400},
 			"24 ",
 			"clients 9976-10000 of 10000 found; there are 10000: --page, --find and --sort show others",
 		},

@@ -43,8 +43,8 @@ func (c *stopCmd) Run(ctx context.Context, term console.Terminal) error {
 			return console.Usagef("%s: is the folder of a cluster's node or worker: weir nodes stop ends its run, and SIGTERM stops only that process",
 				dir)
 		}
-		err := dirlock.End(ctx, dir)
-		if errors.Is(err, dirlock.ErrFree) {
+		err := dirlock.StopOwner(ctx, dir)
+		if errors.Is(err, dirlock.ErrNotLocked) {
 			return console.Usagef("%s: is not running", dir)
 		} else if err != nil {
 			return err
@@ -80,13 +80,13 @@ func stopServiceRun(ctx context.Context, address string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if f.State.Over() {
+	if f.State.IsFinished() {
 		return "", console.Usagef("%s", f.statusLine())
 	}
-	if err := f.link.Ask(ctx, f.apiPath("/stop"), true, nil); err != nil {
+	if err := f.link.Call(ctx, f.apiPath("/stop"), true, nil); err != nil {
 		return "", refusalAsUsageError(err)
 	}
-	if err := f.pollUntil(ctx, func() bool { return f.State.Over() }); err != nil || f.Began == 0 {
+	if err := f.pollUntil(ctx, func() bool { return f.State.IsFinished() }); err != nil || f.Began == 0 {
 		return f.statusLine(), err
 	}
 	return f.statusLine() + "; weir fetch " + address + " brings its record", nil

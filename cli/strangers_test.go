@@ -197,7 +197,7 @@ func TestStrangers(t *testing.T) {
 }
 
 func (g *gates) strangers(worker *keys.Folder) {
-	trusting := worker.Client() // anybody may have the authority's certificate
+	trusting := worker.ClientTLS() // anybody may have the authority's certificate
 	g.tries("nobody", "NATS without TLS", g.plain())
 	g.tries("nobody", "NATS", g.wired(trusting, ""))
 	g.tries("nobody", "raft", raw(g.node.RaftAddr(), trusting))
@@ -216,7 +216,7 @@ func (g *gates) strangers(worker *keys.Folder) {
 }
 
 func (g *gates) foreigners(others func(string) *keys.Folder) {
-	node := others("node-1").Peer()
+	node := others("node-1").PeerTLS()
 	node.InsecureSkipVerify, node.VerifyConnection = true, nil //nolint:gosec // a stranger does not mind whom it reaches
 	g.tries("another run's worker", "NATS", g.wired(node, others("worker-1").Seed))
 	g.tries("another run's node", "NATS", g.wired(node, others("node-1").Seed))
@@ -230,10 +230,10 @@ func (g *gates) foreigners(others func(string) *keys.Folder) {
 // insiders have good keys, and want more than these allow.
 func (g *gates) insiders(ours func(string) *keys.Folder) {
 	worker, operator := ours("worker-1"), ours("operator")
-	g.tries("a worker", "raft", raw(g.node.RaftAddr(), worker.Client()))
-	g.tries("a worker", "NATS routes", raw(g.node.RoutesAddr(), worker.Client()))
-	g.tries("a worker", "HTTP", g.web(worker.Client(), ""))
-	run := transport.NewSubjects("run").For("ID")
+	g.tries("a worker", "raft", raw(g.node.RaftAddr(), worker.ClientTLS()))
+	g.tries("a worker", "NATS routes", raw(g.node.RoutesAddr(), worker.ClientTLS()))
+	g.tries("a worker", "HTTP", g.web(worker.ClientTLS(), ""))
+	run := transport.NewSubjects("run").WithRun("ID")
 	for _, who := range []struct {
 		name                  string
 		folder                *keys.Folder
@@ -246,18 +246,19 @@ func (g *gates) insiders(ours func(string) *keys.Folder) {
 				run.Updates(), run.Hello(),
 			},
 			[]string{
-				"$SYS.REQ.SERVER.PING", run.By("worker-1").Update(3, "p"), run.By("worker-2").Hello(), run.By("worker-1").Control(),
+				"$SYS.REQ.SERVER.PING", run.WithSender("worker-1").Update(3, "p"), run.WithSender("worker-2").Hello(),
+				run.WithSender("worker-1").Control(),
 				run.Beat(), "_INBOX.worker-2.x",
 			},
 		},
 		{
 			"the operator", operator,
 			[]string{">", "$SYS.>", run.Updates()},
-			[]string{"$SYS.REQ.SERVER.PING", run.By("operator").Update(0, "p"), run.Beat()},
+			[]string{"$SYS.REQ.SERVER.PING", run.WithSender("operator").Update(0, "p"), run.Beat()},
 		},
 	} {
 		connect := func() *nats.Conn {
-			conn, err := g.wire(who.folder.Client(), who.folder.Seed)
+			conn, err := g.wire(who.folder.ClientTLS(), who.folder.Seed)
 			if err != nil {
 				g.t.Fatal(err)
 			}
@@ -285,12 +286,12 @@ func (g *gates) insiders(ours func(string) *keys.Folder) {
 // revoked were let in before they were taken off the list of users, while the nodes ran.
 func (g *gates) revoked(ours func(string) *keys.Folder) {
 	worker, node, operator := ours("worker-2"), ours("node-3"), ours("operator")
-	conn, err := g.wire(worker.Client(), worker.Seed)
+	conn, err := g.wire(worker.ClientTLS(), worker.Seed)
 	if err != nil {
 		g.t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := g.web(node.Client(), ""); err != nil {
+	if err := g.web(node.ClientTLS(), ""); err != nil {
 		g.t.Errorf("a node that is listed: %v", err)
 	}
 	c := g.cluster
@@ -301,12 +302,12 @@ func (g *gates) revoked(ours func(string) *keys.Folder) {
 	g.await("the end of a revoked worker's connection", conn.IsClosed)
 	g.keys = ours("operator") // whose old token node-3 may have seen
 	g.tries("a revoked worker", "was connected to NATS", io.EOF)
-	g.tries("a revoked worker", "NATS", g.wired(worker.Client(), worker.Seed))
-	g.tries("a revoked node", "NATS", g.wired(node.Client(), node.Seed))
-	g.tries("a revoked node", "raft", raw(g.node.RaftAddr(), node.Client()))
-	g.tries("a revoked node", "NATS routes", raw(g.node.RoutesAddr(), node.Client()))
-	g.tries("a revoked node", "HTTP", g.web(node.Client(), ""))
-	g.tries("whoever has the operator's token from before a node left", "HTTP", g.web(worker.Client(), operator.Token))
+	g.tries("a revoked worker", "NATS", g.wired(worker.ClientTLS(), worker.Seed))
+	g.tries("a revoked node", "NATS", g.wired(node.ClientTLS(), node.Seed))
+	g.tries("a revoked node", "raft", raw(g.node.RaftAddr(), node.ClientTLS()))
+	g.tries("a revoked node", "NATS routes", raw(g.node.RoutesAddr(), node.ClientTLS()))
+	g.tries("a revoked node", "HTTP", g.web(node.ClientTLS(), ""))
+	g.tries("whoever has the operator's token from before a node left", "HTTP", g.web(worker.ClientTLS(), operator.Token))
 	g.cutOff(operator)
 }
 

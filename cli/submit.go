@@ -60,7 +60,7 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	var b bundle.Bundle
-	if l == nil || l.Card().Service == service.Local {
+	if l == nil || l.Membership().Service == service.LocalName {
 		b, err = c.packForLocalQueue(term, cfg)
 	} else {
 		b, err = c.packForSites(ctx, term, l, &cfg)
@@ -85,7 +85,7 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 	} else if f.State == service.Queued && f.Waits != "" {
 		next = f.withDetail("waits")
 	}
-	_, err = fmt.Fprintln(term.Out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.Size(), next)))
+	_, err = fmt.Fprintln(term.Out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.DescribeSize(), next)))
 	return err
 }
 
@@ -107,31 +107,31 @@ func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) 
 func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *member.Link,
 	cfg *config.Config,
 ) (b bundle.Bundle, err error) {
-	list := service.List{Name: l.Card().Service}
+	list := service.State{Name: l.Membership().Service}
 	if c.Sim {
 		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
 	}
-	if err := l.Ask(ctx, "/members", nil, &list.Members); err != nil {
+	if err := l.Call(ctx, "/members", nil, &list.Members); err != nil {
 		return b, refusalAsUsageError(err)
 	}
-	seats, err := list.Seats(c.Sites)
+	seats, err := list.NewAssignments(c.Sites)
 	if err != nil {
 		return b, console.Usagef("%v", err)
 	}
-	if own := service.Owners(seats); own == len(seats) && own != cfg.Clients.Count {
+	if own := service.CountOwnDataSites(seats); own == len(seats) && own != cfg.Clients.Count {
 		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
 		if *cfg, err = config.Load(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
 	}
-	if err := bundle.Travels(cfg); err != nil {
+	if err := bundle.CheckRemoteConfig(cfg); err != nil {
 		return b, err
 	}
 	printWarnings(term, *cfg)
 	if b, err = bundle.Pack(c.Config, *cfg); err != nil {
 		return b, console.Usagef("%v", err)
 	}
-	if err := b.Travel(c.Config); err != nil {
+	if err := b.PrepareForSites(c.Config); err != nil {
 		return b, console.Usagef("%v", err)
 	}
 	return b, nil
@@ -155,18 +155,18 @@ func (c *submitCmd) upload(ctx context.Context, l *member.Link, b *bundle.Bundle
 	if err != nil {
 		return 0, err
 	}
-	for range service.MostServers { // retries if the server that has the bundle fails before replicating it
-		err = l.Any(ctx, func(server service.Member, _ int) error {
-			answer, err := l.Send(ctx, server, http.MethodPut, "/bundles/"+s.Bundle, io.NewSectionReader(file, 0, bundle.Largest+1))
+	for range service.MaxServers { // retries if the server that has the bundle fails before replicating it
+		err = l.TryServers(ctx, func(server service.Member, _ int) error {
+			answer, err := l.Send(ctx, server, http.MethodPut, "/bundles/"+s.Bundle, io.NewSectionReader(file, 0, bundle.MaxArchiveBytes+1))
 			if err == nil {
 				answer.Close()
 			}
 			return err
 		})
 		if err == nil {
-			err = l.Await(ctx, "/runs", s, &number)
+			err = l.CallLongRunning(ctx, "/runs", s, &number)
 		}
-		if !member.Refused(err, http.StatusGone) {
+		if !member.HasStatus(err, http.StatusGone) {
 			break
 		}
 	}
@@ -189,6 +189,6 @@ func printBundleFiles(out io.Writer, b *bundle.Bundle) error {
 	if err := printColumns(out, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(out, "total, including the config: %s\n", b.Size())
+	_, err := fmt.Fprintf(out, "total, including the config: %s\n", b.DescribeSize())
 	return err
 }

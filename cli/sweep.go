@@ -141,14 +141,14 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))))
-	folder, err := dirlock.Take(dir)
-	if errors.Is(err, dirlock.ErrTaken) {
+	folder, err := dirlock.Lock(dir)
+	if errors.Is(err, dirlock.ErrLocked) {
 		return console.Usagef("%v", err)
 	} else if err != nil {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
-	ctx, end := folder.Until(ctx)
+	ctx, end := folder.WithStopRequest(ctx)
 	defer end()
 	runs, err := c.simulateAll(ctx, term, configs, dir)
 	if errors.Is(err, context.Canceled) {
@@ -342,7 +342,7 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweepSpec, runs []*reco
 		return err
 	}
 	for _, p := range s.Pictures {
-		picture, err := comparison.Draw(runs, p)
+		picture, err := comparison.DrawPicture(runs, p)
 		if err != nil {
 			return err
 		}
@@ -365,7 +365,7 @@ func (s sweepSpec) writeReport(path string, runs []*record.Loaded) error {
 	for _, r := range runs {
 		dirs = append(dirs, r.Dir)
 	}
-	read, err := report.Read(dirs)
+	read, err := report.ReadRuns(dirs)
 	if err != nil {
 		return err
 	}
@@ -386,11 +386,11 @@ func (s sweepSpec) printTables(term console.Terminal, comparison report.Comparis
 	if err := printMetricTable(term.Out, comparison.Table()); err != nil {
 		return err
 	}
-	for _, caution := range comparison.Cautions() {
+	for _, caution := range comparison.Caveats() {
 		fmt.Fprintf(term.Out, "\n%s\n", caution)
 	}
 	for _, b := range s.Budgets {
-		table, err := comparison.Within(runs, b)
+		table, err := comparison.CompareAtBudget(runs, b)
 		if err != nil {
 			return err
 		}

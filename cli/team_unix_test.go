@@ -182,7 +182,7 @@ func (m *team) read(into any, args ...string) {
 
 // members says how each member is.
 func (m *team) members() map[string]string {
-	var all []service.Present
+	var all []service.MemberStatus
 	m.read(&all, "members")
 	says := map[string]string{}
 	for _, p := range all {

@@ -58,8 +58,8 @@ const topRefreshInterval = time.Second
 // topScreen is the state of weir top's screen. One goroutine updates and draws it.
 type topScreen struct {
 	ctx            context.Context //nolint:containedctx // Bubble Tea's callbacks take no context
-	client         *web.Asker
-	filter         web.Browse
+	client         *web.StatusClient
+	filter         web.ClientQuery
 	status         web.Status // holds only the clients that pass the filter
 	err            error      // error of the last query; if set, status is stale
 	width          int
@@ -79,7 +79,7 @@ func (s *topScreen) Init() tea.Cmd { return s.scheduleQuery() }
 
 func (s *topScreen) scheduleQuery() tea.Cmd {
 	return tea.Tick(topRefreshInterval, func(time.Time) tea.Msg {
-		status, err := s.client.Newest(s.ctx)
+		status, err := s.client.NewestStatus(s.ctx)
 		return statusMsg{status, err}
 	})
 }
@@ -116,7 +116,7 @@ func (s *topScreen) Update(m tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 func (s *topScreen) setStatus(status web.Status) {
-	status.Clients = s.filter.Of(status.Clients)
+	status.Clients = s.filter.FilterAndSort(status.Clients)
 	s.status = status
 }
 

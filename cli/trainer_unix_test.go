@@ -20,7 +20,7 @@ func init() { programs["trainer"] = trains }
 // their mean, and in some versions more. With a folder as its argument, every fifth
 // round first kills the process, and so does every second version.
 func trains() {
-	p := faketrainer.Player{Dim: 3}
+	p := faketrainer.Trainer{Dim: 3}
 	p.Work = func(m faketrainer.Message, state []byte, x []float32) (faketrainer.Message, []byte) {
 		client, round := int(m["client"].(float64)), int(m["round"].(float64))
 		if round != len(state)+1 {
@@ -54,7 +54,7 @@ func trains() {
 		fmt.Printf("version %d has \x1b[2J%d updates\n", version, len(changes)) // and clears no terminal
 		return append(state, 1)
 	}
-	p.Play()
+	p.Serve()
 }
 
 // The leader is killed again and again, and with it the program that combines updates. The model is

@@ -80,7 +80,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	if why != "" {
 		fmt.Fprintf(term.Err, "weir: warning: %s\n", why)
 	}
-	least := measure.LeastBudget(len(all))
+	least := measure.MinBudget(len(all))
 	budget := cmp.Or(c.Budget, max(least, float64(len(all))/6))
 	if budget < least {
 		return console.Usagef("--budget %g: is too little for %d configs: must be at least %.2g", budget, len(all), least)
@@ -147,7 +147,7 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 }
 
 // printFinalists prints the best configs, and the command to run next.
-func (c *tuneCmd) printFinalists(term console.Terminal, found *measure.Tuning, reached bool) error {
+func (c *tuneCmd) printFinalists(term console.Terminal, found *measure.TuneResult, reached bool) error {
 	if c.JSON {
 		return console.PrintJSON(term.Out, found)
 	}
@@ -159,7 +159,7 @@ func (c *tuneCmd) printFinalists(term console.Terminal, found *measure.Tuning, r
 }
 
 // describeTuning says which config is the best, why, and what the search cost.
-func describeTuning(t *measure.Tuning) string {
+func describeTuning(t *measure.TuneResult) string {
 	best := t.Predictions[0]
 	unchanged := slices.IndexFunc(t.Predictions, func(p report.Prediction) bool { return p.Name == unchangedConfigLabel })
 	own := t.Predictions[unchanged].Seconds.Median

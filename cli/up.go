@@ -69,7 +69,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	defer r.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
-	ctx, end := r.folderLock.Until(ctx)
+	ctx, end := r.folderLock.WithStopRequest(ctx)
 	defer end()
 	printWarnings(term, r.cfg)
 	printWarnings(term, r.cluster.Layout)

@@ -111,14 +111,14 @@ func (c *waterfillCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil {
+	if opt.Certificate, err = certificate.Compute(g.Lipschitz()); err != nil {
 		return err
 	}
 	watch := &gameProgress{out: term.Err, lastPrintTime: time.Now(), maxIterations: c.Max}
-	var page *report.Play
+	var page *report.GameReport
 	opt.Observe = watch.observeStep
 	if c.Out != "" {
-		page = report.NewPlay(strings.TrimSuffix(filepath.Base(c.Game), ".json"), g, opt)
+		page = report.NewGameReport(strings.TrimSuffix(filepath.Base(c.Game), ".json"), g, opt)
 		opt.Observe = func(s waterfill.Step) { watch.observeStep(s); page.Add(s) }
 	}
 	played, err := waterfill.Solve(ctx, g, opt)
@@ -323,7 +323,7 @@ func (c *waterfillCmd) printResult(out io.Writer, g *waterfill.Game, r gameResul
 			power += v
 		}
 		fmt.Fprintf(table, "%d\t%s\t%d of %d\t%s\t\n",
-			q, console.FormatNumber(r.RateBits[q]), len(waterfill.InUse(p)), g.Carriers, console.FormatNumber(power))
+			q, console.FormatNumber(r.RateBits[q]), len(waterfill.ActiveCarriers(p)), g.Carriers, console.FormatNumber(power))
 	}
 	fmt.Fprintf(table, "sum\t%s\t\t\t\n", console.FormatNumber(r.SumRate))
 	if err := table.Flush(); err != nil {

@@ -78,7 +78,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 		Subjects: transport.NewSubjects(cluster.Run),
 		Emulate:  c.Emulate, Drain: c.Drain, Log: c.newLogger(term.Err, c.JSONLog).With(zap.String("worker", c.ID)),
 	}
-	if w.Rules, err = worker.ReadRules(c.Rules); err != nil {
+	if w.Rules, err = worker.ReadSitePolicy(c.Rules); err != nil {
 		return console.Usagef("--rules: %v", err)
 	}
 	if w.Rules.Devices == nil { // a site's rules take precedence over --device

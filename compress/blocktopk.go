@@ -33,6 +33,7 @@ func (blockTopKCoder[T]) alignment() int { return tileSize }
 func (c blockTopKCoder[T]) payloadBound(n int) int {
 	return maxSparseBytes[T](c.Values, n, c.maxShare.blockwiseCount(n))
 }
+
 func (c blockTopKCoder[T]) contraction(n int) float64 {
 	return c.Share.contraction(n, c.blockwiseCount(n))
 }

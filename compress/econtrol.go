@@ -24,7 +24,8 @@ var econtrolKind = kind.Kind[Feedback]{
 func (f EControl) implementation() feedbackImpl {
 	return feedbackImpl{
 		feedbackTraits{keepsResidual: true, keepsEstimate: true},
-		econtrolRule[float32]{eta: f.Eta}, econtrolRule[float64]{eta: f.Eta},
+		econtrolRule[float32]{eta: f.Eta},
+		econtrolRule[float64]{eta: f.Eta},
 	}
 }
 

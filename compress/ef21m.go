@@ -20,7 +20,8 @@ var ef21mKind = kind.Kind[Feedback]{
 func (f EF21M) implementation() feedbackImpl {
 	return feedbackImpl{
 		feedbackTraits{keepsEstimate: true},
-		ef21mRule[float32]{momentum: float32(f.Momentum)}, ef21mRule[float64]{momentum: f.Momentum},
+		ef21mRule[float32]{momentum: float32(f.Momentum)},
+		ef21mRule[float64]{momentum: f.Momentum},
 	}
 }
 

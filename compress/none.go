@@ -27,7 +27,8 @@ func (noFeedbackRule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
 	return g
 }
 
-func (noFeedbackRule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T   { return s.update[lo:hi] }
+func (noFeedbackRule[T]) recomputeTile(s *feedbackStep[T], lo, hi int) []T { return s.update[lo:hi] }
+
 func (noFeedbackRule[T]) approximateInput(s *feedbackStep[T], p []T, lo int) { copy(p, s.update[lo:]) }
 
 func (noFeedbackRule[T]) finishUpdate(stats Stats, _ *feedbackStep[T], _ *Memory[T], _ float64) Stats {

@@ -20,9 +20,11 @@ func (k RandK) Code() Code { return Code{randKCoder[float32](k), randKCoder[floa
 
 type randKCoder[T vec.Float] struct{ Share }
 
-func (randKCoder[T]) alignment() int                  { return tileSize }
-func (c randKCoder[T]) payloadBound(n int) int        { return valueBytes[T](c.Values, c.countOf(n)) }
-func (c randKCoder[T]) contraction(n int) float64     { return c.Share.contraction(n, c.countOf(n)) }
+func (randKCoder[T]) alignment() int           { return tileSize }
+func (c randKCoder[T]) payloadBound(n int) int { return valueBytes[T](c.Values, c.countOf(n)) }
+
+func (c randKCoder[T]) contraction(n int) float64 { return c.Share.contraction(n, c.countOf(n)) }
+
 func (c randKCoder[T]) checkFragmentSize(n int) error { return c.checkPayloadSize(c.payloadBound(n)) }
 
 func (c randKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {

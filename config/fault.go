@@ -142,7 +142,7 @@ func mustBeOneOf(wrong string, allowed []string) string {
 	if len(allowed) > 1 {
 		must = "must be one of " + strings.Join(allowed, ", ")
 	}
-	if near, ok := near.Of(wrong, allowed); ok {
+	if near, ok := near.Closest(wrong, allowed); ok {
 		must += fmt.Sprintf(" (did you mean %s?)", near)
 	}
 	return must

@@ -195,7 +195,7 @@ func (s schema) suggest(key string) string {
 	if len(known) == 0 {
 		return fmt.Sprintf("unknown key; %s has no keys below it", section)
 	}
-	if near, ok := near.Of(name, known); ok {
+	if near, ok := near.Closest(name, known); ok {
 		return fmt.Sprintf("unknown key (did you mean %s?)", near)
 	}
 	for _, d := range s {

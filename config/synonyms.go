@@ -59,7 +59,7 @@ func (s schema) keyForSynonym(unknown string) string {
 		return key
 	}
 	name := strings.TrimPrefix(unknown[len(section):], ".")
-	if meant, ok := near.Of(section, s.keysIn("")); ok && s.has(meant+"."+name) {
+	if meant, ok := near.Closest(section, s.keysIn("")); ok && s.has(meant+"."+name) {
 		return "" // a misspelt section, such as outr.lr
 	}
 	return lookup(name)

@@ -82,7 +82,7 @@ func (b *updateAudit) serve(ctx context.Context, cfg worker.Config) error {
 	for _, client := range cfg.Clients {
 		last, ok := b.under[client]
 		delete(b.under, client)
-		kept, err := worker.ReadClient(cfg, b.codec, client)
+		kept, err := worker.ReadClientState(cfg, b.codec, client)
 		if err != nil {
 			b.l.t.Error(err)
 		}
@@ -246,7 +246,7 @@ func (b *updateAudit) account(all []told, client uint32, cfg worker.Config) {
 		}
 		add(a.update, weight)
 	}
-	k, err := worker.ReadClient(cfg, codec, client)
+	k, err := worker.ReadClientState(cfg, codec, client)
 	if err != nil || k == nil {
 		t.Fatalf("client %d: %v, %v", client, k, err)
 	}

@@ -72,7 +72,7 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedbuff, size: 2}", "stop={versions: 60, target: {metric: test_accuracy, value: 0.6}}"},
 	} {
 		for _, crash := range []bool{true, false} {
-			if !suite.Runs(t, crash && i%2 == 0) { // a crash does all that a quiet run does
+			if !suite.ShouldRun(t, crash && i%2 == 0) { // a crash does all that a quiet run does
 				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {

@@ -66,7 +66,7 @@ func (n *node[T]) applyEntryLocked(entry replica.Logged) error {
 // passes the effect to the leader.
 func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	if e.Kind == replica.GenesisEntry {
-		if err := n.quorum.Began(n.state.Genesis.Run); err != nil {
+		if err := n.quorum.SetRunID(n.state.Genesis.Run); err != nil {
 			return err
 		}
 		n.signalGenesisLocked()

@@ -34,7 +34,7 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 		conn := l.net.Connect("stranger")
 		defer conn.Close()
 		everybody := l.subjects(conn)
-		subjects, update := everybody.By("stranger"), l.impostor(conn, everybody)
+		subjects, update := everybody.WithSender("stranger"), l.impostor(conn, everybody)
 		frame := func(client uint32, seq, base uint64, dim int, damage func([]byte)) []byte {
 			codec, err := compress.NewCodec[float64](cfg.Compress, dim, cfg.Seed)
 			if err != nil {
@@ -70,7 +70,10 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 			{"another process's client", subjects.Update(0, "p"), frame(0, 1, 0, b.p.Describe().Dim, nil)},
 			{"unknown client", subjects.Update(4000, "p"), frame(4000, 1, 0, b.p.Describe().Dim, nil)},
 			{"malformed hello", subjects.Hello(), []byte("?")},
-			{"malformed hello", subjects.By("somebody-else").Hello(), protocol.Encode(protocol.Hello{Worker: "stranger", Process: "p"})},
+			{
+				"malformed hello", subjects.WithSender("somebody-else").Hello(),
+				protocol.Encode(protocol.Hello{Worker: "stranger", Process: "p"}),
+			},
 			{"malformed want", subjects.Fetch(), []byte("?")},
 			{"malformed want", subjects.FetchFrom("node-1"), []byte("?")},
 			{"another process's client", subjects.Update(1, strings.Split(update(1), ".")[5]), frame(1, 1, 0, b.p.Describe().Dim, nil)},
@@ -129,7 +132,7 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 		}
 		data := l.net.Connect("other-data")
 		defer data.Close()
-		answer, err := data.Request(context.Background(), subjects.By("other-data").Hello(),
+		answer, err := data.Request(context.Background(), subjects.WithSender("other-data").Hello(),
 			protocol.Encode(protocol.Hello{Worker: "other-data", Process: "p", Clients: []protocol.Member{{Client: 0, Samples: 1 << 40}}}))
 		var sync protocol.Sync
 		if err != nil || protocol.Decode(answer, &sync) != nil || !strings.Contains(sync.Refused, "samples") {
@@ -166,5 +169,7 @@ func (l *lab) impostor(conn transport.Conn, s transport.Subjects) func(client ui
 	}
 	time.Sleep(2 * protocol.HelloEvery)
 	heard.Close()
-	return func(client uint32) string { return s.By(hosts[client].Worker).Update(client, hosts[client].Process) }
+	return func(client uint32) string {
+		return s.WithSender(hosts[client].Worker).Update(client, hosts[client].Process)
+	}
 }

@@ -106,7 +106,7 @@ func TestClocksOfMachines(t *testing.T) {
 			}
 			clocks["worker-b"].set, clocks["worker-b"].by = midnight.Add(55*time.Second), time.Duration(1+random.IntN(3600))*time.Second
 			up, down := time.Duration(1+random.IntN(200))*time.Millisecond, time.Duration(1+random.IntN(200))*time.Millisecond
-			l.ends.Delay(func() { upTo(up) })
+			l.ends.SetDelay(func() { upTo(up) })
 			l.tune = func(c *Config) { c.wallClock = clocks[c.Node].at }
 			l.wire = func(name string, c transport.Conn) transport.Conn { return clocked{c, clocks[name], up, down, seen} }
 			l.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})

@@ -30,8 +30,8 @@ type lab struct {
 	net     *transporttest.Memory
 	log     *zap.Logger
 	ids     []string
-	rafts   map[string]*quorum.End
-	ends    *quorum.Memory
+	rafts   map[string]*quorum.MemoryEndpoint
+	ends    *quorum.MemoryNetwork
 	nodes   map[string]*process
 	workers map[string]*process
 	all     sync.WaitGroup
@@ -52,8 +52,9 @@ func newLab(t *testing.T, cfg config.Config, nodes int) *lab {
 	l := &lab{
 		t: t, cfg: cfg, dir: t.TempDir(), net: transporttest.NewMemory(1, transporttest.Faults{Latency: time.Millisecond}),
 		log:   zap.NewNop(),
-		rafts: map[string]*quorum.End{}, ends: quorum.NewMemory(), nodes: map[string]*process{}, workers: map[string]*process{},
-		side: map[string]int{},
+		rafts: map[string]*quorum.MemoryEndpoint{}, ends: quorum.NewMemoryNetwork(), nodes: map[string]*process{},
+		workers: map[string]*process{},
+		side:    map[string]int{},
 	}
 	if testing.Verbose() && os.Getenv("WEIR_LOG") != "" {
 		l.log = zaptest.NewLogger(t)
@@ -65,7 +66,7 @@ func newLab(t *testing.T, cfg config.Config, nodes int) *lab {
 }
 
 // connect gives a node its place in the network of nodes.
-func (l *lab) connect(id string) *quorum.End {
+func (l *lab) connect(id string) *quorum.MemoryEndpoint {
 	t := l.ends.Add(id)
 	l.rafts[id] = t
 	l.link()
@@ -144,11 +145,11 @@ func (l *lab) end() {
 func (l *lab) subjects(conn transport.Conn) transport.Subjects {
 	l.t.Helper()
 	all := transport.NewSubjects(l.cfg.Name)
-	beat, err := all.Await(context.Background(), conn)
+	beat, err := all.AwaitHeartbeat(context.Background(), conn)
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	return all.For(beat.Run)
+	return all.WithRun(beat.Run)
 }
 
 func (l *lab) summary(id string) record.Summary {

@@ -22,7 +22,7 @@ func (l *lab) sendControl(c protocol.Control) string {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	answer, err := conn.Request(ctx, l.subjects(conn).By("operator").Control(), protocol.Encode(c))
+	answer, err := conn.Request(ctx, l.subjects(conn).WithSender("operator").Control(), protocol.Encode(c))
 	var reply protocol.Reply
 	if err == nil {
 		err = protocol.Decode(answer, &reply)

@@ -17,8 +17,8 @@ import (
 // the proposals in flight, because only this leader's proposals are applied during its term.
 type pendingEvents struct {
 	effects      []appliedEffect
-	digests      []replica.Digest // digests computed by this node
-	clockSamples []quorum.Answer  // clock samples from other nodes
+	digests      []replica.Digest   // digests computed by this node
+	clockSamples []quorum.PeerReply // clock samples from other nodes
 }
 
 // appliedEffect is the effect of a log entry, with the local time at which the entry was applied.
@@ -87,13 +87,13 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		delete(l.proposedRound, e.Client)
 	}
 	if e.Version != nil && e.Version.Updates > 0 {
-		l.n.alarms.Moved(l.leaseClock.read())
-		l.n.alarms.Committed(e.Version.Version, e.Version.StalenessMean)
+		l.n.alarms.RecordCommit(l.leaseClock.read())
+		l.n.alarms.RecordStaleness(e.Version.Version, e.Version.StalenessMean)
 	}
 	if e.Kind == replica.EvaluationEntry {
 		for _, name := range problem.Accuracies() {
 			if summary := l.n.state.Journal.Metrics[name]; summary != nil && summary.N > 0 {
-				l.n.alarms.Evaluated(name, l.n.state.Ledger.Version(), summary.Mean(1), summary.Best)
+				l.n.alarms.RecordAccuracy(name, l.n.state.Ledger.Version(), summary.Mean(1), summary.Best)
 				break
 			}
 		}
@@ -111,11 +111,11 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	if e.Kind == replica.AdmissionEntry {
 		l.clientsToNotify[e.Command.Client] = true
-		l.n.alarms.Arrived(e.Command.Client, e.Command.Seq, l.leaseClock.read())
-		l.n.alarms.Decided(e.Command.Client, e.Command.Seq, d.Reason)
+		l.n.alarms.RecordRoundEnd(e.Command.Client, e.Command.Seq, l.leaseClock.read())
+		l.n.alarms.RecordVerdict(e.Command.Client, e.Command.Seq, d.Reason)
 		l.checkOversizedLocked(e.Command.Client, d.Reason)
 		l.recordRoundResult(&e.Command)
-		l.n.alarms.Failed(e.Command.Client, e.Command.Seq, roundFailureReason(&e.Command), d.Verdict == ledger.Admitted)
+		l.n.alarms.RecordRoundResult(e.Command.Client, e.Command.Seq, roundFailureReason(&e.Command), d.Verdict == ledger.Admitted)
 		if d.Verdict == ledger.Refused && e.Command.Fault == ledger.None { // invalid updates were already counted on receipt
 			l.n.counters.countRejection(d.Reason.String())
 		}
@@ -127,7 +127,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	for _, a := range d.Cancel {
 		l.clientsToNotify[a.Client] = true
-		l.n.alarms.Decided(a.Client, a.Seq, ledger.TooOld)
+		l.n.alarms.RecordVerdict(a.Client, a.Seq, ledger.TooOld)
 		if round := (clientRound{a.Client, a.Seq}); l.earlyUpdates[round] != nil {
 			l.bufferQuota.release(l.earlyUpdates[round])
 			delete(l.earlyUpdates, round)
@@ -139,9 +139,9 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
-		l.n.alarms.Opened(a.Client, a.Seq, l.leaseClock.read())
+		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.leaseClock.read())
 		l.assignmentLatency[a.Client] = latency
-		l.n.alarms.Assigned(a.Client, l.n.state.Ledger)
+		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)
 	}
 }
 
@@ -150,7 +150,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	x, forgiven := l.oversized.recordDecision(client, why)
 	if forgiven {
-		l.n.alarms.Oversized(client, "", 0, false)
+		l.n.alarms.SetOversizedAlarm(client, "", 0, false)
 	}
 	host := l.clientHosts.get(client)
 	if x == nil || host == nil || x.penaltyScore < oversizeAlarmScore || x.excludedProcess != "" {
@@ -158,7 +158,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	}
 	// Never exclude a majority: if many clients exceed the bound, the bound itself may be wrong.
 	exclude := x.penaltyScore >= oversizeExclusionScore && 2*l.oversized.excludedCount() < l.n.state.Ledger.Clients()-2
-	l.n.alarms.Oversized(client, host.name, x.refusedUpdates, exclude)
+	l.n.alarms.SetOversizedAlarm(client, host.name, x.refusedUpdates, exclude)
 	if exclude {
 		x.excludedProcess = host.process
 		l.departedClients = append(l.departedClients, clientLastSeen{client, l.n.state.Ledger.Mark()})

@@ -95,9 +95,9 @@ func TestEveryAlarm(t *testing.T) {
 			kind: web.IdleClient, fault: "its loss is far below the others'",
 			sets: "clients.concurrency=4 selection={kind:powerofchoice,candidates:6}",
 		},
-		{kind: web.Failing, fault: "its trainer raises an error"},
+		{kind: web.FailingClient, fault: "its trainer raises an error"},
 		{kind: web.LargeUpdates, fault: "its updates are 1000 times as large"},
-		{kind: web.WorseFigure, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
+		{kind: web.AccuracyDrop, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
 		{
 			kind: web.StaleUpdates, fault: "five clients join one", sets: "aggregate={kind:fedasync} clients.minimum=1",
 			begin: func(s *alarmLab) { s.startWorker("worker-a", 0, 1, 3, 4, 5) },
@@ -106,7 +106,7 @@ func TestEveryAlarm(t *testing.T) {
 		{kind: web.ExpiringKeys, fault: "a certificate has 30 days left"},
 	} {
 		tested[c.kind] = true
-		if !suite.Runs(t, c.kind == web.HungClient || c.kind == web.Failing) {
+		if !suite.ShouldRun(t, c.kind == web.HungClient || c.kind == web.FailingClient) {
 			continue
 		}
 		sets := []string{"clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}"}

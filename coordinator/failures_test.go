@@ -22,7 +22,7 @@ func TestEveryClientFails(t *testing.T) {
 			for i := range uint32(3) {
 				void := protocol.Frame{Report: &protocol.Report{Void: 1, Failure: c.failure}}
 				deliver(t, l, newUpdateReceiver(t.Context(), l).handleFrame, transport.Message{
-					Subject: l.subjects.By(fuzzedWorker).Update(i, fuzzedProcess), Data: protocol.AppendFrame(nil, void),
+					Subject: l.subjects.WithSender(fuzzedWorker).Update(i, fuzzedProcess), Data: protocol.AppendFrame(nil, void),
 				})
 			}
 			if got := l.n.state.Ledger.Stopped(); got != c.want {

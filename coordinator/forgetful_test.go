@@ -16,7 +16,7 @@ func (l *lab) leader() string {
 	l.t.Helper()
 	for range 1000 {
 		for _, id := range l.ids {
-			if l.nodes[id] != nil && l.side[id] == 0 && l.ends.Leads(id) {
+			if l.nodes[id] != nil && l.side[id] == 0 && l.ends.IsLeader(id) {
 				return id
 			}
 		}

@@ -67,7 +67,7 @@ func write(t *testing.T, n *node[float32]) {
 		t.Fatal(err)
 	}
 	var err error
-	if n.logRecorder, err = replay.Record(writtenLog); err != nil {
+	if n.logRecorder, err = replay.OpenRecorder(writtenLog); err != nil {
 		t.Fatal(err)
 	}
 	applyEntries(t, n, withRandomIdentity(n.state.Identity()))

@@ -140,7 +140,7 @@ func FuzzReplay(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer os.RemoveAll(dir)
-		r, err := replay.Record(dir)
+		r, err := replay.OpenRecorder(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +167,7 @@ func FuzzReplay(f *testing.F) {
 // flip changes a byte of the log in dir, if there is one.
 func flip(t *testing.T, dir string, at uint32, change byte) {
 	t.Helper()
-	files, err := raftlog.Files(dir)
+	files, err := raftlog.ListFiles(dir)
 	if err != nil || len(files) == 0 {
 		return
 	}

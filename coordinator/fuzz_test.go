@@ -184,7 +184,7 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 	n.state.Genesis = &replica.Genesis{Run: "1a", Secret: []byte("secret")}
 	applyRunStart(tb, n)
 	l := n.newLeader(1, func(error) {})
-	l.subjects, l.startProposed, l.windowCountAtStart = n.subjects.For("1a"), true, n.state.Ledger.Mark()
+	l.subjects, l.startProposed, l.windowCountAtStart = n.subjects.WithRun("1a"), true, n.state.Ledger.Mark()
 	l.restoreSessionsLocked(n.state)
 	for i := range uint32(cfg.Clients.Count) {
 		host := l.workers[fuzzedWorker]
@@ -257,7 +257,7 @@ func FuzzHello(f *testing.F) {
 		l.n.configDigest = digest
 		sender = transport.Token(sender)
 		deliver(t, l, l.heartbeatHandler(t.Context()), transport.Message{
-			Subject: l.subjects.By(sender).Hello(), Reply: "_INBOX." + sender + ".1",
+			Subject: l.subjects.WithSender(sender).Hello(), Reply: "_INBOX." + sender + ".1",
 			Data: data,
 		})
 		for i := range uint32(cfg.Clients.Count) {
@@ -307,7 +307,7 @@ func FuzzUpdate(f *testing.F) {
 		in := newUpdateReceiver(t.Context(), l)
 		if begun {
 			in.handleFrame(transport.Message{
-				Subject: l.subjects.By(fuzzedWorker).Update(0, fuzzedProcess),
+				Subject: l.subjects.WithSender(fuzzedWorker).Update(0, fuzzedProcess),
 				Data:    message(report, whole[:first]),
 			})
 		}
@@ -399,7 +399,7 @@ func FuzzFetch(f *testing.F) {
 // FuzzControl has an operator order anything, and be answered.
 func FuzzControl(f *testing.F) {
 	cfg := loadConfig(f, fuzzedRun)
-	end := quorum.NewMemory().Add("node-1")
+	end := quorum.NewMemoryNetwork().Add("node-1")
 	server, err := quorum.Open(quorum.Config{
 		Node: "node-1", Members: []quorum.Member{{ID: "node-1", Raft: "node-1"}}, Network: end,
 		Formats: logFormats, Log: zap.NewNop(),
@@ -432,7 +432,7 @@ func FuzzControl(f *testing.F) {
 			cancel() // else it would wait for a node that never comes
 		}
 		deliver(t, l, l.controlHandler(ctx), transport.Message{
-			Subject: l.subjects.By("operator").Control(), Reply: "_INBOX.operator.1",
+			Subject: l.subjects.WithSender("operator").Control(), Reply: "_INBOX.operator.1",
 			Data: data,
 		})
 		sent := l.n.cfg.Conn.(*outbox).sent //nolint:forcetypeassert // see newTestNode

@@ -15,7 +15,7 @@ func TestHelloUnderAnotherName(t *testing.T) {
 	hello := l.heartbeatHandler(t.Context())
 	say := func(name string) (refused uint64) {
 		before := l.n.counters.rejectionCounts()["malformed hello"]
-		hello(transport.Message{Subject: l.subjects.By("bad_1").Hello(), Data: protocol.Encode(protocol.Hello{Worker: name, Process: "p"})})
+		hello(transport.Message{Subject: l.subjects.WithSender("bad_1").Hello(), Data: protocol.Encode(protocol.Hello{Worker: name, Process: "p"})})
 		return l.n.counters.rejectionCounts()["malformed hello"] - before
 	}
 	if say("bad.1") != 0 {

@@ -69,7 +69,7 @@ type watched struct {
 }
 
 func (w watched) Publish(subject string, data []byte) error {
-	if client, _, ok := w.h.subjects.UpdateFrom(subject); ok {
+	if client, _, ok := w.h.subjects.ParseUpdate(subject); ok {
 		w.h.published(w.name, client, data)
 	}
 	return w.Conn.Publish(subject, data)

@@ -35,7 +35,7 @@ func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateRe
 // handleFrame validates one frame message and adds it to its update.
 func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	n := in.l.n
-	client, process, validSubject := n.subjects.UpdateFrom(m.Subject)
+	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
 	n.mu.Lock()
 	clientState := n.state.Ledger.Standing(client)
 	codec := n.state.Model.Codec()

@@ -16,7 +16,7 @@ func (l *lab) link() {
 	for a, t := range l.rafts {
 		for b, o := range l.rafts {
 			if a != b {
-				t.Link(o, l.side[a] == l.side[b])
+				t.SetLink(o, l.side[a] == l.side[b])
 			}
 		}
 	}
@@ -29,7 +29,7 @@ func (l *lab) link() {
 			if l.side[a] == l.side[b] {
 				l.net.Heal(a, b)
 			} else {
-				l.net.Cut(a, b)
+				l.net.Partition(a, b)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func (l *lab) kill(name string) {
 	if t := l.rafts[name]; t != nil {
 		delete(l.rafts, name)
 		for _, o := range l.rafts {
-			o.Link(t, false)
+			o.SetLink(t, false)
 		}
 	}
 }

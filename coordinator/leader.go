@@ -87,7 +87,7 @@ func (n *node[T]) watchLeadership(ctx context.Context) {
 			return
 		case <-n.quorum.LeaderCh():
 		}
-		for n.quorum.Leads() && ctx.Err() == nil {
+		for n.quorum.IsLeader() && ctx.Err() == nil {
 			n.runLeaderTerm(ctx)
 			select { // avoid spinning: during a leadership transfer every attempt fails immediately
 			case <-ctx.Done():
@@ -164,7 +164,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	if n.cfg.Run.Combines() {
 		wg.Go(func() { l.runAggregationProgram(ctx) })
 	}
-	wg.Go(func() { n.quorum.Lead(ctx) })
+	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
 	n.mu.Lock()
 	n.leader.Store(l)
 	s := n.state
@@ -184,7 +184,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 			return err
 		}
 	}
-	l.subjects = n.subjects.For(n.runID())
+	l.subjects = n.subjects.WithRun(n.runID())
 	l.withState(func(s *replica.State[T]) {
 		l.restoreSessionsLocked(s)
 		n.evalQueue.enqueueIfDueLocked(s) // an earlier leader may have left an evaluation unfinished
@@ -214,7 +214,7 @@ func (l *leader[T]) close() {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	l.n.leader.Store(nil)
-	l.n.alarms.Resign()
+	l.n.alarms.ResetLeaderState()
 	l.n.evalQueue.resetLocked(l.n.state.Model)
 }
 

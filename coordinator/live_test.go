@@ -42,10 +42,10 @@ func TestLivePage(t *testing.T) {
 	urls := s.startNodes()
 	leader := statusUntil(t, urls[0], "a leader", func(s *web.Status) bool { return s.Leader != "" }).Leader
 	watched := slices.IndexFunc(s.ids, func(id string) bool { return id != leader })
-	b.Screen(t, 1280, "light")
+	b.SetViewport(t, 1280, "light")
 	open(t, b, urls[watched])
 	seen(t, b, "Waiting for 6 clients")
-	b.Look(t, "live-waiting").Check(t, 1280, "light")
+	b.MeasurePage(t, "live-waiting").Check(t, 1280, "light")
 	evaluate[any](t, b, `void (document.querySelector("h1").stays = true)`)
 
 	s.startWorker("worker-1", 0, 1, 2)
@@ -55,11 +55,11 @@ func TestLivePage(t *testing.T) {
 		seen(t, b, words)
 	}
 	for _, scheme := range []string{"light", "dark"} {
-		b.Screen(t, 1280, scheme)
-		b.Look(t, "live-"+scheme).Check(t, 1280, scheme)
+		b.SetViewport(t, 1280, scheme)
+		b.MeasurePage(t, "live-"+scheme).Check(t, 1280, scheme)
 	}
-	b.Screen(t, 360, "light")
-	b.Look(t, "live-phone").Check(t, 360, "light")
+	b.SetViewport(t, 360, "light")
+	b.MeasurePage(t, "live-phone").Check(t, 360, "light")
 
 	for i, id := range s.ids {
 		if i != watched {
@@ -68,19 +68,19 @@ func TestLivePage(t *testing.T) {
 	}
 	seen(t, b, "No leader.")
 	seen(t, b, "1 of 3 nodes are reachable, and 2 are needed")
-	b.Screen(t, 1280, "light")
-	b.Look(t, "live-leaderless").Check(t, 1280, "light")
+	b.SetViewport(t, 1280, "light")
+	b.MeasurePage(t, "live-leaderless").Check(t, 1280, "light")
 	s.stopOne(s.nodes, s.ids[watched], s.nodes[s.ids[watched]])
 	seen(t, b, "This node has not answered for")
 	if !evaluate[bool](t, b, `document.querySelector("h1").stays === true`) {
 		t.Error("the heading is another element than before: the page was not changed in place")
 	}
-	for _, said := range b.Complaints() {
+	for _, said := range b.ConsoleErrors() {
 		if !strings.Contains(said, "ERR_CONNECTION_REFUSED") && !strings.Contains(said, "ERR_EMPTY_RESPONSE") {
 			t.Errorf("the browser complained: %s", said)
 		}
 	}
-	for _, address := range b.Asked() {
+	for _, address := range b.RequestedURLs() {
 		if address != urls[watched]+"/" && address != urls[watched]+"/main" && !strings.HasPrefix(address, "data:") {
 			t.Errorf("the page asked for %s", address)
 		}
@@ -96,7 +96,7 @@ func TestLivePageOfARunThatEnds(t *testing.T) {
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
 	seen(t, b, "Finished: ended by stop.versions after version 60")
 	seen(t, b, "The run is over and this node has ended.")
-	b.Look(t, "live-over").Check(t, 1280, "light")
+	b.MeasurePage(t, "live-over").Check(t, 1280, "light")
 }
 
 func evaluate[T any](t *testing.T, b *headless.Browser, script string) T {
@@ -115,13 +115,13 @@ func TestLivePageOfThousands(t *testing.T) {
 	b := headless.Open(t)
 	s := newHTTPLab(t, loadConfig(t, "name: thousands\nproblem: {kind: none, dim: 100}\nclients: {count: 10000}"), 1)
 	urls := s.startNodes()
-	b.Screen(t, 1400, "light")
+	b.SetViewport(t, 1400, "light")
 	began := time.Now()
 	open(t, b, urls[0])
 	seen(t, b, "1–25 of 10,000 clients")
 	t.Logf("open after %v", time.Since(began))
 	seen(t, b, "Waiting for 10,000 clients")
-	b.Look(t, "thousands").Check(t, 1400, "light")
+	b.MeasurePage(t, "thousands").Check(t, 1400, "light")
 
 	follow := func(selector, words string) {
 		t.Helper()
@@ -137,12 +137,12 @@ func TestLivePageOfThousands(t *testing.T) {
 		t.Errorf("the address is %s: it is to lead to the same clients", at)
 	}
 	open(t, b, urls[0]+"/?sort=-client&page=2#clients")
-	b.Screen(t, 400, "light")
-	b.Look(t, "thousands-phone").Check(t, 400, "light")
+	b.SetViewport(t, 400, "light")
+	b.MeasurePage(t, "thousands-phone").Check(t, 400, "light")
 	if height := evaluate[int](t, b, `document.body.scrollHeight`); height > 5000 {
 		t.Errorf("the page is %d pixels long", height)
 	}
-	if said := b.Complaints(); said != nil {
+	if said := b.ConsoleErrors(); said != nil {
 		t.Errorf("the browser complained: %q", said)
 	}
 }

@@ -68,7 +68,7 @@ func (n *node[T]) failOnLostCommits(worker string, version uint64) {
 
 // Rescue makes the stopped node in dir the only voter of its cluster (quorum.Rescue). It also
 // rotates the secret, which invalidates workers' proofs of lost versions.
-func Rescue(dir, node string) (quorum.Rescued, error) {
+func Rescue(dir, node string) (quorum.RescueResult, error) {
 	var p batchProposer
 	p.appendEntry(replica.Rescue{Secret: newSecret()})
 	return quorum.Rescue(dir, node, logFormats, p.batch)

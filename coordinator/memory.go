@@ -15,9 +15,9 @@ const (
 	binaryOverheadBytes = 100 << 20               // memory that the garbage collector does not account for
 )
 
-// Memory returns the upper bound on a node's memory use, in bytes, for a model with dim parameters.
+// MaxMemoryBytes returns the upper bound on a node's memory use, in bytes, for a model with dim parameters.
 // See docs/benchmarks.md#memory.
-func Memory(run config.Config, dim int) int64 {
+func MaxMemoryBytes(run config.Config, dim int) int64 {
 	models := ledger.Vectors(run.Ledger(), run.Compress, run.Outer.Optimiser) + encodedModelCopies
 	others := 2*mirrorBytes(run, dim) + memorySlackBytes + gcOverheadBytes(run, dim) // snapshots copy mirrors on write
 	if run.Compress.Lossless() {                                                     // updates are as large as the model
@@ -61,6 +61,6 @@ func (c *Config) configureGC(dim int) {
 		debug.SetGCPercent(400)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(Memory(c.Run, dim) - gcOverheadBytes(c.Run, dim))
+		debug.SetMemoryLimit(MaxMemoryBytes(c.Run, dim) - gcOverheadBytes(c.Run, dim))
 	}
 }

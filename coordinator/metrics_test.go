@@ -49,7 +49,7 @@ func TestMetricsAreThoseOfTheDocument(t *testing.T) {
 	statusUntil(t, url, "an evaluation", func(s *web.Status) bool { return s.Version > 5 && s.Metrics["loss"] != 0 })
 	stranger := s.net.Connect("stranger")
 	defer stranger.Close()
-	if err := stranger.Publish(s.subjects(stranger).By("stranger").Update(0, "p"), []byte("?")); err != nil {
+	if err := stranger.Publish(s.subjects(stranger).WithSender("stranger").Update(0, "p"), []byte("?")); err != nil {
 		t.Fatal(err)
 	}
 	text := metricsUntil(t, url, `weir_refusals_total{reason="another process's client"} 1`)
@@ -114,14 +114,14 @@ func TestATokenForOthers(t *testing.T) {
 	folder := keysFor(t, 3)
 	s.conf = func(c *Config) {
 		c.Keys = folder(c.Node)
-		c.HTTP = tls.NewListener(c.HTTP, c.Keys.Web())
+		c.HTTP = tls.NewListener(c.HTTP, c.Keys.HTTPServerTLS())
 	}
 	urls := s.startNodes()
 	for i := range urls {
 		urls[i] = strings.Replace(urls[i], "http", "https", 1)
 	}
 	operator := folder("operator")
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: operator.Client()}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: operator.ClientTLS()}}
 	defer client.CloseIdleConnections()
 	for _, c := range []struct{ path, want string }{
 		{"/healthz", "up"},
@@ -140,13 +140,13 @@ func TestATokenForOthers(t *testing.T) {
 			t.Errorf("%s says %q, %v", c.path, text, err)
 		}
 	}
-	stranger := web.NewAsker(urls, "wrong", operator.Client())
+	stranger := web.NewStatusClient(urls, "wrong", operator.ClientTLS())
 	defer stranger.Close()
 	if _, err := stranger.Status(t.Context()); !errors.Is(err, web.ErrToken) {
 		t.Errorf("with another token: %v", err)
 	}
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
-	asker := web.NewAsker(append([]string{"https://127.0.0.1:1"}, urls...), operator.Token, operator.Client())
+	asker := web.NewStatusClient(append([]string{"https://127.0.0.1:1"}, urls...), operator.Token, operator.ClientTLS())
 	defer asker.Close()
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		got, err := asker.Status(t.Context())

@@ -63,7 +63,7 @@ func (l *lab) recorded(id string) (newest uint64) {
 // entries are the entries in a node's recorded log.
 func (l *lab) entries(id string) (all []uint64) {
 	l.t.Helper()
-	files, err := raftlog.Files(l.dir + "/" + id + "/ledger")
+	files, err := raftlog.ListFiles(l.dir + "/" + id + "/ledger")
 	if err != nil {
 		l.t.Fatal(err)
 	}

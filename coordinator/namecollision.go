@@ -63,7 +63,7 @@ func (n *node[T]) watchNameCollisions(ctx context.Context) {
 		case <-waitOver:
 			if nameOwner != nil {
 				n.fail(fmt.Errorf("node %s: another run called %s uses this NATS server, led by %s: set a unique name with run: in the cluster file",
-					n.cfg.Node, n.subjects.Run(), nameOwner.Node))
+					n.cfg.Node, n.subjects.RunName(), nameOwner.Node))
 				return
 			}
 			waitOver = nil

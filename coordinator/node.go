@@ -72,7 +72,7 @@ type node[T vec.Float] struct {
 	counters     *counters
 	rateLimiter  rateLimiter
 
-	neighbours  *web.Neighbours
+	neighbours  *web.PeerPoller
 	alarms      *alarms.Board
 	leader      atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
 	statusView  atomic.Pointer[statusView]
@@ -112,7 +112,7 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
-	n.neighbours = web.NewNeighbours(cfg.Node, cfg.Keys.Client())
+	n.neighbours = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
 	defer n.neighbours.Close()
 	ctx, n.fail = context.WithCancelCause(ctx)
 	defer n.fail(nil)
@@ -151,7 +151,7 @@ func (n *node[T]) awaitShutdown(ctx context.Context, exitErr <-chan error) error
 		}
 		select {
 		case <-n.raftStarted: // the raft storage is open
-			if err := n.quorum.Hangs(); err != nil {
+			if err := n.quorum.CheckDisk(); err != nil {
 				return errors.Join(shutdownError(ctx),
 					fmt.Errorf("node %s is exiting without waiting for its disk: %w; all acknowledged entries are already stored", n.cfg.Node, err))
 			}
@@ -163,7 +163,7 @@ func (n *node[T]) awaitShutdown(ctx context.Context, exitErr <-chan error) error
 // openStorage locks the node's folder and opens the run record, the state and the raft log.
 func (n *node[T]) openStorage() (err error) {
 	if n.cfg.Dir != "" {
-		if n.dirLock, err = dirlock.Take(n.cfg.Dir); err != nil {
+		if n.dirLock, err = dirlock.Lock(n.cfg.Dir); err != nil {
 			return fmt.Errorf("node %s: %w", n.cfg.Node, err)
 		}
 		if n.runRecord, err = n.openRecord(); err != nil {
@@ -171,7 +171,7 @@ func (n *node[T]) openStorage() (err error) {
 		}
 		ledgerDir := filepath.Join(n.cfg.Dir, "ledger")
 		if _, statErr := os.Stat(ledgerDir); n.cfg.RecordFrames || statErr == nil { // continue an existing recording, to avoid a gap
-			if n.logRecorder, err = replay.Record(ledgerDir); err != nil {
+			if n.logRecorder, err = replay.OpenRecorder(ledgerDir); err != nil {
 				return err
 			}
 		}
@@ -278,13 +278,13 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.watchClockJumps(inner) })
 	wg.Go(func() { n.watchNodes(inner) })
 	wg.Go(func() {
-		if err := n.quorum.KeepPlace(inner); err != nil {
+		if err := n.quorum.MaintainMembership(inner); err != nil {
 			n.fail(err)
 		}
 	})
 	select {
 	case <-ctx.Done():
-		n.quorum.HandOver()
+		n.quorum.TransferLeadership()
 		return shutdownError(ctx)
 	case <-n.runFinished:
 	}
@@ -313,11 +313,11 @@ func (n *node[T]) linger(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(web.AskEvery):
+		case <-time.After(web.PeerPollInterval):
 		}
 		members := n.quorum.Members()
 		if n.cfg.HTTP != nil {
-			for id, r := range n.neighbours.Ask(ctx, n.cfg.webMembers(members)) {
+			for id, r := range n.neighbours.Poll(ctx, n.cfg.webMembers(members)) {
 				finished[id] = finished[id] || r.Node.Finished
 			}
 		}

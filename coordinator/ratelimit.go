@@ -133,7 +133,7 @@ func (n *node[T]) subscribeRateLimited(subject, group string, handle func(transp
 		switch sender := m.Sender(); {
 		case n.rateLimiter.isBanned(sender):
 			n.counters.countRejection("barred worker")
-		case !m.Proper():
+		case !m.HasValidReply():
 			n.rejectMessage(sender, "answer to somebody else", invalidMessageCost)
 		default:
 			handle(m)
@@ -155,7 +155,7 @@ func (n *node[T]) chargeSender(sender string, cost float64) {
 	}
 	n.log.Warn("worker sent too many invalid or redundant messages; banning it temporarily", zap.String("worker", sender),
 		zap.Duration("for", protocol.BarredFor))
-	n.publish(n.subjects.For(n.runID()).Bar(), []byte(sender))
+	n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(sender))
 	n.disconnectWorker(sender)
 }
 

@@ -24,7 +24,7 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 		return
 	case <-n.genesisApplied:
 	}
-	subjects := n.subjects.For(n.runID())
+	subjects := n.subjects.WithRun(n.runID())
 	for _, s := range []struct {
 		subject, group string
 		answer         func(worker string, request []byte) (answer []byte, cost float64)
@@ -47,7 +47,7 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 		}
 		defer subscription.Close()
 	}
-	bans, err := n.cfg.Conn.Subscribe(subjects.Bar(), "", n.handleBan)
+	bans, err := n.cfg.Conn.Subscribe(subjects.Ban(), "", n.handleBan)
 	if err != nil {
 		n.fail(err)
 		return

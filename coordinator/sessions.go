@@ -138,15 +138,15 @@ func (l *leader[T]) checkOverdueRounds() {
 		clientState := s.Ledger.Standing(l.lastCheckedClient)
 		host := l.clientHosts.get(l.lastCheckedClient)
 		if !clientState.Awaited || host == nil || s.Ledger.Stopped() != "" {
-			l.n.alarms.Punctual(l.lastCheckedClient)
+			l.n.alarms.ClearHungAlarm(l.lastCheckedClient)
 			continue
 		}
 		age, last := time.Duration(0), time.Duration(0)
 		if runTime > 0 { // otherwise run time does not measure how long clients really take
 			age, last = time.Duration(max(0, runTime-clientState.Assigned)), time.Duration(clientState.Cycle)
 		}
-		l.n.alarms.Opened(l.lastCheckedClient, clientState.Seq, now-age)
-		l.n.alarms.Lasts(alarms.OpenRound{
+		l.n.alarms.RecordRoundStart(l.lastCheckedClient, clientState.Seq, now-age)
+		l.n.alarms.CheckOpenRound(alarms.OpenRound{
 			Client: l.lastCheckedClient, Worker: host.name, Last: last, Works: l.downloadedRound[l.lastCheckedClient] >= clientState.Seq,
 			Waiting: s.Ledger.Gathered(),
 		}, now)

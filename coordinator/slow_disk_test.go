@@ -21,7 +21,7 @@ func (l *lab) awaitLeader(but string) (leader string, took time.Duration) {
 	began := time.Now()
 	for time.Since(began) < time.Minute {
 		for _, id := range l.ids {
-			if id != but && l.nodes[id] != nil && l.ends.Leads(id) {
+			if id != but && l.nodes[id] != nil && l.ends.IsLeader(id) {
 				return id, time.Since(began)
 			}
 		}
@@ -134,7 +134,7 @@ func TestALeaderWhoseDiskHangs(t *testing.T) {
 		time.Sleep(2 * patience)
 		began := time.Now()
 		l.nodes[leader].stop(context.Canceled)
-		if err := <-l.nodes[leader].done; !errors.Is(err, quorum.ErrHangs) || time.Since(began) > 10*time.Second {
+		if err := <-l.nodes[leader].done; !errors.Is(err, quorum.ErrDiskStalled) || time.Since(began) > 10*time.Second {
 			t.Errorf("a node ended after %v with %v", time.Since(began), err)
 		}
 		delete(l.nodes, leader)
@@ -163,7 +163,7 @@ func TestTheRecordShowsSlowDisks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := causes.Of(run).Shares()
+			s := causes.Analyse(run).Shares()
 			t.Log(sync, s.Phases)
 			if blamed := s.Culprit.Phase == causes.Log.String(); blamed != want {
 				t.Errorf("syncs take %v: the run waited for %+v", sync, s)
@@ -204,7 +204,7 @@ func TestTheRecordShowsThatNobodyLed(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s := causes.Of(run).Shares()
+				s := causes.Analyse(run).Shares()
 				t.Log(s.Phases)
 				if c := s.Culprit; c.Phase != causes.Leader.String() || c.Client != nil || c.Share < 0.6 || c.Share > 0.75 {
 					t.Errorf("nobody led for 20s of %.3gs, and the run waited for %+v", s.Seconds, c)

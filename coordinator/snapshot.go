@@ -42,7 +42,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 	var sync func() error
 	if n.logRecorder != nil {
 		var err error
-		if sync, err = n.logRecorder.Syncing(); err != nil {
+		if sync, err = n.logRecorder.PrepareSync(); err != nil {
 			return nil, err
 		}
 	}
@@ -207,7 +207,7 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 		err = n.restoreStateLocked(&head, model)
 	}
 	if err == nil && n.logRecorder != nil {
-		n.logRecorder.Skip(head.Entries)
+		n.logRecorder.SkipThrough(head.Entries)
 	}
 	if err != nil {
 		n.failFatallyLocked(err)
@@ -237,7 +237,7 @@ func (n *node[T]) restoreStateLocked(head *replica.Snapshot, model []byte) error
 		return err
 	}
 	if s.Genesis != nil {
-		if err := n.quorum.Began(s.Genesis.Run); err != nil {
+		if err := n.quorum.SetRunID(s.Genesis.Run); err != nil {
 			return err
 		}
 	}

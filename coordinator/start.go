@@ -40,5 +40,5 @@ func (n *node[T]) runStartupStep(what string, do func() error) error {
 	return do()
 }
 
-// Starting implements web.Node.
-func (n *node[T]) Starting() string { return n.startupStep.Load().(string) }
+// StartupStep implements web.Node.
+func (n *node[T]) StartupStep() string { return n.startupStep.Load().(string) }

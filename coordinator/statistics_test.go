@@ -134,7 +134,7 @@ func TestOldWorkerIsRefusedForStatistics(t *testing.T) {
 		l.begin(map[string][]uint32{"worker-a": {0, 1, 2, 3, 4, 5}})
 		conn := l.net.Connect("old")
 		defer conn.Close()
-		subjects := l.subjects(conn).By("old")
+		subjects := l.subjects(conn).WithSender("old")
 		time.Sleep(2 * time.Second)
 		answer, err := conn.Request(context.Background(), subjects.Hello(), protocol.Encode(protocol.Hello{Worker: "old", Process: "p"}))
 		var s protocol.Sync

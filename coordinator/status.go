@@ -28,7 +28,7 @@ func (n *node[T]) Status(ctx context.Context) web.Status {
 	s.Clients = n.clientStatuses()
 	own := n.nodeStatus()
 	members := n.quorum.Members()
-	others := n.neighbours.Ask(ctx, n.cfg.webMembers(members))
+	others := n.neighbours.Poll(ctx, n.cfg.webMembers(members))
 	if leader := others.Leader(); leader != nil && (leader.Node.Term > own.Term || leader.Node.Term == own.Term && s.Leader == "") {
 		s.Leader = leader.Node.ID // this node is partitioned from the leader
 	}
@@ -38,15 +38,15 @@ func (n *node[T]) Status(ctx context.Context) web.Status {
 			s.Nodes = append(s.Nodes, own)
 			continue
 		}
-		r := others.Of(n.cfg.webMember(m))
+		r := others.ForMember(n.cfg.webMember(m))
 		if r.Node.Role != web.RoleGone {
 			s.Alarms = append(s.Alarms, r.Alarms...)
 		} else {
-			r.Node.LastContact = millisecondsSince(n.quorum.Heard(m.ID))
+			r.Node.LastContact = millisecondsSince(n.quorum.LastReplyTime(m.ID))
 		}
 		s.Nodes = append(s.Nodes, r.Node)
 		if m.ID == s.Leader && r.Node.Role == web.RoleLeader {
-			s.Learn(&r)
+			s.MergeLeaderReport(&r)
 		}
 	}
 	s.States = map[string]int{}
@@ -69,7 +69,7 @@ func (n *node[T]) runStatus() web.Status {
 	if l := n.leader.Load(); l != nil && !v.started {
 		s.Waiting = int(l.missingClientCount.Load())
 	}
-	if s.Awaits = n.alarms.Holdups(); s.Waiting > 0 {
+	if s.Awaits = n.alarms.BlockingClients(); s.Waiting > 0 {
 		s.Awaits = n.leader.Load().missingWorkers()
 	}
 	return s
@@ -165,7 +165,7 @@ func (n *node[T]) clientStatusLocked(id uint32) web.ClientStatus {
 	}
 	if l := n.leader.Load(); l != nil {
 		if host := l.clientHosts.get(id); host != nil {
-			s.On(host.name, n.state.Ledger.Started())
+			s.SetWorker(host.name, n.state.Ledger.Started())
 		}
 	}
 	return s
@@ -227,8 +227,8 @@ func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
 	return all
 }
 
-// SoFar implements web.Node. It returns the history and summary for the live page's charts.
-func (n *node[T]) SoFar() (*record.History, record.Summary) {
+// ChartData implements web.Node. It returns the history and summary for the live page's charts.
+func (n *node[T]) ChartData() (*record.History, record.Summary) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	j, l := n.state.Journal, n.state.Ledger
@@ -252,7 +252,7 @@ const (
 
 // Ready returns why this node is not ready, or nil if there is a leader and the node is up to date.
 func (n *node[T]) Ready(ctx context.Context) error {
-	if err := n.quorum.Hangs(); err != nil {
+	if err := n.quorum.CheckDisk(); err != nil {
 		return err
 	}
 	if err := n.statusView.Load().fatalErr; err != nil {
@@ -279,17 +279,17 @@ func (n *node[T]) Ready(ctx context.Context) error {
 // Started returns a channel that is closed once raft has started.
 func (n *node[T]) Started() <-chan struct{} { return n.raftStarted }
 
-// Measures implements web.Node. It collects the current values of the Prometheus metrics.
-func (n *node[T]) Measures() web.Measures {
+// MetricValues implements web.Node. It collects the current values of the Prometheus metrics.
+func (n *node[T]) MetricValues() web.MetricValues {
 	q := n.quorum.Status()
-	m := web.Measures{
+	m := web.MetricValues{
 		SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counters.clockJumps.Load(),
 	}
-	if d := n.quorum.Syncs(); d.Count > 0 {
+	if d := n.quorum.SyncStats(); d.Count > 0 {
 		m.Syncs, m.SyncTime, m.Syncing = d.Count, d.Sum, d.Unended
 		m.SyncTimes[.5], m.SyncTimes[.99] = d.Median.Seconds(), d.P99.Seconds()
 	}
-	if m.Hangs = n.quorum.Hangs() != nil; m.Hangs {
+	if m.Hangs = n.quorum.CheckDisk() != nil; m.Hangs {
 		return m
 	}
 	m.Run, m.Node, m.Clients = n.runStatus(), n.nodeStatus(), map[string]int{}

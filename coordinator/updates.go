@@ -87,7 +87,7 @@ func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) err
 	u.report.Logged = l.assignmentLatency[u.client]
 	if u.fault == ledger.None && !l.n.hasFixedDurations() {
 		took := l.estimateTransferTime(u, now)
-		l.n.alarms.Measured(u.client, u.worker, u.seq, &u.report, took)
+		l.n.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
 		if host := l.clientHosts.get(u.client); host != nil {
 			host.transferTime = max(took, 1)
 		}

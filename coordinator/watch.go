@@ -10,32 +10,32 @@ import (
 // watchNodes periodically refreshes raft's timeouts, the clock samples, this node's alarms and the
 // other nodes' reports, until ctx is done.
 func (n *node[T]) watchNodes(ctx context.Context) {
-	tick := time.NewTicker(quorum.AskEvery)
+	tick := time.NewTicker(quorum.PollInterval)
 	defer tick.Stop()
-	var last quorum.Syncs
+	var last quorum.SyncStats
 	for {
-		answers := n.quorum.FitTimeouts(ctx)
+		answers := n.quorum.TuneTimeouts(ctx)
 		n.mu.Lock()
 		if l := n.leader.Load(); l != nil {
 			l.pendingEvents.clockSamples = append(l.pendingEvents.clockSamples, answers...)
 		}
 		n.mu.Unlock()
 		n.checkCertificateExpiry()
-		n.neighbours.Ask(ctx, n.cfg.webMembers(n.quorum.Members())) // caches a report to show if a node goes down
+		n.neighbours.Poll(ctx, n.cfg.webMembers(n.quorum.Members())) // caches a report to show if a node goes down
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if n.quorum.Hangs() != nil {
+		if n.quorum.CheckDisk() != nil {
 			continue
 		}
 		if n.cfg.Dir != "" {
-			n.alarms.Left(n.cfg.Node, n.cfg.freeDiskSpace(n.cfg.Dir))
+			n.alarms.CheckFreeSpace(n.cfg.Node, n.cfg.freeDiskSpace(n.cfg.Dir))
 		}
-		now := n.quorum.Syncs()
+		now := n.quorum.SyncStats()
 		if now.Count > last.Count {
-			n.alarms.Synced(n.cfg.Node, n.statusView.Load().run.Version, (now.Sum-last.Sum)/time.Duration(now.Count-last.Count))
+			n.alarms.RecordSyncLatency(n.cfg.Node, n.statusView.Load().run.Version, (now.Sum-last.Sum)/time.Duration(now.Count-last.Count))
 		}
 		last = now
 	}
@@ -46,5 +46,5 @@ func (n *node[T]) checkCertificateExpiry() {
 	if n.cfg.Keys == nil {
 		return
 	}
-	n.alarms.Dated(n.cfg.Node, time.Until(n.cfg.Keys.Expires))
+	n.alarms.CheckCertificateExpiry(n.cfg.Node, time.Until(n.cfg.Keys.Expires))
 }

@@ -186,7 +186,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 				l.joiningClients[m.Client] = m
 			}
 			if forgiven {
-				n.alarms.Oversized(m.Client, "", 0, false)
+				n.alarms.SetOversizedAlarm(m.Client, "", 0, false)
 			}
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
@@ -247,7 +247,7 @@ func (n *node[T]) rejectionReason(h *protocol.Hello) string {
 		if int(m.Client) >= n.cfg.Run.Clients.Count {
 			return fmt.Sprintf("client %d: the run has clients 0 to %d", m.Client, n.cfg.Run.Clients.Count-1)
 		}
-		if n.cfg.Keys != nil && !n.cfg.Keys.Users.Hosts(h.Worker, m.Client) {
+		if n.cfg.Keys != nil && !n.cfg.Keys.Users.HostsClient(h.Worker, m.Client) {
 			return fmt.Sprintf("client %d is not assigned to this worker in the user list created by weir keys", m.Client)
 		}
 		if named[m.Client] || !m.Sound() || !h.Covers(m.Client) {

@@ -89,7 +89,7 @@ func TestMake(t *testing.T) {
 	}
 	first, second := load(t, filepath.Join(dir, "node-1")), load(t, filepath.Join(dir, "node-2"))
 	worker, operator := load(t, filepath.Join(dir, "worker-1")), load(t, filepath.Join(dir, "operator"))
-	if len(operator.Token) < 40 || !first.Users.Operator(operator.Token) || first.Users.Operator("") || worker.Token != "" {
+	if len(operator.Token) < 40 || !first.Users.IsOperatorToken(operator.Token) || first.Users.IsOperatorToken("") || worker.Token != "" {
 		t.Errorf("the operator's token is %q, a worker's %q", operator.Token, worker.Token)
 	}
 	var users []string
@@ -149,7 +149,7 @@ func TestAdd(t *testing.T) {
 		t.Errorf("made %q, want %q", got, want)
 	}
 	after := load(t, filepath.Join(dir, "node-1"))
-	if after.Key == before.Key || after.Users.Node(shows(before)) == nil || after.Users.Node(shows(after)) != nil {
+	if after.Key == before.Key || after.Users.VerifyNode(shows(before)) == nil || after.Users.VerifyNode(shows(after)) != nil {
 		t.Error("renewed: the old key and certificate are still good, or the new ones are not")
 	}
 	if slices.ContainsFunc(after.Users.All(), func(u User) bool { return u.Name == "worker-1" }) {
@@ -188,7 +188,7 @@ func TestFollow(t *testing.T) {
 	operator := load(t, filepath.Join(dir, "operator"))
 	synctest.Test(t, func(t *testing.T) {
 		told := make(chan error, 10)
-		go first.Users.Follow(t.Context(), func(err error) { told <- err })
+		go first.Users.Watch(t.Context(), func(err error) { told <- err })
 		list := filepath.Join(dir, "node-1", usersFile)
 		old, err := os.ReadFile(list)
 		if err != nil {
@@ -198,8 +198,8 @@ func TestFollow(t *testing.T) {
 			if err := os.WriteFile(list, []byte(bad), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if err := <-told; err == nil || first.Users.Node(shows(second)) != nil {
-				t.Errorf("the list is %s: told %v, node-2 is refused: %v", bad, err, first.Users.Node(shows(second)))
+			if err := <-told; err == nil || first.Users.VerifyNode(shows(second)) != nil {
+				t.Errorf("the list is %s: told %v, node-2 is refused: %v", bad, err, first.Users.VerifyNode(shows(second)))
 			}
 		}
 		if err := os.WriteFile(list, old, 0o600); err != nil {
@@ -216,8 +216,8 @@ func TestFollow(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		told := make(chan error, 10)
-		go first.Users.Follow(t.Context(), func(err error) { told <- err })
-		if err := <-told; err != nil || first.Users.Node(shows(second)) == nil || first.Users.Operator(operator.Token) {
+		go first.Users.Watch(t.Context(), func(err error) { told <- err })
+		if err := <-told; err != nil || first.Users.VerifyNode(shows(second)) == nil || first.Users.IsOperatorToken(operator.Token) {
 			t.Errorf("node-2 has left: told %v, and its certificate, or the token that it has seen, is still good", err)
 		}
 	})
@@ -346,7 +346,7 @@ func TestOpen(t *testing.T) {
 		}
 	}
 	var none *Folder
-	if none.Peer() != nil || none.Server() != nil || none.Client() != nil {
+	if none.PeerTLS() != nil || none.ServerTLS() != nil || none.ClientTLS() != nil {
 		t.Error("without keys there is no TLS")
 	}
 }
@@ -361,7 +361,7 @@ func TestAddForMovedNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := slices.IndexFunc(all, func(m Made) bool { return m.Name == "node-1" })
+	i := slices.IndexFunc(all, func(m FolderChange) bool { return m.Name == "node-1" })
 	if i < 0 || all[i].Changed || all[i].Host != "10.0.0.9" || hasHostChanged(filepath.Join(dir, "node-1"), "10.0.0.9") {
 		t.Errorf("%+v", all)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Listed describes a user and the state of its key folder.
-type Listed struct {
+// UserStatus describes a user and the state of its key folder.
+type UserStatus struct {
 	User
 	Folder  string    `json:"folder,omitempty"` // empty if the folder has been moved away
 	Expires time.Time `json:"expires,omitzero"`
@@ -16,14 +16,14 @@ type Listed struct {
 }
 
 // List returns the users of the authority in dir, with the state of their key folders.
-func List(dir string) ([]Listed, error) {
+func List(dir string) ([]UserStatus, error) {
 	m, err := openIssuer(dir, 0)
 	if err != nil {
 		return nil, err
 	}
-	var all []Listed
+	var all []UserStatus
 	for _, u := range m.users {
-		l := Listed{User: u, Folder: filepath.Join(dir, u.Name)}
+		l := UserStatus{User: u, Folder: filepath.Join(dir, u.Name)}
 		if _, err := readFile(filepath.Join(l.Folder, identityFile)); errors.Is(err, fs.ErrNotExist) {
 			l.Folder = ""
 		} else if f, err := Load(l.Folder); err != nil {

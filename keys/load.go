@@ -97,29 +97,29 @@ func (f *Folder) loadNode(dir string, now time.Time) error {
 	return nil
 }
 
-// Peer returns the mutual TLS configuration for connections between nodes.
-func (f *Folder) Peer() *tls.Config {
+// PeerTLS returns the mutual TLS configuration for connections between nodes.
+func (f *Folder) PeerTLS() *tls.Config {
 	if f == nil {
 		return nil
 	}
-	c := f.Client()
+	c := f.ClientTLS()
 	c.ClientCAs, c.ClientAuth = f.caPool, tls.RequireAndVerifyClientCert
 	return c
 }
 
-// Web returns the TLS configuration of a node's HTTP server. People authenticate with a
+// HTTPServerTLS returns the TLS configuration of a node's HTTP server. People authenticate with a
 // token, and other nodes with a client certificate.
-func (f *Folder) Web() *tls.Config {
+func (f *Folder) HTTPServerTLS() *tls.Config {
 	if f == nil {
 		return nil
 	}
-	c := f.Server()
+	c := f.ServerTLS()
 	c.ClientCAs, c.ClientAuth = f.caPool, tls.VerifyClientCertIfGiven
 	return c
 }
 
-// Server returns the TLS configuration of a node's NATS server. Clients authenticate by nkey.
-func (f *Folder) Server() *tls.Config {
+// ServerTLS returns the TLS configuration of a node's NATS server. Clients authenticate by nkey.
+func (f *Folder) ServerTLS() *tls.Config {
 	if f == nil {
 		return nil
 	}
@@ -130,16 +130,16 @@ func (f *Folder) Server() *tls.Config {
 	return c
 }
 
-// Client returns the TLS configuration for connecting to a node. It accepts any certificate that
+// ClientTLS returns the TLS configuration for connecting to a node. It accepts any certificate that
 // the CA signed for the host. A node also checks the certificate against its users.json.
-func (f *Folder) Client() *tls.Config {
+func (f *Folder) ClientTLS() *tls.Config {
 	if f == nil {
 		return nil
 	}
-	c := f.Server()
+	c := f.ServerTLS()
 	c.RootCAs = f.caPool
 	if f.Role == Node {
-		c.VerifyConnection = f.Users.Node
+		c.VerifyConnection = f.Users.VerifyNode
 	}
 	return c
 }

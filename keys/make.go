@@ -16,8 +16,8 @@ import (
 	"weir/internal/json"
 )
 
-// Made describes a key folder that was created, updated or revoked.
-type Made struct {
+// FolderChange describes a key folder that was created, updated or revoked.
+type FolderChange struct {
 	User
 	Folder  string    `json:"folder"`
 	Host    string    `json:"host,omitempty"` // a node's machine
@@ -28,7 +28,7 @@ type Made struct {
 
 // Make creates a CA, and a key folder for every user of the cluster, in the new folder dir. The
 // nodes' certificates are valid for certLifetime.
-func Make(dir string, c config.Cluster, certLifetime time.Duration) ([]Made, error) {
+func Make(dir string, c config.Cluster, certLifetime time.Duration) ([]FolderChange, error) {
 	if _, err := os.Lstat(dir); err == nil {
 		return nil, fmt.Errorf("%s: exists already and is left as it is: update it with `weir keys add`, "+
 			"or pass another --out to create a new authority", dir)
@@ -74,14 +74,14 @@ func randomToken() string {
 
 // Add updates the key folders in dir after a change of the cluster. It creates the missing folders,
 // recreates the folders named in renew, and gives every node the new users.json.
-func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []string) ([]Made, error) {
+func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []string) ([]FolderChange, error) {
 	m, err := openIssuer(dir, certLifetime)
 	if err != nil {
 		return nil, err
 	}
 	wanted := clusterUsers(c)
 	for _, name := range renew {
-		if !slices.ContainsFunc(wanted, func(w Made) bool { return w.Name == name }) {
+		if !slices.ContainsFunc(wanted, func(w FolderChange) bool { return w.Name == name }) {
 			return nil, fmt.Errorf("%s: is not a node, a worker or the operator of this cluster", name)
 		}
 	}
@@ -93,7 +93,7 @@ func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []strin
 			renew = append(slices.Clone(renew), w.Name)
 		}
 	}
-	var made []Made
+	var made []FolderChange
 	var users []User
 	for _, w := range wanted {
 		at := slices.IndexFunc(m.users, func(u User) bool { return u.Name == w.Name && u.Role == w.Role })
@@ -111,7 +111,7 @@ func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []strin
 		return made, nil
 	}
 	for _, w := range wanted {
-		isNew := slices.ContainsFunc(made, func(n Made) bool { return n.Name == w.Name })
+		isNew := slices.ContainsFunc(made, func(n FolderChange) bool { return n.Name == w.Name })
 		if w.Role != Node {
 			continue
 		}
@@ -125,7 +125,7 @@ func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []strin
 	}
 	for _, u := range m.users {
 		if !containsUser(wanted, u) {
-			made = append(made, Made{User: u, Folder: filepath.Join(dir, u.Name), Removed: true})
+			made = append(made, FolderChange{User: u, Folder: filepath.Join(dir, u.Name), Removed: true})
 		}
 	}
 	return made, replaceFile(filepath.Join(dir, authorityFolder, usersFile), mustEncodeJSON(users))
@@ -143,20 +143,20 @@ func hasHostChanged(folder, host string) bool {
 }
 
 // containsUser reports whether all contains a user with u's name and role.
-func containsUser(all []Made, u User) bool {
-	return slices.ContainsFunc(all, func(m Made) bool { return m.Name == u.Name && m.Role == u.Role })
+func containsUser(all []FolderChange, u User) bool {
+	return slices.ContainsFunc(all, func(m FolderChange) bool { return m.Name == u.Name && m.Role == u.Role })
 }
 
 // clusterUsers returns the users of a cluster: its nodes, its workers and the operator.
-func clusterUsers(c config.Cluster) []Made {
-	var all []Made
+func clusterUsers(c config.Cluster) []FolderChange {
+	var all []FolderChange
 	for _, n := range c.Nodes {
-		all = append(all, Made{User: User{Name: n.ID, Role: Node}, Host: n.Host})
+		all = append(all, FolderChange{User: User{Name: n.ID, Role: Node}, Host: n.Host})
 	}
 	for _, w := range c.Workers {
-		all = append(all, Made{User: User{Name: w.ID, Role: Worker, Clients: w.Clients}})
+		all = append(all, FolderChange{User: User{Name: w.ID, Role: Worker, Clients: w.Clients}})
 	}
-	return append(all, Made{User: User{Name: operatorName, Role: Operator}})
+	return append(all, FolderChange{User: User{Name: operatorName, Role: Operator}})
 }
 
 // issuer creates key folders in dir, with certificates from the CA stored there.
@@ -182,7 +182,7 @@ func openIssuer(dir string, certLifetime time.Duration) (*issuer, error) {
 }
 
 // createFolder creates the key folder for w, and fills in w's public credentials and their expiry.
-func (m *issuer) createFolder(w *Made, overwrite bool) error {
+func (m *issuer) createFolder(w *FolderChange, overwrite bool) error {
 	w.Folder = filepath.Join(m.dir, w.Name)
 	if _, err := os.Lstat(w.Folder); err == nil && !overwrite {
 		return fmt.Errorf("%s: already exists and does not belong to this authority; it was not changed", w.Folder)
@@ -258,7 +258,7 @@ func replaceFile(path string, content []byte) error {
 }
 
 func mustEncodeJSON(v any) []byte {
-	b, err := json.Indent(v)
+	b, err := json.MarshalIndent(v)
 	if err != nil {
 		panic(err) // unreachable: only plain values are encoded
 	}

@@ -23,12 +23,12 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// Own is the private key of a member of a service, with a self-signed certificate.
+// MemberKey is the private key of a member of a service, with a self-signed certificate.
 //
 // A service has no CA: its replicated state lists the members' public keys. So no secret is ever
 // transferred, and a removed server cannot issue certificates. A member's credentials for a run are
 // derived from this key.
-type Own struct {
+type MemberKey struct {
 	tls.Certificate
 	key      *ecdsa.PrivateKey
 	pemBytes []byte // certificate and key, PEM
@@ -36,8 +36,8 @@ type Own struct {
 
 const memberCertLifetime = 3 * caLifetime // effectively unlimited: the service revokes a key by unlisting it
 
-// LoadOwn reads a member's key and certificate from a PEM file.
-func LoadOwn(path string) (*Own, error) {
+// LoadMemberKey reads a member's key and certificate from a PEM file.
+func LoadMemberKey(path string) (*MemberKey, error) {
 	text, err := readFile(path)
 	if err != nil {
 		return nil, err
@@ -50,13 +50,14 @@ func LoadOwn(path string) (*Own, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s: is not an ECDSA key, so weir did not create it", path)
 	}
-	return &Own{pair, key, text}, nil
+	return &MemberKey{pair, key, text}, nil
 }
 
-// MakeOwn loads the key at path if it is for the same name and host, and otherwise writes a
+// EnsureMemberKey loads the key at path if it is for the same name and host, and otherwise writes a
 // new key there. Only servers have a host.
-func MakeOwn(path, name, host string) (*Own, error) {
-	if o, err := LoadOwn(path); err == nil && o.Leaf.Subject.CommonName == name && (host == "" || o.Leaf.VerifyHostname(host) == nil) {
+func EnsureMemberKey(path, name, host string) (*MemberKey, error) {
+	if o, err := LoadMemberKey(path); err == nil && o.Leaf.Subject.CommonName == name &&
+		(host == "" || o.Leaf.VerifyHostname(host) == nil) {
 		return o, nil
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -86,7 +87,7 @@ func MakeOwn(path, name, host string) (*Own, error) {
 	if err != nil {
 		return nil, err
 	}
-	return LoadOwn(path)
+	return LoadMemberKey(path)
 }
 
 // Fingerprint returns a short, readable ID of a certificate's public key: 128 bits in hex.
@@ -99,13 +100,13 @@ func bundleSigningHash(digest string) []byte {
 }
 
 // Sign signs the digest of a bundle.
-func (o *Own) Sign(digest string) ([]byte, error) {
+func (o *MemberKey) Sign(digest string) ([]byte, error) {
 	return ecdsa.SignASN1(rand.Reader, o.key, bundleSigningHash(digest))
 }
 
-// Signer verifies the signature of a bundle's digest with cert (DER), and returns the
+// VerifySignature verifies the signature of a bundle's digest with cert (DER), and returns the
 // parsed cert.
-func Signer(cert []byte, digest string, signature []byte) (*x509.Certificate, error) {
+func VerifySignature(cert []byte, digest string, signature []byte) (*x509.Certificate, error) {
 	c, err := x509.ParseCertificate(cert)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the signer's certificate: %w", err)
@@ -117,18 +118,18 @@ func Signer(cert []byte, digest string, signature []byte) (*x509.Certificate, er
 }
 
 // Secret derives a secret for a purpose by HMAC, in hex. It reveals no key and no other secret.
-func (o *Own) Secret(purpose string) string { return hex.EncodeToString(o.deriveSecret(purpose)) }
+func (o *MemberKey) Secret(purpose string) string { return hex.EncodeToString(o.deriveSecret(purpose)) }
 
-func (o *Own) deriveSecret(purpose string) []byte {
+func (o *MemberKey) deriveSecret(purpose string) []byte {
 	mac := hmac.New(sha256.New, o.pemBytes)
 	mac.Write([]byte(purpose))
 	return mac.Sum(nil)
 }
 
-// For derives the member's credentials for a run. It returns the member as a user, and
+// DeriveRunKeys derives the member's credentials for a run. It returns the member as a user, and
 // the files of its key folder except users.json. run must be unique to the run. nodes holds the DER
 // certificates of the run's nodes.
-func (o *Own) For(run string, role Role, nodes [][]byte) (User, map[string][]byte) {
+func (o *MemberKey) DeriveRunKeys(run string, role Role, nodes [][]byte) (User, map[string][]byte) {
 	pair, _ := nkeys.FromRawSeed(nkeys.PrefixByteUser, o.deriveSecret(run+" "+string(role))) //nolint:errcheck // the seed has 32 bytes
 	u := User{Name: o.Leaf.Subject.CommonName, Role: role}
 	u.Key, _ = pair.PublicKey() //nolint:errcheck // cannot fail for a valid seed
@@ -148,9 +149,9 @@ func (o *Own) For(run string, role Role, nodes [][]byte) (User, map[string][]byt
 	return u, files
 }
 
-// ListFor returns the file name and content of a node's users.json, which lists users and
+// EncodeUsersFile returns the file name and content of a node's users.json, which lists users and
 // the other nodes. Each node has its own NATS server, so it does not need the other nodes' nkeys.
-func ListFor(users []User, nodes map[string][]byte) (string, []byte, error) {
+func EncodeUsersFile(users []User, nodes map[string][]byte) (string, []byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		c, err := x509.ParseCertificate(nodes[name])
 		if err != nil {
@@ -161,9 +162,9 @@ func ListFor(users []User, nodes map[string][]byte) (string, []byte, error) {
 	return usersFile, mustEncodeJSON(users), nil
 }
 
-// WorkerKey returns text if it is a valid public user nkey, and "" otherwise. A NATS server
+// ValidKeyOrEmpty returns text if it is a valid public user nkey, and "" otherwise. A NATS server
 // rejects the whole list of users if one key is invalid.
-func WorkerKey(text string) string {
+func ValidKeyOrEmpty(text string) string {
 	if nkeys.IsValidPublicUserKey(text) {
 		return text
 	}

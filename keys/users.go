@@ -52,9 +52,9 @@ func (u *Users) All() []User {
 // reloadInterval is how often users.json is read.
 const reloadInterval = time.Second
 
-// Follow reloads users.json until ctx is done, and calls onChange after every change. An invalid
+// Watch reloads users.json until ctx is done, and calls onChange after every change. An invalid
 // file leaves the previous list in effect; onChange is then called once with the error.
-func (u *Users) Follow(ctx context.Context, onChange func(error)) {
+func (u *Users) Watch(ctx context.Context, onChange func(error)) {
 	lastError := ""
 	for {
 		select {
@@ -82,7 +82,7 @@ func (u *Users) reload() (bool, error) {
 		return false, err
 	}
 	l := &userIndex{certificates: map[string]bool{}, workerClients: map[string]config.ClientIDs{}}
-	if err := json.Strict(bytes.NewReader(text), &l.all); err != nil {
+	if err := json.UnmarshalStrict(bytes.NewReader(text), &l.all); err != nil {
 		return false, fmt.Errorf("%s: %w", u.path, err)
 	}
 	listsThisNode := false
@@ -111,9 +111,9 @@ func (u *Users) reload() (bool, error) {
 // errRevoked is the error for a certificate that the CA signed but users.json does not list.
 var errRevoked = errors.New("this certificate is not in users.json: its node was removed, or the certificate was renewed")
 
-// Node returns an error unless the peer of a TLS connection presented the certificate of a
+// VerifyNode returns an error unless the peer of a TLS connection presented the certificate of a
 // listed node. TLS has already verified the signature.
-func (u *Users) Node(c tls.ConnectionState) error {
+func (u *Users) VerifyNode(c tls.ConnectionState) error {
 	if len(c.PeerCertificates) == 0 {
 		return errors.New("the peer presented no TLS certificate")
 	}
@@ -123,8 +123,8 @@ func (u *Users) Node(c tls.ConnectionState) error {
 	return nil
 }
 
-// Hosts reports whether a client belongs to a worker.
-func (u *Users) Hosts(worker string, client uint32) bool {
+// HostsClient reports whether a client belongs to a worker.
+func (u *Users) HostsClient(worker string, client uint32) bool {
 	return u.current.Load().workerClients[worker].Has(client)
 }
 
@@ -137,12 +137,12 @@ func (u *Users) Certificates() map[string]struct{} {
 	return pinned
 }
 
-// Token returns the SHA-256 of the operator's token, in hex.
-func (u *Users) Token() string { return u.current.Load().operatorTokenHash }
+// OperatorTokenHash returns the SHA-256 of the operator's token, in hex.
+func (u *Users) OperatorTokenHash() string { return u.current.Load().operatorTokenHash }
 
-// Operator reports whether token is the operator's current token.
-func (u *Users) Operator(token string) bool {
-	return subtle.ConstantTimeCompare([]byte(hashToken(token)), []byte(u.Token())) == 1
+// IsOperatorToken reports whether token is the operator's current token.
+func (u *Users) IsOperatorToken(token string) bool {
+	return subtle.ConstantTimeCompare([]byte(hashToken(token)), []byte(u.OperatorTokenHash())) == 1
 }
 
 // publicKeyHash returns the SHA-256 of a certificate's public key, in hex.

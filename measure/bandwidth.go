@@ -21,9 +21,9 @@ type transferSlope struct{ nanosPerByte, sizeDiffBytes float64 }
 // already had the version or requested it twice, do not reveal the bandwidth.
 func estimateBandwidths(
 	histories []clientHistory, transfer func(roundTiming) (bytes int, took int64), rate func(*clientHistory) *fleet.Rate,
-) Sizes {
+) SizeRange {
 	var all []transferSlope
-	sizes := Sizes{Least: -1}
+	sizes := SizeRange{Least: -1}
 	bound := func(rounds []roundTiming, perByte float64) float64 { // no transfer can be faster than its link
 		for _, r := range rounds {
 			if bytes, took := transfer(r); bytes > 0 {

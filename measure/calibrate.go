@@ -20,11 +20,11 @@ type Calibration struct {
 	Machines *fleet.Machines
 	Rounds   int   // number of recorded rounds that the estimate is based on
 	Unseen   []int // clients that finished no round; their machines are guessed
-	Up, Down Sizes
+	Up, Down SizeRange
 }
 
-// Sizes are the smallest and the largest size of a transfer in bytes.
-type Sizes struct{ Least, Most int }
+// SizeRange are the smallest and the largest size of a transfer in bytes.
+type SizeRange struct{ Least, Most int }
 
 // roundTiming holds the timings of one recorded round of a client. Durations are in nanoseconds.
 type roundTiming struct {

@@ -36,9 +36,9 @@ func (s score) compare(other score) int {
 // returns the scores, indexed by draw and candidate.
 type scoreFunc func(candidates, draws []int, length float64) ([][]score, error)
 
-// LeastBudget returns the minimum budget for n candidates, in full runs: one to find the target,
+// MinBudget returns the minimum budget for n candidates, in full runs: one to find the target,
 // one for each finalist and for the first candidate, and a twentieth for every candidate.
-func LeastBudget(n int) float64 { return 1 + numFinalists + 1 + float64(n)/20 }
+func MinBudget(n int) float64 { return 1 + numFinalists + 1 + float64(n)/20 }
 
 // numSurvivors returns how many of n candidates survive a round.
 func numSurvivors(n int) int { return max(numFinalists, (n+reductionFactor-1)/reductionFactor) }

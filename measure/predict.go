@@ -23,9 +23,9 @@ type Candidate struct {
 	Change bool          // a what-if variant: the first candidate with modified machines
 }
 
-// WhatIf returns c with its measured machines, followed by variants with one change to
+// WhatIfCandidates returns c with its measured machines, followed by variants with one change to
 // them each.
-func WhatIf(c Candidate) []Candidate {
+func WhatIfCandidates(c Candidate) []Candidate {
 	all := []Candidate{{Name: "as measured", Config: c.Config}}
 	for _, change := range c.Config.Clients.Machines.Changes() {
 		changed := Candidate{Name: change.Name, Config: c.Config, Change: true}
@@ -63,7 +63,7 @@ func (p *Predictor) Predict(ctx context.Context, all []Candidate) (*report.Forec
 	flat, err := p.runTrials(ctx, trials, func(t trial, r *runResult) error {
 		if names := r.summary.Headlines(); autoTarget && len(names) > 0 {
 			if to := (report.Target{Metric: names[0]}); math.IsNaN(r.trackTarget(to).Best) {
-				return fmt.Errorf("%s: %s", t.Name, to.Few())
+				return fmt.Errorf("%s: %s", t.Name, to.TooFewEvaluationsMessage())
 			}
 		}
 		return nil
@@ -83,7 +83,7 @@ func (p *Predictor) Predict(ctx context.Context, all []Candidate) (*report.Forec
 	for i := range all {
 		f.Predictions = append(f.Predictions, summariseDraws(all[i].Name, runs[i], target))
 	}
-	f.Mark()
+	f.MarkParetoFront()
 	rankBySavedTime(f, all, runs)
 	return f, nil
 }
@@ -161,7 +161,7 @@ func (p *Predictor) resolveTarget(all []Candidate, runs [][]*runResult) (report.
 		t.Value = -math.Floor(1000*minOverRuns(runs, func(r *runResult) float64 { return -reached(r) })) / 1000
 	}
 	if math.IsNaN(t.Value) {
-		return t, errors.New(t.Few())
+		return t, errors.New(t.TooFewEvaluationsMessage())
 	}
 	return t, nil
 }
@@ -215,11 +215,11 @@ func mapRuns(runs []*runResult, value func(*runResult) float64) []float64 {
 	return all
 }
 
-// Measured summarises recorded runs of a config in the form of a prediction, for comparison.
-func Measured(name string, runs []*record.Loaded, t report.Target) (report.Prediction, error) {
+// SummariseRuns summarises recorded runs of a config in the form of a prediction, for comparison.
+func SummariseRuns(name string, runs []*record.Loaded, t report.Target) (report.Prediction, error) {
 	all := make([]*runResult, len(runs))
 	for i, run := range runs {
-		all[i] = &runResult{summary: run.Summary, phaseTimes: causes.Of(run).Pace()}
+		all[i] = &runResult{summary: run.Summary, phaseTimes: causes.Analyse(run).SecondsPerVersion()}
 		if err := run.EachVersion(all[i].addIfEvaluated); err != nil {
 			return report.Prediction{}, err
 		}

@@ -56,7 +56,7 @@ func (p *Predictor) runTrials(ctx context.Context, trials []trial, check func(tr
 				},
 			})
 			r.summary = result.Summary
-			r.phaseTimes = causes.Of(&r.firstRows).Pace()
+			r.phaseTimes = causes.Analyse(&r.firstRows).SecondsPerVersion()
 			r.firstRows = record.Loaded{} // free the rows: thousands of runs would need too much memory
 			if diverged := (*simulate.DivergedError)(nil); err == nil || errors.As(err, &diverged) {
 				return check(t, r)
@@ -71,8 +71,8 @@ func (p *Predictor) runTrials(ctx context.Context, trials []trial, check func(tr
 type runResult struct {
 	evaluatedVersions []record.VersionRow // only the versions with metrics
 	summary           record.Summary
-	phaseTimes        causes.Times  // critical-path phases, in seconds per version
-	firstRows         record.Loaded // the first rows of the run; released when the run ends
+	phaseTimes        causes.PhaseTimes // critical-path phases, in seconds per version
+	firstRows         record.Loaded     // the first rows of the run; released when the run ends
 }
 
 // Version implements replica.Rows.
@@ -103,8 +103,8 @@ func (r *runResult) Update(u record.UpdateRow) error {
 func (*runResult) Rewind(int, int) error { return nil }
 
 // trackTarget replays the run's evaluations and returns its progress towards a target.
-func (r *runResult) trackTarget(t report.Target) *report.Course {
-	c := &report.Course{Target: t, Larger: r.summary.LargerIsBetter(t.Metric)}
+func (r *runResult) trackTarget(t report.Target) *report.TargetTracker {
+	c := &report.TargetTracker{Target: t, Larger: r.summary.LargerIsBetter(t.Metric)}
 	for _, v := range r.evaluatedVersions {
 		c.Add(v)
 	}

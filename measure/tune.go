@@ -12,9 +12,9 @@ import (
 	"weir/report"
 )
 
-// Tuning is the result of a hyperparameter search: a comparison of the finalists, best first.
+// TuneResult is the result of a hyperparameter search: a comparison of the finalists, best first.
 // The first config of the search is always a finalist.
-type Tuning struct {
+type TuneResult struct {
 	report.Forecast
 	Configs int     `json:"configs"`           // number of configs compared
 	Runs    float64 `json:"simulated_runs"`    // cost of the search, in full runs
@@ -24,7 +24,7 @@ type Tuning struct {
 // search is the state of a hyperparameter search in progress.
 type search struct {
 	*Predictor
-	tuning          Tuning
+	tuning          TuneResult
 	candidates      []Candidate
 	fullRunDuration config.Duration // in virtual time
 	results         [][]*runResult  // indexed by candidate
@@ -35,7 +35,7 @@ type search struct {
 // the start, for longer and with new random draws, so that no config advances twice on the same
 // luck and none needs a checkpoint. The default target is the value that the first config reaches.
 // After an error the result is partial or nil.
-func (p *Predictor) Tune(ctx context.Context, all []Candidate, budget float64) (*Tuning, error) {
+func (p *Predictor) Tune(ctx context.Context, all []Candidate, budget float64) (*TuneResult, error) {
 	s := &search{Predictor: p, candidates: all, fullRunDuration: all[0].Config.Stop.Time, results: make([][]*runResult, len(all))}
 	s.tuning.Configs = len(all)
 	if err := s.chooseTarget(ctx); err != nil {
@@ -55,7 +55,7 @@ func (p *Predictor) Tune(ctx context.Context, all []Candidate, budget float64) (
 		runs := s.results[i]
 		s.tuning.Predictions = append(s.tuning.Predictions, summariseDraws(all[i].Name, runs[len(runs)-draws:], s.tuning.Target))
 	}
-	s.tuning.Mark()
+	s.tuning.MarkParetoFront()
 	larger := s.results[0][0].summary.LargerIsBetter(s.tuning.Target.Metric)
 	slices.SortStableFunc(s.tuning.Predictions, func(a, b report.Prediction) int {
 		return score{secondsToTarget: a.Seconds.Cost(), metricValue: orientMetric(a.Final.Median, larger)}.

@@ -43,11 +43,11 @@ func TestChangesAgreeWithTheCriticalPath(t *testing.T) {
 		machines.Clients[3].Rounds = []fleet.Times{slow}
 		sets := []string{"aggregate.kind=fedavg", "clients.concurrency=12", "evaluate.every=1", "stop.versions=10"}
 		recorded := simulated(t, append(sets, file(t, machines))...)
-		if culprit := causes.Of(recorded).Shares().Culprit; culprit.Phase != c.phase {
+		if culprit := causes.Analyse(recorded).Shares().Culprit; culprit.Phase != c.phase {
 			t.Errorf("%s: the run waited for %+v", c.name, culprit)
 		}
 		p := Predictor{Draws: 1, Machine: problem.Machine{}, Progress: func(Candidate, int, simulate.Progress) {}}
-		f, err := p.Predict(t.Context(), WhatIf(Candidate{Config: load(t, append(sets, calibrated(t, recorded))...)}))
+		f, err := p.Predict(t.Context(), WhatIfCandidates(Candidate{Config: load(t, append(sets, calibrated(t, recorded))...)}))
 		if err != nil {
 			t.Fatal(err)
 		}

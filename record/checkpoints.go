@@ -31,7 +31,7 @@ func (r *Run) Keep(m Model, k Kept) error {
 	folder, name, write := filepath.Join(r.Dir, modelsFolder), strconv.FormatUint(k.Version, 10), atomicfile.Write
 	metadata := map[string]string{"version": name}
 	if k.Metric != "" {
-		name, write = bestModelName, atomicfile.Swap // the best model changes often early in a run
+		name, write = bestModelName, atomicfile.WriteNoSync // the best model changes often early in a run
 		metadata["metric"], metadata["value"] = k.Metric, strconv.FormatFloat(k.Value, 'g', -1, 64)
 	}
 	err := os.MkdirAll(folder, 0o777)

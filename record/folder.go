@@ -110,7 +110,7 @@ func removeCreatedFiles(dir string) error {
 func Reopen(dir string) (*Run, error) {
 	config, err := os.ReadFile(filepath.Join(dir, ConfigFile))
 	if err == nil {
-		err = atomicfile.Clean(dir)
+		err = atomicfile.RemoveTempFiles(dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reopening the run: %w", err)

@@ -19,7 +19,7 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 }
 
 func writeSummary(path string, s Summary) error {
-	text, err := json.Indent(s)
+	text, err := json.MarshalIndent(s)
 	if err != nil {
 		return err
 	}

@@ -36,11 +36,11 @@ func Initial[T vec.Float](c *config.Config, p problem.Problem[T]) ([]T, *problem
 	d.Warnings = slices.Clone(d.Warnings)
 	if len(unused) > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: left out %s of %s that the model does not have: %s",
-			words.Count(len(unused), "tensor"), filepath.Base(path), words.Some(unused)))
+			words.Count(len(unused), "tensor"), filepath.Base(path), words.ShortList(unused)))
 	}
 	if missing := d.StartMissing; len(missing) > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("problem.start: %s lacks %s; the trainer keeps its own values for %s",
-			filepath.Base(path), words.Count(len(missing), "frozen tensor"), words.Some(missing)))
+			filepath.Base(path), words.Count(len(missing), "frozen tensor"), words.ShortList(missing)))
 	}
 	return x, &d, nil
 }
@@ -95,5 +95,5 @@ func missingTensorError(name string, m *safetensors.Model) error {
 	case len(files) == 1 && strings.Contains(filepath.Base(m.Tensors[names[0]].File), "-of-"):
 		return fmt.Errorf("has no tensor %s, and is one shard of a checkpoint: name its folder", name)
 	}
-	return fmt.Errorf("has no tensor %s: must be a model of this problem; it has %s", name, words.Some(names))
+	return fmt.Errorf("has no tensor %s: must be a model of this problem; it has %s", name, words.ShortList(names))
 }

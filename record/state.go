@@ -35,7 +35,7 @@ func WriteState(dir string, client uint32, state []byte) error {
 	folder := filepath.Join(dir, statesFolder)
 	err := os.MkdirAll(folder, 0o777)
 	if err == nil {
-		err = atomicfile.SwapBytes(filepath.Join(folder, stateFileName(client)), state)
+		err = atomicfile.WriteBytesNoSync(filepath.Join(folder, stateFileName(client)), state)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the state of client %d: %w", client, err)

@@ -31,6 +31,7 @@ func (t *memoryRows) Version(v record.VersionRow) error {
 	t.versions = append(t.versions, v)
 	return nil
 }
+
 func (t *memoryRows) Update(u record.UpdateRow) error { t.updates = append(t.updates, u); return nil }
 
 func (t *memoryRows) Rewind(versions, updates int) error {

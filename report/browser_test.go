@@ -15,11 +15,11 @@ import (
 )
 
 // show shows a page at a width and scheme, and measures it.
-func show(t *testing.T, b *headless.Browser, path, shot string, width int64, scheme string) headless.Look {
+func show(t *testing.T, b *headless.Browser, path, shot string, width int64, scheme string) headless.PageReport {
 	t.Helper()
-	b.Screen(t, width, scheme)
+	b.SetViewport(t, width, scheme)
 	must(t, chromedp.Do(b.Ctx, chromedp.Navigate("file://"+path)))
-	return b.Look(t, shot)
+	return b.MeasurePage(t, shot)
 }
 
 // samplePages are runs of every kind that a page must be able to show.
@@ -66,7 +66,7 @@ func TestPagesInABrowser(t *testing.T) {
 	b := headless.Open(t)
 	dir := t.TempDir()
 	for name, runs := range samplePages(t) {
-		if !suite.Runs(t, name == "fedfix" || name == "seeds") {
+		if !suite.ShouldRun(t, name == "fedfix" || name == "seeds") {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestPagesInABrowser(t *testing.T) {
 		})
 	}
 	for name, write := range forecastPages() {
-		if !suite.Runs(t, false) {
+		if !suite.ShouldRun(t, false) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -85,10 +85,10 @@ func TestPagesInABrowser(t *testing.T) {
 			checkPage(t, b, path)
 		})
 	}
-	if said := b.Complaints(); said != nil {
+	if said := b.ConsoleErrors(); said != nil {
 		t.Errorf("the browser complained: %q", said)
 	}
-	if asked := b.Asked(); asked != nil {
+	if asked := b.RequestedURLs(); asked != nil {
 		t.Errorf("the page asked the network for %q", asked)
 	}
 }

@@ -27,9 +27,9 @@ func (b Budget) Check() *kind.Fault {
 	return nil
 }
 
-// Within compares the budget's runs at equal cost. It returns a header row, then a row per
+// CompareAtBudget compares the budget's runs at equal cost. It returns a header row, then a row per
 // config.
-func (c *Comparison) Within(runs []*record.Loaded, b Budget) ([][]string, error) {
+func (c *Comparison) CompareAtBudget(runs []*record.Loaded, b Budget) ([][]string, error) {
 	x, err := axisByName(b.Of, c.Runs[0].Kind)
 	if err != nil {
 		return nil, fmt.Errorf("budget %q: %w", b.Title, err)

@@ -39,9 +39,9 @@ func (t Target) averagingPhrase() string {
 	return " as the mean of five evaluations"
 }
 
-// Few returns the message for a run with too few evaluations to compare,
+// TooFewEvaluationsMessage returns the message for a run with too few evaluations to compare,
 // including the remedy.
-func (t Target) Few() string {
+func (t Target) TooFewEvaluationsMessage() string {
 	return t.Metric + " was evaluated less than five times in a run: lengthen it, or lower evaluate.every"
 }
 
@@ -53,9 +53,9 @@ func (t Target) isReachedBy(mean float64, larger bool) bool {
 	return mean <= t.Value
 }
 
-// Course tracks a run's progress towards a target, using a moving average of the metric over
+// TargetTracker tracks a run's progress towards a target, using a moving average of the metric over
 // as many evaluations as problem.TargetMean specifies.
-type Course struct {
+type TargetTracker struct {
 	Target
 	Larger     bool                 // larger values are better
 	Reached    *record.TimeToTarget // when the moving average first met the target; nil until then
@@ -67,7 +67,7 @@ type Course struct {
 }
 
 // Add processes the next version.
-func (c *Course) Add(v record.VersionRow) {
+func (c *TargetTracker) Add(v record.VersionRow) {
 	if c.series.N == 0 {
 		c.Best, c.Last, c.windowSize = math.NaN(), math.NaN(), problem.TargetMean(c.Metric)
 	}
@@ -131,7 +131,7 @@ type ComparedRun struct {
 	Metrics        map[string]record.Metric `json:"metrics"`
 	ByClient       map[string]record.Spread `json:"by_client,omitempty"` // how each metric varies across clients
 	Waits          *causes.Shares           `json:"waits,omitempty"`
-	Little         *causes.Little           `json:"little,omitempty"`
+	Little         *causes.LittlesLaw       `json:"little,omitempty"`
 	// TimeToTarget is when the moving average of the metric reached the target; nil if it never
 	// did. Speedup is the baseline's time divided by this run's, and BytesSaved is the same ratio
 	// of uploaded bytes. The baseline is the first pool's run with the same seed, or otherwise its
@@ -256,7 +256,7 @@ func ratio(a, b float64) *float64 {
 // timeToTarget finds the first evaluation at which the moving average reaches the target. It
 // rereads versions.csv, since the rows in memory may be downsampled.
 func (l loadedRun) timeToTarget(target Target) (*record.TimeToTarget, error) {
-	c := Course{Target: target, Larger: l.Summary.LargerIsBetter(target.Metric)}
+	c := TargetTracker{Target: target, Larger: l.Summary.LargerIsBetter(target.Metric)}
 	err := l.EachVersion(c.Add)
 	if err == nil && len(l.Evaluated) > 0 && !slices.Contains(l.metricNames(), target.Metric) {
 		err = fmt.Errorf("metric %s was never evaluated in %s: the target must use one of %s", target.Metric, l.Dir,

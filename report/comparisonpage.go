@@ -40,7 +40,7 @@ func comparisonPage(runs []loadedRun, c Comparison) page {
 func failureAlert(c Comparison) *alert {
 	var names []string
 	for _, r := range c.Runs {
-		if trouble := r.Trouble(); trouble != "" {
+		if trouble := r.DescribeFailure(); trouble != "" {
 			names = append(names, trouble)
 		}
 	}
@@ -50,8 +50,8 @@ func failureAlert(c Comparison) *alert {
 	return &alert{"Some runs did not end normally.", strings.Join(names, "; ") + "."}
 }
 
-// Trouble describes how a run failed, or returns "" if it ended normally.
-func (r ComparedRun) Trouble() string {
+// DescribeFailure describes how a run failed, or returns "" if it ended normally.
+func (r ComparedRun) DescribeFailure() string {
 	words := map[string]string{
 		"diverged": "diverged", "interrupt": "was interrupted",
 		"killed": "is not complete: its record ends", "error": "failed",
@@ -80,7 +80,7 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 		return []string{"The runs solve different problems, so they are not ranked."}
 	}
 	if c.Target != nil && c.describeCoarseRuns() == "" {
-		return append(describeFastest(c, timeLabel(runs[0].Summary.Kind)), c.Cautions()...)
+		return append(describeFastest(c, timeLabel(runs[0].Summary.Kind)), c.Caveats()...)
 	}
 	larger := runs[0].Summary.LargerIsBetter(c.Metric)
 	best := c.lowestPools(func(p Pool) float64 {
@@ -99,7 +99,7 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 	if len(best) > 1 {
 		lede = []string{fmt.Sprintf("%s are equally good: %s %s.", c.joinLabels(best), metricLabel(c.Metric), p.Figures[c.rankingKey()])}
 	}
-	return append(lede, c.Cautions()...)
+	return append(lede, c.Caveats()...)
 }
 
 // joinLabels joins the labels of the given pools: "a, b and c".
@@ -187,8 +187,8 @@ func describeFastest(c Comparison, clock string) []string {
 	return lede
 }
 
-// Cautions returns the caveats that a reader needs in order to interpret the comparison.
-func (c Comparison) Cautions() (all []string) {
+// Caveats returns the caveats that a reader needs in order to interpret the comparison.
+func (c Comparison) Caveats() (all []string) {
 	for _, text := range []string{c.describeMargin(), c.describeCoarseRuns(), c.describeEquilibria(), c.describeMixedRules()} {
 		if text != "" {
 			all = append(all, text)
@@ -283,7 +283,7 @@ func resultsSection(c Comparison) section {
 // biasComparison compares the configs by each speed class's share of the model. The section is
 // empty unless all runs have the same classes.
 func biasComparison(runs []loadedRun, c Comparison) section {
-	bars := chart.Bars{
+	bars := chart.BarChart{
 		Label: "each class's share of the models", Unit: chart.Share, Names: []string{"share of the data"}, Colors: []int{7},
 	}
 	marks := []legendEntry{{"share of the data: the target", "", 7}}

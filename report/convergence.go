@@ -9,10 +9,10 @@ import (
 	"weir/report/chart"
 )
 
-// Unrest describes a game that had not converged when its run ended, and suggests a
+// DescribeNonConvergence describes a game that had not converged when its run ended, and suggests a
 // next step. Both results are empty if the game converged, or if the problem has no convergence
 // metric.
-func Unrest(l *record.Loaded) (fact, next string) {
+func DescribeNonConvergence(l *record.Loaded) (fact, next string) {
 	if !l.Summary.Unsettled() {
 		return "", ""
 	}
@@ -22,7 +22,7 @@ func Unrest(l *record.Loaded) (fact, next string) {
 	if err != nil {
 		return fact, "" // the game's file has been moved or deleted
 	}
-	c, err := certificate.Of(g.Lipschitz())
+	c, err := certificate.Compute(g.Lipschitz())
 	switch {
 	case err != nil:
 		return fact, ""

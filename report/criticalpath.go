@@ -33,16 +33,16 @@ func criticalPathSection(r ComparedRun) section {
 		return section{}
 	}
 	path := panel{Title: "What the run waited for", Wide: true}
-	var parts []chart.Part
+	var parts []chart.Segment
 	for p := causes.Queue; p <= causes.Leader; p++ {
 		if v := w.Phases[p]; v >= 0.005 {
 			about := phaseLegends[p]
-			parts = append(parts, chart.Part{Name: p.String(), Value: v, Color: about.Color, Text: chart.Percent(v)})
+			parts = append(parts, chart.Segment{Name: p.String(), Value: v, Color: about.Color, Text: chart.Percent(v)})
 			path.Legend = append(path.Legend, legendEntry{fmt.Sprintf("%s %s: %s", p, chart.Percent(v), about.Name), "", about.Color})
 		}
 	}
-	path.Chart = chart.Stack{Label: "shares of the run's time by phase", Parts: parts}.SVG()
-	if text := r.Waited(); text != "" {
+	path.Chart = chart.StackedBar{Label: "shares of the run's time by phase", Parts: parts}.SVG()
+	if text := r.DescribeBottleneck(); text != "" {
 		path.Note = "The run waited " + text + "."
 	}
 	clients := &htmlTable{Head: []string{"", "share of path", "computing", "network"}}
@@ -80,9 +80,9 @@ func criticalPathSection(r ComparedRun) section {
 	return s
 }
 
-// Waited describes the run's bottleneck and suggests a remedy. It returns "" if the run
+// DescribeBottleneck describes the run's bottleneck and suggests a remedy. It returns "" if the run
 // waited only for its aggregation policy and for ordinary computation.
-func (r ComparedRun) Waited() string {
+func (r ComparedRun) DescribeBottleneck() string {
 	if r.Waits == nil {
 		return ""
 	}
@@ -142,7 +142,7 @@ func (r ComparedRun) meanLocalSteps(cfg config.Config) int {
 }
 
 // littlesLawPanel shows the terms of Little's law, which relates staleness to concurrency.
-func littlesLawPanel(l *causes.Little) panel {
+func littlesLawPanel(l *causes.LittlesLaw) panel {
 	if l == nil || l.InFlight == 0 {
 		return panel{}
 	}

@@ -139,10 +139,10 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 	raw, smoothed := l.metricCurve(metric, x)
 	raw.Name, raw.Color, raw.Faint = "evaluation", color, true
 	smoothed.Name, smoothed.Color = "median of five", color
-	c := chart.Lines{Label: title, X: x.axis, Series: []chart.Series{raw, smoothed}}
+	c := chart.LineChart{Label: title, X: x.axis, Series: []chart.Series{raw, smoothed}}
 	if m, found := l.Summary.Metrics[metric]; found && !math.IsNaN(m.Best) {
 		at := l.evaluationAt(m.AtBestVersion)
-		c.Marks = []chart.Mark{{
+		c.Marks = []chart.LabelledPoint{{
 			X: x.valueOf(at), Y: m.Best, Text: "best " + chart.Number(m.Best), Color: color,
 			Below: !l.Summary.LargerIsBetter(metric),
 		}}
@@ -160,8 +160,8 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 }
 
 // chartRule returns the horizontal line that marks the target in a run's chart.
-func (t Target) chartRule(of *record.Summary) *chart.Rule {
-	return &chart.Rule{Y: t.Value, Text: "target " + chart.Number(t.Value), Below: of.LargerIsBetter(t.Metric)}
+func (t Target) chartRule(of *record.Summary) *chart.ReferenceLine {
+	return &chart.ReferenceLine{Y: t.Value, Text: "target " + chart.Number(t.Value), Below: of.LargerIsBetter(t.Metric)}
 }
 
 // numBuckets is the number of equal buckets into which versions are averaged for plotting, because
@@ -240,7 +240,7 @@ func outerStepSection(l loadedRun) section {
 			line.Color = i
 			s.Panels = append(s.Panels, panel{
 				Title: capitalise(c.title), Note: c.note,
-				Chart: chart.Lines{Label: c.title, X: x.axis, Y: chart.Axis{Zero: true}, Series: []chart.Series{line}}.SVG(),
+				Chart: chart.LineChart{Label: c.title, X: x.axis, Y: chart.Axis{Zero: true}, Series: []chart.Series{line}}.SVG(),
 			})
 		}
 	}
@@ -307,7 +307,7 @@ func overlaySection(runs []loadedRun, c Comparison) section {
 
 // cropToSecondHalf keeps only the second half of each curve. On a scale that includes the initial
 // rise, curves that end a percentage point apart are indistinguishable.
-func cropToSecondHalf(lines chart.Lines) chart.Lines {
+func cropToSecondHalf(lines chart.LineChart) chart.LineChart {
 	lines.Rule, lines.X.Zero = nil, false
 	for i, c := range lines.Series {
 		if len(c.X) == 0 {
@@ -324,8 +324,8 @@ func cropToSecondHalf(lines chart.Lines) chart.Lines {
 }
 
 // overlayChart returns a chart of a metric with one curve per config.
-func overlayChart(runs []loadedRun, c Comparison, metric string, x xAxis, banded bool) chart.Lines {
-	lines := chart.Lines{Label: capitalise(metricLabel(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.allGames}}
+func overlayChart(runs []loadedRun, c Comparison, metric string, x xAxis, banded bool) chart.LineChart {
+	lines := chart.LineChart{Label: capitalise(metricLabel(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.allGames}}
 	for i, p := range c.Pools {
 		curve := pooledCurve(runs, p, metric, x)
 		if curve.Color = i; !banded {

@@ -26,7 +26,7 @@ type Prediction struct {
 	Needed    Range  `json:"versions_to_target"`
 	BytesUp   Range  `json:"bytes_up_to_target"`
 	// Waits holds the critical-path phases in seconds per version, averaged over all draws.
-	Waits causes.Times `json:"seconds_a_version"`
+	Waits causes.PhaseTimes `json:"seconds_a_version"`
 	// Efficient marks the Pareto front: no other config is at least as good in time to target, bias
 	// and bytes, and better in one of them.
 	Efficient bool `json:"efficient"`
@@ -58,8 +58,8 @@ func (r Range) Cost() float64 {
 	return r.Median
 }
 
-// Mark sets Efficient for the predictions on the Pareto front.
-func (f *Forecast) Mark() {
+// MarkParetoFront sets Efficient for the predictions on the Pareto front.
+func (f *Forecast) MarkParetoFront() {
 	for i := range f.Predictions {
 		p := &f.Predictions[i]
 		p.Efficient = !math.IsInf(p.Seconds.Cost(), 1) &&

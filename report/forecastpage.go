@@ -55,8 +55,8 @@ func (f *Forecast) describeDraws() string {
 	return fmt.Sprintf("Medians of %d simulations, with minimum and maximum.", f.Draws)
 }
 
-// Front returns the names of the configs on the Pareto front.
-func (f *Forecast) Front() (names []string) {
+// ParetoFront returns the names of the configs on the Pareto front.
+func (f *Forecast) ParetoFront() (names []string) {
 	for _, p := range f.Predictions {
 		if p.Efficient {
 			names = append(names, p.Name)
@@ -65,11 +65,11 @@ func (f *Forecast) Front() (names []string) {
 	return names
 }
 
-// Few returns a warning if some run had too few evaluations to tell when it
+// EvaluationWarning returns a warning if some run had too few evaluations to tell when it
 // reached the target, and otherwise "".
-func (f *Forecast) Few() string {
+func (f *Forecast) EvaluationWarning() string {
 	if slices.ContainsFunc(f.Predictions, func(p Prediction) bool { return math.IsNaN(p.Seconds.Median) }) {
-		return f.Target.Few()
+		return f.Target.TooFewEvaluationsMessage()
 	}
 	return ""
 }
@@ -77,7 +77,7 @@ func (f *Forecast) Few() string {
 // Summary says in a sentence which config to choose, or what to change.
 func (f *Forecast) Summary() string {
 	first := f.Predictions[0]
-	switch names, few := f.Front(), f.Few(); {
+	switch names, few := f.ParetoFront(), f.EvaluationWarning(); {
 	case few != "" && (names == nil || f.isWhatIf()):
 		return few
 	case !f.isWhatIf() && names == nil:
@@ -105,7 +105,7 @@ func (f *Forecast) summarySentences() []string {
 
 // timeToTargetSection shows the time to the target.
 func (f *Forecast) timeToTargetSection() section {
-	r := chart.Ranges{Label: "time to " + f.targetLabel(), X: chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}}
+	r := chart.RangePlot{Label: "time to " + f.targetLabel(), X: chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}}
 	colors := f.assignColors()
 	for i, p := range f.Predictions {
 		mark := toChartSpread(p.Seconds)
@@ -150,8 +150,8 @@ func (f *Forecast) paretoSection() section {
 		Note: "Filled points are the Pareto front: no other config is as good in all three, and better in one. Best is at the lower left.",
 	}
 	time := chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}
-	bias := chart.Points{Label: "bias against time to target", X: time}
-	bytes := chart.Points{Label: "bytes up against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
+	bias := chart.RangeScatter{Label: "bias against time to target", X: time}
+	bytes := chart.RangeScatter{Label: "bytes up against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
 		point := chart.Point{Name: p.Name, X: toChartSpread(p.Seconds), Y: toChartSpread(p.Bias), Color: color, Hollow: !p.Efficient}
@@ -182,17 +182,17 @@ func (f *Forecast) resultTable() *htmlTable {
 	g.Head = append(g.Head, "uploaded", "bias", "staleness", "updates per second", "versions")
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
-		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: p.Seconds.Text(chart.Time), Strong: p.Efficient}}
+		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: p.Seconds.FormatWith(chart.Time), Strong: p.Efficient}}
 		if f.isWhatIf() {
 			saved := missingValue
 			if p.Saved != nil {
-				saved = p.Saved.Text(chart.Time)
+				saved = p.Saved.FormatWith(chart.Time)
 			}
 			row = append(row, cell{Text: saved})
 		}
 		for _, text := range []string{
-			p.BytesUp.Text(chart.Size), p.Bias.Text(chart.Number), p.Staleness.Text(chart.Number),
-			p.Updates.Text(chart.Number), p.Versions.Text(chart.Number),
+			p.BytesUp.FormatWith(chart.Size), p.Bias.FormatWith(chart.Number), p.Staleness.FormatWith(chart.Number),
+			p.Updates.FormatWith(chart.Number), p.Versions.FormatWith(chart.Number),
 		} {
 			row = append(row, cell{Text: text})
 		}
@@ -201,8 +201,8 @@ func (f *Forecast) resultTable() *htmlTable {
 	return g
 }
 
-// Text formats the median, followed by the minimum and maximum in brackets if they differ.
-func (r Range) Text(write func(float64) string) string {
+// FormatWith formats the median, followed by the minimum and maximum in brackets if they differ.
+func (r Range) FormatWith(write func(float64) string) string {
 	text := func(v float64) string {
 		switch {
 		case math.IsNaN(v):

@@ -13,8 +13,8 @@ import (
 	"weir/report/chart"
 )
 
-// Play records the iterations of a water-filling game that is solved directly, without a run.
-type Play struct {
+// GameReport records the iterations of a water-filling game that is solved directly, without a run.
+type GameReport struct {
 	name         string
 	game         *waterfill.Game
 	options      waterfill.Options
@@ -37,16 +37,16 @@ const maxPlottedIterations = 2000
 // maxRateCurves is the number of users up to which a page shows each rate, and not only their sum.
 const maxRateCurves = 8
 
-// NewPlay returns an empty record for a game that is about to be solved.
-func NewPlay(name string, g *waterfill.Game, opt waterfill.Options) *Play {
-	return &Play{
+// NewGameReport returns an empty record for a game that is about to be solved.
+func NewGameReport(name string, g *waterfill.Game, opt waterfill.Options) *GameReport {
+	return &GameReport{
 		name: name, game: g, options: opt, steps: record.Thinned[gameIteration]{Max: maxPlottedIterations},
 		insr: make([]float64, g.Carriers),
 	}
 }
 
 // Add records an iteration.
-func (p *Play) Add(s waterfill.Step) {
+func (p *GameReport) Add(s waterfill.Step) {
 	step := gameIteration{iteration: s.Iteration, cycles: s.Cycles, residual: s.Residual, errorBound: s.ErrorBound(p.options.Certificate)}
 	for q := range p.game.Users {
 		p.game.INSR(q, s.Power, p.insr)
@@ -63,11 +63,11 @@ func (p *Play) Add(s waterfill.Step) {
 }
 
 // Write writes report.html, and result as result.json, into dir. It creates dir if needed.
-func (p *Play) Write(dir string, played *waterfill.Result, result any) error {
+func (p *GameReport) Write(dir string, played *waterfill.Result, result any) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	text, err := json.Indent(result)
+	text, err := json.MarshalIndent(result)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (p *Play) Write(dir string, played *waterfill.Result, result any) error {
 	)
 }
 
-func (p *Play) buildPage(played *waterfill.Result) page {
+func (p *GameReport) buildPage(played *waterfill.Result) page {
 	g, a := p.game, p.convergenceCurves()
 	a.notConverged = !played.Converged
 	return page{
@@ -101,7 +101,7 @@ func describeGameResult(played *waterfill.Result) string {
 }
 
 // convergenceCurves returns the convergence curves against the iteration number.
-func (p *Play) convergenceCurves() convergence {
+func (p *GameReport) convergenceCurves() convergence {
 	a := convergence{axis: chart.Axis{Label: "iterations", Zero: true}}
 	if p.game.Users <= maxRateCurves {
 		a.rates = make([][]float64, p.game.Users)

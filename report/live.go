@@ -6,14 +6,14 @@ import (
 	"weir/record"
 )
 
-// Live is the page of a run in progress: the charts of the report, with the state of the
+// LivePage is the page of a run in progress: the charts of the report, with the state of the
 // cluster. Its script updates the page every second from the output of WriteMain.
-type Live struct {
+type LivePage struct {
 	Kicker  string
 	Title   string
 	Alert   *Alert // a warning shown above everything else; may be nil
 	Lede    []string
-	Figures []Fact
+	Figures []KeyStatistic
 	History *record.History
 	Summary record.Summary // the run so far; only Name, Kind, Metrics and Staleness are used
 	Tables  []Table
@@ -24,8 +24,8 @@ type Live struct {
 // Alert is a warning on a page: a title and an explanation.
 type Alert struct{ Title, Text string }
 
-// Fact is a formatted value with a name and a remark, shown at the top of a page.
-type Fact struct{ Name, Value, Note string }
+// KeyStatistic is a formatted value with a name and a remark, shown at the top of a page.
+type KeyStatistic struct{ Name, Value, Note string }
 
 // Table is a section of a page that holds one table. The first cell of each row is its heading.
 type Table struct {
@@ -51,14 +51,14 @@ type Cell struct {
 }
 
 // Write writes the whole page.
-func (l Live) Write(w io.Writer) error { return l.buildPage().write(w) }
+func (l LivePage) Write(w io.Writer) error { return l.buildPage().write(w) }
 
 // WriteMain writes the content of the page's <main>.
-func (l Live) WriteMain(w io.Writer) error {
+func (l LivePage) WriteMain(w io.Writer) error {
 	return pageTemplate.ExecuteTemplate(w, "main", l.buildPage())
 }
 
-func (l Live) buildPage() page {
+func (l LivePage) buildPage() page {
 	loaded := loadedRun{&record.Loaded{Summary: l.Summary}}
 	loaded.Versions, loaded.Evaluated = l.History.Rows()
 	sections := []section{learningSection(loaded, nil), stalenessSection(loaded, nil)}

@@ -31,8 +31,8 @@ func (p Picture) Check() *kind.Fault {
 	return nil
 }
 
-// Draw returns the chart as an SVG file that uses the pages' light and dark colour schemes.
-func (c *Comparison) Draw(loaded []*record.Loaded, p Picture) (string, error) {
+// DrawPicture returns the chart as an SVG file that uses the pages' light and dark colour schemes.
+func (c *Comparison) DrawPicture(loaded []*record.Loaded, p Picture) (string, error) {
 	x, err := axisByName(p.Against, c.Runs[0].Kind)
 	if err != nil {
 		return "", fmt.Errorf("picture %s: %w", p.File, err)
@@ -47,7 +47,7 @@ func (c *Comparison) Draw(loaded []*record.Loaded, p Picture) (string, error) {
 	if x.name == bytesAxis.name && hasWideUploadRange(runs) {
 		x = logBytesAxis
 	}
-	lines := chart.Lines{Label: capitalise(metricLabel(c.Metric)) + " against " + x.name, X: x.axis}
+	lines := chart.LineChart{Label: capitalise(metricLabel(c.Metric)) + " against " + x.name, X: x.axis}
 	for i, pool := range pools {
 		s := pooledCurve(runs, pool, c.Metric, x)
 		s.Color = i
@@ -61,5 +61,5 @@ func (c *Comparison) Draw(loaded []*record.Loaded, p Picture) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return lines.Picture(p.Title, string(style)), nil
+	return lines.StandaloneSVG(p.Title, string(style)), nil
 }

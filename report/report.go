@@ -20,7 +20,7 @@ import (
 var pageFiles embed.FS
 
 var pageTemplate = template.Must(
-	template.New("page.html").Funcs(template.FuncMap{"class": chart.Class}).ParseFS(pageFiles, "page/page.html"))
+	template.New("page.html").Funcs(template.FuncMap{"class": chart.CSSClass}).ParseFS(pageFiles, "page/page.html"))
 
 // page is the data for the template page.html.
 type page struct {

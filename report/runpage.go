@@ -74,7 +74,7 @@ func (l loadedRun) statusAlert() *alert {
 	case "error":
 		return &alert{fmt.Sprintf("Failed after version %s.", chart.Count(s.Versions)), l.describeError()}
 	}
-	if fact, next := Unrest(l.Loaded); fact != "" {
+	if fact, next := DescribeNonConvergence(l.Loaded); fact != "" {
 		_, why, _ := strings.Cut(fact, ": ") // the title already says the first part
 		text := capitalise(why) + "."
 		if next != "" {
@@ -281,7 +281,7 @@ func biasSection(l loadedRun) section {
 	if l.Summary.Updates.Committed == 0 || len(b.Classes) == 0 {
 		return section{}
 	}
-	bars := chart.Bars{
+	bars := chart.BarChart{
 		Label: "participation and shares of each class of clients", Unit: chart.Share,
 		Names: []string{"participation", "share of the model", "share of the data"}, Colors: []int{1, 0, 7},
 	}
@@ -336,7 +336,7 @@ func speedClassTable(classes []record.Class) *htmlTable {
 }
 
 // stalenessSection shows the staleness of updates.
-func stalenessSection(l loadedRun, little *causes.Little) section {
+func stalenessSection(l loadedRun, little *causes.LittlesLaw) section {
 	s := l.Summary.Staleness
 	histogram := chart.Histogram{
 		Label: "histogram of staleness", X: "staleness, in versions", Counts: s.Histogram,
@@ -350,7 +350,7 @@ func stalenessSection(l loadedRun, little *causes.Little) section {
 	if mean, oldest := l.stalenessCurves(x); s.Max > 0 && len(mean.X) > 1 { // a line needs two points
 		panels = append(panels, panel{
 			Title: "Staleness over time", Legend: []legendEntry{{"mean", "line", 0}, {"maximum", "faint", 7}},
-			Chart: chart.Lines{
+			Chart: chart.LineChart{
 				Label: "staleness against " + x.name, X: x.axis, Y: chart.Axis{Zero: true},
 				Series: []chart.Series{oldest, mean},
 			}.SVG(),
@@ -381,12 +381,12 @@ func costSection(l loadedRun) section {
 }
 
 func clientTimePanel(t record.TimeShares) panel {
-	parts := []chart.Part{
+	parts := []chart.Segment{
 		{Name: "computing", Value: t.Compute, Color: 0, Text: chart.Percent(t.Compute)},
 		{Name: "blocked on the network", Value: t.BlockedOnNetwork, Color: 1, Text: chart.Percent(t.BlockedOnNetwork)},
 		{Name: "idle", Value: t.Idle, Color: 7, Text: chart.Percent(t.Idle)},
 	}
-	p := panel{Title: "Clients' time", Wide: true, Chart: chart.Stack{Label: "shares of the clients' time", Parts: parts}.SVG()}
+	p := panel{Title: "Clients' time", Wide: true, Chart: chart.StackedBar{Label: "shares of the clients' time", Parts: parts}.SVG()}
 	if p.Chart == "" {
 		return panel{}
 	}
@@ -478,7 +478,7 @@ func compressionSection(l loadedRun) section {
 			line.Color = i
 			s.Panels = append(s.Panels, panel{
 				Title: capitalise(c.title),
-				Chart: chart.Lines{Label: c.title, X: x.axis, Y: chart.Axis{Zero: true}, Series: []chart.Series{line}}.SVG(),
+				Chart: chart.LineChart{Label: c.title, X: x.axis, Y: chart.Axis{Zero: true}, Series: []chart.Series{line}}.SVG(),
 			})
 		}
 	}

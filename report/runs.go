@@ -10,9 +10,9 @@ import (
 	"weir/report/causes"
 )
 
-// Runs is a set of runs to compare. It keeps only what a comparison shows of each run, so that a
+// RunSet is a set of runs to compare. It keeps only what a comparison shows of each run, so that a
 // thousand runs fit into 200 MB.
-type Runs struct {
+type RunSet struct {
 	runs     []loadedRun
 	analyses []waitAnalysis
 }
@@ -20,12 +20,12 @@ type Runs struct {
 // waitAnalysis holds the results of a run's critical-path analysis.
 type waitAnalysis struct {
 	shares *causes.Shares
-	little *causes.Little
+	little *causes.LittlesLaw
 }
 
 func analyseWaits(l *record.Loaded) waitAnalysis {
-	c := causes.Of(l)
-	return waitAnalysis{c.Shares(), c.Little()}
+	c := causes.Analyse(l)
+	return waitAnalysis{c.Shares(), c.LittlesLaw()}
 }
 
 // Limits on the evaluations kept in memory. Up to a hundred runs keep all that record.Loaded has.
@@ -35,9 +35,9 @@ const (
 	minEvaluationsPerRun = 200
 )
 
-// Read loads the runs in the given folders, one at a time.
-func Read(dirs []string) (*Runs, error) {
-	r := &Runs{}
+// ReadRuns loads the runs in the given folders, one at a time.
+func ReadRuns(dirs []string) (*RunSet, error) {
+	r := &RunSet{}
 	maxPerRun := max(minEvaluationsPerRun, maxTotalEvaluations/max(1, len(dirs)))
 	interned := map[string]string{}
 	for _, dir := range dirs {
@@ -79,11 +79,11 @@ func trimForComparison(l *record.Loaded, maxEvaluations int, interned map[string
 }
 
 // Compare compares the runs, as the function Compare does.
-func (r *Runs) Compare(target *Target) (Comparison, error) {
+func (r *RunSet) Compare(target *Target) (Comparison, error) {
 	return compareRuns(r.runs, r.analyses, target)
 }
 
 // WriteFile writes the page of a comparison of several runs to a file, atomically.
-func (r *Runs) WriteFile(path string, c Comparison) error {
+func (r *RunSet) WriteFile(path string, c Comparison) error {
 	return writeFile(path, func(w io.Writer) error { return comparisonPage(r.runs, c).write(w) })
 }

@@ -23,7 +23,7 @@ func TestReadKeepsWhatAComparisonShows(t *testing.T) {
 		must(t, err)
 		loaded = append(loaded, l)
 	}
-	runs, err := Read(dirs)
+	runs, err := ReadRuns(dirs)
 	must(t, err)
 	for _, target := range []*Target{nil, {"test_accuracy", 0.5}} {
 		var want, got bytes.Buffer

@@ -75,7 +75,7 @@ func scorePanel(l loadedRun, scored []record.UpdateRow) panel {
 		series[i].Name, series[i].Color = name, i
 		p.Legend = append(p.Legend, legendEntry{name, "line", i})
 	}
-	p.Chart = chart.Lines{Label: "components of the chosen clients' scores", X: timeAxis(l.Summary.Kind).axis, Series: series}.SVG()
+	p.Chart = chart.LineChart{Label: "components of the chosen clients' scores", X: timeAxis(l.Summary.Kind).axis, Series: series}.SVG()
 	return p
 }
 

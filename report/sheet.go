@@ -8,10 +8,10 @@ import (
 	"weir/internal/json"
 )
 
-// Sheet returns the compared runs as a table for spreadsheets: a header row, then a row
+// SpreadsheetRows returns the compared runs as a table for spreadsheets: a header row, then a row
 // for each run. The columns are the flattened fields of the JSON output, such as metrics.loss.best;
 // lists are omitted.
-func (c Comparison) Sheet() ([][]string, error) {
+func (c Comparison) SpreadsheetRows() ([][]string, error) {
 	var names []string
 	cells := make([]map[string]string, len(c.Runs))
 	for i, r := range c.Runs {

@@ -71,8 +71,8 @@ func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
 // speedupToBest returns the time b took to reach its best value, divided by the time a took to
 // reach the same value. It returns NaN if either time is unknown.
 func speedupToBest(a, b loadedRun, metric string, larger bool) float64 {
-	follow := func(l loadedRun, value float64) *Course {
-		c := &Course{Target: Target{metric, value}, Larger: larger, Best: math.NaN()}
+	follow := func(l loadedRun, value float64) *TargetTracker {
+		c := &TargetTracker{Target: Target{metric, value}, Larger: larger, Best: math.NaN()}
 		for _, v := range l.Evaluated {
 			c.Add(v)
 		}

@@ -34,7 +34,7 @@ func TestComparisonSaysWhetherTheLeadIsChance(t *testing.T) {
 	} {
 		compared, err := Compare(append(c.a, c.b...), nil)
 		must(t, err)
-		if got := strings.Join(compared.Cautions(), " "); got != c.want {
+		if got := strings.Join(compared.Caveats(), " "); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

@@ -39,7 +39,7 @@ func timelineSection(l loadedRun) section {
 		lanes[w.client] = i
 	}
 	for _, r := range path {
-		t.Path = append(t.Path, chart.Stop{Lane: lanes[r.client], Until: r.commitTime})
+		t.Path = append(t.Path, chart.PathSegment{Lane: lanes[r.client], Until: r.commitTime})
 	}
 	for _, v := range l.Commits {
 		if v.Version > 0 && v.Time <= end {
@@ -76,7 +76,7 @@ type criticalRound struct {
 // the path branches because a timer closed windows, or if it has too many clients to show.
 func criticalPath(l loadedRun, end float64) (path []criticalRound) {
 	clients, branches := map[int]bool{}, false
-	causes.Of(l.Loaded).Path(func(u *record.UpdateRow, weight float64) {
+	causes.Analyse(l.Loaded).WalkCriticalPath(func(u *record.UpdateRow, weight float64) {
 		if u.Assigned <= end {
 			path = append(path, criticalRound{u.Client, l.Commits[u.Version].Time})
 			clients[u.Client] = true

@@ -15,43 +15,43 @@ import (
 type Scenario struct {
 	Name     string
 	Target   Target
-	Policies []Validated
+	Policies []PolicyValidation
 }
 
-// Validated holds the measured and predicted results of one policy.
-type Validated struct {
+// PolicyValidation holds the measured and predicted results of one policy.
+type PolicyValidation struct {
 	Name  string
 	Pages []string // paths of its runs' reports, relative to the validation page
-	Pairs []Pair
+	Pairs []PredictionPair
 }
 
-// Pair is a measured run together with its prediction, calibrated on a run with the same
+// PredictionPair is a measured run together with its prediction, calibrated on a run with the same
 // seed.
-type Pair struct {
+type PredictionPair struct {
 	From                string // policy of the calibration run
 	Measured, Predicted Prediction
 }
 
-// Figure is a statistic on which measurement and prediction are compared.
-type Figure struct {
+// Statistic is a statistic on which measurement and prediction are compared.
+type Statistic struct {
 	Name string
 	Of   func(*Prediction) float64
 }
 
-// Validations are the statistics by which predictions are judged. Time to target comes first.
-var Validations = []Figure{
+// ValidationStats are the statistics by which predictions are judged. Time to target comes first.
+var ValidationStats = []Statistic{
 	{"seconds to target", func(p *Prediction) float64 { return p.Seconds.Median }},
 	{"updates a second", func(p *Prediction) float64 { return p.Updates.Median }},
 	{"staleness", func(p *Prediction) float64 { return p.Staleness.Median }},
 	{"bias", func(p *Prediction) float64 { return p.Bias.Median }},
 }
 
-// Others returns the pairs that were calibrated on runs of other policies.
-func (v *Validated) Others() []Pair {
+// CrossPolicyPairs returns the pairs that were calibrated on runs of other policies.
+func (v *PolicyValidation) CrossPolicyPairs() []PredictionPair {
 	return v.pairsCalibratedOn(func(policy string) bool { return policy != v.Name })
 }
 
-func (v *Validated) pairsCalibratedOn(include func(policy string) bool) (pairs []Pair) {
+func (v *PolicyValidation) pairsCalibratedOn(include func(policy string) bool) (pairs []PredictionPair) {
 	for _, p := range v.Pairs {
 		if include(p.From) {
 			pairs = append(pairs, p)
@@ -60,9 +60,9 @@ func (v *Validated) pairsCalibratedOn(include func(policy string) bool) (pairs [
 	return pairs
 }
 
-// Across summarises the statistic over pairs. medianError is the median relative error of the
+// Summarise summarises the statistic over pairs. medianError is the median relative error of the
 // individual predictions, or NaN if no measured run reached the target.
-func (f Figure) Across(pairs []Pair) (measured, predicted Range, medianError float64) {
+func (f Statistic) Summarise(pairs []PredictionPair) (measured, predicted Range, medianError float64) {
 	var m, p, errors []float64
 	for i := range pairs {
 		actual, estimate := f.Of(&pairs[i].Measured), f.Of(&pairs[i].Predicted)
@@ -85,13 +85,13 @@ func (f Figure) Across(pairs []Pair) (measured, predicted Range, medianError flo
 	return NewRange(m), NewRange(p), medianError
 }
 
-// Ranked counts the pairs of policies whose measured times to target do not overlap
+// CountCorrectRankings counts the pairs of policies whose measured times to target do not overlap
 // (decided), and how many of those pairs are predicted in the right order.
-func (s *Scenario) Ranked() (right, decided int) {
+func (s *Scenario) CountCorrectRankings() (right, decided int) {
 	for a := range s.Policies {
 		for b := range s.Policies {
-			slow, later, _ := Validations[0].Across(s.Policies[a].Others())
-			fast, sooner, _ := Validations[0].Across(s.Policies[b].Others())
+			slow, later, _ := ValidationStats[0].Summarise(s.Policies[a].CrossPolicyPairs())
+			fast, sooner, _ := ValidationStats[0].Summarise(s.Policies[b].CrossPolicyPairs())
 			if slow.Least > fast.Most {
 				decided++
 				if later.Median > sooner.Median {
@@ -111,11 +111,11 @@ func WriteValidation(path string, all []Scenario, source string) error {
 	for i := range all {
 		for _, v := range all[i].Policies {
 			runs += len(v.Pages)
-			if _, _, missed := Validations[0].Across(v.Others()); !math.IsNaN(missed) {
+			if _, _, missed := ValidationStats[0].Summarise(v.CrossPolicyPairs()); !math.IsNaN(missed) {
 				errors = append(errors, math.Abs(missed))
 			}
 		}
-		r, d := all[i].Ranked()
+		r, d := all[i].CountCorrectRankings()
 		right, decided = right+r, decided+d
 		sections[i] = all[i].toSection()
 	}
@@ -144,7 +144,7 @@ func WriteValidation(path string, all []Scenario, source string) error {
 }
 
 func (s *Scenario) toSection() section {
-	right, decided := s.Ranked()
+	right, decided := s.CountCorrectRankings()
 	return section{
 		ID: s.Name, Title: capitalise(s.Name),
 		Note: fmt.Sprintf("%d of %d pairs of policies are ranked correctly. The target is %s %s%s.", right, decided,
@@ -154,8 +154,8 @@ func (s *Scenario) toSection() section {
 			{"predicted from runs of other policies", "dot hollow", 1},
 		},
 		Panels: []panel{
-			s.rangePanel("Time to target", Validations[0], chart.Axis{Label: "time to target", Unit: chart.Seconds}),
-			s.rangePanel("Throughput", Validations[1], chart.Axis{Label: "updates per second"}),
+			s.rangePanel("Time to target", ValidationStats[0], chart.Axis{Label: "time to target", Unit: chart.Seconds}),
+			s.rangePanel("Throughput", ValidationStats[1], chart.Axis{Label: "updates per second"}),
 			{
 				Title: "Errors", Wide: true, Grid: s.errorTable(),
 				Note: "Median values, and the median error of the individual predictions. The links open the runs' reports.",
@@ -174,10 +174,10 @@ func (s *Scenario) toSection() section {
 }
 
 // rangePanel plots the measured and the predicted range of a statistic for each policy.
-func (s *Scenario) rangePanel(title string, f Figure, x chart.Axis) panel {
-	r := chart.Ranges{Label: title + " in " + s.Name, X: x}
+func (s *Scenario) rangePanel(title string, f Statistic, x chart.Axis) panel {
+	r := chart.RangePlot{Label: title + " in " + s.Name, X: x}
 	for i := range s.Policies {
-		measured, predicted, _ := f.Across(s.Policies[i].Others())
+		measured, predicted, _ := f.Summarise(s.Policies[i].CrossPolicyPairs())
 		a, b := toChartSpread(measured), toChartSpread(predicted)
 		a.Name, b.Name, b.Color, b.Hollow = "measured", "predicted", 1, true
 		r.Rows = append(r.Rows, chart.RangeRow{Name: s.Policies[i].Name, Marks: []chart.Spread{a, b}})
@@ -187,17 +187,17 @@ func (s *Scenario) rangePanel(title string, f Figure, x chart.Axis) panel {
 
 func (s *Scenario) errorTable() *htmlTable {
 	g := &htmlTable{Head: []string{"policy"}}
-	for _, f := range Validations {
+	for _, f := range ValidationStats {
 		g.Head = append(g.Head, f.Name, "predicted", "error")
 	}
 	g.Head = append(g.Head, "runs")
 	for i := range s.Policies {
 		v := &s.Policies[i]
 		row := []cell{{Text: v.Name}}
-		for _, f := range Validations {
-			measured, predicted, missed := f.Across(v.Others())
+		for _, f := range ValidationStats {
+			measured, predicted, missed := f.Summarise(v.CrossPolicyPairs())
 			row = append(row, cell{Text: formatStatistic(measured.Median)}, cell{Text: formatStatistic(predicted.Median)},
-				cell{Text: Off(missed), Strong: true})
+				cell{Text: FormatRelativeError(missed), Strong: true})
 		}
 		runs := cell{}
 		for k, to := range v.Pages {
@@ -218,8 +218,8 @@ func formatStatistic(v float64) string {
 	return chart.Number(v)
 }
 
-// Off formats a relative error with its sign: +5.8%.
-func Off(v float64) string {
+// FormatRelativeError formats a relative error with its sign: +5.8%.
+func FormatRelativeError(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return missingValue
 	}
@@ -234,19 +234,19 @@ func (s *Scenario) errorBreakdownTable() *htmlTable {
 	for _, phase := range shown {
 		g.Head = append(g.Head, phase.String())
 	}
-	needed := Figure{Of: func(p *Prediction) float64 { return p.Needed.Median }}
+	needed := Statistic{Of: func(p *Prediction) float64 { return p.Needed.Median }}
 	for i := range s.Policies {
-		pairs := s.Policies[i].Others()
-		var off causes.Times
+		pairs := s.Policies[i].CrossPolicyPairs()
+		var off causes.PhaseTimes
 		for k := range pairs {
 			was, is := pairs[k].Measured.Waits, pairs[k].Predicted.Waits
-			for _, t := range []*causes.Times{&was, &is} { // simulations count log time as download time
+			for _, t := range []*causes.PhaseTimes{&was, &is} { // simulations count log time as download time
 				t[causes.Download], t[causes.Log] = t[causes.Download]+t[causes.Log], 0
 			}
 			off.Add(is, 1/was.Sum()/float64(len(pairs)))
 			off.Add(was, -1/was.Sum()/float64(len(pairs)))
 		}
-		_, _, missed := needed.Across(pairs)
+		_, _, missed := needed.Summarise(pairs)
 		parts := []float64{missed, off.Sum()}
 		for _, phase := range shown {
 			parts = append(parts, off[phase])
@@ -259,7 +259,7 @@ func (s *Scenario) errorBreakdownTable() *htmlTable {
 		}
 		row := []cell{{Text: s.Policies[i].Name}}
 		for k, v := range parts {
-			row = append(row, cell{Text: Off(v), Strong: k == largest && math.Abs(v) >= 0.005})
+			row = append(row, cell{Text: FormatRelativeError(v), Strong: k == largest && math.Abs(v) >= 0.005})
 		}
 		g.Rows = append(g.Rows, row)
 	}
@@ -277,8 +277,8 @@ func (s *Scenario) calibrationErrorTable() *htmlTable {
 		row, any := []cell{{Text: from.Name}}, false
 		for _, of := range s.Policies {
 			pairs := of.pairsCalibratedOn(func(policy string) bool { return policy == from.Name })
-			_, _, missed := Validations[0].Across(pairs)
-			row, any = append(row, cell{Text: Off(missed)}), any || pairs != nil
+			_, _, missed := ValidationStats[0].Summarise(pairs)
+			row, any = append(row, cell{Text: FormatRelativeError(missed)}), any || pairs != nil
 		}
 		if any {
 			g.Rows = append(g.Rows, row)

@@ -25,7 +25,7 @@ type convergence struct {
 	sumRate              []float64
 	rates                [][]float64 // indexed by user; nil if the rates were not measured
 	aPrioriBound         chart.Series
-	target               *chart.Rule // target for the residual; may be nil
+	target               *chart.ReferenceLine // target for the residual; may be nil
 	notConverged         bool
 }
 
@@ -54,7 +54,7 @@ func (a convergence) toSection() section {
 	if a.notConverged {
 		s.Title = "No convergence"
 	}
-	distances := chart.Lines{
+	distances := chart.LineChart{
 		Label: "residual and error bound", X: a.axis, Y: chart.Axis{Log: true}, Rule: a.target,
 		Series: []chart.Series{{Name: "residual", Color: 0, X: a.xs, Y: a.residual}},
 	}
@@ -69,12 +69,12 @@ func (a convergence) toSection() section {
 		p.Legend = append(p.Legend, legendEntry{"certified beforehand: the distance stays below this", "line", 7})
 	}
 	p.Chart = distances.SVG()
-	rates := panel{Title: "Sum rate, in bits per channel use", Chart: chart.Lines{
+	rates := panel{Title: "Sum rate, in bits per channel use", Chart: chart.LineChart{
 		Label: "sum of the rates", X: a.axis, Series: []chart.Series{{Name: "sum rate", Color: 2, X: a.xs, Y: a.sumRate}},
 	}.SVG()}
 	s.Panels = []panel{p, rates}
 	if a.rates != nil {
-		lines := chart.Lines{Label: "rates of the users", X: a.axis}
+		lines := chart.LineChart{Label: "rates of the users", X: a.axis}
 		each := panel{Title: "Rates of the users, in bits per channel use"}
 		for q, y := range a.rates {
 			name := "user " + strconv.Itoa(q)
@@ -109,10 +109,10 @@ func spectraSection(g *waterfill.Game, power []float64) section {
 		g.INSR(q, power, insr)
 		p := g.Block(power, q)
 		level := 0.0
-		for _, k := range waterfill.InUse(p) {
+		for _, k := range waterfill.ActiveCarriers(p) {
 			level = max(level, insr[k]+p[k])
 		}
-		water := chart.Water{Label: fmt.Sprintf("spectrum of user %d", q), X: "carrier", Floor: insr[:n], Power: p[:n], Level: level}
+		water := chart.WaterFilling{Label: fmt.Sprintf("spectrum of user %d", q), X: "carrier", Floor: insr[:n], Power: p[:n], Level: level}
 		s.Panels = append(s.Panels, panel{
 			Title: fmt.Sprintf("User %d: %s bits per channel use", q, chart.Number(waterfill.Rate(p, insr))), Chart: water.SVG(),
 		})
@@ -130,7 +130,7 @@ func spectraSection(g *waterfill.Game, power []float64) section {
 func interferenceSection(g *waterfill.Game) section {
 	l := g.Lipschitz()
 	n := min(g.Users, maxMatrixUsers)
-	heat := chart.Heat{Label: "interference between users", Row: "user", Cell: "from user"}
+	heat := chart.HeatMap{Label: "interference between users", Row: "user", Cell: "from user"}
 	largest, from, by := 0.0, 0, 0
 	for i := range g.Users {
 		for j, v := range l.RawRowView(i) {
@@ -151,7 +151,7 @@ func interferenceSection(g *waterfill.Game) section {
 		p.Note = fmt.Sprintf("The strongest interference is %s, at user %d from user %d.", chart.Number(largest), by, from)
 	}
 	s.Panels = []panel{p}
-	if c, err := certificate.Of(l); err == nil {
+	if c, err := certificate.Compute(l); err == nil {
 		s.Panels = append(s.Panels, panel{Title: "Certificate", Rows: certificateRows(c)})
 	}
 	return s
@@ -192,7 +192,7 @@ func gameRunSections(l loadedRun, target *Target) []section {
 	if err != nil {
 		return gameSections(a, nil, nil) // the game's file has been moved or deleted
 	}
-	if c, err := certificate.Of(g.Lipschitz()); err == nil && len(a.errorBound) > 0 {
+	if c, err := certificate.Compute(g.Lipschitz()); err == nil && len(a.errorBound) > 0 {
 		a.aPrioriBound = l.aPrioriBoundCurve(c, a.errorBound[0])
 	}
 	m, err := record.ReadModel(l.Dir)

@@ -69,10 +69,10 @@ func TestPageOfAPlay(t *testing.T) {
 	}
 	opt := waterfill.DefaultOptions()
 	opt.Schedule = waterfill.Async
-	if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
+	if opt.Certificate, err = certificate.Compute(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
 		t.Fatalf("%+v, %v", opt.Certificate, err)
 	}
-	play := NewPlay("game", g, opt)
+	play := NewGameReport("game", g, opt)
 	opt.Observe = play.Add
 	played, err := waterfill.Solve(context.Background(), g, opt)
 	if err != nil {

@@ -18,7 +18,7 @@ func (r *Run) countCoveredClients(sites []string) (n int) {
 		case s.Own:
 			n++
 		default:
-			shared = r.Clients - Owners(r.Seats)
+			shared = r.Clients - CountOwnDataSites(r.Seats)
 		}
 	}
 	return n + shared
@@ -30,10 +30,10 @@ func (r *Run) isRefused(t *siteTally) bool {
 }
 
 // initialAssignments returns the site assignments with which a run starts.
-func (p *planner) initialAssignments(r *Run, ready []string) []Seat {
+func (p *planner) initialAssignments(r *Run, ready []string) []SiteAssignment {
 	assignments := slices.Clone(r.Seats)
-	own := Owners(assignments)
-	p.assignClients(assignments, []Span{{own, r.Clients - own}}, ready)
+	own := CountOwnDataSites(assignments)
+	p.assignClients(assignments, []ClientRange{{own, r.Clients - own}}, ready)
 	for i, s := range assignments {
 		if slices.Contains(ready, s.Site) && len(s.Clients) > 0 {
 			assignments[i].Key = p.Heard[s.Site].Answers[r.Number].Key
@@ -44,9 +44,9 @@ func (p *planner) initialAssignments(r *Run, ready []string) []Seat {
 
 // assignClients divides clients among those of the sites that have shared data, in proportion to
 // their cores or GPUs. It reports whether there is any such site.
-func (p *planner) assignClients(assignments []Seat, clients []Span, sites []string) bool {
-	isEligible := func(s Seat) bool { return !s.Own && slices.Contains(sites, s.Site) }
-	share := func(s Seat) int { return max(1, p.Heard[s.Site].Share) }
+func (p *planner) assignClients(assignments []SiteAssignment, clients []ClientRange, sites []string) bool {
+	isEligible := func(s SiteAssignment) bool { return !s.Own && slices.Contains(sites, s.Site) }
+	share := func(s SiteAssignment) int { return max(1, p.Heard[s.Site].Share) }
 	remaining, shares := 0, 0
 	for _, span := range clients {
 		remaining += span.Count
@@ -64,9 +64,9 @@ func (p *planner) assignClients(assignments []Seat, clients []Span, sites []stri
 		n := (remaining*share(s) + shares/2) / shares
 		remaining, shares = remaining-n, shares-share(s)
 		for n > 0 {
-			part := Span{clients[0].First, min(n, clients[0].Count)}
+			part := ClientRange{clients[0].First, min(n, clients[0].Count)}
 			assignments[i].Clients = append(slices.Clip(assignments[i].Clients), part)
-			n, clients[0] = n-part.Count, Span{part.First + part.Count, clients[0].Count - part.Count}
+			n, clients[0] = n-part.Count, ClientRange{part.First + part.Count, clients[0].Count - part.Count}
 			if clients[0].Count == 0 {
 				clients = clients[1:]
 			}
@@ -84,16 +84,17 @@ func (p *planner) rebalance(r *Run) {
 	}
 	t := p.tallySites(r)
 	if r.isRefused(&t) {
-		p.propose(Command{Kind: Stop, Run: Run{Number: r.Number}})
+		p.propose(Command{Kind: CmdStop, Run: Run{Number: r.Number}})
 		return
 	}
 	assignments := slices.Clone(r.Seats)
-	eligible := selectSites(assignments, func(s Seat) bool {
+	eligible := selectSites(assignments, func(s SiteAssignment) bool {
 		return slices.Contains(t.ready, s.Site) && (s.Key != "" || !p.isAtCapacity(s.Site))
 	})
 	for i, s := range assignments {
 		withdrawn := slices.Contains(t.refusing, s.Site) || slices.Contains(t.reviewing, s.Site)
-		reassigned := !s.Own && (withdrawn || p.silentMillis(s.Site) > MoveAfter) && p.assignClients(assignments, s.Clients, eligible)
+		reassigned := !s.Own && (withdrawn || p.silentMillis(s.Site) > ReassignTimeoutMillis) &&
+			p.assignClients(assignments, s.Clients, eligible)
 		if reassigned {
 			assignments[i].Clients = nil
 		}
@@ -107,16 +108,16 @@ func (p *planner) rebalance(r *Run) {
 		}
 	}
 	if !reflect.DeepEqual(assignments, r.Seats) {
-		p.propose(Command{Kind: Deal, Run: Run{Number: r.Number, Seats: assignments}})
+		p.propose(Command{Kind: CmdRebalance, Run: Run{Number: r.Number, Seats: assignments}})
 	}
-	working := countMatching(assignments, func(s Seat) bool { return s.Key != "" && !p.Away(s.Site) }) - len(t.retrying)
+	working := countMatching(assignments, func(s SiteAssignment) bool { return s.Key != "" && !p.IsOffline(s.Site) }) - len(t.retrying)
 	p.Waits[r.Number] = fmt.Sprintf("%d of %s", working, words.Count(len(assignments), "site"))
 	if absent := t.String(); absent != "" {
 		p.Waits[r.Number] += ": " + absent
 	}
 }
 
-func selectSites(assignments []Seat, match func(Seat) bool) (sites []string) {
+func selectSites(assignments []SiteAssignment, match func(SiteAssignment) bool) (sites []string) {
 	for _, s := range assignments {
 		if match(s) {
 			sites = append(sites, s.Site)

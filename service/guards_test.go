@@ -6,9 +6,10 @@ import (
 )
 
 func admitPerson(w *world, name, key string) Member {
-	m, i := Member{Name: name, Role: Submitter, Key: key}, Invitation{Name: name, Role: Submitter, Secret: "s", Until: w.liveness.Now}
-	w.must(Command{Kind: Invite, Invitation: i})
-	w.must(Command{Kind: Admit, Member: m, Invitation: i})
+	m, i := Member{Name: name, Role: RoleSubmitter, Key: key},
+		Invitation{Name: name, Role: RoleSubmitter, Secret: "s", Until: w.liveness.Now}
+	w.must(Command{Kind: CmdInvite, Invitation: i})
+	w.must(Command{Kind: CmdAdmit, Member: m, Invitation: i})
 	return m
 }
 
@@ -16,7 +17,7 @@ func TestRevokedAndReplacedKeysStayOut(t *testing.T) {
 	w := newWorld("team")
 	admitPerson(w, "ada", "replaced")
 	admitPerson(w, "ada", "revoked")
-	w.must(Command{Kind: Revoke, Name: "ada"})
+	w.must(Command{Kind: CmdRevoke, Name: "ada"})
 	admitPerson(w, "ada", "present")
 	for key, refused := range map[string]bool{"replaced": true, "revoked": true, "present": false, "new": false} {
 		if err := w.CheckKey(key); (err != nil) != refused {
@@ -31,16 +32,16 @@ func TestRunsBelongToKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	ada := admitPerson(w, "ada", "first")
-	w.must(Command{Kind: Submit, Run: Run{By: "ada", ByKey: ada.Key, Clients: 1, Least: 1, Seats: []Seat{{Site: "a", Own: true}}}})
-	if w.settle(); w.Runs[0].State != Queued || !w.Runs[0].Opens(ada) {
+	w.must(Command{Kind: CmdSubmit, Run: Run{By: "ada", ByKey: ada.Key, Clients: 1, Least: 1, Seats: []SiteAssignment{{Site: "a", Own: true}}}})
+	if w.settle(); w.Runs[0].State != Queued || !w.Runs[0].IsAccessibleBy(ada) {
 		t.Fatalf("before the revocation: %+v", w.Runs[0])
 	}
-	w.must(Command{Kind: Revoke, Name: "ada"})
+	w.must(Command{Kind: CmdRevoke, Name: "ada"})
 	namesake := admitPerson(w, "ada", "second")
 	if w.settle(); w.Runs[0].State != Stopped {
 		t.Errorf("the queued run of a revoked person is %s", w.Runs[0].State)
 	}
-	if w.Runs[0].Opens(namesake) {
+	if w.Runs[0].IsAccessibleBy(namesake) {
 		t.Error("another person with the same name opens the run")
 	}
 }
@@ -50,7 +51,7 @@ func TestOthersReadNoErrorOfASite(t *testing.T) {
 	refusing := siteTally{refusing: []string{"a"}, refusalReason: cell}
 	several := siteTally{refusing: []string{"a", "b"}, refusalReason: cell}
 	retrying := siteTally{retrying: []string{"a"}, retryReason: cell}
-	for _, s := range []Shown{
+	for _, s := range []RunStatus{
 		{Run: Run{State: Queued}, Waits: refusing.String()},
 		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + several.String()},
 		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + retrying.String()},

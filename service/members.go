@@ -12,9 +12,9 @@ type Role string
 
 // The roles.
 const (
-	Server    Role = "server" // replicates the state and hosts nodes; its key may also invite, and access every run
-	Site      Role = "site"   // a machine that trains
-	Submitter Role = "submit" // a person, who submits runs and may access only those
+	RoleServer    Role = "server" // replicates the state and hosts nodes; its key may also invite, and access every run
+	RoleSite      Role = "site"   // a machine that trains
+	RoleSubmitter Role = "submit" // a person, who submits runs and may access only those
 )
 
 // Member is a machine or a person in a service. Members authenticate each other by public key.
@@ -32,9 +32,9 @@ type Member struct {
 	Own   bool `json:"own,omitzero"`   // the site has its own data, and is exactly one client of a run
 }
 
-// PortsOfANode is the number of ports that one node uses. A server's port range begins with the
+// PortsPerNode is the number of ports that one node uses. A server's port range begins with the
 // ports of the service's own raft node, followed by those of each run slot.
-const PortsOfANode = 4
+const PortsPerNode = 4
 
 // Invitation is a single-use token that lets one key become a member.
 type Invitation struct {
@@ -44,8 +44,8 @@ type Invitation struct {
 	Until  int64  `json:"until"`  // expiry, in Unix milliseconds
 }
 
-// Others is the placeholder worker name that stands for all other sites in a site's cluster file.
-const Others = "others"
+// OtherSitesName is the placeholder worker name that stands for all other sites in a site's cluster file.
+const OtherSitesName = "others"
 
 var namePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9-]{0,62}$`)
 
@@ -55,85 +55,85 @@ func CheckName(text string) error {
 	if !namePattern.MatchString(text) {
 		return fmt.Errorf("invalid name %q: use at most 63 letters, digits and -, and do not begin with -", text)
 	}
-	if slices.Contains([]string{Others, "operator", "authority"}, text) {
+	if slices.Contains([]string{OtherSitesName, "operator", "authority"}, text) {
 		return fmt.Errorf("the name %q is reserved in cluster files; choose another name", text)
 	}
 	return nil
 }
 
-// ErrInvitation is returned for a secret that matches no valid invitation.
-var ErrInvitation = errors.New("this invitation was used already or has expired (after one day); ask for a new one from weir invite")
+// ErrInvalidInvitation is returned for a secret that matches no valid invitation.
+var ErrInvalidInvitation = errors.New("this invitation was used already or has expired (after one day); ask for a new one from weir invite")
 
 // invite adds an invitation, replacing any earlier one with the same name. An invitation for an
 // existing member replaces that member's key when it is redeemed.
-func (l *List) invite(i Invitation, now int64) error {
+func (l *State) invite(i Invitation, now int64) error {
 	if err := CheckName(i.Name); err != nil {
 		return err
 	}
 	l.Invitations = slices.DeleteFunc(l.Invitations, func(o Invitation) bool { return o.Name == i.Name || o.Until < now })
 	m, known := l.Member(i.Name)
 	switch {
-	case l.Name == Local:
+	case l.Name == LocalName:
 		return errors.New("this service is the queue of one machine; to create one that others can join, run weir serve --host NAME")
-	case !slices.Contains([]Role{Server, Site, Submitter}, i.Role):
+	case !slices.Contains([]Role{RoleServer, RoleSite, RoleSubmitter}, i.Role):
 		return fmt.Errorf("role %q: must be site, submit or server", i.Role)
 	case known && m.Role != i.Role:
 		return fmt.Errorf("%s is already a member with role %s; add --role %s to replace its key, or choose another name", m.Name, m.Role, m.Role)
-	case len(l.Members)+len(l.Invitations) >= MostMembers:
-		return fmt.Errorf("the service has reached its limit of %d members; remove some with weir members --revoke NAME", MostMembers)
+	case len(l.Members)+len(l.Invitations) >= MaxMembers:
+		return fmt.Errorf("the service has reached its limit of %d members; remove some with weir members --revoke NAME", MaxMembers)
 	}
 	l.Invitations = append(l.Invitations, i)
 	return nil
 }
 
-func (l *List) admit(m Member, secret string, now int64) error {
+func (l *State) admit(m Member, secret string, now int64) error {
 	i := slices.IndexFunc(l.Invitations, func(o Invitation) bool { return o.Secret == secret && o.Name == m.Name && now <= o.Until })
 	if i < 0 {
-		return ErrInvitation
+		return ErrInvalidInvitation
 	}
 	if role := l.Invitations[i].Role; role != m.Role {
-		commandByRole := map[Role]string{Server: "weir serve --join", Site: "weir join", Submitter: "weir login"}
+		commandByRole := map[Role]string{RoleServer: "weir serve --join", RoleSite: "weir join", RoleSubmitter: "weir login"}
 		return fmt.Errorf("this invitation is for the role %s; use it with %s", role, commandByRole[role])
 	}
 	l.Invitations = slices.Delete(l.Invitations, i, i+1)
 	l.Members = slices.DeleteFunc(l.Members, func(o Member) bool { return o.Name == m.Name })
 	m.Works = false
 	l.Members = append(l.Members, m)
-	if len(l.With(Server)) > MostServers {
-		return fmt.Errorf("a service can have at most %d servers", MostServers)
+	if len(l.MembersWithRole(RoleServer)) > MaxServers {
+		return fmt.Errorf("a service can have at most %d servers", MaxServers)
 	}
 	return nil
 }
 
-func (l *List) markActive(m Member) error {
+func (l *State) markActive(m Member) error {
 	i := slices.IndexFunc(l.Members, func(o Member) bool { return o.Name == m.Name })
 	if i < 0 {
-		return fmt.Errorf("%w %s: %s is not a member", ErrCommand, Describe, m.Name)
+		return fmt.Errorf("%w %s: %s is not a member", ErrInvalidCommand, CmdActivate, m.Name)
 	}
 	l.Members[i].Works, l.Members[i].Own = true, m.Own
 	return nil
 }
 
-func (l *List) revoke(name string) error {
+func (l *State) revoke(name string) error {
 	before := len(l.Members) + len(l.Invitations)
 	l.Members = slices.DeleteFunc(l.Members, func(m Member) bool { return m.Name == name })
 	l.Invitations = slices.DeleteFunc(l.Invitations, func(i Invitation) bool { return i.Name == name })
 	switch {
 	case len(l.Members)+len(l.Invitations) == before:
 		return fmt.Errorf("%s is not a member; weir members lists the members", name)
-	case len(l.activeNames(Server)) == 0:
+	case len(l.activeNames(RoleServer)) == 0:
 		return fmt.Errorf("cannot revoke %s: it is the only server", name)
 	}
 	return nil
 }
 
 // maxRevokedKeys bounds the number of revoked keys that the state remembers.
-const maxRevokedKeys = 10 * MostMembers
+const maxRevokedKeys = 10 * MaxMembers
 
 // recordRevoked adds to l.Revoked the keys of earlier members that no current member has.
-func (l *List) recordRevoked(earlier []Member) {
+func (l *State) recordRevoked(earlier []Member) {
 	for _, m := range earlier {
-		if _, stays := l.Holder(m.Key); !stays {
+		if _, stays := l.MemberByKey(m.Key); !stays {
 			l.Revoked = append(slices.Clip(l.Revoked[max(0, len(l.Revoked)+1-maxRevokedKeys):]), m.Key)
 		}
 	}
@@ -141,7 +141,7 @@ func (l *List) recordRevoked(earlier []Member) {
 
 // CheckKey returns an error for a key that was revoked or replaced. Such a key may be compromised,
 // so no invitation admits it again.
-func (l *List) CheckKey(key string) error {
+func (l *State) CheckKey(key string) error {
 	if slices.Contains(l.Revoked, key) {
 		return errors.New("this key was revoked; remove key.pem from the member's folder and use the invitation again")
 	}
@@ -149,22 +149,22 @@ func (l *List) CheckKey(key string) error {
 }
 
 // Member finds a member by its name.
-func (l *List) Member(name string) (Member, bool) {
+func (l *State) Member(name string) (Member, bool) {
 	return findFirst(l.Members, func(m Member) bool { return m.Name == name })
 }
 
-// Holder finds a member by the fingerprint of its key.
-func (l *List) Holder(key string) (Member, bool) {
+// MemberByKey finds a member by the fingerprint of its key.
+func (l *State) MemberByKey(key string) (Member, bool) {
 	return findFirst(l.Members, func(m Member) bool { return m.Key == key })
 }
 
-// With returns the members that have a role.
-func (l *List) With(role Role) []Member {
+// MembersWithRole returns the members that have a role.
+func (l *State) MembersWithRole(role Role) []Member {
 	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.Role != role })
 }
 
 // activeNames returns the names of the active machines with a role. Runs may use only these.
-func (l *List) activeNames(role Role) (names []string) {
+func (l *State) activeNames(role Role) (names []string) {
 	for _, m := range l.Members {
 		if m.Role == role && m.Works {
 			names = append(names, m.Name)

@@ -15,25 +15,25 @@ type Report struct {
 	Answers map[uint64]Answer `json:"answers"`         // the machine's status for each run, by run number
 }
 
-// Say is a machine's status for one run.
-type Say string
+// Status is a machine's status for one run.
+type Status string
 
 // The statuses. A site reports none while it downloads and verifies the bundle.
 const (
-	Ready     Say = "ready"     // the site is willing to take part, or already does
-	Reviewing Say = "reviewing" // a person at the site must approve the program
-	Paused    Say = "paused"    // the site starts no new run until its site.yaml is valid again
-	No        Say = "no"        // the machine refuses the run, or its process cannot start
-	Over      Say = "over"      // the run has finished on this server
+	StatusReady     Status = "ready"     // the site is willing to take part, or already does
+	StatusReviewing Status = "reviewing" // a person at the site must approve the program
+	StatusPaused    Status = "paused"    // the site starts no new run until its site.yaml is valid again
+	StatusRefused   Status = "no"        // the machine refuses the run, or its process cannot start
+	StatusFinished  Status = "over"      // the run has finished on this server
 )
 
 // Answer is a machine's status for one run, with details. It is part of a Report.
 type Answer struct {
-	Say   Say    `json:"say"`
-	Why   string `json:"why,omitempty"`   // reason if refused; result if finished; if ready, why the worker restarts
-	Key   string `json:"key,omitempty"`   // if ready: the public key of the site's worker
-	State State  `json:"state,omitempty"` // if finished: the run's final state
-	Long  bool   `json:"long,omitzero"`   // if finished: the grace period for the other nodes to finish has passed
+	Say   Status   `json:"say"`
+	Why   string   `json:"why,omitempty"`   // reason if refused; result if finished; if ready, why the worker restarts
+	Key   string   `json:"key,omitempty"`   // if ready: the public key of the site's worker
+	State RunState `json:"state,omitempty"` // if finished: the run's final state
+	Long  bool     `json:"long,omitzero"`   // if finished: the grace period for the other nodes to finish has passed
 }
 
 // View is the part of the service state that one member may see: its desired state.
@@ -53,16 +53,16 @@ const (
 
 // View returns the part of the state that concerns a member. A site sees only the runs that it is
 // invited to, and only its own assignment.
-func (l *List) View(m Member) View {
-	v := View{ID: l.ID, Name: l.Name, Revision: l.Revision, Servers: l.With(Server)}
+func (l *State) View(m Member) View {
+	v := View{ID: l.ID, Name: l.Name, Revision: l.Revision, Servers: l.MembersWithRole(RoleServer)}
 	prefetchRuns, prefetchBytes := 0, int64(0)
 	for _, r := range l.Runs {
-		if r.State.Over() {
+		if r.State.IsFinished() {
 			continue
 		}
-		if assignment, invited := r.Seat(m.Name); m.Role == Site && invited {
-			r.Seats = []Seat{assignment}
-		} else if m.Role != Server {
+		if assignment, invited := r.AssignmentOf(m.Name); m.Role == RoleSite && invited {
+			r.Seats = []SiteAssignment{assignment}
+		} else if m.Role != RoleServer {
 			continue
 		}
 		if r.State == Queued {
@@ -81,8 +81,8 @@ func (v *View) Server(name string) (Member, bool) {
 	return findFirst(v.Servers, func(m Member) bool { return m.Name == name })
 }
 
-// Shown is a run with its live status, as listed for users.
-type Shown struct {
+// RunStatus is a run with its live status, as listed for users.
+type RunStatus struct {
 	Run       `json:",inline"`
 	Waits     string `json:"waits,omitempty"`    // what the run waits for, or which sites are not taking part
 	Undecided bool   `json:"undecided,omitzero"` // machines are still expected to answer
@@ -90,7 +90,7 @@ type Shown struct {
 }
 
 // Redact removes what only the run's owner may read. Errors of sites and trainers can quote data.
-func (s *Shown) Redact() {
+func (s *RunStatus) Redact() {
 	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason is in parentheses
 	s.Result, _, _ = strings.Cut(s.Result, " (")
 	if s.State == Failed {
@@ -98,8 +98,8 @@ func (s *Shown) Redact() {
 	}
 }
 
-// Present is a member with its live status, as listed for users.
-type Present struct {
+// MemberStatus is a member with its live status, as listed for users.
+type MemberStatus struct {
 	Member `json:",inline"`
 	Says   string `json:"says,omitempty"`  // status: leads, joins, here, away or invited
 	Build  string `json:"build,omitempty"` // the build of the member's service process
@@ -112,11 +112,11 @@ type Submission struct {
 	Sites     []string `json:"sites,omitempty"` // the sites to invite; empty means all
 }
 
-// Application is the request to become a member. The new member's key is the TLS client key.
-type Application struct {
+// JoinRequest is the request to become a member. The new member's key is the TLS client key.
+type JoinRequest struct {
 	Member `json:",inline"`
 	Secret string `json:"secret"`
 }
 
-// LogsAtOnce limits the bytes of a run's logs in one response.
-const LogsAtOnce = 256 << 10
+// MaxLogResponseBytes limits the bytes of a run's logs in one response.
+const MaxLogResponseBytes = 256 << 10

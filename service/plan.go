@@ -11,29 +11,33 @@ import (
 
 // Timeouts of the scheduler, in milliseconds.
 const (
-	offlineTimeoutMillis = 5_000   // a machine that has not reported for this long counts as offline
-	answerTimeoutMillis  = 10_000  // how long a run waits for sites that it could start without
-	MoveAfter            = 600_000 // the clients of a shared-data site are reassigned after it is offline this long
+	offlineTimeoutMillis  = 5_000   // a machine that has not reported for this long counts as offline
+	answerTimeoutMillis   = 10_000  // how long a run waits for sites that it could start without
+	ReassignTimeoutMillis = 600_000 // the clients of a shared-data site are reassigned after it is offline this long
 )
 
-// Scene is the leader's unreplicated knowledge of the machines: their latest reports.
-type Scene struct {
-	Now   int64            // current time in Unix milliseconds
-	Since int64            // when this server became leader
-	Heard map[string]Heard // the latest report, by machine name
+// Liveness is the leader's unreplicated knowledge of the machines: their latest reports.
+type Liveness struct {
+	Now   int64                 // current time in Unix milliseconds
+	Since int64                 // when this server became leader
+	Heard map[string]LastReport // the latest report, by machine name
 }
 
-// Heard is a machine's latest report, with its arrival time in Unix milliseconds.
-type Heard struct {
+// LastReport is a machine's latest report, with its arrival time in Unix milliseconds.
+type LastReport struct {
 	Report
 	At int64
 }
 
 // silentMillis returns the time since a machine's last report, at most since this leader started.
-func (s *Scene) silentMillis(machine string) int64 { return s.Now - max(s.Heard[machine].At, s.Since) }
+func (s *Liveness) silentMillis(machine string) int64 {
+	return s.Now - max(s.Heard[machine].At, s.Since)
+}
 
-// Away reports whether a machine has been silent for longer than offlineTimeoutMillis.
-func (s *Scene) Away(machine string) bool { return s.silentMillis(machine) > offlineTimeoutMillis }
+// IsOffline reports whether a machine has been silent for longer than offlineTimeoutMillis.
+func (s *Liveness) IsOffline(machine string) bool {
+	return s.silentMillis(machine) > offlineTimeoutMillis
+}
 
 // Plan is the scheduler's decision for a service state and the machines' reports.
 type Plan struct {
@@ -45,11 +49,11 @@ type Plan struct {
 // planner holds the working state while a Plan is computed.
 type planner struct {
 	Plan
-	*List
-	*Scene
+	*State
+	*Liveness
 	isMember     map[string]bool
 	reservations map[string][]uint64 // by machine: the runs that are active there, or next in line
-	slotInUse    [Slots + 1]bool
+	slotInUse    [MaxActiveRuns + 1]bool
 }
 
 // Plan is the scheduler: it decides the next command, and explains why each run waits.
@@ -57,24 +61,24 @@ type planner struct {
 // Runs start in order of submission. A run starts when the ready sites cover enough of its clients
 // and all have spare capacity. Until then no later run overtakes it at those sites. A run that
 // waits for a review or for an offline site reserves no site.
-func (l *List) Plan(s *Scene) Plan {
-	p := planner{List: l, Scene: s, isMember: map[string]bool{}, reservations: map[string][]uint64{}}
+func (l *State) Plan(s *Liveness) Plan {
+	p := planner{State: l, Liveness: s, isMember: map[string]bool{}, reservations: map[string][]uint64{}}
 	p.Waits, p.Undecided = map[uint64]string{}, map[uint64]bool{}
 	for _, m := range l.Members {
 		p.isMember[m.Name] = true
 		if h, heard := s.Heard[m.Name]; heard && !h.Learns && (!m.Works || m.Own != h.Own) {
-			p.propose(Command{Kind: Describe, Member: Member{Name: m.Name, Own: h.Own}})
+			p.propose(Command{Kind: CmdActivate, Member: Member{Name: m.Name, Own: h.Own}})
 		}
 	}
 	for _, r := range l.Runs {
-		if r.State.Works() {
+		if r.State.IsActive() {
 			p.slotInUse[r.Slot] = true
 			p.reserve(r.Number, r.Servers...)
-			p.reserve(r.Number, selectSites(r.Seats, func(s Seat) bool { return s.Key != "" })...)
+			p.reserve(r.Number, selectSites(r.Seats, func(s SiteAssignment) bool { return s.Key != "" })...)
 		}
 	}
 	for _, r := range l.Runs {
-		if r.State.Works() && !p.finishIfEnded(&r) && r.State == Running {
+		if r.State.IsActive() && !p.finishIfEnded(&r) && r.State == Running {
 			p.rebalance(&r)
 		}
 	}
@@ -105,7 +109,7 @@ func (p *planner) isAtCapacity(machine string) bool {
 
 // filterOnline returns those of the machines that are members and not offline.
 func (p *planner) filterOnline(machines []string) []string {
-	return slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return !p.isMember[m] || p.Away(m) })
+	return slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return !p.isMember[m] || p.IsOffline(m) })
 }
 
 // finishIfEnded proposes to finish a run whose nodes have ended or cannot work. It reports whether
@@ -118,11 +122,11 @@ func (p *planner) finishIfEnded(r *Run) bool {
 	silent := len(online)
 	for _, name := range online {
 		switch a := p.Heard[name].Answers[r.Number]; a.Say {
-		case Over:
+		case StatusFinished:
 			if finished, silent = finished+1, silent-1; end.Say == "" || a.Long {
 				end = a
 			}
-		case No:
+		case StatusRefused:
 			lost, silent, failure = lost+1, silent-1, name+": "+a.Why
 		}
 	}
@@ -141,15 +145,15 @@ func (p *planner) finishIfEnded(r *Run) bool {
 	case end.State != Failed && len(t.refusing) > 0:
 		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
 	}
-	p.propose(Command{Kind: End, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
+	p.propose(Command{Kind: CmdFinish, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
 	return true
 }
 
 // scheduleRun starts a queued run if it can, and otherwise records what the run waits for.
 func (p *planner) scheduleRun(r *Run) {
-	t, servers := p.tallySites(r), p.activeNames(Server)
+	t, servers := p.tallySites(r), p.activeNames(RoleServer)
 	if !p.hasOwner(r) {
-		p.propose(Command{Kind: Stop, Run: Run{Number: r.Number}})
+		p.propose(Command{Kind: CmdStop, Run: Run{Number: r.Number}})
 		return
 	}
 	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= answerTimeoutMillis {
@@ -172,7 +176,7 @@ func (p *planner) scheduleRun(r *Run) {
 	build, lacking := p.chooseBuild(online, t.ready)
 	if ready := slices.DeleteFunc(slices.Clone(t.ready), func(s string) bool { return slices.Contains(lacking, s) }); len(lacking) > 0 {
 		if len(ready)+len(lacking) > len(t.ready) || r.countCoveredClients(ready) < r.Least { // a server or too many sites lack the build
-			p.Waits[r.Number] = fmt.Sprintf("for %s to be upgraded to %s", words.Some(lacking), build)
+			p.Waits[r.Number] = fmt.Sprintf("for %s to be upgraded to %s", words.ShortList(lacking), build)
 			return
 		}
 		t.ready = ready
@@ -180,7 +184,7 @@ func (p *planner) scheduleRun(r *Run) {
 	slot := p.findFreeSlot(r.Number)
 	if p.Waits[r.Number] = p.describeBlockingRuns(online, t.ready, slot); p.Waits[r.Number] == "" {
 		placed := Run{Number: r.Number, Servers: servers, Slot: slot, Build: build, Seats: p.initialAssignments(r, t.ready)}
-		p.propose(Command{Kind: Place, Run: placed})
+		p.propose(Command{Kind: CmdPlace, Run: placed})
 	}
 	if p.Waits[r.Number] == "" || slices.ContainsFunc(online, p.isAtCapacity) { // otherwise runs at other sites may use the servers
 		p.reserve(r.Number, online...)
@@ -191,24 +195,24 @@ func (p *planner) scheduleRun(r *Run) {
 // hasOwner reports whether the key that submitted a run still belongs to a member.
 func (p *planner) hasOwner(r *Run) bool {
 	m, known := p.Member(r.By)
-	return r.By == "" || known && r.Opens(m)
+	return r.By == "" || known && r.IsAccessibleBy(m)
 }
 
 // failQueuedRun fails a queued run. It places the run on no server, and the next plan finishes it:
 // the servers of 0.2.0 accept CmdFinish only for a run that has been placed.
 func (p *planner) failQueuedRun(r *Run) {
-	p.propose(Command{Kind: Place, Run: Run{Number: r.Number, Seats: r.Seats}})
+	p.propose(Command{Kind: CmdPlace, Run: Run{Number: r.Number, Seats: r.Seats}})
 }
 
 // describeBlockingRuns names the runs that use the capacity which a queued run needs. It returns an
 // empty string if there is enough capacity.
 func (p *planner) describeBlockingRuns(servers, sites []string, slot int) string {
 	full := slices.DeleteFunc(slices.Clone(sites), func(name string) bool { return !p.isAtCapacity(name) })
-	where := "at " + words.Some(full)
+	where := "at " + words.ShortList(full)
 	if i := slices.IndexFunc(servers, p.isAtCapacity); i >= 0 {
 		full, where = servers[i:i+1], fmt.Sprintf("(%s at a time)", words.Count(p.Heard[servers[i]].Runs, "run"))
 	} else if slot == 0 {
-		full, where = servers[:1], fmt.Sprintf("(%s at a time)", words.Count(Slots, "run"))
+		full, where = servers[:1], fmt.Sprintf("(%s at a time)", words.Count(MaxActiveRuns, "run"))
 	}
 	if len(full) == 0 {
 		return ""
@@ -220,16 +224,16 @@ func (p *planner) describeBlockingRuns(servers, sites []string, slot int) string
 	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
-		blocking = append(blocking, Address(p.Name, number))
+		blocking = append(blocking, RunAddress(p.Name, number))
 	}
-	return "behind " + words.Some(blocking) + " " + where
+	return "behind " + words.ShortList(blocking) + " " + where
 }
 
 // findFreeSlot returns a free slot, or 0. Successive runs get different slots, because the nodes of
 // the previous run may hold their ports for a moment longer.
 func (p *planner) findFreeSlot(number uint64) int {
-	for i := range uint64(Slots) {
-		if slot := int((number+i)%Slots) + 1; !p.slotInUse[slot] {
+	for i := range uint64(MaxActiveRuns) {
+		if slot := int((number+i)%MaxActiveRuns) + 1; !p.slotInUse[slot] {
 			return slot
 		}
 	}

@@ -51,16 +51,16 @@ func TestScenarios(t *testing.T) {
 // world simulates a service: its state, its leader's liveness data, and machines that report every
 // second unless they are off.
 type world struct {
-	List
-	liveness Scene
+	State
+	liveness Liveness
 	machines map[string]*Report
 	off      map[string]bool
 	plan     Plan
 }
 
 func newWorld(name string) *world {
-	w := &world{liveness: Scene{Now: 1e6, Heard: map[string]Heard{}}, machines: map[string]*Report{}, off: map[string]bool{}}
-	w.must(Command{Kind: Found, ID: "id", Name: name, Member: Member{Name: "srv1", Role: Server}})
+	w := &world{liveness: Liveness{Now: 1e6, Heard: map[string]LastReport{}}, machines: map[string]*Report{}, off: map[string]bool{}}
+	w.must(Command{Kind: CmdCreate, ID: "id", Name: name, Member: Member{Name: "srv1", Role: RoleServer}})
 	w.machines["srv1"] = &Report{Runs: 10, Builds: []string{"1"}, Answers: map[uint64]Answer{}}
 	w.settle()
 	return w
@@ -68,7 +68,7 @@ func newWorld(name string) *world {
 
 func (w *world) apply(c Command) (err error) {
 	c.Time = w.liveness.Now
-	w.List, err = w.Apply(c)
+	w.State, err = w.Apply(c)
 	return err
 }
 
@@ -82,7 +82,7 @@ func (w *world) must(c Command) {
 func (w *world) settle() {
 	for name, r := range w.machines {
 		if !w.off[name] {
-			heard := Heard{*r, w.liveness.Now}
+			heard := LastReport{*r, w.liveness.Now}
 			heard.Answers = maps.Clone(r.Answers)
 			w.liveness.Heard[name] = heard
 		}
@@ -110,15 +110,16 @@ func (w *world) do(line string) error {
 	defer w.settle()
 	switch f[0] {
 	case "server", "own", "shared":
-		m, r := Member{Name: f[1], Role: Site}, &Report{Runs: 1, Own: f[0] == "own", Builds: []string{"1"}, Answers: map[uint64]Answer{}}
+		m, r := Member{Name: f[1], Role: RoleSite},
+			&Report{Runs: 1, Own: f[0] == "own", Builds: []string{"1"}, Answers: map[uint64]Answer{}}
 		if f[0] == "server" {
-			m.Role, r.Runs = Server, 10
+			m.Role, r.Runs = RoleServer, 10
 		} else if len(f) > 2 {
 			r.Share = number(2)
 		}
 		i := Invitation{Name: m.Name, Role: m.Role, Secret: "s", Until: w.liveness.Now}
 		w.machines[m.Name] = r
-		return errors.Join(w.apply(Command{Kind: Invite, Invitation: i}), w.apply(Command{Kind: Admit, Member: m, Invitation: i}))
+		return errors.Join(w.apply(Command{Kind: CmdInvite, Invitation: i}), w.apply(Command{Kind: CmdAdmit, Member: m, Invitation: i}))
 	case "runs":
 		w.machines[f[1]].Runs = number(2)
 	case "builds":
@@ -126,32 +127,32 @@ func (w *world) do(line string) error {
 	case "off", "on":
 		w.off[f[1]] = f[0] == "off"
 	case "revoke":
-		return w.apply(Command{Kind: Revoke, Name: f[1]})
+		return w.apply(Command{Kind: CmdRevoke, Name: f[1]})
 	case "submit":
-		seats, err := w.Seats(f[4:])
+		seats, err := w.NewAssignments(f[4:])
 		if err != nil {
 			return err
 		}
 		r := Run{Name: f[1], Bundle: fmt.Sprint(w.Revision), Clients: number(2), Least: number(3), Seats: seats}
-		return w.apply(Command{Kind: Submit, Run: r})
+		return w.apply(Command{Kind: CmdSubmit, Run: r})
 	case "stop":
-		return w.apply(Command{Kind: Stop, Run: Run{Number: uint64(number(1))}})
+		return w.apply(Command{Kind: CmdStop, Run: Run{Number: uint64(number(1))}})
 	case "wait":
 		w.liveness.Now += 1000 * int64(number(1))
 	case "leader":
-		w.liveness.Since, w.liveness.Heard = w.liveness.Now, map[string]Heard{}
+		w.liveness.Since, w.liveness.Heard = w.liveness.Now, map[string]LastReport{}
 	default:
 		for _, name := range f[2:] {
-			a := Answer{Say: Say(f[1]), Key: "key of " + name, Why: "why"}
+			a := Answer{Say: Status(f[1]), Key: "key of " + name, Why: "why"}
 			switch f[1] {
 			case "ready":
 				a.Why = ""
 			case "retries":
-				a.Say = Ready
+				a.Say = StatusReady
 			case "done", "long":
-				a = Answer{Say: Over, State: Done, Why: "20 versions", Long: f[1] == "long"}
+				a = Answer{Say: StatusFinished, State: Done, Why: "20 versions", Long: f[1] == "long"}
 			case "stopped":
-				a = Answer{Say: Over, State: Stopped, Why: "after version 7"}
+				a = Answer{Say: StatusFinished, State: Stopped, Why: "after version 7"}
 			}
 			w.machines[name].Answers[uint64(number(0))] = a
 		}
@@ -165,10 +166,10 @@ func (w *world) lines() (lines []string) {
 		line := fmt.Sprint(r.Number, " ", r.State)
 		for _, s := range r.Seats {
 			if s.Key != "" {
-				line += fmt.Sprint(" ", s.Site, s.IDs())
+				line += fmt.Sprint(" ", s.Site, s.ClientIDs())
 			}
 		}
-		if r.State.Works() && r.Build != "1" {
+		if r.State.IsActive() && r.Build != "1" {
 			line += " build " + r.Build
 		}
 		lines = append(lines, strings.TrimSuffix(line+": "+r.Result+w.plan.Waits[r.Number], ": "))
@@ -186,10 +187,10 @@ func play(script string) string {
 			continue
 		}
 		out.WriteString(line + "\n")
-		if line == Local {
-			w = newWorld(Local)
+		if line == LocalName {
+			w = newWorld(LocalName)
 		}
-		if line == "" || line[0] == '#' || line == Local {
+		if line == "" || line[0] == '#' || line == LocalName {
 			continue
 		}
 		before := w.lines()
@@ -206,11 +207,11 @@ func play(script string) string {
 }
 
 // event draws an event for three servers and five sites.
-func event(random *rand.Rand, l *List) string {
+func event(random *rand.Rand, l *State) string {
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 	open := []string{"0"}
 	for _, r := range l.Runs {
-		if !r.State.Over() {
+		if !r.State.IsFinished() {
 			open = append(open, fmt.Sprint(r.Number))
 		}
 	}
@@ -225,7 +226,7 @@ func event(random *rand.Rand, l *List) string {
 // runs have one slot, no client has two sites, states only move on, every run that waits says for
 // whom, an earlier list stays as it was, and a list read back from JSON goes on alike.
 func TestLaws(t *testing.T) {
-	order, placed := []State{Queued, Running, Stopping, Done, Stopped, Failed}, 0
+	order, placed := []RunState{Queued, Running, Stopping, Done, Stopped, Failed}, 0
 	for seed := range uint64(20) {
 		random, w := rand.New(rand.NewPCG(seed, 0)), newWorld("team")
 		for _, line := range []string{"server srv2", "server srv3", "own a", "own b", "own c", "shared d 1", "shared e 3", "runs e 2"} {
@@ -234,15 +235,15 @@ func TestLaws(t *testing.T) {
 			}
 		}
 		for range 300 {
-			line, before := event(random, &w.List), w.List
+			line, before := event(random, &w.State), w.State
 			stored, err := json.Marshal(before)
 			w.do(line) //nolint:errcheck // some make no sense
 			if again, _ := json.Marshal(before); err != nil || string(again) != string(stored) {
 				t.Fatalf("seed %d: %s changed the list that it was applied to: %v", seed, line, err)
 			}
 			for _, r := range w.Runs {
-				old, was := before.Find(r.Number)
-				if was && (old.State.Over() && !reflect.DeepEqual(old, r) || slices.Index(order, r.State) < slices.Index(order,
+				old, was := before.FindRun(r.Number)
+				if was && (old.State.IsFinished() && !reflect.DeepEqual(old, r) || slices.Index(order, r.State) < slices.Index(order,
 					old.State)) {
 					t.Fatalf("seed %d: %s turned %+v into %+v", seed, line, old, r)
 				}
@@ -253,8 +254,8 @@ func TestLaws(t *testing.T) {
 			if broken := w.findViolation(); broken != "" {
 				t.Fatalf("seed %d: after %s %s:\n%s", seed, line, broken, strings.Join(w.lines(), "\n"))
 			}
-			text, _ := json.Marshal(w.List)
-			if w.List = (List{}); json.Unmarshal(text, &w.List) != nil || w.Plan(&w.liveness).Next != nil {
+			text, _ := json.Marshal(w.State)
+			if w.State = (State{}); json.Unmarshal(text, &w.State) != nil || w.Plan(&w.liveness).Next != nil {
 				t.Fatalf("seed %d: after %s the list is another one in JSON", seed, line)
 			}
 		}
@@ -271,12 +272,12 @@ func (w *world) findViolation() string {
 		if r.State == Queued && w.plan.Waits[r.Number] == "" {
 			return "a run waits without a word"
 		}
-		if !r.State.Works() {
+		if !r.State.IsActive() {
 			continue
 		}
 		var hosted []uint32
 		for _, s := range r.Seats {
-			if hosted = append(hosted, s.IDs()...); s.Key != "" {
+			if hosted = append(hosted, s.ClientIDs()...); s.Key != "" {
 				load[s.Site]++
 			}
 			if load[s.Site] > w.machines[s.Site].Runs {
@@ -294,23 +295,23 @@ func (w *world) findViolation() string {
 // A list does not grow for ever: it refuses runs while too many wait, and forgets the oldest that
 // are over, but never gives their numbers again. A submission that comes twice is one run.
 func TestTheListIsBounded(t *testing.T) {
-	w := newWorld(Local)
-	for i := range 2 * MostWaiting {
-		w.must(Command{Kind: Submit, Run: Run{Bundle: fmt.Sprint(i / 2)}})
+	w := newWorld(LocalName)
+	for i := range 2 * MaxQueuedRuns {
+		w.must(Command{Kind: CmdSubmit, Run: Run{Bundle: fmt.Sprint(i / 2)}})
 	}
-	if err := w.apply(Command{Kind: Submit}); !errors.Is(err, ErrFull) {
+	if err := w.apply(Command{Kind: CmdSubmit}); !errors.Is(err, ErrQueueFull) {
 		t.Errorf("one more run: %v", err)
 	}
 	if v := w.View(w.Members[0]); len(v.Runs) != maxPrefetchRuns {
 		t.Errorf("a view has %d runs", len(v.Runs))
 	}
-	for n := uint64(1); n <= MostWaiting+1; n++ {
-		w.must(Command{Kind: Stop, Run: Run{Number: n}})
+	for n := uint64(1); n <= MaxQueuedRuns+1; n++ {
+		w.must(Command{Kind: CmdStop, Run: Run{Number: n}})
 		if n == 1 {
-			w.must(Command{Kind: Submit})
+			w.must(Command{Kind: CmdSubmit})
 		}
 	}
-	if len(w.Runs) != MostOver || w.Runs[0].Number != 2 || w.Last != MostWaiting+1 {
+	if len(w.Runs) != MaxFinishedRuns || w.Runs[0].Number != 2 || w.Last != MaxQueuedRuns+1 {
 		t.Errorf("%d runs from %d, the last was %d", len(w.Runs), w.Runs[0].Number, w.Last)
 	}
 }
@@ -318,32 +319,33 @@ func TestTheListIsBounded(t *testing.T) {
 // An invitation admits one key, under its name and role, for its time.
 func TestInvitations(t *testing.T) {
 	w := newWorld("team")
-	i := Invitation{Name: "ada", Role: Submitter, Secret: "s", Until: w.liveness.Now + 1}
+	i := Invitation{Name: "ada", Role: RoleSubmitter, Secret: "s", Until: w.liveness.Now + 1}
 	admits := func(m Member, secret string) bool {
-		return w.apply(Command{Kind: Admit, Member: m, Invitation: Invitation{Secret: secret}}) == nil
+		return w.apply(Command{Kind: CmdAdmit, Member: m, Invitation: Invitation{Secret: secret}}) == nil
 	}
-	ada := Member{Name: "ada", Role: Submitter, Key: "first"}
-	w.must(Command{Kind: Invite, Invitation: i})
-	if admits(ada, "guessed") || admits(Member{Name: "ben", Role: Submitter}, "s") || admits(Member{Name: "ada", Role: Server}, "s") {
+	ada := Member{Name: "ada", Role: RoleSubmitter, Key: "first"}
+	w.must(Command{Kind: CmdInvite, Invitation: i})
+	if admits(ada, "guessed") || admits(Member{Name: "ben", Role: RoleSubmitter}, "s") ||
+		admits(Member{Name: "ada", Role: RoleServer}, "s") {
 		t.Error("another secret, name or role is admitted")
 	}
 	if first, second := admits(ada, "s"), admits(ada, "s"); !first || second {
 		t.Error("it must be good once")
 	}
-	w.must(Command{Kind: Invite, Invitation: i})
+	w.must(Command{Kind: CmdInvite, Invitation: i})
 	ada.Key = "second"
-	if _, stays := w.Holder("first"); !stays || !admits(ada, "s") {
+	if _, stays := w.MemberByKey("first"); !stays || !admits(ada, "s") {
 		t.Error("a key must stay until the next one comes")
 	}
-	if _, stays := w.Holder("first"); stays {
+	if _, stays := w.MemberByKey("first"); stays {
 		t.Error("the replaced key stays")
 	}
-	w.must(Command{Kind: Invite, Invitation: i})
+	w.must(Command{Kind: CmdInvite, Invitation: i})
 	if w.liveness.Now += 2; admits(ada, "s") {
 		t.Error("an old invitation is good")
 	}
-	for _, name := range []string{"", "../x", "a.b", "a_b", "operator", Others} {
-		if i.Name = name; w.apply(Command{Kind: Invite, Invitation: i}) == nil {
+	for _, name := range []string{"", "../x", "a.b", "a_b", "operator", OtherSitesName} {
+		if i.Name = name; w.apply(Command{Kind: CmdInvite, Invitation: i}) == nil {
 			t.Errorf("%q is a name", name)
 		}
 	}

@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Format is the format version of commands and of stored snapshots of the state.
-const Format = 1
+// FormatVersion is the format version of commands and of stored snapshots of the state.
+const FormatVersion = 1
 
-// Local is the name of the single-machine service, whose runs stay on its only server.
-const Local = "local"
+// LocalName is the name of the single-machine service, whose runs stay on its only server.
+const LocalName = "local"
 
-// List is the replicated service state: the members and the queue of runs.
-type List struct {
+// State is the replicated service state: the members and the queue of runs.
+type State struct {
 	ID          string       `json:"id"` // random; empty until the service is created
 	Name        string       `json:"name"`
 	Revision    uint64       `json:"revision"` // incremented by every applied command
@@ -26,86 +26,86 @@ type List struct {
 
 // Limits of the service state. The oldest finished runs are pruned from it.
 const (
-	MostWaiting = 1000
-	MostOver    = 1000
-	MostMembers = 1000 // including pending invitations
-	MostServers = 9
-	Slots       = 24 // each active run takes one slot, a range of ports
+	MaxQueuedRuns   = 1000
+	MaxFinishedRuns = 1000
+	MaxMembers      = 1000 // including pending invitations
+	MaxServers      = 9
+	MaxActiveRuns   = 24 // each active run takes one slot, a range of ports
 )
 
-// Kind identifies the operation of a command.
-type Kind string
+// CommandKind identifies the operation of a command.
+type CommandKind string
 
 // The kinds of commands, and the fields that they use.
 const (
-	Found    Kind = "found"    // creates the service with ID, Name and first server Member; run numbers continue after Run.Number
-	Invite   Kind = "invite"   // adds Invitation
-	Admit    Kind = "admit"    // adds Member, which has presented the secret of Invitation
-	Describe Kind = "describe" // marks Member as active, and records whether it has its own data
-	Revoke   Kind = "revoke"   // removes the member or invitation called Name
+	CmdCreate   CommandKind = "found"    // creates the service with ID, Name and first server Member; run numbers continue after Run.Number
+	CmdInvite   CommandKind = "invite"   // adds Invitation
+	CmdAdmit    CommandKind = "admit"    // adds Member, which has presented the secret of Invitation
+	CmdActivate CommandKind = "describe" // marks Member as active, and records whether it has its own data
+	CmdRevoke   CommandKind = "revoke"   // removes the member or invitation called Name
 
-	Submit Kind = "submit" // adds Run to the queue
-	Place  Kind = "place"  // starts Run with its Servers, Slot, Build and Seats
-	Deal   Kind = "deal"   // replaces the site assignments (Seats) of Run
-	Stop   Kind = "stop"   // asks Run to stop, whatever its state
-	End    Kind = "end"    // marks Run as finished, with its State and Result
+	CmdSubmit    CommandKind = "submit" // adds Run to the queue
+	CmdPlace     CommandKind = "place"  // starts Run with its Servers, Slot, Build and Seats
+	CmdRebalance CommandKind = "deal"   // replaces the site assignments (Seats) of Run
+	CmdStop      CommandKind = "stop"   // asks Run to stop, whatever its state
+	CmdFinish    CommandKind = "end"    // marks Run as finished, with its State and Result
 )
 
 // Command is a raft log entry that changes the service state.
 type Command struct {
-	Format     int        `json:"format"`
-	Kind       Kind       `json:"kind"`
-	Time       int64      `json:"time"` // Unix milliseconds
-	ID         string     `json:"id,omitempty"`
-	Name       string     `json:"name,omitempty"`
-	Member     Member     `json:"member,omitzero"`
-	Invitation Invitation `json:"invitation,omitzero"`
-	Run        Run        `json:"run,omitzero"`
+	Format     int         `json:"format"`
+	Kind       CommandKind `json:"kind"`
+	Time       int64       `json:"time"` // Unix milliseconds
+	ID         string      `json:"id,omitempty"`
+	Name       string      `json:"name,omitempty"`
+	Member     Member      `json:"member,omitzero"`
+	Invitation Invitation  `json:"invitation,omitzero"`
+	Run        Run         `json:"run,omitzero"`
 }
 
 // Errors of commands. A failed command leaves the state unchanged.
 var (
-	ErrFull    = fmt.Errorf("the queue is full (%d runs); submit again when some have started", MostWaiting)
-	ErrUnknown = errors.New("there is no such run")
-	ErrOver    = errors.New("the run has already finished")
-	ErrCommand = errors.New("cannot apply command")
+	ErrQueueFull      = fmt.Errorf("the queue is full (%d runs); submit again when some have started", MaxQueuedRuns)
+	ErrUnknownRun     = errors.New("there is no such run")
+	ErrRunFinished    = errors.New("the run has already finished")
+	ErrInvalidCommand = errors.New("cannot apply command")
 )
 
 // Apply returns the state that results from a command. It does not modify the receiver.
-func (l List) Apply(c Command) (List, error) {
+func (l State) Apply(c Command) (State, error) {
 	next := l
 	next.Runs, next.Members, next.Invitations = slices.Clone(l.Runs), slices.Clone(l.Members), slices.Clone(l.Invitations)
 	if err := next.apply(&c); err != nil {
 		return l, err
 	}
-	if c.Kind == Admit || c.Kind == Revoke {
+	if c.Kind == CmdAdmit || c.Kind == CmdRevoke {
 		next.recordRevoked(l.Members)
 	}
 	next.Revision++
 	return next, nil
 }
 
-func (l *List) apply(c *Command) error {
-	if (c.Kind == Found) != (l.ID == "") {
-		return fmt.Errorf("%w %s: a service must be created exactly once, by its first command", ErrCommand, c.Kind)
+func (l *State) apply(c *Command) error {
+	if (c.Kind == CmdCreate) != (l.ID == "") {
+		return fmt.Errorf("%w %s: a service must be created exactly once, by its first command", ErrInvalidCommand, c.Kind)
 	}
 	switch c.Kind {
-	case Found:
+	case CmdCreate:
 		l.ID, l.Name, l.Members, l.Last = c.ID, c.Name, []Member{c.Member}, c.Run.Number
 		return nil
-	case Invite:
+	case CmdInvite:
 		return l.invite(c.Invitation, c.Time)
-	case Admit:
+	case CmdAdmit:
 		return l.admit(c.Member, c.Invitation.Secret, c.Time)
-	case Describe:
+	case CmdActivate:
 		return l.markActive(c.Member)
-	case Revoke:
+	case CmdRevoke:
 		return l.revoke(c.Name)
-	case Submit:
+	case CmdSubmit:
 		return l.submit(c.Run, c.Time)
-	case Place, Deal, Stop, End:
+	case CmdPlace, CmdRebalance, CmdStop, CmdFinish:
 		defer l.pruneFinishedRuns()
 		return l.applyToRun(c)
 	}
-	return fmt.Errorf("%w %q: unknown kind", ErrCommand, c.Kind)
+	return fmt.Errorf("%w %q: unknown kind", ErrInvalidCommand, c.Kind)
 }

@@ -25,24 +25,24 @@ func (p *planner) tallySites(r *Run) (t siteTally) {
 		a := h.Answers[r.Number]
 		switch {
 		case !p.isMember[s.Site]:
-			a = Answer{Say: No, Why: "it has left the service"}
-		case p.Away(s.Site):
+			a = Answer{Say: StatusRefused, Why: "it has left the service"}
+		case p.IsOffline(s.Site):
 			t.offline = append(t.offline, s.Site)
 			continue
-		case a.Say == Ready && r.Build != "" && !slices.Contains(h.Builds, r.Build):
-			a = Answer{Say: No, Why: "it lacks the run's build, " + r.Build}
+		case a.Say == StatusReady && r.Build != "" && !slices.Contains(h.Builds, r.Build):
+			a = Answer{Say: StatusRefused, Why: "it lacks the run's build, " + r.Build}
 		}
 		switch a.Say {
-		case Ready:
+		case StatusReady:
 			t.ready = append(t.ready, s.Site)
 			if a.Why != "" && s.Key != "" {
 				t.retrying, t.retryReason = append(t.retrying, s.Site), cmp.Or(t.retryReason, a.Why)
 			}
-		case Paused:
+		case StatusPaused:
 			t.paused = append(t.paused, s.Site)
-		case Reviewing:
+		case StatusReviewing:
 			t.reviewing = append(t.reviewing, s.Site)
-		case No:
+		case StatusRefused:
 			t.refusing, t.refusalReason = append(t.refusing, s.Site), cmp.Or(t.refusalReason, a.Why)
 		default:
 			t.unanswered = append(t.unanswered, s.Site)
@@ -59,7 +59,7 @@ func (t *siteTally) String() string {
 		if len(sites) == 1 {
 			parts = append(parts, sites[0]+" "+one)
 		} else if len(sites) > 1 {
-			parts = append(parts, words.Some(sites)+" "+several)
+			parts = append(parts, words.ShortList(sites)+" "+several)
 		}
 	}
 	addGroup(t.reviewing, "is reviewing a new program", "are reviewing a new program")

@@ -76,7 +76,7 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 	for policy, stop := range map[string]string{ // after about as many updates each
 		"fedavg": "360s", "fedbuff, size: 4": "120s", "fedfix": "120s", "fedasync": "120s", "default": "120s",
 	} {
-		if !suite.Runs(t, policy == "default") {
+		if !suite.ShouldRun(t, policy == "default") {
 			continue
 		}
 		t.Run(policy, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 // attached starts the test's trainer as a program that has started weir would connect itself.
-func attached(t *testing.T, how string) (*exec.Cmd, *Attached) {
+func attached(t *testing.T, how string) (*exec.Cmd, *AttachedProgram) {
 	t.Helper()
 	pair, err := socketPair()
 	if err != nil {
@@ -39,12 +39,12 @@ func attached(t *testing.T, how string) (*exec.Cmd, *Attached) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return program, &Attached{Socket: uintptr(pair[1]), Memory: uintptr(ours)}
+	return program, &AttachedProgram{Socket: uintptr(pair[1]), Memory: uintptr(ours)}
 }
 
 func TestAttached(t *testing.T) {
 	program, at := attached(t, "shared")
-	p, err := Open[float32](context.Background(), Config{Attached: at, Retries: 3}, Run{Clients: 3})
+	p, err := Open[float32](context.Background(), Config{Attached: at, Retries: 3}, RunInfo{Clients: 3})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestAttached(t *testing.T) {
 // Nobody can start the program again.
 func TestAttachedProgramDies(t *testing.T) {
 	program, at := attached(t, "dies")
-	p, err := Open[float32](context.Background(), Config{Attached: at, Retries: 3}, Run{Clients: 3})
+	p, err := Open[float32](context.Background(), Config{Attached: at, Retries: 3}, RunInfo{Clients: 3})
 	if err != nil {
 		t.Fatal(err)
 	}

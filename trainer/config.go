@@ -28,11 +28,11 @@ type Config struct {
 	Hosted  []uint32 // with Isolate: the clients on this machine; nil means all
 
 	// Attached is an already running program to use instead of starting Command.
-	Attached *Attached
+	Attached *AttachedProgram
 }
 
-// Attached holds the descriptors that connect this process to the trainer that started it.
-type Attached struct {
+// AttachedProgram holds the descriptors that connect this process to the trainer that started it.
+type AttachedProgram struct {
 	Socket, Memory uintptr
 }
 

@@ -35,7 +35,7 @@ func TestProcesses(t *testing.T) {
 		{Config{Processes: 1}, 1, cores},
 		{Config{Processes: 10 * cores}, 10 * cores, 1},
 		{Config{Devices: []string{"0"}}, 1, cores},
-		{Config{Processes: 4, Attached: &Attached{}, Threads: 2}, 1, 2},
+		{Config{Processes: 4, Attached: &AttachedProgram{}, Threads: 2}, 1, 2},
 	} {
 		if p, threads := want.c.processCount(), want.c.threadCount(); p != want.processes || threads != want.threads {
 			t.Errorf("%+v: %d processes of %d threads: want %d of %d", want.c, p, threads, want.processes, want.threads)

@@ -17,7 +17,7 @@ type sharedMemory struct{ *os.File }
 
 // newSharedMemory returns empty shared memory: a memfd, or else an unlinked temporary file.
 func newSharedMemory() (sharedMemory, error) {
-	if !childproc.Portable() {
+	if !childproc.IsPortable() {
 		f, err := createMemfd()
 		return sharedMemory{f}, err
 	}
@@ -34,7 +34,7 @@ func newSharedMemory() (sharedMemory, error) {
 // mapRegion reserves and maps the given number of bytes, starting at an offset.
 func (m sharedMemory) mapRegion(offset, bytes int) ([]byte, error) {
 	reserve := fallocate
-	if childproc.Portable() {
+	if childproc.IsPortable() {
 		reserve = appendZeros
 	}
 	// Reserve the space first, so that a shortage is an error here and not a SIGBUS on first

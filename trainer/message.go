@@ -68,7 +68,7 @@ type reportedError struct {
 // welcomeMessage tells the program about its run.
 type welcomeMessage struct {
 	Op string `json:"op"`
-	Run
+	RunInfo
 	Client *int `json:"client,omitempty"` // the process's only client, if clients are isolated
 }
 

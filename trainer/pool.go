@@ -16,7 +16,7 @@ import (
 // pool is a Pool without its type parameter.
 type pool struct {
 	config    Config
-	run       Run
+	run       RunInfo
 	floatBits int // bits per number: 32 or 64
 
 	goroutines    sync.WaitGroup

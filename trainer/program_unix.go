@@ -96,7 +96,7 @@ func socketPair() ([2]int, error) {
 }
 
 // attachProgram connects to the trainer program that started this process.
-func attachProgram(a *Attached) (*program, error) {
+func attachProgram(a *AttachedProgram) (*program, error) {
 	conn, err := connFromDescriptor(int(a.Socket))
 	if err != nil {
 		return nil, err

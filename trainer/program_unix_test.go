@@ -24,7 +24,7 @@ import (
 // No test may leave a goroutine.
 func TestMain(m *testing.M) {
 	suite.Isolate()
-	if faketrainer.Started() {
+	if faketrainer.IsTrainerProcess() {
 		play(os.Args[1], os.Args[2:])
 	}
 	gracePeriod = time.Second
@@ -35,7 +35,7 @@ type message = faketrainer.Message
 
 // play is a trainer with T(x) = x - (client + 1) in each element.
 func play(how string, args []string) {
-	p := &faketrainer.Player{Dim: 5}
+	p := &faketrainer.Trainer{Dim: 5}
 	p.Describe = message{
 		"tensors": []any{
 			message{"name": "weight", "shape": []int{4}, "role": "param", "at": 0},
@@ -111,9 +111,9 @@ func play(how string, args []string) {
 		if err != nil {
 			panic(err)
 		}
-		*p = faketrainer.Player{Dim: dim}
+		*p = faketrainer.Trainer{Dim: dim}
 	}
-	p.Play()
+	p.Serve()
 }
 
 // isFirst reports whether the file of the first argument is new, and creates it.
@@ -127,7 +127,7 @@ func isFirst(args []string) bool {
 }
 
 // misbehave does what a program does that fails in the middle of a round.
-func misbehave(p *faketrainer.Player, how string, args []string, x []float32, done message) {
+func misbehave(p *faketrainer.Trainer, how string, args []string, x []float32, done message) {
 	switch how {
 	case "past":
 		unsafe.Slice(&x[0], len(x)+1)[len(x)] = 1
@@ -168,10 +168,10 @@ func misbehave(p *faketrainer.Player, how string, args []string, x []float32, do
 		p.Socket().Close()
 		time.Sleep(time.Hour)
 	case "fails":
-		p.Say(message{"op": "failed", "slot": 0, "error": "ValueError: no luck", "traceback": "Traceback:\n  line 3"})
+		p.Send(message{"op": "failed", "slot": 0, "error": "ValueError: no luck", "traceback": "Traceback:\n  line 3"})
 		time.Sleep(time.Hour)
 	case "unsupported":
-		p.Say(message{"op": "failed", "slot": -1, "error": "stem.weight has changed"})
+		p.Send(message{"op": "failed", "slot": -1, "error": "stem.weight has changed"})
 		time.Sleep(time.Hour)
 	case "wrong slot":
 		done["slot"] = 9

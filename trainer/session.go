@@ -178,7 +178,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.readHello(in); err != nil {
 		return err
 	}
-	welcome := welcomeMessage{Op: "welcome", Run: s.pool.run}
+	welcome := welcomeMessage{Op: "welcome", RunInfo: s.pool.run}
 	if s.pool.config.Isolate {
 		welcome.Client = &s.number
 	}

@@ -15,8 +15,8 @@ import (
 	"weir/vec"
 )
 
-// Run is the information about the run that a program receives in the welcome message.
-type Run struct {
+// RunInfo is the information about the run that a program receives in the welcome message.
+type RunInfo struct {
 	Name    string `json:"run"`
 	Kind    string `json:"kind"` // sim or cluster
 	Seed    uint64 `json:"seed,string"`
@@ -44,7 +44,7 @@ type Pool[T vec.Float] struct {
 }
 
 // Open starts the processes, and returns when the first has described its model.
-func Open[T vec.Float](ctx context.Context, c Config, r Run) (*Pool[T], error) {
+func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], error) {
 	if err := c.resolveDevices(); err != nil {
 		return nil, err
 	}

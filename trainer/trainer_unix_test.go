@@ -27,7 +27,7 @@ func open(t testing.TB, c Config, how string, args ...string) (*Pool[float32], e
 		t.Fatal(err)
 	}
 	c.Command = append([]string{self, how}, args...)
-	p, err := Open[float32](context.Background(), c, Run{Name: "test", Kind: "sim", Seed: 1 << 63, Clients: 3})
+	p, err := Open[float32](context.Background(), c, RunInfo{Name: "test", Kind: "sim", Seed: 1 << 63, Clients: 3})
 	if err == nil {
 		t.Cleanup(func() { p.Close() })
 	}
@@ -194,7 +194,7 @@ func TestProgramThatDoesNotRun(t *testing.T) {
 		"no-such-trainer x": "the program could not be run: cannot start no-such-trainer x: executable file not found in $PATH",
 		"./no/such":         "the program could not be run: cannot start ./no/such: no such file or directory",
 	} {
-		_, err := Open[float32](context.Background(), Config{Command: strings.Fields(command)}, Run{Clients: 3})
+		_, err := Open[float32](context.Background(), Config{Command: strings.Fields(command)}, RunInfo{Clients: 3})
 		if err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}

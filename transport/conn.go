@@ -19,10 +19,10 @@ type Message struct {
 // Sender returns the sender of a message to the nodes: the last token of its subject.
 func (m Message) Sender() string { return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] }
 
-// Proper reports whether m's reply subject is empty or in the sender's own inbox. A node may
+// HasValidReply reports whether m's reply subject is empty or in the sender's own inbox. A node may
 // publish on subjects that workers may not, so an arbitrary reply subject would let a sender
 // publish there through the node.
-func (m Message) Proper() bool {
+func (m Message) HasValidReply() bool {
 	return m.Reply == "" || strings.HasPrefix(m.Reply, inboxPrefix(m.Sender())+".")
 }
 
@@ -38,9 +38,9 @@ type Conn interface {
 	// subscription or the connection is closed. If group is not empty, each message reaches only
 	// one subscriber of the group. A subscriber that falls too far behind loses messages.
 	Subscribe(subject, group string, handle func(Message)) (Subscription, error)
-	// Move reconnects to another server, if there is one, since the current server may be
+	// SwitchServer reconnects to another server, if there is one, since the current server may be
 	// partitioned from the others without knowing it. Messages in flight may be lost.
-	Move()
+	SwitchServer()
 	// Close ends all subscriptions and waits for their handlers. It may be called twice.
 	Close() error
 }
@@ -54,12 +54,12 @@ type Subscription interface {
 
 // Errors of a Conn.
 var (
-	ErrNoAnswer = errors.New("transport: no responders: nothing is subscribed to the subject, or the connection is down")
-	ErrClosed   = errors.New("transport: connection closed")
+	ErrNoResponders = errors.New("transport: no responders: nothing is subscribed to the subject, or the connection is down")
+	ErrClosed       = errors.New("transport: connection closed")
 )
 
-// PendingBytes limits the bytes queued for a subscriber: the full send windows of 32 clients.
-const PendingBytes = 32 * protocol.MaxInFlight * 256 << 10
+// MaxPendingBytes limits the bytes queued for a subscriber: the full send windows of 32 clients.
+const MaxPendingBytes = 32 * protocol.MaxInFlight * 256 << 10
 
 // maxPendingMessages limits the number of messages queued for a subscriber.
 const maxPendingMessages = 1 << 16

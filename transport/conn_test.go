@@ -148,7 +148,7 @@ func TestGroupMembersShare(t *testing.T) {
 
 func TestRequest(t *testing.T) {
 	onEach(t, []string{"a", "b", "c"}, func(t *testing.T, c []Conn) {
-		if _, err := c[0].Request(t.Context(), "ask", nil); !errors.Is(err, ErrNoAnswer) {
+		if _, err := c[0].Request(t.Context(), "ask", nil); !errors.Is(err, ErrNoResponders) {
 			t.Fatalf("nobody is there: got %v, want ErrNoAnswer", err)
 		}
 		for _, answerer := range c[1:] {
@@ -185,7 +185,7 @@ func TestRequest(t *testing.T) {
 func retry(ctx context.Context, c Conn, subject, question string) ([]byte, error) {
 	for {
 		answer, err := c.Request(ctx, subject, []byte(question))
-		if !errors.Is(err, ErrNoAnswer) {
+		if !errors.Is(err, ErrNoResponders) {
 			return answer, err
 		}
 		time.Sleep(time.Millisecond)
@@ -293,7 +293,7 @@ func TestClose(t *testing.T) {
 // An answer goes to the inbox of whoever asked, as the subject of the question says, and nowhere
 // else.
 func TestProper(t *testing.T) {
-	question := NewSubjects("test").For("id").By("alice").Fetch()
+	question := NewSubjects("test").WithRun("id").WithSender("alice").Fetch()
 	for reply, proper := range map[string]bool{
 		"":                               true,
 		"_INBOX.alice.1.2":               true,
@@ -305,7 +305,7 @@ func TestProper(t *testing.T) {
 		"weir.test.id.worker.bob.p.x":    false,
 		"_INBOX.node-1.weir.test.update": false,
 	} {
-		if (Message{Subject: question, Reply: reply}).Proper() != proper {
+		if (Message{Subject: question, Reply: reply}).HasValidReply() != proper {
 			t.Errorf("an answer to %q is proper: %v", reply, !proper)
 		}
 	}

@@ -11,23 +11,23 @@ import (
 	"weir/protocol"
 )
 
-// Order sends an operator's command to the cluster's leader, and returns once it was
+// SendControl sends an operator's command to the cluster's leader, and returns once it was
 // executed.
-func Order(ctx context.Context, cluster config.Cluster, operator *keys.Folder, command protocol.Control) error {
+func SendControl(ctx context.Context, cluster config.Cluster, operator *keys.Folder, command protocol.Control) error {
 	conn, err := Dial(ctx, DialConfig{Cluster: cluster, Name: "operator", Keys: operator, Log: zap.NewNop()})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	subjects := NewSubjects(cluster.Run).By("operator")
+	subjects := NewSubjects(cluster.Run).WithSender("operator")
 	var answer []byte
 	// Retry: a new server may get heartbeats before it can reach the leader, and leaders change.
-	for err = ErrNoAnswer; errors.Is(err, ErrNoAnswer); {
+	for err = ErrNoResponders; errors.Is(err, ErrNoResponders); {
 		var leader protocol.Beat
-		if leader, err = subjects.Await(ctx, conn); err != nil {
+		if leader, err = subjects.AwaitHeartbeat(ctx, conn); err != nil {
 			return errors.New("the run has no leader: check with weir status that a majority of its nodes is up")
 		}
-		answer, err = conn.Request(ctx, subjects.For(leader.Run).Control(), protocol.Encode(command))
+		answer, err = conn.Request(ctx, subjects.WithRun(leader.Run).Control(), protocol.Encode(command))
 	}
 	if err != nil {
 		return err

@@ -20,11 +20,11 @@ func TestAnOrderIsRepeatedUntilALeaderTakesIt(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	done, operator := make(chan error, 1), folder("operator")
-	go func() { done <- Order(ctx, c, operator, protocol.Control{}) }()
+	go func() { done <- SendControl(ctx, c, operator, protocol.Control{}) }()
 	subjects := NewSubjects(c.Run)
 	for beats := 0; ; beats++ {
 		if beats == 20 {
-			_, err := leader.Subscribe(subjects.For("one").By("operator").Control(), "", func(m Message) {
+			_, err := leader.Subscribe(subjects.WithRun("one").WithSender("operator").Control(), "", func(m Message) {
 				_ = leader.Publish(m.Reply, protocol.Encode(protocol.Reply{Error: "taken"}))
 			})
 			if err != nil {

@@ -126,7 +126,7 @@ func (cfg DialConfig) options(c *natsConn, netDialer *dialer) ([]nats.Option, er
 	case cfg.Server != nil:
 		options = append(options, nats.InProcessServer(cfg.Server.nats))
 	case cfg.Keys != nil && cfg.Cluster.NATS.URL == "":
-		options = append(options, nats.Secure(cfg.Keys.Client()))
+		options = append(options, nats.Secure(cfg.Keys.ClientTLS()))
 	case cfg.Cluster.NATS.CA != "":
 		options = append(options, nats.RootCAs(cfg.Cluster.NATS.CA))
 	}
@@ -176,8 +176,8 @@ func (cfg DialConfig) retryIfBanned(err error, firstRefusal *time.Time) bool {
 
 // Hints for connection errors that persist until the process is restarted with other flags.
 var (
-	ErrNoKeys = errors.New("the cluster requires keys: pass this process's key folder with --keys")
-	ErrKeys   = errors.New("the cluster runs without keys, or a different server is listening at this address")
+	ErrNoKeys         = errors.New("the cluster requires keys: pass this process's key folder with --keys")
+	ErrUnexpectedKeys = errors.New("the cluster runs without keys, or a different server is listening at this address")
 )
 
 // connectHint returns advice for an error of nats.Connect, or nil if there is none.
@@ -195,7 +195,7 @@ func (cfg DialConfig) connectHint(err error) error {
 	case errors.As(err, &cert):
 		return errors.New("the node's certificate is not signed by this run's authority, is for another host, or has expired")
 	case errors.Is(err, nats.ErrSecureConnWanted):
-		return ErrKeys
+		return ErrUnexpectedKeys
 	}
 	return nil
 }
@@ -259,7 +259,7 @@ func (c *natsConn) Publish(subject string, data []byte) error {
 	if err := CheckMessage(subject, data); err != nil {
 		return err
 	}
-	if err := c.translateError(c.nats.Publish(subject, data)); !errors.Is(err, ErrNoAnswer) {
+	if err := c.translateError(c.nats.Publish(subject, data)); !errors.Is(err, ErrNoResponders) {
 		return err
 	}
 	return nil // the message is lost, which the contract of Conn allows
@@ -287,7 +287,7 @@ func (c *natsConn) translateError(err error) error {
 		return ErrClosed
 	case errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrNoResponders), errors.Is(err, nats.ErrReconnectBufExceeded),
 		errors.As(err, &network):
-		return ErrNoAnswer
+		return ErrNoResponders
 	}
 	return err
 }
@@ -310,7 +310,7 @@ func (c *natsConn) Subscribe(subject, group string, handle func(Message)) (Subsc
 	if err != nil {
 		return nil, c.translateError(err)
 	}
-	if err := s.nats.SetPendingLimits(maxPendingMessages, PendingBytes); err != nil {
+	if err := s.nats.SetPendingLimits(maxPendingMessages, MaxPendingBytes); err != nil {
 		return nil, c.translateError(err)
 	}
 	if c.nats.IsConnected() {
@@ -322,7 +322,7 @@ func (c *natsConn) Subscribe(subject, group string, handle func(Message)) (Subsc
 	return s, nil
 }
 
-func (c *natsConn) Move() {
+func (c *natsConn) SwitchServer() {
 	if len(c.nats.Servers()) < 2 || !c.nats.IsConnected() {
 		return
 	}

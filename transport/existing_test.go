@@ -77,7 +77,7 @@ func TestMove(t *testing.T) {
 	got := inbox(t, conn, "beat", "")
 	at := func() string { return NATS(conn).ConnectedServerName() }
 	before := at()
-	conn.Move()
+	conn.SwitchServer()
 	for deadline := time.Now().Add(patience); at() == before || at() == "" || len(got) == 0; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("it was at %s and is at %q", before, at())

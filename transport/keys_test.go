@@ -60,8 +60,8 @@ func TestRights(t *testing.T) {
 		logs[name] = logged
 		conns[name] = dial(t, DialConfig{Cluster: c, Name: name, Keys: folder(name), Server: servers[name], Log: zap.New(core)})
 	}
-	s := NewSubjects(c.Run).For("id")
-	alice, bob, operator := s.By("alice"), s.By("bob"), s.By("operator")
+	s := NewSubjects(c.Run).WithRun("id")
+	alice, bob, operator := s.WithSender("alice"), s.WithSender("bob"), s.WithSender("operator")
 	for _, test := range []struct {
 		who, subject string
 		may          bool
@@ -234,7 +234,7 @@ func TestStrangers(t *testing.T) {
 func TestABarredWorkerRetries(t *testing.T) {
 	c, folder := guarded(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
-	s.Bar("alice", 500*time.Millisecond)
+	s.Ban("alice", 500*time.Millisecond)
 	core, logged := observer.New(zap.WarnLevel)
 	conn, err := Dial(t.Context(), DialConfig{Cluster: c, Name: "alice", Keys: folder("alice"), Log: zap.New(core)})
 	if err != nil {
@@ -281,7 +281,7 @@ func TestStrangeServer(t *testing.T) {
 		}
 	}
 	// A worker has no certificate, so the routes are closed to it.
-	conn, err := tls.Dial("tcp", c.Nodes[0].RoutesAddr(), folder("alice").Client())
+	conn, err := tls.Dial("tcp", c.Nodes[0].RoutesAddr(), folder("alice").ClientTLS())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func TestRevoked(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	admitted := make(chan error, 1)
-	go first.Users.Follow(ctx, func(err error) { admitted <- errors.Join(err, s.Admit()) })
+	go first.Users.Watch(ctx, func(err error) { admitted <- errors.Join(err, s.ReloadUsers()) })
 	if err := <-admitted; err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +341,7 @@ func TestRenewedUnderAWorker(t *testing.T) {
 	if _, err := keys.Add(filepath.Dir(filepath.Dir(node.Seed)), c, time.Hour, []string{"bob"}); err != nil {
 		t.Fatal(err)
 	}
-	go node.Users.Follow(t.Context(), func(error) { _ = s.Admit() })
+	go node.Users.Watch(t.Context(), func(error) { _ = s.ReloadUsers() })
 	until(t, "a warning", func() bool { return warnings.FilterMessageSnippet("renewed or revoked").Len() > 0 })
 }
 
@@ -359,7 +359,7 @@ func until(t *testing.T, what string, holds func() bool) {
 func TestPeers(t *testing.T) {
 	_, folder := guarded(t, 2)
 	_, others := guarded(t, 1)
-	l, err := tls.Listen("tcp", "127.0.0.1:0", folder("node-1").Peer())
+	l, err := tls.Listen("tcp", "127.0.0.1:0", folder("node-1").PeerTLS())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,16 +384,16 @@ func TestPeers(t *testing.T) {
 		client = tls.Client(raw, as).HandshakeContext(t.Context())
 		return client, <-accepted
 	}
-	if client, server := shake(folder("node-2").Peer()); client != nil || server != nil {
+	if client, server := shake(folder("node-2").PeerTLS()); client != nil || server != nil {
 		t.Errorf("two nodes: %v, %v", client, server)
 	}
-	if _, server := shake(folder("alice").Client()); server == nil {
+	if _, server := shake(folder("alice").ClientTLS()); server == nil {
 		t.Error("a worker, which has no certificate, is let in")
 	}
-	if client, _ := shake(others("node-1").Peer()); client == nil {
+	if client, _ := shake(others("node-1").PeerTLS()); client == nil {
 		t.Error("a node of another run trusts this one")
 	}
-	stranger := others("node-1").Peer()
+	stranger := others("node-1").PeerTLS()
 	stranger.InsecureSkipVerify = true
 	if _, server := shake(stranger); server == nil {
 		t.Error("a node of another run is let in")

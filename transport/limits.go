@@ -21,8 +21,8 @@ const (
 	limitCheckInterval = 100 * time.Millisecond
 )
 
-// Bar closes a worker's connections, and refuses new ones for the duration d.
-func (s *Server) Bar(worker string, d time.Duration) {
+// Ban closes a worker's connections, and refuses new ones for the duration d.
+func (s *Server) Ban(worker string, d time.Duration) {
 	if s.cfg.Keys == nil {
 		return // without keys, the owner of a connection is unknown
 	}
@@ -35,7 +35,7 @@ func (s *Server) Bar(worker string, d time.Duration) {
 			return
 		default:
 		}
-		if err := s.Admit(); err != nil {
+		if err := s.ReloadUsers(); err != nil {
 			s.cfg.Log.Warn("cannot apply or lift a worker's ban", zap.String("worker", worker), zap.Error(err))
 		}
 	}
@@ -85,7 +85,7 @@ func (s *Server) enforceLimits() {
 			if unread > maxUnreadBytes {
 				s.cfg.Log.Warn("a worker is not reading the replies to its requests; banning it temporarily", zap.String("worker", u.Name),
 					zap.Int("bytes", unread))
-				s.Bar(u.Name, protocol.BarredFor)
+				s.Ban(u.Name, protocol.BarredFor)
 			}
 		}
 	}

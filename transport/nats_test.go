@@ -191,7 +191,7 @@ func TestSubscribeWhileDisconnected(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for range 500 {
-			conn.Move()
+			conn.SwitchServer()
 			time.Sleep(time.Millisecond)
 		}
 	}()
@@ -231,7 +231,7 @@ func TestAwaitElsewhere(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
-	if b, err := subjects.Await(ctx, conn); err != nil || b.Node != "node-2" {
+	if b, err := subjects.AwaitHeartbeat(ctx, conn); err != nil || b.Node != "node-2" {
 		t.Errorf("%+v, %v", b, err)
 	}
 	cancel()
@@ -399,7 +399,7 @@ func BenchmarkPublish(b *testing.B) {
 				s := start(b, ServerConfig{Cluster: c, Node: "node-1", Keys: node, Log: zap.NewNop()})
 				from := dial(b, DialConfig{Cluster: c, Name: "alice", Keys: worker, Log: zap.NewNop()})
 				to := dial(b, DialConfig{Cluster: c, Name: "node-1", Keys: node, Server: s, Log: zap.NewNop()})
-				benchmarkPublish(b, from, to, NewSubjects(c.Run).For("id").By("w").Update(0, "p"), size)
+				benchmarkPublish(b, from, to, NewSubjects(c.Run).WithRun("id").WithSender("w").Update(0, "p"), size)
 			})
 		}
 	}

@@ -13,12 +13,12 @@ type permissions struct{ publish, subscribe []string }
 // publish replies, so they cannot impersonate a node. Nodes may not publish on the subjects of
 // workers and operators.
 func (s Subjects) permissionsFor(u keys.User) permissions {
-	own, inbox := s.By(u.Name), inboxPrefix(u.Name)+".>"
+	own, inbox := s.WithSender(u.Name), inboxPrefix(u.Name)+".>"
 	switch u.Role {
 	case keys.Node:
 		return permissions{
-			publish:   []string{s.Beat(), s.Bar(), s.join("worker", "*", "*"), inboxWildcard},
-			subscribe: []string{s.Beat(), s.Bar(), s.Updates(), s.Hello(), s.Result(), s.Fetch(), s.FetchFrom(u.Name), s.Control()},
+			publish:   []string{s.Beat(), s.Ban(), s.join("worker", "*", "*"), inboxWildcard},
+			subscribe: []string{s.Beat(), s.Ban(), s.Updates(), s.Hello(), s.Result(), s.Fetch(), s.FetchFrom(u.Name), s.Control()},
 		}
 	case keys.Worker:
 		r := permissions{

@@ -65,7 +65,7 @@ type tlsConfigs struct{ clients, routes *tls.Config }
 // StartServer starts a node's server and returns when it accepts connections. The other nodes'
 // servers may start later.
 func StartServer(ctx context.Context, cfg ServerConfig) (*Server, error) {
-	t := tlsConfigs{cfg.Keys.Server(), cfg.Keys.Peer()}
+	t := tlsConfigs{cfg.Keys.ServerTLS(), cfg.Keys.PeerTLS()}
 	opts, err := cfg.options(t)
 	if err != nil {
 		return nil, err
@@ -103,9 +103,9 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// Admit applies the current list of users, and closes the connections of removed or banned
+// ReloadUsers applies the current list of users, and closes the connections of removed or banned
 // users.
-func (s *Server) Admit() error {
+func (s *Server) ReloadUsers() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	opts, err := s.cfg.options(s.tls)

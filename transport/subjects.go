@@ -22,16 +22,16 @@ type Subjects struct {
 // publish. Characters of the name other than letters, digits, - and _ are replaced by _.
 func NewSubjects(name string) Subjects { return Subjects{"weir." + Token(name) + ".", "*", "*"} }
 
-// Run returns the run's name as it appears in subjects.
-func (s Subjects) Run() string {
+// RunName returns the run's name as it appears in subjects.
+func (s Subjects) RunName() string {
 	return strings.TrimSuffix(strings.TrimPrefix(s.prefix, "weir."), ".")
 }
 
-// For returns the subjects of the run with the given ID.
-func (s Subjects) For(runID string) Subjects { return Subjects{s.prefix, Token(runID), s.sender} }
+// WithRun returns the subjects of the run with the given ID.
+func (s Subjects) WithRun(runID string) Subjects { return Subjects{s.prefix, Token(runID), s.sender} }
 
-// By returns the subjects on which the named sender publishes to the nodes.
-func (s Subjects) By(name string) Subjects { return Subjects{s.prefix, s.runID, Token(name)} }
+// WithSender returns the subjects on which the named sender publishes to the nodes.
+func (s Subjects) WithSender(name string) Subjects { return Subjects{s.prefix, s.runID, Token(name)} }
 
 // Token sanitises name for use as one token of a NATS subject.
 func Token(name string) string {
@@ -59,8 +59,8 @@ func (s Subjects) Update(client uint32, process string) string {
 // Updates returns a wildcard that matches the Update subjects of all clients.
 func (s Subjects) Updates() string { return s.join("update", "*", "*", s.sender) }
 
-// UpdateFrom extracts the client and the process from a subject that Updates matches.
-func (s Subjects) UpdateFrom(subject string) (client uint32, process string, ok bool) {
+// ParseUpdate extracts the client and the process from a subject that Updates matches.
+func (s Subjects) ParseUpdate(subject string) (client uint32, process string, ok bool) {
 	rest, hasPrefix := strings.CutPrefix(subject, s.prefix)
 	_, rest, _ = strings.Cut(rest, ".") // skip the run ID, which the subscription has already matched
 	rest, update := strings.CutPrefix(rest, "update.")
@@ -90,15 +90,15 @@ func (s Subjects) FetchFrom(node string) string { return s.join("part", Token(no
 // Control returns the subject of an operator's commands.
 func (s Subjects) Control() string { return s.join("control", s.sender) }
 
-// Bar returns the subject on which a node tells all nodes to ban a worker.
-func (s Subjects) Bar() string { return s.join("bar") }
+// Ban returns the subject on which a node tells all nodes to ban a worker.
+func (s Subjects) Ban() string { return s.join("bar") }
 
 // heartbeatWaitPerServer is how long AwaitHeartbeat listens at one server: several heartbeats.
 const heartbeatWaitPerServer = 2 * time.Second
 
-// Await returns the next leader heartbeat of any run of this name. It tries the servers in
+// AwaitHeartbeat returns the next leader heartbeat of any run of this name. It tries the servers in
 // turn, since a new or partitioned node receives no heartbeats.
-func (s Subjects) Await(ctx context.Context, conn Conn) (protocol.Beat, error) {
+func (s Subjects) AwaitHeartbeat(ctx context.Context, conn Conn) (protocol.Beat, error) {
 	beats := make(chan protocol.Beat, 1)
 	subscription, err := conn.Subscribe(s.Beat(), "", func(m Message) {
 		var b protocol.Beat
@@ -121,7 +121,7 @@ func (s Subjects) Await(ctx context.Context, conn Conn) (protocol.Beat, error) {
 		case b := <-beats:
 			return b, nil
 		case <-tick.C:
-			conn.Move()
+			conn.SwitchServer()
 		case <-ctx.Done():
 			return protocol.Beat{}, ctx.Err()
 		}

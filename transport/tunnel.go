@@ -18,8 +18,8 @@ import (
 // connection with a node's NATS server, as WebSocket does. So a worker needs only one outbound
 // port, and can connect through a proxy (HTTPS_PROXY).
 
-// GateProtocol is the value of the Upgrade header in a request to a tunnel.
-const GateProtocol = "weir-nats"
+// TunnelProtocol is the value of the Upgrade header in a request to a tunnel.
+const TunnelProtocol = "weir-nats"
 
 // dialer connects to NATS servers, through their tunnels if they have any.
 type dialer struct {
@@ -55,7 +55,7 @@ func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, err
 	}
 	r.Header.Set("Connection", "Upgrade")
-	r.Header.Set("Upgrade", GateProtocol)
+	r.Header.Set("Upgrade", TunnelProtocol)
 	// The outer TLS only serves to pass proxies. Node and worker authenticate inside the tunnel.
 	outer := http.Transport{
 		DialContext: dialPaced, TLSHandshakeTimeout: handshakeTimeout,

@@ -42,7 +42,7 @@ type Config struct {
 	// Drain is the graceful shutdown timeout: how long Run continues after ctx is done, to finish
 	// and deliver the rounds in progress. With 0, Run returns at once.
 	Drain time.Duration
-	Rules Rules
+	Rules SitePolicy
 
 	processID   string                        // for tests: the name of this process; random if empty
 	shouldCrash func(crashPoint, uint32) bool // for tests: whether to simulate a crash at this point for this client
@@ -103,15 +103,15 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("the run refuses worker %s: %s", e.Worker, e.Why)
 }
 
-// OpenError reports that the trainer program did not start, or failed before the first round.
-type OpenError struct{ Err error }
+// TrainerStartError reports that the trainer program did not start, or failed before the first round.
+type TrainerStartError struct{ Err error }
 
-func (e *OpenError) Error() string { return "the trainer failed to start: " + e.Err.Error() }
+func (e *TrainerStartError) Error() string { return "the trainer failed to start: " + e.Err.Error() }
 
-func (e *OpenError) Unwrap() error { return e.Err }
+func (e *TrainerStartError) Unwrap() error { return e.Err }
 
-// TrainerLog is the name of the logger for errors and warnings about the trainer program.
-const TrainerLog = "trainer"
+// TrainerLogName is the name of the logger for errors and warnings about the trainer program.
+const TrainerLogName = "trainer"
 
 // Run runs a worker until the run has stopped, which returns nil, or ctx is done, which returns
 // ctx's error. In the second case the clients leave the run, and pending updates stay on disk for
@@ -135,12 +135,12 @@ func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap,
 		Warn: func(err error) {
 			if cfg.Log != nil {
-				cfg.Log.Named(TrainerLog).Warn(err.Error())
+				cfg.Log.Named(TrainerLogName).Warn(err.Error())
 			}
 		},
 	})
 	if trainerErr := (*trainer.Error)(nil); errors.As(err, &trainerErr) {
-		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, &OpenError{err}))
+		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, &TrainerStartError{err}))
 	}
 	if err != nil {
 		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, err))
@@ -163,7 +163,7 @@ func serveProblem[T vec.Float](ctx context.Context, cfg Config, p problem.Proble
 	if cfg.Cores == 0 {
 		cfg.Cores = cmp.Or(p.Describe().Rounds, runtime.GOMAXPROCS(0))
 	}
-	lock, err := dirlock.Take(cfg.Dir)
+	lock, err := dirlock.Lock(cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("worker %s: %w", cfg.Name, err)
 	}

@@ -126,9 +126,9 @@ func (f *faultScenario) disturb(stop <-chan struct{}) {
 		f.leader.do(func() { node = f.leader.node })
 		worker := []string{"a", "b"}[random.IntN(2)]
 		if random.IntN(2) == 0 {
-			f.network.Cut(worker, node)
+			f.network.Partition(worker, node)
 		} else {
-			f.network.CutOneWay(node, worker) // its frames arrive, and it hears nothing of them
+			f.network.PartitionOneWay(node, worker) // its frames arrive, and it hears nothing of them
 		}
 		goesOn := pause(4 * time.Second)
 		f.network.Heal(worker, node)

@@ -67,7 +67,7 @@ func registerProcess(dir, process string) (folderInfo, error) {
 }
 
 func (f *folderInfo) write(dir string) error {
-	return atomicfile.SwapBytes(folderInfoPath(dir), protocol.Encode(f))
+	return atomicfile.WriteBytesNoSync(folderInfoPath(dir), protocol.Encode(f))
 }
 
 // newProcessID returns a unique ID for this process: host name, process ID and a random number.

@@ -129,7 +129,7 @@ func FuzzOffer(f *testing.F) {
 	f.Add(false, protocol.Encode(protocol.Offer{Node: "n", Version: 9, Whole: true, Parts: 1, Bytes: len(whole)}), whole, []byte{})
 	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 6, Parts: 2, Bytes: len(first) + len(second)}), first, second)
 	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 4, Behind: true}), []byte{}, []byte{})
-	subjects := transport.NewSubjects("test").For("run").By("w")
+	subjects := transport.NewSubjects("test").WithRun("run").WithSender("w")
 	f.Fuzz(func(t *testing.T, holds bool, offer, first, second []byte) {
 		if len(offer) > math.MaxUint16 {
 			return

@@ -66,7 +66,7 @@ func (w *worker[T]) sendHeartbeat() {
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
 	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leaderBeat.Node == "" {
 		w.wakeLoopAt(w.nextHeartbeatAt)
-		w.recordMissedHeartbeat(transport.ErrNoAnswer)
+		w.recordMissedHeartbeat(transport.ErrNoResponders)
 		return
 	}
 	next := w.buildHeartbeat(false)
@@ -300,7 +300,7 @@ func (w *worker[T]) recordMissedHeartbeat(err error) {
 	w.failOverIfStalled(w.Conn, &w.heartbeatFailSince)
 	if !w.warnedNoLeader && now.Sub(w.unansweredSince) >= stallWarningDelay {
 		w.warnedNoLeader = true
-		w.Log.Warn("no leader is responding; retrying. Stop this worker if the run has finished", zap.String("run", w.Subjects.Run()),
+		w.Log.Warn("no leader is responding; retrying. Stop this worker if the run has finished", zap.String("run", w.Subjects.RunName()),
 			zap.Duration("since", now.Sub(w.unansweredSince)), zap.Error(err))
 	}
 }
@@ -320,7 +320,7 @@ func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
 		*since = now
 	case now.Sub(*since) >= failoverTimeout+4*w.heartbeatRTT:
 		*since = now
-		c.Move()
+		c.SwitchServer()
 	}
 }
 

@@ -141,7 +141,7 @@ func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 		return &mismatchError{err: err}
 	}
 	beats := make(chan protocol.Beat, 1)
-	subscription, subscribeErr := cfg.Conn.Subscribe(cfg.Subjects.By(cfg.Name).Beat(), "", func(m transport.Message) {
+	subscription, subscribeErr := cfg.Conn.Subscribe(cfg.Subjects.WithSender(cfg.Name).Beat(), "", func(m transport.Message) {
 		var b protocol.Beat
 		if protocol.Decode(m.Data, &b) == nil {
 			select {

@@ -92,7 +92,7 @@ func TestLeavesAndComesBack(t *testing.T) {
 // The run's end is believed when nobody answers any more.
 func TestStopsWithoutAnAnswer(t *testing.T) {
 	inRun(t, alone, func(t *testing.T, r *testCluster) {
-		r.network.CutOneWay("w", "node-1")
+		r.network.PartitionOneWay("w", "node-1")
 		go func() {
 			time.Sleep(time.Second)
 			r.leader.do(func() { r.leader.tell(ledger.Command{Kind: ledger.Stop, Why: "enough"}) })

@@ -97,7 +97,7 @@ func newFakeLeader(t *testing.T, cfg config.Config, start []float64, network *tr
 		t.Fatal(err)
 	}
 	l := &fakeLeader{
-		t: t, cfg: cfg, network: network, subjects: transport.NewSubjects(cfg.Name).For("run"), random: rand.New(rand.NewPCG(seed, 1)),
+		t: t, cfg: cfg, network: network, subjects: transport.NewSubjects(cfg.Name).WithRun("run"), random: rand.New(rand.NewPCG(seed, 1)),
 		lease: protocol.Lease, lastBeat: true, heldAt: map[uint32]map[uint64]time.Duration{},
 		arrived: map[uint32][]uint32{}, verbatim: map[string][]byte{},
 		work: make(chan func()), done: make(chan struct{}), gone: make(chan struct{}),
@@ -276,7 +276,7 @@ func (l *fakeLeader) hello(m transport.Message) {
 
 // frame gathers one frame of an update, and admits the update when it is whole.
 func (l *fakeLeader) frame(m transport.Message) {
-	id, process, ok := l.subjects.UpdateFrom(m.Subject)
+	id, process, ok := l.subjects.ParseUpdate(m.Subject)
 	f, err := protocol.DecodeFrame(m.Data)
 	if !ok || err != nil {
 		l.t.Errorf("%s: %v", m.Subject, err)

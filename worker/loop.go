@@ -122,7 +122,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if cfg.Bulk == nil {
 		cfg.Bulk = cfg.Conn
 	}
-	cfg.Subjects = cfg.Subjects.By(cfg.Name)
+	cfg.Subjects = cfg.Subjects.WithSender(cfg.Name)
 	if cfg.shouldCrash == nil {
 		cfg.shouldCrash = func(crashPoint, uint32) bool { return false }
 	}
@@ -137,7 +137,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	n := len(cfg.Clients)
 	random := rand.New(rand.NewPCG(cfg.Run.Seed, hashName(cfg.Name)))
 	w := &worker[T]{
-		Config: cfg, trainerLog: cfg.Log.Named(TrainerLog),
+		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
 		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
 		problem: p, codec: codec, reader: reader,
 		exactBase:   len(cfg.Run.Clients.Durations) > 0,
@@ -184,7 +184,7 @@ func (w *worker[T]) restoreClients() error {
 		return err
 	}
 	if w.folder.Run != "" {
-		w.subjects = w.Subjects.For(w.folder.Run)
+		w.subjects = w.Subjects.WithRun(w.folder.Run)
 	}
 	for _, id := range slices.Sorted(slices.Values(w.Clients)) {
 		c := &hostedClient[T]{id: id}
@@ -413,9 +413,9 @@ func (w *worker[T]) bindToRun(b protocol.Beat) (bool, error) {
 	case !known && b.Listening:
 		return false, nil
 	case !known:
-		w.subjects = w.Subjects.For(b.Run)
+		w.subjects = w.Subjects.WithRun(b.Run)
 		return true, nil
-	case w.subjects == w.Subjects.For(b.Run):
+	case w.subjects == w.Subjects.WithRun(b.Run):
 		return true, nil
 	case b.Listening || w.now().Sub(w.lastLeaderContact) < protocol.Lease:
 		return false, nil

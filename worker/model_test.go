@@ -151,7 +151,7 @@ func TestPieces(t *testing.T) {
 				node, conn := network.Connect("node"), network.Connect("w")
 				defer node.Close()
 				defer conn.Close()
-				subjects, requests := transport.NewSubjects("test").For("run"), 0
+				subjects, requests := transport.NewSubjects("test").WithRun("run"), 0
 				_, err := node.Subscribe(subjects.FetchFrom("node"), "", func(m transport.Message) {
 					var p protocol.Part
 					if err := protocol.Decode(m.Data, &p); err != nil {
@@ -165,7 +165,7 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				from := downloadSource{conn, subjects.By("w").FetchFrom("node"), protocol.Part{}}
+				from := downloadSource{conn, subjects.WithSender("w").FetchFrom("node"), protocol.Part{}}
 				got, err := new(downloadLink).downloadPieces(t.Context(), from, size, model[:10])
 				switch {
 				case c.fault == "" && (err != nil || !bytes.Equal(got, model)):

@@ -11,9 +11,9 @@ import (
 	"weir/vec"
 )
 
-// Rules holds the restrictions that a machine's owner puts on its worker, whatever the run's config
+// SitePolicy holds the restrictions that a machine's owner puts on its worker, whatever the run's config
 // says. The worker sits between trainer and network, so they hold for any trainer.
-type Rules struct {
+type SitePolicy struct {
 	Wrap    []string `json:"wrap,omitempty"`    // sandbox: a prefix for the trainer's command
 	Devices []string `json:"devices,omitempty"` // GPUs; overrides problem.devices
 	Samples int      `json:"samples,omitzero"`  // updates from fewer samples are not sent
@@ -21,8 +21,8 @@ type Rules struct {
 	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
 }
 
-// ReadRules reads a site policy from a JSON file. An empty path gives the zero policy.
-func ReadRules(path string) (r Rules, err error) {
+// ReadSitePolicy reads a site policy from a JSON file. An empty path gives the zero policy.
+func ReadSitePolicy(path string) (r SitePolicy, err error) {
 	if path == "" {
 		return r, nil
 	}
@@ -47,7 +47,7 @@ func (p *trainingPool[T]) maxDistinctSamples(client int, report *problem.Report)
 
 // checkEgressLimits returns a failure for an update that must not leave the site. The argument
 // distinct is an upper bound on the distinct samples that the round used.
-func checkEgressLimits[T vec.Float](r *Rules, distinct int, delta []T) error {
+func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) error {
 	var why string
 	switch {
 	case distinct < r.Samples:
@@ -62,7 +62,7 @@ func checkEgressLimits[T vec.Float](r *Rules, distinct int, delta []T) error {
 }
 
 // describeFailure returns the text of a failure that the site discloses to the run.
-func (r *Rules) describeFailure(f *problem.Failure) string {
+func (r *SitePolicy) describeFailure(f *problem.Failure) string {
 	if r.Silent && !errors.Is(f, errWithheld) {
 		return "the trainer failed; its site does not disclose the reason"
 	}

@@ -18,7 +18,7 @@ func TestRepeatedRowsDoNotLetAnUpdateLeave(t *testing.T) {
 		{[]int{100}, 50, true},
 		{nil, 60, true},
 	} {
-		p := trainingPool[float32]{clientSamples: c.sizes, policy: Rules{Samples: 50}}
+		p := trainingPool[float32]{clientSamples: c.sizes, policy: SitePolicy{Samples: 50}}
 		err := checkEgressLimits(&p.policy, p.maxDistinctSamples(0, &problem.Report{Samples: c.reported}), []float32{1})
 		if errors.Is(err, errWithheld) == c.leaves {
 			t.Errorf("sizes %v, %d samples reported: %v", c.sizes, c.reported, err)

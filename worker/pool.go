@@ -55,7 +55,7 @@ type trainingPool[T vec.Float] struct {
 	dir           string
 	configYAML    string // the run's config
 	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
-	policy        Rules
+	policy        SitePolicy
 	clientSamples []int // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool

@@ -106,7 +106,7 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 		} else {
 			c.sentFrames = c.ackedFrames
 			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
-				w.Bulk.Move()
+				w.Bulk.SwitchServer()
 			}
 		}
 	}

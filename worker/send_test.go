@@ -109,12 +109,12 @@ func TestUpdatesOnTheirOwnConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.wantRounds(t, 10)
-		s := transport.NewSubjects(r.cfg.Name).For("run").By("w")
+		s := transport.NewSubjects(r.cfg.Name).WithRun("run").WithSender("w")
 		if len(bulk.subjects) != 1 || conn.subjects[s.Fetch()] < 10 || conn.subjects[s.Hello()] == 0 {
 			t.Errorf("sent on the connection for updates: %v, on the other: %v", bulk.subjects, conn.subjects)
 		}
 		for subject := range bulk.subjects {
-			if _, _, ok := s.UpdateFrom(subject); !ok || conn.subjects[subject] > 0 {
+			if _, _, ok := s.ParseUpdate(subject); !ok || conn.subjects[subject] > 0 {
 				t.Errorf("%s: %d times on the connection for updates, %d times on the other", subject, bulk.subjects[subject], conn.subjects[subject])
 			}
 		}

@@ -84,9 +84,9 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ReadClient reads a client's state file, for audits that add its pending updates and residual to
+// ReadClientState reads a client's state file, for audits that add its pending updates and residual to
 // what was committed. It returns nil if there is no file.
-func ReadClient[T vec.Float](cfg Config, codec *compress.Codec[T], id uint32) (*client.Client[T], error) {
+func ReadClientState[T vec.Float](cfg Config, codec *compress.Codec[T], id uint32) (*client.Client[T], error) {
 	s, err := loadState(codec, cfg.Dir, string(cfg.Run.Shared()), id)
 	if s == nil {
 		return nil, err
@@ -201,5 +201,5 @@ func (r *stateReader) uint64() uint64 { return r.readUint(8) }
 
 // save replaces a client's state file atomically.
 func (s *savedClient[T]) save(dir, configYAML string, client uint32) error {
-	return atomicfile.Swap(statePath(dir, client), func(w io.Writer) error { return s.writeTo(w, configYAML, client) })
+	return atomicfile.WriteNoSync(statePath(dir, client), func(w io.Writer) error { return s.writeTo(w, configYAML, client) })
 }

@@ -107,15 +107,15 @@ func (a *taskRunner[T]) describeProblem(ctx context.Context) error {
 	for _, warning := range d.Warnings {
 		a.w.Log.Warn(warning)
 	}
-	return Describe(d, x, a.result, func(r protocol.Result) bool {
+	return SendDescription(d, x, a.result, func(r protocol.Result) bool {
 		a.result = r
 		return a.sendResult(ctx)
 	})
 }
 
-// Describe sends a problem's description and then the initial model x, as a series of results based
+// SendDescription sends a problem's description and then the initial model x, as a series of results based
 // on template. It stops when send returns false.
-func Describe[T vec.Float](d *problem.Description, x []T, template protocol.Result, send func(protocol.Result) bool) error {
+func SendDescription[T vec.Float](d *problem.Description, x []T, template protocol.Result, send func(protocol.Result) bool) error {
 	frames, err := compress.EncodeWhole(0, x)
 	if err != nil {
 		return fmt.Errorf("encoding the initial model: %w", err)

@@ -169,7 +169,7 @@ func (c *IngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (inges
 	l.nodeCPUTime = func() time.Duration { return totalCPUTime(supervisor.PIDs()) }
 	r, err := l.run(ctx, c.Length)
 	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.params, nodes, ingestClients
-	r.MemoryMost = coordinator.Memory(cfg, k.params)
+	r.MemoryMost = coordinator.MaxMemoryBytes(cfg, k.params)
 	return r, err
 }
 
@@ -247,7 +247,7 @@ type loadClient struct {
 
 func newLoadGenerator(conn transport.Conn, run string, cfg config.Config) (*loadGenerator, error) {
 	l := &loadGenerator{
-		conn: conn, subjects: transport.NewSubjects(run).By("worker-1"), configDigest: cfg.Digest(),
+		conn: conn, subjects: transport.NewSubjects(run).WithSender("worker-1"), configDigest: cfg.Digest(),
 		notes: make(chan protocol.Notes, 1024),
 	}
 	dim := cfg.Problem.Config.(none.Config).Dim
@@ -274,11 +274,11 @@ const ingestProcessName = "bench"
 const ingestWarmUp = time.Second
 
 func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestResult, error) {
-	leader, err := l.subjects.Await(ctx, l.conn)
+	leader, err := l.subjects.AwaitHeartbeat(ctx, l.conn)
 	if err != nil {
 		return ingestResult{}, err
 	}
-	l.subjects = l.subjects.For(leader.Run)
+	l.subjects = l.subjects.WithRun(leader.Run)
 	subscription, err := l.conn.Subscribe(l.subjects.Worker("worker-1", ingestProcessName), "", func(m transport.Message) {
 		var notes protocol.Notes
 		if protocol.Decode(m.Data, &notes) == nil {
@@ -311,7 +311,7 @@ func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestRe
 		case <-hello.C:
 			// No answer means that a leader election is in progress, which is not an error.
 			err := l.sendHeartbeat(ctx)
-			if err != nil && !errors.Is(err, transport.ErrNoAnswer) && !errors.Is(err, context.DeadlineExceeded) {
+			if err != nil && !errors.Is(err, transport.ErrNoResponders) && !errors.Is(err, context.DeadlineExceeded) {
 				return ingestResult{}, err
 			}
 		case <-start:
@@ -351,15 +351,16 @@ func (l *loadGenerator) describeProblem(ctx context.Context) error {
 	var err error
 	result := protocol.Result{Process: ingestProcessName, Task: protocol.Task{Describe: true}}
 	dim := l.clients[0].Codec.Dim()
-	return errors.Join(worker.Describe(none.New(ingestClients, dim).Describe(), make([]float32, dim), result, func(r protocol.Result) bool {
-		for {
-			_, err = l.conn.Request(ctx, l.subjects.Result(), protocol.AppendResult(nil, r))
-			if !errors.Is(err, transport.ErrNoAnswer) {
-				return err == nil
+	return errors.Join(worker.SendDescription(none.New(ingestClients, dim).Describe(), make([]float32, dim), result,
+		func(r protocol.Result) bool {
+			for {
+				_, err = l.conn.Request(ctx, l.subjects.Result(), protocol.AppendResult(nil, r))
+				if !errors.Is(err, transport.ErrNoResponders) {
+					return err == nil
+				}
+				time.Sleep(50 * time.Millisecond) // a leader election is in progress
 			}
-			time.Sleep(50 * time.Millisecond) // a leader election is in progress
-		}
-	}), err)
+		}), err)
 }
 
 func (l *loadGenerator) sendHeartbeat(ctx context.Context) error {

@@ -34,7 +34,7 @@ type torchBench struct {
 func openTorchBench(ctx context.Context, python string, widths []int) (*torchBench, error) {
 	open := func(processes int) (*trainer.Pool[float32], error) {
 		c := trainer.Config{Command: []string{cmp.Or(python, "python3"), "-c", torchTrainerSource}, Processes: processes, Threads: 1}
-		return trainer.Open[float32](ctx, c, trainer.Run{
+		return trainer.Open[float32](ctx, c, trainer.RunInfo{
 			Name: "bench", Kind: "sim", Clients: clientCount, Args: map[string]any{"widths": widths}, Local: map[string]any{"epochs": 1},
 		})
 	}

@@ -126,7 +126,7 @@ func (c *TrainerCmd) measureHandOver(ctx context.Context, n int) (trainerResult,
 	}
 	command := []string{self, "bench", "trainer", "--play", strconv.Itoa(n)}
 	pool, err := trainer.Open[float32](ctx, trainer.Config{Command: command, Processes: 1},
-		trainer.Run{Name: "bench", Kind: "sim", Clients: 1})
+		trainer.RunInfo{Name: "bench", Kind: "sim", Clients: 1})
 	if err != nil {
 		return trainerResult{}, err
 	}

@@ -6,6 +6,6 @@ import "weir/internal/faketrainer"
 
 // runNoopTrainer makes this process a trainer of n parameters that does nothing.
 func runNoopTrainer(n int) error {
-	(&faketrainer.Player{Dim: n}).Play()
+	(&faketrainer.Trainer{Dim: n}).Serve()
 	return nil
 }

@@ -27,7 +27,7 @@ func Usagef(format string, args ...any) error { return UsageError{fmt.Sprintf(fo
 
 // PrintJSON prints one indented JSON document.
 func PrintJSON(out io.Writer, v any) error {
-	text, err := json.Indent(v)
+	text, err := json.MarshalIndent(v)
 	if err == nil {
 		_, err = out.Write(text)
 	}

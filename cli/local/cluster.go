@@ -167,14 +167,14 @@ func (c *Cluster) watchProgress(ctx context.Context, show func(liveURL string, s
 	for _, n := range c.Layout.Nodes {
 		at.HTTP = append(at.HTTP, "http://"+n.HTTPAddr())
 	}
-	asker := web.NewAsker(at.HTTP, "", nil)
+	asker := web.NewStatusClient(at.HTTP, "", nil)
 	defer asker.Close()
 	tick := time.NewTicker(statusPollInterval)
 	defer tick.Stop()
 	for {
 		at.PIDs = c.supervisor.PIDs()
 		if text, err := json.Marshal(at); err == nil {
-			_ = atomicfile.SwapBytes(filepath.Join(c.Dir, "cluster.json"), append(text, '\n'))
+			_ = atomicfile.WriteBytesNoSync(filepath.Join(c.Dir, "cluster.json"), append(text, '\n'))
 		}
 		if s, err := asker.Status(ctx); err == nil {
 			show(at.HTTP[0], s)

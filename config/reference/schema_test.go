@@ -15,7 +15,7 @@ import (
 
 func compile(t *testing.T) *jsonschema.Schema {
 	t.Helper()
-	text, err := json.Indent(Schema())
+	text, err := json.MarshalIndent(Schema())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestSchemaRefusesFaults(t *testing.T) {
 }
 
 func TestGeneratedFilesAreFresh(t *testing.T) {
-	schema, err := json.Indent(Schema())
+	schema, err := json.MarshalIndent(Schema())
 	if err != nil {
 		t.Fatal(err)
 	}

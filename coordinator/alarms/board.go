@@ -72,11 +72,11 @@ type adviceTexts struct {
 	reduceWaiting, relieveSlowClients, reduceTraffic, acceptLateUpdates, selectAllClients, reduceStaleness, stabiliseTraining func() string
 }
 
-// Resign clears the alarms and statistics that only a leader maintains.
-func (a *Board) Resign() {
+// ResetLeaderState clears the alarms and statistics that only a leader maintains.
+func (a *Board) ResetLeaderState() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.active, func(s alarmKey, _ string) bool { return !slices.Contains(web.OfNodes, s.kind) })
+	maps.DeleteFunc(a.active, func(s alarmKey, _ string) bool { return !slices.Contains(web.NodeAlarmKinds, s.kind) })
 	a.clients, a.staleness, a.assignmentCount = map[uint32]*clientStats{}, slowdownDetector{}, 0
 	a.longestRound, a.lastCommitTime, a.blockingClients, a.lowAccuracyStreak = 0, 0, map[uint32]string{}, 0
 }

@@ -46,23 +46,23 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 	core, said := observer.New(zapcore.InfoLevel)
 	a := New(&cfg, zap.New(core))
 	for range 100 {
-		a.Assigned(0, s.Ledger)
-		a.Assigned(1, s.Ledger)
+		a.RecordSelection(0, s.Ledger)
+		a.RecordSelection(1, s.Ledger)
 	}
-	a.Assigned(2, s.Ledger)
+	a.RecordSelection(2, s.Ledger)
 	for seq := range uint64(20) {
 		why := ledger.None
 		if seq < 10 {
 			why = ledger.TooOld
 		}
-		a.Decided(1, seq, why)
+		a.RecordVerdict(1, seq, why)
 	}
 	for version := range uint64(60) {
 		staleness := 2.
 		if version >= 40 && version < 50 {
 			staleness = 8
 		}
-		a.Committed(version, staleness)
+		a.RecordStaleness(version, staleness)
 	}
 	var got []string
 	for _, e := range said.All() {
@@ -84,7 +84,7 @@ func TestAlarmsOfRoundsWithoutSteps(t *testing.T) {
 	cfg := load(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}")
 	a := New(&cfg, zap.NewNop())
 	for seq := range uint64(10) {
-		a.Decided(0, seq, ledger.TooOld)
+		a.RecordVerdict(0, seq, ledger.TooOld)
 	}
 	if all := a.List(); len(all) != 1 || !strings.HasSuffix(all[0].Text, "a larger staleness.max counts them") {
 		t.Errorf("%+v", all)
@@ -97,22 +97,22 @@ func TestAlarmsNameWhatFalls(t *testing.T) {
 	cfg := load(t, "clients: {count: 6}")
 	a := New(&cfg, zap.NewNop())
 	for i, v := range []float64{.1, .5, .73, .4, .6, .4, .5} {
-		a.Evaluated("test_accuracy", uint64(i), v, .73)
+		a.RecordAccuracy("test_accuracy", uint64(i), v, .73)
 	}
-	a.Left("node-1", 0)
-	a.Left("node-1", 5<<30)
+	a.CheckFreeSpace("node-1", 0)
+	a.CheckFreeSpace("node-1", 5<<30)
 	if calm := a.List(); len(calm) > 0 {
 		t.Errorf("calm: %v", calm)
 	}
-	a.Evaluated("test_accuracy", 7, .3, .73)
-	a.Left("node-1", 800e6)
+	a.RecordAccuracy("test_accuracy", 7, .3, .73)
+	a.CheckFreeSpace("node-1", 800e6)
 	all := a.List()
 	if len(all) != 2 || !strings.HasPrefix(all[0].Text, "the disk of node-1 has 800 MB left") ||
 		!strings.HasPrefix(all[1].Text, "test accuracy fell to 0.3 by version 7, from a best of 0.73") {
 		t.Errorf("%v", all)
 	}
-	a.Evaluated("test_accuracy", 8, .7, .73)
-	a.Resign()
+	a.RecordAccuracy("test_accuracy", 8, .7, .73)
+	a.ResetLeaderState()
 	if left := a.List(); len(left) != 1 || left[0].Kind != web.FullDisk {
 		t.Errorf("then %v", left)
 	}
@@ -125,31 +125,31 @@ func TestHungClientByItsOwnRounds(t *testing.T) {
 	a := New(&cfg, zap.NewNop())
 	now := time.Duration(0)
 	for seq := range uint64(20) {
-		a.Opened(3, seq, now)
+		a.RecordRoundStart(3, seq, now)
 		now += time.Duration(1+seq%10) * time.Minute
-		a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true}, now)
-		a.Arrived(3, seq, now)
-		a.Moved(now)
+		a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true}, now)
+		a.RecordRoundEnd(3, seq, now)
+		a.RecordCommit(now)
 	}
 	if all := a.List(); len(all) > 0 {
 		t.Errorf("calm rounds are an alarm: %v", all)
 	}
-	a.Opened(3, 20, now)
-	a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+49*time.Minute)
+	a.RecordRoundStart(3, 20, now)
+	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+49*time.Minute)
 	if all := a.List(); len(all) > 0 {
 		t.Errorf("named too early: %v", all)
 	}
-	a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+50*time.Minute)
-	a.Lasts(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+time.Hour)
+	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+50*time.Minute)
+	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+time.Hour)
 	all := a.List()
 	if len(all) != 1 || !strings.HasPrefix(all[0].Text, "client 3 on w has been training for 1h0m0s, usually ") ||
 		!strings.HasSuffix(all[0].Text, "; 4 other clients are waiting for it: check the machine of w") ||
-		!slices.Equal(a.Holdups(), []string{"client 3 on w"}) {
-		t.Errorf("%v, the run waits for %q", all, a.Holdups())
+		!slices.Equal(a.BlockingClients(), []string{"client 3 on w"}) {
+		t.Errorf("%v, the run waits for %q", all, a.BlockingClients())
 	}
-	a.Punctual(3)
-	if left := a.List(); len(left) > 0 || len(a.Holdups()) > 0 {
-		t.Errorf("after the round: %v, %v", left, a.Holdups())
+	a.ClearHungAlarm(3)
+	if left := a.List(); len(left) > 0 || len(a.BlockingClients()) > 0 {
+		t.Errorf("after the round: %v, %v", left, a.BlockingClients())
 	}
 }
 
@@ -160,7 +160,7 @@ func BenchmarkAlarms(b *testing.B) {
 	r := protocol.Report{}
 	for i := range b.N {
 		r.Computed = int64(1e9 + i%7*1e8)
-		a.Measured(uint32(i%1000), "worker", uint64(i), &r, time.Second)
-		a.Decided(uint32(i%1000), uint64(i), ledger.None)
+		a.RecordRoundTimes(uint32(i%1000), "worker", uint64(i), &r, time.Second)
+		a.RecordVerdict(uint32(i%1000), uint64(i), ledger.None)
 	}
 }

@@ -43,9 +43,9 @@ func describeSlowdown(p *slowdownDetector, unit float64) string {
 		now/before, p.slowSinceRound, chart.Time(now*unit), chart.Time(before*unit))
 }
 
-// Measured records the compute and transfer times of a finished round, and raises or clears the
+// RecordRoundTimes records the compute and transfer times of a finished round, and raises or clears the
 // slow-client and slow-link alarms.
-func (a *Board) Measured(client uint32, worker string, seq uint64, r *protocol.Report, transfers time.Duration) {
+func (a *Board) RecordRoundTimes(client uint32, worker string, seq uint64, r *protocol.Report, transfers time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, steps := a.clientStatsLocked(client), float64(max(1, r.Steps)) // normalise per step, since rounds may differ in length
@@ -61,9 +61,9 @@ func (a *Board) Measured(client uint32, worker string, seq uint64, r *protocol.R
 	}
 }
 
-// Decided records whether a client's update arrived too late to count, and raises or clears the
+// RecordVerdict records whether a client's update arrived too late to count, and raises or clears the
 // late-client alarm.
-func (a *Board) Decided(client uint32, seq uint64, why ledger.Reason) {
+func (a *Board) RecordVerdict(client uint32, seq uint64, why ledger.Reason) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w := a.clientStatsLocked(client)
@@ -80,20 +80,20 @@ func (a *Board) Decided(client uint32, seq uint64, why ledger.Reason) {
 		client, seq-alarmScore+1, a.advice.acceptLateUpdates(), a.advice.relieveSlowClients())
 }
 
-// Failed raises the failing-client alarm if why, the reason for a failed round, is not empty. The
+// RecordRoundResult raises the failing-client alarm if why, the reason for a failed round, is not empty. The
 // client's next successful round clears the alarm.
-func (a *Board) Failed(id uint32, seq uint64, why string, succeeded bool) {
+func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if why != "" || succeeded {
-		a.setAlarmLocked(alarmKey{web.Failing, id}, why != "",
+		a.setAlarmLocked(alarmKey{web.FailingClient, id}, why != "",
 			"client %d failed in round %d: %s; it is excluded from the run after %d consecutive failures", id, seq, why, client.MostFailed)
 	}
 }
 
-// Assigned records that a client was selected. It also checks one other client, round-robin, for
+// RecordSelection records that a client was selected. It also checks one other client, round-robin, for
 // starvation.
-func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
+func (a *Board) RecordSelection(client uint32, l *ledger.Ledger) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.assignmentCount++
@@ -111,9 +111,9 @@ func (a *Board) Assigned(client uint32, l *ledger.Ledger) {
 	}
 }
 
-// Oversized raises the alarm for a client whose updates exceed the norm bound. An empty worker name
+// SetOversizedAlarm raises the alarm for a client whose updates exceed the norm bound. An empty worker name
 // clears the alarm.
-func (a *Board) Oversized(client uint32, worker string, count int, excluded bool) {
+func (a *Board) SetOversizedAlarm(client uint32, worker string, count int, excluded bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	key := alarmKey{web.LargeUpdates, client}

@@ -7,9 +7,9 @@ import (
 	"weir/report/chart"
 )
 
-// Synced records the mean fsync latency of the last few seconds, and raises or clears the slow-disk
+// RecordSyncLatency records the mean fsync latency of the last few seconds, and raises or clears the slow-disk
 // alarm.
-func (a *Board) Synced(node string, version uint64, took time.Duration) {
+func (a *Board) RecordSyncLatency(node string, version uint64, took time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.diskLatency.addSample(version, max(took, minMeasuredDuration).Seconds()) {
@@ -21,9 +21,9 @@ func (a *Board) Synced(node string, version uint64, took time.Duration) {
 		chart.Time(float64(a.diskLatency.slowMean)), chart.Time(a.diskLatency.baselineMedian()))
 }
 
-// Dated raises an alarm if the node's certificate expires soon. A running node never reloads its
+// CheckCertificateExpiry raises an alarm if the node's certificate expires soon. A running node never reloads its
 // certificate, so only a restart clears the alarm.
-func (a *Board) Dated(node string, left time.Duration) {
+func (a *Board) CheckCertificateExpiry(node string, left time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setAlarmLocked(alarmKey{kind: web.ExpiringKeys}, left < certificateExpiryWarning,
@@ -34,8 +34,8 @@ func (a *Board) Dated(node string, left time.Duration) {
 // minFreeDiskBytes is the free disk space below which the full-disk alarm is raised.
 const minFreeDiskBytes = 1 << 30
 
-// Left raises or clears the full-disk alarm for the given free bytes; 0 means unknown.
-func (a *Board) Left(node string, free uint64) {
+// CheckFreeSpace raises or clears the full-disk alarm for the given free bytes; 0 means unknown.
+func (a *Board) CheckFreeSpace(node string, free uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setAlarmLocked(alarmKey{kind: web.FullDisk}, free > 0 && free < minFreeDiskBytes,

@@ -58,8 +58,8 @@ func (r *roundStats) overdueThreshold(last, others time.Duration) time.Duration 
 	return 0
 }
 
-// Opened records that a round was assigned to a client.
-func (a *Board) Opened(id uint32, seq uint64, now time.Duration) {
+// RecordRoundStart records that a round was assigned to a client.
+func (a *Board) RecordRoundStart(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r := &a.clientStatsLocked(id).roundStats; r.seq != seq {
@@ -67,8 +67,8 @@ func (a *Board) Opened(id uint32, seq uint64, now time.Duration) {
 	}
 }
 
-// Arrived records that a client's update has arrived, which completes its round.
-func (a *Board) Arrived(id uint32, seq uint64, now time.Duration) {
+// RecordRoundEnd records that a client's update has arrived, which completes its round.
+func (a *Board) RecordRoundEnd(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := &a.clientStatsLocked(id).roundStats
@@ -79,15 +79,15 @@ func (a *Board) Arrived(id uint32, seq uint64, now time.Duration) {
 	a.longestRound = max(a.longestRound, now-r.assignedAt)
 }
 
-// Moved records that a version was committed, so the run is not stalled.
-func (a *Board) Moved(now time.Duration) {
+// RecordCommit records that a version was committed, so the run is not stalled.
+func (a *Board) RecordCommit(now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lastCommitTime = now
 }
 
-// Holdups lists the clients that the run is stalled on.
-func (a *Board) Holdups() []string {
+// BlockingClients lists the clients that the run is stalled on.
+func (a *Board) BlockingClients() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var names []string
@@ -106,17 +106,17 @@ type OpenRound struct {
 	Waiting int           // updates that are already waiting in the open window
 }
 
-// Punctual clears the hung-client alarm for a client.
-func (a *Board) Punctual(id uint32) {
+// ClearHungAlarm clears the hung-client alarm for a client.
+func (a *Board) ClearHungAlarm(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setAlarmLocked(alarmKey{web.HungClient, id}, false, "")
 	delete(a.blockingClients, id)
 }
 
-// Lasts raises the hung-client alarm if a round has been open much longer than usual, and refreshes
+// CheckOpenRound raises the hung-client alarm if a round has been open much longer than usual, and refreshes
 // the alarm's text on every call.
-func (a *Board) Lasts(o OpenRound, now time.Duration) {
+func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}

@@ -7,10 +7,10 @@ import (
 	"weir/report/chart"
 )
 
-// Committed records the mean staleness of a version's updates, and raises or clears the
+// RecordStaleness records the mean staleness of a version's updates, and raises or clears the
 // stale-updates alarm. Early versions are ignored until every client has had a chance to be
 // selected.
-func (a *Board) Committed(version uint64, staleness float64) {
+func (a *Board) RecordStaleness(version uint64, staleness float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.assignmentCount < maxMissedSelections*uint64(len(a.clients)) || !a.staleness.addSample(version, 1+staleness) {
@@ -29,9 +29,9 @@ const (
 	accuracyDropEvaluations = 3
 )
 
-// Evaluated compares a version's accuracy with the run's best, and raises or clears the accuracy
+// RecordAccuracy compares a version's accuracy with the run's best, and raises or clears the accuracy
 // alarm.
-func (a *Board) Evaluated(metric string, version uint64, value, best float64) {
+func (a *Board) RecordAccuracy(metric string, version uint64, value, best float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if value >= accuracyDropRatio*best {
@@ -39,7 +39,7 @@ func (a *Board) Evaluated(metric string, version uint64, value, best float64) {
 	} else if a.lowAccuracyStreak++; a.lowAccuracyStreak < accuracyDropEvaluations {
 		return
 	}
-	a.setAlarmLocked(alarmKey{kind: web.WorseFigure}, a.lowAccuracyStreak > 0,
+	a.setAlarmLocked(alarmKey{kind: web.AccuracyDrop}, a.lowAccuracyStreak > 0,
 		"%s fell to %s by version %d, from a best of %s: checkpoint.best=%s keeps the best model%s",
 		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.stabiliseTraining())
 }

@@ -67,10 +67,10 @@ func (wordListSnapshot) Release() {}
 type testCluster struct {
 	t         *testing.T
 	dir       string
-	net       *Memory
+	net       *MemoryNetwork
 	members   []Member
 	processes map[string]*process
-	endpoints map[string]*End
+	endpoints map[string]*MemoryEndpoint
 	tune      func(*Config) // changes a server's configuration; nil for no change
 	wordCount int
 }
@@ -86,7 +86,10 @@ type process struct {
 
 // newTestCluster starts nodes called a, b and so on.
 func newTestCluster(t *testing.T, nodes int) *testCluster {
-	l := &testCluster{t: t, dir: t.TempDir(), net: NewMemory(), processes: map[string]*process{}, endpoints: map[string]*End{}}
+	l := &testCluster{
+		t: t, dir: t.TempDir(), net: NewMemoryNetwork(), processes: map[string]*process{},
+		endpoints: map[string]*MemoryEndpoint{},
+	}
 	for i := range nodes {
 		id := string(rune('a' + i))
 		l.members = append(l.members, Member{ID: id, Raft: id})
@@ -103,8 +106,8 @@ func (l *testCluster) folder(id string) string { return filepath.Join(l.dir, id)
 func (l *testCluster) open(id string) (*process, error) {
 	end := l.net.Add(id)
 	for _, other := range l.endpoints {
-		end.Link(other, true)
-		other.Link(end, true)
+		end.SetLink(other, true)
+		other.SetLink(end, true)
 	}
 	l.endpoints[id] = end
 	ctx, stop := context.WithCancel(context.Background())
@@ -154,14 +157,14 @@ func (p *process) run(ctx context.Context, fail func(error)) error {
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() {
-		if err := p.server.KeepPlace(ctx); err != nil {
+		if err := p.server.MaintainMembership(ctx); err != nil {
 			fail(err)
 		}
 	})
 	all.Go(func() {
 		for ctx.Err() == nil {
-			p.server.FitTimeouts(ctx)
-			sleepContext(ctx, AskEvery)
+			p.server.TuneTimeouts(ctx)
+			sleepContext(ctx, PollInterval)
 		}
 	})
 	for {
@@ -171,7 +174,7 @@ func (p *process) run(ctx context.Context, fail func(error)) error {
 				continue
 			}
 			term, over := context.WithCancel(ctx)
-			all.Go(func() { p.server.Lead(term) })
+			all.Go(func() { p.server.RunLeaderTasks(term) })
 			select {
 			case <-p.server.LeaderCh():
 			case <-ctx.Done():
@@ -212,8 +215,8 @@ func (l *testCluster) kill(ids ...string) {
 func (l *testCluster) partition(id string) {
 	for _, other := range l.endpoints {
 		if other != l.endpoints[id] {
-			other.Link(l.endpoints[id], false)
-			l.endpoints[id].Link(other, false)
+			other.SetLink(l.endpoints[id], false)
+			l.endpoints[id].SetLink(other, false)
 		}
 	}
 }
@@ -233,7 +236,7 @@ func (l *testCluster) awaitLeader(but string) string {
 	l.t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
 		for id := range l.processes {
-			if id != but && l.net.Leads(id) {
+			if id != but && l.net.IsLeader(id) {
 				return id
 			}
 		}

@@ -108,7 +108,7 @@ func (d *diskStore) StoreLogs(logs []*raft.Log) error {
 	if err == nil {
 		err = d.storeWithTimeout(logs)
 	}
-	if err != nil && !errors.Is(err, ErrHangs) {
+	if err != nil && !errors.Is(err, ErrDiskStalled) {
 		d.onError(err)
 	}
 	return err
@@ -117,13 +117,13 @@ func (d *diskStore) StoreLogs(logs []*raft.Log) error {
 // refreshCommitIndex copies raft's commit index to the log store.
 func (d *diskStore) refreshCommitIndex() {
 	if r := d.raft.Load(); r != nil {
-		d.Commit(r.CommitIndex())
+		d.SetCommitIndex(r.CommitIndex())
 	}
 }
 
-// ErrHangs makes a leader with a stalled disk step down. The write itself cannot be
+// ErrDiskStalled makes a leader with a stalled disk step down. The write itself cannot be
 // cancelled.
-var ErrHangs = errors.New("the disk is not responding")
+var ErrDiskStalled = errors.New("the disk is not responding")
 
 // diskStallThreshold is how long a write must be pending for the disk to count as stalled.
 const diskStallThreshold = 2 * time.Second
@@ -133,7 +133,7 @@ func (s storage) checkStalled() error {
 	if s.disk == nil || s.disk.writeLatency.oldestPendingAge() < diskStallThreshold {
 		return nil
 	}
-	return fmt.Errorf("%w: a write has been waiting for %v", ErrHangs, s.disk.writeLatency.oldestPendingAge().Round(time.Second))
+	return fmt.Errorf("%w: a write has been waiting for %v", ErrDiskStalled, s.disk.writeLatency.oldestPendingAge().Round(time.Second))
 }
 
 // A leader's write times out after minWriteTimeout or writeTimeoutFactor times the p99 write
@@ -166,7 +166,7 @@ func (d *diskStore) storeWithTimeout(logs []*raft.Log) error {
 	}
 	d.abandoned = &abandonedWrite{logs[0].Index, result}
 	d.log.Error("the disk is not responding; stepping down as leader", zap.Duration("waited", d.writeLatency.oldestPendingAge()))
-	return ErrHangs
+	return ErrDiskStalled
 }
 
 // rollBackAbandonedWrite waits for an abandoned write to finish and removes its entries, since

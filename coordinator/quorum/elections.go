@@ -152,7 +152,7 @@ func (e *electionFilter) RequestVote(id raft.ServerID, at raft.ServerAddress, c 
 		return nil
 	}
 	if e.disk != nil && !e.disk.awaitVoteSynced(c.Term, peerTimeout) {
-		return ErrHangs
+		return ErrDiskStalled
 	}
 	return e.Network.RequestVote(id, at, c, r)
 }

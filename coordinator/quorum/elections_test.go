@@ -10,7 +10,7 @@ import (
 )
 
 // alone starts raft on a node of a network, with a log that goes on with later entries.
-func alone(t *testing.T, node *End, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
+func alone(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
 	t.Helper()
 	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), rivals: newRivalTracker(0)}
 	go e.forwardRPCs()
@@ -46,7 +46,7 @@ func by(leader string) raft.RPCHeader {
 // A leader was killed with an entry that only it had, and starts again. The next leader's messages
 // may say that as many entries are committed before they compare that one: it must not be applied.
 func TestEntriesOfALostTermAreNotApplied(t *testing.T) {
-	a := NewMemory().Add("a")
+	a := NewMemoryNetwork().Add("a")
 	_, b := raft.NewInmemTransport("b")
 	b.Connect("a", a.InmemTransport)
 	members := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c"}}
@@ -63,7 +63,7 @@ func TestEntriesOfALostTermAreNotApplied(t *testing.T) {
 
 // A leader that hears the next one's heartbeat writes no entry with the next one's term.
 func TestLeaderWritesNothingInTheNextTerm(t *testing.T) {
-	a := NewMemory().Add("a")
+	a := NewMemoryNetwork().Add("a")
 	r, logs := alone(t, a, []raft.Server{{ID: "a", Address: "a"}})
 	<-r.LeaderCh()
 	if err := r.Barrier(0).Error(); err != nil {

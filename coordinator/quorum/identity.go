@@ -157,7 +157,7 @@ func (i *identity) write(dir string) error {
 		return nil
 	}
 	i.Build = build.Version()
-	text, err := json.Indent(i)
+	text, err := json.MarshalIndent(i)
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 // unreachableLogInterval is how often a leader repeats the warning about an unreachable node.
 const unreachableLogInterval = time.Minute
 
-// Lead performs the leader's membership duties until ctx is done: it admits new servers,
+// RunLeaderTasks performs the leader's membership duties until ctx is done: it admits new servers,
 // promotes learners, and logs unreachable nodes.
-func (s *Server) Lead(ctx context.Context) {
+func (s *Server) RunLeaderTasks(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.membership.runAdmission(ctx) })
 	wg.Go(func() { s.logUnreachablePeers(ctx) })

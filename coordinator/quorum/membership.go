@@ -205,7 +205,7 @@ func (m *membership) checkSnapshot(c *raft.InstallSnapshotRequest) error {
 // commitIndexLocked returns the highest index known to be committed. The caller holds m.mu.
 func (m *membership) commitIndexLocked() (index uint64) {
 	if m.storage.disk != nil {
-		index = m.storage.disk.Committed()
+		index = m.storage.disk.CommitIndex()
 	}
 	if m.raft != nil {
 		index = max(index, m.raft.CommitIndex())

@@ -10,49 +10,51 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Memory is an in-memory network that connects nodes in one process, for tests.
-type Memory struct {
+// MemoryNetwork is an in-memory network that connects nodes in one process, for tests.
+type MemoryNetwork struct {
 	mu        sync.Mutex
-	endpoints map[string]*End // the newest endpoint of each node
+	endpoints map[string]*MemoryEndpoint // the newest endpoint of each node
 	delay     func()
 }
 
-// End is a node's endpoint in an in-memory network. Raft's in-memory transport addresses
+// MemoryEndpoint is a node's endpoint in an in-memory network. Raft's in-memory transport addresses
 // nodes by name; the endpoint adds the handshake that verifies server IDs, as on a real network.
-type End struct {
+type MemoryEndpoint struct {
 	*raft.InmemTransport
-	network          *Memory
+	network          *MemoryNetwork
 	name             string
 	linked           map[string]bool // whether each other node is reachable from this endpoint
 	membership       *membership     // nil until setMembership
 	heartbeatHandler func(raft.RPC)  // fast path for heartbeats, which bypasses RPCs that wait for the disk
 }
 
-// NewMemory returns a network without nodes.
-func NewMemory() *Memory { return &Memory{endpoints: map[string]*End{}} }
+// NewMemoryNetwork returns a network without nodes.
+func NewMemoryNetwork() *MemoryNetwork {
+	return &MemoryNetwork{endpoints: map[string]*MemoryEndpoint{}}
+}
 
 // memoryTimeout is the timeout of an RPC in the in-memory network.
 const memoryTimeout = 500 * time.Millisecond
 
 // Add creates a new endpoint for a node, without links. A node's address is its name.
-func (n *Memory) Add(name string) *End {
+func (n *MemoryNetwork) Add(name string) *MemoryEndpoint {
 	_, t := raft.NewInmemTransportWithTimeout(raft.ServerAddress(name), memoryTimeout)
-	e := &End{InmemTransport: t, network: n, name: name, linked: map[string]bool{}}
+	e := &MemoryEndpoint{InmemTransport: t, network: n, name: name, linked: map[string]bool{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.endpoints[name] = e
 	return e
 }
 
-// Delay sets a function that runs before every state poll and every reply, to simulate latency.
-func (n *Memory) Delay(wait func()) {
+// SetDelay sets a function that runs before every state poll and every reply, to simulate latency.
+func (n *MemoryNetwork) SetDelay(wait func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = wait
 }
 
-// Leads reports whether a node is the leader, as confirmed by a majority.
-func (n *Memory) Leads(node string) bool {
+// IsLeader reports whether a node is the leader, as confirmed by a majority.
+func (n *MemoryNetwork) IsLeader(node string) bool {
 	n.mu.Lock()
 	var self *membership
 	if e := n.endpoints[node]; e != nil {
@@ -71,8 +73,8 @@ func (n *Memory) Leads(node string) bool {
 	return r != nil && r.State() == raft.Leader && r.VerifyLeader().Error() == nil
 }
 
-// Link connects or disconnects the one-way link from e to o.
-func (e *End) Link(o *End, connected bool) {
+// SetLink connects or disconnects the one-way link from e to o.
+func (e *MemoryEndpoint) SetLink(o *MemoryEndpoint, connected bool) {
 	e.network.mu.Lock()
 	e.linked[o.name] = connected
 	e.network.mu.Unlock()
@@ -83,7 +85,7 @@ func (e *End) Link(o *End, connected bool) {
 	}
 }
 
-func (e *End) setMembership(m *membership) {
+func (e *MemoryEndpoint) setMembership(m *membership) {
 	e.network.mu.Lock()
 	defer e.network.mu.Unlock()
 	e.membership = m
@@ -91,7 +93,7 @@ func (e *End) setMembership(m *membership) {
 
 var errUnreachable = errors.New("the node is unreachable")
 
-func (e *End) exchange(_ context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
+func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
 	e.network.mu.Lock()
 	o, delay := e.network.endpoints[to.Raft], e.network.delay
 	reachable := e.linked[to.Raft] && o != nil && o.membership != nil
@@ -113,7 +115,7 @@ func (e *End) exchange(_ context.Context, to Member, c handshakeRequest) (handsh
 
 // resolve returns the server's current address, or an unreachable address if another server has
 // replaced it.
-func (e *End) resolve(a raft.ServerAddress) raft.ServerAddress {
+func (e *MemoryEndpoint) resolve(a raft.ServerAddress) raft.ServerAddress {
 	server, _ := splitAddress(a)
 	to := e.membership.resolve(a)
 	r, err := e.exchange(context.Background(), to, e.membership.newHandshake(server))
@@ -124,12 +126,14 @@ func (e *End) resolve(a raft.ServerAddress) raft.ServerAddress {
 }
 
 // AppendEntriesPipeline opens a pipeline that replicates new entries to a server.
-func (e *End) AppendEntriesPipeline(id raft.ServerID, a raft.ServerAddress) (raft.AppendPipeline, error) {
+func (e *MemoryEndpoint) AppendEntriesPipeline(id raft.ServerID, a raft.ServerAddress) (raft.AppendPipeline, error) {
 	return e.InmemTransport.AppendEntriesPipeline(id, e.resolve(a))
 }
 
 // AppendEntries sends entries or a heartbeat.
-func (e *End) AppendEntries(id raft.ServerID, a raft.ServerAddress, c *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (e *MemoryEndpoint) AppendEntries(
+	id raft.ServerID, a raft.ServerAddress, c *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	to := e.resolve(a)
 	e.network.mu.Lock()
 	var handler func(raft.RPC)
@@ -150,30 +154,35 @@ func (e *End) AppendEntries(id raft.ServerID, a raft.ServerAddress, c *raft.Appe
 }
 
 // SetHeartbeatHandler sets the fast path for heartbeats, as raft's TCP transport has one.
-func (e *End) SetHeartbeatHandler(handler func(raft.RPC)) {
+func (e *MemoryEndpoint) SetHeartbeatHandler(handler func(raft.RPC)) {
 	e.network.mu.Lock()
 	defer e.network.mu.Unlock()
 	e.heartbeatHandler = handler
 }
 
 // RequestVote asks a server for its vote.
-func (e *End) RequestVote(id raft.ServerID, a raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+func (e *MemoryEndpoint) RequestVote(
+	id raft.ServerID, a raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
+) error {
 	return e.InmemTransport.RequestVote(id, e.resolve(a), c, r)
 }
 
 // RequestPreVote asks a server whether it would vote for this server.
-func (e *End) RequestPreVote(id raft.ServerID, a raft.ServerAddress, c *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+func (e *MemoryEndpoint) RequestPreVote(
+	id raft.ServerID, a raft.ServerAddress, c *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse,
+) error {
 	return e.InmemTransport.RequestPreVote(id, e.resolve(a), c, r)
 }
 
 // InstallSnapshot sends a snapshot.
-func (e *End) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, c *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse,
+func (e *MemoryEndpoint) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, c *raft.InstallSnapshotRequest,
+	r *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
 	return e.InmemTransport.InstallSnapshot(id, e.resolve(a), c, r, data)
 }
 
 // TimeoutNow makes a server start an election immediately.
-func (e *End) TimeoutNow(id raft.ServerID, a raft.ServerAddress, c *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
+func (e *MemoryEndpoint) TimeoutNow(id raft.ServerID, a raft.ServerAddress, c *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
 	return e.InmemTransport.TimeoutNow(id, e.resolve(a), c, r)
 }

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Peers is the Network that connects nodes over TCP.
-type Peers struct {
+// TCPNetwork is the Network that connects nodes over TCP.
+type TCPNetwork struct {
 	*raft.NetworkTransport
 	stream *streamLayer
 }
@@ -27,9 +27,9 @@ const peerTimeout = 5 * time.Second
 // maxIdleConns is the size of the connection pool for each peer.
 const maxIdleConns = 3
 
-// ListenPeers listens for other nodes at bind. A TLS configuration enables mutual TLS
+// ListenTCP listens for other nodes at bind. A TLS configuration enables mutual TLS
 // (keys.Folder.PeerTLS); nil is for loopback only.
-func ListenPeers(bind string, t *tls.Config, log *zap.Logger) (*Peers, error) {
+func ListenTCP(bind string, t *tls.Config, log *zap.Logger) (*TCPNetwork, error) {
 	l, err := net.Listen("tcp", bind)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func ListenPeers(bind string, t *tls.Config, log *zap.Logger) (*Peers, error) {
 		closed: make(chan struct{}), membershipReady: make(chan struct{}), loggedRefusals: map[string]bool{},
 	}
 	go s.acceptLoop() // until the listener is closed
-	p := &Peers{
+	p := &TCPNetwork{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: s, MaxPool: maxIdleConns, Timeout: peerTimeout, Logger: newRaftLogger(log),
 		}),
@@ -53,10 +53,10 @@ func ListenPeers(bind string, t *tls.Config, log *zap.Logger) (*Peers, error) {
 }
 
 // Consumer returns the channel of incoming RPCs.
-func (p *Peers) Consumer() <-chan raft.RPC { return p.stream.rpcs }
+func (p *TCPNetwork) Consumer() <-chan raft.RPC { return p.stream.rpcs }
 
 // AppendEntriesPipeline opens a pipeline that replicates new entries to a follower.
-func (p *Peers) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
+func (p *TCPNetwork) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
 	conn, err := p.stream.dial(at, peerTimeout, true)
 	if err != nil {
 		return nil, err
@@ -64,12 +64,12 @@ func (p *Peers) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (r
 	return newPipeline(conn), nil
 }
 
-func (p *Peers) setMembership(m *membership) {
+func (p *TCPNetwork) setMembership(m *membership) {
 	p.stream.membership = m
 	close(p.stream.membershipReady)
 }
 
-func (p *Peers) exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
+func (p *TCPNetwork) exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
 	conn, r, err := p.stream.connect(ctx, to, &c)
 	if err != nil {
 		return r, err
@@ -78,12 +78,12 @@ func (p *Peers) exchange(ctx context.Context, to Member, c handshakeRequest) (ha
 }
 
 // RequestVote asks a node for its vote.
-func (p *Peers) RequestVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+func (p *TCPNetwork) RequestVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
 	return retryOnStaleConn(func() error { return p.NetworkTransport.RequestVote(id, at, c, r) })
 }
 
 // RequestPreVote asks a node whether it would vote for this node.
-func (p *Peers) RequestPreVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestPreVoteRequest,
+func (p *TCPNetwork) RequestPreVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestPreVoteRequest,
 	r *raft.RequestPreVoteResponse,
 ) error {
 	return retryOnStaleConn(func() error { return p.NetworkTransport.RequestPreVote(id, at, c, r) })

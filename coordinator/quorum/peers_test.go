@@ -43,13 +43,13 @@ func TestUnlistedNode(t *testing.T) {
 		t.Errorf("adding it: %v", err)
 	}
 
-	peers, err := ListenPeers("127.0.0.1:0", old.Peer(), zap.NewNop())
+	peers, err := ListenTCP("127.0.0.1:0", old.PeerTLS(), zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer peers.Close()
 	core, logged := observer.New(zap.WarnLevel)
-	s := &streamLayer{membership: m, tls: unlisted.Peer(), log: zap.New(core), loggedRefusals: map[string]bool{}}
+	s := &streamLayer{membership: m, tls: unlisted.PeerTLS(), log: zap.New(core), loggedRefusals: map[string]bool{}}
 	to := Member{ID: "node-1", Raft: peers.stream.Addr().String()}
 	for range 100 { // the refusal may be lost with the connection
 		if _, _, err := s.connect(t.Context(), to, &handshakeRequest{}); err == nil {

@@ -13,8 +13,8 @@ import (
 	"weir/internal/dirlock"
 )
 
-// Rescued describes the state after a rescue.
-type Rescued struct {
+// RescueResult describes the state after a rescue.
+type RescueResult struct {
 	Node string
 	Last uint64 // index of the newest entry in the node's log
 	Lost uint64 // lower bound on the committed entries that are lost
@@ -23,11 +23,11 @@ type Rescued struct {
 // Rescue makes the stopped node in dir the only voter. Use it when the folders of a majority are
 // permanently lost. The other nodes stay members, and become voters again once they have copied the
 // log. command is appended as the next entry for the state machine.
-func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescued, err error) {
+func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r RescueResult, err error) {
 	if err := checkNodeFolder(dir, node); err != nil { // checked first, so that no file is created in an unrelated folder
 		return r, err
 	}
-	folder, err := dirlock.Take(dir)
+	folder, err := dirlock.Lock(dir)
 	if err != nil {
 		return r, err
 	}
@@ -51,7 +51,7 @@ func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescue
 	if last.Index == 0 || !self.Members.hasServer(self.Server) {
 		return r, fmt.Errorf("%s does not hold the log of a cluster member, so the run cannot resume from it", dir)
 	}
-	r = Rescued{Node: node, Last: last.Index, Lost: max(last.Index, self.Reached.Index) - last.Index}
+	r = RescueResult{Node: node, Last: last.Index, Lost: max(last.Index, self.Reached.Index) - last.Index}
 	return r, m.becomeSoleVoter(last, command)
 }
 

@@ -29,7 +29,7 @@ func TestRevokedPeer(t *testing.T) {
 		return f
 	}
 	near, far := net.Pipe()
-	server, client := tls.Server(near, folder("node-1").Peer()), folder("node-2").Peer()
+	server, client := tls.Server(near, folder("node-1").PeerTLS()), folder("node-2").PeerTLS()
 	client.ServerName = "127.0.0.1"
 	other := tls.Client(far, client)
 	defer other.Close()

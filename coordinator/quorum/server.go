@@ -195,15 +195,15 @@ func (l *trackingFSM) Restore(snapshot io.ReadCloser) error {
 	return l.restoreErr
 }
 
-// Began stores the run ID, which the caller has read from the log, in the node's identity file.
-func (s *Server) Began(runID string) error { return s.membership.setRunID(runID) }
+// SetRunID stores the run ID, which the caller has read from the log, in the node's identity file.
+func (s *Server) SetRunID(runID string) error { return s.membership.setRunID(runID) }
 
-// KeepPlace joins the cluster if necessary, and monitors this server's membership until
+// MaintainMembership joins the cluster if necessary, and monitors this server's membership until
 // ctx is done. It returns an error if the node has been removed.
-func (s *Server) KeepPlace(ctx context.Context) error { return s.membership.maintain(ctx) }
+func (s *Server) MaintainMembership(ctx context.Context) error { return s.membership.maintain(ctx) }
 
-// Leads reports whether this server believes that it is the leader.
-func (s *Server) Leads() bool { return s.raft.State() == raft.Leader }
+// IsLeader reports whether this server believes that it is the leader.
+func (s *Server) IsLeader() bool { return s.raft.State() == raft.Leader }
 
 // LeaderCh delivers true when this server gains leadership, and false when it loses it.
 func (s *Server) LeaderCh() <-chan bool { return s.raft.LeaderCh() }
@@ -231,9 +231,9 @@ func (s *Server) Barrier() error {
 	return s.raft.Barrier(0).Error()
 }
 
-// Confirm returns nil once a majority has confirmed that this server is still the leader.
+// VerifyLeadership returns nil once a majority has confirmed that this server is still the leader.
 // It may block forever if the server is closing.
-func (s *Server) Confirm() error { return s.raft.VerifyLeader().Error() }
+func (s *Server) VerifyLeadership() error { return s.raft.VerifyLeader().Error() }
 
 // Snapshot takes a snapshot, unless there are no new entries or the node is shutting down.
 func (s *Server) Snapshot() error {
@@ -247,9 +247,9 @@ func (s *Server) Snapshot() error {
 	return err
 }
 
-// HandOver transfers leadership to another server, if this server is the leader.
-func (s *Server) HandOver() {
-	if !s.Leads() {
+// TransferLeadership transfers leadership to another server, if this server is the leader.
+func (s *Server) TransferLeadership() {
+	if !s.IsLeader() {
 		return
 	}
 	if err := s.raft.LeadershipTransfer().Error(); err != nil {

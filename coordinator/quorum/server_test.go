@@ -76,7 +76,7 @@ func TestHandOver(t *testing.T) {
 		l.commitWords(1)
 		old := l.awaitLeader("")
 		began := time.Now()
-		l.processes[old].server.HandOver()
+		l.processes[old].server.TransferLeadership()
 		l.awaitLeader(old)
 		if took := time.Since(began); took > minHeartbeatTimeout {
 			t.Errorf("another node leads after %v", took)
@@ -170,7 +170,7 @@ func TestForgetfulServers(t *testing.T) {
 				l.start(away)
 				time.Sleep(10 * time.Second)
 				for id, p := range l.processes {
-					if l.net.Leads(id) && !contains(p.list(), said) {
+					if l.net.IsLeader(id) && !contains(p.list(), said) {
 						t.Errorf("%s leads, and has only %q", id, p.list())
 					}
 				}
@@ -200,7 +200,7 @@ func TestRescue(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for id := range l.processes {
-			if l.net.Leads(id) {
+			if l.net.IsLeader(id) {
 				t.Errorf("%s leads", id)
 			}
 		}
@@ -241,7 +241,7 @@ func TestDamagedLogIsCopiedAgain(t *testing.T) {
 		said := l.commitWords(30)
 		l.awaitAgreement(said)
 		l.kill("a")
-		files, err := raftlog.Files(filepath.Join(l.folder("a"), "raft"))
+		files, err := raftlog.ListFiles(filepath.Join(l.folder("a"), "raft"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +290,7 @@ func TestHangingDisk(t *testing.T) {
 		hangs.Store(leader)
 		stuck := l.processes[leader].server.Propose(raft.Log{Data: []byte("stuck")})
 		time.Sleep(2 * diskStallThreshold)
-		if err := l.processes[leader].server.Hangs(); !errors.Is(err, ErrHangs) {
+		if err := l.processes[leader].server.CheckDisk(); !errors.Is(err, ErrDiskStalled) {
 			t.Errorf("a hanging disk: %v", err)
 		}
 		if err := stuck.Error(); err == nil {

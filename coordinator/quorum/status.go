@@ -43,8 +43,8 @@ func (s *Server) appliedIndex() uint64 {
 	return max(applied, queued)
 }
 
-// Syncs summarises the latency of disk writes.
-type Syncs struct {
+// SyncStats summarises the latency of disk writes.
+type SyncStats struct {
 	Count   int // finished writes; 0 for a server in memory
 	Sum     time.Duration
 	Median  time.Duration // median of the recent writes
@@ -52,8 +52,8 @@ type Syncs struct {
 	Unended time.Duration // age of the oldest write that is still in progress
 }
 
-// Syncs returns the latency statistics of this server's disk writes.
-func (s *Server) Syncs() (stats Syncs) {
+// SyncStats returns the latency statistics of this server's disk writes.
+func (s *Server) SyncStats() (stats SyncStats) {
 	d := s.storage.disk
 	if d == nil {
 		return stats
@@ -63,11 +63,11 @@ func (s *Server) Syncs() (stats Syncs) {
 	return stats
 }
 
-// Hangs returns an error while a disk write is stalled.
-func (s *Server) Hangs() error { return s.storage.checkStalled() }
+// CheckDisk returns an error while a disk write is stalled.
+func (s *Server) CheckDisk() error { return s.storage.checkStalled() }
 
-// Heard returns when a node last replied to this node, or zero if it never did.
-func (s *Server) Heard(node string) time.Time { return s.membership.lastReplyTime(node) }
+// LastReplyTime returns when a node last replied to this node, or zero if it never did.
+func (s *Server) LastReplyTime(node string) time.Time { return s.membership.lastReplyTime(node) }
 
 // Members returns the current nodes: first the remaining initial members in their configured order,
 // then the nodes that were added later.

@@ -103,7 +103,7 @@ func (s storage) checkNewestSnapshot(dir string) error {
 func removeTempFiles(dir string) error {
 	var err error
 	for _, folder := range []string{".", "raft", "run", "ledger"} {
-		if e := atomicfile.Clean(filepath.Join(dir, folder)); !errors.Is(e, fs.ErrNotExist) {
+		if e := atomicfile.RemoveTempFiles(filepath.Join(dir, folder)); !errors.Is(e, fs.ErrNotExist) {
 			err = errors.Join(err, e)
 		}
 	}

@@ -55,23 +55,23 @@ func (s storage) syncLatency() time.Duration {
 	return s.disk.writeLatency.quantile(.99)
 }
 
-// Answer holds the timing of another node's reply to a poll.
-type Answer struct {
+// PeerReply holds the timing of another node's reply to a poll.
+type PeerReply struct {
 	Node  string
 	Heard time.Time     // when the reply arrived
 	Took  time.Duration // round-trip time
 	Clock int64         // the node's clock, in nanoseconds since 1970; 0 if it did not report it
 }
 
-// AskEvery is the interval at which a node calls TuneTimeouts.
-const AskEvery = 5 * time.Second
+// PollInterval is the interval at which a node calls TuneTimeouts.
+const PollInterval = 5 * time.Second
 
-// FitTimeouts polls all other nodes, and adapts raft's timeouts to their network and disk
+// TuneTimeouts polls all other nodes, and adapts raft's timeouts to their network and disk
 // latencies. It must be called from one goroutine only.
-func (s *Server) FitTimeouts(ctx context.Context) (answers []Answer) {
+func (s *Server) TuneTimeouts(ctx context.Context) (answers []PeerReply) {
 	slowest, node := s.storage.syncLatency(), s.cfg.Node
 	for name, r := range s.membership.pollNodes(ctx, s.membership.otherNodes(), "") {
-		answers = append(answers, Answer{name, r.receiveTime, r.rtt, r.Stands.Clock})
+		answers = append(answers, PeerReply{name, r.receiveTime, r.rtt, r.Stands.Clock})
 		if r.Stands.Sync > slowest {
 			slowest, node = r.Stands.Sync, name
 		}

@@ -113,17 +113,17 @@ func (f *File) rewind(last uint64, end int64) {
 	f.writer = bufio.NewWriterSize(f.endWriter(), 1<<16)
 }
 
-// Cut removes everything after the last record, and syncs the rest.
-func (f *File) Cut() error {
+// TruncateAndSync removes everything after the last record, and syncs the rest.
+func (f *File) TruncateAndSync() error {
 	if err := f.file.Truncate(f.endOffset); err != nil {
 		return err
 	}
 	return f.Sync()
 }
 
-// Last returns the index of the newest record, or the file's first index minus 1 if it is
+// LastIndex returns the index of the newest record, or the file's first index minus 1 if it is
 // empty.
-func (f *File) Last() uint64 { return f.lastIndex }
+func (f *File) LastIndex() uint64 { return f.lastIndex }
 
 // Size returns the size of the file in bytes, including buffered records.
 func (f *File) Size() int64 { return f.endOffset }
@@ -167,7 +167,7 @@ func (f *File) Flush() error { return f.writer.Flush() }
 
 // Sync writes the records to disk: they survive a crash of the machine.
 func (f *File) Sync() error {
-	sync, err := f.Syncing()
+	sync, err := f.PrepareSync()
 	if err == nil {
 		err = sync()
 	}
@@ -177,9 +177,9 @@ func (f *File) Sync() error {
 	return f.writeSyncMarker()
 }
 
-// Syncing flushes the records, and returns a function that syncs them. That function may run
+// PrepareSync flushes the records, and returns a function that syncs them. That function may run
 // concurrently with further appends.
-func (f *File) Syncing() (sync func() error, err error) {
+func (f *File) PrepareSync() (sync func() error, err error) {
 	last := f.lastIndex
 	return func() error {
 		err := datasync(f.file)
@@ -260,9 +260,9 @@ func hasHeader(path string) (bool, error) {
 	return n >= fileHeaderBytes && len(bytes.Trim(block[:n], "\x00")) > 0, err
 }
 
-// Files returns the paths of a log's segment files in order, except those that were never
+// ListFiles returns the paths of a log's segment files in order, except those that were never
 // synced.
-func Files(dir string) ([]string, error) {
+func ListFiles(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -270,7 +270,7 @@ func Files(dir string) ([]string, error) {
 	var files []string
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if First(path) == 0 {
+		if FirstIndexOf(path) == 0 {
 			continue
 		}
 		has, err := hasHeader(path)
@@ -281,13 +281,13 @@ func Files(dir string) ([]string, error) {
 			files = append(files, path)
 		}
 	}
-	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(First(a), First(b)) })
+	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(FirstIndexOf(a), FirstIndexOf(b)) })
 	return files, nil
 }
 
-// First parses the index of a segment's first record from its file name. It returns 0 for
+// FirstIndexOf parses the index of a segment's first record from its file name. It returns 0 for
 // other files.
-func First(path string) uint64 {
+func FirstIndexOf(path string) uint64 {
 	name, ok := strings.CutSuffix(filepath.Base(path), fileSuffix)
 	first, err := strconv.ParseUint(name, 10, 64)
 	if !ok || err != nil {

@@ -37,12 +37,12 @@ func FuzzOpenLog(f *testing.F) {
 	dir := f.TempDir()
 	l := opened(f, dir, 1<<20)
 	store(f, l, 1, 3, 1)
-	l.Commit(2)
+	l.SetCommitIndex(2)
 	if err := l.StoreLogs([]*raft.Log{{Index: 4, Term: 2, Type: raft.LogNoop, Extensions: []byte("more"), Data: []byte("x")}}); err != nil {
 		f.Fatal(err)
 	}
 	closed(f, l)
-	files, err := Files(dir)
+	files, err := ListFiles(dir)
 	if err != nil {
 		f.Fatal(err)
 	}

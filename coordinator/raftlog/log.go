@@ -45,7 +45,7 @@ func (s *segment) newestIndex() uint64 { return s.firstIndex + uint64(len(s.offs
 // segmentBytes.
 func OpenLog(dir string, known Formats, segmentBytes int64, onTruncate func(path string, bytes int64)) (*Log, error) {
 	l := &Log{dir: dir, knownFormats: known, payloadFormat: known.Newest, segmentBytes: segmentBytes}
-	paths, err := Files(dir)
+	paths, err := ListFiles(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func OpenLog(dir string, known Formats, segmentBytes int64, onTruncate func(path
 	if torn > 0 { // only the last segment can be torn; trailing bytes in earlier ones are ignored
 		onTruncate(s.path, torn)
 	}
-	if err := s.Cut(); err != nil { // also syncs: raft acknowledges existing entries without storing them again
+	if err := s.TruncateAndSync(); err != nil { // also syncs: raft acknowledges existing entries without storing them again
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
@@ -73,7 +73,7 @@ func (l *Log) openSegment(path string) (torn int64, err error) {
 	f, tail, err := Open(path, l.knownFormats, func(r Record) error {
 		s.offsets = append(s.offsets, r.offset)
 		committed, err := decodeEntry(r.Payload, &raft.Log{})
-		l.Commit(committed)
+		l.SetCommitIndex(committed)
 		return err
 	})
 	if err != nil {
@@ -120,12 +120,12 @@ func (l *Log) LastIndex() (uint64, error) {
 	return l.lastIndexLocked(), nil
 }
 
-// Committed returns the index of the newest entry known to be committed.
-func (l *Log) Committed() uint64 { return l.commitIndex.Load() }
+// CommitIndex returns the index of the newest entry known to be committed.
+func (l *Log) CommitIndex() uint64 { return l.commitIndex.Load() }
 
-// Commit records that the entries up to index are committed. This commit index is persisted
+// SetCommitIndex records that the entries up to index are committed. This commit index is persisted
 // with every entry that is stored afterwards.
-func (l *Log) Commit(index uint64) {
+func (l *Log) SetCommitIndex(index uint64) {
 	for {
 		known := l.commitIndex.Load()
 		if index <= known || l.commitIndex.CompareAndSwap(known, index) {
@@ -181,7 +181,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 			err = fmt.Errorf("raftlog: entry %d does not follow entry %d", e.Index, s.lastIndex)
 			break
 		}
-		l.headerBuf = appendEntryHeader(l.headerBuf[:0], e, l.Committed())
+		l.headerBuf = appendEntryHeader(l.headerBuf[:0], e, l.CommitIndex())
 		if err = s.Append(l.headerBuf, e.Extensions, e.Data); err != nil {
 			break
 		}
@@ -243,7 +243,7 @@ func (l *Log) DeletePrefix(last uint64) error {
 // DeleteSuffix deletes the entries from the index first on. It returns ErrCommitted if any of them
 // is known to be committed.
 func (l *Log) DeleteSuffix(first uint64) error {
-	if committed := l.Committed(); first <= committed {
+	if committed := l.CommitIndex(); first <= committed {
 		return fmt.Errorf("%w: cannot delete entry %d, since entries up to %d are committed", ErrCommitted, first, committed)
 	}
 	l.writeMu.Lock()
@@ -256,7 +256,7 @@ func (l *Log) DeleteSuffix(first uint64) error {
 			s.offsets = slices.Clone(s.offsets[:keep])
 			l.mu.Unlock()
 			s.rewind(s.newestIndex(), s.offsets[keep-1])
-			return s.Cut()
+			return s.TruncateAndSync()
 		}
 		l.mu.Lock()
 		l.segments = l.segments[:len(l.segments)-1]

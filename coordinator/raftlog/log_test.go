@@ -146,7 +146,7 @@ func TestCommittedEntriesStay(t *testing.T) {
 	dir := t.TempDir()
 	l := opened(t, dir, 500)
 	store(t, l, 1, 10, 1)
-	l.Commit(7)
+	l.SetCommitIndex(7)
 	store(t, l, 11, 20, 1)
 	closed(t, l)
 	l = opened(t, dir, 500)
@@ -157,8 +157,8 @@ func TestCommittedEntriesStay(t *testing.T) {
 	if err := l.DeleteSuffix(8); err != nil {
 		t.Error(err)
 	}
-	if last, _ := l.LastIndex(); last != 7 || l.Committed() != 7 {
-		t.Errorf("%d is the last entry and %d committed, want 7", last, l.Committed())
+	if last, _ := l.LastIndex(); last != 7 || l.CommitIndex() != 7 {
+		t.Errorf("%d is the last entry and %d committed, want 7", last, l.CommitIndex())
 	}
 }
 

@@ -32,7 +32,7 @@ func Read(folders []string, do func(index uint64, entry []byte) error) error {
 				return do(r.Index, r.Payload)
 			}
 			if before := seen[r.Index-1]; before.checksum != entry.checksum {
-				return fmt.Errorf("%w: entry %d differs between %s and %s: the logs are from different runs, or a node lost its folder; replay each folder separately", ErrContradiction, r.Index, before.folder, entry.folder)
+				return fmt.Errorf("%w: entry %d differs between %s and %s: the logs are from different runs, or a node lost its folder; replay each folder separately", ErrInconsistentLog, r.Index, before.folder, entry.folder)
 			}
 			return nil
 		})
@@ -57,10 +57,10 @@ func Read(folders []string, do func(index uint64, entry []byte) error) error {
 	return err
 }
 
-// Updates calls do for every update in the nodes' recorded logs, in order, with the client, its
+// ReadUpdates calls do for every update in the nodes' recorded logs, in order, with the client, its
 // round and the frames. The frames are valid only until do returns. The ledger's verdicts are not
 // reported; they are in the run record.
-func Updates(folders []string, do func(client uint32, round uint64, frames []byte)) error {
+func ReadUpdates(folders []string, do func(client uint32, round uint64, frames []byte)) error {
 	var partial replica.Partial
 	return Read(folders, func(_ uint64, entry []byte) error {
 		k, b, err := replica.OpenEntry(entry)
@@ -101,12 +101,12 @@ type recordedFile struct {
 func listRecordedFiles(folders []string) ([]recordedFile, error) {
 	var all []recordedFile
 	for _, dir := range folders {
-		paths, err := raftlog.Files(dir)
+		paths, err := raftlog.ListFiles(dir)
 		if err != nil {
 			return nil, fmt.Errorf("reading the recorded log: %w", err)
 		}
 		for _, path := range paths {
-			all = append(all, recordedFile{path, raftlog.First(path)})
+			all = append(all, recordedFile{path, raftlog.FirstIndexOf(path)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b recordedFile) int { return cmp.Compare(a.firstIndex, b.firstIndex) })

@@ -25,14 +25,14 @@ var logFormats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.Newe
 
 const maxSegmentBytes = 1 << 30 // a new file is started beyond this size
 
-// Record opens the recorded log in dir for appending after its last complete entry. Raft reapplies
+// OpenRecorder opens the recorded log in dir for appending after its last complete entry. Raft reapplies
 // any entries that a crash has truncated.
-func Record(dir string) (*Recorder, error) {
+func OpenRecorder(dir string) (*Recorder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("coordinator: recording frames: %w", err)
 	}
 	r := &Recorder{dir: dir, Format: replica.NewestLogFormat}
-	files, err := raftlog.Files(dir)
+	files, err := raftlog.ListFiles(dir)
 	if err != nil || len(files) == 0 {
 		return r, err
 	}
@@ -42,7 +42,7 @@ func Record(dir string) (*Recorder, error) {
 		return nil, fmt.Errorf("coordinator: cannot append to the recorded log: %w: move %s elsewhere and restart; weir replay can read the missing entries from other nodes' logs", err, newest)
 	}
 	r.file, r.lastIndex = f, tail.Last
-	return r, f.Cut()
+	return r, f.TruncateAndSync()
 }
 
 // Append appends an entry unless it is already recorded, because raft reapplies entries after a
@@ -68,7 +68,7 @@ func (r *Recorder) Append(index uint64, entry replica.Logged) error {
 // rotateIfNeeded starts a new file if the current file is full or index does not follow its last
 // entry.
 func (r *Recorder) rotateIfNeeded(index uint64) error {
-	if r.file != nil && index == r.file.Last()+1 && r.file.Size() <= maxSegmentBytes {
+	if r.file != nil && index == r.file.LastIndex()+1 && r.file.Size() <= maxSegmentBytes {
 		return nil
 	}
 	if err := r.Close(); err != nil {
@@ -79,13 +79,13 @@ func (r *Recorder) rotateIfNeeded(index uint64) error {
 	return err
 }
 
-// Syncing returns a function that syncs all entries appended so far, and may run concurrently with
+// PrepareSync returns a function that syncs all entries appended so far, and may run concurrently with
 // Append. Afterwards raft may compact its own log.
-func (r *Recorder) Syncing() (func() error, error) {
+func (r *Recorder) PrepareSync() (func() error, error) {
 	if r.file == nil {
 		return func() error { return nil }, nil
 	}
-	sync, err := r.file.Syncing()
+	sync, err := r.file.PrepareSync()
 	return func() error {
 		if err := sync(); !errors.Is(err, os.ErrClosed) { // Close has already synced the file
 			return err
@@ -94,8 +94,8 @@ func (r *Recorder) Syncing() (func() error, error) {
 	}, err
 }
 
-// Skip marks the entries up to index as covered by a snapshot, so that they are not recorded.
-func (r *Recorder) Skip(index uint64) { r.lastIndex = max(r.lastIndex, index) }
+// SkipThrough marks the entries up to index as covered by a snapshot, so that they are not recorded.
+func (r *Recorder) SkipThrough(index uint64) { r.lastIndex = max(r.lastIndex, index) }
 
 // Close syncs and closes the current file. A later Append starts a new file.
 func (r *Recorder) Close() error {

@@ -23,8 +23,8 @@ type Result struct {
 	Stopped  string `json:"stopped_by"`
 }
 
-// ErrContradiction is wrapped by the error that Run returns for an inconsistent log.
-var ErrContradiction = errors.New("the recorded log is inconsistent")
+// ErrInconsistentLog is wrapped by the error that Run returns for an inconsistent log.
+var ErrInconsistentLog = errors.New("the recorded log is inconsistent")
 
 // Run rebuilds every version of a run from its recorded log. It fails at the first digest mismatch
 // or decreasing timestamp. The folders belong to nodes of one run, or are copies; entries missing
@@ -75,7 +75,7 @@ func (r *replayer[T]) applyEntry(entry []byte) error {
 
 func (r *replayer[T]) verifyEffect(e *replica.Effect) error {
 	if e.Fell > 0 {
-		return fmt.Errorf("%w: the timestamp decreases by %v", ErrContradiction, time.Duration(e.Fell))
+		return fmt.Errorf("%w: the timestamp decreases by %v", ErrInconsistentLog, time.Duration(e.Fell))
 	}
 	if e.Version != nil {
 		r.Versions = e.Version.Version
@@ -85,9 +85,9 @@ func (r *replayer[T]) verifyEffect(e *replica.Effect) error {
 		r.Checked++
 		switch rebuilt, known := r.digests[d.Version]; {
 		case !known:
-			return fmt.Errorf("%w: it has a digest of version %d after only %d versions", ErrContradiction, d.Version, r.Versions)
+			return fmt.Errorf("%w: it has a digest of version %d after only %d versions", ErrInconsistentLog, d.Version, r.Versions)
 		case rebuilt != d.Digest:
-			return fmt.Errorf("%w: version %d has digest %.12s when replayed, but %.12s in the log", ErrContradiction, d.Version, rebuilt, d.Digest)
+			return fmt.Errorf("%w: version %d has digest %.12s when replayed, but %.12s in the log", ErrInconsistentLog, d.Version, rebuilt, d.Digest)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 func rewritten(t *testing.T, entries [][]byte, change func([][]byte) [][]byte) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	r, err := Record(dir)
+	r, err := OpenRecorder(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,18 +85,18 @@ func TestReplayTellsWhatIsWrong(t *testing.T) {
 			i := first(e, replica.DigestEntry, 0)
 			e[i] = replica.Digest{Version: 1, Digest: "abc"}.Append(nil)
 			return e
-		})}, "but abc in the log", ErrContradiction, false},
+		})}, "but abc in the log", ErrInconsistentLog, false},
 		{"a digest of no model", []string{rewritten(t, entries, func(e [][]byte) [][]byte {
 			return slices.Insert(e, len(e)/2, replica.Digest{Version: 1 << 40, Digest: "abc"}.Append(nil))
-		})}, "a digest of version 1099511627776", ErrContradiction, false},
+		})}, "a digest of version 1099511627776", ErrInconsistentLog, false},
 		{"time that falls", []string{rewritten(t, entries, func(e [][]byte) [][]byte {
 			return slices.Insert(e, len(e)/2, replica.Command{Kind: ledger.Tick, Time: 1}.Append(nil))
-		})}, "the timestamp decreases by", ErrContradiction, false},
+		})}, "the timestamp decreases by", ErrInconsistentLog, false},
 		{"two histories", []string{whole, rewritten(t, entries, func(e [][]byte) [][]byte {
 			i := first(e, replica.DigestEntry, len(e)/2)
 			e[i] = bytes.Repeat([]byte{byte(replica.DigestEntry)}, 9)
 			return e
-		})}, "the logs are from different runs", ErrContradiction, false},
+		})}, "the logs are from different runs", ErrInconsistentLog, false},
 		{"a gap", []string{rewritten(t, entries, half), rewritten(t, entries, same) + "/none"}, "no such file", nil, false},
 	} {
 		r, err := Run(t.Context(), cfg, c.folders, nil)

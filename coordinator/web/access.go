@@ -34,9 +34,10 @@ func (c *Config) requireAuth(next http.Handler) http.Handler {
 	signer := newCookieSigner()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		users := c.Keys.Users
-		if token := r.URL.Query().Get("token"); users.Operator(token) {
+		if token := r.URL.Query().Get("token"); users.IsOperatorToken(token) {
 			http.SetCookie(w, &http.Cookie{
-				Name: tokenCookie, Value: signer.issue(users.Token(), time.Now()), Path: "/", MaxAge: int(cookieLifetime / time.Second),
+				Name: tokenCookie, Value: signer.issue(users.OperatorTokenHash(), time.Now()), Path: "/",
+				MaxAge:   int(cookieLifetime / time.Second),
 				HttpOnly: true, Secure: true, SameSite: http.SameSiteLaxMode,
 			})
 			http.Redirect(w, r, r.URL.Path, http.StatusSeeOther) // removes the token from the address bar
@@ -44,8 +45,8 @@ func (c *Config) requireAuth(next http.Handler) http.Handler {
 		}
 		bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 		cookie, err := r.Cookie(tokenCookie)
-		if r.TLS != nil && users.Node(*r.TLS) == nil || users.Operator(bearer) ||
-			err == nil && signer.isValid(cookie.Value, users.Token(), time.Now()) {
+		if r.TLS != nil && users.VerifyNode(*r.TLS) == nil || users.IsOperatorToken(bearer) ||
+			err == nil && signer.isValid(cookie.Value, users.OperatorTokenHash(), time.Now()) {
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -127,7 +127,7 @@ func TestHostsAndFrames(t *testing.T) {
 
 // Asking nobody who answers names everybody who was asked.
 func TestAskingNobody(t *testing.T) {
-	asker := NewAsker([]string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, "", nil)
+	asker := NewStatusClient([]string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, "", nil)
 	defer asker.Close()
 	_, err := asker.Status(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "127.0.0.1:1") || !strings.Contains(err.Error(), "127.0.0.1:2") {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Browse selects the clients that a status shows, by filter, sort order and page.
-type Browse struct {
+// ClientQuery selects the clients that a status shows, by filter, sort order and page.
+type ClientQuery struct {
 	Find string // search words; each must match a client's id, a prefix of its state, or part of its worker's name
 	Sort string // a key of sortOrders; a leading - sorts in descending order
 	Page int    // starts at 1
@@ -33,7 +33,7 @@ var sortOrders = map[string]func(a, b *ClientStatus) int{
 }
 
 // Validate returns an error for an unknown column.
-func (b Browse) Validate() error {
+func (b ClientQuery) Validate() error {
 	if b.Sort == "" || sortOrders[strings.TrimPrefix(b.Sort, "-")] != nil {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (b Browse) Validate() error {
 		strings.Join(slices.Sorted(maps.Keys(sortOrders)), ", "))
 }
 
-// Of returns the matching clients, sorted.
-func (b Browse) Of(all []ClientStatus) []ClientStatus {
+// FilterAndSort returns the matching clients, sorted.
+func (b ClientQuery) FilterAndSort(all []ClientStatus) []ClientStatus {
 	var found []ClientStatus
 	words := strings.Fields(strings.ToLower(b.Find))
 	for i := range all {
@@ -72,8 +72,8 @@ func (c *ClientStatus) matches(words []string) bool {
 }
 
 // parseClientQuery parses the client filter from a URL query, ignoring invalid parameters.
-func parseClientQuery(q url.Values) Browse {
-	b := Browse{Find: q.Get("find"), Sort: q.Get("sort")}
+func parseClientQuery(q url.Values) ClientQuery {
+	b := ClientQuery{Find: q.Get("find"), Sort: q.Get("sort")}
 	b.Page, _ = strconv.Atoi(q.Get("page")) //nolint:errcheck // an invalid number selects the first page
 	if b.Validate() != nil {
 		b.Sort = ""
@@ -81,15 +81,15 @@ func parseClientQuery(q url.Values) Browse {
 	return b
 }
 
-// Part returns the index range of the current page, given the number of matching clients.
-func (b Browse) Part(found int) (first, end int) {
+// PageRange returns the index range of the current page, given the number of matching clients.
+func (b ClientQuery) PageRange(found int) (first, end int) {
 	pages := max(1, (found+clientsPerPage-1)/clientsPerPage)
 	first = (min(max(b.Page, 1), pages) - 1) * clientsPerPage
 	return first, min(first+clientsPerPage, found)
 }
 
 // relativeURL returns the relative URL that selects b.
-func (b Browse) relativeURL() string {
+func (b ClientQuery) relativeURL() string {
 	q := url.Values{}
 	for name, value := range map[string]string{"find": b.Find, "sort": b.Sort} {
 		if value != "" {
@@ -104,7 +104,7 @@ func (b Browse) relativeURL() string {
 
 // toggleSort returns the selection after a click on a column header. Numeric columns sort
 // descending first, the others ascending first, and a second click reverses the order.
-func (b Browse) toggleSort(column string) Browse {
+func (b ClientQuery) toggleSort(column string) ClientQuery {
 	b.Page = 0
 	first, second := "-"+column, column
 	if column == "client" || column == "state" || column == "worker" {

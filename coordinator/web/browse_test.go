@@ -33,7 +33,7 @@ func TestBrowse(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := []uint32{}
-		for _, found := range parseClientQuery(q).Of(all) {
+		for _, found := range parseClientQuery(q).FilterAndSort(all) {
 			got = append(got, found.ID)
 		}
 		if fmt.Sprint(got) != c.want {
@@ -41,11 +41,11 @@ func TestBrowse(t *testing.T) {
 		}
 	}
 	for page, want := range map[int]string{-3: "0-25", 0: "0-25", 1: "0-25", 2: "25-50", 3: "50-51", 4: "50-51"} {
-		if first, end := (Browse{Page: page}).Part(51); fmt.Sprintf("%d-%d", first, end) != want {
+		if first, end := (ClientQuery{Page: page}).PageRange(51); fmt.Sprintf("%d-%d", first, end) != want {
 			t.Errorf("page %d: %d-%d, want %s", page, first, end, want)
 		}
 	}
-	if first, end := (Browse{Page: 2}).Part(0); first != 0 || end != 0 {
+	if first, end := (ClientQuery{Page: 2}).PageRange(0); first != 0 || end != 0 {
 		t.Errorf("nobody found: %d-%d", first, end)
 	}
 }
@@ -53,7 +53,7 @@ func TestBrowse(t *testing.T) {
 // Clients of a game have no loss: the table has no column for it, nor a link that sorts by it.
 func TestTableOfAGamesClients(t *testing.T) {
 	s := &Status{Metrics: map[string]float64{"residual": 0}, Clients: []ClientStatus{{ID: 0, Worker: "worker-1"}}}
-	table := clientTable(s, Browse{})
+	table := clientTable(s, ClientQuery{})
 	if n := len(table.Head); slices.Contains(table.Head, "last loss") || len(table.Rows[0]) != n || len(table.Pager.Sorts) != n ||
 		table.Rows[0][n-1].Text != "worker-1" {
 		t.Errorf("%+v", table)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Asker is an HTTP client that fetches a cluster's status from any node that responds.
-type Asker struct {
+// StatusClient is an HTTP client that fetches a cluster's status from any node that responds.
+type StatusClient struct {
 	urls          []string
 	token         string
 	client        *http.Client
@@ -25,23 +25,23 @@ const statusRequestTimeout = 2 * time.Second
 // ErrToken is wrapped by the error that Status returns if the token is missing or wrong.
 var ErrToken = errors.New("the node requires the run's token")
 
-// NewAsker returns a client for the nodes at urls. The token may be empty. A nil TLS configuration
+// NewStatusClient returns a client for the nodes at urls. The token may be empty. A nil TLS configuration
 // trusts the system's certificate authorities.
-func NewAsker(urls []string, token string, t *tls.Config) *Asker {
-	return NewAskerOver(urls, token, &http.Transport{TLSClientConfig: t})
+func NewStatusClient(urls []string, token string, t *tls.Config) *StatusClient {
+	return NewStatusClientWithTransport(urls, token, &http.Transport{TLSClientConfig: t})
 }
 
-// NewAskerOver returns a client that uses a custom transport, such as a tunnel through a service.
-func NewAskerOver(urls []string, token string, t http.RoundTripper) *Asker {
-	return &Asker{urls: urls, token: token, client: &http.Client{Timeout: statusRequestTimeout, Transport: t}}
+// NewStatusClientWithTransport returns a client that uses a custom transport, such as a tunnel through a service.
+func NewStatusClientWithTransport(urls []string, token string, t http.RoundTripper) *StatusClient {
+	return &StatusClient{urls: urls, token: token, client: &http.Client{Timeout: statusRequestTimeout, Transport: t}}
 }
 
 // Close closes idle connections.
-func (a *Asker) Close() { a.client.CloseIdleConnections() }
+func (a *StatusClient) Close() { a.client.CloseIdleConnections() }
 
 // Status returns the status from the first node that responds. If none does, the error includes
 // each node's error.
-func (a *Asker) Status(ctx context.Context) (Status, error) {
+func (a *StatusClient) Status(ctx context.Context) (Status, error) {
 	var errs []error
 	for i := range a.urls {
 		at := (a.lastResponder + i) % len(a.urls)
@@ -63,7 +63,7 @@ func noResponseError(errs []error) error {
 }
 
 // fetchStatus fetches the status from one node.
-func (a *Asker) fetchStatus(ctx context.Context, url string) (s Status, err error) {
+func (a *StatusClient) fetchStatus(ctx context.Context, url string) (s Status, err error) {
 	err = getJSON(ctx, a.client, url+statusPath, a.token, &s)
 	if answer := (*httpError)(nil); errors.As(err, &answer) && answer.status == http.StatusUnauthorized {
 		err = errors.Join(ErrToken, err)
@@ -71,10 +71,10 @@ func (a *Asker) fetchStatus(ctx context.Context, url string) (s Status, err erro
 	return s, err
 }
 
-// Newest queries all nodes and returns the most up-to-date status, because a node that is
+// NewestStatus queries all nodes and returns the most up-to-date status, because a node that is
 // partitioned or has just started may lag. Such nodes are marked as cut off or starting in the
 // result.
-func (a *Asker) Newest(ctx context.Context) (Status, error) {
+func (a *StatusClient) NewestStatus(ctx context.Context) (Status, error) {
 	answers, errs := make([]Status, len(a.urls)), make([]error, len(a.urls))
 	var wg sync.WaitGroup
 	for i, url := range a.urls {

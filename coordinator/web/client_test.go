@@ -40,9 +40,9 @@ func TestNewestStatus(t *testing.T) {
 		{ID: "node-4", Role: RoleGone},
 	}}
 	starting := says(t, nil, "node-3 is starting: it is reading its log")
-	a := NewAsker([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, "")}, "", nil)
+	a := NewStatusClient([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, "")}, "", nil)
 	defer a.Close()
-	s, err := a.Newest(t.Context())
+	s, err := a.NewestStatus(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestNewestStatus(t *testing.T) {
 // A node that has just started knows less than the leader's report, and shows that.
 func TestLearnWhatTheLeaderKnows(t *testing.T) {
 	s := Status{Version: 0, Time: 0}
-	s.Learn(&Report{Node: NodeStatus{Version: 1021}, Time: 60, Done: .5})
+	s.MergeLeaderReport(&Report{Node: NodeStatus{Version: 1021}, Time: 60, Done: .5})
 	if s.Version != 1021 || s.Time != 60 || s.Done != .5 {
 		t.Errorf("%+v", s)
 	}

@@ -21,18 +21,18 @@ type Node interface {
 	// Started returns a channel that is closed once the node has started. Until then, only the
 	// startup step is requested.
 	Started() <-chan struct{}
-	// Starting describes the current startup step, such as "is reading its log".
-	Starting() string
+	// StartupStep describes the current startup step, such as "is reading its log".
+	StartupStep() string
 	// Ready returns why the node is not ready, or nil.
 	Ready(ctx context.Context) error
 	// Status returns the status of the cluster and the run.
 	Status(ctx context.Context) Status
 	// Report returns the status that this node shares with the other nodes.
 	Report() Report
-	// SoFar returns the history and summary for the live page's charts.
-	SoFar() (*record.History, record.Summary)
-	// Measures returns the current values of the Prometheus metrics.
-	Measures() Measures
+	// ChartData returns the history and summary for the live page's charts.
+	ChartData() (*record.History, record.Summary)
+	// MetricValues returns the current values of the Prometheus metrics.
+	MetricValues() MetricValues
 }
 
 // Member is a node of the cluster.

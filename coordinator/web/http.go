@@ -85,7 +85,7 @@ func (c *Config) handler(n Node) http.Handler {
 			select {
 			case <-n.Started():
 			case <-time.After(startupWaitTimeout):
-				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.Starting())
+				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.StartupStep())
 				return
 			}
 		}

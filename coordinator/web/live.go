@@ -14,10 +14,10 @@ import (
 )
 
 // buildLivePage builds the live dashboard page for the run's current state.
-func buildLivePage(n Node, r *http.Request) report.Live {
+func buildLivePage(n Node, r *http.Request) report.LivePage {
 	s := n.Status(r.Context())
-	history, summary := n.SoFar()
-	page := report.Live{
+	history, summary := n.ChartData()
+	page := report.LivePage{
 		Kicker: s.pageCaption(), Title: s.Run, Lede: s.summaryLines(), Figures: s.headlineMetrics(&summary),
 		History: history, Summary: summary,
 		Tables: []report.Table{nodeTable(&s), workerTable(&s), clientTable(&s, parseClientQuery(r.URL.Query()))},
@@ -99,12 +99,12 @@ func (s *Status) explainNoLeader() string {
 // the list appear only in runs with few evaluation metrics.
 const headlineMetricCount = 8
 
-func (s *Status) headlineMetrics(summary *record.Summary) []report.Fact {
+func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic {
 	leader := s.Leader
 	if leader == "" {
 		leader = "none"
 	}
-	facts := []report.Fact{
+	facts := []report.KeyStatistic{
 		{Name: "Version", Value: chart.Count(s.Version), Note: fmt.Sprintf("%d in the open window", s.Window)},
 		{Name: "Time", Value: chart.Time(s.Time), Note: chart.Percent(s.Done) + " of the run"},
 		{Name: "Leader", Value: leader, Note: fmt.Sprintf("of %d nodes", len(s.Nodes))},
@@ -113,23 +113,23 @@ func (s *Status) headlineMetrics(summary *record.Summary) []report.Fact {
 	for _, metric := range summary.Headlines() {
 		if m := summary.Metrics[metric]; len(facts) < 6 {
 			name := strings.ReplaceAll(metric, "_", " ")
-			facts = append(facts, report.Fact{
+			facts = append(facts, report.KeyStatistic{
 				Name: strings.ToUpper(name[:1]) + name[1:], Value: chart.Number(m.Final),
 				Note: "best " + chart.Number(m.Best) + ", version " + chart.Count(m.AtBestVersion),
 			})
 		}
 	}
 	facts = append(facts,
-		report.Fact{
+		report.KeyStatistic{
 			Name: "Updates committed", Value: chart.Count(s.Updates.Committed),
 			Note: fmt.Sprintf("of %s received, %s refused", chart.Count(s.Updates.Sent), chart.Count(s.Updates.Refused)),
 		},
-		report.Fact{
+		report.KeyStatistic{
 			Name: "Staleness", Value: chart.Number(summary.Staleness.Mean),
 			Note: fmt.Sprintf("versions on average; 95%% within %d", summary.Staleness.P95),
 		},
-		report.Fact{Name: "Bytes up", Value: chart.Size(float64(s.BytesUp)), Note: chart.Size(float64(s.BytesDown)) + " down"},
-		report.Fact{
+		report.KeyStatistic{Name: "Bytes up", Value: chart.Size(float64(s.BytesUp)), Note: chart.Size(float64(s.BytesDown)) + " down"},
+		report.KeyStatistic{
 			Name: "Refused", Value: chart.Count(s.Updates.Refused),
 			Note: fmt.Sprintf("%s late, %s sent twice", chart.Count(s.Updates.Late), chart.Count(s.Updates.Duplicate)),
 		},
@@ -156,7 +156,7 @@ func nodeTable(s *Status) report.Table {
 		if n.Digest != "" {
 			digest = fmt.Sprintf("%.12s of %s", n.Digest, chart.Count(n.DigestAt))
 		}
-		if ago, ok := n.Contact(); ok {
+		if ago, ok := n.SecondsSinceContact(); ok {
 			contact = chart.Time(ago) + " ago"
 		}
 		t.Rows = append(t.Rows, textCells(n.ID, n.Role, version, digest, contact, pid, n.HTTP))
@@ -192,13 +192,13 @@ var clientColumns = []clientColumn{
 	{"worker", "worker"},
 }
 
-func clientTable(s *Status, query Browse) report.Table {
+func clientTable(s *Status, query ClientQuery) report.Table {
 	t := report.Table{
 		ID: "clients", Title: "Clients",
 		Note: "Staleness is the number of versions committed since a client's latest round was assigned. Blocked is the share of its time spent waiting for the network.",
 	}
-	found := query.Of(s.Clients)
-	first, end := query.Part(len(found))
+	found := query.FilterAndSort(s.Clients)
+	first, end := query.PageRange(len(found))
 	t.Pager = query.pager(first, end, len(found), len(s.Clients))
 	for _, c := range clientColumns {
 		switch query.Sort {
@@ -230,7 +230,7 @@ func clientTable(s *Status, query Browse) report.Table {
 }
 
 // pager builds the pagination and sorting links of the client table.
-func (b Browse) pager(first, end, found, all int) *report.Pager {
+func (b ClientQuery) pager(first, end, found, all int) *report.Pager {
 	p := &report.Pager{Find: b.Find, Hint: "number, state or worker", Sort: b.Sort}
 	for _, c := range clientColumns {
 		p.Sorts = append(p.Sorts, b.toggleSort(c.sortKey).relativeURL())

@@ -12,9 +12,9 @@ import (
 	"weir/staleness"
 )
 
-// Measures holds the current values of a node's Prometheus metrics. To add a metric, add a field
+// MetricValues holds the current values of a node's Prometheus metrics. To add a metric, add a field
 // here, set it in the node, and add a line to metrics and to docs/metrics.md.
-type Measures struct {
+type MetricValues struct {
 	Syncs     int                 // number of raft's disk syncs
 	SyncTime  time.Duration       // total duration of all syncs
 	SyncTimes map[float64]float64 // sync latency in seconds by quantile, over the last thousand syncs
@@ -41,91 +41,94 @@ type Verdict struct{ Verdict, Reason string }
 // metric pairs a Prometheus descriptor with the function that reads the metric's values.
 type metric struct {
 	desc    *prometheus.Desc
-	collect func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric)
+	collect func(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric)
 }
 
 // metrics lists the metrics in the order of docs/metrics.md, which documents them.
 var metrics = []metric{
-	labelledGauge("run_info", "Names of the run and of this node.", func(m *Measures, set emitFunc) { set(1, m.Run.Run, m.Run.Node) }, "run", "node"),
-	gauge("run_time_seconds", "Time elapsed since the run started.", func(m *Measures) float64 { return m.Run.Time }),
-	gauge("run_done_ratio", "Progress towards the nearest stop condition.", func(m *Measures) float64 { return m.Run.Done }),
-	gauge("run_over", "Whether the run has stopped.", func(m *Measures) float64 { return boolToFloat(m.Run.Stopped != "") }),
-	counter("versions_total", "Committed model versions.", func(m *Measures) uint64 { return m.Run.Version }),
-	labelledCounter("updates_total", "Updates applied by this process, by the ledger's verdict and reason.", func(m *Measures, set emitFunc) {
+	labelledGauge("run_info", "Names of the run and of this node.", func(m *MetricValues, set emitFunc) { set(1, m.Run.Run, m.Run.Node) }, "run", "node"),
+	gauge("run_time_seconds", "Time elapsed since the run started.", func(m *MetricValues) float64 { return m.Run.Time }),
+	gauge("run_done_ratio", "Progress towards the nearest stop condition.", func(m *MetricValues) float64 { return m.Run.Done }),
+	gauge("run_over", "Whether the run has stopped.", func(m *MetricValues) float64 { return boolToFloat(m.Run.Stopped != "") }),
+	counter("versions_total", "Committed model versions.", func(m *MetricValues) uint64 { return m.Run.Version }),
+	labelledCounter("updates_total", "Updates applied by this process, by the ledger's verdict and reason.", func(m *MetricValues, set emitFunc) {
 		for by, n := range m.Verdicts {
 			set(float64(n), by.Verdict, by.Reason)
 		}
 	}, "verdict", "reason"),
-	counter("updates_committed_total", "Updates aggregated into the model.", func(m *Measures) uint64 { return m.Run.Updates.Committed }),
-	gauge("window_updates", "Updates in the open aggregation window.", func(m *Measures) float64 { return float64(m.Run.Window) }),
+	counter("updates_committed_total", "Updates aggregated into the model.", func(m *MetricValues) uint64 {
+		return m.Run.Updates.Committed
+	}),
+	gauge("window_updates", "Updates in the open aggregation window.", func(m *MetricValues) float64 { return float64(m.Run.Window) }),
 	{newDescriptor("update_staleness_versions", "Staleness of admitted updates, in versions."), collectStaleness},
-	counter("received_bytes_total", "Bytes of updates received from clients.", func(m *Measures) uint64 { return m.Run.BytesUp }),
-	counter("sent_bytes_total", "Bytes of model versions sent to clients.", func(m *Measures) uint64 { return m.Run.BytesDown }),
+	counter("received_bytes_total", "Bytes of updates received from clients.", func(m *MetricValues) uint64 { return m.Run.BytesUp }),
+	counter("sent_bytes_total", "Bytes of model versions sent to clients.", func(m *MetricValues) uint64 { return m.Run.BytesDown }),
 	gauge("train_loss", "Mean training loss of the newest version's updates.",
-		func(m *Measures) float64 { return m.Run.TrainLoss }),
-	labelledGauge("evaluation", "Metrics of the newest evaluation.", func(m *Measures, set emitFunc) {
+		func(m *MetricValues) float64 { return m.Run.TrainLoss }),
+	labelledGauge("evaluation", "Metrics of the newest evaluation.", func(m *MetricValues, set emitFunc) {
 		for name, value := range m.Run.Metrics {
 			set(value, name)
 		}
 	}, "metric"),
-	labelledGauge("clients", "Number of clients in each state.", func(m *Measures, set emitFunc) {
+	labelledGauge("clients", "Number of clients in each state.", func(m *MetricValues, set emitFunc) {
 		for _, state := range []string{Absent, Joined, Idle, Working, Waiting} {
 			set(float64(m.Clients[state]), state)
 		}
 	}, "state"),
-	labelledGauge("alarms", "Number of active alarms of each kind.", func(m *Measures, set emitFunc) {
+	labelledGauge("alarms", "Number of active alarms of each kind.", func(m *MetricValues, set emitFunc) {
 		for _, kind := range []string{
-			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, Failing, LargeUpdates, StaleUpdates, WorseFigure, FullDisk,
+			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, FailingClient, LargeUpdates, StaleUpdates, AccuracyDrop,
+			FullDisk,
 			ExpiringKeys,
 		} {
 			set(float64(m.Alarms[kind]), kind)
 		}
 	}, "kind"),
-	labelledCounter("refusals_total", "Messages rejected by this process, by reason.", func(m *Measures, set emitFunc) {
+	labelledCounter("refusals_total", "Messages rejected by this process, by reason.", func(m *MetricValues, set emitFunc) {
 		for reason, n := range m.Refusals {
 			set(float64(n), reason)
 		}
 	}, "reason"),
-	counter("clock_jumps_total", "Jumps of the system clock.", func(m *Measures) uint64 { return m.ClockJumps }),
-	gauge("certificate_expiry_timestamp_seconds", "When the node's certificate expires.", func(m *Measures) float64 {
+	counter("clock_jumps_total", "Jumps of the system clock.", func(m *MetricValues) uint64 { return m.ClockJumps }),
+	gauge("certificate_expiry_timestamp_seconds", "When the node's certificate expires.", func(m *MetricValues) float64 {
 		if m.Expires.IsZero() {
 			return math.NaN()
 		}
 		return float64(m.Expires.Unix())
 	}),
-	gauge("disk_free_bytes", "Free space on the disk that holds the node's folder.", func(m *Measures) float64 {
+	gauge("disk_free_bytes", "Free space on the disk that holds the node's folder.", func(m *MetricValues) float64 {
 		if m.Free == 0 {
 			return math.NaN()
 		}
 		return float64(m.Free)
 	}),
-	labelledGauge("raft_role", "1 for the node's role, 0 for the others.", func(m *Measures, set emitFunc) {
+	labelledGauge("raft_role", "1 for the node's role, 0 for the others.", func(m *MetricValues, set emitFunc) {
 		for _, role := range []string{RoleLeader, RoleFollower, RoleCandidate, RoleLearner} {
 			set(boolToFloat(role == m.Node.Role), role)
 		}
 	}, "role"),
-	gauge("raft_term", "Current raft term.", func(m *Measures) float64 { return float64(m.Node.Term) }),
-	gauge("raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", func(m *Measures) float64 {
+	gauge("raft_term", "Current raft term.", func(m *MetricValues) float64 { return float64(m.Node.Term) }),
+	gauge("raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", func(m *MetricValues) float64 {
 		if m.Node.LastContact < 0 {
 			return math.NaN()
 		}
 		return float64(m.Node.LastContact) / 1e3
 	}),
 	gauge("raft_applied_index", "Index of the last log entry applied on this node.",
-		func(m *Measures) float64 { return float64(m.Node.Applied) }),
+		func(m *MetricValues) float64 { return float64(m.Node.Applied) }),
 	gauge("raft_commit_index", "Index of the last log entry that this node knows to be committed.",
-		func(m *Measures) float64 { return float64(m.Committed) }),
+		func(m *MetricValues) float64 { return float64(m.Committed) }),
 	gauge("log_since_snapshot_bytes", "Bytes appended to the log since the last snapshot.",
-		func(m *Measures) float64 { return float64(m.Node.LogBytes) }),
+		func(m *MetricValues) float64 { return float64(m.Node.LogBytes) }),
 }
 
 // diskMetrics are the metrics that remain available while the disk hangs.
 var diskMetrics = []metric{
 	{newDescriptor("log_sync_seconds", "Latency of raft's disk syncs; quantiles cover the last thousand."), collectSyncLatency},
 	gauge("log_sync_pending_seconds", "How long the node has been waiting for its disk.",
-		func(m *Measures) float64 { return m.Syncing.Seconds() }),
+		func(m *MetricValues) float64 { return m.Syncing.Seconds() }),
 	gauge("raft_election_timeout_seconds", "How long a candidate waits for votes.",
-		func(m *Measures) float64 { return m.Election.Seconds() }),
+		func(m *MetricValues) float64 { return m.Election.Seconds() }),
 }
 
 func newDescriptor(name, help string, labels ...string) *prometheus.Desc {
@@ -133,31 +136,31 @@ func newDescriptor(name, help string, labels ...string) *prometheus.Desc {
 }
 
 // gauge defines a gauge without labels. A NaN value is omitted.
-func gauge(name, help string, value func(*Measures) float64) metric {
-	return labelledGauge(name, help, func(m *Measures, set emitFunc) {
+func gauge(name, help string, value func(*MetricValues) float64) metric {
+	return labelledGauge(name, help, func(m *MetricValues, set emitFunc) {
 		if v := value(m); !math.IsNaN(v) {
 			set(v)
 		}
 	})
 }
 
-func counter(name, help string, value func(*Measures) uint64) metric {
-	return labelledCounter(name, help, func(m *Measures, set emitFunc) { set(float64(value(m))) })
+func counter(name, help string, value func(*MetricValues) uint64) metric {
+	return labelledCounter(name, help, func(m *MetricValues, set emitFunc) { set(float64(value(m))) })
 }
 
 // emitFunc emits one sample with the given label values.
 type emitFunc func(v float64, labels ...string)
 
-func labelledGauge(name, help string, read func(*Measures, emitFunc), labels ...string) metric {
+func labelledGauge(name, help string, read func(*MetricValues, emitFunc), labels ...string) metric {
 	return newMetric(prometheus.GaugeValue, name, help, read, labels)
 }
 
-func labelledCounter(name, help string, read func(*Measures, emitFunc), labels ...string) metric {
+func labelledCounter(name, help string, read func(*MetricValues, emitFunc), labels ...string) metric {
 	return newMetric(prometheus.CounterValue, name, help, read, labels)
 }
 
-func newMetric(kind prometheus.ValueType, name, help string, read func(*Measures, emitFunc), labels []string) metric {
-	return metric{newDescriptor(name, help, labels...), func(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func newMetric(kind prometheus.ValueType, name, help string, read func(*MetricValues, emitFunc), labels []string) metric {
+	return metric{newDescriptor(name, help, labels...), func(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric) {
 		read(m, func(v float64, labels ...string) { to <- prometheus.MustNewConstMetric(d, kind, v, labels...) })
 	}}
 }
@@ -169,7 +172,7 @@ func boolToFloat(b bool) float64 {
 	return 0
 }
 
-func collectSyncLatency(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func collectSyncLatency(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstSummary(d, uint64(m.Syncs), m.SyncTime.Seconds(), m.SyncTimes)
 }
 
@@ -177,7 +180,7 @@ func collectSyncLatency(m *Measures, d *prometheus.Desc, to chan<- prometheus.Me
 // last bin of the ledger's own histogram.
 var stalenessBounds = []int{0, 1, 2, 3, 5, 8, 13, 21, 34, 55, 89, 144, 233}
 
-func collectStaleness(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metric) {
+func collectStaleness(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric) {
 	buckets := map[float64]uint64{}
 	var below uint64
 	next := 0
@@ -194,7 +197,7 @@ func collectStaleness(m *Measures, d *prometheus.Desc, to chan<- prometheus.Metr
 func metricsHandler(n Node) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
-		exporter{n.Measures},
+		exporter{n.MetricValues},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
@@ -203,7 +206,7 @@ func metricsHandler(n Node) http.Handler {
 
 // exporter is a prometheus.Collector that reads the node's own counters at every scrape, so that no
 // second set of counters is needed.
-type exporter struct{ readValues func() Measures }
+type exporter struct{ readValues func() MetricValues }
 
 // Describe sends the descriptor of every metric.
 func (exporter) Describe(to chan<- *prometheus.Desc) {

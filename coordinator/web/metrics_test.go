@@ -15,7 +15,7 @@ func TestStalenessBuckets(t *testing.T) {
 	for _, s := range []uint64{0, 0, 1, 4, 5, 6, 233, 234, 1000} {
 		age.Add(s)
 	}
-	x := exporter{func() Measures { return Measures{Staleness: age} }}
+	x := exporter{func() MetricValues { return MetricValues{Staleness: age} }}
 	err := testutil.CollectAndCompare(x, strings.NewReader(`
 # HELP weir_update_staleness_versions Staleness of admitted updates, in versions.
 # TYPE weir_update_staleness_versions histogram

@@ -16,12 +16,12 @@ import (
 // for an unresponsive node.
 const (
 	peerRequestTimeout = 400 * time.Millisecond
-	AskEvery           = 400 * time.Millisecond // minimum time between polls, however many visitors there are
+	PeerPollInterval   = 400 * time.Millisecond // minimum time between polls, however many visitors there are
 	maxReportBytes     = 64 << 20               // enough for a leader's report with a million clients
 )
 
-// Neighbours polls the other nodes' reports over HTTP, and caches them briefly.
-type Neighbours struct {
+// PeerPoller polls the other nodes' reports over HTTP, and caches them briefly.
+type PeerPoller struct {
 	localNode string
 	client    *http.Client
 
@@ -34,22 +34,22 @@ type Neighbours struct {
 // with the role RoleGone.
 type Reports map[string]Report
 
-// NewNeighbours returns a poller for the peers of the named node.
-func NewNeighbours(node string, t *tls.Config) *Neighbours {
-	return &Neighbours{localNode: node, cachedReports: Reports{}, client: &http.Client{
+// NewPeerPoller returns a poller for the peers of the named node.
+func NewPeerPoller(node string, t *tls.Config) *PeerPoller {
+	return &PeerPoller{localNode: node, cachedReports: Reports{}, client: &http.Client{
 		Timeout:   peerRequestTimeout,
 		Transport: &http.Transport{TLSClientConfig: t, MaxIdleConnsPerHost: 1, IdleConnTimeout: 10 * time.Second},
 	}}
 }
 
 // Close closes idle connections.
-func (b *Neighbours) Close() { b.client.CloseIdleConnections() }
+func (b *PeerPoller) Close() { b.client.CloseIdleConnections() }
 
-// Ask polls the other members concurrently, or returns the cached reports if they are recent.
-func (b *Neighbours) Ask(ctx context.Context, members []Member) Reports {
+// Poll polls the other members concurrently, or returns the cached reports if they are recent.
+func (b *PeerPoller) Poll(ctx context.Context, members []Member) Reports {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if time.Since(b.lastPoll) < AskEvery {
+	if time.Since(b.lastPoll) < PeerPollInterval {
 		return b.cachedReports
 	}
 	var wg sync.WaitGroup
@@ -77,7 +77,7 @@ func (b *Neighbours) Ask(ctx context.Context, members []Member) Reports {
 }
 
 // fetchReport requests one node's report, and returns nil if the node does not respond.
-func (b *Neighbours) fetchReport(ctx context.Context, m Member) *Report {
+func (b *PeerPoller) fetchReport(ctx context.Context, m Member) *Report {
 	var r Report
 	if err := getJSON(ctx, b.client, m.URL+nodePath, "", &r); err != nil || r.Node.ID != m.ID {
 		return nil
@@ -85,9 +85,9 @@ func (b *Neighbours) fetchReport(ctx context.Context, m Member) *Report {
 	return &r
 }
 
-// Of returns a member's newest report. If there is none, the role is RoleGone, or RoleUnknown for a
+// ForMember returns a member's newest report. If there is none, the role is RoleGone, or RoleUnknown for a
 // member without an HTTP address.
-func (r Reports) Of(m Member) Report {
+func (r Reports) ForMember(m Member) Report {
 	if known, ok := r[m.ID]; ok {
 		return known
 	}

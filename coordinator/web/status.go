@@ -52,23 +52,23 @@ type Alarm struct {
 
 // The kinds of alarms, documented in docs/cluster.md#alarms.
 const (
-	HungClient   = "hung client"
-	SlowClient   = "slow client"
-	SlowLink     = "slow link"
-	SlowDisk     = "slow disk"
-	LateClient   = "late client"
-	IdleClient   = "idle client"
-	Failing      = "failing client"
-	LargeUpdates = "large updates"
-	StaleUpdates = "stale updates"
-	WorseFigure  = "worse figure"
-	FullDisk     = "full disk"
-	ExpiringKeys = "expiring keys"
-	MoreAlarms   = "more"
+	HungClient    = "hung client"
+	SlowClient    = "slow client"
+	SlowLink      = "slow link"
+	SlowDisk      = "slow disk"
+	LateClient    = "late client"
+	IdleClient    = "idle client"
+	FailingClient = "failing client"
+	LargeUpdates  = "large updates"
+	StaleUpdates  = "stale updates"
+	AccuracyDrop  = "worse figure"
+	FullDisk      = "full disk"
+	ExpiringKeys  = "expiring keys"
+	MoreAlarms    = "more"
 )
 
-// OfNodes lists the kinds of alarms that every node raises, not only the leader.
-var OfNodes = []string{SlowDisk, FullDisk, ExpiringKeys}
+// NodeAlarmKinds lists the kinds of alarms that every node raises, not only the leader.
+var NodeAlarmKinds = []string{SlowDisk, FullDisk, ExpiringKeys}
 
 // NodeStatus is the state of one node.
 type NodeStatus struct {
@@ -91,9 +91,9 @@ type NodeStatus struct {
 	Election float64 `json:"election_timeout_ms"` // how long a candidate waits for votes
 }
 
-// Contact returns the seconds since a follower last heard from the leader, or since an unreachable
+// SecondsSinceContact returns the seconds since a follower last heard from the leader, or since an unreachable
 // node last responded. It returns false if that is unknown, and for a leader.
-func (n *NodeStatus) Contact() (ago float64, known bool) {
+func (n *NodeStatus) SecondsSinceContact() (ago float64, known bool) {
 	return float64(n.LastContact) / 1e3, n.LastContact >= 0 && (n.Role == RoleFollower || n.Role == RoleGone)
 }
 
@@ -129,8 +129,8 @@ type Report struct {
 	Alarms  []Alarm        `json:"alarms,omitempty"`
 }
 
-// Learn merges the leader's report into s, including the run's progress if this node lags behind.
-func (s *Status) Learn(r *Report) {
+// MergeLeaderReport merges the leader's report into s, including the run's progress if this node lags behind.
+func (s *Status) MergeLeaderReport(r *Report) {
 	if r.Node.Version > s.Version {
 		s.Version, s.Time, s.Done = r.Node.Version, max(s.Time, r.Time), max(s.Done, r.Done)
 	}
@@ -138,15 +138,15 @@ func (s *Status) Learn(r *Report) {
 	for _, w := range r.Workers {
 		for _, client := range w.Clients {
 			if int(client) < len(s.Clients) {
-				s.Clients[client].On(w.ID, r.Waiting == 0)
+				s.Clients[client].SetWorker(w.ID, r.Waiting == 0)
 			}
 		}
 	}
 }
 
-// On records the worker that hosts a client, and marks the client as joined if the run has not
+// SetWorker records the worker that hosts a client, and marks the client as joined if the run has not
 // started.
-func (c *ClientStatus) On(worker string, started bool) {
+func (c *ClientStatus) SetWorker(worker string, started bool) {
 	c.Worker = worker
 	if c.State == Absent && !started {
 		c.State = Joined

@@ -36,10 +36,10 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Swap is like Write without the syncs, for files that are written often. The file survives
+// WriteNoSync is like Write without the syncs, for files that are written often. The file survives
 // a crash of the process, but a power failure may corrupt it. Overwriting in place would be faster,
 // but ext4 soon flushes a file that is renamed over another, and not a file that is overwritten.
-func Swap(path string, write func(io.Writer) error) error {
+func WriteNoSync(path string, write func(io.Writer) error) error {
 	return replaceFile(path, write, func(*os.File) error { return nil })
 }
 
@@ -54,9 +54,9 @@ func bytesWriter(b []byte) func(io.Writer) error {
 // tempSuffix is the suffix of temporary files. No other file has it.
 const tempSuffix = ".weir-new"
 
-// Clean removes the temporary files that a killed process has left in dir. No process may
+// RemoveTempFiles removes the temporary files that a killed process has left in dir. No process may
 // be writing there.
-func Clean(dir string) error {
+func RemoveTempFiles(dir string) error {
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
 		if strings.HasPrefix(f.Name(), ".") && strings.HasSuffix(f.Name(), tempSuffix) {
@@ -94,5 +94,5 @@ func replaceFile(path string, write func(io.Writer) error, sync func(*os.File) e
 // WriteBytes is like Write, with the content given as bytes.
 func WriteBytes(path string, b []byte) error { return Write(path, bytesWriter(b)) }
 
-// SwapBytes is like WriteNoSync, with the content given as bytes.
-func SwapBytes(path string, b []byte) error { return Swap(path, bytesWriter(b)) }
+// WriteBytesNoSync is like WriteNoSync, with the content given as bytes.
+func WriteBytesNoSync(path string, b []byte) error { return WriteNoSync(path, bytesWriter(b)) }

@@ -46,7 +46,7 @@ func TestCleanRemovesUnfinishedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := Clean(dir); err != nil || len(names(t, dir)) != 3 {
+	if err := RemoveTempFiles(dir); err != nil || len(names(t, dir)) != 3 {
 		t.Errorf("%v: left are %v", err, names(t, dir))
 	}
 }

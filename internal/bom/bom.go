@@ -31,8 +31,8 @@ func NewText(r io.Reader) *Text {
 	return t
 }
 
-// Foreign reports whether any of the text read so far was Windows-1252.
-func (t *Text) Foreign() bool { return t.fallback.used }
+// UsedWindows1252 reports whether any of the text read so far was Windows-1252.
+func (t *Text) UsedWindows1252() bool { return t.fallback.used }
 
 // windows1252Fallback passes valid UTF-8 through, and decodes all other bytes as Windows-1252.
 type windows1252Fallback struct {

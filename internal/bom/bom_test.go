@@ -39,8 +39,8 @@ func TestText(t *testing.T) {
 		r := NewText(strings.NewReader(text))
 		got, err := io.ReadAll(r)
 		foreign := text[0] != 0xff && !utf8.ValidString(text)
-		if err != nil || string(got) != want || r.Foreign() != foreign {
-			t.Errorf("%.20q: %.20q %v, foreign %v; want %.20q", text, got, err, r.Foreign(), want)
+		if err != nil || string(got) != want || r.UsedWindows1252() != foreign {
+			t.Errorf("%.20q: %.20q %v, foreign %v; want %.20q", text, got, err, r.UsedWindows1252(), want)
 		}
 	}
 }

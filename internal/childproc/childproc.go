@@ -10,5 +10,5 @@ package childproc
 
 import "os"
 
-// Portable reports whether weir must avoid Linux-only features.
-func Portable() bool { return !isLinux || os.Getenv("WEIR_PORTABLE") == "1" }
+// IsPortable reports whether weir must avoid Linux-only features.
+func IsPortable() bool { return !isLinux || os.Getenv("WEIR_PORTABLE") == "1" }

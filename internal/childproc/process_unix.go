@@ -26,7 +26,7 @@ const watchdogScript = `trap '' HUP INT TERM USR1; echo; read -r _; kill -s KILL
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if Portable() {
+	if IsPortable() {
 		if err := p.startWatchdog(); err != nil {
 			return nil, fmt.Errorf("starting the /bin/sh watchdog that stops the process when weir exits: %w", err)
 		}

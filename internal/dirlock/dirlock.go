@@ -15,8 +15,8 @@ import (
 
 const lockFile = ".lock"
 
-// ErrTaken is returned for a folder that another process has locked.
-var ErrTaken = errors.New("another process works in this folder")
+// ErrLocked is returned for a folder that another process has locked.
+var ErrLocked = errors.New("another process works in this folder")
 
 // Folder is a locked folder. The lock ends with Close or with the process. A Folder that is no
 // longer referenced may be unlocked early, so it must be closed.
@@ -25,8 +25,8 @@ type Folder struct {
 	lock *flock.Flock
 }
 
-// Take creates dir if needed and locks it. It removes the previous owner's temporary files.
-func Take(dir string) (*Folder, error) {
+// Lock creates dir if needed and locks it. It removes the previous owner's temporary files.
+func Lock(dir string) (*Folder, error) {
 	for {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func Take(dir string) (*Folder, error) {
 		case err != nil:
 			return nil, fmt.Errorf("locking %s: %w", dir, err)
 		case !ok:
-			return nil, errors.Join(fmt.Errorf("%s: %w", dir, ErrTaken), f.lock.Close())
+			return nil, errors.Join(fmt.Errorf("%s: %w", dir, ErrLocked), f.lock.Close())
 		}
 		if !f.isLockCurrent() {
 			if err := f.Close(); err != nil {
@@ -50,7 +50,7 @@ func Take(dir string) (*Folder, error) {
 		if errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
-		if err = errors.Join(err, atomicfile.Clean(dir)); err != nil {
+		if err = errors.Join(err, atomicfile.RemoveTempFiles(dir)); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
 		return f, nil

@@ -9,17 +9,17 @@ import (
 
 func TestFolderIsTakenOnce(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
-	first, err := Take(dir)
+	first, err := Lock(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Take(dir); !errors.Is(err, ErrTaken) {
+	if _, err := Lock(dir); !errors.Is(err, ErrLocked) {
 		t.Errorf("taken twice: %v", err)
 	}
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Take(dir)
+	again, err := Lock(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,17 +31,17 @@ func TestFolderIsTakenOnce(t *testing.T) {
 // A request reaches only the process that has the folder: not the next one.
 func TestEnd(t *testing.T) {
 	dir := t.TempDir()
-	if err := End(t.Context(), dir); !errors.Is(err, ErrFree) {
+	if err := StopOwner(t.Context(), dir); !errors.Is(err, ErrNotLocked) {
 		t.Errorf("nobody is there: %v", err)
 	}
-	f, err := Take(dir)
+	f, err := Lock(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := f.Until(t.Context())
+	ctx, cancel := f.WithStopRequest(t.Context())
 	defer cancel()
 	ended := make(chan error)
-	go func() { ended <- End(t.Context(), dir) }()
+	go func() { ended <- StopOwner(t.Context(), dir) }()
 	<-ctx.Done()
 	select {
 	case err := <-ended:
@@ -57,7 +57,7 @@ func TestEnd(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
-	next, err := Take(dir)
+	next, err := Lock(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

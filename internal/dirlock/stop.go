@@ -18,9 +18,9 @@ const (
 	stopAckTimeout = 10 * time.Second // an owner that has not taken the request by then hangs, or does not poll
 )
 
-// Until returns a context that is cancelled with ctx, or when another process calls
+// WithStopRequest returns a context that is cancelled with ctx, or when another process calls
 // StopOwner.
-func (f *Folder) Until(ctx context.Context) (context.Context, context.CancelFunc) {
+func (f *Folder) WithStopRequest(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		tick := time.NewTicker(pollInterval)
@@ -39,23 +39,23 @@ func (f *Folder) Until(ctx context.Context) (context.Context, context.CancelFunc
 	return ctx, cancel
 }
 
-// ErrFree is returned for a folder that no process has locked.
-var ErrFree = errors.New("no process is using this folder")
+// ErrNotLocked is returned for a folder that no process has locked.
+var ErrNotLocked = errors.New("no process is using this folder")
 
-// End asks the process that has locked dir to stop, and waits until the lock is released.
-func End(ctx context.Context, dir string) error {
+// StopOwner asks the process that has locked dir to stop, and waits until the lock is released.
+func StopOwner(ctx context.Context, dir string) error {
 	path := filepath.Join(dir, stopRequestFile)
-	if free, err := Free(dir); err != nil {
+	if free, err := IsUnlocked(dir); err != nil {
 		return err
 	} else if free {
-		return fmt.Errorf("%s: %w", dir, ErrFree)
+		return fmt.Errorf("%s: %w", dir, ErrNotLocked)
 	}
 	if err := os.WriteFile(path, nil, 0o666); err != nil {
 		return err
 	}
 	asked := time.Now()
 	for {
-		if free, err := Free(dir); free || err != nil {
+		if free, err := IsUnlocked(dir); free || err != nil {
 			return err
 		}
 		if _, err := os.Stat(path); err == nil && time.Since(asked) > stopAckTimeout {
@@ -69,14 +69,14 @@ func End(ctx context.Context, dir string) error {
 	}
 }
 
-// Free reports whether dir is unlocked. To find out, it briefly takes the lock, which also
+// IsUnlocked reports whether dir is unlocked. To find out, it briefly takes the lock, which also
 // removes the previous owner's temporary files.
-func Free(dir string) (bool, error) {
+func IsUnlocked(dir string) (bool, error) {
 	if _, err := os.Stat(filepath.Join(dir, lockFile)); errors.Is(err, os.ErrNotExist) {
 		return true, nil
 	}
-	f, err := Take(dir)
-	if errors.Is(err, ErrTaken) {
+	f, err := Lock(dir)
+	if errors.Is(err, ErrLocked) {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -21,8 +21,8 @@ import (
 // Message is one message of the protocol, in either direction.
 type Message = map[string]any
 
-// Player is a fake trainer with one float32 tensor, w. Its callbacks may be nil.
-type Player struct {
+// Trainer is a fake trainer with one float32 tensor, w. Its callbacks may be nil.
+type Trainer struct {
 	Hello    Message // fields that override the defaults of the hello message
 	Describe Message // fields that override the defaults of the describe message
 	Dim      int
@@ -43,20 +43,20 @@ type Player struct {
 	cancelFlagOffsets []int
 }
 
-// Started reports whether weir has started this process as a trainer.
-func Started() bool { return os.Getenv("WEIR_TRAINER") != "" }
+// IsTrainerProcess reports whether weir has started this process as a trainer.
+func IsTrainerProcess() bool { return os.Getenv("WEIR_TRAINER") != "" }
 
-// Play answers weir's messages until the process exits.
-func (p *Player) Play() {
+// Serve answers weir's messages until the process exits.
+func (p *Trainer) Serve() {
 	p.out = os.NewFile(3, "socket")
 	p.in = bufio.NewReader(p.out)
 	hello := Message{"op": "hello", "protocol": 1, "vectors": "shared", "language": "Go"}
-	p.Say(withOverrides(hello, p.Hello))
+	p.Send(withOverrides(hello, p.Hello))
 	p.Welcome = p.readMessage()
 	if model, combines := p.Welcome["model"].(Message); combines {
 		p.Describe, p.Dim = model, int(model["dim"].(float64))
 	}
-	p.Say(withOverrides(Message{
+	p.Send(withOverrides(Message{
 		"op": "describe", "float": 32, "dim": p.Dim, "samples": 10, "metrics": []any{Message{"name": "loss", "larger": false}},
 		"tensors": []any{Message{"name": "w", "shape": []int{p.Dim}, "role": "param", "at": 0}},
 	}, p.Describe))
@@ -87,7 +87,7 @@ func withOverrides(defaults, overrides Message) Message {
 	return defaults
 }
 
-func (p *Player) handleRequest(m Message) {
+func (p *Trainer) handleRequest(m Message) {
 	if m["op"] == "stop" {
 		os.Exit(0)
 	}
@@ -108,33 +108,33 @@ func (p *Player) handleRequest(m Message) {
 		if p.Start != nil {
 			p.Start(x)
 		}
-		p.Say(Message{"op": "started", "slot": slot}, payload)
+		p.Send(Message{"op": "started", "slot": slot}, payload)
 	case "work":
 		done, next := Message{}, []byte(nil)
 		state := p.readFull(make([]byte, int(m["state"].(float64))))
 		if p.Work != nil {
 			done, next = p.Work(m, state, x)
 		}
-		p.Say(withOverrides(Message{"op": "done", "slot": slot, "loss": 1, "samples": 10, "steps": 1, "state": len(next)}, done),
+		p.Send(withOverrides(Message{"op": "done", "slot": slot, "loss": 1, "samples": 10, "steps": 1, "state": len(next)}, done),
 			payload, next)
 	case "evaluate":
 		metrics := Message{"loss": 1}
 		if p.Evaluate != nil {
 			metrics = p.Evaluate(x)
 		}
-		p.Say(Message{"op": "measured", "slot": slot, "metrics": metrics})
+		p.Send(Message{"op": "measured", "slot": slot, "metrics": metrics})
 	case "combine":
 		state := p.readFull(make([]byte, int(m["state"].(float64))))
 		next := p.Combine(m, state, x, p.mapUpdates(m["updates"].(Message)))
-		p.Say(Message{"op": "combined", "slot": slot, "state": len(next)}, next)
+		p.Send(Message{"op": "combined", "slot": slot, "state": len(next)}, next)
 	case "validate":
 		metrics, samples := p.Validate(int(m["client"].(float64)), x)
-		p.Say(Message{"op": "validated", "slot": slot, "metrics": metrics, "samples": samples})
+		p.Send(Message{"op": "validated", "slot": slot, "metrics": metrics, "samples": samples})
 	}
 }
 
 // mapUpdates maps the updates of a window from shared memory.
-func (p *Player) mapUpdates(m Message) (all [][]float32) {
+func (p *Trainer) mapUpdates(m Message) (all [][]float32) {
 	count := len(m["client"].([]any))
 	b, err := syscall.Mmap(4, int64(m["at"].(float64)), 4*p.Dim*count, syscall.PROT_READ, syscall.MAP_SHARED)
 	if err != nil {
@@ -147,12 +147,12 @@ func (p *Player) mapUpdates(m Message) (all [][]float32) {
 }
 
 // Cancelled reports whether weir has cancelled the request m.
-func (p *Player) Cancelled(m Message) bool {
+func (p *Trainer) Cancelled(m Message) bool {
 	return p.sharedMemory[p.cancelFlagOffsets[int(m["slot"].(float64))]] != 0
 }
 
-// Say sends a message, followed by the given binary payloads.
-func (p *Player) Say(m Message, payloads ...[]byte) {
+// Send sends a message, followed by the given binary payloads.
+func (p *Trainer) Send(m Message, payloads ...[]byte) {
 	b, err := json.Marshal(m)
 	if err != nil {
 		panic(err)
@@ -165,13 +165,13 @@ func (p *Player) Say(m Message, payloads ...[]byte) {
 }
 
 // Write sends raw bytes, which need not be a valid message.
-func (p *Player) Write(b []byte) {
+func (p *Trainer) Write(b []byte) {
 	if _, err := p.out.Write(b); err != nil {
 		os.Exit(0)
 	}
 }
 
-func (p *Player) readMessage() (m Message) {
+func (p *Trainer) readMessage() (m Message) {
 	b := p.readFull(make([]byte, binary.LittleEndian.Uint32(p.readFull(make([]byte, 4)))))
 	if err := json.Unmarshal(b, &m); err != nil {
 		panic(err)
@@ -179,7 +179,7 @@ func (p *Player) readMessage() (m Message) {
 	return m
 }
 
-func (p *Player) readFull(b []byte) []byte {
+func (p *Trainer) readFull(b []byte) []byte {
 	if _, err := io.ReadFull(p.in, b); err != nil {
 		os.Exit(0)
 	}
@@ -187,4 +187,4 @@ func (p *Player) readFull(b []byte) []byte {
 }
 
 // Socket returns the connection to weir.
-func (p *Player) Socket() *os.File { return p.out }
+func (p *Trainer) Socket() *os.File { return p.out }

@@ -81,23 +81,23 @@ func (b *Browser) handleEvent(event any) {
 	}
 }
 
-// Complaints returns everything that the page has logged, thrown or printed so far.
-func (b *Browser) Complaints() []string {
+// ConsoleErrors returns everything that the page has logged, thrown or printed so far.
+func (b *Browser) ConsoleErrors() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.errors)
 }
 
-// Asked returns the addresses that the page has requested so far, except file: and data:
+// RequestedURLs returns the addresses that the page has requested so far, except file: and data:
 // addresses.
-func (b *Browser) Asked() []string {
+func (b *Browser) RequestedURLs() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.requestedURLs)
 }
 
-// Screen sets the viewport's width and the preferred colour scheme, "light" or "dark".
-func (b *Browser) Screen(t *testing.T, width int64, scheme string) {
+// SetViewport sets the viewport's width and the preferred colour scheme, "light" or "dark".
+func (b *Browser) SetViewport(t *testing.T, width int64, scheme string) {
 	t.Helper()
 	_, sizeErr := chromedp.Call(b.Ctx, emulation.SetDeviceMetricsOverride,
 		emulation.SetDeviceMetricsOverrideParams{Width: width, Height: 900, DeviceScaleFactor: 1, Mobile: width < 500})
@@ -109,11 +109,11 @@ func (b *Browser) Screen(t *testing.T, width int64, scheme string) {
 	}
 }
 
-// Look measures the page in its current state. If WEIR_AXE names the script of axe-core, it
+// MeasurePage measures the page in its current state. If WEIR_AXE names the script of axe-core, it
 // also runs the accessibility checks. If WEIR_SHOTS names a folder, it saves a screenshot there.
-func (b *Browser) Look(t *testing.T, screenshotName string) Look {
+func (b *Browser) MeasurePage(t *testing.T, screenshotName string) PageReport {
 	t.Helper()
-	l, err := chromedp.Run(b.Ctx, chromedp.Evaluate[Look](measureScript))
+	l, err := chromedp.Run(b.Ctx, chromedp.Evaluate[PageReport](measureScript))
 	if err == nil {
 		l.Barriers, err = b.findAccessibilityViolations()
 	}
@@ -149,8 +149,8 @@ func (b *Browser) findAccessibilityViolations() ([]string, error) {
 			.map(v => v.help + ": " + v.nodes[0].html.slice(0, 200)))`, chromedp.EvalAwaitPromise))
 }
 
-// Look holds the layout measurements of a page.
-type Look struct {
+// PageReport holds the layout measurements of a page.
+type PageReport struct {
 	Overflow int      // pixels by which the page is wider than the window
 	Paper    string   // background colour
 	Ink      string   // text colour
@@ -186,7 +186,7 @@ const measureScript = `(() => {
 
 // Check fails the test unless the page fits its window, with legible charts, in the colours of its
 // scheme, and without formatting errors such as NaN in its text.
-func (l Look) Check(t *testing.T, width int64, scheme string) {
+func (l PageReport) Check(t *testing.T, width int64, scheme string) {
 	t.Helper()
 	if l.Overflow > 0 {
 		t.Errorf("width %d, %s scheme: the page overflows by %d pixels", width, scheme, l.Overflow)

@@ -42,8 +42,8 @@ var (
 // Marshal encodes v on one line.
 func Marshal(v any) ([]byte, error) { return json.Marshal(v, marshalOptions) }
 
-// Indent encodes v for people to read: indented, with a final newline.
-func Indent(v any) ([]byte, error) {
+// MarshalIndent encodes v for people to read: indented, with a final newline.
+func MarshalIndent(v any) ([]byte, error) {
 	b, err := json.Marshal(v, marshalOptions, jsontext.WithIndent("  "))
 	return append(b, '\n'), err
 }
@@ -97,10 +97,10 @@ var strictOptions = json.JoinOptions(
 	})),
 )
 
-// Strict is like Unmarshal for hand-written files: unknown fields and null numbers are
+// UnmarshalStrict is like Unmarshal for hand-written files: unknown fields and null numbers are
 // errors. It reads the document from the beginning of in, and a second time to find the line of an
 // error.
-func Strict(in io.ReadSeeker, v any) error {
+func UnmarshalStrict(in io.ReadSeeker, v any) error {
 	return annotateError(json.UnmarshalRead(in, v, strictOptions), v, func() io.Reader {
 		if _, err := in.Seek(0, io.SeekStart); err != nil {
 			return strings.NewReader("")
@@ -150,7 +150,7 @@ func unknownFieldMessage(name string, t reflect.Type) string {
 		field, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
 		names = append(names, field)
 	}
-	if nearest, ok := near.Of(name, names); ok {
+	if nearest, ok := near.Closest(name, names); ok {
 		return text + " (did you mean " + nearest + "?)"
 	}
 	return text + "; valid fields are " + strings.Join(names, ", ")

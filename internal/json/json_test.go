@@ -12,7 +12,7 @@ type numbers struct {
 }
 
 func TestNumbersThatAreNotFinite(t *testing.T) {
-	text, err := Indent(numbers{A: []float64{math.NaN(), math.Inf(-1), .25}})
+	text, err := MarshalIndent(numbers{A: []float64{math.NaN(), math.Inf(-1), .25}})
 	if want := "{\n  \"a\": [\n    null,\n    null,\n    0.25\n  ],\n  \"b\": null\n}\n"; err != nil || string(text) != want {
 		t.Errorf("%s, %v", text, err)
 	}
@@ -44,7 +44,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		"{\"a\": [1]}\n{}":     "line 2: ",
 		"{\"a\": [],\"a\":[]}": "line 1: ",
 	} {
-		if err := Strict(strings.NewReader(text), new(numbers)); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if err := UnmarshalStrict(strings.NewReader(text), new(numbers)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s...", text, err, want)
 		}
 	}

@@ -3,8 +3,8 @@ package near
 
 import "strings"
 
-// Of returns the candidate that is closest to word, if word is probably a misspelling of it.
-func Of(word string, candidates []string) (string, bool) {
+// Closest returns the candidate that is closest to word, if word is probably a misspelling of it.
+func Closest(word string, candidates []string) (string, bool) {
 	best, minDistance := "", len(word)/3+2
 	for _, candidate := range candidates {
 		if d := editDistance(strings.ToLower(word), candidate); d < minDistance && d < len(candidate) {

@@ -25,9 +25,9 @@ func Long(t *testing.T) {
 	}
 }
 
-// Runs divides the cases of a matrix between TestX and a TestX_Long that calls it. It reports
+// ShouldRun divides the cases of a matrix between TestX and a TestX_Long that calls it. It reports
 // whether t runs a case: TestX runs the quick ones, and TestX_Long all others.
-func Runs(t *testing.T, quick bool) bool {
+func ShouldRun(t *testing.T, quick bool) bool {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	return quick != strings.HasSuffix(name, "_Long")
 }

@@ -15,8 +15,8 @@ func Count(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// Some lists the first three names, and summarises the rest as "N more".
-func Some(names []string) string {
+// ShortList lists the first three names, and summarises the rest as "N more".
+func ShortList(names []string) string {
 	const shown = 3
 	if more := len(names) - shown; more > 0 {
 		names = append(slices.Clone(names[:shown]), fmt.Sprintf("%d more", more))

@@ -19,9 +19,9 @@ type Certificate struct {
 	Step   float64 // step size bound for gradient play, from the small-gain theorem; 0 when not certified
 }
 
-// Of computes the certificate of the game whose best responses have the Lipschitz matrix l. The
+// Compute computes the certificate of the game whose best responses have the Lipschitz matrix l. The
 // matrix must be square, finite and non-negative, with a zero diagonal.
-func Of(l *mat.Dense) (*Certificate, error) {
+func Compute(l *mat.Dense) (*Certificate, error) {
 	if err := checkLipschitzMatrix(l); err != nil {
 		return nil, err
 	}

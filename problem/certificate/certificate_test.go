@@ -31,7 +31,7 @@ func near(t *testing.T, name string, got, want, within float64) {
 // docs/algorithms.md#convergence-certificate: three players.
 func TestWorkedThreePlayers(t *testing.T) {
 	s := dense([]float64{0, .5, .6}, []float64{.1, 0, .9}, []float64{.2, .3, 0})
-	c, err := Of(s)
+	c, err := Compute(s)
 	if err != nil || !c.Certified {
 		t.Fatalf("%+v, %v", c, err)
 	}
@@ -98,7 +98,7 @@ func TestCertificateAgainstTheDefinitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := draw(t)
 		n, _ := l.Dims()
-		c, err := Of(l)
+		c, err := Compute(l)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func slicesMax(v []float64) float64 {
 }
 
 func TestErrorBoundAndRelaxation(t *testing.T) {
-	c, _ := Of(dense([]float64{0, .5}, []float64{.5, 0}))
+	c, _ := Compute(dense([]float64{0, .5}, []float64{.5, 0}))
 	near(t, "bound", c.ErrorBound([]float64{.1, .3}), .3/2/.5, 1e-14) // x = (2, 2), rate 1/2
 	near(t, "relaxed rate", c.RelaxedRate(.5), .75, 1e-14)
 }
@@ -162,7 +162,7 @@ func TestWrongMatrices(t *testing.T) {
 		"[0][1] is +Inf":    dense([]float64{0, math.Inf(1)}, []float64{1, 0}),
 		"0 on the diagonal": dense([]float64{1}),
 	} {
-		if _, err := Of(l); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Compute(l); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -79,7 +79,7 @@ func Decode(text []byte, v any, example string) error {
 }
 
 func decode(in io.ReadSeeker, v any, example string) error {
-	if err := json.Strict(in, v); err != nil {
+	if err := json.UnmarshalStrict(in, v); err != nil {
 		return fmt.Errorf("%w: must be JSON such as %s", err, example)
 	}
 	return nil

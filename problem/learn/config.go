@@ -79,7 +79,7 @@ const maxParams = 1 << 28
 func (m Model) buildNetwork(set *dataset.Set) (*network.Network, error) {
 	const key = "problem.model.kind"
 	supportsData := func(m network.Model) bool {
-		_, ofText := m.(network.OfText)
+		_, ofText := m.(network.TextModel)
 		return ofText == (set.Symbols > 0)
 	}
 	if !supportsData(m.Model) {

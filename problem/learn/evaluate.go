@@ -26,7 +26,7 @@ func (p *Problem) getEvaluator() *evaluator {
 	if e, ok := p.evaluators.Get().(*evaluator); ok {
 		return e
 	}
-	chunk := p.network.Chunk()
+	chunk := p.network.MaxBatchSize()
 	return &evaluator{pass: p.network.NewPass(chunk), sampleIndices: make([]int32, chunk)}
 }
 
@@ -39,7 +39,7 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 	if test == nil {
 		test = p.set.Train
 	}
-	chunk := p.network.Chunk()
+	chunk := p.network.MaxBatchSize()
 	scores := make([]evalTotals, (test.Len()+chunk-1)/chunk)
 	var gradients [][]float64
 	if p.isConvex {

@@ -89,7 +89,7 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	if p.local.Batch > 0 {
 		largest = min(largest, p.local.Batch)
 	}
-	p.maxBatchSize = min(largest, p.network.Chunk())
+	p.maxBatchSize = min(largest, p.network.MaxBatchSize())
 	return p, nil
 }
 
@@ -108,7 +108,7 @@ func (p *Problem) checkMetric(key, metric string) error {
 // Read reads the data set of a run.
 func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	context := 1
-	if m, ofText := c.Model.Model.(network.OfText); ofText {
+	if m, ofText := c.Model.Model.(network.TextModel); ofText {
 		context = m.ContextLength()
 	}
 	return openCachedSet(string(c.Dataset), dataset.Options{
@@ -120,18 +120,18 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 // partitionData divides the samples among the clients, and holds out a validation split. The split
 // is drawn from all samples, or from each client's samples if the partition is predefined.
 func (p *Problem) partitionData(scheme Partition, r problem.Run) (err error) {
-	_, predefined := scheme.Rule.(partition.Whole)
+	_, predefined := scheme.Rule.(partition.Predefined)
 	if r.Validation && !predefined {
 		p.set = p.set.HoldOut(r.Seed, validationStream)
 	}
 	if p.partition, err = scheme.splitSet(p.set, r.Clients, r.Seed); err != nil || !r.Validation || !predefined {
 		return err
 	}
-	rest, held := p.partition.HoldOut(dataset.HeldOut, rand.New(rand.NewPCG(r.Seed, validationStream)))
+	rest, held := p.partition.HoldOut(dataset.HoldOutDivisor, rand.New(rand.NewPCG(r.Seed, validationStream)))
 	if len(held) == 0 {
 		return problem.Fault("evaluate.split", "must be test: a validation split needs a client with at least 3 samples")
 	}
-	p.set, p.partition = p.set.Without(held), rest
+	p.set, p.partition = p.set.WithTestSamples(held), rest
 	return nil
 }
 
@@ -172,7 +172,7 @@ func openCachedSet(name string, o dataset.Options, shared *sync.Map) (*dataset.S
 // Start writes the network's initial parameters into x: drawn from the seed, or zeros for logistic
 // regression.
 func (p *Problem) Start(x []float32) error {
-	p.network.Start(x, rand.New(rand.NewPCG(p.seed, initStream)))
+	p.network.InitParams(x, rand.New(rand.NewPCG(p.seed, initStream)))
 	return nil
 }
 

@@ -35,7 +35,7 @@ func (p *Problem) Operator() problem.Operator[float32] {
 
 // Work trains the model on the client's data. Until the end, delta holds the local model.
 func (o *sgdOperator) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
-	samples := o.p.partition.Of(r.Client)
+	samples := o.p.partition.SamplesOf(r.Client)
 	todo := planRound(o.p.local, len(samples), r)
 	o.source.Seed(r.Seed, trainingStream)
 	o.lr = o.p.schedule.Of(o.p.local.LR, r.Version)
@@ -151,7 +151,7 @@ func (o *sgdOperator) step(w, x []float32, samples []int32) (loss, squares float
 // singleStep is step for a round with only one step: it writes x - w to delta in the same pass.
 func (o *sgdOperator) singleStep(x, delta []float32, samples []int32) (loss, squares float64) {
 	loss, alpha, beta := o.forward(x, samples)
-	o.pass.Change(x, delta, alpha, beta)
+	o.pass.BackwardDelta(x, delta, alpha, beta)
 	return loss, o.pass.Squares
 }
 

@@ -169,7 +169,7 @@ func plainSteps(p *Problem, client int, x []float32) []float64 {
 			moved[i] = float32(v)
 		}
 		e := p.getEvaluator()
-		g := e.gradientSum(moved, p.set.Train, p.partition.Of(client))
+		g := e.gradientSum(moved, p.set.Train, p.partition.SamplesOf(client))
 		norm := 0.0
 		for i := range g {
 			g[i] = g[i]/float64(p.Samples[client]) + p.l2*w[i] + l.Prox*(w[i]-float64(x[i]))

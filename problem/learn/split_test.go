@@ -22,7 +22,7 @@ func TestSplitIsTheProblemsPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 		for client := range c.Clients {
-			if !slices.Equal(got.Of(client), p.partition.Of(client)) {
+			if !slices.Equal(got.SamplesOf(client), p.partition.SamplesOf(client)) {
 				t.Fatalf("%T: client %d has other samples", rule, client)
 			}
 		}

@@ -33,7 +33,7 @@ func (p *Problem) applyStartPreprocessing(r *problem.Run) error {
 	}
 	if len(unused) > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("problem.start: left out %s of %s, which the model does not take: %s",
-			words.Count(len(unused), "column"), set.Name, words.Some(unused)))
+			words.Count(len(unused), "column"), set.Name, words.ShortList(unused)))
 	}
 	return nil
 }

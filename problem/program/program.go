@@ -68,8 +68,8 @@ func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 }
 
 // trainerRun returns the run description that is sent to a program, without the program's args.
-func trainerRun(r *problem.Run) trainer.Run {
-	run := trainer.Run{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
+func trainerRun(r *problem.Run) trainer.RunInfo {
+	run := trainer.RunInfo{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
 	if lr, schedule := r.Local.LR, r.Schedule; schedule != nil {
 		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
 	}
@@ -121,7 +121,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		if len(r.Attached) != 2 {
 			return nil, fmt.Errorf("attached file descriptors %v: must be two, a socket and shared memory", r.Attached)
 		}
-		trainerConfig.Attached = &trainer.Attached{Socket: uintptr(r.Attached[0]), Memory: uintptr(r.Attached[1])}
+		trainerConfig.Attached = &trainer.AttachedProgram{Socket: uintptr(r.Attached[0]), Memory: uintptr(r.Attached[1])}
 	}
 	pool, err := trainer.Open[T](ctx, trainerConfig, run)
 	if err != nil {

@@ -22,9 +22,9 @@ import (
 func TestMain(m *testing.M) {
 	suite.Isolate()
 	switch {
-	case faketrainer.Started() && len(os.Args) > 1 && os.Args[1] == "blocks":
+	case faketrainer.IsTrainerProcess() && len(os.Args) > 1 && os.Args[1] == "blocks":
 		playBlocks()
-	case faketrainer.Started():
+	case faketrainer.IsTrainerProcess():
 		play(os.Args[1:])
 	}
 	os.Exit(m.Run())
@@ -32,14 +32,14 @@ func TestMain(m *testing.M) {
 
 // playBlocks sets number i of the model to i+1 in the rounds of client i.
 func playBlocks() {
-	p := faketrainer.Player{Dim: 3}
+	p := faketrainer.Trainer{Dim: 3}
 	p.Work = func(m faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
 		client := m["client"].(float64)
 		x[int(client)] = float32(client) + 1
 		return nil, nil
 	}
 	p.Evaluate = func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} }
-	p.Play()
+	p.Serve()
 }
 
 // play looks for the mean of the clients' numbers. A client remembers how often it has worked. With
@@ -48,7 +48,7 @@ func play(folder []string) {
 	if self, err := os.Executable(); err != nil || os.Getenv("WEIR_BINARY") != self {
 		panic("WEIR_BINARY is not the program that started this one")
 	}
-	p := faketrainer.Player{Dim: 3}
+	p := faketrainer.Trainer{Dim: 3}
 	p.Work = func(m faketrainer.Message, state []byte, x []float32) (faketrainer.Message, []byte) {
 		client, round := m["client"].(float64), m["round"].(float64)
 		if int(round) != len(state)+1 {
@@ -66,7 +66,7 @@ func play(folder []string) {
 		return nil, append(state, 1)
 	}
 	p.Evaluate = func(x []float32) faketrainer.Message { return faketrainer.Message{"loss": x[0]} }
-	p.Play()
+	p.Serve()
 }
 
 func load(t *testing.T, command []string, sets ...string) config.Config {

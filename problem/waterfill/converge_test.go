@@ -33,7 +33,7 @@ func TestThousandCertifiedGames(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		g := scaled(t, drawGame(t, seed, 2+r.IntN(5), 1+r.IntN(8)), .05+.93*r.Float64())
 		want := equilibrium(t, g)
-		c, err := certificate.Of(g.Lipschitz())
+		c, err := certificate.Compute(g.Lipschitz())
 		if want == nil || err != nil || !c.Certified {
 			t.Fatalf("game %d: %v, %v", seed, want, err)
 		}
@@ -93,7 +93,7 @@ func TestStrongGamesAreCalledWhatTheyAre(t *testing.T) {
 		opt := DefaultOptions()
 		opt.Max = 3000
 		opt.Schedule = Schedules()[seed%2]
-		opt.Certificate, _ = certificate.Of(g.Lipschitz())
+		opt.Certificate, _ = certificate.Compute(g.Lipschitz())
 		if opt.Certificate.Certified {
 			t.Fatalf("game %d: certified with rho %v", seed, opt.Certificate.Rho)
 		}
@@ -173,7 +173,7 @@ func TestNoisyMeasurements(t *testing.T) {
 		if want == nil {
 			t.Fatal("the reference found no equilibrium")
 		}
-		c, _ := certificate.Of(g.Lipschitz())
+		c, _ := certificate.Compute(g.Lipschitz())
 		opt := DefaultOptions()
 		opt.Certificate, opt.Noise = c, rapid.Float64Range(1e-6, .1).Draw(t, "noise")
 		opt.Seed, opt.Max = rapid.Uint64().Draw(t, "seed"), 400

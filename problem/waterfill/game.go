@@ -316,9 +316,9 @@ func Rate(p, insr []float64) float64 {
 	return sum / math.Ln2
 }
 
-// InUse returns the carriers with more than a billionth of a user's total power p. Relaxation
+// ActiveCarriers returns the carriers with more than a billionth of a user's total power p. Relaxation
 // leaves less than that on carriers that the user has abandoned.
-func InUse(p []float64) (carriers []int) {
+func ActiveCarriers(p []float64) (carriers []int) {
 	threshold := 1e-9 * sumOf(p)
 	for k, v := range p {
 		if v > threshold {

@@ -246,7 +246,7 @@ func TestEquilibriaAgainstTheSolver(t *testing.T) {
 		}
 		opt := DefaultOptions()
 		var err error
-		if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
+		if opt.Certificate, err = certificate.Compute(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
 			t.Fatalf("%+v, %v", opt.Certificate, err)
 		}
 		opt.Schedule = rapid.SampledFrom(Schedules()).Draw(t, "schedule")

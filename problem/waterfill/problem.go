@@ -79,7 +79,7 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
 // NewProblem returns the problem of finding an equilibrium of g with the given quality of
 // measurements.
 func NewProblem(g *Game, m Measurement) (*Problem, error) {
-	c, err := certificate.Of(g.Lipschitz())
+	c, err := certificate.Compute(g.Lipschitz())
 	if err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func TestRunsReachTheSolversEquilibrium(t *testing.T) {
 	text, g := draw(t, 8, 16, .002)
 	opt := waterfill.DefaultOptions()
 	var err error
-	if opt.Certificate, err = certificate.Of(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
+	if opt.Certificate, err = certificate.Compute(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
 		t.Fatalf("%+v, %v", opt.Certificate, err)
 	}
 	solved, err := waterfill.Solve(context.Background(), g, opt)

@@ -71,7 +71,7 @@ const workedGame = `{"gain": [[[1,1],[0.5,0.25]],[[0.25,0.5],[1,1]]], "noise": [
 // docs/algorithms.md#iterative-water-filling: two users on two carriers.
 func TestWorkedGame(t *testing.T) {
 	g := parse(t, workedGame)
-	c, err := certificate.Of(g.Lipschitz())
+	c, err := certificate.Compute(g.Lipschitz())
 	if err != nil || !c.Certified || math.Abs(c.Rho-.5) > exact || math.Abs(c.Rate-.5) > exact {
 		t.Errorf("certificate %+v, %v", c, err)
 	}
@@ -115,7 +115,7 @@ const cyclingGame = `{"gain": [[[1,1],[2,2]],[[2,2],[1,1]]], "noise": [[0.1,0.1]
 // same time, for ever.
 func TestWorkedCycle(t *testing.T) {
 	g := parse(t, cyclingGame)
-	c, err := certificate.Of(g.Lipschitz())
+	c, err := certificate.Compute(g.Lipschitz())
 	if err != nil || c.Certified || math.Abs(c.Rho-2) > exact {
 		t.Errorf("certificate %+v, %v", c, err)
 	}

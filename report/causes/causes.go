@@ -31,29 +31,29 @@ var phaseNames = [numPhases]string{"queue", "log", "download", "compute", "uploa
 
 func (p Phase) String() string { return phaseNames[p] }
 
-// Times holds a duration for each phase.
-type Times [numPhases]float64
+// PhaseTimes holds a duration for each phase.
+type PhaseTimes [numPhases]float64
 
 // Add adds weight times the durations of o to t.
-func (t *Times) Add(o Times, weight float64) {
+func (t *PhaseTimes) Add(o PhaseTimes, weight float64) {
 	for p, v := range o {
 		t[p] += weight * v
 	}
 }
 
 // Sum returns the total duration of all phases.
-func (t *Times) Sum() (sum float64) {
+func (t *PhaseTimes) Sum() (sum float64) {
 	for _, v := range t {
 		sum += v
 	}
 	return sum
 }
 
-// Client returns the time spent waiting for a client. The other phases are the coordinator's.
-func (t *Times) Client() float64 { return t[Download] + t[Compute] + t[Upload] }
+// ClientTime returns the time spent waiting for a client. The other phases are the coordinator's.
+func (t *PhaseTimes) ClientTime() float64 { return t[Download] + t[Compute] + t[Upload] }
 
 // MarshalJSON writes an object with a field for each phase.
-func (t Times) MarshalJSON() ([]byte, error) {
+func (t PhaseTimes) MarshalJSON() ([]byte, error) {
 	named := map[string]float64{}
 	for p, v := range t {
 		named[phaseNames[p]] = v
@@ -61,8 +61,8 @@ func (t Times) MarshalJSON() ([]byte, error) {
 	return json.Marshal(named)
 }
 
-// Run is the analysed prefix of a run: up to the last version whose updates are all loaded.
-type Run struct {
+// Analysis is the analysed prefix of a run: up to the last version whose updates are all loaded.
+type Analysis struct {
 	commits             []record.VersionRow // indexed by version
 	updates             []record.UpdateRow  // includes updates that are in no version
 	updatesByVersion    [][]*record.UpdateRow
@@ -70,9 +70,9 @@ type Run struct {
 	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 }
 
-// Of prepares a loaded run for analysis.
-func Of(l *record.Loaded) *Run {
-	r := &Run{commits: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
+// Analyse prepares a loaded run for analysis.
+func Analyse(l *record.Loaded) *Analysis {
+	r := &Analysis{commits: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
 	pipeline := l.Setting("local.pipeline")
 	r.pipelined = pipeline != "" && pipeline != "0"
 	if n := len(r.commits); n > 0 && len(r.updates) == record.KeptUpdates {
@@ -88,10 +88,10 @@ func Of(l *record.Loaded) *Run {
 	return r
 }
 
-// Path calls each for the rounds on the critical path of the last version, newest
+// WalkCriticalPath calls each for the rounds on the critical path of the last version, newest
 // first. If a timer closed a window, the path branches equally into all of the window's updates.
 // Each round therefore has a weight, and the weights at any moment sum to 1.
-func (r *Run) Path(each func(u *record.UpdateRow, weight float64)) {
+func (r *Analysis) WalkCriticalPath(each func(u *record.UpdateRow, weight float64)) {
 	weights := make([]float64, len(r.commits))
 	for v := len(weights) - 1; v > 0; v-- {
 		if v == len(weights)-1 {
@@ -112,16 +112,16 @@ func (r *Run) Path(each func(u *record.UpdateRow, weight float64)) {
 	}
 }
 
-// Pace returns the duration of each critical-path phase, in seconds per version.
-func (r *Run) Pace() (t Times) {
-	r.Path(func(u *record.UpdateRow, weight float64) { t.Add(r.phaseDurations(u), weight) })
+// SecondsPerVersion returns the duration of each critical-path phase, in seconds per version.
+func (r *Analysis) SecondsPerVersion() (t PhaseTimes) {
+	r.WalkCriticalPath(func(u *record.UpdateRow, weight float64) { t.Add(r.phaseDurations(u), weight) })
 	return t.dividedBy(float64(max(1, len(r.commits)-1)))
 }
 
 // phaseDurations returns the phase durations, in seconds, from a round's base to its version.
 // Cluster timestamps are imprecise, so no phase may end before it begins, or after the version's
 // commit.
-func (r *Run) phaseDurations(u *record.UpdateRow) (t Times) {
+func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
 	now, end := r.commits[u.Base].Time, r.commits[u.Version].Time
 	logged := u.Assigned
 	if u.LogSeconds > 0 { // earlier builds did not record LogSeconds
@@ -144,7 +144,7 @@ func (r *Run) phaseDurations(u *record.UpdateRow) (t Times) {
 }
 
 // leaderlessSeconds returns how long the cluster had no leader between two times.
-func (r *Run) leaderlessSeconds(from, to float64) (seconds float64) {
+func (r *Analysis) leaderlessSeconds(from, to float64) (seconds float64) {
 	for _, pause := range r.leaderlessIntervals {
 		seconds += max(0, min(to, pause[1])-max(from, pause[0]))
 	}
@@ -182,6 +182,6 @@ func findLeaderlessIntervals(updates []record.UpdateRow) (pauses [][2]float64) {
 }
 
 // versionAt returns the number of the newest version at the given time.
-func (r *Run) versionAt(seconds float64) int {
+func (r *Analysis) versionAt(seconds float64) int {
 	return sort.Search(len(r.commits), func(v int) bool { return r.commits[v].Time > seconds }) - 1
 }

@@ -25,7 +25,7 @@ func (r *rows) Rewind(versions, updates int) error {
 }
 
 // simulated is the record of a simulated run of 30 clients without a problem.
-func simulated(t *testing.T, sets ...string) *Run {
+func simulated(t *testing.T, sets ...string) *Analysis {
 	t.Helper()
 	cfg, err := config.New(append([]string{"problem={kind: none, dim: 1000}", "clients.count=30", "stop.versions=200"}, sets...)...)
 	if err != nil {
@@ -39,7 +39,7 @@ func simulated(t *testing.T, sets ...string) *Run {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Of(&record.Loaded{Commits: all.versions, Updates: all.updates, Settings: settings})
+	return Analyse(&record.Loaded{Commits: all.versions, Updates: all.updates, Settings: settings})
 }
 
 // policies are all ways to close a window, with few and with all clients at work.
@@ -62,7 +62,7 @@ func TestWorkedExample(t *testing.T) {
 	if s := async.Shares(); s.Seconds != 8 || s.Clients[0].Client != 0 || s.Clients[0].Phases[Compute] != 1 {
 		t.Errorf("fedasync waited for %+v", s)
 	}
-	if l := *async.Little(); !near(l.Staleness, 0.6) || !near(l.InFlight, 1) || !near(l.Unfinished, 0.4) {
+	if l := *async.LittlesLaw(); !near(l.Staleness, 0.6) || !near(l.InFlight, 1) || !near(l.Unfinished, 0.4) {
 		t.Errorf("fedasync: %+v", l)
 	}
 	if s := simulated(t, append(two, "aggregate.kind=fedavg")...).Shares(); s.Seconds != 25 || s.Clients[0].Client != 1 ||
@@ -123,7 +123,7 @@ func TestLittlesIdentity(t *testing.T) {
 	}
 	for _, all := range []map[string][]string{policies, more} {
 		for name, sets := range all {
-			l := simulated(t, sets...).Little()
+			l := simulated(t, sets...).LittlesLaw()
 			sum := l.Staleness + l.Late + l.Refused + l.Newer + l.Unfinished + l.Lost
 			if !near(l.InFlight, sum) || !near(l.Lost, 0) || l.Newer != 0 {
 				t.Errorf("%s: %+v", name, *l)
@@ -143,7 +143,7 @@ func TestLittlesIdentityFindsLostWork(t *testing.T) {
 		"dropouts": {"clients.dropout=0.3", "clients.away=1s"},
 		"cutoff":   {"staleness.cutoff=8"},
 	} {
-		l := simulated(t, append(sets, "clients.concurrency=10", "aggregate.kind=fedasync")...).Little()
+		l := simulated(t, append(sets, "clients.concurrency=10", "aggregate.kind=fedasync")...).LittlesLaw()
 		if l.Lost < 0.1 || l.Lost > l.InFlight {
 			t.Errorf("%s: %+v", name, *l)
 		}

@@ -7,9 +7,9 @@ import (
 	"weir/ledger"
 )
 
-// Little holds the terms of Little's law for a run: InFlight equals the sum of the other fields
+// LittlesLaw holds the terms of Little's law for a run: InFlight equals the sum of the other fields
 // (docs/algorithms.md#littles-identity). All fields are means over the versions.
-type Little struct {
+type LittlesLaw struct {
 	InFlight   float64 `json:"in_flight"`  // clients with a round in progress at a commit, as counted by the ledger
 	Staleness  float64 `json:"staleness"`  // mean staleness of committed updates, times updates per version
 	Late       float64 `json:"late"`       // like Staleness, for late updates, which are in no version
@@ -19,14 +19,14 @@ type Little struct {
 	Lost       float64 `json:"lost"`       // rounds that ended without an update, due to a dropout or a cutoff
 }
 
-// Little relates the staleness of the updates to the number of clients in flight. It returns
+// LittlesLaw relates the staleness of the updates to the number of clients in flight. It returns
 // nil for records of earlier builds, and for pipelined runs, whose clients start their rounds
 // before the ledger assigns them.
-func (r *Run) Little() *Little {
+func (r *Analysis) LittlesLaw() *LittlesLaw {
 	if len(r.commits) < 2 || math.IsNaN(r.commits[1].InFlight) || r.pipelined {
 		return nil
 	}
-	var l Little
+	var l LittlesLaw
 	n := float64(len(r.commits) - 1)
 	change := make([]float64, len(r.commits)+1) // per version, the change in the number of known active rounds
 	for i := range r.updates {

@@ -13,17 +13,17 @@ import (
 // Shares breaks down a run's critical path by phase and client, as fractions of the run's time.
 type Shares struct {
 	Seconds float64       `json:"seconds"` // duration of the analysed part of the run
-	Phases  Times         `json:"phases"`
+	Phases  PhaseTimes    `json:"phases"`
 	Clients []ClientShare `json:"clients"`           // the 100 clients with the largest shares, largest first
 	Classes []ClassShare  `json:"classes,omitempty"` // grouped by measured speed; empty with fewer than four clients
-	Culprit Culprit       `json:"culprit"`
+	Culprit Bottleneck    `json:"culprit"`
 }
 
 // ClientShare is one client's share of the critical path.
 type ClientShare struct {
-	Client int     `json:"client"`
-	Share  float64 `json:"share"` // fraction of the time spent waiting for its download, compute and upload
-	Phases Times   `json:"phases"`
+	Client int        `json:"client"`
+	Share  float64    `json:"share"` // fraction of the time spent waiting for its download, compute and upload
+	Phases PhaseTimes `json:"phases"`
 }
 
 // ClassShare is the share of the critical path that belongs to one speed class of clients.
@@ -33,9 +33,9 @@ type ClassShare struct {
 	Share   float64 `json:"share"`
 }
 
-// Culprit is the run's bottleneck: the phase that it waited for longest. Client is set if a
+// Bottleneck is the run's bottleneck: the phase that it waited for longest. Client is set if a
 // single straggler dominates that phase.
-type Culprit struct {
+type Bottleneck struct {
 	Phase  string  `json:"phase"`
 	Share  float64 `json:"share"`
 	Client *int    `json:"client,omitempty"`
@@ -48,17 +48,17 @@ const maxClientShares = 100
 type clientStats struct {
 	id             int
 	numRounds      float64
-	totalTimes     Times
-	criticalTimes  Times // the part of totalTimes that is on the critical path
-	exclusiveTimes Times // criticalTimes, with each round divided by the versions committed during it
+	totalTimes     PhaseTimes
+	criticalTimes  PhaseTimes // the part of totalTimes that is on the critical path
+	exclusiveTimes PhaseTimes // criticalTimes, with each round divided by the versions committed during it
 }
 
 func (k *clientStats) meanDuration(p Phase) float64 { return k.totalTimes[p] / k.numRounds }
 
 // Shares adds up the phases of the critical path. It returns nil if the path is empty.
-func (r *Run) Shares() *Shares {
+func (r *Analysis) Shares() *Shares {
 	clients, s := r.collectClientStats(), &Shares{}
-	r.Path(func(u *record.UpdateRow, weight float64) {
+	r.WalkCriticalPath(func(u *record.UpdateRow, weight float64) {
 		t := r.phaseDurations(u)
 		s.Phases.Add(t, weight)
 		clients[u.Client].criticalTimes.Add(t, weight)
@@ -72,8 +72,8 @@ func (r *Run) Shares() *Shares {
 	s.Classes = speedClassShares(sortedClients, s.Seconds)
 	s.Culprit = findBottleneck(s.Phases, sortedClients, s.Seconds)
 	for _, k := range sortedClients {
-		if t := k.criticalTimes.dividedBy(s.Seconds); t.Client() > 0 {
-			s.Clients = append(s.Clients, ClientShare{k.id, t.Client(), t})
+		if t := k.criticalTimes.dividedBy(s.Seconds); t.ClientTime() > 0 {
+			s.Clients = append(s.Clients, ClientShare{k.id, t.ClientTime(), t})
 		}
 	}
 	slices.SortStableFunc(s.Clients, func(a, b ClientShare) int { return cmp.Compare(b.Share, a.Share) })
@@ -81,7 +81,7 @@ func (r *Run) Shares() *Shares {
 	return s
 }
 
-func (t Times) dividedBy(whole float64) Times {
+func (t PhaseTimes) dividedBy(whole float64) PhaseTimes {
 	for p := range t {
 		t[p] /= whole
 	}
@@ -89,7 +89,7 @@ func (t Times) dividedBy(whole float64) Times {
 }
 
 // collectClientStats returns the statistics of all clients with a committed update, by client ID.
-func (r *Run) collectClientStats() map[int]*clientStats {
+func (r *Analysis) collectClientStats() map[int]*clientStats {
 	all := map[int]*clientStats{}
 	for _, rounds := range r.updatesByVersion {
 		for _, u := range rounds {
@@ -109,14 +109,14 @@ func (r *Run) collectClientStats() map[int]*clientStats {
 // run waited for it much longer than for the average client, and it is at least 1.5 times as slow
 // in the phase as the median client. Waiting is discounted while other versions are being
 // committed.
-func findBottleneck(all Times, clients []*clientStats, seconds float64) Culprit {
+func findBottleneck(all PhaseTimes, clients []*clientStats, seconds float64) Bottleneck {
 	longest := Queue
 	for p := range numPhases {
 		if all[p] > all[longest] {
 			longest = p
 		}
 	}
-	c := Culprit{Phase: longest.String(), Share: all[longest]}
+	c := Bottleneck{Phase: longest.String(), Share: all[longest]}
 	if longest != Download && longest != Compute && longest != Upload {
 		return c
 	}
@@ -145,13 +145,13 @@ func speedClassShares(clients []*clientStats, seconds float64) (all []ClassShare
 	}
 	compute, cycles := make([]int64, len(clients)), make([]int64, len(clients))
 	for i, k := range clients {
-		compute[i], cycles[i] = microseconds(k.meanDuration(Compute)), microseconds(k.totalTimes.Client()/k.numRounds)
+		compute[i], cycles[i] = microseconds(k.meanDuration(Compute)), microseconds(k.totalTimes.ClientTime()/k.numRounds)
 	}
 	names, members := fleet.Classes(compute, cycles)
 	for i, name := range names {
 		c := ClassShare{Name: name, Clients: len(members[i])}
 		for _, m := range members[i] {
-			c.Share += clients[m].criticalTimes.Client() / seconds
+			c.Share += clients[m].criticalTimes.ClientTime() / seconds
 		}
 		all = append(all, c)
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Bars is a grouped bar chart, such as a group for each class of clients with a bar for each of
+// BarChart is a grouped bar chart, such as a group for each class of clients with a bar for each of
 // its shares.
-type Bars struct {
+type BarChart struct {
 	Label  string
 	Unit   Unit
 	Names  []string    // name of each bar within a group
@@ -21,7 +21,7 @@ type Bars struct {
 const barChartHeight = 180
 
 // SVG draws the chart.
-func (b Bars) SVG() template.HTML {
+func (b BarChart) SVG() template.HTML {
 	hi := 0.0
 	for _, group := range b.Values {
 		for _, v := range group {
@@ -63,7 +63,7 @@ func (b Bars) SVG() template.HTML {
 	return wrapInFrame(b.Label, barChartHeight, left, true, c.String())
 }
 
-func (b Bars) formatValue(v float64) string {
+func (b BarChart) formatValue(v float64) string {
 	if b.Unit == Share {
 		return Percent(v)
 	}
@@ -129,14 +129,14 @@ func (h Histogram) binLabel(i, width int) string {
 	return Count(uint64(first)) + " to " + Count(uint64(last))
 }
 
-// Stack is a single horizontal stacked bar.
-type Stack struct {
+// StackedBar is a single horizontal stacked bar.
+type StackedBar struct {
 	Label string
-	Parts []Part
+	Parts []Segment
 }
 
-// Part is one segment of a StackedBar.
-type Part struct {
+// Segment is one segment of a StackedBar.
+type Segment struct {
 	Name  string
 	Value float64
 	Color int
@@ -144,7 +144,7 @@ type Part struct {
 }
 
 // SVG draws the bar. The page provides the legend.
-func (s Stack) SVG() template.HTML {
+func (s StackedBar) SVG() template.HTML {
 	total := 0.0
 	for _, p := range s.Parts {
 		if !(p.Value >= 0) || math.IsInf(p.Value, 0) {

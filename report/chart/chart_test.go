@@ -27,8 +27,8 @@ func TestNumbersAsPeopleWriteThem(t *testing.T) {
 		{Number, 123456789, "1.23e8"},
 		{Number, math.NaN(), "not a number"},
 		{Number, -inf, "-∞"},
-		{Figure, 0.83, "0.830"},
-		{Figure, 1, "1.00"},
+		{PaddedNumber, 0.83, "0.830"},
+		{PaddedNumber, 1, "1.00"},
 		{Time, 0, "0 s"},
 		{Time, 4.2e-5, "42 µs"},
 		{Time, 0.227, "227 ms"},
@@ -100,7 +100,7 @@ func TestTicksAreRoundNumbersInTheRightUnit(t *testing.T) {
 
 func TestCurvesLeaveOutWhatIsNotANumber(t *testing.T) {
 	nan := math.NaN()
-	lines := Lines{Series: []Series{{Name: "a", X: []float64{0, 1, 2, 3, 4}, Y: []float64{0, 1, nan, math.Inf(1), 0}}}}
+	lines := LineChart{Series: []Series{{Name: "a", X: []float64{0, 1, 2, 3, 4}, Y: []float64{0, 1, nan, math.Inf(1), 0}}}}
 	svg := string(lines.SVG())
 	if !strings.Contains(svg, `d="M0 1000h0L250 0M1000 1000h0"`) {
 		t.Errorf("the curve is not interrupted where it should be: %s", svg)
@@ -111,11 +111,11 @@ func TestCurvesLeaveOutWhatIsNotANumber(t *testing.T) {
 func TestNothingIsDrawnOfNothing(t *testing.T) {
 	nan := math.NaN()
 	for name, svg := range map[string]string{
-		"lines":      string(Lines{}.SVG()),
-		"NaN lines":  string(Lines{Series: []Series{{X: []float64{1}, Y: []float64{nan}}}}.SVG()),
-		"bars":       string(Bars{Names: []string{"a"}, Groups: []string{"g"}, Values: [][]float64{{0}}}.SVG()),
+		"lines":      string(LineChart{}.SVG()),
+		"NaN lines":  string(LineChart{Series: []Series{{X: []float64{1}, Y: []float64{nan}}}}.SVG()),
+		"bars":       string(BarChart{Names: []string{"a"}, Groups: []string{"g"}, Values: [][]float64{{0}}}.SVG()),
 		"histogram":  string(Histogram{Counts: []uint64{0, 0}}.SVG()),
-		"stack":      string(Stack{Parts: []Part{{Value: nan}}}.SVG()),
+		"stack":      string(StackedBar{Parts: []Segment{{Value: nan}}}.SVG()),
 		"scatter":    string(Scatter{Xs: []float64{0}, Ys: []float64{nan}}.SVG()),
 		"timeline":   string(Timeline{End: nan, Lanes: []Lane{{}}}.SVG()),
 		"no lanes":   string(Timeline{End: 1}.SVG()),
@@ -148,7 +148,7 @@ func TestHistogramPutsManyValuesTogether(t *testing.T) {
 
 // A residual that reaches exactly 0 still shows: its curve ends at the lower edge, at the target.
 func TestLogarithmicAxisShowsZeroAtItsLowerEdge(t *testing.T) {
-	l := Lines{Y: Axis{Log: true}, Rule: &Rule{Y: 1e-12}, Series: []Series{{X: []float64{0, 1, 2}, Y: []float64{1, 1e-3, 0}}}}
+	l := LineChart{Y: Axis{Log: true}, Rule: &ReferenceLine{Y: 1e-12}, Series: []Series{{X: []float64{0, 1, 2}, Y: []float64{1, 1e-3, 0}}}}
 	if svg := string(l.SVG()); !strings.Contains(svg, "L1000 1000") || !strings.Contains(svg, "1e-12") {
 		t.Errorf("the curve does not end at the target: %s", svg)
 	}

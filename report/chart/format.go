@@ -74,10 +74,10 @@ func (u Unit) Scale(size float64) (factor float64, name string) {
 }
 
 // Time formats seconds in their customary unit: 512 s, 14.2 min, 3.4 h.
-func Time(seconds float64) string { return TimeLike(seconds, seconds) }
+func Time(seconds float64) string { return TimeInUnitOf(seconds, seconds) }
 
-// TimeLike formats seconds in the customary unit for like, so that a column shares one unit.
-func TimeLike(seconds, like float64) string {
+// TimeInUnitOf formats seconds in the customary unit for like, so that a column shares one unit.
+func TimeInUnitOf(seconds, like float64) string {
 	size := math.Abs(like)
 	if size == 0 || math.IsNaN(size) || math.IsInf(size, 0) {
 		return Number(seconds) + noBreakSpace + "s"
@@ -95,15 +95,15 @@ func Size(bytes float64) string {
 // Number formats v with about three significant digits, or with all of its integer digits: 0.826,
 // 41.3, 1,204.
 func Number(v float64) string {
-	s := Figure(v)
+	s := PaddedNumber(v)
 	if strings.ContainsAny(s, "e∞") {
 		return s
 	}
 	return trimTrailingZeros(s)
 }
 
-// Figure formats v like Number but keeps trailing zeros (0.830), so that columns line up.
-func Figure(v float64) string {
+// PaddedNumber formats v like Number but keeps trailing zeros (0.830), so that columns line up.
+func PaddedNumber(v float64) string {
 	size := math.Abs(v)
 	switch {
 	case math.IsNaN(v):

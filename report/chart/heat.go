@@ -5,15 +5,15 @@ import (
 	"html/template"
 )
 
-// Heat is a heat map of a square matrix, such as the interference between users.
-type Heat struct {
+// HeatMap is a heat map of a square matrix, such as the interference between users.
+type HeatMap struct {
 	Label     string
 	Row, Cell string      // tooltip words before the row and column numbers: "user", "hears user"
 	Values    [][]float64 // indexed by [row][column]; non-negative
 }
 
 // SVG draws the heat map. Larger values are darker.
-func (h Heat) SVG() template.HTML {
+func (h HeatMap) SVG() template.HTML {
 	largest := 0.0
 	for _, row := range h.Values {
 		for _, v := range row {

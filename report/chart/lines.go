@@ -19,35 +19,35 @@ type Series struct {
 	Low, High []float64
 }
 
-// Mark is a labelled point.
-type Mark struct {
+// LabelledPoint is a labelled point.
+type LabelledPoint struct {
 	X, Y  float64
 	Text  string
 	Color int
 	Below bool // place the text below the point
 }
 
-// Rule is a labelled horizontal line.
-type Rule struct {
+// ReferenceLine is a labelled horizontal line.
+type ReferenceLine struct {
 	Y     float64
 	Text  string
 	Below bool // place the text below the line
 }
 
-// Lines is a line chart. Points that are not finite are omitted, and a chart without any points
+// LineChart is a line chart. Points that are not finite are omitted, and a chart without any points
 // draws nothing.
-type Lines struct {
+type LineChart struct {
 	Label  string // the aria-label, for screen readers
 	X, Y   Axis
 	Series []Series
-	Marks  []Mark
-	Rule   *Rule
+	Marks  []LabelledPoint
+	Rule   *ReferenceLine
 }
 
 const lineChartHeight = 220
 
 // SVG draws the chart.
-func (l Lines) SVG() template.HTML {
+func (l LineChart) SVG() template.HTML {
 	marks, left := l.draw()
 	if marks == "" {
 		return ""
@@ -56,7 +56,7 @@ func (l Lines) SVG() template.HTML {
 }
 
 // draw returns the chart's SVG markup, and the length of its longest y tick label in characters.
-func (l Lines) draw() (marks string, left int) {
+func (l LineChart) draw() (marks string, left int) {
 	xlo, xhi, ylo, yhi, hasPoints := l.dataBounds()
 	if !hasPoints {
 		return "", 0
@@ -83,9 +83,9 @@ func (l Lines) draw() (marks string, left int) {
 	return c.String(), left
 }
 
-// Picture returns the chart as a standalone SVG file, with a title, a legend and a style
+// StandaloneSVG returns the chart as a standalone SVG file, with a title, a legend and a style
 // sheet.
-func (l Lines) Picture(title, style string) string {
+func (l LineChart) StandaloneSVG(title, style string) string {
 	const width, height, charWidth = 760, 300, 7 // in pixels; charWidth is approximate
 	marks, left := l.draw()
 	var c canvas
@@ -97,7 +97,7 @@ func (l Lines) Picture(title, style string) string {
 		if x+wide > width && x > 16 {
 			x, y = 16, y+20
 		}
-		c.printf(`<path class="line %s" d="M%d %dh20"/>`, Class(s.Color), x, y-4)
+		c.printf(`<path class="line %s" d="M%d %dh20"/>`, CSSClass(s.Color), x, y-4)
 		c.drawText(strconv.Itoa(x+28), strconv.Itoa(y), `class="tick"`, s.Name)
 		x += wide
 	}
@@ -113,7 +113,7 @@ func (l Lines) Picture(title, style string) string {
 `, html.EscapeString(title), width, y+height+66, width, style, c.String())
 }
 
-func (l Lines) dataBounds() (xlo, xhi, ylo, yhi float64, hasPoints bool) {
+func (l LineChart) dataBounds() (xlo, xhi, ylo, yhi float64, hasPoints bool) {
 	xlo, ylo, xhi, yhi = math.Inf(1), math.Inf(1), math.Inf(-1), math.Inf(-1)
 	isFinite := func(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 	hasZero := false
@@ -163,7 +163,7 @@ func (c *canvas) drawCurve(s Series, x, y scale) {
 		class = "line faint"
 	}
 	c.drawBand(s, x, y)
-	c.printf(`<path class="%s %s" data-name="%s" d="`, class, Class(s.Color), html.EscapeString(s.Name))
+	c.printf(`<path class="%s %s" data-name="%s" d="`, class, CSSClass(s.Color), html.EscapeString(s.Name))
 	move := true
 	for i := range s.X {
 		if !x.canPlot(s.X[i]) || !y.canPlot(s.Y[i]) {
@@ -184,9 +184,11 @@ func (c *canvas) drawCurve(s Series, x, y scale) {
 	c.printf(`"/>`)
 }
 
-// Class returns the CSS classes of a series: one of eight colours, which repeat as dashed and
+// CSSClass returns the CSS classes of a series: one of eight colours, which repeat as dashed and
 // then as dotted lines.
-func Class(color int) string { return "c" + strconv.Itoa(color%8) + " dash" + strconv.Itoa(color/8%3) }
+func CSSClass(color int) string {
+	return "c" + strconv.Itoa(color%8) + " dash" + strconv.Itoa(color/8%3)
+}
 
 // drawBand fills the area between the Low and High bounds of a series.
 func (c *canvas) drawBand(s Series, x, y scale) {
@@ -210,7 +212,7 @@ func svgCoordinate(v float64) string {
 	return trimTrailingZeros(strconv.FormatFloat(1000*v, 'f', 2, 64))
 }
 
-func (c *canvas) drawRule(r Rule, y scale) {
+func (c *canvas) drawRule(r ReferenceLine, y scale) {
 	at, dy := svgPercent(1-y.position(r.Y)), "-5"
 	if r.Below {
 		dy = "15"
@@ -219,7 +221,7 @@ func (c *canvas) drawRule(r Rule, y scale) {
 	c.drawText("100%", at, `dy="`+dy+`" class="note end"`, r.Text)
 }
 
-func (c *canvas) drawMark(m Mark, x, y scale) {
+func (c *canvas) drawMark(m LabelledPoint, x, y scale) {
 	if !x.canPlot(m.X) || !y.canPlot(m.Y) {
 		return
 	}

@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// Ranges is a range plot, with a row for each quantity that was measured or predicted
+// RangePlot is a range plot, with a row for each quantity that was measured or predicted
 // repeatedly. A dot marks the median, and a line spans the minimum to the maximum.
-type Ranges struct {
+type RangePlot struct {
 	Label string
 	X     Axis
 	Rows  []RangeRow
@@ -34,7 +34,7 @@ const (
 )
 
 // SVG draws the chart. Row names are placed above their marks, so that they fit on a phone.
-func (r Ranges) SVG() template.HTML {
+func (r RangePlot) SVG() template.HTML {
 	maxValue, height := 0., 0
 	for _, row := range r.Rows {
 		height += rowGap + 8 + markHeight*len(row.Marks)
@@ -85,7 +85,7 @@ func (c *canvas) drawSpread(m Spread, x scale, y int, alone bool) {
 		c.drawText("100%", svgPixels(y), `dy=".32em" class="value end"`, text)
 		return
 	}
-	c.printf(`<g class="%s"><title>%s: %s</title>`, Class(m.Color), name, html.EscapeString(m.formatRange(x)))
+	c.printf(`<g class="%s"><title>%s: %s</title>`, CSSClass(m.Color), name, html.EscapeString(m.formatRange(x)))
 	c.printf(`<line class="spread" x1="%s" x2="%s" y1="%d" y2="%d"/>`, at(m.Least), at(m.Most), y, y)
 	if !math.IsInf(m.Median, 1) {
 		c.drawDot(at(m.Median), svgPixels(y), m.Hollow)

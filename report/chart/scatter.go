@@ -37,8 +37,8 @@ func (s Scatter) SVG() template.HTML {
 	return wrapInFrame(s.Label, lineChartHeight, left, true, c.String())
 }
 
-// Points is a scatter plot of a few named points, each with a range bar in both directions.
-type Points struct {
+// RangeScatter is a scatter plot of a few named points, each with a range bar in both directions.
+type RangeScatter struct {
 	Label string
 	X, Y  Axis
 	Marks []Point
@@ -53,7 +53,7 @@ type Point struct {
 }
 
 // visiblePoints returns the points whose medians are both finite, and their largest x and y values.
-func (p Points) visiblePoints() (all []Point, xhi, yhi float64) {
+func (p RangeScatter) visiblePoints() (all []Point, xhi, yhi float64) {
 	for _, m := range p.Marks {
 		if math.IsInf(m.X.Median, 0) || math.IsInf(m.Y.Median, 0) || math.IsNaN(m.X.Median+m.Y.Median) {
 			continue
@@ -65,14 +65,14 @@ func (p Points) visiblePoints() (all []Point, xhi, yhi float64) {
 }
 
 // Unit returns the unit of the y axis in parentheses, for the chart's title.
-func (p Points) Unit() string {
+func (p RangeScatter) Unit() string {
 	_, _, hi := p.visiblePoints()
 	_, name := p.Y.Unit.Scale(hi)
 	return " (" + name + ")"
 }
 
 // SVG draws the chart.
-func (p Points) SVG() template.HTML {
+func (p RangeScatter) SVG() template.HTML {
 	shown, xhi, yhi := p.visiblePoints()
 	if shown == nil || xhi == 0 {
 		return ""
@@ -84,7 +84,7 @@ func (p Points) SVG() template.HTML {
 	c.drawXAxis(p.X, x)
 	for _, m := range shown {
 		atX, atY := svgPercent(x.position(m.X.Median)), svgPercent(1-y.position(m.Y.Median))
-		c.printf(`<g class="%s"><title>%s: %s, %s</title>`, Class(m.Color), html.EscapeString(m.Name), html.EscapeString(m.X.formatRange(x)),
+		c.printf(`<g class="%s"><title>%s: %s, %s</title>`, CSSClass(m.Color), html.EscapeString(m.Name), html.EscapeString(m.X.formatRange(x)),
 			html.EscapeString(m.Y.formatRange(y)))
 		c.printf(`<line class="spread" x1="%s" x2="%s" y1="%s" y2="%s"/>`, svgPercent(x.position(m.X.Least)), svgPercent(x.position(m.X.finiteMax())), atY, atY)
 		c.printf(`<line class="spread" x1="%s" x2="%s" y1="%s" y2="%s"/>`, atX, atX, svgPercent(1-y.position(m.Y.Least)), svgPercent(1-y.position(m.Y.finiteMax())))

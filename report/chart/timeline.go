@@ -13,12 +13,12 @@ type Timeline struct {
 	X     Axis
 	End   float64 // end of the time axis, which begins at 0
 	Lanes []Lane
-	Ticks []float64 // times marked by a vertical line across all lanes
-	Path  []Stop    // the critical path: a line across lanes, starting at time 0
+	Ticks []float64     // times marked by a vertical line across all lanes
+	Path  []PathSegment // the critical path: a line across lanes, starting at time 0
 }
 
-// Stop is a segment of the critical path, which stays in Lane until the time Until.
-type Stop struct {
+// PathSegment is a segment of the critical path, which stays in Lane until the time Until.
+type PathSegment struct {
 	Lane  int
 	Until float64
 }
@@ -104,7 +104,7 @@ func (c *canvas) drawSpans(class string, spans []Span, x scale, middle, height i
 }
 
 // drawCriticalPath draws the critical path across the lanes.
-func (c *canvas) drawCriticalPath(stops []Stop, x scale) {
+func (c *canvas) drawCriticalPath(stops []PathSegment, x scale) {
 	if len(stops) == 0 {
 		return
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Water is a water-filling chart: on every carrier, power is stacked on a noise floor.
-type Water struct {
+// WaterFilling is a water-filling chart: on every carrier, power is stacked on a noise floor.
+type WaterFilling struct {
 	Label string
 	X     string    // label of the x axis, which counts carriers
 	Floor []float64 // interference plus noise, per carrier
@@ -20,7 +20,7 @@ type Water struct {
 const waterChartHeightFactor = 1.6
 
 // SVG draws the chart.
-func (w Water) SVG() template.HTML {
+func (w WaterFilling) SVG() template.HTML {
 	if len(w.Floor) == 0 || !(w.Level > 0) || math.IsInf(w.Level, 0) {
 		return ""
 	}
@@ -40,7 +40,7 @@ func (w Water) SVG() template.HTML {
 	c.printf(`<svg viewBox="0 0 1000 1000" preserveAspectRatio="none" width="100%%" height="100%%">`)
 	c.printf(`<path class="bar c0" d="%s"/><path class="bar c7" d="%s"/></svg>`, staircasePath(top, y), staircasePath(w.Floor, y))
 	c.drawXAxis(Axis{Label: w.X}, x)
-	c.drawRule(Rule{Y: w.Level, Text: "level " + Number(w.Level)}, y)
+	c.drawRule(ReferenceLine{Y: w.Level, Text: "level " + Number(w.Level)}, y)
 	return wrapInFrame(w.Label, lineChartHeight, left, true, c.String())
 }
 

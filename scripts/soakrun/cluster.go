@@ -28,7 +28,7 @@ type cluster struct {
 	options
 	binary       string
 	topology     config.Cluster
-	statusClient *web.Asker
+	statusClient *web.StatusClient
 	tlsConfig    *tls.Config
 	token        string
 	nodes        []string
@@ -66,7 +66,7 @@ func newCluster(o options) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.tlsConfig, c.token = operator.Client(), operator.Token
+	c.tlsConfig, c.token = operator.ClientTLS(), operator.Token
 	var urls []string
 	for _, n := range c.topology.Nodes {
 		c.nodes = append(c.nodes, n.ID)
@@ -78,7 +78,7 @@ func newCluster(o options) (*cluster, error) {
 	for _, w := range c.topology.Workers {
 		c.workers = append(c.workers, w.ID)
 	}
-	c.statusClient = web.NewAsker(urls, c.token, c.tlsConfig)
+	c.statusClient = web.NewStatusClient(urls, c.token, c.tlsConfig)
 	return c, os.MkdirAll("logs", 0o777)
 }
 

@@ -130,7 +130,7 @@ func (b *balance) addCommitted() error {
 		return err
 	}
 	var faults []error
-	err = replay.Updates(logs, func(client uint32, round uint64, frames []byte) {
+	err = replay.ReadUpdates(logs, func(client uint32, round uint64, frames []byte) {
 		if id := (updateID{uint64(client), round}); b.committed[id] > 0 && !b.computed[id] {
 			b.computed[id] = true
 			faults = append(faults, b.add(client, frames))
@@ -141,7 +141,7 @@ func (b *balance) addCommitted() error {
 
 // addSavedState adds the residual and the pending updates that a client saved on disk.
 func (b *balance) addSavedState(dir string, client uint32) error {
-	kept, err := worker.ReadClient(worker.Config{Dir: dir, Run: b.cfg}, b.codec, client)
+	kept, err := worker.ReadClientState(worker.Config{Dir: dir, Run: b.cfg}, b.codec, client)
 	if kept == nil || err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func selectFaults(all []fault, o options) ([]fault, error) {
 
 func (r *report) print(asJSON bool) error {
 	if asJSON {
-		text, err := json.Indent(r)
+		text, err := json.MarshalIndent(r)
 		if err != nil {
 			return err
 		}

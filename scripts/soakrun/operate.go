@@ -72,7 +72,7 @@ func (c *cluster) writeClusterFile(workers []config.Worker) {
 	for _, w := range workers {
 		file["workers"] = append(file["workers"], map[string]any{"id": w.ID, "clients": w.Clients.String()})
 	}
-	text, err := json.Indent(file)
+	text, err := json.MarshalIndent(file)
 	if err == nil {
 		err = os.WriteFile(c.labPath("cluster.yaml"), text, 0o666)
 	}

@@ -74,7 +74,7 @@ func validate(ctx context.Context, scenario string) (*report.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &report.Scenario{Name: name, Target: target, Policies: make([]report.Validated, len(policies))}
+	s := &report.Scenario{Name: name, Target: target, Policies: make([]report.PolicyValidation, len(policies))}
 	for i, p := range policies {
 		s.Policies[i].Name = p.name
 		for _, run := range runs[i] {
@@ -167,11 +167,12 @@ func predict(ctx context.Context, s *report.Scenario, runs [][]*record.Loaded, f
 		return err
 	}
 	for i := range policies {
-		m, err := measure.Measured(policies[i].name, runs[i][seed:seed+1], s.Target)
+		m, err := measure.SummariseRuns(policies[i].name, runs[i][seed:seed+1], s.Target)
 		if err != nil {
 			return err
 		}
-		s.Policies[i].Pairs = append(s.Policies[i].Pairs, report.Pair{From: policies[from].name, Measured: m, Predicted: f.Predictions[i]})
+		s.Policies[i].Pairs = append(s.Policies[i].Pairs,
+			report.PredictionPair{From: policies[from].name, Measured: m, Predicted: f.Predictions[i]})
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type Config struct {
 type agent struct {
 	Config
 	siteName        string
-	site            Site
+	site            SiteConfig
 	siteYAML        []byte // content of site.yaml when it was last read
 	siteInvalid     bool   // siteYAML is invalid; site keeps the last valid settings
 	supervisor      *keeper.Keeper
@@ -65,7 +65,7 @@ const (
 // terminates the workers only if the site is revoked.
 func Run(ctx context.Context, c Config) (err error) {
 	a := &agent{
-		Config: c, siteName: c.Link.Card().Me.Name, offers: map[uint64]*offer{}, wake: make(chan struct{}, 1),
+		Config: c, siteName: c.Link.Membership().Me.Name, offers: map[uint64]*offer{}, wake: make(chan struct{}, 1),
 		downloadResults: make(chan downloadResult, 1),
 	}
 	if err := a.reloadSite(); err != nil {
@@ -74,7 +74,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	if a.supervisor, err = keeper.Open(c.Dir, a.siteName, a.wake); err != nil {
 		return err
 	}
-	for _, run := range keeper.With(c.Dir, member.Submitted) {
+	for _, run := range keeper.RunsWithFile(c.Dir, member.BundleFolder) {
 		a.offers[run] = new(offer)
 		a.offers[run].Review, _ = readReview(c.Dir, run) //nolint:errcheck // on error the bundle is downloaded again
 	}
@@ -83,9 +83,9 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer stop()
 	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, runs: map[uint64]bool{}}
 	a.tasks.Go(func() { a.logUploader.uploadLoop(ctx) })
-	err = c.Link.Follow(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.reconcile(ctx, v) })
+	err = c.Link.RunReconcileLoop(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
-		a.supervisor.EndAll()
+		a.supervisor.StopAll()
 	}
 	return err
 }
@@ -133,12 +133,13 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		}
 		o := a.offers[r.Number]
 		answer := a.answerRun(ctx, v, &r, o)
-		if assignment, _ := r.Seat(a.siteName); answer.Say == service.Ready && r.State.Works() && assignment.Key == answer.Key {
+		if assignment, _ := r.AssignmentOf(a.siteName); answer.Say == service.StatusReady && r.State.IsActive() &&
+			assignment.Key == answer.Key {
 			if time.Now().After(o.restartAt) {
 				a.recordWorkerResult(r.Number, o, a.ensureWorker(v, &r, o))
 				wanted[r.Number] = o.workerErr == nil && o.restartAt.IsZero()
 			}
-		} else if r.State.Works() {
+		} else if r.State.IsActive() {
 			o.lastExcludedAt = time.Now()
 		}
 		if answer.Say != "" {
@@ -146,10 +147,10 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		}
 		a.logAnswerChange(&r, o, answer)
 	}
-	a.supervisor.EndOthers(wanted)
+	a.supervisor.StopOthers(wanted)
 	a.logUploader.setRuns(wanted, a.site.Logs)
 	for run, o := range a.offers {
-		if !wanted[run] && !a.supervisor.Has(run) {
+		if !wanted[run] && !a.supervisor.HasProcess(run) {
 			o.Place = 0
 			if !invited[run] && run != a.downloadingRun {
 				a.cleanUpRun(run)
@@ -188,7 +189,7 @@ func (a *agent) recordWorkerResult(run uint64, o *offer, err error) {
 
 // hasTrainedSince reports whether a run's worker has saved a client's round after the given time.
 func (a *agent) hasTrainedSince(run uint64, since time.Time) bool {
-	dir := filepath.Join(keeper.Folder(a.Dir, run), member.State)
+	dir := filepath.Join(keeper.RunFolder(a.Dir, run), member.StateFolder)
 	files, _ := fs.Glob(os.DirFS(dir), "client-*.state") //nolint:errcheck // the pattern is valid
 	return slices.ContainsFunc(files, func(name string) bool {
 		info, err := os.Stat(filepath.Join(dir, name))
@@ -204,11 +205,11 @@ func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer)
 	o.loggedAnswer = answer
 	log := a.Log.With(zap.Uint64("run", r.Number), zap.String("name", r.Name), zap.String("by", r.By))
 	switch answer.Say {
-	case service.Reviewing:
+	case service.StatusReviewing:
 		log.Warn("a run is waiting for your review; run weir allow to see it")
-	case service.No:
+	case service.StatusRefused:
 		log.Warn("this site refused a run", zap.String("why", answer.Why), zap.NamedError("worker", o.workerErr))
-	case service.Ready:
+	case service.StatusReady:
 		if o.restartCause != nil {
 			log.Warn("a run's worker failed; restarting it", zap.Error(o.restartCause))
 		} else {
@@ -220,13 +221,13 @@ func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer)
 // ensureWorker keeps a run's worker running, once the site has capacity for it. It returns an error
 // if the assignment is invalid or the supervisor has given up on the worker.
 func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
-	assignment, _ := r.Seat(a.siteName)
+	assignment, _ := r.AssignmentOf(a.siteName)
 	if err := validateAssignment(assignment, r, o.cfg.Clients.Count, a.site.Data == "own"); err != nil {
 		return err
 	}
 	p := a.supervisor.Process(r.Number)
 	if !p.Alive && (r.State == service.Stopping || time.Since(o.lastExcludedAt) < keyPropagationDelay ||
-		a.supervisor.Alive() >= a.site.Runs) {
+		a.supervisor.CountAlive() >= a.site.Runs) {
 		return nil
 	}
 	if o.Place == 0 {
@@ -244,14 +245,14 @@ func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
 	if o.jobRevision != v.Revision {
 		o.job, o.jobRevision = a.buildWorkerJob(v, r, o, p.Dir), v.Revision
 	}
-	return p.Keep(o.job)
+	return p.EnsureRunning(o.job)
 }
 
 // errAssignment marks an assignment of clients that the site must not host.
 var errAssignment = errors.New("the service's assignment is invalid")
 
 // validateAssignment checks the client IDs that a server assigned against the signed config.
-func validateAssignment(assignment service.Seat, r *service.Run, clients int, hasOwnData bool) error {
+func validateAssignment(assignment service.SiteAssignment, r *service.Run, clients int, hasOwnData bool) error {
 	n := 0
 	for _, span := range assignment.Clients {
 		if span.First < 0 || span.Count < 1 || span.First >= clients || span.Count > clients-span.First {
@@ -266,30 +267,30 @@ func validateAssignment(assignment service.Seat, r *service.Run, clients int, ha
 }
 
 func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir string) keeper.Job {
-	policy, _ := json.Indent(a.site.workerPolicy(o.Place - 1)) //nolint:errcheck // plain values always encode
+	policy, _ := json.MarshalIndent(a.site.workerPolicy(o.Place - 1)) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
 	job := keeper.Job{
 		Build: r.Build, Env: append(os.Environ(), env...),
 		Files: map[string][]byte{
-			member.ClusterFile: member.Cluster(v, r, true), workerPolicyFile: policy,
+			member.ClusterFile: member.BuildClusterFile(v, r, true), workerPolicyFile: policy,
 			".env": fmt.Appendln(nil, strings.Join(env, "\n"), a.site.Datasets), // so that a change restarts the worker
 		},
 		Args: []string{
-			"worker", "--id", a.siteName, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile),
-			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.State),
+			"worker", "--id", a.siteName, "--config", filepath.Join(dir, member.BundleFolder, record.ConfigFile),
+			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.StateFolder),
 			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s",
 		},
 	}
-	a.Link.KeysFor(v, r, keys.Worker, member.KeysFolder, job.Files)
+	a.Link.DeriveRunKeys(v, r, keys.Worker, member.KeysFolder, job.Files)
 	return job
 }
 
 // cleanUpRun removes the files and keys of a finished run. Logs and client states stay.
 func (a *agent) cleanUpRun(run uint64) {
 	delete(a.offers, run)
-	dir := keeper.Folder(a.Dir, run)
-	toRemove := []string{member.Submitted, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
-	if _, err := os.Stat(filepath.Join(dir, keeper.Logs)); err != nil { // the run never had a worker here
+	dir := keeper.RunFolder(a.Dir, run)
+	toRemove := []string{member.BundleFolder, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
+	if _, err := os.Stat(filepath.Join(dir, keeper.LogsFolder)); err != nil { // the run never had a worker here
 		toRemove = []string{"."}
 	}
 	for _, name := range toRemove {

@@ -15,16 +15,16 @@ import (
 	"weir/service/member"
 )
 
-func makeKey(t *testing.T, name string) *keys.Own {
+func makeKey(t *testing.T, name string) *keys.MemberKey {
 	t.Helper()
-	key, err := keys.MakeOwn(filepath.Join(t.TempDir(), "key.pem"), name, "")
+	key, err := keys.EnsureMemberKey(filepath.Join(t.TempDir(), "key.pem"), name, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return key
 }
 
-func signRun(t *testing.T, key *keys.Own, digest string) service.Run {
+func signRun(t *testing.T, key *keys.MemberKey, digest string) service.Run {
 	t.Helper()
 	signature, err := key.Sign(digest)
 	if err != nil {
@@ -32,7 +32,7 @@ func signRun(t *testing.T, key *keys.Own, digest string) service.Run {
 	}
 	return service.Run{
 		Number: 1, By: key.Leaf.Subject.CommonName, Bundle: digest, Signer: key.Leaf.Raw, Signature: signature,
-		Seats: []service.Seat{{Site: "a", Own: true}},
+		Seats: []service.SiteAssignment{{Site: "a", Own: true}},
 	}
 }
 
@@ -43,31 +43,31 @@ func TestASiteChecksWhatAServerOffers(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*agent, *service.Run)
-		say    service.Say
+		say    service.Status
 		why    string
 	}{
-		{"as signed", func(*agent, *service.Run) {}, service.Ready, ""},
-		{"no signature", func(_ *agent, r *service.Run) { r.Signature = nil }, service.No, "signature"},
-		{"signature of another key", func(_ *agent, r *service.Run) { r.Signature = signRun(t, eve, unpacked).Signature }, service.No, "signature"},
-		{"signature of other files", func(_ *agent, r *service.Run) { r.Signature = signRun(t, ada, other).Signature }, service.No, "signature"},
-		{"another name", func(_ *agent, r *service.Run) { r.By = "ben" }, service.No, "does not match the run's submitter"},
-		{"a key that is not trusted", func(_ *agent, r *service.Run) { *r = signRun(t, eve, unpacked) }, service.No, "is not listed under from"},
+		{"as signed", func(*agent, *service.Run) {}, service.StatusReady, ""},
+		{"no signature", func(_ *agent, r *service.Run) { r.Signature = nil }, service.StatusRefused, "signature"},
+		{"signature of another key", func(_ *agent, r *service.Run) { r.Signature = signRun(t, eve, unpacked).Signature }, service.StatusRefused, "signature"},
+		{"signature of other files", func(_ *agent, r *service.Run) { r.Signature = signRun(t, ada, other).Signature }, service.StatusRefused, "signature"},
+		{"another name", func(_ *agent, r *service.Run) { r.By = "ben" }, service.StatusRefused, "does not match the run's submitter"},
+		{"a key that is not trusted", func(_ *agent, r *service.Run) { *r = signRun(t, eve, unpacked) }, service.StatusRefused, "is not listed under from"},
 		{
 			"a path as the digest", func(_ *agent, r *service.Run) { *r = signRun(t, ada, "../key.pem") },
-			service.No, "does not match the run's submitter",
+			service.StatusRefused, "does not match the run's submitter",
 		},
-		{"other files under the number", func(_ *agent, r *service.Run) { *r = signRun(t, ada, other) }, service.No, "a different bundle"},
-		{"own data dealt as shared", func(_ *agent, r *service.Run) { r.Seats[0].Own = false }, service.No, "no longer has shared data"},
-		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.siteInvalid = true }, service.Paused, ""},
+		{"other files under the number", func(_ *agent, r *service.Run) { *r = signRun(t, ada, other) }, service.StatusRefused, "a different bundle"},
+		{"own data dealt as shared", func(_ *agent, r *service.Run) { r.Seats[0].Own = false }, service.StatusRefused, "no longer has shared data"},
+		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.siteInvalid = true }, service.StatusPaused, ""},
 		{
 			"invalid site.yaml during the run", func(a *agent, r *service.Run) { a.siteInvalid, r.Seats[0].Key = true, "worker" },
-			service.Ready, "",
+			service.StatusReady, "",
 		},
 	} {
 		trusted := keys.Fingerprint(ada.Leaf)
 		a := &agent{
 			Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}, siteName: "a",
-			site: Site{From: []string{"ada:" + trusted}, Programs: "any", Data: "own"},
+			site: SiteConfig{From: []string{"ada:" + trusted}, Programs: "any", Data: "own"},
 		}
 		r := signRun(t, ada, unpacked)
 		c.change(a, &r)
@@ -81,20 +81,20 @@ func TestASiteChecksWhatAServerOffers(t *testing.T) {
 func TestASiteHostsOnlyClientsThatItMay(t *testing.T) {
 	for _, c := range []struct {
 		name       string
-		spans      []service.Span
+		spans      []service.ClientRange
 		runClients int
 		own, valid bool
 	}{
-		{"its one client", []service.Span{{First: 3, Count: 1}}, 4, true, true},
-		{"all clients of shared data", []service.Span{{First: 0, Count: 4}}, 4, false, true},
-		{"two clients with own data", []service.Span{{First: 0, Count: 2}}, 4, true, false},
-		{"past the last client", []service.Span{{First: 3, Count: 2}}, 4, false, false},
-		{"before the first client", []service.Span{{First: -1, Count: 2}}, 4, false, false},
-		{"more than there are", []service.Span{{First: 0, Count: 4}, {First: 0, Count: 4}}, 4, false, false},
-		{"another count than the signed config's", []service.Span{{First: 0, Count: 1}}, 5, false, false},
+		{"its one client", []service.ClientRange{{First: 3, Count: 1}}, 4, true, true},
+		{"all clients of shared data", []service.ClientRange{{First: 0, Count: 4}}, 4, false, true},
+		{"two clients with own data", []service.ClientRange{{First: 0, Count: 2}}, 4, true, false},
+		{"past the last client", []service.ClientRange{{First: 3, Count: 2}}, 4, false, false},
+		{"before the first client", []service.ClientRange{{First: -1, Count: 2}}, 4, false, false},
+		{"more than there are", []service.ClientRange{{First: 0, Count: 4}, {First: 0, Count: 4}}, 4, false, false},
+		{"another count than the signed config's", []service.ClientRange{{First: 0, Count: 1}}, 5, false, false},
 	} {
-		a := &agent{siteName: "a", site: Site{Data: map[bool]string{true: "own", false: "shared"}[c.own]}}
-		r := service.Run{Clients: c.runClients, Seats: []service.Seat{{Site: "a", Clients: c.spans}}}
+		a := &agent{siteName: "a", site: SiteConfig{Data: map[bool]string{true: "own", false: "shared"}[c.own]}}
+		r := service.Run{Clients: c.runClients, Seats: []service.SiteAssignment{{Site: "a", Clients: c.spans}}}
 		err := validateAssignment(r.Seats[0], &r, 4, c.own)
 		if !c.valid { // through the caller, which must refuse before it starts a worker
 			o := new(offer)
@@ -113,7 +113,7 @@ func TestOnlyAWorkerThatHasTrainedIsRestarted(t *testing.T) {
 	if a.recordWorkerResult(1, &untrained, failure); untrained.workerErr == nil {
 		t.Error("a worker that never started is tried again")
 	}
-	state := filepath.Join(keeper.Folder(a.Dir, 1), member.State)
+	state := filepath.Join(keeper.RunFolder(a.Dir, 1), member.StateFolder)
 	if err := errors.Join(os.MkdirAll(state, 0o700), os.WriteFile(filepath.Join(state, "client-0.state"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}

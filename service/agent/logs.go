@@ -68,14 +68,14 @@ func (l *logUploader) uploadLoop(ctx context.Context) {
 // uploadRunLogs uploads the new log lines of a run's worker. At level "all" it also uploads those
 // of the run's trainers.
 func (l *logUploader) uploadRunLogs(ctx context.Context, run uint64, level string) {
-	dir := keeper.Folder(l.dir, run)
+	dir := keeper.RunFolder(l.dir, run)
 	offsets := map[string]int64{}
 	if text, err := os.ReadFile(filepath.Join(dir, logOffsetsFile)); err == nil {
 		json.Unmarshal(text, &offsets) //nolint:errcheck // at worst, lines are uploaded twice
 	}
 	before := maps.Clone(offsets)
 	var newLines []byte
-	for _, folder := range []string{keeper.Logs, member.State + "/trainers"} {
+	for _, folder := range []string{keeper.LogsFolder, member.StateFolder + "/trainers"} {
 		entries, _ := os.ReadDir(filepath.Join(dir, folder)) //nolint:errcheck // the folder may not exist yet
 		for _, e := range entries {
 			name := folder + "/" + e.Name()
@@ -84,17 +84,17 @@ func (l *logUploader) uploadRunLogs(ctx context.Context, run uint64, level strin
 				offsets[name] += int64(len(lines))
 				if level == "all" {
 					newLines = append(newLines, lines...)
-				} else if level == "errors" && folder == keeper.Logs {
+				} else if level == "errors" && folder == keeper.LogsFolder {
 					newLines = append(newLines, dropInfoLines(lines)...)
 				}
 			}
 		}
 	}
-	if maps.Equal(offsets, before) || len(newLines) > 0 && l.link.Ask(ctx, fmt.Sprintf("/runs/%d/log", run), newLines, nil) != nil {
+	if maps.Equal(offsets, before) || len(newLines) > 0 && l.link.Call(ctx, fmt.Sprintf("/runs/%d/log", run), newLines, nil) != nil {
 		return
 	}
 	if text, err := json.Marshal(offsets); err == nil {
-		atomicfile.SwapBytes(filepath.Join(dir, logOffsetsFile), text) //nolint:errcheck // at worst, lines are uploaded twice
+		atomicfile.WriteBytesNoSync(filepath.Join(dir, logOffsetsFile), text) //nolint:errcheck // at worst, lines are uploaded twice
 	}
 }
 

@@ -52,7 +52,7 @@ type offer struct {
 // answerRun decides the site's status for a run, and starts the bundle's download if necessary. The
 // status is empty until the bundle is unpacked.
 func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, o *offer) service.Answer {
-	refuse := func(err error) service.Answer { return service.Answer{Say: service.No, Why: err.Error()} }
+	refuse := func(err error) service.Answer { return service.Answer{Say: service.StatusRefused, Why: err.Error()} }
 	if err := a.checkSignature(r, o); err != nil {
 		return refuse(err)
 	}
@@ -65,9 +65,9 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 	}
 	if !o.configChecked {
 		o.configChecked, o.configErr, o.jobRevision = true, a.checkConfig(r, o), 0
-		o.workerKey = a.Link.KeysFor(v, r, keys.Worker, "", map[string][]byte{}).Key
+		o.workerKey = a.Link.DeriveRunKeys(v, r, keys.Worker, "", map[string][]byte{}).Key
 	}
-	assignment, _ := r.Seat(a.siteName)
+	assignment, _ := r.AssignmentOf(a.siteName)
 	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
 	pending := o.configErr == nil && !trusted && !o.isApproved(a.Dir)
 	a.setReviewPending(r.Number, pending)
@@ -81,25 +81,25 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 	case pending && a.site.Programs == "known":
 		return refuse(errors.New("this site runs only programs that it has already approved"))
 	case pending:
-		return service.Answer{Say: service.Reviewing}
+		return service.Answer{Say: service.StatusReviewing}
 	case o.workerErr != nil && a.site.Logs == "none":
 		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
 	case a.siteInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
-		return service.Answer{Say: service.Paused}
+		return service.Answer{Say: service.StatusPaused}
 	case o.restartCause != nil && a.site.Logs == "none":
-		return service.Answer{Say: service.Ready, Key: o.workerKey, Why: "the site does not disclose the reason"}
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: "the site does not disclose the reason"}
 	case o.restartCause != nil:
-		return service.Answer{Say: service.Ready, Key: o.workerKey, Why: o.restartCause.Error()}
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: o.restartCause.Error()}
 	}
-	return service.Answer{Say: service.Ready, Key: o.workerKey}
+	return service.Answer{Say: service.StatusReady, Key: o.workerKey}
 }
 
 // checkSignature returns an error unless a submitter whom the site accepts has signed the bundle.
 func (a *agent) checkSignature(r *service.Run, o *offer) error {
 	if o.signedDigest != r.Bundle || o.signerKey == "" {
-		cert, err := keys.Signer(r.Signer, r.Bundle, r.Signature)
+		cert, err := keys.VerifySignature(r.Signer, r.Bundle, r.Signature)
 		if err != nil || !bundle.IsDigest(r.Bundle) || cert.Subject.CommonName != r.By {
 			return cmp.Or(err, errors.New("the signature does not match the run's submitter or bundle"))
 		}
@@ -113,16 +113,16 @@ func (a *agent) checkSignature(r *service.Run, o *offer) error {
 
 // checkConfig loads a run's config, and returns an error if it needs files that the site withholds.
 func (a *agent) checkConfig(r *service.Run, o *offer) (err error) {
-	dir := filepath.Join(keeper.Folder(a.Dir, r.Number), member.Submitted)
-	if o.cfg, err = bundle.Load(dir); err != nil {
+	dir := filepath.Join(keeper.RunFolder(a.Dir, r.Number), member.BundleFolder)
+	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
 	}
-	return bundle.Confined(o.cfg, filepath.Join(dir, bundle.Folder), a.site.Datasets)
+	return bundle.CheckPathsConfined(o.cfg, filepath.Join(dir, bundle.FilesFolder), a.site.Datasets)
 }
 
 // setReviewPending creates or removes the marker file by which weir allow finds pending reviews.
 func (a *agent) setReviewPending(run uint64, pending bool) {
-	path := filepath.Join(keeper.Folder(a.Dir, run), pendingReviewFile)
+	path := filepath.Join(keeper.RunFolder(a.Dir, run), pendingReviewFile)
 	var err error
 	if _, statErr := os.Stat(path); pending && statErr != nil {
 		err = os.WriteFile(path, nil, 0o600)
@@ -148,26 +148,26 @@ func (a *agent) startDownload(ctx context.Context, r *service.Run, o *offer) {
 	}
 	a.downloadingRun = r.Number
 	f := downloadResult{review: Review{Run: r.Number, Name: r.Name, By: r.By, Key: o.signerKey, Bundle: r.Bundle}}
-	dir := keeper.Folder(a.Dir, r.Number)
+	dir := keeper.RunFolder(a.Dir, r.Number)
 	a.tasks.Go(func() {
-		f.err = cmp.Or(os.MkdirAll(dir, 0o700), a.Link.Fetch(ctx, f.review.Bundle, filepath.Join(dir, bundleFile)))
+		f.err = cmp.Or(os.MkdirAll(dir, 0o700), a.Link.DownloadBundle(ctx, f.review.Bundle, filepath.Join(dir, bundleFile)))
 		if f.retryable = f.err != nil; !f.retryable {
 			f.err = unpackBundle(dir, &f.review)
 		}
 		a.downloadResults <- f
-		keeper.Signal(a.wake)
+		keeper.Wake(a.wake)
 	})
 }
 
 // unpackBundle unpacks a verified bundle, and records the code that it would run for review.
 func unpackBundle(dir string, r *Review) error {
-	file, to := filepath.Join(dir, bundleFile), filepath.Join(dir, member.Submitted)
-	if err := cmp.Or(os.RemoveAll(to), bundle.Open(file, to, bundle.Program), os.Remove(file)); err != nil {
+	file, to := filepath.Join(dir, bundleFile), filepath.Join(dir, member.BundleFolder)
+	if err := cmp.Or(os.RemoveAll(to), bundle.UnpackFile(file, to, bundle.UnpackProgram), os.Remove(file)); err != nil {
 		return err
 	}
-	cfg, err := bundle.Load(to)
+	cfg, err := bundle.LoadConfig(to)
 	if err == nil {
-		r.Code, err = bundle.CodeOf(&cfg, to)
+		r.Code, err = bundle.ListCode(&cfg, to)
 	}
 	if err == nil {
 		err = r.computeID()
@@ -187,7 +187,7 @@ func (a *agent) collectDownload() {
 		switch {
 		case f.err == nil:
 			o.Review, o.bundleErr = f.review, nil
-		case f.retryable && !errors.Is(f.err, member.ErrDigest):
+		case f.retryable && !errors.Is(f.err, member.ErrDigestMismatch):
 			a.Log.Warn("cannot download a run's bundle; will retry", zap.Uint64("run", f.review.Run), zap.Error(f.err))
 			o.downloadRetryAt = time.Now().Add(downloadRetryDelay)
 		default: // retry later: the server or the local disk may have been repaired by then

@@ -45,7 +45,7 @@ func (r *Review) computeID() error {
 }
 
 func (r *Review) write(path string) error {
-	text, err := json.Indent(r)
+	text, err := json.MarshalIndent(r)
 	if err != nil {
 		return err
 	}
@@ -53,16 +53,16 @@ func (r *Review) write(path string) error {
 }
 
 func readReview(dir string, run uint64) (r Review, err error) {
-	text, err := os.ReadFile(filepath.Join(keeper.Folder(dir, run), offerFile))
+	text, err := os.ReadFile(filepath.Join(keeper.RunFolder(dir, run), offerFile))
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
 	return r, err
 }
 
-// Files returns the folder that holds the files to review, for a person to read.
-func (r *Review) Files(dir string) string {
-	return filepath.Join(keeper.Folder(dir, r.Run), member.Submitted, bundle.Folder)
+// FilesFolder returns the folder that holds the files to review, for a person to read.
+func (r *Review) FilesFolder(dir string) string {
+	return filepath.Join(keeper.RunFolder(dir, r.Run), member.BundleFolder, bundle.FilesFolder)
 }
 
 func (r *Review) approvalPath(dir string) string {
@@ -74,9 +74,9 @@ func (r *Review) isApproved(dir string) bool {
 	return err == nil
 }
 
-// Pending lists the reviews that runs are waiting for at the site in dir, oldest first.
-func Pending(dir string) (all []Review, err error) {
-	for _, run := range slices.Sorted(slices.Values(keeper.With(dir, pendingReviewFile))) {
+// PendingReviews lists the reviews that runs are waiting for at the site in dir, oldest first.
+func PendingReviews(dir string) (all []Review, err error) {
+	for _, run := range slices.Sorted(slices.Values(keeper.RunsWithFile(dir, pendingReviewFile))) {
 		r, err := readReview(dir, run)
 		if err != nil && !errors.Is(err, os.ErrNotExist) { // the file is missing if the run was just stopped
 			return nil, err
@@ -88,9 +88,9 @@ func Pending(dir string) (all []Review, err error) {
 	return all, nil
 }
 
-// Allow approves a pending review. Removing the returned file withdraws the approval.
-func Allow(dir, id string) (string, error) {
-	all, err := Pending(dir)
+// ApproveReview approves a pending review. Removing the returned file withdraws the approval.
+func ApproveReview(dir, id string) (string, error) {
+	all, err := PendingReviews(dir)
 	if err != nil {
 		return "", err
 	}

@@ -20,8 +20,8 @@ import (
 // SiteFile is the name of the settings file in a site's folder.
 const SiteFile = "site.yaml"
 
-// Site holds the settings of site.yaml. Only the site's administrator can change them.
-type Site struct {
+// SiteConfig holds the settings of site.yaml. Only the site's administrator can change them.
+type SiteConfig struct {
 	From     []string       `yaml:"from" example:"[ada:KEY]"`
 	Programs string         `yaml:"programs" options:"ask,any,known"`
 	Data     string         `yaml:"data" options:"own,shared"`
@@ -30,12 +30,12 @@ type Site struct {
 	Devices  []string       `yaml:"devices" example:"[0, 1]"`
 	Env      map[string]any `yaml:"env"`
 	Wrap     []string       `yaml:"wrap" example:"[weir-jail, /srv/data, --]"`
-	Leaves   Leaves         `yaml:"leaves"`
+	Leaves   EgressLimits   `yaml:"leaves"`
 	Logs     string         `yaml:"logs" options:"none,errors,all"`
 }
 
-// Leaves holds a site's egress limits: updates that violate them are not sent.
-type Leaves struct {
+// EgressLimits holds a site's egress limits: updates that violate them are not sent.
+type EgressLimits struct {
 	Samples int     `yaml:"samples" range:"[0,1000000000]"`
 	Norm    float64 `yaml:"norm"`
 }
@@ -54,8 +54,8 @@ leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum nor
 logs: errors        # which logs submitters may read: none | errors | all
 `
 
-// WriteSite writes the default site.yaml into dir unless one exists, and reports whether it did.
-func WriteSite(dir string) (bool, error) {
+// WriteDefaultSite writes the default site.yaml into dir unless one exists, and reports whether it did.
+func WriteDefaultSite(dir string) (bool, error) {
 	path := filepath.Join(dir, SiteFile)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -66,8 +66,8 @@ func WriteSite(dir string) (bool, error) {
 var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 
 // parseSite parses and validates the text of the site.yaml in dir.
-func parseSite(dir string, text []byte) (Site, error) {
-	s := Site{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors"}
+func parseSite(dir string, text []byte) (SiteConfig, error) {
+	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors"}
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {
 		return s, err
@@ -94,12 +94,12 @@ func parseSite(dir string, text []byte) (Site, error) {
 }
 
 // isTrusted reports whether a key is listed under from.
-func (s *Site) isTrusted(key string) bool {
+func (s *SiteConfig) isTrusted(key string) bool {
 	return slices.ContainsFunc(s.From, func(who string) bool { return strings.HasSuffix(who, ":"+key) })
 }
 
 // capacityWeight returns the site's weight when clients are divided: its GPUs, or else its cores.
-func (s *Site) capacityWeight() int {
+func (s *SiteConfig) capacityWeight() int {
 	if len(s.Devices) > 0 {
 		return len(s.Devices)
 	}
@@ -107,8 +107,8 @@ func (s *Site) capacityWeight() int {
 }
 
 // workerPolicy returns the settings for the worker in one of the site's run slots, counted from 0.
-func (s *Site) workerPolicy(slot int) worker.Rules {
-	r := worker.Rules{Wrap: s.Wrap, Samples: s.Leaves.Samples, Norm: s.Leaves.Norm, Silent: s.Logs == "none"}
+func (s *SiteConfig) workerPolicy(slot int) worker.SitePolicy {
+	r := worker.SitePolicy{Wrap: s.Wrap, Samples: s.Leaves.Samples, Norm: s.Leaves.Norm, Silent: s.Logs == "none"}
 	if n, slot := len(s.Devices), slot%s.Runs; n > 0 {
 		r.Devices = s.Devices[slot*n/s.Runs : (slot+1)*n/s.Runs]
 	}
@@ -116,7 +116,7 @@ func (s *Site) workerPolicy(slot int) worker.Rules {
 }
 
 // environment returns the variables that the site adds to the environment of its workers.
-func (s *Site) environment() (env []string) {
+func (s *SiteConfig) environment() (env []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		env = append(env, fmt.Sprint(name, "=", s.Env[name]))
 	}

@@ -24,7 +24,7 @@ import (
 
 // Bundle lists the contents of an archive that has not been written yet.
 type Bundle struct {
-	Order      Order
+	Order      LaunchOptions
 	Files      []File
 	config     []byte
 	referenced []referencedFile
@@ -35,8 +35,8 @@ type Bundle struct {
 // referencedFile is a file that a config key refers to.
 type referencedFile struct{ key, name string }
 
-// Order holds the options for starting a run's process on the user's own machine.
-type Order struct {
+// LaunchOptions holds the options for starting a run's process on the user's own machine.
+type LaunchOptions struct {
 	Nonce string   `json:"nonce"` // makes each submission's digest unique, so a repeated digest is a retry
 	Sim   bool     `json:"sim,omitzero"`
 	Data  string   `json:"data,omitempty"` // folder of the named data sets
@@ -53,11 +53,11 @@ type File struct {
 
 // File names in a bundle, and size limits.
 const (
-	OrderFile = "order.json"
-	Folder    = "files"
+	LaunchOptionsFile = "order.json"
+	FilesFolder       = "files"
 
 	maxContentBytes = 100e6                  // total size of the user's files
-	Largest         = maxContentBytes + 50e6 // size of the whole tar archive
+	MaxArchiveBytes = maxContentBytes + 50e6 // size of the whole tar archive
 	maxFiles        = 10_000
 )
 
@@ -68,7 +68,7 @@ func (b *Bundle) Write(w io.Writer) error {
 		return err
 	}
 	out := tar.NewWriter(w)
-	if err := errors.Join(writeTarEntry(out, OrderFile, text), writeTarEntry(out, record.ConfigFile, b.config)); err != nil {
+	if err := errors.Join(writeTarEntry(out, LaunchOptionsFile, text), writeTarEntry(out, record.ConfigFile, b.config)); err != nil {
 		return err
 	}
 	for _, f := range b.Files {
@@ -88,7 +88,7 @@ func writeTarEntry(out *tar.Writer, name string, content []byte) error {
 }
 
 func (f File) write(out *tar.Writer) error {
-	name := path.Join(Folder, f.Name)
+	name := path.Join(FilesFolder, f.Name)
 	if f.Link {
 		return out.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: f.sourcePath})
 	}
@@ -107,33 +107,33 @@ func (f File) write(out *tar.Writer) error {
 	return err
 }
 
-// Take selects which entries Unpack extracts from an archive.
-type Take int
+// UnpackMode selects which entries Unpack extracts from an archive.
+type UnpackMode int
 
 // The modes, from the most to the least restrictive.
 const (
-	Config  Take = iota // only order.json and the config, for nodes
-	Program             // also the user's files, for a site
-	Links               // also symbolic links, for the user's own machine
-	Record              // any regular files of any size, for a run's record
+	UnpackConfig  UnpackMode = iota // only order.json and the config, for nodes
+	UnpackProgram                   // also the user's files, for a site
+	UnpackLinks                     // also symbolic links, for the user's own machine
+	UnpackRecord                    // any regular files of any size, for a run's record
 )
 
 // Unpack extracts a tar archive into a folder, and syncs the files to disk.
-func Unpack(from io.Reader, to string, mode Take) error {
+func Unpack(from io.Reader, to string, mode UnpackMode) error {
 	root, err := os.OpenRoot(to) // prevents path traversal out of the folder
 	if err != nil {
 		return err
 	}
 	defer root.Close()
 	in := tar.NewReader(from)
-	for files, size := 0, int64(0); mode != Config || files < 2; files++ {
+	for files, size := 0, int64(0); mode != UnpackConfig || files < 2; files++ {
 		h, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err == nil {
-			if size += min(h.Size, Largest+1); mode != Record && (size > Largest || files > maxFiles+2) {
-				err = fmt.Errorf("the bundle exceeds the limit of %d files or %d bytes", maxFiles, int64(Largest))
+			if size += min(h.Size, MaxArchiveBytes+1); mode != UnpackRecord && (size > MaxArchiveBytes || files > maxFiles+2) {
+				err = fmt.Errorf("the bundle exceeds the limit of %d files or %d bytes", maxFiles, int64(MaxArchiveBytes))
 			} else {
 				err = extractEntry(root, h, in, mode)
 			}
@@ -153,14 +153,15 @@ func Unpack(from io.Reader, to string, mode Take) error {
 	return errors.Join(err, group.Wait())
 }
 
-func extractEntry(root *os.Root, h *tar.Header, in io.Reader, mode Take) error {
+func extractEntry(root *os.Root, h *tar.Header, in io.Reader, mode UnpackMode) error {
 	name := filepath.FromSlash(h.Name)
-	inside, _ := filepath.Rel(Folder, name) //nolint:errcheck // on error the result is empty, which IsLocal rejects
-	link := h.Typeflag == tar.TypeSymlink && mode == Links
+	inside, _ := filepath.Rel(FilesFolder, name) //nolint:errcheck // on error the result is empty, which IsLocal rejects
+	link := h.Typeflag == tar.TypeSymlink && mode == UnpackLinks
 	switch {
 	case h.Typeflag == tar.TypeDir:
 		return nil
-	case h.Typeflag != tar.TypeReg && !link, mode != Record && name != OrderFile && name != record.ConfigFile && !filepath.IsLocal(inside):
+	case h.Typeflag != tar.TypeReg && !link,
+		mode != UnpackRecord && name != LaunchOptionsFile && name != record.ConfigFile && !filepath.IsLocal(inside):
 		return fmt.Errorf("archive entry %q has a path or file type that is not allowed", h.Name)
 	}
 	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
@@ -177,15 +178,15 @@ func extractEntry(root *os.Root, h *tar.Header, in io.Reader, mode Take) error {
 	return errors.Join(err, f.Close())
 }
 
-// Open unpacks a bundle file into a new folder, atomically.
-func Open(file, to string, mode Take) error {
+// UnpackFile unpacks a bundle file into a new folder, atomically.
+func UnpackFile(file, to string, mode UnpackMode) error {
 	in, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	part := to + ".part"
-	err = errors.Join(os.RemoveAll(part), os.MkdirAll(filepath.Join(part, Folder), 0o700))
+	err = errors.Join(os.RemoveAll(part), os.MkdirAll(filepath.Join(part, FilesFolder), 0o700))
 	if err == nil {
 		err = Unpack(in, part, mode)
 	}
@@ -195,9 +196,9 @@ func Open(file, to string, mode Take) error {
 	return errors.Join(err, os.RemoveAll(part), atomicfile.SyncDir(filepath.Dir(to)))
 }
 
-// ReadOrder reads order.json from an unpacked bundle.
-func ReadOrder(folder string) (o Order, err error) {
-	text, err := os.ReadFile(filepath.Join(folder, OrderFile))
+// ReadLaunchOptions reads order.json from an unpacked bundle.
+func ReadLaunchOptions(folder string) (o LaunchOptions, err error) {
+	text, err := os.ReadFile(filepath.Join(folder, LaunchOptionsFile))
 	if err == nil {
 		err = json.Unmarshal(text, &o)
 	}

@@ -13,7 +13,7 @@ func tarOf(t testing.TB, entries ...tar.Header) string {
 	t.Helper()
 	var text strings.Builder
 	out := tar.NewWriter(&text)
-	if err := writeTarEntry(out, OrderFile, []byte(`{"name": "x"}`)); err != nil {
+	if err := writeTarEntry(out, LaunchOptionsFile, []byte(`{"name": "x"}`)); err != nil {
 		t.Fatal(err)
 	}
 	for _, h := range entries {
@@ -39,7 +39,7 @@ func TestABundleStaysInItsFolder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = Unpack(strings.NewReader(tarOf(t, entries...)), to, Links)
+		err = Unpack(strings.NewReader(tarOf(t, entries...)), to, UnpackLinks)
 		if _, none := os.Stat(filepath.Join(dir, "out")); err == nil || none == nil {
 			t.Errorf("%+v: %v, and a file outside: %v", entries, err, none == nil)
 		}
@@ -55,7 +55,7 @@ func FuzzUnpack(f *testing.F) {
 		if err := os.Mkdir(to, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		Unpack(strings.NewReader(string(b)), to, Links) //nolint:errcheck // most are no bundles
+		Unpack(strings.NewReader(string(b)), to, UnpackLinks) //nolint:errcheck // most are no bundles
 		if entries, _ := os.ReadDir(dir); len(entries) != 1 {
 			t.Errorf("files outside of the folder: %v", entries)
 		}
@@ -66,10 +66,10 @@ func FuzzUnpack(f *testing.F) {
 func TestAForeignBundleHasOnlyFiles(t *testing.T) {
 	for _, h := range []tar.Header{
 		{Name: "files/key", Typeflag: tar.TypeSymlink, Linkname: "/key.pem"},
-		{Name: "files/key", Typeflag: tar.TypeLink, Linkname: OrderFile},
+		{Name: "files/key", Typeflag: tar.TypeLink, Linkname: LaunchOptionsFile},
 		{Name: "files/../state"},
 	} {
-		if err := Unpack(strings.NewReader(tarOf(t, h)), t.TempDir(), Program); err == nil {
+		if err := Unpack(strings.NewReader(tarOf(t, h)), t.TempDir(), UnpackProgram); err == nil {
 			t.Errorf("%+v is unpacked", h)
 		}
 	}
@@ -89,9 +89,9 @@ func TestAForeignConfigIsConfined(t *testing.T) {
 		"aggregate: {kind: program, command: [x]}":                     "servers do not run user programs",
 	} {
 		write(t, filepath.Join(dir, "config.yaml"), text)
-		cfg, err := Load(dir)
+		cfg, err := LoadConfig(dir)
 		if err == nil {
-			err = Confined(cfg, filepath.Join(dir, Folder), "/srv/data")
+			err = CheckPathsConfined(cfg, filepath.Join(dir, FilesFolder), "/srv/data")
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)

@@ -54,7 +54,7 @@ func Pack(file string, cfg config.Config) (b Bundle, err error) {
 	rewritePaths(&cfg, func(key, path string) string {
 		if name, is := includeIfInside(path); is {
 			b.referenced = append(b.referenced, referencedFile{key, filepath.ToSlash(name)})
-			return filepath.Join(Folder, name)
+			return filepath.Join(FilesFolder, name)
 		}
 		return path
 	})
@@ -120,7 +120,7 @@ func checkSizeLimits(root string, files []File) error {
 	}
 	return fmt.Errorf("%s has %d files with %s, but a run may include at most %d files with %s. The largest are %s. "+
 		"List files in .gitignore to exclude them",
-		root, len(files), words.Bytes(uint64(sum)), maxFiles, words.Bytes(maxContentBytes), words.Some(names))
+		root, len(files), words.Bytes(uint64(sum)), maxFiles, words.Bytes(maxContentBytes), words.ShortList(names))
 }
 
 func totalSize(files []File) (sum int64) {
@@ -175,10 +175,10 @@ func rewritePaths(cfg *config.Config, rewrite func(key, path string) string) {
 	})
 }
 
-// Travel prepares the bundle for other machines. It drops symbolic links, and the config's own
+// PrepareForSites prepares the bundle for other machines. It drops symbolic links, and the config's own
 // file, since every edit of it would require a new review. Files such as .env hold secrets, and are
 // included only if the config names them. It returns an error if the config needs a dropped file.
-func (b *Bundle) Travel(config string) (err error) {
+func (b *Bundle) PrepareForSites(config string) (err error) {
 	configPath, _ := filepath.Abs(config) //nolint:errcheck // the same call succeeded in Pack
 	b.Files = slices.DeleteFunc(b.Files, func(f File) bool {
 		i := slices.IndexFunc(b.referenced, func(n referencedFile) bool {
@@ -203,8 +203,8 @@ func isEnvFile(name string) bool {
 	return base == ".env" || base == ".envrc" || strings.HasPrefix(base, ".env.")
 }
 
-// Size describes the number and total size of the copied files, such as "3 files, 38 kB".
-func (b *Bundle) Size() string {
+// DescribeSize describes the number and total size of the copied files, such as "3 files, 38 kB".
+func (b *Bundle) DescribeSize() string {
 	copied := 1 // the config
 	for _, f := range b.Files {
 		if !f.Link {

@@ -38,7 +38,7 @@ func TestWhatTravelsToSites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = b.Travel(file)
+		err = b.PrepareForSites(file)
 		if c.refused != "" {
 			if err == nil || !strings.HasPrefix(err.Error(), c.refused) {
 				t.Errorf("%s: got %v, want %s", c.set, err, c.refused)

@@ -36,8 +36,8 @@ func Digest(path string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// Travels returns an error if a config uses features that cannot run on a service's machines.
-func Travels(cfg *config.Config) error {
+// CheckRemoteConfig returns an error if a config uses features that cannot run on a service's machines.
+func CheckRemoteConfig(cfg *config.Config) error {
 	switch {
 	case cfg.Combines():
 		return cfg.Fault("aggregate.kind", "servers do not run user programs: choose a built-in policy, or use weir up")
@@ -49,19 +49,19 @@ func Travels(cfg *config.Config) error {
 	return nil
 }
 
-// Load loads the config of an untrusted bundle that was unpacked into folder. It reads no other
+// LoadConfig loads the config of an untrusted bundle that was unpacked into folder. It reads no other
 // file.
-func Load(folder string) (config.Config, error) {
+func LoadConfig(folder string) (config.Config, error) {
 	path := filepath.Join(folder, record.ConfigFile)
 	cfg, err := config.LoadAlone(path)
 	if err == nil {
-		err = Travels(&cfg)
+		err = CheckRemoteConfig(&cfg)
 	}
 	return cfg, err
 }
 
-// Confined returns an error if a config refers to a file outside the given folders.
-func Confined(cfg config.Config, folders ...string) (err error) {
+// CheckPathsConfined returns an error if a config refers to a file outside the given folders.
+func CheckPathsConfined(cfg config.Config, folders ...string) (err error) {
 	check := func(key, path string) string {
 		inside := slices.ContainsFunc(folders, func(folder string) bool {
 			name, err := filepath.Rel(folder, path)
@@ -84,25 +84,25 @@ func Confined(cfg config.Config, folders ...string) (err error) {
 // Code identifies the program that a bundle would run; a site reviews exactly this. Settings, such
 // as a learning rate or problem.args, are not part of it.
 type Code struct {
-	Command []string `json:"command,omitempty"` // empty for a built-in model
-	Folder  string   `json:"folder,omitempty"`  // working directory, relative to the bundle's files
-	Files   []Listed `json:"files,omitempty"`
+	Command []string   `json:"command,omitempty"` // empty for a built-in model
+	Folder  string     `json:"folder,omitempty"`  // working directory, relative to the bundle's files
+	Files   []CodeFile `json:"files,omitempty"`
 }
 
-// Listed identifies one file of a program by name, size and SHA-256.
-type Listed struct {
+// CodeFile identifies one file of a program by name, size and SHA-256.
+type CodeFile struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	Digest string `json:"digest"`
 }
 
-// CodeOf lists the code of a bundle that was unpacked into folder.
-func CodeOf(cfg *config.Config, folder string) (c Code, err error) {
+// ListCode lists the code of a bundle that was unpacked into folder.
+func ListCode(cfg *config.Config, folder string) (c Code, err error) {
 	p, runs := cfg.Problem.Config.(program.Config)
 	if !runs {
 		return c, nil
 	}
-	files := filepath.Join(folder, Folder)
+	files := filepath.Join(folder, FilesFolder)
 	c.Command = p.Command
 	if c.Folder, err = filepath.Rel(files, string(p.Folder)); err != nil || !filepath.IsLocal(c.Folder) || len(c.Command) == 0 {
 		return c, errors.New("problem.command must start a program among the run's files")
@@ -116,7 +116,7 @@ func CodeOf(cfg *config.Config, folder string) (c Code, err error) {
 			return err
 		}
 		digest, err := Digest(filepath.Join(files, name))
-		c.Files = append(c.Files, Listed{name, info.Size(), digest})
+		c.Files = append(c.Files, CodeFile{name, info.Size(), digest})
 		return err
 	})
 	return c, err

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Logs is the subfolder of a run's folder that holds the logs.
-	Logs = "logs"
+	// LogsFolder is the subfolder of a run's folder that holds the logs.
+	LogsFolder = "logs"
 
 	stopPollInterval = 100 * time.Millisecond
 
@@ -39,23 +39,23 @@ type Keeper struct {
 // non-blocking send on wake.
 func Open(dir, name string, wake chan<- struct{}) (*Keeper, error) {
 	k := &Keeper{dir: dir, logName: name + ".log", wake: wake, processes: map[uint64]*Process{}}
-	for _, number := range With(dir, pidFile) {
+	for _, number := range RunsWithFile(dir, pidFile) {
 		k.Process(number)
 	}
 	return k, k.updateBuilds()
 }
 
-// Folder returns the folder of a run within the member's folder dir.
-func Folder(dir string, run uint64) string {
+// RunFolder returns the folder of a run within the member's folder dir.
+func RunFolder(dir string, run uint64) string {
 	return filepath.Join(dir, runsFolder, strconv.FormatUint(run, 10))
 }
 
-// With lists the runs in a member's folder whose own folder contains the given file.
-func With(dir, file string) (runs []uint64) {
+// RunsWithFile lists the runs in a member's folder whose own folder contains the given file.
+func RunsWithFile(dir, file string) (runs []uint64) {
 	entries, _ := os.ReadDir(filepath.Join(dir, runsFolder)) //nolint:errcheck // a missing folder means no runs
 	for _, e := range entries {
 		if number, err := strconv.ParseUint(e.Name(), 10, 64); err == nil {
-			if _, err := os.Stat(filepath.Join(Folder(dir, number), file)); err == nil {
+			if _, err := os.Stat(filepath.Join(RunFolder(dir, number), file)); err == nil {
 				runs = append(runs, number)
 			}
 		}
@@ -67,7 +67,7 @@ func With(dir, file string) (runs []uint64) {
 func (k *Keeper) Process(run uint64) *Process {
 	p := k.processes[run]
 	if p == nil {
-		p = &Process{Dir: Folder(k.dir, run), keeper: k, Alive: true} // assumed alive until polled
+		p = &Process{Dir: RunFolder(k.dir, run), keeper: k, Alive: true} // assumed alive until polled
 		p.policy.FailureWindow = failureWindow
 		k.processes[run] = p
 	}
@@ -75,11 +75,11 @@ func (k *Keeper) Process(run uint64) *Process {
 	return p
 }
 
-// Has reports whether the Keeper tracks a process for the run, which may still be running.
-func (k *Keeper) Has(run uint64) bool { return k.processes[run] != nil }
+// HasProcess reports whether the Keeper tracks a process for the run, which may still be running.
+func (k *Keeper) HasProcess(run uint64) bool { return k.processes[run] != nil }
 
-// Alive returns the number of processes that were running when they were last polled.
-func (k *Keeper) Alive() (n int) {
+// CountAlive returns the number of processes that were running when they were last polled.
+func (k *Keeper) CountAlive() (n int) {
 	for _, p := range k.processes {
 		if p.Alive {
 			n++
@@ -88,14 +88,14 @@ func (k *Keeper) Alive() (n int) {
 	return n
 }
 
-// EndOthers asks the processes of all runs except the wanted ones to stop, and returns the runs
+// StopOthers asks the processes of all runs except the wanted ones to stop, and returns the runs
 // whose process has exited by now.
-func (k *Keeper) EndOthers(wanted map[uint64]bool) (gone []uint64) {
+func (k *Keeper) StopOthers(wanted map[uint64]bool) (gone []uint64) {
 	for run := range k.processes {
 		if wanted[run] {
 			continue
 		}
-		if p := k.Process(run); p.End() {
+		if p := k.Process(run); p.Stop() {
 			os.Remove(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // a leftover file only makes the next Keeper poll again
 			delete(k.processes, run)
 			gone = append(gone, run)
@@ -104,9 +104,9 @@ func (k *Keeper) EndOthers(wanted map[uint64]bool) (gone []uint64) {
 	return gone
 }
 
-// EndAll stops all processes, and waits until they have exited.
-func (k *Keeper) EndAll() {
-	for k.EndOthers(nil); len(k.processes) > 0; k.EndOthers(nil) {
+// StopAll stops all processes, and waits until they have exited.
+func (k *Keeper) StopAll() {
+	for k.StopOthers(nil); len(k.processes) > 0; k.StopOthers(nil) {
 		time.Sleep(stopPollInterval)
 	}
 }

@@ -48,8 +48,8 @@ type Process struct {
 	permanentErr    error
 }
 
-// Log returns the path of the file that receives the process's output.
-func (p *Process) Log() string { return filepath.Join(p.Dir, Logs, p.keeper.logName) }
+// LogPath returns the path of the file that receives the process's output.
+func (p *Process) LogPath() string { return filepath.Join(p.Dir, LogsFolder, p.keeper.logName) }
 
 // poll updates Alive, and handles the exit of a child.
 func (p *Process) poll() {
@@ -57,7 +57,7 @@ func (p *Process) poll() {
 		return
 	}
 	if p.exited == nil {
-		log, err := os.Open(p.Log())
+		log, err := os.Open(p.LogPath())
 		p.Alive = err == nil && !tryLock(log) || err != nil && !errors.Is(err, fs.ErrNotExist)
 		log.Close()
 		return
@@ -80,15 +80,15 @@ func (p *Process) handleExit(exit supervise.Exit) {
 	delay, err := p.policy.Next(exit)
 	p.nextStartTime = time.Now().Add(delay)
 	if errors.Is(err, supervise.ErrPermanent) {
-		p.permanentErr = errors.New(LastWords(p.Log()))
+		p.permanentErr = errors.New(LastLogLine(p.LogPath()))
 	} else if err != nil {
-		p.permanentErr = fmt.Errorf("its process %w (%s): %s", err, exit.Status, LastWords(p.Log()))
+		p.permanentErr = fmt.Errorf("its process %w (%s): %s", err, exit.Status, LastLogLine(p.LogPath()))
 	}
 }
 
-// Keep writes the job's files, and starts the process unless it is running or in backoff. An error
+// EnsureRunning writes the job's files, and starts the process unless it is running or in backoff. An error
 // is permanent.
-func (p *Process) Keep(job Job) error {
+func (p *Process) EnsureRunning(job Job) error {
 	if p.permanentErr != nil {
 		return p.permanentErr
 	}
@@ -99,7 +99,7 @@ func (p *Process) Keep(job Job) error {
 	switch {
 	case err != nil:
 	case p.Alive && (changed || !p.stopRequestTime.IsZero()):
-		p.End()
+		p.Stop()
 	case !p.Alive && time.Now().After(p.nextStartTime):
 		err = p.start(&job)
 	}
@@ -116,7 +116,7 @@ func (p *Process) syncFiles(files map[string][]byte) (changed bool, err error) {
 		if was, err := os.ReadFile(path); err == nil && bytes.Equal(was, content) {
 			continue
 		}
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), atomicfile.SwapBytes(path, content)); err != nil {
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), atomicfile.WriteBytesNoSync(path, content)); err != nil {
 			return changed, err
 		}
 		changed = true
@@ -127,12 +127,12 @@ func (p *Process) syncFiles(files map[string][]byte) (changed bool, err error) {
 func (p *Process) start(job *Job) error {
 	program, err := p.keeper.executablePath(job.Build)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(p.Log()), 0o700)
+		err = os.MkdirAll(filepath.Dir(p.LogPath()), 0o700)
 	}
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(p.Log(), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
+	log, err := os.OpenFile(p.LogPath(), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -159,22 +159,22 @@ func (p *Process) start(job *Job) error {
 	go func() { // runs until the child or this process exits
 		c.Wait() //nolint:errcheck // ProcessState has the result
 		ended <- monitor.Exit(c.ProcessState, p.Dir)
-		Signal(p.keeper.wake)
+		Wake(p.keeper.wake)
 	}()
 	return nil
 }
 
-// Signal does a non-blocking send on c, to wake the goroutine that waits on it.
-func Signal(c chan<- struct{}) {
+// Wake does a non-blocking send on c, to wake the goroutine that waits on it.
+func Wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// End sends SIGTERM, and SIGKILL once stopTimeout has passed. It reports whether the process is
+// Stop sends SIGTERM, and SIGKILL once stopTimeout has passed. It reports whether the process is
 // gone.
-func (p *Process) End() bool {
+func (p *Process) Stop() bool {
 	switch {
 	case !p.Alive:
 		return true
@@ -196,8 +196,8 @@ func (p *Process) sendSignal(s syscall.Signal) bool {
 	return err == nil && process.Signal(s) == nil
 }
 
-// LastWords returns the last line of a log, skipping indented continuation lines, for display.
-func LastWords(path string) (last string) {
+// LastLogLine returns the last line of a log, skipping indented continuation lines, for display.
+func LastLogLine(path string) (last string) {
 	const tail = 1 << 16
 	f, err := os.Open(path)
 	if err != nil {

@@ -11,24 +11,24 @@ import (
 
 // The files that a machine writes into the folder of a run.
 const (
-	ClusterFile = "cluster.yaml"
-	KeysFolder  = "keys"
-	Submitted   = "submitted" // the unpacked bundle
-	State       = "state"     // the data folder of the run's node or worker
+	ClusterFile  = "cluster.yaml"
+	KeysFolder   = "keys"
+	BundleFolder = "submitted" // the unpacked bundle
+	StateFolder  = "state"     // the data folder of the run's node or worker
 )
 
-// NodeOf returns the addresses of a server's node in a run slot. Slot 0 is the service's own raft.
-func NodeOf(server service.Member, slot int) config.Node {
-	first := server.Ports + slot*service.PortsOfANode
+// NodeInSlot returns the addresses of a server's node in a run slot. Slot 0 is the service's own raft.
+func NodeInSlot(server service.Member, slot int) config.Node {
+	first := server.Ports + slot*service.PortsPerNode
 	return config.Node{ID: server.Name, Host: server.Host, Raft: first, NATS: first + 1, Routes: first + 2, HTTP: first + 3}
 }
 
-// Cluster returns a run's cluster file for a server or a site. A site reaches the nodes through the
+// BuildClusterFile returns a run's cluster file for a server or a site. A site reaches the nodes through the
 // servers' HTTPS tunnels, and learns nothing about the other sites.
-func Cluster(v *service.View, r *service.Run, tunnelled bool) []byte {
+func BuildClusterFile(v *service.View, r *service.Run, tunnelled bool) []byte {
 	var nodes, workers []map[string]any
 	for _, server := range serversOfRun(v, r) {
-		n := NodeOf(server, r.Slot)
+		n := NodeInSlot(server, r.Slot)
 		node := map[string]any{"id": n.ID, "host": n.Host, "raft": n.Raft, "nats": n.NATS, "routes": n.Routes, "http": n.HTTP}
 		if tunnelled {
 			node["gate"] = fmt.Sprintf("%s/runs/%d/gate", URL(server), r.Number)
@@ -45,7 +45,7 @@ func Cluster(v *service.View, r *service.Run, tunnelled bool) []byte {
 		}
 	}
 	for _, s := range r.Seats {
-		add(s.Site, s.IDs())
+		add(s.Site, s.ClientIDs())
 	}
 	var rest []uint32
 	for id := range uint32(r.Clients) {
@@ -53,8 +53,9 @@ func Cluster(v *service.View, r *service.Run, tunnelled bool) []byte {
 			rest = append(rest, id)
 		}
 	}
-	add(service.Others, rest)
-	text, _ := json.Indent(map[string]any{"nodes": nodes, "workers": workers}) //nolint:errcheck // always encodes; JSON is valid YAML
+	add(service.OtherSitesName, rest)
+	// always encodes; JSON is valid YAML
+	text, _ := json.MarshalIndent(map[string]any{"nodes": nodes, "workers": workers}) //nolint:errcheck
 	return text
 }
 
@@ -67,14 +68,14 @@ func serversOfRun(v *service.View, r *service.Run) (servers []service.Member) {
 	return servers
 }
 
-// KeysFor derives the member's credentials for a role in a run. It adds the key files to files,
+// DeriveRunKeys derives the member's credentials for a role in a run. It adds the key files to files,
 // under folder, and returns the matching user.
-func (l *Link) KeysFor(v *service.View, r *service.Run, role keys.Role, folder string, files map[string][]byte) keys.User {
+func (l *Link) DeriveRunKeys(v *service.View, r *service.Run, role keys.Role, folder string, files map[string][]byte) keys.User {
 	var nodes [][]byte
 	for _, server := range serversOfRun(v, r) {
 		nodes = append(nodes, server.Cert)
 	}
-	user, own := l.Key.For(fmt.Sprint(v.ID, " ", r.Number), role, nodes)
+	user, own := l.Key.DeriveRunKeys(fmt.Sprint(v.ID, " ", r.Number), role, nodes)
 	for name, content := range own {
 		files[folder+"/"+name] = content
 	}

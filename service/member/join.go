@@ -49,17 +49,17 @@ func (i *Invitation) UnmarshalText(text []byte) error {
 
 var invitationPattern = regexp.MustCompile(`^https://([\w.-]+|\[[0-9a-fA-F:]+\]):(\d{1,5})/#([\w-]+)\.(\w+)\.([0-9a-f]{32})$`)
 
-// Hash returns the SHA-256 that is stored in place of a secret. 128 random bits need no salt.
-func Hash(secret string) string {
+// HashSecret returns the SHA-256 that is stored in place of a secret. 128 random bits need no salt.
+func HashSecret(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
 }
 
-// Greet asks the inviting server for the name of its service and the list of servers.
-func (i Invitation) Greet(ctx context.Context) (v service.View, err error) {
-	l := newLink("", nil, Card{Service: "the service", Servers: []service.Member{i.Server}})
+// FetchServers asks the inviting server for the name of its service and the list of servers.
+func (i Invitation) FetchServers(ctx context.Context) (v service.View, err error) {
+	l := newLink("", nil, Membership{Service: "the service", Servers: []service.Member{i.Server}})
 	defer l.Close()
-	if err := l.Ask(ctx, "/servers", nil, &v); err != nil {
+	if err := l.Call(ctx, "/servers", nil, &v); err != nil {
 		return v, err
 	}
 	return v, service.CheckName(v.Name)
@@ -67,16 +67,16 @@ func (i Invitation) Greet(ctx context.Context) (v service.View, err error) {
 
 // Join redeems an invitation and makes dir the new member's folder. Repeating it is harmless.
 func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Link, error) {
-	existing, err := ReadCard(dir)
-	if err == nil && existing.Invitation == Hash(i.Secret) {
+	existing, err := ReadMembership(dir)
+	if err == nil && existing.Invitation == HashSecret(i.Secret) {
 		if err := activateKey(dir, i); err != nil { // the previous process may have died just before this step
 			return nil, err
 		}
 		return Open(dir)
-	} else if err != nil && !errors.Is(err, ErrNone) {
+	} else if err != nil && !errors.Is(err, ErrNotMember) {
 		return nil, err
 	}
-	v, err := i.Greet(ctx)
+	v, err := i.FetchServers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +88,9 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 	if err != nil {
 		return nil, err
 	}
-	card := Card{Service: v.Name, ID: v.ID, Me: me, Servers: v.Servers, Invitation: Hash(i.Secret)}
+	card := Membership{Service: v.Name, ID: v.ID, Me: me, Servers: v.Servers, Invitation: HashSecret(i.Secret)}
 	l := newLink(dir, key, card)
-	if err := l.Ask(ctx, "/members", service.Application{Member: me, Secret: i.Secret}, &v); err != nil {
+	if err := l.Call(ctx, "/members", service.JoinRequest{Member: me, Secret: i.Secret}, &v); err != nil {
 		return nil, err
 	}
 	card.Servers, card.Revision = v.Servers, v.Revision
@@ -103,7 +103,9 @@ func Join(ctx context.Context, dir string, i Invitation, me service.Member) (*Li
 // pendingKeyFile names the file of the new key that an invitation will admit. Every invitation gets
 // a new key, since the folder's current key may be compromised. The current key stays until the new
 // one is admitted, and a retry presents the same new key.
-func (i Invitation) pendingKeyFile() string { return fmt.Sprintf("key-%.16s.pem", Hash(i.Secret)) }
+func (i Invitation) pendingKeyFile() string {
+	return fmt.Sprintf("key-%.16s.pem", HashSecret(i.Secret))
+}
 
 // activateKey makes the admitted pending key the member's key, unless that was already done.
 func activateKey(dir string, i Invitation) error {

@@ -34,8 +34,8 @@ const (
 	keyFile        = "key.pem"
 )
 
-// Card is the content of member.json: a member's identity, and the servers of its service.
-type Card struct {
+// Membership is the content of member.json: a member's identity, and the servers of its service.
+type Membership struct {
 	Service    string           `json:"service"` // name of the service
 	ID         string           `json:"id"`
 	Me         service.Member   `json:"me"`
@@ -46,25 +46,25 @@ type Card struct {
 
 // Link is a member's connection to its service. Its methods may be called concurrently.
 type Link struct {
-	Key *keys.Own
+	Key *keys.MemberKey
 	// Transport connects only to the service's servers: it pins their keys.
 	Transport *http.Transport
 
 	dir             string
-	membership      atomic.Pointer[Card]
+	membership      atomic.Pointer[Membership]
 	writeMu         sync.Mutex   // serialises updates of membership
 	preferredServer atomic.Int64 // index, modulo the number of servers, of the server that responded last; it is tried first
 }
 
-// ErrNone is returned for a folder that has no member.json.
-var ErrNone = errors.New("this folder does not belong to a member of a service")
+// ErrNotMember is returned for a folder that has no member.json.
+var ErrNotMember = errors.New("this folder does not belong to a member of a service")
 
-// ReadCard reads member.json from a member's folder.
-func ReadCard(dir string) (c Card, err error) {
+// ReadMembership reads member.json from a member's folder.
+func ReadMembership(dir string) (c Membership, err error) {
 	path := filepath.Join(dir, membershipFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, ErrNone
+		return c, ErrNotMember
 	} else if err != nil {
 		return c, err
 	}
@@ -76,59 +76,59 @@ func ReadCard(dir string) (c Card, err error) {
 
 // Open returns the link of the member whose folder is dir.
 func Open(dir string) (*Link, error) {
-	card, err := ReadCard(dir)
+	card, err := ReadMembership(dir)
 	if err != nil {
 		return nil, err
 	}
-	key, err := keys.LoadOwn(filepath.Join(dir, keyFile))
+	key, err := keys.LoadMemberKey(filepath.Join(dir, keyFile))
 	if err != nil {
 		return nil, err
 	}
 	return newLink(dir, key, card), nil
 }
 
-func newLink(dir string, key *keys.Own, card Card) *Link {
+func newLink(dir string, key *keys.MemberKey, card Membership) *Link {
 	l := &Link{Key: key, dir: dir}
 	l.membership.Store(&card)
 	l.Transport = &http.Transport{
-		DialContext: dial, TLSClientConfig: l.TLS(), TLSHandshakeTimeout: tlsHandshakeTimeout, MaxIdleConnsPerHost: 4,
+		DialContext: dial, TLSClientConfig: l.TLSConfig(), TLSHandshakeTimeout: tlsHandshakeTimeout, MaxIdleConnsPerHost: 4,
 	}
 	proxy.Configure(l.Transport)
 	return l
 }
 
-// Found makes dir the folder of a service's first server, or updates that server's port.
-func Found(dir, name, id string, me service.Member) (*Link, error) {
+// CreateFirstServer makes dir the folder of a service's first server, or updates that server's port.
+func CreateFirstServer(dir, name, id string, me service.Member) (*Link, error) {
 	key, err := loadOrCreateKey(dir, keyFile, &me)
 	if err != nil {
 		return nil, err
 	}
-	card := Card{Service: name, ID: id, Me: me, Servers: []service.Member{me}}
+	card := Membership{Service: name, ID: id, Me: me, Servers: []service.Member{me}}
 	l := newLink(dir, key, card)
 	return l, l.saveMembership(card)
 }
 
 // loadOrCreateKey loads or creates a member's key file in dir, and records the key in me.
-func loadOrCreateKey(dir, file string, me *service.Member) (*keys.Own, error) {
+func loadOrCreateKey(dir, file string, me *service.Member) (*keys.MemberKey, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	key, err := keys.MakeOwn(filepath.Join(dir, file), me.Name, me.Host)
+	key, err := keys.EnsureMemberKey(filepath.Join(dir, file), me.Name, me.Host)
 	if err == nil {
 		me.Key, me.Cert = keys.Fingerprint(key.Leaf), key.Leaf.Raw
 	}
 	return key, err
 }
 
-// Card returns the member's current identity and list of servers.
-func (l *Link) Card() Card { return *l.membership.Load() }
+// Membership returns the member's current identity and list of servers.
+func (l *Link) Membership() Membership { return *l.membership.Load() }
 
-// Learn adopts the list of servers from a view, if the view is newer than the stored list.
-func (l *Link) Learn(v *service.View) error {
+// UpdateServers adopts the list of servers from a view, if the view is newer than the stored list.
+func (l *Link) UpdateServers(v *service.View) error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
-	card := l.Card()
-	if v.Name == service.Local || v.Revision <= card.Revision { // the state of a local service lacks its current port
+	card := l.Membership()
+	if v.Name == service.LocalName || v.Revision <= card.Revision { // the state of a local service lacks its current port
 		return nil
 	}
 	same := reflect.DeepEqual(card.Servers, v.Servers)
@@ -140,17 +140,17 @@ func (l *Link) Learn(v *service.View) error {
 	return l.saveMembership(card)
 }
 
-func (l *Link) saveMembership(card Card) error {
+func (l *Link) saveMembership(card Membership) error {
 	l.membership.Store(&card)
-	text, err := json.Indent(card)
+	text, err := json.MarshalIndent(card)
 	if err != nil {
 		return err
 	}
 	return atomicfile.WriteBytes(filepath.Join(l.dir, membershipFile), text)
 }
 
-// TLS returns the TLS configuration for connections whose peer must be one of the servers.
-func (l *Link) TLS() *tls.Config {
+// TLSConfig returns the TLS configuration for connections whose peer must be one of the servers.
+func (l *Link) TLSConfig() *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert,
 		InsecureSkipVerify: true, // there is no certificate authority: VerifyConnection pins the servers' keys

@@ -23,12 +23,14 @@ const (
 // ErrRevoked is wrapped by the error of a machine that is no longer a member.
 var ErrRevoked = errors.New("its key was revoked or replaced")
 
-// Follow runs a machine's reconcile loop until ctx is done or the machine is revoked.
+// RunReconcileLoop runs a machine's reconcile loop until ctx is done or the machine is revoked.
 //
 // The reconcile function makes the local processes match the latest view, and returns the machine's
 // report. A single goroutine calls it: on each new view, on each signal of wake, and several times
 // a second, even while no server responds.
-func (l *Link) Follow(ctx context.Context, log *zap.Logger, wake <-chan struct{}, reconcile func(*service.View) service.Report) error {
+func (l *Link) RunReconcileLoop(
+	ctx context.Context, log *zap.Logger, wake <-chan struct{}, reconcile func(*service.View) service.Report,
+) error {
 	f := &reconciler{Link: l, log: log, views: make(chan service.View), reports: make(chan service.Report, 1)}
 	group, inner := errgroup.WithContext(ctx)
 	group.Go(func() error { return f.watchViews(inner) })
@@ -37,8 +39,8 @@ func (l *Link) Follow(ctx context.Context, log *zap.Logger, wake <-chan struct{}
 	switch err := group.Wait(); {
 	case ctx.Err() != nil:
 		return nil
-	case Refused(err, http.StatusForbidden):
-		card := l.Card()
+	case HasStatus(err, http.StatusForbidden):
+		card := l.Membership()
 		return fmt.Errorf("%s is no longer a member of %s: %w; run weir invite on a server to readmit it",
 			card.Me.Name, card.Service, ErrRevoked)
 	default:
@@ -90,7 +92,7 @@ func (f *reconciler) acceptView(ctx context.Context, v *service.View) {
 		return
 	}
 	f.viewRevision.Store(v.Revision)
-	if err := f.Learn(v); err != nil {
+	if err := f.UpdateServers(v); err != nil {
 		f.log.Warn("cannot save the service's list of servers", zap.Error(err))
 	}
 	select {
@@ -103,9 +105,9 @@ func (f *reconciler) acceptView(ctx context.Context, v *service.View) {
 func (f *reconciler) watchViews(ctx context.Context) error {
 	for unreachable := false; ctx.Err() == nil; {
 		var v service.View
-		err := f.Await(ctx, fmt.Sprint("/view?after=", f.viewRevision.Load()), nil, &v)
+		err := f.CallLongRunning(ctx, fmt.Sprint("/view?after=", f.viewRevision.Load()), nil, &v)
 		switch {
-		case Refused(err, http.StatusForbidden):
+		case HasStatus(err, http.StatusForbidden):
 			return err
 		case err == nil && unreachable:
 			f.log.Info("the service is reachable again")
@@ -133,7 +135,7 @@ func (f *reconciler) sendReports(ctx context.Context) error {
 		case <-again:
 		}
 		var v service.View
-		if err := f.Ask(ctx, fmt.Sprint("/view?after=", f.viewRevision.Load()), report, &v); Refused(err, http.StatusForbidden) {
+		if err := f.Call(ctx, fmt.Sprint("/view?after=", f.viewRevision.Load()), report, &v); HasStatus(err, http.StatusForbidden) {
 			return err
 		}
 		f.acceptView(ctx, &v)

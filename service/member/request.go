@@ -32,37 +32,37 @@ const (
 	maxResponseBytes = 64 << 20 // limit for a JSON response
 )
 
-// Refusal is the error response of a server, with its HTTP status.
-type Refusal struct {
+// StatusError is the error response of a server, with its HTTP status.
+type StatusError struct {
 	Status int
 	Text   string
 }
 
-func (r *Refusal) Error() string { return r.Text }
+func (r *StatusError) Error() string { return r.Text }
 
-// Refused reports whether err is a server's error response with the given HTTP status.
-func Refused(err error, status int) bool {
-	var r *Refusal
+// HasStatus reports whether err is a server's error response with the given HTTP status.
+func HasStatus(err error, status int) bool {
+	var r *StatusError
 	return errors.As(err, &r) && r.Status == status
 }
 
-// Ask sends a JSON request to any server, with retries. It posts in, or sends a GET if in is nil,
+// Call sends a JSON request to any server, with retries. It posts in, or sends a GET if in is nil,
 // and decodes the response into out unless out is nil.
-func (l *Link) Ask(ctx context.Context, path string, in, out any) error {
-	return l.Any(ctx, func(server service.Member, round int) error {
+func (l *Link) Call(ctx context.Context, path string, in, out any) error {
+	return l.TryServers(ctx, func(server service.Member, round int) error {
 		attemptCtx, cancel := context.WithTimeout(ctx, attemptTimeout<<min(round, 3))
 		defer cancel()
-		return l.AskAt(attemptCtx, server, path, in, out)
+		return l.CallServer(attemptCtx, server, path, in, out)
 	})
 }
 
-// Await is like Call without the per-attempt timeout, for long-running requests.
-func (l *Link) Await(ctx context.Context, path string, in, out any) error {
-	return l.Any(ctx, func(server service.Member, _ int) error { return l.AskAt(ctx, server, path, in, out) })
+// CallLongRunning is like Call without the per-attempt timeout, for long-running requests.
+func (l *Link) CallLongRunning(ctx context.Context, path string, in, out any) error {
+	return l.TryServers(ctx, func(server service.Member, _ int) error { return l.CallServer(ctx, server, path, in, out) })
 }
 
-// AskAt is like Call, but makes a single attempt on the given server.
-func (l *Link) AskAt(ctx context.Context, server service.Member, path string, in, out any) error {
+// CallServer is like Call, but makes a single attempt on the given server.
+func (l *Link) CallServer(ctx context.Context, server service.Member, path string, in, out any) error {
 	method, body := http.MethodGet, []byte(nil)
 	if in != nil {
 		var err error
@@ -98,21 +98,21 @@ func (l *Link) Send(ctx context.Context, server service.Member, method, path str
 	}
 	defer answer.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, 4<<10)) //nolint:errcheck // the status alone is enough
-	return nil, &Refusal{answer.StatusCode, cmp.Or(strings.TrimSpace(string(text)), answer.Status)}
+	return nil, &StatusError{answer.StatusCode, cmp.Or(strings.TrimSpace(string(text)), answer.Status)}
 }
 
-// Any calls try on each server in turn, with backoff, until one succeeds or refuses permanently.
-func (l *Link) Any(ctx context.Context, try func(server service.Member, round int) error) error {
+// TryServers calls try on each server in turn, with backoff, until one succeeds or refuses permanently.
+func (l *Link) TryServers(ctx context.Context, try func(server service.Member, round int) error) error {
 	for round, began := 0, time.Now(); ; round++ {
-		membership, first := l.Card(), l.preferredServer.Load()
+		membership, first := l.Membership(), l.preferredServer.Load()
 		var errs []error
 		var notFoundErr error
 		for i := first; i < first+int64(len(membership.Servers)); i++ {
-			var refusal *Refusal
+			var refusal *StatusError
 			switch err := try(membership.Servers[i%int64(len(membership.Servers))], round); {
 			case ctx.Err() != nil:
 				return ctx.Err()
-			case Refused(err, http.StatusNotFound), errors.Is(err, ErrDigest):
+			case HasStatus(err, http.StatusNotFound), errors.Is(err, ErrDigestMismatch):
 				notFoundErr = err
 			case err == nil, errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable:
 				l.preferredServer.Store(i)
@@ -132,7 +132,8 @@ func (l *Link) Any(ctx context.Context, try func(server service.Member, round in
 				errs...)...)
 		}
 		sleep(ctx, minRetryDelay<<min(round/8, 4))
-		if reloaded, err := ReadCard(l.dir); err == nil && membership.Service == service.Local { // a restarted local service has a new port
+		// a restarted local service has a new port
+		if reloaded, err := ReadMembership(l.dir); err == nil && membership.Service == service.LocalName {
 			l.membership.Store(&reloaded)
 		}
 	}
@@ -145,13 +146,13 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// ErrDigest is returned for a bundle that was corrupted or modified in transit.
-var ErrDigest = errors.New("the received bundle does not match its signed digest")
+// ErrDigestMismatch is returned for a bundle that was corrupted or modified in transit.
+var ErrDigestMismatch = errors.New("the received bundle does not match its signed digest")
 
-// Fetch downloads a bundle to path from any server that has it. An interrupted download resumes.
-func (l *Link) Fetch(ctx context.Context, digest, path string) error {
+// DownloadBundle downloads a bundle to path from any server that has it. An interrupted download resumes.
+func (l *Link) DownloadBundle(ctx context.Context, digest, path string) error {
 	part := path + ".part"
-	err := l.Any(ctx, func(server service.Member, _ int) error {
+	err := l.TryServers(ctx, func(server service.Member, _ int) error {
 		f, err := os.OpenFile(part, os.O_CREATE|os.O_WRONLY, 0o600)
 		if err != nil {
 			return err
@@ -166,11 +167,11 @@ func (l *Link) Fetch(ctx context.Context, digest, path string) error {
 			return err
 		}
 		defer body.Close()
-		if _, err := io.Copy(f, io.LimitReader(body, bundle.Largest-offset)); err != nil {
+		if _, err := io.Copy(f, io.LimitReader(body, bundle.MaxArchiveBytes-offset)); err != nil {
 			return err
 		}
 		if received, err := bundle.Digest(part); err != nil || received != digest {
-			return errors.Join(cmp.Or(err, ErrDigest), os.Remove(part))
+			return errors.Join(cmp.Or(err, ErrDigestMismatch), os.Remove(part))
 		}
 		return nil
 	})

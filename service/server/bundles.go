@@ -43,13 +43,13 @@ func (s *server) handleUploadBundle(c *apiCall) (any, error) {
 		return nil, errBundleName
 	}
 	c.setTimeout(transferTimeout)
-	body, sum := http.MaxBytesReader(c.w, c.Body, bundle.Largest), sha256.New()
+	body, sum := http.MaxBytesReader(c.w, c.Body, bundle.MaxArchiveBytes), sha256.New()
 	err := cmp.Or(os.MkdirAll(filepath.Dir(s.bundlePath(digest)), 0o700), atomicfile.Write(s.bundlePath(digest), func(w io.Writer) error {
 		if _, err := io.Copy(w, io.TeeReader(body, sum)); err != nil {
 			return err
 		}
 		if hex.EncodeToString(sum.Sum(nil)) != digest {
-			return member.ErrDigest
+			return member.ErrDigestMismatch
 		}
 		return nil
 	}))
@@ -64,10 +64,10 @@ func (s *server) handleUploadBundle(c *apiCall) (any, error) {
 // run.
 func (s *server) handleDownloadBundle(c *apiCall) (any, error) {
 	digest := c.PathValue("digest")
-	r, _ := c.state.Bundled(digest)
-	_, invited := r.Seat(c.caller.Name)
+	r, _ := c.state.FindRunByBundle(digest)
+	_, invited := r.AssignmentOf(c.caller.Name)
 	missing := newNotFoundError("%s has no such bundle for %s", s.self.Name, c.caller.Name)
-	if !bundle.IsDigest(digest) || !r.Opens(c.caller) && (!invited || r.State.Over()) {
+	if !bundle.IsDigest(digest) || !r.IsAccessibleBy(c.caller) && (!invited || r.State.IsFinished()) {
 		return nil, missing
 	}
 	f, err := os.Open(s.bundlePath(digest))
@@ -105,7 +105,7 @@ func (s *server) ensureBundle(ctx context.Context, digest string) (int64, error)
 	path := s.bundlePath(digest)
 	if _, err := os.Stat(path); err != nil {
 		_, err, _ = s.bundleDownloads.Do(digest, func() (any, error) {
-			return nil, cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), s.Link.Fetch(ctx, digest, path))
+			return nil, cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), s.Link.DownloadBundle(ctx, digest, path))
 		})
 		if err != nil {
 			return 0, err
@@ -122,7 +122,7 @@ func (s *server) ensureBundle(ctx context.Context, digest string) (int64, error)
 // it in the background.
 func (s *server) replicateBundle(ctx context.Context, digest string) error {
 	var servers []service.Member
-	for _, m := range s.currentState().With(service.Server) {
+	for _, m := range s.currentState().MembersWithRole(service.RoleServer) {
 		if m.Works || m.Name == s.self.Name {
 			servers = append(servers, m)
 		}
@@ -134,7 +134,7 @@ func (s *server) replicateBundle(ctx context.Context, digest string) error {
 			continue
 		}
 		go func() { // ends when the server responds or its connection times out
-			results <- s.Link.AskAt(context.WithoutCancel(ctx), m, "/bundles/"+digest, true, nil)
+			results <- s.Link.CallServer(context.WithoutCancel(ctx), m, "/bundles/"+digest, true, nil)
 		}()
 	}
 	var errs []error
@@ -154,7 +154,7 @@ func (s *server) replicateBundle(ctx context.Context, digest string) error {
 func (s *server) syncBundles(ctx context.Context, sweep bool) {
 	state := s.currentState()
 	for _, r := range state.Runs {
-		if r.State.Over() {
+		if r.State.IsFinished() {
 			continue
 		}
 		if _, err := s.ensureBundle(ctx, r.Bundle); err != nil && ctx.Err() == nil {
@@ -162,12 +162,12 @@ func (s *server) syncBundles(ctx context.Context, sweep bool) {
 			break
 		}
 	}
-	if status := s.quorum.Status(); !sweep || status.Leader == "" || state.Revision < s.Link.Card().Revision {
+	if status := s.quorum.Status(); !sweep || status.Leader == "" || state.Revision < s.Link.Membership().Revision {
 		return // this replica of the state may be stale
 	}
 	entries, _ := os.ReadDir(filepath.Join(s.Dir, bundlesFolder)) //nolint:errcheck // the folder may not exist yet
 	for _, e := range entries {
-		_, listed := state.Bundled(e.Name())
+		_, listed := state.FindRunByBundle(e.Name())
 		if info, err := e.Info(); err == nil && !listed && time.Since(info.ModTime()) > orphanBundleTTL {
 			os.RemoveAll(s.bundlePath(e.Name())) //nolint:errcheck // the next sweep tries again
 		}

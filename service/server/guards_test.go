@@ -17,7 +17,7 @@ import (
 )
 
 func TestAPassOpensOnePageForATime(t *testing.T) {
-	link, err := member.Found(t.TempDir(), "team", "id", service.Member{Name: "srv1"})
+	link, err := member.CreateFirstServer(t.TempDir(), "team", "id", service.Member{Name: "srv1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestAPassOpensOnePageForATime(t *testing.T) {
 		{"for another run", "2", pass, "first", now, false},
 		{"after the key was replaced", "1", pass, "second", now, false},
 	} {
-		list := &service.List{Members: []service.Member{{Name: "ada", Key: c.key}}}
+		list := &service.State{Members: []service.Member{{Name: "ada", Key: c.key}}}
 		if _, valid := s.checkAccessToken(list, c.run, c.pass, c.now); valid != c.valid {
 			t.Errorf("%s: valid is %t", c.name, valid)
 		}
@@ -43,8 +43,8 @@ func TestAPassOpensOnePageForATime(t *testing.T) {
 
 func TestTheLogStaysUntilTheResultIsOnDisk(t *testing.T) {
 	h := &runHost{server: &server{Config: Config{Dir: t.TempDir(), Log: zap.NewNop()}}}
-	dir := keeper.Folder(h.Dir, 1)
-	log, result := filepath.Join(dir, member.State, "raft"), filepath.Join(dir, recordFolder)
+	dir := keeper.RunFolder(h.Dir, 1)
+	log, result := filepath.Join(dir, member.StateFolder, "raft"), filepath.Join(dir, recordFolder)
 	if err := errors.Join(os.MkdirAll(log, 0o700), os.MkdirAll(result, 0o700)); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestTheLogStaysUntilTheResultIsOnDisk(t *testing.T) {
 func TestTheResultNamesSitesWithoutAShare(t *testing.T) {
 	r := &service.Run{}
 	for i, name := range []string{"oslo", "bern", "ghent"} {
-		r.Seats = append(r.Seats, service.Seat{Site: name, Own: true, Clients: []service.Span{{First: i, Count: 1}}})
+		r.Seats = append(r.Seats, service.SiteAssignment{Site: name, Own: true, Clients: []service.ClientRange{{First: i, Count: 1}}})
 	}
 	for want, shares := range map[string][]float64{
 		"":                                    {0.5, 0.3, 0.2},

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	recordFolder   = member.State + "/run" // relative to a run's folder
+	recordFolder   = member.StateFolder + "/run" // relative to a run's folder
 	operatorFolder = "operator"
 
 	finishGracePeriod   = 10 * time.Second // how long the other nodes get to finish after this one has
@@ -67,9 +67,9 @@ func (s *server) hostRuns(ctx context.Context) (err error) {
 	if h.supervisor, err = keeper.Open(s.Dir, name, wake); err != nil {
 		return err
 	}
-	err = s.Link.Follow(ctx, s.Log, wake, func(v *service.View) service.Report { return h.reconcile(ctx, v) })
+	err = s.Link.RunReconcileLoop(ctx, s.Log, wake, func(v *service.View) service.Report { return h.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
-		h.supervisor.EndAll()
+		h.supervisor.StopAll()
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 	}
 	wanted := map[uint64]bool{}
 	for _, r := range v.Runs {
-		if !r.State.Works() || !slices.Contains(r.Servers, h.self.Name) {
+		if !r.State.IsActive() || !slices.Contains(r.Servers, h.self.Name) {
 			continue
 		}
 		if wanted[r.Number] = true; h.runs[r.Number] == nil {
@@ -98,14 +98,14 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 			a, err = h.reconcileNode(ctx, v, &r, p)
 		}
 		if err != nil {
-			a = service.Answer{Say: service.No, Why: err.Error()}
+			a = service.Answer{Say: service.StatusRefused, Why: err.Error()}
 		}
 		if a.Say != "" {
 			report.Answers[r.Number] = a
 		}
 	}
 	maps.DeleteFunc(h.runs, func(number uint64, _ *hostedRun) bool { return !wanted[number] })
-	for _, number := range h.supervisor.EndOthers(wanted) {
+	for _, number := range h.supervisor.StopOthers(wanted) {
 		h.cleanUpRun(number)
 	}
 	if h.isLocal {
@@ -116,14 +116,14 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 
 // ensureUnpacked unpacks a run's bundle if necessary, and reports whether the files are available.
 func (h *runHost) ensureUnpacked(r *service.Run, dir string) (bool, error) {
-	to := filepath.Join(dir, member.Submitted)
+	to := filepath.Join(dir, member.BundleFolder)
 	if _, err := os.Stat(to); err == nil {
 		return true, nil
 	}
 	if _, err := os.Stat(h.bundlePath(r.Bundle)); err != nil {
 		return false, nil // the bundle is still being downloaded
 	}
-	err := bundle.Open(h.bundlePath(r.Bundle), to, h.unpackMode())
+	err := bundle.UnpackFile(h.bundlePath(r.Bundle), to, h.unpackMode())
 	return err == nil, err
 }
 
@@ -140,8 +140,8 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 		} else if r.State == service.Stopping {
 			h.requestStop(ctx, r, p)
 			if h.hasStopTimedOut(r) {
-				if p.End() {
-					return service.Answer{Say: service.Over, State: service.Stopped, Long: true}, nil
+				if p.Stop() {
+					return service.Answer{Say: service.StatusFinished, State: service.Stopped, Long: true}, nil
 				}
 				return a, nil
 			}
@@ -156,7 +156,7 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 		}
 		hosted.jobRevision = v.Revision
 	}
-	if err = p.Keep(hosted.job); hosted.finishedAt.IsZero() {
+	if err = p.EnsureRunning(hosted.job); hosted.finishedAt.IsZero() {
 		return a, err
 	}
 	hosted.finalAnswer.Long = time.Since(hosted.finishedAt) > finishGracePeriod
@@ -167,11 +167,13 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 func answerFromSummary(s *record.Summary) service.Answer {
 	switch {
 	case s.Error != "":
-		return service.Answer{Say: service.Over, State: service.Failed, Why: s.Error}
+		return service.Answer{Say: service.StatusFinished, State: service.Failed, Why: s.Error}
 	case s.StoppedBy == userStopReason:
-		return service.Answer{Say: service.Over, State: service.Stopped, Why: fmt.Sprint("after version ", s.Versions)}
+		return service.Answer{Say: service.StatusFinished, State: service.Stopped, Why: fmt.Sprint("after version ", s.Versions)}
 	}
-	return service.Answer{Say: service.Over, State: service.Done, Why: fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy)}
+	return service.Answer{
+		Say: service.StatusFinished, State: service.Done, Why: fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy),
+	}
 }
 
 // describeAbsentSites names the sites that had clients in a run but contributed nothing to its
@@ -183,7 +185,7 @@ func describeAbsentSites(r *service.Run, s *record.Summary) string {
 	}
 	var absent []string
 	for _, assignment := range r.Seats {
-		ids := assignment.IDs()
+		ids := assignment.ClientIDs()
 		if len(ids) > 0 && !slices.ContainsFunc(ids, func(id uint32) bool { return int(id) < len(shares) && shares[id] > 0 }) {
 			absent = append(absent, assignment.Site)
 		}
@@ -191,25 +193,25 @@ func describeAbsentSites(r *service.Run, s *record.Summary) string {
 	if absent == nil {
 		return ""
 	}
-	return fmt.Sprintf("; %d of %s, without %s", len(r.Seats)-len(absent), words.Count(len(r.Seats), "site"), words.Some(absent))
+	return fmt.Sprintf("; %d of %s, without %s", len(r.Seats)-len(absent), words.Count(len(r.Seats), "site"), words.ShortList(absent))
 }
 
 // buildNodeJob returns the command line and files of this server's node of a run.
 func (h *runHost) buildNodeJob(v *service.View, r *service.Run, dir string) (keeper.Job, error) {
 	job := keeper.Job{
-		Build: r.Build, Files: map[string][]byte{}, Live: map[string][]byte{member.ClusterFile: member.Cluster(v, r, false)},
+		Build: r.Build, Files: map[string][]byte{}, Live: map[string][]byte{member.ClusterFile: member.BuildClusterFile(v, r, false)},
 		Args: []string{
-			"coordinator", "--id", h.self.Name, "--config", filepath.Join(dir, member.Submitted, record.ConfigFile), "--stay",
-			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.State),
+			"coordinator", "--id", h.self.Name, "--config", filepath.Join(dir, member.BundleFolder, record.ConfigFile), "--stay",
+			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.StateFolder),
 		},
 	}
 	users := []keys.User{
-		h.Link.KeysFor(v, r, keys.Node, member.KeysFolder, job.Files),
-		h.Link.KeysFor(v, r, keys.Operator, operatorFolder, job.Live),
+		h.Link.DeriveRunKeys(v, r, keys.Node, member.KeysFolder, job.Files),
+		h.Link.DeriveRunKeys(v, r, keys.Operator, operatorFolder, job.Live),
 	}
 	for _, s := range r.Seats {
 		if s.Key != "" && !slices.ContainsFunc(users, func(u keys.User) bool { return u.Key == s.Key }) {
-			users = append(users, keys.User{Name: s.Site, Role: keys.Worker, Key: s.Key, Clients: config.NewClientIDs(s.IDs())})
+			users = append(users, keys.User{Name: s.Site, Role: keys.Worker, Key: s.Key, Clients: config.NewClientIDs(s.ClientIDs())})
 		}
 	}
 	others := map[string][]byte{}
@@ -218,7 +220,7 @@ func (h *runHost) buildNodeJob(v *service.View, r *service.Run, dir string) (kee
 			others[m.Name] = m.Cert
 		}
 	}
-	name, list, err := keys.ListFor(users, others)
+	name, list, err := keys.EncodeUsersFile(users, others)
 	job.Live[member.KeysFolder+"/"+name] = list
 	return job, err
 }
@@ -239,7 +241,7 @@ func (h *runHost) requestStop(ctx context.Context, r *service.Run, p *keeper.Pro
 			defer cancel()
 			operator, err := keys.Load(dir)
 			if err == nil {
-				err = transport.Order(requestCtx, config.Cluster{Run: "run", Nodes: []config.Node{node}}, operator, order)
+				err = transport.SendControl(requestCtx, config.Cluster{Run: "run", Nodes: []config.Node{node}}, operator, order)
 			}
 			hosted.stopAccepted.Store(err == nil)
 			h.Log.Debug("sent a stop request to a run", zap.Error(err))
@@ -261,10 +263,10 @@ func (h *runHost) cleanUpRun(run uint64) {
 	if h.isLocal {
 		return
 	}
-	dir := keeper.Folder(h.Dir, run)
+	dir := keeper.RunFolder(h.Dir, run)
 	unneeded := []string{member.KeysFolder, operatorFolder}
 	if _, ended, err := record.ReadSummary(filepath.Join(dir, recordFolder)); ended && err == nil {
-		unneeded = append(unneeded, member.State+"/raft", member.State+"/snapshots")
+		unneeded = append(unneeded, member.StateFolder+"/raft", member.StateFolder+"/snapshots")
 	}
 	for _, name := range unneeded {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {

@@ -35,8 +35,8 @@ type route struct {
 }
 
 func (s *server) routes() []route {
-	servers, sites := []service.Role{service.Server}, []service.Role{service.Site}
-	people, machines := append(servers, service.Submitter), append(sites, service.Server)
+	servers, sites := []service.Role{service.RoleServer}, []service.Role{service.RoleSite}
+	people, machines := append(servers, service.RoleSubmitter), append(sites, service.RoleServer)
 	return []route{
 		{"GET /healthz", false, nil, func(*apiCall) (any, error) { return "up", nil }},
 		{"GET /servers", false, nil, s.handleListServers},
@@ -90,7 +90,7 @@ func (s *server) serveHTTP(ctx context.Context) error {
 type apiCall struct {
 	*http.Request
 	w      http.ResponseWriter
-	state  *service.List  // the service state when the request arrived
+	state  *service.State // the service state when the request arrived
 	caller service.Member // has no name if the caller is not a member
 }
 
@@ -142,7 +142,7 @@ func (s *server) authorise(c *apiCall, r route) error {
 	s.mu.Unlock()
 	c.state = &state
 	if certs := c.TLS.PeerCertificates; len(certs) > 0 {
-		c.caller, _ = state.Holder(keys.Fingerprint(certs[0]))
+		c.caller, _ = state.MemberByKey(keys.Fingerprint(certs[0]))
 	}
 	known := c.caller.Name != ""
 	switch {
@@ -180,9 +180,9 @@ func (c *apiCall) setTimeout(d time.Duration) {
 // findRun returns the run whose number is in the request's path.
 func (c *apiCall) findRun() (service.Run, error) {
 	number, _ := strconv.ParseUint(c.PathValue("run"), 10, 64) //nolint:errcheck // an invalid number gives 0, which matches no run
-	r, found := c.state.Find(number)
+	r, found := c.state.FindRun(number)
 	if !found {
-		return r, newNotFoundError("%v", service.ErrUnknown)
+		return r, newNotFoundError("%v", service.ErrUnknownRun)
 	}
 	return r, nil
 }
@@ -190,9 +190,9 @@ func (c *apiCall) findRun() (service.Run, error) {
 // findAccessibleRun is like findRun, but fails unless the caller may access the run.
 func (c *apiCall) findAccessibleRun() (service.Run, error) {
 	r, err := c.findRun()
-	if err == nil && !r.Opens(c.caller) {
+	if err == nil && !r.IsAccessibleBy(c.caller) {
 		err = httpError{http.StatusForbidden, fmt.Errorf("access denied: %s is a run of %s, and you are %s",
-			service.Address(c.state.Name, r.Number), r.By, c.caller.Name)}
+			service.RunAddress(c.state.Name, r.Number), r.By, c.caller.Name)}
 	}
 	return r, err
 }

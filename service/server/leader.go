@@ -29,7 +29,7 @@ func (s *server) watchLeadership(ctx context.Context) error {
 		case <-s.quorum.LeaderCh():
 		case <-time.After(maxPlanInterval):
 		}
-		if s.quorum.Leads() && s.quorum.Barrier() == nil { // the barrier applies all entries of earlier terms
+		if s.quorum.IsLeader() && s.quorum.Barrier() == nil { // the barrier applies all entries of earlier terms
 			s.runLeaderTerm(ctx)
 		}
 	}
@@ -41,18 +41,18 @@ func (s *server) runLeaderTerm(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer stop()
-	if card := s.Link.Card(); s.currentState().ID == "" {
-		last := slices.Max(append(keeper.With(s.Dir, "."), 0)) // do not reuse the numbers of run folders left by an earlier service
+	if card := s.Link.Membership(); s.currentState().ID == "" {
+		last := slices.Max(append(keeper.RunsWithFile(s.Dir, "."), 0)) // do not reuse the numbers of run folders left by an earlier service
 		if s.propose(service.Command{
-			Kind: service.Found, ID: card.ID, Name: card.Service, Member: s.self,
+			Kind: service.CmdCreate, ID: card.ID, Name: card.Service, Member: s.self,
 			Run: service.Run{Number: last},
 		}) != nil {
 			return
 		}
 	}
-	s.setLiveness(&service.Scene{Since: time.Now().UnixMilli(), Heard: map[string]service.Heard{}})
+	s.setLiveness(&service.Liveness{Since: time.Now().UnixMilli(), Heard: map[string]service.LastReport{}})
 	defer s.setLiveness(nil)
-	all.Go(func() { s.quorum.Lead(ctx) })
+	all.Go(func() { s.quorum.RunLeaderTasks(ctx) })
 	all.Go(func() { s.addServersToRaft(ctx) })
 	for {
 		if _, plan, _ := s.computePlan(); plan.Next != nil && s.executeCommand(*plan.Next) == nil {
@@ -69,7 +69,7 @@ func (s *server) runLeaderTerm(ctx context.Context) {
 	}
 }
 
-func (s *server) setLiveness(liveness *service.Scene) {
+func (s *server) setLiveness(liveness *service.Liveness) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.liveness = liveness
@@ -80,7 +80,7 @@ func (s *server) setLiveness(liveness *service.Scene) {
 var errNotLeader = httpError{http.StatusServiceUnavailable, errors.New("this server is not the leader")}
 
 // computePlan returns the current state and the scheduler's plan for it.
-func (s *server) computePlan() (service.List, service.Plan, error) {
+func (s *server) computePlan() (service.State, service.Plan, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.liveness == nil {
@@ -98,20 +98,20 @@ func (s *server) recordReport(machine string, r service.Report) {
 		return
 	}
 	if !reflect.DeepEqual(s.liveness.Heard[machine].Report, r) {
-		keeper.Signal(s.replan)
+		keeper.Wake(s.replan)
 	}
-	s.liveness.Heard[machine] = service.Heard{Report: r, At: time.Now().UnixMilli()}
+	s.liveness.Heard[machine] = service.LastReport{Report: r, At: time.Now().UnixMilli()}
 }
 
 // executeCommand proposes a command of a plan, and logs the start and the end of runs.
 func (s *server) executeCommand(c service.Command) error {
 	err := s.propose(c)
-	run := zap.String("run", service.Address(s.currentState().Name, c.Run.Number))
+	run := zap.String("run", service.RunAddress(s.currentState().Name, c.Run.Number))
 	switch {
 	case err != nil:
-	case c.Kind == service.Place:
+	case c.Kind == service.CmdPlace:
 		s.Log.Info("starting a run", run)
-	case c.Kind == service.End:
+	case c.Kind == service.CmdFinish:
 		s.Log.Info("a run is over", run, zap.String("state", string(c.Run.State)), zap.String("result", c.Run.Result))
 	}
 	return err
@@ -119,7 +119,7 @@ func (s *server) executeCommand(c service.Command) error {
 
 // propose appends a command to the raft log, and returns its result once it is applied.
 func (s *server) propose(c service.Command) error {
-	c.Format, c.Time = service.Format, time.Now().UnixMilli()
+	c.Format, c.Time = service.FormatVersion, time.Now().UnixMilli()
 	text, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (s *server) addServersToRaft(ctx context.Context) {
 	for {
 		attemptCtx, cancel := context.WithTimeout(ctx, 4*maxPlanInterval) // a server that never starts must not block the others
 		s.mu.Lock()
-		servers, changed := s.state.With(service.Server), s.changed
+		servers, changed := s.state.MembersWithRole(service.RoleServer), s.changed
 		s.mu.Unlock()
 		var all sync.WaitGroup
 		for _, m := range servers {

@@ -20,7 +20,7 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 	stopping := r.State == service.Stopping
 	if p.Alive {
 		if stopping {
-			p.End()
+			p.Stop()
 		}
 		return a
 	}
@@ -33,10 +33,10 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 		job.Args, job.Env, err = prepareLocalCommand(p.Dir)
 	}
 	if err == nil {
-		err = p.Keep(job)
+		err = p.EnsureRunning(job)
 	}
 	if err != nil {
-		a = service.Answer{Say: service.Over, State: service.Failed, Why: err.Error()}
+		a = service.Answer{Say: service.StatusFinished, State: service.Failed, Why: err.Error()}
 	}
 	return a
 }
@@ -48,14 +48,14 @@ func readLocalOutcome(p *keeper.Process, stopping bool) service.Answer {
 	_, reportErr := os.Stat(filepath.Join(p.Dir, record.ReportFile))
 	switch {
 	case summaryErr != nil:
-		return service.Answer{Say: service.Over, State: service.Failed, Why: summaryErr.Error()}
+		return service.Answer{Say: service.StatusFinished, State: service.Failed, Why: summaryErr.Error()}
 	case ended && reportErr != nil && !p.Exited && !stopping: // the process was killed while collecting the record
 	case ended:
 		return answerFromSummary(&s)
 	case stopping:
-		return service.Answer{Say: service.Over, State: service.Stopped}
+		return service.Answer{Say: service.StatusFinished, State: service.Stopped}
 	case p.Exited:
-		return service.Answer{Say: service.Over, State: service.Failed, Why: keeper.LastWords(p.Log())}
+		return service.Answer{Say: service.StatusFinished, State: service.Failed, Why: keeper.LastLogLine(p.LogPath())}
 	}
 	return service.Answer{}
 }
@@ -63,7 +63,7 @@ func readLocalOutcome(p *keeper.Process, stopping bool) service.Answer {
 // prepareLocalCommand returns the arguments and environment that start or resume the run in dir.
 // For a fresh start it first removes the leftovers of an earlier attempt.
 func prepareLocalCommand(dir string) (args, env []string, err error) {
-	order, err := bundle.ReadOrder(filepath.Join(dir, member.Submitted))
+	order, err := bundle.ReadLaunchOptions(filepath.Join(dir, member.BundleFolder))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -78,11 +78,11 @@ func prepareLocalCommand(dir string) (args, env []string, err error) {
 	}
 	entries, err := os.ReadDir(dir) // leftovers of a process that was killed before the run started
 	for _, e := range entries {
-		if name := e.Name(); name != member.Submitted && name != keeper.Logs && name[0] != '.' {
+		if name := e.Name(); name != member.BundleFolder && name != keeper.LogsFolder && name[0] != '.' {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 		}
 	}
-	return append(args, filepath.Join(dir, member.Submitted, record.ConfigFile), "--out", dir), order.Env, err
+	return append(args, filepath.Join(dir, member.BundleFolder, record.ConfigFile), "--out", dir), order.Env, err
 }
 
 // removeSecrets deletes the stored environment variables of finished runs, which may hold secrets.
@@ -95,8 +95,8 @@ func (h *runHost) removeSecrets(v *service.View) {
 	h.cleanedRevision = v.Revision
 	entries, _ := os.ReadDir(filepath.Join(h.Dir, bundlesFolder)) //nolint:errcheck // the folder may not exist yet
 	for _, e := range entries {
-		if r, _ := state.Bundled(e.Name()); r.State.Over() {
-			order := filepath.Join(keeper.Folder(h.Dir, r.Number), member.Submitted, bundle.OrderFile)
+		if r, _ := state.FindRunByBundle(e.Name()); r.State.IsFinished() {
+			order := filepath.Join(keeper.RunFolder(h.Dir, r.Number), member.BundleFolder, bundle.LaunchOptionsFile)
 			os.Remove(order)                  //nolint:errcheck // missing if the run never started
 			os.Remove(h.bundlePath(r.Bundle)) //nolint:errcheck // retried with the next view
 		}

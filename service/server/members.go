@@ -34,12 +34,12 @@ func (s *server) handleInvite(c *apiCall) (any, error) {
 		return nil, err
 	}
 	i.Until = time.Now().Add(invitationLifetime).UnixMilli()
-	return nil, s.propose(service.Command{Kind: service.Invite, Invitation: i})
+	return nil, s.propose(service.Command{Kind: service.CmdInvite, Invitation: i})
 }
 
 // handleJoin redeems an invitation: it makes the connection's client key a member.
 func (s *server) handleJoin(c *apiCall) (any, error) {
-	var a service.Application
+	var a service.JoinRequest
 	if err := c.readJSON(&a); err != nil {
 		return nil, err
 	}
@@ -51,14 +51,14 @@ func (s *server) handleJoin(c *apiCall) (any, error) {
 	if err := c.state.CheckKey(m.Key); err != nil {
 		return nil, err
 	}
-	if a.Role == service.Server {
+	if a.Role == service.RoleServer {
 		m.Host, m.Port, m.Ports = a.Host, a.Port, a.Ports
-		if err := (config.Cluster{Nodes: []config.Node{member.NodeOf(m, service.Slots)}}).Validate(); err != nil {
+		if err := (config.Cluster{Nodes: []config.Node{member.NodeInSlot(m, service.MaxActiveRuns)}}).Validate(); err != nil {
 			return nil, err
 		}
 	}
-	admit := service.Command{Kind: service.Admit, Time: time.Now().UnixMilli(), Member: m}
-	admit.Invitation.Secret = member.Hash(a.Secret)
+	admit := service.Command{Kind: service.CmdAdmit, Time: time.Now().UnixMilli(), Member: m}
+	admit.Invitation.Secret = member.HashSecret(a.Secret)
 	_, err := c.state.Apply(admit) // a dry run, so that an invalid invitation causes no log entry
 	if err == nil && (c.caller.Name == "" || c.caller.Name == m.Name) {
 		err = s.propose(admit)
@@ -81,7 +81,7 @@ func (s *server) handleRevoke(c *apiCall) (any, error) {
 			return nil, err
 		}
 	}
-	return nil, s.propose(service.Command{Kind: service.Revoke, Name: name})
+	return nil, s.propose(service.Command{Kind: service.CmdRevoke, Name: name})
 }
 
 func (s *server) handleListMembers(*apiCall) (any, error) {
@@ -91,19 +91,19 @@ func (s *server) handleListMembers(*apiCall) (any, error) {
 		return nil, errNotLeader
 	}
 	s.liveness.Now = time.Now().UnixMilli()
-	var all []service.Present
+	var all []service.MemberStatus
 	for _, m := range s.state.Members {
-		p := service.Present{Member: m}
+		p := service.MemberStatus{Member: m}
 		if builds := s.liveness.Heard[m.Name].Builds; len(builds) > 0 {
 			p.Build = builds[0]
 		}
 		switch {
-		case m.Role == service.Submitter:
+		case m.Role == service.RoleSubmitter:
 		case m.Name == s.self.Name:
 			p.Says = "leads"
 		case !m.Works:
 			p.Says = "joins"
-		case s.liveness.Away(m.Name):
+		case s.liveness.IsOffline(m.Name):
 			p.Says = "away"
 		default:
 			p.Says = "here"
@@ -112,7 +112,7 @@ func (s *server) handleListMembers(*apiCall) (any, error) {
 	}
 	for _, i := range s.state.Invitations {
 		if i.Until > s.liveness.Now {
-			all = append(all, service.Present{Member: service.Member{Name: i.Name, Role: i.Role}, Says: "invited"})
+			all = append(all, service.MemberStatus{Member: service.Member{Name: i.Name, Role: i.Role}, Says: "invited"})
 		}
 	}
 	return all, nil
@@ -129,7 +129,7 @@ func (s *server) handleView(c *apiCall) (any, error) {
 			return nil, err
 		}
 		for number, a := range r.Answers { // sanitise: answers end up in the state and on terminals
-			a.Why, a.Key = fmt.Sprintf("%.300s", a.Why), keys.WorkerKey(a.Key)
+			a.Why, a.Key = fmt.Sprintf("%.300s", a.Why), keys.ValidKeyOrEmpty(a.Key)
 			r.Answers[number] = a
 		}
 		r.Share = min(r.Share, 1<<16)
@@ -140,7 +140,7 @@ func (s *server) handleView(c *apiCall) (any, error) {
 		s.mu.Lock()
 		state, isLeader, changed := s.state, s.liveness != nil, s.changed
 		s.mu.Unlock()
-		if _, isMember := state.Holder(c.caller.Key); !isLeader || !isMember { // a revoked member's retry gets the final error
+		if _, isMember := state.MemberByKey(c.caller.Key); !isLeader || !isMember { // a revoked member's retry gets the final error
 			return nil, errNotLeader
 		} else if state.Revision > after {
 			return state.View(c.caller), nil

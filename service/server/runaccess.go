@@ -32,11 +32,11 @@ import (
 
 // localNode returns this server's node of a run, with an address that is reachable locally.
 func (s *server) localNode(r *service.Run) (config.Node, error) {
-	n := member.NodeOf(s.self, r.Slot)
+	n := member.NodeInSlot(s.self, r.Slot)
 	if !config.IsLoopback(n.Host) {
 		n.Host = "127.0.0.1"
 	}
-	if !r.State.Works() || !slices.Contains(r.Servers, s.self.Name) {
+	if !r.State.IsActive() || !slices.Contains(r.Servers, s.self.Name) {
 		return n, newNotFoundError("%s is not running a node of this run", s.self.Name)
 	}
 	return n, nil
@@ -51,7 +51,7 @@ func (s *server) nodeURL(r *service.Run) (*url.URL, error) {
 	var up struct {
 		HTTP []string `json:"http"`
 	}
-	text, _ := os.ReadFile(filepath.Join(keeper.Folder(s.Dir, r.Number), "cluster.json")) //nolint:errcheck // Unmarshal fails then
+	text, _ := os.ReadFile(filepath.Join(keeper.RunFolder(s.Dir, r.Number), "cluster.json")) //nolint:errcheck // Unmarshal fails then
 	if json.Unmarshal(text, &up) != nil || len(up.HTTP) == 0 {
 		return nil, newNotFoundError("this run has no live cluster: it is still starting, or it is a simulation")
 	}
@@ -60,7 +60,7 @@ func (s *server) nodeURL(r *service.Run) (*url.URL, error) {
 
 // nodeTransport returns a transport to this server's nodes, which accept its key as a node key.
 func (s *server) nodeTransport() http.RoundTripper {
-	return &http.Transport{TLSClientConfig: s.Link.TLS(), DisableKeepAlives: true}
+	return &http.Transport{TLSClientConfig: s.Link.TLSConfig(), DisableKeepAlives: true}
 }
 
 func (s *server) handleLiveProxy(c *apiCall) (any, error) {
@@ -108,7 +108,7 @@ func (s *server) handlePageURL(c *apiCall) (any, error) {
 
 // checkAccessToken returns the member that a token was issued to, and whether it is valid for a
 // run.
-func (s *server) checkAccessToken(state *service.List, run, token string, now time.Time) (m service.Member, valid bool) {
+func (s *server) checkAccessToken(state *service.State, run, token string, now time.Time) (m service.Member, valid bool) {
 	name, rest, _ := strings.Cut(token, ".")
 	expiry, _, _ := strings.Cut(rest, ".")
 	until, _ := strconv.ParseInt(expiry, 10, 64) //nolint:errcheck // an invalid time counts as expired
@@ -135,7 +135,7 @@ func (s *server) handleTunnel(c *apiCall) (any, error) {
 		return nil, err
 	}
 	n, err := s.localNode(&r)
-	if err != nil || s.isLocal || c.Header.Get("Upgrade") != transport.GateProtocol {
+	if err != nil || s.isLocal || c.Header.Get("Upgrade") != transport.TunnelProtocol {
 		return nil, newNotFoundError("%s has no tunnel to this run", s.self.Name)
 	}
 	select {
@@ -155,7 +155,7 @@ func (s *server) handleTunnel(c *apiCall) (any, error) {
 		return nil, err
 	}
 	defer outer.Close()
-	fmt.Fprintf(outer, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", transport.GateProtocol)
+	fmt.Fprintf(outer, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", transport.TunnelProtocol)
 	ended := make(chan error, 2) // the first direction to end closes both
 	go func() { _, err := io.Copy(inner, buffered.Reader); ended <- err }()
 	go func() { _, err := io.Copy(outer, inner); ended <- err }()
@@ -174,9 +174,9 @@ func (s *server) handleReadLogs(c *apiCall) (any, error) {
 	if err = errors.Join(err, c.readJSON(&offsets)); err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(keeper.Folder(s.Dir, r.Number), keeper.Logs)
+	dir := filepath.Join(keeper.RunFolder(s.Dir, r.Number), keeper.LogsFolder)
 	entries, _ := os.ReadDir(dir) //nolint:errcheck // the folder may not exist yet
-	chunks, remaining := map[string][]byte{}, int64(service.LogsAtOnce)
+	chunks, remaining := map[string][]byte{}, int64(service.MaxLogResponseBytes)
 	for _, e := range entries {
 		if f, err := os.Open(filepath.Join(dir, e.Name())); err == nil {
 			unread := io.NewSectionReader(f, offsets[e.Name()], remaining)
@@ -191,11 +191,11 @@ func (s *server) handleReadLogs(c *apiCall) (any, error) {
 // handleAppendSiteLog appends the log lines that a site uploads to the logs of a run.
 func (s *server) handleAppendSiteLog(c *apiCall) (any, error) {
 	r, err := c.findRun()
-	if _, invited := r.Seat(c.caller.Name); err != nil || !invited {
+	if _, invited := r.AssignmentOf(c.caller.Name); err != nil || !invited {
 		return nil, newNotFoundError("site %s is not part of this run, or the run does not exist", c.caller.Name)
 	}
 	var text []byte
-	path := filepath.Join(keeper.Folder(s.Dir, r.Number), keeper.Logs, c.caller.Name+".log")
+	path := filepath.Join(keeper.RunFolder(s.Dir, r.Number), keeper.LogsFolder, c.caller.Name+".log")
 	if err := errors.Join(c.readJSON(&text), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
 		return nil, err
 	}
@@ -222,13 +222,13 @@ func (s *server) handleDownloadRecord(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir := keeper.Folder(s.Dir, r.Number)
+	dir := keeper.RunFolder(s.Dir, r.Number)
 	from := dir
 	if !s.isLocal {
 		from = filepath.Join(dir, recordFolder)
 	}
 	_, whole, _ := record.ReadSummary(from) //nolint:errcheck // counts as incomplete; another server may have it all
-	if _, err := os.Stat(from); err != nil || !r.State.Over() || !whole && c.URL.Query().Has("whole") {
+	if _, err := os.Stat(from); err != nil || !r.State.IsFinished() || !whole && c.URL.Query().Has("whole") {
 		return nil, newNotFoundError("no server has a record of this run")
 	}
 	c.setTimeout(transferTimeout)
@@ -249,7 +249,7 @@ func addFilesToTar(out *tar.Writer, files fs.FS, root string) error {
 		switch {
 		case err != nil:
 			return err
-		case name == member.Submitted:
+		case name == member.BundleFolder:
 			return fs.SkipDir
 		case !d.Type().IsRegular() || path.Base(name)[0] == '.':
 			return nil

@@ -25,7 +25,7 @@ func (s *server) handleSubmit(c *apiCall) (any, error) {
 	if err := c.readJSON(&submission); err != nil {
 		return nil, err
 	}
-	if _, err := keys.Signer(c.caller.Cert, submission.Bundle, submission.Signature); err != nil {
+	if _, err := keys.VerifySignature(c.caller.Cert, submission.Bundle, submission.Signature); err != nil {
 		return nil, err
 	}
 	c.setTimeout(transferTimeout)
@@ -34,10 +34,10 @@ func (s *server) handleSubmit(c *apiCall) (any, error) {
 		return nil, httpError{http.StatusGone, err} // tells the client to upload the bundle again
 	}
 	r := service.Run{By: c.caller.Name, Bundle: submission.Bundle, Size: size, Signer: c.caller.Cert, Signature: submission.Signature}
-	if c.caller.Role == service.Submitter {
+	if c.caller.Role == service.RoleSubmitter {
 		r.ByKey = c.caller.Key
 	}
-	if r.Seats, err = c.state.Seats(submission.Sites); err != nil {
+	if r.Seats, err = c.state.NewAssignments(submission.Sites); err != nil {
 		return nil, err
 	}
 	cfg, err := s.loadBundleConfig(submission.Bundle)
@@ -48,10 +48,10 @@ func (s *server) handleSubmit(c *apiCall) (any, error) {
 	if err := s.replicateBundle(c.Context(), submission.Bundle); err != nil {
 		return nil, err
 	}
-	if err := s.propose(service.Command{Kind: service.Submit, Run: r}); err != nil {
+	if err := s.propose(service.Command{Kind: service.CmdSubmit, Run: r}); err != nil {
 		return nil, err
 	}
-	r, _ = s.currentState().Bundled(submission.Bundle)
+	r, _ = s.currentState().FindRunByBundle(submission.Bundle)
 	return r.Number, nil
 }
 
@@ -63,37 +63,37 @@ func (s *server) loadBundleConfig(digest string) (config.Config, error) {
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the next sweep removes leftovers
 	to := filepath.Join(dir, "bundle")
-	if err := bundle.Open(s.bundlePath(digest), to, s.unpackMode()); err != nil {
+	if err := bundle.UnpackFile(s.bundlePath(digest), to, s.unpackMode()); err != nil {
 		return config.Config{}, err
 	}
 	if s.isLocal {
 		return config.Load(filepath.Join(to, record.ConfigFile), nil)
 	}
-	return bundle.Load(to)
+	return bundle.LoadConfig(to)
 }
 
 // unpackMode returns which parts of a bundle this server needs.
-func (s *server) unpackMode() bundle.Take {
+func (s *server) unpackMode() bundle.UnpackMode {
 	if s.isLocal {
-		return bundle.Links
+		return bundle.UnpackLinks
 	}
-	return bundle.Config
+	return bundle.UnpackConfig
 }
 
 // readLinearizable returns the state and its plan, including every change acknowledged so far.
-func (s *server) readLinearizable() (service.List, service.Plan, error) {
-	if s.quorum.Confirm() != nil {
-		return service.List{}, service.Plan{}, errNotLeader
+func (s *server) readLinearizable() (service.State, service.Plan, error) {
+	if s.quorum.VerifyLeadership() != nil {
+		return service.State{}, service.Plan{}, errNotLeader
 	}
 	return s.computePlan()
 }
 
 // buildRunStatus returns a run's status, redacted unless the reader may access the run.
-func buildRunStatus(r service.Run, plan *service.Plan, reader service.Member) service.Shown {
+func buildRunStatus(r service.Run, plan *service.Plan, reader service.Member) service.RunStatus {
 	r.Signer, r.Signature, r.Seats = nil, nil, nil
 	begins := r.State == service.Queued && plan.Waits[r.Number] == ""
-	s := service.Shown{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
-	if !r.Opens(reader) {
+	s := service.RunStatus{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
+	if !r.IsAccessibleBy(reader) {
 		s.Redact()
 	}
 	return s
@@ -107,7 +107,7 @@ func (s *server) handleGetRun(c *apiCall) (any, error) {
 	c.state = &state
 	r, err := c.findRun()
 	if err != nil {
-		return nil, service.ErrUnknown // not a 404: no other server can know the run
+		return nil, service.ErrUnknownRun // not a 404: no other server can know the run
 	}
 	return buildRunStatus(r, &plan, c.caller), nil
 }
@@ -122,7 +122,7 @@ func (s *server) handleListRuns(c *apiCall) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), progressTimeout)
 	defer cancel()
-	all := make([]service.Shown, len(state.Runs))
+	all := make([]service.RunStatus, len(state.Runs))
 	var queries sync.WaitGroup
 	for i, r := range state.Runs {
 		all[i] = buildRunStatus(r, &plan, c.caller)
@@ -140,7 +140,7 @@ func (s *server) queryProgress(ctx context.Context, r *service.Run) string {
 	if err != nil {
 		return ""
 	}
-	status, err := web.NewAskerOver([]string{at.String()}, "", s.nodeTransport()).Status(ctx)
+	status, err := web.NewStatusClientWithTransport([]string{at.String()}, "", s.nodeTransport()).Status(ctx)
 	if err != nil {
 		return ""
 	}
@@ -152,7 +152,8 @@ func (s *server) handleStopRun(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.propose(service.Command{Kind: service.Stop, Run: service.Run{Number: r.Number}}); !errors.Is(err, service.ErrOver) {
+	stop := service.Command{Kind: service.CmdStop, Run: service.Run{Number: r.Number}}
+	if err := s.propose(stop); !errors.Is(err, service.ErrRunFinished) {
 		return nil, err
 	}
 	return nil, nil

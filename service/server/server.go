@@ -58,9 +58,9 @@ type server struct {
 	tunnelSlots     chan struct{}      // semaphore with one token for each open tunnel
 
 	mu       sync.Mutex
-	state    service.List
-	liveness *service.Scene // nil unless this server is the leader
-	changed  chan struct{}  // closed at the next change of state or leadership
+	state    service.State
+	liveness *service.Liveness // nil unless this server is the leader
+	changed  chan struct{}     // closed at the next change of state or leadership
 }
 
 const (
@@ -72,15 +72,15 @@ const (
 // Run serves until ctx is done or a fatal error occurs. The processes of runs keep running.
 func Run(ctx context.Context, c Config) error {
 	defer c.HTTP.Close()
-	membership := c.Link.Card()
+	membership := c.Link.Membership()
 	s := &server{
-		Config: c, self: membership.Me, isLocal: membership.Service == service.Local, changed: make(chan struct{}),
+		Config: c, self: membership.Me, isLocal: membership.Service == service.LocalName, changed: make(chan struct{}),
 		replan: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), tunnelSlots: make(chan struct{}, maxTunnels),
 	}
 	ctx, s.fail = context.WithCancelCause(ctx)
 	defer s.fail(nil)
-	raftNode := member.NodeOf(s.self, 0)
-	peers, err := quorum.ListenPeers(net.JoinHostPort(raftNode.Bind(), strconv.Itoa(raftNode.Raft)), c.Link.TLS(), c.Log)
+	raftNode := member.NodeInSlot(s.self, 0)
+	peers, err := quorum.ListenTCP(net.JoinHostPort(raftNode.Bind(), strconv.Itoa(raftNode.Raft)), c.Link.TLSConfig(), c.Log)
 	if err != nil {
 		return fmt.Errorf("%w (if another service uses this port, choose other ports with --ports)", err)
 	}
@@ -91,13 +91,13 @@ func Run(ctx context.Context, c Config) error {
 		Log: c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegmentBytes,
 	}
 	for _, m := range membership.Servers {
-		q.Members = append(q.Members, quorum.Member{ID: m.Name, Raft: member.NodeOf(m, 0).RaftAddr()})
+		q.Members = append(q.Members, quorum.Member{ID: m.Name, Raft: member.NodeInSlot(m, 0).RaftAddr()})
 	}
 	if s.quorum, err = quorum.Open(q); err != nil {
 		return err
 	}
 	if err = s.quorum.Prepare(ctx); err == nil {
-		err = errors.Join(s.quorum.Began(membership.ID), s.quorum.Start(s))
+		err = errors.Join(s.quorum.SetRunID(membership.ID), s.quorum.Start(s))
 	}
 	if err == nil {
 		s.serve(ctx)
@@ -111,7 +111,9 @@ func Run(ctx context.Context, c Config) error {
 
 // serve runs all background loops of the server, and waits for them to end.
 func (s *server) serve(ctx context.Context) {
-	for _, loop := range []func(context.Context) error{s.serveHTTP, s.watchLeadership, s.hostRuns, s.runMaintenance, s.quorum.KeepPlace} {
+	for _, loop := range []func(context.Context) error{
+		s.serveHTTP, s.watchLeadership, s.hostRuns, s.runMaintenance, s.quorum.MaintainMembership,
+	} {
 		s.tasks.Go(func() {
 			if err := loop(ctx); err != nil {
 				s.fail(err)
@@ -120,14 +122,14 @@ func (s *server) serve(ctx context.Context) {
 	}
 	<-ctx.Done()
 	if len(s.quorum.Members()) > 1 {
-		s.quorum.HandOver()
+		s.quorum.TransferLeadership()
 	}
 	s.tasks.Wait()
 }
 
 // runMaintenance takes snapshots, tunes raft timeouts and replicates bundles until ctx is done.
 func (s *server) runMaintenance(ctx context.Context) error {
-	tick := time.NewTicker(quorum.AskEvery)
+	tick := time.NewTicker(quorum.PollInterval)
 	defer tick.Stop()
 	for n := 0; ; n++ {
 		select {
@@ -138,14 +140,14 @@ func (s *server) runMaintenance(ctx context.Context) error {
 				s.Log.Warn("cannot take a snapshot of the service state", zap.Error(err))
 			}
 		case <-tick.C:
-			s.quorum.FitTimeouts(ctx)
+			s.quorum.TuneTimeouts(ctx)
 			s.syncBundles(ctx, n%ticksPerSweep == 0)
 		}
 	}
 }
 
 // currentState returns this server's replica of the service state.
-func (s *server) currentState() *service.List {
+func (s *server) currentState() *service.State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.state
@@ -156,12 +158,13 @@ func (s *server) currentState() *service.List {
 func (s *server) notifyChangeLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-	keeper.Signal(s.replan)
+	keeper.Wake(s.replan)
 }
 
 // setState replaces the server's replica of the service state.
-func (s *server) setState(l service.List) {
-	if err := s.Link.Learn(&service.View{Name: l.Name, Revision: l.Revision, Servers: l.With(service.Server)}); err != nil {
+func (s *server) setState(l service.State) {
+	view := &service.View{Name: l.Name, Revision: l.Revision, Servers: l.MembersWithRole(service.RoleServer)}
+	if err := s.Link.UpdateServers(view); err != nil {
 		s.Log.Warn("cannot save the service's list of servers", zap.Error(err))
 	}
 	s.mu.Lock()
@@ -169,19 +172,19 @@ func (s *server) setState(l service.List) {
 	s.state = l
 	s.notifyChangeLocked()
 	if l.Revision%commandsPerSnapshot == 0 {
-		keeper.Signal(s.snapshotDue)
+		keeper.Wake(s.snapshotDue)
 	}
 }
 
 func newFormatError(format int) error {
-	return fmt.Errorf("the service state has format %d, but this build reads format %d; use the newer weir", format, service.Format)
+	return fmt.Errorf("the service state has format %d, but this build reads format %d; use the newer weir", format, service.FormatVersion)
 }
 
 // Apply implements raft.FSM. Its result is the command's error, or nil.
 func (s *server) Apply(e *raft.Log) any {
 	var c service.Command
 	err := json.Unmarshal(e.Data, &c)
-	if err == nil && c.Format != service.Format {
+	if err == nil && c.Format != service.FormatVersion {
 		err = newFormatError(c.Format)
 	}
 	if err != nil {
@@ -198,13 +201,13 @@ func (s *server) Apply(e *raft.Log) any {
 
 // stateSnapshot is a raft snapshot of the service state.
 type stateSnapshot struct {
-	Format int          `json:"format"`
-	List   service.List `json:"list"`
+	Format int           `json:"format"`
+	List   service.State `json:"list"`
 }
 
 // Snapshot implements raft.FSM.
 func (s *server) Snapshot() (raft.FSMSnapshot, error) {
-	return &stateSnapshot{service.Format, *s.currentState()}, nil
+	return &stateSnapshot{service.FormatVersion, *s.currentState()}, nil
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -229,7 +232,7 @@ func (s *server) Restore(from io.ReadCloser) error {
 	if err == nil {
 		err = json.Unmarshal(text, &st)
 	}
-	if err == nil && st.Format != service.Format {
+	if err == nil && st.Format != service.FormatVersion {
 		err = newFormatError(st.Format)
 	}
 	if err == nil {

@@ -56,14 +56,14 @@ func (m *Memory) SetFaults(f Faults) {
 	m.faults = f
 }
 
-// Cut partitions two endpoints. Messages between them are lost, including those in flight.
-func (m *Memory) Cut(a, b string) {
-	m.CutOneWay(a, b)
-	m.CutOneWay(b, a)
+// Partition partitions two endpoints. Messages between them are lost, including those in flight.
+func (m *Memory) Partition(a, b string) {
+	m.PartitionOneWay(a, b)
+	m.PartitionOneWay(b, a)
 }
 
-// CutOneWay drops the messages from one endpoint to another, but not in the other direction.
-func (m *Memory) CutOneWay(from, to string) {
+// PartitionOneWay drops the messages from one endpoint to another, but not in the other direction.
+func (m *Memory) PartitionOneWay(from, to string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.cutLinks[link{from, to}] = true
@@ -201,7 +201,7 @@ func (c *memoryConn) Request(ctx context.Context, subject string, data []byte) (
 	case err != nil:
 		return nil, err
 	case receivers == 0:
-		return nil, transport.ErrNoAnswer
+		return nil, transport.ErrNoResponders
 	}
 	select {
 	case answer := <-answers:
@@ -228,8 +228,8 @@ func (c *memoryConn) Subscribe(subject, group string, handle func(transport.Mess
 	return s, nil
 }
 
-// Move does nothing, since the network has no servers to choose from.
-func (c *memoryConn) Move() {}
+// SwitchServer does nothing, since the network has no servers to choose from.
+func (c *memoryConn) SwitchServer() {}
 
 func (c *memoryConn) Close() error {
 	c.net.mu.Lock()
@@ -301,7 +301,7 @@ func (s *memorySub) enqueue(from string, msg transport.Message, f Faults) {
 
 func (s *memorySub) push(a delivery, limit int) {
 	if limit == 0 {
-		limit = transport.PendingBytes
+		limit = transport.MaxPendingBytes
 	}
 	if s.closed || s.queuedBytes+len(a.msg.Data) > limit {
 		return

@@ -57,13 +57,13 @@ func TestMemoryCut(t *testing.T) {
 			publish(t, a, "to.b", text)
 		}
 		both("on its way when the cut comes")
-		m.Cut("a", "b")
+		m.Partition("a", "b")
 		both("cut")
 		time.Sleep(time.Second)
 		m.Heal("b", "a")
 		both("healed")
 		time.Sleep(time.Second)
-		m.CutOneWay("a", "b")
+		m.PartitionOneWay("a", "b")
 		both("one way")
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -82,7 +82,7 @@ func TestMemoryRequestIntoACut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, cut := range []func(){func() { m.CutOneWay("a", "b") }, func() { m.CutOneWay("b", "a") }} {
+		for _, cut := range []func(){func() { m.PartitionOneWay("a", "b") }, func() { m.PartitionOneWay("b", "a") }} {
 			cut()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			start := time.Now()

@@ -82,7 +82,7 @@ const windowsEncodingNote = "read as Windows-1252"
 func readText(path string, decode func(io.Reader) error) (guessedEncoding bool, err error) {
 	err = readFile(path, func(r io.Reader, _ int64) error {
 		text := bom.NewText(r)
-		defer func() { guessedEncoding = text.Foreign() }()
+		defer func() { guessedEncoding = text.UsedWindows1252() }()
 		return decode(text)
 	})
 	return guessedEncoding, err

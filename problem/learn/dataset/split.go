@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// HeldOut sets the size of the validation split: 1 in this many training samples.
-const HeldOut = 6
+// HoldOutDivisor sets the size of the validation split: 1 in this many training samples.
+const HoldOutDivisor = 6
 
 // HoldOut returns a set whose test split is a validation split drawn from the training samples, for
 // tuning hyperparameters without the test data. The draw depends only on seed, stream and number of
@@ -18,13 +18,13 @@ func (s *Set) HoldOut(seed, stream uint64) *Set {
 	}
 	random := rand.New(rand.NewPCG(seed, stream))
 	random.Shuffle(len(numbers), func(i, j int) { numbers[i], numbers[j] = numbers[j], numbers[i] })
-	held := max(1, len(numbers)/HeldOut)
-	return s.Without(numbers[:held])
+	held := max(1, len(numbers)/HoldOutDivisor)
+	return s.WithTestSamples(numbers[:held])
 }
 
-// Without returns a set whose test split is the given training samples. Its training split is the
+// WithTestSamples returns a set whose test split is the given training samples. Its training split is the
 // rest, in the same order.
-func (s *Set) Without(test []int32) *Set {
+func (s *Set) WithTestSamples(test []int32) *Set {
 	test = slices.Sorted(slices.Values(test))
 	train := make([]int32, 0, s.Train.Len()-len(test))
 	for i, next := int32(0), test; int(i) < s.Train.Len(); i++ {

@@ -12,7 +12,7 @@ func TestHoldOut(t *testing.T) {
 		return [2]float32{x[0], x[1]}
 	}
 	split := s.HoldOut(7, 0)
-	if split.Test.Len() != s.Train.Len()/HeldOut || split.Train.Len()+split.Test.Len() != s.Train.Len() {
+	if split.Test.Len() != s.Train.Len()/HoldOutDivisor || split.Train.Len()+split.Test.Len() != s.Train.Len() {
 		t.Fatalf("%d and %d samples of %d", split.Train.Len(), split.Test.Len(), s.Train.Len())
 	}
 	labels := map[[2]float32]int{}

@@ -199,7 +199,7 @@ func (d dense) backwardInputs(w []float32, n int, dSums, dIn []float32) {
 // pre-activation gradients dSums of n rows.
 func (d dense) backwardParams(n int, in, dSums []float32, g gradientTarget) {
 	inputs, derivatives := asMatrix(n, d.in, in), asMatrix(n, d.out, dSums)
-	if g.base == nil || !gemm.Change(g.alpha, inputs, derivatives, g.beta, asMatrix(d.in, d.out, g.base), asMatrix(d.in, d.out, g.dst)) {
+	if g.base == nil || !gemm.StepDelta(g.alpha, inputs, derivatives, g.beta, asMatrix(d.in, d.out, g.base), asMatrix(d.in, d.out, g.dst)) {
 		weights := asMatrix(d.in, d.out, g.beginUpdate(0, d.in*d.out))
 		blas32.Gemm(blas.Trans, blas.NoTrans, g.alpha, inputs, derivatives, g.beta, weights)
 		g.endUpdate(0, d.in*d.out)

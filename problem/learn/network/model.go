@@ -17,8 +17,8 @@ var Models = kind.NewTable("model", logisticKind, mlpKind, cnnKind, charKind)
 // Convex is a Model whose loss is convex.
 type Convex interface{ IsConvex() }
 
-// OfText is a Model that takes text as input. Other models need numeric features.
-type OfText interface {
+// TextModel is a Model that takes text as input. Other models need numeric features.
+type TextModel interface {
 	// ContextLength is the number of symbols that the network sees.
 	ContextLength() int
 }

@@ -103,8 +103,8 @@ func (n *Network) Tensors() (all []problem.Tensor) {
 	return all
 }
 
-// Start writes random initial parameters into w.
-func (n *Network) Start(w []float32, random *rand.Rand) {
+// InitParams writes random initial parameters into w.
+func (n *Network) InitParams(w []float32, random *rand.Rand) {
 	for _, l := range n.layers {
 		l.initParams(w[l.paramStart:l.paramEnd], random)
 	}
@@ -113,8 +113,8 @@ func (n *Network) Start(w []float32, random *rand.Rand) {
 // maxScratchFloats limits the scratch memory of a Pass to 16 MiB.
 const maxScratchFloats = 1 << 22
 
-// Chunk returns the largest batch size, from 1 to 512, that fits in the scratch memory limit.
-func (n *Network) Chunk() int {
+// MaxBatchSize returns the largest batch size, from 1 to 512, that fits in the scratch memory limit.
+func (n *Network) MaxBatchSize() int {
 	floatsPerSample := n.Inputs
 	if n.Sparse {
 		floatsPerSample = 0
@@ -186,9 +186,9 @@ func (p *Pass) Backward(w, into []float32, alpha, beta float32) {
 	p.backward(w, func(low, high int) gradientTarget { return gradientTarget{into[low:high], alpha, beta, nil} })
 }
 
-// Change is Backward for a single step of gradient descent that leaves w unchanged. It writes the
+// BackwardDelta is Backward for a single step of gradient descent that leaves w unchanged. It writes the
 // pseudo-gradient w - (beta*w + alpha*g) to delta.
-func (p *Pass) Change(w, delta []float32, alpha, beta float32) {
+func (p *Pass) BackwardDelta(w, delta []float32, alpha, beta float32) {
 	p.backward(w, func(low, high int) gradientTarget { return gradientTarget{delta[low:high], alpha, beta, w[low:high]} })
 }
 

@@ -84,7 +84,7 @@ func derivatives(net *Network, layer int, seed uint64) (backward, left, right fl
 	fill(net, p, n, random)
 	w, g, direction, moved := make([]float32, net.Params), make([]float32, net.Params), make([]float64, net.Params),
 		make([]float32, net.Params)
-	net.Start(w, random)
+	net.InitParams(w, random)
 	for i := range w {
 		w[i] += float32(.1 * random.NormFloat64())
 	}
@@ -125,9 +125,9 @@ func TestChangeIsTheDifference(t *testing.T) {
 			fill(net, p, n, random)
 		}
 		w, want, got := make([]float32, net.Params), make([]float32, net.Params), make([]float32, net.Params)
-		net.Start(w, random)
+		net.InitParams(w, random)
 		p.Forward(w, n)
-		p.Change(w, got, alpha, beta)
+		p.BackwardDelta(w, got, alpha, beta)
 		copy(want, w)
 		p.Forward(want, n)
 		p.Backward(want, want, alpha, beta)
@@ -146,7 +146,7 @@ func TestBackwardIntoTheParameters(t *testing.T) {
 		p := net.NewPass(n)
 		fill(net, p, n, random)
 		w, g := make([]float32, net.Params), make([]float32, net.Params)
-		net.Start(w, random)
+		net.InitParams(w, random)
 		p.Forward(w, n)
 		p.Backward(w, g, 1, 0)
 		want := make([]float64, len(w))
@@ -173,7 +173,7 @@ func TestGradientsAddUp(t *testing.T) {
 		p := net.NewPass(n)
 		fill(net, p, n, random)
 		w, whole, parts := make([]float32, net.Params), make([]float32, net.Params), make([]float32, net.Params)
-		net.Start(w, random)
+		net.InitParams(w, random)
 		for i := range parts {
 			parts[i] = float32(math.NaN())
 		}
@@ -267,7 +267,7 @@ func TestSELUNormalisesItself(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 1))
 		net := mustBuild(MLP{hidden, SELU}, dataset.Set{Features: width, Classes: 10})
 		w := make([]float32, net.Params)
-		net.Start(w, random)
+		net.InitParams(w, random)
 		p := net.NewPass(n)
 		for i := range p.X {
 			p.X[i] = float32(scale * random.NormFloat64())
@@ -292,7 +292,7 @@ func TestChunksBoundMemory(t *testing.T) {
 		mustBuild(Logistic{}, rows), mustBuild(MLP{[]int{128}, ReLU}, images), mustBuild(CNN{ReLU}, images),
 		mustBuild(MLP{[]int{2}, ReLU}, dataset.Set{Features: 1 << 22, Classes: 2}),
 	} {
-		chunk := net.Chunk()
+		chunk := net.MaxBatchSize()
 		p := net.NewPass(chunk)
 		floats := len(p.X)
 		for _, b := range p.batches {

@@ -24,8 +24,8 @@ var dirichletKind = kind.Kind[Rule]{
 	Name: "dirichlet", Doc: "non-IID: label skew and quantity skew (Yurochkin et al. 2019)", Default: Default,
 }
 
-// Deal implements Rule.
-func (d Dirichlet) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (d Dirichlet) Assign(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
 	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}

@@ -27,11 +27,11 @@ func (f File) Check() kind.Faults {
 	return nil
 }
 
-// NeedsAll implements Predefined.
-func (File) NeedsAll() {}
+// IsPredefined implements Predefined.
+func (File) IsPredefined() {}
 
-// Deal implements Rule.
-func (f File) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (f File) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
 	const key = "problem.partition.file"
 	text, err := jsonfile.Read(string(f.Path))
 	if err != nil {

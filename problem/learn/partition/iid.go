@@ -12,8 +12,8 @@ type IID struct{}
 
 var iidKind = kind.Kind[Rule]{Name: "iid", Doc: "IID: uniformly random, in equal parts", Default: IID{}}
 
-// Deal implements Rule.
-func (IID) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (IID) Assign(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
 	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}

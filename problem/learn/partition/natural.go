@@ -18,11 +18,11 @@ var naturalKind = kind.Kind[Rule]{
 	Default: Natural{},
 }
 
-// NeedsAll implements Predefined.
-func (Natural) NeedsAll() {}
+// IsPredefined implements Predefined.
+func (Natural) IsPredefined() {}
 
-// Deal implements Rule.
-func (Natural) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (Natural) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
 	if set.Owners == nil {
 		return nil, problem.Fault("problem.partition.kind",
 			"%s has no natural owners of its samples: must be another kind, or a table with a column called client", set.Name)

@@ -15,17 +15,17 @@ import (
 
 // Rule is a scheme for partitioning the training samples.
 type Rule interface {
-	// Deal assigns samples to every client. A *kind.Fault names the invalid key, such as
+	// Assign assigns samples to every client. A *kind.Fault names the invalid key, such as
 	// clients.count.
-	Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error)
+	Assign(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error)
 }
 
 // Rules is the registry of partition schemes.
 var Rules = kind.NewTable("partition", iidKind, dirichletKind, shardsKind, sortedKind, naturalKind, fileKind)
 
-// Whole marks a Rule whose assignment is predefined and refers to the complete data set. Validation
+// Predefined marks a Rule whose assignment is predefined and refers to the complete data set. Validation
 // data is therefore held out after partitioning, from each client's samples.
-type Whole interface{ NeedsAll() }
+type Predefined interface{ IsPredefined() }
 
 // Partition assigns samples to clients.
 type Partition struct {
@@ -47,7 +47,7 @@ func New(lists [][]int32) *Partition {
 func (p *Partition) HoldOut(inverse int, random *rand.Rand) (rest *Partition, held []int32) {
 	lists := make([][]int32, p.Clients())
 	for i := range lists {
-		list := slices.Clone(p.Of(i))
+		list := slices.Clone(p.SamplesOf(i))
 		random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 		n := min((len(list)+inverse/2)/inverse, len(list)-1)
 		held = append(held, list[:n]...)
@@ -69,8 +69,8 @@ func (p *Partition) Clients() int { return len(p.bounds) - 1 }
 // Size is the number of a client's samples.
 func (p *Partition) Size(client int) int { return int(p.bounds[client+1] - p.bounds[client]) }
 
-// Of returns a client's samples, read-only.
-func (p *Partition) Of(client int) []int32 {
+// SamplesOf returns a client's samples, read-only.
+func (p *Partition) SamplesOf(client int) []int32 {
 	return p.sampleIndices[p.bounds[client]:p.bounds[client+1]]
 }
 

@@ -39,7 +39,7 @@ func drawRule(t *rapid.T, r Rule, each int) Rule {
 }
 
 // randomRules rule that needs no more than labels.
-var randomRules = Rules.Such(func(r Rule) bool { _, whole := r.(Whole); return !whole })
+var randomRules = Rules.Such(func(r Rule) bool { _, whole := r.(Predefined); return !whole })
 
 func TestEverySampleHasOneClient(t *testing.T) {
 	for _, name := range randomRules {
@@ -50,7 +50,7 @@ func TestEverySampleHasOneClient(t *testing.T) {
 				samples := set.Train.Len()
 				clients := rapid.IntRange(1, samples).Draw(t, "clients")
 				seed := rapid.Uint64().Draw(t, "seed")
-				p, err := drawRule(t, rule, samples/clients).Deal(set, clients, rand.New(rand.NewPCG(seed, 0)))
+				p, err := drawRule(t, rule, samples/clients).Assign(set, clients, rand.New(rand.NewPCG(seed, 0)))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -59,10 +59,10 @@ func TestEverySampleHasOneClient(t *testing.T) {
 				}
 				times := make([]int, samples)
 				for client := range clients {
-					if p.Size(client) < 1 || p.Size(client) != len(p.Of(client)) {
-						t.Fatalf("client %d holds %d samples, lists %d", client, p.Size(client), len(p.Of(client)))
+					if p.Size(client) < 1 || p.Size(client) != len(p.SamplesOf(client)) {
+						t.Fatalf("client %d holds %d samples, lists %d", client, p.Size(client), len(p.SamplesOf(client)))
 					}
-					for _, sample := range p.Of(client) {
+					for _, sample := range p.SamplesOf(client) {
 						times[sample]++
 					}
 				}
@@ -78,7 +78,8 @@ func TestMoreClientsThanSamples(t *testing.T) {
 	for _, name := range randomRules {
 		rule, _ := Rules.Get(name)
 		fault := new(kind.Fault)
-		if _, err := rule.Deal(&dataset.Set{Classes: 2, Train: labels{0, 1, 0}}, 4, rand.New(rand.NewPCG(1, 1))); !errors.As(err, &fault) ||
+		_, err := rule.Assign(&dataset.Set{Classes: 2, Train: labels{0, 1, 0}}, 4, rand.New(rand.NewPCG(1, 1)))
+		if !errors.As(err, &fault) ||
 			fault.Key != "clients.count" {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -91,7 +92,7 @@ func held(p *Partition, set *dataset.Set) float64 {
 	total := 0
 	for client := range p.Clients() {
 		counts := make([]int, set.Classes)
-		for _, s := range p.Of(client) {
+		for _, s := range p.SamplesOf(client) {
 			counts[set.Train.Label(int(s))]++
 		}
 		for _, c := range counts {
@@ -120,7 +121,7 @@ func TestSkew(t *testing.T) {
 		{Dirichlet{.1}, 2, 4.5},
 		{Dirichlet{1000}, 10, 10},
 	} {
-		p, err := c.rule.Deal(set, 20, rand.New(rand.NewPCG(1, 1)))
+		p, err := c.rule.Assign(set, 20, rand.New(rand.NewPCG(1, 1)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,15 +179,15 @@ func TestNaturalTakesTheLargest(t *testing.T) {
 		{Samples: []int32{3, 5, 6, 7, 8}},
 		{Samples: []int32{9, 10, 11}},
 	}
-	p, err := Natural{}.Deal(&dataset.Set{Owners: owners}, 2, nil)
-	if err != nil || !slices.Equal(p.Of(0), []int32{0, 2, 4}) || !slices.Equal(p.Of(1), []int32{3, 5, 6, 7, 8}) {
+	p, err := Natural{}.Assign(&dataset.Set{Owners: owners}, 2, nil)
+	if err != nil || !slices.Equal(p.SamplesOf(0), []int32{0, 2, 4}) || !slices.Equal(p.SamplesOf(1), []int32{3, 5, 6, 7, 8}) {
 		t.Errorf("%+v, %v", p, err)
 	}
 }
 
 func TestLists(t *testing.T) {
 	p, err := fromIndexLists([][]int{{4, 0}, {2}}, 5)
-	if err != nil || !slices.Equal(p.Of(0), []int32{4, 0}) || !slices.Equal(p.Of(1), []int32{2}) {
+	if err != nil || !slices.Equal(p.SamplesOf(0), []int32{4, 0}) || !slices.Equal(p.SamplesOf(1), []int32{2}) {
 		t.Errorf("%v, %v", p, err)
 	}
 	for want, lists := range map[string][][]int{

@@ -19,8 +19,8 @@ var shardsKind = kind.Kind[Rule]{
 	Name: "shards", Doc: "pathological non-IID: each client gets a few label-sorted shards (McMahan et al. 2017)", Default: Shards{2},
 }
 
-// Deal implements Rule.
-func (s Shards) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (s Shards) Assign(set *dataset.Set, clients int, random *rand.Rand) (*Partition, error) {
 	shards := clients * s.Each
 	if err := checkEnoughSamples(set, shards, fmt.Sprintf("shards of %d clients", clients)); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (s Shards) Deal(set *dataset.Set, clients int, random *rand.Rand) (*Partiti
 	cut := splitEvenly(slices.Concat(samplesByClass(set)...), shards)
 	lists := make([][]int32, clients)
 	for i, shard := range random.Perm(shards) {
-		lists[i/s.Each] = append(lists[i/s.Each], cut.Of(shard)...)
+		lists[i/s.Each] = append(lists[i/s.Each], cut.SamplesOf(shard)...)
 	}
 	return New(lists), nil
 }

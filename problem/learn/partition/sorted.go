@@ -13,8 +13,8 @@ type Sorted struct{}
 
 var sortedKind = kind.Kind[Rule]{Name: "sorted", Doc: "extreme non-IID: one slice of the label-sorted samples per client", Default: Sorted{}}
 
-// Deal implements Rule.
-func (Sorted) Deal(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
+// Assign implements Rule.
+func (Sorted) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
 	if err := checkEnoughSamples(set, clients, "clients"); err != nil {
 		return nil, err
 	}

@@ -51,10 +51,10 @@ func (i simdBLAS) Sgemm(tA, tB blas.Transpose, m, n, k int, alpha float32, a []f
 		output{alpha: alpha, beta: beta, x: into, c: into})
 }
 
-// Change computes C = X - (alpha AᵀB + beta X), the delta of a gradient descent step on X. The
+// StepDelta computes C = X - (alpha AᵀB + beta X), the delta of a gradient descent step on X. The
 // result is bit-identical to a copy, Sgemm and a subtraction. It returns false and does nothing
 // if the processor has no kernel or A has too many rows. X and C must have the same stride.
-func Change(alpha float32, a, b blas32.General, beta float32, x, c blas32.General) bool {
+func StepDelta(alpha float32, a, b blas32.General, beta float32, x, c blas32.General) bool {
 	if detectInstructionSet() == noSIMD || a.Rows > maxDepth {
 		return false
 	}

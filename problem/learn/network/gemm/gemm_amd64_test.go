@@ -292,7 +292,7 @@ func TestChange(t *testing.T) {
 		a, b := store(plain, k, m, rng.IntN(9), normal(rng)), store(plain, k, n, rng.IntN(9), normal(rng))
 		x, got := store(plain, m, n, gap, normal(rng)), store(plain, m, n, gap, normal(rng))
 		beta := []float32{0, 1, .9}[rng.IntN(3)]
-		if !Change(-.1, general(a), general(b), beta, general(x), general(got)) {
+		if !StepDelta(-.1, general(a), general(b), beta, general(x), general(got)) {
 			t.Fatal("there is a kernel, and it was not used")
 		}
 		want := x.clone()
@@ -310,7 +310,7 @@ func TestChange(t *testing.T) {
 	}
 	long := general(store(plain, maxDepth+1, 1, 0, normal(rng)))
 	one := blas32.General{Rows: 1, Cols: 1, Stride: 1, Data: []float32{1}}
-	if Change(1, long, long, 1, one, one) {
+	if StepDelta(1, long, long, 1, one, one) {
 		t.Error("took more rows than fit a pass")
 	}
 }
