@@ -55,6 +55,13 @@ var forms = []form{
 	{"", `weir sweep configs/experiments/.*`, `$0 --seeds 1 --set stop.versions=2`},
 	{"python", `weir (sim|up) train\.yaml`, `$0 --set stop.versions=2`},
 	{"python", `python (tests/host\.py .*)`, `python "$$REPOSITORY"/python/$1`},
+	{"train-pytorch", `weir sim .*`, `$0 --set stop.versions=2 --set problem.processes=1`},
+	// Importing transformers takes most of this page's time, so one process trains and exports.
+	{
+		"hugging-face", `weir sim (\S+) --out (\S+)`,
+		`python -c 'import finetune, weir; weir.simulate(finetune.FineTune, "$1", out="$2", set={"stop.versions": 2}); import export'`,
+	},
+	{"hugging-face", `python export\.py`, `test -s adapter/adapter_model.safetensors`},
 	{"examples", `weir (sim|up) .*/diloco.yaml`, `$0 --set stop.versions=1 --set local.steps=1`},
 	{"examples", `weir (sim|up) .*`, `$0 --set stop.versions=2`},
 	{"examples", `python examples/gpt-shakespeare/single\.py`, `sed -i 's/== 800/== 1/; s/2001/2/' examples/gpt-shakespeare/single.py; $0`},
@@ -220,6 +227,9 @@ mount -t tmpfs none /run/netns
 // quickPages are the pages whose commands take seconds.
 var quickPages = []string{"docs/data.md", "docs/runs.md", "docs/waterfilling.md"}
 
+// pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects them by name.
+var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md"}
+
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
 	if testing.Short() {
@@ -286,7 +296,7 @@ func runPage(t *testing.T, page, script, data string) {
 	case strings.Contains(script, "scripts/"):
 		shell = append(strings.Fields(alone), "bash", "-x", "-c", everywhere+hosts+script)
 		lacks = lacksHosts()
-	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"):
+	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"), slices.Contains(pythonPages, page):
 		lacks = lacksPython()
 	}
 	if lacks != nil {

@@ -29,7 +29,7 @@ class Points(weir.Trainer):
             loss.backward()
             optimizer.step()
             losses.append(loss.item())
-        return weir.Report(
+        return weir.TrainResult(
             loss=sum(losses) / len(losses), samples=self.samples(client.id), steps=len(losses)
         )
 
