@@ -99,7 +99,11 @@ type budgetResult struct {
 // limit.
 func resultWithinBudget(run *record.Loaded, x xAxis, metric string, limit float64) (s budgetResult, ok bool) {
 	var recent []float64
-	s.best = math.Inf(-1)
+	better := math.Min
+	if run.Summary.LargerIsBetter(metric) {
+		better = math.Max
+	}
+	s.best = -better(math.Inf(-1), math.Inf(1)) // the worst possible value
 	for _, v := range run.Evaluated {
 		if ok = x.valueOf(v) >= limit; x.valueOf(v) > limit {
 			break
@@ -108,7 +112,7 @@ func resultWithinBudget(run *record.Loaded, x xAxis, metric string, limit float6
 		if !measured {
 			continue
 		}
-		s.lastVersion, s.best = v, math.Max(s.best, value)
+		s.lastVersion, s.best = v, better(s.best, value)
 		if x.valueOf(v) > limit*2/3 {
 			recent = append(recent, value)
 		}
