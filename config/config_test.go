@@ -335,6 +335,9 @@ func TestDefaultsFollowFromWhatIsSet(t *testing.T) {
 		{"in rounds with the server's mean memory", "compress: {kind: topk}\naggregate: {kind: fedavg}", nil, func(c Config) bool {
 			return c.selectedKinds()["compress.feedback"] == "econtrol" && c.Compress.Mean()
 		}},
+		{"but not in DiLoCo", "compress: {kind: quant}\naggregate: {kind: fedavg}\nouter: {kind: nesterov}", nil, func(c Config) bool {
+			return c.Compress.Feedback == compress.EC{Beta: 1} && !c.hasUpdateMemory()
+		}},
 		{"unless it is told otherwise", "compress: {kind: topk, k: 7, feedback: none, values: bf16}", nil, func(c Config) bool {
 			return c.Compress.Feedback == compress.None{} &&
 				c.Compress.Compressor == compress.TopK{Share: compress.Share{K: 7, Values: compress.BF16}}

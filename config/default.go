@@ -180,14 +180,16 @@ func (c *Config) forEachBoundedKey(visit func(key string, maximum int64, boundKe
 
 // deriveMemoryDefaults gives a learning problem without aggregate.kind the default policy: fedbuff
 // with a small buffer and an update memory (variance reduction). Synchronous rounds with compressed
-// updates also get the memory. It then adds the defaults that an update memory requires.
+// updates also get the memory, unless they have an outer optimiser, as DiLoCo does. It then adds
+// the defaults that an update memory requires.
 func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	usesDefaultPolicy := c.isLearningProblem() && !d.explicit.has("aggregate.kind") && !d.explicit.needsFedFix()
 	if usesDefaultPolicy {
 		d.imply("aggregate.kind=fedbuff")
 	}
-	_, isFedAvg := c.Aggregate.Policy.(aggregate.FedAvg)
-	compressed := isFedAvg && !c.Compress.Lossless() && !c.hasOwnedBlocks() && d.explicit.isUnsetOr("compress.feedback", "econtrol")
+	// The memory delays part of each step by a round, which an outer optimiser with momentum amplifies.
+	_, isPlainSGD := c.Outer.Optimiser.(outer.SGD)
+	compressed := c.hasCompressedRounds(d.explicit) && (isPlainSGD || d.explicit.has("compress.feedback"))
 	if (usesDefaultPolicy || compressed) && c.allowsUpdateMemory(d.explicit) || c.Compress.Mean() {
 		d.imply("aggregate.memory=mean")
 	}
@@ -200,6 +202,13 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.Compress.Lossless() {
 		d.imply("compress.feedback=econtrol")
 	}
+}
+
+// hasCompressedRounds reports whether c is fedavg with a lossy compressor, and no error feedback
+// other than econtrol was chosen.
+func (c *Config) hasCompressedRounds(given settings) bool {
+	_, isFedAvg := c.Aggregate.Policy.(aggregate.FedAvg)
+	return isFedAvg && !c.Compress.Lossless() && !c.hasOwnedBlocks() && given.isUnsetOr("compress.feedback", "econtrol")
 }
 
 // needsFedFix reports whether s sets a key that fedfix has and the default policy lacks. A config

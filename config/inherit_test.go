@@ -54,6 +54,22 @@ func TestUnwrittenKeysTakeTheValuesOfTheRun(t *testing.T) {
 	}
 }
 
+func TestCompressedDiLoCoOfAnEarlierReleaseKeepsItsMemory(t *testing.T) {
+	const file = "compress: {kind: quant}\nouter: {kind: nesterov}\naggregate:\n  kind: fedavg\n"
+	own, run := loadText(t, "run.yaml", file), loadText(t, "run.yaml", file+"  memory: mean\n")
+	if own.hasUpdateMemory() {
+		t.Error("a new run has an update memory")
+	}
+	joined, err := own.Inherit(run.Shared(), ledger.RulesV3)
+	if err != nil || joined.Digest() != run.Digest() {
+		t.Errorf("joining: differences %v, error %v", Differences(run.Shared(), joined.Shared()), err)
+	}
+	swept, err := own.WithDefaultsOf(ledger.RulesV3)
+	if err != nil || swept.selectedKinds()["compress.feedback"] != "econtrol" || !swept.hasUpdateMemory() {
+		t.Errorf("with the defaults of 0.2.0: error %v in\n%s", err, swept.YAML())
+	}
+}
+
 func TestWrittenKeysAndLocalResourcesAreNotInherited(t *testing.T) {
 	for _, c := range []struct{ own, run, want string }{
 		{"local: {lr: 0.05}", "local: {lr: 0.1}", "local.lr: 0.05 here, 0.1 in the run"},

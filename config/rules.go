@@ -60,15 +60,26 @@ func LoadRun(path string, sets []string) (Config, error) {
 // semantics version. A sweep started by that release needs this to recognise its runs.
 func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	c = c.UnderRules(rules)
-	if rules != ledger.FirstRules || c.origin == nil { // no default has changed since 0.2.0
+	if rules >= ledger.RulesV4 || c.origin == nil {
 		return c, nil
 	}
 	given := maps.Clone(c.origin.explicit)
-	given.addFirstPolicyDefaults(&c)
-	resolved, _ := resolve(c.origin.file, given)
-	given.addLegacyValues(resolved.selectedKinds())
+	if rules == ledger.FirstRules {
+		given.addFirstPolicyDefaults(&c)
+		resolved, _ := resolve(c.origin.file, given)
+		given.addLegacyValues(resolved.selectedKinds())
+	} else {
+		given.addV3Defaults(&c)
+	}
 	next := c.withSettings(given)
 	return next, next.Validate()
+}
+
+// addV3Defaults adds the defaults that release 0.2.0 derived differently. C is s, resolved.
+func (s settings) addV3Defaults(c *Config) {
+	if c.hasCompressedRounds(s) && c.allowsUpdateMemory(s) { // under every outer optimiser
+		s.setIfMissing("aggregate.memory", "mean")
+	}
 }
 
 // policyKeys lists the keys that disabled the default policy in release 0.1.0, if any was set.
