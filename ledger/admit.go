@@ -104,18 +104,20 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		age.Effective = c.Value
 	}
 	committed, windows := l.participationCounts(int(c.Client))
+	discount := l.config.Staleness.Rule.Factor(age)
 	weight, part := l.weigher.Weight(aggregate.Update{
 		Client:    int(c.Client),
 		Share:     l.Share(c.Client),
 		Clients:   len(l.clients),
 		Committed: committed + 1,
 		Windows:   windows + 1,
-		Factor:    l.config.Staleness.Rule.Factor(age),
+		Factor:    discount,
 		Score:     d.Choice.Score,
 	})
 	weight = float64(weight * l.weightFactor(k, c.Norm))
 	d.Verdict, d.Weight = Admitted, weight
 	l.weightNormaliser += part
+	l.recordDiscount(weight, discount)
 	l.windowUpdates = append(l.windowUpdates, Update{
 		Client: c.Client, Seq: c.Seq, Staleness: d.Staleness, Weight: weight, Loss: c.Loss, Norm: c.Norm,
 	})

@@ -54,6 +54,7 @@ type Ledger struct {
 	sealTime           int64
 	carriedOverUpdates int     // updates in the window that missed the previous round's deadline
 	weightNormaliser   float64 // divisor of the window's weighted sum; see Weigher.Scale
+	undiscountedWeight float64 // sum of the window's weights without their discounts; 0 unless discountsRate holds
 
 	recentTargetMetrics []float64 // the last Stop.Target.Mean values of the target metric
 	updateNorms         aggregate.Norms

@@ -75,6 +75,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.quorum > 0 {
 		w.putUints(uint64(l.graceDeadline))
 	}
+	if l.discountsRate() {
+		w.putUints(math.Float64bits(l.undiscountedWeight))
+	}
 	if l.config.Staleness.Cutoff > 0 {
 		l.appendCancellableRounds(&w)
 	}
@@ -149,6 +152,10 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	}
 	if l.quorum > 0 {
 		l.graceDeadline = int64(r.Uint64())
+	}
+	l.undiscountedWeight = 0
+	if l.discountsRate() {
+		l.undiscountedWeight = r.Float()
 	}
 	if l.config.Staleness.Cutoff > 0 {
 		l.cancellableRounds = make([]startedRound, r.Count(3*8))

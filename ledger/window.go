@@ -155,7 +155,7 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.roundClients = l.roundClients[:0]
 	d.Commit = &l.lastCommit
 	l.windowUpdates, l.spareUpdates = l.spareUpdates[:0], l.windowUpdates
-	l.weightNormaliser, l.carriedOverUpdates = 0, 0
+	l.weightNormaliser, l.undiscountedWeight, l.carriedOverUpdates = 0, 0, 0
 	l.windowOpenTime, l.graceDeadline = now, aggregate.Never
 	if bound := l.config.Stop.Versions; bound > 0 && l.version >= bound {
 		l.stop(d, "versions")
@@ -172,8 +172,9 @@ func (l *Ledger) buildCommit(now int64) Commit {
 	for _, e := range l.windowUpdates {
 		w.Add(e.Weight, e.Staleness)
 	}
+	discount := l.rateDiscount(w)
 	return Commit{
-		Version: l.version, Time: now, Scale: scale, Rate: l.config.Staleness.Rate(w), Updates: l.windowUpdates,
+		Version: l.version, Time: now, Scale: scale / discount, Rate: l.config.Staleness.Rate(w) * discount, Updates: l.windowUpdates,
 		InFlight: len(l.inFlightRounds) - len(l.freeSlots),
 	}
 }

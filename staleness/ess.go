@@ -5,10 +5,11 @@ import (
 	"weir/portable"
 )
 
-// ESS scales the step by (effective sample size / sample count)^A, as VCPO does (arXiv 2602.17616),
-// so that a step dominated by few samples is smaller. A trainer that uses importance weights, for
-// example for off-policy samples, reports the effective sample size. If a window has several
-// updates, the effective sample size of their aggregation weights also scales the step.
+// ESS scales the server learning rate by (effective sample size / sample count)^A, as VCPO does
+// (arXiv 2602.17616), so that a step dominated by few samples is smaller. A trainer that uses
+// importance weights, for example for off-policy samples, reports the effective sample size. The
+// ledger weighs a window's updates by Factor, and moves the mean of the factors into the learning
+// rate. The effective sample size of the aggregation weights also scales that rate.
 type ESS struct {
 	A float64 `yaml:"a" doc:"exponent applied to the ratio of effective sample size to sample count"`
 }
