@@ -11,7 +11,7 @@ type Weighting interface {
 }
 
 // Weightings is the table of all weightings.
-var Weightings = kind.NewTable("weighting", shareKind, identicalKind, unbiasedKind, scoreKind, blockKind)
+var Weightings = kind.NewTable("weighting", shareKind, identicalKind, unbiasedKind, scoreKind, blockKind, samplesKind)
 
 // ByParticipation marks a Weighting that needs participation rates: Update.Inverse and
 // Update.Median.
@@ -26,6 +26,7 @@ type Update struct {
 	Windows   float64 // number of windows in which it could have participated, including the open window
 	Factor    float64 // staleness discount, in (0, 1]
 	Score     float64 // the client's selection score; see scoreOffset
+	Samples   float64 // number of samples that the client reported with this update
 
 	// Weigher.Weight fills in the remaining fields.
 	Quota   int     // the policy's fixed buffer size, or 0
@@ -45,6 +46,17 @@ func (Share) Weight(u Update) (weight, part float64) {
 	}
 	return float64(u.Share * u.Factor), u.Share
 }
+
+// Samples weights updates by the number of samples that each one reports, which may change from
+// round to round.
+type Samples struct{}
+
+var samplesKind = kind.Kind[Weighting]{
+	Name: "samples", Doc: "proportional to the samples reported with each update, normalised", Default: Samples{},
+}
+
+// Weight implements Weighting.
+func (Samples) Weight(u Update) (weight, part float64) { return float64(u.Samples * u.Factor), u.Samples }
 
 // Identical gives all updates the same weight.
 type Identical struct{}

@@ -85,7 +85,7 @@ func validateTarget(t *report.Target, path string, sets []string) error {
 	if t == nil {
 		return nil
 	}
-	_, err := config.Load(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
+	_, err := loadConfig(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
 	if invalid := (*config.Error)(nil); errors.As(err, &invalid) && invalid.Set != "" {
 		if field, inTarget := strings.CutPrefix(invalid.Key, "stop.target."); inTarget {
 			return console.Usagef("--target: %s: %v", field, invalid.Err)
@@ -118,7 +118,7 @@ func loadVariants(path string, sets []string, combinations [][]string) (all []co
 	}
 	seen := map[string]bool{}
 	for _, own := range append([][]string{nil}, combinations...) {
-		load := func() (config.Config, error) { return config.Load(path, slices.Concat(sets, own)) }
+		load := func() (config.Config, error) { return loadConfig(path, slices.Concat(sets, own)) }
 		c, err := load()
 		if err != nil {
 			used := slices.DeleteFunc(slices.Clone(own), func(set string) bool {

@@ -31,6 +31,7 @@ type initCmd struct {
 
 func (initCmd) Help() string {
 	return `Writes a ready-to-run config, and a PyTorch trainer with its config for you to edit. Existing files are never overwritten.
+In the folder of a Flower app, it writes only weir.yaml.
 
 Example:
 
@@ -39,6 +40,9 @@ Example:
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
+	if dir, found := findApp(c.Dir); found {
+		return initApp(term, dir)
+	}
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
 	trainConfig := strings.Replace(starterConfig, "[python,", "["+pythonCommand(self)+",", 1)

@@ -228,7 +228,7 @@ mount -t tmpfs none /run/netns
 var quickPages = []string{"docs/data.md", "docs/runs.md", "docs/waterfilling.md"}
 
 // pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects them by name.
-var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md"}
+var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/flower.md"}
 
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
@@ -276,7 +276,7 @@ func here(text string) string { return strings.ReplaceAll(text, "10.0.0.", "127.
 // What pages want is looked for once: importing torch takes longer than most of them.
 var (
 	lacksHosts  = lacking(append(strings.Fields(alone), "ip", "link")...)
-	lacksPython = lacking("python", "-c", "import weir, torch, jax")
+	lacksPython = lacking("python", "-c", "import weir, torch, jax, flwr")
 )
 
 func lacking(command ...string) func() error {

@@ -227,7 +227,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 		}
 	}
 	for _, name := range s.Headlines() {
-		if c, each := s.ByClient[name]; each {
+		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !isApp(j.cfg)) { // an app's central metrics count as client 0's
 			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
 				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
@@ -262,7 +262,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
 	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" { // these two cases print their own next step
-		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestNextCommand()))
+		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestForApp(), j.suggestNextCommand()))
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 )
 
 type simCmd struct {
-	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file; or quickstart, which is built in."`
+	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file; the folder of a Flower app; or quickstart, which is built in."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 	dataFlag
@@ -85,7 +85,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: %v; its record is in %s\n", err, j.dir)
 		return errAlreadyReported
 	}
-	return nil
+	return j.finishApp(ctx, term)
 }
 
 // simulate runs the simulation and completes its folder. It returns the record even with a
@@ -194,7 +194,7 @@ func (c *simCmd) openRun() (*folderRun, error) {
 	if c.Config == "" {
 		return nil, console.Usagef("which config? Try: weir sim quickstart")
 	}
-	cfg, err := config.Load(c.Config, c.Set)
+	cfg, err := loadConfig(c.Config, c.Set)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 type submitCmd struct {
-	Config string   `arg:"" help:"The config of the run, a YAML file."`
+	Config string   `arg:"" help:"The config of the run, a YAML file, or the folder of a Flower app."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	To     string   `placeholder:"SERVICE:" help:"The service, such as team: or local:, if you are logged in to several."`
 	Sites  []string `placeholder:"NAME" help:"Offer the run only to these sites (default: all)."`
@@ -51,7 +51,7 @@ const siteAnswerTimeout = 2 * time.Second
 
 // Run submits a run.
 func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
-	cfg, err := config.Load(c.Config, c.Set)
+	cfg, err := loadConfig(c.Config, c.Set)
 	if err != nil {
 		return err
 	}
@@ -120,9 +120,12 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	}
 	if own := service.CountOwnDataSites(seats); own == len(seats) && own != cfg.Clients.Count {
 		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
-		if *cfg, err = config.Load(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
+		if *cfg, err = loadConfig(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
+	}
+	if err := prepareAppForSites(c.Config, c.Set, cfg); err != nil {
+		return b, err
 	}
 	if err := bundle.CheckRemoteConfig(cfg); err != nil {
 		return b, err

@@ -30,7 +30,7 @@ import (
 )
 
 type sweepCmd struct {
-	File  string   `arg:"" help:"The sweep, a YAML file, or the config of one run."`
+	File  string   `arg:"" help:"The sweep, a YAML file, the config of one run, or the folder of a Flower app."`
 	Set   []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one key in every config. May be repeated."`
 	Over  []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: run every config with each of these values. Several keys give all combinations."`
 	Seeds int      `placeholder:"N" help:"Runs of each config, with seeds 1 to N (default: the file's, or 3)."`
@@ -89,6 +89,10 @@ type sweepRunSpec struct {
 
 // readSweep reads a sweep's file. An ordinary config is treated as a sweep of one run.
 func readSweep(path string) (sweepSpec, error) {
+	if dir, found := findApp(path); found {
+		dir, err := filepath.Abs(dir)
+		return sweepSpec{Title: filepath.Base(dir), Seeds: 3, Target: math.NaN(), Runs: []sweepRunSpec{{Config: dir}}}, err
+	}
 	text, err := config.ReadFile(path)
 	if err != nil {
 		return sweepSpec{}, console.Usagef("%s: %v", path, err)
@@ -140,7 +144,11 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	dir := cmp.Or(c.Out, filepath.Join(runsFolder, strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))))
+	name := strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))
+	if _, found := findApp(c.File); found {
+		name = s.Title
+	}
+	dir := cmp.Or(c.Out, filepath.Join(runsFolder, name))
 	folder, err := dirlock.Lock(dir)
 	if errors.Is(err, dirlock.ErrLocked) {
 		return console.Usagef("%v", err)
@@ -206,7 +214,7 @@ func (s sweepSpec) validateMetric(path string, sets []string) error {
 	if math.IsNaN(value) {
 		value = 1 // 1 is a valid target for every metric
 	}
-	_, err := config.Load(path, append(sets, fmt.Sprintf("stop.target={metric: %s, value: %g}", s.Metric, value)))
+	_, err := loadConfig(path, append(sets, fmt.Sprintf("stop.target={metric: %s, value: %g}", s.Metric, value)))
 	if fault := (*config.Error)(nil); errors.As(err, &fault) {
 		return console.Usagef("metric %s, target %g: %s: %v", s.Metric, value, path, fault.Err)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 type upCmd struct {
-	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file."`
+	Config string   `arg:"" optional:"" help:"The config of the run, a YAML file, or the folder of a Flower app."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 	dataFlag
@@ -104,7 +104,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, separatorAfter(summary.Error), r.dir)
 		return errAlreadyReported
 	}
-	return nil
+	return j.finishApp(ctx, term)
 }
 
 // newObserver returns the callbacks that show the cluster's notices and progress.
@@ -138,7 +138,7 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 		return nil, err
 	}
 	var err error
-	if r.cfg, err = config.Load(path, c.Set); err != nil {
+	if r.cfg, err = loadConfig(path, c.Set); err != nil {
 		return nil, err
 	}
 	if c.Resume == "" {

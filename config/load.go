@@ -37,6 +37,19 @@ func Load(path string, sets []string) (Config, error) {
 	return load(path, text, sets)
 }
 
+// LoadOver is like Load for a config that a program has derived: base has its keys, each KEY=VALUE.
+// The file at path overrides them, and need not exist.
+func LoadOver(base []string, path string, sets []string) (Config, error) {
+	text, err := ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Config{}, &Error{File: path, Err: err}
+	}
+	return load(path, text, sets, base...)
+}
+
+// IsSet reports whether key, or a key below it, was given a value instead of having its default.
+func (c Config) IsSet(key string) bool { return c.origin != nil && c.origin.explicit.has(key) }
+
 // LoadAlone is like Load for an untrusted config: it never reads another file.
 func LoadAlone(path string) (Config, error) {
 	text, err := ReadFile(path)
@@ -67,15 +80,15 @@ func addPathHint(path string, err error) error {
 // in the defaults.
 func New(sets ...string) (Config, error) { return load("", nil, sets) }
 
-func load(path string, text []byte, sets []string) (Config, error) {
+func load(path string, text []byte, sets []string, base ...string) (Config, error) {
 	file := readSource(path, text)
 	marked := hasDefaultMarks(text)
 	stored := file.values.upgradeStoredConfig(path) && file.values.has("coordinator.checkpoint_every")
 	if marked {
 		file.values = file.values.explicitSettings(path)
 	}
-	given := settings{}
-	faults := append(file.errs, given.merge(file)...)
+	given, faults := mergeBase(base)
+	faults = append(faults, append(file.errs, given.merge(file)...)...)
 	before := maps.Clone(given)
 	for _, set := range sets {
 		s := readSet(set)
@@ -116,6 +129,20 @@ func load(path string, text []byte, sets []string) (Config, error) {
 		return c, joinErrors(faults)
 	}
 	return c, c.Validate()
+}
+
+// mergeBase parses the keys of LoadOver's base. They count as keys of the file, without a line.
+func mergeBase(base []string) (given settings, faults []error) {
+	given = settings{}
+	for _, set := range base {
+		s := readSet(set)
+		faults = append(faults, append(s.errs, given.merge(s)...)...)
+	}
+	for key, own := range given {
+		own.setArg, own.line = "", 0
+		given[key] = own
+	}
+	return given, faults
 }
 
 // Accepts reports whether the override set, KEY=VALUE as for --set, changes c and leaves it valid.

@@ -113,6 +113,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		Windows:   windows + 1,
 		Factor:    discount,
 		Score:     d.Choice.Score,
+		Samples:   float64(c.Samples),
 	})
 	weight = float64(weight * l.weightFactor(k, c.Norm))
 	d.Verdict, d.Weight = Admitted, weight

@@ -20,18 +20,21 @@ type Described interface{ Describe() *problem.Description }
 func OpenCombiner[T vec.Float](
 	ctx context.Context, c aggregate.ByProgram, problemConfig problem.Config, r *problem.Run, p Described,
 ) (problem.Combiner[T], error) {
+	run := trainerRun(r)
 	if len(c.Command) == 0 {
 		if own, ok := p.(problem.Combiner[T]); ok && len(r.Attached) > 0 {
 			return own, nil
 		}
 		if own, ok := problemConfig.(Config); ok {
 			c.Command, c.Folder = own.Command, own.Folder
+			if r.Rules.Number() >= 4 {
+				run.Args = preserveFloats(own.Args)
+			}
 		}
 	}
 	if len(c.Command) == 0 || c.Command[0] == "" {
 		return nil, problem.Fault("aggregate.command", "must be the command of the aggregation program, such as [python, median.py]")
 	}
-	run := trainerRun(r)
 	run.Model = trainer.ModelOf[T](p.Describe())
 	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: 1, Threads: 1, Retries: 1,

@@ -112,15 +112,16 @@ class ArrayModel:
         """
         return self._trainer.evaluate(self._copy_model(slot), **more)
 
-    def validate(self, slot: dict[str, NDArray[Any]], client: Client) -> Any:
+    def validate(self, slot: dict[str, NDArray[Any]], client: Client, **more: int) -> Any:
         """Returns the metrics of the model in the slot on the client's data.
 
         Args:
             slot: The model's tensors in one slot of shared memory.
             client: The client, with its persistent state.
+            **more: Keyword arguments for the trainer's `validate`.
 
         """
-        return self._trainer.validate(client, self._copy_model(slot))
+        return self._trainer.validate(client, self._copy_model(slot), **more)
 
     def _check_rounding(
         self, old: dict[str, NDArray[Any]], new: dict[str, NDArray[Any]], version: int

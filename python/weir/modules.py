@@ -110,12 +110,13 @@ class TorchModel:
         self._module.verify()
         return metrics
 
-    def validate(self, slot: list[torch.Tensor], client: Client) -> Any:
+    def validate(self, slot: list[torch.Tensor], client: Client, **more: int) -> Any:
         """Returns the metrics of the model in the slot, with the client's buffers, on its data.
 
         Args:
             slot: The model's tensors in one slot of shared memory.
             client: The client, with its persistent state.
+            **more: Keyword arguments for the trainer's `validate`.
 
         """
         own = client.state.pop(_BUFFERS_KEY, {})
@@ -123,7 +124,7 @@ class TorchModel:
         def validate() -> Any:
             again = copy(client)  # validate may be repeated, and the trainer may pop state entries
             again.state = dict(client.state)
-            return self._trainer.validate(again)
+            return self._trainer.validate(again, **more)
 
         answer = self._measure(slot, {} if self._is_first_semantics else own, validate)
         self._module.verify(client.state)

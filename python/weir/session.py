@@ -184,7 +184,9 @@ class Session:
 
     def _validate(self, message: dict[str, Any], state: bytearray) -> None:
         slot = message["slot"]
-        metrics, samples = self._worker.validate(self._slots[slot], message["client"], state)
+        metrics, samples = self._worker.validate(
+            self._slots[slot], message["client"], state, message.get("version", 0)
+        )
         self._wire.send(
             op="validated",
             slot=slot,

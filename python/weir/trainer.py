@@ -314,6 +314,7 @@ class Trainer:
         Args:
             client: The `Client`, with its state. Changes to the state are not saved.
             x: The global model as a dict of arrays; not passed to a torch trainer.
+            version: The version number of the model; passed only if the method has this parameter.
             *args: Placeholder for the arguments above, which an override declares by name.
             **kwargs: Placeholder, like `*args`.
 

@@ -33,6 +33,7 @@ class Worker:
         self._trainer = trainer
         self._noise = NoiseGuard(run.kind)
         self._evaluate_takes_version = "version" in inspect.signature(trainer.evaluate).parameters
+        self._validate_takes_version = "version" in inspect.signature(trainer.validate).parameters
         seed_everything(run.seed)
         if rules >= RULES_V4:
             queue_cuda_seed(run.seed)
@@ -79,7 +80,7 @@ class Worker:
         return self._check_metrics(self.model.evaluate(slot, **more), "evaluate")
 
     def validate(
-        self, slot: Any, client: int, kept: bytearray | None = None
+        self, slot: Any, client: int, kept: bytearray | None = None, version: int = 0
     ) -> tuple[dict[str, float | None], int]:
         """Evaluates the model in the slot on a client's held-out data.
 
@@ -87,11 +88,13 @@ class Worker:
             slot: The model's tensors in one slot of shared memory.
             client: Index of the client.
             kept: The client's encoded state; empty if it has none.
+            version: The version number of the model.
 
         """
         seed_everything(self.run.seed)
+        more = {"version": version} if self._validate_takes_version else {}
         own = state.decode(kept) if kept else {}
-        answer = self.model.validate(slot, ValidatingClient(client, own))
+        answer = self.model.validate(slot, ValidatingClient(client, own), **more)
         if not isinstance(answer, tuple) or len(answer) != 2:
             raise TypeError("validate returned no pair: return the metrics and the samples")
         metrics, samples = answer
