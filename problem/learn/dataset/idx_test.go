@@ -161,7 +161,7 @@ func TestDamagedIDX(t *testing.T) {
 	if err := os.WriteFile(path, whole, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, "idx:", dir, "DIR/train-images-idx3-ubyte.gz: its end: gzip: invalid checksum")
+	expect(t, "idx:", dir, "DIR/train-images-idx3-ubyte.gz: reading the end of the file: gzip: invalid checksum")
 	if err := os.WriteFile(path, []byte("not compressed"), 0o666); err != nil {
 		t.Fatal(err)
 	}
