@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"weir/internal/atomicfile"
@@ -92,10 +93,30 @@ func listenOnFreePort(port int) (l net.Listener, err error) {
 	for range portCount {
 		if port > 0 {
 			if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-				return l, nil
+				if err = reservePort(port); err == nil {
+					return l, nil
+				}
+				l.Close() //nolint:errcheck // nothing was accepted
 			}
 		}
 		port = firstPort + int(portCursor.Add(1)%portCount)
 	}
 	return nil, err
+}
+
+// reservations holds a UDP socket for each port that this process has given to a cluster.
+var reservations sync.Map
+
+// reservePort keeps other weir processes from choosing a TCP port while its node is starting or
+// restarting, and so is not listening. The reservation is the UDP port of the same number, which
+// the operating system releases when this process exits.
+func reservePort(port int) error {
+	if _, reserved := reservations.Load(port); reserved {
+		return nil
+	}
+	socket, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err == nil {
+		reservations.Store(port, socket)
+	}
+	return err
 }
