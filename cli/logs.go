@@ -13,6 +13,7 @@ import (
 
 	"weir/cli/console"
 	"weir/internal/dirlock"
+	"weir/internal/logline"
 )
 
 type logsCmd struct {
@@ -138,9 +139,9 @@ func (l *processLog) readLine(final bool) bool {
 	if !strings.HasSuffix(l.line, "\n") {
 		more, _ := l.reader.ReadString('\n') //nolint:errcheck // EOF only means that no more is written yet
 		l.line += more
-		stamp, _, _ := strings.Cut(l.line, "\t")
-		if at, err := time.Parse(time.RFC3339Nano, stamp); err == nil {
-			l.lineTime = at // a line without a timestamp, such as a stack trace, keeps the previous time
+		// A line without a timestamp, such as a stack trace, keeps the previous time.
+		if entry := logline.Parse(l.line); !entry.Time.IsZero() {
+			l.line, l.lineTime = entry.Text, entry.Time
 		}
 	}
 	return strings.HasSuffix(l.line, "\n") || final && l.line != ""

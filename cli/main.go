@@ -98,7 +98,7 @@ func Main() {
 		reexecWithTimerSlack()
 	}
 	supervise.Connect()
-	os.Exit(run(os.Args[1:], console.Terminal{Out: os.Stdout, Err: os.Stderr}))
+	supervise.ExitWith(run(os.Args[1:], console.Terminal{Out: os.Stdout, Err: os.Stderr}))
 }
 
 // newParser returns the parser of the command line.

@@ -38,6 +38,11 @@ const (
 	DiskFullExit EventKind = "disk_full_exit"
 	// TrainerError says that a worker's trainer has failed or misbehaved.
 	TrainerError EventKind = "trainer_error"
+
+	// The Go runtime ends a process that panics with status 2, which is also ExitPermanent. These
+	// two events tell the cases apart. The Monitor consumes them.
+	connected     EventKind = "connected"      // the process will send permanentExit if it means that status
+	permanentExit EventKind = "permanent_exit" // the process is about to exit with ExitPermanent
 )
 
 // Event is a structured report from a child to its supervisor.
@@ -52,7 +57,9 @@ type Monitor struct {
 	reader, writer *os.File
 	startTime      time.Time
 	done           chan struct{} // closed when readEvents returns
-	diskFullExit   bool          // the child has sent DiskFullExit; valid once done is closed
+
+	// These say whether the child has sent the event of that name. They are valid once done is closed.
+	diskFullExit, connected, permanentExit bool
 }
 
 // NewMonitor gives cmd an event pipe. Call it when cmd's environment is set, just before cmd is
@@ -81,7 +88,12 @@ func (m *Monitor) readEvents(onEvent func(Event)) {
 			continue
 		}
 		m.diskFullExit = m.diskFullExit || e.Kind == DiskFullExit
-		if onEvent != nil {
+		switch {
+		case e.Kind == connected:
+			m.connected = true
+		case e.Kind == permanentExit:
+			m.permanentExit = true
+		case onEvent != nil:
 			onEvent(e)
 		}
 	}
@@ -103,7 +115,8 @@ func (m *Monitor) Close() {
 func (m *Monitor) Exit(state *os.ProcessState, dir string) Exit {
 	exit := Exit{Code: state.ExitCode(), Status: state.String(), Uptime: time.Since(m.startTime)}
 	m.Close()
-	exit.DiskFull = m.diskFullExit || exit.Failed() && exit.Code != ExitPermanent && probeDiskFull(dir)
+	exit.Panicked = exit.Code == ExitPermanent && m.connected && !m.permanentExit
+	exit.DiskFull = m.diskFullExit || exit.Failed() && !exit.isPermanent() && probeDiskFull(dir)
 	return exit
 }
 
@@ -115,14 +128,25 @@ var parent struct {
 
 // Connect takes over the event pipe if this process has a supervisor. Call it at start-up, after
 // any re-exec and before any child is started, so that no child inherits the pipe.
+// A process that has connected must end with ExitWith.
 func Connect() {
+	recordOwnPID()
 	pid := os.Getenv(supervisorEnvVar)
 	os.Unsetenv(supervisorEnvVar) //nolint:errcheck // the name is valid
 	if pid == strconv.Itoa(os.Getppid()) {
 		parent.mu.Lock()
-		defer parent.mu.Unlock()
 		parent.pipe = openEventPipe()
+		parent.mu.Unlock()
+		Report(Event{Kind: connected})
 	}
+}
+
+// ExitWith ends this process with an exit status, and tells its supervisor that it has not panicked.
+func ExitWith(status int) {
+	if status == ExitPermanent {
+		Report(Event{Kind: permanentExit})
+	}
+	os.Exit(status)
 }
 
 // Report sends an event to this process's supervisor, if it has one. A detached process outlives

@@ -28,7 +28,12 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	case "invalid":
 		os.Stderr.WriteString("weir: bad config\n") //nolint:errcheck // the test notices
-		os.Exit(ExitPermanent)
+		ExitWith(ExitPermanent)
+	case "panic once":
+		if os.Mkdir(os.Args[2], 0o700) == nil {
+			go func() { panic("a bug") }()
+			select {}
+		}
 	case "crash once":
 		if os.Mkdir(os.Args[2], 0o700) == nil {
 			os.Exit(1)
@@ -75,6 +80,36 @@ func TestOnlyEventsSayThatTheDiskIsFull(t *testing.T) {
 	}
 }
 
+// A process of a release without events cannot announce its exit, and its status 2 stays permanent.
+func TestStatus2WithoutEventsIsPermanent(t *testing.T) {
+	exit, _ := monitor(t, t.TempDir(), "sh", "-c", "exit 2")
+	if _, err := new(RestartPolicy).Next(exit); !errors.Is(err, ErrPermanent) {
+		t.Errorf("%+v: %v", exit, err)
+	}
+}
+
+func TestPIDFile(t *testing.T) {
+	t.Setenv("SUPERVISE_TEST_CHILD", "1")
+	path := filepath.Join(t.TempDir(), "pid")
+	check := func(name string, cmd *exec.Cmd, err error) {
+		t.Helper()
+		if pid, known := ReadPID(path); err != nil || !known || pid != cmd.Process.Pid {
+			t.Errorf("%s: the file has PID %d of %+v: %v", name, pid, cmd.Process, err)
+		}
+	}
+	old := exec.Command("true")
+	err := StartWithPIDFile(old, path)
+	check("a release that ignores the file", old, errors.Join(err, old.Wait()))
+
+	orphan := exec.Command(os.Args[0], "succeed")
+	orphan.Env = append(os.Environ(), pidFileEnvVar+"="+path)
+	grandchild := exec.Command(os.Args[0], "succeed")
+	grandchild.Env = orphan.Env
+	check("a grandchild that inherits the variable", old, grandchild.Run())
+	err = errors.Join(os.Truncate(path, 0), orphan.Run())
+	check("a parent that died right after the start", orphan, err)
+}
+
 // An older release leaks the pipe to its own children, which may outlive it.
 func TestExitDoesNotWaitForALeakedPipe(t *testing.T) {
 	start := time.Now()
@@ -92,6 +127,12 @@ func TestGroupRestartsCrashesButNotInvalidCommands(t *testing.T) {
 	}
 	if err := g.Run(t.Context(), "a", 0, "crash once", filepath.Join(dir, "crashed")); err != nil {
 		t.Error(err)
+	}
+	if err := g.Run(t.Context(), "p", 0, "panic once", filepath.Join(dir, "panicked")); err != nil {
+		t.Errorf("a panic: %v", err)
+	}
+	if log, _ := os.ReadFile(g.LogPath("p")); !strings.Contains(string(log), "panic: a bug") {
+		t.Errorf("the process did not panic: %q", log)
 	}
 	if err := g.Run(t.Context(), "b", 0, "invalid"); err == nil || err.Error() != "b: bad config" || errors.Is(err, ErrCrashLoop) {
 		t.Errorf("status 2: %v", err)

@@ -31,7 +31,11 @@ type Exit struct {
 	Status   string // for messages, such as "exit status 1" or "signal: killed"
 	Uptime   time.Duration
 	DiskFull bool // the process failed because its disk or quota is full
+	Panicked bool // the Go runtime chose the status; false for a process of a release without events
 }
+
+// isPermanent reports whether the process chose to exit with ExitPermanent.
+func (e Exit) isPermanent() bool { return e.Code == ExitPermanent && !e.Panicked }
 
 // Failed reports whether the process exited by itself with an error other than a full disk.
 func (e Exit) Failed() bool { return e.Code > 0 && !e.DiskFull }
@@ -54,7 +58,7 @@ func (p *RestartPolicy) Next(e Exit) (delay time.Duration, err error) {
 		// Neither is a crash. The user can free disk space, so the process is retried indefinitely.
 		p.crashes = 0
 		return maxRestartDelay, nil
-	case e.Code == ExitPermanent:
+	case e.isPermanent():
 		return 0, ErrPermanent
 	case e.Uptime > minStableUptime && (!e.Failed() || e.Uptime > p.FailureWindow):
 		p.crashes = 0

@@ -278,7 +278,7 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir st
 		Args: []string{
 			"worker", "--id", a.siteName, "--config", filepath.Join(dir, member.BundleFolder, record.ConfigFile),
 			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.StateFolder),
-			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s",
+			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s", "--json-log",
 		},
 	}
 	a.Link.DeriveRunKeys(v, r, keys.Worker, member.KeysFolder, job.Files)

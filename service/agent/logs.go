@@ -11,8 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap/zapcore"
+
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/internal/logline"
 	"weir/service/keeper"
 	"weir/service/member"
 )
@@ -82,10 +85,13 @@ func (l *logUploader) uploadRunLogs(ctx context.Context, run uint64, level strin
 			if len(newLines) < maxLogUploadBytes {
 				lines := readLinesFrom(filepath.Join(dir, name), offsets[name])
 				offsets[name] += int64(len(lines))
-				if level == "all" {
+				switch isWorker := folder == keeper.LogsFolder; {
+				case level == "all" && isWorker:
+					newLines = append(newLines, formatWorkerLog(lines, zapcore.DebugLevel)...)
+				case level == "all":
 					newLines = append(newLines, lines...)
-				} else if level == "errors" && folder == keeper.LogsFolder {
-					newLines = append(newLines, dropInfoLines(lines)...)
+				case level == "errors" && isWorker:
+					newLines = append(newLines, formatWorkerLog(lines, zapcore.WarnLevel)...)
 				}
 			}
 		}
@@ -112,12 +118,13 @@ func readLinesFrom(path string, offset int64) []byte {
 	return text
 }
 
-// dropInfoLines returns the lines of a worker's log without those at level info.
-func dropInfoLines(lines []byte) (kept []byte) {
+// formatWorkerLog returns the lines of a worker's log from a minimum level on, as text. Output that is
+// no log entry, such as the worker's final error or a panic, counts as an error.
+func formatWorkerLog(lines []byte, minLevel zapcore.Level) (text []byte) {
 	for line := range bytes.Lines(lines) {
-		if _, rest, _ := bytes.Cut(line, []byte("\t")); !bytes.HasPrefix(rest, []byte("info\t")) {
-			kept = append(kept, line...)
+		if entry := logline.Parse(string(line)); entry.Level >= minLevel {
+			text = append(text, entry.Text...)
 		}
 	}
-	return kept
+	return text
 }

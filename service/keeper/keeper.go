@@ -21,7 +21,7 @@ const (
 	stopPollInterval = 100 * time.Millisecond
 
 	runsFolder = "runs"
-	pidFile    = ".pid" // created before the start, removed after the exit; the process writes its own PID
+	pidFile    = ".pid" // created before the start, removed after the exit
 )
 
 // Keeper supervises the run processes of a machine. It is not safe for concurrent use.

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"weir/internal/atomicfile"
+	"weir/internal/logline"
 	"weir/internal/supervise"
 )
 
@@ -140,17 +140,13 @@ func (p *Process) start(job *Job) error {
 	if !tryLock(log) { // a child of the previous process still holds the lock; retry later
 		return nil
 	}
-	pid := filepath.Join(p.Dir, pidFile)
-	if err := os.WriteFile(pid, nil, 0o600); err != nil {
-		return err
-	}
-	c := exec.Command("/bin/sh", append([]string{"-c", `echo $$ >"$0"; exec "$@"`, pid, program}, job.Args...)...)
+	c := exec.Command(program, job.Args...)
 	c.Dir, c.Env, c.Stdout, c.Stderr, c.SysProcAttr = p.Dir, job.Env, log, log, newSessionAttr()
 	monitor, err := supervise.NewMonitor(c, nil)
 	if err != nil {
 		return err
 	}
-	if err := c.Start(); err != nil {
+	if err := supervise.StartWithPIDFile(c, filepath.Join(p.Dir, pidFile)); err != nil {
 		monitor.Close()
 		return err
 	}
@@ -187,9 +183,8 @@ func (p *Process) Stop() bool {
 }
 
 func (p *Process) sendSignal(s syscall.Signal) bool {
-	text, _ := os.ReadFile(filepath.Join(p.Dir, pidFile)) //nolint:errcheck // then Atoi fails below
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || pid <= 1 { // the process has not written its PID yet
+	pid, known := supervise.ReadPID(filepath.Join(p.Dir, pidFile))
+	if !known {
 		return false
 	}
 	process, err := os.FindProcess(pid)
@@ -211,5 +206,5 @@ func LastLogLine(path string) (last string) {
 			last = line
 		}
 	}
-	return fmt.Sprintf("%.300s", strings.TrimSpace(strings.TrimPrefix(last, "weir: ")))
+	return fmt.Sprintf("%.300s", strings.TrimSpace(strings.TrimPrefix(logline.Parse(last).Text, "weir: ")))
 }
