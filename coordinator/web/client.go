@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 )
@@ -126,7 +125,7 @@ func (s *Status) mergeSelfReport(n *NodeStatus, own *Status, err error) {
 	if n.Role != RoleGone && n.Role != RoleUnknown {
 		return
 	}
-	if answer := (*httpError)(nil); errors.As(err, &answer) && strings.HasPrefix(answer.body, n.ID+" is starting") {
+	if answer := (*httpError)(nil); errors.As(err, &answer) && answer.startingNode == n.ID {
 		n.Role = RoleStarting
 	}
 	if err != nil || own.Node != n.ID {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -27,6 +28,12 @@ func says(t *testing.T, s *Status, otherwise string) string {
 	return node.URL
 }
 
+// unstartedNode is a node that never finishes starting.
+type unstartedNode struct{ Node }
+
+func (unstartedNode) Started() <-chan struct{} { return nil }
+func (unstartedNode) StartupStep() string      { return "is reading its log" }
+
 // A node that is cut off answers first, and says that nobody leads. The status is that of the
 // others, which says of both nodes that they do not hear what has become of them.
 func TestNewestStatus(t *testing.T) {
@@ -38,15 +45,23 @@ func TestNewestStatus(t *testing.T) {
 		{ID: "node-2", Role: RoleLeader, Term: 5, Version: 90},
 		{ID: "node-3", Role: RoleGone},
 		{ID: "node-4", Role: RoleGone},
+		{ID: "node-5", Role: RoleGone},
 	}}
-	starting := says(t, nil, "node-3 is starting: it is reading its log")
-	a := NewStatusClient([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, "")}, "", nil)
+	starting := says(t, nil, "node-3 is starting: it reads its log") // as 0.2.0 does
+	reworded := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := httptest.NewRecorder()
+		(&Config{Node: "node-5"}).handler(unstartedNode{}).ServeHTTP(response, r)
+		maps.Copy(w.Header(), response.Header())
+		http.Error(w, "other words", response.Code)
+	}))
+	defer reworded.Close()
+	a := NewStatusClient([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, ""), reworded.URL}, "", nil)
 	defer a.Close()
 	s, err := a.NewestStatus(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{RoleCutOff, RoleLeader, RoleStarting, RoleGone} {
+	for i, want := range []string{RoleCutOff, RoleLeader, RoleStarting, RoleGone, RoleStarting} {
 		if s.Nodes[i].Role != want {
 			t.Errorf("%s is %s, want %s", s.Nodes[i].ID, s.Nodes[i].Role, want)
 		}

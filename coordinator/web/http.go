@@ -24,6 +24,9 @@ const (
 	metricsPath = "/metrics"
 )
 
+// startingHeader marks the response of a node that is still starting. Its value is the node's ID.
+const startingHeader = "Weir-Starting"
+
 // shutdownTimeout is how long in-flight requests may take to finish when the node shuts down.
 const shutdownTimeout = time.Second
 
@@ -85,6 +88,7 @@ func (c *Config) handler(n Node) http.Handler {
 			select {
 			case <-n.Started():
 			case <-time.After(startupWaitTimeout):
+				w.Header().Set(startingHeader, c.Node) // clients of 0.2.0 read the beginning of the text instead
 				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.StartupStep())
 				return
 			}

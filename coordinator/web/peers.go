@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -125,7 +126,8 @@ func getJSON(ctx context.Context, client *http.Client, url, token string, into a
 	body := io.LimitReader(response.Body, maxReportBytes)
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(body, 200)) //nolint:errcheck // a partial error text is still useful
-		return &httpError{response.StatusCode, string(text), fmt.Sprintf("%s: %s: %s", url, response.Status, text)}
+		message := fmt.Sprintf("%s: %s: %s", url, response.Status, text)
+		return &httpError{response.StatusCode, startingNode(response.Header, string(text)), message}
 	}
 	text, err := io.ReadAll(body)
 	if err != nil {
@@ -136,8 +138,21 @@ func getJSON(ctx context.Context, client *http.Client, url, token string, into a
 
 // httpError is the error for a response status other than 200.
 type httpError struct {
-	status        int
-	body, message string
+	status       int
+	startingNode string // ID of the node if it is still starting
+	message      string
+}
+
+// startingNode returns the ID of the node whose error response says that it is starting, or "".
+func startingNode(header http.Header, body string) string {
+	if id := header.Get(startingHeader); id != "" {
+		return id
+	}
+	// Nodes of 0.1.0 and 0.2.0 send no header. Their text cannot change any more.
+	if id, _, found := strings.Cut(body, " is starting: "); found {
+		return id
+	}
+	return ""
 }
 
 func (e *httpError) Error() string { return e.message }
