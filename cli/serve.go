@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"runtime"
 	"strconv"
@@ -27,6 +28,7 @@ type serveCmd struct {
 	Join  member.Invitation `placeholder:"INVITATION" help:"Join an existing service as another server, with an invitation from weir invite --role server."`
 	Ports int               `placeholder:"PORT" help:"The first of 100 consecutive ports for traffic between the servers (default: 7100)."`
 	Runs  int               `placeholder:"N" help:"Maximum number of concurrent runs; the others wait (default: 10 with --host, otherwise one per four cores, at most four)."`
+	unattendedFlags
 	logFlags
 }
 
@@ -39,6 +41,9 @@ three servers the service tolerates the failure of any one. weir invite admits n
 
 Ctrl-C or SIGTERM stops the service but not its runs: they continue, and the next weir serve adopts them. The service
 remembers --host, --name, --join and --ports.
+
+In an empty folder, --host without --join creates a new service. A server that has lost its folder must be invited again,
+and started with --join. A service manager, which repeats one command, should use --join-file: that never creates a service.
 
 All commands keep the service's state in ~/.weir, or in $WEIR_SERVICE if that is set.
 
@@ -57,6 +62,8 @@ const (
 	defaultConcurrentRuns = 10
 )
 
+const folderInUseFormat = "a service already works in %s: weir submit finds it; for a second one, set WEIR_SERVICE"
+
 // Run serves until ctx is cancelled.
 func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Runs < 0 || c.Runs > service.MaxActiveRuns {
@@ -66,14 +73,21 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	folder, err := lockServiceFolder(dir, "a service already works in %s: weir submit finds it; for a second one, set WEIR_SERVICE")
+	log := c.newLogger(term.Err, false)
+	if err := c.prepareUnattended(ctx, dir, log); err != nil {
+		return err
+	}
+	folder, err := lockServiceFolder(dir, folderInUseFormat)
 	if err != nil {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
-	s := server.Config{Dir: dir, Log: c.newLogger(term.Err, false)}
-	if s.Link, s.HTTP, err = c.setUpServer(ctx, dir); err != nil {
+	s := server.Config{Dir: dir, Log: log}
+	if s.Link, s.HTTP, err = c.setUpServer(ctx, dir, term.Err); err != nil {
 		return err
+	}
+	if c.Init {
+		return s.HTTP.Close()
 	}
 	card := s.Link.Membership()
 	next := fmt.Sprintf("%s serves %s at %s; add sites, people and servers with weir invite NAME",
@@ -106,7 +120,7 @@ func lockServiceFolder(dir, lockedFormat string) (*dirlock.Folder, error) {
 }
 
 // setUpServer opens the server's port, and initialises dir as a server's folder unless it is one.
-func (c *serveCmd) setUpServer(ctx context.Context, dir string) (link *member.Link, l net.Listener, err error) {
+func (c *serveCmd) setUpServer(ctx context.Context, dir string, notices io.Writer) (link *member.Link, l net.Listener, err error) {
 	was, err := member.ReadMembership(dir)
 	if err != nil && !errors.Is(err, member.ErrNotMember) {
 		return nil, nil, err
@@ -122,8 +136,10 @@ func (c *serveCmd) setUpServer(ctx context.Context, dir string) (link *member.Li
 	switch {
 	case c.Join.Name != "":
 		link, err = member.Join(ctx, dir, c.Join, me)
-	case was.ID == "" || name == service.LocalName:
+	case name == service.LocalName:
 		link, err = member.CreateFirstServer(dir, name, cmp.Or(was.ID, rand.Text()), me)
+	case was.ID == "":
+		link, err = createService(ctx, dir, name, me, notices)
 	default:
 		link, err = member.Open(dir)
 	}

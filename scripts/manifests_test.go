@@ -92,17 +92,23 @@ type object struct {
 }
 
 type container struct {
-	Args  []string `yaml:"args"`
-	Ports []struct {
+	Image   string   `yaml:"image"`
+	Command []string `yaml:"command"`
+	Args    []string `yaml:"args"`
+	Ports   []struct {
 		Name          string `yaml:"name"`
 		ContainerPort int    `yaml:"containerPort"`
 	} `yaml:"ports"`
-	Liveness  probe `yaml:"livenessProbe"`
-	Readiness probe `yaml:"readinessProbe"`
-	Mounts    []struct {
-		Name        string `yaml:"name"`
-		SubPathExpr string `yaml:"subPathExpr"`
-	} `yaml:"volumeMounts"`
+	Liveness  probe   `yaml:"livenessProbe"`
+	Readiness probe   `yaml:"readinessProbe"`
+	Mounts    []mount `yaml:"volumeMounts"`
+}
+
+type mount struct {
+	Name        string `yaml:"name"`
+	Path        string `yaml:"mountPath"`
+	ReadOnly    bool   `yaml:"readOnly"`
+	SubPathExpr string `yaml:"subPathExpr"`
 }
 
 type probe struct {
@@ -191,6 +197,7 @@ func TestManifests(t *testing.T) {
 	}
 	wantContainer(t, "coordinator", nodes, pods, "$(POD)")
 	wantContainer(t, "worker", workers, hands, "weir-worker-$(JOB_COMPLETION_INDEX)")
+	wantWritable(t, workers.Spec.Template.Spec.Containers[0], "/tmp", "/dev/shm", "/var/lib/weir")
 	c := nodes.Spec.Template.Spec.Containers[0]
 	if c.Liveness.HTTPGet.Path != "/healthz" || c.Readiness.HTTPGet.Path != "/readyz" || c.Readiness.HTTPGet.Scheme != "HTTPS" {
 		t.Errorf("probes: %+v, %+v", c.Liveness, c.Readiness)
@@ -248,7 +255,7 @@ func wantContainer(t *testing.T, role string, o object, pods []string, id string
 	}
 }
 
-// TestKustomizations wants the commands of docs/cluster.md to make objects that Kubernetes accepts,
+// TestKustomizations wants the commands of docs/containers.md to make objects that Kubernetes accepts,
 // with each component.
 func TestKustomizations(t *testing.T) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
@@ -276,6 +283,7 @@ func TestKustomizations(t *testing.T) {
 			return slices.ContainsFunc(o.Spec.Template.Spec.Volumes,
 				func(v volume) bool { return v.Name == "data" && v.Claim.ClaimName == "weir-data" })
 		},
+		"torch": func(o object) bool { return o.Spec.Template.Spec.Containers[0].Image == "weir-torch:latest" },
 		"download": func(o object) bool {
 			return len(o.Spec.Template.Spec.Inits) == 1 && slices.Equal(o.Spec.Template.Spec.Inits[0].Args[:2], []string{"data", "get"})
 		},
@@ -300,26 +308,28 @@ func TestKustomizations(t *testing.T) {
 	conforms(t, append(all, made...))
 }
 
-// The pods of a service start as their manifest says: the first at once, the others with an
-// invitation.
+// Every pod of a service has the command of TestFirstServerRejoinsAfterLosingItsFolder in cli, which
+// never creates a service, and needs no shell.
 func TestPodsOfAService(t *testing.T) {
 	text, err := os.ReadFile("kubernetes/service/service.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBash(t, "lab")
-	b.write(t, "invitations/weir-1", "https://weir-0.weir:8080/#weir-1.a.b\n")
-	script := objects(t, text)["StatefulSet weir"].Spec.Template.Spec.Containers[0].Args[0]
-	script = strings.NewReplacer("exec /weir", "echo", "/invitations", "invitations").Replace(script)
-	for pod, want := range map[string]string{
-		"weir-0": "serve --host weir-0.weir\n", "weir-1": "serve --host weir-1.weir --join https://weir-0.weir:8080/#weir-1.a.b\n",
-	} {
-		c := exec.Command("sh", "-c", script)
-		c.Dir, c.Env = b.dir, append(b.env, "POD="+pod, "DOMAIN=weir", "WEIR_SERVICE=state")
-		if out, err := c.CombinedOutput(); err != nil || string(out) != want {
-			t.Errorf("%s: %v: %s", pod, err, out)
+	c := objects(t, text)["StatefulSet weir"].Spec.Template.Spec.Containers[0]
+	if len(c.Command) > 0 || c.Args[0] != "serve" || !slices.Contains(c.Args, "--join-file=/invitations/$(POD)") {
+		t.Errorf("the pods run %q %q", c.Command, c.Args)
+	}
+	knowsFlags(t, "weir", "serve", c.Args)
+	wantWritable(t, c, "/tmp", "/var/lib/weir")
+}
+
+// wantWritable wants volumes at paths, since the root of every container is read-only.
+func wantWritable(t *testing.T, c container, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		if !slices.ContainsFunc(c.Mounts, func(m mount) bool { return m.Path == path && !m.ReadOnly }) {
+			t.Errorf("weir %s cannot write to %s", c.Args[0], path)
 		}
-		knowsFlags(t, pod, "serve", strings.Fields(want))
 	}
 }
 

@@ -1,4 +1,4 @@
-# Three coordinator nodes and two workers: see docs/cluster.md. The image is what the Containerfile beside this makes.
+# Three coordinator nodes and two workers: see docs/containers.md. The image is what the Containerfile beside this makes.
 apiVersion: v1
 kind: Service
 metadata: {name: weir-coordinator, labels: {app: weir-coordinator}}
@@ -67,7 +67,9 @@ spec:
             - {name: config, mountPath: /etc/weir, readOnly: true}
             - {name: keys, mountPath: /keys, subPathExpr: $(POD), readOnly: true}
             - {name: state, mountPath: /var/lib/weir}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - {name: config, configMap: {name: weir}}
         - name: keys
           secret:
@@ -125,6 +127,8 @@ spec:
             - --dir=/var/lib/weir/state
             - --drain=50s
             - --json-log
+          env:
+            - {name: HOME, value: /var/lib/weir} # for the caches of a trainer's libraries
           resources: {requests: {cpu: 500m, memory: 512Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
@@ -132,7 +136,11 @@ spec:
             - {name: keys, mountPath: /keys, subPathExpr: weir-worker-$(JOB_COMPLETION_INDEX), readOnly: true}
             - {name: data, mountPath: /data, readOnly: true}
             - {name: state, mountPath: /var/lib/weir}
+            - {name: tmp, mountPath: /tmp}
+            - {name: shm, mountPath: /dev/shm}
       volumes:
+        - {name: tmp, emptyDir: {}} # PyTorch's optimisers fail without a temporary folder
+        - {name: shm, emptyDir: {medium: Memory, sizeLimit: 2Gi}} # a DataLoader's processes outgrow the default of 64 MB
         - {name: config, configMap: {name: weir}}
         - {name: data, emptyDir: {}} # generated data needs none; claim/ and download/ bring others
         - name: keys

@@ -82,7 +82,7 @@ func Run(ctx context.Context, c Config) error {
 	raftNode := member.NodeInSlot(s.self, 0)
 	peers, err := quorum.ListenTCP(net.JoinHostPort(raftNode.Bind(), strconv.Itoa(raftNode.Raft)), c.Link.TLSConfig(), c.Log)
 	if err != nil {
-		return fmt.Errorf("%w (if another service uses this port, choose other ports with --ports)", err)
+		return newPeerPortError(err)
 	}
 	defer peers.Close()
 	q := quorum.Config{

@@ -1,2 +1,2 @@
-# kubectl apply -k . in this folder: three servers of a team's service. See docs/runs.md.
+# kubectl apply -k . in this folder: three servers of a team's service. See docs/containers.md.
 resources: [service.yaml]

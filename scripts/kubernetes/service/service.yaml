@@ -1,4 +1,5 @@
-# weir-0 begins the service. The others wait for their invitations, in the secret weir-invitations under their names.
+# A pod with an empty volume never creates a service. It waits for an invitation, in the secret weir-invitations under its
+# name, or for the one-time command: kubectl exec weir-0 -- /weir serve --host weir-0.weir --init
 apiVersion: v1
 kind: Service
 metadata: {name: weir, labels: {app: weir}}
@@ -46,14 +47,7 @@ spec:
         - name: weir
           image: weir:latest
           imagePullPolicy: IfNotPresent
-          command: [sh, -c]
-          args:
-            - |
-              if [ "$POD" != weir-0 ] && [ ! -e "$WEIR_SERVICE/member.json" ]; then
-                until [ -s "/invitations/$POD" ]; do sleep 1; done
-                set -- --join "`cat "/invitations/$POD"`"
-              fi
-              exec /weir serve --host "$POD.$DOMAIN" "$@"
+          args: [serve, --host=$(POD).$(DOMAIN), --join-file=/invitations/$(POD)]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: DOMAIN, value: weir} # sites outside need one in which the pods' names lead to their port 8080
@@ -66,7 +60,9 @@ spec:
           volumeMounts:
             - {name: invitations, mountPath: /invitations, readOnly: true}
             - {name: state, mountPath: /var/lib/weir}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - {name: invitations, secret: {secretName: weir-invitations, optional: true}}
   volumeClaimTemplates:
     - metadata: {name: state}
