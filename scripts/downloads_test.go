@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Documented commands that download more than a run of CI may: images of Go and busybox, and Flower.
+// Documented commands that download more than a run of CI may: images of Go and Python, PyTorch, and Flower.
 // They want podman, and a Python with torch and the package weir.
 func TestDownloads(t *testing.T) {
 	if os.Getenv("WEIR_DOWNLOADS") == "" {
@@ -16,6 +16,7 @@ func TestDownloads(t *testing.T) {
 	path := filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
 	for _, command := range []string{
 		"podman build -f scripts/kubernetes/Containerfile -t weir:latest .",
+		"podman build -f scripts/kubernetes/torch/Containerfile -t weir-torch:latest .",
 		"python scripts/flower/handover.py",
 		"python scripts/flower/rounds.py",
 	} {
