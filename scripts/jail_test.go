@@ -15,7 +15,8 @@ func TestJailNamesAHiddenInterpreter(t *testing.T) {
 	}
 	venv, base := t.TempDir(), t.TempDir()
 	python, target := filepath.Join(venv, "python"), filepath.Join(base, "python3")
-	if err := errors.Join(os.WriteFile(target, []byte("#!/bin/sh\ngetent hosts localhost\n"), 0o755), os.Symlink(target, python)); err != nil {
+	script := []byte("#!/bin/sh\ngetent hosts localhost\n")
+	if err := errors.Join(os.WriteFile(target, script, 0o755), os.Symlink(target, python)); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("./jail", venv, "--", python).CombinedOutput(); err == nil || !strings.Contains(string(out), target) {
