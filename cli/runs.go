@@ -210,8 +210,15 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
 	}
 	fmt.Fprintf(out, "%s: %s in %s, stopped by %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.StoppedBy)
+	if err := printSites(out, &s); err != nil {
+		return err
+	}
 	for _, name := range s.Headlines() {
 		m := s.Metrics[name]
+		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
+			fmt.Fprintf(out, "  %-19s final %s; no evaluation covers all sites, so none is the best\n", name, console.FormatNumber(m.Final))
+			continue
+		}
 		if s.Proof() != "" {
 			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n",
 				name, console.FormatNumber(m.Final), console.FormatNumber(m.Best), m.AtBestVersion)
@@ -261,7 +268,8 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if fact != "" {
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
-	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" { // these two cases print their own next step
+	// A diverged or interrupted run prints its own next step. A run of sites cannot be repeated here.
+	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && len(s.Sites) == 0 {
 		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestForApp(), j.suggestNextCommand()))
 	}
 	return nil

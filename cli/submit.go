@@ -12,6 +12,7 @@ import (
 	"weir/cli/console"
 	"weir/config"
 	"weir/internal/words"
+	"weir/problem/learn/dataset"
 	"weir/service"
 	"weir/service/bundle"
 	"weir/service/member"
@@ -23,9 +24,10 @@ type submitCmd struct {
 	To     string   `placeholder:"SERVICE:" help:"The service, such as team: or local:, if you are logged in to several."`
 	Sites  []string `placeholder:"NAME" help:"Offer the run only to these sites (default: all)."`
 	dataFlag
-	Sim    bool `help:"Simulate the run, as weir sim does, instead of running a cluster. Only for the local queue."`
-	DryRun bool `name:"dry-run" help:"List the files that would be sent, and submit nothing."`
-	Quiet  bool `short:"q" help:"Print only the run's address."`
+	Sim        bool `help:"Simulate the run, as weir sim does, instead of running a cluster. Only for the local queue."`
+	SendTables bool `name:"send-tables" help:"Allow tables among the run's files to be copied to sites that have their own data."`
+	DryRun     bool `name:"dry-run" help:"List the files that would be sent, and submit nothing."`
+	Quiet      bool `short:"q" help:"Print only the run's address."`
 }
 
 func (submitCmd) Help() string {
@@ -94,6 +96,9 @@ func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) 
 	if len(c.Sites) > 0 {
 		return b, console.Usagef("--sites: the local queue has no sites; remove the flag, or choose a service with --to")
 	}
+	if cfg.HasOwnTables() && !c.DryRun {
+		return b, cfg.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
+	}
 	printWarnings(term, cfg)
 	if b, err = bundle.Pack(c.Config, cfg); err != nil {
 		return b, console.Usagef("%v", err)
@@ -111,8 +116,12 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.Sim {
 		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
 	}
-	if err := l.Call(ctx, "/members", nil, &list.Members); err != nil {
+	var members []service.MemberStatus
+	if err := l.Call(ctx, "/members", nil, &members); err != nil {
 		return b, refusalAsUsageError(err)
+	}
+	for _, m := range members {
+		list.Members = append(list.Members, m.Member)
 	}
 	seats, err := list.NewAssignments(c.Sites)
 	if err != nil {
@@ -123,6 +132,9 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 		if *cfg, err = loadConfig(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
+	}
+	if err := c.loadForOwnData(cfg, seats, members); err != nil {
+		return b, err
 	}
 	if err := prepareAppForSites(c.Config, c.Set, cfg); err != nil {
 		return b, err
@@ -137,7 +149,10 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if err := b.PrepareForSites(c.Config); err != nil {
 		return b, console.Usagef("%v", err)
 	}
-	return b, nil
+	if c.DryRun { // it lists the tables with the other files
+		return b, nil
+	}
+	return b, c.checkTablesMayTravel(cfg, &b, seats)
 }
 
 // upload signs and submits a bundle, and returns the number of the new run.

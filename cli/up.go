@@ -15,6 +15,7 @@ import (
 	"weir/coordinator/web"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
+	"weir/problem/learn/dataset"
 	"weir/record"
 )
 
@@ -140,6 +141,9 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 	var err error
 	if r.cfg, err = loadConfig(path, c.Set); err != nil {
 		return nil, err
+	}
+	if r.cfg.HasOwnTables() {
+		return nil, r.cfg.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
 	}
 	if c.Resume == "" {
 		err = r.create()

@@ -136,6 +136,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 	if c.hasOwnedBlocks() {
 		c.deriveBlockDefaults(d)
 	}
+	c.deriveOwnDataDefaults(d)
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
 		d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2))) // otherwise every window would wait for the slowest client

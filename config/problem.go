@@ -65,6 +65,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		Target: c.Stop.Target.Metric, Best: c.Checkpoint.Best,
 		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
+	r.OwnData, r.MustValidate = c.Clients.OwnData, !c.Clients.OwnData || c.IsSet("evaluate.by")
 	if c.Rules() >= ledger.RulesV4 {
 		r.Start = string(c.Problem.Start)
 	}

@@ -63,6 +63,7 @@ func (c Config) Validate() error {
 		v.checkUnusedKeys()
 		v.checkName()
 		v.checkOwnedBlocks()
+		v.checkOwnData()
 		v.checkEvaluator()
 		v.checkClients()
 		v.checkLocal()
@@ -103,7 +104,7 @@ func (c Config) hasOwnedBlocks() bool {
 // checkEvaluator rejects evaluation by clients if the problem gives them no held-out data.
 func (c *validator) checkEvaluator() {
 	holds := func(p problem.Config) bool { _, is := p.(problem.HoldsOut); return is }
-	if c.Evaluate.By == "clients" {
+	if c.Evaluate.By == "clients" && !c.Clients.OwnData {
 		c.require(
 			holds(c.Problem.Config),
 			"evaluate.by",

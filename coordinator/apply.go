@@ -119,7 +119,7 @@ func (n *node[T]) finishRunLocked() error {
 	if n.runRecord == nil {
 		return nil
 	}
-	_, err := report.Finish(n.runRecord, n.state.Summary(), n.state.Final())
+	_, err := report.Finish(n.runRecord, n.state.SummaryWithSites(n.cfg.Workers), n.state.Final())
 	return err
 }
 

@@ -90,7 +90,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.n.alarms.RecordCommit(l.leaseClock.read())
 		l.n.alarms.RecordStaleness(e.Version.Version, e.Version.StalenessMean)
 	}
-	if e.Kind == replica.EvaluationEntry {
+	if e.Kind == replica.EvaluationEntry && l.n.state.Journal.Coverage.Missing == 0 {
 		for _, name := range problem.Accuracies() {
 			if summary := l.n.state.Journal.Metrics[name]; summary != nil && summary.N > 0 {
 				l.n.alarms.RecordAccuracy(name, l.n.state.Ledger.Version(), summary.Mean(1), summary.Best)

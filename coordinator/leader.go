@@ -38,6 +38,7 @@ type leader[T vec.Float] struct {
 	skippedHeartbeats   int    // heartbeats skipped since the last one was sent
 	lastCheckedClient   uint32 // the client most recently checked for an overdue round
 	tasks               taskState[T]
+	agreement           schemaAgreement
 	departedClients     []clientLastSeen           // clients to remove from the run at the next lease check
 	returnedClients     []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
 	joiningClients      map[uint32]protocol.Member // connected clients that are not yet registered in the ledger

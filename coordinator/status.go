@@ -81,7 +81,7 @@ func (l *leader[T]) missingWorkers() (names []string) {
 	for _, w := range l.n.cfg.Workers {
 		var missing []uint32
 		for id := range w.Clients.All() {
-			if l.clientHosts.get(id) == nil {
+			if l.clientHosts.get(id) == nil && !l.agreement.hasSummary(id) {
 				missing = append(missing, id)
 			}
 		}

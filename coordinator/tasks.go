@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/compress"
+	"weir/config"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -214,6 +215,10 @@ func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol
 func (l *leader[T]) handleFailedEvaluation(ctx context.Context, w *workerSession, why string) error {
 	t := &l.tasks
 	l.n.log.Error("evaluation failed", zap.String("worker", w.name), zap.String("why", why))
+	if t.assignees[w] = (&protocol.Result{Failure: why}); t.isPartial(&l.n.cfg.Run) {
+		return l.mergeEvaluationResults(ctx)
+	}
+	t.assignees[w] = nil
 	if t.failedEvaluation != t.Evaluate && len(l.rankAvailableWorkers()) > 1 && l.n.cfg.Run.Evaluate.By != "clients" {
 		t.failedEvaluation = t.Evaluate
 		t.reassignments[w.name]++
@@ -223,6 +228,13 @@ func (l *leader[T]) handleFailedEvaluation(ctx context.Context, w *workerSession
 	l.withState(func(s *replica.State[T]) { l.n.evalQueue.cancelAllLocked(s.Model) })
 	failure := replica.Failure(fmt.Sprintf("evaluating version %d: %s", t.Evaluate-1, why))
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: failure})
+}
+
+// isPartial reports whether an evaluation by sites with their own data can go on without those
+// that have failed, because another site has answered or may still answer.
+func (t *taskState[T]) isPartial(run *config.Config) bool {
+	return run.Clients.OwnData && run.Evaluate.By == "clients" &&
+		slices.ContainsFunc(slices.Collect(maps.Values(t.assignees)), func(r *protocol.Result) bool { return r == nil || r.Failure == "" })
 }
 
 // mergeEvaluationResults proposes the evaluation once all assigned workers have returned their

@@ -38,7 +38,7 @@ func (u *update) admissionEntry(now int64) *replica.Admission {
 		Command: ledger.Command{
 			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.baseVersion, Samples: uint64(u.report.Samples),
 			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm, Fault: u.fault, Why: u.trainerError,
-			Value: u.report.Effective(),
+			Value: u.report.Effective(), Size: uint64(u.report.Size),
 		},
 		Report: u.report,
 	}

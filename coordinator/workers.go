@@ -28,6 +28,9 @@ const (
 func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message) {
 	n := l.n
 	maxBytes := heartbeatBaseBytes + heartbeatBytesPerClient*n.cfg.Run.Clients.Count
+	if n.cfg.Run.HasOwnTables() { // a heartbeat may carry the summary of a table
+		maxBytes = protocol.MaxMessage
+	}
 	return func(m transport.Message) {
 		h := new(protocol.Hello)
 		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.isSentBy(m, h.Worker) ||
@@ -55,7 +58,11 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			return
 		}
 		l.runOnLoop(ctx, func() {
-			if err := l.handleHeartbeat(ctx, h, m.Reply); err != nil {
+			handle := l.handleHeartbeat
+			if h.Table != nil {
+				handle = l.handleTableSummary
+			}
+			if err := handle(ctx, h, m.Reply); err != nil {
 				l.endTerm(err)
 			}
 		})
@@ -409,7 +416,7 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
 		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
-	l.missingClientCount.Store(int64(missing))
+	l.missingClientCount.Store(int64(cmp.Or(min(missing, l.agreement.missingSummaries), missing)))
 	if missing > 0 || !nameIsUnique || !problemAgreed {
 		return nil, nil, false
 	}

@@ -15,6 +15,7 @@ type Config struct {
 	Count       int           `yaml:"count" range:"[1,10000000]" doc:"number of clients"`
 	Concurrency int           `yaml:"concurrency" most:"clients.count" doc:"concurrency: number of clients that train at the same time; 0 is all"`
 	Minimum     int           `yaml:"minimum" most:"clients.count" doc:"minimum number of clients needed to start a cluster run; others may join later; 0 is all"`
+	OwnData     bool          `yaml:"own_data" doc:"cross-silo data: each machine has only its own clients' data, states their sizes, and evaluates on them; weir submit sets it for sites with their own data"`
 	Speed       Speed         `yaml:"speed" doc:"simulated compute speed: how long the clients' rounds take"`
 	Durations   []float64     `yaml:"durations" unit:"seconds" range:"(0,1000000000]" doc:"exact cycle time (assignment to arrival) of each client, instead of speed and link"`
 	Link        Link          `yaml:"link" doc:"simulated network link between a client and the coordinator"`

@@ -53,6 +53,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 		l.markIdle(c.Client, k)
 		return
 	}
+	l.resizeClient(c)
 	k.lastDecodedSeq = c.Seq
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
@@ -107,7 +108,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	discount := l.config.Staleness.Rule.Factor(age)
 	weight, part := l.weigher.Weight(aggregate.Update{
 		Client:    int(c.Client),
-		Share:     l.Share(c.Client),
+		Share:     l.shareInWindow(c.Client),
 		Clients:   len(l.clients),
 		Committed: committed + 1,
 		Windows:   windows + 1,

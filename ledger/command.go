@@ -54,6 +54,7 @@ type Command struct {
 	Fault   Reason  // admit: why the update's frames failed verification, or None
 	Value   float64 // measure: value of the stop.target metric; admit: effective sample size / samples, 0 if not reported
 	Why     string  // stop: the reason; admit: the error message of a failed round; at most 255 bytes
+	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
 
 	// Verified reports that this process has already verified the frames of an admit. The field is
 	// not encoded and affects no decision.
@@ -63,11 +64,16 @@ type Command struct {
 // ErrCommand is returned by DecodeCommand for malformed bytes.
 var ErrCommand = errors.New("ledger: malformed command")
 
+// hasSizeFlag is set in the encoded Kind if Size follows the other fields.
+const hasSizeFlag Kind = 0x80
+
 // Append appends the encoded command to dst: the fields in struct order, little-endian, with Why
 // prefixed by its length.
 func (c *Command) Append(dst []byte) []byte {
 	le := binary.LittleEndian
-	dst = append(dst, byte(c.Kind))
+	if dst = append(dst, byte(c.Kind)); c.Size > 0 {
+		dst[len(dst)-1] |= byte(hasSizeFlag)
+	}
 	dst = le.AppendUint64(dst, uint64(c.Time))
 	dst = le.AppendUint32(dst, c.Client)
 	for _, v := range [...]uint64{
@@ -80,7 +86,10 @@ func (c *Command) Append(dst []byte) []byte {
 	dst = le.AppendUint64(dst, math.Float64bits(c.Value))
 	why := c.Why[:min(len(c.Why), 255)]
 	dst = append(dst, byte(len(why)))
-	return append(dst, why...)
+	if dst = append(dst, why...); c.Size > 0 {
+		dst = le.AppendUint64(dst, c.Size)
+	}
+	return dst
 }
 
 // DecodeCommand decodes the command at the start of b, and returns it and the bytes after it.
@@ -91,6 +100,11 @@ func DecodeCommand(b []byte) (Command, []byte, error) {
 		Seq: r.Uint64(), Base: r.Uint64(),
 		Loss: r.Float(), RMS: r.Float(), Cosine: r.Float(), Norm: r.Float(), Fault: Reason(r.Byte()), Value: r.Float(),
 		Why: string(r.Take(int(r.Byte()))),
+	}
+	if c.Kind&hasSizeFlag != 0 {
+		if c.Size = r.Uint64(); c.Size > 0 { // otherwise the kind stays invalid
+			c.Kind &^= hasSizeFlag
+		}
 	}
 	if r.Failed {
 		return Command{}, nil, fmt.Errorf("%w: truncated after %d bytes", ErrCommand, len(b))

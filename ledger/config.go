@@ -50,6 +50,7 @@ type Config struct {
 	Clients     int // expected number of clients, for preallocation; any number may register
 	Concurrency int // maximum number of clients that train at the same time, at least 1
 	Dropouts    bool
+	SizedLater  bool // clients state their sizes with their first updates (Command.Size)
 	Aggregate   aggregate.Config
 	Staleness   staleness.Config
 	Selection   selection.Config

@@ -72,6 +72,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 		w.putUints(p.Version, math.Float64bits(p.Power))
 		w.putFloats(p.Covered[:])
 	}
+	if l.config.SizedLater {
+		w.putUints(l.windowTotalSamples)
+	}
 	if l.quorum > 0 {
 		w.putUints(uint64(l.graceDeadline))
 	}
@@ -149,6 +152,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if p := l.modelPath; p != nil {
 		p.Version, p.Power = r.Uint64(), r.Float()
 		r.Floats(p.Covered[:])
+	}
+	if l.config.SizedLater {
+		l.windowTotalSamples = r.Uint64()
 	}
 	if l.quorum > 0 {
 		l.graceDeadline = int64(r.Uint64())

@@ -27,7 +27,12 @@ type Description struct {
 	Unweighted bool `json:",omitzero"`
 	// Private is true if only a client's own worker knows its sample count; the entries of other
 	// clients in Samples are 0.
-	Private  bool      `json:",omitzero"`
+	Private bool `json:",omitzero"`
+	// SizedLater is true if clients state their sample counts only with their reports
+	// (Report.Size); Samples is then 1 for each.
+	SizedLater bool `json:",omitzero"`
+	// Schema says how sites encode their own tables; nil for other problems.
+	Schema   *Schema   `json:",omitzero"`
 	Measures []Measure // metrics that Evaluate returns in addition to those declared by the problem's kind
 	Optimum  []float64 // the unique solution, if it is known
 	// Preprocessing is saved with the model for use at inference; nil if the problem has none.
@@ -93,7 +98,7 @@ func (d *Description) Clients() int { return len(d.Samples) }
 // Ordinary returns a predicate that reports whether a client is known to have at most four times
 // the median sample count, and so is no outlier in size.
 func (d *Description) Ordinary() func(client uint32) bool {
-	if d.Private || len(d.Samples) == 0 {
+	if d.Private || d.SizedLater || len(d.Samples) == 0 {
 		return func(uint32) bool { return false }
 	}
 	median := sync.OnceValue(func() int { return slices.Sorted(slices.Values(d.Samples))[(len(d.Samples)-1)/2] })
@@ -287,7 +292,7 @@ func (d *Description) Difference(run *Description) string {
 	if !reflect.DeepEqual(d.Preprocessing, run.Preprocessing) {
 		return "the local data differs from the run's in feature statistics, columns or class labels"
 	}
-	if !private && !slices.Equal(d.Samples, run.Samples) || !slices.Equal(d.Measures, run.Measures) {
+	if d.SizedLater != run.SizedLater || !private && !slices.Equal(d.Samples, run.Samples) || !slices.Equal(d.Measures, run.Measures) {
 		return "the local clients or declared metrics differ from the run's"
 	}
 	return ""

@@ -67,6 +67,11 @@ type Run struct {
 	// its preprocessing from that file. Start is empty in runs with older Rules, and a worker in a
 	// cluster may lack the file: see Description.StartDigest.
 	Start string
+	// OwnData is true if each machine has only the data of its own clients.
+	OwnData bool
+	// MustValidate is false if federated evaluation is only a default, which a trainer that knows
+	// nothing of it must survive.
+	MustValidate bool
 	Machine
 }
 
@@ -101,6 +106,11 @@ type Machine struct {
 	// Attached holds the file descriptors of a socket and of shared memory, if a trainer started
 	// this process (trainer/PROTOCOL.md).
 	Attached []int
+	// AgreeSchema discloses the summary of this site's table to the run, and waits for the schema
+	// that all sites share. It is nil except on a worker.
+	AgreeSchema func(context.Context, *TableSummary) (*Schema, error)
+	// MinRows is the size below which a table's summary discloses no statistics.
+	MinRows int
 }
 
 // Local holds the hyperparameters of a client's local training.

@@ -79,6 +79,9 @@ type Report struct {
 	Samples int     // samples processed, counted once per use
 	State   []byte  `json:"-"` // client state for the next round; nil if the client is stateless
 
+	// Size is the client's sample count, in a problem with Description.SizedLater; otherwise 0.
+	Size int `json:",omitzero"`
+
 	// ESS is the effective sample size (sum w)^2 / sum w^2 of a round that weights its samples by
 	// w. It is 0 if the samples are unweighted.
 	ESS float64 `json:",omitzero"`

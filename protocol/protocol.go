@@ -90,6 +90,8 @@ type Hello struct {
 	Clock    Exchange `json:",omitzero"` // clock sample from the previous heartbeat and its reply
 	OwnSizes bool     `json:",omitzero"` // the clients have their own data, whose sizes the run's problem does not know
 	Leaving  bool     // the worker is shutting down: the leader must not wait for its clients
+	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
+	Table *problem.TableSummary `json:",omitzero"`
 }
 
 // Covers reports whether a client is in the range of IDs that this heartbeat describes.
@@ -135,6 +137,8 @@ type Sync struct {
 	Task    Task  `json:",omitzero"`
 	Clients []Note
 	Rules   ledger.Rules `json:",omitzero"` // the run's semantics version
+	// Schema answers Hello.Table; it is nil until the sites have agreed.
+	Schema *problem.Schema `json:",omitzero"`
 }
 
 // Task is work on behalf of the whole run. The leader assigns it to one worker at a time, since
@@ -280,7 +284,7 @@ func (r *Report) Fault() ledger.Reason {
 			return ledger.BadFrame
 		}
 	}
-	for _, n := range []int{r.Steps, r.Samples, r.Downloaded, r.Returned} {
+	for _, n := range []int{r.Steps, r.Samples, r.Size, r.Downloaded, r.Returned} {
 		if n < 0 || n > maxCount {
 			return ledger.BadFrame
 		}

@@ -284,6 +284,9 @@ func (r *Run) Finish(s Summary, m Model) error {
 	if err != nil {
 		return fmt.Errorf("writing the model: %w", err)
 	}
+	if err := writeSites(r.Dir, &s); err != nil {
+		return fmt.Errorf("writing the results by site: %w", err)
+	}
 	s.Build, s.BestModel = build.Version(), r.Best()
 	if err := writeSummary(filepath.Join(r.Dir, summaryFile), s); err != nil {
 		return fmt.Errorf("writing the summary: %w", err)
@@ -367,9 +370,9 @@ func Move(from, to string) error {
 	if err := moveFiles(filepath.Join(from, modelsFolder), filepath.Join(to, modelsFolder), true); err != nil {
 		return fmt.Errorf("moving a run's record: %w", err)
 	}
-	for _, name := range []string{versionsFile, updatesFile, clientsFile, modelFile, summaryFile} {
+	for _, name := range []string{versionsFile, updatesFile, clientsFile, sitesFile, modelFile, summaryFile} {
 		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
-		if err != nil && (name != clientsFile || !errors.Is(err, fs.ErrNotExist)) {
+		if err != nil && (name != clientsFile && name != sitesFile || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("moving a run's record: %w", err)
 		}
 	}

@@ -38,14 +38,18 @@ func (t *summaryBuilder) addVersion(v VersionRow) {
 	t.lastVersion = v
 	t.numVersions++
 	t.outerSteps.Add(&v)
+	missing, _ := v.Metrics.Get(MissingClients)
 	for _, m := range v.Metrics {
+		if m.Name == MissingClients {
+			continue
+		}
 		if t.metrics == nil {
 			t.metrics = map[string]*Series{}
 		}
 		if t.metrics[m.Name] == nil {
 			t.metrics[m.Name] = &Series{Larger: problem.LargerIsBetter(m.Name)}
 		}
-		t.metrics[m.Name].Add(v.Version, m.Value)
+		t.metrics[m.Name].AddEvaluation(v.Version, m.Value, missing > 0)
 	}
 }
 

@@ -97,6 +97,8 @@ type Summary struct {
 	Metrics        map[string]Metric  `json:"metrics"`
 	ByClient       map[string]Spread  `json:"by_client,omitempty"` // per-client statistics of the last evaluation (evaluate.by: clients)
 	Measures       []string           `json:"measures,omitempty"`  // metrics that a trainer declares, the most important first
+	Sites          []Site             `json:"sites,omitempty"`     // results by site, on a cluster with clients.own_data
+	Refusals       string             `json:"refusals,omitempty"`  // the sites that refused the run, and why; added by weir fetch
 	TimeToTarget   *TimeToTarget      `json:"time_to_target,omitempty"`
 	Updates        UpdateCounts       `json:"updates"`
 	Samples        uint64             `json:"samples"` // training samples processed for committed updates; repeats count

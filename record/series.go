@@ -13,6 +13,8 @@ type Series struct {
 	BestAt  uint64
 	Since   int         // number of evaluations since the best one
 	Recent  [50]float64 // ring buffer of the latest evaluations; the n-th is at n%50
+	// LastPartial is the value of N after the latest partial evaluation; 0 if there was none.
+	LastPartial int
 }
 
 // Add records the value v that the metric had at a version.
@@ -29,6 +31,18 @@ func (s *Series) Add(version uint64, v float64) {
 	s.First = s.First || s.N == 0 && version == 0
 	s.Recent[s.N%len(s.Recent)] = v
 	s.N++
+}
+
+// AddEvaluation is Add for a value that may be partial, that is, measured without some client's
+// data. A partial value is never the best, and does not count towards early stopping.
+func (s *Series) AddEvaluation(version uint64, v float64, isPartial bool) {
+	best, bestAt, since := s.Best, s.BestAt, s.Since
+	if s.N == 0 {
+		best = math.NaN()
+	}
+	if s.Add(version, v); isPartial {
+		s.Best, s.BestAt, s.Since, s.LastPartial = best, bestAt, since, s.N
+	}
 }
 
 // trainedCount returns the number of evaluations, excluding version 0 unless that is the only one.

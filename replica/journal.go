@@ -59,6 +59,8 @@ type Journal struct {
 	ByClient   map[string]record.Spread // distribution of each metric over the clients, at the newest client evaluation
 	Reported   []string                 // names of the custom metrics that clients have reported with their updates
 	AtFinish   *OpenRows                // nil until a Finish entry has been applied
+	Coverage   Coverage                 // kept only if sites with their own data evaluate
+	Attendance []Attendance             // per client; kept only with own data
 
 	rows Rows
 }
@@ -313,9 +315,14 @@ func (j *Journal) writeVersionRows(keep int) error {
 
 // recordEvaluation records a version's metrics. Earlier versions stop waiting for their
 // evaluations, which can no longer arrive.
-func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description) error {
+func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, byOwnData bool) error {
 	if metrics == nil {
 		metrics = problem.Metrics{} // nil would mean that the version was not evaluated
+	}
+	row, missing := metrics, 0
+	if byOwnData {
+		missing = j.Coverage.addEvaluation(p.Clients())
+		row = append(slices.Clip(row), problem.Metric{Name: record.MissingClients, Value: float64(missing)})
 	}
 	for _, m := range metrics {
 		series := j.Metrics[m.Name]
@@ -323,14 +330,14 @@ func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *p
 			series = &record.Series{Larger: p.LargerIsBetter(m.Name), Neutral: p.IsNeutral(m.Name)}
 			j.Metrics[m.Name] = series
 		}
-		series.Add(version, m.Value)
+		series.AddEvaluation(version, m.Value, missing > 0)
 	}
 	j.Latest, j.Evaluated = metrics, version+1
 	for i := range j.Open {
 		if o := &j.Open[i]; o.Row.Version <= version {
 			o.Awaits = false
 			if o.Row.Version == version {
-				o.Row.Metrics = metrics
+				o.Row.Metrics = row
 			}
 		}
 	}

@@ -31,6 +31,7 @@ type Run[T vec.Float] struct {
 // c.Ledger(), possibly modified by the caller. rows may be nil.
 func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem.Description, start []T, rows Rows) (*Run[T], error) {
 	c.Compress.Means = p.Means()
+	ledgerConfig.SizedLater = p != nil && p.SizedLater
 	ledgerConfig.Stop = withTargetDirection(c, ledgerConfig.Stop, p)
 	m, err := ledger.NewMachine(ledgerConfig, c.Compress, c.Outer.Optimiser, start)
 	if err != nil {
@@ -86,11 +87,14 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 // divergence or for early stopping, or a measure for the stop target. The command's Kind is 0 if
 // there is nothing to apply.
 func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (ledger.Command, error) {
-	if err := r.Journal.recordEvaluation(version, metrics, r.Problem); err != nil {
+	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, r.evaluatesOwnData()); err != nil {
 		return ledger.Command{}, err
 	}
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: "diverged"}, nil
+	}
+	if r.Journal.Coverage.Missing > 0 { // a partial evaluation is no reason to stop
+		return ledger.Command{}, nil
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {
 		if series := r.Journal.Metrics[r.earlyStoppingMetric()]; series != nil && series.Since >= patience {
@@ -106,6 +110,9 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 
 // Validated records each client's validation metrics for a version. Call Evaluated afterwards.
 func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
+	if r.evaluatesOwnData() {
+		r.Journal.Coverage.Pending = all
+	}
 	return r.Journal.recordClientMetrics(version, all, r.Problem)
 }
 
@@ -131,6 +138,7 @@ func (r *Run[T]) Aim() {
 	if series.First { // the target does not apply to the initial model
 		trained--
 	}
+	trained = min(trained, series.N-series.LastPartial)
 	var newest []float64
 	for i := series.N - min(trained, problem.TargetMean(metric)); i < series.N; i++ {
 		newest = append(newest, series.Recent[i%len(series.Recent)])
@@ -148,7 +156,7 @@ func (r *Run[T]) KeepsVersion(version uint64) bool {
 func (r *Run[T]) Best() (record.Kept, bool) {
 	name := r.config.Checkpoint.Best
 	series := r.Journal.Metrics[name]
-	if name == "" || series == nil {
+	if name == "" || series == nil || series.LastPartial > 0 && math.IsNaN(series.Best) {
 		return record.Kept{}, false
 	}
 	return record.Kept{Version: series.BestAt, Metric: name, Value: series.Best}, true

@@ -300,6 +300,7 @@ func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol
 // recordDecision updates the per-client state, the journal and e from the ledger's decision.
 func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decision) error {
 	e.Command, e.Decision = c, d
+	s.recordAttendance(c)
 	for _, a := range d.Cancel {
 		s.Clients[a.Client].recordOutcome(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
 	}

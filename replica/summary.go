@@ -93,10 +93,11 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateFormat(r.config)))
 	}
 	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
+	all = append(all, partialEvaluationsWarning(&j.Coverage))
 	if s.Error == "" && j.Latest != nil && j.AtFinish.lacksFinalMetrics() {
 		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
 	}
-	if s.Error == "" { // an error is more informative than these warnings
+	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings
 		all = append(all, cmp.Or(zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config)))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })

@@ -23,7 +23,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Kicker:  fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
 		Title:   s.Name,
 		Alert:   l.statusAlert(),
-		Lede:    append(l.summarySentences(c), describeData([]loadedRun{l})...),
+		Lede:    append(l.withSitesHeadline(l.summarySentences(c)), describeData([]loadedRun{l})...),
 		Figures: l.keyStatistics(),
 		Sections: nonEmptySections(append(
 			l.resultSections(c.Target),
@@ -46,7 +46,7 @@ func (l loadedRun) resultSections(target *Target) []section {
 	if l.isGame() {
 		return gameRunSections(l, target)
 	}
-	return []section{learningSection(l, target), biasSection(l)}
+	return []section{sitesSection(l), learningSection(l, target), biasSection(l)}
 }
 
 // isGame reports whether the run solves a water-filling game. Its clients own separate blocks of
@@ -216,9 +216,13 @@ func (l loadedRun) keyStatistics() []labelledValue {
 		}
 	} else if metric != "" {
 		m := s.Metrics[metric]
+		best := labelledValue{"Best " + metricLabel(metric), chart.Number(m.Best), "version " + chart.Count(m.AtBestVersion)}
+		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
+			best.Value, best.Note = missingValue, "no evaluation covers all sites"
+		}
 		f = append(
 			f,
-			labelledValue{"Best " + metricLabel(metric), chart.Number(m.Best), "version " + chart.Count(m.AtBestVersion)},
+			best,
 			labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + " at the end"},
 		)
 		if c, each := s.ByClient[metric]; each {

@@ -407,7 +407,7 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	c := ledger.Command{
 		Kind: ledger.Admit, Time: r.now, Client: f.client, Seq: f.seq, Base: f.base.Number,
 		Samples: uint64(f.report.Samples), Loss: f.report.TrainLoss(), RMS: f.report.RMS, Cosine: f.cosine, Norm: f.stats.Norm,
-		Value: f.report.Effective(),
+		Value: f.report.Effective(), Size: uint64(f.report.Size),
 	}
 	if f.failure != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0

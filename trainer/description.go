@@ -22,6 +22,10 @@ type modelDescription struct {
 	Saved   map[string][]string `json:"saved"` // each tensor's names in the saved model file
 	Samples sampleCounts        `json:"samples"`
 	Own     int                 `json:"own"` // samples of an isolated process's own client; replaces Samples
+	// SizedLater is set if the program states a client's size only in its responses to work.
+	SizedLater bool `json:"sized_later"`
+	// Validates says whether the program answers validate; nil if the program does not say.
+	Validates *bool `json:"validates"`
 	// Unweighted is set if the clients' data sizes are unknown. Every client then counts as 1.
 	Unweighted bool          `json:"unweighted"`
 	Metrics    []metricSpec  `json:"metrics"`
@@ -92,7 +96,8 @@ func (s *sampleCounts) UnmarshalJSON(b []byte) error {
 }
 
 // toProblemDescription validates the description, and converts it for the rest of weir.
-func (d *modelDescription) toProblemDescription(clients int) (*problem.Description, error) {
+// hosted is RunInfo.Hosted.
+func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (*problem.Description, error) {
 	if d.Float != 32 && d.Float != 64 {
 		return nil, fmt.Errorf("float is %d: must be 32 or 64", d.Float)
 	}
@@ -107,6 +112,8 @@ func (d *modelDescription) toProblemDescription(clients int) (*problem.Descripti
 	switch {
 	case d.Own < 0:
 		return nil, fmt.Errorf("own is %d: the number of samples must be at least 1", d.Own)
+	case d.SizedLater:
+		p.SizedLater, p.Samples = true, slices.Repeat([]int{1}, clients)
 	case d.Own > 0: // the pool collects the sizes from each client's process
 		p.Private, p.Samples = true, make([]int, clients)
 	case d.Unweighted || len(d.Samples) == 0:
@@ -116,6 +123,11 @@ func (d *modelDescription) toProblemDescription(clients int) (*problem.Descripti
 	}
 	if len(p.Samples) != clients {
 		return nil, fmt.Errorf("samples has %d entries for %d clients (clients.count)", len(p.Samples), clients)
+	}
+	if len(hosted) > 0 && !p.Private && !p.Unweighted && !p.SizedLater {
+		if err := keepHostedSizes(p, hosted); err != nil {
+			return nil, err
+		}
 	}
 	for _, t := range d.Tensors {
 		if t.Role == "param" {
@@ -134,6 +146,21 @@ func (d *modelDescription) toProblemDescription(clients int) (*problem.Descripti
 		p.Measures = append(p.Measures, problem.Measure{Name: m.Name, Larger: m.Larger, Neutral: m.Neutral, Range: "(,)"})
 	}
 	return p, p.Check()
+}
+
+// keepHostedSizes makes p private, since its program knows only the sizes of the hosted clients.
+func keepHostedSizes(p *problem.Description, hosted []uint32) error {
+	own := make([]int, len(p.Samples))
+	for _, client := range hosted {
+		if int(client) >= len(own) {
+			continue // the worker reports its invalid list of clients
+		}
+		if own[client] = p.Samples[client]; own[client] < 1 {
+			return fmt.Errorf("client %d has %d samples: must be at least 1", client, own[client])
+		}
+	}
+	p.Private, p.Samples = true, own
+	return nil
 }
 
 // describeElement names the tensor and position of element i of the parameter vector.

@@ -46,6 +46,7 @@ type response struct {
 	RMS     float64            `json:"rms"`
 	Samples int                `json:"samples"`
 	Steps   int                `json:"steps"`
+	Own     int                `json:"own"` // the client's size, if the description has sized_later
 	ESS     float64            `json:"ess"`
 	State   int64              `json:"state"` // length of the client state that follows the message
 	Metrics map[string]float64 `json:"metrics"`
@@ -94,6 +95,8 @@ type request struct {
 	LR      float64      `json:"lr,omitzero"`
 	State   int          `json:"state"` // length of the client state that follows the message
 	Updates *updateBatch `json:"updates,omitempty"`
+
+	isForClient bool // an evaluate request that stands in for the validate of Client
 }
 
 // describeWork names the requested work, for messages.

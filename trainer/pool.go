@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/problem"
@@ -22,6 +23,9 @@ type pool struct {
 	goroutines    sync.WaitGroup
 	done          chan struct{} // closed when fatalErr is set
 	shownWarnings sync.Map      // the kinds of warnings that were already shown
+
+	statedSizes      sync.Map    // by client: the size that its first report stated
+	evaluatesInstead atomic.Bool // the program has no validate, so evaluate measures a client's own data
 
 	mu              sync.Mutex
 	stateChanged    *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
@@ -112,7 +116,7 @@ func (p *pool) registerDescription(floatBits int, d *problem.Description) error 
 func (p *pool) recordClientSamples(client, samples int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.description.Private {
+	if !p.description.Private || samples == 0 {
 		return nil
 	}
 	if !p.config.Isolate {
@@ -148,7 +152,7 @@ func (p *pool) launchLocked(number int) {
 // acquireSlot waits for a free slot, and takes it from the least loaded process that may serve the
 // request.
 func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, error) {
-	needsOwnProcess := p.config.Isolate && (r.Op == "work" || r.Op == "validate") // only the client's own process may serve it
+	needsOwnProcess := p.config.Isolate && (r.Op == "work" || r.Op == "validate" || r.isForClient)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {

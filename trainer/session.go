@@ -202,13 +202,18 @@ func (s *session) handshake(in *bufio.Reader) error {
 	case d.Op != "describe":
 		return newProtocolError("sent %q, but the protocol expects describe", d.Op)
 	}
-	p, err := d.toProblemDescription(s.pool.run.Clients)
+	p, err := d.toProblemDescription(s.pool.run.Clients, s.pool.run.Hosted...)
 	if err != nil {
 		return newProtocolError("sent an invalid model description: %w", err)
 	}
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}
+	validates := s.pool.run.MustValidate
+	if d.Validates != nil {
+		validates = *d.Validates
+	}
+	s.pool.evaluatesInstead.Store(s.pool.run.OwnData && !validates)
 	if err := s.pool.recordClientSamples(s.number, d.Own); err != nil {
 		return err
 	}

@@ -27,6 +27,12 @@ type RunInfo struct {
 	// Rules is the run's semantics version. A trainer must keep the behaviour of that version.
 	Rules problem.Rules `json:"rules"`
 
+	// Hosted lists the clients whose data this machine has; empty if the machine has all data.
+	Hosted []uint32 `json:"hosted,omitempty"`
+	// OwnData and MustValidate are those of problem.Run.
+	OwnData      bool `json:"-"`
+	MustValidate bool `json:"-"`
+
 	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
 	LR func(version uint64) float64 `json:"-"`
 
@@ -77,17 +83,18 @@ func (p *pool) startProcesses(ctx context.Context) error {
 	if err != nil || p.config.Isolate && !p.description.Private {
 		return err
 	}
+	awaitsSizes := p.config.Isolate && p.description.Private
 	for i, number := range all {
 		p.launchLocked(int(number))
 		// Start at most one process per core at a time: loading large libraries is CPU-bound.
-		if last := i - runtime.GOMAXPROCS(0); p.description.Private && last >= 0 {
+		if last := i - runtime.GOMAXPROCS(0); awaitsSizes && last >= 0 {
 			if err := p.waitUntilLocked(ctx, func() bool { return p.description.Samples[all[last]] > 0 }); err != nil {
 				return err
 			}
 		}
 	}
 	return p.waitUntilLocked(ctx, func() bool {
-		return !p.description.Private || !slices.ContainsFunc(all, func(i uint32) bool { return p.description.Samples[i] == 0 })
+		return !awaitsSizes || !slices.ContainsFunc(all, func(i uint32) bool { return p.description.Samples[i] == 0 })
 	})
 }
 
@@ -162,6 +169,12 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			return newProtocolError("reports an effective sample size of %g for %d samples", a.ESS, a.Samples)
 		}
 		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state}
+		if p.SizedLater {
+			if report.Size = a.Own; a.Own < 1 {
+				return newProtocolError("reports the size %d for client %d after a round: must be at least 1", a.Own, r.Client)
+			}
+			p.statedSizes.LoadOrStore(r.Client, a.Own)
+		}
 		report.Metrics = sortedMetrics(a.Metrics)
 		if err := report.Metrics.CheckReported(); err != nil {
 			return newProtocolError("reports %w", err)
@@ -220,6 +233,13 @@ func (p *Pool[T]) EvaluateClient(ctx context.Context, client int, x []T) (proble
 
 // Validate implements problem.Personal.
 func (p *Pool[T]) Validate(ctx context.Context, v problem.Validation, x []T) (problem.Metrics, int, error) {
+	if p.evaluatesInstead.Load() { // evaluate states no sample count, so the client's size is the weight
+		m, _, err := p.requestMetrics(ctx, request{Op: "evaluate", Client: v.Client, Version: v.Version, isForClient: true}, nil, x)
+		if size, stated := p.statedSizes.Load(v.Client); stated {
+			return m, size.(int), err
+		}
+		return m, p.Samples[v.Client], err
+	}
 	return p.requestMetrics(ctx, request{Op: "validate", Client: v.Client, Version: v.Version}, v.State, x)
 }
 

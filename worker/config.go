@@ -125,20 +125,29 @@ func Run(ctx context.Context, cfg Config) error {
 		if cfg.Run.Problem.Float64() {
 			return openAndServe[float64](ctx, cfg)
 		}
-		return openAndServe[float32](ctx, cfg)
+		err := openAndServe[float32](ctx, cfg)
+		if cfg.Run.HasOwnTables() && isOtherProblem(err) { // after a failover, the run may have another leader's schema
+			return openAndServe[float32](ctx, cfg)
+		}
+		return err
 	})
 }
 
 func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
+	if cfg.Log == nil {
+		cfg.Log = zap.NewNop()
+	}
 	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,
-		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap,
-		Warn: func(err error) {
-			if cfg.Log != nil {
-				cfg.Log.Named(TrainerLogName).Warn(err.Error())
-			}
-		},
+		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap, AgreeSchema: cfg.agreeSchema, MinRows: cfg.Rules.Samples,
+		Warn: func(err error) { cfg.Log.Named(TrainerLogName).Warn(err.Error()) },
 	})
+	if errors.Is(err, errRunStopped) {
+		return nil
+	}
+	if mismatch := (*mismatchError)(nil); errors.As(err, &mismatch) {
+		return err
+	}
 	if trainerErr := (*trainer.Error)(nil); errors.As(err, &trainerErr) {
 		return errors.Join(cfg.Validate(), wrapOpenError(ctx, &cfg, &TrainerStartError{err}))
 	}

@@ -12,7 +12,6 @@ import (
 	"weir/config"
 	"weir/ledger"
 	"weir/protocol"
-	"weir/transport"
 )
 
 // A run keeps the semantics version (ledger.Rules) and the defaults that it started with. A worker
@@ -30,7 +29,8 @@ type mismatchError struct {
 	config []byte         // the run's config, if known
 	rules  []ledger.Rules // the semantics versions that the run may have; nil if unknown
 
-	onlyRules bool // the leader has accepted the worker's config and problem
+	onlyRules    bool // the leader has accepted the worker's config and problem
+	otherProblem bool // the leader has refused the worker's problem
 }
 
 func (e *mismatchError) Error() string { return e.err.Error() }
@@ -50,7 +50,7 @@ func wrapRefusal(err error, s *protocol.Sync) error {
 	if s.Config == "" && s.Problem == nil {
 		return err
 	}
-	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat)}
+	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat), otherProblem: s.Problem != nil}
 }
 
 // checkRules returns an error if the worker's semantics version differs from the run's.
@@ -140,16 +140,7 @@ func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 	if cfg.Run.Rules() != ledger.NewestRules {
 		return &mismatchError{err: err}
 	}
-	beats := make(chan protocol.Beat, 1)
-	subscription, subscribeErr := cfg.Conn.Subscribe(cfg.Subjects.WithSender(cfg.Name).Beat(), "", func(m transport.Message) {
-		var b protocol.Beat
-		if protocol.Decode(m.Data, &b) == nil {
-			select {
-			case beats <- b:
-			default: // one heartbeat is enough
-			}
-		}
-	})
+	beats, subscription, subscribeErr := subscribeToBeats(cfg.Conn, cfg.Subjects.WithSender(cfg.Name))
 	if subscribeErr != nil {
 		return err
 	}

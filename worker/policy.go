@@ -39,6 +39,9 @@ var errWithheld = errors.New("the site's egress limits block the update")
 // maxDistinctSamples returns an upper bound on the distinct samples in a client's round. A report
 // counts a sample once for each use, so it can be far above the size of the client's data.
 func (p *trainingPool[T]) maxDistinctSamples(client int, report *problem.Report) int {
+	if report.Size > 0 {
+		return min(report.Samples, report.Size)
+	}
 	if p.clientSamples == nil {
 		return report.Samples
 	}

@@ -113,10 +113,11 @@ func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic 
 	for _, metric := range summary.Headlines() {
 		if m := summary.Metrics[metric]; len(facts) < 6 {
 			name := strings.ReplaceAll(metric, "_", " ")
-			facts = append(facts, report.KeyStatistic{
-				Name: strings.ToUpper(name[:1]) + name[1:], Value: chart.Number(m.Final),
-				Note: "best " + chart.Number(m.Best) + ", version " + chart.Count(m.AtBestVersion),
-			})
+			note := "best " + chart.Number(m.Best) + ", version " + chart.Count(m.AtBestVersion)
+			if math.IsNaN(m.Best) {
+				note = "no best value yet"
+			}
+			facts = append(facts, report.KeyStatistic{Name: strings.ToUpper(name[:1]) + name[1:], Value: chart.Number(m.Final), Note: note})
 		}
 	}
 	facts = append(facts,

@@ -12,7 +12,7 @@ import (
 
 // Config holds the settings of the problem kind learn.
 type Config struct {
-	Dataset      dataset.Name `yaml:"dataset" doc:"data set: synthetic, a name or FORMAT:PATH; weir data list shows names and formats"`
+	Dataset      dataset.Name `yaml:"dataset" doc:"data set: synthetic, a name, FORMAT:PATH, or own:FILE for a table at each site; weir data list shows names and formats"`
 	Label        string       `yaml:"label" example:"diagnosis" doc:"label column of a table; by default the column named label, class or target, or else the last"`
 	Owners       string       `yaml:"clients" example:"hospital" doc:"client column of a table, which assigns each row to a client; by default the column named client"`
 	Missing      string       `yaml:"missing" before:"refuse" options:"refuse,drop,mean" doc:"missing values in a table: report an error, drop their rows, or impute the column mean"`

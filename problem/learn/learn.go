@@ -44,7 +44,12 @@ type Problem struct {
 func (Config) Float64() bool { return false }
 
 // Open implements problem.Config: it loads the data set and divides it among the clients.
-func (c Config) Open(_ context.Context, r problem.Run) (any, error) { return c.open(r) }
+func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
+	if c.HasOwnTables() {
+		return c.openOwn(ctx, r)
+	}
+	return c.open(r)
+}
 
 func (c Config) open(r problem.Run) (*Problem, error) {
 	p := &Problem{seed: r.Seed, local: r.Local, schedule: r.Schedule, l2: c.L2}

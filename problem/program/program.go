@@ -90,6 +90,9 @@ func trainerEnv() []string {
 
 func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
 	run := trainerRun(r)
+	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
+		run.Hosted = r.Hosted
+	}
 	run.Args = preserveFloats(c.Args)
 	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
 		run.Args = c.Args

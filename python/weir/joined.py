@@ -14,9 +14,20 @@ from weir.noise import NoiseGuard
 from weir.notices import UnsupportedError, take_warning
 from weir.running import MEMORY, ONE_PROCESS, connect
 from weir.seeds import seed_everything
-from weir.session import cancels, complain, directions, greet, number, read_rules, slots
+from weir.session import (
+    cancels,
+    complain,
+    directions,
+    greet,
+    number,
+    read_rules,
+    slots,
+    stated_size,
+)
 from weir.session import measured as metrics
 from weir.wire import Wire
+
+Metrics = Mapping[str, float | None]
 
 
 def join() -> Joined:
@@ -82,8 +93,8 @@ class Joined:
         optimizer: Any,
         *,
         every: int | None = None,
-        samples: int | None = None,
-        evaluate: Callable[[], Mapping[str, float | None]] | None = None,
+        samples: int | Callable[[], int] | None = None,
+        evaluate: Callable[[], Metrics | tuple[Metrics, int]] | None = None,
         metrics: Mapping[str, Literal["up", "down", "neither"]] | None = None,
         statistics: Sequence[str] = (),
     ) -> None:
@@ -105,10 +116,12 @@ class Joined:
             every: Optimiser steps per round. The default is `local.steps` of the config or, with
                 `local.steps_by_speed`, what this client's speed allows.
             samples: Size of this client's data set, which is its aggregation weight. By default all
-                clients have equal weight.
+                clients have equal weight. If the size is known only after the first round, pass a
+                function that returns it.
             evaluate: Returns the metrics of `model`. weir calls it between rounds, after loading
                 the version to evaluate: in one client's process, or in all with `evaluate.by:
-                clients`.
+                clients`. It may return a pair of the metrics and the number of samples evaluated,
+                which then replaces `samples` as the weight of the metrics.
             metrics: The metrics that `evaluate` returns and which direction is better, as in
                 `Trainer.metrics`. The default is a loss.
             statistics: Names of frozen parameters that are averaged too.
@@ -127,13 +140,15 @@ class Joined:
             return
         self._fixed_steps = every
         self._steps_per_round = every or self.local.get("steps") or 0
-        if samples is not None and samples < 1:
+        if samples is not None and not callable(samples) and samples < 1:
             raise ValueError(f"samples is {samples}: a client needs data to train on")
         if self._steps_per_round < 1:
             raise ValueError("the round length is not set: set local.steps in the config, or every")
         if isinstance(model, torch.nn.parallel.DistributedDataParallel):
             self._require_single_process(model.process_group.size())
-        self._model, self._evaluate, self._weight = model, evaluate, samples or 1
+        self._model, self._evaluate = model, evaluate
+        self._count_samples = samples if callable(samples) else None
+        self._weight = 1 if callable(samples) else samples or 1
         self._metrics = (metrics or {"loss": "down"}) if evaluate else {}
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
         self._module = Module(
@@ -145,12 +160,15 @@ class Joined:
             resets=False,
             stored=self._start_tensors,
         )
-        own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": samples}
+        own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": self._weight}
+        if callable(samples):
+            own = {"sized_later": True}
         self._wire.send(
             op="describe",
             **self._module.layout.describe(),
             metrics=directions(self._metrics),
             samples=1,
+            validates=True,
             **own,
             **self._module.start_use,
         )
@@ -207,6 +225,8 @@ class Joined:
         loss, samples = self._losses.summarize()
         # Omit a loss that was not measured: 0 would look like a perfect loss.
         more: dict[str, Any] = {} if loss is None else {"loss": number(loss)}
+        if self._count_samples:
+            more["own"] = self._weight = stated_size(self._count_samples())
         if warning := take_warning():
             more["warning"] = warning
         self._wire.send(op="done", slot=self._slot, rms=0, samples=samples, steps=steps, **more)
@@ -235,11 +255,10 @@ class Joined:
                 self._module.start(self._slots[slot])
                 self._wire.send(op="started", slot=slot)
             elif op == "evaluate":
-                self._wire.send(op="measured", slot=slot, metrics=self._measure(slot))
+                self._wire.send(op="measured", slot=slot, metrics=self._measure(slot)[0])
             elif op == "validate":
-                self._wire.send(
-                    op="validated", slot=slot, metrics=self._measure(slot), samples=self._weight
-                )
+                measured, samples = self._measure(slot)
+                self._wire.send(op="validated", slot=slot, metrics=measured, samples=samples)
             elif op == "work":
                 self._module.load(self._slots[slot])
                 seed_everything(int(message["seed"]))
@@ -256,8 +275,8 @@ class Joined:
                 self._slot = slot
                 raise ValueError(f"weir sent {op!r}: this package is older than the program weir")
 
-    def _measure(self, slot: int) -> dict[str, float | None]:
-        """Evaluates the model in a slot, and restores its train/eval modes afterwards."""
+    def _measure(self, slot: int) -> tuple[dict[str, float | None], int]:
+        """Returns the metrics of the model in a slot and their weight; keeps train/eval modes."""
         import torch
 
         def evaluate() -> Any:
@@ -277,11 +296,14 @@ class Joined:
             for module, training in modes:
                 module.training = training
         self._module.verify()
+        samples = self._weight
+        if isinstance(measured, tuple) and len(measured) == 2:
+            measured, samples = measured[0], int(measured[1])
         if not isinstance(measured, Mapping) or measured.keys() != self._metrics.keys():
             raise ValueError(
                 f"evaluate returned {measured}: return a dict with {list(self._metrics)}"
             )
-        return metrics({k: None if v is None else float(v) for k, v in measured.items()})
+        return metrics({k: None if v is None else float(v) for k, v in measured.items()}), samples
 
     def _report_exception(
         self, kind: type[BaseException], error: BaseException, stack: TracebackType | None

@@ -58,6 +58,7 @@ class Session:
         self._memory = memory
         self._on_evaluation = measured
         self._rounds = 0
+        self._sized_later = False
         self._rule = combine
         self._run: Run
         self._combiner: Combiner
@@ -103,6 +104,7 @@ class Session:
             args=message.get("args") or {},
             local=message.get("local") or {},
             kind=message["kind"],
+            hosted=message.get("hosted") or range(message["clients"]),
         )
         self._run = run
         if "model" in message:  # this process only combines updates
@@ -121,14 +123,13 @@ class Session:
             )
         self._worker = Worker(self._trainer, run, read_rules(message), message.get("start"))
         self._layout = self._worker.model.layout
-        sizes: dict[str, Any] = {"samples": 1, "unweighted": True}
-        if type(self._trainer).samples is not Trainer.samples:  # else the sizes are unknown
-            samples = [int(self._trainer.samples(i)) for i in range(run.clients)]
-            sizes = {"samples": samples[0] if len(set(samples)) == 1 else samples}
+        sizes = _describe_sizes(self._trainer, run)
+        self._sized_later = "sized_later" in sizes
         self._wire.send(
             op="describe",
             **self._layout.describe(),
             metrics=directions(self._trainer.metrics),
+            validates=type(self._trainer).validate is not Trainer.validate,
             **sizes,
             **self._worker.start_use,
         )
@@ -163,6 +164,8 @@ class Session:
         self._rounds += 1
         report, state_after = self._worker.work(self._slots[slot], round, state)
         more = f'"ess":{_json_number(report.ess)},' if report.ess else ""
+        if self._sized_later and self._trainer is not None:
+            more += f'"own":{stated_size(self._trainer.samples(round.client))},'
         if report.metrics:
             more += f'"metrics":{json.dumps(measured(report.metrics))},'
         if warning := take_warning():
@@ -205,6 +208,30 @@ class Session:
 
 _RECOVERABLE_OPS = {"work", "evaluate", "validate"}
 _NO_SLOT = -1  # a failure that answers no request ends the run
+
+
+def _describe_sizes(trainer: Trainer, run: Run) -> dict[str, Any]:
+    """Returns the fields of `describe` with the sizes of the hosted clients."""
+    if type(trainer).samples is Trainer.samples:
+        return {"samples": 1, "unweighted": True}
+    samples = [0] * run.clients
+    for client in run.hosted:
+        if (size := trainer.samples(client)) is None:
+            return {"samples": 1, "sized_later": True}
+        samples[client] = int(size)
+    return {"samples": samples[0] if len(set(samples)) == 1 else samples}
+
+
+def stated_size(samples: int | None) -> int:
+    """Checks the size that a client states after a round.
+
+    Args:
+        samples: What the user's `samples` returned.
+
+    """
+    if samples is None or samples < 1:
+        raise ValueError(f"samples is {samples} after a round: return the client's size by then")
+    return int(samples)
 
 
 def _is_cuda_initialized() -> bool:

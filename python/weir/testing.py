@@ -40,7 +40,8 @@ def assert_pure(
         local: Overrides for the config's `local` section.
 
     """
-    run = Run(clients, seed=1, args=args or {}, local=_DEFAULT_LOCAL | dict(local or {}))
+    settings = _DEFAULT_LOCAL | dict(local or {})
+    run = Run(clients, seed=1, args=args or {}, local=settings, hosted=range(clients))
     process = _Process(trainer, run)
     try:
         _check_repeatability(process, _Process(trainer, run))

@@ -25,6 +25,8 @@ class Run:
     """The section `local` of the config: `lr`, `batch`, `epochs`, ..."""
     kind: str = "sim"
     """`sim` or `cluster`."""
+    hosted: Sequence[int] = ()
+    """The clients whose data this machine needs: with `clients.own_data` its own, otherwise all."""
 
 
 @dataclass(init=False, repr=False, eq=False)
@@ -258,8 +260,11 @@ class Trainer:
         """Returns the initial parameters as a dict of arrays, if `self.model` is not set."""
         raise NotImplementedError("set self.model to a torch module in setup, or define start()")
 
-    def samples(self, client: int) -> int:
+    def samples(self, client: int) -> int | None:
         """Returns the size of a client's data set, which is its aggregation weight.
+
+        weir asks only about `run.hosted`. Return None if the size is known only after a round: weir
+        then asks again after each `work` of the client, and the first size holds for the run.
 
         Args:
             client: Index of the client, from 0.

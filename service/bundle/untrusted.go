@@ -14,6 +14,7 @@ import (
 
 	"weir/config"
 	"weir/problem"
+	"weir/problem/learn/dataset"
 	"weir/problem/program"
 	"weir/record"
 )
@@ -63,10 +64,7 @@ func LoadConfig(folder string) (config.Config, error) {
 // CheckPathsConfined returns an error if a config refers to a file outside the given folders.
 func CheckPathsConfined(cfg config.Config, folders ...string) (err error) {
 	check := func(key, path string) string {
-		inside := slices.ContainsFunc(folders, func(folder string) bool {
-			name, err := filepath.Rel(folder, path)
-			return err == nil && filepath.IsLocal(name)
-		})
+		inside := slices.ContainsFunc(folders, func(folder string) bool { return dataset.IsWithin(folder, path) })
 		if !inside && err == nil {
 			err = fmt.Errorf("%s: %s is outside both the run's files and the site's datasets folder", key, path)
 		}

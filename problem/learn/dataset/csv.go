@@ -44,7 +44,20 @@ func (CSV) Read(path string, opt Options) (*Set, error) {
 	if opt.FirstReader && slices.Equal(files, []string{path}) && !opt.hasTableOptions() { // 0.1.0 supported only this case
 		return readLegacyCSV(path)
 	}
-	f := &dataFrame{Options: opt}
+	f, err := readFrame(path, files, opt)
+	if err != nil {
+		return nil, err
+	}
+	set, err := f.buildSet()
+	if err == nil && len(f.train) > 1 {
+		set.Name = fmt.Sprintf("%s and %d more", filepath.Base(f.train[0].path), len(f.train)-1)
+	}
+	return set, err
+}
+
+// readFrame reads the training tables that path resolves to, and their test tables.
+func readFrame(path string, files []string, opt Options) (f *dataFrame, err error) {
+	f = &dataFrame{Options: opt}
 	var tests map[string]string
 	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
@@ -74,11 +87,7 @@ func (CSV) Read(path string, opt Options) (*Set, error) {
 			}
 		}
 	}
-	set, err := f.buildSet()
-	if err == nil && len(files) > 1 {
-		set.Name = fmt.Sprintf("%s and %d more", filepath.Base(files[0]), len(files)-1)
-	}
-	return set, err
+	return f, nil
 }
 
 // readTable reads a table, and matches its columns to those of the first table.

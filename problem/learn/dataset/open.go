@@ -42,7 +42,7 @@ type Name string
 
 // Move implements kind.Located.
 func (n *Name) Move(to func(path string) string) {
-	if form, path, isFile := strings.Cut(string(*n), ":"); isFile && path != "" {
+	if form, path, isFile := strings.Cut(string(*n), ":"); isFile && path != "" && form+":" != ownPrefix {
 		parts := tableListSeparator.Split(path, -1)
 		for i := range parts {
 			parts[i] = to(parts[i])
@@ -55,7 +55,11 @@ func (n *Name) Move(to func(path string) string) {
 func (n Name) Check() error {
 	form, path, isFile := strings.Cut(string(n), ":")
 	_, known := Formats.Find(form)
+	_, isOwn := n.Own()
 	switch {
+	case isOwn && (!filepath.IsLocal(path) || strings.Contains(path, ":")):
+		return errors.New("must be own: and the name of a table within each site's data folder, such as own:train.csv")
+	case isOwn:
 	case n == "":
 		return fmt.Errorf("must be synthetic, a name that `weir data list` shows, %s", formatChoices())
 	case isFile && (path == "" || !known):
@@ -68,7 +72,7 @@ func (n Name) Check() error {
 // for a named set, whose files "weir data get" has already verified.
 func (n Name) Files() []string {
 	form, path, isFile := strings.Cut(string(n), ":")
-	if !isFile {
+	if _, isOwn := n.Own(); !isFile || isOwn {
 		return nil
 	}
 	path = strings.TrimSuffix(path, ".gz")
@@ -121,6 +125,9 @@ func (o Options) hasTableOptions() bool {
 func Open(name string, opt Options) (*Set, error) {
 	if name == "synthetic" {
 		return synthetic(opt.Seed), nil
+	}
+	if _, isOwn := Name(name).Own(); isOwn {
+		return nil, ErrNeedsSites
 	}
 	form, path, isFile := strings.Cut(name, ":")
 	path = strings.TrimSuffix(path, ".gz") // files are found with and without this suffix

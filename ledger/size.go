@@ -1,0 +1,47 @@
+package ledger
+
+import "weir/aggregate"
+
+// Some trainers know the size of a client's data only after a round (Config.SizedLater). Such a
+// client registers with the placeholder size 1, and states its size with its first update.
+
+// resizeClient gives a client the size that its update states, unless the client already has one.
+// The run's first size also becomes the estimate for all other clients, so that the first client
+// does not appear to hold nearly all data.
+func (l *Ledger) resizeClient(c Command) {
+	k := &l.clients[c.Client]
+	if !l.config.SizedLater || c.Size == 0 || k.lastDecodedSeq > 0 && k.sampleCount > 1 {
+		return
+	}
+	if l.verdictCounts.Admitted+l.verdictCounts.Late > 0 {
+		l.setSampleCount(c.Client, c.Size)
+		return
+	}
+	for i := range l.clients {
+		if l.clients[i].sampleCount > 0 { // a retired client has no share
+			l.setSampleCount(uint32(i), c.Size)
+		}
+	}
+}
+
+func (l *Ledger) setSampleCount(client uint32, n uint64) {
+	k := &l.clients[client]
+	l.totalSamples += n - k.sampleCount
+	k.sampleCount, l.dominantClientKnown = n, false
+	if l.config.Selection.Informed() {
+		l.clientStats[client].Samples = float64(n)
+	}
+}
+
+// shareInWindow returns the data share by which a client's update is weighted. Weights that are
+// normalised over a window must all refer to the same total, although newly stated sizes change the
+// total while the window is open.
+func (l *Ledger) shareInWindow(client uint32) float64 {
+	if _, hasMemory := l.config.Aggregate.Memory.(aggregate.MeanMemory); !l.config.SizedLater || hasMemory {
+		return l.Share(client)
+	}
+	if l.weightNormaliser == 0 {
+		l.windowTotalSamples = l.totalSamples
+	}
+	return l.Samples(client) / float64(max(1, l.windowTotalSamples))
+}

@@ -1,0 +1,148 @@
+package learn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weir/problem"
+	"weir/problem/learn/dataset"
+	"weir/problem/learn/partition"
+)
+
+// HasOwnTables reports whether each site trains on a table of its own.
+func (c Config) HasOwnTables() bool {
+	_, isOwn := c.Dataset.Own()
+	return isOwn
+}
+
+// siteProblem is the part of a run that one site sees: a Problem whose only client has the site's
+// whole table. Its description is that of the run.
+type siteProblem struct {
+	*Problem
+	unknownTestRows int // test rows whose label the model cannot predict
+}
+
+// openOwn reads the site's table, and encodes it by the schema that the run's sites agree on.
+func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
+	if r.AgreeSchema == nil {
+		return nil, problem.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
+	}
+	if len(r.Hosted) != 1 || int(r.Hosted[0]) >= r.Clients {
+		return nil, problem.Fault("clients.count", "must be the number of sites: a worker with its own table hosts exactly one client")
+	}
+	path, _ := c.Dataset.Own()
+	table, err := dataset.ReadOwn(path, dataset.Options{Folder: r.Data, Label: c.Label, Missing: c.Missing, Categories: c.Categories})
+	if err != nil {
+		return nil, problem.Fault("problem.dataset", "%w", err)
+	}
+	schema, err := r.AgreeSchema(ctx, table.Summarise(r.MinRows))
+	if err != nil {
+		return nil, err
+	}
+	p := &siteProblem{Problem: &Problem{seed: r.Seed, local: r.Local, schedule: r.Schedule, l2: c.L2}}
+	if p.set, p.unknownTestRows, err = table.Encode(schema); err != nil {
+		return nil, problem.Fault("problem.dataset", "%w", err)
+	}
+	for _, note := range p.set.Notes {
+		if r.Warn != nil {
+			r.Warn(errors.New(path + ": " + note))
+		}
+	}
+	if err := p.applyStartPreprocessing(&r); err != nil {
+		return nil, err
+	}
+	if err := p.chooseEvaluationData(&r, schema); err != nil {
+		return nil, err
+	}
+	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
+		return nil, err
+	}
+	if c.ClassWeights == balancedWeights {
+		p.network.Weights = balanceClasses(schema, p.set.Preprocessing.Classes)
+	}
+	p.describeRun(&r, schema)
+	return p, nil
+}
+
+// chooseEvaluationData sets the test split and the name of the accuracy, which is the same at all
+// sites. If only other sites have test tables, this site has no test split.
+func (p *siteProblem) chooseEvaluationData(r *problem.Run, schema *problem.Schema) error {
+	switch {
+	case r.Validation && p.set.Train.Len() < 2:
+		return problem.Fault("evaluate.split", "must be test: %s has only one row", p.set.Name)
+	case r.Validation:
+		p.metric, p.set, p.unknownTestRows = "validation_accuracy", p.set.HoldOut(r.Seed, validationStream), 0
+	case schema.HasTest:
+		p.metric = "test_accuracy"
+	default:
+		p.metric, p.set.Test, p.unknownTestRows = "train_accuracy", p.set.Train, 0
+	}
+	for _, k := range [][2]string{{"stop.target.metric", r.Target}, {"checkpoint.best", r.Best}} {
+		if k[1] != "" && k[1] != p.metric && k[1] != "loss" {
+			return problem.Fault(k[0], "must be %s or loss, which the sites measure", p.metric)
+		}
+	}
+	return nil
+}
+
+// balanceClasses is balancedClassWeights over the disclosed rows of all sites.
+func balanceClasses(schema *problem.Schema, classes []string) []float32 {
+	total, weights := 0, slices.Repeat([]float32{1}, len(classes))
+	for _, class := range schema.Classes {
+		total += class.Rows
+	}
+	for _, class := range schema.Classes {
+		if i := slices.Index(classes, class.Name); i >= 0 {
+			weights[i] = float32(float64(total) / float64(len(schema.Classes)*max(1, class.Rows)))
+		}
+	}
+	return weights
+}
+
+// describeRun fills in the description, which differs between sites only in the sample counts.
+func (p *siteProblem) describeRun(r *problem.Run, schema *problem.Schema) {
+	rows := make([]int32, p.set.Train.Len())
+	for i := range rows {
+		rows[i] = int32(i)
+	}
+	p.partition, p.maxBatchSize = partition.New([][]int32{rows}), min(len(rows), p.network.MaxBatchSize())
+	if p.local.Batch > 0 {
+		p.maxBatchSize = min(p.maxBatchSize, p.local.Batch)
+	}
+	p.Dim, p.Tensors, p.Preprocessing, p.Schema = p.network.Params, p.network.Tensors(), &p.set.Preprocessing, schema
+	p.Private, p.Samples = true, make([]int, r.Clients)
+	p.Samples[r.Hosted[0]] = len(rows)
+	p.Warnings = append(p.Warnings, schema.Warnings...)
+	p.Data = fmt.Sprintf("%s at each site, %d features, %d classes in column %s", p.set.Name, p.set.Features, p.set.Classes,
+		formatLabels(schema.Label, p.set.Preprocessing.Classes))
+}
+
+// Operator implements problem.Problem.
+func (p *siteProblem) Operator() problem.Operator[float32] { return siteOperator{p.Problem.Operator()} }
+
+// siteOperator trains on the site's table, whichever number its client has in the run.
+type siteOperator struct{ problem.Operator[float32] }
+
+// Work implements problem.Operator.
+func (o siteOperator) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
+	r.Client = 0
+	return o.Operator.Work(ctx, r, x, delta)
+}
+
+// EvaluateClient implements problem.ByClient. A row with an unknown label counts as a wrong
+// prediction, and is not part of the loss.
+func (p *siteProblem) EvaluateClient(ctx context.Context, _ int, x []float32) (problem.Metrics, int, error) {
+	if p.set.Test == nil {
+		return problem.Metrics{{Name: p.metric}}, p.unknownTestRows, nil
+	}
+	known := p.set.Test.Len()
+	metrics, err := p.Evaluate(ctx, x, problem.Sequential)
+	for i := range metrics {
+		if metrics[i].Name == p.metric && p.unknownTestRows > 0 {
+			metrics[i].Value *= float64(known) / float64(known+p.unknownTestRows)
+		}
+	}
+	return metrics, known + p.unknownTestRows, err
+}

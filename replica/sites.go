@@ -1,0 +1,157 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"weir/config"
+	"weir/ledger"
+	"weir/problem"
+	"weir/record"
+)
+
+// Coverage records which clients the evaluations of a run with own data have covered. An evaluation
+// that lacks a client was measured on other data, so it cannot be compared with the others.
+type Coverage struct {
+	Pending []problem.Own // the clients' results for the evaluation that is about to be recorded
+	Latest  []problem.Own // the clients' results in the newest evaluation
+	Missing int           // clients that the newest evaluation lacks
+	Missed  []int         // per client: evaluations that lack the client
+	Total   int           // number of evaluations
+	Partial int           // number of evaluations that lack any client
+}
+
+// addEvaluation counts the evaluation that Pending belongs to, and returns the number of clients
+// that the evaluation lacks.
+func (c *Coverage) addEvaluation(clients int) (missing int) {
+	c.Latest, c.Pending = c.Pending, nil
+	if c.Missed == nil {
+		c.Missed = make([]int, clients)
+	}
+	covered := make([]bool, clients)
+	for _, own := range c.Latest {
+		if own.Client >= 0 && own.Client < clients {
+			covered[own.Client] = true
+		}
+	}
+	for client := range covered {
+		if !covered[client] {
+			c.Missed[client]++
+			missing++
+		}
+	}
+	if c.Total++; missing > 0 {
+		c.Partial++
+	}
+	c.Missing = missing
+	return missing
+}
+
+// evaluatesOwnData reports whether each client evaluates on data that only its site has.
+func (r *Run[T]) evaluatesOwnData() bool {
+	return r.config.Clients.OwnData && r.config.Evaluate.By == "clients"
+}
+
+// Attendance records a client's absences from a run with own data.
+type Attendance struct {
+	Absences int
+	Absent   bool
+	Since    int64 // when the current absence began, in nanoseconds
+	Away     int64 // total duration of the earlier absences, in nanoseconds
+}
+
+// recordAttendance records whether a command has begun or ended a client's absence.
+func (s *State[T]) recordAttendance(c ledger.Command) {
+	if c.Kind != ledger.Register && c.Kind != ledger.Leave || !s.config.Clients.OwnData || !s.Ledger.Known(c.Client) {
+		return
+	}
+	if s.Journal.Attendance == nil {
+		s.Journal.Attendance = make([]Attendance, len(s.Clients))
+	}
+	a := &s.Journal.Attendance[c.Client]
+	switch absent := !s.Ledger.Standing(c.Client).Present; {
+	case absent && !a.Absent:
+		a.Absent, a.Since, a.Absences = true, c.Time, a.Absences+1
+	case !absent && a.Absent:
+		a.Absent, a.Away = false, a.Away+c.Time-a.Since
+	}
+}
+
+// maxSites bounds the sites in a summary, as Bias.Share is bounded.
+const maxSites = 1000
+
+// SummaryWithSites is Summary, with the results of each site if the sites have their own data. The
+// sites are the given workers. A client that no worker lists is a site of its own.
+func (s *State[T]) SummaryWithSites(workers []config.Worker) record.Summary {
+	summary := s.Summary()
+	if !s.config.Clients.OwnData || len(s.Clients) > maxSites || !s.Ledger.Started() {
+		return summary
+	}
+	names := make([]string, len(s.Clients))
+	for _, w := range workers {
+		for client := range w.Clients.All() {
+			if int(client) < len(names) {
+				names[client] = w.ID
+			}
+		}
+	}
+	for client, name := range names {
+		name = cmp.Or(name, fmt.Sprint("client ", client))
+		i := slices.IndexFunc(summary.Sites, func(site record.Site) bool { return site.Name == name })
+		if i < 0 {
+			i, summary.Sites = len(summary.Sites), append(summary.Sites, record.Site{Name: name})
+		}
+		summary.Sites[i].Clients = append(summary.Sites[i].Clients, client)
+	}
+	for i := range summary.Sites {
+		s.fillSite(&summary.Sites[i], summary.Bias.Share)
+	}
+	return summary
+}
+
+// fillSite fills in the results of a site's clients. shares holds each client's share of the model.
+func (s *State[T]) fillSite(site *record.Site, shares []float64) {
+	j := s.Journal
+	var sum problem.Weighted
+	for _, client := range site.Clients {
+		updates := s.Ledger.Standing(uint32(client)).Committed
+		site.Updates += updates
+		if !s.Problem.Unweighted && (!s.Problem.SizedLater || updates > 0) {
+			site.Rows += int(s.Ledger.Samples(uint32(client)))
+		}
+		if client < len(shares) {
+			site.Weight += shares[client]
+		}
+		if client < len(j.Attendance) {
+			a := j.Attendance[client]
+			if a.Absent {
+				a.Away += s.Time - a.Since
+			}
+			site.Absences, site.AwaySeconds = max(site.Absences, a.Absences), max(site.AwaySeconds, toSeconds(a.Away))
+		}
+		if client < len(j.Coverage.Missed) {
+			site.MissedEvaluations = max(site.MissedEvaluations, j.Coverage.Missed[client])
+		}
+		if i := slices.IndexFunc(j.Coverage.Latest, func(own problem.Own) bool { return own.Client == client }); i >= 0 {
+			own := j.Coverage.Latest[i]
+			site.MetricWeight += own.Samples
+			sum.Add(own.Metrics, own.Samples)
+		}
+	}
+	for _, m := range sum.Mean() {
+		if site.Metrics == nil {
+			site.Metrics = map[string]float64{}
+		}
+		site.Metrics[m.Name] = m.Value
+	}
+}
+
+// partialEvaluationsWarning returns a warning if any evaluation lacks a client, and otherwise "".
+func partialEvaluationsWarning(c *Coverage) string {
+	if c.Partial == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for the best model, stop.target or stop.patience "+
+		"(%s in versions.csv)", c.Partial, c.Total, record.MissingClients)
+}
