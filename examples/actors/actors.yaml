@@ -1,4 +1,4 @@
-problem: {kind: program, command: [python, actors.py], args: {lag: 32}}
+problem: {kind: program, command: [python, actors.py], args: {lag: 32, baseline: optimal}}
 clients: {count: 4, concurrency: 4}
 local: {lr: 10}
 aggregate: {kind: fedasync, alpha: 1, max_norm: 0}
