@@ -48,10 +48,10 @@ var others = []other{
 // forms are the commands that run in another form: they end sooner, or while the page goes on.
 var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
+	{"README", `weir up configs/pipeline\.yaml`, `$0 --set stop.versions=10`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
 	{"", `(\./weir bench trainer) .*`, `$1 --no-torch --n 1000000`},
 	{"", `weir sweep configs/experiments/selection\.yaml .*`, `$0 --seeds 1 --set 'problem.model={kind: logistic}'`},
-	{"", `(weir sweep configs/experiments/heteroselect2\.yaml) .*`, `$1 --seeds 1 --set stop.versions=2`},
 	{"", `weir sweep configs/experiments/.*`, `$0 --seeds 1 --set stop.versions=2`},
 	{"python", `weir (sim|up) train\.yaml`, `$0 --set stop.versions=2`},
 	{"python", `python (tests/host\.py .*)`, `python "$$REPOSITORY"/python/$1`},
