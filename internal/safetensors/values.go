@@ -19,13 +19,13 @@ var dtypes = map[string]dtype{
 	"F64":  {8, func(b []byte) float64 { return math.Float64frombits(le.Uint64(b)) }},
 	"F32":  {4, func(b []byte) float64 { return float64(math.Float32frombits(le.Uint32(b))) }},
 	"BF16": {2, func(b []byte) float64 { return float64(math.Float32frombits(uint32(le.Uint16(b)) << 16)) }},
-	"F16":  {2, func(b []byte) float64 { return float16ToFloat64(le.Uint16(b)) }},
+	"F16":  {2, func(b []byte) float64 { return Float16ToFloat64(le.Uint16(b)) }},
 	"I64":  {8, func(b []byte) float64 { return float64(int64(le.Uint64(b))) }},
 	"I32":  {4, func(b []byte) float64 { return float64(int32(le.Uint32(b))) }},
 }
 
-// float16ToFloat64 converts an IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction.
-func float16ToFloat64(bits uint16) float64 {
+// Float16ToFloat64 converts an IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction.
+func Float16ToFloat64(bits uint16) float64 {
 	exponent, fraction := int(bits>>10&0x1f), float64(bits&0x3ff)
 	var v float64
 	switch {

@@ -1,8 +1,11 @@
 package table
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -156,6 +159,35 @@ func (c *Column) inferType(tableHints notationHints, separator byte) (*Column, e
 		return nil, err
 	}
 	return &Column{Name: c.Name, decimalSeparator: decimal}, nil
+}
+
+// ParseWords returns the numbers that the Words of a text column stand for, in the column's
+// notation. err names a word that is not a number. Such words are NaN, unless the column has so many
+// that it is not numeric; numbers is then nil. isPlain is true if every word is certainly a number:
+// none has a unit, or a comma that the other columns do not show to be a decimal separator.
+func (t *Table) ParseWords(column int) (numbers []float64, isPlain bool, err error) {
+	words := t.Columns[column].Words
+	c := &Column{Name: t.Names[column], decimalSeparator: '.'}
+	for range 2 {
+		numbers = make([]float64, len(words))
+		for i, word := range words {
+			numbers[i] = c.addCell(word, i+1)
+		}
+		next, err := c.inferType(t.hints, t.separator)
+		if err != nil {
+			return nil, false, errors.New("its points and commas are ambiguous: save it with plain numbers, such as 1234.5")
+		} else if next == nil {
+			break
+		} else if next.Text {
+			return nil, false, fmt.Errorf("%.20q is not one", words[max(0, c.Odd.Line-1)])
+		}
+		c = next
+	}
+	if odd := cmp.Or(c.Odd.Line, slices.IndexFunc(numbers, math.IsNaN)+1); odd > 0 {
+		return numbers, false, fmt.Errorf("%.20q is not one", words[odd-1])
+	}
+	hasUsualSeparator := c.decimalSeparator == '.' || t.separator == ';' || t.hints&impliesDecimalComma != 0
+	return numbers, c.withUnitCount == 0 && hasUsualSeparator, nil
 }
 
 // inferDecimalSeparator chooses the column's decimal separator. A point or comma before three

@@ -8,6 +8,7 @@
 //	number.go  parses a cell as a number, in the notation of its column
 //	column.go  infers a column's type, decimal separator and unit
 //	table.go   reads all rows, dropping trailing totals and remarks
+//	rows.go    does the same for formats whose cells are already separated
 //
 // If a later row contradicts what was inferred from the first rows, the inference is repeated with
 // all rows, and the file is read again.

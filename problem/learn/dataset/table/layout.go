@@ -28,14 +28,32 @@ type Layout struct {
 // Numeric reports whether a column has numbers in most of the first rows.
 func (l *Layout) Numeric(column int) bool { return l.isNumeric[column] }
 
+// Select returns the names and first rows of the given columns only.
+func (l *Layout) Select(columns []int) *Layout {
+	if len(columns) == len(l.Names) {
+		return l
+	}
+	part := &Layout{Named: l.Named, First: make([][]string, len(l.First))}
+	for _, j := range columns {
+		part.Names, part.isNumeric = append(part.Names, l.Names[j]), append(part.isNumeric, l.isNumeric[j])
+		for i, row := range l.First {
+			part.First[i] = append(part.First[i], row[j])
+		}
+	}
+	return part
+}
+
 // separators lists the candidates by priority. A table with semicolons may have decimal commas.
 const separators = "\t;|, "
 
-// detectLayout detects the layout of a table that begins with the given lines.
-func detectLayout(head []line) (*Layout, error) {
+// isHeadComplete reports whether the first lines, of size bytes, suffice to detect the layout.
+func isHeadComplete(lines, size int) bool { return lines >= headLines || size >= 1<<20 && lines >= 3 }
+
+// detectLayout detects the layout of a table that begins with the given lines. forced is the
+// separator if it is known, and otherwise 0.
+func detectLayout(head []line, forced byte) (*Layout, error) {
 	l := new(Layout)
-	var forced byte
-	if len(head) > 0 {
+	if len(head) > 0 && forced == 0 {
 		if _, sign, is := strings.Cut(strings.ToLower(strings.Trim(Trim(head[0].text), `"`)), "sep="); is && len(sign) <= 1 &&
 			len(head[0].text) <= 8 {
 			l.firstDataLine, forced = 1, '\t' // a tab at the end of a line is often lost
@@ -57,7 +75,7 @@ func detectLayout(head []line) (*Layout, error) {
 		l.notes = append(l.notes, fmt.Sprintf("left out %s above the table", pluralise(at, "line")))
 	}
 	if rows = rows[at:]; len(rows) == 0 {
-		l.firstDataLine, l.Names = len(head), []string{"1"}
+		l.firstDataLine, l.Names, l.isNumeric = len(head), []string{"1"}, []bool{false}
 		return l, nil
 	}
 	l.firstDataLine = rows[0].lineIndex

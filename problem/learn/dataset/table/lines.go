@@ -19,6 +19,8 @@ const (
 type line struct {
 	text   string
 	number int // number of the row's first line in the file, from 1
+
+	cells []string // the cells, if the file's format separates them; otherwise nil
 }
 
 // lineReader splits text into rows.
@@ -67,7 +69,7 @@ func (l *lineReader) next() (line, error) {
 			part = l.overflow
 		}
 		if !cut && (!open || part[0] == '#') { // quotes in a comment are ignored
-			return line{string(l.trimLineEnding(part)), first}, nil
+			return line{text: string(l.trimLineEnding(part)), number: first}, nil
 		}
 	}
 }
@@ -98,6 +100,9 @@ func newCellSplitter(separator byte) *cellSplitter {
 
 // split returns the cells of a row, which are valid until the next call.
 func (s *cellSplitter) split(l line) ([]string, error) {
+	if l.cells != nil {
+		return l.cells, nil
+	}
 	text := l.text
 	if s.separator == ' ' {
 		text = strings.Join(strings.Fields(text), " ")

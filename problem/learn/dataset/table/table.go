@@ -25,6 +25,7 @@ type Table struct {
 
 	blocks       [][]float64
 	rowsPerBlock int
+	hints        notationHints // of all numeric columns
 }
 
 // Row returns the values of a row, by column: numbers, indices of Words, or NaN for a missing
@@ -37,21 +38,25 @@ func (t *Table) Row(i int) []float64 {
 // Read reads a table. textColumns selects the columns to read as text even if their cells look like
 // numbers.
 func Read(source Source, textColumns func(*Layout) ([]int, error)) (*Table, error) {
+	return readPasses(textColumns, func(r *reader) error { return source(r.read) })
+}
+
+// readPasses repeats a pass over a file until the types and notations of the columns are settled.
+func readPasses(textColumns func(*Layout) ([]int, error), pass func(*reader) error) (*Table, error) {
 	var t *Table
 	var nextColumns []Column
 	for range 3 {
-		r := reader{textColumns: textColumns, columns: nextColumns}
-		if err := source(r.read); err != nil {
+		r := reader{textColumns: textColumns, columns: nextColumns, table: new(Table)}
+		if err := pass(&r); err != nil {
 			return nil, err
 		}
 		t, nextColumns = r.table, nil
-		tableHints := notationHints(0)
 		for i := range t.Columns {
-			tableHints |= t.Columns[i].hints
+			t.hints |= t.Columns[i].hints
 		}
 		changed := false
 		for i := range t.Columns {
-			c, err := t.Columns[i].inferType(tableHints, t.separator)
+			c, err := t.Columns[i].inferType(t.hints, t.separator)
 			if err != nil {
 				return nil, err
 			}
@@ -78,14 +83,13 @@ type reader struct {
 }
 
 func (r *reader) read(in io.Reader) error {
-	r.table = new(Table)
 	all, err := newLineReader(in)
 	if err != nil {
 		return err
 	}
 	var head []line
 	size := 0
-	for len(head) < headLines && (size < 1<<20 || len(head) < 3) {
+	for !isHeadComplete(len(head), size) {
 		l, err := all.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -95,7 +99,14 @@ func (r *reader) read(in io.Reader) error {
 		head = append(head, l)
 		size += len(l.text)
 	}
-	if err := r.initColumns(head); err != nil {
+	layout, err := detectLayout(head, 0)
+	if err != nil {
+		return err
+	}
+	if layout.numColumns > maxColumns {
+		return fmt.Errorf("line %d: has %d columns: must be at most %d", head[0].number, layout.numColumns, maxColumns)
+	}
+	if err := r.initColumns(layout); err != nil {
 		return err
 	}
 	for _, l := range head[r.table.firstDataLine:] {
@@ -116,17 +127,10 @@ func (r *reader) read(in io.Reader) error {
 	}
 }
 
-// initColumns detects the layout from the first lines, and initialises the columns.
-func (r *reader) initColumns(head []line) error {
-	layout, err := detectLayout(head)
-	if err != nil {
-		return err
-	}
+// initColumns initialises the columns of a table with the given layout.
+func (r *reader) initColumns(layout *Layout) error {
 	t := r.table
 	t.Layout, t.Notes = *layout, layout.notes
-	if t.numColumns > maxColumns {
-		return fmt.Errorf("line %d: has %d columns: must be at most %d", head[0].number, t.numColumns, maxColumns)
-	}
 	t.rowsPerBlock = max(1, valuesPerBlock/t.numColumns)
 	r.splitter = newCellSplitter(t.separator)
 	texts, err := r.textColumns(&t.Layout)

@@ -1,0 +1,102 @@
+// Package records reads the rows of Parquet files, JSON and spreadsheets as text cells, spelt as in
+// a CSV file. Package table then interprets the cells, so a table is the same data set in every
+// format.
+//
+// Nested values are flattened: the field b of a record a becomes the column a.b, and the elements
+// of a list x become x_0, x_1 and so on.
+//
+// These formats can describe far more data than they occupy. Every reader therefore has a budget in
+// proportion to the size of its file.
+package records
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"weir/problem/learn/dataset/table"
+)
+
+// File is an opened table file.
+type File struct {
+	Names []string // column names; nil for a spreadsheet, whose header is among its rows
+	Rows  table.RowSource
+}
+
+// Read interprets the file's cells: see table.Read.
+func (f *File) Read(textColumns func(*table.Layout) ([]int, error)) (*table.Table, error) {
+	if f.Names == nil {
+		return table.ReadSheet(f.Rows, textColumns)
+	}
+	return table.ReadRecords(f.Names, f.Rows, textColumns)
+}
+
+const (
+	maxColumns = 1 << 20 // as in a CSV file
+
+	// A file may expand to this many cells for each of its bytes: about as many as a CSV file
+	// compressed with gzip can. Any file may expand to minBudget cells, and none to more than
+	// maxBudget.
+	maxExpansion = 512
+	minBudget    = 1 << 22
+	maxBudget    = 1 << 31
+
+	bytesPerCell = 32 // long texts count as several cells
+)
+
+var (
+	errExpands        = errors.New("expands to far more data than a table of its size holds: if the file is sound, save it as CSV")
+	errTooManyColumns = fmt.Errorf("has more than %d columns", maxColumns)
+)
+
+// budget is the number of cells that a file may still expand to.
+type budget int64
+
+func newBudget(fileSize int64) budget {
+	return budget(min(maxBudget, max(minBudget, min(fileSize, maxBudget)*maxExpansion)))
+}
+
+func (b *budget) spend(cells int64) error {
+	if cells < 0 || cells > int64(*b) {
+		return errExpands
+	}
+	*b -= budget(cells)
+	return nil
+}
+
+// spendRow charges a row of a table with the given width.
+func (b *budget) spendRow(cells []string, width int) error {
+	size := 0
+	for _, s := range cells {
+		size += len(s)
+	}
+	return b.spend(int64(max(1, width) + size/bytesPerCell))
+}
+
+// recoverDamage turns a library's panic on a damaged file into an error. Defer it directly.
+func recoverDamage(format string, err *error) {
+	if cause := recover(); cause != nil {
+		*err = damaged(format, cause)
+	}
+}
+
+func damaged(format string, cause any) error {
+	return fmt.Errorf("is not a valid %s file (%.120v): copy or export it again", format, cause)
+}
+
+// formatFloat returns the shortest text that identifies a float of the given size, as pandas writes
+// it to a CSV file.
+func formatFloat(v float64, bits int) string {
+	if size := math.Abs(v); v != 0 && (size < 1e-5 || size >= 1e16) {
+		return strconv.FormatFloat(v, 'e', -1, bits)
+	}
+	return strconv.FormatFloat(v, 'f', -1, bits)
+}
+
+func formatBool(b bool) string {
+	if b {
+		return "True"
+	}
+	return "False"
+}
