@@ -12,6 +12,7 @@ import (
 	"weir/config"
 	"weir/problem"
 	"weir/problem/learn"
+	"weir/problem/learn/dataset"
 )
 
 type dataShowCmd struct {
@@ -68,7 +69,7 @@ func (c *dataShowCmd) Run(term console.Terminal) error {
 // collapseWhitespace replaces tabs and newlines in s, which would break the table.
 func collapseWhitespace(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// formatsByExtension maps file extensions to data set formats. Any other file is read as CSV.
+// formatsByExtension maps file extensions to data set formats. Any other file is read as a table.
 var formatsByExtension = map[string]string{".npz": "npz:", ".libsvm": "libsvm:", ".svm": "libsvm:"}
 
 // isConfig reports whether the argument is a config.
@@ -85,7 +86,7 @@ func (c *dataShowCmd) loadConfig() (config.Config, error) {
 	suffix := strings.ToLower(filepath.Ext(strings.TrimSuffix(c.File, ".gz")))
 	name := c.File
 	if _, missing := os.Stat(name); missing == nil || !strings.Contains(name, ":") && strings.ContainsAny(name, "./*") {
-		name = cmp.Or(formatsByExtension[suffix], "csv:") + name
+		name = cmp.Or(formatsByExtension[suffix], dataset.DetectTableFormat(name)+":") + name
 	}
 	return config.New(append([]string{"problem.dataset='" + strings.ReplaceAll(name, "'", "''") + "'"}, c.Set...)...)
 }

@@ -15,7 +15,9 @@ import (
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/ledger"
 	"weir/problem"
+	"weir/problem/learn/dataset"
 )
 
 // digestsFile records the digests of a run's input files, so that --resume can detect changes.
@@ -86,6 +88,9 @@ func (d fileDigests) findChanged(dir string, cfg config.Config) (string, error) 
 	all := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(all)
 	for _, file := range all {
+		if before[file] == "" && cfg.Rules() < ledger.RulesV4 && dataset.IsNewTestFile(file, all) {
+			continue // the run's release did not find this file, so the run does not read it
+		}
 		if before[file] != now[file] {
 			return filepath.Base(file), nil
 		}

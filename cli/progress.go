@@ -189,6 +189,11 @@ func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) 
 			text += fmt.Sprintf("  %s %.1f%%", strings.ReplaceAll(strings.TrimPrefix(name, "test_"), "_", " "), 100*v)
 		}
 	}
+	for _, name := range []string{"test_r2", "validation_r2", "train_r2"} {
+		if v, measured := metric(name); measured && !math.IsNaN(v) {
+			text += fmt.Sprintf("  %s %.3g", strings.ReplaceAll(strings.TrimPrefix(name, "test_"), "_", " "), v)
+		}
+	}
 	return text
 }
 

@@ -244,7 +244,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if b := s.BestModel; b != nil {
 		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(j.dir, b.File), b.Version)
 	}
-	if _, training := s.Metrics["train_accuracy"]; training {
+	if _, training := s.Metrics["train_accuracy"]; training || s.Metrics["train_r2"].Evaluations > 0 && len(s.Measures) == 0 {
 		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
 	}
 	fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))

@@ -70,8 +70,8 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 		return console.Usagef("weir tune needs the duration of a full run: add --set stop.time=10m, or however long the config takes")
 	}
 	held, why := validationOverrides(own)
-	if held != nil && target != nil && strings.HasSuffix(target.Metric, "_accuracy") {
-		target.Metric = validationAccuracy
+	if held != nil && target != nil {
+		target.Metric = onValidationSplit(target.Metric)
 	}
 	all, err := loadVariants(c.Config, append(sets, held...), over)
 	if err != nil {
@@ -88,7 +88,13 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.tune(ctx, term, own, all, target, budget)
 }
 
-const validationAccuracy = "validation_accuracy"
+// onValidationSplit returns validation_accuracy for test_accuracy, and so on. Other metrics stay.
+func onValidationSplit(metric string) string {
+	if _, quantity, found := learn.CutSplit(metric); found {
+		return "validation_" + quantity
+	}
+	return metric
+}
 
 // validationOverrides returns the overrides that make a config evaluate on held-out validation
 // data. If weir cannot hold data out, it returns a warning instead.
@@ -97,8 +103,8 @@ func validationOverrides(c config.Config) (sets []string, warning string) {
 	case program.Config:
 		return nil, "tuning uses the trainer's own evaluation: make it evaluate on validation data, not on the test data"
 	case learn.Config:
-		if strings.HasSuffix(c.Stop.Target.Metric, "_accuracy") {
-			sets = append(sets, "stop.target.metric="+validationAccuracy)
+		if _, _, found := learn.CutSplit(c.Stop.Target.Metric); found {
+			sets = append(sets, "stop.target.metric="+onValidationSplit(c.Stop.Target.Metric))
 		}
 		return append(sets, "evaluate.split=validation"), ""
 	}

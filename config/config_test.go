@@ -104,7 +104,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		},
 		{
 			"unknown data set", "problem: {dataset: 'arff:x'}", nil,
-			`x.yaml:1: problem.dataset: "arff:x": must be csv:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`,
+			`x.yaml:1: problem.dataset: "arff:x": must be csv:PATH, parquet:PATH, jsonl:PATH, xlsx:PATH, leaf:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`,
 		},
 		{"dirichlet alpha", "problem: {partition: {alpha: 0}}", nil, `x.yaml:1: problem.partition.alpha: "0": must be above 0`},
 		{"fedasync alpha", "aggregate: {kind: fedasync, alpha: 0}", nil, `x.yaml:1: aggregate.alpha: "0": must be above 0 and at most 1`},

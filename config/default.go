@@ -137,6 +137,9 @@ func (c *Config) deriveDefaults(given settings) settings {
 		c.deriveBlockDefaults(d)
 	}
 	c.deriveOwnDataDefaults(d)
+	if l, learns := c.Problem.Config.(learn.Config); learns && strings.HasPrefix(string(l.Dataset), "leaf:") {
+		d.imply("problem.partition.kind=natural") // LEAF's users are the clients
+	}
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
 		d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2))) // otherwise every window would wait for the slowest client

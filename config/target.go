@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 
 	"weir/kind"
 	"weir/problem/learn"
@@ -39,6 +38,7 @@ func (c *validator) checkMetric(key, name string) (values string, ok bool) {
 		}
 	}
 	l, learns := c.Problem.Config.(learn.Config)
+	split, _, hasSplit := learn.CutSplit(name)
 	switch {
 	case measured == nil:
 		c.addError(key, "problem.kind %s reports no metrics: remove this key", c.problemKind())
@@ -54,9 +54,9 @@ func (c *validator) checkMetric(key, name string) (values string, ok bool) {
 			"is only measured for a convex model: problem.model.kind must be %s",
 			kind.Or(network.Models.Such(convex)),
 		)
-	case learns && strings.HasSuffix(name, "accuracy"):
+	case learns && hasSplit:
 		validation := c.Evaluate.Split == "validation"
-		c.require(validation == (name == "validation_accuracy"), key, "is not measured when evaluate.split is %s", c.Evaluate.Split)
+		c.require(validation == (split == "validation"), key, "is not measured when evaluate.split is %s", c.Evaluate.Split)
 	}
 	return values, true
 }

@@ -49,12 +49,21 @@ type Description struct {
 	Warnings []string `json:",omitzero"` // for the run's summary
 }
 
-// Preprocessing describes how to convert a sample to a model input, and an output to a class.
+// Preprocessing describes how to convert a sample to a model input, and an output to a class or
+// a number.
 type Preprocessing struct {
 	Columns []string  `json:"columns,omitempty"` // table column names, in input order
 	Mean    []float64 `json:"mean,omitempty"`    // input = (value - Mean) * Scale; one entry per feature, or one for all
 	Scale   []float64 `json:"scale,omitempty"`   // 0 for a constant column
 	Classes []string  `json:"classes,omitempty"` // class labels, in output order
+	Target  *Target   `json:"target,omitempty"`  // for regression, in place of Classes
+}
+
+// Target describes the target of a regression: target = output/Scale + Mean.
+type Target struct {
+	Column string  `json:"column"`
+	Mean   float64 `json:"mean"`
+	Scale  float64 `json:"scale"`
 }
 
 // Tensor describes a model tensor and its position in the flat parameter vector.

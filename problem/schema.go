@@ -10,6 +10,7 @@ type TableSummary struct {
 	Classes []ClassCount    `json:",omitempty"`
 	Columns []ColumnSummary `json:",omitempty"` // the columns that can be model inputs
 	HasTest bool            `json:",omitzero"`  // the site has a test table
+	Target  *ColumnSummary  `json:",omitzero"`  // for regression, in place of Classes
 }
 
 // ClassCount is the number of rows with a label or a category.
@@ -32,6 +33,7 @@ type ColumnSummary struct {
 type Schema struct {
 	Label    string
 	Classes  []ClassCount // in output order, with the disclosed rows of all sites
+	Target   *Target      `json:",omitzero"` // for regression, in place of Classes
 	Inputs   []Input
 	HasTest  bool     `json:",omitzero"` // at least one site has a test table
 	Warnings []string `json:",omitempty"`
@@ -47,6 +49,7 @@ type Input struct {
 
 // Preprocessing returns the schema in the form that is saved with the model.
 func (s *Schema) Preprocessing() (p Preprocessing) {
+	p.Target = s.Target
 	for _, class := range s.Classes {
 		p.Classes = append(p.Classes, class.Name)
 	}

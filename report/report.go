@@ -277,8 +277,8 @@ func timeLabel(kind string) string {
 	return "time"
 }
 
-// mainMetric returns the metric to judge a run by: the trainer's first, else an accuracy, else the
-// loss, else the first metric recorded. It returns "" if nothing was evaluated.
+// mainMetric returns the metric to judge a run by: the trainer's first, else an accuracy or R², else
+// the loss, else the first metric recorded. It returns "" if nothing was evaluated.
 func (l loadedRun) mainMetric() string {
 	names := l.metricNames()
 	if own := l.Summary.Measures; len(own) > 0 && slices.Contains(names, own[0]) {
@@ -287,6 +287,7 @@ func (l loadedRun) mainMetric() string {
 	for _, is := range []func(string) bool{
 		func(n string) bool { return n == "test_accuracy" },
 		func(n string) bool { return strings.HasSuffix(n, "accuracy") },
+		func(n string) bool { return strings.HasSuffix(n, "_r2") },
 		func(n string) bool { return n == "loss" },
 		func(string) bool { return true },
 	} {

@@ -17,6 +17,9 @@ type Config struct {
 	Owners       string       `yaml:"clients" example:"hospital" doc:"client column of a table, which assigns each row to a client; by default the column named client"`
 	Missing      string       `yaml:"missing" before:"refuse" options:"refuse,drop,mean" doc:"missing values in a table: report an error, drop their rows, or impute the column mean"`
 	Categories   string       `yaml:"categories" before:"refuse" options:"refuse,columns,drop" doc:"categorical columns of a table: report an error, one-hot encode them, or drop them"`
+	Exclude      []string     `yaml:"exclude" example:"[name, lab_*]" doc:"columns of a table to leave out; * matches any text"`
+	Sheet        string       `yaml:"sheet" example:"patients" doc:"sheet of a workbook; by default the only one with data"`
+	Task         string       `yaml:"task" before:"auto" options:"auto,classification,regression" doc:"learning task for a table; auto chooses regression if the labels are fractions, or many numbers with few rows each"`
 	Model        Model        `yaml:"model" doc:"model architecture"`
 	Partition    Partition    `yaml:"partition" doc:"data partition among the clients, IID or non-IID"`
 	ClassWeights string       `yaml:"class_weights" before:"equal" options:"equal,balanced" doc:"class weights in the loss: equal for all samples, or balanced, so that a rare class counts as much as a frequent one"`
@@ -40,6 +43,7 @@ func DefaultConfig() Config {
 	return Config{
 		Dataset:      "synthetic",
 		ClassWeights: "equal",
+		Task:         dataset.AutoTask,
 		Missing:      dataset.Refuse,
 		Categories:   dataset.Refuse,
 		Model:        Model{network.Default},
@@ -93,6 +97,6 @@ func (m Model) buildNetwork(set *dataset.Set) (*network.Network, error) {
 	if n.Params > maxParams {
 		return nil, problem.Fault("problem.model", "%s has %d parameters: the limit is %d", n.Name, n.Params, maxParams)
 	}
-	n.Sparse = set.Sparse
+	n.Sparse, n.Regression = set.Sparse, set.IsRegression()
 	return n, nil
 }

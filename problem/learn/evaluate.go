@@ -34,11 +34,10 @@ func (p *Problem) getEvaluator() *evaluator {
 // both are measured on: test_accuracy, validation_accuracy for held-out training data, or
 // train_accuracy if the data set has no test part. Logistic regression, which is convex, adds
 // grad_norm: the norm of the gradient of sum_i p_i f_i over all training data of the clients.
+// For regression, the loss is half the mean squared error of the standardised target, and R² and
+// RMSE replace the accuracy.
 func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (problem.Metrics, error) {
-	test := p.set.Test
-	if test == nil {
-		test = p.set.Train
-	}
+	test := p.evaluatedSamples()
 	chunk := p.network.MaxBatchSize()
 	scores := make([]evalTotals, (test.Len()+chunk-1)/chunk)
 	var gradients [][]float64
@@ -62,9 +61,11 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 		sum.loss += s.loss
 		sum.correct += s.correct
 	}
-	metrics := problem.Metrics{
-		{Name: "loss", Value: sum.loss / float64(test.Len())},
-		{Name: p.metric, Value: float64(sum.correct) / float64(test.Len())},
+	metrics := problem.Metrics{{Name: "loss", Value: sum.loss / float64(test.Len())}}
+	if p.set.IsRegression() {
+		metrics = append(metrics, p.regressionMetrics(sum.loss, test.Len())...)
+	} else {
+		metrics = append(metrics, problem.Metric{Name: p.metric, Value: float64(sum.correct) / float64(test.Len())})
 	}
 	if p.isConvex {
 		metrics = append(metrics, problem.Metric{Name: "grad_norm", Value: p.gradientNorm(x, gradients)})
@@ -124,8 +125,8 @@ func (p *Problem) gradientNorm(x []float32, parts [][]float64) float64 {
 
 // Smoothness is the smoothness constant L, the largest curvature, of the global objective of a
 // logistic regression. Gradient descent converges at any learning rate up to 1/L. L is
-// lambda_max(X^T X)/n times 1/4 for two classes and 1/2 for more (Boehning 1992), plus l2, with a
-// relative error of 1e-6.
+// lambda_max(X^T X)/n times 1/4 for two classes, 1/2 for more (Boehning 1992) and 1 for linear
+// regression, plus l2, with a relative error of 1e-6.
 func (p *Problem) Smoothness() float64 {
 	all := p.partition.All()
 	inputs := p.network.Params / p.network.Outputs // the features, and 1 for a bias
@@ -150,6 +151,9 @@ func (p *Problem) Smoothness() float64 {
 		for i, x := range product {
 			v[i] = float32(x)
 		}
+	}
+	if p.network.Regression {
+		return largest + p.l2
 	}
 	if p.network.Outputs == 1 {
 		return largest/4 + p.l2

@@ -2,9 +2,8 @@ package learn
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 
 	"weir/problem"
@@ -34,8 +33,11 @@ type Problem struct {
 	schedule     problem.Schedule
 	l2           float64
 	isConvex     bool
-	metric       string // name of the accuracy metric
+	split        string // the evaluated samples: test, validation or train
+	metric       string // name of the accuracy metric, or of R² for regression
 	maxBatchSize int    // maximum number of samples in one forward pass
+
+	targetSquares float64 // regression: sum of the evaluated targets' squared deviations from their mean
 
 	evaluators sync.Pool // of *evaluator
 }
@@ -67,18 +69,13 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	if err := p.partitionData(c.Partition, r); err != nil {
 		return nil, err
 	}
-	switch {
-	case r.Validation:
-		p.metric = "validation_accuracy"
-	case p.set.Test == nil:
-		p.metric = "train_accuracy"
-	default:
-		p.metric = "test_accuracy"
-	}
-	if err := errors.Join(p.checkMetric("stop.target.metric", r.Target), p.checkMetric("checkpoint.best", r.Best)); err != nil {
+	if err := p.chooseSplit(&r); err != nil {
 		return nil, err
 	}
 	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
+		return nil, err
+	}
+	if err := c.checkClassWeights(p.set); err != nil {
 		return nil, err
 	}
 	if c.ClassWeights == balancedWeights {
@@ -98,18 +95,6 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	return p, nil
 }
 
-// checkMetric rejects a config key that names the accuracy on a split that is not evaluated.
-func (p *Problem) checkMetric(key, metric string) error {
-	switch {
-	case !strings.HasSuffix(metric, "accuracy") || metric == p.metric:
-		return nil
-	case p.set.Test == nil:
-		return problem.Fault(key,
-			"%s has no test part: must be train_accuracy, or validation_accuracy with evaluate.split: validation", p.set.Name)
-	}
-	return problem.Fault(key, "must be %s, the only accuracy that this run measures on %s", p.metric, p.set.Name)
-}
-
 // Read reads the data set of a run.
 func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	context := 1
@@ -118,6 +103,7 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	}
 	return openCachedSet(string(c.Dataset), dataset.Options{
 		Folder: r.Data, Seed: r.Seed, Context: context, Label: c.Label, Clients: c.Owners, Missing: c.Missing, Categories: c.Categories,
+		Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
 		FirstReader: r.Rules.Number() == 0, Unchecked: r.Rules.Number() < 4,
 	}, r.Shared)
 }
@@ -160,10 +146,8 @@ func openCachedSet(name string, o dataset.Options, shared *sync.Map) (*dataset.S
 	if shared == nil {
 		return dataset.Open(name, o)
 	}
-	key := struct {
-		name string
-		dataset.Options
-	}{name, o}
+	type cacheKey string
+	key := cacheKey(fmt.Sprintf("%q %#v", name, o))
 	if set, found := shared.Load(key); found {
 		return set.(*dataset.Set), nil
 	}

@@ -57,12 +57,12 @@ func TestOpenSaysWhichKeyIsWrong(t *testing.T) {
 	prose := dataset.Name("text:" + write("prose.txt", strings.Repeat("all work and no play. ", 100)))
 	play := dataset.Name("text:" + write("play.txt", "JACK:\n"+strings.Repeat("all work and no play. ", 100)))
 	for want, change := range map[string]func(*setup){
-		`problem.dataset: must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`:           func(c *setup) { c.Dataset = "mnst" },
-		`problem.dataset: neither DIR/w8a/w8a nor DIR/w8a/w8a.gz exists; get it with: weir data get w8a (or set the data folder with --data DIR or WEIR_DATA)`: func(c *setup) { c.Dataset = "w8a" },
-		`problem.model.kind: does not support the data set prose.txt, which has characters: must be char`:                                                      func(c *setup) { c.Dataset = prose },
-		`problem.model.kind: does not support the data set synthetic, which has samples: must be logistic, mlp or cnn`:                                         func(c *setup) { c.Model.Model = char },
-		`problem.model.kind: needs images of at least 16x16 pixels, which synthetic does not have: try mlp`:                                                    func(c *setup) { c.Model.Model = network.CNN{} },
-		`problem.partition.kind: synthetic has no natural owners of its samples: must be another kind, or a table with a column called client`:                 func(c *setup) { c.Partition.Rule = partition.Natural{} },
+		`problem.dataset: must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, parquet:PATH, jsonl:PATH, xlsx:PATH, leaf:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH`: func(c *setup) { c.Dataset = "mnst" },
+		`problem.dataset: neither DIR/w8a/w8a nor DIR/w8a/w8a.gz exists; get it with: weir data get w8a (or set the data folder with --data DIR or WEIR_DATA)`:                                       func(c *setup) { c.Dataset = "w8a" },
+		`problem.model.kind: does not support the data set prose.txt, which has characters: must be char`:                                                                                            func(c *setup) { c.Dataset = prose },
+		`problem.model.kind: does not support the data set synthetic, which has samples: must be logistic, mlp or cnn`:                                                                               func(c *setup) { c.Model.Model = char },
+		`problem.model.kind: needs images of at least 16x16 pixels, which synthetic does not have: try mlp`:                                                                                          func(c *setup) { c.Model.Model = network.CNN{} },
+		`problem.partition.kind: synthetic has no natural owners of its samples: must be another kind, or a table with a column called client`:                                                       func(c *setup) { c.Partition.Rule = partition.Natural{} },
 		`clients.count: must be at most 1, the number of natural owners of the characters in play.txt`: func(c *setup) {
 			c.Dataset, c.Model.Model, c.Partition.Rule = play, char, partition.Natural{}
 		},

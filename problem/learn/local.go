@@ -222,6 +222,10 @@ func loadBatch(pass *network.Pass, from dataset.Samples, samples []int32) {
 		} else {
 			from.Read(pass.X[i*width:(i+1)*width], int(s))
 		}
-		pass.Y[i] = int32(from.Label(int(s)))
+		if pass.Targets != nil {
+			pass.Targets[i] = from.(dataset.Targets).Target(int(s))
+		} else {
+			pass.Y[i] = int32(from.Label(int(s)))
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/kind"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/partition"
@@ -33,7 +34,9 @@ func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
 		return nil, problem.Fault("clients.count", "must be the number of sites: a worker with its own table hosts exactly one client")
 	}
 	path, _ := c.Dataset.Own()
-	table, err := dataset.ReadOwn(path, dataset.Options{Folder: r.Data, Label: c.Label, Missing: c.Missing, Categories: c.Categories})
+	table, err := dataset.ReadOwn(path, dataset.Options{
+		Folder: r.Data, Label: c.Label, Missing: c.Missing, Categories: c.Categories, Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
+	})
 	if err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}
@@ -59,6 +62,9 @@ func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
 	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
 		return nil, err
 	}
+	if err := c.checkClassWeights(p.set); err != nil {
+		return nil, err
+	}
 	if c.ClassWeights == balancedWeights {
 		p.network.Weights = balanceClasses(schema, p.set.Preprocessing.Classes)
 	}
@@ -66,22 +72,31 @@ func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
 	return p, nil
 }
 
-// chooseEvaluationData sets the test split and the name of the accuracy, which is the same at all
+// chooseEvaluationData sets the test split and the names of the metrics, which are the same at all
 // sites. If only other sites have test tables, this site has no test split.
 func (p *siteProblem) chooseEvaluationData(r *problem.Run, schema *problem.Schema) error {
 	switch {
 	case r.Validation && p.set.Train.Len() < 2:
 		return problem.Fault("evaluate.split", "must be test: %s has only one row", p.set.Name)
 	case r.Validation:
-		p.metric, p.set, p.unknownTestRows = "validation_accuracy", p.set.HoldOut(r.Seed, validationStream), 0
+		p.split, p.set, p.unknownTestRows = "validation", p.set.HoldOut(r.Seed, validationStream), 0
 	case schema.HasTest:
-		p.metric = "test_accuracy"
+		p.split = "test"
 	default:
-		p.metric, p.set.Test, p.unknownTestRows = "train_accuracy", p.set.Train, 0
+		p.split, p.set.Test, p.unknownTestRows = "train", p.set.Train, 0
 	}
+	measured := []string{p.split + "_accuracy", "loss"}
+	if schema.Target != nil {
+		measured = []string{p.split + "_r2", p.split + "_rmse", "loss"}
+		// R² is relative to the variance of all sites' training rows, so that its mean over the sites
+		// is the R² of their rows together.
+		deviation := p.set.Preprocessing.Target.Scale / schema.Target.Scale
+		p.targetSquares = float64(p.evaluatedSamples().Len()) * deviation * deviation
+	}
+	p.metric = measured[0]
 	for _, k := range [][2]string{{"stop.target.metric", r.Target}, {"checkpoint.best", r.Best}} {
-		if k[1] != "" && k[1] != p.metric && k[1] != "loss" {
-			return problem.Fault(k[0], "must be %s or loss, which the sites measure", p.metric)
+		if k[1] != "" && !slices.Contains(measured, k[1]) {
+			return problem.Fault(k[0], "must be %s, which the sites measure", kind.Or(measured))
 		}
 	}
 	return nil
@@ -117,6 +132,9 @@ func (p *siteProblem) describeRun(r *problem.Run, schema *problem.Schema) {
 	p.Warnings = append(p.Warnings, schema.Warnings...)
 	p.Data = fmt.Sprintf("%s at each site, %d features, %d classes in column %s", p.set.Name, p.set.Features, p.set.Classes,
 		formatLabels(schema.Label, p.set.Preprocessing.Classes))
+	if schema.Target != nil {
+		p.Data = fmt.Sprintf("%s at each site, %d features, %s", p.set.Name, p.set.Features, describeTarget(p.set.Preprocessing.Target))
+	}
 }
 
 // Operator implements problem.Problem.

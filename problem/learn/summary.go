@@ -26,8 +26,9 @@ func Summary(set *dataset.Set, clients []int) string {
 	case set.Symbols == 0:
 		text += english.Sprintf(", %d features", set.Features)
 	}
-	text += english.Sprintf(", %d classes", set.Classes)
-	if set.Column != "" {
+	if t := set.Preprocessing.Target; t != nil {
+		text += ", " + describeTarget(t)
+	} else if text += english.Sprintf(", %d classes", set.Classes); set.Column != "" {
 		text += " in column " + formatLabels(set.Column, set.Preprocessing.Classes)
 	}
 	for _, note := range set.Notes {

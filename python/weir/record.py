@@ -124,11 +124,12 @@ class Record:
             f"kept only the final ones, and a cluster's workers have theirs in models/{kept.name}"
         )
 
-    def preprocessing(self) -> dict[str, list[Any]]:
+    def preprocessing(self) -> dict[str, Any]:
         """Returns the preprocessing needed to apply the model to new rows.
 
         The result has the columns, mean and scale of the inputs, and the classes of the outputs, as
-        far as the data set has them.
+        far as the data set has them. A regression has `target` in place of `classes`: the
+        prediction is `output / target["scale"] + target["mean"]`.
         """
         header, _ = _parse_header((self.folder / "model.safetensors").read_bytes())
         return dict(json.loads(header["__metadata__"].get("preprocessing", "{}")))

@@ -16,6 +16,10 @@ import (
 // if nothing differs. Error messages are written to follow the words "the model".
 func (s *Set) Adapt(model problem.Preprocessing) (adapted *Set, unused []string, err error) {
 	own := &s.Preprocessing
+	if err := s.checkSameTask(&model); err != nil {
+		return nil, nil, err
+	}
+	model.Target = cmp.Or(model.Target, own.Target)
 	if len(model.Classes) == 0 || len(own.Classes) == 0 {
 		model.Classes = own.Classes
 	}
@@ -42,9 +46,9 @@ func (s *Set) Adapt(model problem.Preprocessing) (adapted *Set, unused []string,
 		}
 		out.Features, out.Sparse = len(inputs), false
 	}
-	out.Train = s.remapSamples(s.Train, inputs, classes)
+	out.Train = s.remapSamples(s.Train, inputs, classes, model.Target)
 	if s.Test != nil {
-		out.Test = s.remapSamples(s.Test, inputs, classes)
+		out.Test = s.remapSamples(s.Test, inputs, classes, model.Target)
 	}
 	return &out, unused, nil
 }
@@ -127,27 +131,27 @@ func (s *Set) findColumn(name string) (inputMapping, error) {
 	}
 	for _, c := range s.Columns {
 		word, ofColumn := strings.CutPrefix(name, c.Name+"_")
-		only, constant := strings.CutPrefix(c.Use, "left out: always ")
 		switch {
 		case c.Name == name:
 			return inputMapping{}, fmt.Errorf("expects the column %s, which is not a number in %s (%s)", name, s.Name, c.Use)
-		case ofColumn && constant && word == only:
+		case ofColumn && c.constant != "" && word == c.constant:
 			return inputMapping{feature: -1, offset: 1}, nil
-		case ofColumn && (constant || strings.Contains(c.Use, " columns: ")):
+		case ofColumn && (c.constant != "" || c.isOneHot):
 			return inputMapping{feature: -1}, nil
 		}
 	}
 	return inputMapping{}, fmt.Errorf("expects the column %s, which %s lacks: it has %s", name, s.Name, joinTruncated(names))
 }
 
-// remapSamples returns samples with remapped features and classes. Nil inputs keep the features.
-func (s *Set) remapSamples(from Samples, inputs []inputMapping, classes []int) Samples {
-	labels := make([]uint16, from.Len())
+// remapSamples returns samples with remapped features, classes and targets. Nil inputs keep the
+// features.
+func (s *Set) remapSamples(from Samples, inputs []inputMapping, classes []int, target *problem.Target) Samples {
+	labels, targets := make([]uint16, from.Len()), s.rescaleTargets(from, target)
 	for i := range labels {
 		labels[i] = uint16(classes[from.Label(i)])
 	}
 	if inputs == nil {
-		return relabelledSamples{from, labels}
+		return relabelledSamples{from, labels, targets}
 	}
 	values, x := make([]float32, 0, len(labels)*len(inputs)), make([]float32, s.Features)
 	for i := range labels {
@@ -156,14 +160,16 @@ func (s *Set) remapSamples(from Samples, inputs []inputMapping, classes []int) S
 			values = append(values, float32(float64(float64(x[in.feature])*in.factor)+in.offset))
 		}
 	}
-	return &denseSamples{values, len(inputs), labels}
+	return &denseSamples{values, len(inputs), labels, targets}
 }
 
-// relabelledSamples wraps Samples, replacing their class indices.
+// relabelledSamples wraps Samples, replacing their class indices and targets.
 type relabelledSamples struct {
 	Samples
-	labels []uint16
+	labels  []uint16
+	targets []float32
 }
 
-func (r relabelledSamples) Label(i int) int { return int(r.labels[i]) }
-func (r relabelledSamples) Row(i int) Row   { return r.Samples.(Sparse).Row(i) }
+func (r relabelledSamples) Label(i int) int      { return int(r.labels[i]) }
+func (r relabelledSamples) Target(i int) float32 { return r.targets[i] }
+func (r relabelledSamples) Row(i int) Row        { return r.Samples.(Sparse).Row(i) }

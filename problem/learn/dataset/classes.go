@@ -38,7 +38,7 @@ func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []str
 	for _, label := range all {
 		number, isNumber := any(label).(float64)
 		if isNumber && number != math.Trunc(number) {
-			return nil, fmt.Errorf("%s: has the label %g: must be classes, not fractions; regression needs a custom trainer", path, number)
+			return nil, fmt.Errorf("%s: has the label %g: must be classes, not fractions; regression needs a table and problem.task: regression", path, number)
 		}
 		name := fmt.Sprint(label)
 		if isNumber {

@@ -16,28 +16,32 @@ import (
 
 const maxValues = 1 << 30 // limit on the values in a dense data set: 4 GiB of float32
 
-// CSV is the format of tables: a row is a sample. Features are standardised to mean 0 and variance
-// 1 over the training rows, column by column.
-type CSV struct{}
+// CSV is the format of tables, in delimited text or another file format: a row is a sample. Features
+// are standardised to mean 0 and variance 1 over the training rows, column by column.
+type CSV struct {
+	fileFormat string // a key of formatExtensions; empty for delimited text
+}
 
 var csvKind = kind.Kind[Format]{
 	Name: "csv", Doc: "a table, or one per client (a list, a folder, or wards/*.csv); test.csv is the test set for train.csv", Default: CSV{},
 }
 
-func (CSV) relatedFiles(path string) (files []string) {
-	all, _ := resolveTablePaths(path) //nolint:errcheck // Read reports the error
+func (c CSV) relatedFiles(path string) (files []string) {
+	all, _ := c.resolveTablePaths(path) //nolint:errcheck // Read reports the error
 	for _, file := range all {
 		if file != path {
 			files = append(files, file)
 		}
-		files = append(files, testFilePath(file))
+		if files = append(files, testFilePath(file)); findTestFile(file) != testFilePath(file) {
+			files = append(files, findTestFile(file))
+		}
 	}
 	return files
 }
 
 // Read implements Format.
-func (CSV) Read(path string, opt Options) (*Set, error) {
-	files, err := resolveTablePaths(path)
+func (c CSV) Read(path string, opt Options) (*Set, error) {
+	files, err := c.resolveTablePaths(path)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +78,13 @@ func readFrame(path string, files []string, opt Options) (f *dataFrame, err erro
 			return nil, err
 		}
 		f.train = append(f.train, p)
-		if test := cmp.Or(tests[file], testFilePath(file)); test != file {
+		test := testFilePath(file)
+		if !opt.Unchecked {
+			if test = cmp.Or(tests[file], findTestFile(file)); test != testFilePath(file) && slices.Contains(files, test) {
+				continue // the user listed it as a training table
+			}
+		}
+		if test != file {
 			p, err := f.readTable(test)
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
@@ -99,7 +109,7 @@ func (f *dataFrame) readTable(path string) (*tableFile, error) {
 		return err
 	}
 	var err error
-	p.Table, err = table.Read(source, func(l *table.Layout) ([]int, error) { return f.matchColumns(p, l) })
+	p.Table, err = f.parseTable(path, source, func(l *table.Layout) ([]int, error) { return f.matchColumns(p, l) })
 	if err != nil {
 		if strings.HasPrefix(err.Error(), path) || errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -119,10 +129,10 @@ func (f *dataFrame) readTable(path string) (*tableFile, error) {
 }
 
 // matchColumns locates the first table's columns in table p. It returns the columns to read as
-// text: the label, the client, and those that are text in the first table.
+// text: the label, the client, the excluded ones, and those that are text in the first table.
 func (f *dataFrame) matchColumns(p *tableFile, l *table.Layout) (textColumns []int, err error) {
 	if len(f.train) == 0 {
-		if f.labelColumn, f.clientColumn, err = f.findLabelAndClient(l); err != nil {
+		if err = f.assignRoles(l); err != nil {
 			return nil, err
 		}
 		f.firstLayout = l
@@ -141,11 +151,9 @@ func (f *dataFrame) matchColumns(p *tableFile, l *table.Layout) (textColumns []i
 	if f.clientColumn >= 0 {
 		textColumns = append(textColumns, p.columnIndex[f.clientColumn])
 	}
-	if len(f.train) > 0 {
-		for i := range f.train[0].Columns {
-			if f.train[0].Columns[i].Text {
-				textColumns = append(textColumns, p.columnIndex[i])
-			}
+	for i, excluded := range f.isExcluded {
+		if excluded || len(f.train) > 0 && f.train[0].Columns[i].Text {
+			textColumns = append(textColumns, p.columnIndex[i])
 		}
 	}
 	return slices.DeleteFunc(textColumns, func(i int) bool { return i < 0 }), nil

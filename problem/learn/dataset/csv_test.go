@@ -85,13 +85,13 @@ func TestCSVOwners(t *testing.T) {
 
 func TestDamagedCSV(t *testing.T) {
 	for text, want := range map[string]string{
-		"a,b,c\n1,2,x\n1,?,y": `DIR: line 3, column b: "?": missing value; set problem.missing: drop (skip such rows) or mean (impute the column mean)`,
-		"a,b,c\n1,2,x\n1,2,":  `DIR: line 3, column c: "": missing label; set problem.missing: drop (skip such rows)`,
-		"a,b,c\n1,2,x\n1,y":   `DIR: line 3: has 2 columns: must be 3, as in most lines`,
-		"a,price\n1,2.5\n2,3": `DIR: has the label 2.5: must be classes, not fractions; regression needs a custom trainer (column price; set problem.label to use another column)`,
-		"client\n1\n":         `DIR: has one column: must have several, separated by commas, semicolons, tabs or spaces`,
-		"":                    `has no training samples`,
-		"age,crp,species\n":   `has no training samples`,
+		"a,b,c\n1,2,x\n1,?,y":   `DIR: line 3, column b: "?": missing value; set problem.missing: drop (skip such rows) or mean (impute the column mean)`,
+		"a,b,c\n1,2,x\n1,2,":    `DIR: line 3, column c: "": missing label; set problem.missing: drop (skip such rows)`,
+		"a,b,c\n1,2,x\n1,y":     `DIR: line 3: has 2 columns: must be 3, as in most lines`,
+		"a,price\n1,2.5\n2,2.5": `DIR: the target is constant, or its values are too large (column price; set problem.label to use another column)`,
+		"client\n1\n":           `DIR: has one column: must have several, separated by commas, semicolons, tabs or spaces`,
+		"":                      `has no training samples`,
+		"age,crp,species\n":     `has no training samples`,
 	} {
 		expect(t, "csv:", filepath.Join(folder(t, map[string][]byte{"set.csv": []byte(text)}), "set.csv"), want)
 	}

@@ -27,6 +27,8 @@ type dataFrame struct {
 	firstLayout  *table.Layout
 	labelColumn  int // column indices refer to the first table
 	clientColumn int // -1 if there is none
+	isExcluded   []bool
+	isRegression bool
 	features     []featureColumn
 	numFeatures  int      // features of a sample
 	notes        []string // notes for the user on what was guessed or dropped
@@ -46,6 +48,8 @@ type featureColumn struct {
 	column     int // column index in the first table
 	offset     int // index of the column's first feature in a sample
 	categories []string
+	isEmpty    bool
+	constant   string // the only category of a column that is dropped for that reason
 }
 
 // buildSet converts the tables to a data set.
@@ -54,6 +58,9 @@ func (f *dataFrame) buildSet() (*Set, error) {
 		return &Set{Train: &denseSamples{}}, nil
 	}
 	set := &Set{Unit: "rows", Column: f.firstLayout.Names[f.labelColumn]}
+	if err := f.chooseTask(); err != nil {
+		return nil, err
+	}
 	if err := f.selectFeatures(set); err != nil {
 		return nil, err
 	}
@@ -62,23 +69,30 @@ func (f *dataFrame) buildSet() (*Set, error) {
 			return nil, fmt.Errorf("%s: %w", p.path, err)
 		}
 	}
-	trainClasses, testClasses, err := f.encodeClasses(&set.Preprocessing)
+	train, test := &denseSamples{numFeatures: f.numFeatures}, &denseSamples{numFeatures: f.numFeatures}
+	var err error
+	if f.isRegression {
+		err = f.encodeTargets(set, train, test)
+	} else {
+		train.labels, test.labels, err = f.encodeClasses(&set.Preprocessing)
+		set.Classes = len(set.Preprocessing.Classes)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, set.Column)
 	}
-	set.Classes, set.Features, set.Owners = len(set.Preprocessing.Classes), f.numFeatures, f.groupByOwner()
-	if n := len(trainClasses) + len(testClasses); f.numFeatures > 0 && n > maxValues/f.numFeatures {
+	set.Features, set.Owners = f.numFeatures, f.groupByOwner()
+	if n := train.Len() + test.Len(); f.numFeatures > 0 && n > maxValues/f.numFeatures {
 		return nil, fmt.Errorf("%s: the table is too large: %d rows of %d features", f.train[0].path, n, f.numFeatures)
 	}
 	s := f.fitStandardiser(&set.Preprocessing)
-	train := &denseSamples{s.standardisedValues(f.train, len(trainClasses)), f.numFeatures, trainClasses}
-	set.Train = train
-	warnings := []string{regressionWarning(set)}
+	train.values = s.standardisedValues(f.train, train.Len())
+	set.Train, set.Notes = train, f.notes
 	if len(f.test) > 0 {
-		test := &denseSamples{s.standardisedValues(f.test, len(testClasses)), f.numFeatures, testClasses}
-		set.Test, warnings = test, append(warnings, overlapWarning(train, test))
+		test.values, set.Test = s.standardisedValues(f.test, test.Len()), test
+		if warning := overlapWarning(train, test); warning != "" {
+			set.Notes = append(set.Notes, warning)
+		}
 	}
-	set.Notes = append(f.notes, slices.DeleteFunc(warnings, func(w string) bool { return w == "" })...)
 	return set, nil
 }
 
@@ -102,11 +116,15 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 	}
 	for i, name := range f.firstLayout.Names {
 		info := Column{Name: name, Use: "number", First: f.previewValues(i)}
-		switch i {
-		case f.labelColumn:
+		switch {
+		case i == f.labelColumn && f.isRegression:
+			info.Use = "regression target"
+		case i == f.labelColumn:
 			info.Use = "class"
-		case f.clientColumn:
+		case i == f.clientColumn:
 			info.Use = "client"
+		case f.isExcluded[i]:
+			info.Use = "left out: problem.exclude"
 		default:
 			next := featureColumn{column: i, offset: f.numFeatures}
 			why, err := f.examineColumn(&next)
@@ -117,12 +135,12 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 				why = "one-hot with the label"
 			}
 			if why != "" {
-				info.Use = "left out: " + why
+				info.Use, info.constant, info.isEmpty = "left out: "+why, next.constant, next.isEmpty
 				dropped = append(dropped, fmt.Sprintf("%s (%s)", columnDisplayName(name, i), why))
 				break
 			}
 			if f.numFeatures += max(1, len(next.categories)); next.categories != nil {
-				info.Use = fmt.Sprintf("%d columns: %s", len(next.categories), joinTruncated(next.categories))
+				info.Use, info.isOneHot = fmt.Sprintf("%d columns: %s", len(next.categories), joinTruncated(next.categories)), true
 			}
 			f.addFeature(next, &set.Preprocessing)
 		}
@@ -181,9 +199,11 @@ func (f *dataFrame) examineColumn(c *featureColumn) (dropReason string, err erro
 	case c.column == 0 && name == "" && f.firstLayout.Named || f.isRowIDColumn(c.column):
 		return "row numbers", nil
 	case missing == rows:
+		c.isEmpty = true
 		return "empty", nil
 	case text && len(c.categories) == 1 && missing == 0 && rows > 2:
-		return "always " + c.categories[0], nil
+		c.constant = c.categories[0]
+		return "always " + c.constant, nil
 	case text && f.Categories == Drop:
 		return "words", nil
 	case text && f.Categories == Columns && (many || len(c.categories) > max(minClassLimit, rows/20)):
@@ -198,7 +218,7 @@ func (f *dataFrame) examineColumn(c *featureColumn) (dropReason string, err erro
 			why := "must be a number, as in other rows"
 			if own.Text {
 				why = "must be a number; set problem.categories: columns (one-hot encode text columns) or drop (ignore them); " +
-					"problem.label selects the label column, problem.clients the client column"
+					"problem.label selects the label column, problem.clients the client column, problem.exclude columns to leave out"
 			}
 			return "", fmt.Errorf("%s: line %d, column %s: %.20q: %s", p.path, odd.Line, columnDisplayName(name, c.column), odd.Text, why)
 		}

@@ -1,8 +1,8 @@
 // Package dataset holds labelled samples in memory, read from files or generated from a seed.
 //
-// A sample is a row of float32 features and a class. The features of an image are its standardised
-// grey values, row by row. The features of a text sample are the indices of the symbols that
-// precede the symbol to predict.
+// A sample is a row of float32 features and a class or a regression target. The features of an
+// image are its standardised grey values, row by row. The features of a text sample are the indices
+// of the symbols that precede the symbol to predict.
 package dataset
 
 import (
@@ -25,7 +25,7 @@ type Set struct {
 	Name     string
 	Unit     string // plural noun for the samples, such as images or rows
 	Features int    // features per sample
-	Classes  int    // at least 2
+	Classes  int    // at least 2; for regression, see IsRegression
 	Column   string // name of the label column, for a table
 	Height   int    // image height; 0 if the samples are not images
 	Width    int
@@ -44,8 +44,12 @@ type Set struct {
 // Column says what a column of a table is used for.
 type Column struct {
 	Name  string
-	Use   string
+	Use   string   // for display
 	First []string // the first few values, as written in the file
+
+	isOneHot bool   // each category of the column is a feature
+	isEmpty  bool   // the column was left out because it has no values
+	constant string // the column's only category, if it was left out for that reason
 }
 
 // Sparse is implemented by Samples that store only their non-zero features.
@@ -71,7 +75,10 @@ type denseSamples struct {
 	values      []float32
 	numFeatures int
 	labels      []uint16
+	targets     []float32 // nil unless the task is regression
 }
+
+func (r *denseSamples) Target(i int) float32 { return r.targets[i] }
 
 func (r *denseSamples) Len() int        { return len(r.labels) }
 func (r *denseSamples) Label(i int) int { return int(r.labels[i]) }

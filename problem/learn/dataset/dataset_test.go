@@ -12,8 +12,8 @@ import (
 
 func TestOpenSaysWhatWouldBeRight(t *testing.T) {
 	for name, want := range map[string]string{
-		"fashion-mnst": "must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH",
-		"arff:x":       `unknown data set format "arff": must be one of [csv idx libsvm npz text]`,
+		"fashion-mnst": "must be synthetic, a9a, fashion-mnist, mnist, shakespeare, w8a, or csv:PATH, parquet:PATH, jsonl:PATH, xlsx:PATH, leaf:PATH, idx:PATH, libsvm:PATH, npz:PATH or text:PATH",
+		"arff:x":       `unknown data set format "arff": must be one of [csv parquet jsonl xlsx leaf idx libsvm npz text]`,
 		"w8a": "neither nowhere/w8a/w8a nor nowhere/w8a/w8a.gz exists; get it with: weir data get w8a " +
 			"(or set the data folder with --data DIR or WEIR_DATA)",
 	} {

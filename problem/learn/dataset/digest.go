@@ -43,6 +43,7 @@ func (s *Set) Digest() string {
 func (r *denseSamples) writeTo(sum io.Writer) {
 	writeFloats(sum, r.values)
 	writeNumbers(sum, r.labels)
+	writeFloats(sum, r.targets)
 }
 
 func (g *imageSamples) writeTo(sum io.Writer) {

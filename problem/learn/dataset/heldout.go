@@ -13,11 +13,12 @@ var (
 	heldOutWord = regexp.MustCompile(`(?i)^(test|testing|val|valid|validation|dev|eval|holdout|heldout)(set|data)?$`)
 	trainWord   = regexp.MustCompile(`(?i)^train(ing)?(set|data)?$`)
 	nameWords   = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+|[0-9]+`)
+	shardCount  = regexp.MustCompile(`-of-[0-9]+$`) // as in train-00000-of-00004; the splits have different counts
 )
 
 // splitRoleWord returns the word of a file's name that matches role, and the other words.
 func splitRoleWord(path string, role *regexp.Regexp) (word string, others []string) {
-	words := nameWords.FindAllString(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), -1)
+	words := nameWords.FindAllString(shardCount.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), ""), -1)
 	i := slices.IndexFunc(words, role.MatchString)
 	if i < 0 {
 		return "", words

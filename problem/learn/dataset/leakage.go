@@ -120,20 +120,6 @@ func (f *dataFrame) encodesLabel(group []int) bool {
 	})
 }
 
-// minRowsPerClass is the mean class size below which numeric labels suggest a regression target.
-const minRowsPerClass = 10
-
-// regressionWarning returns a warning if the labels look like a regression target, else "".
-func regressionWarning(s *Set) string {
-	classes := s.Preprocessing.Classes
-	_, numeric := parseNumericLabels(countLabels(classes))
-	if !numeric || len(classes) <= minClassLimit || s.Train.Len() >= minRowsPerClass*len(classes) {
-		return ""
-	}
-	return fmt.Sprintf("each numeric label is treated as a class, with %.1f rows on average: regression needs a trainer (weir init)",
-		float64(s.Train.Len())/float64(len(classes)))
-}
-
 // overlapWarning returns a warning if test rows leak into the training set, else "". It allows for
 // the rate of duplicates among the training rows, which is high if there are only a few categories.
 func overlapWarning(train, test *denseSamples) string {
@@ -161,5 +147,5 @@ func overlapWarning(train, test *denseSamples) string {
 	if shared*train.Len() <= 3*repeated*test.Len() {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d test rows are also training rows, so the test accuracy is too high", shared, test.Len())
+	return fmt.Sprintf("%d of %d test rows are also training rows, so the test metrics are too good", shared, test.Len())
 }

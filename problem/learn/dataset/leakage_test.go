@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,7 +22,8 @@ func writeTables(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o666); err != nil {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(path, []byte(content), 0o666)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +94,7 @@ func TestSuspiciousTablesGetANote(t *testing.T) {
 		return makeTable("a,label", rows, func(i int) string { return fmt.Sprintf("%d.5,%d", (from+i)%values, i%classes) })
 	}
 	for _, c := range []struct{ name, train, test, note string }{
-		{"a measured label", table(400, 0, 1000, 150), table(2, 500, 1000, 2), "regression needs a trainer"},
+		{"a measured label", table(400, 0, 1000, 150), table(2, 500, 1000, 2), "set problem.task: classification"},
 		{"many classes with enough rows", table(1000, 0, 2000, 50), table(2, 1500, 2000, 2), ""},
 		{"test rows among the training rows", table(100, 0, 1000, 2), table(20, 90, 1000, 2), "10 of 20 test rows are also training rows"},
 		{"few different rows", table(100, 0, 5, 2), table(20, 0, 5, 2), ""},
@@ -109,12 +111,17 @@ func TestSuspiciousTablesGetANote(t *testing.T) {
 
 func TestForeignFormatsAreNamed(t *testing.T) {
 	for _, c := range [][3]string{
-		{"t.csv", "PAR1\x15\x04\"\x00,\x15", "Parquet"},
-		{"t.xlsx", "PK\x03\x04\x14\x00", "spreadsheet"},
+		{"t.csv", "PAR1\x15\x04\"\x00,\x15", "not a valid Parquet file"},
+		{"t.xlsx", "PK\x03\x04\x14\x00", "not a valid xlsx file"},
+		{"t.xlsx", "\xd0\xcf\x11\xe0\xa1\xb1", "password"},
+		{"t.ods", "PK\x03\x04\x14\x00", "spreadsheet"},
+		{"t.feather", "ARROW1\x00\x00", "read_feather"},
+		{"t.pkl", "\x80\x04\x95", "pickle"},
+		{"t.png", "\x89PNG\r\n", "images in a trainer"},
 		{"t.dat", "PK\x03\x04\x14\x00", "zip"},
 		{"t.txt", "% a\n@RELATION r\n@attribute a numeric\n@data\n1\n", "ARFF"},
 		{"t.json", `{"users": ["u0"], "user_data": {}}`, "LEAF"},
-		{"t.json", "{\"a\": 1.5, \"label\": 0}\n{\"a\": 2, \"label\": 1}\n", "JSON Lines"},
+		{"t.json", `{"a": {"0": 1.5, "1": 2}, "label": {"0": 0, "1": 1}}`, "pandas.read_json"},
 		{"t.csv", "a,b,label\n1,2,0\n3,x\"y,1\n4,5,0\n", "line 3"},
 	} {
 		_, err := Open("csv:"+filepath.Join(writeTables(t, map[string]string{c[0]: c[1]}), c[0]), Options{})

@@ -54,9 +54,9 @@ func readLegacyCSV(path string) (*Set, error) {
 	}
 	preprocessing.Mean, preprocessing.Scale = standardiseColumns(set.Features, train.values, test.values)
 	set.Owners = train.owners
-	set.Train = &denseSamples{train.values, set.Features, trainClasses}
+	set.Train = &denseSamples{train.values, set.Features, trainClasses, nil}
 	if hasTest {
-		set.Test = &denseSamples{test.values, set.Features, testClasses}
+		set.Test = &denseSamples{test.values, set.Features, testClasses, nil}
 	}
 	return set, nil
 }

@@ -224,7 +224,7 @@ func (p npzSplit) toSamples(classes []uint16, grey *[256]float32) (Samples, erro
 	if p.x.isBytes() {
 		return &imageSamples{p.x.data, grey, features, classes}, nil
 	}
-	r := &denseSamples{decodeElements[float32](p.x), features, classes}
+	r := &denseSamples{decodeElements[float32](p.x), features, classes, nil}
 	for i, v := range r.values {
 		if v-v != 0 { // NaN or infinite
 			return nil, fmt.Errorf("sample %d has the value %g: must be finite", i/r.numFeatures, v)

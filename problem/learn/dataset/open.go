@@ -34,7 +34,7 @@ type Format interface {
 }
 
 // Formats is the registry of data set formats.
-var Formats = kind.NewTable("data set format", csvKind, idxKind, libsvmKind, npzKind, textKind)
+var Formats = kind.NewTable("data set format", csvKind, parquetKind, jsonlKind, xlsxKind, leafKind, idxKind, libsvmKind, npzKind, textKind)
 
 // Name is a data set's name in a config: synthetic, a known name, or FORMAT:PATH, such as
 // libsvm:rows.
@@ -47,7 +47,7 @@ func (n *Name) Move(to func(path string) string) {
 		for i := range parts {
 			parts[i] = to(parts[i])
 		}
-		*n = Name(form + ":" + strings.Join(parts, ", csv:"))
+		*n = Name(form + ":" + strings.Join(parts, ", "+form+":"))
 	}
 }
 
@@ -108,21 +108,50 @@ type Options struct {
 	Missing    string // table: Refuse, Drop or Mean; empty for Refuse
 	Categories string // table: Refuse, Columns or Drop; empty for Refuse
 
+	Task    string   // table: AutoTask, Classification or Regression; empty for AutoTask
+	Exclude []string // table: names of columns that are not features; * matches any text
+	Sheet   string   // workbook: name of the sheet; empty for the only one with data
+
 	// FirstReader reads files as release 0.1.0 did, bugs included, for runs started by that
 	// release.
 	FirstReader bool
 	// Unchecked disables the leakage checks, as in 0.1.0 and 0.2.0: held-out files and columns that
-	// encode the label are used for training.
+	// encode the label are used for training. Tables are then delimited text, and labels are classes.
 	Unchecked bool
 }
 
 // hasTableOptions reports whether any table option differs from its default.
 func (o Options) hasTableOptions() bool {
-	return o.Label != "" || o.Clients != "" || cmp.Or(o.Missing, Refuse) != Refuse || cmp.Or(o.Categories, Refuse) != Refuse
+	return o.Label != "" || o.Clients != "" || cmp.Or(o.Missing, Refuse) != Refuse || cmp.Or(o.Categories, Refuse) != Refuse ||
+		o.tableOnlyKey() != ""
+}
+
+// tableOnlyKey returns a key that is set, and that is an error for data other than tables.
+func (o Options) tableOnlyKey() string {
+	switch {
+	case o.Task == Regression:
+		return "problem.task: regression"
+	case len(o.Exclude) > 0:
+		return "problem.exclude"
+	case o.Sheet != "":
+		return "problem.sheet"
+	}
+	return ""
+}
+
+// IsTable reports whether the name has the format of a table, such as csv: or parquet:.
+func (n Name) IsTable() bool {
+	form, _, _ := strings.Cut(string(n), ":")
+	format, _ := Formats.Get(form) //nolint:errcheck // an unknown format is not a table
+	_, isTable := format.(tableFormat)
+	return isTable
 }
 
 // Open reads the data set of a Name. Errors fit on one line and describe a valid value.
 func Open(name string, opt Options) (*Set, error) {
+	if key := opt.tableOnlyKey(); key != "" && !Name(name).IsTable() {
+		return nil, fmt.Errorf("is not a table, which %s needs: use csv:, parquet:, jsonl: or xlsx:, or a trainer (weir init)", key)
+	}
 	if name == "synthetic" {
 		return synthetic(opt.Seed), nil
 	}
@@ -154,7 +183,7 @@ func Open(name string, opt Options) (*Set, error) {
 		}
 		err = set.check()
 	}
-	if _, isTable := format.(CSV); isTable && err != nil {
+	if _, isTable := format.(tableFormat); isTable && err != nil {
 		return nil, explainUnsupportedFormat(path, err)
 	}
 	return set, err

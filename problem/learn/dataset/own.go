@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,18 +33,20 @@ type OwnTable struct {
 	frame   *dataFrame
 	name    string
 	columns map[string]int // the columns that can be inputs, by lower-case name
-	labels  *labelEncoding
+	labels  *labelEncoding // nil for regression
+	targets []float64      // of the training rows, for regression
 }
 
 // ReadOwn reads the table at path within opt.Folder. No link may lead out of that folder.
 func ReadOwn(path string, opt Options) (*OwnTable, error) {
 	full := filepath.Join(opt.Folder, strings.TrimSuffix(path, ".gz"))
-	for _, file := range Name("csv:" + full).Files() {
+	format := detectTableFormat(full)
+	for _, file := range Name(cmp.Or(format, "csv") + ":" + full).Files() {
 		if !IsWithin(opt.Folder, file) {
 			return nil, fmt.Errorf("%s leads out of the data folder %s: copy the file into that folder", file, opt.Folder)
 		}
 	}
-	files, err := resolveTablePaths(full)
+	files, err := CSV{format}.resolveTablePaths(full)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +60,9 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 		return nil, fmt.Errorf("%s: has no rows", full)
 	}
 	t := &OwnTable{frame: f, name: path, columns: map[string]int{}}
+	if err := f.chooseTask(); err != nil {
+		return nil, err
+	}
 	if err := t.selectColumns(); err != nil {
 		return nil, err
 	}
@@ -65,7 +71,12 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 			return nil, fmt.Errorf("%s: %w", p.path, err)
 		}
 	}
-	if t.labels, err = newLabelEncoding(f.train[0].path, t.countWords(f.labelColumn), nil); err != nil {
+	if f.isRegression {
+		t.targets, err = f.readTargets(f.train)
+	} else {
+		t.labels, err = newLabelEncoding(f.train[0].path, t.countWords(f.labelColumn), nil)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, f.firstLayout.Names[f.labelColumn])
 	}
 	return t, nil
@@ -100,8 +111,8 @@ func (t *OwnTable) selectColumns() error {
 	}
 	for i, c := range set.Columns {
 		isFeature := slices.ContainsFunc(f.features, func(feature featureColumn) bool { return feature.column == i })
-		isConstant := strings.HasPrefix(c.Use, "left out: always ") && f.Categories == Columns
-		isEmpty := c.Use == "left out: empty" && f.Missing == Mean
+		isConstant := c.constant != "" && f.Categories == Columns
+		isEmpty := c.isEmpty && f.Missing == Mean
 		lacksColumn := slices.ContainsFunc(f.test, func(p *tableFile) bool { return p.columnIndex[i] < 0 })
 		if !isFeature && (!isConstant && !isEmpty || lacksColumn) {
 			continue
@@ -135,6 +146,9 @@ func (t *OwnTable) countWords(column int) labelCounts {
 // countClasses counts the training rows by class, with variant spellings merged.
 func (t *OwnTable) countClasses() labelCounts {
 	counts := labelCounts{}
+	if t.labels == nil {
+		return counts
+	}
 	for label, n := range t.countWords(t.frame.labelColumn) {
 		counts[t.labels.names[t.labels.classIndex[label]]] += n
 	}
@@ -145,7 +159,7 @@ func (t *OwnTable) countClasses() labelCounts {
 // the names of its columns.
 func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 	f, classes := t.frame, t.countClasses()
-	rows, minCount := 0, MinDisclosedRows
+	rows, minCount := len(t.targets), MinDisclosedRows
 	for _, n := range classes {
 		rows += n
 	}
@@ -154,6 +168,9 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 	}
 	s := &problem.TableSummary{
 		Label: f.firstLayout.Names[f.labelColumn], Classes: frequentWords(classes, minCount), HasTest: totalRows(f.test) > 0,
+	}
+	if f.isRegression {
+		s.Target = summariseTargets(s.Label, t.targets, minCount)
 	}
 	for _, i := range slices.Sorted(maps.Values(t.columns)) {
 		c := problem.ColumnSummary{Name: f.firstLayout.Names[i], Text: f.train[0].column(i).Text}
@@ -191,6 +208,9 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 		Name: t.name, Unit: "rows", Column: schema.Label, Features: len(schema.Inputs), Classes: len(schema.Classes),
 		Preprocessing: schema.Preprocessing(), Notes: slices.Clone(f.notes),
 	}
+	if schema.Target != nil {
+		set.Classes = numStrata // unused: a site's rows are not partitioned
+	}
 	if set.Features == 0 || set.Classes < 2 || set.Classes > maxClasses || totalRows(f.train)+totalRows(f.test) > maxValues/set.Features {
 		return nil, 0, fmt.Errorf("%s: cannot be encoded with the run's %d inputs and %d classes", t.name, set.Features, set.Classes)
 	}
@@ -198,6 +218,12 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 		return nil, 0, fmt.Errorf("%s: %w", t.name, err)
 	}
 	train, unknown := t.encodeRows(f.train, schema, set.Preprocessing.Classes)
+	test, unknownTestRows := t.encodeRows(f.test, schema, set.Preprocessing.Classes)
+	if schema.Target != nil {
+		if err := errors.Join(f.setTargets(train, f.train, schema.Target), f.setTargets(test, f.test, schema.Target)); err != nil {
+			return nil, 0, err
+		}
+	}
 	if train.Len() == 0 {
 		return nil, 0, fmt.Errorf("%s: its labels have nothing in common with the run's classes: %s", t.name,
 			joinTruncated(set.Preprocessing.Classes))
@@ -206,7 +232,6 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 		set.Notes = append(set.Notes, fmt.Sprintf("left out %d rows, because no site had %d rows of their class when the run began",
 			unknown, MinDisclosedRows))
 	}
-	test, unknownTestRows := t.encodeRows(f.test, schema, set.Preprocessing.Classes)
 	if test.Len() > 0 {
 		set.Test = test
 	}
@@ -231,6 +256,11 @@ func (t *OwnTable) checkSchema(schema *problem.Schema, classes []string) error {
 			}
 		}
 	}
+	if schema.Target != nil {
+		return nil
+	} else if f.isRegression {
+		return fmt.Errorf("its labels look like measurements, but the run's are classes: %s", joinTruncated(classes))
+	}
 	var unknown []string
 	for _, class := range frequentWords(t.countClasses(), MinDisclosedRows) {
 		if findClass(classes, class.Name) < 0 {
@@ -251,6 +281,10 @@ func (t *OwnTable) encodeRows(tables []*tableFile, schema *problem.Schema, class
 	for _, p := range tables {
 		var classOf []int // by the code of the label
 		for _, label := range p.column(t.frame.labelColumn).Words {
+			if schema.Target != nil {
+				classOf = append(classOf, 0)
+				continue
+			}
 			if local, known := t.labels.classIndex[label]; known {
 				label = t.labels.names[local]
 			}

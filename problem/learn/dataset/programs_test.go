@@ -6,7 +6,9 @@ import (
 )
 
 // Ten rows as pandas, NumPy, R, LibreOffice, Excel, databases, Kaggle and UCI write them are one
-// data set. The files of Excel, PostgreSQL and MySQL follow their documentation; the others were
+// data set, as text and in the other file formats.
+//
+// The files of Excel, PostgreSQL and MySQL follow their documentation; the others were
 // written by these programs.
 func TestProgramsWriteTheSameTable(t *testing.T) {
 	files, err := filepath.Glob("testdata/programs/*")

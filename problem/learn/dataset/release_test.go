@@ -48,7 +48,8 @@ func TestTablesKeepTheirBits(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		fmt.Fprint(sum, set.Preprocessing)
+		p := set.Preprocessing
+		fmt.Fprintf(sum, "{%v %v %v %v}", p.Columns, p.Mean, p.Scale, p.Classes)
 		if got := hex.EncodeToString(sum.Sum(nil)[:8]); got != c[1] {
 			t.Errorf("%s: digest %s, want %s", name, got, c[1])
 		}

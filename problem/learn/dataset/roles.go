@@ -48,6 +48,9 @@ func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err 
 	for label = len(l.Names) - 1; label > 0 && (label == client || isUninformative(l, label)); {
 		label--
 	}
+	if f.Task == Regression && l.Numeric(label) {
+		return label, client, nil
+	}
 	others := f.otherLabelCandidates(l, label, client)
 	if mayBeMeasurement(l, label) {
 		others = append(others, lowCardinalityColumns(l, label, client)...)
@@ -55,14 +58,14 @@ func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err 
 	if len(others) > 0 {
 		others = slices.Compact(others)
 		others = others[:min(len(others), maxSuggestedColumns)]
-		if !hasFractions(l, label) { // a column with fractions cannot be the label
+		if !f.Unchecked || !hasFractions(l, label) { // 0.2.0 had no regression
 			others = append(others, l.Names[label])
 		}
 		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: %s", kind.Or(others))
 	}
 	n, rows := len(distinctValues(l, label)), len(l.First)
 	if mayBeMeasurement(l, label) && rows <= 2*minClassLimit && n > max(maxClassCodes, rows/2) {
-		// Longer tables with this many classes are rejected later, by classNames.
+		// Longer tables with this many values are read for regression, by chooseTask.
 		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: the last column, %s, has %d distinct numbers in %d rows",
 			l.Names[label], n, rows)
 	}

@@ -35,7 +35,11 @@ func CheckSummary(s *problem.TableSummary) error {
 	if len(s.Columns) > maxSchemaInputs {
 		return fmt.Errorf("its table has %d columns: must be at most %d", len(s.Columns), maxSchemaInputs)
 	}
-	for _, c := range s.Columns {
+	columns := s.Columns
+	if s.Target != nil {
+		columns = append(slices.Clip(columns), *s.Target)
+	}
+	for _, c := range columns {
 		if c.Rows < 0 || c.Rows > maxRows || !(math.Abs(c.Mean) < 1e100) || !(c.Squares >= 0 && c.Squares < 1e250) ||
 			!valid(c.Categories, c.Rows) {
 			return fmt.Errorf("its table's column %.40q has infinite or invalid statistics", c.Name)
@@ -56,13 +60,38 @@ func AgreeSchema(sites []SiteTable) (*problem.Schema, error) {
 		s.HasTest = s.HasTest || site.HasTest
 	}
 	var err error
-	if s.Classes, err = agreeClasses(sites); err != nil {
+	if slices.ContainsFunc(sites, func(site SiteTable) bool { return site.Target != nil }) {
+		s.Target, err = agreeTarget(sites)
+	} else {
+		s.Classes, err = agreeClasses(sites)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := agreeInputs(s, sites); err != nil {
 		return nil, err
 	}
 	return s, nil
+}
+
+// agreeTarget returns the standardisation of a regression target over the rows of all sites. A site
+// that is too small to show classes or measurements follows the others.
+func agreeTarget(sites []SiteTable) (*problem.Target, error) {
+	var parts []siteColumn
+	for _, site := range sites {
+		if site.Target != nil {
+			parts = append(parts, siteColumn{site.Site, *site.Target})
+		}
+	}
+	if i := slices.IndexFunc(sites, func(site SiteTable) bool { return len(site.Classes) > 0 }); i >= 0 {
+		return nil, fmt.Errorf("the labels look like measurements at %s, but like classes at %s: set problem.task",
+			parts[0].site, sites[i].Site)
+	}
+	pooled, err := poolColumn(parts)
+	if err != nil || len(pooled) != 1 || pooled[0].Scale == 0 {
+		return nil, fmt.Errorf("the target %s is constant, or no site has %d rows of it", sites[0].Label, MinDisclosedRows)
+	}
+	return &problem.Target{Column: sites[0].Label, Mean: pooled[0].Mean, Scale: pooled[0].Scale}, nil
 }
 
 // classKey identifies a label across sites, which may write it as 1 or 1.0, or as Yes or yes.

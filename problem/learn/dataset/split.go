@@ -47,5 +47,6 @@ type subset struct {
 
 func (s subset) Len() int                { return len(s.indices) }
 func (s subset) Label(i int) int         { return s.parent.Label(int(s.indices[i])) }
+func (s subset) Target(i int) float32    { return s.parent.(Targets).Target(int(s.indices[i])) }
 func (s subset) Row(i int) Row           { return s.parent.(Sparse).Row(int(s.indices[i])) }
 func (s subset) Read(x []float32, i int) { s.parent.Read(x, int(s.indices[i])) }

@@ -34,7 +34,7 @@ func drawCentres(random *rand.Rand) []float32 {
 }
 
 func drawSamples(centres []float32, n int, random *rand.Rand) *denseSamples {
-	r := &denseSamples{make([]float32, n*syntheticFeatures), syntheticFeatures, make([]uint16, n)}
+	r := &denseSamples{make([]float32, n*syntheticFeatures), syntheticFeatures, make([]uint16, n), nil}
 	for i := range n {
 		class, mode := i%syntheticClasses, random.IntN(syntheticModes)
 		r.labels[i] = uint16(class)

@@ -9,18 +9,24 @@ import (
 )
 
 // Logistic is softmax regression with initial weights 0. With two classes it is logistic
-// regression.
+// regression, and with a numeric target linear regression.
 type Logistic struct {
-	Intercept bool `yaml:"intercept" before:"false" doc:"bias term for binary classification; the published objectives of a9a and w8a have none"`
+	Intercept bool `yaml:"intercept" before:"false" doc:"bias term for binary classification and regression; the published objectives of a9a and w8a have none"`
 }
 
-var logisticKind = kind.Kind[Model]{Name: "logistic", Doc: "logistic or softmax regression, which is convex", Default: Logistic{true}}
+var logisticKind = kind.Kind[Model]{
+	Name: "logistic", Doc: "logistic, softmax or linear regression, which is convex", Default: Logistic{true},
+}
 
 // IsConvex implements Convex.
 func (Logistic) IsConvex() {}
 
 // New implements Model.
 func (l Logistic) New(set *dataset.Set) (*Network, error) {
+	if set.IsRegression() {
+		d := dense{in: set.Features, out: 1, hasBias: l.Intercept}
+		return newNetwork(fmt.Sprintf("linear regression %d-1", set.Features), set.Features, zeroInitDense{d}), nil
+	}
 	d := dense{in: set.Features, out: numLogits(set.Classes), hasBias: l.Intercept || set.Classes > 2}
 	return newNetwork(fmt.Sprintf("logistic regression %d-%d", set.Features, set.Classes), set.Features, zeroInitDense{d}), nil
 }

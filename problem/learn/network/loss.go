@@ -73,6 +73,17 @@ func logisticLoss(z []float32, y []int32, dz, weights []float32) (loss, squares 
 	return loss, squares, correct
 }
 
+// squaredLoss is the sum over samples of (z - y)^2 / 2, whose derivative with respect to z is z - y.
+func squaredLoss(z, y, dz []float32) (loss, squares float64) {
+	for i, target := range y {
+		dz[i] = z[i] - target
+		l := float64(float64(dz[i]) * float64(dz[i]) / 2)
+		loss += l
+		squares += float64(l * l)
+	}
+	return loss, squares
+}
+
 // exp returns e^x for x <= 0 with a relative error of about 1e-7: x = k ln 2 + r with |r| <=
 // ln(2)/2, and a Taylor series for e^r. It is 0 below -87, where e^x is about to leave the normal
 // float32 numbers, and NaN for NaN.

@@ -32,7 +32,11 @@ func (m MLP) Check() kind.Faults {
 
 // New implements Model.
 func (m MLP) New(set *dataset.Set) (*Network, error) {
-	return newNetwork("MLP "+m.formatWidths(set.Features, set.Classes), set.Features, m.buildLayers(0, set.Features, set.Classes)...), nil
+	outputs := set.Classes
+	if set.IsRegression() {
+		outputs = 1
+	}
+	return newNetwork("MLP "+m.formatWidths(set.Features, outputs), set.Features, m.buildLayers(0, set.Features, outputs)...), nil
 }
 
 // buildLayers returns the dense layers. module is the first layer's index in torch.nn.Sequential.

@@ -21,6 +21,7 @@ type Network struct {
 	Inputs, Outputs, Params int
 	Name                    string    // display name, such as MLP 784-128-10
 	Sparse                  bool      // samples come as Rows; the first layer must be dense
+	Regression              bool      // the single output predicts a number, with the squared error as loss
 	Weights                 []float32 // class weights in the loss; nil means 1 for each class
 	layers                  []layerSlot
 }
@@ -133,6 +134,8 @@ type Pass struct {
 	Rows []dataset.Row
 	Y    []int32
 
+	Targets []float32 // replaces Y for regression, and is nil otherwise
+
 	// Squares is the sum of the squared losses of the last Forward.
 	Squares float64
 
@@ -144,6 +147,9 @@ type Pass struct {
 // NewPass returns scratch memory for batches of up to size samples.
 func (n *Network) NewPass(size int) *Pass {
 	p := &Pass{Y: make([]int32, size), network: n, batches: make([]batch, len(n.layers))}
+	if n.Regression {
+		p.Targets = make([]float32, size)
+	}
 	if n.Sparse {
 		p.Rows = make([]dataset.Row, size)
 		p.batches[0].sparseRows = p.Rows
@@ -162,7 +168,7 @@ func (n *Network) NewPass(size int) *Pass {
 }
 
 // Forward computes the scores of the first n samples of X with parameters w. It returns the sum of
-// their cross-entropy losses, and the number of correct predictions.
+// their losses, and the number of correct predictions.
 func (p *Pass) Forward(w []float32, n int) (loss float64, correct int) {
 	p.batchSize = n
 	for i, l := range p.network.layers {
@@ -171,7 +177,9 @@ func (p *Pass) Forward(w []float32, n int) (loss float64, correct int) {
 		l.forward(w[l.paramStart:l.paramEnd], b)
 	}
 	last := &p.batches[len(p.batches)-1]
-	if outputs := p.network.Outputs; outputs > 1 {
+	if p.network.Regression {
+		loss, p.Squares = squaredLoss(last.out[:n], p.Targets[:n], last.dOut)
+	} else if outputs := p.network.Outputs; outputs > 1 {
 		loss, p.Squares, correct = softmaxLoss(last.out[:n*outputs], p.Y[:n], last.dOut, p.network.Weights)
 	} else {
 		loss, p.Squares, correct = logisticLoss(last.out[:n], p.Y[:n], last.dOut, p.network.Weights)

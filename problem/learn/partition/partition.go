@@ -5,6 +5,7 @@
 package partition
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -94,12 +95,18 @@ func splitEvenly(order []int32, pieces int) *Partition {
 	return p
 }
 
-// samplesByClass lists the sample indices of every class in increasing order.
+// samplesByClass lists the sample indices of every class in increasing order. For regression, the
+// classes are ranges of the target, and the samples are ordered by target.
 func samplesByClass(set *dataset.Set) [][]int32 {
 	classes := make([][]int32, set.Classes)
 	for i := range set.Train.Len() {
 		class := set.Train.Label(i)
 		classes[class] = append(classes[class], int32(i))
+	}
+	if targets, _ := set.Train.(dataset.Targets); set.IsRegression() {
+		for _, class := range classes {
+			slices.SortStableFunc(class, func(a, b int32) int { return cmp.Compare(targets.Target(int(a)), targets.Target(int(b))) })
+		}
 	}
 	return classes
 }
