@@ -71,6 +71,7 @@ type node[T vec.Float] struct {
 	logRecorder  *replay.Recorder // nil unless frames are recorded
 	counters     *counters
 	rateLimiter  rateLimiter
+	interimMu    sync.Mutex // serialises SaveInterim; acquired before mu
 
 	neighbours  *web.PeerPoller
 	alarms      *alarms.Board
@@ -122,6 +123,7 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 		err := n.runStartupStep("is reading its log", n.openStorage)
 		if err == nil {
 			err = n.serve(ctx)
+			n.settleInterim()
 		}
 		stopHTTP()
 		if closeErr := n.close(); err == nil { // an earlier error would have the same cause

@@ -138,3 +138,20 @@ func (s *Status) mergeSelfReport(n *NodeStatus, own *Status, err error) {
 		}
 	}
 }
+
+// RequestInterim asks the node at url to save its newest model, and waits until it has done so.
+func RequestInterim(ctx context.Context, url string, t http.RoundTripper) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+interimPath, nil)
+	if err != nil {
+		return err
+	}
+	response, err := t.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
+}

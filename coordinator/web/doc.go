@@ -33,6 +33,8 @@ type Node interface {
 	ChartData() (*record.History, record.Summary)
 	// MetricValues returns the current values of the Prometheus metrics.
 	MetricValues() MetricValues
+	// SaveInterim saves the newest model and summary of an unfinished run in the node's folder.
+	SaveInterim() error
 }
 
 // Member is a node of the cluster.

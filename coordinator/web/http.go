@@ -22,6 +22,7 @@ const (
 	statusPath  = "/status.json"
 	nodePath    = "/node.json"
 	metricsPath = "/metrics"
+	interimPath = "/interim"
 )
 
 // startingHeader marks the response of a node that is still starting. Its value is the node's ID.
@@ -72,6 +73,13 @@ func (c *Config) handler(n Node) http.Handler {
 	guarded.Handle("GET "+metricsPath, metricsHandler(n))
 	guarded.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { writeHTML(w, buildLivePage(n, r).Write) })
 	guarded.HandleFunc("GET /main", func(w http.ResponseWriter, r *http.Request) { writeHTML(w, buildLivePage(n, r).WriteMain) })
+	guarded.HandleFunc("POST "+interimPath, func(w http.ResponseWriter, _ *http.Request) {
+		if err := n.SaveInterim(); err != nil {
+			writeText(w, http.StatusInternalServerError, err.Error())
+			return
+		}
+		writeText(w, http.StatusOK, "saved")
+	})
 
 	all := http.NewServeMux()
 	all.HandleFunc("GET "+healthPath, func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "up") })
