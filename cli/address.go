@@ -65,6 +65,9 @@ func connectToService(name string) (*member.Link, error) {
 	if own, err := member.ReadMembership(dir); err == nil && folders[own.Service] == "" {
 		folders[own.Service], names = dir, append(names, own.Service)
 	}
+	if site, err := member.ReadMembership(filepath.Join(dir, siteFolder)); err == nil && folders[site.Service] == "" {
+		folders[site.Service] = filepath.Join(dir, siteFolder) // only by name: a site cannot submit
+	}
 	folders[service.LocalName] = dir
 	switch {
 	case name == "" && len(names) > 1:
@@ -105,10 +108,16 @@ func findServiceRun(ctx context.Context, address string) (*serviceRun, error) {
 	}
 	err = f.refresh(ctx)
 	if refused := (*member.StatusError)(nil); errors.As(err, &refused) {
+		if f.isAtSite() {
+			return nil, console.Usagef("%s: %v; weir audit lists the runs of this site", address, err)
+		}
 		return nil, console.Usagef("%s: %v; weir runs %s: lists them", address, err, name)
 	}
 	return f, err
 }
+
+// isAtSite reports whether the user reaches the service with the key of a site.
+func (f *serviceRun) isAtSite() bool { return f.link.Membership().Me.Role == service.RoleSite }
 
 func (f *serviceRun) refresh(ctx context.Context) error {
 	var now service.RunStatus

@@ -17,39 +17,76 @@ import (
 )
 
 type fetchCmd struct {
-	Address string `arg:"" name:"run" help:"Address of a finished run, such as team:17."`
-	Out     string `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
+	Addresses []string `arg:"" name:"run" help:"Addresses of runs that have started, such as team:17."`
+	Out       string   `placeholder:"DIR" help:"Folder for a single run (default: runs/NAME-N, with the next free N)."`
 }
 
 func (fetchCmd) Help() string {
-	return `Downloads a run from a service into an ordinary run folder, which weir report, calibrate and predict accept.
+	return `Downloads a run from a service into an ordinary run folder, which weir report, calibrate and predict accept. A run that
+is still training comes with its newest model, and continues.
 
-Example:
+At a site it downloads only model.safetensors, and only of a finished run in which the site took part.
 
-  weir fetch team:17`
+Examples:
+
+  weir fetch team:17
+  weir fetch team:17 team:18`
 }
 
-// Run copies the run's folder.
+// Run downloads the runs, one after another.
 func (c *fetchCmd) Run(ctx context.Context, term console.Terminal) error {
-	f, err := findServiceRun(ctx, c.Address)
+	if c.Out != "" && len(c.Addresses) > 1 {
+		return console.Usagef("--out %s: holds one run; remove the flag, or fetch one run at a time", c.Out)
+	}
+	for _, address := range c.Addresses {
+		if err := c.fetchRun(ctx, term, address); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *fetchCmd) fetchRun(ctx context.Context, term console.Terminal, address string) error {
+	f, err := findStartedRun(ctx, address)
 	if err != nil {
 		return err
-	}
-	if !f.State.IsFinished() || f.Began == 0 {
-		return console.Usagef("%s: there is nothing to fetch", f.statusLine())
 	}
 	folder, err := createRunFolder(c.Out, runsFolder, filepath.Base(f.Name))
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(folder.Dir, record.ConfigFile)); err == nil {
-		return errors.Join(console.Usagef("--out %s: already holds a run: choose another folder", c.Out), folder.Close())
+	model := filepath.Join(folder.Dir, record.ResultFiles[0])
+	for _, path := range []string{filepath.Join(folder.Dir, record.ConfigFile), model} {
+		if _, err := os.Stat(path); err == nil {
+			return errors.Join(console.Usagef("--out %s: already holds a run: choose another folder", c.Out), folder.Close())
+		}
 	}
-	if err := f.download(ctx, folder.Dir); err != nil {
+	wasActive := f.State.IsActive()
+	saved, err := f.findNewestModel(ctx)
+	if !f.isAtSite() {
+		err = f.download(ctx, folder.Dir) // a run without a model still has logs
+	} else if err == nil {
+		err = f.downloadModel(ctx, model)
+	}
+	if err != nil {
 		return errors.Join(refusalAsUsageError(err), folder.Remove())
+	}
+	if _, err := os.Stat(model); wasActive && err == nil {
+		fmt.Fprintf(term.Err, "weir: %s has not finished; its model is that of version %d\n", f.address(), saved.Version)
+	} else if wasActive {
+		fmt.Fprintf(term.Err, "weir: %s has not finished, and has no saved model yet\n", f.address())
 	}
 	fmt.Fprintln(term.Out, folder.Dir)
 	return folder.Close()
+}
+
+// findStartedRun is like findServiceRun, but fails for a run that has never started.
+func findStartedRun(ctx context.Context, address string) (*serviceRun, error) {
+	f, err := findServiceRun(ctx, address)
+	if err == nil && f.Began == 0 {
+		err = console.Usagef("%s: there is nothing to fetch", f.statusLine())
+	}
+	return f, err
 }
 
 // download copies the record of a run into dir. For a run of a remote service it also downloads the

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"weir/cli/console"
+	"weir/config"
 	"weir/internal/words"
 	"weir/service"
 	"weir/service/agent"
@@ -74,7 +76,8 @@ type allowCmd struct {
 }
 
 func (allowCmd) Help() string {
-	return `Run it at a site. It lists the programs that are waiting for review, with their signer, command and files.
+	return `Run it at a site. It lists the programs that are waiting for review, with their signer, command and files, the
+settings of the first waiting run, and the difference from the last allowed program.
 
 An approved program runs whenever the same person submits it again, with any settings and problem.args. Any change to a file
 or to the command needs a new review.
@@ -87,12 +90,9 @@ Examples:
 
 // Run lists the pending reviews, or approves one.
 func (c *allowCmd) Run(term console.Terminal) error {
-	dir, err := siteFolderPath()
+	dir, err := findJoinedSite()
 	if err != nil {
 		return err
-	}
-	if _, err := member.ReadMembership(dir); err != nil {
-		return console.Usagef("this user has not joined a service as a site (check WEIR_SERVICE): %s: %v", dir, err)
 	}
 	if c.ID != "" {
 		file, err := agent.ApproveReview(dir, c.ID)
@@ -126,5 +126,40 @@ func formatReview(dir string, r *agent.Review) [][]string {
 	for _, f := range r.Code.Files {
 		rows = append(rows, []string{"", f.Name + ", " + words.Bytes(uint64(f.Size))})
 	}
+	addLines := func(title string, lines []string) {
+		for _, line := range lines {
+			rows, title = append(rows, []string{title, strings.ReplaceAll(line, "\t", "    ")}), ""
+		}
+	}
+	if text, err := os.ReadFile(r.ConfigPath(dir)); err == nil {
+		addLines("config", append([]string{r.ConfigPath(dir)}, formatSettings(text)...))
+	}
+	if last, found := r.LastApproved(dir); found && len(r.Code.Command) > 0 {
+		since := fmt.Sprintf("since the program allowed for run %d, %s", last.Run, last.Name)
+		addLines("changes", append([]string{since}, r.DiffFrom(dir, &last)...))
+	}
 	return append(rows, []string{"to allow it", "weir allow " + r.ID}, nil)
+}
+
+// formatSettings returns a line for each key of a config's problem section, and for each other
+// section. It shows the defaults too, since the submitter decides which values are marked as such.
+func formatSettings(text []byte) (lines []string) {
+	settings, err := config.Flatten(text)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	previous := ""
+	for _, s := range settings {
+		section, key, isNested := strings.Cut(s.Key, ".")
+		switch {
+		case !isNested || section == "problem":
+			lines = append(lines, s.Key+": "+s.Value)
+		case section == previous:
+			lines[len(lines)-1] += ", " + key + "=" + s.Value
+		default:
+			lines = append(lines, section+": "+key+"="+s.Value)
+		}
+		previous = section
+	}
+	return lines
 }

@@ -118,11 +118,14 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) er
 		first = len(runs)
 	}
 	older := max(0, first-20) // hides all but the 20 finished runs before the first unfinished one
-	rows := [][]string{{"RUN", "NAME", "BY", "SUBMITTED", "STATE", ""}}
+	rows := [][]string{{"RUN", "NAME", "BY", "METRIC", "SUBMITTED", "STATE", ""}}
 	for _, r := range runs[older:] {
-		f := serviceRun{r, l}
+		f, metric := serviceRun{r, l}, ""
+		if r.Metric.Name != "" {
+			metric = r.Metric.Name + " " + console.FormatNumber(r.Metric.Value)
+		}
 		rows = append(rows, []string{
-			f.address(), r.Name, r.By, time.UnixMilli(r.Submitted).Format("2 Jan 15:04"), string(r.State),
+			f.address(), r.Name, r.By, metric, time.UnixMilli(r.Submitted).Format("2 Jan 15:04"), string(r.State),
 			f.stateDetail(),
 		})
 	}

@@ -53,11 +53,13 @@ type commands struct {
 
 	Serve   serveCmd   `cmd:"" group:"queue" help:"Serve a queue of runs, for this machine or for a team."`
 	Submit  submitCmd  `cmd:"" group:"queue" help:"Add a run to the queue."`
-	Fetch   fetchCmd   `cmd:"" group:"queue" help:"Download a finished run from the queue into a folder."`
+	Fetch   fetchCmd   `cmd:"" group:"queue" help:"Download a run and its newest model from the queue."`
+	Delete  deleteCmd  `cmd:"" group:"queue" help:"Delete finished runs from the queue's servers."`
 	Invite  inviteCmd  `cmd:"" group:"queue" help:"Invite a site, a person or a server to a team's service."`
 	Login   loginCmd   `cmd:"" group:"queue" help:"Log in to a service with an invitation, to submit runs."`
 	Join    joinCmd    `cmd:"" group:"queue" help:"Join a service as a site, and train for its runs."`
 	Allow   allowCmd   `cmd:"" group:"queue" help:"Review and approve the programs submitted to this site."`
+	Audit   auditCmd   `cmd:"" group:"queue" help:"List what has run on the data of this site."`
 	Members membersCmd `cmd:"" group:"queue" help:"List the members of a service, or revoke one."`
 
 	Coordinator coordinatorCmd `cmd:"" group:"machines" help:"Run one coordinator node of a cluster."`

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -51,9 +52,10 @@ func (c *inviteCmd) Run(ctx context.Context, term console.Terminal) error {
 	return err
 }
 
-// refusalAsUsageError turns a server's refusal into a usage error. Other errors pass through.
+// refusalAsUsageError turns a server's refusal into a usage error. Other errors pass through,
+// including that of a service without a leader.
 func refusalAsUsageError(err error) error {
-	if r := (*member.StatusError)(nil); errors.As(err, &r) {
+	if r := (*member.StatusError)(nil); errors.As(err, &r) && r.Status != http.StatusServiceUnavailable {
 		lines := strings.Split(r.Text, "\n")
 		for i := range lines {
 			lines[i] = sanitize(lines[i])

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"weir/cli/console"
 	"weir/record"
@@ -14,7 +17,7 @@ import (
 )
 
 type reportCmd struct {
-	Dirs   []string `arg:"" name:"dir" help:"Run folders. The first is the baseline; runs that differ only in their seeds are pooled."`
+	Dirs   []string `arg:"" name:"dir" help:"Run folders, or addresses such as team:17. The first is the baseline; runs that differ only in their seeds are pooled."`
 	Target string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this value, such as test_accuracy=0.75."`
 	JSON   bool     `name:"json" xor:"form" help:"Print the comparison as JSON. The HTML report is then written only with --out."`
 	CSV    bool     `name:"csv" xor:"form" help:"Print a row for each run as CSV. The HTML report is then written only with --out."`
@@ -30,11 +33,22 @@ Examples:
 
   weir report runs/quickstart-1
   weir report runs/fashion-fedavg-1 runs/fashion-fedfix-1 --target test_accuracy=0.75
-  weir report runs/fashion-* --csv > fashion.csv`
+  weir report runs/fashion-* --csv > fashion.csv
+  weir report team:17 team:18`
 }
 
 // Run compares the runs and writes their HTML report.
-func (c *reportCmd) Run(term console.Terminal) error {
+func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
+	if slices.ContainsFunc(c.Dirs, isServiceAddress) {
+		tempDir, err := os.MkdirTemp("", "weir-report-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(tempDir) //nolint:errcheck // in the system's temporary folder
+		if err := c.downloadServiceRuns(ctx, tempDir); err != nil {
+			return err
+		}
+	}
 	var target *report.Target
 	if c.Target != "" {
 		t, err := report.ParseTarget(c.Target)
@@ -72,6 +86,35 @@ func (c *reportCmd) Run(term console.Terminal) error {
 	}
 	_, err = fmt.Fprintf(term.Out, "%s shows more: open it in a browser\n", page)
 	return err
+}
+
+// downloadServiceRuns replaces each address among the arguments by a copy of its run in tempDir.
+// The report of a single run, such as team:17, is then written to team-17.html.
+func (c *reportCmd) downloadServiceRuns(ctx context.Context, tempDir string) error {
+	for i, address := range c.Dirs {
+		if !isServiceAddress(address) {
+			continue
+		}
+		f, err := findStartedRun(ctx, address)
+		if err != nil {
+			return err
+		}
+		name := strings.Replace(f.address(), ":", "-", 1)
+		if len(c.Dirs) == 1 && c.outputPath() != c.Out {
+			c.Out = name + ".html"
+		}
+		c.Dirs[i] = filepath.Join(tempDir, name)
+		if err := os.Mkdir(c.Dirs[i], 0o777); errors.Is(err, os.ErrExist) { // the address was given twice
+			continue
+		} else if err != nil {
+			return err
+		}
+		f.findNewestModel(ctx) //nolint:errcheck // only brings the summary up to date; the rows are enough for a report
+		if err := f.download(ctx, c.Dirs[i]); err != nil {
+			return refusalAsUsageError(err)
+		}
+	}
+	return nil
 }
 
 // writeComparison reads the runs and writes their report. A single run is also returned as single.

@@ -28,6 +28,10 @@ type serveCmd struct {
 	Join  member.Invitation `placeholder:"INVITATION" help:"Join an existing service as another server, with an invitation from weir invite --role server."`
 	Ports int               `placeholder:"PORT" help:"The first of 100 consecutive ports for traffic between the servers (default: 7100)."`
 	Runs  int               `placeholder:"N" help:"Maximum number of concurrent runs; the others wait (default: 10 with --host, otherwise one per four cores, at most four)."`
+
+	Retention time.Duration `placeholder:"TIME" help:"Delete each run and its model this long after its end, such as 720h for 30 days. Give all servers the same value (default: keep runs)."`
+	TLSCert   string        `name:"tls-cert" and:"tls" placeholder:"FILE" help:"PEM certificate chain that browsers see on the live pages, in place of the self-signed one. Needs --tls-key."`
+	TLSKey    string        `name:"tls-key" and:"tls" placeholder:"FILE" help:"PEM private key of --tls-cert."`
 	unattendedFlags
 	logFlags
 }
@@ -69,6 +73,13 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Runs < 0 || c.Runs > service.MaxActiveRuns {
 		return console.Usagef("--runs %d: must be at least 1, and at most %d", c.Runs, service.MaxActiveRuns)
 	}
+	browser, err := c.loadBrowserCertificate()
+	if err != nil {
+		return err
+	}
+	if c.Retention != 0 && c.Retention < time.Second {
+		return console.Usagef("--retention %v: must be at least 1s, such as 720h for 30 days", c.Retention)
+	}
 	dir, err := serviceFolder()
 	if err != nil {
 		return err
@@ -82,7 +93,7 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
-	s := server.Config{Dir: dir, Log: log}
+	s := server.Config{Dir: dir, Log: log, Retention: c.Retention, Browser: browser}
 	if s.Link, s.HTTP, err = c.setUpServer(ctx, dir, term.Err); err != nil {
 		return err
 	}
@@ -102,6 +113,18 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	fmt.Fprintln(term.Err, "weir: active runs continue without the service, and the next weir serve adopts them")
 	return nil
+}
+
+// loadBrowserCertificate loads the files of --tls-cert and --tls-key, or returns nil without them.
+func (c *serveCmd) loadBrowserCertificate() (*server.BrowserCertificate, error) {
+	if c.TLSCert == "" {
+		return nil, nil //nolint:nilnil // the server then shows its own certificate
+	}
+	browser, err := server.LoadBrowserCertificate(c.TLSCert, c.TLSKey)
+	if err != nil {
+		return nil, console.Usagef("--tls-cert %s, --tls-key %s: %v", c.TLSCert, c.TLSKey, err)
+	}
+	return browser, nil
 }
 
 // lockServiceFolder locks the folder of a server or a site. It retries for a second, since a

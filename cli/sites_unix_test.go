@@ -70,7 +70,11 @@ func TestStrangersOfAService(t *testing.T) {
 		{"/runs/1/page/ada.99999999999.0/", nil, ""},
 		{"/runs/1/logs", map[string]int{}, "ada"},
 		{"/runs/1/log", []byte("a line\n"), "a"},
-		{"/runs/1/record", nil, ""},
+		{"/runs/1/record", nil, "ada"},
+		{"/runs/1/model", true, "ada"},
+		{"/runs/1/model", nil, "ada"},
+		{"/runs/1", nil, "ada ben a"},
+		{"/runs/1/delete", true, ""},
 	} {
 		for name, l := range links {
 			err := l.CallServer(t.Context(), server, c.path, c.in, nil)

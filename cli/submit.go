@@ -19,7 +19,7 @@ import (
 )
 
 type submitCmd struct {
-	Config string   `arg:"" help:"The config of the run, a YAML file, or the folder of a Flower app."`
+	Config string   `arg:"" help:"The config of the run, a YAML file, or the folder of a Flower app. With --resume, the address of a finished run."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	To     string   `placeholder:"SERVICE:" help:"The service, such as team: or local:, if you are logged in to several."`
 	Sites  []string `placeholder:"NAME" help:"Offer the run only to these sites (default: all)."`
@@ -28,6 +28,12 @@ type submitCmd struct {
 	SendTables bool `name:"send-tables" help:"Allow tables among the run's files to be copied to sites that have their own data."`
 	DryRun     bool `name:"dry-run" help:"List the files that would be sent, and submit nothing."`
 	Quiet      bool `short:"q" help:"Print only the run's address."`
+
+	Resume bool     `help:"Submit a finished run again, such as team:17, starting from its newest model."`
+	Over   []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: submit a run for each of these values. Several keys give all combinations."`
+	Seeds  int      `placeholder:"N" help:"Submit each config with the seeds 1 to N (default: once, with the config's seed)."`
+
+	resumed resumeSource
 }
 
 func (submitCmd) Help() string {
@@ -44,22 +50,43 @@ Examples:
 
   weir submit configs/quickstart.yaml
   weir submit chest.yaml --set local.lr=0.03 --set clients.minimum=3
-  weir submit chest.yaml --sites st-mary,karolinska --dry-run`
+  weir submit chest.yaml --sites st-mary,karolinska --dry-run
+  weir submit chest.yaml --over local.lr=0.01,0.03 --seeds 3
+  weir submit --resume team:17`
 }
 
 // siteAnswerTimeout is how long weir submit waits for the sites' answers before it prints the
 // state.
 const siteAnswerTimeout = 2 * time.Second
 
-// Run submits a run.
+// Run submits a run, or the runs of a sweep.
 func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Resume {
+		tempDir, err := os.MkdirTemp("", "weir-resume-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(tempDir) //nolint:errcheck // in the system's temporary folder
+		if err := c.prepareResume(ctx, term, tempDir); err != nil {
+			return err
+		}
+	}
+	if len(c.Over) > 0 || c.Seeds != 0 {
+		return c.submitGrid(ctx, term)
+	}
+	_, err := c.submit(ctx, term)
+	return err
+}
+
+// submit submits one run, and returns its address.
+func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, error) {
 	cfg, err := loadConfig(c.Config, c.Set)
 	if err != nil {
-		return err
+		return "", err
 	}
 	l, err := connectToService(c.To)
 	if err != nil && !c.DryRun {
-		return err
+		return "", err
 	}
 	var b bundle.Bundle
 	if l == nil || l.Membership().Service == service.LocalName {
@@ -68,18 +95,18 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 		b, err = c.packForSites(ctx, term, l, &cfg)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	if c.DryRun {
-		return printBundleFiles(term.Out, &b)
+		return "", printBundleFiles(term.Out, &b)
 	}
 	f := &serviceRun{link: l}
 	if f.Number, err = c.upload(ctx, l, &b); err != nil {
-		return refusalAsUsageError(err)
+		return "", refusalAsUsageError(err)
 	}
 	if c.Quiet {
 		_, err := fmt.Fprintln(term.Out, f.address())
-		return err
+		return f.address(), err
 	}
 	began, next := time.Now(), "begins now"
 	if f.pollUntil(ctx, func() bool { return f.State != "" && (!f.Undecided || time.Since(began) > siteAnswerTimeout) }) != nil {
@@ -88,7 +115,7 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 		next = f.withDetail("waits")
 	}
 	_, err = fmt.Fprintln(term.Out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.DescribeSize(), next)))
-	return err
+	return f.address(), err
 }
 
 // packForLocalQueue bundles a run for the queue of this machine.
@@ -100,7 +127,7 @@ func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) 
 		return b, cfg.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
 	}
 	printWarnings(term, cfg)
-	if b, err = bundle.Pack(c.Config, cfg); err != nil {
+	if b, err = c.pack(cfg); err != nil {
 		return b, console.Usagef("%v", err)
 	}
 	b.Order.Sim, b.Order.Env = c.Sim, os.Environ()
@@ -143,7 +170,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 		return b, err
 	}
 	printWarnings(term, *cfg)
-	if b, err = bundle.Pack(c.Config, *cfg); err != nil {
+	if b, err = c.pack(*cfg); err != nil {
 		return b, console.Usagef("%v", err)
 	}
 	if err := b.PrepareForSites(c.Config); err != nil {

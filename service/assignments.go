@@ -26,7 +26,8 @@ func (r *Run) countCoveredClients(sites []string) (n int) {
 
 // isRefused reports whether so many sites refuse the run that the rest cover too few clients.
 func (r *Run) isRefused(t *siteTally) bool {
-	return len(t.refusing) > 0 && r.countCoveredClients(slices.Concat(t.ready, t.reviewing, t.paused, t.unanswered, t.offline)) < r.Least
+	willing := slices.Concat(t.ready, t.reviewing, t.paused, t.diskFull, t.unanswered, t.offline)
+	return len(t.refusing) > 0 && r.countCoveredClients(willing) < r.Least
 }
 
 // initialAssignments returns the site assignments with which a run starts.
@@ -110,7 +111,9 @@ func (p *planner) rebalance(r *Run) {
 	if !reflect.DeepEqual(assignments, r.Seats) {
 		p.propose(Command{Kind: CmdRebalance, Run: Run{Number: r.Number, Seats: assignments}})
 	}
-	working := countMatching(assignments, func(s SiteAssignment) bool { return s.Key != "" && !p.IsOffline(s.Site) }) - len(t.retrying)
+	working := countMatching(assignments, func(s SiteAssignment) bool {
+		return s.Key != "" && !p.IsOffline(s.Site) && !slices.Contains(t.diskFull, s.Site)
+	}) - len(t.retrying)
 	p.Waits[r.Number] = fmt.Sprintf("%d of %s", working, words.Count(len(assignments), "site"))
 	if absent := t.String(); absent != "" {
 		p.Waits[r.Number] += ": " + absent

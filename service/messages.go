@@ -7,12 +7,13 @@ import "strings"
 
 // Report is the status that a machine sends to the leader, every second and on every change.
 type Report struct {
-	Runs    int               `json:"runs"`            // the machine's limit of concurrent runs
-	Share   int               `json:"share,omitzero"`  // a site's capacity weight: its number of GPUs, or else of cores
-	Own     bool              `json:"own,omitzero"`    // the site has its own data
-	Learns  bool              `json:"learns,omitzero"` // the server is a raft learner: it has no vote yet
-	Builds  []string          `json:"builds"`          // the builds that the machine can start, the current one first
-	Answers map[uint64]Answer `json:"answers"`         // the machine's status for each run, by run number
+	Runs    int               `json:"runs"`             // the machine's limit of concurrent runs
+	Share   int               `json:"share,omitzero"`   // a site's capacity weight: its number of GPUs, or else of cores
+	Own     bool              `json:"own,omitzero"`     // the site has its own data
+	Learns  bool              `json:"learns,omitzero"`  // the server is a raft learner: it has no vote yet
+	Deletes bool              `json:"deletes,omitzero"` // the server's build knows CmdDelete
+	Builds  []string          `json:"builds"`           // the builds that the machine can start, the current one first
+	Answers map[uint64]Answer `json:"answers"`          // the machine's status for each run, by run number
 }
 
 // Status is a machine's status for one run.
@@ -22,7 +23,7 @@ type Status string
 const (
 	StatusReady     Status = "ready"     // the site is willing to take part, or already does
 	StatusReviewing Status = "reviewing" // a person at the site must approve the program
-	StatusPaused    Status = "paused"    // the site starts no new run until its site.yaml is valid again
+	StatusPaused    Status = "paused"    // the machine cannot proceed until its site.yaml is valid, or its disk has room
 	StatusRefused   Status = "no"        // the machine refuses the run, or its process cannot start
 	StatusFinished  Status = "over"      // the run has finished on this server
 )
@@ -34,6 +35,18 @@ type Answer struct {
 	Key   string   `json:"key,omitempty"`   // if ready: the public key of the site's worker
 	State RunState `json:"state,omitempty"` // if finished: the run's final state
 	Long  bool     `json:"long,omitzero"`   // if finished: the grace period for the other nodes to finish has passed
+
+	Metric Metric `json:"metric,omitzero"` // if finished: the run's main metric
+}
+
+// DiskFullReason is the Why of a machine whose disk is full.
+const DiskFullReason = "its disk is full"
+
+// SavedModel describes the newest model of a run that a server has on disk.
+type SavedModel struct {
+	Version uint64  `json:"version"`
+	Seconds float64 `json:"seconds"`      // the run's own time at that version
+	Sim     bool    `json:"sim,omitzero"` // the run is a simulation
 }
 
 // View is the part of the service state that one member may see: its desired state.
@@ -61,7 +74,7 @@ func (l *State) View(m Member) View {
 			continue
 		}
 		if assignment, invited := r.AssignmentOf(m.Name); m.Role == RoleSite && invited {
-			r.Seats = []SiteAssignment{assignment}
+			r.Seats, r.Participants = []SiteAssignment{assignment}, nil
 		} else if m.Role != RoleServer {
 			continue
 		}
@@ -87,12 +100,15 @@ type RunStatus struct {
 	Waits     string `json:"waits,omitempty"`    // what the run waits for, or which sites are not taking part
 	Undecided bool   `json:"undecided,omitzero"` // machines are still expected to answer
 	Progress  string `json:"progress,omitempty"`
+
+	Sites []string `json:"sites,omitempty"` // the sites that the run was offered to
 }
 
 // Redact removes what only the run's owner may read. Errors of sites and trainers can quote data.
 func (s *RunStatus) Redact() {
 	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason is in parentheses
 	s.Result, _, _ = strings.Cut(s.Result, " (")
+	s.Metric, s.Sites = Metric{}, nil
 	if s.State == Failed {
 		s.Result = ""
 	}

@@ -21,6 +21,8 @@ type Liveness struct {
 	Now   int64                 // current time in Unix milliseconds
 	Since int64                 // when this server became leader
 	Heard map[string]LastReport // the latest report, by machine name
+
+	Retention int64 // milliseconds after which a finished run is deleted; 0 is never
 }
 
 // LastReport is a machine's latest report, with its arrival time in Unix milliseconds.
@@ -81,13 +83,26 @@ func (l *State) Plan(s *Liveness) Plan {
 		if r.State.IsActive() && !p.finishIfEnded(&r) && r.State == Running {
 			p.rebalance(&r)
 		}
+		if r.State.IsActive() {
+			p.noteFullDisks(&r)
+		}
 	}
 	for _, r := range l.Runs {
 		if r.State == Queued {
 			p.scheduleRun(&r)
 		}
 	}
+	p.deleteExpiredRun()
 	return p.Plan
+}
+
+// noteFullDisks adds the servers whose disk is full to the reasons why an active run waits.
+func (p *planner) noteFullDisks(r *Run) {
+	for _, name := range p.filterOnline(r.Servers) {
+		if p.Heard[name].Answers[r.Number].Say == StatusPaused {
+			p.Waits[r.Number] = strings.TrimSuffix(name+" has a full disk; "+p.Waits[r.Number], "; ")
+		}
+	}
 }
 
 // propose makes c the plan's next command, unless the plan already has one.
@@ -145,7 +160,7 @@ func (p *planner) finishIfEnded(r *Run) bool {
 	case end.State != Failed && len(t.refusing) > 0:
 		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
 	}
-	p.propose(Command{Kind: CmdFinish, Run: Run{Number: r.Number, State: end.State, Result: end.Why}})
+	p.propose(Command{Kind: CmdFinish, Run: Run{Number: r.Number, State: end.State, Result: end.Why, Metric: end.Metric}})
 	return true
 }
 

@@ -53,6 +53,17 @@ type Run struct {
 	Servers []string `json:"servers,omitempty"` // the servers that host the run's nodes
 	Slot    int      `json:"slot,omitzero"`     // starts at 1, and selects the nodes' ports
 	Build   string   `json:"build,omitempty"`   // the build that all processes of the run use
+
+	// Servers of 0.2.0 drop these fields, so no command may depend on them.
+	Metric       Metric   `json:"metric,omitzero"`        // the main metric of the newest evaluation
+	Participants []string `json:"participants,omitempty"` // member keys of the sites that were ever admitted to the run
+	Deleted      bool     `json:"deleted,omitzero"`       // the run is a tombstone
+}
+
+// Metric is the value of an evaluation metric.
+type Metric struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
 }
 
 // SiteAssignment is the assignment of a run's clients to one site.
@@ -147,18 +158,36 @@ func (l *State) applyToRun(c *Command) error {
 	case c.Kind == CmdPlace && r.State == Queued:
 		r.State, r.Began = Running, c.Time
 		r.Servers, r.Slot, r.Build, r.Seats = to.Servers, to.Slot, to.Build, to.Seats
+		l.recordParticipants(r)
 	case c.Kind == CmdRebalance && r.State == Running:
 		r.Seats = to.Seats
+		l.recordParticipants(r)
 	case c.Kind == CmdStop && r.State == Queued:
 		r.finish(Stopped, "", c.Time)
 	case c.Kind == CmdStop:
 		r.State = Stopping
 	case c.Kind == CmdFinish && r.State.IsActive() && to.State.IsFinished():
 		r.finish(to.State, to.Result, c.Time)
+		r.Metric = to.Metric
 	default:
 		return fmt.Errorf("%w %s to run %d in state %s", ErrInvalidCommand, c.Kind, r.Number, r.State)
 	}
 	return nil
+}
+
+// recordParticipants adds the sites that are taking part in a run to its participants.
+func (l *State) recordParticipants(r *Run) {
+	for _, s := range r.Seats {
+		if m, known := l.Member(s.Site); known && s.Key != "" && !slices.Contains(r.Participants, m.Key) {
+			r.Participants = append(slices.Clip(r.Participants), m.Key)
+		}
+	}
+}
+
+// HasParticipant reports whether a member is a site that has taken part in the run. As for the
+// owner, the key decides.
+func (r *Run) HasParticipant(m Member) bool {
+	return m.Role == RoleSite && slices.Contains(r.Participants, m.Key)
 }
 
 func (r *Run) finish(state RunState, result string, now int64) {

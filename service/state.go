@@ -16,7 +16,7 @@ const LocalName = "local"
 type State struct {
 	ID          string       `json:"id"` // random; empty until the service is created
 	Name        string       `json:"name"`
-	Revision    uint64       `json:"revision"` // incremented by every applied command
+	Revision    uint64       `json:"revision"` // incremented by every applied command except CmdDelete
 	Members     []Member     `json:"members"`
 	Invitations []Invitation `json:"invitations"`
 	Revoked     []string     `json:"revoked,omitempty"` // fingerprints of revoked or replaced keys, newest last
@@ -49,6 +49,7 @@ const (
 	CmdRebalance CommandKind = "deal"   // replaces the site assignments (Seats) of Run
 	CmdStop      CommandKind = "stop"   // asks Run to stop, whatever its state
 	CmdFinish    CommandKind = "end"    // marks Run as finished, with its State and Result
+	CmdDelete    CommandKind = "delete" // marks a finished Run as deleted; see deletion.go
 )
 
 // Command is a raft log entry that changes the service state.
@@ -81,7 +82,9 @@ func (l State) Apply(c Command) (State, error) {
 	if c.Kind == CmdAdmit || c.Kind == CmdRevoke {
 		next.recordRevoked(l.Members)
 	}
-	next.Revision++
+	if c.Kind != CmdDelete {
+		next.Revision++
+	}
 	return next, nil
 }
 
@@ -103,6 +106,8 @@ func (l *State) apply(c *Command) error {
 		return l.revoke(c.Name)
 	case CmdSubmit:
 		return l.submit(c.Run, c.Time)
+	case CmdDelete:
+		return l.markDeleted(c.Run.Number)
 	case CmdPlace, CmdRebalance, CmdStop, CmdFinish:
 		defer l.pruneFinishedRuns()
 		return l.applyToRun(c)

@@ -12,7 +12,7 @@ import (
 // siteTally groups the sites of a run by their status.
 type siteTally struct {
 	ready, reviewing, unanswered, offline []string
-	refusing, paused                      []string
+	refusing, paused, diskFull            []string
 	retrying                              []string // ready sites whose worker has failed and is being restarted
 	refusalReason, retryReason            string   // the reasons given by the first refusing and the first retrying site
 	totalSites                            int
@@ -35,11 +35,17 @@ func (p *planner) tallySites(r *Run) (t siteTally) {
 		switch a.Say {
 		case StatusReady:
 			t.ready = append(t.ready, s.Site)
-			if a.Why != "" && s.Key != "" {
+			if a.Why == DiskFullReason {
+				t.diskFull = append(t.diskFull, s.Site)
+			} else if a.Why != "" && s.Key != "" {
 				t.retrying, t.retryReason = append(t.retrying, s.Site), cmp.Or(t.retryReason, a.Why)
 			}
 		case StatusPaused:
-			t.paused = append(t.paused, s.Site)
+			if a.Why == DiskFullReason {
+				t.diskFull = append(t.diskFull, s.Site)
+			} else {
+				t.paused = append(t.paused, s.Site)
+			}
 		case StatusReviewing:
 			t.reviewing = append(t.reviewing, s.Site)
 		case StatusRefused:
@@ -65,6 +71,7 @@ func (t *siteTally) String() string {
 	addGroup(t.reviewing, "is reviewing a new program", "are reviewing a new program")
 	addGroup(t.unanswered, "is downloading the files", "are downloading the files")
 	addGroup(t.paused, "has an invalid site.yaml", "have an invalid site.yaml")
+	addGroup(t.diskFull, "has a full disk", "have full disks")
 	addGroup(t.offline, "is offline", "are offline")
 	addGroup(t.retrying, "is restarting its worker ("+t.retryReason+")", "are restarting their workers (first reason: "+t.retryReason+")")
 	addGroup(t.refusing, "refused the run ("+t.refusalReason+")", "refused the run (first reason: "+t.refusalReason+")")

@@ -32,22 +32,28 @@ func Configure(t *http.Transport) {
 }
 
 func configureTransport(t *http.Transport, proxyFor func(*http.Request) (*url.URL, error), proxyTLS *tls.Config) {
-	var httpsProxies sync.Map // host name by address, for HTTPS proxies
+	var proxies sync.Map // by address: the host name of an HTTPS proxy, or "" for a plain one
 	t.Proxy = func(r *http.Request) (*url.URL, error) {
 		u, err := proxyFor(r)
+		if u != nil && u.Scheme == "http" {
+			proxies.Store(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")), "")
+		}
 		if u == nil || u.Scheme != "https" {
 			return u, err
 		}
 		plain := *u // pretend that the proxy is plain HTTP; the dialer below adds TLS
 		plain.Scheme, plain.Host = "http", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
-		httpsProxies.Store(plain.Host, u.Hostname())
+		proxies.Store(plain.Host, u.Hostname())
 		return &plain, nil
 	}
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		host, isProxy := httpsProxies.Load(address)
-		if err != nil || !isProxy {
+		host, isProxy := proxies.Load(address)
+		if err != nil && isProxy {
+			return nil, &Error{address, fmt.Errorf("is unreachable: %w", err)}
+		}
+		if !isProxy || host == "" {
 			return conn, err
 		}
 		config := proxyTLS.Clone()

@@ -12,12 +12,12 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// probeBytes is the size of the file with which probeDiskFull tests for free space.
+// probeBytes is the size of the file with which ProbeDiskFull tests for free space.
 const probeBytes = 64 << 10
 
-// probeDiskFull writes and removes a small file in dir, and reports whether the disk was too full
+// ProbeDiskFull writes and removes a small file in dir, and reports whether the disk was too full
 // for it. Unlike statfs, a write also detects an exceeded quota.
-func probeDiskFull(dir string) bool {
+func ProbeDiskFull(dir string) bool {
 	f, err := os.CreateTemp(dir, ".probe-*")
 	if err != nil {
 		return IsDiskFull(err)

@@ -116,7 +116,7 @@ func (m *Monitor) Exit(state *os.ProcessState, dir string) Exit {
 	exit := Exit{Code: state.ExitCode(), Status: state.String(), Uptime: time.Since(m.startTime)}
 	m.Close()
 	exit.Panicked = exit.Code == ExitPermanent && m.connected && !m.permanentExit
-	exit.DiskFull = m.diskFullExit || exit.Failed() && !exit.isPermanent() && probeDiskFull(dir)
+	exit.DiskFull = m.diskFullExit || exit.Failed() && !exit.isPermanent() && ProbeDiskFull(dir)
 	return exit
 }
 

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +24,7 @@ import (
 
 	"weir/config"
 	"weir/internal/json"
+	"weir/internal/supervise"
 	"weir/keys"
 	"weir/record"
 	"weir/service"
@@ -178,7 +180,7 @@ func (a *agent) recordWorkerResult(run uint64, o *offer, err error) {
 		} else if a.hasTrainedSince(run, o.restartedAt) {
 			o.restartCause = nil
 		}
-	case errors.Is(err, errAssignment) || !a.hasTrainedSince(run, time.Time{}):
+	case errors.Is(err, errAssignment) || !supervise.IsDiskFull(err) && !a.hasTrainedSince(run, time.Time{}):
 		o.workerErr = err
 	default:
 		o.restartDelay = min(max(minRestartDelay, 2*o.restartDelay), maxRestartDelay)
@@ -204,6 +206,10 @@ func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer)
 	}
 	o.loggedAnswer = answer
 	log := a.Log.With(zap.Uint64("run", r.Number), zap.String("name", r.Name), zap.String("by", r.By))
+	if answer.Why == service.DiskFullReason {
+		log.Error("the disk is full; the run continues here when there is room", zap.String("folder", a.Dir))
+		return
+	}
 	switch answer.Say {
 	case service.StatusReviewing:
 		log.Warn("a run is waiting for your review; run weir allow to see it")
@@ -226,11 +232,17 @@ func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
 		return err
 	}
 	p := a.supervisor.Process(r.Number)
+	o.isDiskFull = p.CheckDiskFull()
 	if !p.Alive && (r.State == service.Stopping || time.Since(o.lastExcludedAt) < keyPropagationDelay ||
 		a.supervisor.CountAlive() >= a.site.Runs) {
 		return nil
 	}
 	if o.Place == 0 {
+		if o.Started == 0 {
+			if err := a.auditStart(r, o); err != nil {
+				return err
+			}
+		}
 		taken := []int{0}
 		for _, other := range a.offers {
 			taken = append(taken, other.Place)
@@ -267,7 +279,8 @@ func validateAssignment(assignment service.SiteAssignment, r *service.Run, clien
 }
 
 func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir string) keeper.Job {
-	policy, _ := json.MarshalIndent(a.site.workerPolicy(o.Place - 1)) //nolint:errcheck // plain values always encode
+	rules := a.site.workerPolicy(o.Place - 1)
+	policy, _ := json.MarshalIndent(rules) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
 	job := keeper.Job{
 		Build: r.Build, Env: append(os.Environ(), env...),
@@ -281,12 +294,22 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir st
 			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s", "--json-log",
 		},
 	}
+	assignment, _ := r.AssignmentOf(a.siteName)
+	if n := a.site.limitProcesses(&o.cfg, rules.Devices, countClients(assignment)); n > 0 {
+		job.Args = append(job.Args, "--processes", strconv.Itoa(n))
+		job.Files[".env"] = fmt.Appendln(job.Files[".env"], "processes:", n)
+	}
 	a.Link.DeriveRunKeys(v, r, keys.Worker, member.KeysFolder, job.Files)
 	return job
 }
 
 // cleanUpRun removes the files and keys of a finished run. Logs and client states stay.
 func (a *agent) cleanUpRun(run uint64) {
+	if o := a.offers[run]; o.Started > 0 {
+		if err := appendAuditEntry(a.Dir, new(o.newAuditEntry("ended"))); err != nil {
+			a.Log.Error("cannot record the end of a run in the audit log", zap.Uint64("run", run), zap.Error(err))
+		}
+	}
 	delete(a.offers, run)
 	dir := keeper.RunFolder(a.Dir, run)
 	toRemove := []string{member.BundleFolder, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/supervise"
 	"weir/keys"
 	"weir/service"
 	"weir/service/bundle"
@@ -41,6 +42,7 @@ type offer struct {
 	job            keeper.Job
 	jobRevision    uint64 // revision of the view that job was built for
 	workerErr      error  // the worker's final failure; cleared when site.yaml changes
+	isDiskFull     bool   // the worker's disk was just found to be full
 	loggedAnswer   service.Answer
 
 	restartCause error         // why a worker that had trained failed; nil once it trains again
@@ -58,7 +60,9 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 	}
 	if o.ID == "" {
 		a.startDownload(ctx, r, o)
-		if o.bundleErr != nil {
+		if supervise.IsDiskFull(o.bundleErr) {
+			return service.Answer{Say: service.StatusPaused, Why: service.DiskFullReason}
+		} else if o.bundleErr != nil {
 			return refuse(o.bundleErr)
 		}
 		return service.Answer{}
@@ -69,7 +73,8 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 	}
 	assignment, _ := r.AssignmentOf(a.siteName)
 	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
-	pending := o.configErr == nil && !trusted && !o.isApproved(a.Dir)
+	limitErr := a.site.checkLimits(o, countClients(assignment), time.Now())
+	pending := o.configErr == nil && limitErr == nil && !trusted && !o.isApproved(a.Dir)
 	a.setReviewPending(r.Number, pending)
 	switch {
 	case o.configErr != nil:
@@ -78,6 +83,8 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 		return refuse(errors.New("this site has a different bundle for this run number"))
 	case a.site.Data == "own" && !assignment.Own:
 		return refuse(errors.New("this site no longer has shared data; submit the run again"))
+	case limitErr != nil:
+		return refuse(limitErr)
 	case pending && a.site.Programs == "known":
 		return refuse(errors.New("this site runs only programs that it has already approved"))
 	case pending:
@@ -88,6 +95,8 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 		return refuse(o.workerErr)
 	case a.siteInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
 		return service.Answer{Say: service.StatusPaused}
+	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
 	case o.restartCause != nil && a.site.Logs == "none":
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: "the site does not disclose the reason"}
 	case o.restartCause != nil:
@@ -187,6 +196,8 @@ func (a *agent) collectDownload() {
 		switch {
 		case f.err == nil:
 			o.Review, o.bundleErr = f.review, nil
+		case supervise.IsDiskFull(f.err):
+			o.bundleErr, o.downloadRetryAt = f.err, time.Now().Add(downloadRetryDelay)
 		case f.retryable && !errors.Is(f.err, member.ErrDigestMismatch):
 			a.Log.Warn("cannot download a run's bundle; will retry", zap.Uint64("run", f.review.Run), zap.Error(f.err))
 			o.downloadRetryAt = time.Now().Add(downloadRetryDelay)

@@ -35,6 +35,8 @@ type Review struct {
 	Bundle string      `json:"bundle"`
 	Code   bundle.Code `json:"code"`
 	Place  int         `json:"place,omitzero"` // the site's slot for the run, from 1; 0 until it has one
+
+	Started int64 `json:"started,omitzero"` // when the run's worker first started here, in Unix milliseconds
 }
 
 func (r *Review) computeID() error {
@@ -97,6 +99,10 @@ func ApproveReview(dir, id string) (string, error) {
 	i := slices.IndexFunc(all, func(r Review) bool { return r.ID == id })
 	if i < 0 {
 		return "", fmt.Errorf("no pending review has the ID %s; run weir allow without arguments to list pending reviews", id)
+	}
+	entry := all[i].newAuditEntry("allowed")
+	if err := all[i].archive(dir, &entry); err != nil {
+		return "", err
 	}
 	return all[i].approvalPath(dir), all[i].write(all[i].approvalPath(dir))
 }

@@ -31,6 +31,7 @@ type SiteConfig struct {
 	Env      map[string]any `yaml:"env"`
 	Wrap     []string       `yaml:"wrap" example:"[weir-jail, /srv/data, --]"`
 	Leaves   EgressLimits   `yaml:"leaves"`
+	Limits   ResourceLimits `yaml:"limits"`
 	Logs     string         `yaml:"logs" options:"none,errors,all"`
 }
 
@@ -51,6 +52,7 @@ devices: []         # GPUs, divided among the concurrent runs
 env: {}             # environment variables for trainers, such as {CHEST: /srv/chest, PATH: /opt/torch/bin:/usr/bin}
 wrap: []            # sandbox: a prefix for every trainer's command, such as [weir-jail, /srv/chest, /opt/torch, --]
 leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum norm of an update; 0 is no limit
+limits: {processes: 0, devices: any, time: 0s}   # per run: trainer processes, GPUs (any | listed) and run time; 0 is no limit
 logs: errors        # which logs submitters may read: none | errors | all
 `
 
@@ -67,7 +69,7 @@ var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 
 // parseSite parses and validates the text of the site.yaml in dir.
 func parseSite(dir string, text []byte) (SiteConfig, error) {
-	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors"}
+	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {
 		return s, err
@@ -119,6 +121,9 @@ func (s *SiteConfig) workerPolicy(slot int) worker.SitePolicy {
 func (s *SiteConfig) environment() (env []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		env = append(env, fmt.Sprint(name, "=", s.Env[name]))
+	}
+	if s.hidesAllDevices() {
+		env = append(env, "CUDA_VISIBLE_DEVICES=")
 	}
 	return env
 }

@@ -106,7 +106,7 @@ func ListCode(cfg *config.Config, folder string) (c Code, err error) {
 		return c, errors.New("problem.command must start a program among the run's files")
 	}
 	err = fs.WalkDir(os.DirFS(files), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || isResumeModel(cfg, folder, name) {
 			return err
 		}
 		info, err := d.Info()

@@ -63,6 +63,13 @@ func RunsWithFile(dir, file string) (runs []uint64) {
 	return runs
 }
 
+// MayBeAlive reports whether a Keeper has started a run's process and has not yet seen it end. Any
+// goroutine may call it.
+func MayBeAlive(dir string, run uint64) bool {
+	_, err := os.Stat(filepath.Join(RunFolder(dir, run), pidFile))
+	return err == nil
+}
+
 // Process returns the process of a run, after polling its state.
 func (k *Keeper) Process(run uint64) *Process {
 	p := k.processes[run]

@@ -23,6 +23,8 @@ const (
 	// failureWindow is the uptime within which an exit with an error counts towards a crash loop.
 	failureWindow = time.Minute
 	stopTimeout   = time.Minute // from SIGTERM to SIGKILL
+	// diskFullMemory is how long a full disk is reported after a failure. It spans the next restart.
+	diskFullMemory = 6 * time.Second
 )
 
 // Job describes how to run the process of a run.
@@ -44,12 +46,25 @@ type Process struct {
 	exited          chan supervise.Exit // receives a child's exit; nil for a process adopted from an earlier Keeper
 	stopRequestTime time.Time           // when SIGTERM was sent; zero if it was not
 	nextStartTime   time.Time           // the backoff forbids a restart before this time
+	diskFullTime    time.Time           // when the disk was last found to be full
+	diskProbeTime   time.Time
 	policy          supervise.RestartPolicy
 	permanentErr    error
 }
 
 // LogPath returns the path of the file that receives the process's output.
 func (p *Process) LogPath() string { return filepath.Join(p.Dir, LogsFolder, p.keeper.logName) }
+
+// CheckDiskFull reports whether the process has just failed on a full disk, or would. It probes the
+// disk periodically, because a worker that cannot save its state waits without exiting.
+func (p *Process) CheckDiskFull() bool {
+	if time.Since(p.diskProbeTime) > diskFullMemory/2 {
+		if p.diskProbeTime = time.Now(); supervise.ProbeDiskFull(p.Dir) {
+			p.diskFullTime = p.diskProbeTime
+		}
+	}
+	return time.Since(p.diskFullTime) < diskFullMemory
+}
 
 // poll updates Alive, and handles the exit of a child.
 func (p *Process) poll() {
@@ -76,7 +91,9 @@ func (p *Process) poll() {
 // Even a process that succeeded is restarted if its caller still wants it: either it saw the end of
 // the run before the service did, or somebody sent it a signal.
 func (p *Process) handleExit(exit supervise.Exit) {
-	p.Exited = exit.Failed()
+	if p.Exited = exit.Failed(); exit.DiskFull {
+		p.diskFullTime = time.Now()
+	}
 	delay, err := p.policy.Next(exit)
 	p.nextStartTime = time.Now().Add(delay)
 	if errors.Is(err, supervise.ErrPermanent) {
@@ -103,7 +120,9 @@ func (p *Process) EnsureRunning(job Job) error {
 	case !p.Alive && time.Now().After(p.nextStartTime):
 		err = p.start(&job)
 	}
-	if !p.Alive && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.ETXTBSY) { // these errors are transient
+	if supervise.IsDiskFull(err) {
+		p.diskFullTime = time.Now()
+	} else if !p.Alive && !errors.Is(err, syscall.ETXTBSY) { // both errors are transient
 		p.permanentErr = err
 	}
 	return p.permanentErr

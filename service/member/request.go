@@ -10,12 +10,14 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"weir/internal/atomicfile"
 	"weir/internal/json"
 	"weir/internal/proxy"
+	"weir/internal/supervise"
 	"weir/service"
 	"weir/service/bundle"
 )
@@ -112,6 +114,8 @@ func (l *Link) TryServers(ctx context.Context, try func(server service.Member, r
 			switch err := try(membership.Servers[i%int64(len(membership.Servers))], round); {
 			case ctx.Err() != nil:
 				return ctx.Err()
+			case supervise.IsDiskFull(err): // no other server can help
+				return fmt.Errorf("the disk of this machine is full; free some space: %w", err)
 			case HasStatus(err, http.StatusNotFound), errors.Is(err, ErrDigestMismatch):
 				notFoundErr = err
 			case err == nil, errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable:
@@ -136,6 +140,13 @@ func (l *Link) TryServers(ctx context.Context, try func(server service.Member, r
 		if reloaded, err := ReadMembership(l.dir); err == nil && membership.Service == service.LocalName {
 			l.membership.Store(&reloaded)
 		}
+	}
+}
+
+// PreferServer makes the next request try the named server first.
+func (l *Link) PreferServer(name string) {
+	if i := slices.IndexFunc(l.Membership().Servers, func(m service.Member) bool { return m.Name == name }); i >= 0 {
+		l.preferredServer.Store(int64(i))
 	}
 }
 

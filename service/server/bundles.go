@@ -67,7 +67,7 @@ func (s *server) handleDownloadBundle(c *apiCall) (any, error) {
 	r, _ := c.state.FindRunByBundle(digest)
 	_, invited := r.AssignmentOf(c.caller.Name)
 	missing := newNotFoundError("%s has no such bundle for %s", s.self.Name, c.caller.Name)
-	if !bundle.IsDigest(digest) || !r.IsAccessibleBy(c.caller) && (!invited || r.State.IsFinished()) {
+	if !bundle.IsDigest(digest) || r.Deleted || !r.IsAccessibleBy(c.caller) && (!invited || r.State.IsFinished()) {
 		return nil, missing
 	}
 	f, err := os.Open(s.bundlePath(digest))

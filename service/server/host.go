@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/supervise"
 	"weir/internal/words"
 	"weir/keys"
 	"weir/protocol"
@@ -52,8 +53,9 @@ type hostedRun struct {
 	finalAnswer     service.Answer
 	finishedAt      time.Time
 	stopRequestedAt time.Time
-	stopInFlight    atomic.Bool // a stop request is in flight
-	stopAccepted    atomic.Bool // the nodes have accepted the stop request
+	nextSaveMillis  atomic.Int64 // Unix time at which the node next saves its model
+	stopInFlight    atomic.Bool  // a stop request is in flight
+	stopAccepted    atomic.Bool  // the nodes have accepted the stop request
 }
 
 // hostRuns runs the server's reconcile loop until ctx is done.
@@ -78,6 +80,7 @@ func (s *server) hostRuns(ctx context.Context) (err error) {
 func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report {
 	report := service.Report{
 		Runs: h.Runs, Learns: !h.quorum.Status().Votes, Builds: h.supervisor.Builds, Answers: map[uint64]service.Answer{},
+		Deletes: true,
 	}
 	if me, _ := v.Server(h.self.Name); me.Works {
 		h.readyOnce.Do(h.Ready)
@@ -92,12 +95,19 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 		}
 		var a service.Answer
 		var err error
-		if p := h.supervisor.Process(r.Number); h.isLocal {
+		p := h.supervisor.Process(r.Number)
+		if p.Alive && r.State == service.Running {
+			h.saveModelIfDue(ctx, &r)
+		}
+		if h.isLocal {
 			a = h.reconcileLocalRun(&r, p)
 		} else {
 			a, err = h.reconcileNode(ctx, v, &r, p)
 		}
-		if err != nil {
+		switch {
+		case supervise.IsDiskFull(err) || a.Say == "" && err == nil && p.CheckDiskFull():
+			a = service.Answer{Say: service.StatusPaused, Why: service.DiskFullReason}
+		case err != nil:
 			a = service.Answer{Say: service.StatusRefused, Why: err.Error()}
 		}
 		if a.Say != "" {
@@ -138,14 +148,20 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 				hosted.finalAnswer.Why += describeAbsentSites(r, &s)
 			}
 		} else if r.State == service.Stopping {
+			if p.CheckDiskFull() { // the newest model cannot be saved yet, so the timeout starts when there is room
+				hosted.stopRequestedAt = time.Time{}
+			}
 			h.requestStop(ctx, r, p)
 			if h.hasStopTimedOut(r) {
 				if p.Stop() {
-					return service.Answer{Say: service.StatusFinished, State: service.Stopped, Long: true}, nil
+					return h.describeForcedStop(r.Number), nil
 				}
 				return a, nil
 			}
 		}
+	}
+	if !hosted.finishedAt.IsZero() && len(r.Servers) == 1 { // a restart would rewrite the only copy of the result
+		return hosted.finalAnswer, nil
 	}
 	if hosted.jobRevision != v.Revision {
 		if unpacked, err := h.ensureUnpacked(r, p.Dir); !unpacked {
@@ -165,15 +181,26 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 
 // answerFromSummary returns the final status of a run that has written its summary.
 func answerFromSummary(s *record.Summary) service.Answer {
+	a := service.Answer{Say: service.StatusFinished, Metric: headlineMetric(s)}
 	switch {
 	case s.Error != "":
-		return service.Answer{Say: service.StatusFinished, State: service.Failed, Why: s.Error}
+		a.State, a.Why = service.Failed, s.Error
 	case s.StoppedBy == userStopReason:
-		return service.Answer{Say: service.StatusFinished, State: service.Stopped, Why: fmt.Sprint("after version ", s.Versions)}
+		a.State, a.Why = service.Stopped, fmt.Sprint("after version ", s.Versions)
+	default:
+		a.State, a.Why = service.Done, fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy)
 	}
-	return service.Answer{
-		Say: service.StatusFinished, State: service.Done, Why: fmt.Sprintf("%d versions, stopped by %s", s.Versions, s.StoppedBy),
+	return a
+}
+
+// describeForcedStop returns the final status of a run whose node was terminated by a signal, and
+// has saved an interim result instead of a final one.
+func (h *runHost) describeForcedStop(run uint64) service.Answer {
+	a := service.Answer{Say: service.StatusFinished, State: service.Stopped, Long: true}
+	if dir, s := h.findResult(run); dir != "" {
+		a.Why, a.Metric = fmt.Sprintf("after version %d, without a final evaluation", s.Versions), headlineMetric(&s)
 	}
+	return a
 }
 
 // describeAbsentSites names the sites that had clients in a run but contributed nothing to its

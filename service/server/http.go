@@ -53,8 +53,11 @@ func (s *server) routes() []route {
 
 		{"POST /runs", true, people, s.handleSubmit},
 		{"GET /runs", true, people, s.handleListRuns},
-		{"GET /runs/{run}", true, people, s.handleGetRun},
+		{"GET /runs/{run}", true, append(sites, people...), s.handleGetRun},
 		{"POST /runs/{run}/stop", true, people, s.handleStopRun},
+		{"POST /runs/{run}/delete", true, people, s.handleDeleteRun},
+		{"POST /runs/{run}/model", false, append(sites, people...), s.handleSaveModel},
+		{"GET /runs/{run}/model", false, append(sites, people...), s.handleDownloadModel},
 		{"GET /runs/{run}/record", false, people, s.handleDownloadRecord},
 		{"POST /runs/{run}/logs", false, people, s.handleReadLogs},
 		{"POST /runs/{run}/log", false, sites, s.handleAppendSiteLog},
@@ -77,9 +80,7 @@ func (s *server) serveHTTP(ctx context.Context) error {
 		MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0), // anybody can cause a failed handshake
 	}
 	defer context.AfterFunc(ctx, func() { h.Close() })()
-	err := h.Serve(tls.NewListener(s.HTTP, &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{s.Link.Key.Certificate}, ClientAuth: tls.RequestClientCert,
-	}))
+	err := h.Serve(tls.NewListener(s.HTTP, s.newTLSConfig()))
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
@@ -177,12 +178,17 @@ func (c *apiCall) setTimeout(d time.Duration) {
 	control.SetWriteDeadline(until) //nolint:errcheck // fails only if the connection is closed
 }
 
+// runNumber returns the number of the run in the request's path.
+func (c *apiCall) runNumber() uint64 {
+	number, _ := strconv.ParseUint(c.PathValue("run"), 10, 64) //nolint:errcheck // an invalid number gives 0, which matches no run
+	return number
+}
+
 // findRun returns the run whose number is in the request's path.
 func (c *apiCall) findRun() (service.Run, error) {
-	number, _ := strconv.ParseUint(c.PathValue("run"), 10, 64) //nolint:errcheck // an invalid number gives 0, which matches no run
-	r, found := c.state.FindRun(number)
-	if !found {
-		return r, newNotFoundError("%v", service.ErrUnknownRun)
+	r, found := c.state.FindRun(c.runNumber())
+	if !found || r.Deleted {
+		return service.Run{}, newNotFoundError("%v", service.ErrUnknownRun)
 	}
 	return r, nil
 }

@@ -50,7 +50,10 @@ func (s *server) runLeaderTerm(ctx context.Context) {
 			return
 		}
 	}
-	s.setLiveness(&service.Liveness{Since: time.Now().UnixMilli(), Heard: map[string]service.LastReport{}})
+	s.setLiveness(&service.Liveness{
+		Since: time.Now().UnixMilli(), Heard: map[string]service.LastReport{},
+		Retention: s.Retention.Milliseconds(),
+	})
 	defer s.setLiveness(nil)
 	all.Go(func() { s.quorum.RunLeaderTasks(ctx) })
 	all.Go(func() { s.addServersToRaft(ctx) })
@@ -111,6 +114,8 @@ func (s *server) executeCommand(c service.Command) error {
 	case err != nil:
 	case c.Kind == service.CmdPlace:
 		s.Log.Info("starting a run", run)
+	case c.Kind == service.CmdDelete:
+		s.Log.Info("deleting a run whose retention period has passed", run)
 	case c.Kind == service.CmdFinish:
 		s.Log.Info("a run is over", run, zap.String("state", string(c.Run.State)), zap.String("result", c.Run.Result))
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/internal/supervise"
 	"weir/record"
 	"weir/service"
 	"weir/service/bundle"
@@ -35,7 +36,9 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 	if err == nil {
 		err = p.EnsureRunning(job)
 	}
-	if err != nil {
+	if supervise.IsDiskFull(err) {
+		a = service.Answer{Say: service.StatusPaused, Why: service.DiskFullReason}
+	} else if err != nil {
 		a = service.Answer{Say: service.StatusFinished, State: service.Failed, Why: err.Error()}
 	}
 	return a

@@ -215,57 +215,59 @@ func (s *server) handleAppendSiteLog(c *apiCall) (any, error) {
 	return nil, err
 }
 
-// handleDownloadRecord sends the record of a finished run as a tar archive. With ?whole it fails
-// unless this server's record is complete.
+// handleDownloadRecord sends the record of a run as a tar archive, with the newest saved model. With
+// ?whole it fails unless this server's record is complete.
 func (s *server) handleDownloadRecord(c *apiCall) (any, error) {
 	r, err := c.findAccessibleRun()
 	if err != nil {
 		return nil, err
 	}
-	dir := keeper.RunFolder(s.Dir, r.Number)
-	from := dir
-	if !s.isLocal {
-		from = filepath.Join(dir, recordFolder)
-	}
+	from := s.recordFolderOf(r.Number)
 	_, whole, _ := record.ReadSummary(from) //nolint:errcheck // counts as incomplete; another server may have it all
-	if _, err := os.Stat(from); err != nil || !r.State.IsFinished() || !whole && c.URL.Query().Has("whole") {
+	if _, err := os.Stat(from); err != nil || !whole && c.URL.Query().Has("whole") {
 		return nil, newNotFoundError("no server has a record of this run")
 	}
 	c.setTimeout(transferTimeout)
 	return c.stream(func(w io.Writer) error {
 		out := tar.NewWriter(w)
-		err := addFilesToTar(out, os.DirFS(from), ".")
+		err := errors.Join(s.addResultToTar(out, r.Number), addFilesToTar(out, os.DirFS(from), "."))
 		if !s.isLocal {
-			err = errors.Join(err, addFilesToTar(out, os.DirFS(dir), member.ClusterFile))
+			err = errors.Join(err, addFilesToTar(out, os.DirFS(keeper.RunFolder(s.Dir, r.Number)), member.ClusterFile))
 		}
 		return errors.Join(err, out.Close())
 	})
 }
 
-// addFilesToTar archives the files under root, except hidden files and the unpacked bundle. A log
-// may still be growing, so each file is copied only up to its size when opened.
+// addFilesToTar archives the files under root, except hidden files, the unpacked bundle and the
+// result (see addResultToTar). It skips files that an active run removes meanwhile.
 func addFilesToTar(out *tar.Writer, files fs.FS, root string) error {
 	return fs.WalkDir(files, root, func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return err
 		case name == member.BundleFolder:
 			return fs.SkipDir
-		case !d.Type().IsRegular() || path.Base(name)[0] == '.':
+		case d.Type().IsRegular() && path.Base(name)[0] != '.' && !slices.Contains(record.ResultFiles[:], name):
+			var f fs.File
+			if f, err = files.Open(name); err == nil {
+				defer f.Close()
+				err = addFileToTar(out, name, f)
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) {
 			return nil
-		}
-		f, err := files.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		info, err := f.Stat()
-		if err == nil {
-			err = out.WriteHeader(&tar.Header{Name: name, Mode: 0o666, Size: info.Size()})
-		}
-		if err == nil {
-			_, err = io.CopyN(out, f, info.Size())
 		}
 		return err
 	})
+}
+
+// addFileToTar archives a file up to its current size, since a log may still be growing.
+func addFileToTar(out *tar.Writer, name string, f fs.File) error {
+	info, err := f.Stat()
+	if err == nil {
+		err = out.WriteHeader(&tar.Header{Name: name, Mode: 0o666, Size: info.Size()})
+	}
+	if err == nil {
+		_, err = io.CopyN(out, f, info.Size())
+	}
+	return err
 }

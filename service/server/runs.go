@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,9 +91,13 @@ func (s *server) readLinearizable() (service.State, service.Plan, error) {
 
 // buildRunStatus returns a run's status, redacted unless the reader may access the run.
 func buildRunStatus(r service.Run, plan *service.Plan, reader service.Member) service.RunStatus {
-	r.Signer, r.Signature, r.Seats = nil, nil, nil
+	var sites []string
+	for _, assignment := range r.Seats {
+		sites = append(sites, assignment.Site)
+	}
+	r.Signer, r.Signature, r.Seats, r.Participants = nil, nil, nil, nil
 	begins := r.State == service.Queued && plan.Waits[r.Number] == ""
-	s := service.RunStatus{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins}
+	s := service.RunStatus{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins, Sites: sites}
 	if !r.IsAccessibleBy(reader) {
 		s.Redact()
 	}
@@ -109,6 +114,9 @@ func (s *server) handleGetRun(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, service.ErrUnknownRun // not a 404: no other server can know the run
 	}
+	if c.caller.Role == service.RoleSite && !r.HasParticipant(c.caller) {
+		return nil, httpError{http.StatusForbidden, fmt.Errorf("access denied: site %s took no part in this run", c.caller.Name)}
+	}
 	return buildRunStatus(r, &plan, c.caller), nil
 }
 
@@ -122,29 +130,41 @@ func (s *server) handleListRuns(c *apiCall) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), progressTimeout)
 	defer cancel()
-	all := make([]service.RunStatus, len(state.Runs))
+	runs := slices.DeleteFunc(slices.Clone(state.Runs), func(r service.Run) bool { return r.Deleted })
+	all := make([]service.RunStatus, len(runs))
 	var queries sync.WaitGroup
-	for i, r := range state.Runs {
+	for i, r := range runs {
 		all[i] = buildRunStatus(r, &plan, c.caller)
 		if r.State == service.Running {
-			queries.Go(func() { all[i].Progress = s.queryProgress(ctx, &r) })
+			queries.Go(func() {
+				var metric service.Metric
+				if all[i].Progress, metric = s.queryProgress(ctx, &r); r.IsAccessibleBy(c.caller) {
+					all[i].Metric = metric
+				}
+			})
 		}
 	}
 	queries.Wait()
 	return all, nil
 }
 
-// queryProgress describes a run's progress; it is empty if this server's node does not respond.
-func (s *server) queryProgress(ctx context.Context, r *service.Run) string {
+// queryProgress describes a run's progress, and returns its main metric. Both are empty if this
+// server's node does not respond.
+func (s *server) queryProgress(ctx context.Context, r *service.Run) (progress string, metric service.Metric) {
 	at, err := s.nodeURL(r)
 	if err != nil {
-		return ""
+		return "", metric
 	}
 	status, err := web.NewStatusClientWithTransport([]string{at.String()}, "", s.nodeTransport()).Status(ctx)
 	if err != nil {
-		return ""
+		return "", metric
 	}
-	return fmt.Sprintf("%.0f%%, version %d", 100*status.Done, status.Version)
+	_, saved := s.findResult(r.Number) // only a summary says which metric is the main one
+	metric = headlineMetric(&saved)
+	if value, isLive := status.Metrics[metric.Name]; isLive {
+		metric.Value = value
+	}
+	return fmt.Sprintf("%.0f%%, version %d", 100*status.Done, status.Version), metric
 }
 
 func (s *server) handleStopRun(c *apiCall) (any, error) {

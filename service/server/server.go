@@ -40,6 +40,10 @@ type Config struct {
 	HTTP net.Listener // Run closes it
 	Runs int          // maximum number of concurrent runs
 	Log  *zap.Logger
+	// Retention is the time after which this server, while it leads, deletes a finished run; 0 is never.
+	Retention time.Duration
+	// Browser is the certificate for browsers; nil shows them the server's self-signed one.
+	Browser *BrowserCertificate
 	// Ready is called once, when the server has become an active member.
 	Ready func()
 }
@@ -131,6 +135,7 @@ func (s *server) serve(ctx context.Context) {
 func (s *server) runMaintenance(ctx context.Context) error {
 	tick := time.NewTicker(quorum.PollInterval)
 	defer tick.Stop()
+	removedRuns := map[uint64]bool{}
 	for n := 0; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -141,6 +146,7 @@ func (s *server) runMaintenance(ctx context.Context) error {
 			}
 		case <-tick.C:
 			s.quorum.TuneTimeouts(ctx)
+			s.removeDeletedRuns(removedRuns)
 			s.syncBundles(ctx, n%ticksPerSweep == 0)
 		}
 	}

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weir/cli/console"
+	"weir/config"
+	"weir/record"
+	"weir/service"
+	"weir/service/bundle"
+	"weir/service/keeper"
+	"weir/service/member"
+)
+
+// resumeSource locates the files of the finished run that a submission resumes.
+type resumeSource struct {
+	bundleFolder string // the run's unpacked bundle
+	model        string // the run's newest model; empty if it made no version
+}
+
+// pack bundles the config with its files, or with the files of the run that is being resumed.
+func (c *submitCmd) pack(cfg config.Config) (bundle.Bundle, error) {
+	if c.resumed.bundleFolder == "" {
+		return bundle.Pack(c.Config, cfg)
+	}
+	return bundle.Repack(c.resumed.bundleFolder, cfg, c.resumed.model)
+}
+
+// prepareResume turns the command into an ordinary submission of the finished run whose address is
+// in c.Config, warm-started from that run's newest model. It downloads what it needs into tempDir.
+func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, tempDir string) error {
+	if !serviceAddressPattern.MatchString(c.Config) {
+		return console.Usagef("--resume %s: must be the address of a finished run, such as team:17", c.Config)
+	}
+	f, err := findServiceRun(ctx, c.Config)
+	if err != nil {
+		return err
+	}
+	name := f.link.Membership().Service
+	switch {
+	case !f.State.IsFinished():
+		return console.Usagef("--resume %s: the run is still %s", f.address(), f.State)
+	case c.To != "" && strings.TrimSuffix(c.To, ":") != name:
+		return console.Usagef("--to %s: a run is resumed in its own service, %s; remove the flag", c.To, name)
+	}
+	if c.resumed.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
+		return refusalAsUsageError(err)
+	}
+	c.To, c.Config = name, filepath.Join(c.resumed.bundleFolder, record.ConfigFile)
+	cfg, err := config.Load(c.Config, nil)
+	if err != nil {
+		return err
+	}
+	saved, err := f.findNewestModel(ctx)
+	if err != nil && (!member.HasStatus(err, http.StatusNotFound) || f.State == service.Done) {
+		return refusalAsUsageError(err)
+	}
+	sets, isExhausted := remainingStopConditions(cfg.Stop, saved)
+	overridesStop := slices.ContainsFunc(c.Set, func(s string) bool { return strings.HasPrefix(s, "stop") })
+	if (isExhausted || f.State == service.Done) && !overridesStop {
+		return console.Usagef("--resume %s: the run has met its stop condition; say how much longer to train, such as --set stop.versions=%d",
+			f.address(), max(1, saved.Version))
+	}
+	if len(c.Sites) == 0 {
+		if c.Sites, err = f.listRemainingSites(ctx); err != nil {
+			return err
+		}
+	}
+	if c.Sim = c.Sim || saved.Sim; saved.Version == 0 {
+		fmt.Fprintf(term.Err, "weir: no server has a trained model of %s; the new run starts as that one did\n", f.address())
+		return nil
+	}
+	c.resumed.model = filepath.Join(tempDir, record.ResultFiles[0])
+	if err := f.downloadModel(ctx, c.resumed.model); err != nil {
+		return refusalAsUsageError(err)
+	}
+	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, c.resumed.bundleFolder) {
+		fmt.Fprintf(term.Err, "weir: warning: the model of %s replaces problem.start; frozen layers are no longer read from %s\n",
+			f.address(), sanitize(filepath.Base(string(cfg.Problem.Start))))
+	}
+	if !c.Quiet {
+		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.address())
+	}
+	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumed.model)}, c.Set)
+	return nil
+}
+
+// remainingStopConditions returns the overrides that subtract a saved model's progress from a run's
+// limits, and whether a limit has been reached.
+func remainingStopConditions(stop config.Stop, saved service.SavedModel) (sets []string, isExhausted bool) {
+	if saved.Version == 0 {
+		return nil, false
+	}
+	if stop.Versions > 0 {
+		rest := max(0, stop.Versions-int(saved.Version))
+		sets, isExhausted = append(sets, fmt.Sprint("stop.versions=", rest)), rest == 0
+	}
+	if stop.Time > 0 {
+		rest := max(0, time.Duration(stop.Time)-time.Duration(saved.Seconds*float64(time.Second))).Round(time.Millisecond)
+		sets, isExhausted = append(sets, fmt.Sprint("stop.time=", rest)), isExhausted || rest == 0
+	}
+	return sets, isExhausted
+}
+
+// obtainBundle returns a folder with the run's unpacked bundle. The local queue deletes a bundle
+// with its environment variables when the run ends, but keeps the unpacked files.
+func (f *serviceRun) obtainBundle(ctx context.Context, tempDir string) (string, error) {
+	if f.link.Membership().Service != service.LocalName {
+		file, folder := filepath.Join(tempDir, "bundle.tar"), filepath.Join(tempDir, member.BundleFolder)
+		if err := f.link.DownloadBundle(ctx, f.Bundle, file); err != nil {
+			return "", err
+		}
+		return folder, bundle.UnpackFile(file, folder, bundle.UnpackProgram)
+	}
+	dir, err := serviceFolder()
+	folder := filepath.Join(keeper.RunFolder(dir, f.Number), member.BundleFolder)
+	if _, statErr := os.Stat(folder); err == nil && statErr != nil {
+		err = console.Usagef("--resume %s: the queue no longer has the run's files; submit its config again", f.address())
+	}
+	return folder, err
+}
+
+// listRemainingSites returns the sites that the run was offered to and that are still members.
+func (f *serviceRun) listRemainingSites(ctx context.Context) ([]string, error) {
+	if f.link.Membership().Service == service.LocalName {
+		return nil, nil
+	}
+	var members []service.Member
+	if err := f.link.Call(ctx, "/members", nil, &members); err != nil {
+		return nil, refusalAsUsageError(err)
+	}
+	sites := slices.DeleteFunc(f.Sites, func(name string) bool {
+		return !slices.ContainsFunc(members, func(m service.Member) bool { return m.Name == name && m.Works })
+	})
+	if len(sites) == 0 {
+		return nil, console.Usagef("--resume %s: the service lists none of the run's sites; name the sites with --sites", f.address())
+	}
+	return sites, nil
+}

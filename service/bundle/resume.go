@@ -1,0 +1,74 @@
+package bundle
+
+import (
+	"crypto/rand"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"weir/config"
+	"weir/internal/safetensors"
+)
+
+// resumeModel is the name, among a bundle's files, of the model from which a resumed run starts.
+const resumeModel = "weir-resume/model.safetensors"
+
+// Repack collects the files of a bundle that was unpacked into folder, for a new run with the
+// config cfg. If model is not empty, that file is added as the run's problem.start.
+func Repack(folder string, cfg config.Config, model string) (b Bundle, err error) {
+	root := filepath.Join(folder, FilesFolder)
+	rewritePaths(&cfg, func(key, path string) string {
+		name, err := filepath.Rel(root, path)
+		if key == "problem.start" && path == model && model != "" {
+			name = resumeModel
+		} else if err != nil || !filepath.IsLocal(name) {
+			return path
+		}
+		b.referenced = append(b.referenced, referencedFile{key, filepath.ToSlash(name)})
+		return filepath.Join(FilesFolder, name)
+	})
+	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
+	add := func(name, path string) error {
+		info, err := os.Lstat(path)
+		if err != nil {
+			return err
+		}
+		f := File{Name: name, Size: info.Size(), sourcePath: path}
+		if info.Mode()&fs.ModeSymlink != 0 {
+			f.Link, f.Size = true, 0
+			f.sourcePath, err = os.Readlink(path)
+		}
+		b.Files = append(b.Files, f)
+		return err
+	}
+	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || name == resumeModel && model != "" {
+			return err
+		}
+		return add(name, filepath.Join(root, name))
+	})
+	if err == nil && model != "" {
+		err = add(resumeModel, model)
+	}
+	if err != nil {
+		return b, err
+	}
+	return b, checkSizeLimits("the resumed run", b.Files)
+}
+
+// IsResumed reports whether the config of a bundle that was unpacked into folder starts from the
+// model of an earlier run.
+func IsResumed(cfg *config.Config, folder string) bool {
+	return string(cfg.Problem.Start) == filepath.Join(folder, FilesFolder, resumeModel)
+}
+
+// isResumeModel reports whether a bundle's file is the initial model of a resumed run, which is
+// data and needs no review. Only one fixed name qualifies, and only as a valid safetensors file, so
+// that problem.start cannot hide a module from the review.
+func isResumeModel(cfg *config.Config, folder, name string) bool {
+	if name != resumeModel || !IsResumed(cfg, folder) {
+		return false
+	}
+	_, err := safetensors.Open(string(cfg.Problem.Start))
+	return err == nil
+}
