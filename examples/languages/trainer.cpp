@@ -123,6 +123,9 @@ int main() {
             for (int i = 0; i < epochs; i++) loss += data.descend(number(message, "client"), x, lr) / epochs;
             send("{\"op\":\"done\"" + answer + ",\"loss\":" + json(loss) + ",\"samples\":" +
                  std::to_string(epochs * samples) + ",\"steps\":" + std::to_string(epochs) + "}");
+        } else if (op.rfind("evaluate", 0) != 0) {
+            send("{\"op\":\"failed\"" + answer + ",\"error\":\"this trainer answers only start, work and evaluate\"}");
+            return 1;
         } else {
             send("{\"op\":\"measured\"" + answer + ",\"metrics\":{\"loss\":" + json(data.loss(x)) + "}}");
         }

@@ -83,6 +83,10 @@ while (true) {
     send({ op: "started", slot }, new Float64Array(features));
     continue;
   }
+  if (op !== "work" && op !== "evaluate") {
+    send({ op: "failed", slot, error: `this trainer does not answer ${op}` });
+    process.exit(1);
+  }
   const x = new Float64Array(read(8 * features).buffer);
   if (op === "work") {
     const { lr, epochs } = run.local;
