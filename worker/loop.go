@@ -475,7 +475,13 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 // heartbeat response, requestedAt is when that heartbeat was sent; otherwise it is nil.
 func (w *worker[T]) handleClientNote(n protocol.Note, requestedAt *time.Time) error {
 	c := w.clientsByID[n.Client]
-	if c == nil || requestedAt == nil && !c.synced { // its saved state has not been compared with the ledger yet
+	if c == nil {
+		return nil
+	}
+	if requestedAt == nil && !c.synced { // its saved state has not been compared with the ledger yet
+		if n.Awaited { // the assignment has overtaken the first response, which does not have it
+			w.expediteHeartbeat()
+		}
 		return nil
 	}
 	if err := w.applyNote(c, n, requestedAt != nil); err != nil {
