@@ -17,7 +17,6 @@ from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
-from flwr.app import RecordDict
 from flwr.server import Server, SimpleClientManager
 from flwr.server.server import init_defaults
 from flwr.server.workflow import DefaultWorkflow
@@ -180,7 +179,7 @@ class HeldServerApp:
             return self._hold(strategy, call.arguments["timeout"])
 
         def fit(server: Any, num_rounds: int, timeout: float | None) -> Any:
-            strategy = LegacyStrategy(server.strategy, num_rounds, self._project, self._ask_clients)
+            strategy = LegacyStrategy(server.strategy, num_rounds, self._project)
             history, seconds, server.parameters = self._hold(strategy, timeout)
             return history, seconds
 
@@ -192,18 +191,6 @@ class HeldServerApp:
             if own and "start" not in inspect.unwrap(own).__code__.co_names:  # no super().start
                 subclass.start = start
         setattr(sys.modules[ServerApp.__module__], "start_grid", _start_server)  # noqa: B010
-
-    def _ask_clients(self, message: Any) -> Any:
-        """Returns the reply of the first client that can answer: a site has only its own data."""
-        errors = []
-        for client in range(self._project.clients or _DEFAULT_CLIENTS):
-            try:
-                self._project.client_app  # noqa: B018 - the import comes before the seed
-                seed_everything(self._project.seed)
-                return self._project.call_client(client, message, RecordDict())[0]
-            except OSError as error:
-                errors.append(error)
-        raise errors[0]
 
 
 def _find_own_loop(strategy_class: type) -> bool:

@@ -40,13 +40,16 @@ _SETTINGS = {
 class Project:
     """The Flower app in the working directory."""
 
-    def __init__(self, args: Mapping[str, Any], clients: int, seed: int) -> None:
+    def __init__(
+        self, args: Mapping[str, Any], clients: int, seed: int, local_client: int = 0
+    ) -> None:
         """Reads pyproject.toml.
 
         Args:
             args: `problem.args`: overrides of the run config, and the adapter's settings in `weir`.
             clients: The number of clients; 0 for the number in pyproject.toml, if it has one.
             seed: The run's seed.
+            local_client: A client whose data is on this machine.
 
         """
         try:
@@ -81,7 +84,7 @@ class Project:
         federations = flower.get("federations", {})
         options = federations.get(federations.get("default"), {}).get("options", {})
         self.clients: int = clients or options.get("num-supernodes", 0)
-        self.seed = seed
+        self.seed, self.local_client = seed, local_client
 
     def load(self, component: str) -> Any:
         """Imports the `serverapp` or the `clientapp`.

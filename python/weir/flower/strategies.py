@@ -27,6 +27,7 @@ from numpy.typing import NDArray
 from weir.flower.metrics import RecordedDict, RecordedMetrics, from_columns, to_columns
 from weir.flower.project import FIRST_NODE, RUN_ID, Project
 from weir.notices import UnsupportedError
+from weir.seeds import seed_everything
 
 Arrays = dict[str, NDArray[Any]]
 Task = Literal["train", "evaluate"]
@@ -258,16 +259,13 @@ def _from_record(record: Any) -> Arrays:
 class LegacyStrategy(ServerStrategy):
     """A strategy for `NumPyClient` and `Client`. Its arrays are named by their positions."""
 
-    def __init__(
-        self, strategy: Any, rounds: int, project: Project, ask_clients: Callable[[Any], Any]
-    ) -> None:
+    def __init__(self, strategy: Any, rounds: int, project: Project) -> None:
         """Wraps a call of `Server.fit`, and gets the initial model.
 
         Args:
             strategy: Flower's strategy.
             rounds: The number of rounds.
             project: The app.
-            ask_clients: Returns any client's reply to a message.
 
         """
         self.strategy, self.rounds, self._project = strategy, rounds, project
@@ -276,7 +274,10 @@ class LegacyStrategy(ServerStrategy):
         parameters = strategy.initialize_parameters(client_manager=self._make_manager())
         if parameters is None:
             request = compat.getparametersins_to_recorddict(GetParametersIns({}))
-            content = ask_clients(Message(request, FIRST_NODE, "get_parameters"))
+            message = Message(request, FIRST_NODE + project.local_client, "get_parameters")
+            project.client_app  # noqa: B018 - the import comes before the seed
+            seed_everything(project.seed)
+            content, _ = project.call_client(project.local_client, message, RecordDict())
             parameters = compat.recorddict_to_getparametersres(content, True).parameters
         self.initial = _from_parameters(parameters)
 

@@ -35,7 +35,7 @@ class AppTrainer(Trainer):
     """Trains and evaluates with the Flower app in the working directory."""
 
     def setup(self, run: Run) -> None:
-        self.open(Project(run.args, run.clients, run.seed))
+        self.open(Project(run.args, run.clients, run.seed, run.hosted[0]))
         settings, strategy = self._project.settings, self.server.strategy
         if settings["rounds"] not in (None, strategy.rounds):
             raise UnsupportedError(
@@ -95,25 +95,19 @@ class AppTrainer(Trainer):
         sampled = self.schedule.instructions("evaluate", round, strategy.initial)
         if not sampled:
             return []
-        errors = []
-        for client in range(self._project.clients):
-            instruction = sampled.get(client) or next(iter(sampled.values()))
-            try:
-                try:
-                    return list(self._call("evaluate", round, Client(client), instruction).metrics)
-                except KeyError:  # the handler needs the state that training leaves
-                    trained = Client(client)
-                    training = self.schedule.instructions("train", 1, strategy.initial)[client]
-                    self._call("train", 1, trained, training)
-                    return list(self._call("evaluate", round, trained, instruction).metrics)
-            except OSError as error:  # a site has the data of its own clients only
-                errors.append(error)
-        raise errors[0]
+        client = Client(self._project.local_client)
+        instruction = sampled.get(client.id) or next(iter(sampled.values()))
+        try:
+            return list(self._call("evaluate", round, client, instruction).metrics)
+        except KeyError:  # the handler needs the state that training leaves
+            training = self.schedule.instructions("train", 1, strategy.initial)[client.id]
+            self._call("train", 1, client, training)
+            return list(self._call("evaluate", round, client, instruction).metrics)
 
     def start(self) -> Arrays:
         return self.model_format.to_weir(self.server.strategy.initial, "the ServerApp")
 
-    def samples(self, client: int) -> Any:
+    def samples(self, client: int) -> int | None:
         return self._sizes.get(int(client))
 
     def work(self, client: Client, model: Arrays, round: Round) -> tuple[Arrays, Report]:
@@ -192,7 +186,3 @@ class AppTrainer(Trainer):
                 f"{name} is only in the trainer's log: the first evaluation lacked this metric"
             )
         return {column: values.get(name) for column, name in columns.items()}
-
-
-if "hosted" not in Run.__dataclass_fields__:  # TEMPORARY
-    del AppTrainer.samples
