@@ -82,7 +82,8 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 		Runs: h.Runs, Learns: !h.quorum.Status().Votes, Builds: h.supervisor.Builds, Answers: map[uint64]service.Answer{},
 		Deletes: true,
 	}
-	if me, _ := v.Server(h.self.Name); me.Works {
+	// After a lost folder, a report of the previous process may have marked this server as active before it votes.
+	if me, _ := v.Server(h.self.Name); me.Works && !report.Learns {
 		h.readyOnce.Do(h.Ready)
 	}
 	wanted := map[uint64]bool{}
