@@ -94,6 +94,26 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 	},
 	{"cluster", `weir nodes add .*`, `until $0; do sleep .1; done`},
 	{"cluster", `weir nodes rescue node-1 .*`, `scripts/cluster stop; weir nodes rescue node-2 --dir ada@127.0.0.2/weir/state/node-2`},
+	// The functions of testdata/consortium.sh run each command on the machine that the page names.
+	{
+		"consortium", `weir serve --host srv1\S+`,
+		`source "$$REPOSITORY/cli/testdata/consortium.sh"; start srv1 weir serve --host $${subnet}1:8443`,
+	},
+	{"consortium", `(weir serve --host) srv(\d)\S+ --join INVITATION`, `start srv$2 $1 $${subnet}$2:8443 --join "$$(invitation srv$2)"`},
+	{"consortium", `weir invite srv1 .*`, `lose srv1; on srv2 $0 >srv1.invitation`},
+	{"consortium", `weir invite (\w+).*`, `on srv1 $0 >$1.invitation`},
+	{"consortium", `weir members --revoke .*`, `on srv3 $0; unset 'pids[bern]'`},
+	{"consortium", `(weir login) INVITATION`, `on ada $1 "$$(invitation ada)" >ada.login`},
+	{"consortium", `(weir data show) /srv(.*)`, `$1 oslo$2`},
+	{"consortium", `(weir join) INVITATION`, `join oslo $1; join bern $1; await 'bern .* here' on ada weir members`},
+	{"consortium", `weir allow`, `for site in oslo bern; do await 'weir allow ' on $$site $0; done`},
+	{"consortium", `(weir allow) REVIEW`, `for site in oslo bern; do on $$site $$(on $$site $1 | grep -o '$1 [0-9a-f]*$$'); done`},
+	{"consortium", `weir fetch team:1`, `await_run team:1; on ada $0`},
+	{"consortium", `weir report runs/.*`, `$0 >report; grep '2 of 2 sites' report; grep -E 'oslo +300 +0.750' report`},
+	{"consortium", `weir fetch team:2`, `await_run team:2; on oslo $0; test -s runs/network-1/model.safetensors`},
+	{"consortium", `weir audit`, `on oslo $0 >audit; grep network audit`},
+	{"consortium", `weir report team:.*`, `await_run team:3; await_run team:4; await_run team:5; on ada $0`},
+	{"consortium", `weir .*`, `on ada $0`},
 	{"runs", `weir serve.*`, `export WEIR_SERVICE=$$PWD/queue; weir serve & serves=$$!; until weir runs local:; do sleep .1; done`},
 	{"runs", `weir submit .*`, `$0 --set stop.time=1h`}, // they are at work until they are stopped
 	{"runs", `weir logs .*`, `$0 >followed &`},
@@ -228,7 +248,7 @@ mount -t tmpfs none /run/netns
 var quickPages = []string{"docs/data.md", "docs/runs.md", "docs/waterfilling.md"}
 
 // pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects them by name.
-var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/flower.md"}
+var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/consortium.md", "docs/flower.md"}
 
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
@@ -276,6 +296,7 @@ func here(text string) string { return strings.ReplaceAll(text, "10.0.0.", "127.
 // What pages want is looked for once: importing torch takes longer than most of them.
 var (
 	lacksHosts  = lacking(append(strings.Fields(alone), "ip", "link")...)
+	lacksTorch  = lacking("python", "-c", "import weir, torch")
 	lacksPython = lacking("python", "-c", "import weir, torch, jax, flwr")
 )
 
@@ -296,6 +317,8 @@ func runPage(t *testing.T, page, script, data string) {
 	case strings.Contains(script, "scripts/"):
 		shell = append(strings.Fields(alone), "bash", "-x", "-c", everywhere+hosts+script)
 		lacks = lacksHosts()
+	case page == "docs/consortium.md":
+		lacks = lacksTorch()
 	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"), slices.Contains(pythonPages, page):
 		lacks = lacksPython()
 	}
