@@ -14,6 +14,8 @@ import (
 	"weir/cli/console"
 	"weir/record"
 	"weir/report"
+	"weir/service/keeper"
+	"weir/service/member"
 )
 
 type reportCmd struct {
@@ -113,8 +115,27 @@ func (c *reportCmd) downloadServiceRuns(ctx context.Context, tempDir string) err
 		if err := f.download(ctx, c.Dirs[i]); err != nil {
 			return refusalAsUsageError(err)
 		}
+		if err := f.relativizeConfig(c.Dirs[i]); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// relativizeConfig removes the run's own folder in the local queue from the paths in a downloaded
+// config. Otherwise all runs would seem to differ in their files, and seeds would not be pooled.
+func (f *serviceRun) relativizeConfig(dir string) error {
+	queue, err := serviceFolder()
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, record.ConfigFile)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	prefix := filepath.Join(keeper.RunFolder(queue, f.Number), member.BundleFolder) + string(filepath.Separator)
+	return os.WriteFile(path, []byte(strings.ReplaceAll(string(text), prefix, "")), 0o666)
 }
 
 // writeComparison reads the runs and writes their report. A single run is also returned as single.

@@ -26,6 +26,8 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 		return a
 	}
 	if a = readLocalOutcome(p, stopping); a.Say != "" {
+		_, newest := h.findResult(r.Number) // an interrupted run has only an interim summary
+		a.Metric = headlineMetric(&newest)
 		return a
 	}
 	job := keeper.Job{Build: r.Build}
