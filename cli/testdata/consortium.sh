@@ -13,7 +13,7 @@ await() {
 	set +x
 	until out=$("${@:2}" 2>&1) && grep -q -- "$1" <<<"$out"; do
 		((SECONDS - began < 300)) && ! grep -q '^team:.* failed ' <<<"$out" || { echo "never $1, but: $out" && return 1; }
-		sleep .3
+		sleep .5
 	done
 }
 await_run() { await "^$1 .* done " on ada weir runs team:; }
