@@ -78,6 +78,14 @@ func TestParquetTypes(t *testing.T) {
 	}
 }
 
+// pyarrow encodes booleans in runs, which parquet-go misread before v0.32.1.
+func TestParquetBooleanRuns(t *testing.T) {
+	want := strings.Repeat("True\n", 21) + strings.Repeat("False\n", 13) + strings.Repeat("True\nFalse\n", 5)
+	if got := joinRows(t, must(OpenParquet(must(os.ReadFile("testdata/booleans.pq"))))); got != want {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestParquetBombs(t *testing.T) {
 	type text struct{ A, B string }
 	type repeated struct {
