@@ -142,6 +142,9 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 			if f.numFeatures += max(1, len(next.categories)); next.categories != nil {
 				info.Use, info.isOneHot = fmt.Sprintf("%d columns: %s", len(next.categories), joinTruncated(next.categories)), true
 			}
+			if a, b := findSimilarWords(next.categories); a != "" && !f.Unchecked {
+				f.notes = append(f.notes, fmt.Sprintf("column %s has %.20q and %.20q as separate categories", name, a, b))
+			}
 			f.addFeature(next, &set.Preprocessing)
 		}
 		set.Columns = append(set.Columns, info)

@@ -119,7 +119,7 @@ func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, 
 		return nil, err
 	case records.IsLEAF(start):
 		return records.OpenLEAF(text, info.Size())
-	case jsonStart.Match(start):
+	case jsonStart.Match(start) || hasExtensionOf("jsonl", path) && bytes.Contains(start, []byte("{")):
 		return records.OpenJSON(text, info.Size())
 	}
 	return nil, nil

@@ -38,6 +38,7 @@ func TestDamagedJSON(t *testing.T) {
 		good + good + `{"a": 1, "lab`:               "line 3: is not valid JSON",
 		good + `{"a": 1, "a": 2}`:                   "line 2: is not valid JSON: duplicate",
 		good + `{"a.b": 1, "a": {"b": 2}}`:          "two values for the column a.b",
+		good + "// a comment\n" + good:              "line 2: is not valid JSON",
 		good + "[1, 2]\n":                           "line 2: must be a record",
 		good + "\n" + `{"a": null, "label": 1}`:     "line 3, column a",
 		"[" + good + "," + good:                     "is not valid JSON",
@@ -76,6 +77,13 @@ func TestUsersOfLEAFAreClients(t *testing.T) {
 	}
 	if _, err := Open("csv:"+dir, Options{}); err == nil || !strings.Contains(err.Error(), "use leaf:"+dir) {
 		t.Errorf("as csv: %v", err)
+	}
+}
+
+func TestSimilarCategoriesGetANote(t *testing.T) {
+	set, err := openTable(t, "city,label\nBern,0\nOslo,1\nbern,1\n", Options{Categories: Columns})
+	if err != nil || !slices.Equal(set.Notes, []string{`column city has "Bern" and "bern" as separate categories`}) {
+		t.Errorf("read %+v, %v", set, err)
 	}
 }
 

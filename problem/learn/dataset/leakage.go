@@ -120,6 +120,18 @@ func (f *dataFrame) encodesLabel(group []int) bool {
 	})
 }
 
+// findSimilarWords returns two words that differ only in spelling, such as Bern and bern, if any.
+func findSimilarWords(words []string) (a, b string) {
+	first := map[string]string{}
+	for _, word := range words {
+		if other, found := first[normaliseLabel(word)]; found {
+			return other, word
+		}
+		first[normaliseLabel(word)] = word
+	}
+	return "", ""
+}
+
 // overlapWarning returns a warning if test rows leak into the training set, else "". It allows for
 // the rate of duplicates among the training rows, which is high if there are only a few categories.
 func overlapWarning(train, test *denseSamples) string {

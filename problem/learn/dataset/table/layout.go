@@ -68,6 +68,9 @@ func detectLayout(head []line, forced byte) (*Layout, error) {
 	}
 	at := 0 // the first row that belongs to the table
 	l.findNumericColumns(rows)
+	if len(head) > 0 && head[0].cells != nil {
+		at = l.countSheetHeadings(rows)
+	}
 	for at < len(rows)-1 && l.isTitle(rows[at].cells, rows[at+1].cells) {
 		at++
 	}

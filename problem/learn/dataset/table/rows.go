@@ -32,6 +32,8 @@ func ReadRecords(names []string, source RowSource, textColumns func(*Layout) ([]
 	})
 }
 
+const maxHeadingLines = 20 // limit on the rows above the header of a sheet
+
 // ReadSheet reads the rows of a spreadsheet, which may omit their trailing empty cells. Titles,
 // header and totals are detected as in a text file.
 func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Table, error) {
@@ -72,6 +74,28 @@ func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Tab
 		}
 		return r.dropFooter()
 	})
+}
+
+// countSheetHeadings returns the number of short rows, such as a title and a date, above a header
+// that names every column.
+func (l *Layout) countSheetHeadings(rows []headRow) int {
+	for i, r := range rows[:min(len(rows), maxHeadingLines)] {
+		filled, words := 0, 0
+		for _, s := range r.cells {
+			if Trim(s) != "" {
+				filled++
+			}
+			if classifyCell(s) == wordCell {
+				words++
+			}
+		}
+		if words == l.numColumns && slices.Contains(l.isNumeric, true) {
+			return i
+		} else if filled > 2 || filled == l.numColumns {
+			break
+		}
+	}
+	return 0
 }
 
 func countLeadingEmpty(cells []string) int {
