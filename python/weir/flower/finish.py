@@ -17,6 +17,7 @@ from weir.flower.project import Project
 from weir.flower.schedule import Schedule, refuse_feedback
 from weir.flower.strategies import Reply, RoundMetrics
 from weir.flower.trainer import CENTRAL_PREFIX, CLIENT_PREFIX
+from weir.notices import warn
 from weir.record import Record, read
 
 
@@ -52,9 +53,13 @@ def finish_app(folder: str) -> None:
     strategy, schedule = server.strategy, Schedule(server.strategy, project.seed)
     model = Model(strategy.initial).to_flower(record.model())
     before = schedule.configure(strategy.fork(), "train", 1, model).get(0)
-    result = strategy.make_result(
-        model, _read_rounds(record, project), record.summary["wall_seconds"]
-    )
+    rounds, seconds = _read_rounds(record, project), record.summary["wall_seconds"]
+    try:
+        result = strategy.make_result(model, rounds, seconds)
+    except KeyError as key:  # the app must still get its model
+        warn(f"the result lacks the clients' metrics: the app needs {key}, which was not recorded")
+        central = {n: RoundMetrics([], [], round.central) for n, round in rounds.items()}
+        result = strategy.make_result(model, central, seconds)
     if schedule.configure(strategy.fork(), "train", 1, model).get(0) != before:
         refuse_feedback(strategy)  # its aggregate_evaluate would have changed the training
     server.release(result)
