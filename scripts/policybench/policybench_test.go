@@ -8,15 +8,18 @@ func TestDefaultIsNeverTheBadChoice(t *testing.T) {
 	var sum, n float64
 	for id := range 12 {
 		e := generateEnv(id)
-		e.Data = "mixture"
+		if e.Data != "ratings" {
+			e.Data = "mixture"
+		}
 		if e.Clients > 60 || e.Epochs > 2 {
 			continue
 		}
-		sets, best := e.writeDataset("", t.TempDir()), 0.
-		for _, kind := range baselines {
-			best = max(best, e.run(sets, "aggregate.kind="+kind, kind, 0).Mean)
+		task, best := newTask(e, ""), 0.
+		for _, kind := range plainBaselines {
+			name, sets := e.parsePolicy(kind)
+			best = max(best, task.run(name, sets, 0).Mean)
 		}
-		gap := 100 * (e.run(sets, "", "default", 0).Mean - best)
+		gap := 100 * (task.run("default", nil, 0).Mean - best)
 		t.Logf("environment %d: %+.1f points", id, gap)
 		if gap < -20 {
 			t.Errorf("environment %d: %.1f points behind the best policy: go run ./scripts/policybench -envs %d-%d", id, -gap, id, id)
