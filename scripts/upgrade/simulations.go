@@ -171,10 +171,51 @@ func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, 
 	if err != nil || len(p.later) > 0 {
 		return refusalDifference(err), nil
 	}
-	if got != ref.result {
-		differences = append(differences, difference{item: "result", detail: fmt.Sprintf("%v\nthe release has %v", got, ref.result)})
+	differences, err = compareRuns(ref.dir, run, ref.result, got)
+	if err != nil || !slices.ContainsFunc(differences, mayFollowFromDefaults) {
+		return differences, err
 	}
-	before, errBefore := describeRun(ref.dir)
+	return p.compareUnderSameDefaults(ctx, dir, c, ref.dir, run)
+}
+
+// mayFollowFromDefaults reports whether a default that has changed since the newest release can
+// explain a difference.
+func mayFollowFromDefaults(d difference) bool {
+	return d.item == "result" || d.item == "selection.kind" || d.item == "aggregate.fresh"
+}
+
+// compareUnderSameDefaults repeats a case with both builds, and sets the keys whose defaults have
+// changed since the newest release. A set norm bound also holds in today's simulations. A constant
+// step replaces the adaptive one, and the defaults that come with it. Everything else must still be
+// equal. OldRun and newRun are the folders of the runs without these settings.
+func (p *releasePair) compareUnderSameDefaults(ctx context.Context, dir string, c runCase, oldRun, newRun string) ([]difference, error) {
+	before, errBefore := describeRun(oldRun)
+	after, errAfter := describeRun(newRun)
+	if err := errors.Join(errBefore, errAfter); err != nil {
+		return nil, err
+	}
+	c.overrides = slices.Clone(c.overrides)
+	if bound := before["aggregate.max_norm"]; bound != "" && bound == after["aggregate.max_norm"] {
+		c.overrides = append(c.overrides, "aggregate.max_norm="+bound)
+	}
+	if before["aggregate.step"] == "auto" && after["aggregate.step"] == "auto" {
+		c.overrides = append(c.overrides, "aggregate.step=0.25")
+	}
+	oldRun, newRun = filepath.Join(dir, "same-defaults-release"), filepath.Join(dir, "same-defaults")
+	want, errBefore := p.simulate(ctx, p.old, c, oldRun)
+	got, errAfter := p.simulate(ctx, p.current, c, newRun)
+	if err := errors.Join(errBefore, errAfter); err != nil {
+		return nil, err
+	}
+	return compareRuns(oldRun, newRun, want, got)
+}
+
+// compareRuns lists the differences between the release's run in oldRun and today's in run.
+func compareRuns(oldRun, run string, want, got result) (differences []difference, err error) {
+	if got != want {
+		differences = append(differences, difference{item: "result", detail: fmt.Sprintf("%v\nthe release has %v", got, want)})
+	}
+	before, errBefore := describeRun(oldRun)
 	after, errAfter := describeRun(run)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if now, found := after[name]; !found {
