@@ -63,6 +63,9 @@ const (
 	// typicalNormAfterRefusal is a client's typical norm after a refusal, as a multiple of the
 	// median.
 	typicalNormAfterRefusal = 0.25
+	// ordinarySizeFactor is the multiple of the median data set size up to which Discount changes
+	// nothing, because the bound has room for such clients anyway.
+	ordinarySizeFactor = 2
 )
 
 // Sizes is a client's history of update norms, for the norm bound. It is zero before the first
@@ -73,6 +76,9 @@ type Sizes struct {
 	// Largest is the client's largest norm so far; with Norms.Differences, the largest admitted
 	// norm. Only Norms.Refuses maintains it.
 	Largest NormCode
+	// Samples is the data set size to which the client's norms were discounted. Only Norms.Discount
+	// maintains it.
+	Samples NormCode
 }
 
 // NormCode is a norm quantized to about three significant digits: the upper 16 bits of its float32,
@@ -106,7 +112,7 @@ type Norms struct {
 	// clients' first updates were. Each client then counts with its largest norm.
 	Differences bool
 
-	newestNorms, largestNorms runningMedian
+	newestNorms, largestNorms, dataSizes runningMedian
 }
 
 // runningMedian maintains the median of one norm per client, using a histogram of NormCodes.
@@ -115,6 +121,29 @@ type runningMedian struct {
 	clientCount uint32
 	medianCode  int    // the NormCode of the median
 	countBelow  uint32 // number of norms below medianCode
+}
+
+// Discount returns the part of an update's norm that the size of the client's data does not explain.
+// At a small learning rate a norm is proportional to the number of local steps, so the norm of a
+// client with many times the median number of samples is divided by that factor. At a large rate
+// norms do not grow with the data, so the result is never below the median norm, which it would
+// otherwise lower.
+func (n *Norms) Discount(client *Sizes, norm, samples float64) float64 {
+	usualSize, usualNorm := n.dataSizes.median().decode(), n.newestNorms.median().decode()
+	counted := samples
+	if usualSize > 0 {
+		counted = min(samples, ordinarySizeFactor*usualSize)
+	}
+	discount := func(norm, samples float64) float64 { return max(min(norm, usualNorm), norm*(counted/samples)) }
+	switch before := client.Samples.decode(); { // the median size changes while the first clients are heard
+	case client.Samples > encodeNorm(counted):
+		n.setLargest(client, encodeNorm(discount(client.Largest.decode(), before)))
+	case client.Samples < encodeNorm(counted) && before > 0:
+		client.Usual = encodeNorm(client.Usual.decode() * (counted / before))
+	}
+	n.dataSizes.replace(client.Samples, encodeNorm(counted))
+	client.Samples = encodeNorm(counted)
+	return discount(norm, samples)
 }
 
 // TooLarge records an update's norm, and reports whether it exceeds the bound.
@@ -217,11 +246,14 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 
 // Restore adds a client's norm history from a snapshot, and reports whether the values are valid.
 func (n *Norms) Restore(client Sizes) bool {
-	if client.Newest >= numNormCodes || client.Usual >= numNormCodes || client.Largest >= numNormCodes {
+	if max(client.Newest, client.Usual, client.Largest, client.Samples) >= numNormCodes {
 		return false
 	}
 	n.newestNorms.replace(0, client.Newest)
 	n.largestNorms.replace(0, client.Largest)
+	if client.Samples > 0 {
+		n.dataSizes.replace(0, client.Samples)
+	}
 	return true
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -62,6 +63,9 @@ func TestHonestUpdatesAreNotTooLarge(t *testing.T) {
 func honest(t *testing.T, cfg config.Config) *beginning {
 	t.Helper()
 	cfg.Evaluate.Every.Versions = 1e6 // nobody looks
+	if !cfg.BoundsSimulation() { // any other value than the default holds in a simulation, too
+		cfg.Aggregate.MaxNorm.Value = math.Nextafter(cfg.Aggregate.MaxNorm.Value, 0)
+	}
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	b := &beginning{end: end}

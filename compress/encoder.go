@@ -17,6 +17,9 @@ type Encoder[T vec.Float] struct {
 	// Uptake is an EMA coefficient for rules with an estimate h: g is overwritten with
 	// h + Uptake (g - h) before it is encoded. Both 0 and 1 leave g unchanged.
 	Uptake float64
+	// FirstInFull exempts the first update of a feedback epoch from Uptake, because there is no
+	// estimate to average it with.
+	FirstInFull bool
 	// Base is the model that the round started from. If it is set, the statistics (Config.Means)
 	// are sent as the absolute values Base - g and bypass error feedback. If it is nil, they are
 	// sent like parameters, but uncompressed.
@@ -120,7 +123,7 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 // applyUptake replaces the coordinates [lo, hi) of g with h + Uptake (g - h).
 func (enc *Encoder[T]) applyUptake(lo, hi int) {
 	s := &enc.step
-	if enc.Uptake == 0 || enc.Uptake == 1 || !s.keepsEstimate {
+	if enc.Uptake == 0 || enc.Uptake == 1 || !s.keepsEstimate || enc.FirstInFull && enc.header.Step == 0 {
 		return
 	}
 	for at := lo; at < hi; at += tileSize {

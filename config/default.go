@@ -206,6 +206,24 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.Compress.Lossless() {
 		d.imply("compress.feedback=econtrol")
 	}
+	switch {
+	case !c.hasAdaptiveMemory():
+	case c.InFlight() == c.Clients.Count: // no sampling noise, against which a lower weight would help
+		d.imply("aggregate.fresh=1")
+	case c.Clients.Count <= maxClientsSelectedBySize: // the largest terms of the memory are then renewed most often
+		d.imply("selection.kind=size")
+	}
+}
+
+// maxClientsSelectedBySize limits the default of selection by size, which takes O(clients) time for
+// each round.
+const maxClientsSelectedBySize = 10_000
+
+// hasAdaptiveMemory reports whether c has weir's own form of the update memory. With synchronous
+// rounds or a constant step it is a published algorithm, and gets no further defaults.
+func (c *Config) hasAdaptiveMemory() bool {
+	memory, mean := c.Aggregate.Memory.(aggregate.MeanMemory)
+	return mean && memory.Step == 0 && !aggregate.Rounds(c.Aggregate.Policy)
 }
 
 // hasCompressedRounds reports whether c is fedavg with a lossy compressor, and no error feedback

@@ -26,7 +26,8 @@ func loadText(t *testing.T, name, text string) Config {
 
 // Each file had other defaults in 0.1.0. The settings beside it are what that release derived.
 var changedDefaults = []struct{ file, then string }{
-	{"problem: {model: {kind: logistic}}", "problem: {model: {kind: logistic, intercept: false}}"},
+	{"problem: {model: {kind: logistic}}", "problem: {model: {kind: logistic, intercept: false}}\nselection: {kind: random}"},
+	{"clients: {count: 4}", "clients: {count: 4}\naggregate: {fresh: 0.5}"},
 	{"outer: {kind: adam}", "outer: {kind: adam}\naggregate: {kind: fedfix}"},
 	{"compress: {feedback: none}", "compress: {feedback: none}\naggregate: {kind: fedfix}"},
 	{"aggregate: {window: 200ms}", "aggregate: {kind: fedfix, window: 200ms}"},

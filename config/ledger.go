@@ -1,6 +1,7 @@
 package config
 
 import (
+	"weir/aggregate"
 	"weir/fleet"
 	"weir/ledger"
 	"weir/problem"
@@ -14,6 +15,7 @@ func (c Config) Ledger() ledger.Config {
 		Clients:     c.Clients.Count,
 		Concurrency: c.InFlight(),
 		Dropouts:    c.Clients.Dropout > 0 || c.Clients.Machines != nil || c.Local.Pipeline > 0, // measured cycle times vary
+		Lossy:       !c.Compress.Lossless(),
 		Aggregate:   c.Aggregate,
 		Staleness:   c.Staleness,
 		Selection:   c.Selection,
@@ -25,6 +27,17 @@ func (c Config) Ledger() ledger.Config {
 		l.Stop.Target = &ledger.Target{Value: t.Value, Smaller: !problem.LargerIsBetter(t.Metric), Mean: problem.TargetMean(t.Metric)}
 	}
 	return l
+}
+
+// maxNormKey is the key of the norm bound.
+const maxNormKey = "aggregate.max_norm"
+
+// BoundsSimulation reports whether aggregate.max_norm also holds in a simulation. From
+// ledger.RulesV4 on its default does not: nobody attacks a simulation, and a refusal would change
+// a published algorithm.
+func (c Config) BoundsSimulation() bool {
+	return c.Rules() < ledger.RulesV4 || c.Aggregate.MaxNorm != aggregate.DefaultConfig().MaxNorm ||
+		c.origin != nil && c.origin.explicit.has(maxNormKey)
 }
 
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description

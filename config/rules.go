@@ -71,6 +71,10 @@ func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	} else {
 		given.addV3Defaults(&c)
 	}
+	if resolved, _ := resolve(c.origin.file, given); resolved.hasAdaptiveMemory() {
+		given.setIfMissing("aggregate.fresh", "0.5")
+		given.setIfMissing("selection.kind", "random")
+	}
 	next := c.withSettings(given)
 	return next, next.Validate()
 }

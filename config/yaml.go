@@ -51,6 +51,9 @@ func (c Config) encodeYAML(chosen settings, shared bool) []byte {
 		if k.Before != "" && (shared && kind.Text(v) == k.Before || k.List() != nil && v.IsNil()) {
 			return
 		}
+		if key == maxNormKey && chosen == nil && !shared && c.origin != nil && !c.BoundsSimulation() {
+			return // without a mark the default would count as chosen, and hold in simulations
+		}
 		own := chosen.has(key)
 		if d, ok := defaults[key]; !own && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
 			return

@@ -43,18 +43,24 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	if reason == None && c.Base > l.version {
 		reason = UnknownBase
 	}
+	norm := c.Norm
+	if reason == None {
+		norm = l.comparableNorm(c.Client, norm)
+	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
-	if reason == None && l.checkNormBound(k, c.Norm) {
+	if reason == None && l.checkNormBound(k, norm) {
 		reason = TooLarge
 	}
 	if reason != None {
 		k.refusedUpdates++
 		l.refuseUpdate(d, reason)
+		l.markAway(c.Client)
 		l.markIdle(c.Client, k)
 		return
 	}
 	l.resizeClient(c)
 	k.lastDecodedSeq = c.Seq
+	l.markHeard(c.Client)
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
 	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
@@ -63,6 +69,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 			d.Reason = RoundOver
 		}
 		l.verdictCounts.Late++
+		l.addToTerm(c.Client, 0)
 		l.markIdle(c.Client, k)
 		return
 	}
@@ -78,6 +85,18 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 func (l *Ledger) clientsOwnBlocks() bool {
 	_, block := l.config.Aggregate.Weights.(aggregate.Block)
 	return block && l.config.Rules > FirstRules
+}
+
+// comparableNorm returns the norm that a bound relative to the median judges. From RulesV4 on, it
+// allows for the client's amount of data, and for a first update that is sent in full.
+func (l *Ledger) comparableNorm(id uint32, norm float64) float64 {
+	if l.config.Rules < RulesV4 || !l.config.Aggregate.MaxNorm.Medians {
+		return norm
+	}
+	if l.lacksTerm(id) {
+		norm *= l.Uptake()
+	}
+	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }
 
 // checkNormBound records the update's norm and reports whether it exceeds aggregate.max_norm. A

@@ -43,6 +43,7 @@ func (l *Ledger) cancelStaleRounds(d *Decision) {
 			l.activeClients--
 		}
 		choice := l.endRound(k).Choice
+		l.markAway(b.client)
 		l.markIdle(b.client, k)
 		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.base, Choice: choice})
 	}

@@ -47,10 +47,13 @@ func (l *Ledger) registerClient(c Command) {
 		l.totalSamples += c.Samples
 		l.populationChanged, l.dominantClientKnown = true, false
 		l.initClientStats(c)
+		if l.config.tracksMemoryTerms() {
+			l.terms.byClient = append(l.terms.byClient, memoryTerm{})
+		}
 	}
 	k := &l.clients[c.Client]
 	if k.sampleCount == 0 { // a retired client is registering again
-		k.sampleCount = c.Samples
+		l.resizeTerm(c.Client, c.Samples)
 		l.totalSamples += c.Samples
 		l.dominantClientKnown = false
 	}
@@ -81,7 +84,7 @@ func (l *Ledger) markIdle(id uint32, k *clientState) {
 func (l *Ledger) retireClient(c Command) {
 	if l.Known(c.Client) && !l.clients[c.Client].isPresent() {
 		l.totalSamples -= l.clients[c.Client].sampleCount
-		l.clients[c.Client].sampleCount = 0
+		l.resizeTerm(c.Client, 0)
 		l.dominantClientKnown = false
 	}
 }
@@ -95,6 +98,7 @@ func (l *Ledger) disconnectClient(c Command) {
 		return
 	}
 	k.endPresence(l.lastSeenWindow(c))
+	l.markAway(c.Client)
 	switch k.phase {
 	case awaitingCommit: // the update was delivered, so it stays in the window
 		k.phase = absentWithUpdate

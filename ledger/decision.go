@@ -86,6 +86,12 @@ type Commit struct {
 	Updates []Update // the aggregated updates, in order of admission
 	// InFlight is the number of clients that were training or uploading when the window closed.
 	InFlight int
+	// Forgotten lists the clients that have been away for so long that the update memory is reset
+	// after this version.
+	Forgotten []uint32
+
+	MemorySamples float64 // divisor of the update memory's sum of n_i h_i
+	Uptake        float64 // mean fraction of delta_i - h_i that the window's clients sent
 }
 
 // Weight returns an update's final aggregation weight, excluding the server learning rate.

@@ -118,6 +118,9 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 	if d.Verdict != Admitted {
 		return nil
 	}
+	if d.Regrets && m.Ledger.Rules() >= RulesV4 {
+		m.Model.scheduleMemoryReset(c.Client)
+	}
 	m.Model.advanceCursor(first)
 	weight := d.Weight
 	if u := m.Model.updateMemory; u != nil {

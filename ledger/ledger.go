@@ -63,6 +63,7 @@ type Ledger struct {
 	stalenessHistogram  staleness.Histogram // staleness of the admitted updates
 	stepScale           aggregate.Stride    // adaptive step size state; used if adaptiveStepParams is not nil
 	needsMemoryCosine   bool                // see Compares
+	terms               memoryTerms         // the clients' terms in the update memory
 	modelPath           *staleness.Path     // distance that the model has moved; nil unless the staleness rule needs it
 
 	decision     Decision

@@ -86,10 +86,13 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 func (m *Machine[T]) commit(d *Decision) {
 	if d.Commit != nil {
 		rate := d.Commit.Rate * m.Ledger.config.Schedule.Factor(d.Commit.Version-1)
-		if u := m.Model.updateMemory; u != nil { // depends on the semantics version, which Restore may have changed
-			u.emaCoefficient = m.Ledger.Uptake()
+		if u := m.Model.updateMemory; u != nil {
+			u.emaCoefficient = d.Commit.Uptake
+			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
+				m.Ledger.clearTerms()
+			}
 		}
-		m.Model.Commit(d.Commit.Scale, rate, float64(m.Ledger.totalSamples))
+		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
 		m.reportStepToLedger(d)
 	}
 }
@@ -101,7 +104,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 		m.Ledger.Moved(m.Model.lastStepNorm)
 	}
 	if m.Ledger.Compares() {
-		m.Ledger.Turned(m.Model.updateMemory.sampleAndCompare(m.Model.sampleIndices))
+		m.Ledger.Turned(m.Model.updateMemory.sampleAndCompare(m.Model.sampleIndices, m.Ledger.Rules()))
 	}
 	if m.Model.diverged {
 		m.Ledger.stop(d, "diverged")

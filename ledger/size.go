@@ -27,7 +27,8 @@ func (l *Ledger) resizeClient(c Command) {
 func (l *Ledger) setSampleCount(client uint32, n uint64) {
 	k := &l.clients[client]
 	l.totalSamples += n - k.sampleCount
-	k.sampleCount, l.dominantClientKnown = n, false
+	l.resizeTerm(client, n)
+	l.dominantClientKnown = false
 	if l.config.Selection.Informed() {
 		l.clientStats[client].Samples = float64(n)
 	}

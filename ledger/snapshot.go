@@ -87,6 +87,14 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.adaptiveStepParams() != nil {
 		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates), math.Float64bits(l.stepScale.Lag))
 	}
+	if l.config.tracksMemoryTerms() {
+		l.appendTerms(&w)
+	}
+	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
+		for i := range l.clients {
+			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Samples))
+		}
+	}
 	return w
 }
 
@@ -121,9 +129,6 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			Largest: aggregate.NormCode(bits >> 16),
 		}
 		k.phase, k.inIdleList = clientPhase(bits>>1&0x7f), bits&1 != 0
-		if !l.updateNorms.Restore(k.normHistory) {
-			return fmt.Errorf("%w: the stored update norms of client %d are invalid", ErrSnapshot, i)
-		}
 	}
 	l.restoreSelection(&r)
 	l.idleClients, l.roundClients = readIDs(&r, len(l.clients)), readIDs(&r, len(l.clients))
@@ -174,6 +179,18 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	}
 	if l.config.adaptiveStepParams() != nil {
 		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64()), Lag: r.Float()}
+	}
+	if l.terms = (memoryTerms{}); l.config.tracksMemoryTerms() {
+		l.restoreTerms(&r)
+	}
+	for i := range l.clients {
+		history := &l.clients[i].normHistory
+		if rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
+			history.Samples = aggregate.NormCode(r.Byte()) | aggregate.NormCode(r.Byte())<<8
+		}
+		if !l.updateNorms.Restore(*history) {
+			return fmt.Errorf("%w: the stored update norms of client %d are invalid", ErrSnapshot, i)
+		}
 	}
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: the ledger state is truncated or corrupt", ErrSnapshot)

@@ -96,11 +96,12 @@ func (l *Ledger) Shares() (achieved, target []float64) {
 	target = make([]float64, len(l.clients))
 	total := 0.0
 	for i := range l.clients {
-		total += l.clients[i].committedWeight
+		achieved[i] = l.enteredWeight(uint32(i))
+		total += achieved[i]
 	}
 	for i := range l.clients {
 		if total > 0 {
-			achieved[i] = l.clients[i].committedWeight / total
+			achieved[i] /= total
 		}
 		target[i] = l.Share(uint32(i))
 	}

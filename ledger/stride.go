@@ -12,6 +12,22 @@ var adaptiveStepV3 = aggregate.Gait{
 	First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
 }
 
+// adaptiveStepV4 holds them from RulesV4 on. The step scale begins at aggregate.LongestStride, and
+// may reach its maximum with any number of clients. Uptake must stay that of RulesV3, because workers
+// of release 0.2.0 may serve new runs.
+var adaptiveStepV4 = aggregate.Gait{
+	First: aggregate.LongestStride, Shortest: .6, Period: 1, Base: .25, Slope: 1.15, Growth: 1.5, Widest: math.Inf(1), Caution: 1.5,
+	Uptake: adaptiveStepV3.Uptake,
+}
+
+// adaptiveStepV4Lossy keeps the narrower range of RulesV3. Compression delays H, so with few clients
+// H can look steady while long steps make the model oscillate.
+var adaptiveStepV4Lossy = func() aggregate.Gait {
+	g := adaptiveStepV4
+	g.Widest = adaptiveStepV3.Widest
+	return g
+}()
+
 // adaptiveStepParams returns the parameters of the adaptive step size, or nil if the run does not
 // use it. Synchronous rounds do not need it: each version includes all active clients, and no
 // update is stale.
@@ -20,7 +36,13 @@ func (c *Config) adaptiveStepParams() *aggregate.Gait {
 	if !ok || memory.Step != 0 || aggregate.Rounds(c.Aggregate.Policy) || c.Rules == FirstRules {
 		return nil
 	}
-	return &adaptiveStepV3
+	switch {
+	case c.Rules < RulesV4:
+		return &adaptiveStepV3
+	case c.Lossy:
+		return &adaptiveStepV4Lossy
+	}
+	return &adaptiveStepV4
 }
 
 // Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
@@ -30,6 +52,10 @@ func (c Config) Uptake() float64 {
 	}
 	return 1
 }
+
+// SendsFirstInFull reports whether a client's first update in a feedback epoch replaces its empty
+// memory, instead of being averaged with it: see compress.Encoder.FirstInFull.
+func (r Rules) SendsFirstInFull() bool { return r >= RulesV4 }
 
 // Uptake returns the EMA coefficient of the clients' update memories; see Config.Uptake.
 func (l *Ledger) Uptake() float64 { return l.config.Uptake() }
@@ -51,11 +77,16 @@ func (l *Ledger) nextStepSize(memory aggregate.MeanMemory) float64 {
 
 // memoryLag computes aggregate.Stride.Lag. A client's term in the update memory H ages in inverse
 // proportion to the client's participation, relative to the mean. Updates in the open window are
-// not counted yet, which makes the first steps more cautious.
+// not counted yet, which makes the first steps more cautious. From RulesV4 on, a client without a
+// term adds no lag.
 func (l *Ledger) memoryLag() float64 {
 	meanUpdates := float64(l.verdictCounts.Admitted) / float64(max(1, l.windowCount)) / float64(len(l.clients)) // per client and window
 	age := 0.0
 	for i := range l.clients {
+		if l.lacksTerm(uint32(i)) {
+			age += float64(l.clients[i].sampleCount)
+			continue
+		}
 		participated, windows := l.participationCounts(i)
 		age += float64(l.clients[i].sampleCount) * (float64(meanUpdates*windows) + 1) / (participated + 1)
 	}
@@ -72,13 +103,17 @@ func (l *Ledger) Turned(cosine float64) {
 }
 
 // sampleAndCompare stores a subsample of the update memory, and returns its cosine similarity with
-// the subsample from two calls earlier, or NaN if there is none.
-func (u *updateMemory[T]) sampleAndCompare(sample []int) float64 {
+// the subsample from two calls earlier, or NaN if there is none. From RulesV4 on, the second call
+// compares with the first, so that a run that oscillates from its start is slowed down sooner.
+func (u *updateMemory[T]) sampleAndCompare(sample []int, rules Rules) float64 {
 	now := make([]T, len(sample))
 	for k, i := range sample {
 		now[k] = u.total[i]
 	}
 	before := u.subsamples[1]
+	if rules >= RulesV4 && vec.Norm2(before) == 0 {
+		before = u.subsamples[0]
+	}
 	u.subsamples = [2][]T{now, u.subsamples[0]}
 	return vec.Dot(now, before) / math.Sqrt(float64(vec.Norm2(now)*vec.Norm2(before)))
 }

@@ -132,6 +132,7 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.version++
 	l.needsMemoryCosine = false
 	l.lastCommit = l.buildCommit(now)
+	l.recordMemoryStep(&l.lastCommit)
 	for _, e := range l.windowUpdates {
 		k := &l.clients[e.Client]
 		k.committedUpdates++
@@ -186,7 +187,7 @@ func (l *Ledger) dominantClientOvershoot() float64 {
 	if !l.dominantClientKnown {
 		l.findDominantClient()
 	}
-	if l.dominantClient < 0 {
+	if l.dominantClient < 0 || l.lacksTerm(uint32(l.dominantClient)) {
 		return 0
 	}
 	part, windows := l.participationCounts(l.dominantClient)

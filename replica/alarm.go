@@ -12,6 +12,7 @@ import (
 	"weir/aggregate"
 	"weir/config"
 	"weir/config/advice"
+	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -123,6 +124,82 @@ func underrepresentedWarning(dropped, committed []uint64, shares []float64, reas
 	}
 	return fmt.Sprintf("%s%s, with %.2g%% of the data, barely %s to the model: %d updates "+reasonFormat,
 		who, strings.Join(names, ", "), 100*share, verb, totalDropped, totalCommitted)
+}
+
+// refusalsWarning returns a warning if the norm bound has refused any update. refused is indexed by
+// client.
+func refusalsWarning(refused []uint64) string {
+	var clients []uint32
+	total := 0
+	for i, n := range refused {
+		if total += int(n); n > 0 {
+			clients = append(clients, uint32(i))
+		}
+	}
+	if total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the norm bound refused %s of %s as too large; if the updates are legitimate, raise aggregate.max_norm "+
+		"(0 disables the limit)", words.Count(total, "update"), listClients(clients))
+}
+
+// listClients names at most maxListedClients clients, and counts the rest.
+func listClients(clients []uint32) string {
+	var names []string
+	for _, id := range clients[:min(len(clients), maxListedClients)] {
+		names = append(names, strconv.Itoa(int(id)))
+	}
+	if more := len(clients) - maxListedClients; more > 0 {
+		names = append(names, fmt.Sprintf("%d more", more))
+	}
+	if len(clients) == 1 {
+		return "client " + names[0]
+	}
+	return "clients " + strings.Join(names, ", ")
+}
+
+// A run names the forgotten clients of at most maxForgottenWarnings resets of its update memory.
+const (
+	maxForgottenWarnings = 5
+	forgottenPrefix      = "the update memory forgot "
+)
+
+// forgottenWarning returns a warning if the update memory has forgotten clients at commit c.
+func forgottenWarning(c *ledger.Commit, earlier []string) string {
+	if len(c.Forgotten) == 0 {
+		return ""
+	}
+	count := 0
+	for _, warning := range earlier {
+		if strings.HasPrefix(warning, forgottenPrefix) {
+			count++
+		}
+	}
+	if count >= maxForgottenWarnings {
+		return ""
+	}
+	return fmt.Sprintf(forgottenPrefix+"%s at version %d, after a long time without an update: "+
+		"a client's data counts again when it returns", listClients(c.Forgotten), c.Version)
+}
+
+// A loss has risen if both its final value and its recent mean exceed its best value risenLossFactor
+// times. Below minRisenLoss such a factor is noise around 0.
+const (
+	risenLossFactor = 5
+	minRisenLoss    = 0.01
+)
+
+// risenLossWarning returns a warning if a metric that should fall has risen far above its best.
+func risenLossWarning(s *record.Summary, c config.Config) string {
+	for _, name := range slices.Sorted(maps.Keys(s.Metrics)) {
+		m := s.Metrics[name]
+		if !m.Larger && !m.Neutral && !problem.Proves(name) && m.Evaluations >= minEvaluations && m.Best > 0 &&
+			min(m.Final, m.Last10Mean) > max(risenLossFactor*m.Best, minRisenLoss) {
+			return fmt.Sprintf("%s has risen to %.3g from its best of %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
+				advice.After("; ", advice.Steady(c)))
+		}
+	}
+	return ""
 }
 
 // zeroUpdatesWarning returns a warning if no committed update has changed a trainable parameter.

@@ -229,7 +229,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
-		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row)} {
+		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgottenWarning(c, j.Warnings)} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}

@@ -10,6 +10,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/config/advice"
+	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
 	"weir/vec"
@@ -88,7 +89,7 @@ func (r *Run[T]) divergenceReason(e End) string {
 func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	j, committed := r.Journal, r.Ledger.Participation(nil)
 	_, shares := r.Ledger.Shares()
-	all := []string{underrepresentedWarning(j.TooLarge, committed, shares, tooLargeFormat)}
+	all := []string{cmp.Or(underrepresentedWarning(j.TooLarge, committed, shares, tooLargeFormat), refusalsWarning(j.TooLarge))}
 	if len(j.Late) > 0 && !r.config.Compress.Mean() { // the update memory uses late updates too
 		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateFormat(r.config)))
 	}
@@ -98,7 +99,9 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
 	}
 	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings
-		all = append(all, cmp.Or(zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config)))
+		all = append(all, cmp.Or(
+			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), risenLossWarning(s, r.config),
+		))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
@@ -178,11 +181,14 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	l, clients := r.Ledger, r.config.Clients.Count
 	achieved, target := l.Shares()
 	committed := l.Participation(nil)
-	if r.config.Compress.Mean() {
+	if r.config.Compress.Mean() && l.Rules() < ledger.RulesV4 {
 		achieved = sharesUnderUpdateMemory(committed, target)
 	}
+	if missing := clients - len(achieved); len(achieved) > 0 && (missing > 0 || slices.Contains(target, 0)) {
+		achieved, target = append(achieved, make([]float64, missing)...), r.dataSharesOfAllClients()
+	}
 	b := record.Bias{Gini: aggregate.Gini(committed)}
-	if len(achieved) == clients { // otherwise not all clients have registered
+	if len(committed) == clients { // otherwise not all clients have registered
 		cycles := make([]int64, clients)
 		for i := range cycles {
 			cycles[i] = l.Standing(uint32(i)).Cycle
@@ -201,8 +207,27 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	return b
 }
 
-// sharesUnderUpdateMemory returns the clients' effective weights under aggregate.MeanMemory, where
-// every client with a committed update contributes to every version in proportion to its data.
+// dataSharesOfAllClients returns the fraction of the data that each client of the config holds,
+// including clients that never registered or were retired. A client of unknown size counts as
+// average.
+func (r *Run[T]) dataSharesOfAllClients() []float64 {
+	shares, total, known := make([]float64, r.config.Clients.Count), 0.0, 0.0
+	for i := range shares {
+		if shares[i] = r.Ledger.Samples(uint32(i)); shares[i] == 0 && r.Problem != nil && i < len(r.Problem.Samples) {
+			shares[i] = float64(r.Problem.Samples[i])
+		}
+		total, known = total+shares[i], known+min(1, shares[i])
+	}
+	mean := max(1, total) / max(1, known)
+	for i, samples := range shares {
+		shares[i] = cmp.Or(samples, mean) / (mean * float64(len(shares)))
+	}
+	return shares
+}
+
+// sharesUnderUpdateMemory estimates the clients' weights under aggregate.MeanMemory for runs before
+// ledger.RulesV4, whose ledger does not measure them: every client with a committed update counts in
+// proportion to its data.
 func sharesUnderUpdateMemory(committed []uint64, target []float64) []float64 {
 	achieved := make([]float64, len(target))
 	total := 0.0

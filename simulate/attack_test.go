@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -50,6 +51,16 @@ func (o misledWork) Work(ctx context.Context, r problem.Round, x, delta []float3
 // attack runs a config in which three clients fail.
 func attack(t *testing.T, cfg config.Config, often float64) (accuracy float64, f misled, updates []record.UpdateRow) {
 	t.Helper()
+	accuracy, f, updates, err := tryAttack(t, cfg, often)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return accuracy, f, updates
+}
+
+// tryAttack is attack for a run that may diverge.
+func tryAttack(t *testing.T, cfg config.Config, often float64) (accuracy float64, f misled, updates []record.UpdateRow, err error) {
+	t.Helper()
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)
@@ -64,10 +75,7 @@ func attack(t *testing.T, cfg config.Config, often float64) (accuracy float64, f
 	if err = r.startRun(); err == nil {
 		err = r.runEventLoop(t.Context())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r.result(nil).Summary.Metrics["test_accuracy"].Last10Mean, f, all.updates
+	return r.result(err).Summary.Metrics["test_accuracy"].Last10Mean, f, all.updates, err
 }
 
 // Three of nine clients whose update is at random moments -30 times what it should be cost at most
@@ -101,6 +109,10 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 					if wrong++; u.Reason != ledger.TooLarge.String() {
 						passed++
 					}
+				}
+				unbounded, _, _, err := tryAttack(t, load(t, "attacked.yaml", append(sets, "aggregate.max_norm=0")...), *often)
+				if diverged := (*DivergedError)(nil); !errors.As(err, &diverged) && (err != nil || unbounded > 0.5) {
+					t.Errorf("seed %d: without a bound the accuracy is %.3f and the error %v, want a lost model", seed, unbounded, err)
 				}
 				t.Logf(policy+", seed %d: accuracy %.3f, attacked %.3f; %d of %d wrong updates admitted", seed, honest, attacked, passed, wrong)
 				if honest-attacked > 0.02 || 10*passed > wrong {
@@ -152,7 +164,14 @@ func TestWorkThatIsAlwaysWrongStaysOut(t *testing.T) {
 // With this seed a wrong update comes before there is anything to compare it with. It must not stay
 // in the update memory, where it would move every version: the accuracy is 0.69 then.
 func TestTheMemoryForgetsAWrongFirstUpdate(t *testing.T) {
-	if accuracy, _, _ := attack(t, load(t, "attacked.yaml", "seed=7"), 1); accuracy < 0.8 {
-		t.Errorf("accuracy %.3f", accuracy)
+	// The update still moves the model once, and further from RulesV4 on, whose first steps are longer.
+	for rules, want := range map[ledger.Rules]float64{ledger.RulesV3: 0.8, ledger.RulesV4: 0.75} {
+		cfg, err := load(t, "attacked.yaml", "seed=7").WithDefaultsOf(rules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if accuracy, _, _ := attack(t, cfg, 1); accuracy < want {
+			t.Errorf("rules %d: accuracy %.3f", rules, accuracy)
+		}
 	}
 }

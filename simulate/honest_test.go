@@ -1,7 +1,10 @@
 package simulate
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -36,7 +39,7 @@ func TestLateJoinersAreNotRefused(t *testing.T) {
 		sets := []string{
 			policies[seed%len(policies)], fmt.Sprint("seed=", seed), "clients.file=" + file, "clients.concurrency=0", "stop.time=40s",
 			"problem.model.hidden=[8]", fmt.Sprint("problem.partition.alpha=", []float64{0.1, 0.5, 10}[random.IntN(3)]),
-			fmt.Sprint("local.steps=", []int{1, 5, 20}[random.IntN(3)]), "evaluate.every=1000",
+			fmt.Sprint("local.steps=", []int{1, 5, 20}[random.IntN(3)]), "evaluate.every=1000", "aggregate.max_norm=12x",
 		}
 		cfg, err := config.New(sets...)
 		if err != nil {
@@ -51,5 +54,61 @@ func TestLateJoinersAreNotRefused(t *testing.T) {
 				t.Errorf("%q: round %d of client %d is refused with the norm %.3g", sets, u.Seq, u.Client, u.Norm)
 			}
 		}
+	}
+}
+
+// The norm bound of clusters refuses no honest client in fleets whose sizes differ by up to 100 to 1,
+// at small and large learning rates, whether or not large clients take longer.
+func TestLargeClientsAreNotRefused(t *testing.T) {
+	policies := []string{"seed=1", "aggregate.kind=fedavg", "seed=1", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
+	for seed := range 50 {
+		random := rand.New(rand.NewPCG(uint64(seed), 45))
+		lists, next := make([][]int, 3+random.IntN(10)), 0
+		oneLarge := random.IntN(2) == 0
+		for client := range lists {
+			size := 4 * math.Pow(100, random.Float64())
+			if oneLarge || client < 2 {
+				size = 4 + 396*float64(max(0, 1-client))
+			}
+			for range int(size) {
+				lists[client], next = append(lists[client], next), next+1
+			}
+		}
+		text, err := json.Marshal(lists)
+		file := filepath.Join(t.TempDir(), "clients.json")
+		if err := errors.Join(err, os.WriteFile(file, text, 0o666)); err != nil {
+			t.Fatal(err)
+		}
+		sets := []string{
+			policies[seed%len(policies)], fmt.Sprint("seed=", seed), "aggregate.max_norm=12x", "stop.time=15s", "evaluate.every=1000",
+			fmt.Sprintf("clients={count: %d, concurrency: 0, speed: {kind: lognormal, sigma: 0.5}}", len(lists)),
+			fmt.Sprint("clients.speed.samples=", 100*random.IntN(2)), "problem.partition={kind: file, file: " + file + "}",
+			"problem.model.hidden=[8]", "local.batch=4", fmt.Sprint("local.lr=", []float64{0.001, 0.005, 0.02, 0.1}[random.IntN(4)]),
+		}
+		cfg, err := config.New(sets...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := Run(t.Context(), cfg, Options{})
+		if n := result.Summary.Updates; err != nil || n.Refused > 0 {
+			t.Errorf("%q: %d of %d updates refused, %q, error %v", sets, n.Refused, n.Sent, result.Summary.Warnings, err)
+		}
+	}
+}
+
+// A simulation has no norm bound unless its config sets one, and then reports every refusal.
+func TestSimulationsHaveNoDefaultBound(t *testing.T) {
+	sets := withOutages(t, "[[1000], [1], [1], [1]]", [4]string{}, "stop.time=2s", "aggregate.kind=fedavg", "aggregate.memory=none")
+	machines := strings.TrimPrefix(sets[1], "clients.file=")
+	slowFirst := "machines:\n- {rounds: [[0, 1.5, 0, 0]]}\n" + strings.Repeat("- {rounds: [[0, 1, 0, 0]]}\n", 3)
+	if err := os.WriteFile(machines, []byte(slowFirst), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	if s := simulated(t, "worked.yaml", sets...).Summary; s.Updates.Refused > 0 {
+		t.Errorf("without the key, %d updates were refused", s.Updates.Refused)
+	}
+	s := simulated(t, "worked.yaml", append(sets, "aggregate.max_norm=12x")...).Summary
+	if s.Updates.Refused != 1 || !strings.Contains(strings.Join(s.Warnings, "\n"), "refused 1 update of client 0 as too large") {
+		t.Errorf("with the key, %d updates were refused, with the warnings %q", s.Updates.Refused, s.Warnings)
 	}
 }

@@ -131,6 +131,7 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	if err := r.collectResult(f); err != nil {
 		return err
 	}
+	r.followResetPipelined(id)
 	f.memory = p.Memory
 	if f.failure == "" && r.startsFromPrediction() {
 		p.Remember(f.seq, slices.Clone(f.rawUpdate)) // encoding may modify the vector

@@ -8,6 +8,7 @@ import (
 	"os"
 	"testing"
 
+	"weir/aggregate"
 	"weir/config"
 	"weir/ledger"
 	"weir/problem"
@@ -108,7 +109,11 @@ func TestLogRebuildsTheRun(t *testing.T) {
 }
 
 func replays(t *testing.T, cfg config.Config, rec recording) {
-	m, err := ledger.NewMachine(cfg.Ledger(), cfg.Compress, cfg.Outer.Optimiser, rec.Start)
+	rules := cfg.Ledger()
+	if !cfg.BoundsSimulation() {
+		rules.Aggregate.MaxNorm = aggregate.NormBound{}
+	}
+	m, err := ledger.NewMachine(rules, cfg.Compress, cfg.Outer.Optimiser, rec.Start)
 	if err != nil {
 		t.Fatal(err)
 	}

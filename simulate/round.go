@@ -24,6 +24,7 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 		round: r.newRound(a.Client, a.Seq, model.Newest().Number), density: a.Choice.Density, memory: r.memories.Take(a.Client),
 	}
 	r.flights[a.Client] = f
+	r.followReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
 	if after := r.fleet.Ask(a.Client, a.Seq); after > 0 {
 		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)

@@ -138,6 +138,9 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 		}
 	}
 	rules := cfg.Ledger()
+	if !cfg.BoundsSimulation() {
+		rules.Aggregate.MaxNorm = aggregate.NormBound{}
+	}
 	m, err := replica.NewRun(cfg, rules, d, start, opt.Rows)
 	if err != nil {
 		return nil, err
@@ -321,6 +324,7 @@ func (r *run[T]) handleEvent(e event) error {
 			return r.sendPipelinedUpdate(e.Client)
 		}
 		f := r.flights[e.Client]
+		r.reencodeAfterReset(f)
 		if err := r.collectResult(f); err != nil {
 			return err
 		}
@@ -333,6 +337,9 @@ func (r *run[T]) handleEvent(e event) error {
 	default:
 		if r.pipelines != nil {
 			return r.receivePipelinedUpdate(e.Client)
+		}
+		if r.fleet.FreeUp() { // training ends at the same moment
+			r.reencodeAfterReset(r.flights[e.Client])
 		}
 		return r.handleArrival(r.flights[e.Client])
 	}

@@ -17,20 +17,31 @@ func TestWorkedStride(t *testing.T) {
 	var x, lag float64
 	var base, h, turns [2]float64
 	var compared []float64
-	k := 1.3
+	k := 2.
 	for v := 1; v <= 20; v++ {
-		i := (v - 1) % 2
-		if v%2 == 0 {
-			mean := float64(v) / 2
-			lag = ((mean+1)/(turns[0]+1)+(mean+1)/(turns[1]+1))/2 - 1
+		i, u := (v-1)%2, .6
+		if turns[i] == 0 {
+			u = 1
 		}
-		q := .6 * (base[i] - float64(6*(1-i)) - h[i])
-		x -= min(1, k/(1+1.5*lag/math.Sqrt2)/2) * (.5/.6*q + (h[0]+h[1])/2)
+		if v%2 == 0 {
+			age := [2]float64{1, 1} // a client without a term adds no lag
+			for c, t := range turns {
+				if t > 0 {
+					age[c] = (float64(v)/2 + 1) / (t + 1)
+				}
+			}
+			lag = (age[0]+age[1])/2 - 1
+		}
+		q := u * (base[i] - float64(6*(1-i)) - h[i])
+		x -= min(1, k/(1+1.5*lag/math.Sqrt2)/2) * (q/u + (h[0]+h[1])/2)
 		base[i], h[i], turns[i] = x, h[i]+q, turns[i]+1
 		if v%2 == 0 {
 			compared = append(compared, h[0]+h[1])
-			if n := len(compared); n > 2 {
-				k = min(2, max(.6, k*min(1.5, .25+math.Copysign(1.15, compared[n-1]*compared[n-3]))))
+			if n := len(compared); n > 1 {
+				cosine, before := math.Copysign(1, compared[n-1]*compared[max(0, n-3)]), k
+				if k = min(2, max(.6, k*min(1.5, .25+1.15*cosine))); before >= 2 {
+					k = max(k, min(4, before*min(4./3, 2*cosine-.6)))
+				}
 			}
 		}
 		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]

@@ -209,6 +209,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	rules := w.Run.Ledger()
 	w.emaCoefficient = rules.Uptake()
+	w.pool.firstInFull.Store(rules.Rules.SendsFirstInFull())
 	w.pool.statisticsAsValues.Store(rules.Rules.AveragesValues())
 	w.runFastestStepNanos = g.answer.Step
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}

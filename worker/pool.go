@@ -61,6 +61,7 @@ type trainingPool[T vec.Float] struct {
 	shouldCrash   func(crashPoint, uint32) bool
 
 	statisticsAsValues atomic.Bool // the run's semantics version sends statistics as values, not as deltas
+	firstInFull        atomic.Bool // compress.Encoder.FirstInFull under the run's semantics version
 
 	queue   chan *roundJob[T] // has room for one job per client, which is the maximum
 	results chan *roundJob[T] // each job arrives twice: after training, and after encoding
@@ -183,7 +184,7 @@ func (p *trainingPool[T]) encodeUpdate(
 		}
 		return u, nil
 	}
-	encoder.Density, encoder.Uptake = t.density, t.emaCoefficient
+	encoder.Density, encoder.Uptake, encoder.FirstInFull = t.density, t.emaCoefficient, p.firstInFull.Load()
 	if p.statisticsAsValues.Load() {
 		encoder.Base = t.base.X
 	}

@@ -21,6 +21,8 @@ var defaultNotes = map[string]string{
 	"aggregate.kind":      "If unset, model training uses fedbuff with an update memory; setting fedbuff gives the published FedBuff, without one. Other problems, and configs that set aggregate.window, default to fedfix",
 	"aggregate.size":      "The default is a quarter of clients.concurrency with an update memory; otherwise half, and at most 10",
 	"aggregate.memory":    "The default is mean under the default policy and for fedavg with compression, unless another key rules it out; otherwise none",
+	"aggregate.fresh":     "The default is 1 if all clients are active, the policy is asynchronous and aggregate.step is auto",
+	"selection.kind":      "The default is size if an asynchronous policy has an update memory with aggregate.step auto, and only some of at most 10,000 clients are active; otherwise random",
 	"aggregate.combine":   "The default is program with aggregate.kind program",
 	"aggregate.alpha":     "The default is 1 with block ownership",
 	"aggregate.weights":   "Without an update memory the default is identical for fedasync and fedbuff, and unbiased for fedfix. With block ownership it is block",

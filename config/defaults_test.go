@@ -1,0 +1,65 @@
+package config
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"weir/aggregate"
+	"weir/ledger"
+	"weir/selection"
+)
+
+// Only weir's own form of the update memory changes the selection and the weight of fresh updates,
+// and only for new runs.
+func TestDefaultsOfTheAdaptiveMemory(t *testing.T) {
+	for _, c := range []struct {
+		set   string
+		rules ledger.Rules
+		rule  selection.Rule
+		fresh float64
+	}{
+		{"seed=1", ledger.RulesV4, selection.Size{}, .5},
+		{"clients.concurrency=0", ledger.RulesV4, selection.Random{}, 1},
+		{"clients.count=10001", ledger.RulesV4, selection.Random{}, .5},
+		{"aggregate.step=1", ledger.RulesV4, selection.Random{}, .5},
+		{"aggregate={kind: fedavg, memory: mean}", ledger.RulesV4, selection.Random{}, .5},
+		{"seed=1", ledger.RulesV3, selection.Random{}, .5},
+		{"clients.concurrency=0", ledger.RulesV3, selection.Random{}, .5},
+		{"seed=1", ledger.FirstRules, selection.Random{}, .5},
+	} {
+		cfg, err := New(c.set)
+		if err == nil {
+			cfg, err = cfg.WithDefaultsOf(c.rules)
+		}
+		if memory, _ := cfg.Aggregate.Memory.(aggregate.MeanMemory); err != nil || cfg.Selection.Rule != c.rule || memory.Fresh != c.fresh {
+			t.Errorf("%s under rules %d: selection %T, fresh %v, error %v", c.set, c.rules, cfg.Selection.Rule, memory.Fresh, err)
+		}
+	}
+}
+
+// Whether the norm bound was asked for survives both encodings, and does not concern a cluster.
+func TestBoundOfSimulationsIsStored(t *testing.T) {
+	var shared [][]byte
+	for set, want := range map[string]bool{"seed=1": false, "aggregate.max_norm=12x": true} {
+		cfg, err := New(set)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shared = append(shared, cfg.Shared())
+		for _, text := range [][]byte{cfg.YAML(), cfg.Written()} {
+			path := filepath.Join(t.TempDir(), "config.yaml")
+			if err := os.WriteFile(path, text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			loaded, err := Load(path, nil)
+			if err != nil || loaded.BoundsSimulation() != want || !loaded.UnderRules(ledger.RulesV3).BoundsSimulation() {
+				t.Errorf("%s: error %v, or the wrong bound after loading\n%s", set, err, text)
+			}
+		}
+	}
+	if !bytes.Equal(shared[0], shared[1]) {
+		t.Errorf("the settings of a cluster differ:\n%s\n%s", shared[0], shared[1])
+	}
+}

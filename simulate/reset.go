@@ -1,0 +1,53 @@
+package simulate
+
+import (
+	"weir/ledger"
+	"weir/protocol"
+)
+
+// This file lets clients follow a reset of the update memory, as a worker does before it encodes an
+// update. Before ledger.RulesV4, a simulated client learns of a reset only from a refusal.
+
+// memoryEpoch returns the feedback epoch that a client must follow, or 0 if there is none.
+func (r *run[T]) memoryEpoch(client uint32) uint32 {
+	if !r.codec.Mean() || r.replica.Ledger.Rules() < ledger.RulesV4 {
+		return 0
+	}
+	return r.replica.Model.Cursor(client).Epoch
+}
+
+// followReset gives a round that is not being trained an empty feedback memory if the update memory
+// was reset, and reports whether it did.
+func (r *run[T]) followReset(f *flight[T]) bool {
+	epoch := r.memoryEpoch(f.client)
+	if uint64(epoch) <= feedbackEpoch(f.memory) {
+		return false
+	}
+	r.feedbackResets += uint64(epoch) - feedbackEpoch(f.memory)
+	f.memory = r.codec.NewMemory(epoch)
+	return true
+}
+
+// reencodeAfterReset rescues a round that ends now and began before a reset. The pool has encoded
+// the update ahead of time, against the old memory, so it must compute the round again.
+func (r *run[T]) reencodeAfterReset(f *flight[T]) {
+	if r.memoryEpoch(f.client) == 0 {
+		return
+	}
+	if r.pool.wait(f); f.err == nil && r.followReset(f) {
+		r.pool.releaseBuffer(f)
+		f.rollbackMemory = nil
+		r.pool.submit(f)
+	}
+}
+
+// followResetPipelined is followReset for a pipelined client that is about to encode an update.
+func (r *run[T]) followResetPipelined(client uint32) {
+	if epoch := r.memoryEpoch(client); epoch > 0 {
+		p := r.pipelines[client]
+		p.Learn(protocol.Note{Epoch: epoch})
+		r.feedbackResets -= feedbackEpoch(p.Memory)
+		p.Follow()
+		r.feedbackResets += feedbackEpoch(p.Memory)
+	}
+}
