@@ -19,7 +19,7 @@ import (
 // Speeds that go with the data: the slower half of the clients holds labels 0 to 4, and nobody else
 // has them. With an update memory the model knows them as well as with FedAvg.
 //
-// WEIR_SEEDS=5 with WEIR_DATA is the comparison of docs/results.md, on Fashion-MNIST.
+// WEIR_SEEDS=5 with WEIR_DATA runs the comparison on Fashion-MNIST.
 func TestMemoryHearsSlowClients(t *testing.T) {
 	s := slowData{data: "synthetic", clients: 40, hidden: 32, seeds: 2, rounds: 600, until: 60}
 	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil && os.Getenv("WEIR_DATA") != "" {

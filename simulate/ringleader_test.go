@@ -18,7 +18,7 @@ import (
 // complexity. Its server holds two gradients of every client. An update memory takes no longer,
 // with two vectors in all and a fiftieth of the bytes.
 //
-// WEIR_SEEDS=30 with WEIR_DATA is the comparison of docs/results.md, on Fashion-MNIST.
+// WEIR_SEEDS=30 with WEIR_DATA runs the comparison on Fashion-MNIST.
 func TestMemoryIsAsFastAsRingleader(t *testing.T) {
 	sets, seeds, until, every, goal := []string{"clients={count: 20, concurrency: 20}", "problem.model.hidden=[16]"}, 5, 40, 1., .15
 	own, rate := "0.1", "0.05" // learning rates: the best of five each, on other seeds
