@@ -79,7 +79,7 @@ seed: 11
 problem: {kind: quadratic, file: %s}
 clients: {count: 20, concurrency: 8, speed: {kind: lognormal, median: 20ms, sigma: 1}, link: {}}
 local: {lr: 0.1, steps: 1}
-compress: {kind: topk, k: 3, values: fp32}
+compress: {kind: topk, k: 6, values: fp32}
 aggregate: {kind: fedbuff, size: 2, memory: mean}
 evaluate: {every: 1000}
 stop: {versions: 2500}
