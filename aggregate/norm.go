@@ -146,6 +146,17 @@ func (n *Norms) Discount(client *Sizes, norm, samples float64) float64 {
 	return discount(norm, samples)
 }
 
+// IsMedianForming reports whether the median norm rests on a few clients, but on enough of them to
+// outvote one.
+func (n *Norms) IsMedianForming() bool {
+	return n.newestNorms.clientCount >= 3 && n.newestNorms.clientCount <= 16
+}
+
+// HasOrdinarySize reports whether Discount would leave the client's recorded norms as they are.
+func (n *Norms) HasOrdinarySize(client *Sizes) bool {
+	return client.Samples.decode() <= ordinarySizeFactor*n.dataSizes.median().decode()
+}
+
 // TooLarge records an update's norm, and reports whether it exceeds the bound.
 func (n *Norms) TooLarge(bound NormBound, client *Sizes, norm float64) bool {
 	return n.checkNorm(bound, client, norm, n.newestNorms.median())

@@ -48,8 +48,12 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 		norm = l.comparableNorm(c.Client, norm)
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
+	isFirst := k.normHistory.Newest == 0
 	if reason == None && l.checkNormBound(k, norm) {
 		reason = TooLarge
+	}
+	if isFirst && k.normHistory.Newest > 0 {
+		d.OversizedClients = l.recheckFirstUpdates()
 	}
 	if reason != None {
 		k.refusedUpdates++
@@ -97,6 +101,22 @@ func (l *Ledger) comparableNorm(id uint32, norm float64) float64 {
 		norm *= l.Uptake()
 	}
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
+}
+
+// recheckFirstUpdates judges the updates in the update memory again while the median is forming,
+// and returns the clients whose update is too large. Otherwise a wrong update that was admitted for
+// lack of a median would move the model until its sender's next update.
+func (l *Ledger) recheckFirstUpdates() (oversized []uint32) {
+	if len(l.terms.byClient) == 0 || !l.updateNorms.IsMedianForming() {
+		return nil
+	}
+	for i := range l.clients {
+		history := &l.clients[i].normHistory
+		if l.updateNorms.HasOrdinarySize(history) && l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, history) {
+			oversized = append(oversized, uint32(i))
+		}
+	}
+	return oversized
 }
 
 // checkNormBound records the update's norm and reports whether it exceeds aggregate.max_norm. A

@@ -74,6 +74,8 @@ type Decision struct {
 	Assign    []Assignment     // the rounds that start now
 	Stopped   string           // why the run stopped: versions, time, target, diverged, or a stop command's Why
 	Regrets   bool             // the update memory must be reset: it holds an oversized earlier update of this client
+	// OversizedClients lists other clients whose earlier update requires such a reset.
+	OversizedClients []uint32
 }
 
 // Commit describes the server step that produces a new version: x_{Version} = x_{Version-1} -

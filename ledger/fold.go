@@ -121,6 +121,7 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 	if d.Regrets && m.Ledger.Rules() >= RulesV4 {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
+	m.forgetOversized(d)
 	m.Model.advanceCursor(first)
 	weight := d.Weight
 	if u := m.Model.updateMemory; u != nil {

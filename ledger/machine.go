@@ -72,6 +72,7 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
+	m.forgetOversized(d)
 	switch gathers := m.Model.updateBuffer != nil; {
 	case gathers && d.Verdict == Admitted:
 		m.Model.bufferUpdate(frames)
@@ -80,6 +81,13 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	}
 	m.commit(d)
 	return d
+}
+
+// forgetOversized resets the update memory if the decision found oversized updates of other clients.
+func (m *Machine[T]) forgetOversized(d *Decision) {
+	for _, client := range d.OversizedClients {
+		m.Model.scheduleMemoryReset(client)
+	}
 }
 
 // commit applies the decision's commit, if there is one, to the model.

@@ -164,14 +164,35 @@ func TestWorkThatIsAlwaysWrongStaysOut(t *testing.T) {
 // With this seed a wrong update comes before there is anything to compare it with. It must not stay
 // in the update memory, where it would move every version: the accuracy is 0.69 then.
 func TestTheMemoryForgetsAWrongFirstUpdate(t *testing.T) {
-	// The update still moves the model once, and further from RulesV4 on, whose first steps are longer.
-	for rules, want := range map[ledger.Rules]float64{ledger.RulesV3: 0.8, ledger.RulesV4: 0.75} {
-		cfg, err := load(t, "attacked.yaml", "seed=7").WithDefaultsOf(rules)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if accuracy, _, _ := attack(t, cfg, 1); accuracy < want {
+	for _, rules := range []ledger.Rules{ledger.RulesV3, ledger.RulesV4} {
+		if accuracy := attackAlways(t, rules, "seed=7"); accuracy < 0.8 {
 			t.Errorf("rules %d: accuracy %.3f", rules, accuracy)
 		}
 	}
+}
+
+// Today's defaults begin with longer steps than those of 0.2.0, so a wrong first update moves the
+// model further. Single seeds differ by over ten points either way, and the mean must not be worse.
+func TestLongerFirstStepsDoNotHelpAttackers_Long(t *testing.T) {
+	suite.Long(t)
+	var before, now float64
+	const seeds = 12
+	for seed := 1; seed <= seeds; seed++ {
+		before += attackAlways(t, ledger.RulesV3, fmt.Sprint("seed=", seed)) / seeds
+		now += attackAlways(t, ledger.RulesV4, fmt.Sprint("seed=", seed)) / seeds
+	}
+	if now < before {
+		t.Errorf("mean accuracy %.3f, and %.3f under the rules of 0.2.0", now, before)
+	}
+}
+
+// attackAlways returns the accuracy under the given rules if three clients send only wrong updates.
+func attackAlways(t *testing.T, rules ledger.Rules, sets ...string) float64 {
+	t.Helper()
+	cfg, err := load(t, "attacked.yaml", sets...).WithDefaultsOf(rules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	accuracy, _, _ := attack(t, cfg, 1)
+	return accuracy
 }

@@ -93,6 +93,9 @@ func TestLargeClientsAreNotRefused(t *testing.T) {
 		if n := result.Summary.Updates; err != nil || n.Refused > 0 {
 			t.Errorf("%q: %d of %d updates refused, %q, error %v", sets, n.Refused, n.Sent, result.Summary.Warnings, err)
 		}
+		if f := result.Summary.Feedback; f != nil && f.EpochsReset > 0 {
+			t.Errorf("%q: the update memory was reset (%d feedback epochs)", sets, f.EpochsReset)
+		}
 	}
 }
 
