@@ -47,7 +47,7 @@ linters:
             - {pkg: "go.uber.org/zap", desc: "a pure package returns what there is to say"}
             - {pkg: "math/rand$", desc: "use math/rand/v2 with a seed that comes in"}
         json:
-          files: ["$all", "!$test", "!**/internal/json/*.go", "!**/examples/**"]
+          files: ["$all", "!$test", "!**/internal/json/*.go", "!**/examples/**", "!**/dataset/records/*.go"] # records reads tokens
           deny:
             - {pkg: "encoding/json", desc: "use weir/internal/json, which writes numbers that are not finite"}
             - {pkg: "github.com/go-json-experiment/json", desc: "use weir/internal/json"}

@@ -56,7 +56,9 @@ var samplesKind = kind.Kind[Weighting]{
 }
 
 // Weight implements Weighting.
-func (Samples) Weight(u Update) (weight, part float64) { return float64(u.Samples * u.Factor), u.Samples }
+func (Samples) Weight(u Update) (weight, part float64) {
+	return float64(u.Samples * u.Factor), u.Samples
+}
 
 // Identical gives all updates the same weight.
 type Identical struct{}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"weir/aggregate"
 	"weir/cli/console"
 	"weir/config"
+	"weir/internal/json"
 	"weir/problem/program"
 )
 
@@ -52,15 +52,15 @@ func loadConfig(path string, sets []string) (config.Config, error) {
 
 // appPlan is the answer of python -m weir.flower plan.
 type appPlan struct {
-	Strategy        string          `json:"strategy"`
-	Averages        bool            `json:"averages"` // whether the strategy aggregates as FedAvg does
-	Rounds          int             `json:"rounds"`
-	Clients         int             `json:"clients"`
-	Sampled         int             `json:"sampled"` // clients that train in a round
-	Float64         bool            `json:"float64"`
-	ClientsEvaluate bool            `json:"clients_evaluate"`
-	Metrics         json.RawMessage `json:"metrics"`
-	RunConfig       json.RawMessage `json:"run_config"`
+	Strategy        string   `json:"strategy"`
+	Averages        bool     `json:"averages"` // whether the strategy aggregates as FedAvg does
+	Rounds          int      `json:"rounds"`
+	Clients         int      `json:"clients"`
+	Sampled         int      `json:"sampled"` // clients that train in a round
+	Float64         bool     `json:"float64"`
+	ClientsEvaluate bool     `json:"clients_evaluate"`
+	Metrics         json.Raw `json:"metrics"`
+	RunConfig       json.Raw `json:"run_config"`
 }
 
 // loadApp returns the config of a Flower app: what the app means in Flower, then its weir.yaml, then sets.

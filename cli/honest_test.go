@@ -63,7 +63,7 @@ func TestHonestUpdatesAreNotTooLarge(t *testing.T) {
 func honest(t *testing.T, cfg config.Config) *beginning {
 	t.Helper()
 	cfg.Evaluate.Every.Versions = 1e6 // nobody looks
-	if !cfg.BoundsSimulation() { // any other value than the default holds in a simulation, too
+	if !cfg.BoundsSimulation() {      // any other value than the default holds in a simulation, too
 		cfg.Aggregate.MaxNorm.Value = math.Nextafter(cfg.Aggregate.MaxNorm.Value, 0)
 	}
 	ctx, end := context.WithCancel(t.Context())

@@ -39,6 +39,9 @@ var (
 	}))
 )
 
+// Raw is an encoded value that is passed through as it is.
+type Raw = jsontext.Value
+
 // Marshal encodes v on one line.
 func Marshal(v any) ([]byte, error) { return json.Marshal(v, marshalOptions) }
 

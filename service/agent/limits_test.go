@@ -98,7 +98,7 @@ func TestAWorkerStaysWithinTheSiteLimits(t *testing.T) {
 func TestAnInvalidSiteFilePausesNewRuns(t *testing.T) {
 	a, r, o := newSharedSite(t, "", "")
 	o.workerKey = "worker"
-	writeFile(t, filepath.Join(a.Dir, SiteFile), "leaves: {sampels: 50}")
+	writeFile(t, filepath.Join(a.Dir, SiteFile), "leaves: {smpls: 50}")
 	err := a.reloadSite()
 	if got := a.answerRun(t.Context(), nil, r, o); err == nil || got.Say != service.StatusPaused {
 		t.Errorf("%+v: %v", got, err)

@@ -222,7 +222,7 @@ func (c *pageChecker) checkPage(h *format.PageHeader, page []byte, column *parqu
 		return 0, err
 	}
 	if h.Type == format.DictionaryPage {
-		if encoding != format.Plain && encoding != format.PlainDictionary {
+		if encoding != format.Plain && encoding != format.PlainDictionary { //nolint:staticcheck // older files use it
 			return 0, unsupportedError{encoding}
 		}
 		return 0, nil
@@ -283,7 +283,7 @@ func (c *pageChecker) decompress(codec format.CompressionCodec, page []byte, siz
 func checkValues(data []byte, encoding format.Encoding, kind parquet.Kind, count int32) (err error) {
 	switch {
 	case encoding == format.Plain || encoding == format.ByteStreamSplit: // these do not expand
-	case encoding == format.PlainDictionary || encoding == format.RLEDictionary:
+	case encoding == format.PlainDictionary || encoding == format.RLEDictionary: //nolint:staticcheck // older files use the first
 		if len(data) > 0 && !areRunsWithin(data[1:], uint64(data[0]), count) {
 			return errLength
 		}
