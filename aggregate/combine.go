@@ -51,13 +51,13 @@ func (c Config) UsesProgram() bool {
 }
 
 // Combiners is the table of all aggregation functions.
-var Combiners = kind.NewTable("aggregation function", sumKind, byProgramKind)
+var Combiners = kind.NewTable("aggregation function", sumCombinerKind, programCombinerKind)
 
 // Sum is the default aggregation function: the weighted sum of the updates, which the server
 // optimiser applies.
 type Sum struct{}
 
-var sumKind = kind.Kind[Combiner]{
+var sumCombinerKind = kind.Kind[Combiner]{
 	Name: "sum", Doc: "weighted sum of the updates, applied by the server optimiser (outer.kind)", Default: Sum{},
 }
 
@@ -76,7 +76,7 @@ type ByProgram struct {
 	Timeout kind.Duration `yaml:"timeout" doc:"timeout for aggregating one version, after which the program counts as hung; 0 is no limit"`
 }
 
-var byProgramKind = kind.Kind[Combiner]{
+var programCombinerKind = kind.Kind[Combiner]{
 	Name: "program", Doc: "custom aggregation function, written in Python", Default: ByProgram{Folder: "."},
 	Brings: [][]string{{"aggregate.max_norm=0"}}, // no norm bound: the program sees every update
 }

@@ -54,18 +54,18 @@ func (b NormBound) validate() error {
 // A bound relative to the median also limits growth, so that a client's norms can only rise
 // gradually.
 const (
-	// maxGrowthFactor is the maximum norm of an update as a multiple of the client's typical norm.
-	// For bounds above 20 medians the limit is growthFractionOfBound times the bound instead.
-	// Honest clients reached a factor of 5.9 in experiments. Without this limit, a small client's
-	// update multiplied by -30 would pass as the update of a large client.
-	maxGrowthFactor       = 8
-	growthFractionOfBound = 0.4
+	// maxNormGrowthFactor is the maximum norm of an update as a multiple of the client's typical
+	// norm. For bounds above 20 medians the limit is normGrowthLimitPerBound times the bound
+	// instead. Honest clients reached a factor of 5.9 in experiments. Without this limit, a small
+	// client's update multiplied by -30 would pass as the update of a large client.
+	maxNormGrowthFactor     = 8
+	normGrowthLimitPerBound = 0.4
 	// typicalNormAfterRefusal is a client's typical norm after a refusal, as a multiple of the
 	// median.
 	typicalNormAfterRefusal = 0.25
-	// ordinarySizeFactor is the multiple of the median data set size up to which Discount changes
-	// nothing, because the bound has room for such clients anyway.
-	ordinarySizeFactor = 2
+	// maxOrdinaryDatasetSizeRatio is the multiple of the median data set size up to which Discount
+	// changes nothing, because the bound has room for such clients anyway.
+	maxOrdinaryDatasetSizeRatio = 2
 )
 
 // Sizes is a client's history of update norms, for the norm bound. It is zero before the first
@@ -117,10 +117,10 @@ type Norms struct {
 
 // runningMedian maintains the median of one norm per client, using a histogram of NormCodes.
 type runningMedian struct {
-	histogram   []uint32 // number of clients for each NormCode
-	clientCount uint32
-	medianCode  int    // the NormCode of the median
-	countBelow  uint32 // number of norms below medianCode
+	histogram        []uint32 // number of clients for each NormCode
+	clientCount      uint32
+	medianCode       int    // the NormCode of the median
+	countBelowMedian uint32 // number of norms below medianCode
 }
 
 // Discount returns the part of an update's norm that the size of the client's data does not explain.
@@ -132,12 +132,12 @@ func (n *Norms) Discount(client *Sizes, norm, samples float64) float64 {
 	usualSize, usualNorm := n.dataSizes.median().decode(), n.newestNorms.median().decode()
 	counted := samples
 	if usualSize > 0 {
-		counted = min(samples, ordinarySizeFactor*usualSize)
+		counted = min(samples, maxOrdinaryDatasetSizeRatio*usualSize)
 	}
 	discount := func(norm, samples float64) float64 { return max(min(norm, usualNorm), norm*(counted/samples)) }
 	switch before := client.Samples.decode(); { // the median size changes while the first clients are heard
 	case client.Samples > encodeNorm(counted):
-		n.setLargest(client, encodeNorm(discount(client.Largest.decode(), before)))
+		n.setLargestNorm(client, encodeNorm(discount(client.Largest.decode(), before)))
 	case client.Samples < encodeNorm(counted) && before > 0:
 		client.Usual = encodeNorm(client.Usual.decode() * (counted / before))
 	}
@@ -154,7 +154,7 @@ func (n *Norms) IsMedianForming() bool {
 
 // HasOrdinarySize reports whether Discount would leave the client's recorded norms as they are.
 func (n *Norms) HasOrdinarySize(client *Sizes) bool {
-	return client.Samples.decode() <= ordinarySizeFactor*n.dataSizes.median().decode()
+	return client.Samples.decode() <= maxOrdinaryDatasetSizeRatio*n.dataSizes.median().decode()
 }
 
 // TooLarge records an update's norm, and reports whether it exceeds the bound.
@@ -175,7 +175,7 @@ func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bo
 		usual = max(usual, n.largestNorms.median())
 	}
 	if bound.Medians {
-		n.setLargest(client, max(client.Largest, encodeNorm(norm)))
+		n.setLargestNorm(client, max(client.Largest, encodeNorm(norm)))
 	}
 	return n.checkNorm(bound, client, norm, usual)
 }
@@ -190,7 +190,7 @@ func (n *Norms) checkDifferenceNorm(bound NormBound, client *Sizes, norm float64
 		client.Usual = max(client.Usual, encodeNorm(typicalNormAfterRefusal*client.Largest.decode()))
 		return true
 	}
-	n.setLargest(client, max(client.Largest, encodeNorm(norm)))
+	n.setLargestNorm(client, max(client.Largest, encodeNorm(norm)))
 	if usual > 0 {
 		floor := encodeNorm(typicalNormAfterRefusal * max(median, client.Largest).decode())
 		client.Usual = usual + NormCode((int(max(encodeNorm(norm), floor))-int(usual))/4)
@@ -207,7 +207,7 @@ func (n *Norms) Regrets(bound NormBound, client *Sizes) bool {
 	if !n.Differences || !bound.Medians || client.Largest.decode() <= float64(bound.Value*median) {
 		return false
 	}
-	n.setLargest(client, 0)
+	n.setLargestNorm(client, 0)
 	client.Usual = encodeNorm(typicalNormAfterRefusal * median)
 	return true
 }
@@ -223,7 +223,7 @@ func (n *Norms) Observe(client *Sizes, norm float64) (median float64, clients in
 	return n.newestNorms.median().decode(), int(n.newestNorms.clientCount)
 }
 
-func (n *Norms) setLargest(client *Sizes, largest NormCode) {
+func (n *Norms) setLargestNorm(client *Sizes, largest NormCode) {
 	n.largestNorms.replace(client.Largest, largest)
 	client.Largest = largest
 }
@@ -244,7 +244,7 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 	if client.Usual == 0 {
 		client.Usual = median
 	}
-	maxGrowth := max(maxGrowthFactor, float64(growthFractionOfBound*bound.Value))
+	maxGrowth := max(maxNormGrowthFactor, float64(normGrowthLimitPerBound*bound.Value))
 	if norm > min(float64(bound.Value*median.decode()), float64(maxGrowth*client.Usual.decode())) {
 		client.Usual = encodeNorm(typicalNormAfterRefusal * median.decode())
 		return true
@@ -293,12 +293,12 @@ func (n *runningMedian) replace(last, newest NormCode) {
 		return
 	}
 	rank := n.clientCount / 2
-	for n.countBelow > rank {
+	for n.countBelowMedian > rank {
 		n.medianCode--
-		n.countBelow -= n.histogram[n.medianCode]
+		n.countBelowMedian -= n.histogram[n.medianCode]
 	}
-	for n.countBelow+n.histogram[n.medianCode] <= rank {
-		n.countBelow += n.histogram[n.medianCode]
+	for n.countBelowMedian+n.histogram[n.medianCode] <= rank {
+		n.countBelowMedian += n.histogram[n.medianCode]
 		n.medianCode++
 	}
 }
@@ -308,6 +308,6 @@ func (n *runningMedian) adjustCount(c NormCode, delta uint32) {
 	n.histogram[c] += delta
 	n.clientCount += delta
 	if int(c) < n.medianCode {
-		n.countBelow += delta
+		n.countBelowMedian += delta
 	}
 }

@@ -43,7 +43,7 @@ type Gait struct {
 // Limits of the step scale that apply to every Gait.
 const (
 	LongestStride        = 2      // the normal maximum of the step scale; Gait.Widest can extend it
-	stableCosine         = 0.8    // in the extended range, the step scale shrinks if the cosine is below this
+	minStableCosine      = 0.8    // in the extended range, the step scale shrinks if the cosine is below this
 	maxExtendedGrowth    = 4. / 3 // in the extended range, the maximum growth factor per comparison
 	maxExtendedStepScale = 4      // gives step size 1 to a window with a quarter of the active clients
 	maxLag               = 3      // cap on Stride.Lag, so that one hung client cannot stall training
@@ -79,7 +79,7 @@ func (g Gait) Turn(s *Stride, cosine float64, active int) {
 	before := s.Steps
 	s.Steps = min(LongestStride, max(g.Shortest, float64(before*min(g.Growth, g.Base+float64(g.Slope*cosine)))))
 	if before >= LongestStride {
-		change := min(maxExtendedGrowth, 1+float64(2*(cosine-stableCosine)))
+		change := min(maxExtendedGrowth, 1+float64(2*(cosine-minStableCosine)))
 		widest := min(maxExtendedStepScale, g.Widest*math.Sqrt(float64(active)))
 		s.Steps = max(s.Steps, min(widest, float64(before*change)))
 	}

@@ -11,7 +11,8 @@ type Weighting interface {
 }
 
 // Weightings is the table of all weightings.
-var Weightings = kind.NewTable("weighting", shareKind, identicalKind, unbiasedKind, scoreKind, blockKind, samplesKind)
+var Weightings = kind.NewTable("weighting",
+	shareWeightingKind, identicalWeightingKind, unbiasedWeightingKind, scoreWeightingKind, blockWeightingKind, samplesWeightingKind)
 
 // ByParticipation marks a Weighting that needs participation rates: Update.Inverse and
 // Update.Median.
@@ -25,7 +26,7 @@ type Update struct {
 	Committed float64 // number of windows in which the client participated, including the open window
 	Windows   float64 // number of windows in which it could have participated, including the open window
 	Factor    float64 // staleness discount, in (0, 1]
-	Score     float64 // the client's selection score; see scoreOffset
+	Score     float64 // the client's selection score; see selectionScoreOffset
 	Samples   float64 // number of samples that the client reported with this update
 
 	// Weigher.Weight fills in the remaining fields.
@@ -37,7 +38,9 @@ type Update struct {
 // Share weights updates by the client's fraction of all samples.
 type Share struct{}
 
-var shareKind = kind.Kind[Weighting]{Name: "share", Doc: "proportional to the client's number of samples, normalised", Default: Share{}}
+var shareWeightingKind = kind.Kind[Weighting]{
+	Name: "share", Doc: "proportional to the client's number of samples, normalised", Default: Share{},
+}
 
 // Weight implements Weighting.
 func (Share) Weight(u Update) (weight, part float64) {
@@ -51,7 +54,7 @@ func (Share) Weight(u Update) (weight, part float64) {
 // round to round.
 type Samples struct{}
 
-var samplesKind = kind.Kind[Weighting]{
+var samplesWeightingKind = kind.Kind[Weighting]{
 	Name: "samples", Doc: "proportional to the samples reported with each update, normalised", Default: Samples{},
 }
 
@@ -63,7 +66,7 @@ func (Samples) Weight(u Update) (weight, part float64) {
 // Identical gives all updates the same weight.
 type Identical struct{}
 
-var identicalKind = kind.Kind[Weighting]{Name: "identical", Doc: "uniform: equal weights for all updates", Default: Identical{}}
+var identicalWeightingKind = kind.Kind[Weighting]{Name: "identical", Doc: "uniform: equal weights for all updates", Default: Identical{}}
 
 // Weight implements Weighting.
 func (Identical) Weight(u Update) (weight, part float64) {
@@ -79,7 +82,7 @@ type Unbiased struct {
 	Cap float64 `yaml:"weight_cap" range:"[1,)" doc:"weight cap: maximum of weight / data share, as a multiple of its median over the clients"`
 }
 
-var unbiasedKind = kind.Kind[Weighting]{
+var unbiasedWeightingKind = kind.Kind[Weighting]{
 	Name: "unbiased", Doc: "inverse participation weighting: data share / participation rate, so slow clients are not underrepresented", Default: Unbiased{Cap: 10},
 }
 
@@ -95,11 +98,11 @@ func (w Unbiased) Weight(u Update) (weight, part float64) {
 // Score weights updates by the client's selection score.
 type Score struct{}
 
-var scoreKind = kind.Kind[Weighting]{Name: "score", Doc: "proportional to the client's selection score", Default: Score{}}
+var scoreWeightingKind = kind.Kind[Weighting]{Name: "score", Doc: "proportional to the client's selection score", Default: Score{}}
 
-// scoreOffset is added to every selection score, so that an update with score 0 still has some
-// weight.
-const scoreOffset = 0.1
+// selectionScoreOffset is added to every selection score, so that an update with score 0 still has
+// some weight.
+const selectionScoreOffset = 0.1
 
 // Weight implements Weighting. A missing score counts as 1, the best score. With buffer size 1 the
 // score cancels out in normalisation.
@@ -111,7 +114,7 @@ func (Score) Weight(u Update) (weight, part float64) {
 	if !(s >= 0 && s-s == 0) {
 		s = 1
 	}
-	s += scoreOffset
+	s += selectionScoreOffset
 	return float64(s * u.Factor), s
 }
 
@@ -119,7 +122,7 @@ func (Score) Weight(u Update) (weight, part float64) {
 // that no other client changes.
 type Block struct{}
 
-var blockKind = kind.Kind[Weighting]{Name: "block", Doc: "block coordinate updates, applied unweighted: each client owns a block of the vector, as in waterfill", Default: Block{}}
+var blockWeightingKind = kind.Kind[Weighting]{Name: "block", Doc: "block coordinate updates, applied unweighted: each client owns a block of the vector, as in waterfill", Default: Block{}}
 
 // Weight implements Weighting.
 func (Block) Weight(u Update) (weight, part float64) { return u.Factor, 0 }

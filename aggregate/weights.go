@@ -13,51 +13,51 @@ import (
 // are the evidence. Counting actual participations also cancels sampling noise, so the clients'
 // total weights end up closer to their data shares than with the exact expectation.
 type Weigher struct {
-	weighting         Weighting
-	policy            Policy
-	bufferSize        int
-	usesParticipation bool
+	weighting              Weighting
+	policy                 Policy
+	bufferSize             int
+	usesParticipationRates bool
 
-	expectedRates      []float64 // each client's participation rate as the policy predicts it
-	ratesAreExact      bool
-	priorStrength      float64 // strength of the prior expectedRates, in windows
-	medianInverseRate  float64 // median of 1/participation rate over the clients
-	scratch            []float64
-	updatesSinceMedian int // updates committed since medianInverseRate was computed
+	expectedParticipationRates []float64 // each client's participation rate as the policy predicts it
+	ratesAreExact              bool
+	priorStrengthWindows       float64 // strength of the prior expectedParticipationRates, in windows
+	medianInverseRate          float64 // median of 1/participation rate over the clients
+	scratch                    []float64
+	updatesSinceMedian         int // updates committed since medianInverseRate was computed
 }
 
 // NewWeigher returns the weigher of a policy. Call Reset before its first use.
 func NewWeigher(rule Weighting, policy Policy) *Weigher {
 	_, unbiased := rule.(ByParticipation)
-	return &Weigher{weighting: rule, policy: policy, bufferSize: Quota(policy), usesParticipation: unbiased}
+	return &Weigher{weighting: rule, policy: policy, bufferSize: Quota(policy), usesParticipationRates: unbiased}
 }
 
 // Reset recomputes the expected participation rates for a population of n clients. It costs O(n log
 // n) for unbiased weights.
 func (w *Weigher) Reset(n int, p Population) {
-	if !w.usesParticipation || n == 0 {
+	if !w.usesParticipationRates || n == 0 {
 		return
 	}
-	w.expectedRates = slices.Grow(w.expectedRates[:0], n)[:n]
-	w.ratesAreExact = w.policy.Participation(w.expectedRates, p)
+	w.expectedParticipationRates = slices.Grow(w.expectedParticipationRates[:0], n)[:n]
+	w.ratesAreExact = w.policy.Participation(w.expectedParticipationRates, p)
 	total := 0.0
-	for _, e := range w.expectedRates {
+	for _, e := range w.expectedParticipationRates {
 		total += e
 	}
-	w.priorStrength = float64(n) / total
+	w.priorStrengthWindows = float64(n) / total
 	w.medianInverseRate = 0
 	w.updatesSinceMedian = 0
 }
 
 // Unbiased reports whether the weighting uses participation rates. If so, Reset and Median must be
 // called.
-func (w *Weigher) Unbiased() bool { return w.usesParticipation }
+func (w *Weigher) Unbiased() bool { return w.usesParticipationRates }
 
 // Median recomputes the median of 1/participation rate once enough updates have been committed;
 // newlyCommitted is the number since the last call. history returns the number of windows in which
 // client i participated, and the number in which it could have.
 func (w *Weigher) Median(newlyCommitted int, history func(i int) (committed, windows float64)) {
-	n := len(w.expectedRates)
+	n := len(w.expectedParticipationRates)
 	w.updatesSinceMedian += newlyCommitted
 	if w.medianInverseRate != 0 && (w.ratesAreExact || w.updatesSinceMedian < 1+n/2) {
 		return
@@ -84,16 +84,16 @@ func (w *Weigher) SetState(median float64, stale int) {
 
 func (w *Weigher) participationRate(i int, committed, windows float64) float64 {
 	if w.ratesAreExact {
-		return w.expectedRates[i]
+		return w.expectedParticipationRates[i]
 	}
-	return (float64(w.priorStrength*w.expectedRates[i]) + committed) / (w.priorStrength + windows)
+	return (float64(w.priorStrengthWindows*w.expectedParticipationRates[i]) + committed) / (w.priorStrengthWindows + windows)
 }
 
 // Weight returns an update's unnormalised weight, including the staleness factor, and its
 // contribution (part) to the normaliser that Scale divides by.
 func (w *Weigher) Weight(u Update) (weight, part float64) {
 	u.Quota = w.bufferSize
-	if w.usesParticipation {
+	if w.usesParticipationRates {
 		u.Inverse, u.Median = 1/w.participationRate(u.Client, u.Committed, u.Windows), w.medianInverseRate
 	}
 	return w.weighting.Weight(u)

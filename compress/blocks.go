@@ -33,7 +33,7 @@ func Blocks(b Block) Code {
 
 type blockCoder[T vec.Float] struct {
 	Block
-	delta float64
+	contractionFactor float64
 }
 
 // scratchPool holds float64 buffers of one block each.
@@ -64,7 +64,7 @@ func measureContraction(b Block) float64 {
 }
 
 func (*blockCoder[T]) alignment() int            { return tileSize }
-func (b *blockCoder[T]) contraction(int) float64 { return b.delta }
+func (b *blockCoder[T]) contraction(int) float64 { return b.contractionFactor }
 
 func (b *blockCoder[T]) payloadBound(n int) int {
 	size := n / tileSize * b.Size(tileSize)
@@ -78,8 +78,8 @@ func (b *blockCoder[T]) checkFragmentSize(int) error {
 	if size := b.Size(tileSize); size < 0 || size > maxPayloadBytes {
 		return fmt.Errorf("compress.kind: %T needs %d bytes for %d coordinates: must be between 0 and %d", b.Block, size, tileSize, maxPayloadBytes)
 	}
-	if !(b.delta > 0) {
-		return fmt.Errorf("compress.kind: %T is not a contraction: delta is %.3g, must be above 0", b.Block, b.delta)
+	if !(b.contractionFactor > 0) {
+		return fmt.Errorf("compress.kind: %T is not a contraction: delta is %.3g, must be above 0", b.Block, b.contractionFactor)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (b *blockCoder[T]) addTiles(y []T, weight T, payload []byte, at int, key ui
 }
 
 func (b *blockCoder[T]) addDecoded(y []T, weight T, f Frame) {
-	b.addTiles(y, weight, f.payload, 0, f.randomKey)
+	b.addTiles(y, weight, f.payload, 0, f.randomSeed)
 }
 
 func (b *blockCoder[T]) checkPayload(f Frame) error {
@@ -142,7 +142,7 @@ func (b *blockCoder[T]) checkPayload(f Frame) error {
 		return fmt.Errorf("%w: %d bytes for %d of %d coordinates", ErrSize, len(f.payload), f.Count, n)
 	}
 	finite := true
-	b.forEachBlock(f.payload, n, 0, f.randomKey, func(_ int, x []float64) {
+	b.forEachBlock(f.payload, n, 0, f.randomSeed, func(_ int, x []float64) {
 		for _, v := range x {
 			finite = finite && !math.IsInf(float64(T(v)), 0) && !math.IsNaN(v)
 		}

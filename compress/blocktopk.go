@@ -23,19 +23,19 @@ func (k BlockTopK) codeWithHeadroom(headroom float64) Code {
 
 type blockTopKCoder[T vec.Float] topKCoder[T]
 
-// blockwiseCount returns how many of n coordinates are sent when s applies to each block
+// blockwiseSentCount returns how many of n coordinates are sent when s applies to each block
 // separately.
-func (s Share) blockwiseCount(n int) int {
-	return n/tileSize*s.countOf(tileSize) + s.countOf(n%tileSize)
+func (s Share) blockwiseSentCount(n int) int {
+	return n/tileSize*s.sentCoordinateCount(tileSize) + s.sentCoordinateCount(n%tileSize)
 }
 
 func (blockTopKCoder[T]) alignment() int { return tileSize }
 func (c blockTopKCoder[T]) payloadBound(n int) int {
-	return maxSparseBytes[T](c.Values, n, c.maxShare.blockwiseCount(n))
+	return maxSparseBytes[T](c.Values, n, c.maxShare.blockwiseSentCount(n))
 }
 
 func (c blockTopKCoder[T]) contraction(n int) float64 {
-	return c.Share.contraction(n, c.blockwiseCount(n))
+	return c.Share.contraction(n, c.blockwiseSentCount(n))
 }
 
 func (c blockTopKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
@@ -45,7 +45,7 @@ func (c blockTopKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byt
 }
 
 func (c blockTopKCoder[T]) checkPayload(f Frame) error {
-	return checkSparse[T](f, c.Values, c.maxShare.blockwiseCount(int(f.Length)))
+	return checkSparse[T](f, c.Values, c.maxShare.blockwiseSentCount(int(f.Length)))
 }
 
 func (blockTopKCoder[T]) addDecoded(y []T, weight T, f Frame) { addSparse(y, weight, f) }

@@ -18,7 +18,7 @@ type Codec[T vec.Float] struct {
 
 	rule feedbackRule[T]
 	feedbackTraits
-	meanMemory bool // the server keeps only the mean of all clients' estimates
+	serverKeepsMeanOnly bool // the server keeps only the mean of all clients' estimates
 }
 
 // NewCodec returns a codec for dim parameters. The error lists every invalid value in cfg.
@@ -36,7 +36,7 @@ func NewCodec[T vec.Float](cfg Config, dim int, seed uint64) (*Codec[T], error) 
 	if a, adapts := cfg.Compressor.(variableDensityCompressor); adapts {
 		code = a.codeWithHeadroom(cfg.Headroom)
 	}
-	c := &Codec[T]{dim: dim, seed: seed, feedbackTraits: impl.feedbackTraits, meanMemory: cfg.Mean()}
+	c := &Codec[T]{dim: dim, seed: seed, feedbackTraits: impl.feedbackTraits, serverKeepsMeanOnly: cfg.Mean()}
 	var chosen fragmentCoder[T]
 	if vec.Size[T]() == 4 {
 		chosen, c.rule = any(code.coder32).(fragmentCoder[T]), any(impl.rule32).(feedbackRule[T])
@@ -67,7 +67,7 @@ func (c *Codec[T]) Parse(b []byte) (Frame, []byte, error) {
 	if err != nil {
 		return Frame{}, nil, fmt.Errorf("parse frame: %w", err)
 	}
-	f.randomKey = frameRandomKey(c.seed, f.Header)
+	f.randomSeed = frameRandomKey(c.seed, f.Header)
 	err = c.checkFrame(f)
 	if err == nil && f.Kind == KindDense {
 		// Compute the squared norm for Norm2 now, while the values are in the CPU cache.
@@ -116,7 +116,7 @@ func (c *Codec[T]) appendFrames(dst []Frame, update [][]byte, parsed bool) ([]Fr
 // parseTrusted is like Parse, but skips verification. The frame must have passed Parse before.
 func (c *Codec[T]) parseTrusted(b []byte) (Frame, []byte, error) {
 	f, rest, err := splitFrame(b)
-	f.randomKey = frameRandomKey(c.seed, f.Header)
+	f.randomSeed = frameRandomKey(c.seed, f.Header)
 	return f, rest, err
 }
 

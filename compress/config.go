@@ -47,7 +47,7 @@ func (c Config) Few() bool {
 	_, sparsifies := c.Compressor.(sparsifier)
 	impl := c.Feedback.implementation()
 	// Under rule forget each client sends only its own block.
-	return !impl.keepsEstimate && sparsifies || impl.dropsReturned && c.Lossless()
+	return !impl.keepsEstimate && sparsifies || impl.dropsReturnedUpdates && c.Lossless()
 }
 
 // Adapts reports whether the density can vary per update, through Encoder.Density.

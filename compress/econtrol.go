@@ -41,7 +41,7 @@ func (r econtrolRule[T]) beginUpdate(s *feedbackStep[T], m *Memory[T]) {
 
 func (econtrolRule[T]) advanceTile(s *feedbackStep[T], lo, hi int) []T {
 	p := s.scratch[:hi-lo]
-	sums := econtrolStep(s.markBits[:], p, s.residual[lo:hi], s.update[lo:hi], s.estimate[lo:hi], s.coefficient, s.threshold)
+	sums := econtrolStep(s.candidateBitmap[:], p, s.residual[lo:hi], s.update[lo:hi], s.estimate[lo:hi], s.coefficient, s.topKThreshold)
 	s.updateNorm2 += sums[0]
 	s.residualNorm2 += sums[1]
 	s.inputNorm2 += sums[2]
@@ -100,10 +100,10 @@ func (e *Eta) UnmarshalText(b []byte) error {
 }
 
 const (
-	guardWindowUpdates = 20   // updates over which the residual is observed
-	maxResidualFactor  = 4    // the residual is too large above this multiple of ||g||/delta
-	minEtaDivisor      = 4    // the guard stops halving eta once it is at most delta/4
-	maxInitialEta      = 0.25 // upper bound on the initial eta
+	etaGuardWindowUpdates = 20   // updates over which the residual is observed
+	maxResidualNormRatio  = 4    // the residual is too large above this multiple of ||g||/delta
+	minEtaDivisor         = 4    // the guard stops halving eta once it is at most delta/4
+	maxInitialEta         = 0.25 // upper bound on the initial eta
 )
 
 // etaGuard adapts econtrol's step size when eta is auto (docs/algorithms.md#econtrol). Eta starts
@@ -117,24 +117,24 @@ const (
 // lets the residual grow. With this threshold, a diverging eta of 10 or 30 times delta recovered in
 // all these cases, and eta = delta was never changed.
 type etaGuard struct {
-	eta             float64
-	windowStartNorm float64 // residual norm at the start of the window
-	windowUpdates   int     // updates in the current window; 0 if no window is open
+	eta               float64
+	windowStartNorm   float64 // residual norm at the start of the window
+	windowUpdateCount int     // updates in the current window; 0 if no window is open
 }
 
 // observe records an update's statistics, and reports whether it halved eta.
 func (g *etaGuard) observe(s Stats, delta float64) bool {
-	if delta*s.ErrorNorm <= maxResidualFactor*s.Norm {
-		g.windowUpdates = 0
+	if delta*s.ErrorNorm <= maxResidualNormRatio*s.Norm {
+		g.windowUpdateCount = 0
 		return false
 	}
-	if g.windowUpdates == 0 {
+	if g.windowUpdateCount == 0 {
 		g.windowStartNorm = s.ErrorNorm
 	}
-	if g.windowUpdates++; g.windowUpdates <= guardWindowUpdates {
+	if g.windowUpdateCount++; g.windowUpdateCount <= etaGuardWindowUpdates {
 		return false
 	}
-	g.windowUpdates = 0
+	g.windowUpdateCount = 0
 	if s.ErrorNorm <= g.windowStartNorm || g.eta <= delta/minEtaDivisor {
 		return false
 	}

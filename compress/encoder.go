@@ -25,11 +25,11 @@ type Encoder[T vec.Float] struct {
 	// sent like parameters, but uncompressed.
 	Base []T
 
-	codec    *Codec[T]
-	header   Header // header of the fragment being encoded
-	step     feedbackStep[T]
-	decoded  []T  // q: the selected values as the receiver will decode them
-	zeroCopy bool // set by Make: dense frames alias g instead of copying it into a payload
+	codec         *Codec[T]
+	header        Header // header of the fragment being encoded
+	step          feedbackStep[T]
+	decodedValues []T  // q: the selected values as the receiver will decode them
+	zeroCopy      bool // set by Make: dense frames alias g instead of copying it into a payload
 	topKSelector[T]
 
 	statisticDeltas []T // the statistics part of g, saved while it is hidden from the feedback rule
@@ -71,7 +71,7 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	feedbackFragments := c.Fragments() // the number of leading fragments that use error feedback
 	if enc.Base != nil && len(c.segments) > 1 {
 		feedbackFragments = c.segments[0].numFragments
-		hidden := enc.hideStatistics(g)
+		hidden := enc.setStatisticsAside(g)
 		defer copy(hidden, enc.statisticDeltas)
 	}
 	rest, g := c.applyBackoff(m, g)
@@ -85,7 +85,7 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		s.priorInputNorm2 = s.inputNorm2
 		// For uncompressed ef21, appendEstimateDeltas applies the uptake in its own single pass.
 		if _, isIdentity := c.coderOf(uint32(i)).(identityCoder[T]); !isIdentity || !c.sendsEstimateDeltas() {
-			enc.applyUptake(c.Bounds(i))
+			enc.blendUpdateWithEstimate(c.Bounds(i))
 		}
 		out, fragmentError = c.coderOf(uint32(i)).encode(enc, appendZeros(out, HeaderSize), &enc.header)
 		errorNorm2 += fragmentError
@@ -112,7 +112,7 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	}
 	if m != nil {
 		stats = c.rule.finishUpdate(stats, s, m, c.Contraction())
-		m.recordSent(c.feedbackTraits)
+		m.recordSentUpdate(c.feedbackTraits)
 	}
 	if rest != nil {
 		vec.Add(m.ensureResidual(c.dim), rest)
@@ -120,8 +120,8 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	return out, stats, nil
 }
 
-// applyUptake replaces the coordinates [lo, hi) of g with h + Uptake (g - h).
-func (enc *Encoder[T]) applyUptake(lo, hi int) {
+// blendUpdateWithEstimate replaces the coordinates [lo, hi) of g with h + Uptake (g - h).
+func (enc *Encoder[T]) blendUpdateWithEstimate(lo, hi int) {
 	s := &enc.step
 	if enc.Uptake == 0 || enc.Uptake == 1 || !s.keepsEstimate || enc.FirstInFull && enc.header.Step == 0 {
 		return
@@ -146,9 +146,9 @@ func (c *Codec[T]) newHeader(id ID, i int) Header {
 // coordinatesToSend returns how many of n coordinates to send, taking enc.Density into account.
 func (enc *Encoder[T]) coordinatesToSend(configured, maxShare Share, n int) int {
 	if enc.Density == 0 {
-		return configured.countOf(n)
+		return configured.sentCoordinateCount(n)
 	}
-	return min(maxShare.countOf(n), Share{Density: enc.Density}.countOf(n))
+	return min(maxShare.sentCoordinateCount(n), Share{Density: enc.Density}.sentCoordinateCount(n))
 }
 
 func square[T vec.Float](v T) float64 { return float64(float64(v) * float64(v)) }

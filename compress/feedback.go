@@ -14,9 +14,9 @@ type feedbackImpl struct {
 
 // feedbackTraits are the properties of a feedback rule that the codec depends on.
 type feedbackTraits struct {
-	keepsResidual bool // the rule keeps e, the error not yet sent
-	keepsEstimate bool // the rule keeps h, an estimate of g that the server mirrors
-	dropsReturned bool // the rule drops returned updates instead of resending them
+	keepsResidual        bool // the rule keeps e, the error not yet sent
+	keepsEstimate        bool // the rule keeps h, an estimate of g that the server mirrors
+	dropsReturnedUpdates bool // the rule drops returned updates instead of resending them
 }
 
 // ServerMemory configures how the server stores its copies of the clients' estimates h.
@@ -51,17 +51,17 @@ type feedbackRule[T vec.Float] interface {
 }
 
 // feedbackStep is the working state of one update under a feedback rule. advanceTile computes p and
-// updates the state as if nothing were sent; applySent then corrects the state for what was sent.
-// The vectors alias the client's Memory, and are nil if the rule does not use them.
+// updates the state as if nothing were sent; applySentValues then corrects the state for what was
+// sent. The vectors alias the client's Memory, and are nil if the rule does not use them.
 type feedbackStep[T vec.Float] struct {
 	rule feedbackRule[T]
 	feedbackTraits
 	coefficient                          T   // beta, momentum or eta, depending on the rule
 	update, residual, estimate, momentum []T // g, e, h and v in the formulas
 	scratch                              [tileSize]T
-	threshold                            T                  // top-k candidates have |p| >= threshold
-	marksCandidates                      bool               // advanceTile also fills markBits
-	markBits                             [tileSize / 8]byte // bitmap of the candidates in the current tile
+	topKThreshold                        T                  // top-k candidates have |p| >= topKThreshold
+	marksCandidates                      bool               // advanceTile also fills candidateBitmap
+	candidateBitmap                      [tileSize / 8]byte // bitmap of the candidates in the current tile
 
 	updateNorm2, inputNorm2 float64 // running sums of ||g||^2 and ||p||^2
 	residualNorm2           float64 // running sum of ||e||^2, used by econtrol
@@ -75,18 +75,19 @@ func (s *feedbackStep[T]) accumulateNorms(lo int, p []T) []T {
 	return p
 }
 
-// candidateBits returns the bitmap of |p| >= threshold, where p is the last result of advanceTile.
+// candidateBits returns the bitmap of |p| >= topKThreshold, where p is the last result of
+// advanceTile.
 func (s *feedbackStep[T]) candidateBits(p []T) []byte {
 	if !s.marksCandidates {
-		markAtLeast(s.markBits[:], p, s.threshold)
+		markAtLeast(s.candidateBitmap[:], p, s.topKThreshold)
 	}
-	return s.markBits[:(len(p)+7)/8]
+	return s.candidateBitmap[:(len(p)+7)/8]
 }
 
-// applySent subtracts the sent values q from the residual and adds them to the estimate, at the
-// coordinates lo+idx. Scratch must be as long as q. Each loop touches only one vector, because the
-// loops are memory-bound and a short loop keeps more reads in flight.
-func (s *feedbackStep[T]) applySent(lo int, idx []uint32, q, scratch []T) {
+// applySentValues subtracts the sent values q from the residual and adds them to the estimate, at
+// the coordinates lo+idx. Scratch must be as long as q. Each loop touches only one vector, because
+// the loops are memory-bound and a short loop keeps more reads in flight.
+func (s *feedbackStep[T]) applySentValues(lo int, idx []uint32, q, scratch []T) {
 	q = q[:len(idx)]
 	if s.keepsResidual {
 		e, u := s.residual[lo:], scratch[:len(idx)]

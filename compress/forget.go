@@ -12,5 +12,5 @@ var forgetKind = kind.Kind[Feedback]{
 }
 
 func (Forget) implementation() feedbackImpl {
-	return feedbackImpl{feedbackTraits{dropsReturned: true}, noFeedbackRule[float32]{}, noFeedbackRule[float64]{}}
+	return feedbackImpl{feedbackTraits{dropsReturnedUpdates: true}, noFeedbackRule[float32]{}, noFeedbackRule[float64]{}}
 }

@@ -87,7 +87,7 @@ type Header struct {
 type Frame struct {
 	Header
 	payload     []byte  // if longer than Payload, it is dense, and only its nonzero values are sent
-	randomKey   uint64  // seed of the frame's random choices
+	randomSeed  uint64  // seed of the frame's random choices
 	cachedNorm2 float64 // cached vec.Norm2 of a dense frame's values; 0 if unknown
 }
 

@@ -182,7 +182,7 @@ func TestRiceReadsWhatItWrote(t *testing.T) {
 			if len(code) > maxRiceBytes(n, count) || !isValidRice(code, n, count) {
 				t.Fatalf("%d of %d: %d bytes, bound %d, sound %v", count, n, len(code), maxRiceBytes(n, count), isValidRice(code, n, count))
 			}
-			for _, step := range []int{groupSize, 77} {
+			for _, step := range []int{valuesPerGroup, 77} {
 				reader, _ := newRiceReader(code, n, count)
 				got := make([]uint32, count)
 				for at := 0; at < count; at += step {

@@ -54,7 +54,7 @@ func (enc *Encoder[T]) appendEstimateDeltas(dst []byte, header *Header) []byte {
 	s := &enc.step
 	for at, end := int(header.Offset), int(header.Offset)+int(header.Length); at < end; at += tileSize {
 		g := s.update[at:min(at+tileSize, end)]
-		enc.applyUptake(at, at+len(g))
+		enc.blendUpdateWithEstimate(at, at+len(g))
 		p := g
 		if !enc.zeroCopy {
 			p = s.scratch[:len(g)]
@@ -122,7 +122,7 @@ func (enc *Encoder[T]) gatherNonzero(x []T) ([]uint32, []T) {
 	found := 0
 	for at := 0; at < len(x); at += tileSize {
 		p := x[at:min(at+tileSize, len(x))]
-		marks := enc.step.markBits[:(len(p)+7)/8]
+		marks := enc.step.candidateBitmap[:(len(p)+7)/8]
 		markAtLeast(marks, p, smallestPositive[T]())
 		found += enc.gatherMarked(found, marks, p, at)
 	}
@@ -147,7 +147,7 @@ func (enc *Encoder[T]) Move(dst []byte, id ID, x []T, sum func(lo, hi int) []T, 
 		if lo >= c.segments[0].hi {
 			rate = means
 		}
-		idx, g := enc.drainSum(x, lo, hi, sum, rate)
+		idx, g := enc.applyAndClearSum(x, lo, hi, sum, rate)
 		finite = finite && vec.Finite(g)
 		start := len(out)
 		out = appendZeros(out, HeaderSize)
@@ -166,16 +166,16 @@ func (enc *Encoder[T]) Move(dst []byte, id ID, x []T, sum func(lo, hi int) []T, 
 	return out, nil
 }
 
-// drainSum adds rate*sum to x over [lo, hi) and clears sum. It returns the indices and scaled
-// values of the sum's nonzero elements, valid until the next call.
-func (enc *Encoder[T]) drainSum(x []T, lo, hi int, sum func(lo, hi int) []T, rate T) ([]uint32, []T) {
+// applyAndClearSum adds rate*sum to x over [lo, hi) and clears sum. It returns the indices and
+// scaled values of the sum's nonzero elements, valid until the next call.
+func (enc *Encoder[T]) applyAndClearSum(x []T, lo, hi int, sum func(lo, hi int) []T, rate T) ([]uint32, []T) {
 	enc.reserve(hi - lo)
 	idx, g := enc.candidateIndices[:hi-lo], enc.candidateValues[:hi-lo]
 	n := 0
 	for from := lo; from < hi; from += tileSize {
 		to := min(from+tileSize, hi)
 		s, y := sum(from, to), x[from:to]
-		marks := enc.step.markBits[:(len(s)+7)/8]
+		marks := enc.step.candidateBitmap[:(len(s)+7)/8]
 		markAtLeast(marks, s, smallestPositive[T]())
 		for i := 0; i < len(marks); i += 8 {
 			for word := loadWord64(marks, i); word != 0; word &= word - 1 {
@@ -193,10 +193,10 @@ func (enc *Encoder[T]) drainSum(x []T, lo, hi int, sum func(lo, hi int) []T, rat
 
 // scatter returns a dense vector of length n with the values g at idx, valid until the next call.
 func (enc *Encoder[T]) scatter(n int, idx []uint32, g []T) []T {
-	if cap(enc.decoded) < n {
-		enc.decoded = make([]T, n)
+	if cap(enc.decodedValues) < n {
+		enc.decodedValues = make([]T, n)
 	}
-	q := enc.decoded[:n]
+	q := enc.decodedValues[:n]
 	clear(q)
 	for j, i := range idx {
 		q[i] = g[j]

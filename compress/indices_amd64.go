@@ -88,16 +88,16 @@ func simdReadableCount(low []byte, b, at, n int) int {
 // readLowGroups converts a prefix of idx from bit positions to indices. It returns the length of
 // the prefix and the running sum of the low bits at its end.
 func readLowGroups(idx []uint32, r *riceReader) (done int, sum uint32) {
-	if !useAVX2 || r.numRead%8 != 0 || r.lowWidth == 0 || r.lowWidth > maxLowBits {
-		return 0, r.lowSum
+	if !useAVX2 || r.numIndicesRead%8 != 0 || r.lowBitCount == 0 || r.lowBitCount > maxLowBits {
+		return 0, r.lowBitsSum
 	}
-	b := int(r.lowWidth)
-	at := r.numRead / 8 * b
+	b := int(r.lowBitCount)
+	at := r.numIndicesRead / 8 * b
 	n := simdReadableCount(r.low, b, at, len(idx))
 	if n == 0 {
-		return 0, r.lowSum
+		return 0, r.lowBitsSum
 	}
-	return n, readLowAVX2(&idx[0], n, &r.low[at], &lowBitsByWidth[b], uint32(b), uint32(r.numRead), r.lowSum)
+	return n, readLowAVX2(&idx[0], n, &r.low[at], &lowBitsByWidth[b], uint32(b), uint32(r.numIndicesRead), r.lowBitsSum)
 }
 
 // sumLowGroups sums a prefix of the first count b-bit numbers, and returns its length and sum.

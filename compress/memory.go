@@ -74,8 +74,8 @@ func (c *Codec[T]) beginUpdate(s *feedbackStep[T], m *Memory[T], g []T) (epoch, 
 	return m.epoch, m.updatesInEpoch
 }
 
-// recordSent advances the memory after an update has been encoded.
-func (m *Memory[T]) recordSent(t feedbackTraits) {
+// recordSentUpdate advances the memory after an update has been encoded.
+func (m *Memory[T]) recordSentUpdate(t feedbackTraits) {
 	if t.keepsEstimate {
 		m.updatesInEpoch++
 	}
@@ -96,7 +96,7 @@ func (c *Codec[T]) Return(m *Memory[T], updates ...[]byte) error {
 	if err := c.checkConsecutive(m, updates); err != nil {
 		return fmt.Errorf("return update: %w", err)
 	}
-	if c.dropsReturned {
+	if c.dropsReturnedUpdates {
 		return nil
 	}
 	if !c.keepsEstimate {
@@ -106,13 +106,13 @@ func (c *Codec[T]) Return(m *Memory[T], updates ...[]byte) error {
 		return nil
 	}
 	for i := range updates {
-		if !c.meanMemory {
+		if !c.serverKeepsMeanOnly {
 			vec.Add(m.ensureResidual(c.dim), m.estimate) // an update decodes to the estimate after it was applied
 		}
 		c.addUpdate(m.estimate, -1, updates[len(updates)-1-i])
 	}
 	m.updatesInEpoch -= uint32(len(updates))
-	if !c.meanMemory {
+	if !c.serverKeepsMeanOnly {
 		m.Restart(m.epoch + 1)
 	}
 	return nil
@@ -209,7 +209,7 @@ func (m *Memory[T]) Write(w io.Writer) error {
 func (m *Memory[T]) appendHeader(dst []byte) []byte {
 	le := binary.LittleEndian
 	flags := presenceBit(m.residual) | presenceBit(m.estimate)<<1 | presenceBit(m.momentum)<<2 | m.backoffLevel<<3
-	dst = append(dst, formatVersion, byte(vec.Size[T]()), flags, byte(m.etaGuard.windowUpdates))
+	dst = append(dst, formatVersion, byte(vec.Size[T]()), flags, byte(m.etaGuard.windowUpdateCount))
 	dst = le.AppendUint32(dst, m.epoch)
 	dst = le.AppendUint32(dst, m.updatesInEpoch)
 	dst = le.AppendUint64(dst, math.Float64bits(m.etaGuard.eta))
@@ -237,7 +237,7 @@ func (c *Codec[T]) RestoreMemory(b []byte) (*Memory[T], error) {
 		residual: vectors[0], estimate: vectors[1], momentum: vectors[2], epoch: le.Uint32(b[4:]), updatesInEpoch: le.Uint32(b[8:]),
 		etaGuard: etaGuard{
 			eta: math.Float64frombits(le.Uint64(b[12:])), windowStartNorm: math.Float64frombits(le.Uint64(b[20:])),
-			windowUpdates: int(b[3]),
+			windowUpdateCount: int(b[3]),
 		},
 		backoffLevel: b[2] >> 3,
 	}, nil

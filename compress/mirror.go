@@ -21,7 +21,7 @@ func (c *Codec[T]) Ordered() bool { return c.keepsEstimate }
 
 // Mirrored reports whether the server keeps a Mirror for every client, as it does under an Ordered
 // rule with memory per-client.
-func (c *Codec[T]) Mirrored() bool { return c.keepsEstimate && !c.meanMemory }
+func (c *Codec[T]) Mirrored() bool { return c.keepsEstimate && !c.serverKeepsMeanOnly }
 
 // Owes reports whether the feedback rule keeps a residual or an estimate, and so sends the
 // compression error in later updates. Otherwise the next round has to produce it again.
@@ -29,7 +29,7 @@ func (c *Codec[T]) Owes() bool { return c.keepsResidual || c.keepsEstimate }
 
 // Mean reports whether the server keeps only the mean of the clients' estimates (memory mean). Add
 // then accumulates H = sum_i p_i h_i, which is applied at every version and never cleared.
-func (c *Codec[T]) Mean() bool { return c.meanMemory }
+func (c *Codec[T]) Mean() bool { return c.serverKeepsMeanOnly }
 
 // NewMirror returns the mirror of a client that has sent nothing.
 func (c *Codec[T]) NewMirror() *Mirror[T] { return &Mirror[T]{estimate: make([]T, c.dim)} }

@@ -47,8 +47,8 @@ func (c *Codec[T]) frameNorm2(f Frame, scratch []T) float64 {
 		return vec.Norm2Bytes[T](f.payload)
 	case f.isSparsified():
 		sum := 0.0
-		for first := 0; first < int(f.Count); first += groupSize {
-			x := scratch[:min(groupSize, int(f.Count)-first)]
+		for first := 0; first < int(f.Count); first += valuesPerGroup {
+			x := scratch[:min(valuesPerGroup, int(f.Count)-first)]
 			readValues(x, f.Values, f.payload, first, 1)
 			sum += vec.Norm2(x)
 		}
@@ -59,7 +59,7 @@ func (c *Codec[T]) frameNorm2(f Frame, scratch []T) float64 {
 	for at, rest := 0, f.payload; at < int(f.Length); at += tileSize {
 		x := scratch[:min(tileSize, int(f.Length)-at)]
 		clear(x)
-		rest = code.addTiles(x, 1, rest, at, f.randomKey)
+		rest = code.addTiles(x, 1, rest, at, f.randomSeed)
 		sum.Add(x)
 	}
 	return sum.Sum()
@@ -69,7 +69,7 @@ func (c *Codec[T]) frameNorm2(f Frame, scratch []T) float64 {
 // part, which the caller adds to the residual after encoding (nil if there is none to add), and the
 // part of g to send.
 func (c *Codec[T]) applyBackoff(m *Memory[T], g []T) (withheld, part []T) {
-	if m == nil || m.backoffLevel == 0 || c.dropsReturned {
+	if m == nil || m.backoffLevel == 0 || c.dropsReturnedUpdates {
 		return nil, g
 	}
 	fraction := T(0.75)
@@ -77,7 +77,7 @@ func (c *Codec[T]) applyBackoff(m *Memory[T], g []T) (withheld, part []T) {
 		fraction = T(math.Ldexp(1, 1-int(m.backoffLevel)))
 	}
 	m.backoffLevel--
-	if c.meanMemory { // nothing is withheld: the next g - h includes the remainder
+	if c.serverKeepsMeanOnly { // nothing is withheld: the next g - h includes the remainder
 		part = append(make([]T, 0, c.dim), g...)
 		vec.Scale(part, fraction)
 		if m.estimate != nil {

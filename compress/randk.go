@@ -20,17 +20,21 @@ func (k RandK) Code() Code { return Code{randKCoder[float32](k), randKCoder[floa
 
 type randKCoder[T vec.Float] struct{ Share }
 
-func (randKCoder[T]) alignment() int           { return tileSize }
-func (c randKCoder[T]) payloadBound(n int) int { return valueBytes[T](c.Values, c.countOf(n)) }
+func (randKCoder[T]) alignment() int { return tileSize }
+func (c randKCoder[T]) payloadBound(n int) int {
+	return valueBytes[T](c.Values, c.sentCoordinateCount(n))
+}
 
-func (c randKCoder[T]) contraction(n int) float64 { return c.Share.contraction(n, c.countOf(n)) }
+func (c randKCoder[T]) contraction(n int) float64 {
+	return c.Share.contraction(n, c.sentCoordinateCount(n))
+}
 
 func (c randKCoder[T]) checkFragmentSize(n int) error { return c.checkPayloadSize(c.payloadBound(n)) }
 
 func (c randKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
 	h.Kind = KindRandom
-	idx, p := enc.gatherRandom(int(h.Offset), int(h.Length), c.countOf(int(h.Length)), frameRandomKey(enc.codec.seed, *h))
-	return enc.appendChosen(dst, h, c.Values, idx, p)
+	idx, p := enc.gatherRandom(int(h.Offset), int(h.Length), c.sentCoordinateCount(int(h.Length)), frameRandomKey(enc.codec.seed, *h))
+	return enc.appendSelectedValues(dst, h, c.Values, idx, p)
 }
 
 // gatherRandom samples k of the n coordinates from lo on, seeded by key, and returns their values.
@@ -58,7 +62,7 @@ func (enc *Encoder[T]) gatherRandom(lo, n, k int, key uint64) ([]uint32, []T) {
 }
 
 func (c randKCoder[T]) checkPayload(f Frame) error {
-	n, k := int(f.Count), c.countOf(int(f.Length))
+	n, k := int(f.Count), c.sentCoordinateCount(int(f.Length))
 	if err := f.checkHeader(KindRandom, c.Values, k); err != nil {
 		return err
 	}
@@ -72,11 +76,11 @@ func (c randKCoder[T]) checkPayload(f Frame) error {
 }
 
 func (randKCoder[T]) addDecoded(y []T, weight T, f Frame) {
-	var x [groupSize]T
-	sampleStratified(f.randomKey, int(f.Length), int(f.Count), func(j, i int) {
-		if j%groupSize == 0 {
-			readValues(x[:min(groupSize, int(f.Count)-j)], f.Values, f.payload, j, weight)
+	var x [valuesPerGroup]T
+	sampleStratified(f.randomSeed, int(f.Length), int(f.Count), func(j, i int) {
+		if j%valuesPerGroup == 0 {
+			readValues(x[:min(valuesPerGroup, int(f.Count)-j)], f.Values, f.payload, j, weight)
 		}
-		y[i] += x[j%groupSize]
+		y[i] += x[j%valuesPerGroup]
 	})
 }

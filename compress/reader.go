@@ -5,15 +5,15 @@ import "weir/vec"
 // Reader is a streaming decoder for sparse frames. It adds their values to a vector that the caller
 // visits in consecutive chunks, from the first coordinate to the last.
 type Reader[T vec.Float] struct {
-	remaining  []Frame // the frames after the current one
-	frame      Frame
-	weight     T
-	indices    riceReader
-	numRead    int // values decoded so far from the current frame
-	valuesSize int // size of the current frame's encoded values
+	remainingFrames   []Frame // the frames after the current one
+	frame             Frame
+	weight            T
+	indices           riceReader
+	numValuesRead     int // values decoded so far from the current frame
+	encodedValueBytes int // size of the current frame's encoded values
 
-	groupIndices       [groupSize]uint32 // indices of the current group, relative to the frame
-	groupValues        [groupSize]T
+	groupIndices       [valuesPerGroup]uint32 // indices of the current group, relative to the frame
+	groupValues        [valuesPerGroup]T
 	groupPos, groupLen int // the group's values from groupPos to groupLen have not been added yet
 }
 
@@ -29,8 +29,8 @@ func Sparse(frames []Frame) bool {
 
 // Reset makes r read the frames of a verified update from the start, scaling the values by weight.
 func (r *Reader[T]) Reset(frames []Frame, weight T) {
-	r.remaining, r.weight = frames, weight
-	r.frame, r.numRead, r.groupPos, r.groupLen = Frame{}, 0, 0, 0
+	r.remainingFrames, r.weight = frames, weight
+	r.frame, r.numValuesRead, r.groupPos, r.groupLen = Frame{}, 0, 0, 0
 }
 
 // Add adds the update's values to y, the chunk that starts at coordinate lo. Earlier calls must
@@ -54,18 +54,18 @@ func (r *Reader[T]) Add(y []T, lo int) {
 
 // readGroup decodes the next group of values. It returns false at the end of the update.
 func (r *Reader[T]) readGroup() bool {
-	for r.numRead == int(r.frame.Count) {
-		if len(r.remaining) == 0 {
+	for r.numValuesRead == int(r.frame.Count) {
+		if len(r.remainingFrames) == 0 {
 			return false
 		}
-		f := r.remaining[0]
-		r.frame, r.remaining, r.numRead = f, r.remaining[1:], 0
-		r.valuesSize = valueBytes[T](f.Values, int(f.Count))
-		r.indices, _ = newRiceReader(f.payload[r.valuesSize:], int(f.Length), int(f.Count))
+		f := r.remainingFrames[0]
+		r.frame, r.remainingFrames, r.numValuesRead = f, r.remainingFrames[1:], 0
+		r.encodedValueBytes = valueBytes[T](f.Values, int(f.Count))
+		r.indices, _ = newRiceReader(f.payload[r.encodedValueBytes:], int(f.Length), int(f.Count))
 	}
-	n := min(groupSize, int(r.frame.Count)-r.numRead)
+	n := min(valuesPerGroup, int(r.frame.Count)-r.numValuesRead)
 	r.indices.read(r.groupIndices[:n])
-	readValues(r.groupValues[:n], r.frame.Values, r.frame.payload[:r.valuesSize], r.numRead, r.weight)
-	r.numRead, r.groupPos, r.groupLen = r.numRead+n, 0, n
+	readValues(r.groupValues[:n], r.frame.Values, r.frame.payload[:r.encodedValueBytes], r.numValuesRead, r.weight)
+	r.numValuesRead, r.groupPos, r.groupLen = r.numValuesRead+n, 0, n
 	return true
 }

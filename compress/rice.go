@@ -103,11 +103,11 @@ func putHighParts(code []byte, idx []uint32, b uint) int {
 
 // riceReader decodes Rice-coded indices that isValidRice has verified.
 type riceReader struct {
-	low, high  []byte // the two parts of the code; low also extends over high
-	lowWidth   uint
-	numRead    int    // indices decoded so far
-	lowSum     uint32 // sum of the low bits decoded so far
-	highBitPos int    // position of the next bit to read in high
+	low, high      []byte // the two parts of the code; low also extends over high
+	lowBitCount    uint
+	numIndicesRead int    // indices decoded so far
+	lowBitsSum     uint32 // sum of the low bits decoded so far
+	highBitPos     int    // position of the next bit to read in high
 }
 
 // newRiceReader returns a reader for the code of count indices below n. It returns false if code is
@@ -118,7 +118,7 @@ func newRiceReader(code []byte, n, count int) (riceReader, bool) {
 	if len(code) < split {
 		return riceReader{}, false
 	}
-	return riceReader{low: code, high: code[split:], lowWidth: b}, true
+	return riceReader{low: code, high: code[split:], lowBitCount: b}, true
 }
 
 // lowPartBytes returns the packed size of the low b bits of count gaps.
@@ -141,7 +141,7 @@ func loadWord64(b []byte, i int) uint64 {
 func (r *riceReader) read(idx []uint32) {
 	r.readHigh(idx)
 	r.readLow(idx)
-	r.numRead += len(idx)
+	r.numIndicesRead += len(idx)
 }
 
 // readHigh fills idx with the positions of the next set bits in r.high.
@@ -167,7 +167,7 @@ func (r *riceReader) readHigh(idx []uint32) {
 // readLow converts the bit positions in idx to indices by adding the low bits.
 func (r *riceReader) readLow(idx []uint32) {
 	done, sum := readLowGroups(idx, r)
-	b, mask, count, each := r.lowWidth&31, uint64(1)<<r.lowWidth-1, r.numRead+done, gapsPerWord(r.lowWidth)
+	b, mask, count, each := r.lowBitCount&31, uint64(1)<<r.lowBitCount-1, r.numIndicesRead+done, gapsPerWord(r.lowBitCount)
 	for idx = idx[done:]; len(idx) > 0; {
 		at := count * int(b)
 		word := loadWord64(r.low, at/8) >> (at & 7)
@@ -181,7 +181,7 @@ func (r *riceReader) readLow(idx []uint32) {
 		count += len(some)
 		idx = idx[len(some):]
 	}
-	r.lowSum = sum
+	r.lowBitsSum = sum
 }
 
 // gapsPerWord returns how many b-bit fields fit into one 64-bit load, at any bit offset within the
@@ -197,7 +197,7 @@ func isValidRice(code []byte, n, count int) bool {
 	if len(r.high) == 0 || r.high[len(r.high)-1] == 0 {
 		return false
 	}
-	if used := count * int(r.lowWidth) % 8; used > 0 && code[lowPartBytes(count, r.lowWidth)-1]>>used != 0 {
+	if used := count * int(r.lowBitCount) % 8; used > 0 && code[lowPartBytes(count, r.lowBitCount)-1]>>used != 0 {
 		return false
 	}
 	ones := 0
@@ -208,7 +208,7 @@ func isValidRice(code []byte, n, count int) bool {
 		return false
 	}
 	last := uint64(8*len(r.high)) - uint64(bits.LeadingZeros8(r.high[len(r.high)-1])) - uint64(count) // 0 bits before the last 1 bit
-	return last<<r.lowWidth+uint64(count-1)+sumLowBits(r.low, r.lowWidth, count) < uint64(n)
+	return last<<r.lowBitCount+uint64(count-1)+sumLowBits(r.low, r.lowBitCount, count) < uint64(n)
 }
 
 // sumLowBits returns the sum of the first count packed numbers of b bits each.

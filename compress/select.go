@@ -15,12 +15,12 @@ import (
 // among them. If there are fewer than k or far too many candidates, it falls back to rescanning the
 // fragment, which is slower but exact and needs no more memory.
 type topKSelector[T vec.Float] struct {
-	candidateIndices []uint32 // the candidates' coordinates, relative to the start of the fragment
-	candidateValues  []T
-	sample           []T
-	histogram        [4096]uint32
-	quickselectKeys  [4096]uint64
-	prevBlockMin     T // blocktopk: the smallest magnitude selected in the previous block
+	candidateIndices      []uint32 // the candidates' coordinates, relative to the start of the fragment
+	candidateValues       []T
+	sample                []T
+	histogram             [4096]uint32
+	quickselectKeys       [4096]uint64
+	prevBlockMinMagnitude T // blocktopk: the smallest magnitude selected in the previous block
 }
 
 const (
@@ -36,7 +36,7 @@ func (s *topKSelector[T]) selectTopK(st *feedbackStep[T], lo, hi, k int) ([]uint
 		threshold, maxCandidates = s.estimateThreshold(st, lo, hi, k)
 	}
 	s.reserve(maxCandidates + tileSize)
-	st.threshold = threshold
+	st.topKThreshold = threshold
 	found := 0
 	for at := lo; at < hi; at += tileSize {
 		p := st.rule.advanceTile(st, at, min(at+tileSize, hi))
@@ -56,19 +56,19 @@ func (s *topKSelector[T]) selectPerBlock(st *feedbackStep[T], lo, hi int, k func
 	s.reserve((hi-lo+tileSize-1)/tileSize*k(tileSize) + tileSize)
 	kept := 0
 	for at := lo; at < hi; at += tileSize {
-		st.threshold = max(s.prevBlockMin*T(0.9), smallestPositive[T]()) // neighbouring blocks are similar
+		st.topKThreshold = max(s.prevBlockMinMagnitude*T(0.9), smallestPositive[T]()) // neighbouring blocks are similar
 		p := st.rule.advanceTile(st, at, min(at+tileSize, hi))
 		want := k(len(p))
 		found := s.gatherMarked(kept, st.candidateBits(p), p, at-lo)
 		if found < want {
-			st.threshold = smallestPositive[T]()
-			markAtLeast(st.markBits[:], p, st.threshold)
-			found = s.gatherMarked(kept, st.markBits[:(len(p)+7)/8], p, at-lo)
+			st.topKThreshold = smallestPositive[T]()
+			markAtLeast(st.candidateBitmap[:], p, st.topKThreshold)
+			found = s.gatherMarked(kept, st.candidateBitmap[:(len(p)+7)/8], p, at-lo)
 		}
-		found = s.keepLargest(kept, found, want, st.threshold)
-		s.prevBlockMin = 0
+		found = s.keepLargest(kept, found, want, st.topKThreshold)
+		s.prevBlockMinMagnitude = 0
 		if found > 0 {
-			s.prevBlockMin = minAbs(s.candidateValues[kept : kept+found])
+			s.prevBlockMinMagnitude = minAbs(s.candidateValues[kept : kept+found])
 		}
 		kept += found
 	}

@@ -22,8 +22,8 @@ type sparsifier interface{ share() Share }
 
 func (s Share) share() Share { return s }
 
-// countOf returns how many of n coordinates are sent.
-func (s Share) countOf(n int) int {
+// sentCoordinateCount returns how many of n coordinates are sent.
+func (s Share) sentCoordinateCount(n int) int {
 	if n == 0 {
 		return 0
 	}
@@ -58,21 +58,21 @@ func (s Share) contraction(n, k int) float64 {
 	case BF16:
 		delta *= 1 - 1.0/(1<<18) // the relative rounding error of bf16 is half a unit in the last place
 	case Int8:
-		delta *= 1 - groupSize/(255.0*255.0) // the error is half a quantization step, relative to the group's maximum
+		delta *= 1 - valuesPerGroup/(255.0*255.0) // the error is half a quantization step, relative to the group's maximum
 	}
 	return delta
 }
 
-// appendChosen appends p, the values at the fragment's selected coordinates idx, and returns the
-// fragment's compression error ||p - q||^2.
-func (enc *Encoder[T]) appendChosen(dst []byte, h *Header, v Values, idx []uint32, p []T) ([]byte, float64) {
+// appendSelectedValues appends p, the values at the fragment's selected coordinates idx, and
+// returns the fragment's compression error ||p - q||^2.
+func (enc *Encoder[T]) appendSelectedValues(dst []byte, h *Header, v Values, idx []uint32, p []T) ([]byte, float64) {
 	s := &enc.step
 	h.Values, h.Count = v, uint32(len(idx))
-	q := append(enc.decoded[:0], p...)
-	enc.decoded = q
+	q := append(enc.decodedValues[:0], p...)
+	enc.decodedValues = q
 	dst = appendValues(dst, v, q)
 	lost := s.inputNorm2 - s.priorInputNorm2 + norm2Change(p, q)
-	s.applySent(int(h.Offset), idx, q, p)
+	s.applySentValues(int(h.Offset), idx, q, p)
 	return dst, lost
 }
 
@@ -85,7 +85,7 @@ func maxSparseBytes[T vec.Float](v Values, n, k int) int {
 
 func (enc *Encoder[T]) appendSparse(dst []byte, h *Header, v Values, idx []uint32, p []T) ([]byte, float64) {
 	h.Kind = KindSparse
-	dst, lost := enc.appendChosen(dst, h, v, idx, p)
+	dst, lost := enc.appendSelectedValues(dst, h, v, idx, p)
 	return appendRice(dst, int(h.Length), idx), lost
 }
 
@@ -111,10 +111,10 @@ func checkSparse[T vec.Float](f Frame, v Values, k int) error {
 func addSparse[T vec.Float](y []T, weight T, f Frame) {
 	size := valueBytes[T](f.Values, int(f.Count))
 	r, _ := newRiceReader(f.payload[size:], int(f.Length), int(f.Count))
-	var idx [groupSize]uint32
-	var x [groupSize]T
-	for first := 0; first < int(f.Count); first += groupSize {
-		n := min(groupSize, int(f.Count)-first)
+	var idx [valuesPerGroup]uint32
+	var x [valuesPerGroup]T
+	for first := 0; first < int(f.Count); first += valuesPerGroup {
+		n := min(valuesPerGroup, int(f.Count)-first)
 		r.read(idx[:n])
 		readValues(x[:n], f.Values, f.payload[:size], first, weight)
 		for j, i := range idx[:n] {

@@ -35,9 +35,9 @@ func (c *Codec[T]) ReadValues(statistics []T, frames []Frame) {
 		}
 		count := int(f.Count)
 		r, _ := newRiceReader(f.payload[count*vec.Size[T]():], len(y), count)
-		var idx [groupSize]uint32
-		for first := 0; first < count; first += groupSize {
-			part := idx[:min(groupSize, count-first)]
+		var idx [valuesPerGroup]uint32
+		for first := 0; first < count; first += valuesPerGroup {
+			part := idx[:min(valuesPerGroup, count-first)]
 			r.read(part)
 			for j, i := range part {
 				y[i] = vec.Load[T](f.payload, first+j)
@@ -65,9 +65,9 @@ func (c *Codec[T]) checkValueFrame(f Frame) error {
 	return nil
 }
 
-// hideStatistics moves the statistics part of g to enc.statisticDeltas, so that the feedback rule
-// sees zeros. It returns that part of g, which the caller must restore afterwards.
-func (enc *Encoder[T]) hideStatistics(g []T) []T {
+// setStatisticsAside moves the statistics part of g to enc.statisticDeltas, so that the feedback
+// rule sees zeros. It returns that part of g, which the caller must restore afterwards.
+func (enc *Encoder[T]) setStatisticsAside(g []T) []T {
 	part := enc.codec.Statistics(g)
 	enc.statisticDeltas = append(enc.statisticDeltas[:0], part...)
 	clear(part)
@@ -81,9 +81,9 @@ func (enc *Encoder[T]) appendStatistics(dst []byte, h *Header) ([]byte, bool) {
 	base, difference := enc.Base[h.Offset:][:n], enc.statisticDeltas[int(h.Offset)-enc.codec.segments[0].hi:][:n]
 	h.Values = FP32
 	if !isSparseEnough(difference) {
-		h.Kind, enc.decoded = KindValues, append(enc.decoded[:0], base...)
-		vec.Sub(enc.decoded, base, difference)
-		return vec.Append(dst, enc.decoded), vec.Finite(enc.decoded)
+		h.Kind, enc.decodedValues = KindValues, append(enc.decodedValues[:0], base...)
+		vec.Sub(enc.decodedValues, base, difference)
+		return vec.Append(dst, enc.decodedValues), vec.Finite(enc.decodedValues)
 	}
 	idx, values := enc.gatherNonzero(difference)
 	for j, i := range idx {

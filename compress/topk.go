@@ -27,9 +27,11 @@ type topKCoder[T vec.Float] struct {
 
 func (topKCoder[T]) alignment() int { return tileSize }
 func (c topKCoder[T]) payloadBound(n int) int {
-	return maxSparseBytes[T](c.Values, n, c.maxShare.countOf(n))
+	return maxSparseBytes[T](c.Values, n, c.maxShare.sentCoordinateCount(n))
 }
-func (c topKCoder[T]) contraction(n int) float64     { return c.Share.contraction(n, c.countOf(n)) }
+func (c topKCoder[T]) contraction(n int) float64 {
+	return c.Share.contraction(n, c.sentCoordinateCount(n))
+}
 func (c topKCoder[T]) checkFragmentSize(n int) error { return c.checkPayloadSize(c.payloadBound(n)) }
 
 func (c topKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {
@@ -39,7 +41,7 @@ func (c topKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, fl
 }
 
 func (c topKCoder[T]) checkPayload(f Frame) error {
-	return checkSparse[T](f, c.Values, c.maxShare.countOf(int(f.Length)))
+	return checkSparse[T](f, c.Values, c.maxShare.sentCoordinateCount(int(f.Length)))
 }
 
 func (topKCoder[T]) addDecoded(y []T, weight T, f Frame) { addSparse(y, weight, f) }

@@ -94,7 +94,7 @@ func (enc *Encoder[T]) Make(u *Update, id ID, m *Memory[T], g []T) (Stats, error
 	enc.zeroCopy = isIdentity && !c.keepsResidual && (c.sendsEstimateDeltas() || !c.keepsEstimate)
 	u.Frames, u.Shares = u.Frames[:0], false
 	code, stats, err := enc.encode(u.payloadBuffer[:0], id, m, g, func(frame []byte, h Header) {
-		f := Frame{Header: h, payload: frame[HeaderSize:], randomKey: frameRandomKey(c.seed, h)}
+		f := Frame{Header: h, payload: frame[HeaderSize:], randomSeed: frameRandomKey(c.seed, h)}
 		f.Payload = uint32(len(f.payload))
 		if enc.zeroCopy && h.Kind == KindDense {
 			enc.aliasPayload(&f, enc.step.update[h.Offset:][:h.Length])
@@ -117,7 +117,7 @@ func (enc *Encoder[T]) aliasPayload(f *Frame, x []T) {
 	}
 	idx, values := enc.gatherNonzero(x)
 	f.Count, f.Payload = uint32(len(idx)), uint32(len(values)*vec.Size[T]()+riceBytes(len(x), idx))
-	for part := range slices.Chunk(values, groupSize) {
+	for part := range slices.Chunk(values, valuesPerGroup) {
 		f.cachedNorm2 += vec.Norm2(part)
 	}
 }

@@ -57,10 +57,10 @@ func (v Values) codeBits() int {
 	return 0
 }
 
-// groupSize is the number of selected values that share one quantization scale a. Value j decodes
-// to a*c_j, where c_j is an odd number from -(2^b-1) to 2^b-1, stored as (c_j + 2^b - 1)/2. No code
-// is spent on 0, since selected values are never 0.
-const groupSize = 256
+// valuesPerGroup is the number of selected values that share one quantization scale a. Value j
+// decodes to a*c_j, where c_j is an odd number from -(2^b-1) to 2^b-1, stored as (c_j + 2^b - 1)/2.
+// No code is spent on 0, since selected values are never 0.
+const valuesPerGroup = 256
 
 // valueBytes returns the encoded size of n values in bytes.
 func valueBytes[T vec.Float](v Values, n int) int {
@@ -70,7 +70,7 @@ func valueBytes[T vec.Float](v Values, n int) int {
 	case BF16:
 		return 2 * n
 	}
-	return (n+groupSize-1)/groupSize*vec.Size[T]() + (n*v.codeBits()+7)/8
+	return (n+valuesPerGroup-1)/valuesPerGroup*vec.Size[T]() + (n*v.codeBits()+7)/8
 }
 
 // appendValues appends the encoding of x, and overwrites x with the values the receiver will
@@ -88,7 +88,7 @@ func appendValues[T vec.Float](dst []byte, v Values, x []T) []byte {
 		return dst
 	}
 	for len(x) > 0 {
-		n := min(groupSize, len(x))
+		n := min(valuesPerGroup, len(x))
 		dst = appendGroup(dst, v.codeBits(), x[:n])
 		x = x[n:]
 	}
@@ -181,7 +181,7 @@ func areValuesFinite[T vec.Float](v Values, b []byte, n int) bool {
 		}
 		return true
 	}
-	for size := vec.Size[T]() + groupSize*v.codeBits()/8; len(b) > 0; b = b[min(size, len(b)):] {
+	for size := vec.Size[T]() + valuesPerGroup*v.codeBits()/8; len(b) > 0; b = b[min(size, len(b)):] {
 		if !isValidScale(vec.Load[T](b, 0)) {
 			return false
 		}
@@ -196,7 +196,7 @@ func isValidScale[T vec.Float](a T) bool {
 }
 
 // readValues decodes len(x) values from b into x, starting at index first, and scales them by
-// weight. First must be a multiple of groupSize.
+// weight. First must be a multiple of valuesPerGroup.
 func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 	switch v {
 	case FP32:
@@ -211,7 +211,7 @@ func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 		return
 	}
 	bits := v.codeBits()
-	b = b[first/groupSize*(vec.Size[T]()+groupSize*bits/8):]
+	b = b[first/valuesPerGroup*(vec.Size[T]()+valuesPerGroup*bits/8):]
 	a := T(weight * vec.Load[T](b, 0))
 	b = b[vec.Size[T]():]
 	if bits == 8 {

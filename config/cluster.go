@@ -77,7 +77,7 @@ func LoadCluster(path string) (Cluster, error) {
 
 func loadCluster(path string, text []byte) (Cluster, error) {
 	s := readSource(path, text)
-	c := Cluster{origin: &origin{file: path, explicit: s.values}}
+	c := Cluster{origin: &origin{file: path, explicitSettings: s.values}}
 	r := decode(&c, path, s.values)
 	r.checkUnknownKeys(kind.Describe(c))
 	if faults := append(s.errs, r.errs...); len(faults) > 0 {

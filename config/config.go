@@ -35,8 +35,8 @@ type Config struct {
 	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"checkpointing: the models and the resumable state that a run saves"`
 	Coordinator Coordinator      `yaml:"coordinator" doc:"coordinator of a cluster, replicated with raft for fault tolerance"`
 
-	origin      *origin      // where each key was set; nil if the config was not loaded
-	rulesOffset ledger.Rules // ledger.NewestRules minus the run's semantics version; 0 for a new run
+	origin                  *origin      // where each key was set; nil if the config was not loaded
+	semanticsVersionsBehind ledger.Rules // ledger.NewestRules minus the run's semantics version; 0 for a new run
 }
 
 // Problem selects the training task and its initial model.

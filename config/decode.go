@@ -19,12 +19,12 @@ type Places struct {
 }
 
 // Has reports whether the file sets key, or a key below it.
-func (p *Places) Has(key string) bool { return p.origin.explicit.has(key) }
+func (p *Places) Has(key string) bool { return p.origin.explicitSettings.has(key) }
 
 // Text returns the value of a key exactly as written, such as 12.10 or 0027. It returns false for a
 // list, a section, or a key that the file does not set.
 func (p *Places) Text(key string) (string, bool) {
-	s, set := p.origin.explicit.lookup(key)
+	s, set := p.origin.explicitSettings.lookup(key)
 	if !set || s.node == nil || s.node.Kind != yaml.ScalarNode {
 		return "", false
 	}
@@ -42,14 +42,14 @@ func (p *Places) Fault(key, format string, args ...any) error {
 func Decode(path string, text []byte, into any) (*Places, error) {
 	s := readSource(path, text)
 	root := reflect.ValueOf(into).Elem()
-	p := &Places{&origin{file: path, explicit: s.values}, root}
+	p := &Places{&origin{file: path, explicitSettings: s.values}, root}
 	r := decode(into, path, s.values)
 	r.checkUnknownKeys(kind.Describe(root.Interface()))
 	faults := append(s.errs, r.errs...)
 	if len(faults) == 0 {
 		for _, f := range validateTags(root, "") {
 			if p.Has(f.Key) {
-				faults = appendLimited(faults, p.Fault(f.Key, "%w", f.Err))
+				faults = appendErrorUpToLimit(faults, p.Fault(f.Key, "%w", f.Err))
 			}
 		}
 	}

@@ -87,7 +87,7 @@ func resolve(file string, given settings) (Config, *decoder) {
 		}
 		c.Compress.Headroom = c.Selection.Headroom()
 		next := c.deriveDefaults(given)
-		if maps.EqualFunc(implied, next, func(a, b setting) bool { return a.text == b.text }) {
+		if maps.EqualFunc(implied, next, func(a, b setting) bool { return a.rawValue == b.rawValue }) {
 			return c, r
 		}
 		implied = next
@@ -112,9 +112,9 @@ func (c *Config) clearExcludedKeys(given settings) {
 // impliedDefaults collects the defaults that depend on other keys.
 type impliedDefaults struct{ explicit, implied settings }
 
-// imply adds a group of defaults, each KEY=VALUE. The whole group is skipped if its first key
-// already has a different value, whether explicit or implied.
-func (d impliedDefaults) imply(sets ...string) {
+// addImpliedSettings adds a group of defaults, each KEY=VALUE. The whole group is skipped if its
+// first key already has a different value, whether explicit or implied.
+func (d impliedDefaults) addImpliedSettings(sets ...string) {
 	for i, set := range sets {
 		key, value, _ := strings.Cut(set, "=")
 		own, known := d.explicit[key]
@@ -123,8 +123,8 @@ func (d impliedDefaults) imply(sets ...string) {
 		}
 		switch {
 		case !known && !d.explicit.has(key):
-			d.implied[key] = setting{location: location{text: value}}
-		case i == 0 && own.text != value:
+			d.implied[key] = setting{location: location{rawValue: value}}
+		case i == 0 && own.rawValue != value:
 			return
 		}
 	}
@@ -138,42 +138,43 @@ func (c *Config) deriveDefaults(given settings) settings {
 	}
 	c.deriveOwnDataDefaults(d)
 	if l, learns := c.Problem.Config.(learn.Config); learns && strings.HasPrefix(string(l.Dataset), "leaf:") {
-		d.imply("problem.partition.kind=natural") // LEAF's users are the clients
+		d.addImpliedSettings("problem.partition.kind=natural") // LEAF's users are the clients
 	}
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
-		d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2))) // otherwise every window would wait for the slowest client
+		// With a larger size, every window would wait for the slowest client.
+		d.addImpliedSettings(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/2)))
 	}
 	kind.Walk(reflect.ValueOf(c).Elem(), "", func(_ string, k *kind.Key, v reflect.Value) {
 		if l := k.List(); l != nil {
 			m, _ := l.Find(l.NameOf(v.Interface()))
 			for _, sets := range m.Brings {
-				d.imply(sets...)
+				d.addImpliedSettings(sets...)
 			}
 		}
 	})
 	c.deriveCompressionDefaults(d)
 	if h, ok := c.Selection.Rule.(selection.HeteroSelect); ok && h.AdaptDensity && c.Compress.Density() > 0 {
-		d.imply("selection.headroom=4")
+		d.addImpliedSettings("selection.headroom=4")
 	}
 	if n := len(c.Clients.Durations); n > 0 {
-		d.imply(fmt.Sprint("clients.count=", n))
+		d.addImpliedSettings(fmt.Sprint("clients.count=", n))
 	}
 	if c.Selection.ChoosesAll() || c.Local.Pipeline > 0 {
-		d.imply(fmt.Sprint("clients.concurrency=", c.Clients.Count))
+		d.addImpliedSettings(fmt.Sprint("clients.concurrency=", c.Clients.Count))
 	}
-	c.forEachBoundedKey(func(key string, maximum int64, _ string) {
+	c.forEachKeyWithUpperBound(func(key string, maximum int64, _ string) {
 		i := slices.IndexFunc(allKeys(), func(k kind.Described) bool { return k.Name == key })
-		d.imply(fmt.Sprint(key, "=", min(allKeys()[i].Default.Int(), maximum)))
+		d.addImpliedSettings(fmt.Sprint(key, "=", min(allKeys()[i].Default.Int(), maximum)))
 	})
 	if c.Stop.Time > 0 {
-		d.imply("stop.versions=0")
+		d.addImpliedSettings("stop.versions=0")
 	}
 	return d.implied
 }
 
-// forEachBoundedKey visits each key whose maximum is the value of another key, boundKey.
-func (c *Config) forEachBoundedKey(visit func(key string, maximum int64, boundKey string)) {
+// forEachKeyWithUpperBound visits each key whose maximum is the value of another key, boundKey.
+func (c *Config) forEachKeyWithUpperBound(visit func(key string, maximum int64, boundKey string)) {
 	kind.Walk(reflect.ValueOf(c).Elem(), "", func(key string, k *kind.Key, _ reflect.Value) {
 		if k.Most != "" {
 			maximum, _ := lookupField(reflect.ValueOf(*c), k.Most)
@@ -189,29 +190,29 @@ func (c *Config) forEachBoundedKey(visit func(key string, maximum int64, boundKe
 func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	usesDefaultPolicy := c.isLearningProblem() && !d.explicit.has("aggregate.kind") && !d.explicit.needsFedFix()
 	if usesDefaultPolicy {
-		d.imply("aggregate.kind=fedbuff")
+		d.addImpliedSettings("aggregate.kind=fedbuff")
 	}
 	// The memory delays part of each step by a round, which an outer optimiser with momentum amplifies.
 	_, isPlainSGD := c.Outer.Optimiser.(outer.SGD)
 	compressed := c.hasCompressedRounds(d.explicit) && (isPlainSGD || d.explicit.has("compress.feedback"))
 	if (usesDefaultPolicy || compressed) && c.allowsUpdateMemory(d.explicit) || c.Compress.Mean() {
-		d.imply("aggregate.memory=mean")
+		d.addImpliedSettings("aggregate.memory=mean")
 	}
 	if !c.hasUpdateMemory() {
 		return
 	}
-	d.imply(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/4))) // measured in docs/results.md
-	d.imply("aggregate.weights=share")
-	d.imply("staleness.kind=constant")
+	d.addImpliedSettings(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/4))) // measured in docs/results.md
+	d.addImpliedSettings("aggregate.weights=share")
+	d.addImpliedSettings("staleness.kind=constant")
 	if !c.Compress.Lossless() {
-		d.imply("compress.feedback=econtrol")
+		d.addImpliedSettings("compress.feedback=econtrol")
 	}
 	switch {
 	case !c.hasAdaptiveMemory():
 	case c.InFlight() == c.Clients.Count: // no sampling noise, against which a lower weight would help
-		d.imply("aggregate.fresh=1")
+		d.addImpliedSettings("aggregate.fresh=1")
 	case c.Clients.Count <= maxClientsSelectedBySize: // the largest terms of the memory are then renewed most often
-		d.imply("selection.kind=size")
+		d.addImpliedSettings("selection.kind=size")
 	}
 }
 
@@ -244,7 +245,7 @@ func (c *Config) allowsUpdateMemory(given settings) bool {
 	if c.Combines() {
 		return false
 	}
-	feedback, err := compress.Feedbacks.Get(given["compress.feedback"].text)
+	feedback, err := compress.Feedbacks.Get(given["compress.feedback"].rawValue)
 	return (err != nil || usesServerEstimate(feedback) || c.isFeedbackRedundant(given)) &&
 		given.isUnsetOr("compress.memory", "mean") && given.isUnsetOr("aggregate.weights", "share") &&
 		given.isUnsetOr("staleness.kind", "constant")
@@ -253,7 +254,7 @@ func (c *Config) allowsUpdateMemory(given settings) bool {
 // isUnsetOr reports whether key is unset or has the given value.
 func (s settings) isUnsetOr(key, value string) bool {
 	own, set := s[key]
-	return !set || own.text == value
+	return !set || own.rawValue == value
 }
 
 // usesServerEstimate reports whether, under f, clients send differences from a server-side
@@ -283,23 +284,23 @@ func (c *Config) isLearningProblem() bool {
 func (c *Config) deriveCompressionDefaults(d impliedDefaults) {
 	// The downlink has its own defaults, because its error affects every client's starting model.
 	if _, chosen := lookupField(reflect.ValueOf(*c), "compress.down.density"); chosen {
-		d.imply("compress.down.density=0.01")
-		d.imply("compress.down.values=fp32")
+		d.addImpliedSettings("compress.down.density=0.01")
+		d.addImpliedSettings("compress.down.values=fp32")
 	}
 	if c.Compress.Lossless() {
 		return
 	}
-	d.imply("compress.feedback=ec")
+	d.addImpliedSettings("compress.feedback=ec")
 }
 
 // deriveBlockDefaults adds the defaults for clients that each own a block of the model, as in
 // waterfill. All clients take part, updates are applied at full weight, and error feedback is not
 // needed because the next difference includes the compression error.
 func (c *Config) deriveBlockDefaults(d impliedDefaults) {
-	d.imply(fmt.Sprint("clients.concurrency=", c.Clients.Count))
-	d.imply("aggregate.weights=block")
-	d.imply("aggregate.alpha=1")
-	d.imply("aggregate.max_norm=0") // a client can harm only its own block, and late convergers are not outliers
-	d.imply("staleness.kind=constant")
-	d.imply("compress.feedback=forget")
+	d.addImpliedSettings(fmt.Sprint("clients.concurrency=", c.Clients.Count))
+	d.addImpliedSettings("aggregate.weights=block")
+	d.addImpliedSettings("aggregate.alpha=1")
+	d.addImpliedSettings("aggregate.max_norm=0") // a client can harm only its own block, and late convergers are not outliers
+	d.addImpliedSettings("staleness.kind=constant")
+	d.addImpliedSettings("compress.feedback=forget")
 }

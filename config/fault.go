@@ -62,15 +62,15 @@ func joinErrors(faults []error) error {
 
 // location records where a key was set, and the text of its value.
 type location struct {
-	line   int
-	setArg string // the --set argument, if the key was not set in a file
-	text   string // the value as written, if it is a scalar
+	line            int
+	setFlagArgument string // the --set argument, if the key was not set in a file
+	rawValue        string // the value as written, if it is a scalar
 }
 
 // newError returns an *Error about the value of key at this location.
 func (p location) newError(file, key string, err error) error {
-	e := &Error{Set: p.setArg, Key: key, Value: truncate(p.text), Err: err}
-	if p.setArg == "" {
+	e := &Error{Set: p.setFlagArgument, Key: key, Value: truncate(p.rawValue), Err: err}
+	if p.setFlagArgument == "" {
 		e.File, e.Line = file, p.line
 	}
 	return e
@@ -78,8 +78,8 @@ func (p location) newError(file, key string, err error) error {
 
 // origin records the file that a config was loaded from, and the keys that were set explicitly.
 type origin struct {
-	file     string
-	explicit settings
+	file             string
+	explicitSettings settings
 
 	fromFirstRelease bool // the file is a run's config.yaml written by release 0.1.0
 }
@@ -95,17 +95,17 @@ func (o *origin) newError(root reflect.Value, key string, err error) error {
 	e := &Error{Key: key, Err: err}
 	if o != nil {
 		e.File = o.file
-		p, own := o.explicit.locationOf(key)
+		p, own := o.explicitSettings.locationOf(key)
 		for at := key; !own && at != ""; {
 			at = parentKey(at)
-			if above, found := o.explicit.locationOf(at); found {
+			if above, found := o.explicitSettings.locationOf(at); found {
 				p = above
 				break
 			}
 		}
-		e.Line, e.Set = p.line, p.setArg
+		e.Line, e.Set = p.line, p.setFlagArgument
 		if own {
-			e.Value = p.text
+			e.Value = p.rawValue
 		}
 	}
 	if e.Value == "" {
@@ -135,9 +135,9 @@ func truncate(s string) string {
 	return s
 }
 
-// mustBeOneOf returns an error text that lists the allowed values and suggests the closest to
-// wrong.
-func mustBeOneOf(wrong string, allowed []string) string {
+// invalidChoiceMessage returns an error text that lists the allowed values and suggests the closest
+// to wrong.
+func invalidChoiceMessage(wrong string, allowed []string) string {
 	must := "must be " + allowed[0]
 	if len(allowed) > 1 {
 		must = "must be one of " + strings.Join(allowed, ", ")

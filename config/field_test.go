@@ -14,7 +14,7 @@ func TestFieldAgreesWithWalk(t *testing.T) {
 			continue
 		}
 		for _, member := range d.List().Members {
-			c, _ := resolve("", settings{d.Name: {location: location{text: member.Name}}})
+			c, _ := resolve("", settings{d.Name: {location: location{rawValue: member.Name}}})
 			visited := map[string]any{}
 			kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, _ *kind.Key, v reflect.Value) { visited[key] = v.Interface() })
 			for _, key := range allKeys() {

@@ -25,11 +25,11 @@ func (c *Config) freeFormParser() func(text string) any {
 	return parseScalarWithLargeInts
 }
 
-// convertFreeValues re-parses the free-form sections, which were parsed with before, using the
+// convertFreeFormValues re-parses the free-form sections, which were parsed with before, using the
 // run's parser. A section that a Go program has modified since loading is left unchanged.
-func (c *Config) convertFreeValues(before func(text string) any) {
+func (c *Config) convertFreeFormValues(before func(text string) any) {
 	for _, key := range freeFormSections() {
-		own := c.origin.explicit[key]
+		own := c.origin.explicitSettings[key]
 		if own.node == nil {
 			continue
 		}

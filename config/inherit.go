@@ -34,13 +34,13 @@ func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 			given.remove(d.Name)
 		}
 	}
-	given.merge(&source{values: maps.Clone(c.origin.explicit)}) // mutually exclusive keys were checked when c was loaded
+	given.merge(&source{values: maps.Clone(c.origin.explicitSettings)}) // mutually exclusive keys were checked when c was loaded
 	next := c.withSettings(given)
 	if differs := Differences(run, next.Shared()); len(differs) > 0 {
 		return c, errors.New(differs[0])
 	}
 	for _, u := range next.unusedKeys() {
-		if c.origin.explicit.has(u.Key) {
+		if c.origin.explicitSettings.has(u.Key) {
 			return c, fmt.Errorf("%s: set here, and not used by the run's %s", u.Key, u.By)
 		}
 		given.remove(u.Key)
@@ -51,7 +51,7 @@ func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 // isUnmodified reports whether c was loaded and no Go program has modified it since. Otherwise it
 // is unknown which of its values are explicit.
 func (c Config) isUnmodified() bool {
-	return c.origin != nil && bytes.Equal(c.withSettings(c.origin.explicit).Shared(), c.Shared())
+	return c.origin != nil && bytes.Equal(c.withSettings(c.origin.explicitSettings).Shared(), c.Shared())
 }
 
 // isLocalResourceKey reports whether a key determines which program runs on a machine or which
@@ -65,9 +65,9 @@ func isLocalResourceKey(d kind.Described) bool {
 func (c Config) withSettings(given settings) Config {
 	next, _ := resolve(c.origin.file, given)
 	from := *c.origin
-	from.explicit = given
-	next.origin, next.Clients.Machines, next.rulesOffset = &from, c.Clients.Machines, c.rulesOffset
-	next.convertFreeValues(parseScalar)
+	from.explicitSettings = given
+	next.origin, next.Clients.Machines, next.semanticsVersionsBehind = &from, c.Clients.Machines, c.semanticsVersionsBehind
+	next.convertFreeFormValues(parseScalar)
 	next.makePathsAbsolute() // cannot fail: the same paths were resolved for c
 	return next
 }

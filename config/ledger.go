@@ -37,7 +37,7 @@ const maxNormKey = "aggregate.max_norm"
 // a published algorithm.
 func (c Config) BoundsSimulation() bool {
 	return c.Rules() < ledger.RulesV4 || c.Aggregate.MaxNorm != aggregate.DefaultConfig().MaxNorm ||
-		c.origin != nil && c.origin.explicit.has(maxNormKey)
+		c.origin != nil && c.origin.explicitSettings.has(maxNormKey)
 }
 
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description

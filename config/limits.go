@@ -21,7 +21,7 @@ const (
 	maxFileBytes      = 16 << 20
 	maxNestingDepth   = 64
 	maxLines          = 1_000_000
-	maxValues         = 1_000_000 // keys plus list elements
+	maxYAMLValues     = 1_000_000 // keys plus list elements
 	maxKeys           = 100_000
 	maxReportedErrors = 20 // further errors are dropped
 )
@@ -80,8 +80,8 @@ func checkSizeLimits(text []byte) error {
 		return fmt.Errorf("has more than %d lines", maxLines)
 	case keys > maxKeys:
 		return fmt.Errorf("has more than %d keys", maxKeys)
-	case values > maxValues:
-		return fmt.Errorf("has more than %d values", maxValues)
+	case values > maxYAMLValues:
+		return fmt.Errorf("has more than %d values", maxYAMLValues)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func LoadOver(base []string, path string, sets []string) (Config, error) {
 }
 
 // IsSet reports whether key, or a key below it, was given a value instead of having its default.
-func (c Config) IsSet(key string) bool { return c.origin != nil && c.origin.explicit.has(key) }
+func (c Config) IsSet(key string) bool { return c.origin != nil && c.origin.explicitSettings.has(key) }
 
 // LoadAlone is like Load for an untrusted config: it never reads another file.
 func LoadAlone(path string) (Config, error) {
@@ -56,7 +56,7 @@ func LoadAlone(path string) (Config, error) {
 	if err != nil {
 		return Config{}, &Error{File: path, Err: err}
 	}
-	if at := readSource(path, text).values["clients.file"]; at.text != "" {
+	if at := readSource(path, text).values["clients.file"]; at.rawValue != "" {
 		return Config{}, at.newError(path, "clients.file", errors.New("refers to another file, which is not allowed here: remove the key"))
 	}
 	return load(path, text, nil)
@@ -87,59 +87,60 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 	if marked {
 		file.values = file.values.explicitSettings(path)
 	}
-	given, faults := mergeBase(base)
+	given, faults := parseBaseSettings(base)
 	faults = append(faults, append(file.errs, given.merge(file)...)...)
 	before := maps.Clone(given)
 	for _, set := range sets {
-		s := readSet(set)
+		s := parseSetFlag(set)
 		faults = append(faults, append(s.errs, given.merge(s)...)...)
 	}
 	if len(sets) > 0 && !marked {
 		given.removeStoredDefaults(path, text, before)
 	}
 	if path != "" && path != stdinPath && given["name"].node == nil {
-		given["name"] = setting{location: location{text: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))}}
+		given["name"] = setting{location: location{rawValue: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))}}
 	}
 	machines, fault := given.readMachines(path)
 	if fault != nil {
 		faults = append(faults, fault)
 	} else if machines != nil && !given.has("clients.count") {
-		given["clients.count"] = setting{location: location{text: strconv.Itoa(len(machines.Clients))}, fromMachinesFile: true}
+		given["clients.count"] = setting{location: location{rawValue: strconv.Itoa(len(machines.Clients))}, fromMachinesFile: true}
 	}
 	if machines != nil {
-		given["clients.digest"] = setting{location: location{text: machines.Digest()}}
+		given["clients.digest"] = setting{location: location{rawValue: machines.Digest()}}
 	}
 	c, r := resolve(path, given)
-	if filepath.Base(path) == storedConfigName && given.removeUnused(c.unusedKeys()) {
+	if filepath.Base(path) == storedConfigName && given.removeUnusedKeys(c.unusedKeys()) {
 		c, r = resolve(path, given)
 	}
 	c.Clients.Machines = machines
 	r.checkUnknownKeys(allKeys())
 	if faults = append(faults, r.errs...); len(faults) > 0 {
-		c.origin = &origin{file: path, explicit: given}
+		c.origin = &origin{file: path, explicitSettings: given}
 		return c, joinErrors(append(faults, c.validateParsedKeys(r)...))
 	}
 	if len(sets) > 0 && given.removeKeysOfReplacedKinds(c, before) {
 		c, _ = resolve(path, given)
 		c.Clients.Machines = machines
 	}
-	c.origin = &origin{file: path, explicit: given, fromFirstRelease: stored && RulesOf(text) == ledger.FirstRules}
-	c.convertFreeValues(parseScalar)
+	c.origin = &origin{file: path, explicitSettings: given, fromFirstRelease: stored && RulesOf(text) == ledger.FirstRules}
+	c.convertFreeFormValues(parseScalar)
 	if faults := c.makePathsAbsolute(); len(faults) > 0 {
 		return c, joinErrors(faults)
 	}
 	return c, c.Validate()
 }
 
-// mergeBase parses the keys of LoadOver's base. They count as keys of the file, without a line.
-func mergeBase(base []string) (given settings, faults []error) {
+// parseBaseSettings parses the keys of LoadOver's base. They count as keys of the file, without a
+// line.
+func parseBaseSettings(base []string) (given settings, faults []error) {
 	given = settings{}
 	for _, set := range base {
-		s := readSet(set)
+		s := parseSetFlag(set)
 		faults = append(faults, append(s.errs, given.merge(s)...)...)
 	}
 	for key, own := range given {
-		own.setArg, own.line = "", 0
+		own.setFlagArgument, own.line = "", 0
 		given[key] = own
 	}
 	return given, faults
@@ -150,11 +151,11 @@ func mergeBase(base []string) (given settings, faults []error) {
 func (c Config) Accepts(set string) bool {
 	var before settings
 	if c.origin != nil {
-		before = c.origin.explicit
+		before = c.origin.explicitSettings
 	} else {
 		before = readSource("", c.YAML()).values
 	}
-	given, change := maps.Clone(before), readSet(set)
+	given, change := maps.Clone(before), parseSetFlag(set)
 	faults := append(change.errs, given.merge(change)...)
 	next, r := resolve("", given)
 	if r.checkUnknownKeys(allKeys()); len(faults)+len(r.errs) > 0 {
@@ -163,7 +164,7 @@ func (c Config) Accepts(set string) bool {
 	if given.removeKeysOfReplacedKinds(next, before) {
 		next, _ = resolve("", given)
 	}
-	next.Clients.Machines, next.origin = c.Clients.Machines, &origin{explicit: given}
+	next.Clients.Machines, next.origin = c.Clients.Machines, &origin{explicitSettings: given}
 	was, _ := resolve("", before)
 	return next.Validate() == nil && len(differingKeys(was, next)) > 0
 }
@@ -194,7 +195,7 @@ func (s settings) merge(from *source) []error {
 		second, other := from.values.find(pair[1])
 		switch {
 		case one && other:
-			at := location{line: max(first.line, second.line), setArg: from.setArg}
+			at := location{line: max(first.line, second.line), setFlagArgument: from.setFlagArgument}
 			err := fmt.Errorf("cannot be set together with %s: keep one of the two", pair[0])
 			faults = append(faults, at.newError(from.file, pair[1], err))
 		case one:
@@ -219,14 +220,14 @@ func (s settings) merge(from *source) []error {
 func (s settings) readMachines(file string) (*fleet.Machines, error) {
 	const key = "clients.file"
 	at, named := s[key]
-	if !named || at.text == "" {
+	if !named || at.rawValue == "" {
 		return nil, nil
 	}
-	m, err := ReadMachines(s.resolvePath(file, key, at.text))
+	m, err := ReadMachines(s.resolvePath(file, key, at.rawValue))
 	if err != nil {
 		return nil, at.newError(file, key, err)
 	}
-	if was := s["clients.digest"]; was.text != "" && was.setArg == at.setArg && was.text != m.Digest() {
+	if was := s["clients.digest"]; was.rawValue != "" && was.setFlagArgument == at.setFlagArgument && was.rawValue != m.Digest() {
 		return nil, at.newError(
 			file,
 			key,
@@ -239,7 +240,7 @@ func (s settings) readMachines(file string) (*fleet.Machines, error) {
 // resolvePath returns path, the value of key, relative to the working directory. Paths from the
 // config file and from defaults are relative to the file's folder.
 func (s settings) resolvePath(file, key, path string) string {
-	if filepath.IsAbs(path) || s[key].setArg != "" {
+	if filepath.IsAbs(path) || s[key].setFlagArgument != "" {
 		return path
 	}
 	return filepath.Join(filepath.Dir(file), path)
@@ -253,7 +254,7 @@ func (c *Config) makePathsAbsolute() (faults []error) {
 			return
 		}
 		located.Move(func(path string) string {
-			abs, err := filepath.Abs(c.origin.explicit.resolvePath(c.origin.file, key, path))
+			abs, err := filepath.Abs(c.origin.explicitSettings.resolvePath(c.origin.file, key, path))
 			if err != nil {
 				faults = append(faults, c.Fault(key, "%w", err))
 			}

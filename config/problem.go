@@ -17,8 +17,9 @@ import (
 	_ "weir/problem/waterfill" // registers its kind
 )
 
-// openCancelTimeout is how long a cancelled OpenProblem waits for the problem's processes to exit.
-const openCancelTimeout = 500 * time.Millisecond
+// problemOpenCancelTimeout is how long a cancelled OpenProblem waits for the problem's processes to
+// exit.
+const problemOpenCancelTimeout = 500 * time.Millisecond
 
 // OpenProblem opens the problem that c describes: a problem.Problem[float32] or a
 // problem.Problem[float64]. Errors about a key are located as by Fault. Close the problem with
@@ -44,7 +45,7 @@ func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error
 	select {
 	case r := <-opened:
 		return r.problem, r.err
-	case <-time.After(openCancelTimeout):
+	case <-time.After(problemOpenCancelTimeout):
 	}
 	go func() {
 		if r := <-opened; r.err == nil {
@@ -56,7 +57,7 @@ func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error
 
 func (c Config) openProblem(ctx context.Context, on problem.Machine) (any, error) {
 	p, err := c.Problem.Open(ctx, c.problemRun(on))
-	return p, c.withLocation(err)
+	return p, c.addLocationToError(err)
 }
 
 func (c Config) problemRun(on problem.Machine) problem.Run {
@@ -75,8 +76,9 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	return r
 }
 
-// withLocation adds to a *kind.Fault the location where its key was set. Other errors pass through.
-func (c Config) withLocation(err error) error {
+// addLocationToError adds to a *kind.Fault the location where its key was set. Other errors pass
+// through.
+func (c Config) addLocationToError(err error) error {
 	if f := new(kind.Fault); errors.As(err, &f) {
 		return c.Fault(f.Key, "%w", f.Err)
 	}
@@ -95,7 +97,7 @@ func OpenCombiner[T problem.Float](ctx context.Context, c Config, on problem.Mac
 	}
 	run := c.problemRun(on)
 	combiner, err := program.OpenCombiner[T](ctx, by, c.Problem.Config, &run, p)
-	return combiner, c.withLocation(err)
+	return combiner, c.addLocationToError(err)
 }
 
 // localSettings returns the part of the local section that the problem uses.

@@ -51,7 +51,7 @@ func (r *decoder) decodeAndRecord(v reflect.Value, key string, k *kind.Key, s se
 	err := r.decodeValue(v, key, k, &s)
 	r.parsedOK[key] = err == nil
 	if err != nil {
-		r.errs = appendLimited(r.errs, s.newError(r.file, key, err))
+		r.errs = appendErrorUpToLimit(r.errs, s.newError(r.file, key, err))
 	}
 }
 
@@ -61,11 +61,11 @@ func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setti
 	if n := s.node; n != nil {
 		isMap, isList = n.Kind == yaml.MappingNode, n.Kind == yaml.SequenceNode
 		if err := checkPlainNode(n); err != nil {
-			s.text = ""
+			s.rawValue = ""
 			return err
 		}
 		if n.Kind == yaml.ScalarNode && !isQuoted(n) && parseScalar(n.Value) == nil {
-			s.text = ""
+			s.rawValue = ""
 			return errors.New("has no value")
 		}
 	}
@@ -90,7 +90,7 @@ func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setti
 	case isMap || isList:
 		return errors.New("must be a single value, not a list or a section")
 	default:
-		err := readScalar(v, s.text, s.node != nil && isQuoted(s.node))
+		err := readScalar(v, s.rawValue, s.node != nil && isQuoted(s.node))
 		if err != nil && v.Kind() == reflect.Float64 && k.Unit != "" {
 			err = fmt.Errorf("%w of %s", err, k.Unit)
 		}
@@ -129,8 +129,8 @@ func (r *decoder) checkUnknownKeys(s schema) {
 		case !visited && !s.has(key) && !s.containsSynonym(key, r.values[key]):
 			skipped[key] = true
 			at := r.values[key].location
-			at.text = "" // the error is about the key, so omit the value
-			r.errs = appendLimited(r.errs, at.newError(r.file, key, errors.New(s.suggest(key))))
+			at.rawValue = "" // the error is about the key, so omit the value
+			r.errs = appendErrorUpToLimit(r.errs, at.newError(r.file, key, errors.New(s.suggestSimilarKey(key))))
 			if len(r.errs) == maxReportedErrors {
 				return
 			}
@@ -153,7 +153,7 @@ type schema []kind.Described
 func Describe() []kind.Described { return slices.Clone(allKeys()) }
 
 // Suggest returns the error text for an unknown key, with a suggestion for a known one.
-func Suggest(key string) string { return allKeys().suggest(key) }
+func Suggest(key string) string { return allKeys().suggestSimilarKey(key) }
 
 // allKeys returns the schema of Config.
 var allKeys = sync.OnceValue(func() schema { return kind.Describe(baseDefaults()) })
@@ -177,10 +177,10 @@ func (s schema) keysIn(section string) []string {
 	return names
 }
 
-// suggest returns the error text for an unknown key. It offers the key that it is a synonym of, the
-// closest key in the same section, or a key with the same name in another section. Otherwise it
-// lists all keys of the section.
-func (s schema) suggest(key string) string {
+// suggestSimilarKey returns the error text for an unknown key. It offers the key that it is a
+// synonym of, the closest key in the same section, or a key with the same name in another section.
+// Otherwise it lists all keys of the section.
+func (s schema) suggestSimilarKey(key string) string {
 	if meant := s.keyForSynonym(key); meant != "" {
 		return fmt.Sprintf("unknown key (did you mean %s?)", meant)
 	}
@@ -223,7 +223,7 @@ func readScalar(v reflect.Value, text string, quoted bool) error {
 	if l := kind.ListOf(v.Type()); l != nil {
 		m, ok := l.Find(text)
 		if !ok {
-			return errors.New(mustBeOneOf(text, l.Names()))
+			return errors.New(invalidChoiceMessage(text, l.Names()))
 		}
 		v.Set(m.Default)
 		return nil

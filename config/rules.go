@@ -12,28 +12,29 @@ import (
 
 // Rules returns the semantics version that the run follows: the newest, unless UnderRules has
 // selected an older one.
-func (c Config) Rules() ledger.Rules { return ledger.NewestRules - c.rulesOffset }
+func (c Config) Rules() ledger.Rules { return ledger.NewestRules - c.semanticsVersionsBehind }
 
 // UnderRules returns c with the given semantics version, which this build must support. The version
 // also determines the data reader, the types in problem.args and the behaviour of trainers.
 func (c Config) UnderRules(rules ledger.Rules) Config {
 	next := c
-	next.rulesOffset = ledger.NewestRules - min(rules, ledger.NewestRules)
-	if c.origin != nil && next.rulesOffset != c.rulesOffset {
-		next.convertFreeValues(c.freeFormParser())
+	next.semanticsVersionsBehind = ledger.NewestRules - min(rules, ledger.NewestRules)
+	if c.origin != nil && next.semanticsVersionsBehind != c.semanticsVersionsBehind {
+		next.convertFreeFormValues(c.freeFormParser())
 	}
 	return next
 }
 
-// rulesComment is the line of a run's config.yaml that records its semantics version. It is a
-// comment, so older builds can read the file, and a new run from it uses the newest version.
-const rulesComment = "# The run began under rules %d.\n"
+// semanticsVersionCommentFormat is the line of a run's config.yaml that records its semantics
+// version. It is a comment, so older builds can read the file, and a new run from it uses the
+// newest version.
+const semanticsVersionCommentFormat = "# The run began under rules %d.\n"
 
 // RulesOf returns the semantics version of a run, given the text of its config.yaml.
 func RulesOf(text []byte) ledger.Rules {
 	for line := range bytes.Lines(text) {
 		var rules ledger.Rules
-		if n, _ := fmt.Sscanf(string(line), rulesComment, &rules); n == 1 {
+		if n, _ := fmt.Sscanf(string(line), semanticsVersionCommentFormat, &rules); n == 1 {
 			return rules
 		}
 		if !bytes.HasPrefix(line, []byte("#")) {
@@ -63,7 +64,7 @@ func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	if rules >= ledger.RulesV4 || c.origin == nil {
 		return c, nil
 	}
-	given := maps.Clone(c.origin.explicit)
+	given := maps.Clone(c.origin.explicitSettings)
 	if rules == ledger.FirstRules {
 		given.addFirstPolicyDefaults(&c)
 		resolved, _ := resolve(c.origin.file, given)
@@ -95,7 +96,7 @@ var policyKeys = []string{
 // addFirstPolicyDefaults adds the defaults that release 0.1.0 derived differently. C is s,
 // resolved.
 func (s settings) addFirstPolicyDefaults(c *Config) {
-	if s["aggregate.memory"].text == "mean" || s["compress.memory"].text == "mean" {
+	if s["aggregate.memory"].rawValue == "mean" || s["compress.memory"].rawValue == "mean" {
 		return
 	}
 	chosen := slices.DeleteFunc(slices.Clone(policyKeys), func(key string) bool { return !s.has(key) })
@@ -112,6 +113,6 @@ func (s settings) addFirstPolicyDefaults(c *Config) {
 
 func (s settings) setIfMissing(key, value string) {
 	if !s.has(key) {
-		s[key] = setting{location: location{text: value}}
+		s[key] = setting{location: location{rawValue: value}}
 	}
 }

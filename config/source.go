@@ -18,7 +18,7 @@ import (
 // setting is the value of one key, with the location where it was set.
 type setting struct {
 	location
-	node             *yaml.Node // nil for a default, which has only location.text
+	node             *yaml.Node // nil for a default, which has only location.rawValue
 	subPath          string     // for --set into a free-form section: the path of the value within it
 	fromMachinesFile bool       // derived from the machines in clients.file, not set by the user
 }
@@ -26,7 +26,7 @@ type setting struct {
 // element returns the setting for element i of a list.
 func (s setting) element(i int) setting {
 	n := s.node.Content[i]
-	return setting{location: location{line: n.Line, setArg: s.setArg, text: scalarText(n)}, node: n}
+	return setting{location: location{line: n.Line, setFlagArgument: s.setFlagArgument, rawValue: scalarText(n)}, node: n}
 }
 
 // settings maps dotted keys to their values, from one or more sources. Sections have their own
@@ -45,14 +45,14 @@ func (s settings) find(key string) (location, bool) {
 		return own.location, true
 	}
 	for k, at := range s {
-		if isBelow(k, key) {
+		if isKeyInSection(k, key) {
 			return at.location, true
 		}
 	}
 	return location{}, false
 }
 
-func isBelow(key, section string) bool {
+func isKeyInSection(key, section string) bool {
 	rest, ok := strings.CutPrefix(key, section)
 	return ok && rest != "" && (rest[0] == '.' || rest[0] == '[')
 }
@@ -78,19 +78,19 @@ func (s settings) lookup(key string) (setting, bool) {
 
 // remove deletes key and every key below it.
 func (s settings) remove(key string) {
-	maps.DeleteFunc(s, func(k string, _ setting) bool { return k == key || isBelow(k, key) })
+	maps.DeleteFunc(s, func(k string, _ setting) bool { return k == key || isKeyInSection(k, key) })
 }
 
 // source is one parsed input: a config file or a --set argument.
 type source struct {
-	file   string
-	setArg string
-	values settings
-	errs   []error
+	file            string
+	setFlagArgument string
+	values          settings
+	errs            []error
 }
 
 func newSource(file, set string) *source {
-	return &source{file: file, setArg: set, values: settings{}}
+	return &source{file: file, setFlagArgument: set, values: settings{}}
 }
 
 // readSource parses the text of a config file into settings.
@@ -106,8 +106,8 @@ func readSource(file string, text []byte) *source {
 	return s
 }
 
-// readSet parses one --set argument, KEY=VALUE.
-func readSet(set string) *source {
+// parseSetFlag parses one --set argument, KEY=VALUE.
+func parseSetFlag(set string) *source {
 	s := newSource("", set)
 	key, value, ok := strings.Cut(set, "=")
 	if !ok {
@@ -121,7 +121,7 @@ func readSet(set string) *source {
 	case n == nil:
 	case rest != "":
 		s.checkFreeForm(key, n)
-		s.values[section] = setting{location: location{setArg: set}, node: n, subPath: rest}
+		s.values[section] = setting{location: location{setFlagArgument: set}, node: n, subPath: rest}
 	default:
 		s.flatten(key, n, 0)
 	}
@@ -130,11 +130,12 @@ func readSet(set string) *source {
 
 // addError records an error about the value of key on the given line of the source.
 func (s *source) addError(line int, key, value, format string, args ...any) {
-	s.errs = appendLimited(s.errs, location{line: line, setArg: s.setArg, text: value}.newError(s.file, key, fmt.Errorf(format, args...)))
+	s.errs = appendErrorUpToLimit(s.errs,
+		location{line: line, setFlagArgument: s.setFlagArgument, rawValue: value}.newError(s.file, key, fmt.Errorf(format, args...)))
 }
 
-// appendLimited appends an error unless the list already has maxReportedErrors entries.
-func appendLimited(faults []error, next error) []error {
+// appendErrorUpToLimit appends an error unless the list already has maxReportedErrors entries.
+func appendErrorUpToLimit(faults []error, next error) []error {
 	if len(faults) >= maxReportedErrors {
 		return faults
 	}
@@ -155,7 +156,7 @@ func (s *source) parse(text []byte) *yaml.Node {
 // flatten adds n, the value of key that starts on the given line, and all nested values.
 func (s *source) flatten(key string, n *yaml.Node, line int) {
 	if key != "" {
-		s.values[key] = setting{location: location{line: line, setArg: s.setArg, text: scalarText(n)}, node: n}
+		s.values[key] = setting{location: location{line: line, setFlagArgument: s.setFlagArgument, rawValue: scalarText(n)}, node: n}
 	}
 	section, _ := splitFreeFormKey(key)
 	switch {

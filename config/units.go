@@ -68,13 +68,13 @@ func (i *Interval) UnmarshalText(text []byte) error {
 		err = next.Time.UnmarshalText(text)
 	}
 	if err != nil || next.Versions <= 0 && next.Time == 0 {
-		return errInterval
+		return errInvalidInterval
 	}
 	*i = next
 	return nil
 }
 
-var errInterval = errors.New("must be a number of versions such as 5, or a time such as 10s")
+var errInvalidInterval = errors.New("must be a number of versions such as 5, or a time such as 10s")
 
 // Saving holds the checkpoint intervals for the model and for the resumable state. A config value
 // sets one of the two; a number of versions leaves Time unchanged.

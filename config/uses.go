@@ -17,9 +17,9 @@ type Use struct {
 }
 
 // Uses lists the keys that have an effect only with certain kinds.
-func Uses() []Use { return slices.Clone(allUses()) }
+func Uses() []Use { return slices.Clone(allKeyUses()) }
 
-var allUses = sync.OnceValue(func() []Use {
+var allKeyUses = sync.OnceValue(func() []Use {
 	var all []Use
 	add := func(key, by string, kinds ...string) {
 		if i := slices.IndexFunc(all, func(u Use) bool { return u.Key == key }); i >= 0 {
@@ -52,8 +52,8 @@ var allUses = sync.OnceValue(func() []Use {
 func (c Config) unusedKeys() []Use {
 	chosen := c.selectedKinds()
 	var all []Use
-	for _, u := range allUses() {
-		inUnused := slices.ContainsFunc(all, func(above Use) bool { return isBelow(u.Key, above.Key) })
+	for _, u := range allKeyUses() {
+		inUnused := slices.ContainsFunc(all, func(above Use) bool { return isKeyInSection(u.Key, above.Key) })
 		if !inUnused && !slices.Contains(u.For, chosen[u.By]) {
 			all = append(all, u)
 		}
@@ -63,7 +63,7 @@ func (c Config) unusedKeys() []Use {
 
 // Uses reports whether key has an effect with the kinds that c selects.
 func (c Config) Uses(key string) bool {
-	return !slices.ContainsFunc(c.unusedKeys(), func(u Use) bool { return key == u.Key || isBelow(key, u.Key) })
+	return !slices.ContainsFunc(c.unusedKeys(), func(u Use) bool { return key == u.Key || isKeyInSection(key, u.Key) })
 }
 
 // selectedKinds returns the values of the keys that can decide whether other keys have an effect.
@@ -85,7 +85,7 @@ func (s settings) removeKeysOfReplacedKinds(c Config, file settings) bool {
 	unusedInFile, removed := own.unusedKeys(), false
 	for _, u := range c.unusedKeys() {
 		p, set := s.find(u.Key)
-		if !set || p.setArg != "" || slices.ContainsFunc(unusedInFile, func(o Use) bool { return o.Key == u.Key }) {
+		if !set || p.setFlagArgument != "" || slices.ContainsFunc(unusedInFile, func(o Use) bool { return o.Key == u.Key }) {
 			continue
 		}
 		s.remove(u.Key)
@@ -100,7 +100,7 @@ func (c *validator) checkUnusedKeys() {
 		return
 	}
 	for _, u := range c.unusedKeys() {
-		if c.origin.explicit.has(u.Key) {
+		if c.origin.explicitSettings.has(u.Key) {
 			c.addError(c.keyToReport(u.Key), "needs %s %s, not %s", u.By, kind.Or(u.For), c.selectedKinds()[u.By])
 		}
 	}
@@ -109,12 +109,12 @@ func (c *validator) checkUnusedKeys() {
 // keyToReport returns the key that an error about key should name: key itself, or the first
 // explicit key within that section.
 func (c *validator) keyToReport(key string) string {
-	if _, itself := c.origin.explicit[key]; itself {
+	if _, itself := c.origin.explicitSettings[key]; itself {
 		return key
 	}
 	var set []string
-	for k := range c.origin.explicit {
-		if isBelow(k, key) {
+	for k := range c.origin.explicitSettings {
+		if isKeyInSection(k, key) {
 			set = append(set, k)
 		}
 	}

@@ -31,7 +31,7 @@ type validator struct {
 // addError records only the first error of a key or section, since later ones tend to follow from
 // it.
 func (c *validator) addError(key, format string, args ...any) {
-	if !slices.ContainsFunc(c.invalidKeys, func(k string) bool { return k == key || isBelow(k, key) }) {
+	if !slices.ContainsFunc(c.invalidKeys, func(k string) bool { return k == key || isKeyInSection(k, key) }) {
 		c.invalidKeys = append(c.invalidKeys, key)
 		c.errs = append(c.errs, c.Fault(key, format, args...))
 	}
@@ -46,7 +46,7 @@ func (c *validator) require(ok bool, key, format string, args ...any) {
 // requireOneOf records an error unless value is in allowed, and reports whether it is.
 func (c *validator) requireOneOf(key, value string, allowed ...string) bool {
 	ok := slices.Contains(allowed, value)
-	c.require(ok, key, "%s", mustBeOneOf(value, allowed))
+	c.require(ok, key, "%s", invalidChoiceMessage(value, allowed))
 	return ok
 }
 
@@ -81,7 +81,7 @@ func (c Config) validateKeys() kind.Faults {
 		at, _ := lookupField(reflect.ValueOf(c), f.Key)
 		if i := slices.IndexFunc(allKeys(), func(d kind.Described) bool { return d.Name == f.Key && len(d.Options) > 0 }); i >= 0 &&
 			at.Kind() == reflect.String {
-			f.Err = errors.New(mustBeOneOf(at.String(), allKeys()[i].Options)) // adds a "did you mean" hint
+			f.Err = errors.New(invalidChoiceMessage(at.String(), allKeys()[i].Options)) // adds a "did you mean" hint
 		}
 	}
 	return faults
@@ -134,7 +134,7 @@ func (c *validator) checkOwnedBlocks() {
 
 func (c *validator) checkClients() {
 	k := c.Clients
-	c.forEachBoundedKey(func(key string, maximum int64, by string) {
+	c.forEachKeyWithUpperBound(func(key string, maximum int64, by string) {
 		v, _ := lookupField(reflect.ValueOf(c.Config), key)
 		c.require(v.Int() <= maximum, key, "must be at most %s, which is %d", by, maximum)
 	})
@@ -208,7 +208,9 @@ func (c *validator) checkPipeline() {
 }
 
 // isExplicit reports whether the config file or a --set argument sets key.
-func (c *validator) isExplicit(key string) bool { return c.origin != nil && c.origin.explicit.has(key) }
+func (c *validator) isExplicit(key string) bool {
+	return c.origin != nil && c.origin.explicitSettings.has(key)
+}
 
 // firstExplicitKey returns the first of keys that is set explicitly, or keys[0] if none is.
 func (c *validator) firstExplicitKey(keys ...string) string {

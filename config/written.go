@@ -28,7 +28,7 @@ func (s settings) upgradeStoredConfig(path string) bool {
 	}
 	choices := map[string]string{}
 	for key, own := range s {
-		choices[key] = own.text
+		choices[key] = own.rawValue
 	}
 	s.addLegacyValues(choices)
 	return true
@@ -43,10 +43,11 @@ func (s settings) addLegacyValues(choices map[string]string) {
 	}
 }
 
-// removeUnused removes the unused keys that came from the file, and reports whether there were any.
-func (s settings) removeUnused(unused []Use) (found bool) {
+// removeUnusedKeys removes the unused keys that came from the file, and reports whether there were
+// any.
+func (s settings) removeUnusedKeys(unused []Use) (found bool) {
 	for _, u := range unused {
-		if at, set := s.find(u.Key); set && at.setArg == "" {
+		if at, set := s.find(u.Key); set && at.setFlagArgument == "" {
 			s.remove(u.Key)
 			found = true
 		}
@@ -88,12 +89,12 @@ func (s settings) explicitSettings(path string) settings {
 // stored without marks. It removes the values that were only defaults there, because the new kind
 // would otherwise inherit the old kind's defaults. File holds the settings of the file alone.
 func (s settings) removeStoredDefaults(path string, text []byte, file settings) {
-	chooses := slices.ContainsFunc(allKeys(), func(d kind.Described) bool { return d.List() != nil && s[d.Name].setArg != "" })
+	chooses := slices.ContainsFunc(allKeys(), func(d kind.Described) bool { return d.List() != nil && s[d.Name].setFlagArgument != "" })
 	if !chooses {
 		return
 	}
 	c, _ := resolve(path, file)
-	if !c.isFullyWrittenIn(text) {
+	if !c.hasAllKeysWrittenIn(text) {
 		return
 	}
 	chosen := settings{}
@@ -105,15 +106,15 @@ func (s settings) removeStoredDefaults(path string, text []byte, file settings) 
 		}
 	}
 	for key, at := range s {
-		if at.setArg == "" && !chosen.has(key) {
+		if at.setFlagArgument == "" && !chosen.has(key) {
 			delete(s, key)
 		}
 	}
 }
 
-// isFullyWrittenIn reports whether text lists the values of c as weir would write them. It
+// hasAllKeysWrittenIn reports whether text lists the values of c as weir would write them. It
 // tolerates a few missing keys, which files from older builds lack.
-func (c Config) isFullyWrittenIn(text []byte) bool {
+func (c Config) hasAllKeysWrittenIn(text []byte) bool {
 	own, err := Flatten(text)
 	all, allErr := Flatten(c.YAML())
 	if err != nil || allErr != nil {
@@ -148,7 +149,7 @@ func (s settings) missingKeys(path string, c Config, chosen settings) []string {
 // copyKey copies a key, and every key below it, from another set of settings.
 func (s settings) copyKey(key string, from settings) {
 	for k, at := range from {
-		if k == key || isBelow(k, key) {
+		if k == key || isKeyInSection(k, key) {
 			s[k] = at
 		}
 	}

@@ -149,7 +149,7 @@ func TestConfigsOfTheRelease(t *testing.T) {
 			t.Errorf("%s: %v", file, err)
 			continue
 		}
-		if differ := Differences(text, c.YAML()); len(differ) > 0 || !c.isFullyWrittenIn(text) {
+		if differ := Differences(text, c.YAML()); len(differ) > 0 || !c.hasAllKeysWrittenIn(text) {
 			t.Errorf("%s: %q\n%s", file, differ, c.YAML())
 		}
 		fedavg, err := load("config.yaml", text, []string{"aggregate.kind=fedavg"})

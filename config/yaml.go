@@ -27,11 +27,11 @@ func (c Config) Shared() []byte { return c.encodeYAML(nil, true) }
 // Written encodes c for a run's config.yaml. Default values are marked with a comment, so that
 // --set has the same effect on this file as on the user's original.
 func (c Config) Written() []byte {
-	rules := fmt.Sprintf(rulesComment, c.Rules())
+	rules := fmt.Sprintf(semanticsVersionCommentFormat, c.Rules())
 	if c.origin == nil {
 		return append([]byte(rules), c.YAML()...)
 	}
-	return append([]byte(defaultMarksHeader+"\n"+rules), c.encodeYAML(c.origin.explicit, false)...)
+	return append([]byte(defaultMarksHeader+"\n"+rules), c.encodeYAML(c.origin.explicitSettings, false)...)
 }
 
 // The first line of a file with marked defaults, and the comment that marks each. Both are parsed.
@@ -45,7 +45,7 @@ func (c Config) encodeYAML(chosen settings, shared bool) []byte {
 	defaults, hidden := c.defaultValues(), c.omittedKeys()
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
-		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isBelow(key, h) }) {
+		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isKeyInSection(key, h) }) {
 			return
 		}
 		if k.Before != "" && (shared && kind.Text(v) == k.Before || k.List() != nil && v.IsNil()) {
@@ -178,7 +178,7 @@ func (c Config) defaultValues() map[string]reflect.Value {
 	given := settings{}
 	for key, value := range c.selectedKinds() {
 		if value != "" {
-			given[key] = setting{location: location{text: value}}
+			given[key] = setting{location: location{rawValue: value}}
 		}
 	}
 	d, _ := resolve("", given)

@@ -16,31 +16,34 @@ type Change struct {
 func (m *Machines) Changes() []Change {
 	work := make([]float64, len(m.Clients))
 	for i := range work {
-		work[i] = m.Clients[i].Typical()[computeTime]
+		work[i] = m.Clients[i].Typical()[computeTimeIndex]
 	}
 	median := slices.Sorted(slices.Values(work))[(len(work)-1)/2]
 	slowest := slices.Index(work, slices.Max(work))
 	all := []Change{
-		m.whatIf(fmt.Sprintf("client %d at median speed", slowest), func(i int, c *Machine) {
+		m.hypotheticalChange(fmt.Sprintf("client %d at median speed", slowest), func(i int, c *Machine) {
 			if i == slowest {
-				c.editRounds(func(t *Times) { t[computeTime] *= median / work[i] })
+				c.editRoundTimes(func(t *Times) { t[computeTimeIndex] *= median / work[i] })
 			}
 		}),
-		m.whatIf("slower half at median speed", func(i int, c *Machine) {
+		m.hypotheticalChange("slower half at median speed", func(i int, c *Machine) {
 			if work[i] > median {
-				c.editRounds(func(t *Times) { t[computeTime] *= median / work[i] })
+				c.editRoundTimes(func(t *Times) { t[computeTimeIndex] *= median / work[i] })
 			}
 		}),
-		m.whatIf("links without delay", func(_ int, c *Machine) {
+		m.hypotheticalChange("links without delay", func(_ int, c *Machine) {
 			c.Up, c.Down = 0, 0
-			c.editRounds(func(t *Times) { t[delayBefore], t[requestDelay], t[delayAfter] = t[logDelay], t[logDelay], 0 })
-		}),
-		m.whatIf("log without delay", func(_ int, c *Machine) {
-			c.editRounds(func(t *Times) {
-				t[delayBefore], t[requestDelay], t[logDelay] = t[delayBefore]-t[logDelay], max(0, t[requestDelay]-t[logDelay]), 0
+			c.editRoundTimes(func(t *Times) {
+				t[delayBeforeIndex], t[requestDelayIndex], t[delayAfterIndex] = t[logDelayIndex], t[logDelayIndex], 0
 			})
 		}),
-		m.whatIf("no outages", func(_ int, c *Machine) { c.Outages = nil }),
+		m.hypotheticalChange("log without delay", func(_ int, c *Machine) {
+			c.editRoundTimes(func(t *Times) {
+				t[delayBeforeIndex], t[requestDelayIndex], t[logDelayIndex] =
+					t[delayBeforeIndex]-t[logDelayIndex], max(0, t[requestDelayIndex]-t[logDelayIndex]), 0
+			})
+		}),
+		m.hypotheticalChange("no outages", func(_ int, c *Machine) { c.Outages = nil }),
 	}
 	seen := map[string]bool{m.Digest(): true}
 	return slices.DeleteFunc(all, func(c Change) bool {
@@ -51,9 +54,9 @@ func (m *Machines) Changes() []Change {
 	})
 }
 
-// whatIf returns a copy of the machines with edit applied to each. Declared cycle times change by
-// as much as the typical round does.
-func (m *Machines) whatIf(name string, edit func(i int, c *Machine)) Change {
+// hypotheticalChange returns a copy of the machines with edit applied to each. Declared cycle times
+// change by as much as the typical round does.
+func (m *Machines) hypotheticalChange(name string, edit func(i int, c *Machine)) Change {
 	changed := &Machines{Seed: m.Seed, Clients: slices.Clone(m.Clients)}
 	for i := range changed.Clients {
 		c := &changed.Clients[i]
@@ -70,11 +73,11 @@ func (m *Machines) whatIf(name string, edit func(i int, c *Machine)) Change {
 // time.
 func (m *Machine) typicalRoundSeconds() float64 {
 	t := m.Typical()
-	return t[delayBefore] + t[computeTime] + t[delayAfter]
+	return t[delayBeforeIndex] + t[computeTimeIndex] + t[delayAfterIndex]
 }
 
-// editRounds applies edit to every round in which the client did not drop out.
-func (m *Machine) editRounds(edit func(*Times)) {
+// editRoundTimes applies edit to every round in which the client did not drop out.
+func (m *Machine) editRoundTimes(edit func(*Times)) {
 	for i := range m.Rounds {
 		if t := &m.Rounds[i]; !t.Lost() {
 			edit(t)

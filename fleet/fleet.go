@@ -11,29 +11,29 @@ import (
 // IDs of the random streams derived from the run's seed. Each use has its own stream, so adding a
 // use does not change the others. Package speed uses IDs 1 and 2.
 const (
-	roundStream = iota + 3
-	dropoutStream
-	machineStream
-	repetitionStream
+	roundRandomStreamID = iota + 3
+	dropoutRandomStreamID
+	machineRandomStreamID
+	repetitionRandomStreamID
 )
 
 // Redraw returns the seed for repetition number draw of a run.
-func Redraw(seed, draw uint64) uint64 { return hashSeed(seed, repetitionStream, draw) }
+func Redraw(seed, draw uint64) uint64 { return hashSeed(seed, repetitionRandomStreamID, draw) }
 
 // Fate returns the random source that decides whether, and when, a client drops out of a round.
 func Fate(seed uint64, client uint32, seq uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(seed, hashSeed(dropoutStream, uint64(client), seq)))
+	return rand.New(rand.NewPCG(seed, hashSeed(dropoutRandomStreamID, uint64(client), seq)))
 }
 
 // Round returns the seed for one round of a client's local training. The simulator and workers use
 // the same seed.
 func Round(seed uint64, client uint32, seq uint64) uint64 {
-	return hashSeed(seed, roundStream, uint64(client), seq)
+	return hashSeed(seed, roundRandomStreamID, uint64(client), seq)
 }
 
 // Return returns the random source that decides a client's downtime after a dropout.
 func Return(seed uint64, client uint32, seq uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(seed, hashSeed(dropoutStream, uint64(client), seq, 1)))
+	return rand.New(rand.NewPCG(seed, hashSeed(dropoutRandomStreamID, uint64(client), seq, 1)))
 }
 
 // Fleet models the clients' machines. All times are in nanoseconds.
@@ -44,7 +44,7 @@ type Fleet struct {
 	link               Link
 	dropoutProbability float64
 	exactCycleTimes    bool             // computeTimes holds whole cycle times (clients.durations), so transfers take no time
-	measured           *measuredTimings // nil unless the timings come from clients.file
+	measuredTimings    *measuredTimings // nil unless the timings come from clients.file
 }
 
 // Work describes the amount of local training in the clients' rounds.
@@ -86,8 +86,8 @@ func New(c Config, seed uint64, w Work) *Fleet {
 	}
 	rounds := make([]float64, n)
 	if c.Machines != nil {
-		f.measured = c.Machines.assignToClients(n, seed)
-		f.measured.fillComputeTimes(rounds, w)
+		f.measuredTimings = c.Machines.assignToClients(n, seed)
+		f.measuredTimings.fillComputeTimes(rounds, w)
 	} else {
 		c.Speed.Draw(rounds, seed)
 		w.scaleToWorkload(rounds, func(int) int { return c.Speed.Samples })
@@ -137,21 +137,21 @@ func (f *Fleet) applyTimeBudget(budget int64) {
 // cycle time.
 func (f *Fleet) Compute(client uint32, seq uint64) int64 {
 	typical := f.computeTimes[client]
-	if f.measured == nil {
+	if f.measuredTimings == nil {
 		return typical
 	}
-	return max(1, int64(math.Round(float64(typical)*f.measured.relativeComputeTime(client, seq))))
+	return max(1, int64(math.Round(float64(typical)*f.measuredTimings.relativeComputeTime(client, seq))))
 }
 
 // Drops reports whether a client drops out of a round, and after what fraction of the round.
 func (f *Fleet) Drops(seed uint64, client uint32, seq uint64) (after float64, drops bool) {
-	if f.measured == nil && f.dropoutProbability == 0 {
+	if f.measuredTimings == nil && f.dropoutProbability == 0 {
 		return 0, false
 	}
 	random := Fate(seed, client, seq)
 	drops = random.Float64() < f.dropoutProbability
-	if f.measured != nil {
-		drops = f.measured.sampleRound(client, seq).Lost()
+	if f.measuredTimings != nil {
+		drops = f.measuredTimings.sampleRound(client, seq).Lost()
 	}
 	return random.Float64(), drops
 }
@@ -176,35 +176,35 @@ func (f *Fleet) Steps(client uint32) int {
 // Ask returns the delay from a round's assignment until the coordinator sends the newest model
 // version, from which the round starts.
 func (f *Fleet) Ask(client uint32, seq uint64) int64 {
-	if f.measured == nil {
+	if f.measuredTimings == nil {
 		return 0
 	}
-	return toNanoseconds(f.measured.roundTimes(client, seq)[requestDelay])
+	return toNanoseconds(f.measuredTimings.roundTimes(client, seq)[requestDelayIndex])
 }
 
 // Down returns the duration of a download of the given size before a client's round.
 func (f *Fleet) Down(client uint32, seq uint64, bytes int) int64 {
-	if f.measured == nil {
+	if f.measuredTimings == nil {
 		return f.transferTime(bytes, f.link.Down)
 	}
-	return f.measured.machines[client].Down.Time(bytes) + toNanoseconds(f.measured.roundTimes(client, seq)[delayBefore])
+	return f.measuredTimings.machines[client].Down.Time(bytes) + toNanoseconds(f.measuredTimings.roundTimes(client, seq)[delayBeforeIndex])
 }
 
 // Up returns the duration of an upload of the given size after a client's round.
 func (f *Fleet) Up(client uint32, seq uint64, bytes int) int64 {
-	if f.measured == nil {
+	if f.measuredTimings == nil {
 		return f.transferTime(bytes, f.link.Up)
 	}
-	return f.measured.machines[client].Up.Time(bytes) + toNanoseconds(f.measured.roundTimes(client, seq)[delayAfter])
+	return f.measuredTimings.machines[client].Up.Time(bytes) + toNanoseconds(f.measuredTimings.roundTimes(client, seq)[delayAfterIndex])
 }
 
 // Through returns the actual end time of a transfer planned from begin to end, which pauses during
 // the client's outages.
 func (f *Fleet) Through(client uint32, begin, end int64) int64 {
-	if f.measured == nil {
+	if f.measuredTimings == nil {
 		return end
 	}
-	for _, o := range f.measured.machines[client].Outages {
+	for _, o := range f.measuredTimings.machines[client].Outages {
 		if from, to := max(begin, toNanoseconds(o[0])), toNanoseconds(o[1]); from < min(end, to) {
 			end += to - from
 		}
@@ -215,8 +215,8 @@ func (f *Fleet) Through(client uint32, begin, end int64) int64 {
 // Expires returns the first time, not before now, at which the client's lease expires during an
 // outage, or math.MaxInt64 if it never does.
 func (f *Fleet) Expires(client uint32, now, lease int64) int64 {
-	if f.measured != nil {
-		for _, o := range f.measured.machines[client].Outages {
+	if f.measuredTimings != nil {
+		for _, o := range f.measuredTimings.machines[client].Outages {
 			if at := max(now, toNanoseconds(o[0])+lease); at < toNanoseconds(o[1]) {
 				return at
 			}
@@ -227,7 +227,7 @@ func (f *Fleet) Expires(client uint32, now, lease int64) int64 {
 
 // FreeUp reports whether uploads take no time.
 func (f *Fleet) FreeUp() bool {
-	return f.measured == nil && (f.exactCycleTimes || f.link == Link{Down: f.link.Down})
+	return f.measuredTimings == nil && (f.exactCycleTimes || f.link == Link{Down: f.link.Down})
 }
 
 func (f *Fleet) transferTime(bytes int, rate Rate) int64 {
@@ -245,8 +245,8 @@ func toNanoseconds(seconds float64) int64 { return int64(math.Round(seconds * 1e
 func (f *Fleet) Cycles(down, up int) []int64 {
 	cycles := make([]int64, len(f.computeTimes))
 	for i, t := range f.computeTimes {
-		if f.measured != nil {
-			cycles[i] = toNanoseconds(f.measured.machines[i].Cycle)
+		if f.measuredTimings != nil {
+			cycles[i] = toNanoseconds(f.measuredTimings.machines[i].Cycle)
 			continue
 		}
 		cycles[i] = t + f.transferTime(down, f.link.Down) + f.transferTime(up, f.link.Up)

@@ -50,11 +50,11 @@ func (t Times) Lost() bool { return t == Times{} }
 
 // Indices into Times.
 const (
-	delayBefore = iota
-	computeTime
-	delayAfter
-	requestDelay
-	logDelay
+	delayBeforeIndex = iota
+	computeTimeIndex
+	delayAfterIndex
+	requestDelayIndex
+	logDelayIndex
 )
 
 // maxPhaseSeconds is the maximum duration of a round's phase. It keeps nanoseconds within an int64.
@@ -95,10 +95,10 @@ func (m *Machine) validate() *kind.Fault {
 		if slices.ContainsFunc(round[:], func(t float64) bool { return !inRange(t) }) {
 			return invalidValue(key(), "the times in seconds must be from 0 to %g", maxPhaseSeconds)
 		}
-		if round[requestDelay] > round[delayBefore] {
+		if round[requestDelayIndex] > round[delayBeforeIndex] {
 			return invalidValue(key(), "the fourth value (model request delay) must not exceed the first (total delay before training)")
 		}
-		if round[logDelay] > round[delayBefore] {
+		if round[logDelayIndex] > round[delayBeforeIndex] {
 			return invalidValue(key(), "the fifth value (raft log delay) must not exceed the first (total delay before training)")
 		}
 	}
@@ -136,23 +136,23 @@ type measuredTimings struct {
 	seed             uint64
 	replaysRecording bool      // rounds use the recorded times in their original order
 	machines         []Machine // indexed by client
-	typicalTimes     []Times   // median phase durations, indexed by client
+	medianPhaseTimes []Times   // median phase durations, indexed by client
 }
 
 // assignToClients gives each of n clients its own measured machine or, if the number of machines is
 // not n, a random machine.
 func (m *Machines) assignToClients(n int, seed uint64) *measuredTimings {
-	all := &measuredTimings{seed: seed, replaysRecording: seed == m.Seed, machines: m.Clients, typicalTimes: make([]Times, n)}
+	all := &measuredTimings{seed: seed, replaysRecording: seed == m.Seed, machines: m.Clients, medianPhaseTimes: make([]Times, n)}
 	if n != len(m.Clients) {
 		all.replaysRecording = false
 		all.machines = make([]Machine, n)
-		random := rand.New(rand.NewPCG(seed, machineStream))
+		random := rand.New(rand.NewPCG(seed, machineRandomStreamID))
 		for i := range all.machines {
 			all.machines[i] = m.Clients[random.IntN(len(m.Clients))]
 		}
 	}
 	for i := range all.machines {
-		all.typicalTimes[i] = all.machines[i].Typical()
+		all.medianPhaseTimes[i] = all.machines[i].Typical()
 	}
 	return all
 }
@@ -168,13 +168,13 @@ func (m *measuredTimings) sampleRound(client uint32, seq uint64) Times {
 		return own.Rounds[k]
 	}
 	length := uint64(math.Ceil(math.Sqrt(float64(n))))
-	begin := hashSeed(m.seed, machineStream, uint64(client), k/length)
+	begin := hashSeed(m.seed, machineRandomStreamID, uint64(client), k/length)
 	t := own.Rounds[(begin%n+k%length)%n]
 	if m.replaysRecording && k == n && own.Unfinished > 0 {
 		if t.Lost() {
-			t = m.typicalTimes[client]
+			t = m.medianPhaseTimes[client]
 		}
-		t[computeTime] = max(t[computeTime], own.Unfinished)
+		t[computeTimeIndex] = max(t[computeTimeIndex], own.Unfinished)
 	}
 	return t
 }
@@ -183,7 +183,7 @@ func (m *measuredTimings) sampleRound(client uint32, seq uint64) Times {
 // for one epoch, in nanoseconds.
 func (m *measuredTimings) fillComputeTimes(rounds []float64, w Work) {
 	for i := range rounds {
-		rounds[i] = m.typicalTimes[i][computeTime] * 1e9
+		rounds[i] = m.medianPhaseTimes[i][computeTimeIndex] * 1e9
 	}
 	w.scaleToWorkload(rounds, func(i int) int { return m.machines[i].Samples })
 }
@@ -193,13 +193,13 @@ func (m *measuredTimings) roundTimes(client uint32, seq uint64) Times {
 	if t := m.sampleRound(client, seq); !t.Lost() {
 		return t
 	}
-	return m.typicalTimes[client]
+	return m.medianPhaseTimes[client]
 }
 
 // relativeComputeTime returns a round's compute time divided by the client's typical compute time.
 func (m *measuredTimings) relativeComputeTime(client uint32, seq uint64) float64 {
-	if typical := m.typicalTimes[client][computeTime]; typical > 0 {
-		return m.roundTimes(client, seq)[computeTime] / typical
+	if typical := m.medianPhaseTimes[client][computeTimeIndex]; typical > 0 {
+		return m.roundTimes(client, seq)[computeTimeIndex] / typical
 	}
 	return 1
 }

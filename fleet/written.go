@@ -52,8 +52,8 @@ func (m *Machine) appendLine(b []byte) []byte {
 	b = append(b, "rounds: ["...)
 	for i, t := range m.Rounds {
 		parts := t[:]
-		if t[logDelay] == 0 { // omit a zero fifth value, to keep the digests of files from builds that had only four
-			parts = t[:logDelay]
+		if t[logDelayIndex] == 0 { // omit a zero fifth value, to keep the digests of files from builds that had only four
+			parts = t[:logDelayIndex]
 		}
 		b = appendList(b, i, parts)
 	}
@@ -182,7 +182,7 @@ func (c *parser) parseMachine(m *Machine) bool {
 	m.Rounds = make([]Times, 0, bytes.Count(c.input[:end], []byte("[")))
 	for more := ok; more && ok; more = c.consume(", ") {
 		t := Times{}
-		ok = c.parseList(t[:], logDelay)
+		ok = c.parseList(t[:], logDelayIndex)
 		m.Rounds = append(m.Rounds, t)
 	}
 	ok = ok && c.consume("]")

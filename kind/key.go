@@ -86,7 +86,7 @@ func Keys(t reflect.Type) []Key {
 // keys, and a kind-selecting key before the keys of the selected kind. Names are prefixed with
 // section. Visit may modify the value.
 func Walk(v reflect.Value, section string, visit func(name string, k *Key, v reflect.Value)) {
-	all, names := Keys(v.Type()), fullNames(v.Type(), section)
+	all, names := Keys(v.Type()), fullKeyNames(v.Type(), section)
 	for i := range all {
 		k := &all[i]
 		f, name := v.FieldByIndex(k.fieldIndex), names[i]
@@ -103,23 +103,24 @@ func Walk(v reflect.Value, section string, visit func(name string, k *Key, v ref
 	}
 }
 
-// fullNamesCache caches the results of fullNames: loading one config calls Walk hundreds of times.
-var fullNamesCache sync.Map
+// fullKeyNamesCache caches the results of fullKeyNames: loading one config calls Walk hundreds of
+// times.
+var fullKeyNamesCache sync.Map
 
-// fullNames returns the names of Keys(t), each prefixed with section.
-func fullNames(t reflect.Type, section string) []string {
+// fullKeyNames returns the names of Keys(t), each prefixed with section.
+func fullKeyNames(t reflect.Type, section string) []string {
 	type cacheKey struct {
 		t       reflect.Type
 		section string
 	}
-	if names, seen := fullNamesCache.Load(cacheKey{t, section}); seen {
+	if names, seen := fullKeyNamesCache.Load(cacheKey{t, section}); seen {
 		return names.([]string)
 	}
 	var names []string
 	for _, k := range Keys(t) {
 		names = append(names, Join(section, k.Name))
 	}
-	fullNamesCache.Store(cacheKey{t, section}, names)
+	fullKeyNamesCache.Store(cacheKey{t, section}, names)
 	return names
 }
 

@@ -28,7 +28,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	k := &l.clients[c.Client]
 	late := k.phase == straggling
 	if !late {
-		l.activeClients--
+		l.activeClientCount--
 	}
 	round := l.endRound(k)
 	d.Choice = round.Choice
@@ -45,7 +45,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	}
 	norm := c.Norm
 	if reason == None {
-		norm = l.comparableNorm(c.Client, norm)
+		norm = l.normForRelativeBound(c.Client, norm)
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
 	isFirst := k.normHistory.Newest == 0
@@ -53,18 +53,18 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 		reason = TooLarge
 	}
 	if isFirst && k.normHistory.Newest > 0 {
-		d.OversizedClients = l.recheckFirstUpdates()
+		d.OversizedClients = l.recheckFirstUpdateNorms()
 	}
 	if reason != None {
 		k.refusedUpdates++
 		l.refuseUpdate(d, reason)
-		l.markAway(c.Client)
+		l.markClientAbsent(c.Client)
 		l.markIdle(c.Client, k)
 		return
 	}
 	l.resizeClient(c)
 	k.lastDecodedSeq = c.Seq
-	l.markHeard(c.Client)
+	l.markUpdateReceived(c.Client)
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
 	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
@@ -73,12 +73,12 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 			d.Reason = RoundOver
 		}
 		l.verdictCounts.Late++
-		l.addToTerm(c.Client, 0)
+		l.addUpdateToMemoryTerm(c.Client, 0)
 		l.markIdle(c.Client, k)
 		return
 	}
 	if late {
-		l.carriedOverUpdates++
+		l.carriedOverUpdateCount++
 	}
 	l.addToWindow(d, c, k)
 }
@@ -91,23 +91,23 @@ func (l *Ledger) clientsOwnBlocks() bool {
 	return block && l.config.Rules > FirstRules
 }
 
-// comparableNorm returns the norm that a bound relative to the median judges. From RulesV4 on, it
-// allows for the client's amount of data, and for a first update that is sent in full.
-func (l *Ledger) comparableNorm(id uint32, norm float64) float64 {
+// normForRelativeBound returns the norm that a bound relative to the median judges. From RulesV4
+// on, it allows for the client's amount of data, and for a first update that is sent in full.
+func (l *Ledger) normForRelativeBound(id uint32, norm float64) float64 {
 	if l.config.Rules < RulesV4 || !l.config.Aggregate.MaxNorm.Medians {
 		return norm
 	}
-	if l.lacksTerm(id) {
+	if l.lacksMemoryTerm(id) {
 		norm *= l.Uptake()
 	}
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }
 
-// recheckFirstUpdates judges the updates in the update memory again while the median is forming,
-// and returns the clients whose update is too large. Otherwise a wrong update that was admitted for
-// lack of a median would move the model until its sender's next update.
-func (l *Ledger) recheckFirstUpdates() (oversized []uint32) {
-	if len(l.terms.byClient) == 0 || !l.updateNorms.IsMedianForming() {
+// recheckFirstUpdateNorms judges the updates in the update memory again while the median is
+// forming, and returns the clients whose update is too large. Otherwise a wrong update that was
+// admitted for lack of a median would move the model until its sender's next update.
+func (l *Ledger) recheckFirstUpdateNorms() (oversized []uint32) {
+	if len(l.clientMemoryTerms.byClient) == 0 || !l.updateNorms.IsMedianForming() {
 		return nil
 	}
 	for i := range l.clients {
@@ -147,7 +147,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	discount := l.config.Staleness.Rule.Factor(age)
 	weight, part := l.weigher.Weight(aggregate.Update{
 		Client:    int(c.Client),
-		Share:     l.shareInWindow(c.Client),
+		Share:     l.dataShareInWindow(c.Client),
 		Clients:   len(l.clients),
 		Committed: committed + 1,
 		Windows:   windows + 1,
@@ -155,10 +155,10 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		Score:     d.Choice.Score,
 		Samples:   float64(c.Samples),
 	})
-	weight = float64(weight * l.weightFactor(k, c.Norm))
+	weight = float64(weight * l.aggregatorWeightFactor(k, c.Norm))
 	d.Verdict, d.Weight = Admitted, weight
 	l.weightNormaliser += part
-	l.recordDiscount(weight, discount)
+	l.recordStalenessDiscount(weight, discount)
 	l.windowUpdates = append(l.windowUpdates, Update{
 		Client: c.Client, Seq: c.Seq, Staleness: d.Staleness, Weight: weight, Loss: c.Loss, Norm: c.Norm,
 	})
@@ -166,10 +166,10 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	l.stalenessHistogram.Add(d.Staleness)
 }
 
-// weightFactor returns the aggregation function's multiplier for the weight of a client's update.
-// The norm is recorded only if the function scales weights, because recorded norms are part of
-// snapshots and digests.
-func (l *Ledger) weightFactor(k *clientState, norm float64) float64 {
+// aggregatorWeightFactor returns the aggregation function's multiplier for the weight of a client's
+// update. The norm is recorded only if the function scales weights, because recorded norms are part
+// of snapshots and digests.
+func (l *Ledger) aggregatorWeightFactor(k *clientState, norm float64) float64 {
 	arrival := aggregate.Arrival{Norm: norm, Clients: len(l.clients), Concurrency: l.config.Concurrency}
 	if l.aggregator.ScalesWeights() {
 		arrival.MedianNorm, arrival.ClientsInMedian = l.updateNorms.Observe(&k.normHistory, norm)

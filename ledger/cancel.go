@@ -4,12 +4,13 @@ import "slices"
 
 // startedRound identifies a client's round and its base version. The round may have ended since.
 type startedRound struct {
-	client    uint32
-	seq, base uint64
+	client           uint32
+	seq, baseVersion uint64
 }
 
-// trackForCutoff records a client's new round, so that cancelStaleRounds can cancel it later.
-func (l *Ledger) trackForCutoff(id uint32) {
+// trackRoundForStalenessCutoff records a client's new round, so that cancelStaleRounds can cancel
+// it later.
+func (l *Ledger) trackRoundForStalenessCutoff(id uint32) {
 	if l.config.Staleness.Cutoff == 0 || l.clientsOwnBlocks() {
 		return
 	}
@@ -32,7 +33,7 @@ func (l *Ledger) hasRoundEnded(b startedRound) bool {
 // The clients roll back to their state before the round. If the update were added to their error
 // feedback residual, as a refused update is, the next update would still carry the stale work.
 func (l *Ledger) cancelStaleRounds(d *Decision) {
-	for len(l.cancellableRounds) > 0 && l.config.Staleness.CutOff(l.version-l.cancellableRounds[0].base) {
+	for len(l.cancellableRounds) > 0 && l.config.Staleness.CutOff(l.version-l.cancellableRounds[0].baseVersion) {
 		b := l.cancellableRounds[0]
 		l.cancellableRounds = l.cancellableRounds[1:]
 		if l.hasRoundEnded(b) {
@@ -40,12 +41,12 @@ func (l *Ledger) cancelStaleRounds(d *Decision) {
 		}
 		k := &l.clients[b.client]
 		if k.phase == training {
-			l.activeClients--
+			l.activeClientCount--
 		}
 		choice := l.endRound(k).Choice
-		l.markAway(b.client)
+		l.markClientAbsent(b.client)
 		l.markIdle(b.client, k)
-		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.base, Choice: choice})
+		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.baseVersion, Choice: choice})
 	}
 }
 
@@ -55,6 +56,6 @@ func (l *Ledger) appendCancellableRounds(w *snapshotWriter) {
 	running := slices.DeleteFunc(slices.Clone(l.cancellableRounds), l.hasRoundEnded)
 	w.putUints(uint64(len(running)))
 	for _, b := range running {
-		w.putUints(uint64(b.client), b.seq, b.base)
+		w.putUints(uint64(b.client), b.seq, b.baseVersion)
 	}
 }

@@ -20,18 +20,18 @@ const (
 // have a million clients.
 type clientState struct {
 	presence
-	sampleCount       uint64
-	declaredCycleTime int64   // nanoseconds, as declared at registration; 0 if unknown
-	measuredCycleTime int64   // nanoseconds that the last cycle took; set only if no cycle time was declared
-	seq               uint64  // sequence number of the client's newest round, starting at 1
-	lastDecodedSeq    uint64  // sequence number of the client's last decoded update
-	committedUpdates  uint64  // number of the client's updates that are in the model
-	committedWeight   float64 // sum of the normalised weights of the committed updates
-	refusedUpdates    uint64  // number of the client's updates that were refused
-	inFlightSlot      uint32  // index into Ledger.inFlightRounds while the client's update is awaited
-	normHistory       aggregate.Sizes
-	phase             clientPhase
-	inIdleList        bool // in Ledger.idleClients; a client that left stays there until assignRounds drops it
+	sampleCount        uint64
+	declaredCycleTime  int64   // nanoseconds, as declared at registration; 0 if unknown
+	measuredCycleTime  int64   // nanoseconds that the last cycle took; set only if no cycle time was declared
+	seq                uint64  // sequence number of the client's newest round, starting at 1
+	lastDecodedSeq     uint64  // sequence number of the client's last decoded update
+	committedUpdates   uint64  // number of the client's updates that are in the model
+	committedWeight    float64 // sum of the normalised weights of the committed updates
+	refusedUpdates     uint64  // number of the client's updates that were refused
+	inFlightRoundIndex uint32  // index into Ledger.inFlightRounds while the client's update is awaited
+	normHistory        aggregate.Sizes
+	phase              clientPhase
+	inIdleList         bool // in Ledger.idleClients; a client that left stays there until assignRounds drops it
 }
 
 func (k *clientState) isPresent() bool { return k.phase != absent && k.phase != absentWithUpdate }
@@ -42,18 +42,18 @@ func (l *Ledger) registerClient(c Command) {
 			return // ignore a gap in the client numbering, or a client without data
 		}
 		l.clients = append(l.clients, clientState{
-			sampleCount: c.Samples, declaredCycleTime: c.Cycle, presence: presence{sinceWindow: notConnected},
+			sampleCount: c.Samples, declaredCycleTime: c.Cycle, presence: presence{connectedSinceWindow: notConnected},
 		})
 		l.totalSamples += c.Samples
 		l.populationChanged, l.dominantClientKnown = true, false
 		l.initClientStats(c)
 		if l.config.tracksMemoryTerms() {
-			l.terms.byClient = append(l.terms.byClient, memoryTerm{})
+			l.clientMemoryTerms.byClient = append(l.clientMemoryTerms.byClient, memoryTerm{})
 		}
 	}
 	k := &l.clients[c.Client]
 	if k.sampleCount == 0 { // a retired client is registering again
-		l.resizeTerm(c.Client, c.Samples)
+		l.resizeMemoryTerm(c.Client, c.Samples)
 		l.totalSamples += c.Samples
 		l.dominantClientKnown = false
 	}
@@ -84,7 +84,7 @@ func (l *Ledger) markIdle(id uint32, k *clientState) {
 func (l *Ledger) retireClient(c Command) {
 	if l.Known(c.Client) && !l.clients[c.Client].isPresent() {
 		l.totalSamples -= l.clients[c.Client].sampleCount
-		l.resizeTerm(c.Client, 0)
+		l.resizeMemoryTerm(c.Client, 0)
 		l.dominantClientKnown = false
 	}
 }
@@ -98,13 +98,13 @@ func (l *Ledger) disconnectClient(c Command) {
 		return
 	}
 	k.endPresence(l.lastSeenWindow(c))
-	l.markAway(c.Client)
+	l.markClientAbsent(c.Client)
 	switch k.phase {
 	case awaitingCommit: // the update was delivered, so it stays in the window
 		k.phase = absentWithUpdate
 		return
 	case training:
-		l.activeClients--
+		l.activeClientCount--
 		l.endRound(k)
 	case straggling:
 		l.endRound(k)

@@ -22,7 +22,7 @@ func TestReportedSampleSizesLowerTheRate(t *testing.T) {
 		{"both discounted", RulesV4, [2]float64{0.01, 0.01}, 1, 0.1},
 		{"weighted mean", RulesV4, [2]float64{0.04, 0.36}, 1, 0.25*0.2 + 0.75*0.6},
 		{"not reported", RulesV4, [2]float64{0, 0}, 1, 1},
-		{"vanishing", RulesV4, [2]float64{1e-300, 1e-300}, 0, minRateDiscount},
+		{"vanishing", RulesV4, [2]float64{1e-300, 1e-300}, 0, minLearningRateDiscount},
 		{"release 0.2.0", RulesV3, [2]float64{0.01, 0.01}, 0.1, 1},
 	} {
 		config := Config{

@@ -52,13 +52,13 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 	}
 	state := m.Ledger.AppendSnapshot(nil)
 	must(0, f.ledger.Restore(state))
-	f.Mark, f.model.cursors = crc64.Checksum(state, checksumTable), slices.Clone(m.Model.cursors)
-	f.model.semanticsVersion, f.model.numTrainable = m.Model.semanticsVersion, m.Model.numTrainable
+	f.Mark, f.model.feedbackCursors = crc64.Checksum(state, checksumTable), slices.Clone(m.Model.feedbackCursors)
+	f.model.semanticsVersion, f.model.numTrainableParams = m.Model.semanticsVersion, m.Model.numTrainableParams
 	statistics := &f.model.statistics
 	statistics.totalWeight = m.Model.statistics.totalWeight
 	statistics.baseValues = append(statistics.baseValues[:0], m.Model.Statistics()...)
 	sum := f.model.sum.resetToZero()
-	if from := m.Model.sum.shallowCopy(); from.hasDenseSum || len(from.deferred) > 0 {
+	if from := m.Model.sum.shallowCopy(); from.hasDenseSum || len(from.deferredUpdates) > 0 {
 		must(0, from.forEachTile(func(piece []T) error {
 			sum = sum[copy(sum, piece):]
 			return nil
@@ -121,12 +121,12 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 	if d.Regrets && m.Ledger.Rules() >= RulesV4 {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
-	m.forgetOversized(d)
-	m.Model.advanceCursor(first)
+	m.forgetOversizedClients(d)
+	m.Model.advanceFeedbackCursor(first)
 	weight := d.Weight
 	if u := m.Model.updateMemory; u != nil {
 		weight = m.Ledger.Samples(c.Client)
-		u.windowSamples += weight
+		u.windowSampleCount += weight
 	}
 	m.Model.addStatisticsWeight(weight)
 	m.commit(d)

@@ -13,12 +13,12 @@ import (
 // modelSnapshot references the parts of a Model that a snapshot stores.
 type modelSnapshot[T vec.Float] struct {
 	semanticsVersion Rules
-	newest           *Version[T]
+	newestVersion    *Version[T]
 	sum              windowSum[T]
-	vectors          [][]T     // optimiser state, the exact model of a compressed downlink, and the update memory
-	scalars          []float64 // optimiser state, update memory state, and the total weight of the window's statistics
+	stateVectors     [][]T     // optimiser state, the exact model of a compressed downlink, and the update memory
+	stateScalars     []float64 // optimiser state, update memory state, and the total weight of the window's statistics
 	bufferedUpdates  [][]T     // the window's individual updates; nil unless an external program aggregates them
-	cursors          []compress.Cursor
+	feedbackCursors  []compress.Cursor
 	mirrors          Mirrors[T]
 }
 
@@ -37,11 +37,11 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 	}
 	scalars := slices.Clone(m.optimiserState.Scalars)
 	if m.updateMemory != nil {
-		all = append(all, m.updateMemory.total)
+		all = append(all, m.updateMemory.weightedEstimateSum)
 		if m.semanticsVersion > FirstRules {
 			all = append(all, m.updateMemory.subsamples[:]...)
 		}
-		scalars = append(scalars, m.updateMemory.windowSamples, float64(boolToUint(m.updateMemory.resetPending)))
+		scalars = append(scalars, m.updateMemory.windowSampleCount, float64(boolToUint(m.updateMemory.resetPending)))
 	}
 	if m.averagesStatistics() {
 		scalars = append(scalars, m.statistics.totalWeight)
@@ -50,19 +50,19 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 	if m.updateBuffer != nil {
 		changes = append([][]T{}, m.updateBuffer.deltas...)
 	}
-	return modelSnapshot[T]{m.semanticsVersion, v, m.sum.shallowCopy(), all, scalars, changes, m.cursors, m.mirrors}
+	return modelSnapshot[T]{m.semanticsVersion, v, m.sum.shallowCopy(), all, scalars, changes, m.feedbackCursors, m.mirrors}
 }
 
 // write encodes the snapshot to out. Equal models produce equal bytes.
 func (s modelSnapshot[T]) write(out io.Writer) error {
 	// The buffer has the capacity that writeVector needs for one chunk.
 	w := append(make(snapshotWriter, 0, 64+writeChunkLen*vec.Size[T]()), baseSnapshotFormat+byte(s.semanticsVersion))
-	w.putUints(s.newest.Number, uint64(len(s.newest.X)))
-	if err := writeVector(out, w, s.newest.X); err != nil {
+	w.putUints(s.newestVersion.Number, uint64(len(s.newestVersion.X)))
+	if err := writeVector(out, w, s.newestVersion.X); err != nil {
 		return err
 	}
 	w = w[:0]
-	w.putUints(uint64(len(s.newest.X)))
+	w.putUints(uint64(len(s.newestVersion.X)))
 	if _, err := out.Write(w); err != nil {
 		return err
 	}
@@ -70,14 +70,14 @@ func (s modelSnapshot[T]) write(out io.Writer) error {
 		return err
 	}
 	w = w[:0]
-	for _, v := range s.vectors {
+	for _, v := range s.stateVectors {
 		w.putUints(uint64(len(v)))
 		if err := writeVector(out, w, v); err != nil {
 			return err
 		}
 		w = w[:0]
 	}
-	w.putFloats(s.scalars)
+	w.putFloats(s.stateScalars)
 	if s.bufferedUpdates != nil {
 		w.putUints(uint64(len(s.bufferedUpdates)))
 		for _, change := range s.bufferedUpdates {
@@ -87,8 +87,8 @@ func (s modelSnapshot[T]) write(out io.Writer) error {
 			w = w[:0]
 		}
 	}
-	w.putUints(uint64(len(s.cursors)))
-	for i, at := range s.cursors {
+	w.putUints(uint64(len(s.feedbackCursors)))
+	for i, at := range s.feedbackCursors {
 		w.putUints(uint64(at.Epoch), uint64(at.Step))
 		if s.mirrors.Has(uint32(i)) {
 			w.putBytes(s.mirrors.Get(uint32(i)).Append(nil))
@@ -131,7 +131,9 @@ func (m *Model[T]) AppendSnapshot(dst []byte) []byte {
 }
 
 // WriteSnapshot streams the same bytes as AppendSnapshot to out.
-func (m *Model[T]) WriteSnapshot(out io.Writer) error { return m.snapshotView(m.newest).write(out) }
+func (m *Model[T]) WriteSnapshot(out io.Writer) error {
+	return m.snapshotView(m.newestVersion).write(out)
+}
 
 // Frozen is a copy-on-write snapshot of a Model. It shares the live model's vectors, which the
 // model copies before changing them, so neither taking nor writing a snapshot blocks the run.
@@ -148,9 +150,9 @@ func (m *Model[T]) Freeze() (*Frozen[T], error) {
 	if m.updateBuffer != nil {
 		m.updateBuffer.sharedWithSnapshot = true
 	}
-	s := m.snapshotView(m.Hold(m.newest))
+	s := m.snapshotView(m.Hold(m.newestVersion))
 	s.sum = m.sum.freeze()
-	s.cursors, s.mirrors = slices.Clone(s.cursors), store.freeze()
+	s.feedbackCursors, s.mirrors = slices.Clone(s.feedbackCursors), store.freeze()
 	return &Frozen[T]{s}, nil
 }
 
@@ -180,7 +182,7 @@ func (m *Model[T]) Thaw(f *Frozen[T]) {
 	if store, ok := m.mirrors.(*inMemoryMirrors[T]); ok {
 		store.sharedWithSnapshot = nil
 	}
-	m.Release(f.snapshot.newest)
+	m.Release(f.snapshot.newestVersion)
 }
 
 // copyOnWrite clones the vectors that a commit modifies, if a snapshot shares them.
@@ -196,6 +198,6 @@ func (m *Model[T]) copyOnWrite() {
 		m.downlink.exactModel = vec.Clone(m.downlink.exactModel)
 	}
 	if m.updateMemory != nil {
-		m.updateMemory.total = vec.Clone(m.updateMemory.total)
+		m.updateMemory.weightedEstimateSum = vec.Clone(m.updateMemory.weightedEstimateSum)
 	}
 }

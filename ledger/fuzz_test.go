@@ -159,7 +159,7 @@ func FuzzMachine(f *testing.F) {
 			if d.Commit == nil && one.Ledger.Version() != version || d.Commit != nil && one.Ledger.Version() != version+1 {
 				t.Fatalf("%v: version %d after %d", c.Kind, one.Ledger.Version(), version)
 			}
-			if at := one.Ledger.activeClients; at < 0 || at > k.Concurrency {
+			if at := one.Ledger.activeClientCount; at < 0 || at > k.Concurrency {
 				t.Fatalf("%v: %d clients at work in %d slots", c.Kind, at, k.Concurrency)
 			}
 			if two != nil {

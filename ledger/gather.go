@@ -23,13 +23,13 @@ const (
 	committingSealed           // the program has answered, and the window is being committed
 )
 
-// trySeal seals the window if an aggregation program has yet to process it, and reports whether it
-// did.
-func (l *Ledger) trySeal(why sealState, now int64) bool {
+// trySealWindow seals the window if an aggregation program has yet to process it, and reports
+// whether it did.
+func (l *Ledger) trySealWindow(why sealState, now int64) bool {
 	if !l.Gathers() || l.sealState == committingSealed {
 		return false
 	}
-	l.sealState, l.sealTime = why, now
+	l.sealState, l.windowSealTime = why, now
 	return true
 }
 
@@ -38,7 +38,7 @@ func (l *Ledger) Sealed() bool { return l.sealState != unsealed && l.stopReason 
 
 // Draft describes the version that the aggregation program must compute from the sealed window.
 func (l *Ledger) Draft() Commit {
-	c := l.buildCommit(l.sealTime)
+	c := l.buildCommit(l.windowSealTime)
 	c.Version++
 	return c
 }
@@ -49,9 +49,9 @@ func (l *Ledger) Combined() *Decision {
 	d, why := &l.decision, l.sealState
 	l.sealState = committingSealed
 	if why == sealedAtDeadline {
-		l.tick(d, l.sealTime)
+		l.tick(d, l.windowSealTime)
 	}
-	l.commitAndAssign(d, Command{Time: l.sealTime})
+	l.commitAndAssign(d, Command{Time: l.windowSealTime})
 	l.sealState = unsealed
 	return d
 }
@@ -74,11 +74,11 @@ func (m *Model[T]) enableUpdateBuffer() {
 // bufferUpdate stores a verified update, and advances the server's copy of the client's error
 // feedback state.
 func (m *Model[T]) bufferUpdate(frames []compress.Frame) {
-	m.advanceCursor(frames[0])
+	m.advanceFeedbackCursor(frames[0])
 	change := m.updateBuffer.newZeroVector(m.codec.Dim())
 	frames, values := m.splitFrames(frames)
 	if len(values) > 0 { // statistics: difference from the newest version, not from the update's base
-		vec.Sub(change[m.numTrainable:], m.readStatistics(values), m.Statistics())
+		vec.Sub(change[m.numTrainableParams:], m.readStatistics(values), m.Statistics())
 	}
 	for _, f := range frames {
 		if m.codec.Mirrored() {
@@ -115,19 +115,19 @@ func (m *Model[T]) Gathered() [][]T { return m.updateBuffer.deltas }
 
 // Trained returns the number of trainable parameters. In the model vector they are followed by the
 // statistics, which are averaged and not trained.
-func (m *Model[T]) Trained() int { return m.numTrainable }
+func (m *Model[T]) Trained() int { return m.numTrainableParams }
 
 // commitProgramResult creates the next version from the aggregation program's result: the trainable
 // parameters, optionally followed by the statistics.
 func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	m.copyOnWrite()
-	last := m.newest
+	last := m.newestVersion
 	if m.tracksStepNorm {
 		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
 	}
 	next := m.allocateVersion()
-	m.sampleBeforeStep(1)
-	x, n := m.Exact(), m.numTrainable
+	m.sampleParamsBeforeStep(1)
+	x, n := m.Exact(), m.numTrainableParams
 	exact := next.X
 	if m.downlink != nil {
 		exact = m.downlink.exactModel
@@ -136,7 +136,7 @@ func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	vec.Copy(exact[n:], x[n:])
 	for i, e := range c.Updates {
 		change, weight := m.updateBuffer.deltas[i], T(c.Scale*e.Weight)
-		for k, at := range m.sampleIndices {
+		for k, at := range m.sampledParamIndices {
 			m.sampledGradient[k] -= float32(weight * change[at])
 		}
 		if !m.averagesStatistics() {
@@ -149,9 +149,9 @@ func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	}
 	vec.Copy(exact[:n], answer[:n])
 	finite := vec.Finite(exact)
-	next.Number, next.Bytes = last.Number+1, m.denseBytes
+	next.Number, next.Bytes = last.Number+1, m.denseVersionBytes
 	if m.downlink != nil {
-		next.Bytes = m.downlink.publishCompressed(next, last, m.denseBytes)
+		next.Bytes = m.downlink.publishCompressed(next, last, m.denseVersionBytes)
 	}
 	m.updateBuffer.clear()
 	m.publishVersion(next, last, finite)

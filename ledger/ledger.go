@@ -28,34 +28,34 @@ type Ledger struct {
 	windowOpenTime int64
 	graceDeadline  int64 // when the open window's grace period ends; aggregate.Never until the quorum is reached
 	commitPeriod   int64 // nanoseconds between commits of a timed policy; 0 until the median cycle time is known
-	// reestimateAtWindow is the windowCount at which commitPeriod is estimated again. It is 0 if
-	// the period is configured, or derived from declared cycle times.
-	reestimateAtWindow uint64
-	started            bool
-	stopReason         string
+	// nextPeriodEstimateWindow is the windowCount at which commitPeriod is estimated again. It is 0
+	// if the period is configured, or derived from declared cycle times.
+	nextPeriodEstimateWindow uint64
+	started                  bool
+	stopReason               string
 
 	clients             []clientState
 	totalSamples        uint64   // sum of the dataset sizes of all registered clients
 	windowTotalSamples  uint64   // totalSamples at the open window's first update; kept only with Config.SizedLater
 	idleClients         []uint32 // candidates for the next assignment; see clientState.inIdleList
 	roundClients        []uint32 // clients selected for the open synchronous round
-	activeClients       int      // concurrency slots in use; in a synchronous round, the clients still awaited
+	activeClientCount   int      // concurrency slots in use; in a synchronous round, the clients still awaited
 	populationChanged   bool     // the client population has changed since the last Weigher.Reset
 	dominantClient      int      // the client whose data outweighs all others, or -1; see dominantClientOvershoot
 	dominantClientKnown bool     // dominantClient is up to date
 
-	clientStats       []selection.Client // selection statistics, indexed by client; empty unless the rule is selection.Informed
-	pacer             selection.Pace
-	inFlightRounds    []inFlightRound
-	freeSlots         []uint32       // unused indices of inFlightRounds
-	cancellableRounds []startedRound // rounds that staleness.cutoff may cancel, in order of their start
+	clientStats         []selection.Client // selection statistics, indexed by client; empty unless the rule is selection.Informed
+	pacer               selection.Pace
+	inFlightRounds      []inFlightRound
+	freeInFlightIndices []uint32       // unused indices of inFlightRounds
+	cancellableRounds   []startedRound // rounds that staleness.cutoff may cancel, in order of their start
 
-	windowUpdates      []Update  // the admitted updates of the open window
-	sealState          sealState // whether the window is waiting for the aggregation program
-	sealTime           int64
-	carriedOverUpdates int     // updates in the window that missed the previous round's deadline
-	weightNormaliser   float64 // divisor of the window's weighted sum; see Weigher.Scale
-	undiscountedWeight float64 // sum of the window's weights without their discounts; 0 unless discountsRate holds
+	windowUpdates          []Update  // the admitted updates of the open window
+	sealState              sealState // whether the window is waiting for the aggregation program
+	windowSealTime         int64
+	carriedOverUpdateCount int     // updates in the window that missed the previous round's deadline
+	weightNormaliser       float64 // divisor of the window's weighted sum; see Weigher.Scale
+	undiscountedWeight     float64 // sum of the window's weights without their discounts; 0 unless discountsLearningRate holds
 
 	recentTargetMetrics []float64 // the last Stop.Target.Mean values of the target metric
 	updateNorms         aggregate.Norms
@@ -63,7 +63,7 @@ type Ledger struct {
 	stalenessHistogram  staleness.Histogram // staleness of the admitted updates
 	stepScale           aggregate.Stride    // adaptive step size state; used if adaptiveStepParams is not nil
 	needsMemoryCosine   bool                // see Compares
-	terms               memoryTerms         // the clients' terms in the update memory
+	clientMemoryTerms   memoryTerms         // the clients' terms in the update memory
 	modelPath           *staleness.Path     // distance that the model has moved; nil unless the staleness rule needs it
 
 	decision     Decision
@@ -91,7 +91,7 @@ func New(c Config) (*Ledger, error) {
 	if t, timed := c.Aggregate.Policy.(aggregate.Timed); timed {
 		period = t.Period()
 	}
-	l.setPeriod(period)
+	l.setCommitPeriod(period)
 	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
 	l.synchronous = aggregate.Rounds(l.policy)
 	l.graceDeadline = aggregate.Never
@@ -141,13 +141,13 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClients) {
-		if l.trySeal(sealedWhenFull, c.Time) {
+	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount) {
+		if l.trySealWindow(sealedWhenFull, c.Time) {
 			return
 		}
 		l.windowCount++
 		l.commitWindow(d, c.Time)
-		l.reestimatePeriod(c.Time)
+		l.reestimateCommitPeriod(c.Time)
 	}
 	l.startGraceOnQuorum(c.Time)
 	if d.Commit != nil && l.stopReason == "" {

@@ -53,7 +53,7 @@ func (m *Machine[T]) Apply(c Command, update ...[]byte) *Decision {
 // Admit is like Apply, for an admit command whose frames are already parsed and verified.
 func (m *Machine[T]) Admit(c Command, frames []compress.Frame) *Decision {
 	if m.needsUpdateCheck(c) {
-		c.Fault = m.Model.checkVerified(c, frames)
+		c.Fault = m.Model.checkVerifiedFrames(c, frames)
 	}
 	return m.apply(c, frames)
 }
@@ -72,7 +72,7 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
-	m.forgetOversized(d)
+	m.forgetOversizedClients(d)
 	switch gathers := m.Model.updateBuffer != nil; {
 	case gathers && d.Verdict == Admitted:
 		m.Model.bufferUpdate(frames)
@@ -83,8 +83,9 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	return d
 }
 
-// forgetOversized resets the update memory if the decision found oversized updates of other clients.
-func (m *Machine[T]) forgetOversized(d *Decision) {
+// forgetOversizedClients resets the update memory if the decision found oversized updates of other
+// clients.
+func (m *Machine[T]) forgetOversizedClients(d *Decision) {
 	for _, client := range d.OversizedClients {
 		m.Model.scheduleMemoryReset(client)
 	}
@@ -97,7 +98,7 @@ func (m *Machine[T]) commit(d *Decision) {
 		if u := m.Model.updateMemory; u != nil {
 			u.emaCoefficient = d.Commit.Uptake
 			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
-				m.Ledger.clearTerms()
+				m.Ledger.clearMemoryTerms()
 			}
 		}
 		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
@@ -112,7 +113,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 		m.Ledger.Moved(m.Model.lastStepNorm)
 	}
 	if m.Ledger.Compares() {
-		m.Ledger.Turned(m.Model.updateMemory.sampleAndCompare(m.Model.sampleIndices, m.Ledger.Rules()))
+		m.Ledger.Turned(m.Model.updateMemory.recordSubsampleAndCosine(m.Model.sampledParamIndices, m.Ledger.Rules()))
 	}
 	if m.Model.diverged {
 		m.Ledger.stop(d, "diverged")

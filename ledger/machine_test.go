@@ -63,8 +63,8 @@ func TestBadUpdatesAreRefused(t *testing.T) {
 				t.Errorf("%s: %v: %v, want refused: %v", name, d.Verdict, d.Reason, c.want)
 			}
 		}
-		if m.Model.Digest() != before || len(m.Model.cursors) > 1 {
-			t.Errorf("the model has changed, or holds %d cursors", len(m.Model.cursors))
+		if m.Model.Digest() != before || len(m.Model.feedbackCursors) > 1 {
+			t.Errorf("the model has changed, or holds %d cursors", len(m.Model.feedbackCursors))
 		}
 		round := m.Ledger.clients[0].seq
 		update, _, err := encoder.Encode(nil, compress.ID{Seq: round}, m.Model.Codec().NewMemory(0), make([]float32, 8))
@@ -224,7 +224,7 @@ func TestStatisticsAreAveraged(t *testing.T) {
 					sum[i] = 1
 				}
 				m.Commit(.5, .1, 1)
-				if x := m.newest.X; x[6] != -.5*float64(step+1) || x[7] != x[6] || x[5] == x[6] {
+				if x := m.newestVersion.X; x[6] != -.5*float64(step+1) || x[7] != x[6] || x[5] == x[6] {
 					t.Fatalf("%+v, %T: %v after step %d", optimiser, compressor, x, step)
 				}
 				resumed, err := NewModel(c, 1, optimiser, make([]float64, 8))

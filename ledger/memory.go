@@ -10,22 +10,23 @@ import (
 // earlier sum.
 type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
-	total          []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
-	windowSamples  float64 // total sample count of the clients in the open window
-	emaCoefficient float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
-	tileBuffer     [tileLen]T
-	resetPending   bool   // reset the memory at the next commit: a client has lost its h_i, which only it knew
-	subsamples     [2][]T // the last two subsamples of total, newest first, for sampleAndCompare; never modified
+	weightedEstimateSum []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
+	windowSampleCount   float64 // total sample count of the clients in the open window
+	emaCoefficient      float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
+	tileBuffer          [tileLen]T
+	resetPending        bool   // reset the memory at the next commit: a client has lost its h_i, which only it knew
+	subsamples          [2][]T // the last two subsamples of weightedEstimateSum, newest first, for recordSubsampleAndCosine; never modified
 
 	// These factors apply to the commit in progress: freshWeight scales the window's sum for
-	// parameters, statisticsWeight scales it for statistics, and memoryWeight scales total.
+	// parameters, statisticsWeight scales it for statistics, and memoryWeight scales
+	// weightedEstimateSum.
 	freshWeight, statisticsWeight, memoryWeight T
 }
 
 // enableUpdateMemory makes the model keep an update memory. Call it before the first update.
 func (m *Model[T]) enableUpdateMemory(rule aggregate.MeanMemory) {
-	m.updateMemory = &updateMemory[T]{MeanMemory: rule, emaCoefficient: 1, total: make([]T, m.codec.Dim())}
-	m.updateMemory.resetSubsamples(m.numTrainable)
+	m.updateMemory = &updateMemory[T]{MeanMemory: rule, emaCoefficient: 1, weightedEstimateSum: make([]T, m.codec.Dim())}
+	m.updateMemory.resetSubsamples(m.numTrainableParams)
 }
 
 // scheduleMemoryReset resets the update memory at the next commit if it includes an update from the
@@ -39,8 +40,8 @@ func (m *Model[T]) scheduleMemoryReset(client uint32) {
 // prepareCommit computes the weights for the next commit. totalSamples is the sum of all clients'
 // dataset sizes.
 func (u *updateMemory[T]) prepareCommit(totalSamples float64) {
-	u.freshWeight = T(u.Fresh / u.emaCoefficient / u.windowSamples)
-	u.statisticsWeight = T(1 / u.emaCoefficient / u.windowSamples)
+	u.freshWeight = T(u.Fresh / u.emaCoefficient / u.windowSampleCount)
+	u.statisticsWeight = T(1 / u.emaCoefficient / u.windowSampleCount)
 	u.memoryWeight = T(1 / totalSamples)
 }
 
@@ -52,7 +53,7 @@ func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
 	if trained {
 		fresh = u.freshWeight
 	}
-	total := u.total[lo:]
+	total := u.weightedEstimateSum[lo:]
 	n := copy(u.tileBuffer[:], sum)
 	vec.Scale(sum, fresh)
 	vec.Axpy(sum, u.memoryWeight, total)
@@ -62,12 +63,12 @@ func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
 // finishMemoryWindow prepares the update memory for the next window, and performs a pending reset.
 func (m *Model[T]) finishMemoryWindow() {
 	u := m.updateMemory
-	u.windowSamples = 0
+	u.windowSampleCount = 0
 	if u.resetPending {
-		clear(u.total)
-		u.resetSubsamples(m.numTrainable)
-		for i := range m.cursors {
-			m.cursors[i].Epoch, m.cursors[i].Step = m.cursors[i].Epoch+1, 0
+		clear(u.weightedEstimateSum)
+		u.resetSubsamples(m.numTrainableParams)
+		for i := range m.feedbackCursors {
+			m.feedbackCursors[i].Epoch, m.feedbackCursors[i].Step = m.feedbackCursors[i].Epoch+1, 0
 		}
 		u.resetPending = false
 	}

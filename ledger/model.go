@@ -26,20 +26,20 @@ type Version[T vec.Float] struct {
 // Model holds the state machine's vectors: the newest version, the window's weighted sum and the
 // server optimiser's state. The function Vectors returns how many there are.
 type Model[T vec.Float] struct {
-	codec          *compress.Codec[T]
-	optimiser      outer.Optimiser
-	optimiserState *outer.Memory[T] // momentum buffers and other optimiser state
-	newest         *Version[T]
-	sum            windowSum[T]
-	spareVersions  []*Version[T] // released versions, for reuse
-	downlink       *downlink[T]  // nil if versions are sent in full
-	denseBytes     int           // encoded size of a version that is sent in full
-	numTrainable   int           // number of trainable parameters; the statistics follow them in the vector
+	codec              *compress.Codec[T]
+	optimiser          outer.Optimiser
+	optimiserState     *outer.Memory[T] // momentum buffers and other optimiser state
+	newestVersion      *Version[T]
+	sum                windowSum[T]
+	spareVersions      []*Version[T] // released versions, for reuse
+	downlink           *downlink[T]  // nil if versions are sent in full
+	denseVersionBytes  int           // encoded size of a version that is sent in full
+	numTrainableParams int           // number of trainable parameters; the statistics follow them in the vector
 
-	cursors []compress.Cursor // error feedback positions, indexed by client; empty unless the codec is Ordered
-	mirrors Mirrors[T]
-	scratch []T // buffer for computing norms
-	frames  []compress.Frame
+	feedbackCursors []compress.Cursor // error feedback positions, indexed by client; empty unless the codec is Ordered
+	mirrors         Mirrors[T]
+	scratch         []T // buffer for computing norms
+	frames          []compress.Frame
 
 	sharedWithSnapshot bool // a snapshot shares the vectors, so a commit must copy them before writing
 
@@ -56,12 +56,12 @@ type Model[T vec.Float] struct {
 	paramsBeforeStep []T     // copy of the model before the step, for computing lastStepNorm
 	lastStepNorm     float64 // L2 distance between the last two published versions
 
-	motion          Motion
-	sampleIndices   []int     // indices of the parameters on which motion is measured
-	sampledParams   []T       // values of the sampled parameters before the step
-	sampledGradient []float32 // pseudo-gradient at the sampled parameters
-	sampledCount    int       // number of entries of sampledGradient filled so far
-	gradientScale   T         // factor that turns the window's sum into the pseudo-gradient
+	motion               Motion
+	sampledParamIndices  []int     // indices of the parameters on which motion is measured
+	sampledParams        []T       // values of the sampled parameters before the step
+	sampledGradient      []float32 // pseudo-gradient at the sampled parameters
+	sampledGradientCount int       // number of entries of sampledGradient filled so far
+	gradientScale        T         // factor that turns the window's sum into the pseudo-gradient
 
 	gradientTileFunc func(lo, hi int) []T // the method value gradientTile, stored to avoid an allocation per commit
 }
@@ -75,15 +75,15 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 		return nil, err
 	}
 	m := &Model[T]{
-		codec: codec, optimiser: optimiser, optimiserState: outer.NewMemory[T](optimiser, d-c.Means), numTrainable: d - c.Means,
+		codec: codec, optimiser: optimiser, optimiserState: outer.NewMemory[T](optimiser, d-c.Means), numTrainableParams: d - c.Means,
 		sum: windowSum[T]{codec: codec}, mirrors: &inMemoryMirrors[T]{codec: codec},
 	}
-	m.newest, m.gradientTileFunc = &Version[T]{X: vec.Clone(start), refCount: 1}, m.gradientTile
+	m.newestVersion, m.gradientTileFunc = &Version[T]{X: vec.Clone(start), refCount: 1}, m.gradientTile
 	whole, err := compress.NewWhole[T](d)
 	if err != nil {
 		return nil, err
 	}
-	m.denseBytes = whole.Fragments()*compress.HeaderSize + d*vec.Size[T]()
+	m.denseVersionBytes = whole.Fragments()*compress.HeaderSize + d*vec.Size[T]()
 	if c.Versions().Lossless() && !hasSparseSteps(c, optimiser) {
 		return m, nil
 	}
@@ -124,7 +124,7 @@ func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
 func (m *Model[T]) Codec() *compress.Codec[T] { return m.codec }
 
 // Dense returns the size in bytes of a version that is sent in full.
-func (m *Model[T]) Dense() int { return m.denseBytes }
+func (m *Model[T]) Dense() int { return m.denseVersionBytes }
 
 // Check verifies an update before the ledger decides on it: the frames must be valid, match the
 // command, and be next in the client's error feedback sequence. The returned frames are valid until
@@ -142,11 +142,11 @@ func (m *Model[T]) Check(c Command, update ...[]byte) ([]compress.Frame, Reason)
 	case err != nil:
 		return nil, BadFrame
 	}
-	return frames, m.checkVerified(c, frames)
+	return frames, m.checkVerifiedFrames(c, frames)
 }
 
-// checkVerified performs the rest of Check on frames that are already parsed and verified.
-func (m *Model[T]) checkVerified(c Command, frames []compress.Frame) Reason {
+// checkVerifiedFrames performs the rest of Check on frames that are already parsed and verified.
+func (m *Model[T]) checkVerifiedFrames(c Command, frames []compress.Frame) Reason {
 	return cmp.Or(m.checkHeader(c, frames[0].Header), m.checkStatistics(frames))
 }
 
@@ -157,7 +157,7 @@ func (m *Model[T]) checkHeader(c Command, first compress.Header) Reason {
 		return BadFrame
 	}
 	if m.codec.Ordered() {
-		if _, err := m.mutableCursor(c.Client).Next(first); err != nil {
+		if _, err := m.mutableFeedbackCursor(c.Client).Next(first); err != nil {
 			return OutOfStep
 		}
 	}
@@ -177,29 +177,29 @@ func (m *Model[T]) Norm(frames []compress.Frame) float64 {
 	return math.Sqrt(squares)
 }
 
-// mutableCursor returns the server's position in a client's error feedback sequence, creating it if
-// necessary. Use it only if the codec is Ordered.
-func (m *Model[T]) mutableCursor(client uint32) *compress.Cursor {
-	for int(client) >= len(m.cursors) {
-		m.cursors = append(m.cursors, compress.Cursor{})
+// mutableFeedbackCursor returns the server's position in a client's error feedback sequence,
+// creating it if necessary. Use it only if the codec is Ordered.
+func (m *Model[T]) mutableFeedbackCursor(client uint32) *compress.Cursor {
+	for int(client) >= len(m.feedbackCursors) {
+		m.feedbackCursors = append(m.feedbackCursors, compress.Cursor{})
 	}
-	return &m.cursors[client]
+	return &m.feedbackCursors[client]
 }
 
 // Cursor returns the server's position in a client's error feedback sequence. It is zero if the
 // codec is not Ordered, or if the client has never sent an update.
 func (m *Model[T]) Cursor(client uint32) compress.Cursor {
-	if int(client) >= len(m.cursors) {
+	if int(client) >= len(m.feedbackCursors) {
 		return compress.Cursor{}
 	}
-	return m.cursors[client]
+	return m.feedbackCursors[client]
 }
 
 // Decode adds an update to the window's sum, and advances the server's copy of the client's error
 // feedback state. The frames must come from Check. The update is multiplied by weight or, with an
 // update memory, by the client's sample count.
 func (m *Model[T]) Decode(frames []compress.Frame, weight, samples float64) {
-	m.advanceCursor(frames[0])
+	m.advanceFeedbackCursor(frames[0])
 	frames, values := m.splitFrames(frames)
 	if m.codec.Mirrored() {
 		mirror, sum := m.mirrors.Get(frames[0].Client), m.sum.materialise()
@@ -213,23 +213,23 @@ func (m *Model[T]) Decode(frames []compress.Frame, weight, samples float64) {
 		if weight == 0 { // a late update enters only the update memory, not the window's sum
 			m.copyOnWrite()
 			for _, f := range frames {
-				m.codec.Add(u.total, T(samples), f)
+				m.codec.Add(u.weightedEstimateSum, T(samples), f)
 			}
 			return
 		}
-		u.windowSamples += samples
+		u.windowSampleCount += samples
 		weight = samples
 	}
 	m.sum.add(frames, T(weight))
 	m.addStatistics(values, weight)
 }
 
-// advanceCursor moves a client's cursor past the update whose first frame is f.
-func (m *Model[T]) advanceCursor(f compress.Frame) {
+// advanceFeedbackCursor moves a client's cursor past the update whose first frame is f.
+func (m *Model[T]) advanceFeedbackCursor(f compress.Frame) {
 	if !m.codec.Ordered() {
 		return
 	}
-	at := m.mutableCursor(f.Client)
+	at := m.mutableFeedbackCursor(f.Client)
 	next := must(at.Next(f.Header)) // cannot fail: Check has accepted the header
 	if m.updateMemory != nil && next.Epoch > at.Epoch && at.Step > 0 {
 		m.updateMemory.resetPending = true
@@ -242,16 +242,16 @@ func (m *Model[T]) advanceCursor(f compress.Frame) {
 // clients' dataset sizes.
 func (m *Model[T]) Commit(scale, rate, samples float64) {
 	m.copyOnWrite()
-	last := m.newest
+	last := m.newestVersion
 	if m.tracksStepNorm {
 		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
 	}
 	next := m.allocateVersion()
-	m.sampleBeforeStep(T(scale))
+	m.sampleParamsBeforeStep(T(scale))
 	if m.updateMemory != nil {
 		m.updateMemory.prepareCommit(samples)
 	}
-	next.Number, next.Bytes = last.Number+1, m.denseBytes
+	next.Number, next.Bytes = last.Number+1, m.denseVersionBytes
 	statisticsRate := T(scale) // step size for the statistics
 	if m.averagesStatistics() {
 		statisticsRate = m.finishStatistics(scale)
@@ -262,10 +262,10 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 		finite = m.applyOptimiser(next.X, last.X, T(scale), T(rate), statisticsRate)
 	case m.downlink.exactModel == nil:
 		factor := outer.Factor(m.optimiser.(outer.Linear), T(scale), T(rate)) // hasSparseSteps has checked the type
-		next.Bytes, finite = m.downlink.applySparseStep(next, last, m.gradientTileFunc, -factor, -statisticsRate, m.denseBytes)
+		next.Bytes, finite = m.downlink.applySparseStep(next, last, m.gradientTileFunc, -factor, -statisticsRate, m.denseVersionBytes)
 	default:
 		finite = m.applyOptimiser(m.downlink.exactModel, m.downlink.exactModel, T(scale), T(rate), statisticsRate)
-		next.Bytes = m.downlink.publishCompressed(next, last, m.denseBytes)
+		next.Bytes = m.downlink.publishCompressed(next, last, m.denseVersionBytes)
 	}
 	m.sum.clear()
 	if m.updateMemory != nil {
@@ -280,7 +280,7 @@ func (m *Model[T]) publishVersion(next, last *Version[T], finite bool) {
 		next.refCount = 1
 		m.Release(last)
 	}
-	m.newest = next
+	m.newestVersion = next
 	m.measureStep()
 	m.diverged = !finite
 	if m.tracksStepNorm {
@@ -293,8 +293,8 @@ func (m *Model[T]) publishVersion(next, last *Version[T], finite bool) {
 // requested in order, and the caller must zero each tile after use.
 func (m *Model[T]) gradientTile(lo, hi int) []T {
 	sum := m.sum.takeTile(lo, hi)
-	if m.updateMemory != nil && (lo < m.numTrainable || !m.averagesStatistics()) {
-		m.updateMemory.blendIntoGradient(sum, lo, lo < m.numTrainable)
+	if m.updateMemory != nil && (lo < m.numTrainableParams || !m.averagesStatistics()) {
+		m.updateMemory.blendIntoGradient(sum, lo, lo < m.numTrainableParams)
 	}
 	m.sampleGradient(sum, lo)
 	return sum
@@ -305,8 +305,8 @@ func (m *Model[T]) gradientTile(lo, hi int) []T {
 func (m *Model[T]) tileRanges(yield func(lo, hi int) bool) {
 	for lo, hi := 0, 0; lo < m.codec.Dim(); lo = hi {
 		hi = min(lo+tileLen, m.codec.Dim())
-		if lo < m.numTrainable {
-			hi = min(hi, m.numTrainable)
+		if lo < m.numTrainableParams {
+			hi = min(hi, m.numTrainableParams)
 		}
 		if !yield(lo, hi) {
 			return
@@ -318,7 +318,7 @@ func (m *Model[T]) tileRanges(yield func(lo, hi int) bool) {
 // optimiser updates the trainable parameters; the statistics move by statisticsRate times their
 // gradient.
 func (m *Model[T]) applyOptimiser(next, x []T, scale, rate, statisticsRate T) (finite bool) {
-	n := m.numTrainable
+	n := m.numTrainableParams
 	linear, ok := m.optimiser.(outer.Linear)
 	if !ok {
 		sum := m.sum.materialise()
@@ -344,8 +344,8 @@ func (m *Model[T]) applyOptimiser(next, x []T, scale, rate, statisticsRate T) (f
 // allocateVersion returns storage for the next version. If nothing else holds the newest version,
 // that version is updated in place.
 func (m *Model[T]) allocateVersion() *Version[T] {
-	if m.newest.refCount == 1 {
-		return m.newest
+	if m.newestVersion.refCount == 1 {
+		return m.newestVersion
 	}
 	if n := len(m.spareVersions); n > 0 {
 		next := m.spareVersions[n-1]
@@ -356,7 +356,7 @@ func (m *Model[T]) allocateVersion() *Version[T] {
 }
 
 // Newest returns the newest version. The next commit may overwrite it; use Hold to keep it.
-func (m *Model[T]) Newest() *Version[T] { return m.newest }
+func (m *Model[T]) Newest() *Version[T] { return m.newestVersion }
 
 // Hold increments the reference count of v and returns v. A held version does not change until
 // every Hold is matched by a Release.
@@ -373,7 +373,7 @@ func (m *Model[T]) Release(v *Version[T]) {
 }
 
 // Digest returns the SHA-256 of the newest version's parameters, in hexadecimal.
-func (m *Model[T]) Digest() string { return Digest(m.newest.X) }
+func (m *Model[T]) Digest() string { return Digest(m.newestVersion.X) }
 
 // Digest returns the SHA-256 of a vector's little-endian encoding, in hexadecimal.
 func Digest[T vec.Float](x []T) string {
@@ -390,8 +390,8 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 		return err
 	}
 	m.semanticsVersion = rules
-	next := &Version[T]{Number: r.Uint64(), X: make([]T, len(m.newest.X)), refCount: 1}
-	for _, v := range append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).vectors...) {
+	next := &Version[T]{Number: r.Uint64(), X: make([]T, len(m.newestVersion.X)), refCount: 1}
+	for _, v := range append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).stateVectors...) {
 		if n := r.Uint64(); n != uint64(len(v)) {
 			return fmt.Errorf("%w: a stored vector has %d values, expected %d", ErrSnapshot, n, len(v))
 		}
@@ -401,7 +401,7 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 	}
 	r.Floats(m.optimiserState.Scalars)
 	if m.updateMemory != nil {
-		m.updateMemory.windowSamples, m.updateMemory.resetPending = r.Float(), r.Float() != 0
+		m.updateMemory.windowSampleCount, m.updateMemory.resetPending = r.Float(), r.Float() != 0
 	}
 	if m.averagesStatistics() {
 		m.statistics.totalWeight = r.Float()
@@ -409,9 +409,9 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 	if m.updateBuffer != nil {
 		m.updateBuffer.restore(&r, len(next.X))
 	}
-	m.cursors = make([]compress.Cursor, r.Count(3*8))
-	for i := range m.cursors {
-		m.cursors[i] = compress.Cursor{Epoch: uint32(r.Uint64()), Step: uint32(r.Uint64())}
+	m.feedbackCursors = make([]compress.Cursor, r.Count(3*8))
+	for i := range m.feedbackCursors {
+		m.feedbackCursors[i] = compress.Cursor{Epoch: uint32(r.Uint64()), Step: uint32(r.Uint64())}
 		if b := r.Take(r.Count(1)); len(b) > 0 {
 			mirror, err := m.codec.RestoreMirror(b)
 			if err != nil {
@@ -423,6 +423,6 @@ func (m *Model[T]) Restore(snapshot []byte) error {
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: the model state is truncated or has trailing bytes", ErrSnapshot)
 	}
-	m.newest = next
+	m.newestVersion = next
 	return nil
 }

@@ -14,8 +14,8 @@ type Motion struct {
 }
 
 // maxSampledParams is the maximum number of sampled parameters. They are sampled in contiguous runs
-// of sampleRunLen, because memory is read by the cache line.
-const maxSampledParams, sampleRunLen = 1024, 8
+// of adjacentParamsPerSample, because memory is read by the cache line.
+const maxSampledParams, adjacentParamsPerSample = 1024, 8
 
 // chooseSampleIndices returns the indices to sample from a model with n parameters. Sampling is
 // stratified: each run lies at a pseudo-random offset within its own segment, because evenly spaced
@@ -25,9 +25,9 @@ func chooseSampleIndices(n int) []int {
 	for k := range all {
 		all[k] = k
 		if n > maxSampledParams {
-			run, runs := k/sampleRunLen, maxSampledParams/sampleRunLen
+			run, runs := k/adjacentParamsPerSample, maxSampledParams/adjacentParamsPerSample
 			from, to := run*n/runs, (run+1)*n/runs
-			all[k] = from + int(uint32(run)*2654435769>>8)%(to-from-sampleRunLen+1) + k%sampleRunLen
+			all[k] = from + int(uint32(run)*2654435769>>8)%(to-from-adjacentParamsPerSample+1) + k%adjacentParamsPerSample
 		}
 	}
 	return all
@@ -42,34 +42,36 @@ func (m *Model[T]) Exact() []T {
 	if m.downlink != nil && m.downlink.exactModel != nil {
 		return m.downlink.exactModel
 	}
-	return m.newest.X
+	return m.newestVersion.X
 }
 
-// sampleBeforeStep records the sampled parameters before a step along scale times the window's sum.
-func (m *Model[T]) sampleBeforeStep(scale T) {
-	if m.sampleIndices == nil {
-		m.sampleIndices = chooseSampleIndices(m.numTrainable)
-		n := len(m.sampleIndices)
+// sampleParamsBeforeStep records the sampled parameters before a step along scale times the
+// window's sum.
+func (m *Model[T]) sampleParamsBeforeStep(scale T) {
+	if m.sampledParamIndices == nil {
+		m.sampledParamIndices = chooseSampleIndices(m.numTrainableParams)
+		n := len(m.sampledParamIndices)
 		m.sampledParams, m.sampledGradient, m.motion.Step = make([]T, n), make([]float32, n), make([]float32, n)
 	}
 	x := m.Exact()
-	for k, i := range m.sampleIndices {
+	for k, i := range m.sampledParamIndices {
 		m.sampledParams[k] = x[i]
 	}
-	m.sampledCount, m.gradientScale = 0, scale
+	m.sampledGradientCount, m.gradientScale = 0, scale
 }
 
 // sampleGradient records the sampled coordinates of a gradient tile that starts at coordinate lo.
 func (m *Model[T]) sampleGradient(part []T, lo int) {
-	for ; m.sampledCount < len(m.sampleIndices) && m.sampleIndices[m.sampledCount] < lo+len(part); m.sampledCount++ {
-		m.sampledGradient[m.sampledCount] = float32(m.gradientScale * part[m.sampleIndices[m.sampledCount]-lo])
+	for ; m.sampledGradientCount < len(m.sampledParamIndices) &&
+		m.sampledParamIndices[m.sampledGradientCount] < lo+len(part); m.sampledGradientCount++ {
+		m.sampledGradient[m.sampledGradientCount] = float32(m.gradientScale * part[m.sampledParamIndices[m.sampledGradientCount]-lo])
 	}
 }
 
 // measureStep computes the Motion of the step that was just applied.
 func (m *Model[T]) measureStep() {
 	x := m.Exact()
-	for k, i := range m.sampleIndices {
+	for k, i := range m.sampledParamIndices {
 		m.motion.Step[k] = float32(x[i] - m.sampledParams[k])
 	}
 	m.motion.Rate = -vec.Dot(m.motion.Step, m.sampledGradient) / vec.Norm2(m.sampledGradient)

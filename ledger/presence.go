@@ -7,8 +7,8 @@ import "math"
 // not change the client's weights. The trade-off is that a client that is offline half of the time
 // gets half of its share: compensating for that would need a large step whenever a client returns.
 type presence struct {
-	earlierWindows uint64 // windows that elapsed during the client's earlier connections
-	sinceWindow    uint64 // Ledger.windowCount at the start of the current connection; notConnected while absent
+	windowsInEarlierConnections uint64 // windows that elapsed during the client's earlier connections
+	connectedSinceWindow        uint64 // Ledger.windowCount at the start of the current connection; notConnected while absent
 }
 
 const notConnected = math.MaxUint64
@@ -16,10 +16,10 @@ const notConnected = math.MaxUint64
 // windowsPresent returns the number of windows for which the client was connected, given the total
 // number of elapsed windows.
 func (p presence) windowsPresent(elapsed uint64) uint64 {
-	if elapsed <= p.sinceWindow {
-		return p.earlierWindows
+	if elapsed <= p.connectedSinceWindow {
+		return p.windowsInEarlierConnections
 	}
-	return p.earlierWindows + elapsed - p.sinceWindow
+	return p.windowsInEarlierConnections + elapsed - p.connectedSinceWindow
 }
 
 // Mark returns the number of elapsed windows plus 1. It is the logical timestamp that Register and
@@ -38,16 +38,16 @@ func (l *Ledger) lastSeenWindow(c Command) uint64 {
 // startPresence starts counting windows for a client. An open synchronous round does not count if
 // the client was absent when the round's clients were selected.
 func (l *Ledger) startPresence(k *clientState) {
-	k.sinceWindow = l.windowCount
+	k.connectedSinceWindow = l.windowCount
 	if k.phase == absent && l.isRoundOpen() {
-		k.sinceWindow++
+		k.connectedSinceWindow++
 	}
 }
 
 // endPresence stops counting windows for the client, given the total number of elapsed windows at
 // its disconnection.
 func (k *clientState) endPresence(elapsed uint64) {
-	k.presence = presence{earlierWindows: k.windowsPresent(elapsed), sinceWindow: notConnected}
+	k.presence = presence{windowsInEarlierConnections: k.windowsPresent(elapsed), connectedSinceWindow: notConnected}
 }
 
 // participationCounts returns the number of windows in which a client participated, and the number
@@ -67,9 +67,9 @@ func (l *Ledger) rescaleWindowCounts(oldPeriod, period int64) {
 	l.windowCount = max(1, scale(l.windowCount))
 	for i := range l.clients {
 		k := &l.clients[i]
-		k.earlierWindows = scale(k.earlierWindows)
-		if k.sinceWindow != notConnected {
-			k.sinceWindow = scale(k.sinceWindow)
+		k.windowsInEarlierConnections = scale(k.windowsInEarlierConnections)
+		if k.connectedSinceWindow != notConnected {
+			k.connectedSinceWindow = scale(k.connectedSinceWindow)
 		}
 	}
 }

@@ -66,11 +66,11 @@ func (l *Ledger) selectionInput(now int64) selection.Situation {
 // assignRounds selects an idle client for every free concurrency slot, and starts the clients'
 // rounds.
 func (l *Ledger) assignRounds(d *Decision, now int64) {
-	want := l.config.Concurrency - l.activeClients
+	want := l.config.Concurrency - l.activeClientCount
 	if want > 0 && l.config.Selection.Informed() {
 		// Drop the clients that have left, so that they do not influence the other clients' scores.
 		// The scan costs no more than the selection itself.
-		l.idleClients = slices.DeleteFunc(l.idleClients, l.unlistIfNotIdle)
+		l.idleClients = slices.DeleteFunc(l.idleClients, l.dropFromIdleListIfNotIdle)
 	}
 	for want > 0 && len(l.idleClients) > 0 {
 		m := min(want, len(l.idleClients))
@@ -84,12 +84,12 @@ func (l *Ledger) assignRounds(d *Decision, now int64) {
 			}
 			k.phase = training
 			k.seq++
-			l.activeClients++
+			l.activeClientCount++
 			want--
 			if l.synchronous {
 				l.roundClients = append(l.roundClients, id)
 				l.windowOpenTime = now
-				k.sinceWindow = min(k.sinceWindow, l.windowCount)
+				k.connectedSinceWindow = min(k.connectedSinceWindow, l.windowCount)
 			}
 			l.startRound(id, inFlightRound{choices[i], now})
 			d.Assign = append(d.Assign, Assignment{Client: id, Seq: k.seq, Base: l.version, Choice: choices[i]})
@@ -98,9 +98,9 @@ func (l *Ledger) assignRounds(d *Decision, now int64) {
 	}
 }
 
-// unlistIfNotIdle clears the inIdleList flag of a client that is no longer idle, and reports
-// whether the client must be removed from idleClients.
-func (l *Ledger) unlistIfNotIdle(id uint32) bool {
+// dropFromIdleListIfNotIdle clears the inIdleList flag of a client that is no longer idle, and
+// reports whether the client must be removed from idleClients.
+func (l *Ledger) dropFromIdleListIfNotIdle(id uint32) bool {
 	k := &l.clients[id]
 	k.inIdleList = k.phase == idle
 	return !k.inIdleList
@@ -108,14 +108,14 @@ func (l *Ledger) unlistIfNotIdle(id uint32) bool {
 
 // startRound records a client's new round and the reason for its selection.
 func (l *Ledger) startRound(id uint32, f inFlightRound) {
-	if n := len(l.freeSlots); n > 0 {
-		l.clients[id].inFlightSlot, l.freeSlots = l.freeSlots[n-1], l.freeSlots[:n-1]
+	if n := len(l.freeInFlightIndices); n > 0 {
+		l.clients[id].inFlightRoundIndex, l.freeInFlightIndices = l.freeInFlightIndices[n-1], l.freeInFlightIndices[:n-1]
 	} else {
-		l.clients[id].inFlightSlot = uint32(len(l.inFlightRounds))
+		l.clients[id].inFlightRoundIndex = uint32(len(l.inFlightRounds))
 		l.inFlightRounds = append(l.inFlightRounds, inFlightRound{})
 	}
-	l.inFlightRounds[l.clients[id].inFlightSlot] = f
-	l.trackForCutoff(id)
+	l.inFlightRounds[l.clients[id].inFlightRoundIndex] = f
+	l.trackRoundForStalenessCutoff(id)
 	if l.config.Selection.Informed() {
 		l.clientStats[id].Chosen++
 		l.clientStats[id].Last = l.version + 1
@@ -124,8 +124,8 @@ func (l *Ledger) startRound(id uint32, f inFlightRound) {
 
 // endRound frees the slot of a client's round in progress, and returns the round.
 func (l *Ledger) endRound(k *clientState) inFlightRound {
-	l.freeSlots = append(l.freeSlots, k.inFlightSlot)
-	return l.inFlightRounds[k.inFlightSlot]
+	l.freeInFlightIndices = append(l.freeInFlightIndices, k.inFlightRoundIndex)
+	return l.inFlightRounds[k.inFlightRoundIndex]
 }
 
 // appendSelection encodes the selection state: the statistics of all clients, and the rounds in
@@ -140,7 +140,7 @@ func (l *Ledger) appendSelection(w *snapshotWriter) {
 	}
 	for i := range l.clients {
 		if k := &l.clients[i]; k.phase == training || k.phase == straggling {
-			f := &l.inFlightRounds[k.inFlightSlot]
+			f := &l.inFlightRounds[k.inFlightRoundIndex]
 			w.putUints(uint64(f.assignTime))
 			w.putFloats([]float64{f.Score, f.Probability, f.Density})
 			w.putFloats(f.Components[:])
@@ -151,7 +151,7 @@ func (l *Ledger) appendSelection(w *snapshotWriter) {
 // restoreSelection decodes the output of appendSelection. The clients must already be restored.
 func (l *Ledger) restoreSelection(r *wire.Reader) {
 	l.pacer = selection.Pace{Percent: r.Float(), Now: r.Float(), Before: r.Float(), Rounds: r.Uint64(), Spans: r.Uint64()}
-	l.clientStats, l.inFlightRounds, l.freeSlots = nil, nil, nil
+	l.clientStats, l.inFlightRounds, l.freeInFlightIndices = nil, nil, nil
 	if l.config.Selection.Informed() {
 		l.clientStats = make([]selection.Client, len(l.clients))
 	}
@@ -163,7 +163,7 @@ func (l *Ledger) restoreSelection(r *wire.Reader) {
 	}
 	for i := range l.clients {
 		if k := &l.clients[i]; k.phase == training || k.phase == straggling {
-			k.inFlightSlot = uint32(len(l.inFlightRounds))
+			k.inFlightRoundIndex = uint32(len(l.inFlightRounds))
 			f := inFlightRound{assignTime: int64(r.Uint64())}
 			f.Score, f.Probability, f.Density = r.Float(), r.Float(), r.Float()
 			r.Floats(f.Components[:])

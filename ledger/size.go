@@ -27,17 +27,17 @@ func (l *Ledger) resizeClient(c Command) {
 func (l *Ledger) setSampleCount(client uint32, n uint64) {
 	k := &l.clients[client]
 	l.totalSamples += n - k.sampleCount
-	l.resizeTerm(client, n)
+	l.resizeMemoryTerm(client, n)
 	l.dominantClientKnown = false
 	if l.config.Selection.Informed() {
 		l.clientStats[client].Samples = float64(n)
 	}
 }
 
-// shareInWindow returns the data share by which a client's update is weighted. Weights that are
+// dataShareInWindow returns the data share by which a client's update is weighted. Weights that are
 // normalised over a window must all refer to the same total, although newly stated sizes change the
 // total while the window is open.
-func (l *Ledger) shareInWindow(client uint32) float64 {
+func (l *Ledger) dataShareInWindow(client uint32) float64 {
 	if _, hasMemory := l.config.Aggregate.Memory.(aggregate.MeanMemory); !l.config.SizedLater || hasMemory {
 		return l.Share(client)
 	}

@@ -42,14 +42,15 @@ func openSnapshot(b []byte) (wire.Reader, Rules, error) {
 func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	w := snapshotWriter(append(dst, baseSnapshotFormat+byte(l.config.Rules)))
 	w.putBytes(must(l.rngSource.MarshalBinary()))
-	w.putUints(l.version, l.windowCount, uint64(l.windowOpenTime), uint64(l.commitPeriod), l.reestimateAtWindow,
-		boolToUint(l.started), l.totalSamples, uint64(l.activeClients), boolToUint(l.populationChanged))
+	w.putUints(l.version, l.windowCount, uint64(l.windowOpenTime), uint64(l.commitPeriod), l.nextPeriodEstimateWindow,
+		boolToUint(l.started), l.totalSamples, uint64(l.activeClientCount), boolToUint(l.populationChanged))
 	w.putBytes([]byte(l.stopReason))
 	w.putUints(uint64(len(l.clients)))
 	for i := range l.clients {
 		k := &l.clients[i]
 		w.putUints(k.sampleCount, uint64(k.declaredCycleTime), uint64(k.measuredCycleTime), k.seq, k.lastDecodedSeq,
-			k.committedUpdates, k.refusedUpdates, k.earlierWindows, k.sinceWindow, math.Float64bits(k.committedWeight),
+			k.committedUpdates, k.refusedUpdates, k.windowsInEarlierConnections, k.connectedSinceWindow,
+			math.Float64bits(k.committedWeight),
 			uint64(k.normHistory.Usual)<<48|uint64(k.normHistory.Newest)<<32|uint64(k.normHistory.Largest)<<16|
 				uint64(k.phase)<<1|boolToUint(k.inIdleList))
 	}
@@ -78,7 +79,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.quorum > 0 {
 		w.putUints(uint64(l.graceDeadline))
 	}
-	if l.discountsRate() {
+	if l.discountsLearningRate() {
 		w.putUints(math.Float64bits(l.undiscountedWeight))
 	}
 	if l.config.Staleness.Cutoff > 0 {
@@ -88,7 +89,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates), math.Float64bits(l.stepScale.Lag))
 	}
 	if l.config.tracksMemoryTerms() {
-		l.appendTerms(&w)
+		l.appendMemoryTerms(&w)
 	}
 	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
 		for i := range l.clients {
@@ -110,9 +111,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	l.version, l.windowCount, l.windowOpenTime = r.Uint64(), r.Uint64(), int64(r.Uint64())
-	l.setPeriod(int64(r.Uint64()))
-	l.reestimateAtWindow = r.Uint64()
-	l.started, l.totalSamples, l.activeClients, l.populationChanged = r.Uint64() != 0, r.Uint64(), int(r.Uint64()), r.Uint64() != 0
+	l.setCommitPeriod(int64(r.Uint64()))
+	l.nextPeriodEstimateWindow = r.Uint64()
+	l.started, l.totalSamples, l.activeClientCount, l.populationChanged = r.Uint64() != 0, r.Uint64(), int(r.Uint64()), r.Uint64() != 0
 	l.dominantClientKnown = false
 	l.stopReason = string(r.Take(r.Count(1)))
 	l.updateNorms = aggregate.Norms{Differences: l.updateNorms.Differences}
@@ -121,7 +122,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		k := &l.clients[i]
 		k.sampleCount, k.declaredCycleTime, k.measuredCycleTime = r.Uint64(), int64(r.Uint64()), int64(r.Uint64())
 		k.seq, k.lastDecodedSeq, k.committedUpdates = r.Uint64(), r.Uint64(), r.Uint64()
-		k.refusedUpdates, k.earlierWindows, k.sinceWindow = r.Uint64(), r.Uint64(), r.Uint64()
+		k.refusedUpdates, k.windowsInEarlierConnections, k.connectedSinceWindow = r.Uint64(), r.Uint64(), r.Uint64()
 		k.committedWeight = r.Float()
 		bits := r.Uint64()
 		k.normHistory = aggregate.Sizes{
@@ -132,7 +133,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	}
 	l.restoreSelection(&r)
 	l.idleClients, l.roundClients = readIDs(&r, len(l.clients)), readIDs(&r, len(l.clients))
-	l.windowUpdates, l.carriedOverUpdates = make([]Update, r.Count(6*8)), 0
+	l.windowUpdates, l.carriedOverUpdateCount = make([]Update, r.Count(6*8)), 0
 	for i := range l.windowUpdates {
 		l.windowUpdates[i] = Update{
 			Client: uint32(r.Uint64()), Seq: r.Uint64(), Staleness: r.Uint64(), Weight: r.Float(),
@@ -142,7 +143,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			return fmt.Errorf("%w: a buffered update belongs to unknown client %d", ErrSnapshot, l.windowUpdates[i].Client)
 		}
 		if l.synchronous && l.clientsOwnBlocks() && !slices.Contains(l.roundClients, l.windowUpdates[i].Client) {
-			l.carriedOverUpdates++
+			l.carriedOverUpdateCount++
 		}
 	}
 	l.weightNormaliser = r.Float()
@@ -165,7 +166,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		l.graceDeadline = int64(r.Uint64())
 	}
 	l.undiscountedWeight = 0
-	if l.discountsRate() {
+	if l.discountsLearningRate() {
 		l.undiscountedWeight = r.Float()
 	}
 	if l.config.Staleness.Cutoff > 0 {
@@ -180,8 +181,8 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if l.config.adaptiveStepParams() != nil {
 		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64()), Lag: r.Float()}
 	}
-	if l.terms = (memoryTerms{}); l.config.tracksMemoryTerms() {
-		l.restoreTerms(&r)
+	if l.clientMemoryTerms = (memoryTerms{}); l.config.tracksMemoryTerms() {
+		l.restoreMemoryTerms(&r)
 	}
 	for i := range l.clients {
 		history := &l.clients[i].normHistory

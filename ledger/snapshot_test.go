@@ -199,8 +199,8 @@ func TestLaws(t *testing.T) {
 				}
 			}
 		}
-		if l.activeClients > config.Concurrency || l.activeClients < 0 {
-			t.Fatalf("%d clients at work in %d slots", l.activeClients, config.Concurrency)
+		if l.activeClientCount > config.Concurrency || l.activeClientCount < 0 {
+			t.Fatalf("%d clients at work in %d slots", l.activeClientCount, config.Concurrency)
 		}
 		n := l.Counts()
 		if n.Admitted+n.Late+n.Duplicate+n.Refused != admits || n.Committed != uint64(len(committed)) {

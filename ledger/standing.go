@@ -56,7 +56,7 @@ func (l *Ledger) Standing(id uint32) Standing {
 		Declared: k.declaredCycleTime, Cycle: cmp.Or(k.declaredCycleTime, k.measuredCycleTime),
 	}
 	if s.Awaited {
-		s.Assigned, s.Density = l.inFlightRounds[k.inFlightSlot].assignTime, l.inFlightRounds[k.inFlightSlot].Density
+		s.Assigned, s.Density = l.inFlightRounds[k.inFlightRoundIndex].assignTime, l.inFlightRounds[k.inFlightRoundIndex].Density
 	}
 	return s
 }
@@ -96,7 +96,7 @@ func (l *Ledger) Shares() (achieved, target []float64) {
 	target = make([]float64, len(l.clients))
 	total := 0.0
 	for i := range l.clients {
-		achieved[i] = l.enteredWeight(uint32(i))
+		achieved[i] = l.totalAppliedWeight(uint32(i))
 		total += achieved[i]
 	}
 	for i := range l.clients {

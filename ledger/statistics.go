@@ -31,7 +31,7 @@ type statisticsState[T vec.Float] struct {
 
 // averagesStatistics reports whether the model has statistics and averages them as values.
 func (m *Model[T]) averagesStatistics() bool {
-	return m.semanticsVersion.AveragesValues() && m.numTrainable < m.codec.Dim()
+	return m.semanticsVersion.AveragesValues() && m.numTrainableParams < m.codec.Dim()
 }
 
 // Statistics returns the statistics of the newest version if they are averaged as values, else nil.
@@ -39,10 +39,10 @@ func (m *Model[T]) Statistics() []T {
 	switch {
 	case !m.averagesStatistics():
 		return nil
-	case m.newest == nil:
+	case m.newestVersion == nil:
 		return m.statistics.baseValues
 	}
-	return m.Exact()[m.numTrainable:]
+	return m.Exact()[m.numTrainableParams:]
 }
 
 // splitFrames separates an update's frames into parameter differences and statistics values.
@@ -81,7 +81,7 @@ func (m *Model[T]) readStatistics(frames []compress.Frame) []T {
 // addStatistics adds a client's statistics to the window's running mean.
 func (m *Model[T]) addStatistics(frames []compress.Frame, weight float64) {
 	if part := m.addStatisticsWeight(weight); part > 0 {
-		moveTowards(m.sum.materialise()[m.numTrainable:], m.readStatistics(frames), T(part))
+		moveTowards(m.sum.materialise()[m.numTrainableParams:], m.readStatistics(frames), T(part))
 	}
 }
 
@@ -104,7 +104,7 @@ func (m *Model[T]) finishStatistics(scale float64) T {
 		return 0
 	}
 	m.statistics.totalWeight = 0
-	mean := m.sum.materialise()[m.numTrainable:]
+	mean := m.sum.materialise()[m.numTrainableParams:]
 	vec.Sub(mean, m.Statistics(), mean)
 	if m.updateMemory == nil {
 		scale *= weight
@@ -128,7 +128,7 @@ func (m *Model[T]) combineStatistics(x, proposed []T, c *Commit) {
 	total := 0.0
 	for i, e := range c.Updates {
 		copy(values, x)
-		vec.Add(values, m.updateBuffer.deltas[i][m.numTrainable:])
+		vec.Add(values, m.updateBuffer.deltas[i][m.numTrainableParams:])
 		if i == 0 {
 			low, high = slices.Clone(values), slices.Clone(values)
 		}

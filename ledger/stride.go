@@ -83,7 +83,7 @@ func (l *Ledger) memoryLag() float64 {
 	meanUpdates := float64(l.verdictCounts.Admitted) / float64(max(1, l.windowCount)) / float64(len(l.clients)) // per client and window
 	age := 0.0
 	for i := range l.clients {
-		if l.lacksTerm(uint32(i)) {
+		if l.lacksMemoryTerm(uint32(i)) {
 			age += float64(l.clients[i].sampleCount)
 			continue
 		}
@@ -102,13 +102,14 @@ func (l *Ledger) Turned(cosine float64) {
 	l.config.adaptiveStepParams().Turn(&l.stepScale, cosine, min(l.config.Concurrency, len(l.clients)))
 }
 
-// sampleAndCompare stores a subsample of the update memory, and returns its cosine similarity with
-// the subsample from two calls earlier, or NaN if there is none. From RulesV4 on, the second call
-// compares with the first, so that a run that oscillates from its start is slowed down sooner.
-func (u *updateMemory[T]) sampleAndCompare(sample []int, rules Rules) float64 {
+// recordSubsampleAndCosine stores a subsample of the update memory, and returns its cosine
+// similarity with the subsample from two calls earlier, or NaN if there is none. From RulesV4 on,
+// the second call compares with the first, so that a run that oscillates from its start is slowed
+// down sooner.
+func (u *updateMemory[T]) recordSubsampleAndCosine(sample []int, rules Rules) float64 {
 	now := make([]T, len(sample))
 	for k, i := range sample {
-		now[k] = u.total[i]
+		now[k] = u.weightedEstimateSum[i]
 	}
 	before := u.subsamples[1]
 	if rules >= RulesV4 && vec.Norm2(before) == 0 {

@@ -11,20 +11,20 @@ import (
 // slices of all vectors involved stay in the CPU cache.
 const tileLen = 1 << 12
 
-// minDimToDefer is the model size from which sparse updates are deferred. The sum of a smaller
-// model fits in the CPU cache.
-const minDimToDefer = 1 << 18
+// minDimForDeferredUpdates is the model size from which sparse updates are deferred. The sum of a
+// smaller model fits in the CPU cache.
+const minDimForDeferredUpdates = 1 << 18
 
 // windowSum is the weighted sum of the open window's updates.
 //
 // Adding a sparse update to a long vector costs a cache miss for nearly every value. Such updates
 // are therefore deferred until the sum is read, and are then all added tile by tile.
 type windowSum[T vec.Float] struct {
-	codec         *compress.Codec[T]
-	denseSum      []T  // sum of the updates that were not deferred; nil until first needed
-	hasDenseSum   bool // denseSum may be non-zero
-	deferred      []*deferredUpdate[T]
-	deferredBytes int // encoded size of the deferred updates, at most a quarter of the vector's size
+	codec           *compress.Codec[T]
+	denseSum        []T  // sum of the updates that were not deferred; nil until first needed
+	hasDenseSum     bool // denseSum may be non-zero
+	deferredUpdates []*deferredUpdate[T]
+	deferredBytes   int // encoded size of the deferred updates, at most a quarter of the vector's size
 
 	spareUpdates []*deferredUpdate[T] // buffers of earlier deferred updates, for reuse
 	readers      []compress.Reader[T]
@@ -46,7 +46,7 @@ func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 		size += frames[i].Size()
 	}
 	dim := s.codec.Dim()
-	if dim < minDimToDefer || 4*(s.deferredBytes+size) > vec.Size[T]()*dim || !compress.Sparse(frames) {
+	if dim < minDimForDeferredUpdates || 4*(s.deferredBytes+size) > vec.Size[T]()*dim || !compress.Sparse(frames) {
 		x := s.materialise()
 		for _, f := range frames {
 			s.codec.Add(x, weight, f)
@@ -59,14 +59,14 @@ func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 	}
 	w.Copy(frames)
 	w.weight = weight
-	s.deferred, s.deferredBytes = append(s.deferred, w), s.deferredBytes+size
+	s.deferredUpdates, s.deferredBytes = append(s.deferredUpdates, w), s.deferredBytes+size
 }
 
 // materialise adds all deferred updates and returns the complete sum. The caller may modify it.
 func (s *windowSum[T]) materialise() []T {
 	s.ensureWritable()
 	s.hasDenseSum = true
-	for lo := 0; len(s.deferred) > 0 && lo < len(s.denseSum); lo += tileLen {
+	for lo := 0; len(s.deferredUpdates) > 0 && lo < len(s.denseSum); lo += tileLen {
 		s.addDeferredTo(s.denseSum[lo:min(lo+tileLen, len(s.denseSum))], lo)
 	}
 	s.dropDeferred()
@@ -120,23 +120,23 @@ func (s *windowSum[T]) clear() {
 // them.
 func (s *windowSum[T]) dropDeferred() {
 	if !s.deferredShared {
-		s.spareUpdates = append(s.spareUpdates, s.deferred...)
+		s.spareUpdates = append(s.spareUpdates, s.deferredUpdates...)
 	}
-	s.deferred, s.deferredBytes = s.deferred[:0], 0
+	s.deferredUpdates, s.deferredBytes = s.deferredUpdates[:0], 0
 }
 
 // addDeferredTo adds the deferred updates to the tile that starts at coordinate lo. Tiles must be
 // passed in order.
 func (s *windowSum[T]) addDeferredTo(part []T, lo int) {
 	if lo == 0 {
-		for len(s.readers) < len(s.deferred) {
+		for len(s.readers) < len(s.deferredUpdates) {
 			s.readers = append(s.readers, compress.Reader[T]{})
 		}
-		for i, w := range s.deferred {
+		for i, w := range s.deferredUpdates {
 			s.readers[i].Reset(w.Frames, w.weight)
 		}
 	}
-	for i := range s.deferred {
+	for i := range s.deferredUpdates {
 		s.readers[i].Add(part, lo)
 	}
 }
@@ -151,7 +151,7 @@ func (s *windowSum[T]) thaw() { s.denseSumShared, s.deferredShared = false, fals
 
 // shallowCopy returns a copy that shares the vectors of s but has its own readers.
 func (s *windowSum[T]) shallowCopy() windowSum[T] {
-	return windowSum[T]{codec: s.codec, denseSum: s.denseSum, hasDenseSum: s.hasDenseSum, deferred: slices.Clone(s.deferred)}
+	return windowSum[T]{codec: s.codec, denseSum: s.denseSum, hasDenseSum: s.hasDenseSum, deferredUpdates: slices.Clone(s.deferredUpdates)}
 }
 
 // forEachTile calls do with each tile of the sum, and stops at the first error. A tile is valid

@@ -15,7 +15,7 @@ import (
 // The sum is that of adding each update when it comes, whether updates wait or not and wherever the
 // sum is read. A frozen sum stays as it was.
 func TestWindowSum(t *testing.T) {
-	const dim = minDimToDefer + 1234
+	const dim = minDimForDeferredUpdates + 1234
 	random := rand.New(rand.NewPCG(1, 2))
 	g := make([]float32, dim)
 	encode := func(c compress.Compressor) (*compress.Codec[float32], [][]compress.Frame) {
@@ -85,7 +85,7 @@ func TestWindowSum(t *testing.T) {
 		if got := read(&sum); !slices.Equal(got, want) {
 			t.Fatalf("step %d: the sum differs", step)
 		}
-		if len(sum.deferred) > 0 {
+		if len(sum.deferredUpdates) > 0 {
 			waited++
 		} else if sum.hasDenseSum {
 			settled++
@@ -107,7 +107,7 @@ func read(s *windowSum[float32]) (all []float32) {
 
 // A model goes on with the same bits from a snapshot that was taken while updates waited.
 func TestSnapshotWhileUpdatesWait(t *testing.T) {
-	const dim = minDimToDefer + 1234
+	const dim = minDimForDeferredUpdates + 1234
 	sparse := compress.TopK{Share: compress.Share{Density: 0.01, Values: compress.Int8}}
 	for name, c := range map[string]struct {
 		feedback compress.Feedback
@@ -156,8 +156,8 @@ func TestSnapshotWhileUpdatesWait(t *testing.T) {
 						m.Commit(1, 1, 1)
 					}
 				}
-				if len(whole.sum.deferred) != int(seq+1)%4 {
-					t.Fatalf("%d updates wait after %d", len(whole.sum.deferred), seq+1)
+				if len(whole.sum.deferredUpdates) != int(seq+1)%4 {
+					t.Fatalf("%d updates wait after %d", len(whole.sum.deferredUpdates), seq+1)
 				}
 				resumed := start()
 				if err := resumed.Restore(part.AppendSnapshot(nil)); err != nil {
@@ -165,8 +165,8 @@ func TestSnapshotWhileUpdatesWait(t *testing.T) {
 				}
 				part = resumed
 			}
-			if whole.newest.Number != 3 || whole.Digest() != part.Digest() {
-				t.Errorf("version %d: digests differ", whole.newest.Number)
+			if whole.newestVersion.Number != 3 || whole.Digest() != part.Digest() {
+				t.Errorf("version %d: digests differ", whole.newestVersion.Number)
 			}
 		})
 	}

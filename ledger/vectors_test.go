@@ -58,7 +58,7 @@ func TestVectors(t *testing.T) {
 			}
 			m := machine.Model
 			version := func() {
-				m.cursors = nil // the same update again
+				m.feedbackCursors = nil // the same update again
 				frames, why := m.Check(Command{}, update)
 				if why != None {
 					t.Fatal(why)

@@ -8,8 +8,8 @@ import (
 	"weir/staleness"
 )
 
-// setPeriod sets the policy's time between commits, if it has one.
-func (l *Ledger) setPeriod(period int64) {
+// setCommitPeriod sets the policy's time between commits, if it has one.
+func (l *Ledger) setCommitPeriod(period int64) {
 	l.commitPeriod, l.policy = period, l.config.Aggregate.Policy
 	if t, timed := l.policy.(aggregate.Timed); timed {
 		l.policy = t.Every(period)
@@ -17,8 +17,8 @@ func (l *Ledger) setPeriod(period int64) {
 	l.weigher = aggregate.NewWeigher(l.config.Aggregate.Weights, l.policy)
 }
 
-// isTimed reports whether the policy commits at fixed intervals.
-func (l *Ledger) isTimed() bool {
+// hasTimedPolicy reports whether the policy commits at fixed intervals.
+func (l *Ledger) hasTimedPolicy() bool {
 	_, timed := l.config.Aggregate.Policy.(aggregate.Timed)
 	return timed
 }
@@ -31,33 +31,33 @@ func (l *Ledger) start(now int64) {
 	}
 	l.started, l.windowOpenTime = true, now
 	switch {
-	case !l.isTimed() || l.commitPeriod > 0:
+	case !l.hasTimedPolicy() || l.commitPeriod > 0:
 	case len(l.population().Cycles) > 0:
-		l.setPeriod(l.medianCycleTime(now))
+		l.setCommitPeriod(l.medianCycleTime(now))
 	default:
-		l.reestimateAtWindow = 1
+		l.nextPeriodEstimateWindow = 1
 	}
 }
 
-// reestimatePeriod measures the commit period (aggregate.window: median) when cycle times become
-// known only during the run. Workers cannot declare them in advance: a trial round on an idle
-// machine, without transfers, is far too fast, and with unbiased weights too short a period makes
-// the model diverge. The period is estimated after the first window, and whenever the window count
-// has doubled. After a change by more than a factor of 2 it is estimated again two windows later,
-// because all clients may have stalled briefly.
-func (l *Ledger) reestimatePeriod(now int64) {
-	if l.reestimateAtWindow == 0 || l.windowCount < l.reestimateAtWindow {
+// reestimateCommitPeriod measures the commit period (aggregate.window: median) when cycle times
+// become known only during the run. Workers cannot declare them in advance: a trial round on an
+// idle machine, without transfers, is far too fast, and with unbiased weights too short a period
+// makes the model diverge. The period is estimated after the first window, and whenever the window
+// count has doubled. After a change by more than a factor of 2 it is estimated again two windows
+// later, because all clients may have stalled briefly.
+func (l *Ledger) reestimateCommitPeriod(now int64) {
+	if l.nextPeriodEstimateWindow == 0 || l.windowCount < l.nextPeriodEstimateWindow {
 		return
 	}
 	last, period := l.commitPeriod, max(1, l.medianCycleTime(now))
 	if last > 0 { // participation must be counted in windows of the new length
 		l.rescaleWindowCounts(last, period)
 	}
-	l.setPeriod(period)
+	l.setCommitPeriod(period)
 	l.populationChanged = true
-	l.reestimateAtWindow = l.windowCount + 2
+	l.nextPeriodEstimateWindow = l.windowCount + 2
 	if last/2 <= period && period/2 <= last {
-		l.reestimateAtWindow = max(l.reestimateAtWindow, 2*l.windowCount)
+		l.nextPeriodEstimateWindow = max(l.nextPeriodEstimateWindow, 2*l.windowCount)
 	}
 }
 
@@ -69,7 +69,7 @@ func (l *Ledger) medianCycleTime(now int64) int64 {
 		k := &l.clients[i]
 		cycle := cmp.Or(k.declaredCycleTime, k.measuredCycleTime)
 		if cycle == 0 && k.phase == training {
-			cycle = now - l.inFlightRounds[k.inFlightSlot].assignTime
+			cycle = now - l.inFlightRounds[k.inFlightRoundIndex].assignTime
 		}
 		if cycle > 0 {
 			known = append(known, cycle)
@@ -86,7 +86,7 @@ func (l *Ledger) medianCycleTime(now int64) int64 {
 // isRoundOpen reports whether a synchronous round is in progress, during which no further client is
 // selected.
 func (l *Ledger) isRoundOpen() bool {
-	return l.synchronous && (l.activeClients > 0 || len(l.windowUpdates) > 0)
+	return l.synchronous && (l.activeClientCount > 0 || len(l.windowUpdates) > 0)
 }
 
 // startGraceOnQuorum starts the open round's grace period once a quorum of its clients has
@@ -96,8 +96,8 @@ func (l *Ledger) startGraceOnQuorum(now int64) {
 		return
 	}
 	// Division is correctly rounded, so 55 of 100 clients meet a quorum of exactly 0.55.
-	answered := len(l.windowUpdates) - l.carriedOverUpdates
-	if float64(answered)/float64(answered+l.activeClients) >= l.quorum {
+	answered := len(l.windowUpdates) - l.carriedOverUpdateCount
+	if float64(answered)/float64(answered+l.activeClientCount) >= l.quorum {
 		l.graceDeadline = now + l.gracePeriod
 	}
 }
@@ -109,7 +109,7 @@ func (l *Ledger) windowDeadline() int64 { return min(l.policy.Due(l.windowOpenTi
 // counts as elapsed. An empty synchronous round stays open.
 func (l *Ledger) tick(d *Decision, now int64) {
 	if l.started && l.windowDeadline() <= now {
-		if len(l.windowUpdates) > 0 && l.trySeal(sealedAtDeadline, now) {
+		if len(l.windowUpdates) > 0 && l.trySealWindow(sealedAtDeadline, now) {
 			return
 		}
 		if len(l.windowUpdates) > 0 || !l.synchronous {
@@ -120,7 +120,7 @@ func (l *Ledger) tick(d *Decision, now int64) {
 		} else {
 			l.windowOpenTime = now
 		}
-		l.reestimatePeriod(now)
+		l.reestimateCommitPeriod(now)
 	}
 	if l.config.Stop.Time > 0 && now >= l.config.Stop.Time {
 		l.stop(d, "time")
@@ -150,13 +150,13 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	for _, id := range l.roundClients {
 		if k := &l.clients[id]; k.phase == training {
 			k.phase = straggling
-			l.activeClients--
+			l.activeClientCount--
 		}
 	}
 	l.roundClients = l.roundClients[:0]
 	d.Commit = &l.lastCommit
 	l.windowUpdates, l.spareUpdates = l.spareUpdates[:0], l.windowUpdates
-	l.weightNormaliser, l.undiscountedWeight, l.carriedOverUpdates = 0, 0, 0
+	l.weightNormaliser, l.undiscountedWeight, l.carriedOverUpdateCount = 0, 0, 0
 	l.windowOpenTime, l.graceDeadline = now, aggregate.Never
 	if bound := l.config.Stop.Versions; bound > 0 && l.version >= bound {
 		l.stop(d, "versions")
@@ -173,10 +173,10 @@ func (l *Ledger) buildCommit(now int64) Commit {
 	for _, e := range l.windowUpdates {
 		w.Add(e.Weight, e.Staleness)
 	}
-	discount := l.rateDiscount(w)
+	discount := l.learningRateDiscount(w)
 	return Commit{
 		Version: l.version, Time: now, Scale: scale / discount, Rate: l.config.Staleness.Rate(w) * discount, Updates: l.windowUpdates,
-		InFlight: len(l.inFlightRounds) - len(l.freeSlots),
+		InFlight: len(l.inFlightRounds) - len(l.freeInFlightIndices),
 	}
 }
 
@@ -187,7 +187,7 @@ func (l *Ledger) dominantClientOvershoot() float64 {
 	if !l.dominantClientKnown {
 		l.findDominantClient()
 	}
-	if l.dominantClient < 0 || l.lacksTerm(uint32(l.dominantClient)) {
+	if l.dominantClient < 0 || l.lacksMemoryTerm(uint32(l.dominantClient)) {
 		return 0
 	}
 	part, windows := l.participationCounts(l.dominantClient)
@@ -226,7 +226,7 @@ func (l *Ledger) Due() int64 {
 // Period returns the time between commits in nanoseconds. It is 0 if the policy is not
 // aggregate.Timed, or if the period has not been measured yet.
 func (l *Ledger) Period() int64 {
-	if !l.isTimed() {
+	if !l.hasTimedPolicy() {
 		return 0
 	}
 	return l.commitPeriod

@@ -23,7 +23,7 @@ import (
 //
 // Clip has three values: elementwise clamps m to [-phi, phi], norm rescales m to a norm of at most
 // phi sqrt(d), and none leaves m unchanged. Under the first two, phi bounds the RMS of the
-// coordinates. A relative phi is relativePhiFactor times the running RMS of u, because
+// coordinates. A relative phi is clipThresholdRMSMultiple times the running RMS of u, because
 // pseudo-gradients have an RMS near 1e-3, where the paper's bound of 1 has no effect. Lambda uses
 // the phi with which the last step was clipped.
 //
@@ -45,8 +45,9 @@ var co2Kind = kind.Kind[Optimiser]{
 }
 
 const (
-	// relativePhiFactor times the running RMS of u is the clipping threshold if Phi is relative.
-	relativePhiFactor = 6
+	// clipThresholdRMSMultiple times the running RMS of u is the clipping threshold if Phi is
+	// relative.
+	clipThresholdRMSMultiple = 6
 	// meanSquareEMAWeight is the EMA coefficient for the mean square of u. The first
 	// 1/meanSquareEMAWeight steps use a plain mean instead.
 	meanSquareEMAWeight = 0.1
@@ -66,11 +67,11 @@ func (o CO2) Step64(s Step[float64]) { co2Step(o, s) }
 
 // co2State holds the scalars of the last step that the staleness penalty needs.
 type co2State struct {
-	stepCount     float64
-	meanSquare    float64 // moving average of the mean square of u
-	clipThreshold float64
-	stepFactor    float64 // from norm clipping and Step.Rate: x' - x = LR stepFactor Clip(m, phi), elementwise
-	stepNorm      float64 // ||x - x'|| / LR
+	stepCount           float64
+	updateMeanSquareEMA float64 // moving average of the mean square of u
+	clipThreshold       float64
+	stepFactor          float64 // from norm clipping and Step.Rate: x' - x = LR stepFactor Clip(m, phi), elementwise
+	stepNorm            float64 // ||x - x'|| / LR
 }
 
 func co2Step[T vec.Float](o CO2, s Step[T]) {
@@ -80,9 +81,9 @@ func co2Step[T vec.Float](o CO2, s Step[T]) {
 
 	now := co2State{stepCount: last.stepCount + 1, clipThreshold: float64(o.Phi), stepFactor: float64(s.Rate)}
 	weight := max(meanSquareEMAWeight, 1/now.stepCount)
-	now.meanSquare = last.meanSquare + float64(weight*(vec.Norm2(sum)/d-last.meanSquare))
+	now.updateMeanSquareEMA = last.updateMeanSquareEMA + float64(weight*(vec.Norm2(sum)/d-last.updateMeanSquareEMA))
 	if now.clipThreshold == 0 {
-		now.clipThreshold = relativePhiFactor * math.Sqrt(now.meanSquare)
+		now.clipThreshold = clipThresholdRMSMultiple * math.Sqrt(now.updateMeanSquareEMA)
 	}
 
 	momentum := T(o.Momentum)
@@ -96,7 +97,7 @@ func co2Step[T vec.Float](o CO2, s Step[T]) {
 	}
 	now.stepNorm = float64(now.stepFactor * norm)
 	vec.Step(s.Next, s.X, T(T(o.LR)*T(now.stepFactor)), sum)
-	copy(s.Scalars, []float64{now.stepCount, now.meanSquare, now.clipThreshold, now.stepFactor, now.stepNorm})
+	copy(s.Scalars, []float64{now.stepCount, now.updateMeanSquareEMA, now.clipThreshold, now.stepFactor, now.stepNorm})
 }
 
 // applyStalenessPenalty converts the window's sum in place into u = scale * sum / Lambda.

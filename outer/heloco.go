@@ -32,9 +32,9 @@ const heLoCoBlockLen = 4096
 // Hyperparameters from table 3 of the paper. Its other hyperparameters have no effect at these
 // values.
 const (
-	minAlignedCosine = 0.2 // c_ok: a block with at least this cosine is left unchanged
-	shrinkStrength   = 0.5 // k_s: how strongly a component that opposes the momentum is shrunk
-	momentumWeight   = 3   // kappa: weight of ||m|| against ||g|| in the confidence in a block's direction
+	minAlignedCosine           = 0.2 // c_ok: a block with at least this cosine is left unchanged
+	opposingComponentShrinkage = 0.5 // k_s: how strongly a component that opposes the momentum is shrunk
+	momentumWeight             = 3   // kappa: weight of ||m|| against ||g|| in the confidence in a block's direction
 )
 
 // Memory implements Optimiser.
@@ -72,7 +72,7 @@ func alignWithMomentum[T vec.Float](g, m []T) {
 	switch {
 	case cosine >= minAlignedCosine:
 	case cosine < 0:
-		share := shrinkStrength * -cosine * confidence
+		share := opposingComponentShrinkage * -cosine * confidence
 		vec.Axpy(g, T(share*-cosine*gNorm/mNorm), m)
 	default:
 		turn := float64((1 - cosine) * confidence)

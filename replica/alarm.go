@@ -82,17 +82,18 @@ func (b *Balance) addCommit(c *ledger.Commit) string {
 		c.Version, b.Mean, direction)
 }
 
-// A client is underrepresented if most of its updates, and at least minDroppedUpdates, were
-// dropped. A warning lists at most maxListedClients clients.
+// A client is underrepresented if most of its updates, and at least minDroppedUpdatesForWarning,
+// were dropped. A warning lists at most maxClientsListedInWarning clients.
 const (
-	minDroppedUpdates = 3
-	maxListedClients  = 5
+	minDroppedUpdatesForWarning = 3
+	maxClientsListedInWarning   = 5
 )
 
-// tooLargeFormat and lateFormat explain why updates were dropped, for underrepresentedWarning.
-const tooLargeFormat = "were refused as too large, and %d committed; if the updates are legitimate, raise aggregate.max_norm (0 disables the limit)"
+// oversizedUpdatesWarningFormat and lateUpdatesWarningFormat explain why updates were dropped, for
+// underrepresentedWarning.
+const oversizedUpdatesWarningFormat = "were refused as too large, and %d committed; if the updates are legitimate, raise aggregate.max_norm (0 disables the limit)"
 
-func lateFormat(c config.Config) string {
+func lateUpdatesWarningFormat(c config.Config) string {
 	return "arrived too late, and %d committed; " + advice.HearLate(c) + advice.After(", or ", advice.Remember(c))
 }
 
@@ -104,7 +105,7 @@ func underrepresentedWarning(dropped, committed []uint64, shares []float64, reas
 	var share float64
 	var totalDropped, totalCommitted uint64
 	for i, n := range dropped {
-		if n < minDroppedUpdates || n <= committed[i] {
+		if n < minDroppedUpdatesForWarning || n <= committed[i] {
 			continue
 		}
 		names = append(names, strconv.Itoa(i))
@@ -116,8 +117,8 @@ func underrepresentedWarning(dropped, committed []uint64, shares []float64, reas
 	if len(names) > 1 {
 		who, verb = "clients ", "contribute"
 	}
-	if more := len(names) - maxListedClients; more > 0 {
-		names = append(names[:maxListedClients], fmt.Sprintf("%d more", more))
+	if more := len(names) - maxClientsListedInWarning; more > 0 {
+		names = append(names[:maxClientsListedInWarning], fmt.Sprintf("%d more", more))
 	}
 	if len(names) == 0 {
 		return ""
@@ -143,13 +144,13 @@ func refusalsWarning(refused []uint64) string {
 		"(0 disables the limit)", words.Count(total, "update"), listClients(clients))
 }
 
-// listClients names at most maxListedClients clients, and counts the rest.
+// listClients names at most maxClientsListedInWarning clients, and counts the rest.
 func listClients(clients []uint32) string {
 	var names []string
-	for _, id := range clients[:min(len(clients), maxListedClients)] {
+	for _, id := range clients[:min(len(clients), maxClientsListedInWarning)] {
 		names = append(names, strconv.Itoa(int(id)))
 	}
-	if more := len(clients) - maxListedClients; more > 0 {
+	if more := len(clients) - maxClientsListedInWarning; more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))
 	}
 	if len(clients) == 1 {
@@ -158,43 +159,44 @@ func listClients(clients []uint32) string {
 	return "clients " + strings.Join(names, ", ")
 }
 
-// A run names the forgotten clients of at most maxForgottenWarnings resets of its update memory.
+// A run names the forgotten clients of at most maxForgottenClientWarnings resets of its update
+// memory.
 const (
-	maxForgottenWarnings = 5
-	forgottenPrefix      = "the update memory forgot "
+	maxForgottenClientWarnings   = 5
+	forgottenClientWarningPrefix = "the update memory forgot "
 )
 
-// forgottenWarning returns a warning if the update memory has forgotten clients at commit c.
-func forgottenWarning(c *ledger.Commit, earlier []string) string {
+// forgottenClientsWarning returns a warning if the update memory has forgotten clients at commit c.
+func forgottenClientsWarning(c *ledger.Commit, earlier []string) string {
 	if len(c.Forgotten) == 0 {
 		return ""
 	}
 	count := 0
 	for _, warning := range earlier {
-		if strings.HasPrefix(warning, forgottenPrefix) {
+		if strings.HasPrefix(warning, forgottenClientWarningPrefix) {
 			count++
 		}
 	}
-	if count >= maxForgottenWarnings {
+	if count >= maxForgottenClientWarnings {
 		return ""
 	}
-	return fmt.Sprintf(forgottenPrefix+"%s at version %d, after a long time without an update: "+
+	return fmt.Sprintf(forgottenClientWarningPrefix+"%s at version %d, after a long time without an update: "+
 		"a client's data counts again when it returns", listClients(c.Forgotten), c.Version)
 }
 
-// A loss has risen if both its final value and its recent mean exceed its best value risenLossFactor
-// times. Below minRisenLoss such a factor is noise around 0.
+// A loss has risen if both its final value and its recent mean exceed its best value
+// lossIncreaseWarningRatio times. Below minLossForIncreaseWarning such a factor is noise around 0.
 const (
-	risenLossFactor = 5
-	minRisenLoss    = 0.01
+	lossIncreaseWarningRatio  = 5
+	minLossForIncreaseWarning = 0.01
 )
 
-// risenLossWarning returns a warning if a metric that should fall has risen far above its best.
-func risenLossWarning(s *record.Summary, c config.Config) string {
+// lossIncreaseWarning returns a warning if a metric that should fall has risen far above its best.
+func lossIncreaseWarning(s *record.Summary, c config.Config) string {
 	for _, name := range slices.Sorted(maps.Keys(s.Metrics)) {
 		m := s.Metrics[name]
-		if !m.Larger && !m.Neutral && !problem.Proves(name) && m.Evaluations >= minEvaluations && m.Best > 0 &&
-			min(m.Final, m.Last10Mean) > max(risenLossFactor*m.Best, minRisenLoss) {
+		if !m.Larger && !m.Neutral && !problem.Proves(name) && m.Evaluations >= minEvaluationsForAccuracyCheck && m.Best > 0 &&
+			min(m.Final, m.Last10Mean) > max(lossIncreaseWarningRatio*m.Best, minLossForIncreaseWarning) {
 			return fmt.Sprintf("%s has risen to %.3g from its best of %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
 				advice.After("; ", advice.Steady(c)))
 		}
@@ -211,11 +213,11 @@ func zeroUpdatesWarning(zero, committed uint64, p *problem.Description) string {
 		"check that the trainer trains the model that weir gives it, not a copy, with a learning rate above 0", zero)
 }
 
-// Accuracy is checked only after minEvaluations evaluations. It has collapsed if its final value is
-// below accuracyCollapseRatio times its best value.
+// Accuracy is checked only after minEvaluationsForAccuracyCheck evaluations. It has collapsed if
+// its final value is below accuracyCollapseRatio times its best value.
 const (
-	minEvaluations        = 3
-	accuracyCollapseRatio = 0.75
+	minEvaluationsForAccuracyCheck = 3
+	accuracyCollapseRatio          = 0.75
 )
 
 // noProgressWarning returns a warning if accuracy never improved on the initial model, or has
@@ -223,7 +225,7 @@ const (
 func noProgressWarning(s *record.Summary, c config.Config) string {
 	for _, name := range problem.Accuracies() {
 		switch m := s.Metrics[name]; {
-		case m.Evaluations < minEvaluations:
+		case m.Evaluations < minEvaluationsForAccuracyCheck:
 		case m.AtBestVersion == 0:
 			return fmt.Sprintf("%s never improved on the initial model's %.3g: check the data%s", name, m.Best,
 				advice.After(", or ", advice.Steady(c)))
@@ -275,10 +277,10 @@ func failedRoundsWarning(failed map[uint32]Failing, committed []uint64) string {
 		return text
 	}
 	var others []string
-	for _, id := range ids[1:min(len(ids), maxListedClients)] {
+	for _, id := range ids[1:min(len(ids), maxClientsListedInWarning)] {
 		others = append(others, strconv.Itoa(int(id)))
 	}
-	if more := len(ids) - maxListedClients; more > 0 {
+	if more := len(ids) - maxClientsListedInWarning; more > 0 {
 		others = append(others, fmt.Sprintf("%d more", more))
 	}
 	return text + "; other clients with failed rounds: " + strings.Join(others, ", ")

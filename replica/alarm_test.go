@@ -86,7 +86,7 @@ func TestClientsWhoseUpdatesAreTooLargeAreNamed(t *testing.T) {
 		},
 		{[]uint64{5, 3, 0, 4, 4, 4, 4, 4}, make([]uint64, 8), "clients 0, 1, 3, 4, 5, 2 more, with 90% of the data, barely contribute to the model: 28 "},
 	} {
-		got := underrepresentedWarning(c.refused, c.committed, shares, tooLargeFormat)
+		got := underrepresentedWarning(c.refused, c.committed, shares, oversizedUpdatesWarningFormat)
 		if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%v refused, %v committed: %q, want %q", c.refused, c.committed, got, c.want)
 		}

@@ -91,8 +91,9 @@ func NoAnswer(why string) []byte {
 // programFailedMarker takes the place of the state's length in a result that NoAnswer encoded.
 const programFailedMarker = 1<<64 - 1
 
-// errSealed is returned for an operation that must wait until the sealed window is committed.
-var errSealed = errors.New("the aggregation program has not returned the next model yet")
+// errAwaitingAggregationProgram is returned for an operation that must wait until the sealed window
+// is committed.
+var errAwaitingAggregationProgram = errors.New("the aggregation program has not returned the next model yet")
 
 // Waits reports whether a sealed window is waiting for the aggregation program. No snapshot can be
 // taken during that time.
@@ -106,23 +107,23 @@ func (s *State[T]) applyResultChunk(b []byte, onEffect func(*Effect) error) erro
 	if r.Failed {
 		return ErrEntry
 	}
-	s.effect = Effect{Kind: CombinedEntry}
+	s.newestEntryEffect = Effect{Kind: CombinedEntry}
 	if !s.Ledger.Sealed() || c.Version != s.Ledger.Version()+1 {
-		return onEffect(&s.effect)
+		return onEffect(&s.newestEntryEffect)
 	}
 	if c.At == 0 {
-		s.programResult = s.programResult[:0]
+		s.aggregationProgramResult = s.aggregationProgramResult[:0]
 	}
-	if c.At != uint64(len(s.programResult)) {
-		return onEffect(&s.effect)
+	if c.At != uint64(len(s.aggregationProgramResult)) {
+		return onEffect(&s.newestEntryEffect)
 	}
-	if s.programResult = append(s.programResult, c.Part...); c.Rest > 0 {
-		return onEffect(&s.effect)
+	if s.aggregationProgramResult = append(s.aggregationProgramResult, c.Part...); c.Rest > 0 {
+		return onEffect(&s.newestEntryEffect)
 	}
-	if err := s.commitSealedWindow(s.programResult); err != nil {
+	if err := s.commitSealedWindow(s.aggregationProgramResult); err != nil {
 		return err
 	}
-	if err := onEffect(&s.effect); err != nil {
+	if err := onEffect(&s.newestEntryEffect); err != nil {
 		return err
 	}
 	for len(s.deferredEntries) > 0 && !s.Ledger.Sealed() {
@@ -144,7 +145,7 @@ func (s *State[T]) commitSealedWindow(answer []byte) error {
 	r := wire.Reader{Rest: answer}
 	length := r.Uint64()
 	if length == programFailedMarker {
-		return s.decideAndRecord(&s.effect, ledger.Command{Kind: ledger.Stop, Why: Failure(string(r.Rest))}, nil, nil)
+		return s.decideAndRecord(&s.newestEntryEffect, ledger.Command{Kind: ledger.Stop, Why: Failure(string(r.Rest))}, nil, nil)
 	}
 	state := append([]byte(nil), r.Take(int(length))...)
 	n := s.Model.Trained()
@@ -156,5 +157,5 @@ func (s *State[T]) commitSealedWindow(answer []byte) error {
 		return fmt.Errorf("%w: the aggregation program's result (%d bytes) does not match the model size", ErrEntry, len(answer))
 	}
 	vec.Read(next, r.Rest)
-	return s.recordDecision(&s.effect, ledger.Command{Time: s.Time}, s.Combined(next, state))
+	return s.recordDecision(&s.newestEntryEffect, ledger.Command{Time: s.Time}, s.Combined(next, state))
 }

@@ -33,8 +33,9 @@ type FoldedUpdate struct {
 	Checksum uint32 // protocol.Checksum of the update's frames
 }
 
-// sumClientID is the client ID in the frames of a pre-aggregated sum. No real client has this ID.
-const sumClientID = math.MaxUint32
+// preAggregatedSumClientID is the client ID in the frames of a pre-aggregated sum. No real client
+// has this ID.
+const preAggregatedSumClientID = math.MaxUint32
 
 // Append implements Entry.
 func (f *Folded) Append(dst []byte) []byte { return append(f.appendHeader(dst), f.Frame...) }
@@ -112,7 +113,7 @@ func (f *Folder[T]) Entries() (all []Entry, err error) {
 	}
 	last := f.entry
 	for n := compress.SizeOf(frames); n < len(frames); n = compress.SizeOf(frames) {
-		all = append(all, Frame{Client: sumClientID, Seq: last.Mark, Bytes: frames[:n:n]})
+		all = append(all, Frame{Client: preAggregatedSumClientID, Seq: last.Mark, Bytes: frames[:n:n]})
 		frames = frames[n:]
 	}
 	last.Before, last.Frame = uint32(len(all)), frames
@@ -127,7 +128,10 @@ func (s *State[T]) applyPreAggregated(entry Logged, b []byte, onEffect func(*Eff
 	if err != nil || !s.Folds() {
 		return errors.Join(ErrEntry, err)
 	}
-	sum := Admission{Command: ledger.Command{Client: sumClientID, Seq: f.Mark, Verified: entry.Verified}, Before: f.Before, Frame: f.Frame}
+	sum := Admission{
+		Command: ledger.Command{Client: preAggregatedSumClientID, Seq: f.Mark, Verified: entry.Verified},
+		Before:  f.Before, Frame: f.Frame,
+	}
 	if entry.Frame != nil {
 		sum.Frame = entry.Frame
 	}
@@ -139,12 +143,12 @@ func (s *State[T]) applyPreAggregated(entry Logged, b []byte, onEffect func(*Eff
 	}
 	for i := range f.Updates {
 		u := &f.Updates[i]
-		s.effect = Effect{Kind: AdmissionEntry, Client: u.Command.Client, Cut: !valid}
+		s.newestEntryEffect = Effect{Kind: AdmissionEntry, Client: u.Command.Client, Cut: !valid}
 		if valid {
-			err = s.applyPreAggregatedUpdate(&s.effect, u, i == len(f.Updates)-1)
+			err = s.applyPreAggregatedUpdate(&s.newestEntryEffect, u, i == len(f.Updates)-1)
 		}
 		if err == nil {
-			err = onEffect(&s.effect)
+			err = onEffect(&s.newestEntryEffect)
 		}
 		if err != nil {
 			return err

@@ -229,7 +229,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
-		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgottenWarning(c, j.Warnings)} {
+		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgottenClientsWarning(c, j.Warnings)} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}
@@ -364,9 +364,9 @@ func (j *Journal) recordClientMetrics(version uint64, all []problem.Own, p *prob
 // reset again and again.
 const maxClockRecords = 10_000
 
-// recordClock stores a clock estimate, replacing an earlier estimate for the same process and
-// period.
-func (j *Journal) recordClock(c *protocol.Clock) {
+// recordClockEstimate stores a clock estimate, replacing an earlier estimate for the same process
+// and period.
+func (j *Journal) recordClockEstimate(c *protocol.Clock) {
 	for i := len(j.Clocks) - 1; i >= 0; i-- {
 		if known := &j.Clocks[i]; known.Name == c.Name && known.Process == c.Process && known.From == c.From {
 			*known = *c

@@ -21,7 +21,7 @@ func TestRisenLossWarning(t *testing.T) {
 		{"no direction", record.Metric{Best: .48, Final: 3.76, Last10Mean: 3, Neutral: true}, false},
 	} {
 		c.m.Evaluations = 20
-		got := risenLossWarning(&record.Summary{Metrics: map[string]record.Metric{"error": c.m}}, config.Default())
+		got := lossIncreaseWarning(&record.Summary{Metrics: map[string]record.Metric{"error": c.m}}, config.Default())
 		if strings.HasPrefix(got, "error has risen to 3.76 from its best of 0.48") != c.warns || !c.warns && got != "" {
 			t.Errorf("%s: %q", c.name, got)
 		}

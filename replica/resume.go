@@ -38,19 +38,19 @@ func (r *OpenRows) lacksFinalMetrics() bool {
 }
 
 // AllowResume lets a new State apply a log whose stop conditions differ from those in its config.
-func (s *State[T]) AllowResume() { s.requestedStop = new(s.config.Stop) }
+func (s *State[T]) AllowResume() { s.requestedStopConditions = new(s.config.Stop) }
 
 // ResumeIsDue reports whether a Resume entry is needed, because the log's stop conditions differ
 // from this process's config. A run that has diverged or failed is never resumed.
 func (s *State[T]) ResumeIsDue() bool {
 	stopped := s.Ledger.Stopped()
-	return s.requestedStop != nil && *s.requestedStop != s.config.Stop && stopped != "diverged" && Failed(stopped) == ""
+	return s.requestedStopConditions != nil && *s.requestedStopConditions != s.config.Stop && stopped != "diverged" && Failed(stopped) == ""
 }
 
 // adoptStopConditions takes the stop conditions from the config in the log, if AllowResume was
 // called.
 func (s *State[T]) adoptStopConditions(resolved []byte) (err error) {
-	if s.requestedStop != nil {
+	if s.requestedStopConditions != nil {
 		s.config.Stop, err = config.StopOf(resolved)
 		s.ledgerConfig.Stop = s.config.Ledger().Stop
 	}

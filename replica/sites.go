@@ -105,13 +105,14 @@ func (s *State[T]) SummaryWithSites(workers []config.Worker) record.Summary {
 		summary.Sites[i].Clients = append(summary.Sites[i].Clients, client)
 	}
 	for i := range summary.Sites {
-		s.fillSite(&summary.Sites[i], summary.Bias.Share)
+		s.fillSiteSummary(&summary.Sites[i], summary.Bias.Share)
 	}
 	return summary
 }
 
-// fillSite fills in the results of a site's clients. shares holds each client's share of the model.
-func (s *State[T]) fillSite(site *record.Site, shares []float64) {
+// fillSiteSummary fills in the results of a site's clients. shares holds each client's share of the
+// model.
+func (s *State[T]) fillSiteSummary(site *record.Site, shares []float64) {
 	j := s.Journal
 	var sum problem.Weighted
 	for _, client := range site.Clients {

@@ -39,7 +39,7 @@ const baseSnapshotFormat = 4
 // Snapshot returns a copy of the scalar state. It fails while a window is sealed.
 func (s *State[T]) Snapshot() (Snapshot, error) {
 	if s.Waits() {
-		return Snapshot{}, errSealed
+		return Snapshot{}, errAwaitingAggregationProgram
 	}
 	var journal bytes.Buffer
 	err := gob.NewEncoder(&journal).Encode(s.Journal)

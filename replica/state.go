@@ -24,16 +24,16 @@ type State[T vec.Float] struct {
 	Clients  []Client
 	Holders  map[string]string // maps each worker name to the process that holds it
 
-	ledgerConfig    ledger.Config
-	modelLoader     *initialModelLoader[T] // nil unless the initial model is partly loaded
-	partialUpdate   Partial
-	deferredEntries []Logged          // entries that follow a sealed window, applied once it is committed
-	programResult   []byte            // the chunks of the aggregation program's result received so far
-	effect          Effect            // effect of the newest entry
-	tickEffect      Effect            // effect of a tick that preceded the newest entry
-	versionRow      record.VersionRow // row of the newest version
+	ledgerConfig             ledger.Config
+	modelLoader              *initialModelLoader[T] // nil unless the initial model is partly loaded
+	partialUpdate            Partial
+	deferredEntries          []Logged          // entries that follow a sealed window, applied once it is committed
+	aggregationProgramResult []byte            // the chunks of the aggregation program's result received so far
+	newestEntryEffect        Effect            // effect of the newest entry
+	tickEffect               Effect            // effect of a tick that preceded the newest entry
+	versionRow               record.VersionRow // row of the newest version
 
-	requestedStop *config.Stop // this process's stop conditions; nil unless AllowResume was called
+	requestedStopConditions *config.Stop // this process's stop conditions; nil unless AllowResume was called
 }
 
 // Effect describes the result of applying an entry. Decision and Version are valid until the next
@@ -106,16 +106,16 @@ func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error
 
 // applyOrDefer applies an entry of type k, or defers it if a preceding tick seals the window.
 func (s *State[T]) applyOrDefer(entry Logged, k Kind, b []byte, onEffect func(*Effect) error) error {
-	s.effect = Effect{Kind: k}
-	err := s.dispatchEntry(&s.effect, entry, b, onEffect)
+	s.newestEntryEffect = Effect{Kind: k}
+	err := s.dispatchEntry(&s.newestEntryEffect, entry, b, onEffect)
 	switch {
-	case errors.Is(err, errSealed): // a tick that was due before the entry has sealed the window
+	case errors.Is(err, errAwaitingAggregationProgram): // a tick that was due before the entry has sealed the window
 		s.deferredEntries = append([]Logged{entry}, s.deferredEntries...)
 		return nil
 	case err != nil:
 		return err
 	}
-	return onEffect(&s.effect)
+	return onEffect(&s.newestEntryEffect)
 }
 
 // dispatchEntry decodes the body b according to e.Kind, and applies it.
@@ -164,12 +164,12 @@ func (s *State[T]) dispatchEntry(e *Effect, entry Logged, b []byte, onEffect fun
 		e.Digest = new(Digest)
 		return protocol.Decode(b, e.Digest)
 	case HolderEntry:
-		return s.applyHolder(b)
+		return s.applyWorkerNameBinding(b)
 	case ClockEntry:
 		var c protocol.Clock
 		err := protocol.Decode(b, &c)
 		if err == nil {
-			s.Journal.recordClock(&c)
+			s.Journal.recordClockEstimate(&c)
 		}
 		return err
 	case RescueEntry:
@@ -221,8 +221,8 @@ func (s *State[T]) adoptGenesis(g Genesis) error {
 	return nil
 }
 
-// applyHolder applies a Holder entry, which binds or releases a worker name.
-func (s *State[T]) applyHolder(b []byte) error {
+// applyWorkerNameBinding applies a Holder entry, which binds or releases a worker name.
+func (s *State[T]) applyWorkerNameBinding(b []byte) error {
 	var h Holder
 	if err := protocol.Decode(b, &h); err != nil {
 		return err
@@ -249,7 +249,7 @@ func (s *State[T]) advanceTime(now int64, onEffect func(*Effect) error) error {
 			return err
 		}
 		if s.Ledger.Sealed() {
-			return errSealed
+			return errAwaitingAggregationProgram
 		}
 	}
 	if s.Ledger.Stopped() == "" {

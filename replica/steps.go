@@ -10,11 +10,11 @@ import (
 	"weir/vec"
 )
 
-// A warning is issued when the mean effective server learning rate over the last rateWindowVersions
-// versions exceeds maxEffectiveRate.
+// A warning is issued when the mean effective server learning rate over the last
+// learningRateAveragingVersions versions exceeds maxEffectiveLearningRate.
 const (
-	rateWindowVersions = 50
-	maxEffectiveRate   = 2
+	learningRateAveragingVersions = 50
+	maxEffectiveLearningRate      = 2
 )
 
 // Steps tracks diagnostics of the server steps: their effective learning rate and their direction.
@@ -30,13 +30,13 @@ func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) string {
 	row.StepCosine, row.OuterRate = roundTo3Digits(cosineSimilarity(m.Step, s.Last)), roundTo3Digits(m.Rate)
 	s.Last = append(s.Last[:0], m.Step...)
 	s.Add(row)
-	mean := s.Rate.Mean(rateWindowVersions)
-	if s.Warned || s.Rate.N < rateWindowVersions || !(mean > maxEffectiveRate) {
+	mean := s.Rate.Mean(learningRateAveragingVersions)
+	if s.Warned || s.Rate.N < learningRateAveragingVersions || !(mean > maxEffectiveLearningRate) {
 		return ""
 	}
 	s.Warned = true
 	return fmt.Sprintf("by version %d server steps are %.2g times as large as the aggregated update, on average over %d versions; if training is unstable, try a smaller outer.lr",
-		row.Version, mean, rateWindowVersions)
+		row.Version, mean, learningRateAveragingVersions)
 }
 
 // cosineSimilarity returns NaN if either vector is zero or their lengths differ.

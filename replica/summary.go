@@ -89,9 +89,11 @@ func (r *Run[T]) divergenceReason(e End) string {
 func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	j, committed := r.Journal, r.Ledger.Participation(nil)
 	_, shares := r.Ledger.Shares()
-	all := []string{cmp.Or(underrepresentedWarning(j.TooLarge, committed, shares, tooLargeFormat), refusalsWarning(j.TooLarge))}
+	all := []string{
+		cmp.Or(underrepresentedWarning(j.TooLarge, committed, shares, oversizedUpdatesWarningFormat), refusalsWarning(j.TooLarge)),
+	}
 	if len(j.Late) > 0 && !r.config.Compress.Mean() { // the update memory uses late updates too
-		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateFormat(r.config)))
+		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateUpdatesWarningFormat(r.config)))
 	}
 	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
 	all = append(all, partialEvaluationsWarning(&j.Coverage))
@@ -100,7 +102,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	}
 	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings
 		all = append(all, cmp.Or(
-			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), risenLossWarning(s, r.config),
+			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config),
 		))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })

@@ -8,15 +8,15 @@ import (
 
 // scorer computes HeteroSelect's score components and scores for the idle clients.
 type scorer struct {
-	components [len(Components{})][]float64 // indexed by component, then by candidate
-	scores     []float64                    // each candidate's score, in [0, 1]
-	log1pCache []float64                    // log(1 + k), indexed by k
+	scoreComponents [len(Components{})][]float64 // indexed by component, then by candidate
+	scores          []float64                    // each candidate's score, in [0, 1]
+	log1pCache      []float64                    // log(1 + k), indexed by k
 }
 
 // resize sets the length of all buffers to n candidates.
 func (s *scorer) resize(n int) {
-	for i := range s.components {
-		s.components[i] = slices.Grow(s.components[i][:0], n)[:n]
+	for i := range s.scoreComponents {
+		s.scoreComponents[i] = slices.Grow(s.scoreComponents[i][:0], n)[:n]
 	}
 	s.scores = slices.Grow(s.scores[:0], n)[:n]
 }
@@ -40,23 +40,23 @@ func (s *scorer) computeComponents(situation Situation, ids []uint32, value stri
 		if value == "size-rms" {
 			v = c.Reward()
 		}
-		s.components[Value][i] = v
-		s.components[Diversity][i] = 0.5
+		s.scoreComponents[Value][i] = v
+		s.scoreComponents[Diversity][i] = 0.5
 		if isFinite(c.Cosine) {
-			s.components[Diversity][i] = clip(1-c.Cosine, 0, 1)
+			s.scoreComponents[Diversity][i] = clip(1-c.Cosine, 0, 1)
 		}
-		s.components[Fairness][i] = float64(c.Chosen)
+		s.scoreComponents[Fairness][i] = float64(c.Chosen)
 		chosen += float64(c.Chosen)
-		s.components[Staleness][i] = s.log1p(situation.Round - min(c.Last, situation.Round))
-		s.components[Speed][i] = 1 / c.Duration
+		s.scoreComponents[Staleness][i] = s.log1p(situation.Round - min(c.Last, situation.Round))
+		s.scoreComponents[Speed][i] = 1 / c.Duration
 	}
 	mean := max(chosen, 1) / float64(len(ids)) // before the first selection any positive mean works
-	for i, count := range s.components[Fairness] {
-		s.components[Fairness][i] = clip(1-count/mean, -1, 1)
+	for i, count := range s.scoreComponents[Fairness] {
+		s.scoreComponents[Fairness][i] = clip(1-count/mean, -1, 1)
 	}
-	normaliseMinMax(s.components[Value], 0.5)
-	normaliseMinMax(s.components[Staleness], 0.5)
-	normaliseMinMax(s.components[Speed], 0.5)
+	normaliseMinMax(s.scoreComponents[Value], 0.5)
+	normaliseMinMax(s.scoreComponents[Staleness], 0.5)
+	normaliseMinMax(s.scoreComponents[Speed], 0.5)
 }
 
 // log1p returns log(1 + k). Few distinct values of k occur, so the results are cached.
@@ -105,29 +105,30 @@ func (s *scorer) combineAdditive(weights [5]float64) {
 	for i := range s.scores {
 		sum := 0.0
 		for j, w := range weights {
-			sum += float64(w * s.components[j][i])
+			sum += float64(w * s.scoreComponents[j][i])
 		}
 		s.scores[i] = sum
 	}
 	normaliseMinMax(s.scores, 0)
 }
 
-// componentOffset is added to each component, so that a component of 0 does not zero the product.
-const componentOffset = 0.1
+// scoreComponentOffset is added to each component, so that a component of 0 does not zero the
+// product.
+const scoreComponentOffset = 0.1
 
-// combineMultiplicative sets each score to prod_j (componentOffset + component_j)^w_j, min-max
+// combineMultiplicative sets each score to prod_j (scoreComponentOffset + component_j)^w_j, min-max
 // normalised, with fairness first mapped to [0, 1]. Only clients that do well in every component
 // get a high score.
 func (s *scorer) combineMultiplicative(weights [5]float64) {
 	for i := range s.scores {
 		sum := 0.0 // the logarithm of the product
 		for j, w := range weights {
-			c := s.components[j][i]
+			c := s.scoreComponents[j][i]
 			if j == Fairness {
 				c = (1 + c) / 2
 			}
 			if w > 0 {
-				sum += float64(w * portable.Log(componentOffset+c))
+				sum += float64(w * portable.Log(scoreComponentOffset+c))
 			}
 		}
 		s.scores[i] = portable.Exp(sum)
@@ -139,7 +140,7 @@ func (s *scorer) combineMultiplicative(weights [5]float64) {
 func (s *scorer) componentsAt(index int) Components {
 	var c Components
 	for j := range c {
-		c[j] = s.components[j][index]
+		c[j] = s.scoreComponents[j][index]
 	}
 	return c
 }

@@ -6,8 +6,8 @@ import (
 	"weir/vec"
 )
 
-// directionDecay is the weight of the previous direction in the exponential moving average.
-const directionDecay = 0.9
+// directionEMADecay is the weight of the previous direction in the exponential moving average.
+const directionEMADecay = 0.9
 
 // Direction is the exponential moving average of the model's steps, with the same sign as updates:
 // g = 0.9 g + 0.1 (x_before - x_after). A worker, or the simulator, keeps one Direction for all its
@@ -19,9 +19,9 @@ type Direction[T vec.Float] []T
 func (d Direction[T]) Moved(before, after []T) Direction[T] {
 	next := make(Direction[T], len(before))
 	vec.Sub(next, before, after)
-	vec.Scale(next, 1-directionDecay)
+	vec.Scale(next, 1-directionEMADecay)
 	if d != nil {
-		vec.Axpy(next, directionDecay, d)
+		vec.Axpy(next, directionEMADecay, d)
 	}
 	return next
 }

@@ -134,7 +134,7 @@ func TestValueBySizeIsOortsReward(t *testing.T) {
 		Clients: []Client{{Samples: 10, RMS: 3, Loss: 9}, {Samples: 40, RMS: 1, Loss: 1}, {Samples: 20, RMS: 1, Loss: 5}},
 	}
 	h.scorer.computeComponents(s, numbered(3), c.Value)
-	near(t, "V", h.scorer.components[Value], []float64{.5, 1, 0})
+	near(t, "V", h.scorer.scoreComponents[Value], []float64{.5, 1, 0})
 }
 
 // Without headroom theta falls from 1 on a cosine to .08; the mean client sends theta, a better

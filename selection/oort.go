@@ -32,7 +32,7 @@ type oortSelector struct {
 	Oort
 
 	explored, unexplored     []int // indices into the idle list: clients with and without a known utility
-	inputs                   []utilityInputs
+	clientUtilityInputs      []utilityInputs
 	utilities                []float64
 	samplingWeights, scratch []float64
 	tree                     sumTree
@@ -43,9 +43,9 @@ type oortSelector struct {
 // utilityInputs holds the values from which an explored client's utility is computed.
 type utilityInputs struct{ reward, duration, lastSelectedRound float64 }
 
-// utilityCutoff limits exploitation: to select m clients, Oort samples among those whose utility is
-// at least this fraction of the m-th highest utility.
-const utilityCutoff = 0.95
+// utilityCutoffFraction limits exploitation: to select m clients, Oort samples among those whose
+// utility is at least this fraction of the m-th highest utility.
+const utilityCutoffFraction = 0.95
 
 func (o *oortSelector) Choose(s Situation, free []uint32, m int, random *rand.Rand) []Choice {
 	m = min(m, len(free))
@@ -91,13 +91,13 @@ func (o *oortSelector) partitionClients(s Situation, free []uint32, m int) {
 			eligible++
 		}
 	}
-	o.explored, o.unexplored, o.inputs = o.explored[:0], o.unexplored[:0], o.inputs[:0]
+	o.explored, o.unexplored, o.clientUtilityInputs = o.explored[:0], o.unexplored[:0], o.clientUtilityInputs[:0]
 	for at, id := range free {
 		switch c := &s.Clients[id]; {
 		case eligible >= m && isBlacklisted(c):
 		case isFinite(c.Reward()):
 			o.explored = append(o.explored, at)
-			o.inputs = append(o.inputs, utilityInputs{c.Reward(), c.Duration, float64(max(c.Last, 1))})
+			o.clientUtilityInputs = append(o.clientUtilityInputs, utilityInputs{c.Reward(), c.Duration, float64(max(c.Last, 1))})
 		default:
 			o.unexplored = append(o.unexplored, at)
 		}
@@ -116,8 +116,8 @@ func (o *oortSelector) computeUtilities(s Situation) {
 		return
 	}
 	o.scratch = o.scratch[:0]
-	for i := range o.inputs {
-		o.scratch = append(o.scratch, o.inputs[i].reward)
+	for i := range o.clientUtilityInputs {
+		o.scratch = append(o.scratch, o.clientUtilityInputs[i].reward)
 	}
 	low := slices.Min(o.scratch)
 	high := quickselect(o.scratch, min(int(0.9*float64(n)), n-1))
@@ -125,8 +125,8 @@ func (o *oortSelector) computeUtilities(s Situation) {
 	span := max(high-low, 1e-4)
 	preferred := o.preferredDuration(s.Pace)
 	explore := float64(0.1 * portable.Log(float64(max(s.Round, 1))))
-	for i := range o.inputs {
-		f := &o.inputs[i]
+	for i := range o.clientUtilityInputs {
+		f := &o.clientUtilityInputs[i]
 		score := (min(f.reward, high)-low)/span + math.Sqrt(explore/f.lastSelectedRound)
 		if f.duration > preferred {
 			score = float64(score * portable.Pow(preferred/f.duration, o.Penalty))
@@ -139,8 +139,8 @@ func (o *oortSelector) computeUtilities(s Situation) {
 // percentile of all known durations.
 func (o *oortSelector) preferredDuration(p Pace) float64 {
 	o.scratch = o.scratch[:0]
-	for i := range o.inputs {
-		if d := o.inputs[i].duration; isFinite(d) {
+	for i := range o.clientUtilityInputs {
+		if d := o.clientUtilityInputs[i].duration; isFinite(d) {
 			o.scratch = append(o.scratch, d)
 		}
 	}
@@ -153,13 +153,13 @@ func (o *oortSelector) preferredDuration(p Pace) float64 {
 }
 
 // exploit samples m explored clients in proportion to their utility, among those that pass
-// utilityCutoff.
+// utilityCutoffFraction.
 func (o *oortSelector) exploit(m int, random *rand.Rand) {
 	if m == 0 {
 		return
 	}
 	o.scratch = append(o.scratch[:0], o.utilities...)
-	bound := float64(utilityCutoff * quickselect(o.scratch, len(o.scratch)-m))
+	bound := float64(utilityCutoffFraction * quickselect(o.scratch, len(o.scratch)-m))
 	o.samplingWeights = slices.Grow(o.samplingWeights[:0], len(o.utilities))[:len(o.utilities)]
 	for i, score := range o.utilities {
 		o.samplingWeights[i] = 0
@@ -170,7 +170,7 @@ func (o *oortSelector) exploit(m int, random *rand.Rand) {
 	o.tree.setWeights(o.samplingWeights)
 	for range m {
 		if !(o.tree.totalWeight() > 0) {
-			o.fillRemaining(m)
+			o.selectRemainingClients(m)
 			return
 		}
 		at := o.tree.draw(random)
@@ -178,9 +178,9 @@ func (o *oortSelector) exploit(m int, random *rand.Rand) {
 	}
 }
 
-// fillRemaining selects explored clients in list order until m are selected. It is the fallback
-// when no remaining client has a positive utility.
-func (o *oortSelector) fillRemaining(m int) {
+// selectRemainingClients selects explored clients in list order until m are selected. It is the
+// fallback when no remaining client has a positive utility.
+func (o *oortSelector) selectRemainingClients(m int) {
 	for i, at := range o.explored {
 		if len(o.selected.indices) == m {
 			return
@@ -224,20 +224,20 @@ func (o *oortSelector) selectClient(index int, score float64) {
 // clients when the utility plateaus, and restricts selection to faster clients when the utility
 // jumps. This follows Oort's released code; the paper's algorithm only ever admits slower clients.
 type Pace struct {
-	Percent     float64 // percentile of the preferred duration, as an offset from initialPercentile
+	Percent     float64 // percentile of the preferred duration, as an offset from initialPacerPercentile
 	Now, Before float64 // total utility of the current span of pacerSpanRounds rounds, and of the previous span
 	Rounds      uint64  // number of rounds in the current span
 	Spans       uint64  // number of completed spans
 }
 
 const (
-	pacerSpanRounds   = 20
-	percentileStep    = 5
-	initialPercentile = 30
+	pacerSpanRounds        = 20
+	pacerPercentileStep    = 5
+	initialPacerPercentile = 30
 )
 
 // Share returns the fraction of clients that are fast enough to avoid the straggler penalty.
-func (p Pace) Share() float64 { return (initialPercentile + p.Percent) / 100 }
+func (p Pace) Share() float64 { return (initialPacerPercentile + p.Percent) / 100 }
 
 // Next returns the pacer's state after a round with the given mean utility.
 func (p Pace) Next(utility float64) Pace {
@@ -253,9 +253,9 @@ func (p Pace) Next(utility float64) Pace {
 	switch {
 	case p.Spans == 0: // there is no previous span to compare with
 	case change <= float64(0.1*p.Before):
-		p.Percent = min(100-initialPercentile, p.Percent+percentileStep)
+		p.Percent = min(100-initialPacerPercentile, p.Percent+pacerPercentileStep)
 	case change >= float64(5*p.Before):
-		p.Percent = max(percentileStep-initialPercentile, p.Percent-percentileStep)
+		p.Percent = max(pacerPercentileStep-initialPacerPercentile, p.Percent-pacerPercentileStep)
 	}
 	return Pace{Percent: p.Percent, Before: p.Now, Spans: p.Spans + 1}
 }

@@ -37,10 +37,10 @@ func TestHeteroSelectWorked(t *testing.T) {
 	for i := range h.samplingWeights {
 		h.samplingWeights[i] /= total
 	}
-	near(t, "V", h.scorer.components[Value], []float64{1, 1.0 / 3, 2.0 / 3, 0})
-	near(t, "D", h.scorer.components[Diversity], []float64{1 - math.Sqrt(0.5), 1, 1, 0.5})
-	near(t, "F", h.scorer.components[Fairness], []float64{-1, 0, 1, 1})
-	near(t, "S", h.scorer.components[Staleness], []float64{0, 0.63093, 1, 1})
+	near(t, "V", h.scorer.scoreComponents[Value], []float64{1, 1.0 / 3, 2.0 / 3, 0})
+	near(t, "D", h.scorer.scoreComponents[Diversity], []float64{1 - math.Sqrt(0.5), 1, 1, 0.5})
+	near(t, "F", h.scorer.scoreComponents[Fairness], []float64{-1, 0, 1, 1})
+	near(t, "S", h.scorer.scoreComponents[Staleness], []float64{0, 0.63093, 1, 1})
 	near(t, "score", h.scorer.scores, []float64{0.413716, 0.256554, 1, 0})
 	near(t, "temperature", []float64{h.temperatureAt(s.Progress)}, []float64{0.975})
 	near(t, "P", h.samplingWeights, []float64{0.230954, 0.196572, 0.421381, 0.151093})

@@ -61,7 +61,7 @@ type checkpoint[T vec.Float] struct {
 	Journal  *replica.Journal
 	Failures client.Failures
 	Combine  replica.Combining
-	Measured record.States // see run.statesAtEvaluation
+	Measured record.States // see run.clientStatesAtEvaluation
 	// Validated says that the clients have evaluated the newest version: gob drops an empty Measured.
 	Validated   bool
 	StartDigest string // problem.Description.StartDigest
@@ -102,8 +102,8 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 	c := &checkpoint[T]{
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
 		Now: r.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.events, Tally: r.counters, Journal: r.replica.Journal,
-		Failures: r.failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.direction,
-		Measured: r.statesAtEvaluation, Validated: r.statesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
+		Failures: r.failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.modelDirection,
+		Measured: r.clientStatesAtEvaluation, Validated: r.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
 	for i, s := range r.clientStates {
@@ -117,13 +117,13 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 			if f.rollbackMemory != nil { // the round is recomputed on resume, so save the earlier memory
 				c.addActiveMemory(f.client, f.rollbackMemory)
 			} else {
-				c.addActiveMemory(f.client, f.memory)
+				c.addActiveMemory(f.client, f.feedbackMemory)
 			}
 		}
 	}
 	c.savePipelines(r)
 	for i := range r.flights {
-		if r.memories.Has(uint32(i)) {
+		if r.feedbackMemories.Has(uint32(i)) {
 			c.Memories = append(c.Memories, uint32(i))
 		}
 	}
@@ -143,7 +143,7 @@ func (c *checkpoint[T]) addActiveMemory(client uint32, m *compress.Memory[T]) {
 // written all feedback memories that the pool may modify.
 func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
 	c := r.captureCheckpoint()
-	fmt.Fprintf(out, formatLine, checkpointFormat+int(r.replica.Ledger.Rules())) // the next write reports any error
+	fmt.Fprintf(out, checkpointHeaderFormat, checkpointFormat+int(r.replica.Ledger.Rules())) // the next write reports any error
 	scalars := gob.NewEncoder(out)
 	err := scalars.Encode(c)
 	for i := 0; i < c.Flights && err == nil; i++ {
@@ -168,7 +168,7 @@ func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
 			piece = c.activeMemories[i].Append(piece)
 		} else {
 			release()
-			piece = r.memories.Append(piece, client)
+			piece = r.feedbackMemories.Append(piece, client)
 		}
 		binary.LittleEndian.PutUint64(piece, uint64(len(piece)-8))
 		if _, err := out.Write(piece); err != nil {
@@ -188,18 +188,20 @@ func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
 	return r.replica.Model.WriteSnapshot(out)
 }
 
-// formatLine is the header line of a checkpoint file.
-const formatLine = "weir checkpoint %d\n"
+// checkpointHeaderFormat is the header line of a checkpoint file.
+const checkpointHeaderFormat = "weir checkpoint %d\n"
 
-// readRules reads the header line of a checkpoint file and returns the run's semantics version.
-func readRules(in *bufio.Reader) (ledger.Rules, error) {
+// readSemanticsVersion reads the header line of a checkpoint file and returns the run's semantics
+// version.
+func readSemanticsVersion(in *bufio.Reader) (ledger.Rules, error) {
 	format := 1 // format 1 had no header line
 	line, err := in.ReadSlice('\n')
-	if errors.Is(err, io.EOF) && strings.HasPrefix(formatLine, string(line)) {
+	if errors.Is(err, io.EOF) && strings.HasPrefix(checkpointHeaderFormat, string(line)) {
 		return 0, errTruncatedCheckpoint
 	}
 	const newest = checkpointFormat + int(ledger.NewestRules)
-	if n, err := fmt.Sscanf(string(line), formatLine, &format); n != 1 || err != nil || format < checkpointFormat || format > newest {
+	if n, err := fmt.Sscanf(string(line), checkpointHeaderFormat, &format); n != 1 || err != nil ||
+		format < checkpointFormat || format > newest {
 		return 0, fmt.Errorf("it has format %d, this weir reads %d to %d: resume with the weir version that started the run", format,
 			checkpointFormat, newest)
 	}
@@ -270,26 +272,26 @@ func (r *run[T]) restoreMemory(client uint32, b []byte) error {
 	if err != nil || int(client) >= len(r.flights) {
 		return errors.Join(fmt.Errorf("the saved feedback memory of client %d is corrupt or belongs to another run", client), err)
 	}
-	r.feedbackResets += feedbackEpoch(m)
-	r.memories.Set(client, m)
+	r.feedbackResetCount += feedbackEpoch(m)
+	r.feedbackMemories.Set(client, m)
 	return nil
 }
 
 // saveFlight returns a flight's stored form. If the flight is unfinished, it also adds its base.
 func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
 	s := savedFlight[T]{
-		Client: f.client, Seq: f.seq, Base: f.base.Number, Round: f.round, Assigned: f.assignTime, Started: f.startTime,
+		Client: f.client, Seq: f.seq, Base: f.baseVersion.Number, Round: f.round, Assigned: f.assignTime, Started: f.startTime,
 		Finished: f.finishTime, Arrives: f.arrivalTime, Drops: f.dropoutTime, Downloaded: f.downloadedBytes,
 		Done: isDone, Here: f.hasArrived,
-		Void: f.recalled, Density: f.density, Fault: f.failure,
+		Void: f.updateRecalled, Density: f.density, Fault: f.failureReason,
 	}
 	if isDone {
-		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.stats, f.cosine
+		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.compressionStats, f.directionCosine
 	} else {
 		s.Start = f.startParams
-		c.bases[f.base.Number] = f.base.X
+		c.bases[f.baseVersion.Number] = f.baseVersion.X
 		if f.direction != nil {
-			c.Toward[f.base.Number] = f.direction
+			c.Toward[f.baseVersion.Number] = f.direction
 		}
 	}
 	return s
@@ -319,10 +321,11 @@ func (r *run[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*flight[
 		return nil, fmt.Errorf("reading the checkpoint: the saved round of client %d does not match the client count or model size", s.Client)
 	}
 	f := &flight[T]{
-		client: s.Client, seq: s.Seq, base: r.replica.Model.Hold(base), round: s.Round, assignTime: s.Assigned, startTime: s.Started,
+		client: s.Client, seq: s.Seq, baseVersion: r.replica.Model.Hold(base), round: s.Round, assignTime: s.Assigned, startTime: s.Started,
 		finishTime: s.Finished, arrivalTime: s.Arrives, dropoutTime: s.Drops, downloadedBytes: s.Downloaded,
-		hasArrived: s.Here, recalled: s.Void, startParams: s.Start,
-		report: s.Report, stats: s.Stats, density: s.Density, cosine: s.Cosine, failure: s.Fault, direction: from.directions[s.Base],
+		hasArrived: s.Here, updateRecalled: s.Void, startParams: s.Start,
+		report: s.Report, compressionStats: s.Stats, density: s.Density, directionCosine: s.Cosine, failureReason: s.Fault,
+		direction: from.directions[s.Base],
 	}
 	if !s.Done {
 		return f, nil
@@ -351,7 +354,7 @@ func openCheckpoint(path string) (*checkpointReader, error) {
 		return nil, err
 	}
 	in := bufio.NewReaderSize(file, 1<<16)
-	rules, err := readRules(in)
+	rules, err := readSemanticsVersion(in)
 	if err != nil {
 		file.Close() //nolint:errcheck // it was only read
 		return nil, fmt.Errorf("reading the checkpoint %s: %w", path, err)
@@ -392,14 +395,14 @@ func (r *run[T]) restore(fromScratch bool) error {
 	if err != nil {
 		return fmt.Errorf("reading the checkpoint %s: %w", r.opt.Checkpoint, err)
 	}
-	r.checkpoints.saved = true
+	r.checkpoints.checkpointExists = true
 	r.now, r.priorWallTime, r.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
 	r.replica.Journal, r.failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
 	r.replica.Aim() // the resumed config may have a different target
-	r.direction = c.Newest
+	r.modelDirection = c.Newest
 	if c.Validated {
-		r.statesAtEvaluation = record.States{}
-		maps.Copy(r.statesAtEvaluation, c.Measured)
+		r.clientStatesAtEvaluation = record.States{}
+		maps.Copy(r.clientStatesAtEvaluation, c.Measured)
 	}
 	if r.previousParams != nil {
 		copy(r.previousParams, r.replica.Model.Newest().X)
@@ -423,7 +426,7 @@ func (r *run[T]) restoreFlights(c *checkpoint[T]) error {
 		if err != nil {
 			return err
 		}
-		f.memory = r.memories.Take(s.Client)
+		f.feedbackMemory = r.feedbackMemories.Take(s.Client)
 		r.flights[s.Client] = f
 		if !s.Done && s.Finished > 0 && s.Drops >= s.Finished && r.replica.Problem.Dim > 0 {
 			r.pool.submit(f)

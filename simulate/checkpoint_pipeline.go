@@ -121,7 +121,7 @@ func (p *pipeline[T]) restoreClient(s savedPipeline[T]) {
 	for seq := s.Settled + 1; seq+uint64(len(s.Busy)) <= s.Begun; seq++ {
 		u := &client.Update{Seq: seq}
 		for _, f := range p.outbox {
-			if f.seq == seq && !f.recalled {
+			if f.seq == seq && !f.updateRecalled {
 				u = f.pendingUpdate(f.update.Seal())
 			}
 		}

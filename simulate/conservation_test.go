@@ -209,11 +209,11 @@ func account(t *testing.T, r *run[float64], a *arrivals, client int, work []floa
 	var m *compress.Memory[float64]
 	switch f := r.flights[client]; {
 	case f != nil:
-		m = f.memory
+		m = f.feedbackMemory
 	case r.pipelines != nil:
 		m = r.pipelines[client].Memory
 	default:
-		m = r.memories.Take(uint32(client))
+		m = r.feedbackMemories.Take(uint32(client))
 	}
 	if m != nil && m.Owed() != nil {
 		vec.Add(found, m.Owed())

@@ -9,13 +9,13 @@ import (
 	"weir/ledger"
 )
 
-// nonFiniteFailure is the failure reason of a round whose loss or update is NaN or infinite.
-const nonFiniteFailure = "its loss or its update was not a number"
+// nonFiniteFailureMessage is the failure reason of a round whose loss or update is NaN or infinite.
+const nonFiniteFailureMessage = "its loss or its update was not a number"
 
 // pendingUpdate returns the flight's update as the client stores it until the outcome is known.
 func (f *flight[T]) pendingUpdate(frames []byte) *client.Update {
 	u := &client.Update{Seq: f.seq, Frames: frames}
-	if f.failure != "" {
+	if f.failureReason != "" {
 		u.Report.Void = f.seq
 	}
 	return u
@@ -23,15 +23,15 @@ func (f *flight[T]) pendingUpdate(frames []byte) *client.Update {
 
 // recordOutcome records how a round ended. It returns an error if no client can make progress.
 func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
-	if r.trackRefusals(d) {
+	if r.trackRefusedUpdates(d) {
 		return fmt.Errorf("the last %d updates were refused as too large, and no other is on its way; "+
 			"if they are sound, raise aggregate.max_norm (0 is no bound)", r.refusals.count)
 	}
-	r.failures.Note(f.client, f.failure != "")
+	r.failures.Note(f.client, f.failureReason != "")
 	switch {
-	case f.failure == "":
+	case f.failureReason == "":
 		return nil
-	case r.opt.Warn != nil && f.failure != nonFiniteFailure && r.failures.Total == 1:
+	case r.opt.Warn != nil && f.failureReason != nonFiniteFailureMessage && r.failures.Total == 1:
 		r.opt.Warn(fmt.Errorf("client %d failed in round %d: %w", f.client, f.seq, f.err))
 	}
 	if !r.failures.Hopeless(len(r.flights)) {
@@ -42,17 +42,17 @@ func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
 
 // refusalStreak counts the updates refused as too large since the last admitted update.
 type refusalStreak struct {
-	count int
-	since int64 // virtual time of the first refusal
+	count            int
+	firstRefusalTime int64 // virtual time of the first refusal
 }
 
 // maxRefusalsPerClient is how many consecutive refusals per active client abort a run. One bad update
 // can make the next dozen too large, because error feedback adds it to them.
 const maxRefusalsPerClient = 100
 
-// trackRefusals counts a decision, and reports whether the norm bound refuses every update. Without
-// this check, a run that stops at a given version would never finish.
-func (r *run[T]) trackRefusals(d *ledger.Decision) bool {
+// trackRefusedUpdates counts a decision, and reports whether the norm bound refuses every update.
+// Without this check, a run that stops at a given version would never finish.
+func (r *run[T]) trackRefusedUpdates(d *ledger.Decision) bool {
 	if d.Verdict == ledger.Admitted {
 		r.refusals.count = 0
 	}
@@ -60,15 +60,15 @@ func (r *run[T]) trackRefusals(d *ledger.Decision) bool {
 		return false
 	}
 	if r.refusals.count++; r.refusals.count == 1 {
-		r.refusals.since = r.now
+		r.refusals.firstRefusalTime = r.now
 	}
 	return r.refusals.count%(maxRefusalsPerClient*r.config.InFlight()) == 0 &&
-		!slices.ContainsFunc(r.flights, func(f *flight[T]) bool { return f != nil && f.assignTime < r.refusals.since })
+		!slices.ContainsFunc(r.flights, func(f *flight[T]) bool { return f != nil && f.assignTime < r.refusals.firstRefusalTime })
 }
 
 // roundError returns the error with which a client's failed round aborts the run.
 func (r *run[T]) roundError(f *flight[T]) error {
-	if f.failure == nonFiniteFailure {
+	if f.failureReason == nonFiniteFailureMessage {
 		return r.newDivergedError(r.replica.Ledger.Version(), int(f.client), "")
 	}
 	return fmt.Errorf("client %d, round %d: %w", f.client, f.seq, f.err)

@@ -33,7 +33,7 @@ type pipeline[T vec.Float] struct {
 }
 
 func (r *run[T]) newClient(id uint32) client.Client[T] {
-	return client.Client[T]{Codec: r.codec, Pipeline: r.config.Local.Pipeline, Memory: r.memories.Take(id)}
+	return client.Client[T]{Codec: r.codec, Pipeline: r.config.Local.Pipeline, Memory: r.feedbackMemories.Take(id)}
 }
 
 func (r *run[T]) startsFromPrediction() bool { return r.config.Local.Start == "predicted" }
@@ -99,7 +99,7 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 	}
 	r.replica.Journal.Spent(0, r.networkWaitTime(p))
 	f := &flight[T]{
-		client: id, seq: seq, base: r.replica.Model.Hold(p.currentVersion), rawUpdate: make([]T, r.replica.Problem.Dim),
+		client: id, seq: seq, baseVersion: r.replica.Model.Hold(p.currentVersion), rawUpdate: make([]T, r.replica.Problem.Dim),
 		round:      r.newRound(id, seq, p.currentVersion.Number),
 		assignTime: p.idleSince, startTime: r.now, finishTime: r.now + r.fleet.Compute(id, seq),
 		dropoutTime: aggregate.Never, downloadedBytes: p.downloadedBytes,
@@ -131,13 +131,13 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	if err := r.collectResult(f); err != nil {
 		return err
 	}
-	r.followResetPipelined(id)
-	f.memory = p.Memory
-	if f.failure == "" && r.startsFromPrediction() {
+	r.clearPipelineFeedbackIfReset(id)
+	f.feedbackMemory = p.Memory
+	if f.failureReason == "" && r.startsFromPrediction() {
 		p.Remember(f.seq, slices.Clone(f.rawUpdate)) // encoding may modify the vector
 	}
-	if f.failure == "" {
-		r.pool.loopWorkspace.encode(f, f.rawUpdate)
+	if f.failureReason == "" {
+		r.pool.eventLoopWorkspace.encode(f, f.rawUpdate)
 	}
 	if err := r.collectResult(f); err != nil {
 		return err
@@ -152,7 +152,7 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	p.activeRound, p.outbox = nil, append(p.outbox, f)
 	r.events.push(event{f.arrivalTime, eventUpdateArrived, id})
 	p.idleSince, p.blockedUntil = r.now, r.now
-	if first := p.outbox[0]; first.seq == p.Over+1 && !first.recalled { // only this upload blocks the client
+	if first := p.outbox[0]; first.seq == p.Over+1 && !first.updateRecalled { // only this upload blocks the client
 		p.blockedUntil = first.arrivalTime
 	}
 	r.startPipelinedRound(id)
@@ -165,9 +165,9 @@ func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
 	f := p.outbox[i]
 	f.hasArrived = true
-	if f.recalled {
+	if f.updateRecalled {
 		r.replica.Journal.BytesUp += uint64(f.update.Size())
-		r.replica.Model.Release(f.base)
+		r.replica.Model.Release(f.baseVersion)
 		p.outbox = slices.Delete(p.outbox, i, i+1)
 	}
 	return r.deliverAwaitedUpdate(id)
@@ -196,7 +196,7 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	if returned > 1 {
 		r.recallUpdates(p)
 	}
-	r.replica.Model.Release(f.base)
+	r.replica.Model.Release(f.baseVersion)
 	if err != nil {
 		return err
 	}
@@ -213,9 +213,9 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 // coordinator. Their rounds are repeated.
 func (r *run[T]) recallUpdates(p *pipeline[T]) {
 	p.outbox = slices.DeleteFunc(p.outbox, func(f *flight[T]) bool {
-		f.recalled = true
+		f.updateRecalled = true
 		if f.hasArrived {
-			r.replica.Model.Release(f.base)
+			r.replica.Model.Release(f.baseVersion)
 		}
 		return f.hasArrived
 	})
@@ -239,9 +239,9 @@ func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcom
 	c.Debts = r.replica.Ledger.Rules() == ledger.FirstRules
 	c.Ordinary = o.Reason == ledger.TooLarge && r.isOrdinaryClient(id) // only this reason needs the flag
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
-	r.feedbackResets -= feedbackEpoch(c.Memory)
+	r.feedbackResetCount -= feedbackEpoch(c.Memory)
 	s, err := c.Settle()
-	r.feedbackResets += feedbackEpoch(c.Memory)
+	r.feedbackResetCount += feedbackEpoch(c.Memory)
 	if s == nil {
 		return 0, err
 	}

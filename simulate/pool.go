@@ -14,13 +14,13 @@ import (
 
 // flight is one client's round from assignment to arrival.
 type flight[T vec.Float] struct {
-	client uint32
-	seq    uint64
-	base   *ledger.Version[T]
-	round  problem.Round
-	memory *compress.Memory[T] // the client's error feedback state; nil if it needs none
+	client         uint32
+	seq            uint64
+	baseVersion    *ledger.Version[T]
+	round          problem.Round
+	feedbackMemory *compress.Memory[T] // the client's error feedback state; nil if it needs none
 
-	direction selection.Direction[T] // the model's direction of movement at base; nil if no cosine is needed
+	direction selection.Direction[T] // the model's direction of movement at baseVersion; nil if no cosine is needed
 	density   float64                // sparsification density chosen by the ledger; 0 uses the config's
 
 	assignTime, startTime, finishTime int64
@@ -29,20 +29,20 @@ type flight[T vec.Float] struct {
 	downloadedBytes int // bytes downloaded to obtain the base version
 
 	// These fields are for pipelined clients.
-	rawUpdate, startParams []T   // the unencoded update; the starting parameters, or nil to start from base
-	arrivalTime            int64 // time of arrival at the coordinator
-	hasArrived, recalled   bool  // the update has reached the coordinator; it was recalled and is discarded
+	rawUpdate, startParams     []T   // the unencoded update; the starting parameters, or nil to start from baseVersion
+	arrivalTime                int64 // time of arrival at the coordinator
+	hasArrived, updateRecalled bool  // the update has reached the coordinator; it was recalled and is discarded
 
-	state          flightState         // guarded by the pool
-	cancel         context.CancelFunc  // cancels training while it runs
-	rollbackMemory *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
-	update         compress.Update
-	delta          []T // pooled buffer for the update, held during training or while update aliases it
-	report         problem.Report
-	stats          compress.Stats
-	cosine         float64
-	err            error
-	failure        string // why the round failed; empty on success
+	state            flightState         // guarded by the pool
+	cancel           context.CancelFunc  // cancels training while it runs
+	rollbackMemory   *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
+	update           compress.Update
+	delta            []T // pooled buffer for the update, held during training or while update aliases it
+	report           problem.Report
+	compressionStats compress.Stats
+	directionCosine  float64
+	err              error
+	failureReason    string // why the round failed; empty on success
 }
 
 type flightState uint8
@@ -76,7 +76,7 @@ func newWorkspace[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules
 
 // train runs a flight's local training and returns the unencoded update.
 func (b *workspace[T]) train(ctx context.Context, f *flight[T]) (delta []T) {
-	from, delta := f.base.X, f.delta
+	from, delta := f.baseVersion.X, f.delta
 	if f.startParams != nil {
 		from = f.startParams
 	}
@@ -96,22 +96,22 @@ func (b *workspace[T]) encodeUnlessPipelined(f *flight[T], delta []T) {
 }
 
 func (b *workspace[T]) encode(f *flight[T], delta []T) {
-	f.cosine = f.direction.Cosine(delta)
+	f.directionCosine = f.direction.Cosine(delta)
 	b.encoder.Density = f.density
 	if b.rules.AveragesValues() {
-		b.encoder.Base = f.base.X
+		b.encoder.Base = f.baseVersion.X
 	}
-	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.base.Number}
-	f.stats, f.err = b.encoder.Make(&f.update, id, f.memory, delta)
+	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.baseVersion.Number}
+	f.compressionStats, f.err = b.encoder.Make(&f.update, id, f.feedbackMemory, delta)
 }
 
 // pool is a worker pool that trains several flights in parallel, earliest virtual finish time first.
 // The event loop also runs tasks while it waits.
 type pool[T vec.Float] struct {
-	ctx           context.Context
-	loopWorkspace *workspace[T]
-	cancellable   bool // whether rounds may be cancelled
-	dim           int
+	ctx                context.Context
+	eventLoopWorkspace *workspace[T]
+	roundsCancellable  bool // whether rounds may be cancelled
+	dim                int
 
 	mu           sync.Mutex
 	stateChanged *sync.Cond // signalled when a flight or parallel job is queued or done, and on close
@@ -129,9 +129,9 @@ type pool[T vec.Float] struct {
 
 // parallelJob is a job that is split among all cores, such as an evaluation.
 type parallelJob struct {
-	runPart     func(part int)
-	next, total int
-	unfinished  int
+	runPart              func(part int)
+	nextPart, totalParts int
+	unfinishedParts      int
 }
 
 // newPool returns a pool that trains the given number of rounds in parallel. It starts one goroutine
@@ -139,7 +139,7 @@ type parallelJob struct {
 func newPool[T vec.Float](
 	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], rules ledger.Config, rounds int, cancels bool,
 ) *pool[T] {
-	w := &pool[T]{ctx: ctx, loopWorkspace: newWorkspace(p, c, rules), cancellable: cancels, dim: c.Dim()}
+	w := &pool[T]{ctx: ctx, eventLoopWorkspace: newWorkspace(p, c, rules), roundsCancellable: cancels, dim: c.Dim()}
 	w.stateChanged = sync.NewCond(&w.mu)
 	for range rounds - 1 {
 		w.goroutines.Go(func() { w.runWorker(newWorkspace(p, c, rules)) })
@@ -169,13 +169,13 @@ func (p *pool[T]) runWorker(b *workspace[T]) {
 // runTaskLocked runs one task and reports whether there was one. Parts of a parallel job come before
 // flights, because the event loop waits for them. The caller holds mu, which is released meanwhile.
 func (p *pool[T]) runTaskLocked(b *workspace[T]) bool {
-	if p.job.next < p.job.total {
-		part, do := p.job.next, p.job.runPart
-		p.job.next++
+	if p.job.nextPart < p.job.totalParts {
+		part, do := p.job.nextPart, p.job.runPart
+		p.job.nextPart++
 		p.mu.Unlock()
 		do(part)
 		p.mu.Lock()
-		if p.job.unfinished--; p.job.unfinished == 0 {
+		if p.job.unfinishedParts--; p.job.unfinishedParts == 0 {
 			p.stateChanged.Broadcast()
 		}
 		return true
@@ -187,7 +187,7 @@ func (p *pool[T]) runTaskLocked(b *workspace[T]) bool {
 	f.state = running
 	p.acquireBuffer(f)
 	ctx := p.ctx
-	if p.cancellable {
+	if p.roundsCancellable {
 		ctx, f.cancel = context.WithCancel(ctx)
 		defer f.cancel()
 	}
@@ -195,8 +195,8 @@ func (p *pool[T]) runTaskLocked(b *workspace[T]) bool {
 	delta := b.train(ctx, f)
 	p.memoriesMu.RLock()
 	defer p.memoriesMu.RUnlock()
-	if p.cancellable && f.memory != nil {
-		f.rollbackMemory = f.memory.Clone()
+	if p.roundsCancellable && f.feedbackMemory != nil {
+		f.rollbackMemory = f.feedbackMemory.Clone()
 	}
 	b.encodeUnlessPipelined(f, delta)
 	p.mu.Lock()
@@ -275,11 +275,11 @@ func (p *pool[T]) wait(f *flight[T]) {
 	defer p.mu.Unlock()
 	if f.state == idle {
 		p.acquireBuffer(f)
-		p.loopWorkspace.encodeUnlessPipelined(f, p.loopWorkspace.train(p.ctx, f))
+		p.eventLoopWorkspace.encodeUnlessPipelined(f, p.eventLoopWorkspace.train(p.ctx, f))
 		p.markDone(f)
 	}
 	for f.state != done {
-		if !p.runTaskLocked(p.loopWorkspace) {
+		if !p.runTaskLocked(p.eventLoopWorkspace) {
 			p.stateChanged.Wait()
 		}
 	}
@@ -289,10 +289,10 @@ func (p *pool[T]) wait(f *flight[T]) {
 func (p *pool[T]) parallelFor(total int, do func(part int)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.job = parallelJob{runPart: do, total: total, unfinished: total}
+	p.job = parallelJob{runPart: do, totalParts: total, unfinishedParts: total}
 	p.stateChanged.Broadcast()
-	for p.job.unfinished > 0 {
-		if p.job.next == p.job.total || !p.runTaskLocked(p.loopWorkspace) {
+	for p.job.unfinishedParts > 0 {
+		if p.job.nextPart == p.job.totalParts || !p.runTaskLocked(p.eventLoopWorkspace) {
 			p.stateChanged.Wait()
 		}
 	}

@@ -16,15 +16,15 @@ func (r *run[T]) memoryEpoch(client uint32) uint32 {
 	return r.replica.Model.Cursor(client).Epoch
 }
 
-// followReset gives a round that is not being trained an empty feedback memory if the update memory
-// was reset, and reports whether it did.
-func (r *run[T]) followReset(f *flight[T]) bool {
+// clearFeedbackIfMemoryReset gives a round that is not being trained an empty feedback memory if
+// the update memory was reset, and reports whether it did.
+func (r *run[T]) clearFeedbackIfMemoryReset(f *flight[T]) bool {
 	epoch := r.memoryEpoch(f.client)
-	if uint64(epoch) <= feedbackEpoch(f.memory) {
+	if uint64(epoch) <= feedbackEpoch(f.feedbackMemory) {
 		return false
 	}
-	r.feedbackResets += uint64(epoch) - feedbackEpoch(f.memory)
-	f.memory = r.codec.NewMemory(epoch)
+	r.feedbackResetCount += uint64(epoch) - feedbackEpoch(f.feedbackMemory)
+	f.feedbackMemory = r.codec.NewMemory(epoch)
 	return true
 }
 
@@ -34,20 +34,21 @@ func (r *run[T]) reencodeAfterReset(f *flight[T]) {
 	if r.memoryEpoch(f.client) == 0 {
 		return
 	}
-	if r.pool.wait(f); f.err == nil && r.followReset(f) {
+	if r.pool.wait(f); f.err == nil && r.clearFeedbackIfMemoryReset(f) {
 		r.pool.releaseBuffer(f)
 		f.rollbackMemory = nil
 		r.pool.submit(f)
 	}
 }
 
-// followResetPipelined is followReset for a pipelined client that is about to encode an update.
-func (r *run[T]) followResetPipelined(client uint32) {
+// clearPipelineFeedbackIfReset is clearFeedbackIfMemoryReset for a pipelined client that is about
+// to encode an update.
+func (r *run[T]) clearPipelineFeedbackIfReset(client uint32) {
 	if epoch := r.memoryEpoch(client); epoch > 0 {
 		p := r.pipelines[client]
 		p.Learn(protocol.Note{Epoch: epoch})
-		r.feedbackResets -= feedbackEpoch(p.Memory)
+		r.feedbackResetCount -= feedbackEpoch(p.Memory)
 		p.Follow()
-		r.feedbackResets += feedbackEpoch(p.Memory)
+		r.feedbackResetCount += feedbackEpoch(p.Memory)
 	}
 }

@@ -20,11 +20,12 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 	}
 	model := r.replica.Model
 	*f = flight[T]{
-		client: a.Client, seq: a.Seq, base: model.Hold(model.Newest()), update: f.update, assignTime: r.now,
-		round: r.newRound(a.Client, a.Seq, model.Newest().Number), density: a.Choice.Density, memory: r.memories.Take(a.Client),
+		client: a.Client, seq: a.Seq, baseVersion: model.Hold(model.Newest()), update: f.update, assignTime: r.now,
+		round: r.newRound(a.Client, a.Seq, model.Newest().Number), density: a.Choice.Density,
+		feedbackMemory: r.feedbackMemories.Take(a.Client),
 	}
 	r.flights[a.Client] = f
-	r.followReset(f)
+	r.clearFeedbackIfMemoryReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
 	if after := r.fleet.Ask(a.Client, a.Seq); after > 0 {
 		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)
@@ -40,11 +41,11 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 // sendModel sends a client the newest version, which becomes the base of its round.
 func (r *run[T]) sendModel(f *flight[T]) {
 	model := r.replica.Model
-	last := f.base
-	f.base, f.direction = model.Hold(model.Newest()), r.direction
+	last := f.baseVersion
+	f.baseVersion, f.direction = model.Hold(model.Newest()), r.modelDirection
 	model.Release(last)
-	f.round.Version = f.base.Number
-	f.downloadedBytes = r.recordDownload(f.client, f.base.Number)
+	f.round.Version = f.baseVersion.Number
+	f.downloadedBytes = r.recordDownload(f.client, f.baseVersion.Number)
 	r.replica.Journal.Downloaded(f.downloadedBytes)
 	f.startTime = r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes))
 	f.finishTime = f.startTime + r.fleet.Compute(f.client, f.seq)

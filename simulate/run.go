@@ -28,29 +28,29 @@ import (
 
 // run holds the state of one simulation. Only the event loop accesses it.
 type run[T vec.Float] struct {
-	config           config.Config
-	opt              Options
-	problem          problem.Problem[T]
-	fleet            *fleet.Fleet
-	expectedCycles   []int64 // expected cycle time per client, assuming uncompressed transfers
-	codec            *compress.Codec[T]
-	isOrdinaryClient func(client uint32) bool // problem.Description.Ordinary
-	replica          *replica.Run[T]
-	mirrors          *spill.Store[*compress.Mirror[T]] // server-side copies of feedback state; nil if there are none per client
-	pool             *pool[T]
+	config             config.Config
+	opt                Options
+	problem            problem.Problem[T]
+	fleet              *fleet.Fleet
+	expectedCycleTimes []int64 // expected cycle time per client, assuming uncompressed transfers
+	codec              *compress.Codec[T]
+	isOrdinaryClient   func(client uint32) bool // problem.Description.Ordinary
+	replica            *replica.Run[T]
+	mirrors            *spill.Store[*compress.Mirror[T]] // server-side copies of feedback state; nil if there are none per client
+	pool               *pool[T]
 
 	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 
-	now                int64
-	events             heap[event]
-	flights            []*flight[T] // current round per client; nil for an idle client
-	freeFlights        []*flight[T]
-	memories           *spill.Store[*compress.Memory[T]] // error feedback state of idle clients; active clients hold their own
-	feedbackResets     uint64                            // total number of feedback resets over all clients
-	clientStates       [][]byte                          // per-client trainer state; nil if no client has any
-	statesAtEvaluation record.States                     // states replaced since clients evaluated the newest version; nil before
-	previousParams     []T                               // copy of the newest parameters, used to update direction
-	direction          selection.Direction[T]            // recent direction of the model's movement, for client selection
+	now                      int64
+	events                   heap[event]
+	flights                  []*flight[T] // current round per client; nil for an idle client
+	freeFlights              []*flight[T]
+	feedbackMemories         *spill.Store[*compress.Memory[T]] // error feedback state of idle clients; active clients hold their own
+	feedbackResetCount       uint64                            // total number of feedback resets over all clients
+	clientStates             [][]byte                          // per-client trainer state; nil if no client has any
+	clientStatesAtEvaluation record.States                     // states replaced since clients evaluated the newest version; nil before
+	previousParams           []T                               // copy of the newest parameters, used to update modelDirection
+	modelDirection           selection.Direction[T]            // recent direction of the model's movement, for client selection
 
 	downloadedVersions []uint64 // per client: 1 + the version that it has downloaded, or 0 for none
 
@@ -116,7 +116,7 @@ func (r *run[T]) close() {
 	r.checkpoints.stop()
 	r.pool.close()
 	r.closeCombiner()
-	r.memories.Close()
+	r.feedbackMemories.Close()
 	if r.mirrors != nil {
 		r.mirrors.Close()
 	}
@@ -149,7 +149,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	if cfg.Selection.Directed() {
 		r.previousParams = slices.Clone(m.Model.Newest().X)
 	}
-	if r.expectedCycles, err = fleet.ExpectedCycles[T](r.fleet, cfg.Compress, d.Dim); err != nil {
+	if r.expectedCycleTimes, err = fleet.ExpectedCycles[T](r.fleet, cfg.Compress, d.Dim); err != nil {
 		return nil, err
 	}
 	r.codec, r.isOrdinaryClient = r.replica.Model.Codec(), d.Ordinary()
@@ -184,7 +184,7 @@ func (r *run[T]) openStores() {
 		r.mirrors = spill.New(c, r.codec.NewMirror, r.codec.RestoreMirror)
 		r.replica.Model.KeepMirrors(r.mirrors)
 	}
-	r.memories = spill.New(c, r.newMemory, r.codec.RestoreMemory)
+	r.feedbackMemories = spill.New(c, r.newMemory, r.codec.RestoreMemory)
 }
 
 // newMemory returns the error feedback state of a new client. Without error feedback it returns
@@ -212,7 +212,7 @@ func (r *run[T]) startRun() error {
 func (r *run[T]) registerCommand(client uint32) ledger.Command {
 	return ledger.Command{
 		Kind: ledger.Register, Time: r.now, Client: client,
-		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.expectedCycles[client],
+		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.expectedCycleTimes[client],
 	}
 }
 
@@ -350,18 +350,18 @@ func (r *run[T]) collectResult(f *flight[T]) error {
 	r.pool.wait(f)
 	var failure *problem.Failure
 	switch {
-	case f.failure != "": // an earlier call already found the failure
+	case f.failureReason != "": // an earlier call already found the failure
 		return nil
 	case errors.As(f.err, &failure):
-		f.failure = failure.What
+		f.failureReason = failure.What
 	case errors.Is(f.err, compress.ErrNotFinite), f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)):
-		f.failure = nonFiniteFailure
+		f.failureReason = nonFiniteFailureMessage
 	case errors.Is(f.err, context.Canceled):
 		return context.Canceled
 	case f.err != nil:
 		return fmt.Errorf("client %d, round %d: %w", f.client, f.seq, f.err)
 	}
-	if f.failure != "" {
+	if f.failureReason != "" {
 		f.update.Copy(nil)
 		f.report = problem.Report{Unmeasured: true}
 		return nil
@@ -380,7 +380,7 @@ func (r *run[T]) storeClientState(client uint32, state []byte) error {
 	if int(client) >= len(r.clientStates) {
 		return fmt.Errorf("cannot store the state of unknown client %d", client)
 	}
-	r.setState(client, state)
+	r.setClientState(client, state)
 	return nil
 }
 
@@ -412,14 +412,15 @@ func (r *run[T]) handleArrival(f *flight[T]) error {
 // admit submits an update to the state machine and records its arrival in the journal.
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	c := ledger.Command{
-		Kind: ledger.Admit, Time: r.now, Client: f.client, Seq: f.seq, Base: f.base.Number,
-		Samples: uint64(f.report.Samples), Loss: f.report.TrainLoss(), RMS: f.report.RMS, Cosine: f.cosine, Norm: f.stats.Norm,
+		Kind: ledger.Admit, Time: r.now, Client: f.client, Seq: f.seq, Base: f.baseVersion.Number,
+		Samples: uint64(f.report.Samples), Loss: f.report.TrainLoss(), RMS: f.report.RMS, Cosine: f.directionCosine,
+		Norm:  f.compressionStats.Norm,
 		Value: f.report.Effective(), Size: uint64(f.report.Size),
 	}
-	if f.failure != "" {
+	if f.failureReason != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0
-		if f.failure != nonFiniteFailure {
-			c.Why = f.failure
+		if f.failureReason != nonFiniteFailureMessage {
+			c.Why = f.failureReason
 		}
 	}
 	d, err := r.applyAdmit(c, &f.update)
@@ -428,7 +429,8 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	}
 	r.replica.Reported(&c, d, &f.report)
 	report := protocol.Report{
-		Report: f.report, Contraction: f.stats.Contraction, ErrorNorm: f.stats.ErrorNorm, Eta: f.stats.Eta, Downloaded: f.downloadedBytes,
+		Report: f.report, Contraction: f.compressionStats.Contraction, ErrorNorm: f.compressionStats.ErrorNorm,
+		Eta: f.compressionStats.Eta, Downloaded: f.downloadedBytes,
 	}
 	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
 	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
@@ -437,19 +439,19 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 // returnUpdate puts a rejected update back into the error feedback memory of a client without a
 // pipeline. The client.Client is temporary, because an idle client has no state but its memory.
 func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
-	c := client.Client[T]{Codec: r.codec, Memory: f.memory}
+	c := client.Client[T]{Codec: r.codec, Memory: f.feedbackMemory}
 	c.Made(f.pendingUpdate(f.update.Append(nil)))
 	_, err := r.settleOutcome(f.client, &c, o)
-	f.memory = c.Memory
+	f.feedbackMemory = c.Memory
 	return err
 }
 
 // releaseFlight frees a finished round and its base version, and stores the client's memory.
 func (r *run[T]) releaseFlight(f *flight[T]) {
-	if f.memory != nil {
-		r.memories.Set(f.client, f.memory)
+	if f.feedbackMemory != nil {
+		r.feedbackMemories.Set(f.client, f.feedbackMemory)
 	}
-	r.replica.Model.Release(f.base)
+	r.replica.Model.Release(f.baseVersion)
 	r.pool.releaseBuffer(f)
 	r.flights[f.client] = nil
 	r.freeFlights = append(r.freeFlights, f)
@@ -470,7 +472,7 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		r.counters.Published = append(r.counters.Published, r.counters.Published[n-1]+uint64(r.replica.Model.Newest().Bytes))
 	}
 	if c != nil && r.config.Selection.Directed() {
-		r.direction = r.direction.Moved(r.previousParams, r.replica.Model.Newest().X)
+		r.modelDirection = r.modelDirection.Moved(r.previousParams, r.replica.Model.Newest().X)
 		copy(r.previousParams, r.replica.Model.Newest().X)
 	}
 	if c != nil && r.pipelines != nil {
@@ -513,10 +515,10 @@ func (r *run[T]) cancelRound(client uint32) {
 	r.events.remove(slices.IndexFunc(r.events, func(e event) bool { return e.Client == client })) // a client has at most one event
 	r.pool.cancelFlight(f)
 	if f.rollbackMemory != nil {
-		f.memory = f.rollbackMemory
+		f.feedbackMemory = f.rollbackMemory
 	}
 	if r.clientStates != nil {
-		r.setState(client, f.round.State)
+		r.setClientState(client, f.round.State)
 	}
 	r.recordAbortedTime(f)
 	r.releaseFlight(f)

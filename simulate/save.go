@@ -16,18 +16,18 @@ type checkpointTimer struct {
 	due   atomic.Bool
 	timer *time.Timer
 
-	saved           bool // whether a checkpoint of this run exists
-	lastWriteFailed bool // whether the last attempt to write a checkpoint failed
+	checkpointExists bool // whether a checkpoint of this run exists
+	lastWriteFailed  bool // whether the last attempt to write a checkpoint failed
 }
 
-// minCheckpointIntervalFactor limits checkpoint overhead: the interval between checkpoints is at
+// minIntervalToWriteTimeRatio limits checkpoint overhead: the interval between checkpoints is at
 // least this many times the duration of the last write.
-const minCheckpointIntervalFactor = 100
+const minIntervalToWriteTimeRatio = 100
 
 // schedule makes a checkpoint due after the interval every, or later if the last write was slow.
 func (s *checkpointTimer) schedule(every config.Duration, took time.Duration) {
 	if every > 0 {
-		s.timer = time.AfterFunc(max(time.Duration(every), minCheckpointIntervalFactor*took), func() { s.due.Store(true) })
+		s.timer = time.AfterFunc(max(time.Duration(every), minIntervalToWriteTimeRatio*took), func() { s.due.Store(true) })
 	}
 }
 
@@ -56,10 +56,10 @@ func (r *run[T]) tryCheckpoint() {
 // last event depends on those conditions, so the run resumes from an earlier state: the last
 // checkpoint or, if the run was too short to write one, the beginning.
 func (r *run[T]) ensureResumable() {
-	if r.opt.Checkpoint == "" || r.checkpoints.saved {
+	if r.opt.Checkpoint == "" || r.checkpoints.checkpointExists {
 		return
 	}
-	beginning := fmt.Appendf(nil, formatLine, checkpointFormat+int(r.replica.Ledger.Rules()))
+	beginning := fmt.Appendf(nil, checkpointHeaderFormat, checkpointFormat+int(r.replica.Ledger.Rules()))
 	if err := atomicfile.WriteBytes(r.opt.Checkpoint, beginning); err != nil && r.opt.Warn != nil {
 		r.opt.Warn(fmt.Errorf("writing a checkpoint: %w", err))
 	}
@@ -79,6 +79,6 @@ func (r *run[T]) writeCheckpoint() error {
 	if err := atomicfile.Write(r.opt.Checkpoint, func(out io.Writer) error { return r.encodeCheckpoint(out, release) }); err != nil {
 		return fmt.Errorf("writing a checkpoint: %w", err)
 	}
-	r.checkpoints.saved = true
+	r.checkpoints.checkpointExists = true
 	return nil
 }

@@ -287,7 +287,7 @@ func TestCheckpointThatCannotBeRead(t *testing.T) {
 	for text, want := range map[string]string{
 		"weir checkpoint 9\n": "format 9, this weir reads 2",
 		"gob of old":          "format 1, this weir reads 2",
-		fmt.Sprintf(formatLine, checkpointFormat) + "cut short": "checkpoint.bin: ",
+		fmt.Sprintf(checkpointHeaderFormat, checkpointFormat) + "cut short": "checkpoint.bin: ",
 	} {
 		path := filepath.Join(t.TempDir(), "checkpoint.bin")
 		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -312,7 +312,7 @@ func TestCheckpointThatIsCutShort(t *testing.T) {
 		t.Fatal(err)
 	}
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, length := range append(random.Perm(len(whole))[:50], 0, len(formatLine)+1, len(whole)-1) {
+	for _, length := range append(random.Perm(len(whole))[:50], 0, len(checkpointHeaderFormat)+1, len(whole)-1) {
 		if err := os.WriteFile(path, whole[:length], 0o666); err != nil {
 			t.Fatal(err)
 		}

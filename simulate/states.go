@@ -6,19 +6,19 @@ import (
 	"weir/record"
 )
 
-// setState replaces a client's state. The state with which the newest version was evaluated is
-// preserved in r.statesAtEvaluation, because the run may end before the next version.
-func (r *run[T]) setState(client uint32, state []byte) {
-	if _, saved := r.statesAtEvaluation[client]; r.statesAtEvaluation != nil && !saved {
-		r.statesAtEvaluation[client] = r.clientStates[client]
+// setClientState replaces a client's state. The state with which the newest version was evaluated
+// is preserved in r.clientStatesAtEvaluation, because the run may end before the next version.
+func (r *run[T]) setClientState(client uint32, state []byte) {
+	if _, saved := r.clientStatesAtEvaluation[client]; r.clientStatesAtEvaluation != nil && !saved {
+		r.clientStatesAtEvaluation[client] = r.clientStates[client]
 	}
 	r.clientStates[client] = state
 }
 
-// finalStates returns the states that belong to the newest version, by client.
-func (r *run[T]) finalStates() [][]byte {
+// finalClientStates returns the states that belong to the newest version, by client.
+func (r *run[T]) finalClientStates() [][]byte {
 	states := slices.Clone(r.clientStates)
-	for client, state := range r.statesAtEvaluation {
+	for client, state := range r.clientStatesAtEvaluation {
 		if int(client) < len(states) {
 			states[client] = nil
 			if len(state) > 0 {
@@ -29,8 +29,8 @@ func (r *run[T]) finalStates() [][]byte {
 	return states
 }
 
-// modelWithStates returns the newest model together with the clients' current states.
-func (r *run[T]) modelWithStates() record.Model {
+// modelWithClientStates returns the newest model together with the clients' current states.
+func (r *run[T]) modelWithClientStates() record.Model {
 	m := r.replica.Final()
 	if r.clientStates != nil {
 		m.States = record.States{}

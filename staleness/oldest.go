@@ -9,7 +9,7 @@ type Oldest struct {
 	B int `yaml:"b" unit:"versions" doc:"staleness that costs nothing"`
 }
 
-var oldestKind = kind.Kind[Rule]{
+var oldestRuleKind = kind.Kind[Rule]{
 	Name: "oldest", Doc: "delay-adaptive learning rate: divides the server learning rate by the window's maximum staleness, if above b (FADAS, arXiv 2407.18365)",
 	Default: Oldest{B: 1},
 }

@@ -10,7 +10,8 @@ type Rule interface {
 }
 
 // Rules is the table of all staleness rules.
-var Rules = kind.NewTable("staleness rule", constantKind, polynomialKind, hingeKind, exponentialKind, gapKind, essKind, oldestKind)
+var Rules = kind.NewTable("staleness rule",
+	constantRuleKind, polynomialKind, hingeKind, exponentialKind, gapRuleKind, essKind, oldestRuleKind)
 
 // Age holds the measures of an update's staleness.
 type Age struct {
