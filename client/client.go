@@ -267,7 +267,7 @@ func (c *Client[T]) Settle() (*Settled, error) {
 	c.Before = nil // if rounds can be cancelled, no other update is pending
 	if o.Verdict == ledger.Admitted {
 		c.Pending = c.Pending[1:]
-		c.markRecentCommitted(u.Seq, o.Version)
+		c.markRecentUpdateCommitted(u.Seq, o.Version)
 		return &Settled{Update: u, Outcome: o}, nil
 	}
 	if o.Cancelled() && before != nil {
@@ -287,7 +287,7 @@ func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned in
 		returning, later = c.Pending, nil
 	}
 	c.Pending = later
-	c.dropRecent(returning)
+	c.dropRecentDeltas(returning)
 	late := o.Verdict == ledger.Late
 	if void || late && (c.Codec.Mean() || !c.Codec.Owes() && !c.Debts) { // the update memory counts a late update anyway
 		return 0, nil

@@ -3,8 +3,9 @@ package client
 // MostFailed is the maximum number of consecutive failed rounds; the client is then excluded.
 const MostFailed = 3
 
-// minClientsToAbort is how many clients must fail, while none succeeds, before the run is aborted.
-const minClientsToAbort = 10
+// minFailedClientsToAbort is how many clients must fail, while none succeeds, before the run is
+// aborted.
+const minFailedClientsToAbort = 10
 
 // Failures tracks failed rounds, and decides when to exclude a client or abort the run. A round
 // fails if the trainer raises an error, or if its loss or update is not finite. Simulations,
@@ -37,7 +38,7 @@ func (f *Failures) Aside(client uint32) bool { return f.Row[client] >= MostFaile
 // every client is excluded.
 func (f *Failures) Hopeless(clients int) bool {
 	if !f.Sound {
-		return f.Total >= MostFailed && len(f.Row) >= min(minClientsToAbort, clients)
+		return f.Total >= MostFailed && len(f.Row) >= min(minFailedClientsToAbort, clients)
 	}
 	if len(f.Row) < clients {
 		return false

@@ -41,7 +41,7 @@ func (c *Client[T]) Prediction(o outer.Optimiser, newest, before *ledger.Version
 	}
 }
 
-func (c *Client[T]) markRecentCommitted(seq, version uint64) {
+func (c *Client[T]) markRecentUpdateCommitted(seq, version uint64) {
 	for i := range c.Recent {
 		if c.Recent[i].Seq == seq {
 			c.Recent[i].Version = version
@@ -49,8 +49,8 @@ func (c *Client[T]) markRecentCommitted(seq, version uint64) {
 	}
 }
 
-// dropRecent drops the remembered deltas of updates that returned to the residual.
-func (c *Client[T]) dropRecent(updates []*Update) {
+// dropRecentDeltas drops the remembered deltas of updates that returned to the residual.
+func (c *Client[T]) dropRecentDeltas(updates []*Update) {
 	c.Recent = slices.DeleteFunc(c.Recent, func(w Work[T]) bool {
 		return slices.ContainsFunc(updates, func(u *Update) bool { return u.Seq == w.Seq })
 	})

@@ -79,7 +79,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	}
 	if e.Version != nil {
 		n.versionsSinceSnapshot++
-		n.deltas.add(e.Version.Version, n.state.Model.Frames(n.deltas.takeSpareBuffer()))
+		n.recentModelDeltas.add(e.Version.Version, n.state.Model.Frames(n.recentModelDeltas.takeSpareBuffer()))
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
 			zap.Float64("loss", e.Version.TrainLoss))
 		n.scheduleDigestLocked(e.Version.Version)
@@ -158,5 +158,5 @@ func (n *node[T]) failFatallyLocked(err error) {
 	}
 	n.fatalErr = err
 	n.publishStatusLocked()
-	n.fail(err)
+	n.cancelWithError(err)
 }

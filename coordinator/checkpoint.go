@@ -14,13 +14,14 @@ import (
 // turn out to be the best: the candidates for the next evaluation, and the newest versions due
 // after them.
 type modelCheckpointer[T vec.Float] struct {
-	nextCandidates, laterCandidates []*ledger.Version[T] // retained with Model.Hold
-	bestVersionPlusOne              uint64               // 1 + the best version saved in the record; 0 if there is none
+	nextBestModelCandidates, laterBestModelCandidates []*ledger.Version[T] // retained with Model.Hold
+	bestVersionPlusOne                                uint64               // 1 + the best version saved in the record; 0 if there is none
 }
 
-// maxLaterCandidates is the number of versions retained behind the version being evaluated. The
-// leader evaluates the newest version next, but a follower may have applied a few more by then.
-const maxLaterCandidates = 2
+// maxLaterBestModelCandidates is the number of versions retained behind the version being
+// evaluated. The leader evaluates the newest version next, but a follower may have applied a few
+// more by then.
+const maxLaterBestModelCandidates = 2
 
 // reset resets the checkpointer for a new or restored state. It deletes a saved best model that was
 // superseded while this node was down. The argument rec is nil if the node has no record.
@@ -63,7 +64,7 @@ func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State
 	var err error
 	if best, ok := s.Best(); ok && k.bestVersionPlusOne != best.Version+1 {
 		k.bestVersionPlusOne = best.Version + 1
-		held := slices.Concat(k.nextCandidates, k.laterCandidates)
+		held := slices.Concat(k.nextBestModelCandidates, k.laterBestModelCandidates)
 		i := slices.IndexFunc(held, func(v *ledger.Version[T]) bool { return v.Number == best.Version })
 		if i >= 0 {
 			err = rec.Keep(s.Saved(held[i].X), best)
@@ -78,25 +79,25 @@ func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State
 // retainCandidate retains a version whose evaluation is due.
 func (k *modelCheckpointer[T]) retainCandidate(m *ledger.Model[T], v *ledger.Version[T]) {
 	m.Hold(v)
-	if len(k.nextCandidates) == 0 {
-		k.nextCandidates = append(k.nextCandidates, v)
+	if len(k.nextBestModelCandidates) == 0 {
+		k.nextBestModelCandidates = append(k.nextBestModelCandidates, v)
 		return
 	}
-	k.laterCandidates = append(k.laterCandidates, v)
-	if len(k.laterCandidates) > maxLaterCandidates {
-		m.Release(k.laterCandidates[0])
-		k.laterCandidates = slices.Delete(k.laterCandidates, 0, 1)
+	k.laterBestModelCandidates = append(k.laterBestModelCandidates, v)
+	if len(k.laterBestModelCandidates) > maxLaterBestModelCandidates {
+		m.Release(k.laterBestModelCandidates[0])
+		k.laterBestModelCandidates = slices.Delete(k.laterBestModelCandidates, 0, 1)
 	}
 }
 
 // releaseCandidates releases the retained versions up to and including version, which will not be
 // evaluated any more.
 func (k *modelCheckpointer[T]) releaseCandidates(m *ledger.Model[T], version uint64) {
-	held := slices.Concat(k.nextCandidates, k.laterCandidates)
-	k.nextCandidates, k.laterCandidates = nil, nil
+	held := slices.Concat(k.nextBestModelCandidates, k.laterBestModelCandidates)
+	k.nextBestModelCandidates, k.laterBestModelCandidates = nil, nil
 	for _, v := range held {
 		if v.Number > version {
-			k.nextCandidates = append(k.nextCandidates, v)
+			k.nextBestModelCandidates = append(k.nextBestModelCandidates, v)
 		} else {
 			m.Release(v)
 		}
@@ -106,5 +107,5 @@ func (k *modelCheckpointer[T]) releaseCandidates(m *ledger.Model[T], version uin
 // adoptCandidate takes ownership of a version from the leader's evaluation queue, while its
 // evaluation is being replicated.
 func (k *modelCheckpointer[T]) adoptCandidate(v *ledger.Version[T]) {
-	k.nextCandidates = append(k.nextCandidates, v)
+	k.nextBestModelCandidates = append(k.nextBestModelCandidates, v)
 }

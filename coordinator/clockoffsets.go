@@ -18,9 +18,9 @@ import (
 // are logged more often.
 const maxClockLogInterval = int64(time.Minute)
 
-// clockOwner identifies the process that a clock belongs to. The name alone is ambiguous, because a
-// worker and a node may share it.
-type clockOwner struct{ name, process string }
+// workerProcessKey identifies the process that a clock belongs to. The name alone is ambiguous,
+// because a worker and a node may share it.
+type workerProcessKey struct{ name, process string }
 
 // clockOffset is the offset estimate for one machine, with the run time at which it is next logged.
 type clockOffset struct {
@@ -39,7 +39,7 @@ func (l *leader[T]) toRunTimeLocked(t time.Time) int64 {
 
 // addClockSampleLocked refines a machine's clock offset with one request-reply sample, and queues
 // the estimate for the log when due.
-func (l *leader[T]) addClockSampleLocked(who clockOwner, e protocol.Exchange) {
+func (l *leader[T]) addClockSampleLocked(who workerProcessKey, e protocol.Exchange) {
 	if e.Time <= 0 {
 		return
 	}
@@ -64,7 +64,7 @@ func (l *leader[T]) addClockSampleLocked(who clockOwner, e protocol.Exchange) {
 // warnIfClockSkewed logs a warning if c certainly differs from this node's clock by more than a
 // second.
 func (l *leader[T]) warnIfClockSkewed(c *clockOffset) {
-	own := l.clockOffsets[clockOwner{name: l.n.cfg.Node}]
+	own := l.clockOffsets[workerProcessKey{name: l.n.cfg.Node}]
 	if own == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (l *leader[T]) sampleOwnClock() {
 	defer l.n.mu.Unlock()
 	l.processEventsLocked()
 	sample := protocol.Exchange{Time: l.toRunTimeLocked(now), Sent: wallNanos, Heard: wallNanos}
-	l.addClockSampleLocked(clockOwner{name: l.n.cfg.Node}, sample)
+	l.addClockSampleLocked(workerProcessKey{name: l.n.cfg.Node}, sample)
 }
 
 // queueFinalClockOffsets queues the final estimate of every clock for the log.

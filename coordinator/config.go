@@ -107,7 +107,7 @@ func (c *Config) checkModelSize(dim int) error {
 		return c.Run.Fault("compress.kind",
 			"an uncompressed update of %d MB is too large for the replicated log: must be topk, quant or another lossy compressor", bytes/1e6)
 	}
-	if need := mirrorBytes(c.Run, dim); need > int64(c.Run.Compress.ServerMemory().Budget) {
+	if need := feedbackMirrorBytes(c.Run, dim); need > int64(c.Run.Compress.ServerMemory().Budget) {
 		return c.Run.Fault("compress.budget",
 			"%s stores a vector for each of %d clients on every node, %d MB in all: raise the budget, or choose memory mean or feedback ec",
 			compress.Feedbacks.NameOf(c.Run.Compress.Feedback), c.Run.Clients.Count, need/1e6)

@@ -27,9 +27,9 @@ type appliedEffect struct {
 	appliedAt time.Time
 }
 
-// withState calls do with node.mu held, after processing the pending events. Only the leader loop
-// may call it.
-func (l *leader[T]) withState(do func(s *replica.State[T])) {
+// withLockedState calls do with node.mu held, after processing the pending events. Only the leader
+// loop may call it.
+func (l *leader[T]) withLockedState(do func(s *replica.State[T])) {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	do(l.processEventsLocked())
@@ -46,7 +46,7 @@ func (l *leader[T]) processEventsLocked() *replica.State[T] {
 		l.pendingEntries = append(l.pendingEntries, d)
 	}
 	for _, a := range l.pendingEvents.clockSamples {
-		l.addClockSampleLocked(clockOwner{name: a.Node},
+		l.addClockSampleLocked(workerProcessKey{name: a.Node},
 			protocol.Exchange{Time: l.toRunTimeLocked(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
 	}
 	l.pendingEvents = pendingEvents{}
@@ -84,7 +84,7 @@ func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 // processEffectLocked updates the leader's state and alarms for one applied entry.
 func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if e.Kind == replica.AdmissionEntry {
-		delete(l.proposedRound, e.Client)
+		delete(l.proposedRoundByClient, e.Client)
 	}
 	if e.Version != nil && e.Version.Updates > 0 {
 		l.n.alarms.RecordCommit(l.leaseClock.read())
@@ -140,7 +140,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
 		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.leaseClock.read())
-		l.assignmentLatency[a.Client] = latency
+		l.assignmentLatencyNanos[a.Client] = latency
 		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)
 	}
 }
@@ -148,7 +148,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 // checkOversizedLocked raises an alarm for a client whose updates keep exceeding the norm bound,
 // and eventually excludes the client from the run.
 func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
-	x, forgiven := l.oversized.recordDecision(client, why)
+	x, forgiven := l.oversizedUpdates.recordDecision(client, why)
 	if forgiven {
 		l.n.alarms.SetOversizedAlarm(client, "", 0, false)
 	}
@@ -157,7 +157,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 		return
 	}
 	// Never exclude a majority: if many clients exceed the bound, the bound itself may be wrong.
-	exclude := x.penaltyScore >= oversizeExclusionScore && 2*l.oversized.excludedCount() < l.n.state.Ledger.Clients()-2
+	exclude := x.penaltyScore >= oversizeExclusionScore && 2*l.oversizedUpdates.excludedCount() < l.n.state.Ledger.Clients()-2
 	l.n.alarms.SetOversizedAlarm(client, host.name, x.refusedUpdates, exclude)
 	if exclude {
 		x.excludedProcess = host.process

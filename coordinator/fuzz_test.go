@@ -59,7 +59,7 @@ func newTestNode(tb testing.TB, cfg config.Config) *node[float32] {
 		log: zap.NewNop(), subjects: transport.NewSubjects(cfg.Name),
 		counters: newCounters(), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}}, history: record.NewHistory(),
 		nameIsUnique: true,
-		runFinished:  make(chan struct{}), genesisApplied: make(chan struct{}), fail: func(error) {},
+		runFinished:  make(chan struct{}), genesisApplied: make(chan struct{}), cancelWithError: func(error) {},
 		evalQueue: newEvaluationQueue[float32](),
 	}
 	n.cfg = Config{Node: "node-1", Run: cfg, Conn: &outbox{}, Log: n.log, Subjects: n.subjects}
@@ -184,7 +184,7 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 	n.state.Genesis = &replica.Genesis{Run: "1a", Secret: []byte("secret")}
 	applyRunStart(tb, n)
 	l := n.newLeader(1, func(error) {})
-	l.subjects, l.startProposed, l.windowCountAtStart = n.subjects.WithRun("1a"), true, n.state.Ledger.Mark()
+	l.subjects, l.startProposed, l.windowCountAtTermStart = n.subjects.WithRun("1a"), true, n.state.Ledger.Mark()
 	l.restoreSessionsLocked(n.state)
 	for i := range uint32(cfg.Clients.Count) {
 		host := l.workers[fuzzedWorker]
@@ -210,9 +210,9 @@ func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m
 		t.Fatal(err)
 	}
 	l.n.cfg.Conn.(*outbox).handle(m) //nolint:forcetypeassert // see newTestNode
-	for len(l.calls)+len(l.updates) > 0 {
+	for len(l.eventLoopCalls)+len(l.updates) > 0 {
 		select {
-		case call := <-l.calls:
+		case call := <-l.eventLoopCalls:
 			call()
 		case u := <-l.updates:
 			if err := l.handleUpdate(t.Context(), u); err != nil {
@@ -221,7 +221,7 @@ func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m
 		}
 	}
 	for range 2 { // what is answered once the log has taken what was proposed
-		if _, err := l.step(t.Context()); err != nil {
+		if _, err := l.runLoopIteration(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		l.n.Apply(&raft.Log{Data: l.proposer.batch})
@@ -363,7 +363,7 @@ func FuzzFetch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		clear(n.rateLimiter.buckets) // nobody has to wait
-		if part, _ := n.handlePartRequest("worker", data); len(part) > maxPartBytes {
+		if part, _ := n.handlePartRequest("worker", data); len(part) > maxDownloadPartBytes {
 			t.Errorf("a part of %d bytes", len(part))
 		}
 		answer, _ := n.handleDownloadRequest("worker", data)

@@ -13,19 +13,19 @@ import (
 // workerSession is the leader's state for the process that owns a worker name. The name and process
 // fields are immutable; the leader loop owns the others.
 type workerSession struct {
-	name, process       string
-	lastHeartbeat       time.Duration // lease-clock time of the last heartbeat
-	windowCount         uint64        // the ledger's window count (Ledger.Mark) at the last heartbeat
-	wasUnresponsive     bool          // the previous process was unresponsive when this process took over
-	leftGracefully      bool          // the worker announced a graceful shutdown
-	clients             []uint32
-	problemDigest       string        // from Hello.Problem
-	stepNanos           float64       // from Hello.Step
-	transferTime        time.Duration // network time of the worker's newest round; 0 if unknown
-	nanosSinceJoin      atomic.Int64  // from Hello.Joined; read by other goroutines
-	lastReplyTime       int64         // Sync.Time of the last reply
-	lastRejectedProcess string        // the last process rejected for claiming this session's name or clients
-	unreportedDuplicate string        // a rejected process that has not yet been reported to this worker
+	name, process             string
+	lastHeartbeat             time.Duration // lease-clock time of the last heartbeat
+	windowCountAtHeartbeat    uint64        // the ledger's window count (Ledger.Mark) at the last heartbeat
+	wasUnresponsive           bool          // the previous process was unresponsive when this process took over
+	leftGracefully            bool          // the worker announced a graceful shutdown
+	clients                   []uint32
+	problemDigest             string        // from Hello.Problem
+	fastestStepNanos          float64       // from Hello.Step
+	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown
+	nanosSinceJoin            atomic.Int64  // from Hello.Joined; read by other goroutines
+	lastReplyTime             int64         // Sync.Time of the last reply
+	lastRejectedProcess       string        // the last process rejected for claiming this session's name or clients
+	unreportedRejectedProcess string        // a rejected process that has not yet been reported to this worker
 }
 
 // pendingJoin is a heartbeat whose reply is deferred until the log confirms the process as owner of

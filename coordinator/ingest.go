@@ -22,10 +22,10 @@ const partialUpdateTimeout = time.Minute
 // updateReceiver verifies frames from workers and reassembles them into updates. Only the
 // subscription's goroutine uses it.
 type updateReceiver[T vec.Float] struct {
-	l              *leader[T]
-	ctx            context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
-	partialUpdates map[uint32]*update
-	lastSweep      time.Time
+	l                   *leader[T]
+	ctx                 context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
+	partialUpdates      map[uint32]*update
+	lastExpiryCheckTime time.Time
 }
 
 func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateReceiver[T] {
@@ -45,11 +45,11 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	in.dropExpiredUpdates()
 	switch {
 	case !validSubject || !clientState.Present:
-		n.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameCost(len(m.Data)))
+		n.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameTokenCost(len(m.Data)))
 		return
 	case host == nil || host.process != process || transport.Token(host.name) != m.Sender():
 		// A worker's updates are rejected until the leader has accepted its heartbeat.
-		n.rejectMessage(m.Sender(), "another process's client", frameCost(len(m.Data)))
+		n.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
 		return
 	}
 	message, err := protocol.DecodeFrame(m.Data)
@@ -75,14 +75,15 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	case err != nil || len(rest) > 0:
 		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, frameErrorLabel(err))
 	case frame.Client != client:
-		n.rejectMessage(host.name, "another client's update", frameCost(len(m.Data))) // a forged frame must not end another client's round
+		// a forged frame must not end another client's round
+		n.rejectMessage(host.name, "another client's update", frameTokenCost(len(m.Data)))
 	case frame.Seq < clientState.Seq || frame.Seq == clientState.Seq && !clientState.Awaited:
-		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
+		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 		if frame.Fragment == 0 {
 			in.l.sendClientState(client)
 		}
 	case frame.Seq > clientState.Seq+uint64(n.cfg.Run.Local.Pipeline):
-		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameCost(len(m.Data)))
+		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 	default:
 		in.appendFrame(host, &frame, message, len(m.Data))
 	}
@@ -110,10 +111,10 @@ func frameErrorLabel(err error) string {
 
 // rejectInvalidFrame charges the worker for an invalid frame, and fails the client's current round.
 func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, state ledger.Standing, why ledger.Reason, label string) {
-	in.l.n.rejectMessage(host.name, label, invalidMessageCost)
+	in.l.n.rejectMessage(host.name, label, invalidMessageTokenCost)
 	if state.Awaited {
 		in.dropPartialUpdate(id)
-		in.sendToLoop(&update{client: id, worker: host.name, process: host.process, seq: state.Seq, fault: why})
+		in.sendToLeaderLoop(&update{client: id, worker: host.name, process: host.process, seq: state.Seq, rejectionReason: why})
 	}
 }
 
@@ -122,11 +123,11 @@ func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, 
 func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint32, clientState ledger.Standing, r *protocol.Report) {
 	switch {
 	case r.Void == clientState.Seq && clientState.Awaited && r.Failure != "":
-		in.l.n.rejectMessage(host.name, "failed", invalidMessageCost)
+		in.l.n.rejectMessage(host.name, "failed", invalidMessageTokenCost)
 		in.dropPartialUpdate(client)
-		in.sendToLoop(&update{
+		in.sendToLeaderLoop(&update{
 			client: client, worker: host.name, process: host.process, seq: clientState.Seq,
-			fault: ledger.NotFinite, trainerError: problem.Brief(r.Failure),
+			rejectionReason: ledger.NotFinite, trainerError: problem.Brief(r.Failure),
 		})
 	case r.Void == clientState.Seq && clientState.Awaited:
 		in.rejectInvalidFrame(host, client, clientState, ledger.NotFinite, ledger.NotFinite.String())
@@ -146,10 +147,10 @@ func (in *updateReceiver[T]) dropPartialUpdate(client uint32) {
 // worker is gone.
 func (in *updateReceiver[T]) dropExpiredUpdates() {
 	now := time.Now()
-	if now.Sub(in.lastSweep) < time.Second {
+	if now.Sub(in.lastExpiryCheckTime) < time.Second {
 		return
 	}
-	in.lastSweep = now
+	in.lastExpiryCheckTime = now
 	for client, u := range in.partialUpdates {
 		host := in.l.clientHosts.get(client)
 		if host == nil || host.process != u.process || now.Sub(u.lastFrameTime) > partialUpdateTimeout {
@@ -172,7 +173,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 	}
 	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != len(u.frames) {
-		in.l.n.chargeSender(host.name, frameCost(size))
+		in.l.n.chargeSender(host.name, frameTokenCost(size))
 		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > len(u.frames) {
 			in.acknowledgeFrames(host, f, u)
 			return
@@ -194,7 +195,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 	}
 	if len(u.frames) == int(f.Fragments) {
 		delete(in.partialUpdates, f.Client) // the leader loop releases the update's quota
-		in.sendToLoop(u)
+		in.sendToLeaderLoop(u)
 	}
 }
 
@@ -204,7 +205,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 // the worker's rate limit.
 func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame, report *protocol.Report, size int) *update {
 	if in.partialUpdates[f.Client] != nil || report == nil {
-		in.l.n.chargeSender(host.name, frameCost(size))
+		in.l.n.chargeSender(host.name, frameTokenCost(size))
 	}
 	if report == nil {
 		return nil
@@ -239,7 +240,7 @@ func (in *updateReceiver[T]) warnIfFeedbackLost(host *workerSession, f *compress
 
 // rejectOverQuota drops an update because the buffer quota is exhausted. The worker will resend it.
 func (in *updateReceiver[T]) rejectOverQuota(host *workerSession, client uint32, size int) {
-	in.l.n.rejectMessage(host.name, "busy", frameCost(size))
+	in.l.n.rejectMessage(host.name, "busy", frameTokenCost(size))
 	in.dropPartialUpdate(client)
 }
 
@@ -256,7 +257,7 @@ func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.
 	in.l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
 }
 
-func (in *updateReceiver[T]) sendToLoop(u *update) {
+func (in *updateReceiver[T]) sendToLeaderLoop(u *update) {
 	select {
 	case in.l.updates <- u:
 	case <-in.ctx.Done():

@@ -26,15 +26,16 @@ func (e *RestartError) Error() string {
 func InheritFromFolder(own config.Config, dir string) config.Config {
 	dir = filepath.Join(dir, "run")
 	text, err := config.ReadFile(filepath.Join(dir, record.ConfigFile))
-	if err != nil || !hasVersions(dir) { // a run without versions has not fixed its settings yet
+	if err != nil || !hasRecordedVersions(dir) { // a run without versions has not fixed its settings yet
 		return own
 	}
 	inherited, _ := own.Inherit(text, config.RulesOf(text)) //nolint:errcheck // a mismatch is detected later, against the log
 	return inherited
 }
 
-// hasVersions reports whether the record in dir has a version after the header of versions.csv.
-func hasVersions(dir string) bool {
+// hasRecordedVersions reports whether the record in dir has a version after the header of
+// versions.csv.
+func hasRecordedVersions(dir string) bool {
 	file, err := os.Open(filepath.Join(dir, "versions.csv"))
 	if err != nil {
 		return false

@@ -14,8 +14,8 @@ func (n *node[T]) SaveInterim() error {
 	if n.cfg.Dir == "" {
 		return nil
 	}
-	n.interimMu.Lock()
-	defer n.interimMu.Unlock()
+	n.interimResultMu.Lock()
+	defer n.interimResultMu.Unlock()
 	_, saved := record.FindInterim(n.cfg.Dir)
 	n.mu.Lock()
 	s := n.state
@@ -36,9 +36,9 @@ func (n *node[T]) SaveInterim() error {
 	return errors.Join(err, flushErr)
 }
 
-// settleInterim runs when the node shuts down. It saves the newest model of an unfinished run, and
-// removes the interim result of a run whose final result is on disk.
-func (n *node[T]) settleInterim() {
+// saveOrRemoveInterimResult runs when the node shuts down. It saves the newest model of an
+// unfinished run, and removes the interim result of a run whose final result is on disk.
+func (n *node[T]) saveOrRemoveInterimResult() {
 	n.mu.Lock()
 	isFinal := n.cfg.Dir != "" && n.state.Finished && n.fatalErr == nil
 	n.mu.Unlock()

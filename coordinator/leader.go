@@ -32,43 +32,43 @@ type leader[T vec.Float] struct {
 	subjects transport.Subjects
 
 	// Only the leader loop accesses these fields.
-	workers             map[string]*workerSession // by worker name
-	pendingJoins        []pendingJoin
-	leaseClock          leaseClock
-	skippedHeartbeats   int    // heartbeats skipped since the last one was sent
-	lastCheckedClient   uint32 // the client most recently checked for an overdue round
-	tasks               taskState[T]
-	agreement           schemaAgreement
-	departedClients     []clientLastSeen           // clients to remove from the run at the next lease check
-	returnedClients     []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
-	joiningClients      map[uint32]protocol.Member // connected clients that are not yet registered in the ledger
-	downloadedRound     map[uint32]uint64          // newest round whose base model each client has downloaded
-	proposedRound       map[uint32]uint64          // round of each client's update that is proposed but not yet applied
-	assignmentLatency   map[uint32]int64           // nanoseconds from proposing to applying each client's newest assignment
-	earlyUpdates        map[clientRound]*update    // complete updates that arrived before their assignment or out of order
-	preAggregator       preAggregator[T]
-	oversized           oversizeTracker
-	failures            failureTracker
-	clientsToNotify     map[uint32]bool             // clients whose worker needs a notification
-	memoryEpoch         uint32                      // feedback epoch of the update memory; see notifyMemoryResetLocked
-	mustAnnounceStop    bool                        // the run has stopped, and a heartbeat must announce that
-	pendingEntries      []replica.Entry             // digests and clock offsets waiting to be proposed
-	clockOffsets        map[clockOwner]*clockOffset // clock offsets of workers and nodes
-	lastTimestamp       int64                       // newest timestamp issued, in nanoseconds of run time
-	lastUpdateTimestamp int64                       // timestamp of the newest update
-	runStartTime        time.Time                   // local time at which the run time was 0; zero before the run starts
-	lastTickDeadline    int64                       // window deadline for which the newest tick was proposed
-	gracePeriodOver     bool                        // the first lease period, in which workers can reclaim their clients, has passed
-	windowCountAtStart  uint64                      // the ledger's window count (Ledger.Mark) at the start of the term
-	startProposed       bool                        // the Start command has been proposed
-	finishProposed      bool                        // the Finish entry has been proposed
+	workers                   map[string]*workerSession // by worker name
+	pendingJoins              []pendingJoin
+	leaseClock                leaseClock
+	skippedHeartbeats         int    // heartbeats skipped since the last one was sent
+	lastCheckedClient         uint32 // the client most recently checked for an overdue round
+	tasks                     taskState[T]
+	schemaAgreement           schemaAgreement
+	departedClients           []clientLastSeen           // clients to remove from the run at the next lease check
+	returnedClients           []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
+	joiningClients            map[uint32]protocol.Member // connected clients that are not yet registered in the ledger
+	lastDownloadRoundByClient map[uint32]uint64          // newest round whose base model each client has downloaded
+	proposedRoundByClient     map[uint32]uint64          // round of each client's update that is proposed but not yet applied
+	assignmentLatencyNanos    map[uint32]int64           // nanoseconds from proposing to applying each client's newest assignment
+	earlyUpdates              map[clientRound]*update    // complete updates that arrived before their assignment or out of order
+	preAggregator             preAggregator[T]
+	oversizedUpdates          oversizeTracker
+	failures                  failureTracker
+	clientsToNotify           map[uint32]bool                   // clients whose worker needs a notification
+	memoryEpoch               uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
+	mustAnnounceStop          bool                              // the run has stopped, and a heartbeat must announce that
+	pendingEntries            []replica.Entry                   // digests and clock offsets waiting to be proposed
+	clockOffsets              map[workerProcessKey]*clockOffset // clock offsets of workers and nodes
+	lastTimestamp             int64                             // newest timestamp issued, in nanoseconds of run time
+	lastUpdateTimestamp       int64                             // timestamp of the newest update
+	runStartTime              time.Time                         // local time at which the run time was 0; zero before the run starts
+	lastTickedWindowDeadline  int64                             // window deadline for which the newest tick was proposed
+	reconnectGracePeriodOver  bool                              // the first lease period, for workers to reclaim their clients, is over
+	windowCountAtTermStart    uint64                            // the ledger's window count (Ledger.Mark) at the start of the term
+	startProposed             bool                              // the Start command has been proposed
+	finishProposed            bool                              // the Finish entry has been proposed
 
 	// Other goroutines send input to the leader loop through these fields.
-	pendingEvents pendingEvents // guarded by node.mu
-	updates       chan *update
-	calls         chan func()
-	wake          chan struct{} // signals a new pending event or a completed batch
-	windowSealed  chan struct{} // signals that a window is waiting for the external aggregation program
+	pendingEvents  pendingEvents // guarded by node.mu
+	updates        chan *update
+	eventLoopCalls chan func()
+	wake           chan struct{} // signals a new pending event or a completed batch
+	windowSealed   chan struct{} // signals that a window is waiting for the external aggregation program
 
 	// These fields are shared with other goroutines.
 	clientHosts        clientHosts  // written only by the leader loop
@@ -126,27 +126,27 @@ func (n *node[T]) runLeaderTerm(ctx context.Context) {
 
 func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
 	return &leader[T]{
-		n: n, term: term, endTerm: stop, lastTickDeadline: -1,
+		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
 		workers:    map[string]*workerSession{},
 		leaseClock: leaseClock{lastTick: time.Now()},
 		tasks: taskState[T]{
-			timeSpent: map[string]time.Duration{}, reassignments: map[string]int{}, timeout: initialTaskTimeout,
+			taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
 		},
-		joiningClients:    map[uint32]protocol.Member{},
-		downloadedRound:   map[uint32]uint64{},
-		proposedRound:     map[uint32]uint64{},
-		assignmentLatency: map[uint32]int64{},
-		earlyUpdates:      map[clientRound]*update{},
-		oversized:         oversizeTracker{},
-		clientsToNotify:   map[uint32]bool{},
-		clockOffsets:      map[clockOwner]*clockOffset{},
-		updates:           make(chan *update, 64),
-		calls:             make(chan func(), 64),
-		wake:              make(chan struct{}, 1),
-		windowSealed:      make(chan struct{}, 1),
-		clientHosts:       make(clientHosts, n.cfg.Run.Clients.Count),
-		proposer:          newBatchProposer(n.quorum.Propose),
-		bufferQuota:       newBufferQuota(n.modelBytes()),
+		joiningClients:            map[uint32]protocol.Member{},
+		lastDownloadRoundByClient: map[uint32]uint64{},
+		proposedRoundByClient:     map[uint32]uint64{},
+		assignmentLatencyNanos:    map[uint32]int64{},
+		earlyUpdates:              map[clientRound]*update{},
+		oversizedUpdates:          oversizeTracker{},
+		clientsToNotify:           map[uint32]bool{},
+		clockOffsets:              map[workerProcessKey]*clockOffset{},
+		updates:                   make(chan *update, 64),
+		eventLoopCalls:            make(chan func(), 64),
+		wake:                      make(chan struct{}, 1),
+		windowSealed:              make(chan struct{}, 1),
+		clientHosts:               make(clientHosts, n.cfg.Run.Clients.Count),
+		proposer:                  newBatchProposer(n.quorum.Propose),
+		bufferQuota:               newBufferQuota(n.modelBytes()),
 	}
 }
 
@@ -170,7 +170,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	n.leader.Store(l)
 	s := n.state
 	needsGenesis, needsResume := s.Genesis == nil, s.ResumeIsDue()
-	l.startProposed, l.windowCountAtStart = s.Ledger.Started(), s.Ledger.Mark()
+	l.startProposed, l.windowCountAtTermStart = s.Ledger.Started(), s.Ledger.Mark()
 	l.failures.Sound = s.Ledger.Version() > 0
 	n.mu.Unlock()
 	if needsGenesis { // the run needs its id before any worker can join
@@ -186,7 +186,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		}
 	}
 	l.subjects = n.subjects.WithRun(n.runID())
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		l.restoreSessionsLocked(s)
 		n.evalQueue.enqueueIfDueLocked(s) // an earlier leader may have left an evaluation unfinished
 	})
@@ -228,7 +228,7 @@ func (l *leader[T]) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		next, err := l.step(ctx)
+		next, err := l.runLoopIteration(ctx)
 		if err == nil {
 			err = l.proposer.flush(ctx)
 		}
@@ -244,7 +244,7 @@ func (l *leader[T]) loop(ctx context.Context) error {
 			for len(l.updates) > 0 && err == nil { // drain the queue, so that these updates share a batch
 				err = l.handleUpdate(ctx, <-l.updates)
 			}
-		case call := <-l.calls:
+		case call := <-l.eventLoopCalls:
 			call()
 		case <-heartbeat.C:
 			l.sendHeartbeatIfDue()
@@ -302,12 +302,12 @@ func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error 
 	return l.flushAndPropose(ctx, replica.Command(c))
 }
 
-// step runs one iteration of the leader's work: it notifies workers of decisions and proposes all
-// entries that are ready. It returns the delay until the next iteration is due.
-func (l *leader[T]) step(ctx context.Context) (time.Duration, error) {
+// runLoopIteration runs one iteration of the leader's work: it notifies workers of decisions and
+// proposes all entries that are ready. It returns the delay until the next iteration is due.
+func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error) {
 	l.notifyWorkers()
 	var sealed bool
-	l.withState(func(s *replica.State[T]) { sealed = s.Waits() })
+	l.withLockedState(func(s *replica.State[T]) { sealed = s.Waits() })
 	if sealed { // new entries would only queue behind the aggregation program
 		return time.Hour, nil
 	}
@@ -348,14 +348,14 @@ func (l *leader[T]) step(ctx context.Context) (time.Duration, error) {
 func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Duration, error) {
 	var due int64
 	var started bool
-	l.withState(func(s *replica.State[T]) { due, started = s.Ledger.Due(), s.Ledger.Started() })
+	l.withLockedState(func(s *replica.State[T]) { due, started = s.Ledger.Due(), s.Ledger.Started() })
 	switch {
-	case !started || due == aggregate.Never || due == l.lastTickDeadline:
+	case !started || due == aggregate.Never || due == l.lastTickedWindowDeadline:
 		return time.Hour, nil
 	case due > now:
 		return time.Duration(due - now), nil
 	}
-	l.lastTickDeadline = due
+	l.lastTickedWindowDeadline = due
 	return time.Hour, l.proposeCommand(ctx, ledger.Command{Kind: ledger.Tick, Time: now})
 }
 
@@ -375,7 +375,7 @@ func (l *leader[T]) proposePendingEntries(ctx context.Context) error {
 // been evaluated.
 func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 	var evaluated, canFinish bool
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		evaluated = s.Problem == nil || l.n.evalQueue.isEvaluatedLocked(s.Model.Newest().Number)
 		canFinish = s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator())
 	})
@@ -410,7 +410,7 @@ func (l *leader[T]) wakeLoop() {
 // runOnLoop queues do to run on the leader loop, unless the term ends first.
 func (l *leader[T]) runOnLoop(ctx context.Context, do func()) {
 	select {
-	case l.calls <- do:
+	case l.eventLoopCalls <- do:
 	case <-ctx.Done():
 	}
 }

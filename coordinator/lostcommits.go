@@ -39,10 +39,10 @@ func (n *node[T]) signedVersionLocked() protocol.Newest {
 	if genesis == nil {
 		return protocol.Newest{Version: v}
 	}
-	if n.versionProof.genesis != genesis || n.versionProof.Version != v {
-		n.versionProof = versionProof{protocol.Newest{Version: v, Proof: genesis.Prove(v)}, genesis}
+	if n.signedVersionCache.genesis != genesis || n.signedVersionCache.Version != v {
+		n.signedVersionCache = versionProof{protocol.Newest{Version: v, Proof: genesis.Prove(v)}, genesis}
 	}
-	return n.versionProof.Newest
+	return n.signedVersionCache.Newest
 }
 
 // hasLostCommits reports whether a worker has proof of a committed version that this leader does
@@ -61,7 +61,7 @@ func (n *node[T]) hasLostCommits(v protocol.Newest) bool {
 // failOnLostCommits stops the leader because a worker has proved that committed versions are lost.
 func (n *node[T]) failOnLostCommits(worker string, version uint64) {
 	own := n.statusView.Load().run.Version
-	n.fail(fmt.Errorf("node %s: versions %d to %d are lost: worker %s has proof that they were committed, but no running node has them: "+
+	n.cancelWithError(fmt.Errorf("node %s: versions %d to %d are lost: worker %s has proof that they were committed, but no running node has them: "+
 		"start the nodes that are down, with their original folders. If those folders are permanently lost, the run can resume from version %d: see weir nodes rescue --help",
 		n.cfg.Node, own+1, version, worker, own))
 }

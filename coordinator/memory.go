@@ -19,9 +19,9 @@ const (
 // See docs/benchmarks.md#memory.
 func MaxMemoryBytes(run config.Config, dim int) int64 {
 	models := ledger.Vectors(run.Ledger(), run.Compress, run.Outer.Optimiser) + encodedModelCopies
-	others := 2*mirrorBytes(run, dim) + memorySlackBytes + gcOverheadBytes(run, dim) // snapshots copy mirrors on write
-	if run.Compress.Lossless() {                                                     // updates are as large as the model
-		models += min(run.InFlight(), quotaDenseUpdates) + partialUpdateCopies
+	others := 2*feedbackMirrorBytes(run, dim) + memorySlackBytes + gcOverheadBytes(run, dim) // snapshots copy mirrors on write
+	if run.Compress.Lossless() {                                                             // updates are as large as the model
+		models += min(run.InFlight(), bufferQuotaInDenseUpdates) + partialUpdateCopies
 	} else {
 		others += vectorBytes(run, dim) / 4 // compressed updates waiting for the next commit
 	}
@@ -34,9 +34,9 @@ func gcOverheadBytes(run config.Config, dim int) int64 {
 	return binaryOverheadBytes + vectorBytes(run, dim)
 }
 
-// mirrorBytes returns the size in bytes of the server-side error-feedback state: one vector per
-// client if the feedback rule mirrors the estimate h, and otherwise 0.
-func mirrorBytes(run config.Config, dim int) int64 {
+// feedbackMirrorBytes returns the size in bytes of the server-side error-feedback state: one vector
+// per client if the feedback rule mirrors the estimate h, and otherwise 0.
+func feedbackMirrorBytes(run config.Config, dim int) int64 {
 	if run.Compress.ServerMemory().Memory != "per-client" {
 		return 0
 	}

@@ -33,7 +33,7 @@ func (n *node[T]) watchNameCollisions(ctx context.Context) {
 		}
 	})
 	if err != nil {
-		n.fail(err)
+		n.cancelWithError(err)
 		return
 	}
 	defer subscription.Close()
@@ -62,7 +62,7 @@ func (n *node[T]) watchNameCollisions(ctx context.Context) {
 			}
 		case <-waitOver:
 			if nameOwner != nil {
-				n.fail(fmt.Errorf("node %s: another run called %s uses this NATS server, led by %s: set a unique name with run: in the cluster file",
+				n.cancelWithError(fmt.Errorf("node %s: another run called %s uses this NATS server, led by %s: set a unique name with run: in the cluster file",
 					n.cfg.Node, n.subjects.RunName(), nameOwner.Node))
 				return
 			}

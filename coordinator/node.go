@@ -29,8 +29,8 @@ import (
 
 // Minimum and maximum time for which a node keeps running after its run has finished.
 const (
-	minLingerTime = 2 * time.Second
-	maxLingerTime = 20 * time.Second
+	minServeTimeAfterRun = 2 * time.Second
+	maxServeTimeAfterRun = 20 * time.Second
 )
 
 // Run runs one node until the run finishes, ctx is done, or the node fails. A leader transfers
@@ -60,31 +60,31 @@ func openProblemAndRun[T vec.Float](ctx context.Context, cfg Config) (err error)
 
 // node is one member of the coordinator's raft cluster. It implements raft.FSM and web.Node.
 type node[T vec.Float] struct {
-	cfg          Config
-	configDigest string // digest of the run's configuration
-	log          *zap.Logger
-	subjects     transport.Subjects
-	problem      problem.Problem[T] // nil unless the node evaluates (evaluate.by)
-	dirLock      *dirlock.Folder    // nil if the node runs in memory
-	quorum       *quorum.Server
-	runRecord    *record.Run      // the run record; nil if the node runs in memory
-	logRecorder  *replay.Recorder // nil unless frames are recorded
-	counters     *counters
-	rateLimiter  rateLimiter
-	interimMu    sync.Mutex // serialises SaveInterim; acquired before mu
+	cfg             Config
+	configDigest    string // digest of the run's configuration
+	log             *zap.Logger
+	subjects        transport.Subjects
+	problem         problem.Problem[T] // nil unless the node evaluates (evaluate.by)
+	dirLock         *dirlock.Folder    // nil if the node runs in memory
+	quorum          *quorum.Server
+	runRecord       *record.Run      // the run record; nil if the node runs in memory
+	logRecorder     *replay.Recorder // nil unless frames are recorded
+	counters        *counters
+	rateLimiter     rateLimiter
+	interimResultMu sync.Mutex // serialises SaveInterim; acquired before mu
 
-	neighbours  *web.PeerPoller
-	alarms      *alarms.Board
-	leader      atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
-	statusView  atomic.Pointer[statusView]
-	restartErr  atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
-	startupStep atomic.Value                 // a string that describes the current startup step
+	peerStatusPoller *web.PeerPoller
+	alarms           *alarms.Board
+	leader           atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
+	statusView       atomic.Pointer[statusView]
+	restartErr       atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
+	startupStep      atomic.Value                 // a string that describes the current startup step
 
 	mu                    sync.Mutex // guards the fields below
 	state                 *replica.State[T]
 	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
-	versionProof          versionProof
-	deltas                deltaRing // deltas that lead to the newest versions
+	signedVersionCache    versionProof
+	recentModelDeltas     deltaRing // deltas that lead to the newest versions
 	history               *record.History
 	stateUpdatedAt        time.Time // local time that corresponds to the timestamp of the newest command
 	evalQueue             evaluationQueue[T]
@@ -99,7 +99,7 @@ type node[T vec.Float] struct {
 	runFinished           chan struct{}           // closed once the run has finished
 	finishOnce            sync.Once               // closes done
 	genesisApplied        chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
-	fail                  context.CancelCauseFunc // shuts the node down with an error
+	cancelWithError       context.CancelCauseFunc // shuts the node down with an error
 	snapshotRequests      chan struct{}           // wakes the snapshot goroutine
 	digestJobs            chan digestJob[T]
 }
@@ -113,17 +113,17 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
-	n.neighbours = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
-	defer n.neighbours.Close()
-	ctx, n.fail = context.WithCancelCause(ctx)
-	defer n.fail(nil)
+	n.peerStatusPoller = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
+	defer n.peerStatusPoller.Close()
+	ctx, n.cancelWithError = context.WithCancelCause(ctx)
+	defer n.cancelWithError(nil)
 	exitErr := make(chan error, 1)
 	go func() {
 		stopHTTP := n.startHTTP(ctx)
 		err := n.runStartupStep("is reading its log", n.openStorage)
 		if err == nil {
 			err = n.serve(ctx)
-			n.settleInterim()
+			n.saveOrRemoveInterimResult()
 		}
 		stopHTTP()
 		if closeErr := n.close(); err == nil { // an earlier error would have the same cause
@@ -200,7 +200,7 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg
 	return quorum.Config{
 		Node: c.Node, Members: c.Members, Dir: c.Dir, Run: c.Run.Name, Network: c.Raft, Keys: c.Keys, Timeouts: c.Timeouts, Log: n.log,
-		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.fail,
+		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.cancelWithError,
 		Trailing: c.trailingEntries, Segment: c.segmentBytes, Disk: c.diskWriteHook, Clock: c.wallClock,
 	}
 }
@@ -220,7 +220,7 @@ func (n *node[T]) sizeForModelLocked() {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
-	n.deltas.reset(n.state.Model.Dense(), n.state.Ledger.Version()+1)
+	n.recentModelDeltas.reset(n.state.Model.Dense(), n.state.Ledger.Version()+1)
 	n.cfg.configureGC(n.state.Problem.Dim)
 	if l := n.leader.Load(); l != nil {
 		l.bufferQuota.resize(n.state.Model.Dense())
@@ -281,7 +281,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.watchNodes(inner) })
 	wg.Go(func() {
 		if err := n.quorum.MaintainMembership(inner); err != nil {
-			n.fail(err)
+			n.cancelWithError(err)
 		}
 	})
 	select {
@@ -298,13 +298,14 @@ func (n *node[T]) serve(ctx context.Context) error {
 	if err := n.quorum.Snapshot(); err != nil { // lets a restarted node see, without a quorum, that the run has finished
 		n.log.Warn("cannot take the final snapshot", zap.Error(err))
 	}
-	n.linger(ctx)
+	n.keepServingAfterRun(ctx)
 	return shutdownError(ctx)
 }
 
-// linger keeps the node running until the other nodes have finished and written their records,
-// because a lagging node needs a majority to catch up. With Config.Stay it waits until ctx is done.
-func (n *node[T]) linger(ctx context.Context) {
+// keepServingAfterRun keeps the node running until the other nodes have finished and written their
+// records, because a lagging node needs a majority to catch up. With Config.Stay it waits until ctx
+// is done.
+func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 	if n.cfg.Stay {
 		<-ctx.Done()
 		return
@@ -319,13 +320,13 @@ func (n *node[T]) linger(ctx context.Context) {
 		}
 		members := n.quorum.Members()
 		if n.cfg.HTTP != nil {
-			for id, r := range n.neighbours.Poll(ctx, n.cfg.webMembers(members)) {
+			for id, r := range n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(members)) {
 				finished[id] = finished[id] || r.Node.Finished
 			}
 		}
 		elapsed := time.Since(startTime)
-		if elapsed >= minLingerTime && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
-			elapsed >= maxLingerTime {
+		if elapsed >= minServeTimeAfterRun && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
+			elapsed >= maxServeTimeAfterRun {
 			return
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (l *leader[T]) notifyWorkers() {
 	notes := map[*workerSession][]protocol.Note{}
 	var newest protocol.Newest
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		for client := range l.clientsToNotify {
 			if host := l.clientHosts.get(client); host != nil {
 				notes[host] = append(notes[host], s.Note(client))

@@ -64,7 +64,7 @@ func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		if !k.Awaited {
 			continue
 		}
-		if l.downloadedRound[i] < k.Seq {
+		if l.lastDownloadRoundByClient[i] < k.Seq {
 			return nil, false, 0
 		}
 		if arrives := s.Clients[i].Assigned + s.Fleet.Compute(i, k.Seq); arrives < at {

@@ -18,14 +18,14 @@ type oversizeRecord struct {
 	excludedProcess string // the worker process at the time of exclusion; a new process readmits the client
 }
 
-// An oversized update adds oversizePenalty to the client's score, and any other update subtracts 1.
-// A client is thus excluded after twenty oversized updates in a row, or later if merely more than a
-// quarter are oversized. The threshold is high because error feedback carries a refused update
-// over, so one bad update can inflate the next dozen.
+// An oversized update adds penaltyPerOversizedUpdate to the client's score, and any other update
+// subtracts 1. A client is thus excluded after twenty oversized updates in a row, or later if
+// merely more than a quarter are oversized. The threshold is high because error feedback carries a
+// refused update over, so one bad update can inflate the next dozen.
 const (
-	oversizePenalty        = 3
-	oversizeAlarmScore     = 3 * oversizePenalty
-	oversizeExclusionScore = 20 * oversizePenalty
+	penaltyPerOversizedUpdate = 3
+	oversizeAlarmScore        = 3 * penaltyPerOversizedUpdate
+	oversizeExclusionScore    = 20 * penaltyPerOversizedUpdate
 )
 
 // recordDecision scores the ledger's decision on a client's update. It returns the client's record
@@ -38,7 +38,7 @@ func (o oversizeTracker) recordDecision(client uint32, why ledger.Reason) (x *ov
 			o[client] = x
 		}
 		x.refusedUpdates++
-		x.penaltyScore += oversizePenalty
+		x.penaltyScore += penaltyPerOversizedUpdate
 		return x, false
 	}
 	if x == nil || x.excludedProcess != "" {

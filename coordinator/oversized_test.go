@@ -34,10 +34,10 @@ func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the client is excluded") || len(l.departedClients) != 1 {
 		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.departedClients))
 	}
-	if admitted, _ := l.oversized.tryReadmit(protocol.Member{}, "first"); admitted {
+	if admitted, _ := l.oversizedUpdates.tryReadmit(protocol.Member{}, "first"); admitted {
 		t.Error("it comes back with the same process")
 	}
-	if admitted, forgiven := l.oversized.tryReadmit(protocol.Member{}, "second"); !admitted || !forgiven {
+	if admitted, forgiven := l.oversizedUpdates.tryReadmit(protocol.Member{}, "second"); !admitted || !forgiven {
 		t.Error("it does not come back with another process")
 	}
 }

@@ -21,12 +21,12 @@ import (
 // proposals are applied. Updates that arrive earlier are queued with their timestamps.
 
 const (
-	minPreAggregateModelBytes = 16 << 10                 // for smaller models, per-message overhead outweighs the size of an update
-	minPreAggregateUpdates    = 3                        // updates that the previous version must have aggregated
-	minModelBytesPerClient    = 256                      // model bytes needed to justify copying one client's ledger state
-	maxBufferDelay            = protocol.ResendAfter / 2 // any longer, and a worker would resend a single-frame update
-	maxMultiFrameBufferDelay  = 5 * maxBufferDelay       // a worker waits five times as long once frames were acknowledged
-	maxUpdatesPerSum          = 1024                     // updates in one log entry
+	minPreAggregateModelBytes        = 16 << 10                   // below this, per-message overhead outweighs the size of an update
+	minPreAggregateUpdates           = 3                          // updates that the previous version must have aggregated
+	minModelBytesPerClient           = 256                        // model bytes needed to justify copying one client's ledger state
+	maxPreAggregationDelay           = protocol.ResendAfter / 2   // any longer, and a worker would resend a single-frame update
+	maxMultiFramePreAggregationDelay = 5 * maxPreAggregationDelay // a worker waits five times as long once frames were acknowledged
+	maxUpdatesPerSum                 = 1024                       // updates in one log entry
 )
 
 // preAggregator buffers timestamped updates until they are proposed. Only the leader loop uses it.
@@ -46,7 +46,7 @@ type timestampedUpdate struct {
 
 // shouldPreAggregate reports whether pre-aggregating u is possible and worthwhile.
 func (l *leader[T]) shouldPreAggregate(u *update) bool {
-	if l.preAggregator.disabled || l.n.logRecorder != nil || l.n.hasFixedDurations() || u.fault != ledger.None {
+	if l.preAggregator.disabled || l.n.logRecorder != nil || l.n.hasFixedDurations() || u.rejectionReason != ledger.None {
 		return false
 	}
 	l.n.mu.Lock()
@@ -68,10 +68,10 @@ func (l *leader[T]) preAggregate(ctx context.Context) (time.Duration, error) {
 		if len(f.queuedUpdates) == 0 || !l.proposer.isIdle() {
 			return time.Hour, nil
 		}
-		l.withState(func(s *replica.State[T]) { s.Fork(&f.sum) })
-		f.flushDeadline = time.Now().Add(maxBufferDelay)
+		l.withLockedState(func(s *replica.State[T]) { s.Fork(&f.sum) })
+		f.flushDeadline = time.Now().Add(maxPreAggregationDelay)
 		if len(f.queuedUpdates[0].frames) > 1 {
-			f.flushDeadline = time.Now().Add(maxMultiFrameBufferDelay)
+			f.flushDeadline = time.Now().Add(maxMultiFramePreAggregationDelay)
 		}
 	}
 	for len(f.queuedUpdates) > 0 {
@@ -116,7 +116,7 @@ func (l *leader[T]) proposeSum(ctx context.Context) error {
 		l.n.log.Warn("cannot encode the sum of updates; disabling pre-aggregation for this term", zap.Error(err))
 		f.disabled = true
 		for _, u := range summed {
-			delete(l.proposedRound, u.client)
+			delete(l.proposedRoundByClient, u.client)
 		}
 		return nil
 	}

@@ -32,11 +32,11 @@ type batchProposer struct {
 }
 
 const (
-	fullBatchBytes     = 512 << 10 // a batch of this size is sent immediately
-	largeFrameBytes    = 64 << 10  // a frame of this size is sent immediately, without copying
-	pipelineDepth      = 3         // batches in flight: the leader writes one, the followers write one, and all apply one
-	maxBatchesInFlight = 64        // further batches block
-	entryHeaderBytes   = 4         // each entry in a batch is preceded by its length, little-endian
+	fullBatchBytes        = 512 << 10 // a batch of this size is sent immediately
+	largeFrameBytes       = 64 << 10  // a frame of this size is sent immediately, without copying
+	proposalPipelineDepth = 3         // batches in flight: the leader writes one, the followers write one, and all apply one
+	maxBatchesInFlight    = 64        // further batches block
+	entryHeaderBytes      = 4         // each entry in a batch is preceded by its length, little-endian
 )
 
 func newBatchProposer(propose func(raft.Log) raft.ApplyFuture) *batchProposer {
@@ -73,7 +73,7 @@ func (p *batchProposer) appendEntry(e replica.Entry) {
 // flush sends the pending batch unless the pipeline is full. In that case the leader loop retries
 // when an earlier batch completes.
 func (p *batchProposer) flush(ctx context.Context) error {
-	if len(p.batch) == 0 || p.batchesInFlight.Load() >= pipelineDepth {
+	if len(p.batch) == 0 || p.batchesInFlight.Load() >= proposalPipelineDepth {
 		return nil
 	}
 	return p.sendBatch(ctx)

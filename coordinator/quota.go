@@ -16,19 +16,19 @@ type bufferQuota struct {
 
 // The quota is a fixed base, enough for many small updates, plus space for a few dense updates.
 const (
-	baseQuotaBytes    = 256 << 20
-	quotaDenseUpdates = 8
+	baseQuotaBytes            = 256 << 20
+	bufferQuotaInDenseUpdates = 8
 )
 
 func newBufferQuota(modelBytes int) *bufferQuota {
-	return &bufferQuota{capacityBytes: baseQuotaBytes + quotaDenseUpdates*modelBytes, bytesByWorker: map[string]int{}}
+	return &bufferQuota{capacityBytes: baseQuotaBytes + bufferQuotaInDenseUpdates*modelBytes, bytesByWorker: map[string]int{}}
 }
 
 // resize resizes the quota for dense updates of the given size in bytes.
 func (r *bufferQuota) resize(modelBytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.capacityBytes = baseQuotaBytes + quotaDenseUpdates*modelBytes
+	r.capacityBytes = baseQuotaBytes + bufferQuotaInDenseUpdates*modelBytes
 }
 
 // reserve reserves bytes for a worker, or returns false if that would exceed the worker's share.

@@ -21,11 +21,11 @@ import (
 // Token costs of useless messages, and the size of a worker's bucket. The bucket lets a worker
 // resend the in-flight frames of all its clients every ResendAfter, with slack for some errors.
 const (
-	uselessMessageCost   = 1
-	invalidMessageCost   = 10 // an invalid message can fail a round, which costs a log entry and a new assignment
-	heartbeatCost        = 10
-	uselessBytesPerToken = 4 << 10  // useless bytes that cost one token
-	frameBytesPerToken   = 64 << 10 // frame bytes that cost one token; cheaper, because honest workers also resend frames
+	uselessMessageCost      = 1
+	invalidMessageTokenCost = 10 // an invalid message can fail a round, which costs a log entry and a new assignment
+	heartbeatTokenCost      = 10
+	uselessBytesPerToken    = 4 << 10  // useless bytes that cost one token
+	frameBytesPerToken      = 64 << 10 // frame bytes that cost one token; cheaper, because honest workers also resend frames
 
 	redownloadBytesPerSecond = 4 << 20 // throttles a worker that repeatedly downloads the same version
 
@@ -33,20 +33,21 @@ const (
 	bucketTokensPerClient               = 2 * protocol.MaxInFlight * (uselessMessageCost + compress.MaxFrame/frameBytesPerToken)
 	bucketRefillTime      time.Duration = 2 * protocol.ResendAfter // time to refill an empty bucket
 
-	// maxBuckets bounds the number of buckets; exceeding it resets them all. That many worker names
-	// occur only without keys, where a sender can evade the limit by inventing names anyway.
-	maxBuckets = 100_000
+	// maxRateLimitBuckets bounds the number of buckets; exceeding it resets them all. That many
+	// worker names occur only without keys, where a sender can evade the limit by inventing names
+	// anyway.
+	maxRateLimitBuckets = 100_000
 )
 
-// frameCost returns the token cost of a useless frame of size bytes.
-func frameCost(size int) float64 { return uselessMessageCost + float64(size)/frameBytesPerToken }
+// frameTokenCost returns the token cost of a useless frame of size bytes.
+func frameTokenCost(size int) float64 { return uselessMessageCost + float64(size)/frameBytesPerToken }
 
 // tokenBucket is one worker's token bucket, with its ban and download throttle.
 type tokenBucket struct {
-	clientCount int // number of clients that the worker is known to host
-	spentTokens float64
-	lastCharge  time.Time // time of the last charge
-	bannedUntil time.Time // zero if the worker was never banned
+	clientCount    int // number of clients that the worker is known to host
+	spentTokens    float64
+	lastChargeTime time.Time // time of the last charge
+	bannedUntil    time.Time // zero if the worker was never banned
 
 	downloadVersion  uint64    // the version that the worker downloaded last
 	downloadedBytes  int       // bytes downloaded of that version
@@ -63,7 +64,7 @@ type rateLimiter struct {
 func (b *rateLimiter) bucketLocked(worker string) *tokenBucket {
 	k := b.buckets[worker]
 	if k == nil {
-		if len(b.buckets) == maxBuckets {
+		if len(b.buckets) == maxRateLimitBuckets {
 			clear(b.buckets)
 		}
 		k = &tokenBucket{}
@@ -103,8 +104,8 @@ func (b *rateLimiter) charge(worker string, cost float64) bool {
 	defer b.mu.Unlock()
 	k, now := b.bucketLocked(worker), time.Now()
 	capacity := float64(bucketBaseTokens + bucketTokensPerClient*k.clientCount)
-	k.spentTokens = max(0, k.spentTokens-capacity*now.Sub(k.lastCharge).Seconds()/bucketRefillTime.Seconds()) + cost
-	k.lastCharge = now
+	k.spentTokens = max(0, k.spentTokens-capacity*now.Sub(k.lastChargeTime).Seconds()/bucketRefillTime.Seconds()) + cost
+	k.lastChargeTime = now
 	return k.spentTokens > capacity
 }
 
@@ -134,7 +135,7 @@ func (n *node[T]) subscribeRateLimited(subject, group string, handle func(transp
 		case n.rateLimiter.isBanned(sender):
 			n.counters.countRejection("barred worker")
 		case !m.HasValidReply():
-			n.rejectMessage(sender, "answer to somebody else", invalidMessageCost)
+			n.rejectMessage(sender, "answer to somebody else", invalidMessageTokenCost)
 		default:
 			handle(m)
 		}

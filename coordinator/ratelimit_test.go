@@ -90,10 +90,10 @@ func TestRoom(t *testing.T) {
 // Where workers name themselves, made-up names take a bounded amount of memory.
 func TestBudgetsAreBounded(t *testing.T) {
 	b := rateLimiter{buckets: map[string]*tokenBucket{}}
-	for i := range maxBuckets + 10 {
+	for i := range maxRateLimitBuckets + 10 {
 		b.charge(strconv.Itoa(i), uselessMessageCost)
 	}
-	if len(b.buckets) > maxBuckets {
+	if len(b.buckets) > maxRateLimitBuckets {
 		t.Errorf("%d budgets are kept", len(b.buckets))
 	}
 }

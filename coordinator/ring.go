@@ -5,12 +5,12 @@ import "slices"
 // deltaRing keeps the encoded deltas of the newest versions, up to the size of one model. It reuses
 // the buffer of an evicted delta, because allocating costs more than encoding.
 type deltaRing struct {
-	maxBytes     int
-	usedBytes    int    // total capacity of the buffers
-	firstVersion uint64 // version that deltas[0] leads to
-	deltas       [][]byte
-	spareBuffer  []byte // buffer of an evicted delta; nil if there is none
-	pinned       bool   // deltas are being read without the lock, so evicted buffers must not be reused
+	maxBytes           int
+	usedBytes          int    // total capacity of the buffers
+	firstVersion       uint64 // version that deltas[0] leads to
+	deltas             [][]byte
+	spareBuffer        []byte // buffer of an evicted delta; nil if there is none
+	hasUnlockedReaders bool   // deltas are being read without the lock, so evicted buffers must not be reused
 }
 
 // reset empties the ring. The next version to be added is first.
@@ -32,7 +32,7 @@ func (r *deltaRing) add(version uint64, frames []byte) {
 	r.usedBytes += cap(frames)
 	for r.usedBytes > r.maxBytes {
 		r.usedBytes -= cap(r.deltas[0])
-		if !r.pinned {
+		if !r.hasUnlockedReaders {
 			r.spareBuffer = r.deltas[0]
 		}
 		r.deltas[0] = nil

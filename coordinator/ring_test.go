@@ -17,13 +17,13 @@ func TestRing(t *testing.T) {
 	if r.takeSpareBuffer() != nil {
 		t.Error("memory is spare before the ring is full")
 	}
-	r.pinned = true
+	r.hasUnlockedReaders = true
 	steps, ok := r.deltasBetween(4, 7)
 	r.add(8, frames(8))
 	if !ok || len(steps) != 3 || !bytes.Equal(steps[0], frames(5)) || r.takeSpareBuffer() != nil {
 		t.Errorf("steps %v changed, or their memory is spare, while they are read", steps)
 	}
-	r.pinned = false
+	r.hasUnlockedReaders = false
 	r.add(9, frames(9))
 	if b := r.takeSpareBuffer(); !bytes.Equal(b, frames(6)) || r.takeSpareBuffer() != nil {
 		t.Errorf("spare is %v, want the frames of version 6, once", b)

@@ -22,9 +22,9 @@ import (
 
 // schemaAgreement collects the sites' table summaries during one term.
 type schemaAgreement struct {
-	tables    sync.Map      // dataset.SiteTable by client; the status page reads the keys
-	minimumAt time.Duration // lease-clock time at which clients.minimum summaries had arrived; 0 before
-	schema    *problem.Schema
+	tableSummariesByClient sync.Map      // dataset.SiteTable by client; the status page reads the keys
+	minClientsReachedAt    time.Duration // lease-clock time at which clients.minimum summaries had arrived; 0 before
+	schema                 *problem.Schema
 
 	missingSummaries int // sites that the agreement waits for
 }
@@ -45,36 +45,37 @@ func (l *leader[T]) handleTableSummary(ctx context.Context, h *protocol.Hello, r
 		return nil
 	}
 	var s protocol.Sync
-	l.withState(func(state *replica.State[T]) {
+	l.withLockedState(func(state *replica.State[T]) {
 		if s.Beat = l.n.newHeartbeatLocked(l.term); state.Problem != nil {
-			l.agreement.schema = state.Problem.Schema
+			l.schemaAgreement.schema = state.Problem.Schema
 		}
 	})
-	if l.agreement.schema == nil && s.Stopped == "" {
-		l.agreement.tables.Store(h.Clients[0].Client, dataset.SiteTable{Site: h.Worker, TableSummary: h.Table})
+	if l.schemaAgreement.schema == nil && s.Stopped == "" {
+		l.schemaAgreement.tableSummariesByClient.Store(h.Clients[0].Client, dataset.SiteTable{Site: h.Worker, TableSummary: h.Table})
 		var err error
-		if l.agreement.missingSummaries, err = l.agreeIfDue(); err != nil {
+		if l.schemaAgreement.missingSummaries, err = l.agreeOnSchemaIfDue(); err != nil {
 			l.n.log.Error("the sites' tables do not match", zap.Error(err))
 			return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: replica.Failure(err.Error())})
 		}
 	}
-	s.Schema = l.agreement.schema
+	s.Schema = l.schemaAgreement.schema
 	l.replyToHeartbeat(reply, s)
 	return nil
 }
 
-// agreeIfDue derives the schema once enough summaries have arrived. Until then it returns the
-// number of missing summaries.
-func (l *leader[T]) agreeIfDue() (missing int, err error) {
-	a, clients := &l.agreement, &l.n.cfg.Run.Clients
+// agreeOnSchemaIfDue derives the schema once enough summaries have arrived. Until then it returns
+// the number of missing summaries.
+func (l *leader[T]) agreeOnSchemaIfDue() (missing int, err error) {
+	a, clients := &l.schemaAgreement, &l.n.cfg.Run.Clients
 	byClient := map[uint32]dataset.SiteTable{}
-	for client, table := range a.tables.Range {
+	for client, table := range a.tableSummariesByClient.Range {
 		byClient[client.(uint32)] = table.(dataset.SiteTable)
 	}
-	if a.minimumAt == 0 && clients.Minimum > 0 && len(byClient) >= clients.Minimum {
-		a.minimumAt = max(1, l.leaseClock.now)
+	if a.minClientsReachedAt == 0 && clients.Minimum > 0 && len(byClient) >= clients.Minimum {
+		a.minClientsReachedAt = max(1, l.leaseClock.now)
 	}
-	if missing = clients.Count - len(byClient); missing > 0 && (a.minimumAt == 0 || l.leaseClock.now-a.minimumAt < schemaGracePeriod) {
+	if missing = clients.Count - len(byClient); missing > 0 &&
+		(a.minClientsReachedAt == 0 || l.leaseClock.now-a.minClientsReachedAt < schemaGracePeriod) {
 		return missing, nil
 	}
 	var sites []dataset.SiteTable
@@ -87,6 +88,6 @@ func (l *leader[T]) agreeIfDue() (missing int, err error) {
 
 // hasSummary reports whether a client's site has sent the summary of its table.
 func (a *schemaAgreement) hasSummary(client uint32) bool {
-	_, has := a.tables.Load(client)
+	_, has := a.tableSummariesByClient.Load(client)
 	return has
 }

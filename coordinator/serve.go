@@ -15,7 +15,7 @@ import (
 // since the version it has, or the full model if that is smaller. The worker then fetches the
 // remainder from the same node, in parts sized for its bandwidth.
 
-const maxPartBytes = compress.MaxFrame // every frame fits into one part
+const maxDownloadPartBytes = compress.MaxFrame // every frame fits into one part
 
 // serveDownloads answers download requests (protocol.Want and protocol.Part) until ctx is done.
 func (n *node[T]) serveDownloads(ctx context.Context) {
@@ -35,21 +35,21 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 		subscription, err := n.subscribeRateLimited(s.subject, s.group, func(m transport.Message) {
 			answer, cost := s.answer(m.Sender(), m.Data)
 			if answer == nil || m.Reply == "" {
-				n.rejectMessage(m.Sender(), "malformed want", invalidMessageCost)
+				n.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
 				return
 			}
 			n.publish(m.Reply, answer)
 			n.chargeSender(m.Sender(), cost)
 		})
 		if err != nil {
-			n.fail(err)
+			n.cancelWithError(err)
 			return
 		}
 		defer subscription.Close()
 	}
 	bans, err := n.cfg.Conn.Subscribe(subjects.Ban(), "", n.handleBan)
 	if err != nil {
-		n.fail(err)
+		n.cancelWithError(err)
 		return
 	}
 	defer bans.Close()
@@ -97,7 +97,7 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	o.Version, o.Whole, o.Bytes, o.Behind = s.Version, s.Whole, len(s.frames), false
 	var first []byte
 	if o.Pieces = want.Most > 0; o.Pieces {
-		first = s.frames[:min(want.Most, maxPartBytes, len(s.frames))]
+		first = s.frames[:min(want.Most, maxDownloadPartBytes, len(s.frames))]
 	} else {
 		first, o.Parts = splitIntoParts(s.frames, 0)
 	}
@@ -124,7 +124,7 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	var bytes []byte
 	if want.Most > 0 {
 		from := min(want.From, len(s.frames))
-		bytes = s.frames[from:min(len(s.frames), from+min(want.Most, maxPartBytes))]
+		bytes = s.frames[from:min(len(s.frames), from+min(want.Most, maxDownloadPartBytes))]
 	} else {
 		bytes, _ = splitIntoParts(s.frames, want.Part)
 	}
@@ -145,11 +145,11 @@ func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense 
 	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
-	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // pinned buffers are not reused
+	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // prevents the reuse of evicted buffers
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.deltas.pinned = pinned
-		return n.deltas.deltasBetween(want.Have-1, version)
+		n.recentModelDeltas.hasUnlockedReaders = pinned
+		return n.recentModelDeltas.deltasBetween(want.Have-1, version)
 	}
 	deltas, ok := setPinned(true)
 	defer setPinned(false)
@@ -160,7 +160,7 @@ func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense 
 	if !ok || size > dense {
 		return nil
 	}
-	if size <= min(cmp.Or(want.Most, maxPartBytes), maxPartBytes) {
+	if size <= min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes) {
 		return newCachedDownload(p, slices.Concat(deltas...))
 	}
 	frames := n.downloads.evictAndAllocateLocked(size, dense)
@@ -211,7 +211,7 @@ func splitIntoParts(frames []byte, k int) (part []byte, parts int) {
 		if size == 0 {
 			break // unreachable: this node encoded the frames
 		}
-		if end > begin && end+size-begin > maxPartBytes {
+		if end > begin && end+size-begin > maxDownloadPartBytes {
 			flush()
 		}
 		end += size

@@ -30,7 +30,7 @@ func (l *leader[T]) isLeaseExpired(w *workerSession) bool {
 // term. Each session gets a fresh lease.
 func (l *leader[T]) restoreSessionsLocked(s *replica.State[T]) {
 	for _, name := range slices.Sorted(maps.Keys(s.Holders)) {
-		l.workers[name] = &workerSession{name: name, process: s.Holders[name], windowCount: l.windowCountAtStart}
+		l.workers[name] = &workerSession{name: name, process: s.Holders[name], windowCountAtHeartbeat: l.windowCountAtTermStart}
 	}
 }
 
@@ -73,7 +73,7 @@ func (l *leader[T]) beginJoin(ctx context.Context, h *protocol.Hello, reply stri
 func (l *leader[T]) replaceSession(old, w *workerSession, clients []protocol.Member) {
 	l.workers[w.name] = w
 	if old != nil {
-		w.windowCount, w.wasUnresponsive, w.clients = old.windowCount, l.isUnresponsive(old), old.clients
+		w.windowCountAtHeartbeat, w.wasUnresponsive, w.clients = old.windowCountAtHeartbeat, l.isUnresponsive(old), old.clients
 	}
 	for _, client := range w.clients {
 		if l.clientHosts.get(client) == old {
@@ -133,7 +133,7 @@ func (l *leader[T]) checkOverdueRounds() {
 	defer l.n.mu.Unlock()
 	s, now := l.processEventsLocked(), l.leaseClock.now
 	runTime, clients := l.toRunTimeLocked(time.Now()), s.Ledger.Clients()
-	for range min(maxClientsPerLock, clients) {
+	for range min(maxClientStatusesPerLockHold, clients) {
 		l.lastCheckedClient = (l.lastCheckedClient + 1) % uint32(clients)
 		clientState := s.Ledger.Standing(l.lastCheckedClient)
 		host := l.clientHosts.get(l.lastCheckedClient)
@@ -147,7 +147,8 @@ func (l *leader[T]) checkOverdueRounds() {
 		}
 		l.n.alarms.RecordRoundStart(l.lastCheckedClient, clientState.Seq, now-age)
 		l.n.alarms.CheckOpenRound(alarms.OpenRound{
-			Client: l.lastCheckedClient, Worker: host.name, Last: last, Works: l.downloadedRound[l.lastCheckedClient] >= clientState.Seq,
+			Client: l.lastCheckedClient, Worker: host.name, Last: last,
+			Works:   l.lastDownloadRoundByClient[l.lastCheckedClient] >= clientState.Seq,
 			Waiting: s.Ledger.Gathered(),
 		}, now)
 	}

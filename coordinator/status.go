@@ -28,7 +28,7 @@ func (n *node[T]) Status(ctx context.Context) web.Status {
 	s.Clients = n.clientStatuses()
 	own := n.nodeStatus()
 	members := n.quorum.Members()
-	others := n.neighbours.Poll(ctx, n.cfg.webMembers(members))
+	others := n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(members))
 	if leader := others.Leader(); leader != nil && (leader.Node.Term > own.Term || leader.Node.Term == own.Term && s.Leader == "") {
 		s.Leader = leader.Node.ID // this node is partitioned from the leader
 	}
@@ -81,7 +81,7 @@ func (l *leader[T]) missingWorkers() (names []string) {
 	for _, w := range l.n.cfg.Workers {
 		var missing []uint32
 		for id := range w.Clients.All() {
-			if l.clientHosts.get(id) == nil && !l.agreement.hasSummary(id) {
+			if l.clientHosts.get(id) == nil && !l.schemaAgreement.hasSummary(id) {
 				missing = append(missing, id)
 			}
 		}
@@ -134,15 +134,15 @@ func roleName(q *quorum.Status) string {
 	return web.RoleFollower
 }
 
-// maxClientsPerLock bounds the number of clients that are read while node.mu is held.
-const maxClientsPerLock = 1024
+// maxClientStatusesPerLockHold bounds the number of clients that are read while node.mu is held.
+const maxClientStatusesPerLockHold = 1024
 
 // clientStatuses returns the status of every client.
 func (n *node[T]) clientStatuses() []web.ClientStatus {
 	all := make([]web.ClientStatus, n.cfg.Run.Clients.Count)
-	for first := 0; first < len(all); first += maxClientsPerLock {
+	for first := 0; first < len(all); first += maxClientStatusesPerLockHold {
 		n.mu.Lock()
-		for i := first; i < min(first+maxClientsPerLock, len(all)); i++ {
+		for i := first; i < min(first+maxClientStatusesPerLockHold, len(all)); i++ {
 			all[i] = n.clientStatusLocked(uint32(i))
 		}
 		n.mu.Unlock()
@@ -246,8 +246,8 @@ func (n *node[T]) ChartData() (*record.History, record.Summary) {
 // Timeout and polling interval with which Ready waits for committed entries to be applied. Ready
 // has to wait, because a node under load always lags slightly.
 const (
-	readyTimeout      = 500 * time.Millisecond
-	readyPollInterval = 5 * time.Millisecond
+	readinessCheckTimeout = 500 * time.Millisecond
+	readyPollInterval     = 5 * time.Millisecond
 )
 
 // Ready returns why this node is not ready, or nil if there is a leader and the node is up to date.
@@ -264,7 +264,7 @@ func (n *node[T]) Ready(ctx context.Context) error {
 	}
 	committed := q.Committed
 	for began := time.Now(); q.Applied < committed; q = n.quorum.Status() {
-		if q.State == raft.Shutdown || time.Since(began) > readyTimeout {
+		if q.State == raft.Shutdown || time.Since(began) > readinessCheckTimeout {
 			return fmt.Errorf("catching up: %d of %d entries are applied", q.Applied, committed)
 		}
 		select {

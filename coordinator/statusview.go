@@ -14,24 +14,24 @@ import (
 // statusView is an immutable view of the run's state, published after each raft entry. Status
 // requests read it without node.mu, whose holder may be blocked on the disk.
 type statusView struct {
-	run            web.Status           // only the fields that come from the replicated state
-	node           web.NodeStatus       // only the fields that come from the replicated state
-	metrics        problem.Metrics      // results of the newest evaluation
-	genesis        *replica.Genesis     // nil until the run has an id
-	problem        *problem.Description // nil until a worker has described the problem
-	problemDigests []string             // accepted digests of the problem
-	started        bool
-	commandTime    int64     // timestamp of the newest command, in nanoseconds of run time
-	updatedAt      time.Time // local time that corresponds to that timestamp
-	fatalErr       error     // why this node can no longer apply the log; nil if it can
+	run                 web.Status           // only the fields that come from the replicated state
+	node                web.NodeStatus       // only the fields that come from the replicated state
+	metrics             problem.Metrics      // results of the newest evaluation
+	genesis             *replica.Genesis     // nil until the run has an id
+	problem             *problem.Description // nil until a worker has described the problem
+	problemDigests      []string             // accepted digests of the problem
+	started             bool
+	lastCommandRunNanos int64     // timestamp of the newest command, in nanoseconds of run time
+	updatedAt           time.Time // local time that corresponds to that timestamp
+	fatalErr            error     // why this node can no longer apply the log; nil if it can
 }
 
 // runTime returns the current run time, which is frozen before the start and after the stop.
 func (s *statusView) runTime() int64 {
 	if !s.started || s.run.Stopped != "" {
-		return s.commandTime
+		return s.lastCommandRunNanos
 	}
-	return s.commandTime + int64(time.Since(s.updatedAt))
+	return s.lastCommandRunNanos + int64(time.Since(s.updatedAt))
 }
 
 // matchesProblem reports whether a worker's problem digest matches the run's, or either is unknown.
@@ -47,7 +47,7 @@ func (n *node[T]) publishStatusLocked() {
 	l, j, digest := n.state.Ledger, n.state.Journal, n.digestChecker.newestLocal()
 	s := &statusView{
 		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, problemDigests: n.problemDigests, started: l.Started(),
-		commandTime: n.state.Time, updatedAt: n.stateUpdatedAt, fatalErr: n.fatalErr,
+		lastCommandRunNanos: n.state.Time, updatedAt: n.stateUpdatedAt, fatalErr: n.fatalErr,
 	}
 	s.run = web.Status{
 		Version: l.Version(), Stopped: l.Stopped(), Model: n.state.Received(), Window: l.Gathered(), Updates: n.state.Counts(),

@@ -29,17 +29,17 @@ import (
 // taskState is the state of the leader's current task. Only the leader loop uses it.
 type taskState[T vec.Float] struct {
 	protocol.Task
-	assignees          map[*workerSession]*protocol.Result // assigned workers; the value is nil until the worker's result arrives
-	timeSpent          map[string]time.Duration            // total time that each worker has spent on tasks
-	reassignments      map[string]int                      // number of tasks that each worker has lost to another worker
-	initialModelCodec  *compress.Codec[T]                  // decodes the initial model; nil until the problem is described
-	initialModelFrames int                                 // frames of the initial model proposed so far
-	initialModelDone   bool                                // no more frames of the initial model are accepted
-	failedEvaluation   uint64                              // Task.Evaluate of the evaluation that has already failed once
-	workersReconnected bool                                // see updateWorkersReconnectedLocked
+	assignees                map[*workerSession]*protocol.Result // assigned workers; the value is nil until the worker's result arrives
+	taskTimeByWorker         map[string]time.Duration            // total time that each worker has spent on tasks
+	revokedTasksByWorker     map[string]int                      // number of tasks that each worker has lost to another worker
+	initialModelCodec        *compress.Codec[T]                  // decodes the initial model; nil until the problem is described
+	initialModelFrames       int                                 // frames of the initial model proposed so far
+	initialModelDone         bool                                // no more frames of the initial model are accepted
+	failedEvalVersionPlusOne uint64                              // Task.Evaluate of the evaluation that has already failed once
+	workersReconnected       bool                                // see updateWorkersReconnectedLocked
 
-	lastProgress time.Duration // lease-clock time of the assignment or of the latest result
-	timeout      time.Duration // doubles on every reassignment (exponential backoff)
+	lastProgressTime time.Duration // lease-clock time of the assignment or of the latest result
+	timeout          time.Duration // doubles on every reassignment (exponential backoff)
 }
 
 // initialTaskTimeout is long enough to load most data sets and to evaluate most models.
@@ -106,9 +106,9 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && len(w.clients) == 0 {
 			continue
 		}
-		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgress = nil, nil, 0, l.leaseClock.read()
+		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgressTime = nil, nil, 0, l.leaseClock.read()
 		var notes protocol.Notes
-		l.withState(func(*replica.State[T]) { notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Task: t.Task} })
+		l.withLockedState(func(*replica.State[T]) { notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Task: t.Task} })
 		l.sendNotifications(w, notes)
 	}
 	return l.mergeEvaluationResults(ctx)
@@ -118,11 +118,11 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 // worker is available.
 func (l *leader[T]) revokeTimedOutTask() {
 	t := &l.tasks
-	if l.leaseClock.now-t.lastProgress < t.timeout || len(l.rankAvailableWorkers()) < 2 {
+	if l.leaseClock.now-t.lastProgressTime < t.timeout || len(l.rankAvailableWorkers()) < 2 {
 		return
 	}
 	for w := range t.assignees {
-		t.reassignments[w.name]++
+		t.revokedTasksByWorker[w.name]++
 		l.n.log.Warn("task timed out; reassigning it to another worker", zap.String("worker", w.name), zap.Duration("after", t.timeout))
 		t.timeout *= 2
 	}
@@ -140,10 +140,10 @@ func (l *leader[T]) rankAvailableWorkers() []*workerSession {
 		}
 	}
 	cost := func(w *workerSession) time.Duration {
-		return l.tasks.timeSpent[w.name] + cmp.Or(w.transferTime, time.Minute)
+		return l.tasks.taskTimeByWorker[w.name] + cmp.Or(w.transferTime, time.Minute)
 	}
 	slices.SortFunc(all, func(a, b *workerSession) int {
-		return cmp.Or(cmp.Compare(l.tasks.reassignments[a.name], l.tasks.reassignments[b.name]),
+		return cmp.Or(cmp.Compare(l.tasks.revokedTasksByWorker[a.name], l.tasks.revokedTasksByWorker[b.name]),
 			cmp.Compare(cost(a), cost(b)), cmp.Compare(a.name, b.name))
 	})
 	return all
@@ -163,14 +163,14 @@ func (l *leader[T]) resultHandler(ctx context.Context) func(transport.Message) {
 	return func(m transport.Message) {
 		r, err := protocol.DecodeResult(m.Data)
 		if err != nil {
-			n.rejectMessage(m.Sender(), "malformed result", invalidMessageCost+float64(len(m.Data))/uselessBytesPerToken)
+			n.rejectMessage(m.Sender(), "malformed result", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
 		l.runOnLoop(ctx, func() {
 			var reply protocol.Reply
 			if err := l.handleResult(ctx, m.Sender(), &r); err != nil {
 				reply.Error = err.Error()
-				n.rejectMessage(m.Sender(), "result", invalidMessageCost)
+				n.rejectMessage(m.Sender(), "result", invalidMessageTokenCost)
 				level := zap.WarnLevel
 				if errors.Is(err, errTaskNotAssigned) { // harmless: the task was resent while its result was in flight
 					level = zap.DebugLevel
@@ -195,8 +195,8 @@ func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol
 		return errTaskNotAssigned
 	}
 	now := l.leaseClock.read()
-	t.timeSpent[worker] += max(now-t.lastProgress, 1)
-	t.lastProgress = now
+	t.taskTimeByWorker[worker] += max(now-t.lastProgressTime, 1)
+	t.lastProgressTime = now
 	switch {
 	case r.Failure != "" && t.Evaluate > 0:
 		return l.handleFailedEvaluation(ctx, w, problem.Brief(r.Failure))
@@ -219,13 +219,13 @@ func (l *leader[T]) handleFailedEvaluation(ctx context.Context, w *workerSession
 		return l.mergeEvaluationResults(ctx)
 	}
 	t.assignees[w] = nil
-	if t.failedEvaluation != t.Evaluate && len(l.rankAvailableWorkers()) > 1 && l.n.cfg.Run.Evaluate.By != "clients" {
-		t.failedEvaluation = t.Evaluate
-		t.reassignments[w.name]++
+	if t.failedEvalVersionPlusOne != t.Evaluate && len(l.rankAvailableWorkers()) > 1 && l.n.cfg.Run.Evaluate.By != "clients" {
+		t.failedEvalVersionPlusOne = t.Evaluate
+		t.revokedTasksByWorker[w.name]++
 		clear(t.assignees)
 		return l.assignTask(ctx)
 	}
-	l.withState(func(s *replica.State[T]) { l.n.evalQueue.cancelAllLocked(s.Model) })
+	l.withLockedState(func(s *replica.State[T]) { l.n.evalQueue.cancelAllLocked(s.Model) })
 	failure := replica.Failure(fmt.Sprintf("evaluating version %d: %s", t.Evaluate-1, why))
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: failure})
 }
@@ -291,7 +291,7 @@ func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *
 		t.initialModelCodec, err = compress.NewWhole[T](p.Dim)
 	}
 	if err != nil {
-		n.fail(err)
+		n.cancelWithError(err)
 		return err
 	}
 	n.log.Info("received the problem description", zap.String("from", from.name), zap.Int("parameters", p.Dim))
@@ -327,7 +327,7 @@ func (l *leader[T]) proposeInitialModel(ctx context.Context, frames []byte) erro
 // pipeline full of large entries would delay raft's heartbeats to the other nodes.
 func (l *leader[T]) awaitPipelineSpace(ctx context.Context) error {
 	err := l.proposer.flush(ctx)
-	for err == nil && l.proposer.batchesInFlight.Load() >= pipelineDepth {
+	for err == nil && l.proposer.batchesInFlight.Load() >= proposalPipelineDepth {
 		select {
 		case <-ctx.Done():
 			err = context.Cause(ctx)
@@ -385,7 +385,7 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metrics) error {
 	n, e := l.n, &l.n.evalQueue
 	m := replica.Evaluation{Metrics: metrics, Time: l.nextTimestamp()}
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		if n.hasFixedDurations() {
 			m.Time = s.Time
 		}

@@ -12,15 +12,15 @@ import (
 // update is a client's update as the leader receives it. An invalid update has a fault and no
 // frames.
 type update struct {
-	client       uint32
-	worker       string // name of the sending worker
-	process      string
-	seq          uint64
-	baseVersion  uint64
-	report       protocol.Report
-	frames       [][]byte
-	fault        ledger.Reason
-	trainerError string // one-line error message if the trainer failed
+	client          uint32
+	worker          string // name of the sending worker
+	process         string
+	seq             uint64
+	baseVersion     uint64
+	report          protocol.Report
+	frames          [][]byte
+	rejectionReason ledger.Reason
+	trainerError    string // one-line error message if the trainer failed
 
 	receivedBytes int       // bytes received so far
 	reservedBytes int       // bytes reserved from the buffer quota
@@ -37,7 +37,8 @@ func (u *update) admissionEntry(now int64) *replica.Admission {
 	return &replica.Admission{
 		Command: ledger.Command{
 			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.baseVersion, Samples: uint64(u.report.Samples),
-			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm, Fault: u.fault, Why: u.trainerError,
+			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm,
+			Fault: u.rejectionReason, Why: u.trainerError,
 			Value: u.report.Effective(), Size: uint64(u.report.Size),
 		},
 		Report: u.report,

@@ -13,7 +13,7 @@ import (
 func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	n := l.n
 	var clientState ledger.Standing
-	l.withState(func(s *replica.State[T]) { clientState = s.Ledger.Standing(u.client) })
+	l.withLockedState(func(s *replica.State[T]) { clientState = s.Ledger.Standing(u.client) })
 	host, buffered := l.clientHosts.get(u.client), false
 	defer func() {
 		if !buffered {
@@ -23,7 +23,7 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	switch {
 	case host != nil && host.process != u.process: // the client has since moved to another process
 		return nil
-	case l.proposedRound[u.client] == u.seq:
+	case l.proposedRoundByClient[u.client] == u.seq:
 		n.chargeSender(u.worker, uselessMessageCost)
 		return nil // a resend of an update that is already proposed
 	case u.seq > clientState.Seq || n.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
@@ -45,7 +45,7 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 // of clients that have left.
 func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
 	var removed, ready []*update
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		for r, u := range l.earlyUpdates {
 			if clientState := s.Ledger.Standing(r.client); clientState.Seq >= u.seq || !clientState.Present {
 				delete(l.earlyUpdates, r)
@@ -83,9 +83,9 @@ func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
 // proposeUpdate proposes an update with its frames in consecutive entries, or queues it for
 // pre-aggregation.
 func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) error {
-	l.proposedRound[u.client] = u.seq
-	u.report.Logged = l.assignmentLatency[u.client]
-	if u.fault == ledger.None && !l.n.hasFixedDurations() {
+	l.proposedRoundByClient[u.client] = u.seq
+	u.report.Logged = l.assignmentLatencyNanos[u.client]
+	if u.rejectionReason == ledger.None && !l.n.hasFixedDurations() {
 		took := l.estimateTransferTime(u, now)
 		l.n.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
 		if host := l.clientHosts.get(u.client); host != nil {
@@ -112,6 +112,6 @@ func (l *leader[T]) estimateTransferTime(u *update, now int64) time.Duration {
 		return time.Duration(r.Blocked)
 	}
 	var assigned int64
-	l.withState(func(s *replica.State[T]) { assigned = s.Clients[u.client].Assigned })
+	l.withLockedState(func(s *replica.State[T]) { assigned = s.Clients[u.client].Assigned })
 	return time.Duration(now - assigned - r.Logged - r.Queued - r.Computed)
 }

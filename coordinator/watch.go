@@ -21,7 +21,7 @@ func (n *node[T]) watchNodes(ctx context.Context) {
 		}
 		n.mu.Unlock()
 		n.checkCertificateExpiry()
-		n.neighbours.Poll(ctx, n.cfg.webMembers(n.quorum.Members())) // caches a report to show if a node goes down
+		n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(n.quorum.Members())) // caches a report to show if a node goes down
 		select {
 		case <-ctx.Done():
 			return

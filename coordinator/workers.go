@@ -35,11 +35,11 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 		h := new(protocol.Hello)
 		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.isSentBy(m, h.Worker) ||
 			h.Process == "" || transport.Token(h.Process) != h.Process {
-			n.rejectMessage(m.Sender(), "malformed hello", invalidMessageCost+float64(len(m.Data))/uselessBytesPerToken)
+			n.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
 		if !n.hasFixedDurations() { // with fixed durations, workers send an extra heartbeat every round
-			n.chargeSender(m.Sender(), heartbeatCost)
+			n.chargeSender(m.Sender(), heartbeatTokenCost)
 		}
 		if n.hasLostCommits(h.Newest) {
 			n.failOnLostCommits(h.Worker, h.Version)
@@ -125,7 +125,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	n := l.n
 	var ownerProcess string
 	var s protocol.Sync
-	l.withState(func(state *replica.State[T]) {
+	l.withLockedState(func(state *replica.State[T]) {
 		ownerProcess = state.Holders[h.Worker]
 		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: state.Genesis.Rules}
 	})
@@ -134,7 +134,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	switch {
 	case other != nil:
 		if other.lastRejectedProcess != h.Process {
-			other.unreportedDuplicate, other.lastRejectedProcess = h.Process, h.Process
+			other.unreportedRejectedProcess, other.lastRejectedProcess = h.Process, h.Process
 			n.log.Warn("two processes claim the same worker name or client; refusing the second", zap.String("worker", h.Worker),
 				zap.String("first", protocol.Place(other.process)), zap.String("has", what),
 				zap.String("second", protocol.Place(h.Process)))
@@ -170,11 +170,11 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		l.workers[h.Worker] = w
 	}
 	returned := w.wasUnresponsive || l.isUnresponsive(w)
-	w.lastHeartbeat, w.wasUnresponsive, w.stepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
+	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
 	w.nanosSinceJoin.Store(h.Joined)
-	s.Rival, w.unreportedDuplicate = w.unreportedDuplicate, ""
+	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
-		l.addClockSampleLocked(clockOwner{w.name, w.process}, h.Clock)
+		l.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)
 	}
 	s.Time = l.toRunTimeLocked(time.Now())
 	w.lastReplyTime = s.Time
@@ -183,12 +183,12 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)
 		l.clientHosts.set(m.Client, w)
-		l.downloadedRound[m.Client] = m.Held
+		l.lastDownloadRoundByClient[m.Client] = m.Held
 		switch {
 		case h.Leaving:
 			delete(l.joiningClients, m.Client)
 		case !state.Ledger.Standing(m.Client).Present:
-			admitted, forgiven := l.oversized.tryReadmit(m, h.Process)
+			admitted, forgiven := l.oversizedUpdates.tryReadmit(m, h.Process)
 			if admitted {
 				l.joiningClients[m.Client] = m
 			}
@@ -201,12 +201,12 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
-				l.returnedClients = append(l.returnedClients, clientLastSeen{client, w.windowCount})
+				l.returnedClients = append(l.returnedClients, clientLastSeen{client, w.windowCountAtHeartbeat})
 			}
 		}
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
-	w.windowCount = state.Ledger.Mark()
+	w.windowCountAtHeartbeat = state.Ledger.Mark()
 	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.assignedTask(w), l.fastestStepTime()
 	return s
 }
@@ -215,8 +215,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 // nanoseconds, or 0 if none has.
 func (l *leader[T]) fastestStepTime() (step float64) {
 	for _, w := range l.workers {
-		if w.stepNanos > 0 && (step == 0 || w.stepNanos < step) {
-			step = w.stepNanos
+		if w.fastestStepNanos > 0 && (step == 0 || w.fastestStepNanos < step) {
+			step = w.fastestStepNanos
 		}
 	}
 	return step
@@ -235,7 +235,7 @@ func (l *leader[T]) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
 		if h.Covers(client) && !hosted[client] && l.clientHosts.get(client) == w {
 			l.clientHosts.set(client, nil)
 			delete(l.joiningClients, client)
-			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCount})
+			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCountAtHeartbeat})
 		}
 	}
 }
@@ -289,7 +289,7 @@ func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 // joins.
 func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int64) error {
 	var samples, mark uint64
-	l.withState(func(s *replica.State[T]) {
+	l.withLockedState(func(s *replica.State[T]) {
 		samples, mark = 1, s.Ledger.Mark()
 		if !s.Problem.Private {
 			samples = uint64(s.Problem.Samples[id])
@@ -312,7 +312,7 @@ func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int
 func (l *leader[T]) expireLeases(ctx context.Context) error {
 	l.leaseClock.tick()
 	var leave []clientLastSeen
-	l.withState(func(s *replica.State[T]) { leave = l.removeExpiredSessionsLocked(s) })
+	l.withLockedState(func(s *replica.State[T]) { leave = l.removeExpiredSessionsLocked(s) })
 	for _, g := range leave {
 		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount}
 		if err := l.proposeCommand(ctx, c); err != nil {
@@ -343,15 +343,15 @@ func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLas
 			if l.clientHosts.get(client) == w {
 				l.clientHosts.set(client, nil)
 				delete(l.joiningClients, client)
-				gone = append(gone, clientLastSeen{client, w.windowCount})
+				gone = append(gone, clientLastSeen{client, w.windowCountAtHeartbeat})
 			}
 		}
 	}
-	if !l.gracePeriodOver && l.leaseClock.now >= protocol.Lease {
-		l.gracePeriodOver = true
+	if !l.reconnectGracePeriodOver && l.leaseClock.now >= protocol.Lease {
+		l.reconnectGracePeriodOver = true
 		for i := range uint32(s.Ledger.Clients()) {
 			if l.clientHosts.get(i) == nil {
-				gone = append(gone, clientLastSeen{i, l.windowCountAtStart})
+				gone = append(gone, clientLastSeen{i, l.windowCountAtTermStart})
 			}
 		}
 	}
@@ -416,7 +416,7 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
 		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
-	l.missingClientCount.Store(int64(cmp.Or(min(missing, l.agreement.missingSummaries), missing)))
+	l.missingClientCount.Store(int64(cmp.Or(min(missing, l.schemaAgreement.missingSummaries), missing)))
 	if missing > 0 || !nameIsUnique || !problemAgreed {
 		return nil, nil, false
 	}

@@ -12,7 +12,7 @@ import (
 // another machine must have TLS and credentials.
 func Open(dir string, insecure bool, c config.Cluster) (*Folder, error) {
 	if !insecure {
-		if err := checkSecured(dir != "", c); err != nil {
+		if err := checkClusterAuthenticated(dir != "", c); err != nil {
 			return nil, err
 		}
 	}
@@ -22,8 +22,9 @@ func Open(dir string, insecure bool, c config.Cluster) (*Folder, error) {
 	return Load(dir)
 }
 
-// checkSecured returns an error if a part of the cluster is reachable without authentication.
-func checkSecured(hasKeys bool, c config.Cluster) error {
+// checkClusterAuthenticated returns an error if a part of the cluster is reachable without
+// authentication.
+func checkClusterAuthenticated(hasKeys bool, c config.Cluster) error {
 	for _, n := range c.Nodes {
 		if !hasKeys && !config.IsLoopback(n.Host) {
 			return fmt.Errorf("%s is on %s, which others can reach, and there are no keys: create them with `weir keys make` "+

@@ -11,8 +11,8 @@ import (
 	"weir/vec"
 )
 
-// maxDim is the maximum number of model parameters.
-const maxDim = 1 << 28
+// maxModelDimension is the maximum number of model parameters.
+const maxModelDimension = 1 << 28
 
 // modelDescription is a program's description of the model that it trains.
 type modelDescription struct {
@@ -101,8 +101,8 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	if d.Float != 32 && d.Float != 64 {
 		return nil, fmt.Errorf("float is %d: must be 32 or 64", d.Float)
 	}
-	if d.Dim < 1 || d.Dim > maxDim {
-		return nil, fmt.Errorf("dim is %d: must be between 1 and %d", d.Dim, maxDim)
+	if d.Dim < 1 || d.Dim > maxModelDimension {
+		return nil, fmt.Errorf("dim is %d: must be between 1 and %d", d.Dim, maxModelDimension)
 	}
 	if len(d.Tensors) == 0 {
 		return nil, errors.New("it has no tensors")
@@ -125,7 +125,7 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 		return nil, fmt.Errorf("samples has %d entries for %d clients (clients.count)", len(p.Samples), clients)
 	}
 	if len(hosted) > 0 && !p.Private && !p.Unweighted && !p.SizedLater {
-		if err := keepHostedSizes(p, hosted); err != nil {
+		if err := keepHostedDatasetSizes(p, hosted); err != nil {
 			return nil, err
 		}
 	}
@@ -148,8 +148,9 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	return p, p.Check()
 }
 
-// keepHostedSizes makes p private, since its program knows only the sizes of the hosted clients.
-func keepHostedSizes(p *problem.Description, hosted []uint32) error {
+// keepHostedDatasetSizes makes p private, since its program knows only the sizes of the hosted
+// clients.
+func keepHostedDatasetSizes(p *problem.Description, hosted []uint32) error {
 	own := make([]int, len(p.Samples))
 	for _, client := range hosted {
 		if int(client) >= len(own) {

@@ -79,7 +79,7 @@ func FuzzDescription(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(p.Samples) != 2 || p.Dim < 1 || p.Dim > maxDim {
+		if len(p.Samples) != 2 || p.Dim < 1 || p.Dim > maxModelDimension {
 			t.Errorf("%s is taken for a description", b)
 		}
 		describeElement(p, 0)

@@ -43,9 +43,9 @@ func openLog(folder string, number int) (*processLog, error) {
 
 // Size limits of a log. A log longer than maxLogBytes loses its middle. Tests lower these values.
 var (
-	maxLogBytes      int64 = 64 << 20
-	keptLogBytes     int64 = 4 << 20 // kept at both the beginning and the end
-	logCheckInterval       = 5 * time.Second
+	maxLogBytes              int64 = 64 << 20
+	logBytesKeptOnTruncation int64 = 4 << 20 // kept at both the beginning and the end
+	logCheckInterval               = 5 * time.Second
 )
 
 // limitSize periodically truncates an oversized log until the program has exited.
@@ -67,15 +67,15 @@ func (l *processLog) truncateMiddle() error {
 	if err != nil || end <= maxLogBytes {
 		return err
 	}
-	last := make([]byte, keptLogBytes)
-	if _, err := l.file.ReadAt(last, end-keptLogBytes); err != nil {
+	last := make([]byte, logBytesKeptOnTruncation)
+	if _, err := l.file.ReadAt(last, end-logBytesKeptOnTruncation); err != nil {
 		return err
 	}
-	if err := l.file.Truncate(keptLogBytes); err != nil {
+	if err := l.file.Truncate(logBytesKeptOnTruncation); err != nil {
 		return err
 	}
-	l.startOffset = min(l.startOffset, keptLogBytes)
-	_, err = fmt.Fprintf(l.file, "\n[weir has removed %d bytes here]\n%s", end-2*keptLogBytes, last)
+	l.startOffset = min(l.startOffset, logBytesKeptOnTruncation)
+	_, err = fmt.Fprintf(l.file, "\n[weir has removed %d bytes here]\n%s", end-2*logBytesKeptOnTruncation, last)
 	return err
 }
 
@@ -86,19 +86,20 @@ func (l *processLog) tail() string {
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// reasonPrefix marks a log line in which a process without the socket, such as a launcher's child,
-// explains why the trainer cannot run.
-const reasonPrefix = "weir cannot run this trainer: "
+// startupFailurePrefix marks a log line in which a process without the socket, such as a launcher's
+// child, explains why the trainer cannot run.
+const startupFailurePrefix = "weir cannot run this trainer: "
 
-// maxReasonBytes is the length to which a program's reason or warning is truncated.
-const maxReasonBytes = 400
+// maxFailureReasonBytes is the length to which a program's reason or warning is truncated.
+const maxFailureReasonBytes = 400
 
-// findReason returns the text after reasonPrefix in the end of the output, or an empty string.
-func (l *processLog) findReason() string {
+// findStartupFailureReason returns the text after startupFailurePrefix in the end of the output, or
+// an empty string.
+func (l *processLog) findStartupFailureReason() string {
 	for _, line := range l.readLines(64 << 10) {
-		if _, reason, found := strings.Cut(line, reasonPrefix); found {
-			reason, _, _ = strings.Cut(reason, reasonPrefix) // several children may write to the same line
-			return sanitiseLine([]byte(reason[:min(len(reason), maxReasonBytes)]))
+		if _, reason, found := strings.Cut(line, startupFailurePrefix); found {
+			reason, _, _ = strings.Cut(reason, startupFailurePrefix) // several children may write to the same line
+			return sanitiseLine([]byte(reason[:min(len(reason), maxFailureReasonBytes)]))
 		}
 	}
 	return ""
@@ -132,7 +133,7 @@ func (l *processLog) teeOutput(print func(string)) (pipe *os.File, done func(), 
 		_, _ = io.Copy(&lineWriter{dest: l.file, print: print}, in) // a log error must not stop the program
 	}()
 	return pipe, func() {
-		_ = in.SetReadDeadline(time.Now().Add(gracePeriod)) // fails only if the pipe is already closed
+		_ = in.SetReadDeadline(time.Now().Add(processExitGracePeriod)) // fails only if the pipe is already closed
 		<-ended
 	}, nil
 }

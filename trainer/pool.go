@@ -24,18 +24,18 @@ type pool struct {
 	done          chan struct{} // closed when fatalErr is set
 	shownWarnings sync.Map      // the kinds of warnings that were already shown
 
-	statedSizes      sync.Map    // by client: the size that its first report stated
-	evaluatesInstead atomic.Bool // the program has no validate, so evaluate measures a client's own data
+	firstReportedDatasetSizes sync.Map    // by client: the size that its first report stated
+	usesEvaluateForValidation atomic.Bool // the program has no validate, so evaluate measures a client's own data
 
-	mu              sync.Mutex
-	stateChanged    *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
-	sessions        []*session // one for each running process
-	supervised      []bool     // by process number: superviseProcess is running
-	description     *problem.Description
-	medianRoundTime time.Duration  // a running estimate; see updateMedian
-	crashesByOp     map[string]int // by op: crashes before the first response to that op; -1 afterwards
-	relayedSubjects []string       // first words of the program's warnings that were shown
-	fatalErr        error          // why the pool accepts no more requests, or nil
+	mu                   sync.Mutex
+	stateChanged         *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
+	sessions             []*session // one for each running process
+	isProcessSupervised  []bool     // by process number: superviseProcess is running
+	description          *problem.Description
+	medianRoundTime      time.Duration  // a running estimate; see updateMedianRoundTime
+	crashesByOp          map[string]int // by op: crashes before the first response to that op; -1 afterwards
+	shownWarningPrefixes []string       // first words of the program's warnings that were shown
+	fatalErr             error          // why the pool accepts no more requests, or nil
 }
 
 // shutDown makes the pool refuse further requests. Only the first reason is kept.
@@ -76,7 +76,7 @@ func (p *pool) removeSession(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sessions = slices.DeleteFunc(p.sessions, func(other *session) bool { return other == s })
-	s.requestAtExit = s.oldestRequestLocked()
+	s.requestSeqAtExit = s.oldestRequestLocked()
 }
 
 // oldestRequestLocked returns the sequence number of the oldest unanswered request, which the
@@ -143,8 +143,8 @@ func (p *pool) markReady(s *session) {
 
 // launchLocked starts the process with the given number unless it is already supervised.
 func (p *pool) launchLocked(number int) {
-	if !p.supervised[number] {
-		p.supervised[number] = true
+	if !p.isProcessSupervised[number] {
+		p.isProcessSupervised[number] = true
 		p.goroutines.Go(func() { p.superviseProcess(number) })
 	}
 }
@@ -176,7 +176,7 @@ func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, erro
 			i := slices.IndexFunc(best.slots[:], func(s slot) bool { return !s.inUse })
 			best.slots[i].inUse = true
 			best.busySlots++
-			best.callers.Add(1)
+			best.activeSlotUsers.Add(1)
 			return best, i, nil
 		}
 		p.waitLocked(ctx)
@@ -204,8 +204,9 @@ func (p *pool) beginRequest(s *session, slot *slot, op string) (median time.Dura
 	return p.medianRoundTime
 }
 
-// updateMedian nudges the estimate towards a round's duration, and so converges to the median.
-func (p *pool) updateMedian(took time.Duration) {
+// updateMedianRoundTime nudges the estimate towards a round's duration, and so converges to the
+// median.
+func (p *pool) updateMedianRoundTime(took time.Duration) {
 	switch {
 	case p.medianRoundTime == 0:
 		p.medianRoundTime = took
@@ -224,7 +225,7 @@ func (p *pool) deliverResponse(s *session, a *response) {
 	stopTimer(slot.watchdog)
 	p.crashesByOp[slot.pendingOp] = -1
 	if slot.pendingOp == "work" {
-		p.updateMedian(time.Since(slot.startedAt))
+		p.updateMedianRoundTime(time.Since(slot.startedAt))
 	}
 	slot.pendingOp = ""
 	if slot.abandoned {
@@ -267,7 +268,7 @@ func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill 
 			return err
 		}
 		err = s.call(ctx, i, r, state, fill, consume)
-		s.callers.Done()
+		s.activeSlotUsers.Done()
 		exitErr, ok := err.(*Error) //nolint:errorlint // it is not wrapped
 		if !ok || !exitErr.retryable {
 			return err
@@ -277,7 +278,7 @@ func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill 
 		}
 		// Programs handle requests in order, so only the oldest request counts as the crash's
 		// cause.
-		if s.slots[i].requestSeq != s.requestAtExit {
+		if s.slots[i].requestSeq != s.requestSeqAtExit {
 			continue
 		}
 		if failures++; failures > p.config.Retries || p.recordCrash(r.Op) {
@@ -315,12 +316,12 @@ const maxRelayedWarnings = 8
 // relayWarning shows a program's warning to the user. Every process sends the same warnings, so
 // they are deduplicated by their first word, which names the subject.
 func (p *pool) relayWarning(warning string) {
-	warning = sanitiseLine([]byte(warning[:min(len(warning), maxReasonBytes)]))
+	warning = sanitiseLine([]byte(warning[:min(len(warning), maxFailureReasonBytes)]))
 	subject, _, _ := strings.Cut(warning, " ")
 	p.mu.Lock()
-	isNew := len(p.relayedSubjects) < maxRelayedWarnings && !slices.Contains(p.relayedSubjects, subject)
+	isNew := len(p.shownWarningPrefixes) < maxRelayedWarnings && !slices.Contains(p.shownWarningPrefixes, subject)
 	if isNew {
-		p.relayedSubjects = append(p.relayedSubjects, subject)
+		p.shownWarningPrefixes = append(p.shownWarningPrefixes, subject)
 	}
 	p.mu.Unlock()
 	if isNew && p.config.Warn != nil {

@@ -175,8 +175,8 @@ func (p *program) close(mapped ...[]byte) {
 // stackDumpTimeout is how long a hung program gets to write its stack traces.
 const stackDumpTimeout = time.Second
 
-// terminate sends SIGTERM after a delay and SIGKILL after gracePeriod more, and returns when the
-// program has exited. It may be called concurrently.
+// terminate sends SIGTERM after a delay and SIGKILL after processExitGracePeriod more, and returns
+// when the program has exited. It may be called concurrently.
 func (p *program) terminate(after time.Duration) {
 	if p.cmd == nil {
 		p.conn.Close()
@@ -186,7 +186,7 @@ func (p *program) terminate(after time.Duration) {
 	for _, step := range []struct {
 		time.Duration
 		unix.Signal
-	}{{after, unix.SIGTERM}, {gracePeriod, unix.SIGKILL}} {
+	}{{after, unix.SIGTERM}, {processExitGracePeriod, unix.SIGKILL}} {
 		select {
 		case <-p.exited:
 			return

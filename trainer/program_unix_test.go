@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if faketrainer.IsTrainerProcess() {
 		play(os.Args[1], os.Args[2:])
 	}
-	gracePeriod = time.Second
+	processExitGracePeriod = time.Second
 	goleak.VerifyTestMain(m)
 }
 

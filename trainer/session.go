@@ -18,9 +18,9 @@ const slotsPerProcess = 2
 // helloTimeout is how long a program may take to send hello. Large libraries load for a minute.
 const helloTimeout = 5 * time.Minute
 
-// gracePeriod is how long a program gets to exit by itself, and again after SIGTERM. Tests shorten
-// it.
-var gracePeriod = 5 * time.Second
+// processExitGracePeriod is how long a program gets to exit by itself, and again after SIGTERM.
+// Tests shorten it.
+var processExitGracePeriod = 5 * time.Second
 
 // session is the protocol state of one trainer process.
 type session struct {
@@ -28,20 +28,20 @@ type session struct {
 	pool   *pool
 	number int // the process number, which is the client ID if clients are isolated
 
-	validatesWithState bool   // client states are also sent with validate requests
-	streamsVectors     bool   // vectors are sent over the socket, and slots are private memory
-	slotMemory         []byte // the slots' shared memory; nil if vectors are streamed
-	updateMemory       []byte // the shared memory after the slots, for the updates that the program aggregates
-	slots              [slotsPerProcess]slot
+	sendsStateWithValidation bool   // client states are also sent with validate requests
+	streamsVectors           bool   // vectors are sent over the socket, and slots are private memory
+	slotMemory               []byte // the slots' shared memory; nil if vectors are streamed
+	updateMemory             []byte // the shared memory after the slots, for the updates that the program aggregates
+	slots                    [slotsPerProcess]slot
 
 	wantsStatistics bool // the updates to aggregate include statistics
 
-	writeMu sync.Mutex     // held while a message is sent
-	callers sync.WaitGroup // the callers that may be using the slots
+	writeMu         sync.Mutex     // held while a message is sent
+	activeSlotUsers sync.WaitGroup // the callers that may be using the slots
 
-	ended         chan struct{} // closed when no more responses can arrive
-	exitErr       *Error        // valid once ended is closed
-	requestAtExit uint64        // the request in progress at the exit; valid once ended is closed
+	ended            chan struct{} // closed when no more responses can arrive
+	exitErr          *Error        // valid once ended is closed
+	requestSeqAtExit uint64        // the request in progress at the exit; valid once ended is closed
 
 	// Guarded by the pool's lock:
 	helloReceived bool // the process has sent hello
@@ -82,7 +82,7 @@ func (s *session) readMessages() {
 	} else if s.cmd != nil {
 		select {
 		case <-s.exited:
-		case <-time.After(gracePeriod):
+		case <-time.After(processExitGracePeriod):
 			s.setKillReason(&Error{What: "has closed its connection, but is still running", retryable: true})
 		}
 	}
@@ -109,9 +109,9 @@ func (s *session) startWatchdog(limit time.Duration, what string) *time.Timer {
 	})
 }
 
-// slowRoundFactor is how many times the median a round may take before the user is warned, if there
-// is no timeout.
-const slowRoundFactor = 20
+// slowRoundMedianMultiplier is how many times the median a round may take before the user is
+// warned, if there is no timeout.
+const slowRoundMedianMultiplier = 20
 
 // minSlowRoundTime is the least duration that causes a warning, since any machine may pause. Tests
 // shorten it.
@@ -125,7 +125,7 @@ func (p *pool) startSlowRoundWarning(client int, after time.Duration) *time.Time
 	return time.AfterFunc(after, func() {
 		p.config.Warn(fmt.Errorf(
 			"a round of client %d has taken %v, at least %d times the median: is the trainer hanging? Set problem.timeout to limit rounds",
-			client, after.Round(time.Millisecond), slowRoundFactor))
+			client, after.Round(time.Millisecond), slowRoundMedianMultiplier))
 	})
 }
 
@@ -213,7 +213,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if d.Validates != nil {
 		validates = *d.Validates
 	}
-	s.pool.evaluatesInstead.Store(s.pool.run.OwnData && !validates)
+	s.pool.usesEvaluateForValidation.Store(s.pool.run.OwnData && !validates)
 	if err := s.pool.recordClientSamples(s.number, d.Own); err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (s *session) readHello(in *bufio.Reader) error {
 	case h.Vectors != "shared" && h.Vectors != "stream":
 		return newProtocolError("requested vectors as %q: must be shared or stream", h.Vectors)
 	}
-	s.streamsVectors, s.validatesWithState, s.wantsStatistics = h.Vectors == "stream", h.Personal, h.Statistics
+	s.streamsVectors, s.sendsStateWithValidation, s.wantsStatistics = h.Vectors == "stream", h.Personal, h.Statistics
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.helloReceived = true
@@ -368,7 +368,7 @@ func (s *session) call(
 		}
 	}
 	clear(slot.cancelFlag)
-	if r.Op == "validate" && !s.validatesWithState {
+	if r.Op == "validate" && !s.sendsStateWithValidation {
 		state = nil
 	}
 	r.Slot, r.State = i, len(state)
@@ -384,7 +384,7 @@ func (s *session) call(
 		s.conn.Close() // makes readMessages return
 	}
 	if r.Op == "work" && median > 0 {
-		defer stopTimer(s.pool.startSlowRoundWarning(r.Client, max(minSlowRoundTime, slowRoundFactor*median)))
+		defer stopTimer(s.pool.startSlowRoundWarning(r.Client, max(minSlowRoundTime, slowRoundMedianMultiplier*median)))
 	} else if r.Op != "start" {
 		defer stopTimer(s.startSlowRequestWarning(r.describeWork(), slot))
 	}

@@ -57,7 +57,7 @@ func (p *pool) runProcess(number int) (*session, *Error) {
 	p.removeSession(s)
 	s.exitErr = s.explainExit(exitDescription)
 	close(s.ended)
-	s.callers.Wait()
+	s.activeSlotUsers.Wait()
 	for i := range s.slots {
 		stopTimer(s.slots[i].watchdog)
 	}
@@ -69,7 +69,7 @@ func (p *pool) runProcess(number int) (*session, *Error) {
 func (s *session) explainExit(exitDescription string) *Error {
 	e, output, reason := s.killReason, "", ""
 	if s.log != nil {
-		output, reason = s.log.tail(), s.log.findReason()
+		output, reason = s.log.tail(), s.log.findStartupFailureReason()
 	}
 	if e == nil {
 		e = &Error{What: exitDescription, retryable: s.cmd != nil}

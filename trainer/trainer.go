@@ -59,7 +59,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	}
 	p := &pool{config: c, run: r, floatBits: 8 * vec.Size[T](), done: make(chan struct{}), crashesByOp: map[string]int{}}
 	p.stateChanged = sync.NewCond(&p.mu)
-	p.supervised = make([]bool, c.processCount())
+	p.isProcessSupervised = make([]bool, c.processCount())
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -73,7 +73,7 @@ func (p *pool) startProcesses(ctx context.Context) error {
 	defer p.mu.Unlock()
 	all := p.config.Hosted
 	if len(all) == 0 || !p.config.Isolate {
-		all = make([]uint32, len(p.supervised))
+		all = make([]uint32, len(p.isProcessSupervised))
 		for i := range all {
 			all[i] = uint32(i)
 		}
@@ -130,10 +130,10 @@ func (p *pool) Close() error {
 	}
 	for _, s := range idle {
 		p.goroutines.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
+			ctx, cancel := context.WithTimeout(context.Background(), processExitGracePeriod)
 			defer cancel()
 			_ = s.send(ctx, stopMessage{"stop", "the run is over"}, nil, nil) // on error the connection is closed, which also means stop
-			s.terminate(gracePeriod)
+			s.terminate(processExitGracePeriod)
 		})
 	}
 	p.goroutines.Wait()
@@ -173,7 +173,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			if report.Size = a.Own; a.Own < 1 {
 				return newProtocolError("reports the size %d for client %d after a round: must be at least 1", a.Own, r.Client)
 			}
-			p.statedSizes.LoadOrStore(r.Client, a.Own)
+			p.firstReportedDatasetSizes.LoadOrStore(r.Client, a.Own)
 		}
 		report.Metrics = sortedMetrics(a.Metrics)
 		if err := report.Metrics.CheckReported(); err != nil {
@@ -233,9 +233,9 @@ func (p *Pool[T]) EvaluateClient(ctx context.Context, client int, x []T) (proble
 
 // Validate implements problem.Personal.
 func (p *Pool[T]) Validate(ctx context.Context, v problem.Validation, x []T) (problem.Metrics, int, error) {
-	if p.evaluatesInstead.Load() { // evaluate states no sample count, so the client's size is the weight
+	if p.usesEvaluateForValidation.Load() { // evaluate states no sample count, so the client's size is the weight
 		m, _, err := p.requestMetrics(ctx, request{Op: "evaluate", Client: v.Client, Version: v.Version, isForClient: true}, nil, x)
-		if size, stated := p.statedSizes.Load(v.Client); stated {
+		if size, stated := p.firstReportedDatasetSizes.Load(v.Client); stated {
 			return m, size.(int), err
 		}
 		return m, p.Samples[v.Client], err

@@ -357,8 +357,8 @@ func TestRoundThatSeemsToHang(t *testing.T) {
 
 // A log keeps its beginning and its end.
 func TestLongLog(t *testing.T) {
-	defer func(most, part int64) { maxLogBytes, keptLogBytes = most, part }(maxLogBytes, keptLogBytes)
-	maxLogBytes, keptLogBytes = 100, 10
+	defer func(most, part int64) { maxLogBytes, logBytesKeptOnTruncation = most, part }(maxLogBytes, logBytesKeptOnTruncation)
+	maxLogBytes, logBytesKeptOnTruncation = 100, 10
 	l, err := openLog(t.TempDir(), 0)
 	if err != nil {
 		t.Fatal(err)

@@ -39,8 +39,9 @@ const (
 	maxBackoff = 2 * time.Second
 )
 
-// attemptsBeforeLog is the number of failed attempts after which Dial logs the failure, once.
-const attemptsBeforeLog = 8
+// failedDialsBeforeLogging is the number of failed attempts after which Dial logs the failure,
+// once.
+const failedDialsBeforeLogging = 8
 
 // Dial connects to the cluster's NATS. It retries until ctx ends or the credentials are refused;
 // ctx is checked between attempts. A connection that is lost later is restored automatically;
@@ -74,7 +75,7 @@ func Dial(ctx context.Context, cfg DialConfig) (Conn, error) {
 		if isAuthError(err) && !cfg.retryIfBanned(err, &firstRefusal) {
 			return nil, err
 		}
-		if firstRefusal.IsZero() && attempt == attemptsBeforeLog {
+		if firstRefusal.IsZero() && attempt == failedDialsBeforeLogging {
 			c.log.Info("cannot connect to NATS yet; retrying", zap.Error(err))
 		}
 		select {

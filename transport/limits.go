@@ -43,8 +43,9 @@ func (s *Server) Ban(worker string, d time.Duration) {
 	time.AfterFunc(d, reloadUsers)
 }
 
-// dropBannedLocked expires old bans, and removes the banned users from all. The caller holds s.mu.
-func (s *Server) dropBannedLocked(all []*server.NkeyUser) []*server.NkeyUser {
+// filterBannedUsersLocked expires old bans, and removes the banned users from all. The caller holds
+// s.mu.
+func (s *Server) filterBannedUsersLocked(all []*server.NkeyUser) []*server.NkeyUser {
 	maps.DeleteFunc(s.bannedUntil, func(_ string, until time.Time) bool { return !time.Now().Before(until) })
 	bannedKeys := map[string]bool{}
 	for _, u := range s.cfg.Keys.Users.All() {

@@ -11,17 +11,17 @@ import (
 // So an update does not starve the other connections on its link (bufferbloat), and a broken link
 // is noticed soon: a write fails after writeStallTimeout without progress, whatever its total size.
 const (
-	targetQueueDelay    = 750 * time.Millisecond // longer than most round trips, even by satellite
-	minWindowBytes      = 4 << 10
-	initialWindowBytes  = 8 << 10 // fits into a router's buffer, however slow the link
-	slowStartLimitBytes = 1 << 20 // a fast link doubles its window up to this size
-	maxChunkBytes       = 16 << 10
-	writeStallTimeout   = 8 * time.Second
-	minSampleDuration   = 250 * time.Millisecond // a rate sample needs this much time and minSampleBytes
-	minSampleBytes      = 16 << 10
-	maxSampleDuration   = 1500 * time.Millisecond // on a slow link a sample ends after this time, with fewer bytes
-	idleThreshold       = 100 * time.Millisecond
-	drainPollInterval   = 5 * time.Millisecond
+	targetQueueDelay            = 750 * time.Millisecond // longer than most round trips, even by satellite
+	minWindowBytes              = 4 << 10
+	initialWindowBytes          = 8 << 10 // fits into a router's buffer, however slow the link
+	slowStartLimitBytes         = 1 << 20 // a fast link doubles its window up to this size
+	maxChunkBytes               = 16 << 10
+	writeStallTimeout           = 8 * time.Second
+	minThroughputSampleDuration = 250 * time.Millisecond // a rate sample needs this much time and minThroughputSampleBytes
+	minThroughputSampleBytes    = 16 << 10
+	maxThroughputSampleDuration = 1500 * time.Millisecond // on a slow link a sample ends after this time, with fewer bytes
+	connectionIdleThreshold     = 100 * time.Millisecond
+	drainPollInterval           = 5 * time.Millisecond
 )
 
 // dialPaced opens a connection whose writes are paced.
@@ -46,7 +46,7 @@ type pacedConn struct {
 }
 
 func (c *pacedConn) Write(b []byte) (n int, err error) {
-	if now := time.Now(); now.Sub(c.lastWriteTime) > idleThreshold {
+	if now := time.Now(); now.Sub(c.lastWriteTime) > connectionIdleThreshold {
 		c.sampleStart, c.sampleBytes = now, c.unackedBytes()
 	}
 	for n < len(b) && err == nil {
@@ -77,7 +77,7 @@ func (c *pacedConn) waitForWindow() error {
 			return os.ErrDeadlineExceeded
 		}
 		took := now.Sub(c.sampleStart)
-		if took >= minSampleDuration && c.sampleBytes-unacked >= minSampleBytes || took >= maxSampleDuration {
+		if took >= minThroughputSampleDuration && c.sampleBytes-unacked >= minThroughputSampleBytes || took >= maxThroughputSampleDuration {
 			c.windowBytes = max(minWindowBytes, int(float64(c.sampleBytes-unacked)*targetQueueDelay.Seconds()/took.Seconds()))
 			c.sampleStart, c.sampleBytes = now, unacked
 		}

@@ -110,7 +110,7 @@ func (s *Server) ReloadUsers() error {
 	defer s.mu.Unlock()
 	opts, err := s.cfg.options(s.tls)
 	if err == nil {
-		opts.Nkeys = s.dropBannedLocked(opts.Nkeys)
+		opts.Nkeys = s.filterBannedUsersLocked(opts.Nkeys)
 		err = s.nats.ReloadOptions(opts)
 	}
 	if err != nil {
@@ -192,11 +192,11 @@ type serverLog struct {
 	loggedWarnings map[string]bool // warnings that were logged in the current window
 }
 
-// Each warning is logged once per warningWindow, and at most maxWarningsPerWindow distinct ones.
-// Any peer that connects can cause warnings, and a route to a node has several connections.
+// Each warning is logged once per warningRateLimitWindow, and at most maxWarningsPerWindow distinct
+// ones. Any peer that connects can cause warnings, and a route to a node has several connections.
 const (
-	warningWindow        = 10 * time.Second
-	maxWarningsPerWindow = 100
+	warningRateLimitWindow = 10 * time.Second
+	maxWarningsPerWindow   = 100
 )
 
 // earlyClosePattern matches a connection that closed before its handshake, as latency probes do.
@@ -212,7 +212,7 @@ func (l *serverLog) Warnf(format string, v ...any) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); l.loggedWarnings == nil || now.Sub(l.windowStart) >= warningWindow {
+	if now := time.Now(); l.loggedWarnings == nil || now.Sub(l.windowStart) >= warningRateLimitWindow {
 		l.windowStart, l.loggedWarnings = now, map[string]bool{}
 	}
 	if l.loggedWarnings[text] || len(l.loggedWarnings) == maxWarningsPerWindow {

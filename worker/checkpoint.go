@@ -19,9 +19,9 @@ import (
 // them once the leader's heartbeat shows that a later version was evaluated and another is the
 // best.
 
-// maxUndecidedVersions bounds the versions whose states wait for that heartbeat. A leader of
+// maxBestCandidateVersions bounds the versions whose states wait for that heartbeat. A leader of
 // release 0.2.0 or earlier never sends it.
-const maxUndecidedVersions = 8
+const maxBestCandidateVersions = 8
 
 // stateStore saves the clients' states by version in the worker's folder. A failure is logged and
 // the run continues: a full disk must not end it.
@@ -32,13 +32,14 @@ type stateStore struct {
 	mu  sync.Mutex // guards the folder
 
 	// The event loop owns the following fields.
-	checkedVersion uint64         // the newest version that was checked for checkpoint.every
-	writes         sync.WaitGroup // the single background write in progress
+	lastPeriodicCheckVersion uint64         // the newest version that was checked for checkpoint.every
+	writes                   sync.WaitGroup // the single background write in progress
 }
 
-// saveOnce saves the states for a version unless it already has some, and returns the saved states.
-// So a repeated evaluation measures the same states, whichever result the leader accepts.
-func (s *stateStore) saveOnce(version uint64, states record.States) record.States {
+// saveStatesOncePerVersion saves the states for a version unless it already has some, and returns
+// the saved states. So a repeated evaluation measures the same states, whichever result the leader
+// accepts.
+func (s *stateStore) saveStatesOncePerVersion(version uint64, states record.States) record.States {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	saved, err := record.ReadKeptStates(s.dir, version)
@@ -58,12 +59,12 @@ func (s *stateStore) saveOnce(version uint64, states record.States) record.State
 func (s *stateStore) prune(best, evaluated uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept := func(version uint64) bool { return version+1 == best || s.isPeriodic(version) }
+	kept := func(version uint64) bool { return version+1 == best || s.isPeriodicCheckpoint(version) }
 	undecided := slices.DeleteFunc(record.VersionsWithStates(s.dir), func(version uint64) bool {
 		return kept(version) || version+1 < evaluated
 	})
 	if slices.Sort(undecided); evaluated == 0 {
-		undecided = undecided[max(0, len(undecided)-maxUndecidedVersions):]
+		undecided = undecided[max(0, len(undecided)-maxBestCandidateVersions):]
 	}
 	needed := func(version uint64) bool { return kept(version) || slices.Contains(undecided, version) }
 	if err := record.PruneStates(s.dir, needed); err != nil {
@@ -71,8 +72,8 @@ func (s *stateStore) prune(best, evaluated uint64) {
 	}
 }
 
-// isPeriodic reports whether checkpoint.every keeps a version.
-func (s *stateStore) isPeriodic(version uint64) bool {
+// isPeriodicCheckpoint reports whether checkpoint.every keeps a version.
+func (s *stateStore) isPeriodicCheckpoint(version uint64) bool {
 	every := uint64(s.run.Checkpoint.Every.Versions)
 	return every > 0 && version > 0 && version%every == 0
 }
@@ -101,14 +102,14 @@ func (w *worker[T]) clientStates() record.States {
 // version.
 func (w *worker[T]) savePeriodicStates(newest uint64) {
 	s, every := w.stateStore, uint64(w.Run.Checkpoint.Every.Versions)
-	if every == 0 || newest/every <= s.checkedVersion/every {
+	if every == 0 || newest/every <= s.lastPeriodicCheckVersion/every {
 		return
 	}
-	first, states := (s.checkedVersion/every+1)*every, w.clientStates()
-	if s.checkedVersion = newest; len(states) > 0 {
+	first, states := (s.lastPeriodicCheckVersion/every+1)*every, w.clientStates()
+	if s.lastPeriodicCheckVersion = newest; len(states) > 0 {
 		s.writeInBackground(func() {
 			for version := first; version <= newest; version += every {
-				s.saveOnce(version, states)
+				s.saveStatesOncePerVersion(version, states)
 			}
 		})
 	}
@@ -117,13 +118,13 @@ func (w *worker[T]) savePeriodicStates(newest uint64) {
 // saveBestStates saves the states for a new best version, unless the clients evaluate. The metrics
 // then do not depend on the states, and only now is the version known to be the best.
 func (w *worker[T]) saveBestStates() {
-	best, evaluated := w.leaderBeat.Best, w.leaderBeat.Evaluated
+	best, evaluated := w.lastLeaderHeartbeat.Best, w.lastLeaderHeartbeat.Evaluated
 	if best <= 1 || w.Run.Evaluate.By == "clients" {
 		return
 	}
 	if states := w.clientStates(); len(states) > 0 {
 		w.stateStore.writeInBackground(func() {
-			w.stateStore.saveOnce(best-1, states)
+			w.stateStore.saveStatesOncePerVersion(best-1, states)
 			w.stateStore.prune(best, evaluated)
 		})
 	}
@@ -131,8 +132,8 @@ func (w *worker[T]) saveBestStates() {
 
 // prepareValidations checkpoints the clients' states for a version, and returns one request each.
 func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation {
-	states := a.w.stateStore.saveOnce(version, a.states)
-	a.w.stateStore.prune(a.leaderBeat.Best, min(a.leaderBeat.Evaluated, version+1))
+	states := a.w.stateStore.saveStatesOncePerVersion(version, a.states)
+	a.w.stateStore.prune(a.leaderHeartbeatAtStart.Best, min(a.leaderHeartbeatAtStart.Evaluated, version+1))
 	all := make([]problem.Validation, len(a.w.clients))
 	for i, c := range a.w.clients {
 		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id]}
@@ -145,14 +146,14 @@ func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation 
 func (w *worker[T]) saveFinalStates() (err error) {
 	defer w.stateStore.writes.Wait()
 	states := w.clientStates()
-	if w.leaderBeat.Stopped == "" || len(states) == 0 {
+	if w.lastLeaderHeartbeat.Stopped == "" || len(states) == 0 {
 		return nil
 	}
-	w.savePeriodicStates(w.leaderBeat.Version)
+	w.savePeriodicStates(w.lastLeaderHeartbeat.Version)
 	if w.Run.Evaluate.By == "clients" || w.Run.Checkpoint.Best != "" {
 		w.stateStore.writes.Wait()
-		states = w.stateStore.saveOnce(w.leaderBeat.Version, states)
-		w.stateStore.prune(w.leaderBeat.Best, w.leaderBeat.Evaluated)
+		states = w.stateStore.saveStatesOncePerVersion(w.lastLeaderHeartbeat.Version, states)
+		w.stateStore.prune(w.lastLeaderHeartbeat.Best, w.lastLeaderHeartbeat.Evaluated)
 	}
 	for client, state := range states {
 		err = errors.Join(err, record.WriteState(w.Dir, client, state))

@@ -14,7 +14,7 @@ func TestARepeatedEvaluationHasTheSameStates(t *testing.T) {
 	dir := t.TempDir()
 	for _, present := range []string{"first", "later"} { // each in another process
 		s := stateStore{dir: dir, run: &config.Config{}, log: zap.NewNop()}
-		if got := s.saveOnce(4, record.States{7: []byte(present)}); string(got[7]) != "first" {
+		if got := s.saveStatesOncePerVersion(4, record.States{7: []byte(present)}); string(got[7]) != "first" {
 			t.Errorf("with the %s states, version 4 is evaluated with %q", present, got[7])
 		}
 	}
@@ -24,7 +24,7 @@ func TestOnlyStatesThatAModelMayNeedStay(t *testing.T) {
 	s := stateStore{dir: t.TempDir(), run: &config.Config{}, log: zap.NewNop()}
 	s.run.Checkpoint.Every.Versions = 5
 	for version := range uint64(14) {
-		s.saveOnce(version, record.States{0: {1}})
+		s.saveStatesOncePerVersion(version, record.States{0: {1}})
 	}
 	for _, c := range []struct {
 		best, evaluated uint64

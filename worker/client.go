@@ -14,21 +14,21 @@ type hostedClient[T vec.Float] struct {
 	client.Client[T] // the pool owns Memory while encoding; a new client has none until the first Sync
 	id               uint32
 
-	unsaved        bool   // the client's state file is out of date
-	memoryInvalid  bool   // the feedback memory is inconsistent after an error, and must not be saved
-	synced         bool   // a Sync has reported the client's state
-	seqAtHeartbeat uint64 // the value of Seq when the last heartbeat was sent
-	hasLeft        bool   // the client has left the run because the worker is draining
+	hasUnsavedState       bool   // the client's state file is out of date
+	feedbackMemoryInvalid bool   // the feedback memory is inconsistent after an error, and must not be saved
+	syncedWithLeader      bool   // a Sync has reported the client's state
+	seqAtHeartbeat        uint64 // the value of Seq when the last heartbeat was sent
+	hasLeft               bool   // the client has left the run because the worker is draining
 
-	round           *activeRound[T]
-	encoding        bool      // the pool owns the feedback memory
-	busyUntil       time.Time // with emulation: when the last round's training ends
-	paceNanos       float64   // last round's nanoseconds per epoch (time budget) or per step (steps by speed); 0 if unknown
-	lastBasePlusOne uint64    // 1 + the base version of the last round, or 0
-	baseAcquiredSeq uint64    // the newest round whose base version the client has acquired
+	round                  *activeRound[T]
+	isEncodingUpdate       bool      // the pool owns the feedback memory
+	emulatedTrainingEnd    time.Time // with emulation: when the last round's training ends
+	nanosPerEpochOrStep    float64   // last round's nanoseconds per epoch (time budget) or per step (steps by speed); 0 if unknown
+	lastBaseVersionPlusOne uint64    // 1 + the base version of the last round, or 0
+	lastRoundWithBaseModel uint64    // the newest round whose base version the client has acquired
 
 	uplinkFreeAt     time.Time      // with emulation: when the uplink is free again
-	sending          *client.Update // the update that is being sent
+	outgoingUpdate   *client.Update // the update that is being sent
 	frames           [][]byte       // the frames of that update
 	sentFrames       int            // number of its frames that were published
 	ackedFrames      int            // number of its frames that the leader has acknowledged
@@ -71,7 +71,7 @@ func (c *hostedClient[T]) isBlocked(now time.Time) bool {
 	switch {
 	case c.round != nil:
 		return c.round.base == nil || now.Before(c.round.baseReadyAt)
-	case now.Before(c.busyUntil):
+	case now.Before(c.emulatedTrainingEnd):
 		return false
 	case len(c.Pending) > c.Pipeline:
 		u := c.Due()

@@ -81,8 +81,8 @@ func TestAnUpdateThatOverflowsIsVoid(t *testing.T) {
 	err = p.encodeAndSave(t.Context(), codec.NewEncoder(), round,
 		encodeInput[float32]{state: savedClient[float32]{Client: client.Client[float32]{Memory: codec.NewMemory(0)}}},
 		[]float32{0, 1e20, 0})
-	if err != nil || !round.invalid || round.update.Report.Void != 7 {
-		t.Errorf("void: %v, error: %v", round.invalid, err)
+	if err != nil || !round.resultInvalid || round.update.Report.Void != 7 {
+		t.Errorf("void: %v, error: %v", round.resultInvalid, err)
 	}
 }
 

@@ -28,7 +28,7 @@ func (w *worker[T]) startDrain() bool {
 func (w *worker[T]) advanceDrain() bool {
 	before := len(w.drainingClients)
 	w.drainingClients = slices.DeleteFunc(w.drainingClients, func(c *hostedClient[T]) bool {
-		c.hasLeft = (c.round == nil || !c.round.inPool) && !c.encoding && c.Due() == nil
+		c.hasLeft = (c.round == nil || !c.round.inPool) && !c.isEncodingUpdate && c.Due() == nil
 		return c.hasLeft
 	})
 	all := len(w.drainingClients) == 0

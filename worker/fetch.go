@@ -24,15 +24,15 @@ const (
 	maxPieceBytes   = compress.MaxFrame
 	piecesPerWindow = 4
 
-	fastPieceTime = 250 * time.Millisecond // the window grows when a piece arrives within this time
-	slowPieceTime = 2 * time.Second        // the window shrinks when a piece takes longer than this
+	fastPieceDownloadTime = 250 * time.Millisecond // the window grows when a piece arrives within this time
+	slowPieceDownloadTime = 2 * time.Second        // the window shrinks when a piece takes longer than this
 
 	minPieceTimeout = 2 * time.Second // a piece is requested again after this time, or later on a slow link
 	maxPieceTimeout = 10 * time.Second
 )
 
-// errVersionGone is returned when a node no longer has the version that it offered.
-var errVersionGone = errors.New("the node dropped the version during the download")
+// errModelVersionEvicted is returned when a node no longer has the version that it offered.
+var errModelVersionEvicted = errors.New("the node dropped the version during the download")
 
 // downloadLink is the flow control of model downloads: it adapts window, piece size and timeout.
 type downloadLink struct {
@@ -48,10 +48,11 @@ type downloadLink struct {
 	cancelInFlight context.CancelFunc // cancels inFlightCtx
 }
 
-// errOutage ends a request that was sent while the network was down.
-var errOutage = fmt.Errorf("the request was sent during an outage: %w", context.DeadlineExceeded)
+// errSentDuringOutage ends a request that was sent while the network was down.
+var errSentDuringOutage = fmt.Errorf("the request was sent during an outage: %w", context.DeadlineExceeded)
 
-// request sends a request. It fails after the timeout, or with errOutage on expireRequests.
+// request sends a request. It fails after the timeout, or with errSentDuringOutage on
+// expireRequests.
 func (l *downloadLink) request(
 	ctx context.Context, conn transport.Conn, subject string, data []byte, timeout time.Duration,
 ) ([]byte, error) {
@@ -71,7 +72,7 @@ func (l *downloadLink) request(
 		l.lastResponseAt = time.Now()
 		l.mu.Unlock()
 	case errors.Is(err, context.Canceled) && pending.Err() != nil:
-		err = errOutage
+		err = errSentDuringOutage
 	}
 	return answer, err
 }
@@ -96,7 +97,7 @@ func (l *downloadLink) expireRequests() {
 // recordFailure adapts the link to a request that failed after time t. Timeouts during an outage
 // say nothing about the link's speed, so the timeout returns to its minimum afterwards.
 func (l *downloadLink) recordFailure(err error, t time.Duration) {
-	if l.recordPiece(0, t); errors.Is(err, errOutage) {
+	if l.recordPiece(0, t); errors.Is(err, errSentDuringOutage) {
 		l.avgPieceTime = 0
 	}
 }
@@ -123,9 +124,9 @@ func (l *downloadLink) recordPiece(size int, t time.Duration) {
 	l.avgPieceTime += (t - l.avgPieceTime) / 4
 	l.windowBytes = max(l.windowBytes, minWindowBytes)
 	switch {
-	case t > slowPieceTime:
+	case t > slowPieceDownloadTime:
 		l.windowBytes, l.bytesSinceResize = max(l.windowBytes/2, minWindowBytes), 0
-	case t < fastPieceTime && l.bytesSinceResize >= 2*l.windowBytes:
+	case t < fastPieceDownloadTime && l.bytesSinceResize >= 2*l.windowBytes:
 		l.windowBytes, l.bytesSinceResize = min(2*l.windowBytes, piecesPerWindow*maxPieceBytes), 0
 	}
 }
@@ -160,9 +161,9 @@ func (w *worker[T]) describeSlowDownload(c *hostedClient[T], now time.Time) stri
 
 // download is one attempt to get a newer model version.
 type download[T vec.Float] struct {
-	base   *modelVersion[T] // the newest version that the worker has, or nil
-	target *modelVersion[T]
-	want   protocol.Want
+	base    *modelVersion[T] // the newest version that the worker has, or nil
+	target  *modelVersion[T]
+	request protocol.Want
 
 	bytes      int
 	deltaSizes []int
@@ -177,25 +178,27 @@ func (r *modelReader[T]) fetch(
 ) {
 	began := time.Now()
 	d.err = func() error {
-		offer, first, err := r.requestOffer(ctx, conn, s, d.want)
+		offer, first, err := r.requestDownloadOffer(ctx, conn, s, d.request)
 		if err != nil {
 			return err
 		}
-		if d.nodeBehind = offer.Behind || offer.Version < d.want.AtLeast || offer.Version < d.want.Have; d.nodeBehind {
+		if d.nodeBehind = offer.Behind || offer.Version < d.request.AtLeast || offer.Version < d.request.Have; d.nodeBehind {
 			d.retryAfter = time.Duration(offer.Wait)
 			return nil
 		}
-		if err := r.checkOffer(offer, d.want.Have); err != nil {
+		if err := r.validateDownloadOffer(offer, d.request.Have); err != nil {
 			return err
 		}
-		from := downloadSource{conn, s.FetchFrom(offer.Node), protocol.Part{Have: d.want.Have, Version: offer.Version, Whole: offer.Whole}}
+		from := downloadSource{conn, s.FetchFrom(offer.Node), protocol.Part{
+			Have: d.request.Have, Version: offer.Version, Whole: offer.Whole,
+		}}
 		get := r.link.downloadPieces
 		if !offer.Pieces {
 			get = r.link.downloadParts
 		}
 		frames, err := get(ctx, from, offer.Bytes, first)
 		if err == nil && len(frames) < offer.Bytes {
-			err = errVersionGone
+			err = errModelVersionEvicted
 		}
 		if err != nil {
 			return err
@@ -210,8 +213,8 @@ func (r *modelReader[T]) fetch(
 	}
 }
 
-// requestOffer asks any node for a version, and returns its offer and the first bytes.
-func (r *modelReader[T]) requestOffer(
+// requestDownloadOffer asks any node for a version, and returns its offer and the first bytes.
+func (r *modelReader[T]) requestDownloadOffer(
 	ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want,
 ) (protocol.Offer, []byte, error) {
 	w.Most = r.link.pieceSize()
@@ -285,7 +288,7 @@ func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, 
 		case a.err != nil:
 			failed = a.err
 		case len(a.b) == 0:
-			failed = errVersionGone
+			failed = errModelVersionEvicted
 		case len(a.b) != a.Most:
 			failed = fmt.Errorf("%w: received %d bytes instead of %d", errInvalidOffer, len(a.b), a.Most)
 		default:

@@ -25,9 +25,9 @@ type folderInfo struct {
 	Processes []string
 }
 
-// maxPastProcesses limits folderInfo.Processes. A worker that restarts more often without reaching
-// a leader must wait for its old lease to expire.
-const maxPastProcesses = 16
+// maxRememberedProcessIDs limits folderInfo.Processes. A worker that restarts more often without
+// reaching a leader must wait for its old lease to expire.
+const maxRememberedProcessIDs = 16
 
 func folderInfoPath(dir string) string { return filepath.Join(dir, "worker.json") }
 
@@ -62,7 +62,7 @@ func (f *folderInfo) recordRun(dir, run string, rules ledger.Rules) error {
 // registerProcess records this process in worker.json, and returns the file's content.
 func registerProcess(dir, process string) (folderInfo, error) {
 	f := readFolderInfo(dir)
-	f.Processes = append([]string{process}, f.Processes[:min(len(f.Processes), maxPastProcesses)]...)
+	f.Processes = append([]string{process}, f.Processes[:min(len(f.Processes), maxRememberedProcessIDs)]...)
 	return f, f.write(dir)
 }
 

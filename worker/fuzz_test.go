@@ -41,8 +41,8 @@ func FuzzState(f *testing.F) {
 		}
 		kinds = append(kinds, kind{string(cfg.YAML()), codec})
 		s := savedClient[float64]{
-			Client: client.Client[float64]{Over: 3, Memory: codec.NewMemory(1)},
-			newest: protocol.Newest{Version: 9, Proof: "0123456789abcdef"},
+			Client:             client.Client[float64]{Over: 3, Memory: codec.NewMemory(1)},
+			newestKnownVersion: protocol.Newest{Version: 9, Proof: "0123456789abcdef"},
 		}
 		for seq := uint64(4); seq <= 5; seq++ {
 			frames, stats, err := codec.NewEncoder().Encode(nil, compress.ID{Client: 2, Seq: seq, Base: 8}, s.Memory,
@@ -138,7 +138,7 @@ func FuzzOffer(f *testing.F) {
 		n := &node{offer: slices.Concat(head, offer, withValidChecksums(first)), part: withValidChecksums(second), fetch: subjects.Fetch()}
 		d := download[float64]{target: versionOf(0, make([]float64, dim))}
 		if holds {
-			d.base, d.want.Have = versionOf(4, make([]float64, dim)), 5
+			d.base, d.request.Have = versionOf(4, make([]float64, dim)), 5
 		}
 		r.fetch(t.Context(), n, subjects, &d, func(int) time.Duration { return 0 })
 		if d.err != nil || d.nodeBehind {

@@ -62,9 +62,9 @@ func (w *worker[T]) sendHeartbeat() {
 		return
 	}
 	now := w.now()
-	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatParts(), maxHeartbeatsPerInterval)))
+	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatsToCoverClients(), maxHeartbeatsPerInterval)))
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
-	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leaderBeat.Node == "" {
+	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.lastLeaderHeartbeat.Node == "" {
 		w.wakeLoopAt(w.nextHeartbeatAt)
 		w.recordMissedHeartbeat(transport.ErrNoResponders)
 		return
@@ -86,10 +86,10 @@ func (w *worker[T]) sendHeartbeat() {
 	})
 }
 
-// heartbeatParts returns the number of heartbeats needed to list all clients. A leader of the first
-// release needs them in a single heartbeat, as far as they fit.
-func (w *worker[T]) heartbeatParts() int {
-	if !w.leaderBeat.Parts {
+// heartbeatsToCoverClients returns the number of heartbeats needed to list all clients. A leader of
+// the first release needs them in a single heartbeat, as far as they fit.
+func (w *worker[T]) heartbeatsToCoverClients() int {
+	if !w.lastLeaderHeartbeat.Parts {
 		return 1
 	}
 	return 1 + (len(w.clients)-1)/protocol.MaxClients
@@ -97,9 +97,9 @@ func (w *worker[T]) heartbeatParts() int {
 
 // expediteHeartbeat reports all clients to the leader as soon as no heartbeat is in flight.
 func (w *worker[T]) expediteHeartbeat() {
-	w.urgentHeartbeats = w.heartbeatParts()
+	w.urgentHeartbeatsLeft = w.heartbeatsToCoverClients()
 	if w.cancelHeartbeat != nil {
-		w.urgentHeartbeats++
+		w.urgentHeartbeatsLeft++
 	}
 	w.nextHeartbeatAt = w.now()
 	w.wakeLoopAt(w.nextHeartbeatAt)
@@ -114,12 +114,13 @@ func (w *worker[T]) backOffHeartbeat() {
 
 // buildHeartbeat returns the worker's next heartbeat, and notes each listed client's current round.
 func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
-	if w.heartbeatParts() == 1 {
-		w.heartbeatCursor = 0
+	if w.heartbeatsToCoverClients() == 1 {
+		w.nextHeartbeatClientID = 0
 	}
 	hello := protocol.Hello{
-		Newest: w.newest, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
-		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.ownSizes, From: w.heartbeatCursor, Step: w.fastestStepNanos(),
+		Newest: w.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
+		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.reportsOwnDatasetSizes,
+		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules,
 	}
 	if w.joinedAt.IsZero() {
@@ -127,20 +128,21 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	} else {
 		hello.Joined = int64(w.now().Sub(w.joinedAt))
 	}
-	first, _ := slices.BinarySearchFunc(w.clients, w.heartbeatCursor, func(c *hostedClient[T], id uint32) int {
+	first, _ := slices.BinarySearchFunc(w.clients, w.nextHeartbeatClientID, func(c *hostedClient[T], id uint32) int {
 		return cmp.Compare(c.id, id)
 	})
 	for _, c := range w.clients[first:] {
 		if c.hasLeft && !leaving {
 			continue
 		}
-		if w.leaderBeat.Parts && len(hello.Clients) == protocol.MaxClients {
+		if w.lastLeaderHeartbeat.Parts && len(hello.Clients) == protocol.MaxClients {
 			hello.Until = c.id
 			break
 		}
 		c.seqAtHeartbeat = c.Seq
 		hello.Clients = append(hello.Clients, protocol.Member{
-			Client: c.id, Samples: uint64(w.problem.Describe().Samples[c.id]), Cycle: w.cycleNanos[c.id], Held: c.baseAcquiredSeq,
+			Client: c.id, Samples: uint64(w.problem.Describe().Samples[c.id]),
+			Cycle: w.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
 	}
 	return hello
@@ -153,8 +155,8 @@ func (w *worker[T]) fastestStepNanos() (fastest float64) {
 		return 0
 	}
 	for _, c := range w.clients {
-		if c.paceNanos > 0 && (fastest == 0 || c.paceNanos < fastest) {
-			fastest = c.paceNanos
+		if c.nanosPerEpochOrStep > 0 && (fastest == 0 || c.nanosPerEpochOrStep < fastest) {
+			fastest = c.nanosPerEpochOrStep
 		}
 	}
 	return fastest
@@ -173,14 +175,14 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.backOffHeartbeat()
 		w.recordMissedHeartbeat(g.err)
 		return nil
-	case g.answer.Refused != "" && (w.adoptLegacyDigest(&g.answer) || w.declareOwnSizes(&g.answer)):
+	case g.answer.Refused != "" && (w.adoptLegacyDigest(&g.answer) || w.declareOwnDatasetSizes(&g.answer)):
 		w.expediteHeartbeat()
 		return nil
 	case g.answer.Refused != "":
 		return wrapRefusal(&RefusedError{w.Name, w.explainRefusal(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
 		return w.handleNameCollision(g.answer.Taken)
-	case g.answer.Term < w.leaderBeat.Term: // a response from a deposed leader
+	case g.answer.Term < w.lastLeaderHeartbeat.Term: // a response from a deposed leader
 		w.backOffHeartbeat()
 		return nil
 	}
@@ -197,7 +199,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules); err != nil {
 			return err
 		}
-		w.Log.Info("joined the run", zap.String("leader", w.leaderBeat.Node), zap.Uint64("version", w.leaderBeat.Version),
+		w.Log.Info("joined the run", zap.String("leader", w.lastLeaderHeartbeat.Node), zap.Uint64("version", w.lastLeaderHeartbeat.Version),
 			zap.Int("clients", len(w.clients)))
 	}
 	if g.answer.Rival != "" {
@@ -210,7 +212,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	rules := w.Run.Ledger()
 	w.emaCoefficient = rules.Uptake()
 	w.pool.firstInFull.Store(rules.Rules.SendsFirstInFull())
-	w.pool.statisticsAsValues.Store(rules.Rules.AveragesValues())
+	w.pool.sendsAbsoluteStatistics.Store(rules.Rules.AveragesValues())
 	w.runFastestStepNanos = g.answer.Step
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
@@ -219,13 +221,13 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		}
 	}
 	w.startTask(g.answer.Task)
-	w.heartbeatCursor = g.nextClientID
-	if w.urgentHeartbeats = max(w.urgentHeartbeats-1, 0); w.urgentHeartbeats > 0 {
+	w.nextHeartbeatClientID = g.nextClientID
+	if w.urgentHeartbeatsLeft = max(w.urgentHeartbeatsLeft-1, 0); w.urgentHeartbeatsLeft > 0 {
 		w.nextHeartbeatAt = w.now()
 		return nil
 	}
-	if missing := g.answer.Waiting; missing != w.missingClients {
-		w.missingClients = missing
+	if missing := g.answer.Waiting; missing != w.missingClientCount {
+		w.missingClientCount = missing
 		w.Log.Info("waiting for the clients of other workers", zap.Int("missing", missing))
 	}
 	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating // the responses carried every client's final outcomes
@@ -243,20 +245,20 @@ func (w *worker[T]) adoptLegacyDigest(s *protocol.Sync) bool {
 	return w.problemDigest != before
 }
 
-// declareOwnSizes lets a trainer with its own data take part. Such a trainer knows only the data
-// sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
+// declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the
+// data sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
 // reports whether the worker should retry with the new declaration.
-func (w *worker[T]) declareOwnSizes(s *protocol.Sync) bool {
+func (w *worker[T]) declareOwnDatasetSizes(s *protocol.Sync) bool {
 	own := *w.problem.Describe()
 	_, isProgram := w.Run.Problem.Config.(program.Config)
-	if s.Problem == nil || w.ownSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
+	if s.Problem == nil || w.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
 		return false
 	}
 	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
 		return false
 	}
 	w.Log.Info("this worker's data sizes differ from those in the run's problem description; weighting its clients by their own sizes")
-	w.problemDigest, w.ownSizes = own.Digest(), true
+	w.problemDigest, w.reportsOwnDatasetSizes = own.Digest(), true
 	return true
 }
 
@@ -327,7 +329,7 @@ func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
 
 // leaveRun tells the leader that the worker is exiting.
 func (w *worker[T]) leaveRun() {
-	if w.joinedAt.IsZero() || w.leaderBeat.Stopped != "" {
+	if w.joinedAt.IsZero() || w.lastLeaderHeartbeat.Stopped != "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

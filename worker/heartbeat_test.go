@@ -22,7 +22,7 @@ func TestHellosNameEveryClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for parts, want := range map[bool]int{false: 1, true: 3} {
-		w.leaderBeat.Parts = parts
+		w.lastLeaderHeartbeat.Parts = parts
 		next, hellos := uint32(0), 0
 		for done := false; !done; hellos++ {
 			h := w.buildHeartbeat(false)
@@ -32,7 +32,7 @@ func TestHellosNameEveryClient(t *testing.T) {
 				}
 				next++
 			}
-			w.heartbeatCursor, done = h.Until, h.Until == 0
+			w.nextHeartbeatClientID, done = h.Until, h.Until == 0
 		}
 		if hellos != want || next != uint32(cfg.Clients.Count) {
 			t.Errorf("%d hellos name %d clients", hellos, next)

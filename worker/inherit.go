@@ -29,8 +29,8 @@ type mismatchError struct {
 	config []byte         // the run's config, if known
 	rules  []ledger.Rules // the semantics versions that the run may have; nil if unknown
 
-	onlyRules    bool // the leader has accepted the worker's config and problem
-	otherProblem bool // the leader has refused the worker's problem
+	onlyRulesDiffer bool // the leader has accepted the worker's config and problem
+	problemDiffers  bool // the leader has refused the worker's problem
 }
 
 func (e *mismatchError) Error() string { return e.err.Error() }
@@ -50,7 +50,7 @@ func wrapRefusal(err error, s *protocol.Sync) error {
 	if s.Config == "" && s.Problem == nil {
 		return err
 	}
-	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat), otherProblem: s.Problem != nil}
+	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat), problemDiffers: s.Problem != nil}
 }
 
 // checkRules returns an error if the worker's semantics version differs from the run's.
@@ -59,23 +59,23 @@ func (c *Config) checkRules(run ledger.Rules) error {
 		return nil
 	}
 	why := fmt.Sprintf("the run uses semantics version %d, which this build does not support; use the same build as its nodes", run)
-	return &mismatchError{err: &RefusedError{c.Name, why}, rules: []ledger.Rules{run}, onlyRules: true}
+	return &mismatchError{err: &RefusedError{c.Name, why}, rules: []ledger.Rules{run}, onlyRulesDiffer: true}
 }
 
 // runSearch enumerates the candidate configs with which a worker tries to join its run.
 type runSearch struct {
-	userConfig     config.Config // the config as the user wrote it
-	inherit        bool          // keys that the user did not set take the run's values
-	runConfig      []byte        // the run's config; nil while unknown
-	candidateRules []ledger.Rules
-	tried          []string
+	userConfig       config.Config // the config as the user wrote it
+	inheritUnsetKeys bool          // keys that the user did not set take the run's values
+	runConfig        []byte        // the run's config; nil while unknown
+	candidateRules   []ledger.Rules
+	tried            []string
 }
 
 // nextConfig returns a config that has not been tried, and false if none is left.
 func (s *runSearch) nextConfig() (next config.Config, found bool) {
 	for _, rules := range s.candidateRules {
 		next = s.userConfig.UnderRules(rules)
-		if s.inherit && len(s.runConfig) > 0 {
+		if s.inheritUnsetKeys && len(s.runConfig) > 0 {
 			var err error
 			if next, err = s.userConfig.Inherit(s.runConfig, rules); err != nil {
 				continue
@@ -94,10 +94,10 @@ func (s *runSearch) nextConfig() (next config.Config, found bool) {
 const maxJoinAttempts = 7
 
 // joinRun calls work with candidate configs until one matches the run's semantics version and, if
-// inherit is set, the run's defaults.
+// inheritUnsetKeys is set, the run's defaults.
 func joinRun(cfg Config, inherit bool, work func(Config) error) error {
 	folder := readFolderInfo(cfg.Dir)
-	search := runSearch{userConfig: cfg.Run, inherit: inherit, candidateRules: folder.possibleRules(cfg.Run.Rules())}
+	search := runSearch{userConfig: cfg.Run, inheritUnsetKeys: inherit, candidateRules: folder.possibleRules(cfg.Run.Rules())}
 	cfg.Run, _ = search.nextConfig()
 	var reported error
 	for attempt := 1; ; attempt++ {
@@ -107,7 +107,7 @@ func joinRun(cfg Config, inherit bool, work func(Config) error) error {
 			return err
 		}
 		// An error under a fallback semantics version is less informative than the previous error.
-		if reported == nil || cfg.Run.Rules() == search.candidateRules[0] && !mismatch.onlyRules {
+		if reported == nil || cfg.Run.Rules() == search.candidateRules[0] && !mismatch.onlyRulesDiffer {
 			reported = err
 		}
 		if mismatch.rules != nil {
@@ -140,7 +140,7 @@ func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 	if cfg.Run.Rules() != ledger.NewestRules {
 		return &mismatchError{err: err}
 	}
-	beats, subscription, subscribeErr := subscribeToBeats(cfg.Conn, cfg.Subjects.WithSender(cfg.Name))
+	beats, subscription, subscribeErr := subscribeToLeaderHeartbeats(cfg.Conn, cfg.Subjects.WithSender(cfg.Name))
 	if subscribeErr != nil {
 		return err
 	}

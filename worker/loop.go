@@ -26,25 +26,25 @@ import (
 // worker is a running worker. The event loop owns its fields.
 type worker[T vec.Float] struct {
 	Config
-	trainerLog          *zap.Logger // for errors and warnings about the trainer program
-	configYAML          string      // the run's config
-	configDigest        string      // digest of configYAML
-	problemDigest       string      // digest of the problem's description
-	problem             problem.Problem[T]
-	codec               *compress.Codec[T]
-	reader              *modelReader[T]
-	fleet               *fleet.Fleet
-	cycleNanos          []int64 // expected cycle time by client; 0 is unknown
-	runFastestStepNanos float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
-	emaCoefficient      float64 // compress.Encoder.Uptake under the run's semantics version
-	exactBase           bool    // with clients.durations, a round starts from exactly its assigned base version
+	trainerLog                 *zap.Logger // for errors and warnings about the trainer program
+	configYAML                 string      // the run's config
+	configDigest               string      // digest of configYAML
+	problemDigest              string      // digest of the problem's description
+	problem                    problem.Problem[T]
+	codec                      *compress.Codec[T]
+	reader                     *modelReader[T]
+	fleet                      *fleet.Fleet
+	expectedCycleNanosByClient []int64 // expected cycle time by client; 0 is unknown
+	runFastestStepNanos        float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
+	emaCoefficient             float64 // compress.Encoder.Uptake under the run's semantics version
+	requiresExactBaseVersion   bool    // with clients.durations, a round starts from exactly its assigned base version
 
-	folder            folderInfo
-	subjects          transport.Subjects // the subjects of the worker's run; zero while the run is unknown
-	newest            protocol.Newest    // the newest version that the worker has heard of
-	leaderTerm        uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
-	lastLeaderContact time.Time          // when the last message from the run's leader arrived
-	nameTakenSince    time.Time          // when this leader first said that another process has the worker's name; or zero
+	folder             folderInfo
+	subjects           transport.Subjects // the subjects of the worker's run; zero while the run is unknown
+	newestKnownVersion protocol.Newest    // the newest version that the worker has heard of
+	leaderTerm         uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
+	lastLeaderContact  time.Time          // when the last message from the run's leader arrived
+	nameTakenSince     time.Time          // when this leader first said that another process has the worker's name; or zero
 
 	clients              []*hostedClient[T] // sorted by ID
 	clientsByID          map[uint32]*hostedClient[T]
@@ -53,8 +53,8 @@ type worker[T vec.Float] struct {
 	awaitingModel        []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
 	models               modelCache[T]
 	neededVersionPlusOne uint64        // 1 + the lowest version that satisfies all clients, or 0
-	leaderBeat           protocol.Beat // the leader's latest heartbeat
-	missingClients       int           // number of clients that the run waits for before it starts
+	lastLeaderHeartbeat  protocol.Beat // the leader's latest heartbeat
+	missingClientCount   int           // number of clients that the run waits for before it starts
 	joinedAt             time.Time     // zero until the leader admits the worker
 	finished             bool          // the run has stopped, and all outcomes are known or no longer awaited
 	warnedSlowMachine    bool          // the warning that this machine is slower than the emulated one was logged
@@ -78,8 +78,8 @@ type worker[T vec.Float] struct {
 	timerDeadline                         time.Time // when timer fires; zero when nothing is due
 	nextHeartbeatAt                       time.Time
 	heartbeatBackoff                      backoff
-	heartbeatCursor                       uint32            // ID of the first client in the next heartbeat
-	urgentHeartbeats                      int               // heartbeats still to be sent without a pause
+	nextHeartbeatClientID                 uint32            // ID of the first client in the next heartbeat
+	urgentHeartbeatsLeft                  int               // heartbeats still to be sent without a pause
 	heartbeatRTT                          time.Duration     // exponential moving average (EMA) of a heartbeat's round-trip time
 	clockSample                           protocol.Exchange // timestamps of the last heartbeat, for clock synchronisation
 	unansweredSince                       time.Time         // when heartbeats began to go unanswered; zero otherwise
@@ -95,7 +95,7 @@ type worker[T vec.Float] struct {
 	drainDeadline                         time.Time          // when a draining worker exits at the latest; zero unless it is draining
 	drainingClients                       []*hostedClient[T] // the clients whose rounds the drain still waits for
 	failures                              client.Failures
-	ownSizes                              bool // protocol.Hello.OwnSizes
+	reportsOwnDatasetSizes                bool // protocol.Hello.OwnSizes
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
 	cancel     context.CancelFunc
@@ -140,9 +140,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
 		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
 		problem: p, codec: codec, reader: reader,
-		exactBase:   len(cfg.Run.Clients.Durations) > 0,
-		fleet:       cfg.Run.Fleet(d),
-		clientsByID: make(map[uint32]*hostedClient[T], n),
+		requiresExactBaseVersion: len(cfg.Run.Clients.Durations) > 0,
+		fleet:                    cfg.Run.Fleet(d),
+		clientsByID:              make(map[uint32]*hostedClient[T], n),
 		models: modelCache[T]{
 			dim: d.Dim, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
 			trackDirection: cfg.Run.Selection.Directed(),
@@ -163,14 +163,14 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if err := w.restoreClients(); err != nil {
 		return nil, err
 	}
-	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, checkedVersion: w.newest.Version}
+	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, lastPeriodicCheckVersion: w.newestKnownVersion.Version}
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
 	}
-	w.cycleNanos = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
-	if cfg.Emulate || w.exactBase {
-		if w.cycleNanos, err = fleet.ExpectedCycles[T](w.fleet, cfg.Run.Compress, d.Dim); err != nil {
+	w.expectedCycleNanosByClient = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
+	if cfg.Emulate || w.requiresExactBaseVersion {
+		if w.expectedCycleNanosByClient, err = fleet.ExpectedCycles[T](w.fleet, cfg.Run.Compress, d.Dim); err != nil {
 			return nil, err
 		}
 	}
@@ -194,9 +194,9 @@ func (w *worker[T]) restoreClients() error {
 		}
 		if s != nil {
 			c.Client = s.Client
-			w.recordNewestVersion(s.newest)
+			w.recordNewestVersion(s.newestKnownVersion)
 			if n := len(c.Pending); n > 0 { // these rounds are not run again, and need no base
-				c.baseAcquiredSeq = c.Pending[n-1].Seq
+				c.lastRoundWithBaseModel = c.Pending[n-1].Seq
 			}
 		}
 		c.Codec, c.Pipeline = w.codec, w.Run.Local.Pipeline
@@ -301,7 +301,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			return err
 		}
 	}
-	w.Log.Info("the run has stopped", zap.String("by", w.leaderBeat.Stopped), zap.Uint64("version", w.leaderBeat.Version))
+	w.Log.Info("the run has stopped", zap.String("by", w.lastLeaderHeartbeat.Stopped), zap.Uint64("version", w.lastLeaderHeartbeat.Version))
 	return nil
 }
 
@@ -349,7 +349,7 @@ func (w *worker[T]) handleTimer() error {
 		w.wakeLoopAt(w.nextHeartbeatAt)
 	}
 	w.startDownloadIfNeeded()
-	if w.leaderBeat.Stopped != "" {
+	if w.lastLeaderHeartbeat.Stopped != "" {
 		w.finished = w.finished || !now.Before(w.outcomeDeadline)
 		w.wakeLoopAt(w.outcomeDeadline)
 	}
@@ -427,8 +427,8 @@ func (w *worker[T]) bindToRun(b protocol.Beat) (bool, error) {
 
 // recordNewestVersion remembers the newest model version that the worker has heard of.
 func (w *worker[T]) recordNewestVersion(v protocol.Newest) {
-	if v.Version > w.newest.Version && v.Proof != "" {
-		w.newest = v
+	if v.Version > w.newestKnownVersion.Version && v.Proof != "" {
+		w.newestKnownVersion = v
 	}
 }
 
@@ -437,17 +437,17 @@ func (w *worker[T]) recordNewestVersion(v protocol.Newest) {
 func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	w.recordNewestVersion(b.Newest)
 	w.lastLeaderContact = w.now()
-	if b.Term < w.leaderBeat.Term {
+	if b.Term < w.lastLeaderHeartbeat.Term {
 		return
 	}
-	leaderChanged := b.Term != w.leaderBeat.Term || b.Node != w.leaderBeat.Node
-	stopped := w.leaderBeat.Stopped == "" && b.Stopped != "" || w.leaderBeat.Evaluating && !b.Evaluating
-	if w.leaderBeat.Stopped != "" {
-		b.Stopped = w.leaderBeat.Stopped
+	leaderChanged := b.Term != w.lastLeaderHeartbeat.Term || b.Node != w.lastLeaderHeartbeat.Node
+	stopped := w.lastLeaderHeartbeat.Stopped == "" && b.Stopped != "" || w.lastLeaderHeartbeat.Evaluating && !b.Evaluating
+	if w.lastLeaderHeartbeat.Stopped != "" {
+		b.Stopped = w.lastLeaderHeartbeat.Stopped
 	}
-	b.Version = max(b.Version, w.leaderBeat.Version)
-	newBest := b.Best > w.leaderBeat.Best
-	if w.leaderBeat = b; newBest {
+	b.Version = max(b.Version, w.lastLeaderHeartbeat.Version)
+	newBest := b.Best > w.lastLeaderHeartbeat.Best
+	if w.lastLeaderHeartbeat = b; newBest {
 		w.saveBestStates()
 	}
 	if leaderChanged {
@@ -478,13 +478,13 @@ func (w *worker[T]) handleClientNote(n protocol.Note, requestedAt *time.Time) er
 	if c == nil {
 		return nil
 	}
-	if requestedAt == nil && !c.synced { // its saved state has not been compared with the ledger yet
+	if requestedAt == nil && !c.syncedWithLeader { // its saved state has not been compared with the ledger yet
 		if n.Awaited { // the assignment has overtaken the first response, which does not have it
 			w.expediteHeartbeat()
 		}
 		return nil
 	}
-	if err := w.applyNote(c, n, requestedAt != nil); err != nil {
+	if err := w.applyClientNotification(c, n, requestedAt != nil); err != nil {
 		return err
 	}
 	var at time.Time
@@ -520,10 +520,10 @@ func (w *worker[T]) saveClients() error {
 	}
 	errs := []error{w.saveFinalStates()}
 	for _, c := range w.clients {
-		if !c.unsaved || c.memoryInvalid || c.encoding || c.Memory == nil {
+		if !c.hasUnsavedState || c.feedbackMemoryInvalid || c.isEncodingUpdate || c.Memory == nil {
 			continue
 		}
-		state := savedClient[T]{c.Client, w.newest}
+		state := savedClient[T]{c.Client, w.newestKnownVersion}
 		if err := state.save(w.Dir, w.configYAML, c.id); err != nil {
 			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}

@@ -31,8 +31,8 @@ type modelCache[T vec.Float] struct {
 	keepPrevious   bool // keep the previous version, for predicted starts
 	trackDirection bool // selection compares updates with the model's direction
 
-	deltaSizes      []int // by version, oldest first: bytes of the delta frames that produced it
-	unreportedBytes int   // downloaded bytes that no round has accounted for yet
+	deltaSizes              []int // by version, oldest first: bytes of the delta frames that produced it
+	unreportedDownloadBytes int   // downloaded bytes that no round has accounted for yet
 }
 
 // maxDeltaSizes limits the history of sizes. A client further behind would download the full model.
@@ -81,7 +81,7 @@ func (m *modelCache[T]) add(d *download[T]) {
 	}
 	m.deltaSizes = append(m.deltaSizes, d.deltaSizes...)
 	m.deltaSizes = m.deltaSizes[max(0, len(m.deltaSizes)-maxDeltaSizes):]
-	m.unreportedBytes += d.bytes
+	m.unreportedDownloadBytes += d.bytes
 	m.newest = m.retain(d.target)
 }
 
@@ -121,8 +121,8 @@ func newModelReader[T vec.Float](c config.Config, dim int) (*modelReader[T], err
 
 var errInvalidOffer = errors.New("invalid model download from a node")
 
-// checkOffer validates an offer before memory is allocated for it.
-func (r *modelReader[T]) checkOffer(o protocol.Offer, have uint64) error {
+// validateDownloadOffer validates an offer before memory is allocated for it.
+func (r *modelReader[T]) validateDownloadOffer(o protocol.Offer, have uint64) error {
 	const slack = 1 << 20 // frames of many versions may be slightly larger than the whole model
 	switch {
 	case o.Bytes < 0 || o.Bytes > 2*r.fullModelBytes+slack:

@@ -105,7 +105,7 @@ func TestOffersThatCannotBe(t *testing.T) {
 		{protocol.Offer{Version: 1, Bytes: 200}, 0, false},
 		{protocol.Offer{Version: 1, Bytes: 200}, 1, true},
 	} {
-		if err := r.checkOffer(c.o, c.have); (err == nil) != c.ok || err != nil && !errors.Is(err, errInvalidOffer) {
+		if err := r.validateDownloadOffer(c.o, c.have); (err == nil) != c.ok || err != nil && !errors.Is(err, errInvalidOffer) {
 			t.Errorf("%+v: %v", c.o, err)
 		}
 	}
@@ -181,7 +181,9 @@ func TestPieces(t *testing.T) {
 // A link of 64 kbit/s carries a model in pieces that take about a second each, and a fast one in
 // large ones. Both are used nearly in full.
 func TestPiecesFitTheLink(t *testing.T) {
-	for rate, most := range map[int]time.Duration{8_000: slowPieceTime, 125_000: slowPieceTime, 100_000_000: fastPieceTime} {
+	for rate, most := range map[int]time.Duration{
+		8_000: slowPieceDownloadTime, 125_000: slowPieceDownloadTime, 100_000_000: fastPieceDownloadTime,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			line := make(chan struct{}, 1) // a mutex would stop the test's clock
 			longest, requests := time.Duration(0), 0

@@ -14,10 +14,11 @@ import (
 	"weir/protocol"
 )
 
-// applyNote applies the leader's notification to a client. A note from a Sync is complete.
-func (w *worker[T]) applyNote(c *hostedClient[T], n protocol.Note, sync bool) error {
+// applyClientNotification applies the leader's notification to a client. A note from a Sync is
+// complete.
+func (w *worker[T]) applyClientNotification(c *hostedClient[T], n protocol.Note, sync bool) error {
 	switch {
-	case !c.synced:
+	case !c.syncedWithLeader:
 		w.reconcileSavedState(c, n)
 	case sync && n.Seq < c.seqAtHeartbeat:
 		return errRolledBack
@@ -26,12 +27,13 @@ func (w *worker[T]) applyNote(c *hostedClient[T], n protocol.Note, sync bool) er
 		if n.Seq <= c.deliveredSeq {
 			c.ackedAt = w.now()
 		}
-		if resendAt := w.now().Add(w.resendTimeout(c)); c.sending != nil && c.sending.Seq == n.Seq && c.resendAt.After(resendAt) {
+		if resendAt := w.now().Add(w.resendTimeout(c)); c.outgoingUpdate != nil &&
+			c.outgoingUpdate.Seq == n.Seq && c.resendAt.After(resendAt) {
 			c.resendAt = resendAt
 		}
 	}
 	if sync {
-		c.synced = true
+		c.syncedWithLeader = true
 		c.Sync(n)
 	} else {
 		c.Learn(n)
@@ -58,13 +60,13 @@ func (w *worker[T]) applyOutcomes(c *hostedClient[T]) error {
 		}
 		c.round = nil
 	}
-	if c.Cancelled() && c.round.inPool && !c.encoding {
+	if c.Cancelled() && c.round.inPool && !c.isEncodingUpdate {
 		c.round.cancel() // handleJobResult then discards the round
 	}
-	for !c.encoding {
+	for !c.isEncodingUpdate {
 		s, err := c.Settle()
 		if err != nil {
-			c.memoryInvalid = true
+			c.feedbackMemoryInvalid = true
 			return fmt.Errorf("client %d: %w", c.id, err)
 		}
 		if s == nil {
@@ -72,10 +74,10 @@ func (w *worker[T]) applyOutcomes(c *hostedClient[T]) error {
 		}
 		w.logOutcome(c, s)
 		c.returnedUpdates += s.Returned
-		c.unsaved = true
+		c.hasUnsavedState = true
 		if s.Outcome.Cancelled() { // an emulated machine and its link stop at once
-			c.busyUntil, c.uplinkFreeAt = time.Time{}, time.Time{}
-			w.models.unreportedBytes += s.Update.Report.Downloaded
+			c.emulatedTrainingEnd, c.uplinkFreeAt = time.Time{}, time.Time{}
+			w.models.unreportedDownloadBytes += s.Update.Report.Downloaded
 		}
 		if w.shouldCrash(afterOutcome, c.id) {
 			return errSimulatedCrash

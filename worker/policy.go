@@ -33,8 +33,9 @@ func ReadSitePolicy(path string) (r SitePolicy, err error) {
 	return r, err
 }
 
-// errWithheld marks the failure of a round whose update violates the site's egress limits.
-var errWithheld = errors.New("the site's egress limits block the update")
+// errEgressLimitExceeded marks the failure of a round whose update violates the site's egress
+// limits.
+var errEgressLimitExceeded = errors.New("the site's egress limits block the update")
 
 // maxDistinctSamples returns an upper bound on the distinct samples in a client's round. A report
 // counts a sample once for each use, so it can be far above the size of the client's data.
@@ -60,13 +61,13 @@ func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) erro
 	default:
 		return nil
 	}
-	err := fmt.Errorf("%w: %s", errWithheld, why)
+	err := fmt.Errorf("%w: %s", errEgressLimitExceeded, why)
 	return &problem.Failure{What: err.Error(), Err: err}
 }
 
 // describeFailure returns the text of a failure that the site discloses to the run.
 func (r *SitePolicy) describeFailure(f *problem.Failure) string {
-	if r.Silent && !errors.Is(f, errWithheld) {
+	if r.Silent && !errors.Is(f, errEgressLimitExceeded) {
 		return "the trainer failed; its site does not disclose the reason"
 	}
 	return f.What

@@ -20,7 +20,7 @@ func TestRepeatedRowsDoNotLetAnUpdateLeave(t *testing.T) {
 	} {
 		p := trainingPool[float32]{clientSamples: c.sizes, policy: SitePolicy{Samples: 50}}
 		err := checkEgressLimits(&p.policy, p.maxDistinctSamples(0, &problem.Report{Samples: c.reported}), []float32{1})
-		if errors.Is(err, errWithheld) == c.leaves {
+		if errors.Is(err, errEgressLimitExceeded) == c.leaves {
 			t.Errorf("sizes %v, %d samples reported: %v", c.sizes, c.reported, err)
 		}
 	}

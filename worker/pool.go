@@ -33,14 +33,14 @@ type roundJob[T vec.Float] struct {
 	previous *modelVersion[T] // the earlier version that predict needs, or nil
 	delta    []T              // a copy of the round's delta, for later predictions
 
-	report       problem.Report
-	undo         *client.Before[T]
-	invalid      bool             // the round failed, or its loss or update is not finite or too large to encode
-	failure      *problem.Failure // why the round failed, or nil
-	startedAt    time.Time        // when a core started the round
-	trainingTime time.Duration
-	update       *client.Update // nil until the update is on disk
-	err          error
+	report           problem.Report
+	stateBeforeRound *client.Before[T]
+	resultInvalid    bool             // the round failed, or its loss or update is not finite or too large to encode
+	failure          *problem.Failure // why the round failed, or nil
+	startedAt        time.Time        // when a core started the round
+	trainingTime     time.Duration
+	update           *client.Update // nil until the update is on disk
+	err              error
 }
 
 // encodeInput is the client's state that the pool needs to encode a round's update.
@@ -60,8 +60,8 @@ type trainingPool[T vec.Float] struct {
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
 
-	statisticsAsValues atomic.Bool // the run's semantics version sends statistics as values, not as deltas
-	firstInFull        atomic.Bool // compress.Encoder.FirstInFull under the run's semantics version
+	sendsAbsoluteStatistics atomic.Bool // the run's semantics version sends statistics as values, not as deltas
+	firstInFull             atomic.Bool // compress.Encoder.FirstInFull under the run's semantics version
 
 	queue   chan *roundJob[T] // has room for one job per client, which is the maximum
 	results chan *roundJob[T] // each job arrives twice: after training, and after encoding
@@ -84,7 +84,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
-			if p.statisticsAsValues.Load() { // a predicted variance could be negative
+			if p.sendsAbsoluteStatistics.Load() { // a predicted variance could be negative
 				copy(p.codec.Statistics(start), p.codec.Statistics(x))
 			}
 			x = start
@@ -100,7 +100,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		if errors.As(t.err, &t.failure) {
 			t.report, t.err = problem.Report{}, nil
 		}
-		t.invalid = t.failure != nil || t.err == nil && !allFinite(t.report.Loss, t.report.RMS)
+		t.resultInvalid = t.failure != nil || t.err == nil && !allFinite(t.report.Loss, t.report.RMS)
 		if t.err == nil && p.shouldCrash(afterTraining, t.client) {
 			t.err = errSimulatedCrash
 		}
@@ -147,9 +147,9 @@ func wouldOverflow[T vec.Float](m *compress.Memory[T], delta []T) bool {
 func (p *trainingPool[T]) encodeAndSave(
 	ctx context.Context, encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) error {
-	t.invalid = t.invalid || wouldOverflow(input.state.Memory, delta)
+	t.resultInvalid = t.resultInvalid || wouldOverflow(input.state.Memory, delta)
 	if p.keepUndoState {
-		t.undo = &client.Before[T]{Memory: input.state.Memory.Clone(), State: input.state.State}
+		t.stateBeforeRound = &client.Before[T]{Memory: input.state.Memory.Clone(), State: input.state.State}
 	}
 	update, err := p.encodeUpdate(encoder, t, input, delta)
 	if err != nil {
@@ -159,7 +159,7 @@ func (p *trainingPool[T]) encodeAndSave(
 		return errSimulatedCrash
 	}
 	input.state.Made(update)
-	if !t.invalid {
+	if !t.resultInvalid {
 		input.state.State = t.report.State
 	}
 	if err := p.saveWithRetry(ctx, t.client, &input.state); err != nil {
@@ -177,7 +177,7 @@ func (p *trainingPool[T]) encodeUpdate(
 	encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) (*client.Update, error) {
 	u := &client.Update{Seq: t.seq, Base: t.base.Number, Report: input.report}
-	if t.invalid {
+	if t.resultInvalid {
 		u.Report.Void = t.seq
 		if t.failure != nil {
 			u.Report.Failure = p.policy.describeFailure(t.failure)
@@ -185,7 +185,7 @@ func (p *trainingPool[T]) encodeUpdate(
 		return u, nil
 	}
 	encoder.Density, encoder.Uptake, encoder.FirstInFull = t.density, t.emaCoefficient, p.firstInFull.Load()
-	if p.statisticsAsValues.Load() {
+	if p.sendsAbsoluteStatistics.Load() {
 		encoder.Base = t.base.X
 	}
 	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, input.state.Memory, delta)

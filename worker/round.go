@@ -20,11 +20,11 @@ import (
 func (w *worker[T]) startRound(c *hostedClient[T]) {
 	now := w.now()
 	if c.round == nil {
-		if now.Before(c.busyUntil) {
-			w.wakeClientAt(c, c.busyUntil)
+		if now.Before(c.emulatedTrainingEnd) {
+			w.wakeClientAt(c, c.emulatedTrainingEnd)
 			return
 		}
-		if w.leaderBeat.Stopped != "" || w.failures.Aside(c.id) || !w.drainDeadline.IsZero() {
+		if w.lastLeaderHeartbeat.Stopped != "" || w.failures.Aside(c.id) || !w.drainDeadline.IsZero() {
 			return
 		}
 		seq, ok := c.Begin()
@@ -38,14 +38,14 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	}
 	r := c.round
 	switch {
-	case r.inPool, !w.drainDeadline.IsZero(), r.base == nil && !w.acquireBase(c, r):
+	case r.inPool, !w.drainDeadline.IsZero(), r.base == nil && !w.acquireBaseModel(c, r):
 		return
 	case now.Before(r.baseReadyAt):
 		w.wakeClientAt(c, r.baseReadyAt)
 		return
 	}
 	r.inPool = true
-	if c.baseAcquiredSeq = c.Working; w.exactBase {
+	if c.lastRoundWithBaseModel = c.Working; w.requiresExactBaseVersion {
 		w.expediteHeartbeat() // the whole run waits until this client has its base
 	}
 	t := &roundJob[T]{
@@ -83,14 +83,14 @@ func (w *worker[T]) preparePrediction(c *hostedClient[T], t *roundJob[T]) {
 func (w *worker[T]) computeWorkload(c *hostedClient[T]) (epochs float64, steps int) {
 	budget, steps := float64(w.Run.Local.Budget), w.Run.Local.StepsBySpeed
 	switch {
-	case w.Emulate || w.exactBase:
+	case w.Emulate || w.requiresExactBaseVersion:
 		return w.fleet.Epochs(c.id), w.fleet.Steps(c.id)
-	case budget > 0 && c.paceNanos > 0:
-		return budget / c.paceNanos, 0
+	case budget > 0 && c.nanosPerEpochOrStep > 0:
+		return budget / c.nanosPerEpochOrStep, 0
 	case budget > 0:
 		return 1, 0
-	case steps > 0 && c.paceNanos > 0 && w.runFastestStepNanos > 0:
-		return 0, fleet.StepsBySpeed(steps, w.runFastestStepNanos, c.paceNanos)
+	case steps > 0 && c.nanosPerEpochOrStep > 0 && w.runFastestStepNanos > 0:
+		return 0, fleet.StepsBySpeed(steps, w.runFastestStepNanos, c.nanosPerEpochOrStep)
 	}
 	return 0, steps
 }
@@ -100,17 +100,18 @@ func (c *hostedClient[T]) recordSpeed(t *roundJob[T]) {
 	took := float64(max(1, t.trainingTime))
 	switch {
 	case t.round.Epochs > 0:
-		c.paceNanos = took / t.round.Epochs
+		c.nanosPerEpochOrStep = took / t.round.Epochs
 	case t.round.Steps > 0 && t.report.Steps > 0:
-		c.paceNanos = took / float64(t.report.Steps)
+		c.nanosPerEpochOrStep = took / float64(t.report.Steps)
 	}
 }
 
-// acquireBase takes the newest version as a round's base if it is new enough, and otherwise starts
-// a download. With a pipeline any version will do, since newer ones download in the background.
-func (w *worker[T]) acquireBase(c *hostedClient[T], r *activeRound[T]) bool {
+// acquireBaseModel takes the newest version as a round's base if it is new enough, and otherwise
+// starts a download. With a pipeline any version will do, since newer ones download in the
+// background.
+func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool {
 	newest := w.models.newest
-	pipelined := w.Run.Local.Pipeline > 0 && !w.exactBase
+	pipelined := w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion
 	if newest == nil || newest.Number < r.minBaseVersion && !pipelined {
 		if !c.inModelQueue {
 			c.inModelQueue = true
@@ -119,15 +120,15 @@ func (w *worker[T]) acquireBase(c *hostedClient[T], r *activeRound[T]) bool {
 		w.requireVersion(r.minBaseVersion)
 		return false
 	}
-	if w.exactBase && newest.Number > r.minBaseVersion && c.Working == c.Seq {
+	if w.requiresExactBaseVersion && newest.Number > r.minBaseVersion && c.Working == c.Seq {
 		w.Log.Warn("the assigned base version is no longer available; this run will differ from its simulation",
 			zap.Uint32("client", c.id), zap.Uint64("round", c.Working), zap.Uint64("base", r.minBaseVersion),
 			zap.Uint64("instead", newest.Number))
 	}
 	r.base, r.baseReadyAt = w.models.retain(newest), w.now()
-	r.downloadedBytes, w.models.unreportedBytes = w.models.unreportedBytes, 0
+	r.downloadedBytes, w.models.unreportedDownloadBytes = w.models.unreportedDownloadBytes, 0
 	if w.Emulate && !pipelined {
-		bytes := w.models.downloadBytesSince(c.lastBasePlusOne)
+		bytes := w.models.downloadBytesSince(c.lastBaseVersionPlusOne)
 		if at := r.startedAt.Add(time.Duration(w.fleet.Down(c.id, c.Working, bytes))); at.After(r.baseReadyAt) {
 			r.baseReadyAt = at
 		}
@@ -138,10 +139,10 @@ func (w *worker[T]) acquireBase(c *hostedClient[T], r *activeRound[T]) bool {
 // handleJobResult handles a job that the pool has finished training or encoding.
 func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
-	if c.Cancelled() && !c.encoding && !errors.Is(t.err, errSimulatedCrash) {
+	if c.Cancelled() && !c.isEncodingUpdate && !errors.Is(t.err, errSimulatedCrash) {
 		return w.discardRound(c, t)
 	}
-	if t.err == nil && !c.encoding {
+	if t.err == nil && !c.isEncodingUpdate {
 		c.recordSpeed(t)
 		w.requestEncoding(c, t)
 		return nil
@@ -159,8 +160,8 @@ func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 		close(t.encodeInput)
 	}
 	c.round.cancel()
-	w.models.unreportedBytes += c.round.downloadedBytes
-	c.lastBasePlusOne = t.base.Number + 1
+	w.models.unreportedDownloadBytes += c.round.downloadedBytes
+	c.lastBaseVersionPlusOne = t.base.Number + 1
 	w.models.release(t.base)
 	c.round = nil
 	c.Abandon()
@@ -169,8 +170,8 @@ func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 
 // requestEncoding hands the client's current feedback memory to the pool, to encode a round.
 func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
-	w.savePeriodicStates(max(w.newest.Version, t.base.Number))
-	c.encoding = true
+	w.savePeriodicStates(max(w.newestKnownVersion.Version, t.base.Number))
+	c.isEncodingUpdate = true
 	r := c.round
 	report := protocol.Report{
 		Waited: int64(r.baseReadyAt.Sub(r.startedAt)), Computed: int64(t.trainingTime), Blocked: int64(c.blockedTime),
@@ -183,7 +184,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
 	}
 	c.Follow()
-	state := savedClient[T]{c.Client, w.newest}
+	state := savedClient[T]{c.Client, w.newestKnownVersion}
 	state.Pending = slices.Clip(state.Pending) // the pool appends the new update to its own copy
 	t.encodeInput <- encodeInput[T]{state, report}
 	c.blockedTime, c.returnedUpdates = 0, 0
@@ -192,40 +193,40 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 // finishJob applies the result of a completed job to its client.
 func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
-	r, wasEncoding := c.round, c.encoding
+	r, wasEncoding := c.round, c.isEncodingUpdate
 	w.models.release(t.base)
 	if t.previous != nil {
 		w.models.release(t.previous)
 	}
 	r.cancel()
-	c.round, c.encoding, c.Before = nil, false, t.undo
+	c.round, c.isEncodingUpdate, c.Before = nil, false, t.stateBeforeRound
 	if t.err != nil {
-		c.memoryInvalid = wasEncoding
+		c.feedbackMemoryInvalid = wasEncoding
 		if errors.Is(t.err, errSimulatedCrash) {
 			return t.err
 		}
 		return fmt.Errorf("client %d, round %d: %w", c.id, t.seq, t.err)
 	}
-	w.failures.Note(c.id, t.invalid)
+	w.failures.Note(c.id, t.resultInvalid)
 	c.lastFailure = t.failure
 	if t.failure != nil {
 		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(t.failure))
 	}
-	if !t.invalid && t.predict != nil {
+	if !t.resultInvalid && t.predict != nil {
 		c.Remember(t.seq, t.delta)
 	}
 	w.Log.Debug("made", zap.Uint32("client", c.id), zap.Uint64("round", t.seq), zap.Uint64("base", t.base.Number),
 		zap.Int("bytes", len(t.update.Frames)))
 	c.Made(t.update)
-	if !t.invalid {
+	if !t.resultInvalid {
 		c.State = t.report.State
 	}
-	c.lastBasePlusOne = t.base.Number + 1
-	c.unsaved = false
+	c.lastBaseVersionPlusOne = t.base.Number + 1
+	c.hasUnsavedState = false
 	if w.Emulate {
-		w.padRound(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))))
-		if c.busyUntil.After(c.uplinkFreeAt) {
-			c.uplinkFreeAt = c.busyUntil
+		w.extendRoundForEmulation(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))))
+		if c.emulatedTrainingEnd.After(c.uplinkFreeAt) {
+			c.uplinkFreeAt = c.emulatedTrainingEnd
 		}
 		c.uplinkFreeAt = c.uplinkFreeAt.Add(time.Duration(w.fleet.Up(c.id, t.seq, len(t.update.Frames))))
 		t.update.Ready = c.uplinkFreeAt.UnixNano()
@@ -233,13 +234,14 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	return nil
 }
 
-// padRound extends a round to the duration that it would have on the emulated machine.
-func (w *worker[T]) padRound(c *hostedClient[T], until time.Time) {
+// extendRoundForEmulation extends a round to the duration that it would have on the emulated
+// machine.
+func (w *worker[T]) extendRoundForEmulation(c *hostedClient[T], until time.Time) {
 	if late := w.now().Sub(until); late > 0 && !w.warnedSlowMachine {
 		w.warnedSlowMachine = true
 		w.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
 	}
-	c.busyUntil = until
+	c.emulatedTrainingEnd = until
 }
 
 // requireVersion requests a download of this version or a newer one.
@@ -268,13 +270,15 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	}
 	w.downloading = true
 	w.downloadStart = downloadProgress{w.now(), w.reader.link.totalBytes.Load()}
-	d := &download[T]{target: w.models.allocate(), want: protocol.Want{AtLeast: w.neededVersionPlusOne - 1}}
+	d := &download[T]{target: w.models.allocate(), request: protocol.Want{AtLeast: w.neededVersionPlusOne - 1}}
 	if newest != nil {
-		d.base, d.want.Have = w.models.retain(newest), newest.Number+1
+		d.base, d.request.Have = w.models.retain(newest), newest.Number+1
 	}
-	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBase emulates each client's download
-	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.exactBase {
-		pace = func(bytes int) time.Duration { return time.Duration(w.fleet.Down(w.Clients[0], d.want.AtLeast, bytes)) }
+	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
+	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
+		pace = func(bytes int) time.Duration {
+			return time.Duration(w.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
+		}
 	}
 	subjects := w.subjects
 	w.goroutines.Go(func() {
@@ -304,7 +308,7 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 		case d.err != nil:
 			w.Log.Debug("model download failed; retrying", zap.Error(d.err))
 		}
-		if d.retryAfter == 0 && !errors.Is(d.err, errVersionGone) {
+		if d.retryAfter == 0 && !errors.Is(d.err, errModelVersionEvicted) {
 			w.failOverIfStalled(w.Conn, &w.downloadFailSince)
 		}
 		w.startDownloadIfNeeded()

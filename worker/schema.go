@@ -21,9 +21,9 @@ var errRunStopped = errors.New("the run has stopped")
 // schemaRequestTimeout allows for a summary of some hundred kilobytes on a slow link.
 const schemaRequestTimeout = 10 * time.Second
 
-// agreeSchema sends the summary of the site's table to the leader, until the reply has the schema
-// that the run's sites share. It implements problem.Machine.AgreeSchema.
-func (c *Config) agreeSchema(ctx context.Context, table *problem.TableSummary) (*problem.Schema, error) {
+// negotiateTableSchema sends the summary of the site's table to the leader, until the reply has the
+// schema that the run's sites share. It implements problem.Machine.AgreeSchema.
+func (c *Config) negotiateTableSchema(ctx context.Context, table *problem.TableSummary) (*problem.Schema, error) {
 	hello := protocol.Encode(protocol.Hello{
 		Worker: c.Name, Process: newProcessID(), Config: c.Run.Digest(), Build: build.Version(), Rules: ledger.NewestRules,
 		Clients: []protocol.Member{{Client: c.Clients[0]}}, Table: table,
@@ -32,7 +32,7 @@ func (c *Config) agreeSchema(ctx context.Context, table *problem.TableSummary) (
 		return nil, problem.Fault("problem.dataset", "the table has too many columns or categories to summarise in one message")
 	}
 	subjects := c.Subjects.WithSender(c.Name)
-	beats, subscription, err := subscribeToBeats(c.Conn, subjects)
+	beats, subscription, err := subscribeToLeaderHeartbeats(c.Conn, subjects)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (c *Config) agreeSchema(ctx context.Context, table *problem.TableSummary) (
 // isOtherProblem reports whether err is the leader's refusal of the worker's problem.
 func isOtherProblem(err error) bool {
 	var mismatch *mismatchError
-	return errors.As(err, &mismatch) && mismatch.otherProblem
+	return errors.As(err, &mismatch) && mismatch.problemDiffers
 }
 
 func requestSchema(ctx context.Context, conn transport.Conn, subjects transport.Subjects, hello []byte, reply *protocol.Sync) error {
@@ -86,9 +86,9 @@ func requestSchema(ctx context.Context, conn transport.Conn, subjects transport.
 	return protocol.Decode(answer, reply)
 }
 
-// subscribeToBeats delivers the leader's heartbeats, and drops those that the caller has no time
-// for.
-func subscribeToBeats(conn transport.Conn, subjects transport.Subjects) (<-chan protocol.Beat, transport.Subscription, error) {
+// subscribeToLeaderHeartbeats delivers the leader's heartbeats, and drops those that the caller has
+// no time for.
+func subscribeToLeaderHeartbeats(conn transport.Conn, subjects transport.Subjects) (<-chan protocol.Beat, transport.Subscription, error) {
 	beats := make(chan protocol.Beat, 1)
 	subscription, err := conn.Subscribe(subjects.Beat(), "", func(m transport.Message) {
 		var b protocol.Beat

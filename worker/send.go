@@ -86,9 +86,9 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 		}
 	}
 	u := c.ToSend(c.deliveredSeq)
-	if u != c.sending {
+	if u != c.outgoingUpdate {
 		w.recordAck(c, now)
-		c.sending, c.frames, c.sentFrames, c.ackedFrames, c.resendAt = u, nil, 0, 0, time.Time{}
+		c.outgoingUpdate, c.frames, c.sentFrames, c.ackedFrames, c.resendAt = u, nil, 0, 0, time.Time{}
 	}
 	if u == nil {
 		return
@@ -118,17 +118,17 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 
 // canPublish reports whether c has an unsent frame that fits into the send window.
 func (c *hostedClient[T]) canPublish() bool {
-	return c.sending != nil && c.sentFrames < len(c.frames) && c.sentFrames < c.ackedFrames+protocol.MaxInFlight
+	return c.outgoingUpdate != nil && c.sentFrames < len(c.frames) && c.sentFrames < c.ackedFrames+protocol.MaxInFlight
 }
 
 // nextFrame returns the next frame and the channel to send it on, which is nil if there is no
 // frame. Updates are not interleaved, so that the first arrives early.
 func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
-	for len(w.sendQueue) > 0 && w.leaderTerm == w.leaderBeat.Term {
+	for len(w.sendQueue) > 0 && w.leaderTerm == w.lastLeaderHeartbeat.Term {
 		if c := w.sendQueue[0]; c.canPublish() {
 			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
 			if c.sentFrames == 0 {
-				f.Report = &c.sending.Report
+				f.Report = &c.outgoingUpdate.Report
 			}
 			return outgoingFrame{client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f}, w.outgoing
 		}
@@ -150,7 +150,7 @@ func (w *worker[T]) recordFrameSent() error {
 	if c.ackExpectedSince.IsZero() {
 		c.ackExpectedSince = now
 	}
-	if c.sending.Seq > c.Seq {
+	if c.outgoingUpdate.Seq > c.Seq {
 		c.resendAt, c.ackExpectedSince = now.Add(ackedResendTimeout), time.Time{} // the leader acknowledges only assigned rounds
 	}
 	w.wakeClientAt(c, c.resendAt)
@@ -164,7 +164,7 @@ func (w *worker[T]) recordFrameSent() error {
 // requestedAt is when the heartbeat was sent; for a pushed notification it is zero.
 func (w *worker[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt time.Time) {
 	now := w.now()
-	if c.sending == nil || n.AckSeq != c.sending.Seq {
+	if c.outgoingUpdate == nil || n.AckSeq != c.outgoingUpdate.Seq {
 		return
 	}
 	received := min(int(n.Received), len(c.frames))
@@ -176,7 +176,7 @@ func (w *worker[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt ti
 			c.ackExpectedSince = now
 		}
 		if received == len(c.frames) {
-			c.deliveredSeq = c.sending.Seq
+			c.deliveredSeq = c.outgoingUpdate.Seq
 		}
 	case received < c.ackedFrames && (requestedAt.IsZero() || requestedAt.After(c.ackedAt)): // the leader has lost frames
 		c.ackedFrames, c.sentFrames = received, received

@@ -37,8 +37,8 @@ var ErrState = errors.New("worker: cannot use the saved client state")
 
 // savedClient is the content of a client's state file.
 type savedClient[T vec.Float] struct {
-	client.Client[T] // only Over, Pending, Memory and State are saved
-	newest           protocol.Newest
+	client.Client[T]   // only Over, Pending, Memory and State are saved
+	newestKnownVersion protocol.Newest
 }
 
 func statePath(dir string, client uint32) string {
@@ -54,8 +54,8 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 	head = append(head, configYAML...)
 	head = le.AppendUint32(head, client)
 	head = le.AppendUint64(head, s.Over)
-	head = le.AppendUint64(head, s.newest.Version)
-	head = append(append(head, byte(len(s.newest.Proof))), s.newest.Proof...)
+	head = le.AppendUint64(head, s.newestKnownVersion.Version)
+	head = append(append(head, byte(len(s.newestKnownVersion.Proof))), s.newestKnownVersion.Proof...)
 	head = append(head, byte(len(s.Pending)))
 	sum := crc32.New(castagnoli)
 	w := io.MultiWriter(sum, file)
@@ -158,8 +158,8 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, configYAML stri
 	if other := r.uint32(); other != id {
 		return nil, fmt.Errorf("the file belongs to client %d", other)
 	}
-	s := &savedClient[T]{Client: client.Client[T]{Codec: codec, Over: r.uint64()}, newest: protocol.Newest{Version: r.uint64()}}
-	s.newest.Proof = string(r.readBytes(int(r.byte())))
+	s := &savedClient[T]{Client: client.Client[T]{Codec: codec, Over: r.uint64()}, newestKnownVersion: protocol.Newest{Version: r.uint64()}}
+	s.newestKnownVersion.Proof = string(r.readBytes(int(r.byte())))
 	for range r.byte() {
 		u := &client.Update{Seq: r.uint64(), Base: r.uint64()}
 		if err := protocol.Decode(r.readBytes(int(r.uint32())), &u.Report); err != nil {

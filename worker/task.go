@@ -23,8 +23,8 @@ type taskResult[T vec.Float] struct {
 	err  error            // an error of the problem; a lost message is not an error
 }
 
-// resultTimeout is how long the leader may take to commit a task's result to the log.
-const resultTimeout = 30 * time.Second
+// taskResultTimeout is how long the leader may take to commit a task's result to the log.
+const taskResultTimeout = 30 * time.Second
 
 // startTask runs a leader's task in the background. The leader repeats a task until it has a
 // result.
@@ -47,7 +47,8 @@ func (w *worker[T]) startTask(t protocol.Task) {
 	}
 	w.taskRunning = true
 	a := taskRunner[T]{
-		w: w, leaderBeat: w.leaderBeat, subjects: w.subjects, result: protocol.Result{Process: w.folder.Processes[0], Task: t},
+		w: w, leaderHeartbeatAtStart: w.lastLeaderHeartbeat, subjects: w.subjects,
+		result: protocol.Result{Process: w.folder.Processes[0], Task: t},
 	}
 	if t.Evaluate > 0 && w.Run.Evaluate.By == "clients" {
 		a.states = w.clientStates()
@@ -76,16 +77,16 @@ func (w *worker[T]) handleTaskResult(a taskResult[T]) error {
 
 // taskRunner runs one task from the leader, outside the event loop.
 type taskRunner[T vec.Float] struct {
-	w          *worker[T]
-	leaderBeat protocol.Beat // the leader's heartbeat when the task began
-	subjects   transport.Subjects
-	states     record.States // the clients' states, if the clients evaluate
-	result     protocol.Result
+	w                      *worker[T]
+	leaderHeartbeatAtStart protocol.Beat // the leader's heartbeat when the task began
+	subjects               transport.Subjects
+	states                 record.States // the clients' states, if the clients evaluate
+	result                 protocol.Result
 }
 
 // sendResult sends the task's result, and reports whether the leader accepted it.
 func (a *taskRunner[T]) sendResult(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, resultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, taskResultTimeout)
 	defer cancel()
 	answer, err := a.w.Conn.Request(ctx, a.subjects.Result(), protocol.AppendResult(nil, a.result))
 	var reply protocol.Reply
@@ -174,7 +175,7 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 func (a *taskRunner[T]) downloadVersion(ctx context.Context) []T {
 	reader, link := a.w.reader, new(downloadLink)
 	part := protocol.Part{Whole: true, Version: a.result.Task.Evaluate - 1}
-	from := downloadSource{a.w.Conn, a.subjects.FetchFrom(a.leaderBeat.Node), part}
+	from := downloadSource{a.w.Conn, a.subjects.FetchFrom(a.leaderHeartbeatAtStart.Node), part}
 	frames, err := link.downloadParts(ctx, from, reader.fullModelBytes, nil) // an upper bound: a model that starts as zeros is smaller
 	x := make([]T, a.w.models.dim)
 	if err == nil {
