@@ -94,7 +94,7 @@ func (s *runSearch) nextConfig() (next config.Config, found bool) {
 const maxJoinAttempts = 7
 
 // joinRun calls work with candidate configs until one matches the run's semantics version and, if
-// inheritUnsetKeys is set, the run's defaults.
+// inherit is set, the run's defaults.
 func joinRun(cfg Config, inherit bool, work func(Config) error) error {
 	folder := readFolderInfo(cfg.Dir)
 	search := runSearch{userConfig: cfg.Run, inheritUnsetKeys: inherit, candidateRules: folder.possibleRules(cfg.Run.Rules())}

@@ -21,15 +21,15 @@ const (
 // clientStats holds the leader's statistics for one client, in 224 bytes.
 type clientStats struct {
 	roundStats
-	computeTime, transferTime slowdownDetector
-	lastAssignment            uint64 // Board.assignmentCount when the client was last assigned or unavailable
-	lateScore                 int8   // rises with each late update, like slowdownDetector.score
+	computeTime, transferTime   slowdownDetector
+	assignmentCountWhenSelected uint64 // Board.assignmentCount when the client was last assigned or unavailable
+	lateUpdateScore             int8   // rises with each late update, like slowdownDetector.slowSampleScore
 }
 
 func (a *Board) clientStatsLocked(id uint32) *clientStats {
 	w := a.clients[id]
 	if w == nil {
-		w = &clientStats{lastAssignment: a.assignmentCount}
+		w = &clientStats{assignmentCountWhenSelected: a.assignmentCount}
 		a.clients[id] = w
 	}
 	return w
@@ -38,7 +38,7 @@ func (a *Board) clientStatsLocked(id uint32) *clientStats {
 // describeSlowdown describes a slowdown for an alarm text. The detector's values are multiplied by
 // unit for display.
 func describeSlowdown(p *slowdownDetector, unit float64) string {
-	now, before := float64(p.slowMean), p.baselineMedian()
+	now, before := float64(p.slowSampleMean), p.baselineMedian()
 	return fmt.Sprintf("%.1fx longer since round %d (%s, was %s)",
 		now/before, p.slowSinceRound, chart.Time(now*unit), chart.Time(before*unit))
 }
@@ -67,17 +67,17 @@ func (a *Board) RecordVerdict(client uint32, seq uint64, why ledger.Reason) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w := a.clientStatsLocked(client)
-	was := w.lateScore
+	was := w.lateUpdateScore
 	if why == ledger.TooOld || why == ledger.RoundOver {
-		w.lateScore = min(w.lateScore+1, alarmScore)
+		w.lateUpdateScore = min(w.lateUpdateScore+1, slowdownAlarmThreshold)
 	} else {
-		w.lateScore = max(w.lateScore-2, 0)
+		w.lateUpdateScore = max(w.lateUpdateScore-2, 0)
 	}
-	if w.lateScore == was || w.lateScore > 0 && w.lateScore < alarmScore {
+	if w.lateUpdateScore == was || w.lateUpdateScore > 0 && w.lateUpdateScore < slowdownAlarmThreshold {
 		return
 	}
-	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateScore > 0, "client %d's updates have arrived too late to count since round %d%s%s",
-		client, seq-alarmScore+1, a.advice.acceptLateUpdates(), a.advice.relieveSlowClients())
+	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateUpdateScore > 0, "client %d's updates have arrived too late to count since round %d%s%s",
+		client, seq-slowdownAlarmThreshold+1, a.advice.acceptLateUpdates(), a.advice.relieveSlowClients())
 }
 
 // RecordRoundResult raises the failing-client alarm if why, the reason for a failed round, is not empty. The
@@ -97,14 +97,14 @@ func (a *Board) RecordSelection(client uint32, l *ledger.Ledger) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.assignmentCount++
-	a.clientStatsLocked(client).lastAssignment = a.assignmentCount
+	a.clientStatsLocked(client).assignmentCountWhenSelected = a.assignmentCount
 	a.setAlarmLocked(alarmKey{web.IdleClient, client}, false, "")
 	a.lastCheckedClient = (a.lastCheckedClient + 1) % uint32(l.Clients())
 	state, w := l.Standing(a.lastCheckedClient), a.clientStatsLocked(a.lastCheckedClient)
 	if !state.Present || state.Awaited || state.Waiting {
-		w.lastAssignment = a.assignmentCount
+		w.assignmentCountWhenSelected = a.assignmentCount
 	}
-	if missed := (a.assignmentCount - w.lastAssignment) / uint64(l.Clients()); missed >= maxMissedSelections {
+	if missed := (a.assignmentCount - w.assignmentCountWhenSelected) / uint64(l.Clients()); missed >= maxMissedSelections {
 		a.setAlarmLocked(alarmKey{web.IdleClient, a.lastCheckedClient}, true,
 			"client %d is available but was not selected while the others were selected %d times each%s",
 			a.lastCheckedClient, missed, a.advice.selectAllClients())

@@ -17,8 +17,8 @@ func (a *Board) RecordSyncLatency(node string, version uint64, took time.Duratio
 	}
 	a.setAlarmLocked(alarmKey{kind: web.SlowDisk}, a.diskLatency.isSlow,
 		"the disk of %s syncs %.0fx slower since version %d (%s, was %s): check what else is writing to it",
-		node, float64(a.diskLatency.slowMean)/a.diskLatency.baselineMedian(), a.diskLatency.slowSinceRound,
-		chart.Time(float64(a.diskLatency.slowMean)), chart.Time(a.diskLatency.baselineMedian()))
+		node, float64(a.diskLatency.slowSampleMean)/a.diskLatency.baselineMedian(), a.diskLatency.slowSinceRound,
+		chart.Time(float64(a.diskLatency.slowSampleMean)), chart.Time(a.diskLatency.baselineMedian()))
 }
 
 // CheckCertificateExpiry raises an alarm if the node's certificate expires soon. A running node never reloads its

@@ -16,44 +16,44 @@ import (
 // roundStats tracks the durations of a client's rounds, each measured from the assignment to the
 // arrival of the update.
 type roundStats struct {
-	seq             uint64        // number of the newest round
-	assignedAt      time.Duration // lease-clock time at which that round was assigned
-	completedRounds uint32        // number of completed rounds
-	meanSeconds     float32       // exponential moving average of the round duration
-	maxSeconds      float32       // maximum round duration, decaying towards the mean
+	currentRoundSeq  uint64        // number of the newest round
+	assignedAt       time.Duration // lease-clock time at which that round was assigned
+	completedRounds  uint32        // number of completed rounds
+	meanRoundSeconds float32       // exponential moving average of the round duration
+	maxRoundSeconds  float32       // maximum round duration, decaying towards the mean
 }
 
 // A round is overdue after a multiple of the client's longest round, but not before a minimum time.
 // The more lenient warm-up limits apply until the client has completed warmupRounds rounds.
 const (
-	overdueFactor        = 5
-	minOverdueTime       = 10 * time.Second
-	warmupRounds         = 3
-	warmupOverdueFactor  = 10
-	warmupMinOverdueTime = 30 * time.Second
+	overdueRoundTimeMultiplier    = 5
+	minOverdueRoundDuration       = 10 * time.Second
+	warmupRounds                  = 3
+	warmupRoundTimeoutMultiplier  = 10
+	minOverdueWarmupRoundDuration = 30 * time.Second
 )
 
 func (r *roundStats) recordRound(duration time.Duration) {
 	took := float32(duration.Seconds())
 	if r.completedRounds++; r.completedRounds == 1 {
-		r.meanSeconds = took
+		r.meanRoundSeconds = took
 	}
-	r.meanSeconds += (took - r.meanSeconds) / 8
-	r.maxSeconds = max(took, r.maxSeconds-(r.maxSeconds-r.meanSeconds)/32)
+	r.meanRoundSeconds += (took - r.meanRoundSeconds) / 8
+	r.maxRoundSeconds = max(took, r.maxRoundSeconds-(r.maxRoundSeconds-r.meanRoundSeconds)/32)
 }
 
 // overdueThreshold returns how long the client's current round may take, or 0 if there is no basis
 // for comparison. The argument last is the duration of the client's last round according to the
 // log, and others is the longest round of any client.
 func (r *roundStats) overdueThreshold(last, others time.Duration) time.Duration {
-	reference := max(time.Duration(float64(r.maxSeconds)*1e9), last)
+	reference := max(time.Duration(float64(r.maxRoundSeconds)*1e9), last)
 	switch {
 	case r.completedRounds >= warmupRounds:
-		return max(minOverdueTime, overdueFactor*reference)
+		return max(minOverdueRoundDuration, overdueRoundTimeMultiplier*reference)
 	case reference > 0:
-		return max(warmupMinOverdueTime, warmupOverdueFactor*reference)
+		return max(minOverdueWarmupRoundDuration, warmupRoundTimeoutMultiplier*reference)
 	case others > 0:
-		return max(warmupMinOverdueTime, warmupOverdueFactor*others)
+		return max(minOverdueWarmupRoundDuration, warmupRoundTimeoutMultiplier*others)
 	}
 	return 0
 }
@@ -62,8 +62,8 @@ func (r *roundStats) overdueThreshold(last, others time.Duration) time.Duration 
 func (a *Board) RecordRoundStart(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if r := &a.clientStatsLocked(id).roundStats; r.seq != seq {
-		r.seq, r.assignedAt = seq, now
+	if r := &a.clientStatsLocked(id).roundStats; r.currentRoundSeq != seq {
+		r.currentRoundSeq, r.assignedAt = seq, now
 	}
 }
 
@@ -72,7 +72,7 @@ func (a *Board) RecordRoundEnd(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := &a.clientStatsLocked(id).roundStats
-	if r.seq != seq { // the round started under an earlier leader
+	if r.currentRoundSeq != seq { // the round started under an earlier leader
 		return
 	}
 	r.recordRound(now - r.assignedAt)
@@ -138,7 +138,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	}
 	switch {
 	case r.completedRounds > 0:
-		text += ", usually " + chart.Time(float64(r.meanSeconds))
+		text += ", usually " + chart.Time(float64(r.meanRoundSeconds))
 	case o.Last > 0:
 		text += ", its last round took " + chart.Time(o.Last.Seconds())
 	default:

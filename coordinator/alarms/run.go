@@ -18,15 +18,15 @@ func (a *Board) RecordStaleness(version uint64, staleness float64) {
 	}
 	a.setAlarmLocked(alarmKey{kind: web.StaleUpdates}, a.staleness.isSlow,
 		"mean staleness has risen to %s versions since version %d (was %s)%s",
-		chart.Number(float64(a.staleness.slowMean)-1), a.staleness.slowSinceRound, chart.Number(a.staleness.baselineMedian()-1),
+		chart.Number(float64(a.staleness.slowSampleMean)-1), a.staleness.slowSinceRound, chart.Number(a.staleness.baselineMedian()-1),
 		a.advice.reduceStaleness())
 }
 
 // The accuracy alarm is raised when this many consecutive evaluations fall below this fraction of
 // the best accuracy.
 const (
-	accuracyDropRatio       = 0.75
-	accuracyDropEvaluations = 3
+	accuracyDropRatio                 = 0.75
+	lowAccuracyEvaluationsBeforeAlarm = 3
 )
 
 // RecordAccuracy compares a version's accuracy with the run's best, and raises or clears the accuracy
@@ -36,7 +36,7 @@ func (a *Board) RecordAccuracy(metric string, version uint64, value, best float6
 	defer a.mu.Unlock()
 	if value >= accuracyDropRatio*best {
 		a.lowAccuracyStreak = 0
-	} else if a.lowAccuracyStreak++; a.lowAccuracyStreak < accuracyDropEvaluations {
+	} else if a.lowAccuracyStreak++; a.lowAccuracyStreak < lowAccuracyEvaluationsBeforeAlarm {
 		return
 	}
 	a.setAlarmLocked(alarmKey{kind: web.AccuracyDrop}, a.lowAccuracyStreak > 0,

@@ -14,25 +14,25 @@ import (
 // normal again at 0. Only ranks matter, so for any distribution of durations at most about one
 // normal sample in eleven counts as slow.
 type slowdownDetector struct {
-	baseline       [baselineSamples]bfloat16 // ring buffer of recent normal samples
-	baselineCount  uint32                    // total samples ever added to the baseline
-	score          int8
-	isSlow         bool
-	slowSinceRound uint64  // the round in which the slowdown began
-	slowMean       float32 // running mean of the slow samples
+	baseline        [baselineSamples]bfloat16 // ring buffer of recent normal samples
+	baselineCount   uint32                    // total samples ever added to the baseline
+	slowSampleScore int8
+	isSlow          bool
+	slowSinceRound  uint64  // the round in which the slowdown began
+	slowSampleMean  float32 // running mean of the slow samples
 }
 
 const (
-	baselineSamples     = 32
-	maxBaselineOutliers = 2 // baseline samples that may exceed a slow sample
-	alarmScore          = 7
+	baselineSamples        = 32
+	maxBaselineOutliers    = 2 // baseline samples that may exceed a slow sample
+	slowdownAlarmThreshold = 7
 )
 
 // bfloat16 is the upper half of a positive float32, which is accurate to 1%. Comparing the bits as
 // integers compares the values.
 type bfloat16 uint16
 
-const exponentOne = bfloat16(1 << 7) // the lowest bit of the exponent: adding it doubles the value
+const bfloat16ExponentLowBit = bfloat16(1 << 7) // the lowest bit of the exponent: adding it doubles the value
 
 func toBFloat16(v float32) bfloat16 { return bfloat16(math.Float32bits(v) >> 16) }
 
@@ -47,7 +47,7 @@ func (p *slowdownDetector) addSample(round uint64, took float64) (changed bool) 
 		if b > c {
 			longer++
 		}
-		if b >= c+exponentOne {
+		if b >= c+bfloat16ExponentLowBit {
 			double++
 		}
 	}
@@ -55,17 +55,17 @@ func (p *slowdownDetector) addSample(round uint64, took float64) (changed bool) 
 	switch {
 	case p.baselineCount < baselineSamples:
 	case longer >= baselineSamples-maxBaselineOutliers && double > baselineSamples/2:
-		if p.score == 0 {
-			p.slowSinceRound, p.slowMean = round, 0
+		if p.slowSampleScore == 0 {
+			p.slowSinceRound, p.slowSampleMean = round, 0
 		}
-		p.score = min(p.score+1, alarmScore)
-		p.slowMean += (float32(took) - p.slowMean) / float32(p.score)
-		p.isSlow = p.isSlow || p.score == alarmScore
+		p.slowSampleScore = min(p.slowSampleScore+1, slowdownAlarmThreshold)
+		p.slowSampleMean += (float32(took) - p.slowSampleMean) / float32(p.slowSampleScore)
+		p.isSlow = p.isSlow || p.slowSampleScore == slowdownAlarmThreshold
 	default:
-		p.score = max(p.score-2, 0)
-		p.isSlow = p.isSlow && p.score > 0
+		p.slowSampleScore = max(p.slowSampleScore-2, 0)
+		p.isSlow = p.isSlow && p.slowSampleScore > 0
 	}
-	if p.score <= 1 { // keep the possible start of a slowdown out of the baseline
+	if p.slowSampleScore <= 1 { // keep the possible start of a slowdown out of the baseline
 		p.baseline[p.baselineCount%baselineSamples] = b
 		p.baselineCount++
 	}

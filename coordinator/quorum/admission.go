@@ -24,12 +24,12 @@ const (
 	membershipInterval   = 500 * time.Millisecond // how often a leaderless node polls its peers, and a leader checks learners
 	leaderSilenceTimeout = 2 * time.Second        // a node that has not heard from the leader for this long polls its peers
 	joinRequestTTL       = 3 * time.Second        // a join request expires unless it is repeated within this time
-	maxLearnerLag        = 16                     // entries by which a learner may lag and still be promoted: they are in flight
+	maxLearnerLagEntries = 16                     // entries by which a learner may lag and still be promoted: they are in flight
 )
 
-// maintain polls the other nodes while this node has no leader, and sends join requests while it is
-// not a member. It returns an error if the node has been removed.
-func (m *membership) maintain(ctx context.Context) error {
+// reconcileMembership polls the other nodes while this node has no leader, and sends join requests
+// while it is not a member. It returns an error if the node has been removed.
+func (m *membership) reconcileMembership(ctx context.Context) error {
 	tick := time.NewTicker(membershipInterval)
 	defer tick.Stop()
 	lastWarning := ""
@@ -69,7 +69,7 @@ func (m *membership) maintain(ctx context.Context) error {
 // leaderlessReason explains why this node has no leader. It returns "" for an ordinary election.
 func (m *membership) leaderlessReason(isMember bool, answers map[string]handshakeReply) string {
 	unresponsive := unresponsiveNodes(m.otherNodes(), answers)
-	last := m.positionOf(m.raft.LastIndex())
+	last := m.logPositionAt(m.raft.LastIndex())
 	switch {
 	case !isMember:
 		for _, r := range answers {
@@ -142,7 +142,7 @@ func (m *membership) screenJoinRequests(servers []raft.Server) map[string]joinRe
 	defer m.mu.Unlock()
 	isMember, nodes := map[string]bool{}, map[string]bool{}
 	for _, s := range servers {
-		isMember[string(s.ID)], nodes[nodeOf(s.ID)] = true, true
+		isMember[string(s.ID)], nodes[nodeNameFromServerID(s.ID)] = true, true
 	}
 	eligible := map[string]joinRequest{}
 	for server, c := range m.joinRequests {
@@ -161,7 +161,7 @@ func (m *membership) screenJoinRequests(servers []raft.Server) map[string]joinRe
 // pollServer asks a server for its state. It returns an error if the node does not reply, or
 // replies with a different server ID.
 func (m *membership) pollServer(ctx context.Context, server string, addr raft.ServerAddress) (handshakeReply, error) {
-	to := m.resolve(addr)
+	to := m.memberAtAddress(addr)
 	r, replied := m.pollNodes(ctx, []Member{to}, "")[to.ID]
 	switch {
 	case !replied:
@@ -178,11 +178,11 @@ func (m *membership) pollServer(ctx context.Context, server string, addr raft.Se
 func (m *membership) promoteLearner(ctx context.Context, s raft.Server, servers []raft.Server) {
 	committed := m.raft.CommitIndex()
 	r, err := m.pollServer(ctx, string(s.ID), s.Address)
-	if err != nil || r.Stands.Last.Index+maxLearnerLag < committed {
+	if err != nil || r.Stands.Last.Index+maxLearnerLagEntries < committed {
 		return // the learner is unreachable, or has not caught up
 	}
 	for _, old := range servers {
-		if err == nil && old.ID != s.ID && nodeOf(old.ID) == nodeOf(s.ID) {
+		if err == nil && old.ID != s.ID && nodeNameFromServerID(old.ID) == nodeNameFromServerID(s.ID) {
 			err = m.raft.RemoveServer(old.ID, 0, membershipTimeout).Error()
 		}
 	}
@@ -226,7 +226,7 @@ func (m *membership) inviteNode(ctx context.Context, node string) error {
 	}()
 	for began := time.Now(); time.Since(began) < membershipTimeout; sleepContext(ctx, membershipInterval/5) {
 		for _, s := range m.raft.GetConfiguration().Configuration().Servers {
-			if nodeOf(s.ID) == node {
+			if nodeNameFromServerID(s.ID) == node {
 				return nil
 			}
 		}
@@ -249,7 +249,7 @@ func (m *membership) removeNode(ctx context.Context, node string) error {
 	answers := m.pollNodes(ctx, m.otherNodes(), "")
 	var names, remaining, unresponsive []string
 	for _, s := range servers {
-		name := nodeOf(s.ID)
+		name := nodeNameFromServerID(s.ID)
 		names = append(names, name)
 		if name == node || s.Suffrage != raft.Voter {
 			continue
@@ -268,7 +268,7 @@ func (m *membership) removeNode(ctx context.Context, node string) error {
 			strings.Join(unresponsive, ", "))
 	}
 	for _, s := range servers {
-		if nodeOf(s.ID) == node {
+		if nodeNameFromServerID(s.ID) == node {
 			if err := m.raft.RemoveServer(s.ID, 0, membershipTimeout).Error(); err != nil {
 				return err
 			}

@@ -17,9 +17,9 @@ const (
 	pollRetryInterval = 20 * time.Millisecond
 )
 
-// prepare determines this node's server ID before raft starts. It returns the configuration to
-// bootstrap with, which is empty if the run has already started.
-func (m *membership) prepare(ctx context.Context) (raft.Configuration, error) {
+// bootstrapOrRejoin determines this node's server ID before raft starts. It returns the
+// configuration to bootstrap with, which is empty if the run has already started.
+func (m *membership) bootstrapOrRejoin(ctx context.Context) (raft.Configuration, error) {
 	var bootstrap raft.Configuration
 	if m.hasLog {
 		return bootstrap, m.rejoin(ctx)
@@ -125,16 +125,16 @@ func sleepContext(ctx context.Context, d time.Duration) {
 
 // Raft's keys in its stable store.
 var (
-	keyTerm     = []byte("CurrentTerm")
-	keyVoteTerm = []byte("LastVoteTerm")
-	keyVote     = []byte("LastVoteCand")
+	currentTermKey       = []byte("CurrentTerm")
+	lastVoteTermKey      = []byte("LastVoteTerm")
+	lastVoteCandidateKey = []byte("LastVoteCand")
 )
 
 // noCandidate is stored as the candidate of an unknown vote. It matches no server's address.
 var noCandidate = []byte("-")
 
-// safeTermJump is a number of elections that cannot have passed unnoticed.
-const safeTermJump = 1000
+// rejoinTermIncrement is a number of elections that cannot have passed unnoticed.
+const rejoinTermIncrement = 1000
 
 // rejoin prepares a folder with an existing log for elections. The folder may be an older copy, or
 // its log may have been truncated, so its last votes and acknowledgements may be missing. The node
@@ -185,26 +185,28 @@ func (m *membership) rejoin(ctx context.Context) error {
 }
 
 // blockVotesThrough prevents new votes in all terms up to term; a recorded vote may be repeated. If
-// the cluster's term is unknown, it adds safeTermJump.
+// the cluster's term is unknown, it adds rejoinTermIncrement.
 func (m *membership) blockVotesThrough(term uint64, termUnknown bool) error {
 	s := m.storage.stable
-	own, err := s.GetUint64(keyTerm)
+	own, err := s.GetUint64(currentTermKey)
 	if err != nil {
 		return err
 	}
-	voted, err := s.GetUint64(keyVoteTerm)
+	voted, err := s.GetUint64(lastVoteTermKey)
 	if err != nil && err.Error() != "not found" { // raft itself compares this text, too
 		return err
 	}
 	term = max(term, own)
 	if termUnknown {
-		term += safeTermJump
+		term += rejoinTermIncrement
 	}
 	if voted >= term {
 		return nil
 	}
 	// This is raft's own order of writes: both terms are synced together with the vote.
-	for _, err := range []error{s.SetUint64(keyTerm, term), s.SetUint64(keyVoteTerm, term), s.Set(keyVote, noCandidate)} {
+	for _, err := range []error{
+		s.SetUint64(currentTermKey, term), s.SetUint64(lastVoteTermKey, term), s.Set(lastVoteCandidateKey, noCandidate),
+	} {
 		if err != nil {
 			return err
 		}

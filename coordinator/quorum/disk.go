@@ -17,13 +17,13 @@ import (
 type diskStore struct {
 	*raftlog.Log
 	*raftlog.Votes
-	snapshots    raft.SnapshotStore
-	raft         atomic.Pointer[raft.Raft] // nil until raft has started
-	beforeWrite  func() error              // for tests: runs before each write, and an error fails the write; may be nil
-	onError      func(error)               // is called when the log cannot be written
-	log          *zap.Logger
-	writeLatency latencyTracker
-	abandoned    *abandonedWrite // a write for which the leader has stopped waiting, or nil
+	snapshots     raft.SnapshotStore
+	raft          atomic.Pointer[raft.Raft] // nil until raft has started
+	beforeWrite   func() error              // for tests: runs before each write, and an error fails the write; may be nil
+	onError       func(error)               // is called when the log cannot be written
+	log           *zap.Logger
+	writeLatency  latencyTracker
+	timedOutWrite *abandonedWrite // a write for which the leader has stopped waiting, or nil
 	// snapshotEntry stands in for the last entry of a snapshot from the leader, if the log
 	// continues after the snapshot with entries of an earlier term. Otherwise it is nil.
 	snapshotEntry atomic.Pointer[raft.Log]
@@ -49,7 +49,7 @@ func (d *diskStore) reconcileAndOpenVotes(folder string) (*raftlog.Votes, error)
 	if first > snapshot.Index+1 {
 		return nil, fmt.Errorf("%w: %s: entries %d to %d are missing", raftlog.ErrDamaged, folder, snapshot.Index+1, first-1)
 	}
-	d.bridgeSnapshot(snapshot)
+	d.exposeSnapshotLastEntry(snapshot)
 	if last < snapshot.Index { // the node crashed after installing a snapshot, before deleting the older log
 		if err := d.DeletePrefix(last); err != nil {
 			return nil, err
@@ -74,12 +74,13 @@ func (d *diskStore) newestSnapshot() (raft.SnapshotMeta, error) {
 	return *all[0], nil
 }
 
-// bridgeSnapshot sets snapshotEntry if the log continues after the snapshot with an earlier term. A
-// partitioned leader has entries that no other node has, and they may extend past the snapshot that
-// it receives from the next leader. Raft (1.8) then looks up the snapshot's last entry in the log,
-// finds another entry or none, rejects the following entries, and receives the snapshot again
-// forever. Given the snapshot's own last entry, raft replaces the conflicting entries as usual.
-func (d *diskStore) bridgeSnapshot(snapshot raft.SnapshotMeta) {
+// exposeSnapshotLastEntry sets snapshotEntry if the log continues after the snapshot with an
+// earlier term. A partitioned leader has entries that no other node has, and they may extend past
+// the snapshot that it receives from the next leader. Raft (1.8) then looks up the snapshot's last
+// entry in the log, finds another entry or none, rejects the following entries, and receives the
+// snapshot again forever. Given the snapshot's own last entry, raft replaces the conflicting
+// entries as usual.
+func (d *diskStore) exposeSnapshotLastEntry(snapshot raft.SnapshotMeta) {
 	var next raft.Log
 	if d.Log.GetLog(snapshot.Index+1, &next) == nil && next.Term < snapshot.Term {
 		d.snapshotEntry.Store(&raft.Log{Index: snapshot.Index, Term: snapshot.Term, Type: raft.LogNoop})
@@ -136,12 +137,12 @@ func (s storage) checkStalled() error {
 	return fmt.Errorf("%w: a write has been waiting for %v", ErrDiskStalled, s.disk.writeLatency.oldestPendingAge().Round(time.Second))
 }
 
-// A leader's write times out after minWriteTimeout or writeTimeoutFactor times the p99 write
-// latency, whichever is longer, since no other node can lead meanwhile. A follower has no timeout:
-// raft would resend the failed entries, and finally a snapshot.
+// A leader's write times out after minWriteTimeout or writeTimeoutLatencyMultiplier times the p99
+// write latency, whichever is longer, since no other node can lead meanwhile. A follower has no
+// timeout: raft would resend the failed entries, and finally a snapshot.
 const (
-	minWriteTimeout    = 5 * time.Second
-	writeTimeoutFactor = 20
+	minWriteTimeout               = 5 * time.Second
+	writeTimeoutLatencyMultiplier = 20
 )
 
 func (d *diskStore) storeWithTimeout(logs []*raft.Log) error {
@@ -161,10 +162,10 @@ func (d *diskStore) storeWithTimeout(logs []*raft.Log) error {
 			return err
 		case <-limit.C:
 		}
-		left = writeTimeoutFactor*d.writeLatency.quantile(.99) - time.Since(began)
+		left = writeTimeoutLatencyMultiplier*d.writeLatency.quantile(.99) - time.Since(began)
 		limit.Reset(left)
 	}
-	d.abandoned = &abandonedWrite{logs[0].Index, result}
+	d.timedOutWrite = &abandonedWrite{logs[0].Index, result}
 	d.log.Error("the disk is not responding; stepping down as leader", zap.Duration("waited", d.writeLatency.oldestPendingAge()))
 	return ErrDiskStalled
 }
@@ -172,15 +173,15 @@ func (d *diskStore) storeWithTimeout(logs []*raft.Log) error {
 // rollBackAbandonedWrite waits for an abandoned write to finish and removes its entries, since
 // another leader may have replaced them.
 func (d *diskStore) rollBackAbandonedWrite() error {
-	if d.abandoned == nil {
+	if d.timedOutWrite == nil {
 		return nil
 	}
-	err := <-d.abandoned.result
+	err := <-d.timedOutWrite.result
 	if err == nil {
 		d.log.Info("the disk is responding again")
-		err = d.DeleteSuffix(d.abandoned.firstIndex)
+		err = d.DeleteSuffix(d.timedOutWrite.firstIndex)
 	}
-	d.abandoned = nil
+	d.timedOutWrite = nil
 	return err
 }
 
@@ -216,7 +217,7 @@ func (d *diskStore) awaitVoteSynced(term uint64, timeout time.Duration) bool {
 		d.mu.Lock()
 		next := d.voteSynced
 		d.mu.Unlock()
-		if votedTerm, err := d.GetUint64(keyVoteTerm); err != nil || votedTerm >= term {
+		if votedTerm, err := d.GetUint64(lastVoteTermKey); err != nil || votedTerm >= term {
 			return err == nil
 		}
 		select {
@@ -227,11 +228,12 @@ func (d *diskStore) awaitVoteSynced(term uint64, timeout time.Duration) bool {
 	}
 }
 
-// probeWrites is the number of writes at startup that measure the disk for the first election.
-const probeWrites = 5
+// latencyProbeWriteCount is the number of writes at startup that measure the disk for the first
+// election.
+const latencyProbeWriteCount = 5
 
 func (d *diskStore) probeLatency() error {
-	for range probeWrites {
+	for range latencyProbeWriteCount {
 		if err := d.Set([]byte("probe"), nil); err != nil {
 			return err
 		}
@@ -245,7 +247,7 @@ func (d *diskStore) probeLatency() error {
 func (d *diskStore) DeleteRange(first, last uint64) error {
 	snapshot, err := d.newestSnapshot()
 	if err == nil && first <= snapshot.Index {
-		d.bridgeSnapshot(snapshot)
+		d.exposeSnapshotLastEntry(snapshot)
 		return d.DeletePrefix(min(last, snapshot.Index))
 	}
 	d.snapshotEntry.Store(nil)

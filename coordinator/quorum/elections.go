@@ -20,19 +20,19 @@ import (
 // majority has lost them.
 type electionFilter struct {
 	Network
-	localAddr     raft.ServerAddress
-	minLogEnd     logPosition
-	newestPeerLog logPosition // end of the newest reported log; also required of candidates until graceDeadline
-	graceDeadline time.Time
-	rpcs          chan raft.RPC
-	stop          chan struct{}
+	localAddr              raft.ServerAddress
+	minCandidateLogEnd     logPosition
+	newestPeerLog          logPosition // end of the newest reported log; also required of candidates until newestLogGraceDeadline
+	newestLogGraceDeadline time.Time
+	rpcs                   chan raft.RPC
+	stop                   chan struct{}
 
-	checkSnapshot func(*raft.InstallSnapshotRequest) error // returns an error if a snapshot must be refused
-	onError       func(error)                              // is called with the error of checkSnapshot
-	disk          *diskStore                               // stores this node's votes; nil for in-memory storage
-	raft          atomic.Pointer[raft.Raft]                // nil until raft has started
-	rivals        *rivalTracker
-	tieBreaker    tieBreaker
+	checkSnapshot   func(*raft.InstallSnapshotRequest) error // returns an error if a snapshot must be refused
+	onError         func(error)                              // is called with the error of checkSnapshot
+	disk            *diskStore                               // stores this node's votes; nil for in-memory storage
+	raft            atomic.Pointer[raft.Raft]                // nil until raft has started
+	rivalCandidates *rivalTracker
+	tieBreaker      tieBreaker
 }
 
 // newestLogGracePeriod is how long only the node with the newest log may be elected: enough time to
@@ -41,17 +41,17 @@ const newestLogGracePeriod = 10 * time.Second
 
 func newElectionFilter(m *membership, heartbeat time.Duration, onError func(error)) *electionFilter {
 	e := &electionFilter{
-		Network:       m.cfg.Network,
-		localAddr:     serverAddress(m.self.Server, m.ownAddress()),
-		minLogEnd:     m.self.Reached,
-		newestPeerLog: m.newestPeerLog,
-		graceDeadline: time.Now().Add(newestLogGracePeriod),
-		rpcs:          make(chan raft.RPC),
-		stop:          make(chan struct{}),
-		checkSnapshot: m.checkSnapshot,
-		onError:       onError,
-		disk:          m.storage.disk,
-		rivals:        newRivalTracker(heartbeat),
+		Network:                m.cfg.Network,
+		localAddr:              serverAddress(m.self.Server, m.ownAddress()),
+		minCandidateLogEnd:     m.self.Reached,
+		newestPeerLog:          m.newestPeerLog,
+		newestLogGraceDeadline: time.Now().Add(newestLogGracePeriod),
+		rpcs:                   make(chan raft.RPC),
+		stop:                   make(chan struct{}),
+		checkSnapshot:          m.checkSnapshot,
+		onError:                onError,
+		disk:                   m.storage.disk,
+		rivalCandidates:        newRivalTracker(heartbeat),
 		tieBreaker: tieBreaker{
 			server: raft.ServerID(m.self.Server), requestTTL: heartbeat, sentRequests: map[raft.ServerID]preVoteRecord{},
 		},
@@ -87,7 +87,7 @@ func (e *electionFilter) forwardRPCs() {
 				}
 			case *raft.RequestPreVoteRequest:
 				end := logPosition{c.LastLogTerm, c.LastLogIndex}
-				e.rivals.observeCandidate(raft.ServerID(c.ID), end)
+				e.rivalCandidates.observeCandidate(raft.ServerID(c.ID), end)
 				if e.isLogTooShort(c.LastLogTerm, c.LastLogIndex) || e.tieBreaker.hasPriority(raft.ServerID(c.ID), end) {
 					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: c.RPCHeader, Term: c.Term}, nil)
 					continue
@@ -140,7 +140,7 @@ func capCommitIndex(c raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 // isLogTooShort reports whether a log that ends at term and index is too short to be elected.
 func (e *electionFilter) isLogTooShort(term, index uint64) bool {
 	end := logPosition{term, index}
-	return end.isBefore(e.minLogEnd) || end.isBefore(e.newestPeerLog) && time.Now().Before(e.graceDeadline)
+	return end.isBefore(e.minCandidateLogEnd) || end.isBefore(e.newestPeerLog) && time.Now().Before(e.newestLogGraceDeadline)
 }
 
 // RequestVote requests a vote, unless this node's log is too short.
@@ -177,7 +177,7 @@ func (e *electionFilter) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	}
 	err := ask()
 	newer := r.Term > c.Term // raft must see a newer term before its election timeout, or it never catches up
-	if err == nil && !r.Granted && !newer && e.rivals.awaitWeakerCandidate(id, end) {
+	if err == nil && !r.Granted && !newer && e.rivalCandidates.awaitWeakerCandidate(id, end) {
 		return ask()
 	}
 	return err

@@ -93,7 +93,7 @@ func (w *peerIdentity) mismatchReason(other *peerIdentity, founders map[string]s
 
 // wrongTargetReason returns why this node is not the caller's intended target, or "" if it is.
 func (w *peerIdentity) wrongTargetReason(c *handshakeRequest) string {
-	wanted := nodeOf(raft.ServerID(c.To))
+	wanted := nodeNameFromServerID(raft.ServerID(c.To))
 	switch {
 	case wanted != w.Node:
 		return fmt.Sprintf("the caller expected %s at the address of %s: check their addresses in the cluster file", wanted, w.Node)

@@ -52,10 +52,10 @@ func (m *committedConfig) isVoter(server string) bool {
 	return slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return string(s.ID) == server && s.Suffrage == raft.Voter })
 }
 
-// serverOf returns a node's server ID, or "" if the node is not a member.
-func (m *committedConfig) serverOf(node string) string {
+// serverIDOfNode returns a node's server ID, or "" if the node is not a member.
+func (m *committedConfig) serverIDOfNode(node string) string {
 	for _, s := range m.Servers {
-		if nodeOf(s.ID) == node {
+		if nodeNameFromServerID(s.ID) == node {
 			return string(s.ID)
 		}
 	}
@@ -87,8 +87,8 @@ const identityFile = "node.json"
 // founder. Node names cannot contain it.
 const serverIDSeparator = "~"
 
-// nodeOf returns the node name in a server ID.
-func nodeOf(id raft.ServerID) string {
+// nodeNameFromServerID returns the node name in a server ID.
+func nodeNameFromServerID(id raft.ServerID) string {
 	name, _, _ := strings.Cut(string(id), serverIDSeparator)
 	return name
 }

@@ -105,7 +105,7 @@ func (m *membership) identityLocked() peerIdentity {
 	return peerIdentity{
 		Format: baseHandshakeFormat + int(m.self.Format-firstLogFormat), Name: m.cfg.Run, Run: m.self.Run,
 		Node: m.self.Node, Server: m.self.Server, Folder: m.self.Folder,
-		HTTP: m.resolve(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
+		HTTP: m.memberAtAddress(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
 	}
 }
 
@@ -180,12 +180,12 @@ func (m *membership) stateLocked() nodeState {
 		Begun: m.runStarted, Founders: m.self.Founders, Members: m.self.Members, Votes: m.self.Members.isVoter(m.self.Server),
 		Sync: m.storage.syncLatency(), Trip: m.maxLocalRTTLocked(), Clock: m.cfg.Clock(time.Now()).UnixNano(),
 	}
-	last, _ := m.storage.log.LastIndex()            //nolint:errcheck // peers must not rely on an entry that cannot be read
-	s.Term, _ = m.storage.stable.GetUint64(keyTerm) //nolint:errcheck // nor on a term that cannot be read
+	last, _ := m.storage.log.LastIndex()                   //nolint:errcheck // peers must not rely on an entry that cannot be read
+	s.Term, _ = m.storage.stable.GetUint64(currentTermKey) //nolint:errcheck // nor on a term that cannot be read
 	if m.raft != nil {
 		s.Term, s.Leads = m.raft.CurrentTerm(), m.raft.State() == raft.Leader
 	}
-	s.Committed, s.Last = m.positionOf(m.commitIndexLocked()), m.positionOf(last)
+	s.Committed, s.Last = m.logPositionAt(m.commitIndexLocked()), m.logPositionAt(last)
 	return s
 }
 
@@ -213,8 +213,8 @@ func (m *membership) commitIndexLocked() (index uint64) {
 	return index
 }
 
-// positionOf returns the position of an entry, or of the newest snapshot if that is later.
-func (m *membership) positionOf(index uint64) logPosition {
+// logPositionAt returns the position of an entry, or of the newest snapshot if that is later.
+func (m *membership) logPositionAt(index uint64) logPosition {
 	var newest logPosition
 	if all, err := m.storage.snapshots.List(); err == nil && len(all) > 0 {
 		newest = logPosition{all[0].Term, all[0].Index}
@@ -239,7 +239,7 @@ func (m *membership) otherNodes() []Member {
 		}
 	}
 	for _, s := range m.self.Members.Servers {
-		if node := nodeOf(s.ID); !seen[node] {
+		if node := nodeNameFromServerID(s.ID); !seen[node] {
 			seen[node] = true
 			_, at := splitAddress(s.Address)
 			all = append(all, Member{ID: node, Raft: at})
@@ -248,10 +248,11 @@ func (m *membership) otherNodes() []Member {
 	return all
 }
 
-// resolve returns the node of a raft address. An address in the cluster file takes precedence.
-func (m *membership) resolve(a raft.ServerAddress) Member {
+// memberAtAddress returns the node of a raft address. An address in the cluster file takes
+// precedence.
+func (m *membership) memberAtAddress(a raft.ServerAddress) Member {
 	server, at := splitAddress(a)
-	node := nodeOf(raft.ServerID(server))
+	node := nodeNameFromServerID(raft.ServerID(server))
 	for _, o := range m.cfg.Members {
 		if o.ID == node {
 			return o
@@ -261,7 +262,9 @@ func (m *membership) resolve(a raft.ServerAddress) Member {
 }
 
 // ownAddress returns this node's raft address from the cluster file.
-func (m *membership) ownAddress() string { return m.resolve(raft.ServerAddress(m.cfg.Node)).Raft }
+func (m *membership) ownAddress() string {
+	return m.memberAtAddress(raft.ServerAddress(m.cfg.Node)).Raft
+}
 
 // pollTimeout limits how long pollNodes waits for replies.
 const pollTimeout = time.Second
@@ -318,7 +321,7 @@ func (m *membership) recordReply(node string, r *handshakeReply) {
 func (m *membership) withReportedAddresses(o Member) Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if at := m.addresses[o.ID].adopted; at != "" {
+	if at := m.addresses[o.ID].dialOverrideAddr; at != "" {
 		o.Raft, o.HTTP = at, ""
 	}
 	o.HTTP = cmp.Or(o.HTTP, m.peers[o.ID].httpAddr)
@@ -374,7 +377,7 @@ func (m *membership) checkRemoved() error {
 	if known.Index == 0 || known.hasServer(m.self.Server) {
 		return nil
 	}
-	if successor := known.serverOf(m.self.Node); successor != "" {
+	if successor := known.serverIDOfNode(m.self.Node); successor != "" {
 		return &FolderError{fmt.Errorf("%s rejoined with a new folder while %s was offline, and is now the server %s: %s", m.self.Node,
 			m.cfg.Dir, successor, resyncHint)}
 	}

@@ -23,7 +23,7 @@ type MemoryEndpoint struct {
 	*raft.InmemTransport
 	network          *MemoryNetwork
 	name             string
-	linked           map[string]bool // whether each other node is reachable from this endpoint
+	reachableNodes   map[string]bool // whether each other node is reachable from this endpoint
 	membership       *membership     // nil until setMembership
 	heartbeatHandler func(raft.RPC)  // fast path for heartbeats, which bypasses RPCs that wait for the disk
 }
@@ -33,13 +33,13 @@ func NewMemoryNetwork() *MemoryNetwork {
 	return &MemoryNetwork{endpoints: map[string]*MemoryEndpoint{}}
 }
 
-// memoryTimeout is the timeout of an RPC in the in-memory network.
-const memoryTimeout = 500 * time.Millisecond
+// memoryNetworkRPCTimeout is the timeout of an RPC in the in-memory network.
+const memoryNetworkRPCTimeout = 500 * time.Millisecond
 
 // Add creates a new endpoint for a node, without links. A node's address is its name.
 func (n *MemoryNetwork) Add(name string) *MemoryEndpoint {
-	_, t := raft.NewInmemTransportWithTimeout(raft.ServerAddress(name), memoryTimeout)
-	e := &MemoryEndpoint{InmemTransport: t, network: n, name: name, linked: map[string]bool{}}
+	_, t := raft.NewInmemTransportWithTimeout(raft.ServerAddress(name), memoryNetworkRPCTimeout)
+	e := &MemoryEndpoint{InmemTransport: t, network: n, name: name, reachableNodes: map[string]bool{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.endpoints[name] = e
@@ -76,7 +76,7 @@ func (n *MemoryNetwork) IsLeader(node string) bool {
 // SetLink connects or disconnects the one-way link from e to o.
 func (e *MemoryEndpoint) SetLink(o *MemoryEndpoint, connected bool) {
 	e.network.mu.Lock()
-	e.linked[o.name] = connected
+	e.reachableNodes[o.name] = connected
 	e.network.mu.Unlock()
 	if connected {
 		e.Connect(raft.ServerAddress(o.name), o.InmemTransport)
@@ -96,7 +96,7 @@ var errUnreachable = errors.New("the node is unreachable")
 func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
 	e.network.mu.Lock()
 	o, delay := e.network.endpoints[to.Raft], e.network.delay
-	reachable := e.linked[to.Raft] && o != nil && o.membership != nil
+	reachable := e.reachableNodes[to.Raft] && o != nil && o.membership != nil
 	e.network.mu.Unlock()
 	if !reachable {
 		return handshakeReply{}, errUnreachable
@@ -117,7 +117,7 @@ func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeReque
 // replaced it.
 func (e *MemoryEndpoint) resolve(a raft.ServerAddress) raft.ServerAddress {
 	server, _ := splitAddress(a)
-	to := e.membership.resolve(a)
+	to := e.membership.memberAtAddress(a)
 	r, err := e.exchange(context.Background(), to, e.membership.newHandshake(server))
 	if err != nil || e.membership.acceptReply(&r) != nil {
 		return "nobody"

@@ -227,7 +227,7 @@ func (s *streamLayer) dial(address raft.ServerAddress, timeout time.Duration, fo
 	server, _ := splitAddress(address)
 	c := s.membership.newHandshake(server)
 	c.Entries = forPipeline
-	conn, _, err := s.connect(ctx, s.membership.resolve(address), &c)
+	conn, _, err := s.connect(ctx, s.membership.memberAtAddress(address), &c)
 	return conn, err
 }
 

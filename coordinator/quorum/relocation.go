@@ -8,14 +8,14 @@ import "go.uber.org/zap"
 
 // peerAddresses holds the addresses learned from a peer's handshakes. Both may be empty.
 type peerAddresses struct {
-	announced string // the address in the peer's last handshake
-	adopted   string // the address that is dialled instead of the one in the cluster file
+	handshakeAddr    string // the address in the peer's last handshake
+	dialOverrideAddr string // the address that is dialled instead of the one in the cluster file
 }
 
 // recordAddressLocked records the address that a member has announced. The caller holds m.mu.
 func (m *membership) recordAddressLocked(c *handshakeRequest) {
-	if c.At != "" && m.self.Members.serverOf(c.Node) != "" {
-		m.addresses[c.Node] = peerAddresses{c.At, m.addresses[c.Node].adopted}
+	if c.At != "" && m.self.Members.serverIDOfNode(c.Node) != "" {
+		m.addresses[c.Node] = peerAddresses{c.At, m.addresses[c.Node].dialOverrideAddr}
 	}
 }
 
@@ -23,7 +23,7 @@ func (m *membership) recordAddressLocked(c *handshakeRequest) {
 func (m *membership) dialAddress(to Member) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if at := m.addresses[to.ID].adopted; at != "" {
+	if at := m.addresses[to.ID].dialOverrideAddr; at != "" {
 		return at
 	}
 	return to.Raft
@@ -33,8 +33,9 @@ func (m *membership) dialAddress(to Member) string {
 func (m *membership) handleDialFailure(node, addr string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if w := m.addresses[node]; w.announced != "" && w.announced != addr && w.announced != w.adopted {
-		m.addresses[node] = peerAddresses{w.announced, w.announced}
-		m.log.Info("switching to a node's new address", zap.String("moved", node), zap.String("from", addr), zap.String("to", w.announced))
+	if w := m.addresses[node]; w.handshakeAddr != "" && w.handshakeAddr != addr && w.handshakeAddr != w.dialOverrideAddr {
+		m.addresses[node] = peerAddresses{w.handshakeAddr, w.handshakeAddr}
+		m.log.Info("switching to a node's new address",
+			zap.String("moved", node), zap.String("from", addr), zap.String("to", w.handshakeAddr))
 	}
 }

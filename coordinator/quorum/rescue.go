@@ -47,7 +47,7 @@ func Rescue(dir, node string, formats raftlog.Formats, command []byte) (r Rescue
 	if err != nil {
 		return r, err
 	}
-	last := m.positionOf(index)
+	last := m.logPositionAt(index)
 	if last.Index == 0 || !self.Members.hasServer(self.Server) {
 		return r, fmt.Errorf("%s does not hold the log of a cluster member, so the run cannot resume from it", dir)
 	}
@@ -84,7 +84,7 @@ func (m *membership) becomeSoleVoter(last logPosition, command []byte) error {
 	if err := m.blockVotesThrough(0, true); err != nil {
 		return err
 	}
-	term, err := m.storage.stable.GetUint64(keyTerm)
+	term, err := m.storage.stable.GetUint64(currentTermKey)
 	if err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ type rivalTracker struct {
 
 // refusedPreVote is a refused pre-vote request that may be worth retrying.
 type refusedPreVote struct {
-	logEnd logPosition   // end of this node's log when it was refused
-	retry  chan struct{} // closed when the refusing node campaigns with a shorter log
+	logEnd      logPosition   // end of this node's log when it was refused
+	retrySignal chan struct{} // closed when the refusing node campaigns with a shorter log
 }
 
 func newRivalTracker(heartbeat time.Duration) *rivalTracker {
@@ -33,7 +33,7 @@ func (r *rivalTracker) observeCandidate(id raft.ServerID, end logPosition) {
 	defer r.mu.Unlock()
 	if was, ok := r.refusals[id]; ok && end.isBefore(was.logEnd) {
 		delete(r.refusals, id)
-		close(was.retry)
+		close(was.retrySignal)
 	}
 }
 
@@ -47,7 +47,7 @@ func (r *rivalTracker) awaitWeakerCandidate(id raft.ServerID, end logPosition) b
 	timer := time.NewTimer(r.timeout)
 	defer timer.Stop()
 	select {
-	case <-mine.retry:
+	case <-mine.retrySignal:
 		return true
 	case <-timer.C:
 	}

@@ -97,7 +97,7 @@ func (s *Server) failOnLogError(err error) {
 // Prepare determines this node's raft server ID by polling the other nodes. If the run has not
 // started yet, Prepare waits for them.
 func (s *Server) Prepare(ctx context.Context) (err error) {
-	s.bootstrapConfig, err = s.membership.prepare(ctx)
+	s.bootstrapConfig, err = s.membership.bootstrapOrRejoin(ctx)
 	if s.storage.disk != nil {
 		s.storage.disk.SetFormat(s.Format())
 	}
@@ -200,7 +200,9 @@ func (s *Server) SetRunID(runID string) error { return s.membership.setRunID(run
 
 // MaintainMembership joins the cluster if necessary, and monitors this server's membership until
 // ctx is done. It returns an error if the node has been removed.
-func (s *Server) MaintainMembership(ctx context.Context) error { return s.membership.maintain(ctx) }
+func (s *Server) MaintainMembership(ctx context.Context) error {
+	return s.membership.reconcileMembership(ctx)
+}
 
 // IsLeader reports whether this server believes that it is the leader.
 func (s *Server) IsLeader() bool { return s.raft.State() == raft.Leader }

@@ -23,7 +23,7 @@ type Status struct {
 func (s *Server) Status() Status {
 	_, leader := s.raft.LeaderWithID()
 	return Status{
-		State: s.raft.State(), Votes: s.membership.isVoter(), Leader: nodeOf(leader), Term: s.raft.CurrentTerm(),
+		State: s.raft.State(), Votes: s.membership.isVoter(), Leader: nodeNameFromServerID(leader), Term: s.raft.CurrentTerm(),
 		Applied: s.appliedIndex(), Committed: s.raft.CommitIndex(), LastContact: s.raft.LastContact(),
 		Sync: s.storage.syncLatency(), Election: s.raft.ReloadableConfig().ElectionTimeout,
 	}
@@ -78,7 +78,7 @@ func (s *Server) Members() []Member {
 	}
 	byID := map[string]Member{}
 	for _, o := range servers {
-		m := s.membership.withReportedAddresses(s.membership.resolve(o.Address))
+		m := s.membership.withReportedAddresses(s.membership.memberAtAddress(o.Address))
 		byID[m.ID] = m
 	}
 	var current []Member
@@ -89,7 +89,7 @@ func (s *Server) Members() []Member {
 		}
 	}
 	for _, o := range servers {
-		if m, added := byID[nodeOf(o.ID)]; added {
+		if m, added := byID[nodeNameFromServerID(o.ID)]; added {
 			current = append(current, m)
 			delete(byID, m.ID)
 		}

@@ -30,10 +30,10 @@ type storage struct {
 	disk      *diskStore // nil if the storage is in memory
 }
 
-// cachedEntries is the number of recent entries that are cached in memory, so that replicating and
-// applying them reads no file: a follower applies entries a few requests after storing them. The
-// cache holds 12 MiB of large frames, or 24 MiB of full batches.
-const cachedEntries = 48
+// logCacheEntryCount is the number of recent entries that are cached in memory, so that replicating
+// and applying them reads no file: a follower applies entries a few requests after storing them.
+// The cache holds 12 MiB of large frames, or 24 MiB of full batches.
+const logCacheEntryCount = 48
 
 // resyncHint is the advice for a node whose folder is unusable.
 const resyncHint = "move the folder away and restart the node; it will copy the log from the other nodes"
@@ -78,7 +78,7 @@ func openStorage(
 		}
 		return storage{}, errors.Join(fmt.Errorf("coordinator: opening the log: %w", err), d.Close())
 	}
-	cached, err := raft.NewLogCache(cachedEntries, d)
+	cached, err := raft.NewLogCache(logCacheEntryCount, d)
 	if err != nil {
 		return storage{}, errors.Join(err, d.Close())
 	}

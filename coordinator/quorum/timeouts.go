@@ -17,14 +17,14 @@ type Timeouts struct {
 }
 
 const (
-	minHeartbeatTimeout = 150 * time.Millisecond
-	heartbeatRTTFactor  = 5                     // heartbeat timeout, in multiples of the longest round-trip time
-	commitTimeout       = 10 * time.Millisecond // how long an idle leader waits before it sends the commit index
+	minHeartbeatTimeout    = 150 * time.Millisecond
+	heartbeatTimeoutInRTTs = 5                     // heartbeat timeout, in multiples of the longest round-trip time
+	commitTimeout          = 10 * time.Millisecond // how long an idle leader waits before it sends the commit index
 
-	electionSyncFactor     = 10                     // election timeout, in multiples of the slowest disk's p99 sync latency
-	maxElectionTimeout     = 30 * time.Second       // upper limit, however slow the disks are
-	slowElectionThreshold  = 500 * time.Millisecond // an election timeout this long triggers the slow-disk warning
-	minTimeoutShrinkFactor = 2                      // hysteresis: the timeout shrinks only by this factor or more
+	electionTimeoutPerSyncLatency = 10                     // election timeout, in multiples of the slowest disk's p99 sync latency
+	maxElectionTimeout            = 30 * time.Second       // upper limit, however slow the disks are
+	slowElectionThreshold         = 500 * time.Millisecond // an election timeout this long triggers the slow-disk warning
+	minTimeoutShrinkFactor        = 2                      // hysteresis: the timeout shrinks only by this factor or more
 )
 
 // heartbeatTimeout returns the heartbeat timeout for the cluster's longest round-trip time.
@@ -32,7 +32,7 @@ func (t *Timeouts) heartbeatTimeout(maxRTT time.Duration) time.Duration {
 	if t.Heartbeat > 0 {
 		return t.Heartbeat
 	}
-	return max(minHeartbeatTimeout, heartbeatRTTFactor*maxRTT)
+	return max(minHeartbeatTimeout, heartbeatTimeoutInRTTs*maxRTT)
 }
 
 // leaderLeaseTimeout returns how long a leader stays in office without contact with a majority.
@@ -44,7 +44,7 @@ func (t *Timeouts) electionTimeout(heartbeat, syncLatency time.Duration) time.Du
 	if t.Election > 0 {
 		return max(t.Election, heartbeat)
 	}
-	return max(heartbeat, min(electionSyncFactor*syncLatency, maxElectionTimeout))
+	return max(heartbeat, min(electionTimeoutPerSyncLatency*syncLatency, maxElectionTimeout))
 }
 
 // syncLatency returns the 99th percentile of this node's disk write latency.
@@ -77,7 +77,7 @@ func (s *Server) TuneTimeouts(ctx context.Context) (answers []PeerReply) {
 		}
 	}
 	timeout := s.applyTimeouts(slowest)
-	if slow := min(timeout, electionSyncFactor*slowest) >= slowElectionThreshold; slow && !s.slowDiskLogged {
+	if slow := min(timeout, electionTimeoutPerSyncLatency*slowest) >= slowElectionThreshold; slow && !s.slowDiskLogged {
 		s.slowDiskLogged = true
 		s.cfg.Log.Warn("a disk is slow: elections may take longer", zap.String("slowest", node), zap.Duration("sync", slowest),
 			zap.Duration("timeout", timeout))

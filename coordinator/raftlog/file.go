@@ -66,7 +66,7 @@ func Create(dir string, first uint64, payloadFormat uint32) (*File, error) {
 	if has, err := hasHeader(path); has || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, fs.ErrExist), err)
 	}
-	file, err := reuseSpare(path)
+	file, err := reuseSpareSegmentFile(path)
 	if file == nil && err == nil {
 		file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666)
 	}
@@ -75,7 +75,7 @@ func Create(dir string, first uint64, payloadFormat uint32) (*File, error) {
 	}
 	f := &File{path: path, file: file, checksumSeed: rand.Uint32(), firstIndex: first}
 	f.syncedIndex.Store(first - 1)
-	f.rewind(first-1, fileHeaderBytes)
+	f.discardRecordsAfter(first-1, fileHeaderBytes)
 	header := binary.LittleEndian.AppendUint32([]byte(fileMagic), Format)
 	header = binary.LittleEndian.AppendUint32(header, payloadFormat)
 	header = binary.LittleEndian.AppendUint64(header, first)
@@ -100,17 +100,17 @@ func Open(path string, known Formats, visit func(Record) error) (*File, Tail, er
 	}
 	f := &File{path: path, file: file, checksumSeed: h.checksumSeed, firstIndex: h.firstIndex}
 	f.syncedIndex.Store(tail.Last)
-	f.rewind(tail.Last, tail.End)
+	f.discardRecordsAfter(tail.Last, tail.End)
 	return f, tail, nil
 }
 
-// endWriter returns a writer that starts at the end of the last record.
-func (f *File) endWriter() io.Writer { return io.NewOffsetWriter(f.file, f.endOffset) }
+// newAppendWriter returns a writer that starts at the end of the last record.
+func (f *File) newAppendWriter() io.Writer { return io.NewOffsetWriter(f.file, f.endOffset) }
 
-// rewind discards the records after the index last, which ends at the byte offset end.
-func (f *File) rewind(last uint64, end int64) {
+// discardRecordsAfter discards the records after the index last, which ends at the byte offset end.
+func (f *File) discardRecordsAfter(last uint64, end int64) {
 	f.lastIndex, f.endOffset = last, end
-	f.writer = bufio.NewWriterSize(f.endWriter(), 1<<16)
+	f.writer = bufio.NewWriterSize(f.newAppendWriter(), 1<<16)
 }
 
 // TruncateAndSync removes everything after the last record, and syncs the rest.
@@ -212,15 +212,15 @@ func (f *File) Close() error { return errors.Join(f.writer.Flush(), f.file.Close
 // remove closes and deletes the file.
 func (f *File) remove() error { return errors.Join(f.file.Close(), os.Remove(f.path)) }
 
-// maxSpareFiles is the number of obsolete files that are kept for recycling. Their blocks are
-// already allocated, on disk and in the page cache, so writing to them is cheaper.
-const maxSpareFiles = 2
+// maxRecycledSegmentFiles is the number of obsolete files that are kept for recycling. Their blocks
+// are already allocated, on disk and in the page cache, so writing to them is cheaper.
+const maxRecycledSegmentFiles = 2
 
 func sparePath(dir string, i int) string { return filepath.Join(dir, fmt.Sprintf("spare-%d", i)) }
 
 // recycleOrRemove closes the file and keeps it as a spare, or deletes it if enough spares exist.
 func (f *File) recycleOrRemove() error {
-	for i := range maxSpareFiles {
+	for i := range maxRecycledSegmentFiles {
 		name := sparePath(filepath.Dir(f.path), i)
 		if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -234,9 +234,10 @@ func (f *File) recycleOrRemove() error {
 	return f.remove()
 }
 
-// reuseSpare renames a spare file to path and opens it. It returns nil if there is no spare.
-func reuseSpare(path string) (*os.File, error) {
-	for i := range maxSpareFiles {
+// reuseSpareSegmentFile renames a spare file to path and opens it. It returns nil if there is no
+// spare.
+func reuseSpareSegmentFile(path string) (*os.File, error) {
+	for i := range maxRecycledSegmentFiles {
 		if os.Rename(sparePath(filepath.Dir(path), i), path) == nil {
 			return os.OpenFile(path, os.O_RDWR, 0)
 		}

@@ -191,7 +191,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		err = s.Sync()
 	}
 	if err != nil {
-		s.rewind(last, end)
+		s.discardRecordsAfter(last, end)
 		return err
 	}
 	l.mu.Lock()
@@ -255,7 +255,7 @@ func (l *Log) DeleteSuffix(first uint64) error {
 			l.mu.Lock()
 			s.offsets = slices.Clone(s.offsets[:keep])
 			l.mu.Unlock()
-			s.rewind(s.newestIndex(), s.offsets[keep-1])
+			s.discardRecordsAfter(s.newestIndex(), s.offsets[keep-1])
 			return s.TruncateAndSync()
 		}
 		l.mu.Lock()

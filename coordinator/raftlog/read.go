@@ -74,7 +74,7 @@ func readSegment(f *os.File, known Formats, visit func(Record) error) (fileHeade
 	if err != nil || mark.Index > 0 {
 		return h, tail, err // a sync marker is followed only by the old contents of a recycled file
 	}
-	corrupt, err := wasSynced(f, h.checksumSeed, tail.End, size, tail.Last+1)
+	corrupt, err := wasRecordSynced(f, h.checksumSeed, tail.End, size, tail.Last+1)
 	if err != nil {
 		return h, tail, err
 	}

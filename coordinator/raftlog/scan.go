@@ -7,9 +7,9 @@ import (
 	"io"
 )
 
-// wasSynced reports whether any valid record or sync marker from the byte offset at onwards states
-// that the record with the index next had been synced.
-func wasSynced(f io.ReaderAt, seed uint32, at, size int64, next uint64) (bool, error) {
+// wasRecordSynced reports whether any valid record or sync marker from the byte offset at onwards
+// states that the record with the index next had been synced.
+func wasRecordSynced(f io.ReaderAt, seed uint32, at, size int64, next uint64) (bool, error) {
 	const window = 1 << 20
 	buffer := make([]byte, window+recordHeaderBytes-1)
 	sums := &rangeChecksummer{file: f, startOffset: at, fileSize: size}

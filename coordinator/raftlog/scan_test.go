@@ -94,7 +94,7 @@ func TestRecycledFilesOpenFast(t *testing.T) {
 			t.Errorf("killed %v: %+v, %v; want entry %d", killed, tail, err, next-1)
 		}
 		c := &counted{File: file}
-		if later, err := wasSynced(c, seed, end, info.Size(), next); err != nil || later {
+		if later, err := wasRecordSynced(c, seed, end, info.Size(), next); err != nil || later {
 			t.Errorf("old records count: %v, %v", later, err)
 		}
 		if c.bytes > 20*size {

@@ -30,20 +30,20 @@ type Votes struct {
 	writeMu    sync.Mutex // serialises disk writes, including syncs
 	writeCount uint64
 
-	mu      sync.Mutex
-	values  map[string][]byte // the values that are on disk
-	pending map[string][]byte // terms that the next Set will write
+	mu              sync.Mutex
+	persistedValues map[string][]byte // the values that are on disk
+	unwrittenTerms  map[string][]byte // terms that the next Set will write
 }
 
 const (
-	votesFile     = "votes"
-	voteCopyBytes = 4096 // size of one copy: at least a sector, so that a crash can tear only one
+	votesFile         = "votes"
+	voteFileCopyBytes = 4096 // size of one copy: at least a sector, so that a crash can tear only one
 )
 
 // The keys that raft uses.
 const (
-	keyTerm     = "CurrentTerm"
-	keyVoteTerm = "LastVoteTerm"
+	currentTermKey  = "CurrentTerm"
+	lastVoteTermKey = "LastVoteTerm"
 )
 
 // ErrNoVotes is wrapped by errors for a log whose votes are missing or damaged.
@@ -65,26 +65,26 @@ func OpenVotes(dir string, fresh bool, term uint64) (*Votes, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &Votes{file: file, pending: map[string][]byte{}}
+	v := &Votes{file: file, unwrittenTerms: map[string][]byte{}}
 	for i := range int64(2) {
-		r, err := readRecord(io.NewSectionReader(file, i*voteCopyBytes, voteCopyBytes), 0, voteCopyBytes, 0)
+		r, err := readRecord(io.NewSectionReader(file, i*voteFileCopyBytes, voteFileCopyBytes), 0, voteFileCopyBytes, 0)
 		if err != nil || r.Index <= v.writeCount {
 			continue
 		}
 		var values map[string][]byte
 		if json.Unmarshal(r.Payload, &values) == nil {
-			v.writeCount, v.values = r.Index, values
+			v.writeCount, v.persistedValues = r.Index, values
 		}
 	}
 	if v.writeCount == 0 {
 		return nil, errors.Join(fmt.Errorf("%w: %s is damaged", ErrNoVotes, path), file.Close())
 	}
-	for _, key := range []string{keyTerm, keyVoteTerm} {
-		if b := v.values[key]; len(b) == 8 {
+	for _, key := range []string{currentTermKey, lastVoteTermKey} {
+		if b := v.persistedValues[key]; len(b) == 8 {
 			term = max(term, binary.BigEndian.Uint64(b))
 		}
 	}
-	v.values[keyTerm] = binary.BigEndian.AppendUint64(nil, term)
+	v.persistedValues[currentTermKey] = binary.BigEndian.AppendUint64(nil, term)
 	return v, nil
 }
 
@@ -103,11 +103,11 @@ func encodeVotes(writes uint64, values map[string][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > voteCopyBytes-recordHeaderBytes {
+	if len(text) > voteFileCopyBytes-recordHeaderBytes {
 		return nil, fmt.Errorf("raftlog: the stable store's values take %d bytes, but the limit is %d",
-			len(text), voteCopyBytes-recordHeaderBytes)
+			len(text), voteFileCopyBytes-recordHeaderBytes)
 	}
-	b := make([]byte, voteCopyBytes)
+	b := make([]byte, voteFileCopyBytes)
 	binary.LittleEndian.PutUint32(b, uint32(len(text)))
 	binary.LittleEndian.PutUint64(b[8:], writes)
 	copy(b[recordHeaderBytes:], text)
@@ -120,15 +120,15 @@ func (v *Votes) Set(key, value []byte) error {
 	v.writeMu.Lock()
 	defer v.writeMu.Unlock()
 	v.mu.Lock()
-	values := maps.Clone(v.values)
-	maps.Copy(values, v.pending)
+	values := maps.Clone(v.persistedValues)
+	maps.Copy(values, v.unwrittenTerms)
 	v.mu.Unlock()
 	values[string(key)] = value
 	b, err := encodeVotes(v.writeCount+1, values)
 	if err != nil {
 		return err
 	}
-	at := int64(v.writeCount%2) * voteCopyBytes
+	at := int64(v.writeCount%2) * voteFileCopyBytes
 	if _, err := v.file.WriteAt(b, at); err != nil {
 		return err
 	}
@@ -137,9 +137,9 @@ func (v *Votes) Set(key, value []byte) error {
 	}
 	v.writeCount++
 	v.mu.Lock()
-	v.values = values
+	v.persistedValues = values
 	v.mu.Unlock()
-	_, err = v.file.WriteAt(b, voteCopyBytes-at)
+	_, err = v.file.WriteAt(b, voteFileCopyBytes-at)
 	return err
 }
 
@@ -147,18 +147,18 @@ func (v *Votes) Set(key, value []byte) error {
 func (v *Votes) Get(key []byte) ([]byte, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.values[string(key)], nil
+	return v.persistedValues[string(key)], nil
 }
 
 // SetUint64 stores a number. Raft's terms are buffered until the next Set.
 func (v *Votes) SetUint64(key []byte, value uint64) error {
 	b := binary.BigEndian.AppendUint64(nil, value)
-	if k := string(key); k != keyTerm && k != keyVoteTerm {
+	if k := string(key); k != currentTermKey && k != lastVoteTermKey {
 		return v.Set(key, b)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.pending[string(key)] = b
+	v.unwrittenTerms[string(key)] = b
 	return nil
 }
 

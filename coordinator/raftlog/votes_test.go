@@ -19,7 +19,7 @@ func votes(t *testing.T, dir string, fresh bool, term uint64) *Votes {
 // vote votes as raft does.
 func vote(t *testing.T, v *Votes, term uint64, candidate string) {
 	t.Helper()
-	err := errors.Join(v.SetUint64([]byte(keyTerm), term), v.SetUint64([]byte(keyVoteTerm), term),
+	err := errors.Join(v.SetUint64([]byte(currentTermKey), term), v.SetUint64([]byte(lastVoteTermKey), term),
 		v.Set([]byte("LastVoteCand"), []byte(candidate)))
 	if err != nil {
 		t.Fatal(err)
@@ -29,8 +29,8 @@ func vote(t *testing.T, v *Votes, term uint64, candidate string) {
 // voted wants a node's term and its newest vote.
 func voted(t *testing.T, v *Votes, term, voteTerm uint64, candidate string) {
 	t.Helper()
-	at, _ := v.GetUint64([]byte(keyTerm))
-	in, _ := v.GetUint64([]byte(keyVoteTerm))
+	at, _ := v.GetUint64([]byte(currentTermKey))
+	in, _ := v.GetUint64([]byte(lastVoteTermKey))
 	if who, _ := v.Get([]byte("LastVoteCand")); at != term || in != voteTerm || string(who) != candidate {
 		t.Errorf("term %d, and %q has the vote in term %d; want %d, %q, %d", at, who, in, term, candidate, voteTerm)
 	}
@@ -43,7 +43,7 @@ func TestVotesSurviveDamage(t *testing.T) {
 	v := votes(t, dir, true, 0)
 	for term := uint64(1); term <= 4; term++ {
 		vote(t, v, term, "node-a")
-		if err := v.SetUint64([]byte(keyTerm), term+10); err != nil {
+		if err := v.SetUint64([]byte(currentTermKey), term+10); err != nil {
 			t.Fatal(err)
 		}
 		closed(t, v)
@@ -52,7 +52,7 @@ func TestVotesSurviveDamage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, at := range []int{5, recordHeaderBytes + 3, voteCopyBytes + 5, voteCopyBytes + recordHeaderBytes + 3} {
+		for _, at := range []int{5, recordHeaderBytes + 3, voteFileCopyBytes + 5, voteFileCopyBytes + recordHeaderBytes + 3} {
 			b := append([]byte(nil), whole...)
 			b[at] ^= 1
 			if err := os.WriteFile(path, b, 0o600); err != nil {
@@ -75,7 +75,7 @@ func TestAVoteWithoutDiskIsNone(t *testing.T) {
 	v := votes(t, t.TempDir(), true, 0)
 	vote(t, v, 1, "node-a")
 	closed(t, v)
-	if err := errors.Join(v.SetUint64([]byte(keyVoteTerm), 2), v.Set([]byte("LastVoteCand"), []byte("node-b"))); err == nil {
+	if err := errors.Join(v.SetUint64([]byte(lastVoteTermKey), 2), v.Set([]byte("LastVoteCand"), []byte("node-b"))); err == nil {
 		t.Fatal("a closed file was written")
 	}
 	voted(t, v, 1, 1, "node-a")
@@ -87,7 +87,7 @@ func TestLostVotes(t *testing.T) {
 	if _, err := OpenVotes(dir, false, 3); !errors.Is(err, ErrNoVotes) {
 		t.Errorf("missing: %v", err)
 	}
-	for _, b := range [][]byte{nil, make([]byte, 2*voteCopyBytes), []byte("votes")} {
+	for _, b := range [][]byte{nil, make([]byte, 2*voteFileCopyBytes), []byte("votes")} {
 		if err := os.WriteFile(filepath.Join(dir, votesFile), b, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -12,10 +12,10 @@ import (
 
 // StatusClient is an HTTP client that fetches a cluster's status from any node that responds.
 type StatusClient struct {
-	urls          []string
-	token         string
-	client        *http.Client
-	lastResponder int // index of the node that responded last, which is tried first
+	urls                   []string
+	token                  string
+	client                 *http.Client
+	lastRespondingURLIndex int // index of the node that responded last, which is tried first
 }
 
 // statusRequestTimeout is the timeout of a request to one node.
@@ -43,10 +43,10 @@ func (a *StatusClient) Close() { a.client.CloseIdleConnections() }
 func (a *StatusClient) Status(ctx context.Context) (Status, error) {
 	var errs []error
 	for i := range a.urls {
-		at := (a.lastResponder + i) % len(a.urls)
+		at := (a.lastRespondingURLIndex + i) % len(a.urls)
 		s, err := a.fetchStatus(ctx, a.urls[at])
 		if err == nil {
-			a.lastResponder = at
+			a.lastRespondingURLIndex = at
 			return s, nil
 		}
 		if errors.Is(err, ErrToken) {

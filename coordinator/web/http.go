@@ -25,8 +25,9 @@ const (
 	interimPath = "/interim"
 )
 
-// startingHeader marks the response of a node that is still starting. Its value is the node's ID.
-const startingHeader = "Weir-Starting"
+// nodeStartingHTTPHeader marks the response of a node that is still starting. Its value is the
+// node's ID.
+const nodeStartingHTTPHeader = "Weir-Starting"
 
 // shutdownTimeout is how long in-flight requests may take to finish when the node shuts down.
 const shutdownTimeout = time.Second
@@ -96,7 +97,7 @@ func (c *Config) handler(n Node) http.Handler {
 			select {
 			case <-n.Started():
 			case <-time.After(startupWaitTimeout):
-				w.Header().Set(startingHeader, c.Node) // clients of 0.2.0 read the beginning of the text instead
+				w.Header().Set(nodeStartingHTTPHeader, c.Node) // clients of 0.2.0 read the beginning of the text instead
 				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.StartupStep())
 				return
 			}

@@ -176,15 +176,15 @@ func collectSyncLatency(m *MetricValues, d *prometheus.Desc, to chan<- prometheu
 	to <- prometheus.MustNewConstSummary(d, uint64(m.Syncs), m.SyncTime.Seconds(), m.SyncTimes)
 }
 
-// stalenessBounds are the upper bounds of the histogram's buckets, in versions. All are below the
-// last bin of the ledger's own histogram.
-var stalenessBounds = []int{0, 1, 2, 3, 5, 8, 13, 21, 34, 55, 89, 144, 233}
+// stalenessHistogramBounds are the upper bounds of the histogram's buckets, in versions. All are
+// below the last bin of the ledger's own histogram.
+var stalenessHistogramBounds = []int{0, 1, 2, 3, 5, 8, 13, 21, 34, 55, 89, 144, 233}
 
 func collectStaleness(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric) {
 	buckets := map[float64]uint64{}
 	var below uint64
 	next := 0
-	for _, bound := range stalenessBounds {
+	for _, bound := range stalenessHistogramBounds {
 		for ; next <= bound; next++ {
 			below += m.Staleness.Counts[next]
 		}

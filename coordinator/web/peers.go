@@ -145,7 +145,7 @@ type httpError struct {
 
 // startingNode returns the ID of the node whose error response says that it is starting, or "".
 func startingNode(header http.Header, body string) string {
-	if id := header.Get(startingHeader); id != "" {
+	if id := header.Get(nodeStartingHTTPHeader); id != "" {
 		return id
 	}
 	// Nodes of 0.1.0 and 0.2.0 send no header. Their text cannot change any more.
