@@ -7,8 +7,8 @@ import (
 	"weir/fleet"
 )
 
-// minSlopes is the minimum number of transfer pairs needed to estimate a bandwidth.
-const minSlopes = 8
+// minTransferPairs is the minimum number of transfer pairs needed to estimate a bandwidth.
+const minTransferPairs = 8
 
 // transferSlope is the marginal time per byte between two transfers of a client, and their size
 // difference.
@@ -43,16 +43,16 @@ func estimateBandwidths(
 				sizes.Least = bytes
 			}
 		}
-		clientSlopes[i] = pairwiseSlopes(histories[i].rounds, transfer)
+		clientSlopes[i] = pairwiseTransferSlopes(histories[i].rounds, transfer)
 		all = append(all, clientSlopes[i]...)
 	}
-	if len(all) < max(minSlopes, transfers/6) {
+	if len(all) < max(minTransferPairs, transfers/6) {
 		return sizes
 	}
 	pooled := weightedMedianSlope(all)
 	for i := range histories {
 		perByte := pooled
-		if len(clientSlopes[i]) >= minSlopes {
+		if len(clientSlopes[i]) >= minTransferPairs {
 			perByte = weightedMedianSlope(clientSlopes[i])
 		}
 		if perByte = bound(histories[i].rounds, perByte); perByte > 0 {
@@ -62,10 +62,10 @@ func estimateBandwidths(
 	return sizes
 }
 
-// pairwiseSlopes sorts the transfers by size and pairs each with the one half the list further on
-// (Theil's incomplete method, 1950). Empty transfers are skipped, since they also saved the message
-// latency.
-func pairwiseSlopes(rounds []roundTiming, transfer func(roundTiming) (int, int64)) []transferSlope {
+// pairwiseTransferSlopes sorts the transfers by size and pairs each with the one half the list
+// further on (Theil's incomplete method, 1950). Empty transfers are skipped, since they also saved
+// the message latency.
+func pairwiseTransferSlopes(rounds []roundTiming, transfer func(roundTiming) (int, int64)) []transferSlope {
 	size := func(r roundTiming) int { bytes, _ := transfer(r); return bytes }
 	sorted := slices.SortedStableFunc(slices.Values(rounds), func(a, b roundTiming) int { return cmp.Compare(size(a), size(b)) })
 	empty, _ := slices.BinarySearchFunc(sorted, 1, func(r roundTiming, one int) int { return cmp.Compare(size(r), one) })

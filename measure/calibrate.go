@@ -28,19 +28,19 @@ type SizeRange struct{ Least, Most int }
 
 // roundTiming holds the timings of one recorded round of a client. Durations are in nanoseconds.
 type roundTiming struct {
-	seq                             uint64 // numbered consecutively across all runs
-	beforeWork, workTime, afterWork int64
-	baseChoiceDelay                 int64 // the part of beforeWork until the base version was chosen
-	raftLogDelay                    int64 // the part of beforeWork that the assignment spent in the raft log
-	assignedAt, arrivedAt           int64 // nanoseconds since the run began
-	samples, bytesDown, bytesUp     int
+	roundNumber                                     uint64 // numbered consecutively across all runs
+	preComputeNanos, computeNanos, postComputeNanos int64
+	baseChoiceNanos                                 int64 // the part of preComputeNanos until the base version was chosen
+	raftDelayNanos                                  int64 // the part of preComputeNanos that the assignment spent in the raft log
+	assignedAtNanos, arrivedAtNanos                 int64 // nanoseconds since the run began
+	samples, bytesDown, bytesUp                     int
 }
 
 // clientHistory holds a client's completed rounds, in order, and its estimated bandwidths.
 type clientHistory struct {
 	rounds                   []roundTiming
-	unfinishedSeq            uint64  // the round in progress when the last run ended; 0 if none
-	unfinishedSeconds        float64 // how long that round had been running by then
+	unfinishedRoundNumber    uint64  // the round in progress when the last run ended; 0 if none
+	unfinishedRoundSeconds   float64 // how long that round had been running by then
 	downlinkRate, uplinkRate fleet.Rate
 }
 
@@ -65,9 +65,9 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 		}
 	}
 	c := &Calibration{Machines: &fleet.Machines{Seed: first.Summary.Seed, Clients: make([]fleet.Machine, len(histories))}}
-	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.beforeWork },
+	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.preComputeNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.downlinkRate })
-	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.afterWork },
+	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.postComputeNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.uplinkRate })
 	for i := range histories {
 		c.Rounds += len(histories[i].rounds)
@@ -75,12 +75,12 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 			c.Unseen = append(c.Unseen, i)
 			continue
 		}
-		c.Machines.Clients[i] = histories[i].buildMachine()
+		c.Machines.Clients[i] = histories[i].buildTimingModel()
 	}
 	if c.Rounds == 0 {
 		return nil, fmt.Errorf("%s: no client has finished a round", first.Dir)
 	}
-	c.guessUnseenMachines(runs)
+	c.imputeMissingMachines(runs)
 	for i, cycle := range first.Summary.Cycles {
 		c.Machines.Clients[i].Cycle = cycle
 	}
@@ -104,43 +104,43 @@ func addRunRounds(histories []clientHistory, run *record.Loaded) error {
 			return
 		}
 		byClient[u.Client] = append(byClient[u.Client], roundTiming{
-			seq: u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
-			beforeWork: nanosBetween(u.Assigned, u.Started), workTime: max(1, nanosBetween(u.Started, u.Finished)),
-			afterWork:       nanosBetween(u.Finished, u.Arrived),
-			baseChoiceDelay: estimateBaseChoiceDelay(&u, versionTimes), raftLogDelay: raftLogNanos(&u),
-			assignedAt: nanosBetween(0, u.Assigned), arrivedAt: nanosBetween(0, u.Arrived),
+			roundNumber: u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
+			preComputeNanos: nanosBetween(u.Assigned, u.Started), computeNanos: max(1, nanosBetween(u.Started, u.Finished)),
+			postComputeNanos: nanosBetween(u.Finished, u.Arrived),
+			baseChoiceNanos:  estimateBaseModelDelay(&u, versionTimes), raftDelayNanos: raftLogNanos(&u),
+			assignedAtNanos: nanosBetween(0, u.Assigned), arrivedAtNanos: nanosBetween(0, u.Arrived),
 		})
 	})
 	for i := range histories {
-		histories[i].unfinishedSeq = 0
+		histories[i].unfinishedRoundNumber = 0
 	}
 	for _, u := range run.Summary.Unfinished {
 		if u.Client >= 0 && u.Client < len(byClient) && len(byClient[u.Client]) < maxPerClient {
 			h := &histories[u.Client]
-			h.unfinishedSeq, h.unfinishedSeconds = u.Seq, max(0, run.Summary.VirtualSeconds-u.Assigned)
+			h.unfinishedRoundNumber, h.unfinishedRoundSeconds = u.Seq, max(0, run.Summary.VirtualSeconds-u.Assigned)
 		}
 	}
 	for i, rounds := range byClient {
-		slices.SortFunc(rounds, func(a, b roundTiming) int { return cmp.Compare(a.seq, b.seq) })
+		slices.SortFunc(rounds, func(a, b roundTiming) int { return cmp.Compare(a.roundNumber, b.roundNumber) })
 		h, seqOffset := &histories[i], uint64(0)
 		if n := len(h.rounds); n > 0 {
-			seqOffset = h.rounds[n-1].seq
+			seqOffset = h.rounds[n-1].roundNumber
 		}
-		h.unfinishedSeq += seqOffset
+		h.unfinishedRoundNumber += seqOffset
 		for _, r := range rounds {
-			r.seq += seqOffset
+			r.roundNumber += seqOffset
 			h.rounds = append(h.rounds, r)
 		}
 	}
 	return err
 }
 
-// estimateBaseChoiceDelay estimates how long after its assignment a round's base version was
+// estimateBaseModelDelay estimates how long after its assignment a round's base version was
 // chosen. The coordinator sends the newest version in the last of the three messages that precede
 // training. The record shows which version that was, and versionTimes has all commit times. The
 // estimate keeps a margin from the neighbouring commits, which a simulation makes a few
 // microseconds earlier or later.
-func estimateBaseChoiceDelay(u *record.UpdateRow, versionTimes []float64) int64 {
+func estimateBaseModelDelay(u *record.UpdateRow, versionTimes []float64) int64 {
 	earliest, latest := int64(0), nanosBetween(u.Assigned, u.Started)
 	at := latest * 2 / 3
 	if u.Base < uint64(len(versionTimes)) {
@@ -168,31 +168,31 @@ func nanosBetween(a, b float64) int64 {
 	return max(0, int64(math.Round(b*1e9))-int64(math.Round(a*1e9)))
 }
 
-// buildMachine builds the timing model of the client's machine. Compute times are scaled to the
+// buildTimingModel builds the timing model of the client's machine. Compute times are scaled to the
 // median number of samples per round. Rounds missing from the record count as dropouts.
-func (h *clientHistory) buildMachine() fleet.Machine {
+func (h *clientHistory) buildTimingModel() fleet.Machine {
 	samples := make([]int, len(h.rounds))
 	for i, r := range h.rounds {
 		samples[i] = r.samples
 	}
 	slices.Sort(samples)
 	m := fleet.Machine{Samples: samples[len(samples)/2], Up: h.uplinkRate, Down: h.downlinkRate}
-	last := h.rounds[len(h.rounds)-1].seq
-	if h.unfinishedSeq > last {
-		last, m.Unfinished = h.unfinishedSeq-1, h.unfinishedSeconds
+	last := h.rounds[len(h.rounds)-1].roundNumber
+	if h.unfinishedRoundNumber > last {
+		last, m.Unfinished = h.unfinishedRoundNumber-1, h.unfinishedRoundSeconds
 	}
 	m.Rounds = make([]fleet.Times, last)
 	for _, r := range h.rounds {
-		working := float64(r.workTime)
+		working := float64(r.computeNanos)
 		if r.samples > 0 && r.samples != m.Samples {
 			working = math.Round(working * float64(m.Samples) / float64(r.samples))
 		}
 		// A cluster's record counts the assignment's transit to the client as time after training.
-		late := min(max(0, r.baseChoiceDelay-r.beforeWork), r.afterWork)
-		before := nanosToSeconds(r.beforeWork + late - h.downlinkRate.Time(r.bytesDown))
-		after := nanosToSeconds(r.afterWork - late - h.uplinkRate.Time(r.bytesUp))
-		m.Rounds[r.seq-1] = fleet.Times{
-			before, working / 1e9, after, min(before, nanosToSeconds(r.baseChoiceDelay)), min(before, nanosToSeconds(r.raftLogDelay)),
+		late := min(max(0, r.baseChoiceNanos-r.preComputeNanos), r.postComputeNanos)
+		before := nanosToSeconds(r.preComputeNanos + late - h.downlinkRate.Time(r.bytesDown))
+		after := nanosToSeconds(r.postComputeNanos - late - h.uplinkRate.Time(r.bytesUp))
+		m.Rounds[r.roundNumber-1] = fleet.Times{
+			before, working / 1e9, after, min(before, nanosToSeconds(r.baseChoiceNanos)), min(before, nanosToSeconds(r.raftDelayNanos)),
 		}
 	}
 	h.detectOutages(&m)
@@ -215,11 +215,11 @@ func (h *clientHistory) detectOutages(m *fleet.Machine) {
 	isOutlier := func(took, usual float64) bool { return took > usual+1 && took > 5*usual }
 	var last roundTiming
 	for _, r := range h.rounds {
-		t := &m.Rounds[r.seq-1]
-		assigned, arrived := nanosToSeconds(r.assignedAt), nanosToSeconds(r.arrivedAt)
-		if r.seq > last.seq+1 && r.assignedAt-last.arrivedAt > protocol.Lease {
-			addOutage(nanosToSeconds(last.arrivedAt)+(usual[0]+usual[1]+usual[2])/2, assigned)
-			for lost := last.seq; lost < r.seq-1; lost++ {
+		t := &m.Rounds[r.roundNumber-1]
+		assigned, arrived := nanosToSeconds(r.assignedAtNanos), nanosToSeconds(r.arrivedAtNanos)
+		if r.roundNumber > last.roundNumber+1 && r.assignedAtNanos-last.arrivedAtNanos > protocol.Lease {
+			addOutage(nanosToSeconds(last.arrivedAtNanos)+(usual[0]+usual[1]+usual[2])/2, assigned)
+			for lost := last.roundNumber; lost < r.roundNumber-1; lost++ {
 				m.Rounds[lost] = usual
 			}
 		}
@@ -237,10 +237,10 @@ func (h *clientHistory) detectOutages(m *fleet.Machine) {
 
 func nanosToSeconds(t int64) float64 { return float64(max(0, t)) / 1e9 }
 
-// guessUnseenMachines assigns machines to the clients that finished no round. If all clients were
+// imputeMissingMachines assigns machines to the clients that finished no round. If all clients were
 // training concurrently, such a client's round must take longer than the run. Otherwise the client
 // was never selected, and it gets a copy of another client's machine.
-func (c *Calibration) guessUnseenMachines(runs []*record.Loaded) {
+func (c *Calibration) imputeMissingMachines(runs []*record.Loaded) {
 	longest, allActive := 0., true
 	for _, run := range runs {
 		longest = max(longest, run.Summary.VirtualSeconds)

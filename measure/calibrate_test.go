@@ -11,16 +11,17 @@ func TestSlowLogIsNoOutage(t *testing.T) {
 	var h clientHistory
 	for seq := range uint64(5) {
 		h.rounds = append(h.rounds, roundTiming{
-			seq: seq + 1, beforeWork: 1e8, workTime: 1e8, afterWork: 1e8, assignedAt: int64(seq) * 1e9, arrivedAt: int64(seq)*1e9 + 3e8,
+			roundNumber: seq + 1, preComputeNanos: 1e8, computeNanos: 1e8, postComputeNanos: 1e8,
+			assignedAtNanos: int64(seq) * 1e9, arrivedAtNanos: int64(seq)*1e9 + 3e8,
 		})
 	}
 	slow := &h.rounds[3]
-	slow.beforeWork += 3e9
-	if got := h.buildMachine().Outages; len(got) != 1 {
+	slow.preComputeNanos += 3e9
+	if got := h.buildTimingModel().Outages; len(got) != 1 {
 		t.Errorf("outages %v, want one", got)
 	}
-	slow.raftLogDelay = 3e9
-	if m := h.buildMachine(); len(m.Outages) != 0 || m.Rounds[3][0] != 3.1 {
+	slow.raftDelayNanos = 3e9
+	if m := h.buildTimingModel(); len(m.Outages) != 0 || m.Rounds[3][0] != 3.1 {
 		t.Errorf("outages %v, the round took %v", m.Outages, m.Rounds[3])
 	}
 }
@@ -35,7 +36,7 @@ func TestAskingKeepsAwayFromVersions(t *testing.T) {
 		{Base: 3, Assigned: 19.900, Started: 20.0001}, // the base comes just before the work
 		{Base: 3, Assigned: 30, Started: 30.030},
 	} {
-		at := u.Assigned + nanosToSeconds(estimateBaseChoiceDelay(&u, versions))
+		at := u.Assigned + nanosToSeconds(estimateBaseModelDelay(&u, versions))
 		if from := max(u.Assigned, versions[u.Base]); at < from+1e-6 || at > u.Started+1e-6 {
 			t.Errorf("%+v: at %v", u, at)
 		}

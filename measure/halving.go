@@ -9,39 +9,41 @@ import (
 // Successive halving (Jamieson and Talwalkar 2016) keeps a quarter of the candidates in each round,
 // until only a few finalists are left for full runs.
 const (
-	reductionFactor  = 4
-	numFinalists     = 3
-	maxFinalistDraws = 5 // limit on the repetitions of each finalist
+	halvingReductionFactor = 4
+	numFinalists           = 3
+	maxFinalistRepetitions = 5 // limit on the repetitions of each finalist
 )
 
-// score is the result of one simulation of a candidate.
-type score struct {
+// candidateScore is the result of one simulation of a candidate.
+type candidateScore struct {
 	secondsToTarget float64 // time to reach the target; infinite if it was not reached
 	metricValue     float64 // final value of the metric, signed so that larger is better
-	costInRuns      float64 // simulated time, as a fraction of a full run
+	costInFullRuns  float64 // simulated time, as a fraction of a full run
 }
 
-// valueUnknown and valueDiverged are sentinels for score.metricValue. A run that diverged ranks
-// below a run that was too short to be evaluated.
-const valueUnknown = -math.MaxFloat64
+// unknownMetricValue and divergedMetricValue are sentinels for candidateScore.metricValue. A run
+// that diverged ranks below a run that was too short to be evaluated.
+const unknownMetricValue = -math.MaxFloat64
 
-var valueDiverged = math.Inf(-1)
+var divergedMetricValue = math.Inf(-1)
 
 // compare orders scores from best to worst.
-func (s score) compare(other score) int {
+func (s candidateScore) compare(other candidateScore) int {
 	return cmp.Or(cmp.Compare(s.secondsToTarget, other.secondsToTarget), cmp.Compare(other.metricValue, s.metricValue))
 }
 
 // scoreFunc simulates each candidate once per random draw, for the given fraction of a full run. It
 // returns the scores, indexed by draw and candidate.
-type scoreFunc func(candidates, draws []int, length float64) ([][]score, error)
+type scoreFunc func(candidates, draws []int, length float64) ([][]candidateScore, error)
 
 // MinBudget returns the minimum budget for n candidates, in full runs: one to find the target,
 // one for each finalist and for the first candidate, and a twentieth for every candidate.
 func MinBudget(n int) float64 { return 1 + numFinalists + 1 + float64(n)/20 }
 
 // numSurvivors returns how many of n candidates survive a round.
-func numSurvivors(n int) int { return max(numFinalists, (n+reductionFactor-1)/reductionFactor) }
+func numSurvivors(n int) int {
+	return max(numFinalists, (n+halvingReductionFactor-1)/halvingReductionFactor)
+}
 
 // successiveHalving searches for the best of n candidates. The simulations cost at most
 // budget full runs, unless they must be longer to produce an evaluation. Each round uses a new
@@ -71,7 +73,7 @@ func successiveHalving(n int, budget float64, run scoreFunc) (survivors []int, d
 		slices.SortStableFunc(order, func(a, b int) int { return scores[0][a].compare(scores[0][b]) })
 		best := make([]int, numSurvivors(len(survivors)))
 		minLength = length
-		if scores[0][order[len(best)-1]].metricValue == valueUnknown && length < 1 {
+		if scores[0][order[len(best)-1]].metricValue == unknownMetricValue && length < 1 {
 			minLength *= 2
 			continue
 		}
@@ -89,7 +91,7 @@ func successiveHalving(n int, budget float64, run scoreFunc) (survivors []int, d
 	}
 	var extraDraws []int
 	drawCost := totalCost(scores)
-	for spent := 2 * drawCost; spent <= budget && len(extraDraws) < maxFinalistDraws-1; spent += drawCost {
+	for spent := 2 * drawCost; spent <= budget && len(extraDraws) < maxFinalistRepetitions-1; spent += drawCost {
 		extraDraws = append(extraDraws, draw+1+len(extraDraws))
 	}
 	if len(extraDraws) > 0 {
@@ -102,9 +104,9 @@ func successiveHalving(n int, budget float64, run scoreFunc) (survivors []int, d
 }
 
 // totalCost returns the total cost of the simulations, in full runs.
-func totalCost(scores [][]score) (sum float64) {
+func totalCost(scores [][]candidateScore) (sum float64) {
 	for _, s := range slices.Concat(scores...) {
-		sum += s.costInRuns
+		sum += s.costInFullRuns
 	}
 	return sum
 }

@@ -21,8 +21,8 @@ func TestHalve(t *testing.T) {
 		}
 		random.Shuffle(n, func(i, j int) { needs[i], needs[j] = needs[j], needs[i] })
 		spent, seen := 0., map[int]bool{}
-		left, draws, err := successiveHalving(n, budget, func(who, draws []int, length float64) ([][]score, error) {
-			all := make([][]score, len(draws))
+		left, draws, err := successiveHalving(n, budget, func(who, draws []int, length float64) ([][]candidateScore, error) {
+			all := make([][]candidateScore, len(draws))
 			for d, draw := range draws {
 				if seen[draw] {
 					t.Errorf("seed %d: draw %d was there before", seed, draw)
@@ -30,14 +30,14 @@ func TestHalve(t *testing.T) {
 				seen[draw] = true
 				for _, i := range who {
 					takes := needs[i] * (1 + 0.05*random.NormFloat64())
-					s := score{secondsToTarget: takes, costInRuns: min(takes, length), metricValue: math.Sqrt(length / takes)}
+					s := candidateScore{secondsToTarget: takes, costInFullRuns: min(takes, length), metricValue: math.Sqrt(length / takes)}
 					if takes > length {
 						s.secondsToTarget = math.Inf(1)
 					}
 					if takes > 10 {
-						s.metricValue = valueDiverged
+						s.metricValue = divergedMetricValue
 					}
-					spent += s.costInRuns
+					spent += s.costInFullRuns
 					all[d] = append(all[d], s)
 				}
 			}
@@ -59,15 +59,15 @@ func TestHalve(t *testing.T) {
 func TestHalveWaitsForVersions(t *testing.T) {
 	const n = 48
 	spent := 0.
-	left, _, err := successiveHalving(n, 8, func(who, draws []int, length float64) ([][]score, error) {
-		all := make([][]score, len(draws))
+	left, _, err := successiveHalving(n, 8, func(who, draws []int, length float64) ([][]candidateScore, error) {
+		all := make([][]candidateScore, len(draws))
 		for d := range draws {
 			for _, i := range who {
-				s := score{secondsToTarget: math.Inf(1), metricValue: valueUnknown, costInRuns: length}
+				s := candidateScore{secondsToTarget: math.Inf(1), metricValue: unknownMetricValue, costInFullRuns: length}
 				if length > 0.1 {
 					s.metricValue = float64(i)
 				}
-				spent += s.costInRuns
+				spent += s.costInFullRuns
 				all[d] = append(all[d], s)
 			}
 		}
@@ -82,11 +82,11 @@ func TestHalveWaitsForVersions(t *testing.T) {
 func TestHalveInterrupted(t *testing.T) {
 	stop := errors.New("interrupted")
 	for rounds, want := range []int{48, 12, 3} {
-		left, draws, err := successiveHalving(48, 12, func(who, draws []int, length float64) ([][]score, error) {
+		left, draws, err := successiveHalving(48, 12, func(who, draws []int, length float64) ([][]candidateScore, error) {
 			if rounds--; rounds < 0 {
 				return nil, stop
 			}
-			return [][]score{make([]score, len(who))}, nil
+			return [][]candidateScore{make([]candidateScore, len(who))}, nil
 		})
 		if !errors.Is(err, stop) || draws != 0 || len(left) != want {
 			t.Errorf("%d configs are left after %d draws, error %v, want %d", len(left), draws, err, want)

@@ -81,7 +81,7 @@ func (p *Predictor) Predict(ctx context.Context, all []Candidate) (*report.Forec
 	}
 	f := &report.Forecast{Target: target, Draws: p.Draws}
 	for i := range all {
-		f.Predictions = append(f.Predictions, summariseDraws(all[i].Name, runs[i], target))
+		f.Predictions = append(f.Predictions, summariseRepetitions(all[i].Name, runs[i], target))
 	}
 	f.MarkParetoFront()
 	rankBySavedTime(f, all, runs)
@@ -175,8 +175,8 @@ func minOverRuns(runs [][]*runResult, value func(*runResult) float64) float64 {
 	return v
 }
 
-// summariseDraws summarises the draws of a config as a prediction.
-func summariseDraws(name string, draws []*runResult, t report.Target) report.Prediction {
+// summariseRepetitions summarises the draws of a config as a prediction.
+func summariseRepetitions(name string, draws []*runResult, t report.Target) report.Prediction {
 	rangeOf := func(value func(*runResult) float64) report.Range { return report.NewRange(mapRuns(draws, value)) }
 	toTarget := func(value func(*record.TimeToTarget) float64) report.Range {
 		lower, at := make([]float64, len(draws)), make([]float64, len(draws))
@@ -224,5 +224,5 @@ func SummariseRuns(name string, runs []*record.Loaded, t report.Target) (report.
 			return report.Prediction{}, err
 		}
 	}
-	return summariseDraws(name, all, t), nil
+	return summariseRepetitions(name, all, t), nil
 }

@@ -21,7 +21,7 @@ import (
 // trial is one simulation of a candidate.
 type trial struct {
 	Candidate
-	drawIndex int
+	repetitionIndex int
 }
 
 // runTrials runs trials in parallel, one per core, and returns their results in the same order. All
@@ -48,11 +48,11 @@ func (p *Predictor) runTrials(ctx context.Context, trials []trial, check func(tr
 				return ctx.Err()
 			}
 			result, err := simulate.Run(ctx, t.Config, simulate.Options{
-				Machine: machine, Rows: r, Draw: uint64(t.drawIndex),
+				Machine: machine, Rows: r, Draw: uint64(t.repetitionIndex),
 				Progress: func(at simulate.Progress) {
 					mu.Lock()
 					defer mu.Unlock()
-					p.Progress(t.Candidate, t.drawIndex, at)
+					p.Progress(t.Candidate, t.repetitionIndex, at)
 				},
 			})
 			r.summary = result.Summary

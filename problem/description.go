@@ -146,7 +146,7 @@ func Elements[T Float](t *Tensor, x []T) []T {
 		return x
 	}
 	all := make([]T, 0, len(x))
-	forEachOffset(0, t.Axes, func(at int) { all = append(all, x[at]) })
+	forEachElementOffset(0, t.Axes, func(at int) { all = append(all, x[at]) })
 	return all
 }
 
@@ -157,17 +157,17 @@ func SetElements[T Float](t *Tensor, x, all []T) {
 		copy(x, all)
 		return
 	}
-	forEachOffset(0, t.Axes, func(at int) { x[at], all = all[0], all[1:] })
+	forEachElementOffset(0, t.Axes, func(at int) { x[at], all = all[0], all[1:] })
 }
 
-// forEachOffset calls visit with the vector offset of each element, in row-major order.
-func forEachOffset(at int, axes []Axis, visit func(at int)) {
+// forEachElementOffset calls visit with the vector offset of each element, in row-major order.
+func forEachElementOffset(at int, axes []Axis, visit func(at int)) {
 	if len(axes) == 0 {
 		visit(at)
 		return
 	}
 	for i := range axes[0].Size {
-		forEachOffset(at+i*axes[0].Stride, axes[1:], visit)
+		forEachElementOffset(at+i*axes[0].Stride, axes[1:], visit)
 	}
 }
 

@@ -16,8 +16,8 @@ func (f *Failure) Error() string { return f.Err.Error() }
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// maxBriefBytes is the maximum length of the text that Brief returns.
-const maxBriefBytes = 200
+// maxErrorSummaryBytes is the maximum length of the text that Brief returns.
+const maxErrorSummaryBytes = 200
 
 // Brief returns the first line of a program's output, truncated and without control characters.
 func Brief(text string) string {
@@ -28,8 +28,8 @@ func Brief(text string) string {
 		}
 		return r
 	}, text)
-	if len(text) > maxBriefBytes {
-		text = strings.ToValidUTF8(text[:maxBriefBytes-len("…")], "") + "…"
+	if len(text) > maxErrorSummaryBytes {
+		text = strings.ToValidUTF8(text[:maxErrorSummaryBytes-len("…")], "") + "…"
 	}
 	return text
 }

@@ -74,11 +74,12 @@ func TargetMean(metric string) int {
 
 // Proves reports whether a metric is a convergence certificate: see Measure.Proof.
 func Proves(metric string) bool {
-	return hasMeasure(func(m Measure) bool { return m.Name == metric && m.Proof })
+	return anyDeclaredMetricMatches(func(m Measure) bool { return m.Name == metric && m.Proof })
 }
 
-// hasMeasure reports whether any problem kind declares a metric that satisfies matches.
-func hasMeasure(matches func(Measure) bool) bool {
+// anyDeclaredMetricMatches reports whether any problem kind declares a metric that satisfies
+// matches.
+func anyDeclaredMetricMatches(matches func(Measure) bool) bool {
 	return slices.ContainsFunc(Kinds.All(), func(c Config) bool { return slices.ContainsFunc(c.Measures(), matches) })
 }
 
@@ -104,7 +105,7 @@ func Accuracies() []string {
 
 // LargerIsBetter reports whether a metric is to be maximised, as accuracies and rates are.
 func LargerIsBetter(metric string) bool {
-	return hasMeasure(func(m Measure) bool { return m.Name == metric && m.Larger })
+	return anyDeclaredMetricMatches(func(m Measure) bool { return m.Name == metric && m.Larger })
 }
 
 // LargerIsBetter reports whether a metric of the problem is to be maximised.

@@ -42,7 +42,7 @@ func (r *Run) Keep(m Model, k Kept) error {
 		err = m.save(filepath.Join(folder, name+".safetensors"), write, metadata)
 	}
 	if err == nil && m.States != nil && k.Metric != "" {
-		err = PruneStates(r.Dir, savedModelPredicate(r.Dir))
+		err = PruneStates(r.Dir, newHasCheckpointFunc(r.Dir))
 	}
 	if err != nil {
 		return fmt.Errorf("saving the model of version %d: %w", k.Version, err)
@@ -60,11 +60,11 @@ func (r *Run) Forget() error {
 }
 
 // Best describes the saved best model, or returns nil if there is none.
-func (r *Run) Best() *Kept { return readBest(r.Dir) }
+func (r *Run) Best() *Kept { return readBestCheckpoint(r.Dir) }
 
-// readBest describes the best model in dir from the metadata of its file. It returns nil if the
-// file is missing or damaged, for example by a power failure.
-func readBest(dir string) *Kept {
+// readBestCheckpoint describes the best model in dir from the metadata of its file. It returns nil
+// if the file is missing or damaged, for example by a power failure.
+func readBestCheckpoint(dir string) *Kept {
 	k := &Kept{File: filepath.Join(modelsFolder, bestModelName+".safetensors")}
 	f, err := os.Open(filepath.Join(dir, k.File))
 	if err != nil {

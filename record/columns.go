@@ -18,11 +18,11 @@ type column struct {
 }
 
 var (
-	versionColumns = columnsOf[VersionRow]()
-	updateColumns  = columnsOf[UpdateRow]()
+	versionColumns = csvColumnsOf[VersionRow]()
+	updateColumns  = csvColumnsOf[UpdateRow]()
 )
 
-func columnsOf[R any]() []column {
+func csvColumnsOf[R any]() []column {
 	var all []column
 	for i, t := 0, reflect.TypeFor[R](); i < t.NumField(); i++ {
 		tag, omitNaN := strings.CutSuffix(t.Field(i).Tag.Get("csv"), ",omitnan")
@@ -63,7 +63,7 @@ func appendRow[R any](b []byte, columns []column, row *R) []byte {
 		case reflect.Uint64:
 			b = strconv.AppendUint(b, v.Uint(), 10)
 		case reflect.String:
-			b = appendText(b, v.String())
+			b = appendCSVCell(b, v.String())
 		default:
 			if f := v.Float(); !columns[i].omitNaN || !math.IsNaN(f) {
 				b = appendFloat(b, f)
@@ -104,8 +104,8 @@ func (c *column) parseCell(row reflect.Value, cell string) (want string) {
 	return want
 }
 
-// appendVersion appends a row of versions.csv with the given metrics.
-func appendVersion(b []byte, v *VersionRow, columns []column, metrics []string) []byte {
+// appendVersionRow appends a row of versions.csv with the given metrics.
+func appendVersionRow(b []byte, v *VersionRow, columns []column, metrics []string) []byte {
 	b = appendRow(b, columns, v)
 	for _, name := range metrics {
 		b = append(b, ',')
@@ -127,8 +127,8 @@ func appendFloat(b []byte, v float64) []byte {
 
 var newlineReplacer = strings.NewReplacer("\n", " ", "\r", " ")
 
-// appendText appends a CSV cell. Line breaks become spaces, so that a row is always one line.
-func appendText(b []byte, s string) []byte {
+// appendCSVCell appends a CSV cell. Line breaks become spaces, so that a row is always one line.
+func appendCSVCell(b []byte, s string) []byte {
 	if !strings.ContainsAny(s, ",\"\r\n") {
 		return append(b, s...)
 	}

@@ -155,7 +155,7 @@ func (r *Run) writeVersion(v VersionRow) error {
 	err := r.addMetricColumns(v)
 	if err == nil {
 		t := r.versionsTable
-		err = t.writeLine(appendVersion(t.lineBuf[:0], &v, versionColumns[:t.numFixedColumns], r.metricColumns))
+		err = t.writeLine(appendVersionRow(t.lineBuf[:0], &v, versionColumns[:t.numFixedColumns], r.metricColumns))
 	}
 	if now := time.Now(); err == nil && now.Sub(r.lastFlushTime) >= flushInterval {
 		r.lastFlushTime = now
@@ -280,7 +280,7 @@ func (r *Run) Finish(s Summary, m Model) error {
 		return err
 	}
 	os.Remove(filepath.Join(r.Dir, ReportFile)) //nolint:errcheck // an existing report shows the run as in progress
-	err := m.writeFinal(filepath.Join(r.Dir, modelFile), s.ModelDigest)
+	err := m.writeFinalModel(filepath.Join(r.Dir, modelFile), s.ModelDigest)
 	if err != nil {
 		return fmt.Errorf("writing the model: %w", err)
 	}

@@ -219,12 +219,12 @@ func TestAnOlderRecordKeepsItsColumns(t *testing.T) {
 	if header, _, _ := strings.Cut(file(t, r, versionsFile), "\n"); header != strings.Join(versions, ",")+",loss,error" {
 		t.Errorf("versions.csv has the columns %s", header)
 	}
-	must(t, eachVersion(r.Dir, func(v VersionRow) {
+	must(t, forEachVersionRow(r.Dir, func(v VersionRow) {
 		if loss, _ := v.Metrics.Get("loss"); loss != .5 || len(v.Metrics) != 2 || !math.IsNaN(v.InFlight) {
 			t.Errorf("versions.csv reads back as %+v", v)
 		}
 	}))
-	must(t, eachRow(r.Dir, updatesFile, updateColumns, 9, func(u UpdateRow) {
+	must(t, forEachCSVRow(r.Dir, updatesFile, updateColumns, 9, func(u UpdateRow) {
 		if u.Client != 7 || u.Density != .125 || !math.IsNaN(u.LogSeconds) {
 			t.Errorf("updates.csv reads back as %+v", u)
 		}

@@ -5,12 +5,12 @@ import "slices"
 // History holds the versions of a run, downsampled evenly to bound their number.
 type History struct{ all, evaluated Thinned[VersionRow] }
 
-// maxLivePoints is the number of versions, and of evaluations, that a live page draws: about one
-// per pixel of a chart's width.
-const maxLivePoints = 500
+// maxLiveChartPoints is the number of versions, and of evaluations, that a live page draws: about
+// one per pixel of a chart's width.
+const maxLiveChartPoints = 500
 
 // NewHistory returns an empty history, sized for a live page.
-func NewHistory() *History { return newHistory(maxLivePoints) }
+func NewHistory() *History { return newHistory(maxLiveChartPoints) }
 
 func newHistory(maxRows int) *History {
 	return &History{all: Thinned[VersionRow]{Max: maxRows}, evaluated: Thinned[VersionRow]{Max: maxRows}}
@@ -19,7 +19,7 @@ func newHistory(maxRows int) *History {
 // ReadHistory rebuilds the history from the run folder dir.
 func ReadHistory(dir string) (*History, error) {
 	h := NewHistory()
-	return h, eachVersion(dir, h.Add)
+	return h, forEachVersionRow(dir, h.Add)
 }
 
 // Add appends the next version.

@@ -15,7 +15,7 @@ import (
 // An interim result is the model and the summary of a run that has not finished. A node saves it as
 // interim/VERSION/ in its folder, so that the model survives a run that can never finish. It stays
 // outside the record, where a summary means that the run is over.
-const interimFolder = "interim"
+const interimResultFolder = "interim"
 
 // ResultFiles are the files of a final or an interim result: the model, and then the summary.
 var ResultFiles = [2]string{modelFile, summaryFile}
@@ -41,11 +41,11 @@ func NewInterim(s Summary, m Model) (*Interim, error) {
 // Save replaces the interim result in a node's folder. Model and summary appear together, by one
 // rename, and the previous result is removed only afterwards.
 func (r *Interim) Save(nodeDir string) error {
-	parent, name := filepath.Join(nodeDir, interimFolder), strconv.FormatUint(r.version, 10)
+	parent, name := filepath.Join(nodeDir, interimResultFolder), strconv.FormatUint(r.version, 10)
 	partial := filepath.Join(parent, ".partial")
 	err := errors.Join(os.RemoveAll(partial), os.MkdirAll(partial, 0o777))
 	if err == nil {
-		err = r.model.writeFinal(filepath.Join(partial, modelFile), r.digest)
+		err = r.model.writeFinalModel(filepath.Join(partial, modelFile), r.digest)
 	}
 	if err == nil {
 		err = atomicfile.WriteBytes(filepath.Join(partial, summaryFile), r.summary)
@@ -72,10 +72,10 @@ func (r *Interim) Save(nodeDir string) error {
 // nodes. The version is 0 if there is none.
 func FindInterim(nodeDirs ...string) (dir string, version uint64) {
 	for _, nodeDir := range nodeDirs {
-		entries, _ := os.ReadDir(filepath.Join(nodeDir, interimFolder)) // an unreadable folder counts as empty
+		entries, _ := os.ReadDir(filepath.Join(nodeDir, interimResultFolder)) // an unreadable folder counts as empty
 		for _, e := range entries {
 			if v, err := strconv.ParseUint(e.Name(), 10, 64); err == nil && v > version {
-				dir, version = filepath.Join(nodeDir, interimFolder, e.Name()), v
+				dir, version = filepath.Join(nodeDir, interimResultFolder, e.Name()), v
 			}
 		}
 	}
@@ -83,13 +83,15 @@ func FindInterim(nodeDirs ...string) (dir string, version uint64) {
 }
 
 // RemoveInterim removes a node's interim result, once the final result is on disk.
-func RemoveInterim(nodeDir string) error { return os.RemoveAll(filepath.Join(nodeDir, interimFolder)) }
+func RemoveInterim(nodeDir string) error {
+	return os.RemoveAll(filepath.Join(nodeDir, interimResultFolder))
+}
 
 // NodeFolders lists the folders of the nodes of an unfinished run of weir up.
 func NodeFolders(dir string) (folders []string) {
-	nodes, _ := os.ReadDir(filepath.Join(dir, nodesFolder)) // an unreadable folder counts as empty
+	nodes, _ := os.ReadDir(filepath.Join(dir, clusterNodesFolder)) // an unreadable folder counts as empty
 	for _, n := range nodes {
-		folders = append(folders, filepath.Join(dir, nodesFolder, n.Name()))
+		folders = append(folders, filepath.Join(dir, clusterNodesFolder, n.Name()))
 	}
 	return folders
 }

@@ -14,9 +14,9 @@ import (
 
 // Limits on how much of a run Open keeps in memory.
 const (
-	maxLoadedVersions  = 2000   // versions are downsampled evenly to this number
-	KeptUpdates        = 20_000 // only this many of the first updates are loaded
-	maxDistinctReasons = 50     // distinct reasons for not admitting an update
+	maxLoadedVersions   = 2000   // versions are downsampled evenly to this number
+	KeptUpdates         = 20_000 // only this many of the first updates are loaded
+	maxRejectionReasons = 50     // distinct reasons for not admitting an update
 )
 
 // Loaded is a run read from its folder, in bounded memory.
@@ -40,7 +40,7 @@ type Loaded struct {
 	Settings []config.Setting
 	Rules    ledger.Rules // the semantics version that the run started with
 
-	rowsDir string // the folder that holds the CSV files
+	csvDir string // the folder that holds the CSV files
 }
 
 // Open reads the run in dir. It ignores an incomplete last line, which a killed process may leave.
@@ -55,11 +55,11 @@ func Open(dir string) (*Loaded, error) {
 }
 
 func loadRun(dir string) (*Loaded, error) {
-	l := &Loaded{Dir: dir, Reasons: map[string]int{}, rowsDir: findRowsDir(dir)}
+	l := &Loaded{Dir: dir, Reasons: map[string]int{}, csvDir: findCSVDir(dir)}
 	var err error
 	l.Config, err = os.ReadFile(filepath.Join(dir, ConfigFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		for _, inner := range []string{"run", nodesFolder + "/*/run"} { // layouts of scripts/lab and of a cluster's nodes
+		for _, inner := range []string{"run", clusterNodesFolder + "/*/run"} { // layouts of scripts/lab and of a cluster's nodes
 			if found, _ := filepath.Glob(filepath.Join(dir, inner, ConfigFile)); found != nil {
 				return nil, fmt.Errorf("the record is in %s: name that folder", filepath.Dir(found[0]))
 			}
@@ -106,20 +106,20 @@ func (l *Loaded) FixedRounds() bool {
 	return l.Emulated() && l.Setting("clients.speed.kind") != "" && l.Setting("clients.speed.samples") == ""
 }
 
-// nodesFolder holds a folder for each node of a cluster, each with a copy of the record, until the
-// run has finished.
-const nodesFolder = "nodes"
+// clusterNodesFolder holds a folder for each node of a cluster, each with a copy of the record,
+// until the run has finished.
+const clusterNodesFolder = "nodes"
 
-// findRowsDir returns the folder with the CSV files of the run in dir. While weir up is running,
+// findCSVDir returns the folder with the CSV files of the run in dir. While weir up is running,
 // that is the folder of the node with the most rows.
-func findRowsDir(dir string) string {
+func findCSVDir(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, versionsFile)); err == nil {
 		return dir
 	}
-	nodes, _ := os.ReadDir(filepath.Join(dir, nodesFolder)) // an unreadable folder counts as empty
+	nodes, _ := os.ReadDir(filepath.Join(dir, clusterNodesFolder)) // an unreadable folder counts as empty
 	furthest, longest := dir, int64(-1)
 	for _, n := range nodes {
-		rows := filepath.Join(dir, nodesFolder, n.Name(), "run")
+		rows := filepath.Join(dir, clusterNodesFolder, n.Name(), "run")
 		if info, err := os.Stat(filepath.Join(rows, versionsFile)); err == nil && info.Size() > longest {
 			furthest, longest = rows, info.Size()
 		}
@@ -132,7 +132,7 @@ func (l *Loaded) readVersions(t *summaryBuilder) error {
 	for _, u := range l.Updates {
 		last = max(last, u.Version)
 	}
-	err := eachVersion(l.rowsDir, func(v VersionRow) {
+	err := forEachVersionRow(l.csvDir, func(v VersionRow) {
 		kept.Add(v)
 		if v.Version <= last {
 			l.Commits = append(l.Commits, v)
@@ -144,12 +144,12 @@ func (l *Loaded) readVersions(t *summaryBuilder) error {
 }
 
 func (l *Loaded) readUpdates(t *summaryBuilder) error {
-	err := eachRow(l.rowsDir, updatesFile, updateColumns, KeptUpdates, func(u UpdateRow) { l.Updates = append(l.Updates, u) })
+	err := forEachCSVRow(l.csvDir, updatesFile, updateColumns, KeptUpdates, func(u UpdateRow) { l.Updates = append(l.Updates, u) })
 	if err != nil {
 		return err
 	}
-	return eachRow(l.rowsDir, updatesFile, outcomeColumns, math.MaxInt, func(u outcomeRow) {
-		if _, seen := l.Reasons[u.Reason]; u.Reason != "" && (seen || len(l.Reasons) < maxDistinctReasons) {
+	return forEachCSVRow(l.csvDir, updatesFile, updateOutcomeColumns, math.MaxInt, func(u updateOutcomeRow) {
+		if _, seen := l.Reasons[u.Reason]; u.Reason != "" && (seen || len(l.Reasons) < maxRejectionReasons) {
 			l.Reasons[u.Reason]++
 		}
 		t.addUpdate(u)

@@ -16,28 +16,29 @@ import (
 )
 
 // EachVersion calls each for every row of versions.csv, without downsampling.
-func (l *Loaded) EachVersion(each func(VersionRow)) error { return eachVersion(l.rowsDir, each) }
+func (l *Loaded) EachVersion(each func(VersionRow)) error { return forEachVersionRow(l.csvDir, each) }
 
 // EachUpdate calls each for every row of updates.csv. R selects the columns by using the same csv
 // tags as UpdateRow; fewer columns are faster to parse.
 func EachUpdate[R any](l *Loaded, each func(R)) error {
-	return eachRow(l.rowsDir, updatesFile, columnsOf[R](), math.MaxInt, each)
+	return forEachCSVRow(l.csvDir, updatesFile, csvColumnsOf[R](), math.MaxInt, each)
 }
 
-// eachVersion calls each for every row of versions.csv in dir.
-func eachVersion(dir string, each func(VersionRow)) error {
-	return eachRow(dir, versionsFile, versionColumns, math.MaxInt, each)
+// forEachVersionRow calls each for every row of versions.csv in dir.
+func forEachVersionRow(dir string, each func(VersionRow)) error {
+	return forEachCSVRow(dir, versionsFile, versionColumns, math.MaxInt, each)
 }
 
-// eachRow calls each for the first maxRows rows of a file. It ignores an incomplete last line,
-// which a killed process may leave. Other damage is an error that names file, line and column.
-func eachRow[R any](dir, name string, columns []column, maxRows int, each func(R)) error {
+// forEachCSVRow calls each for the first maxRows rows of a file. It ignores an incomplete last
+// line, which a killed process may leave. Other damage is an error that names file, line and
+// column.
+func forEachCSVRow[R any](dir, name string, columns []column, maxRows int, each func(R)) error {
 	f, err := os.Open(filepath.Join(dir, name))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	size, err := completeLinesSize(f)
+	size, err := offsetAfterLastNewline(f)
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,9 @@ type summaryBuilder struct {
 // maxStalenessBin is the last bin of a rebuilt histogram. The bin also counts all larger values.
 const maxStalenessBin = 1000
 
-// outcomeRow has the few columns of updates.csv that are read for every update. Parsing all columns
-// of a long run would take twice as long.
-type outcomeRow struct {
+// updateOutcomeRow has the few columns of updates.csv that are read for every update. Parsing all
+// columns of a long run would take twice as long.
+type updateOutcomeRow struct {
 	Client    int    `csv:"client"`
 	Verdict   string `csv:"verdict"`
 	Reason    string `csv:"reason"`
@@ -32,7 +32,7 @@ type outcomeRow struct {
 	Staleness int    `csv:"staleness"`
 }
 
-var outcomeColumns = columnsOf[outcomeRow]()
+var updateOutcomeColumns = csvColumnsOf[updateOutcomeRow]()
 
 func (t *summaryBuilder) addVersion(v VersionRow) {
 	t.lastVersion = v
@@ -53,7 +53,7 @@ func (t *summaryBuilder) addVersion(v VersionRow) {
 	}
 }
 
-func (t *summaryBuilder) addUpdate(u outcomeRow) {
+func (t *summaryBuilder) addUpdate(u updateOutcomeRow) {
 	t.updateCounts.Sent++
 	t.numClients = max(t.numClients, u.Client+1)
 	switch u.Verdict {
@@ -89,7 +89,7 @@ func (t *summaryBuilder) buildSummary(l *Loaded) Summary {
 		Bias:  Bias{TotalVariation: math.NaN(), Gini: math.NaN()},
 		Outer: t.outerSteps.Summary(),
 	}
-	if l.rowsDir != l.Dir {
+	if l.csvDir != l.Dir {
 		s.Kind = "cluster"
 	}
 	s.Seed, _ = strconv.ParseUint(l.Setting("seed"), 10, 64)

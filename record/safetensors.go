@@ -59,8 +59,8 @@ func (m *Model) tensorsOrDefault() []problem.Tensor {
 	return []problem.Tensor{{Name: defaultTensorName, Shape: []int{m.numParams()}}}
 }
 
-// writeFinal writes the final model to path, with its digest in the metadata.
-func (m *Model) writeFinal(path, digest string) error {
+// writeFinalModel writes the final model to path, with its digest in the metadata.
+func (m *Model) writeFinalModel(path, digest string) error {
 	return m.save(path, atomicfile.Write, map[string]string{"model_digest": digest})
 }
 

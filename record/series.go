@@ -45,8 +45,9 @@ func (s *Series) AddEvaluation(version uint64, v float64, isPartial bool) {
 	}
 }
 
-// trainedCount returns the number of evaluations, excluding version 0 unless that is the only one.
-func (s *Series) trainedCount() int {
+// numEvaluationsAfterTraining returns the number of evaluations, excluding version 0 unless that is
+// the only one.
+func (s *Series) numEvaluationsAfterTraining() int {
 	if s.First && s.N > 1 {
 		return s.N - 1
 	}
@@ -65,7 +66,7 @@ func (s *Series) Mean(k int) float64 {
 
 // Metric returns the statistics of the series for a Summary.
 func (s *Series) Metric() Metric {
-	trained := s.trainedCount()
+	trained := s.numEvaluationsAfterTraining()
 	m := Metric{
 		Best: s.Best, Final: s.Mean(1), Last10Mean: s.Mean(min(10, trained)), Last50Mean: s.Mean(min(50, trained)), Evaluations: trained,
 		AtBestVersion: s.BestAt, Larger: s.Larger, Neutral: s.Neutral,

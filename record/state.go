@@ -16,15 +16,15 @@ import (
 // those of a checkpoint in a folder such as models/50.clients/. The best model's file records its
 // version, so replacing that one file switches the model and its states atomically.
 const (
-	statesFolder           = "clients"
-	stateSuffix            = ".state"
+	clientStatesFolder     = "clients"
+	clientStateSuffix      = ".state"
 	checkpointStatesSuffix = ".clients"
 )
 
 // States maps client IDs to their local states, as encoded by the trainer.
 type States map[uint32][]byte
 
-func stateFileName(client uint32) string { return strconv.Itoa(int(client)) + stateSuffix }
+func stateFileName(client uint32) string { return strconv.Itoa(int(client)) + clientStateSuffix }
 
 func checkpointStatesFolder(dir string, version uint64) string {
 	return filepath.Join(dir, modelsFolder, strconv.FormatUint(version, 10)+checkpointStatesSuffix)
@@ -32,7 +32,7 @@ func checkpointStatesFolder(dir string, version uint64) string {
 
 // WriteState writes the state of a client that belongs to the final model.
 func WriteState(dir string, client uint32, state []byte) error {
-	folder := filepath.Join(dir, statesFolder)
+	folder := filepath.Join(dir, clientStatesFolder)
 	err := os.MkdirAll(folder, 0o777)
 	if err == nil {
 		err = atomicfile.WriteBytesNoSync(filepath.Join(folder, stateFileName(client)), state)
@@ -68,7 +68,7 @@ func ReadKeptStates(dir string, version uint64) (States, error) {
 	files, err := os.ReadDir(folder)
 	states := States{}
 	for _, f := range files {
-		client, parseErr := strconv.ParseUint(strings.TrimSuffix(f.Name(), stateSuffix), 10, 32)
+		client, parseErr := strconv.ParseUint(strings.TrimSuffix(f.Name(), clientStateSuffix), 10, 32)
 		if parseErr == nil && err == nil {
 			states[uint32(client)], err = os.ReadFile(filepath.Join(folder, f.Name()))
 		}
@@ -101,10 +101,10 @@ func PruneStates(dir string, needed func(version uint64) bool) (err error) {
 	return err
 }
 
-// savedModelPredicate returns a function that reports whether dir has the model of a version, as a
+// newHasCheckpointFunc returns a function that reports whether dir has the model of a version, as a
 // periodic checkpoint or as the best model.
-func savedModelPredicate(dir string) func(version uint64) bool {
-	best := readBest(dir)
+func newHasCheckpointFunc(dir string) func(version uint64) bool {
+	best := readBestCheckpoint(dir)
 	return func(version uint64) bool {
 		_, err := os.Stat(filepath.Join(dir, modelsFolder, strconv.FormatUint(version, 10)+".safetensors"))
 		return err == nil || best != nil && best.Version == version
@@ -114,8 +114,9 @@ func savedModelPredicate(dir string) func(version uint64) bool {
 // MoveStates moves the final client states, and those of checkpointed versions, from a worker's
 // folder to the run folder. The run folder must already contain its models.
 func MoveStates(from, to string) error {
-	hasModel := savedModelPredicate(to)
-	err := errors.Join(PruneStates(to, hasModel), moveFiles(filepath.Join(from, statesFolder), filepath.Join(to, statesFolder), true))
+	hasModel := newHasCheckpointFunc(to)
+	err := errors.Join(PruneStates(to, hasModel),
+		moveFiles(filepath.Join(from, clientStatesFolder), filepath.Join(to, clientStatesFolder), true))
 	for _, version := range VersionsWithStates(from) {
 		if hasModel(version) { // keep states moved before a resume: they are the ones that were evaluated
 			source := checkpointStatesFolder(from, version)

@@ -82,18 +82,18 @@ func TestModelRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, modelFile)
 	x32 := []float32{1, -0.5, float32(math.Inf(1)), 1e-40}
-	must(t, (&Model{X32: x32}).writeFinal(path, "4f2a"))
+	must(t, (&Model{X32: x32}).writeFinalModel(path, "4f2a"))
 	got, err := ReadModel(dir)
 	if err != nil || got.X64 != nil || !cmp.Equal(got.X32, x32) {
 		t.Errorf("F32: %v %v", got, err)
 	}
 	x64 := []float64{math.Pi, -1e300}
-	must(t, (&Model{X64: x64}).writeFinal(path, "4f2a"))
+	must(t, (&Model{X64: x64}).writeFinalModel(path, "4f2a"))
 	got, err = ReadModel(dir)
 	if err != nil || got.X32 != nil || !cmp.Equal(got.X64, x64) {
 		t.Errorf("F64: %v %v", got, err)
 	}
-	must(t, new(Model).writeFinal(path, "")) // kind none with no parameters
+	must(t, new(Model).writeFinalModel(path, "")) // kind none with no parameters
 	if got, err = ReadModel(dir); err != nil || got.numParams() != 0 {
 		t.Errorf("empty: %v %v", got, err)
 	}
@@ -102,7 +102,7 @@ func TestModelRoundTrip(t *testing.T) {
 		X32:     []float32{1, 2, 0, 3, 4, 5},
 		Tensors: []problem.Tensor{{Name: "w", Shape: []int{1, 2}}, {Name: "b", Shape: []int{3}, At: 3}},
 	}
-	must(t, m.writeFinal(path, ""))
+	must(t, m.writeFinalModel(path, ""))
 	want := Model{
 		X32:     []float32{1, 2, 3, 4, 5},
 		Tensors: []problem.Tensor{{Name: "w", Shape: []int{1, 2}}, {Name: "b", Shape: []int{3}, At: 2}},
@@ -113,7 +113,7 @@ func TestModelRoundTrip(t *testing.T) {
 	// A tied weight is there once.
 	m.Saved = map[string][]string{"w": {"embed", "head"}}
 	want.Tensors[0].Name = "embed"
-	must(t, m.writeFinal(path, ""))
+	must(t, m.writeFinalModel(path, ""))
 	if got, err = ReadModel(dir); err != nil || !cmp.Equal(got, want) {
 		t.Errorf("tied: %v %v, want %v", got, err, want)
 	}

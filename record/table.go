@@ -43,7 +43,7 @@ func openTable(path string, columns []string) (*csvTable, error) {
 // prepareAppend writes the header of an empty file. In an existing file it validates the header and
 // positions the file after the last complete line.
 func (t *csvTable) prepareAppend(columns []string) error {
-	end, err := completeLinesSize(t.file)
+	end, err := offsetAfterLastNewline(t.file)
 	if err != nil {
 		return err
 	}
@@ -78,8 +78,8 @@ func readFirstLine(f *os.File) (string, error) {
 	return strings.TrimSuffix(line, "\n"), nil
 }
 
-// completeLinesSize returns the size of f in bytes up to the end of its last complete line.
-func completeLinesSize(f *os.File) (int64, error) {
+// offsetAfterLastNewline returns the size of f in bytes up to the end of its last complete line.
+func offsetAfterLastNewline(f *os.File) (int64, error) {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return 0, err

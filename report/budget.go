@@ -37,7 +37,7 @@ func (c *Comparison) CompareAtBudget(runs []*record.Loaded, b Budget) ([][]strin
 	if len(b.Runs) == 0 {
 		return nil, fmt.Errorf("budget %q: runs: must name the runs to compare", b.Title)
 	}
-	chosen, err := c.poolsByLabel(append([]string{b.Run}, b.Runs...))
+	chosen, err := c.runGroupsByLabel(append([]string{b.Run}, b.Runs...))
 	if err != nil {
 		return nil, fmt.Errorf("budget %q: %w", b.Title, err)
 	}
@@ -50,7 +50,7 @@ func (c *Comparison) CompareAtBudget(runs []*record.Loaded, b Budget) ([][]strin
 	for _, pool := range chosen[1:] {
 		figures := make([][]float64, 7)
 		for n, i := range pool.Runs {
-			base := c.pairedRun(chosen[0], i)
+			base := c.findRunWithSameSeed(chosen[0], i)
 			limit := x.valueOf(loadedRun{runs[base]}.evaluationAt(b.At))
 			s, ok := resultWithinBudget(runs[i], x, c.Metric, limit)
 			if !ok || runs[base].Summary.Versions < b.At {
@@ -76,8 +76,8 @@ func (c *Comparison) CompareAtBudget(runs []*record.Loaded, b Budget) ([][]strin
 	return table, nil
 }
 
-// poolsByLabel returns the pools with these labels.
-func (c *Comparison) poolsByLabel(labels []string) ([]Pool, error) {
+// runGroupsByLabel returns the pools with these labels.
+func (c *Comparison) runGroupsByLabel(labels []string) ([]Pool, error) {
 	var found []Pool
 	for _, label := range labels {
 		i := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Label == label })
@@ -89,15 +89,15 @@ func (c *Comparison) poolsByLabel(labels []string) ([]Pool, error) {
 	return found, nil
 }
 
-// budgetResult is the result of a run within a budget.
-type budgetResult struct {
+// resultAtCostLimit is the result of a run within a budget.
+type resultAtCostLimit struct {
 	mean, best  float64
 	lastVersion record.VersionRow // the last evaluation within the budget
 }
 
 // resultWithinBudget summarises a run up to the cost limit. ok is false if the run ended before the
 // limit.
-func resultWithinBudget(run *record.Loaded, x xAxis, metric string, limit float64) (s budgetResult, ok bool) {
+func resultWithinBudget(run *record.Loaded, x xAxis, metric string, limit float64) (s resultAtCostLimit, ok bool) {
 	var recent []float64
 	better := math.Min
 	if run.Summary.LargerIsBetter(metric) {

@@ -99,11 +99,11 @@ type Comparison struct {
 	Runs   []ComparedRun `json:"runs"`
 	Pools  []Pool        `json:"pools"`
 
-	allGames             bool // all runs are water-filling games
+	allWaterFillingGames bool // all runs are water-filling games
 	sameProblem          bool // all runs solve the same problem
-	roundTimeIgnoresWork bool // the runs differ in local work, but their round times were fixed
-	margin               *winningMargin
-	rulesVersions        []ledger.Rules // distinct semantics versions of the runs, oldest first
+	hasFixedRoundTimes   bool // the runs differ in local work, but their round times were fixed
+	leadOverRunnerUp     *winningMargin
+	semanticsVersions    []ledger.Rules // distinct semantics versions of the runs, oldest first
 }
 
 // ComparedRun holds the statistics by which a run is compared.
@@ -157,14 +157,14 @@ func (r *ComparedRun) reliableTimeToTarget() *record.TimeToTarget {
 // all share one. Speedups are relative to the first pool. A target with the value NaN only selects
 // the metric that ranks the runs.
 func Compare(runs []*record.Loaded, target *Target) (Comparison, error) {
-	all := make([]waitAnalysis, len(runs))
+	all := make([]criticalPathAnalysis, len(runs))
 	for i, l := range runs {
-		all[i] = analyseWaits(l)
+		all[i] = analyseCriticalPath(l)
 	}
 	return compareRuns(wrapRuns(runs), all, target)
 }
 
-func compareRuns(all []loadedRun, times []waitAnalysis, target *Target) (Comparison, error) {
+func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) (Comparison, error) {
 	if len(all) == 0 {
 		return Comparison{}, ErrNoRuns
 	}
@@ -172,8 +172,9 @@ func compareRuns(all []loadedRun, times []waitAnalysis, target *Target) (Compari
 		target = commonTarget(all)
 	}
 	c := Comparison{
-		allGames: !slices.ContainsFunc(all, func(l loadedRun) bool { return !l.isGame() }), sameProblem: haveSameProblem(all),
-		Metric: all[0].mainMetric(), Target: target, Runs: make([]ComparedRun, len(all)), Pools: groupIntoPools(all),
+		allWaterFillingGames: !slices.ContainsFunc(all, func(l loadedRun) bool { return !l.isWaterFillingGame() }),
+		sameProblem:          haveSameProblem(all),
+		Metric:               all[0].mainMetric(), Target: target, Runs: make([]ComparedRun, len(all)), Pools: groupRunsByConfig(all),
 	}
 	if target != nil {
 		c.Metric = target.Metric
@@ -182,19 +183,19 @@ func compareRuns(all []loadedRun, times []waitAnalysis, target *Target) (Compari
 		c.Target = nil
 	}
 	work := func(l loadedRun) string { return l.Setting("local.epochs") + " " + l.Setting("local.steps") }
-	c.roundTimeIgnoresWork = slices.ContainsFunc(all, func(l loadedRun) bool {
+	c.hasFixedRoundTimes = slices.ContainsFunc(all, func(l loadedRun) bool {
 		return l.FixedRounds() && all[0].FixedRounds() && work(l) != work(all[0])
 	})
 	for i, l := range all {
 		s := l.Summary
-		c.rulesVersions = append(c.rulesVersions, l.Rules)
+		c.semanticsVersions = append(c.semanticsVersions, l.Rules)
 		c.Runs[i] = ComparedRun{
 			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed,
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
 			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient,
-			Waits: times[i].shares, Little: times[i].little,
+			Waits: times[i].timeShares, Little: times[i].littlesLaw,
 		}
 		if s.Unsettled() {
 			c.Runs[i].Unsettled = describeFinalResidual(&s)
@@ -218,15 +219,15 @@ func compareRuns(all []loadedRun, times []waitAnalysis, target *Target) (Compari
 		}
 	}
 	for i := range c.Runs {
-		first, own := c.Runs[c.pairedRun(c.Pools[0], i)].reliableTimeToTarget(), c.Runs[i].reliableTimeToTarget()
+		first, own := c.Runs[c.findRunWithSameSeed(c.Pools[0], i)].reliableTimeToTarget(), c.Runs[i].reliableTimeToTarget()
 		if first != nil && own != nil {
 			c.Runs[i].Speedup = ratio(first.Seconds, own.Seconds)
 			c.Runs[i].BytesSaved = ratio(float64(first.BytesUp), float64(own.BytesUp))
 		}
 	}
-	c.rulesVersions = slices.Compact(slices.Sorted(slices.Values(c.rulesVersions)))
-	c.computeEstimates()
-	c.margin = c.computeMargin(all)
+	c.semanticsVersions = slices.Compact(slices.Sorted(slices.Values(c.semanticsVersions)))
+	c.computeGroupStatistics()
+	c.leadOverRunnerUp = c.computeLeadOverRunnerUp(all)
 	return c, nil
 }
 

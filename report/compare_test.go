@@ -110,7 +110,7 @@ func TestCompareDoubtsTimesOfFewEvaluations(t *testing.T) {
 		t.Errorf("a run whose versions are all evaluated takes %v s, want 5", got)
 	}
 	const want = "Too few evaluations to time rare: set evaluate.every to 1, or to a short time."
-	if got := summariseComparison(wrapRuns(runs), c); c.describeCoarseRuns() != want || len(got) != 2 ||
+	if got := summariseComparison(wrapRuns(runs), c); c.describeRarelyEvaluatedRuns() != want || len(got) != 2 ||
 		!strings.HasPrefix(got[0], "every and rare are equally good: ") || got[1] != want {
 		t.Errorf("the page says %q", got)
 	}
@@ -191,7 +191,7 @@ func TestComparePoolsSeeds(t *testing.T) {
 	if got := summariseComparison(all, c)[0]; !strings.HasPrefix(got, "fast reached ") || strings.Contains(got, "times faster") {
 		t.Errorf("the page says %q, though one run of three shows how much faster it is", got)
 	}
-	curve := pooledCurve(all, c.Pools[0], "test_accuracy", timeAxis("sim"))
+	curve := meanCurveOverSeeds(all, c.Pools[0], "test_accuracy", timeAxis("sim"))
 	// At 20 s the first run is at version 2, and the second at version 1.
 	if diff := cmp.Diff([]float64{0, 10, 20, 30, 40, 50}, curve.X); diff != "" {
 		t.Errorf("the curve's times: %s", diff)
@@ -216,11 +216,12 @@ func TestCurvesOfGamesGoOnAtRest(t *testing.T) {
 		return l
 	}
 	pool := Pool{Runs: []int{0, 1}}
-	curve := pooledCurve([]loadedRun{game("target", 2), game("target", 4)}, pool, "residual", timeAxis("sim"))
+	curve := meanCurveOverSeeds([]loadedRun{game("target", 2), game("target", 4)}, pool, "residual", timeAxis("sim"))
 	if diff := cmp.Diff([][]float64{{0, 2, 4}, {4, 2.5, 2}}, [][]float64{curve.X, curve.Y}); diff != "" {
 		t.Error(diff)
 	}
-	if curve = pooledCurve([]loadedRun{game("versions", 2), game("target", 4)}, pool, "residual", timeAxis("sim")); len(curve.X) != 2 {
+	if curve = meanCurveOverSeeds([]loadedRun{game("versions", 2), game("target", 4)},
+		pool, "residual", timeAxis("sim")); len(curve.X) != 2 {
 		t.Errorf("a run that had not come to rest goes on: %v", curve.X)
 	}
 }

@@ -27,7 +27,7 @@ func comparisonPage(runs []loadedRun, c Comparison) page {
 		Lede:   append(summariseComparison(runs, c), describeData(runs)...),
 		Sections: nonEmptySections(
 			resultsSection(c),
-			overlaySection(runs, c),
+			overlaidCurvesSection(runs, c),
 			criticalPathComparison(c),
 			biasComparison(runs, c),
 			configDiffSection(runs, c),
@@ -79,11 +79,11 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 	if !haveSameProblem(runs) {
 		return []string{"The runs solve different problems, so they are not ranked."}
 	}
-	if c.Target != nil && c.describeCoarseRuns() == "" {
-		return append(describeFastest(c, timeLabel(runs[0].Summary.Kind)), c.Caveats()...)
+	if c.Target != nil && c.describeRarelyEvaluatedRuns() == "" {
+		return append(describeFastestConfig(c, timeLabel(runs[0].Summary.Kind)), c.Caveats()...)
 	}
 	larger := runs[0].Summary.LargerIsBetter(c.Metric)
-	best := c.lowestPools(func(p Pool) float64 {
+	best := c.groupsWithLowestValue(func(p Pool) float64 {
 		if larger {
 			return -p.Figures[c.rankingKey()].Mean
 		}
@@ -124,7 +124,7 @@ func (c Comparison) describeEquilibria() string {
 			lowest, highest = math.Min(lowest, rate.Final), math.Max(highest, rate.Final)
 		}
 	}
-	if !c.allGames || !c.sameProblem || !(highest > 1.001*lowest) {
+	if !c.allWaterFillingGames || !c.sameProblem || !(highest > 1.001*lowest) {
 		return ""
 	}
 	return fmt.Sprintf("The runs reached different equilibria, with sum rates from %s to %s.", chart.Number(lowest), chart.Number(highest))
@@ -133,14 +133,15 @@ func (c Comparison) describeEquilibria() string {
 // biasPhrase returns intro followed by the bias of a pool, or "" if it has none, as games do not.
 func (c Comparison) biasPhrase(pool int, intro string) string {
 	bias := c.Pools[pool].Figures["bias"].Mean
-	if c.allGames || math.IsNaN(bias) {
+	if c.allWaterFillingGames || math.IsNaN(bias) {
 		return ""
 	}
 	return intro + formatBias(bias)
 }
 
-// describeFastest returns sentences on which config reached the target first, and with what bias.
-func describeFastest(c Comparison, clock string) []string {
+// describeFastestConfig returns sentences on which config reached the target first, and with what
+// bias.
+func describeFastestConfig(c Comparison, clock string) []string {
 	goal := metricLabel(c.Target.Metric) + " " + chart.Number(c.Target.Value)
 	mostly := func(p Pool, figure string) bool { return 2*p.Figures[figure].N > len(p.Runs) }
 	reached := func(p Pool) bool { return mostly(p, "seconds_to_target") }
@@ -152,7 +153,7 @@ func describeFastest(c Comparison, clock string) []string {
 			return p.Figures[of].Mean
 		}
 	}
-	fastest := c.lowestPools(among("seconds_to_target"))
+	fastest := c.groupsWithLowestValue(among("seconds_to_target"))
 	if fastest == nil {
 		return []string{fmt.Sprintf("No config reached %s%s in most of its runs.", goal, c.Target.averagingPhrase())}
 	}
@@ -171,7 +172,7 @@ func describeFastest(c Comparison, clock string) []string {
 	if len(fastest) > 1 {
 		lede = []string{fmt.Sprintf("%s reached %s at the same time, %s.", c.joinLabels(fastest), goal, after(fastest[0]))}
 	}
-	if fair := c.lowestPools(among("bias")); fair != nil && !slices.Contains(fastest, fair[0]) && !c.allGames {
+	if fair := c.groupsWithLowestValue(among("bias")); fair != nil && !slices.Contains(fastest, fair[0]) && !c.allWaterFillingGames {
 		lede = append(lede, fmt.Sprintf("The least biased config that reached it is %s%s, %s.", c.Pools[fair[0]].Label,
 			c.biasPhrase(fair[0], ", with bias "), after(fair[0])))
 	}
@@ -189,33 +190,36 @@ func describeFastest(c Comparison, clock string) []string {
 
 // Caveats returns the caveats that a reader needs in order to interpret the comparison.
 func (c Comparison) Caveats() (all []string) {
-	for _, text := range []string{c.describeMargin(), c.describeCoarseRuns(), c.describeEquilibria(), c.describeMixedRules()} {
+	for _, text := range []string{
+		c.describeLeadOverRunnerUp(), c.describeRarelyEvaluatedRuns(), c.describeEquilibria(), c.describeMixedSemantics(),
+	} {
 		if text != "" {
 			all = append(all, text)
 		}
 	}
-	if c.roundTimeIgnoresWork {
+	if c.hasFixedRoundTimes {
 		all = append(all, "A round took the same time whatever its work: set clients.speed.samples to make more local work take longer.")
 	}
 	return all
 }
 
-// describeMixedRules warns if the runs use different semantics versions, and otherwise returns "".
-func (c Comparison) describeMixedRules() string {
-	if len(c.rulesVersions) < 2 {
+// describeMixedSemantics warns if the runs use different semantics versions, and otherwise returns
+// "".
+func (c Comparison) describeMixedSemantics() string {
+	if len(c.semanticsVersions) < 2 {
 		return ""
 	}
-	numbers := make([]string, len(c.rulesVersions))
-	for i, rules := range c.rulesVersions {
+	numbers := make([]string, len(c.semanticsVersions))
+	for i, rules := range c.semanticsVersions {
 		numbers[i] = fmt.Sprint(rules)
 	}
 	return "These runs were started by different releases, with rules versions " + strings.Join(numbers, " and ") +
 		": equal settings may give different results (docs/compatibility.md)."
 }
 
-// describeCoarseRuns names the configs with too few evaluations to tell when they reached the
-// target. It returns "" if all had enough.
-func (c Comparison) describeCoarseRuns() string {
+// describeRarelyEvaluatedRuns names the configs with too few evaluations to tell when they reached
+// the target. It returns "" if all had enough.
+func (c Comparison) describeRarelyEvaluatedRuns() string {
 	var names []string
 	for _, p := range c.Pools {
 		if c.Runs[p.Runs[0]].Coarse {
@@ -228,8 +232,9 @@ func (c Comparison) describeCoarseRuns() string {
 	return "Too few evaluations to time " + strings.Join(names, ", ") + ": set evaluate.every to 1, or to a short time."
 }
 
-// lowestPools returns the indices of the pools with the lowest value, or nil if all values are NaN.
-func (c Comparison) lowestPools(value func(Pool) float64) (first []int) {
+// groupsWithLowestValue returns the indices of the pools with the lowest value, or nil if all
+// values are NaN.
+func (c Comparison) groupsWithLowestValue(value func(Pool) float64) (first []int) {
 	lowest := math.NaN()
 	for i, p := range c.Pools {
 		switch v := value(p); {
@@ -244,8 +249,8 @@ func (c Comparison) lowestPools(value func(Pool) float64) (first []int) {
 
 const biasExplanation = "Bias is the total variation distance between the clients' shares of the model and of the data: 0 is unbiased, 1 the worst."
 
-// missingValue is shown in place of a missing value.
-const missingValue = "–"
+// missingValueText is shown in place of a missing value.
+const missingValueText = "–"
 
 // percentOf returns the length of a bar in percent of whole, or 0 for a missing value.
 func percentOf(v, whole float64) int {
@@ -267,7 +272,7 @@ func resultsSection(c Comparison) section {
 		}
 		notes = append(notes, fmt.Sprintf("Speeds are relative to %s.", c.Pools[0].Label))
 	}
-	if !c.allGames {
+	if !c.allWaterFillingGames {
 		notes = append(notes, biasExplanation)
 	}
 	g := c.resultTable()
@@ -292,7 +297,7 @@ func biasComparison(runs []loadedRun, c Comparison) section {
 		marks = append(marks, legendEntry{p.Label, "", i})
 	}
 	first := runs[0].Summary.Bias.Classes
-	if len(first) < 2 || len(c.Pools) > 6 || c.allGames {
+	if len(first) < 2 || len(c.Pools) > 6 || c.allWaterFillingGames {
 		return section{}
 	}
 	for k, class := range first {
@@ -330,7 +335,7 @@ func configDiffSection(runs []loadedRun, c Comparison) section {
 			value := l.Setting(key)
 			differs = differs || value != firsts[0].Setting(key)
 			if value == "" {
-				value = missingValue
+				value = missingValueText
 			}
 			row = append(row, cell{Text: value})
 		}

@@ -12,8 +12,8 @@ import (
 	"weir/report/chart"
 )
 
-// maxCriticalClients is the number of rows in the table of clients on the critical path.
-const maxCriticalClients = 5
+// maxCriticalPathClients is the number of rows in the table of clients on the critical path.
+const maxCriticalPathClients = 5
 
 // phaseLegends holds the description and colour of each phase of the critical path.
 var phaseLegends = map[causes.Phase]legendEntry{
@@ -46,7 +46,7 @@ func criticalPathSection(r ComparedRun) section {
 		path.Note = "The run waited " + text + "."
 	}
 	clients := &htmlTable{Head: []string{"", "share of path", "computing", "network"}}
-	for _, k := range w.Clients[:min(len(w.Clients), maxCriticalClients)] {
+	for _, k := range w.Clients[:min(len(w.Clients), maxCriticalPathClients)] {
 		clients.Rows = append(clients.Rows, []cell{
 			{Text: fmt.Sprintf("client %d", k.Client)},
 			{Text: chart.Percent(k.Share), Bar: int(100 * k.Share / w.Clients[0].Share)},
@@ -90,15 +90,15 @@ func (r ComparedRun) DescribeBottleneck() string {
 	what, next := "", ""
 	switch {
 	case c.Phase == causes.Upload.String():
-		what, next = "uploads", r.advise(r.adviseOnUploads)
+		what, next = "uploads", r.adviceForConfig(r.adviseOnUploads)
 	case c.Phase == causes.Download.String():
-		what, next = "downloads", r.advise(advice.WorkMore)
+		what, next = "downloads", r.adviceForConfig(advice.WorkMore)
 	case c.Phase == causes.Log.String():
 		what, next = "the coordinator's raft log", "weir status shows the nodes' disk latency"
 	case c.Phase == causes.Leader.String():
 		what, next = "leader elections", "see the nodes' logs: nodes need enough CPU, fast disks and reliable links to each other"
 	case c.Client != nil:
-		what, next = "the work", r.advise(func(cfg config.Config) string { return advice.WaitLess(cfg, r.meanLocalSteps(cfg)) })
+		what, next = "the work", r.adviceForConfig(func(cfg config.Config) string { return advice.WaitLess(cfg, r.meanLocalSteps(cfg)) })
 	default:
 		return ""
 	}
@@ -112,8 +112,9 @@ func (r ComparedRun) DescribeBottleneck() string {
 	return text + advice.After("; ", next)
 }
 
-// advise applies an advice function to the run's config. It returns "" if the config is unreadable.
-func (r ComparedRun) advise(of func(config.Config) string) string {
+// adviceForConfig applies an advice function to the run's config. It returns "" if the config is
+// unreadable.
+func (r ComparedRun) adviceForConfig(of func(config.Config) string) string {
 	cfg, err := config.Load(filepath.Join(r.Dir, record.ConfigFile), nil)
 	if err != nil {
 		return ""
@@ -121,13 +122,13 @@ func (r ComparedRun) advise(of func(config.Config) string) string {
 	return of(cfg)
 }
 
-// packetBytes is the payload of one network packet. Smaller transfers are not any faster.
-const packetBytes = 1400
+// packetPayloadBytes is the payload of one network packet. Smaller transfers are not any faster.
+const packetPayloadBytes = 1400
 
 // adviseOnUploads advises smaller updates, or more local work if latency dominates the upload time.
 func (r ComparedRun) adviseOnUploads(cfg config.Config) string {
 	link, size := cfg.Clients.Link, int(r.BytesUp/max(1, r.Sent))
-	if r.Kind == "sim" && link.Up.Time(size) < int64(link.Latency) || r.Kind != "sim" && size <= packetBytes {
+	if r.Kind == "sim" && link.Up.Time(size) < int64(link.Latency) || r.Kind != "sim" && size <= packetPayloadBytes {
 		return advice.WorkMore(cfg)
 	}
 	return advice.SendLess(cfg)
@@ -179,7 +180,7 @@ func criticalPathComparison(c Comparison) section {
 					sum, n = sum+of(w), n+1
 				}
 			}
-			if cells[i].Text = missingValue; n > 0 {
+			if cells[i].Text = missingValueText; n > 0 {
 				cells[i] = cell{Text: chart.Percent(sum / n), Bar: int(100 * sum / n), Color: color}
 				shown = shown || sum/n >= 0.005
 			}

@@ -79,7 +79,7 @@ func (l loadedRun) metricCurve(metric string, x xAxis) (raw, smoothed chart.Seri
 		}
 	}
 	smoothed.X, smoothed.Y = raw.X, movingMedian(raw.Y)
-	if l.isGame() { // do not smooth residuals, which shrink by orders of magnitude
+	if l.isWaterFillingGame() { // do not smooth residuals, which shrink by orders of magnitude
 		smoothed.Y = raw.Y
 	}
 	return raw, smoothed
@@ -109,7 +109,7 @@ func learningSection(l loadedRun, target *Target) section {
 	}
 	metrics := l.metricNames()
 	if main := l.mainMetric(); main != "" {
-		metrics = append([]string{main}, withoutName(metrics, main)...)
+		metrics = append([]string{main}, removeName(metrics, main)...)
 	}
 	for _, row := range [][]xAxis{{timeAxis(l.Summary.Kind), bytesAxis}, {versionsAxis}} {
 		for i, metric := range metrics {
@@ -123,7 +123,7 @@ func learningSection(l loadedRun, target *Target) section {
 	return s
 }
 
-func withoutName(names []string, name string) []string {
+func removeName(names []string, name string) []string {
 	var rest []string
 	for _, n := range names {
 		if n != name {
@@ -148,7 +148,7 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 		}}
 	}
 	if target != nil && target.Metric == metric {
-		c.Rule = target.chartRule(&l.Summary)
+		c.Rule = target.targetReferenceLine(&l.Summary)
 	}
 	p := panel{Title: title}
 	if metric == "loss" {
@@ -159,14 +159,14 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 	return p
 }
 
-// chartRule returns the horizontal line that marks the target in a run's chart.
-func (t Target) chartRule(of *record.Summary) *chart.ReferenceLine {
+// targetReferenceLine returns the horizontal line that marks the target in a run's chart.
+func (t Target) targetReferenceLine(of *record.Summary) *chart.ReferenceLine {
 	return &chart.ReferenceLine{Y: t.Value, Text: "target " + chart.Number(t.Value), Below: of.LargerIsBetter(t.Metric)}
 }
 
-// numBuckets is the number of equal buckets into which versions are averaged for plotting, because
-// single versions are noisy.
-const numBuckets = 100
+// numPlotBuckets is the number of equal buckets into which versions are averaged for plotting,
+// because single versions are noisy.
+const numPlotBuckets = 100
 
 // bucketAverages holds the averages over one bucket of consecutive versions.
 type bucketAverages struct {
@@ -178,7 +178,7 @@ type bucketAverages struct {
 // averageBuckets splits the versions that have updates into equal buckets, and averages each.
 func (l loadedRun) averageBuckets() []bucketAverages {
 	versions := slices.DeleteFunc(slices.Clone(l.Versions), func(v record.VersionRow) bool { return v.Updates == 0 })
-	bucketSize := (len(versions) + numBuckets - 1) / numBuckets
+	bucketSize := (len(versions) + numPlotBuckets - 1) / numPlotBuckets
 	var all []bucketAverages
 	for group := range slices.Chunk(versions, max(1, bucketSize)) {
 		a := bucketAverages{lastVersion: group[len(group)-1]}
@@ -236,7 +236,7 @@ func outerStepSection(l loadedRun) section {
 			func(v record.VersionRow) float64 { return v.StepCosine },
 		},
 	} {
-		if line := l.averagedCurve(x, c.of); len(line.X) > 1 && !l.isGame() {
+		if line := l.averagedCurve(x, c.of); len(line.X) > 1 && !l.isWaterFillingGame() {
 			line.Color = i
 			s.Panels = append(s.Panels, panel{
 				Title: capitalise(c.title), Note: c.note,
@@ -251,7 +251,7 @@ func outerStepSection(l loadedRun) section {
 // versions.
 func (l loadedRun) averagedCurve(x xAxis, of func(record.VersionRow) float64) (line chart.Series) {
 	versions := slices.DeleteFunc(slices.Clone(l.Versions), func(v record.VersionRow) bool { return math.IsNaN(of(v)) })
-	bucketSize := (len(versions) + numBuckets - 1) / numBuckets
+	bucketSize := (len(versions) + numPlotBuckets - 1) / numPlotBuckets
 	for group := range slices.Chunk(versions, max(1, bucketSize)) {
 		sum := 0.0
 		for _, v := range group {
@@ -265,8 +265,8 @@ func (l loadedRun) averagedCurve(x xAxis, of func(record.VersionRow) float64) (l
 // maxDistinctSeries is the number of series, with their error bands, that a reader can tell apart.
 const maxDistinctSeries = 8
 
-// overlaySection shows each metric with a curve for each run.
-func overlaySection(runs []loadedRun, c Comparison) section {
+// overlaidCurvesSection shows each metric with a curve for each run.
+func overlaidCurvesSection(runs []loadedRun, c Comparison) section {
 	s := section{
 		ID: "learning", Title: "Learning curves", Legend: runLegend(c),
 		Note: "Each curve is a moving median of five evaluations.",
@@ -275,10 +275,10 @@ func overlaySection(runs []loadedRun, c Comparison) section {
 	if seeds {
 		s.Note = "Each curve is a moving median of five evaluations, averaged over the seeds."
 	}
-	if c.allGames {
+	if c.allWaterFillingGames {
 		s.Title, s.Note = "How they came to rest", ""
 	}
-	if c.allGames && seeds {
+	if c.allWaterFillingGames && seeds {
 		s.Note, ends = "Each curve is the mean over the seeds.", " A run that has converged keeps its final values."
 	}
 	banded := len(c.Pools) <= maxDistinctSeries
@@ -297,7 +297,7 @@ func overlaySection(runs []loadedRun, c Comparison) section {
 			}
 		}
 	}
-	if metric := runs[0].mainMetric(); metric != "" && !c.allGames {
+	if metric := runs[0].mainMetric(); metric != "" && !c.allWaterFillingGames {
 		lines := cropToSecondHalf(overlayChart(runs, c, metric, timeAxis(runs[0].Summary.Kind), banded))
 		lines.Label = capitalise(metricLabel(metric)) + " in the second half"
 		s.Panels = append(s.Panels, panel{Title: lines.Label, Chart: lines.SVG(), Wide: true})
@@ -325,30 +325,32 @@ func cropToSecondHalf(lines chart.LineChart) chart.LineChart {
 
 // overlayChart returns a chart of a metric with one curve per config.
 func overlayChart(runs []loadedRun, c Comparison, metric string, x xAxis, banded bool) chart.LineChart {
-	lines := chart.LineChart{Label: capitalise(metricLabel(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.allGames}}
+	lines := chart.LineChart{
+		Label: capitalise(metricLabel(metric)) + " against " + x.name, X: x.axis, Y: chart.Axis{Log: c.allWaterFillingGames},
+	}
 	for i, p := range c.Pools {
-		curve := pooledCurve(runs, p, metric, x)
+		curve := meanCurveOverSeeds(runs, p, metric, x)
 		if curve.Color = i; !banded {
 			curve.Low, curve.High = nil, nil
 		}
 		lines.Series = append(lines.Series, curve)
 	}
 	if c.Target != nil && c.Target.Metric == metric {
-		lines.Rule = c.Target.chartRule(&runs[0].Summary)
+		lines.Rule = c.Target.targetReferenceLine(&runs[0].Summary)
 	}
 	return lines
 }
 
-// pooledCurve returns the mean curve of a pool's runs, with its standard error as a band. The curve
-// extends as far as all runs have values; a converged game keeps its final value. It uses the x
-// values of the first run, followed by those of the longest run.
-func pooledCurve(runs []loadedRun, p Pool, metric string, x xAxis) chart.Series {
+// meanCurveOverSeeds returns the mean curve of a pool's runs, with its standard error as a band.
+// The curve extends as far as all runs have values; a converged game keeps its final value. It uses
+// the x values of the first run, followed by those of the longest run.
+func meanCurveOverSeeds(runs []loadedRun, p Pool, metric string, x xAxis) chart.Series {
 	mean := chart.Series{Name: p.Label}
 	var curves []chart.Series
 	var converged []bool
 	for _, i := range p.Runs {
 		if _, curve := runs[i].metricCurve(metric, x); runs[i].hasProgressAlong(x) && len(curve.X) > 0 {
-			curves, converged = append(curves, curve), append(converged, runs[i].isGame() && !runs[i].Summary.Unsettled())
+			curves, converged = append(curves, curve), append(converged, runs[i].isWaterFillingGame() && !runs[i].Summary.Unsettled())
 		}
 	}
 	if len(curves) < 2 {
@@ -402,11 +404,11 @@ func allMetrics(runs []loadedRun) []string {
 	var names []string
 	for _, l := range runs {
 		for _, n := range l.metricNames() {
-			names = append(withoutName(names, n), n)
+			names = append(removeName(names, n), n)
 		}
 	}
 	if main := runs[0].mainMetric(); main != "" {
-		names = append([]string{main}, withoutName(names, main)...)
+		names = append([]string{main}, removeName(names, main)...)
 	}
 	return names
 }

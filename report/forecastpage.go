@@ -22,12 +22,12 @@ func (f *Forecast) WriteFile(path, source string) error {
 			f.paretoSection(),
 			section{
 				ID: "figures", Title: "Results", Panels: []panel{{Grid: f.resultTable(), Wide: true}},
-				Note: f.describeDraws() + " " + biasExplanation,
+				Note: f.describeSimulationCount() + " " + biasExplanation,
 			},
 			f.criticalPathSection(),
 		),
 	}
-	if f.isWhatIf() {
+	if f.hasWhatIfVariants() {
 		p.Title = "What would have saved time"
 	}
 	err := atomicfile.Write(path, func(w io.Writer) error { return p.write(w) })
@@ -37,8 +37,9 @@ func (f *Forecast) WriteFile(path, source string) error {
 	return nil
 }
 
-// isWhatIf reports whether the predictions after the first are what-if variants of its machines.
-func (f *Forecast) isWhatIf() bool {
+// hasWhatIfVariants reports whether the predictions after the first are what-if variants of its
+// machines.
+func (f *Forecast) hasWhatIfVariants() bool {
 	return len(f.Predictions) > 1 && f.Predictions[1].Saved != nil
 }
 
@@ -47,8 +48,8 @@ func (f *Forecast) targetLabel() string {
 	return metricLabel(f.Target.Metric) + " " + chart.Number(f.Target.Value)
 }
 
-// describeDraws returns a note on how many simulations the ranges cover.
-func (f *Forecast) describeDraws() string {
+// describeSimulationCount returns a note on how many simulations the ranges cover.
+func (f *Forecast) describeSimulationCount() string {
 	if f.Draws == 1 {
 		return "Each config was simulated once."
 	}
@@ -78,11 +79,11 @@ func (f *Forecast) EvaluationWarning() string {
 func (f *Forecast) Summary() string {
 	first := f.Predictions[0]
 	switch names, few := f.ParetoFront(), f.EvaluationWarning(); {
-	case few != "" && (names == nil || f.isWhatIf()):
+	case few != "" && (names == nil || f.hasWhatIfVariants()):
 		return few
-	case !f.isWhatIf() && names == nil:
+	case !f.hasWhatIfVariants() && names == nil:
 		return "No config reaches " + f.targetLabel() + "."
-	case !f.isWhatIf():
+	case !f.hasWhatIfVariants():
 		return "Pareto front of time, bytes and bias: " + strings.Join(names, ", ")
 	case math.IsInf(first.Seconds.Median, 1):
 		return "The config does not reach " + f.targetLabel() + "."
@@ -97,7 +98,7 @@ func (f *Forecast) Summary() string {
 
 func (f *Forecast) summarySentences() []string {
 	lede := []string{strings.TrimSuffix(f.Summary(), ".") + "."}
-	if f.isWhatIf() {
+	if f.hasWhatIfVariants() {
 		return append(lede, "Each row simulates the same config with one change to the machines.")
 	}
 	return append(lede, "No other config beats any of these in time to "+f.targetLabel()+", bytes and bias at once.")
@@ -108,17 +109,17 @@ func (f *Forecast) timeToTargetSection() section {
 	r := chart.RangePlot{Label: "time to " + f.targetLabel(), X: chart.Axis{Label: "time to " + f.targetLabel(), Unit: chart.Seconds}}
 	colors := f.assignColors()
 	for i, p := range f.Predictions {
-		mark := toChartSpread(p.Seconds)
+		mark := toChartRange(p.Seconds)
 		mark.Name, mark.Color = p.Name, colors[i]
 		r.Rows = append(r.Rows, chart.RangeRow{Name: p.Name, Marks: []chart.Spread{mark}})
 	}
 	return section{
 		ID: "times", Title: capitalise(r.Label), Panels: []panel{{Wide: true, Chart: r.SVG()}},
-		Note: f.describeDraws() + " Rows whose ranges overlap do not differ reliably.",
+		Note: f.describeSimulationCount() + " Rows whose ranges overlap do not differ reliably.",
 	}
 }
 
-func toChartSpread(r Range) chart.Spread {
+func toChartRange(r Range) chart.Spread {
 	return chart.Spread{Median: r.Median, Least: r.Least, Most: r.Most}
 }
 
@@ -142,7 +143,7 @@ func (f *Forecast) assignColors() []int {
 
 // paretoSection plots bias and bytes against time to target. Dominated configs are drawn hollow.
 func (f *Forecast) paretoSection() section {
-	if f.isWhatIf() {
+	if f.hasWhatIfVariants() {
 		return section{}
 	}
 	s := section{
@@ -154,9 +155,9 @@ func (f *Forecast) paretoSection() section {
 	bytes := chart.RangeScatter{Label: "bytes up against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
-		point := chart.Point{Name: p.Name, X: toChartSpread(p.Seconds), Y: toChartSpread(p.Bias), Color: color, Hollow: !p.Efficient}
+		point := chart.Point{Name: p.Name, X: toChartRange(p.Seconds), Y: toChartRange(p.Bias), Color: color, Hollow: !p.Efficient}
 		bias.Marks = append(bias.Marks, point)
-		point.Y = toChartSpread(p.BytesUp)
+		point.Y = toChartRange(p.BytesUp)
 		bytes.Marks = append(bytes.Marks, point)
 		if len(f.Predictions) <= maxDistinctSeries || p.Efficient {
 			kind := "dot"
@@ -176,15 +177,15 @@ func (f *Forecast) paretoSection() section {
 // resultTable returns the table of predictions, with a row for each config.
 func (f *Forecast) resultTable() *htmlTable {
 	g := &htmlTable{Head: []string{"", "time to " + f.targetLabel()}}
-	if f.isWhatIf() {
+	if f.hasWhatIfVariants() {
 		g.Head = append(g.Head, "saved")
 	}
 	g.Head = append(g.Head, "uploaded", "bias", "staleness", "updates per second", "versions")
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
 		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: p.Seconds.FormatWith(chart.Time), Strong: p.Efficient}}
-		if f.isWhatIf() {
-			saved := missingValue
+		if f.hasWhatIfVariants() {
+			saved := missingValueText
 			if p.Saved != nil {
 				saved = p.Saved.FormatWith(chart.Time)
 			}
@@ -221,14 +222,14 @@ func (r Range) FormatWith(write func(float64) string) string {
 // criticalPathSection shows the critical-path phases of each config, in seconds per version.
 func (f *Forecast) criticalPathSection() section {
 	g := &htmlTable{Head: []string{"", "time per version"}}
-	for _, phase := range usedPhases(f.Predictions) {
+	for _, phase := range phasesWithNonZeroTime(f.Predictions) {
 		g.Head = append(g.Head, phase.String())
 	}
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
 		row := []cell{{Text: p.Name, Color: color, Swatch: true}, {Text: chart.Time(p.Waits.Sum())}}
-		for _, phase := range usedPhases(f.Predictions) {
-			c := cell{Text: missingValue}
+		for _, phase := range phasesWithNonZeroTime(f.Predictions) {
+			c := cell{Text: missingValueText}
 			if t := p.Waits[phase]; t > 0 {
 				c = cell{Text: chart.Time(t), Color: phaseLegends[phase].Color, Bar: percentOf(t, p.Waits.Sum())}
 			}
@@ -242,8 +243,8 @@ func (f *Forecast) criticalPathSection() section {
 	}
 }
 
-// usedPhases returns the phases that take time in any of the predictions.
-func usedPhases(all []Prediction) (phases []causes.Phase) {
+// phasesWithNonZeroTime returns the phases that take time in any of the predictions.
+func phasesWithNonZeroTime(all []Prediction) (phases []causes.Phase) {
 	for phase := causes.Queue; phase <= causes.Leader; phase++ {
 		for _, p := range all {
 			if p.Waits[phase] > 0 {

@@ -15,27 +15,28 @@ import (
 
 // GameReport records the iterations of a water-filling game that is solved directly, without a run.
 type GameReport struct {
-	name         string
-	game         *waterfill.Game
-	options      waterfill.Options
-	steps        record.Thinned[gameIteration]
-	initialBound float64   // error bound at iteration 0
-	insr         []float64 // reused buffer: interference plus noise over own gain, per carrier
+	name              string
+	game              *waterfill.Game
+	options           waterfill.Options
+	steps             record.Thinned[gameIteration]
+	initialErrorBound float64   // error bound at iteration 0
+	insr              []float64 // reused buffer: interference plus noise over own gain, per carrier
 }
 
 // gameIteration holds the state of one iteration.
 type gameIteration struct {
 	iteration, cycles    int
 	residual, errorBound float64
-	rates                []float64
+	userDataRates        []float64
 	sumRate              float64
 }
 
 // maxPlottedIterations is the maximum number of iterations that a page draws.
 const maxPlottedIterations = 2000
 
-// maxRateCurves is the number of users up to which a page shows each rate, and not only their sum.
-const maxRateCurves = 8
+// maxUserRateCurves is the number of users up to which a page shows each rate, and not only their
+// sum.
+const maxUserRateCurves = 8
 
 // NewGameReport returns an empty record for a game that is about to be solved.
 func NewGameReport(name string, g *waterfill.Game, opt waterfill.Options) *GameReport {
@@ -52,12 +53,12 @@ func (p *GameReport) Add(s waterfill.Step) {
 		p.game.INSR(q, s.Power, p.insr)
 		rate := waterfill.Rate(p.game.Block(s.Power, q), p.insr)
 		step.sumRate += rate
-		if p.game.Users <= maxRateCurves {
-			step.rates = append(step.rates, rate)
+		if p.game.Users <= maxUserRateCurves {
+			step.userDataRates = append(step.userDataRates, rate)
 		}
 	}
 	if s.Iteration == 0 {
-		p.initialBound = step.errorBound
+		p.initialErrorBound = step.errorBound
 	}
 	p.steps.Add(step)
 }
@@ -101,20 +102,20 @@ func describeGameResult(played *waterfill.Result) string {
 }
 
 // convergenceCurves returns the convergence curves against the iteration number.
-func (p *GameReport) convergenceCurves() convergence {
-	a := convergence{axis: chart.Axis{Label: "iterations", Zero: true}}
-	if p.game.Users <= maxRateCurves {
-		a.rates = make([][]float64, p.game.Users)
+func (p *GameReport) convergenceCurves() convergenceSeries {
+	a := convergenceSeries{axis: chart.Axis{Label: "iterations", Zero: true}}
+	if p.game.Users <= maxUserRateCurves {
+		a.userDataRates = make([][]float64, p.game.Users)
 	}
 	c := p.options.Certificate
 	certified := c != nil && c.Certified
 	a.aPrioriBound = chart.Series{Name: "certified", Color: 7}
-	allowed, cycles := p.initialBound, 0
+	allowed, cycles := p.initialErrorBound, 0
 	for _, s := range p.steps.Rows() {
 		at := float64(s.iteration)
-		a.xs, a.residual, a.sumRate = append(a.xs, at), append(a.residual, s.residual), append(a.sumRate, s.sumRate)
-		for q, rate := range s.rates {
-			a.rates[q] = append(a.rates[q], rate)
+		a.xValues, a.residual, a.sumRate = append(a.xValues, at), append(a.residual, s.residual), append(a.sumRate, s.sumRate)
+		for q, rate := range s.userDataRates {
+			a.userDataRates[q] = append(a.userDataRates[q], rate)
 		}
 		if !certified {
 			continue

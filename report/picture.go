@@ -39,7 +39,7 @@ func (c *Comparison) DrawPicture(loaded []*record.Loaded, p Picture) (string, er
 	}
 	pools := c.Pools
 	if p.Runs != nil {
-		if pools, err = c.poolsByLabel(p.Runs); err != nil {
+		if pools, err = c.runGroupsByLabel(p.Runs); err != nil {
 			return "", fmt.Errorf("picture %s: %w", p.File, err)
 		}
 	}
@@ -49,7 +49,7 @@ func (c *Comparison) DrawPicture(loaded []*record.Loaded, p Picture) (string, er
 	}
 	lines := chart.LineChart{Label: capitalise(metricLabel(c.Metric)) + " against " + x.name, X: x.axis}
 	for i, pool := range pools {
-		s := pooledCurve(runs, pool, c.Metric, x)
+		s := meanCurveOverSeeds(runs, pool, c.Metric, x)
 		s.Color = i
 		if beyond := slices.IndexFunc(s.X, func(v float64) bool { return p.To > 0 && v > p.To }); beyond >= 0 {
 			s.X, s.Y = s.X[:beyond], s.Y[:beyond]

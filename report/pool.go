@@ -49,7 +49,7 @@ func NewEstimate(values []float64) Estimate {
 // 0.8555 ± 0.0012. If some runs lack a value, it adds how many have one.
 func (e Estimate) String() string {
 	if e.N == 0 {
-		return missingValue
+		return missingValueText
 	}
 	var text string
 	varies := e.N > 1 && e.Error > 1e-12*math.Abs(e.Mean)
@@ -74,10 +74,10 @@ func (e Estimate) dividedBy(unit float64) Estimate {
 	return e
 }
 
-// groupIntoPools groups the runs whose configs differ only in their seeds. A run whose seed is
+// groupRunsByConfig groups the runs whose configs differ only in their seeds. A run whose seed is
 // already in its group starts a new group, because it is a repetition and not an independent
 // sample.
-func groupIntoPools(runs []loadedRun) []Pool {
+func groupRunsByConfig(runs []loadedRun) []Pool {
 	var all []Pool
 	var configs []string
 	for i, l := range runs {
@@ -267,7 +267,7 @@ func (c *Comparison) columns() []comparisonColumn {
 	}
 	bytesPerUpdate := func(r *ComparedRun) float64 { return float64(r.BytesUp) / float64(r.Sent) }
 	end, other := "at the end", "sum_rate"
-	if c.allGames { // no "best" column precedes it to name the metric
+	if c.allWaterFillingGames { // no "best" column precedes it to name the metric
 		end = metricLabel(c.Metric) + " " + end
 	}
 	if c.Metric == other {
@@ -318,7 +318,7 @@ func (c *Comparison) columns() []comparisonColumn {
 	if !slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.ByClient != nil }) {
 		omitted = append(omitted, "worst_client", "median_client", "best_client", "client_deviation")
 	}
-	if c.allGames { // games are not averaged, and their residuals differ by orders of magnitude
+	if c.allWaterFillingGames { // games are not averaged, and their residuals differ by orders of magnitude
 		omitted = append(omitted, "best", "best_minus_first", "last10_mean", "last50_mean", "bias", "gini")
 	} else {
 		omitted = append(omitted, "other_final")
@@ -329,15 +329,15 @@ func (c *Comparison) columns() []comparisonColumn {
 // rankingKey returns the key of the statistic that ranks the runs. Games are ranked by their final
 // value, since they may cycle past an equilibrium.
 func (c *Comparison) rankingKey() string {
-	if c.allGames {
+	if c.allWaterFillingGames {
 		return "final"
 	}
 	return "best"
 }
 
-// pairedRun returns the index of the run in p to compare run i with: the run with the same seed, or
-// otherwise the first.
-func (c *Comparison) pairedRun(p Pool, i int) int {
+// findRunWithSameSeed returns the index of the run in p to compare run i with: the run with the
+// same seed, or otherwise the first.
+func (c *Comparison) findRunWithSameSeed(p Pool, i int) int {
 	for _, j := range p.Runs {
 		if c.Runs[j].Seed == c.Runs[i].Seed {
 			return j
@@ -346,14 +346,14 @@ func (c *Comparison) pairedRun(p Pool, i int) int {
 	return p.Runs[0]
 }
 
-// computeEstimates computes Figures for every pool.
-func (c *Comparison) computeEstimates() {
+// computeGroupStatistics computes Figures for every pool.
+func (c *Comparison) computeGroupStatistics() {
 	for p := range c.Pools {
 		c.Pools[p].Figures = map[string]Estimate{}
 		for _, column := range c.columns() {
 			var values []float64
 			for _, i := range c.Pools[p].Runs {
-				values = append(values, column.valueOf(&c.Runs[i], &c.Runs[c.pairedRun(c.Pools[0], i)]))
+				values = append(values, column.valueOf(&c.Runs[i], &c.Runs[c.findRunWithSameSeed(c.Pools[0], i)]))
 			}
 			e := NewEstimate(values)
 			// Averaging only the runs that were long enough would bias the pool's mean.
@@ -373,7 +373,7 @@ func (c *Comparison) resultTable() *htmlTable {
 		g.Rows = append(g.Rows, []cell{{Text: p.Label, Color: i, Swatch: true}})
 	}
 	always := 1
-	if c.allGames { // also show the sum rate, which distinguishes equilibria
+	if c.allWaterFillingGames { // also show the sum rate, which distinguishes equilibria
 		always = 2
 	}
 	for n, column := range c.columns() {
@@ -388,7 +388,7 @@ func (c *Comparison) resultTable() *htmlTable {
 		for i, p := range c.Pools {
 			texts[i] = p.Figures[column.key].dividedBy(unit).String()
 		}
-		if countDistinct(texts) == 1 && (texts[0] == missingValue || len(texts) > 1 && n >= always) {
+		if countDistinct(texts) == 1 && (texts[0] == missingValueText || len(texts) > 1 && n >= always) {
 			continue
 		}
 		saves := func(p Pool) bool { return math.Abs(p.Figures[column.key].Mean-1) > 0.01 }

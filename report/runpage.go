@@ -43,15 +43,15 @@ func singleRunPage(l loadedRun, c Comparison) page {
 // resultSections returns the sections with the run's results: learning curves and aggregation bias
 // or, for a water-filling game, the equilibrium.
 func (l loadedRun) resultSections(target *Target) []section {
-	if l.isGame() {
+	if l.isWaterFillingGame() {
 		return gameRunSections(l, target)
 	}
 	return []section{sitesSection(l), learningSection(l, target), biasSection(l)}
 }
 
-// isGame reports whether the run solves a water-filling game. Its clients own separate blocks of
-// the vector, so there are no aggregation weights.
-func (l loadedRun) isGame() bool { return l.Setting("problem.kind") == "waterfill" }
+// isWaterFillingGame reports whether the run solves a water-filling game. Its clients own separate
+// blocks of the vector, so there are no aggregation weights.
+func (l loadedRun) isWaterFillingGame() bool { return l.Setting("problem.kind") == "waterfill" }
 
 // statusAlert returns the banner for a run that did not end normally or gave warnings, and
 // otherwise nil.
@@ -118,7 +118,7 @@ func (l loadedRun) summarySentences(c Comparison) []string {
 		lede = append(lede, fmt.Sprintf("The target was reached after %s (version %s, %s uploaded).", chart.Time(t.Seconds),
 			chart.Count(t.Versions), chart.Size(float64(t.BytesUp))))
 	}
-	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isGame() && !math.IsNaN(s.Bias.TotalVariation) {
+	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
 		lede = append(lede, describeBias(s.Bias.TotalVariation, expectedSamplingBias(s.Bias.Target, s.Updates.Committed)))
 	}
 	return lede
@@ -174,7 +174,7 @@ func (r ComparedRun) describeTimeToTarget(t *Target, clock string) string {
 // formatBias formats an aggregation bias, which is NaN for a killed run.
 func formatBias(bias float64) string {
 	if math.IsNaN(bias) {
-		return missingValue
+		return missingValueText
 	}
 	return strconv.FormatFloat(bias, 'f', 3, 64)
 }
@@ -218,7 +218,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 		m := s.Metrics[metric]
 		best := labelledValue{"Best " + metricLabel(metric), chart.Number(m.Best), "version " + chart.Count(m.AtBestVersion)}
 		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
-			best.Value, best.Note = missingValue, "no evaluation covers all sites"
+			best.Value, best.Note = missingValueText, "no evaluation covers all sites"
 		}
 		f = append(
 			f,
@@ -245,9 +245,9 @@ func (l loadedRun) keyStatistics() []labelledValue {
 	f = append(f, took,
 		labelledValue{"Versions", chart.Count(s.Versions), l.describeStopReason()},
 		labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"},
-		labelledValue{"Uploaded", chart.Size(float64(s.Bytes.Up)), describeSavings(s.Bytes.Up, s.Bytes.UpUncompressed)},
+		labelledValue{"Uploaded", chart.Size(float64(s.Bytes.Up)), describeCompressionRatio(s.Bytes.Up, s.Bytes.UpUncompressed)},
 		labelledValue{"Staleness", chart.Number(s.Staleness.Mean), fmt.Sprintf("versions on average; 95th percentile %d", s.Staleness.P95)})
-	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isGame() && !math.IsNaN(s.Bias.TotalVariation) {
+	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
 		return append(f, labelledValue{"Aggregation bias", formatBias(s.Bias.TotalVariation), "0 is unbiased, 1 the worst"})
 	}
 	return append(f, labelledValue{"Clients", chart.Count(uint64(s.Clients)), ""})
@@ -267,8 +267,9 @@ func (l loadedRun) describeStopReason() string {
 	}
 }
 
-// describeSavings describes the compression ratio of the bytes sent against the dense size.
-func describeSavings(sent, dense uint64) string {
+// describeCompressionRatio describes the compression ratio of the bytes sent against the dense
+// size.
+func describeCompressionRatio(sent, dense uint64) string {
 	if sent == 0 || dense == 0 {
 		return ""
 	}
@@ -374,14 +375,14 @@ func costSection(l loadedRun) section {
 	bytes := panel{Title: "Bytes"}
 	if s.Bytes.Up > 0 || s.Bytes.Down > 0 {
 		bytes.Rows = []labelledValue{
-			{"uploaded", chart.Size(float64(s.Bytes.Up)), describeSavings(s.Bytes.Up, s.Bytes.UpUncompressed)},
-			{"downloaded", chart.Size(float64(s.Bytes.Down)), describeSavings(s.Bytes.Down, s.Bytes.DownUncompressed)},
+			{"uploaded", chart.Size(float64(s.Bytes.Up)), describeCompressionRatio(s.Bytes.Up, s.Bytes.UpUncompressed)},
+			{"downloaded", chart.Size(float64(s.Bytes.Down)), describeCompressionRatio(s.Bytes.Down, s.Bytes.DownUncompressed)},
 		}
 		if s.Updates.Sent > 0 {
 			bytes.Rows = append(bytes.Rows, labelledValue{"per update", chart.Size(float64(s.Bytes.Up) / float64(s.Updates.Sent)), "mean upload"})
 		}
 	}
-	return section{ID: "costs", Title: "Communication and time", Panels: []panel{verdictPanel(l), bytes, clientTimePanel(s.Time)}}
+	return section{ID: "costs", Title: "Communication and time", Panels: []panel{updateOutcomePanel(l), bytes, clientTimePanel(s.Time)}}
 }
 
 func clientTimePanel(t record.TimeShares) panel {
@@ -404,8 +405,8 @@ func clientTimePanel(t record.TimeShares) panel {
 	return p
 }
 
-// verdictPanel counts the updates by verdict and reason.
-func verdictPanel(l loadedRun) panel {
+// updateOutcomePanel counts the updates by verdict and reason.
+func updateOutcomePanel(l loadedRun) panel {
 	u := l.Summary.Updates
 	if u.Sent == 0 {
 		return panel{}
@@ -487,8 +488,9 @@ func compressionSection(l loadedRun) section {
 		}
 	}
 	s.Panels = append(s.Panels, panel{Title: "Summary", Rows: []labelledValue{
-		{"Uploaded", chart.Size(float64(l.Summary.Bytes.Up)), describeSavings(l.Summary.Bytes.Up, l.Summary.Bytes.UpUncompressed)},
-		{"Downloaded", chart.Size(float64(l.Summary.Bytes.Down)), describeSavings(l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed)},
+		{"Uploaded", chart.Size(float64(l.Summary.Bytes.Up)), describeCompressionRatio(l.Summary.Bytes.Up, l.Summary.Bytes.UpUncompressed)},
+		{"Downloaded", chart.Size(float64(l.Summary.Bytes.Down)),
+			describeCompressionRatio(l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed)},
 		{"Measured contraction", chart.Number(f.MeasuredDelta), "mean over all updates"},
 		{"Error norm", chart.Number(f.ErrorNorm), "mean over the clients, after their last update"},
 		{"Feedback epochs reset", chart.Count(f.EpochsReset), chart.Count(f.Returned) + " updates were returned to the residual"},

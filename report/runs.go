@@ -14,18 +14,18 @@ import (
 // thousand runs fit into 200 MB.
 type RunSet struct {
 	runs     []loadedRun
-	analyses []waitAnalysis
+	analyses []criticalPathAnalysis
 }
 
-// waitAnalysis holds the results of a run's critical-path analysis.
-type waitAnalysis struct {
-	shares *causes.Shares
-	little *causes.LittlesLaw
+// criticalPathAnalysis holds the results of a run's critical-path analysis.
+type criticalPathAnalysis struct {
+	timeShares *causes.Shares
+	littlesLaw *causes.LittlesLaw
 }
 
-func analyseWaits(l *record.Loaded) waitAnalysis {
+func analyseCriticalPath(l *record.Loaded) criticalPathAnalysis {
 	c := causes.Analyse(l)
-	return waitAnalysis{c.Shares(), c.LittlesLaw()}
+	return criticalPathAnalysis{c.Shares(), c.LittlesLaw()}
 }
 
 // Limits on the evaluations kept in memory. Up to a hundred runs keep all that record.Loaded has.
@@ -45,7 +45,8 @@ func ReadRuns(dirs []string) (*RunSet, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.runs, r.analyses = append(r.runs, loadedRun{trimForComparison(l, maxPerRun, interned)}), append(r.analyses, analyseWaits(l))
+		r.runs, r.analyses = append(r.runs, loadedRun{trimForComparison(l, maxPerRun, interned)}),
+			append(r.analyses, analyseCriticalPath(l))
 	}
 	return r, nil
 }

@@ -61,7 +61,7 @@ func scorePanel(l loadedRun, scored []record.UpdateRow) panel {
 		Note:  "Each score component is averaged over the clients that were active at about the same time.",
 	}
 	series := make([]chart.Series, len(scoreComponentNames))
-	for group := range slices.Chunk(scored, (len(scored)+numBuckets-1)/numBuckets) {
+	for group := range slices.Chunk(scored, (len(scored)+numPlotBuckets-1)/numPlotBuckets) {
 		for i := range series {
 			sum := 0.0
 			for _, u := range group {
@@ -97,7 +97,7 @@ func recentSelectionsPanel(l loadedRun, kind string) panel {
 		}
 		row := []cell{{Text: fmt.Sprintf("client %d", u.Client)}, {Text: chart.Count(u.Base)}}
 		for _, v := range figures {
-			text := missingValue
+			text := missingValueText
 			if !math.IsNaN(v) {
 				text = chart.Number(v)
 			}

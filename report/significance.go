@@ -25,10 +25,10 @@ func (e Estimate) isInsignificant() bool {
 	return e.N > 1 && !(e.Mean > studentTQuantiles[min(e.N-1, len(studentTQuantiles))-1]*e.Error)
 }
 
-// computeMargin computes the margin of the best config over the runner-up. Runs are paired by seed,
-// since runs with the same seed have the same data and the same machines.
-func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
-	if !c.sameProblem || c.allGames || c.Metric == "" {
+// computeLeadOverRunnerUp computes the margin of the best config over the runner-up. Runs are
+// paired by seed, since runs with the same seed have the same data and the same machines.
+func (c *Comparison) computeLeadOverRunnerUp(runs []loadedRun) *winningMargin {
+	if !c.sameProblem || c.allWaterFillingGames || c.Metric == "" {
 		return nil
 	}
 	larger := runs[0].Summary.LargerIsBetter(c.Metric)
@@ -37,11 +37,11 @@ func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
 		sign = -1
 	}
 	value := func(p Pool) float64 { return sign * p.Figures[c.rankingKey()].Mean }
-	best := c.lowestPools(value)
+	best := c.groupsWithLowestValue(value)
 	if len(best) != 1 {
 		return nil
 	}
-	next := c.lowestPools(func(p Pool) float64 {
+	next := c.groupsWithLowestValue(func(p Pool) float64 {
 		if p.Label == c.Pools[best[0]].Label {
 			return math.NaN()
 		}
@@ -53,12 +53,12 @@ func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
 	a, b := c.Pools[best[0]], c.Pools[next[0]]
 	var by, sooner []float64
 	for _, i := range a.Runs {
-		j := c.pairedRun(b, i)
+		j := c.findRunWithSameSeed(b, i)
 		if c.Runs[i].Seed != c.Runs[j].Seed {
 			continue
 		}
 		by = append(by, sign*(c.Runs[j].Metrics[c.Metric].Best-c.Runs[i].Metrics[c.Metric].Best))
-		sooner = append(sooner, speedupToBest(runs[i], runs[j], c.Metric, larger))
+		sooner = append(sooner, speedupToReachBestValue(runs[i], runs[j], c.Metric, larger))
 	}
 	l := &winningMargin{bestLabel: a.Label, runnerUp: b.Label, difference: NewEstimate(by), speedup: NewEstimate(sooner)}
 	if by == nil { // the pools share no seed, so compare them unpaired
@@ -68,9 +68,9 @@ func (c *Comparison) computeMargin(runs []loadedRun) *winningMargin {
 	return l
 }
 
-// speedupToBest returns the time b took to reach its best value, divided by the time a took to
-// reach the same value. It returns NaN if either time is unknown.
-func speedupToBest(a, b loadedRun, metric string, larger bool) float64 {
+// speedupToReachBestValue returns the time b took to reach its best value, divided by the time a
+// took to reach the same value. It returns NaN if either time is unknown.
+func speedupToReachBestValue(a, b loadedRun, metric string, larger bool) float64 {
 	follow := func(l loadedRun, value float64) *TargetTracker {
 		c := &TargetTracker{Target: Target{metric, value}, Larger: larger, Best: math.NaN()}
 		for _, v := range l.Evaluated {
@@ -86,10 +86,10 @@ func speedupToBest(a, b loadedRun, metric string, larger bool) float64 {
 	return other.Seconds / first.Seconds
 }
 
-// describeMargin says how much better the best config is than the runner-up, and whether the
-// difference is significant. It returns "" if no single config is best.
-func (c Comparison) describeMargin() string {
-	l := c.margin
+// describeLeadOverRunnerUp says how much better the best config is than the runner-up, and whether
+// the difference is significant. It returns "" if no single config is best.
+func (c Comparison) describeLeadOverRunnerUp() string {
+	l := c.leadOverRunnerUp
 	if l == nil || l.difference.N == 0 {
 		return ""
 	}

@@ -16,7 +16,7 @@ func SiteTable(s *record.Summary) [][]string {
 	}
 	count := func(n int) string {
 		if n == 0 {
-			return missingValue
+			return missingValueText
 		}
 		return chart.Count(uint64(n))
 	}
@@ -32,7 +32,7 @@ func SiteTable(s *record.Summary) [][]string {
 			count(site.MetricWeight),
 		}
 		for _, name := range metrics {
-			text := missingValue
+			text := missingValueText
 			if v, measured := site.Metrics[name]; measured {
 				text = chart.Number(v)
 			}

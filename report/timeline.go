@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	maxLanes           = 40  // clients shown on the timeline
+	maxTimelineClients = 40  // clients shown on the timeline
 	minTimelineUpdates = 120 // the timeline is extended to show at least this many updates
 	maxBarsPerClient   = 50  // updates shown per client, on average
-	maxCommitMarks     = 80  // with more commits than this, none are marked
+	maxCommitMarkers   = 80  // with more commits than this, none are marked
 )
 
 // clientActivity holds the first updates of one client, for its lane in the timeline.
@@ -31,7 +31,7 @@ func timelineSection(l loadedRun) section {
 	}
 	end := timelineDuration(l.Updates, l.Versions[len(l.Versions)-1].Time)
 	path := criticalPath(l, end)
-	clients := pickClients(clientsBySpeed(updatesAssignedBy(end, l.Updates)), path)
+	clients := pickTimelineClients(clientsBySpeed(updatesAssignedBy(end, l.Updates)), path)
 	t := chart.Timeline{Label: "client timeline", X: chart.Axis{Label: timeLabel(l.Summary.Kind), Unit: chart.Seconds}, End: end}
 	lanes := map[int]int{}
 	for i, w := range clients {
@@ -47,7 +47,7 @@ func timelineSection(l loadedRun) section {
 		}
 	}
 	marks := []legendEntry{{"computing", "", 0}, {"downloading or uploading", "thin", 1}, {"idle", "lane", 7}}
-	if len(t.Ticks) > maxCommitMarks {
+	if len(t.Ticks) > maxCommitMarkers {
 		t.Ticks = nil // there are too many to tell apart
 	} else {
 		marks = append(marks, legendEntry{"a version is committed", "tickmark", 7})
@@ -61,49 +61,50 @@ func timelineSection(l loadedRun) section {
 	return section{
 		ID: "timeline", Title: "Client timeline",
 		Note: fmt.Sprintf("The first %s of the run. %s, the fastest at the top.",
-			chart.Time(end), describeLanes(len(clients), l.Summary.Clients)),
+			chart.Time(end), describeClientsShown(len(clients), l.Summary.Clients)),
 		Panels: []panel{{Legend: marks, Chart: t.SVG(), Wide: true}},
 	}
 }
 
-// criticalRound is a round on the critical path.
-type criticalRound struct {
+// criticalPathRound is a round on the critical path.
+type criticalPathRound struct {
 	client     int
 	commitTime float64 // commit time of the round's version, in seconds
 }
 
 // criticalPath returns the rounds on the critical path up to end, oldest first. It returns nil if
 // the path branches because a timer closed windows, or if it has too many clients to show.
-func criticalPath(l loadedRun, end float64) (path []criticalRound) {
+func criticalPath(l loadedRun, end float64) (path []criticalPathRound) {
 	clients, branches := map[int]bool{}, false
 	causes.Analyse(l.Loaded).WalkCriticalPath(func(u *record.UpdateRow, weight float64) {
 		if u.Assigned <= end {
-			path = append(path, criticalRound{u.Client, l.Commits[u.Version].Time})
+			path = append(path, criticalPathRound{u.Client, l.Commits[u.Version].Time})
 			clients[u.Client] = true
 			branches = branches || weight < 1
 		}
 	})
-	if branches || len(clients) > maxLanes/2 {
+	if branches || len(clients) > maxTimelineClients/2 {
 		return nil
 	}
 	slices.Reverse(path)
 	return path
 }
 
-// pickClients picks the clients to show: all on the critical path, and an even sample of the rest.
-func pickClients(all []clientActivity, path []criticalRound) []clientActivity {
+// pickTimelineClients picks the clients to show: all on the critical path, and an even sample of
+// the rest.
+func pickTimelineClients(all []clientActivity, path []criticalPathRound) []clientActivity {
 	onPath := func(w clientActivity) bool {
-		return slices.ContainsFunc(path, func(r criticalRound) bool { return r.client == w.client })
+		return slices.ContainsFunc(path, func(r criticalPathRound) bool { return r.client == w.client })
 	}
 	others := slices.DeleteFunc(slices.Clone(all), onPath)
 	picked := map[int]bool{}
-	for _, w := range pickEvenly(others, maxLanes-(len(all)-len(others))) {
+	for _, w := range pickEvenly(others, maxTimelineClients-(len(all)-len(others))) {
 		picked[w.client] = true
 	}
 	return slices.DeleteFunc(all, func(w clientActivity) bool { return !picked[w.client] && !onPath(w) })
 }
 
-func describeLanes(lanes, clients int) string {
+func describeClientsShown(lanes, clients int) string {
 	if lanes >= clients {
 		return "Each row is one client"
 	}

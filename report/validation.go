@@ -178,7 +178,7 @@ func (s *Scenario) rangePanel(title string, f Statistic, x chart.Axis) panel {
 	r := chart.RangePlot{Label: title + " in " + s.Name, X: x}
 	for i := range s.Policies {
 		measured, predicted, _ := f.Summarise(s.Policies[i].CrossPolicyPairs())
-		a, b := toChartSpread(measured), toChartSpread(predicted)
+		a, b := toChartRange(measured), toChartRange(predicted)
 		a.Name, b.Name, b.Color, b.Hollow = "measured", "predicted", 1, true
 		r.Rows = append(r.Rows, chart.RangeRow{Name: s.Policies[i].Name, Marks: []chart.Spread{a, b}})
 	}
@@ -213,7 +213,7 @@ func formatStatistic(v float64) string {
 	case math.IsInf(v, 0):
 		return "never"
 	case math.IsNaN(v):
-		return missingValue
+		return missingValueText
 	}
 	return chart.Number(v)
 }
@@ -221,7 +221,7 @@ func formatStatistic(v float64) string {
 // FormatRelativeError formats a relative error with its sign: +5.8%.
 func FormatRelativeError(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
-		return missingValue
+		return missingValueText
 	}
 	return fmt.Sprintf("%+.1f%%", 100*v)
 }

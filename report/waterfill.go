@@ -12,18 +12,18 @@ import (
 
 // Limits on how much of a large game a page shows.
 const (
-	maxSpectra     = 12
-	maxCarriers    = 512
-	maxMatrixUsers = 64
+	maxPlottedSpectra  = 12
+	maxPlottedCarriers = 512
+	maxHeatMapUsers    = 64
 )
 
-// convergence holds the convergence curves of a game, sampled at the positions xs.
-type convergence struct {
+// convergenceSeries holds the convergence curves of a game, sampled at the positions xs.
+type convergenceSeries struct {
 	axis                 chart.Axis
-	xs                   []float64
+	xValues              []float64
 	residual, errorBound []float64
 	sumRate              []float64
-	rates                [][]float64 // indexed by user; nil if the rates were not measured
+	userDataRates        [][]float64 // indexed by user; nil if the rates were not measured
 	aPrioriBound         chart.Series
 	target               *chart.ReferenceLine // target for the residual; may be nil
 	notConverged         bool
@@ -31,7 +31,7 @@ type convergence struct {
 
 // gameSections returns the sections for a solved game: convergence, power allocation and
 // interference. A section is omitted if its data is missing.
-func gameSections(a convergence, g *waterfill.Game, power []float64) []section {
+func gameSections(a convergenceSeries, g *waterfill.Game, power []float64) []section {
 	if g == nil { // without the game, the unit of the bounds is unknown
 		a.errorBound, a.aPrioriBound = nil, chart.Series{}
 		return []section{a.toSection()}
@@ -46,7 +46,7 @@ func gameSections(a convergence, g *waterfill.Game, power []float64) []section {
 	return append(sections, interferenceSection(g))
 }
 
-func (a convergence) toSection() section {
+func (a convergenceSeries) toSection() section {
 	s := section{
 		ID: "equilibrium", Title: "Convergence",
 		Note: "The residual is the largest distance of any user from its best response. It is 0 at an equilibrium, where no user gains by changing its powers. Zeros are drawn at the lower edge.",
@@ -56,11 +56,11 @@ func (a convergence) toSection() section {
 	}
 	distances := chart.LineChart{
 		Label: "residual and error bound", X: a.axis, Y: chart.Axis{Log: true}, Rule: a.target,
-		Series: []chart.Series{{Name: "residual", Color: 0, X: a.xs, Y: a.residual}},
+		Series: []chart.Series{{Name: "residual", Color: 0, X: a.xValues, Y: a.residual}},
 	}
 	p := panel{Title: "Residual, relative to the largest power budget", Wide: true, Legend: []legendEntry{{"residual", "line", 0}}}
 	if len(a.errorBound) > 0 {
-		distances.Series = append(distances.Series, chart.Series{Name: "error bound", Color: 1, X: a.xs, Y: a.errorBound})
+		distances.Series = append(distances.Series, chart.Series{Name: "error bound", Color: 1, X: a.xValues, Y: a.errorBound})
 		p.Legend = append(p.Legend, legendEntry{"error bound: the distance from the equilibrium is below this", "line", 1})
 		p.Note = "The error bound is computed a posteriori from the residuals, in the norm of the certificate."
 	}
@@ -70,15 +70,15 @@ func (a convergence) toSection() section {
 	}
 	p.Chart = distances.SVG()
 	rates := panel{Title: "Sum rate, in bits per channel use", Chart: chart.LineChart{
-		Label: "sum of the rates", X: a.axis, Series: []chart.Series{{Name: "sum rate", Color: 2, X: a.xs, Y: a.sumRate}},
+		Label: "sum of the rates", X: a.axis, Series: []chart.Series{{Name: "sum rate", Color: 2, X: a.xValues, Y: a.sumRate}},
 	}.SVG()}
 	s.Panels = []panel{p, rates}
-	if a.rates != nil {
+	if a.userDataRates != nil {
 		lines := chart.LineChart{Label: "rates of the users", X: a.axis}
 		each := panel{Title: "Rates of the users, in bits per channel use"}
-		for q, y := range a.rates {
+		for q, y := range a.userDataRates {
 			name := "user " + strconv.Itoa(q)
-			lines.Series = append(lines.Series, chart.Series{Name: name, Color: q, X: a.xs, Y: y})
+			lines.Series = append(lines.Series, chart.Series{Name: name, Color: q, X: a.xValues, Y: y})
 			each.Legend = append(each.Legend, legendEntry{name, "line", q})
 		}
 		each.Chart = lines.SVG()
@@ -104,8 +104,8 @@ func spectraSection(g *waterfill.Game, power []float64) section {
 		Legend: []legendEntry{{"power of the user", "", 0}, {"noise and interference, divided by the user's own gain", "", 7}},
 	}
 	insr := make([]float64, g.Carriers)
-	n := min(g.Carriers, maxCarriers)
-	for q := range min(g.Users, maxSpectra) {
+	n := min(g.Carriers, maxPlottedCarriers)
+	for q := range min(g.Users, maxPlottedSpectra) {
 		g.INSR(q, power, insr)
 		p := g.Block(power, q)
 		level := 0.0
@@ -117,11 +117,11 @@ func spectraSection(g *waterfill.Game, power []float64) section {
 			Title: fmt.Sprintf("User %d: %s bits per channel use", q, chart.Number(waterfill.Rate(p, insr))), Chart: water.SVG(),
 		})
 	}
-	if g.Users > maxSpectra {
-		s.Note += fmt.Sprintf(" Only the first %d of %s users are shown.", maxSpectra, chart.Count(uint64(g.Users)))
+	if g.Users > maxPlottedSpectra {
+		s.Note += fmt.Sprintf(" Only the first %d of %s users are shown.", maxPlottedSpectra, chart.Count(uint64(g.Users)))
 	}
-	if g.Carriers > maxCarriers {
-		s.Note += fmt.Sprintf(" Only the first %d of %s carriers are shown.", maxCarriers, chart.Count(uint64(g.Carriers)))
+	if g.Carriers > maxPlottedCarriers {
+		s.Note += fmt.Sprintf(" Only the first %d of %s carriers are shown.", maxPlottedCarriers, chart.Count(uint64(g.Carriers)))
 	}
 	return s
 }
@@ -129,7 +129,7 @@ func spectraSection(g *waterfill.Game, power []float64) section {
 // interferenceSection shows the interference matrix and its convergence certificate.
 func interferenceSection(g *waterfill.Game) section {
 	l := g.Lipschitz()
-	n := min(g.Users, maxMatrixUsers)
+	n := min(g.Users, maxHeatMapUsers)
 	heat := chart.HeatMap{Label: "interference between users", Row: "user", Cell: "from user"}
 	largest, from, by := 0.0, 0, 0
 	for i := range g.Users {
@@ -173,19 +173,19 @@ func certificateRows(c *certificate.Certificate) []labelledValue {
 
 // gameRunSections returns the sections for a run whose problem is a water-filling game.
 func gameRunSections(l loadedRun, target *Target) []section {
-	a := convergence{axis: timeAxis(l.Summary.Kind).axis, notConverged: l.Summary.Unsettled()}
+	a := convergenceSeries{axis: timeAxis(l.Summary.Kind).axis, notConverged: l.Summary.Unsettled()}
 	if target != nil && target.Metric == l.Summary.Proof() {
-		a.target = target.chartRule(&l.Summary)
+		a.target = target.targetReferenceLine(&l.Summary)
 	}
 	for _, v := range l.Evaluated {
 		residual, _ := v.Metrics.Get("residual")
 		sum, _ := v.Metrics.Get("sum_rate")
-		a.xs, a.residual, a.sumRate = append(a.xs, v.Time), append(a.residual, residual), append(a.sumRate, sum)
+		a.xValues, a.residual, a.sumRate = append(a.xValues, v.Time), append(a.residual, residual), append(a.sumRate, sum)
 		if bound, certified := v.Metrics.Get("error_bound"); certified {
 			a.errorBound = append(a.errorBound, bound)
 		}
 	}
-	if len(a.xs) == 0 {
+	if len(a.xValues) == 0 {
 		return nil
 	}
 	g, err := waterfill.Read(l.Setting("problem.file"))

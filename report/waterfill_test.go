@@ -82,7 +82,7 @@ func TestPageOfAPlay(t *testing.T) {
 	for i, allowed := range a.aPrioriBound.Y {
 		least := a.errorBound[i] * (1 - opt.Certificate.Rate) / (1 + opt.Certificate.Rate) // of the distance, from the residuals
 		if least > allowed+1e-12 {
-			t.Errorf("iteration %v: at least %v from the equilibrium, certified to be within %v", a.xs[i], least, allowed)
+			t.Errorf("iteration %v: at least %v from the equilibrium, certified to be within %v", a.xValues[i], least, allowed)
 		}
 	}
 	if last := a.aPrioriBound.Y[len(a.aPrioriBound.Y)-1]; !(last < a.aPrioriBound.Y[0]) || math.IsNaN(last) {

@@ -133,7 +133,7 @@ func (s *spanExporter) addRound(r roundRow) {
 	trace, parent, errorMessage := id, "", ""
 	switch {
 	case r.Version > 0:
-		trace = versionID(r.Version)
+		trace = versionSpanKey(r.Version)
 		parent = trace
 		if from, known := s.versionStartTimes[r.Version]; !known || at[0] < from {
 			s.versionStartTimes[r.Version] = at[0]
@@ -149,9 +149,9 @@ func (s *spanExporter) addRound(r roundRow) {
 		b = appendAttribute(b, "weir.loss", r.Loss)
 		b = appendAttribute(b, "weir.bytes_up", r.BytesUp)
 		b = appendAttribute(b, "weir.bytes_down", r.BytesDown)
-		b = appendBytes(b, fieldSpanLink, s.appendIDs(nil, versionID(r.Base), versionID(r.Base)))
+		b = appendBytes(b, fieldSpanLink, s.appendIDs(nil, versionSpanKey(r.Base), versionSpanKey(r.Base)))
 		if errorMessage != "" {
-			status := appendUint(appendBytes(nil, fieldStatusMessage, errorMessage), fieldStatusCode, statusCodeError)
+			status := appendVarintField(appendBytes(nil, fieldStatusMessage, errorMessage), fieldStatusCode, statusCodeError)
 			b = appendBytes(b, fieldSpanStatus, status)
 		}
 		return b
@@ -168,7 +168,7 @@ func (s *spanExporter) addVersion(v record.VersionRow) {
 	if first, known := s.versionStartTimes[v.Version]; known {
 		from = min(from, first)
 	}
-	id := versionID(v.Version)
+	id := versionSpanKey(v.Version)
 	s.addSpan(id, "", id, id, from, at, func(b []byte) []byte {
 		b = appendAttribute(b, "weir.updates", v.Updates)
 		for _, m := range v.Metrics {
@@ -178,7 +178,7 @@ func (s *spanExporter) addVersion(v record.VersionRow) {
 	})
 }
 
-func versionID(v uint64) string { return fmt.Sprintf("version %d", v) }
+func versionSpanKey(v uint64) string { return fmt.Sprintf("version %d", v) }
 
 // addSpan adds a span to the batch. trace, parent and id are names that are unique within the run;
 // parent is empty for a root span. appendExtra, if not nil, appends further fields.
@@ -191,9 +191,9 @@ func (s *spanExporter) addSpan(trace, parent, id, name string, from, until int64
 		b = appendBytes(b, fieldSpanParentID, s.hashID(parent)[:8])
 	}
 	b = appendBytes(b, fieldSpanName, name)
-	b = appendUint(b, fieldSpanKind, spanKindInternal)
-	b = appendFixed(b, fieldSpanStartTime, uint64(s.startTime.UnixNano()+from))
-	b = appendFixed(b, fieldSpanEndTime, uint64(s.startTime.UnixNano()+until))
+	b = appendVarintField(b, fieldSpanKind, spanKindInternal)
+	b = appendFixed64Field(b, fieldSpanStartTime, uint64(s.startTime.UnixNano()+from))
+	b = appendFixed64Field(b, fieldSpanEndTime, uint64(s.startTime.UnixNano()+until))
 	if appendExtra != nil {
 		b = appendExtra(b)
 	}
@@ -227,9 +227,9 @@ func encodeKeyValue[T int | float64 | string](key string, value T) []byte {
 	var v []byte
 	switch x := any(value).(type) {
 	case int:
-		v = appendUint(v, fieldIntValue, uint64(x))
+		v = appendVarintField(v, fieldIntValue, uint64(x))
 	case float64:
-		v = appendFixed(v, fieldDoubleValue, math.Float64bits(x))
+		v = appendFixed64Field(v, fieldDoubleValue, math.Float64bits(x))
 	case string:
 		v = appendBytes(v, fieldStringValue, x)
 	}
@@ -255,9 +255,9 @@ func (s *spanExporter) flush() {
 var retryableStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 const (
-	maxAttempts    = 8
-	initialBackoff = 100 * time.Millisecond // doubles after each attempt
-	maxBackoff     = 30 * time.Second
+	maxExportAttempts = 8
+	initialBackoff    = 100 * time.Millisecond // doubles after each attempt
+	maxBackoff        = 30 * time.Second
 )
 
 // postWithRetry sends a request, and retries with exponential backoff if the collector is
@@ -265,7 +265,7 @@ const (
 func (s *spanExporter) postWithRetry(request []byte) error {
 	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, 2*backoff {
 		status, retryAfter, err := s.postOnce(request)
-		if err == nil || attempt == maxAttempts || !slices.Contains(retryableStatuses, status) {
+		if err == nil || attempt == maxExportAttempts || !slices.Contains(retryableStatuses, status) {
 			return err
 		}
 		select {

@@ -120,7 +120,8 @@ func TestSend(t *testing.T) {
 
 // What a collector refuses is an error with its own words.
 func TestRefusedSpans(t *testing.T) {
-	partial := appendBytes(nil, fieldPartialSuccess, appendBytes(appendUint(nil, fieldRejectedSpans, 2), fieldErrorMessage, "too old"))
+	partial := appendBytes(nil, fieldPartialSuccess,
+		appendBytes(appendVarintField(nil, fieldRejectedSpans, 2), fieldErrorMessage, "too old"))
 	for want, answer := range map[string]http.HandlerFunc{
 		"400 Bad Request malformed": func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "malformed", http.StatusBadRequest)

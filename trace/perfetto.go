@@ -7,12 +7,13 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// encoder writes Perfetto's native format, a stream of protobuf packets. Readers sort the packets
-// by time, and keep packets with equal times in the order written. Times are in nanoseconds.
+// perfettoEncoder writes Perfetto's native format, a stream of protobuf packets. Readers sort the
+// packets by time, and keep packets with equal times in the order written. Times are in
+// nanoseconds.
 //
 // https://perfetto.dev/docs/reference/synthetic-track-event explains the messages. The constants
 // below are their field numbers: https://perfetto.dev/docs/reference/trace-packet-proto.
-type encoder struct {
+type perfettoEncoder struct {
 	out                       *bufio.Writer // retains the first write error, which Flush returns
 	messageBuf, annotationBuf []byte
 	packetBuf, outputBuf      []byte
@@ -61,13 +62,13 @@ type annotation struct {
 
 // writeTrack writes a track descriptor. The parent track (0 for none) orders its children by rank.
 // Viewers merge tracks that share a name and a parent.
-func (e *encoder) writeTrack(id, parent uint64, rank int, name string, isCounter bool) {
-	e.messageBuf = appendUint(e.messageBuf[:0], fieldTrackID, id)
+func (e *perfettoEncoder) writeTrack(id, parent uint64, rank int, name string, isCounter bool) {
+	e.messageBuf = appendVarintField(e.messageBuf[:0], fieldTrackID, id)
 	e.messageBuf = appendBytes(e.messageBuf, fieldTrackName, name)
-	e.messageBuf = appendUint(e.messageBuf, fieldTrackOrdering, orderByRank)
-	e.messageBuf = appendUint(e.messageBuf, fieldTrackRank, uint64(rank))
+	e.messageBuf = appendVarintField(e.messageBuf, fieldTrackOrdering, orderByRank)
+	e.messageBuf = appendVarintField(e.messageBuf, fieldTrackRank, uint64(rank))
 	if parent != 0 {
-		e.messageBuf = appendUint(e.messageBuf, fieldTrackParent, parent)
+		e.messageBuf = appendVarintField(e.messageBuf, fieldTrackParent, parent)
 	}
 	if isCounter {
 		e.messageBuf = appendBytes(e.messageBuf, fieldTrackCounter, "")
@@ -76,45 +77,45 @@ func (e *encoder) writeTrack(id, parent uint64, rank int, name string, isCounter
 }
 
 // writeEvent writes a track event. Viewers connect the events of a flow with arrows, in time order.
-func (e *encoder) writeEvent(kind, track uint64, at int64, name string, flows []uint64, annotations ...annotation) {
-	e.messageBuf = appendUint(e.messageBuf[:0], fieldEventType, kind)
-	e.messageBuf = appendUint(e.messageBuf, fieldEventTrack, track)
+func (e *perfettoEncoder) writeEvent(kind, track uint64, at int64, name string, flows []uint64, annotations ...annotation) {
+	e.messageBuf = appendVarintField(e.messageBuf[:0], fieldEventType, kind)
+	e.messageBuf = appendVarintField(e.messageBuf, fieldEventTrack, track)
 	if name != "" {
 		e.messageBuf = appendBytes(e.messageBuf, fieldEventName, name)
 	}
 	for _, id := range flows {
-		e.messageBuf = appendFixed(e.messageBuf, fieldEventFlowID, id)
+		e.messageBuf = appendFixed64Field(e.messageBuf, fieldEventFlowID, id)
 	}
 	for _, d := range annotations {
 		e.annotationBuf = appendBytes(e.annotationBuf[:0], fieldAnnotationName, d.name)
-		e.annotationBuf = appendFixed(e.annotationBuf, fieldAnnotationValue, math.Float64bits(d.value))
+		e.annotationBuf = appendFixed64Field(e.annotationBuf, fieldAnnotationValue, math.Float64bits(d.value))
 		e.messageBuf = appendBytes(e.messageBuf, fieldEventAnnotation, e.annotationBuf)
 	}
 	e.writePacket(fieldPacketEvent, at)
 }
 
 // writeCounter writes the value that a counter track has from the given time on.
-func (e *encoder) writeCounter(track uint64, at int64, value float64) {
-	e.messageBuf = appendUint(e.messageBuf[:0], fieldEventType, eventCounter)
-	e.messageBuf = appendUint(e.messageBuf, fieldEventTrack, track)
-	e.messageBuf = appendFixed(e.messageBuf, fieldEventCounterValue, math.Float64bits(value))
+func (e *perfettoEncoder) writeCounter(track uint64, at int64, value float64) {
+	e.messageBuf = appendVarintField(e.messageBuf[:0], fieldEventType, eventCounter)
+	e.messageBuf = appendVarintField(e.messageBuf, fieldEventTrack, track)
+	e.messageBuf = appendFixed64Field(e.messageBuf, fieldEventCounterValue, math.Float64bits(value))
 	e.writePacket(fieldPacketEvent, at)
 }
 
 // writePacket wraps e.messageBuf in a trace packet and writes the packet.
-func (e *encoder) writePacket(field protowire.Number, at int64) {
-	e.packetBuf = appendUint(e.packetBuf[:0], fieldPacketTimestamp, uint64(at))
-	e.packetBuf = appendUint(e.packetBuf, fieldPacketSequenceID, 1)
+func (e *perfettoEncoder) writePacket(field protowire.Number, at int64) {
+	e.packetBuf = appendVarintField(e.packetBuf[:0], fieldPacketTimestamp, uint64(at))
+	e.packetBuf = appendVarintField(e.packetBuf, fieldPacketSequenceID, 1)
 	e.packetBuf = appendBytes(e.packetBuf, field, e.messageBuf)
 	e.outputBuf = appendBytes(e.outputBuf[:0], fieldTracePacket, e.packetBuf)
 	e.out.Write(e.outputBuf)
 }
 
-func appendUint(b []byte, field protowire.Number, v uint64) []byte {
+func appendVarintField(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 }
 
-func appendFixed(b []byte, field protowire.Number, v uint64) []byte {
+func appendFixed64Field(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), v)
 }
 

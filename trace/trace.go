@@ -40,34 +40,35 @@ type roundRow struct {
 // perfettoWriter writes one run as a Perfetto trace. It needs 16 bytes of memory per update, and a
 // few words per version and client.
 type perfettoWriter struct {
-	encoder
-	workers      []config.Worker
-	numTracks    uint64            // number of tracks declared, which is also the last track ID
-	workerTracks map[string]uint64 // track ID by worker name
-	metricTracks map[string]uint64 // track ID by metric name
-	clientLanes  map[int][]lane
-	versions     []versionEvent
-	numFlows     uint64 // number of flows created, which is also the last flow ID
-	latestTime   int64  // time of the latest event, in nanoseconds
+	perfettoEncoder
+	workers          []config.Worker
+	numTracks        uint64            // number of tracks declared, which is also the last track ID
+	workerTracks     map[string]uint64 // track ID by worker name
+	metricTracks     map[string]uint64 // track ID by metric name
+	clientTracks     map[int][]clientTrack
+	versions         []versionEvent
+	numFlows         uint64 // number of flows created, which is also the last flow ID
+	latestEventNanos int64  // time of the latest event, in nanoseconds
 }
 
 // versionEvent holds the commit time and the flows of a committed version.
 type versionEvent struct {
-	commitTime                   int64
-	outgoingFlows, incomingFlows []uint64 // flows of the updates based on this version, and included in it
+	commitTime                       int64
+	outgoingFlowIDs, incomingFlowIDs []uint64 // flows of the updates based on this version, and included in it
 }
 
-// lane is one of a client's tracks. Pipelined rounds overlap, but slices on one track must not.
-type lane struct {
-	trackID   uint64
-	busyUntil int64
+// clientTrack is one of a client's tracks. Pipelined rounds overlap, but slices on one track must
+// not.
+type clientTrack struct {
+	trackID        uint64
+	busyUntilNanos int64
 }
 
 // Write writes the Perfetto trace of a run. Clients are grouped by worker; workers may be nil.
 func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
 	w := &perfettoWriter{
-		encoder: encoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers,
-		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientLanes: map[int][]lane{},
+		perfettoEncoder: perfettoEncoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers,
+		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientTracks: map[int][]clientTrack{},
 	}
 	coordinator := w.declareTrack(0, 0, "coordinator", false)
 	versions := w.declareTrack(coordinator, 0, "versions", false)
@@ -91,16 +92,16 @@ func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
 		return err
 	}
 	for i, v := range w.versions {
-		until := max(v.commitTime, w.latestTime)
+		until := max(v.commitTime, w.latestEventNanos)
 		if i+1 < len(w.versions) {
 			until = w.versions[i+1].commitTime
 		}
 		name := fmt.Sprintf("version %d", i)
-		w.writeEvent(eventSliceBegin, versions, v.commitTime, name, v.incomingFlows)
+		w.writeEvent(eventSliceBegin, versions, v.commitTime, name, v.incomingFlowIDs)
 		w.writeEvent(eventSliceEnd, versions, until, "", nil)
 		// Viewers follow all outgoing arrows of a selected event to their ends. If the arrows left
 		// from the version's own slice, they would chain up to the end of the run.
-		w.writeEvent(eventInstant, bases, v.commitTime, name, v.outgoingFlows)
+		w.writeEvent(eventInstant, bases, v.commitTime, name, v.outgoingFlowIDs)
 	}
 	return w.out.Flush()
 }
@@ -123,9 +124,9 @@ func (w *perfettoWriter) writeRound(r roundRow) {
 	} else if r.Version == 0 {
 		name += " (in no version)"
 	}
-	at := w.placeRound(r)
-	track := w.reserveLane(r.Client, at[0], at[3])
-	w.writeEvent(eventSliceBegin, track, at[0], name, w.addFlow(r),
+	at := w.computePhaseBoundaries(r)
+	track := w.reserveClientTrack(r.Client, at[0], at[3])
+	w.writeEvent(eventSliceBegin, track, at[0], name, w.addUpdateFlowArrow(r),
 		annotation{"base", float64(r.Base)}, annotation{"staleness", float64(r.Staleness)}, annotation{"weight", r.Weight},
 		annotation{"loss", r.Loss}, annotation{"steps", float64(r.Steps)},
 		annotation{"bytes_up", float64(r.BytesUp)}, annotation{"bytes_down", float64(r.BytesDown)})
@@ -136,28 +137,29 @@ func (w *perfettoWriter) writeRound(r roundRow) {
 	w.writeEvent(eventSliceEnd, track, at[3], "", nil)
 }
 
-// addFlow creates the flow of a committed update. It returns nil if the update is in no recorded
-// version: a killed run may lack the rows of its last versions.
-func (w *perfettoWriter) addFlow(r roundRow) []uint64 {
+// addUpdateFlowArrow creates the flow of a committed update. It returns nil if the update is in no
+// recorded version: a killed run may lack the rows of its last versions.
+func (w *perfettoWriter) addUpdateFlowArrow(r roundRow) []uint64 {
 	if r.Version <= r.Base || r.Version >= uint64(len(w.versions)) {
 		return nil
 	}
 	w.numFlows++
 	base, version := &w.versions[r.Base], &w.versions[r.Version]
-	base.outgoingFlows = append(base.outgoingFlows, w.numFlows)
-	version.incomingFlows = append(version.incomingFlows, w.numFlows)
+	base.outgoingFlowIDs = append(base.outgoingFlowIDs, w.numFlows)
+	version.incomingFlowIDs = append(version.incomingFlowIDs, w.numFlows)
 	return []uint64{w.numFlows}
 }
 
-// placeRound returns the round's phase boundaries and advances latestTime. A client may be assigned
-// a round before its base exists, so the round is moved after the base to keep the arrow forward.
-func (w *perfettoWriter) placeRound(r roundRow) [4]int64 {
+// computePhaseBoundaries returns the round's phase boundaries and advances latestEventNanos. A
+// client may be assigned a round before its base exists, so the round is moved after the base to
+// keep the arrow forward.
+func (w *perfettoWriter) computePhaseBoundaries(r roundRow) [4]int64 {
 	earliest := int64(0)
 	if r.Base < uint64(len(w.versions)) {
 		earliest = w.versions[r.Base].commitTime + 1
 	}
 	at := r.orderedTimes(earliest)
-	w.latestTime = max(w.latestTime, at[3])
+	w.latestEventNanos = max(w.latestEventNanos, at[3])
 	return at
 }
 
@@ -175,18 +177,18 @@ func (r roundRow) orderedTimes(earliest int64) (at [4]int64) {
 	return at
 }
 
-// reserveLane reserves a track of the client for an interval, and declares a new track if none is
-// free.
-func (w *perfettoWriter) reserveLane(client int, from, until int64) uint64 {
-	lanes := w.clientLanes[client]
+// reserveClientTrack reserves a track of the client for an interval, and declares a new track if
+// none is free.
+func (w *perfettoWriter) reserveClientTrack(client int, from, until int64) uint64 {
+	lanes := w.clientTracks[client]
 	for i := range lanes {
-		if lanes[i].busyUntil <= from {
-			lanes[i].busyUntil = until
+		if lanes[i].busyUntilNanos <= from {
+			lanes[i].busyUntilNanos = until
 			return lanes[i].trackID
 		}
 	}
 	track := w.declareTrack(w.ensureWorkerTrack(client), client, fmt.Sprintf("client %d", client), false)
-	w.clientLanes[client] = append(lanes, lane{track, until})
+	w.clientTracks[client] = append(lanes, clientTrack{track, until})
 	return track
 }
 
