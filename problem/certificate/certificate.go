@@ -79,7 +79,7 @@ func solveResolvent(l *mat.Dense) (x []float64, positive bool) {
 	var factor mat.LU
 	factor.Factorize(a)
 	solution := mat.NewVecDense(n, nil)
-	if !isSolved(factor.SolveVecTo(solution, false, one)) {
+	if !isSolveSuccessful(factor.SolveVecTo(solution, false, one)) {
 		return nil, false
 	}
 	for i := range n {
@@ -90,8 +90,9 @@ func solveResolvent(l *mat.Dense) (x []float64, positive bool) {
 	return solution.RawVector().Data, true
 }
 
-// isSolved reports whether a solve succeeded, even if ill-conditioned; the caller checks accuracy.
-func isSolved(err error) bool {
+// isSolveSuccessful reports whether a solve succeeded, even if ill-conditioned; the caller checks
+// accuracy.
+func isSolveSuccessful(err error) bool {
 	condition, illConditioned := err.(mat.Condition) //nolint:errorlint // gonum does not wrap this error
 	return err == nil || illConditioned && !math.IsInf(float64(condition), 0)
 }

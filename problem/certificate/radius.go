@@ -108,7 +108,7 @@ func inverseIterationStep(l *mat.Dense, shift float64, x []float64) ([]float64, 
 	var factor mat.LU
 	factor.Factorize(a)
 	next := mat.NewVecDense(n, nil)
-	if !isSolved(factor.SolveVecTo(next, false, mat.NewVecDense(n, x))) {
+	if !isSolveSuccessful(factor.SolveVecTo(next, false, mat.NewVecDense(n, x))) {
 		return nil, false
 	}
 	y := next.RawVector().Data

@@ -76,8 +76,8 @@ func (c Config) Files() []string {
 	return files
 }
 
-// maxParams is the maximum number of parameters, the same as for trainers: 1 GB of float32.
-const maxParams = 1 << 28
+// maxModelParams is the maximum number of parameters, the same as for trainers: 1 GB of float32.
+const maxModelParams = 1 << 28
 
 // buildNetwork builds the model's network for the shape of the data set.
 func (m Model) buildNetwork(set *dataset.Set) (*network.Network, error) {
@@ -94,8 +94,8 @@ func (m Model) buildNetwork(set *dataset.Set) (*network.Network, error) {
 	if err != nil {
 		return nil, problem.Fault(key, "%w", err)
 	}
-	if n.Params > maxParams {
-		return nil, problem.Fault("problem.model", "%s has %d parameters: the limit is %d", n.Name, n.Params, maxParams)
+	if n.Params > maxModelParams {
+		return nil, problem.Fault("problem.model", "%s has %d parameters: the limit is %d", n.Name, n.Params, maxModelParams)
 	}
 	n.Sparse, n.Regression = set.Sparse, set.IsRegression()
 	return n, nil

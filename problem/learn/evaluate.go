@@ -12,8 +12,8 @@ import (
 	"weir/vec"
 )
 
-// maxGradientParts limits the memory of a full-batch gradient: each part needs a float64 vector.
-const maxGradientParts = 64
+// maxPartialGradients limits the memory of a full-batch gradient: each part needs a float64 vector.
+const maxPartialGradients = 64
 
 // evaluator is the scratch memory of one part of an evaluation.
 type evaluator struct {
@@ -42,7 +42,7 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 	scores := make([]evalTotals, (test.Len()+chunk-1)/chunk)
 	var gradients [][]float64
 	if p.isConvex {
-		gradients = make([][]float64, min(maxGradientParts, (len(p.partition.All())+chunk-1)/chunk))
+		gradients = make([][]float64, min(maxPartialGradients, (len(p.partition.All())+chunk-1)/chunk))
 	}
 	each(len(scores)+len(gradients), func(part int) {
 		e := p.getEvaluator()
@@ -54,7 +54,7 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 		part -= len(scores)
 		all := p.partition.All()
 		low, high := part*len(all)/len(gradients), (part+1)*len(all)/len(gradients)
-		gradients[part] = e.gradientSum(x, p.set.Train, all[low:high])
+		gradients[part] = e.gradientSum(x, p.dataSet.Train, all[low:high])
 	})
 	var sum evalTotals
 	for _, s := range scores {
@@ -62,7 +62,7 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 		sum.correct += s.correct
 	}
 	metrics := problem.Metrics{{Name: "loss", Value: sum.loss / float64(test.Len())}}
-	if p.set.IsRegression() {
+	if p.dataSet.IsRegression() {
 		metrics = append(metrics, p.regressionMetrics(sum.loss, test.Len())...)
 	} else {
 		metrics = append(metrics, problem.Metric{Name: p.metric, Value: float64(sum.correct) / float64(test.Len())})
@@ -141,7 +141,7 @@ func (p *Problem) Smoothness() float64 {
 		vec.Scale(v, float32(1/math.Sqrt(vec.Norm2(v))))
 		clear(product)
 		for _, s := range all {
-			p.set.Train.Read(row[:p.set.Features], int(s))
+			p.dataSet.Train.Read(row[:p.dataSet.Features], int(s))
 			along := vec.Dot(row, v) / float64(len(all))
 			for i, x := range row {
 				product[i] += along * float64(x)

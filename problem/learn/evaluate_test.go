@@ -45,14 +45,14 @@ func TestEvaluationByAPlainProgram(t *testing.T) {
 	x := randomModel(p, 1)
 	pass := p.network.NewPass(1)
 	loss, right := 0.0, 0
-	for i := range p.set.Test.Len() {
-		p.set.Test.Read(pass.X, i)
-		pass.Y[0] = int32(p.set.Test.Label(i))
+	for i := range p.dataSet.Test.Len() {
+		p.dataSet.Test.Read(pass.X, i)
+		pass.Y[0] = int32(p.dataSet.Test.Label(i))
 		l, r := pass.Forward(x, 1)
 		loss += l
 		right += r
 	}
-	n := float64(p.set.Test.Len())
+	n := float64(p.dataSet.Test.Len())
 	m := evaluate(p, x, problem.Sequential)
 	gotLoss, _ := m.Get("loss")
 	gotAccuracy, _ := m.Get("test_accuracy")
@@ -67,11 +67,11 @@ func TestEvaluationByAPlainProgram(t *testing.T) {
 // plainGradientNorm is the norm of the full gradient of softmax or logistic regression, in float64
 // throughout.
 func plainGradientNorm(p *Problem, x []float32) float64 {
-	features, outputs := p.set.Features, p.network.Outputs
+	features, outputs := p.dataSet.Features, p.network.Outputs
 	g, row, z := make([]float64, len(x)), make([]float32, features), make([]float64, outputs)
 	for _, s := range p.partition.All() {
-		p.set.Train.Read(row, int(s))
-		y := p.set.Train.Label(int(s))
+		p.dataSet.Train.Read(row, int(s))
+		y := p.dataSet.Train.Label(int(s))
 		for k := range z {
 			z[k] = 0
 			if len(x) > features*outputs { // there are constants
@@ -161,10 +161,10 @@ func TestInterceptAndClassWeights(t *testing.T) {
 // Where the clients are given, a sixth of each one's samples is held out.
 func TestValidationOfGivenClients(t *testing.T) {
 	p := openImbalanced(t, func(c *setup) { c.Partition.Rule, c.Validation = partition.Natural{}, true })
-	held := p.set.Test.Len()
+	held := p.dataSet.Test.Len()
 	if !slices.Equal(p.Samples, []int{42, 42, 42, 42}) || held != 32 || p.metric != "validation_accuracy" ||
-		len(p.partition.All()) != p.set.Train.Len() {
-		t.Errorf("clients have %v of %d samples, %d are held out for %s", p.Samples, p.set.Train.Len(), held, p.metric)
+		len(p.partition.All()) != p.dataSet.Train.Len() {
+		t.Errorf("clients have %v of %d samples, %d are held out for %s", p.Samples, p.dataSet.Train.Len(), held, p.metric)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestGradientDescentOnA9A_Data(t *testing.T) {
 	if math.Abs(smoothness-1.57292) > 1e-5 {
 		t.Errorf("the smoothness of a9a with l2 1e-3 is %.6f, want 1.57292", smoothness)
 	}
-	p.local.LR = 1 / smoothness
+	p.localTraining.LR = 1 / smoothness
 	x := make([]float32, p.Dim)
 	if err := p.Start(x); err != nil {
 		t.Fatal(err)
@@ -208,7 +208,7 @@ func TestEvaluationOfHeldOutData(t *testing.T) {
 	if _, is := metrics.Get("test_accuracy"); is {
 		t.Error("it is called a test accuracy")
 	}
-	if have, want := len(p.partition.All()), len(whole.partition.All())-p.set.Test.Len(); have != want {
+	if have, want := len(p.partition.All()), len(whole.partition.All())-p.dataSet.Test.Len(); have != want {
 		t.Errorf("clients have %d samples, want %d", have, want)
 	}
 }

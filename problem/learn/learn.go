@@ -14,10 +14,10 @@ import (
 
 // Random streams: each use of the run's seed draws from a separate stream.
 const (
-	initStream = iota + 0x1ea41
-	partitionStream
-	trainingStream
-	validationStream
+	initRandomStream = iota + 0x1ea41
+	partitionRandomStream
+	trainingRandomStream
+	validationRandomStream
 )
 
 // Problem is a data set divided among clients, and a network to train on it. It implements
@@ -25,19 +25,19 @@ const (
 type Problem struct {
 	problem.Description
 
-	set          *dataset.Set
-	network      *network.Network
-	partition    *partition.Partition
-	seed         uint64
-	local        problem.Local
-	schedule     problem.Schedule
-	l2           float64
-	isConvex     bool
-	split        string // the evaluated samples: test, validation or train
-	metric       string // name of the accuracy metric, or of R² for regression
-	maxBatchSize int    // maximum number of samples in one forward pass
+	dataSet         *dataset.Set
+	network         *network.Network
+	partition       *partition.Partition
+	seed            uint64
+	localTraining   problem.Local
+	lrSchedule      problem.Schedule
+	l2              float64
+	isConvex        bool
+	evaluationSplit string // the evaluated samples: test, validation or train
+	metric          string // name of the accuracy metric, or of R² for regression
+	maxBatchSize    int    // maximum number of samples in one forward pass
 
-	targetSquares float64 // regression: sum of the evaluated targets' squared deviations from their mean
+	targetSumOfSquares float64 // regression: sum of the evaluated targets' squared deviations from their mean
 
 	evaluators sync.Pool // of *evaluator
 }
@@ -48,34 +48,34 @@ func (Config) Float64() bool { return false }
 // Open implements problem.Config: it loads the data set and divides it among the clients.
 func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 	if c.HasOwnTables() {
-		return c.openOwn(ctx, r)
+		return c.openSiteProblem(ctx, r)
 	}
 	return c.open(r)
 }
 
 func (c Config) open(r problem.Run) (*Problem, error) {
-	p := &Problem{seed: r.Seed, local: r.Local, schedule: r.Schedule, l2: c.L2}
+	p := &Problem{seed: r.Seed, localTraining: r.Local, lrSchedule: r.Schedule, l2: c.L2}
 	_, p.isConvex = c.Model.Model.(network.Convex)
 	var err error
-	if p.set, err = c.Read(r); err != nil {
+	if p.dataSet, err = c.Read(r); err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}
 	if r.Cluster { // the machines of a cluster may have different copies of the data
-		p.Content = p.set.Digest()
+		p.Content = p.dataSet.Digest()
 	}
-	if err := p.applyStartPreprocessing(&r); err != nil {
+	if err := p.applyWarmStartPreprocessing(&r); err != nil {
 		return nil, err
 	}
 	if err := p.partitionData(c.Partition, r); err != nil {
 		return nil, err
 	}
-	if err := p.chooseSplit(&r); err != nil {
+	if err := p.chooseEvaluationSplit(&r); err != nil {
 		return nil, err
 	}
-	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
+	if p.network, err = c.Model.buildNetwork(p.dataSet); err != nil {
 		return nil, err
 	}
-	if err := c.checkClassWeights(p.set); err != nil {
+	if err := c.checkClassWeights(p.dataSet); err != nil {
 		return nil, err
 	}
 	if c.ClassWeights == balancedWeights {
@@ -87,9 +87,9 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 		p.Samples[i] = p.partition.Size(i)
 		largest = max(largest, p.Samples[i])
 	}
-	p.Data, p.Preprocessing = Summary(p.set, p.Samples), &p.set.Preprocessing
-	if p.local.Batch > 0 {
-		largest = min(largest, p.local.Batch)
+	p.Data, p.Preprocessing = Summary(p.dataSet, p.Samples), &p.dataSet.Preprocessing
+	if p.localTraining.Batch > 0 {
+		largest = min(largest, p.localTraining.Batch)
 	}
 	p.maxBatchSize = min(largest, p.network.MaxBatchSize())
 	return p, nil
@@ -113,25 +113,25 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 func (p *Problem) partitionData(scheme Partition, r problem.Run) (err error) {
 	_, predefined := scheme.Rule.(partition.Predefined)
 	if r.Validation && !predefined {
-		p.set = p.set.HoldOut(r.Seed, validationStream)
+		p.dataSet = p.dataSet.HoldOut(r.Seed, validationRandomStream)
 	}
-	if p.partition, err = scheme.splitSet(p.set, r.Clients, r.Seed); err != nil || !r.Validation || !predefined {
+	if p.partition, err = scheme.splitSet(p.dataSet, r.Clients, r.Seed); err != nil || !r.Validation || !predefined {
 		return err
 	}
-	rest, held := p.partition.HoldOut(dataset.HoldOutDivisor, rand.New(rand.NewPCG(r.Seed, validationStream)))
+	rest, held := p.partition.HoldOut(dataset.HoldOutDivisor, rand.New(rand.NewPCG(r.Seed, validationRandomStream)))
 	if len(held) == 0 {
 		return problem.Fault("evaluate.split", "must be test: a validation split needs a client with at least 3 samples")
 	}
-	p.set, p.partition = p.set.WithTestSamples(held), rest
+	p.dataSet, p.partition = p.dataSet.WithTestSamples(held), rest
 	return nil
 }
 
 // balancedClassWeights gives all classes the same weight in the objective: with n samples and k
 // classes, each class has the total weight n/k.
 func (p *Problem) balancedClassWeights() []float32 {
-	counts := make([]int, p.set.Classes)
+	counts := make([]int, p.dataSet.Classes)
 	for _, sample := range p.partition.All() {
-		counts[p.set.Train.Label(int(sample))]++
+		counts[p.dataSet.Train.Label(int(sample))]++
 	}
 	weights := make([]float32, len(counts))
 	for class, n := range counts {
@@ -161,7 +161,7 @@ func openCachedSet(name string, o dataset.Options, shared *sync.Map) (*dataset.S
 // Start writes the network's initial parameters into x: drawn from the seed, or zeros for logistic
 // regression.
 func (p *Problem) Start(x []float32) error {
-	p.network.InitParams(x, rand.New(rand.NewPCG(p.seed, initStream)))
+	p.network.InitParams(x, rand.New(rand.NewPCG(p.seed, initRandomStream)))
 	return nil
 }
 

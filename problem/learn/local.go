@@ -17,31 +17,32 @@ import (
 // sgdOperator runs local SGD. It holds the buffers for one batch, plus gradient and momentum
 // vectors if the optimiser needs them.
 type sgdOperator struct {
-	p          *Problem
-	pass       *network.Pass
-	source     *rand.PCG
-	random     *rand.Rand // draws from source
-	epochOrder []int32    // the client's sample indices, shuffled for the current epoch
-	grad       []float32
-	velocity   []float32
-	lr         float64 // learning rate of the current round
+	problem      *Problem
+	pass         *network.Pass
+	randomSource *rand.PCG
+	random       *rand.Rand // draws from source
+	epochOrder   []int32    // the client's sample indices, shuffled for the current epoch
+	grad         []float32
+	velocity     []float32
+	lr           float64 // learning rate of the current round
 }
 
 // Operator returns a new operator.
 func (p *Problem) Operator() problem.Operator[float32] {
 	source := new(rand.PCG)
-	return &sgdOperator{p: p, pass: p.network.NewPass(p.maxBatchSize), source: source, random: rand.New(source)}
+	return &sgdOperator{problem: p, pass: p.network.NewPass(p.maxBatchSize), randomSource: source, random: rand.New(source)}
 }
 
 // Work trains the model on the client's data. Until the end, delta holds the local model.
 func (o *sgdOperator) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
-	samples := o.p.partition.SamplesOf(r.Client)
-	todo := planRound(o.p.local, len(samples), r)
-	o.source.Seed(r.Seed, trainingStream)
-	o.lr = o.p.schedule.Of(o.p.local.LR, r.Version)
+	samples := o.problem.partition.SamplesOf(r.Client)
+	todo := computeRoundLimits(o.problem.localTraining, len(samples), r)
+	o.randomSource.Seed(r.Seed, trainingRandomStream)
+	o.lr = o.problem.lrSchedule.Of(o.problem.localTraining.LR, r.Version)
 	o.resetMomentum()
 	w := delta
-	single := (todo.maxSteps == 1 || todo.maxSamples <= todo.batchSize) && o.canUpdateInPlace(todo.batchSize) && o.p.local.Prox == 0
+	single := (todo.maxSteps == 1 || todo.maxSamples <= todo.batchSize) && o.canUpdateInPlace(todo.batchSize) &&
+		o.problem.localTraining.Prox == 0
 	if !single {
 		copy(w, x)
 	}
@@ -87,7 +88,7 @@ type roundLimits struct{ batchSize, maxSteps, maxSamples int }
 
 // Plan implements problem.Planned.
 func (Config) Plan(l problem.Local, n int, r problem.Round) int {
-	todo := planRound(l, n, r)
+	todo := computeRoundLimits(l, n, r)
 	if todo.maxSamples < math.MaxInt {
 		return todo.maxSamples
 	}
@@ -95,8 +96,9 @@ func (Config) Plan(l problem.Local, n int, r problem.Round) int {
 	return todo.maxSteps/pass*n + todo.maxSteps%pass*todo.batchSize
 }
 
-// planRound returns the limits for a client with n samples: from r if set, else from the config.
-func planRound(l problem.Local, n int, r problem.Round) roundLimits {
+// computeRoundLimits returns the limits for a client with n samples: from r if set, else from the
+// config.
+func computeRoundLimits(l problem.Local, n int, r problem.Round) roundLimits {
 	w := roundLimits{batchSize: n, maxSteps: math.MaxInt, maxSamples: math.MaxInt}
 	if l.Batch > 0 {
 		w.batchSize = min(n, int(l.Batch))
@@ -120,11 +122,11 @@ func drawBatch(samples []int32, n int, random *rand.Rand) {
 
 // resetMomentum zeroes the momentum buffer, allocating it on first use, if momentum is enabled.
 func (o *sgdOperator) resetMomentum() {
-	if o.p.local.Momentum == 0 {
+	if o.problem.localTraining.Momentum == 0 {
 		return
 	}
 	if o.velocity == nil {
-		o.velocity = make([]float32, o.p.Dim)
+		o.velocity = make([]float32, o.problem.Dim)
 	}
 	clear(o.velocity)
 }
@@ -132,7 +134,7 @@ func (o *sgdOperator) resetMomentum() {
 // step takes one step of SGD on w. It returns the sums of the samples' losses before the step, and
 // of their squares. x is the round's base model.
 func (o *sgdOperator) step(w, x []float32, samples []int32) (loss, squares float64) {
-	if l := o.p.local; o.canUpdateInPlace(len(samples)) {
+	if l := o.problem.localTraining; o.canUpdateInPlace(len(samples)) {
 		loss, alpha, beta := o.forward(w, samples)
 		o.pass.Backward(w, w, alpha, beta)
 		if l.Prox != 0 {
@@ -157,23 +159,23 @@ func (o *sgdOperator) singleStep(x, delta []float32, samples []int32) (loss, squ
 
 // canUpdateInPlace reports whether a step can update the weights without a gradient buffer.
 func (o *sgdOperator) canUpdateInPlace(samples int) bool {
-	return o.p.local.Momentum == 0 && o.p.local.Clip == 0 && samples <= o.p.maxBatchSize
+	return o.problem.localTraining.Momentum == 0 && o.problem.localTraining.Clip == 0 && samples <= o.problem.maxBatchSize
 }
 
 // forward returns the sum of the samples' losses, and the factors of a step: beta*w + alpha*g.
 func (o *sgdOperator) forward(w []float32, samples []int32) (loss float64, alpha, beta float32) {
-	l := o.p.local
-	loadBatch(o.pass, o.p.set.Train, samples)
+	l := o.problem.localTraining
+	loadBatch(o.pass, o.problem.dataSet.Train, samples)
 	loss, _ = o.pass.Forward(w, len(samples))
-	return loss, float32(-o.lr / float64(len(samples))), float32(1 - o.lr*(o.p.l2+l.WeightDecay+l.Prox))
+	return loss, float32(-o.lr / float64(len(samples))), float32(1 - o.lr*(o.problem.l2+l.WeightDecay+l.Prox))
 }
 
 // accumulateGradient writes the mean gradient of the samples' losses to o.grad, in micro-batches.
 func (o *sgdOperator) accumulateGradient(w []float32, samples []int32) (loss, squares float64) {
 	alpha, beta := 1/float32(len(samples)), float32(0)
 	for len(samples) > 0 {
-		n := min(len(samples), o.p.maxBatchSize)
-		loadBatch(o.pass, o.p.set.Train, samples[:n])
+		n := min(len(samples), o.problem.maxBatchSize)
+		loadBatch(o.pass, o.problem.dataSet.Train, samples[:n])
 		sum, _ := o.pass.Forward(w, n)
 		o.pass.Backward(w, o.grad, alpha, beta)
 		loss += sum
@@ -187,8 +189,8 @@ func (o *sgdOperator) accumulateGradient(w []float32, samples []int32) (loss, sq
 // FedProx term mu (w - x) (docs/algorithms.md#local-training), gradient clipping, weight decay and
 // momentum, as in torch.optim.SGD.
 func (o *sgdOperator) applyGradient(w, x []float32) {
-	l, g := o.p.local, o.grad
-	if decay := o.p.l2 + l.Prox; decay != 0 {
+	l, g := o.problem.localTraining, o.grad
+	if decay := o.problem.l2 + l.Prox; decay != 0 {
 		axpy(float32(decay), w, g)
 	}
 	if l.Prox != 0 {

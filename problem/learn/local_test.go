@@ -159,7 +159,7 @@ func TestStepsByAPlainProgram(t *testing.T) {
 }
 
 func plainSteps(p *Problem, client int, x []float32) []float64 {
-	l, d := p.local, len(x)
+	l, d := p.localTraining, len(x)
 	w, velocity, moved := make([]float64, d), make([]float64, d), make([]float32, d)
 	for i, v := range x {
 		w[i] = float64(v)
@@ -169,7 +169,7 @@ func plainSteps(p *Problem, client int, x []float32) []float64 {
 			moved[i] = float32(v)
 		}
 		e := p.getEvaluator()
-		g := e.gradientSum(moved, p.set.Train, p.partition.SamplesOf(client))
+		g := e.gradientSum(moved, p.dataSet.Train, p.partition.SamplesOf(client))
 		norm := 0.0
 		for i := range g {
 			g[i] = g[i]/float64(p.Samples[client]) + p.l2*w[i] + l.Prox*(w[i]-float64(x[i]))
@@ -198,7 +198,7 @@ func TestReportedLoss(t *testing.T) {
 	c := small()
 	c.Clients, c.Partition.Rule, c.Local = 1, partition.IID{}, problem.Local{LR: .1, Steps: 1}
 	p := open(t, c, "")
-	p.set.Test = nil // evaluate on the training data
+	p.dataSet.Test = nil // evaluate on the training data
 	x := randomModel(p, 1)
 	_, report := doWork(t, p.Operator(), problem.Round{}, x)
 	loss, _ := evaluate(p, x, problem.Sequential).Get("loss")

@@ -34,29 +34,30 @@ func CutSplit(metric string) (split, quantity string, found bool) {
 	return split, quantity, slices.Contains([]string{"test", "validation", "train"}, split)
 }
 
-// chooseSplit decides which samples are evaluated, and rejects config keys that name other metrics.
-func (p *Problem) chooseSplit(r *problem.Run) error {
+// chooseEvaluationSplit decides which samples are evaluated, and rejects config keys that name
+// other metrics.
+func (p *Problem) chooseEvaluationSplit(r *problem.Run) error {
 	switch {
 	case r.Validation:
-		p.split = "validation"
-	case p.set.Test == nil:
-		p.split = "train"
+		p.evaluationSplit = "validation"
+	case p.dataSet.Test == nil:
+		p.evaluationSplit = "train"
 	default:
-		p.split = "test"
+		p.evaluationSplit = "test"
 	}
-	p.metric = p.split + "_accuracy"
-	if p.set.IsRegression() {
-		p.metric, p.targetSquares = p.split+"_r2", sumSquaredDeviations(p.evaluatedSamples())
+	p.metric = p.evaluationSplit + "_accuracy"
+	if p.dataSet.IsRegression() {
+		p.metric, p.targetSumOfSquares = p.evaluationSplit+"_r2", sumSquaredDeviations(p.evaluatedSamples())
 	}
 	return errors.Join(p.checkMetric("stop.target.metric", r.Target), p.checkMetric("checkpoint.best", r.Best))
 }
 
 // evaluatedSamples returns the test or validation samples, or else the training samples.
 func (p *Problem) evaluatedSamples() dataset.Samples {
-	if p.set.Test == nil {
-		return p.set.Train
+	if p.dataSet.Test == nil {
+		return p.dataSet.Train
 	}
-	return p.set.Test
+	return p.dataSet.Test
 }
 
 // checkMetric rejects a config key that names a metric of another split or task.
@@ -65,15 +66,15 @@ func (p *Problem) checkMetric(key, metric string) error {
 	switch {
 	case !found:
 		return nil
-	case p.set.IsRegression() && quantity == "accuracy":
-		return problem.Fault(key, "%s is read for regression: must be %s", p.set.Name, kind.Or([]string{p.metric, p.split + "_rmse"}))
-	case !p.set.IsRegression() && quantity != "accuracy":
-		return problem.Fault(key, "%s is read as classes: must be %s, or set problem.task: regression", p.set.Name, p.metric)
-	case split == p.split:
+	case p.dataSet.IsRegression() && quantity == "accuracy":
+		return problem.Fault(key, "%s is read for regression: must be %s", p.dataSet.Name, kind.Or([]string{p.metric, p.evaluationSplit + "_rmse"}))
+	case !p.dataSet.IsRegression() && quantity != "accuracy":
+		return problem.Fault(key, "%s is read as classes: must be %s, or set problem.task: regression", p.dataSet.Name, p.metric)
+	case split == p.evaluationSplit:
 		return nil
-	case p.set.Test == nil:
+	case p.dataSet.Test == nil:
 		return problem.Fault(key,
-			"%s has no test part: must be train_%s, or validation_%[2]s with evaluate.split: validation", p.set.Name, quantity)
+			"%s has no test part: must be train_%s, or validation_%[2]s with evaluate.split: validation", p.dataSet.Name, quantity)
 	}
-	return problem.Fault(key, "must be %s_%s, the only %[2]s that this run measures on %s", p.split, quantity, p.set.Name)
+	return problem.Fault(key, "must be %s_%s, the only %[2]s that this run measures on %s", p.evaluationSplit, quantity, p.dataSet.Name)
 }

@@ -25,8 +25,9 @@ type siteProblem struct {
 	unknownTestRows int // test rows whose label the model cannot predict
 }
 
-// openOwn reads the site's table, and encodes it by the schema that the run's sites agree on.
-func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
+// openSiteProblem reads the site's table, and encodes it by the schema that the run's sites agree
+// on.
+func (c Config) openSiteProblem(ctx context.Context, r problem.Run) (any, error) {
 	if r.AgreeSchema == nil {
 		return nil, problem.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
 	}
@@ -44,29 +45,29 @@ func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &siteProblem{Problem: &Problem{seed: r.Seed, local: r.Local, schedule: r.Schedule, l2: c.L2}}
-	if p.set, p.unknownTestRows, err = table.Encode(schema); err != nil {
+	p := &siteProblem{Problem: &Problem{seed: r.Seed, localTraining: r.Local, lrSchedule: r.Schedule, l2: c.L2}}
+	if p.dataSet, p.unknownTestRows, err = table.Encode(schema); err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}
-	for _, note := range p.set.Notes {
+	for _, note := range p.dataSet.Notes {
 		if r.Warn != nil {
 			r.Warn(errors.New(path + ": " + note))
 		}
 	}
-	if err := p.applyStartPreprocessing(&r); err != nil {
+	if err := p.applyWarmStartPreprocessing(&r); err != nil {
 		return nil, err
 	}
 	if err := p.chooseEvaluationData(&r, schema); err != nil {
 		return nil, err
 	}
-	if p.network, err = c.Model.buildNetwork(p.set); err != nil {
+	if p.network, err = c.Model.buildNetwork(p.dataSet); err != nil {
 		return nil, err
 	}
-	if err := c.checkClassWeights(p.set); err != nil {
+	if err := c.checkClassWeights(p.dataSet); err != nil {
 		return nil, err
 	}
 	if c.ClassWeights == balancedWeights {
-		p.network.Weights = balanceClasses(schema, p.set.Preprocessing.Classes)
+		p.network.Weights = balancedSchemaClassWeights(schema, p.dataSet.Preprocessing.Classes)
 	}
 	p.describeRun(&r, schema)
 	return p, nil
@@ -76,22 +77,22 @@ func (c Config) openOwn(ctx context.Context, r problem.Run) (any, error) {
 // sites. If only other sites have test tables, this site has no test split.
 func (p *siteProblem) chooseEvaluationData(r *problem.Run, schema *problem.Schema) error {
 	switch {
-	case r.Validation && p.set.Train.Len() < 2:
-		return problem.Fault("evaluate.split", "must be test: %s has only one row", p.set.Name)
+	case r.Validation && p.dataSet.Train.Len() < 2:
+		return problem.Fault("evaluate.split", "must be test: %s has only one row", p.dataSet.Name)
 	case r.Validation:
-		p.split, p.set, p.unknownTestRows = "validation", p.set.HoldOut(r.Seed, validationStream), 0
+		p.evaluationSplit, p.dataSet, p.unknownTestRows = "validation", p.dataSet.HoldOut(r.Seed, validationRandomStream), 0
 	case schema.HasTest:
-		p.split = "test"
+		p.evaluationSplit = "test"
 	default:
-		p.split, p.set.Test, p.unknownTestRows = "train", p.set.Train, 0
+		p.evaluationSplit, p.dataSet.Test, p.unknownTestRows = "train", p.dataSet.Train, 0
 	}
-	measured := []string{p.split + "_accuracy", "loss"}
+	measured := []string{p.evaluationSplit + "_accuracy", "loss"}
 	if schema.Target != nil {
-		measured = []string{p.split + "_r2", p.split + "_rmse", "loss"}
+		measured = []string{p.evaluationSplit + "_r2", p.evaluationSplit + "_rmse", "loss"}
 		// R² is relative to the variance of all sites' training rows, so that its mean over the sites
 		// is the R² of their rows together.
-		deviation := p.set.Preprocessing.Target.Scale / schema.Target.Scale
-		p.targetSquares = float64(p.evaluatedSamples().Len()) * deviation * deviation
+		deviation := p.dataSet.Preprocessing.Target.Scale / schema.Target.Scale
+		p.targetSumOfSquares = float64(p.evaluatedSamples().Len()) * deviation * deviation
 	}
 	p.metric = measured[0]
 	for _, k := range [][2]string{{"stop.target.metric", r.Target}, {"checkpoint.best", r.Best}} {
@@ -102,8 +103,8 @@ func (p *siteProblem) chooseEvaluationData(r *problem.Run, schema *problem.Schem
 	return nil
 }
 
-// balanceClasses is balancedClassWeights over the disclosed rows of all sites.
-func balanceClasses(schema *problem.Schema, classes []string) []float32 {
+// balancedSchemaClassWeights is balancedClassWeights over the disclosed rows of all sites.
+func balancedSchemaClassWeights(schema *problem.Schema, classes []string) []float32 {
 	total, weights := 0, slices.Repeat([]float32{1}, len(classes))
 	for _, class := range schema.Classes {
 		total += class.Rows
@@ -118,22 +119,23 @@ func balanceClasses(schema *problem.Schema, classes []string) []float32 {
 
 // describeRun fills in the description, which differs between sites only in the sample counts.
 func (p *siteProblem) describeRun(r *problem.Run, schema *problem.Schema) {
-	rows := make([]int32, p.set.Train.Len())
+	rows := make([]int32, p.dataSet.Train.Len())
 	for i := range rows {
 		rows[i] = int32(i)
 	}
 	p.partition, p.maxBatchSize = partition.New([][]int32{rows}), min(len(rows), p.network.MaxBatchSize())
-	if p.local.Batch > 0 {
-		p.maxBatchSize = min(p.maxBatchSize, p.local.Batch)
+	if p.localTraining.Batch > 0 {
+		p.maxBatchSize = min(p.maxBatchSize, p.localTraining.Batch)
 	}
-	p.Dim, p.Tensors, p.Preprocessing, p.Schema = p.network.Params, p.network.Tensors(), &p.set.Preprocessing, schema
+	p.Dim, p.Tensors, p.Preprocessing, p.Schema = p.network.Params, p.network.Tensors(), &p.dataSet.Preprocessing, schema
 	p.Private, p.Samples = true, make([]int, r.Clients)
 	p.Samples[r.Hosted[0]] = len(rows)
 	p.Warnings = append(p.Warnings, schema.Warnings...)
-	p.Data = fmt.Sprintf("%s at each site, %d features, %d classes in column %s", p.set.Name, p.set.Features, p.set.Classes,
-		formatLabels(schema.Label, p.set.Preprocessing.Classes))
+	p.Data = fmt.Sprintf("%s at each site, %d features, %d classes in column %s", p.dataSet.Name, p.dataSet.Features, p.dataSet.Classes,
+		formatLabels(schema.Label, p.dataSet.Preprocessing.Classes))
 	if schema.Target != nil {
-		p.Data = fmt.Sprintf("%s at each site, %d features, %s", p.set.Name, p.set.Features, describeTarget(p.set.Preprocessing.Target))
+		p.Data = fmt.Sprintf("%s at each site, %d features, %s",
+			p.dataSet.Name, p.dataSet.Features, describeTarget(p.dataSet.Preprocessing.Target))
 	}
 }
 
@@ -152,10 +154,10 @@ func (o siteOperator) Work(ctx context.Context, r problem.Round, x, delta []floa
 // EvaluateClient implements problem.ByClient. A row with an unknown label counts as a wrong
 // prediction, and is not part of the loss.
 func (p *siteProblem) EvaluateClient(ctx context.Context, _ int, x []float32) (problem.Metrics, int, error) {
-	if p.set.Test == nil {
+	if p.dataSet.Test == nil {
 		return problem.Metrics{{Name: p.metric}}, p.unknownTestRows, nil
 	}
-	known := p.set.Test.Len()
+	known := p.dataSet.Test.Len()
 	metrics, err := p.Evaluate(ctx, x, problem.Sequential)
 	for i := range metrics {
 		if metrics[i].Name == p.metric && p.unknownTestRows > 0 {

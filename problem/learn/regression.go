@@ -38,8 +38,9 @@ func sumSquaredDeviations(samples dataset.Samples) (sum float64) {
 // regressionMetrics returns the coefficient of determination, and the root mean squared error in
 // the target's own unit. loss is the summed loss of n samples: half their squared errors.
 func (p *Problem) regressionMetrics(loss float64, n int) (metrics problem.Metrics) {
-	if p.targetSquares > 0 { // R² is undefined if all targets are equal
-		metrics = append(metrics, problem.Metric{Name: p.metric, Value: 1 - 2*loss/p.targetSquares})
+	if p.targetSumOfSquares > 0 { // R² is undefined if all targets are equal
+		metrics = append(metrics, problem.Metric{Name: p.metric, Value: 1 - 2*loss/p.targetSumOfSquares})
 	}
-	return append(metrics, problem.Metric{Name: p.split + "_rmse", Value: math.Sqrt(2*loss/float64(n)) / p.set.Preprocessing.Target.Scale})
+	return append(metrics,
+		problem.Metric{Name: p.evaluationSplit + "_rmse", Value: math.Sqrt(2*loss/float64(n)) / p.dataSet.Preprocessing.Target.Scale})
 }

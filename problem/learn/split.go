@@ -18,7 +18,7 @@ func (p Partition) Split(labels []uint16, clients int, seed uint64) (*partition.
 }
 
 func (p Partition) splitSet(set *dataset.Set, clients int, seed uint64) (*partition.Partition, error) {
-	return p.Assign(set, clients, rand.New(rand.NewPCG(seed, partitionStream)))
+	return p.Assign(set, clients, rand.New(rand.NewPCG(seed, partitionRandomStream)))
 }
 
 // labelOnlySamples implements dataset.Samples with labels but no features.

@@ -13,9 +13,9 @@ func TestSplitIsTheProblemsPartition(t *testing.T) {
 		c := small()
 		c.Partition.Rule = rule
 		p := open(t, c, "")
-		labels := make([]uint16, p.set.Train.Len())
+		labels := make([]uint16, p.dataSet.Train.Len())
 		for i := range labels {
-			labels[i] = uint16(p.set.Train.Label(i))
+			labels[i] = uint16(p.dataSet.Train.Label(i))
 		}
 		got, err := c.Partition.Split(labels, c.Clients, c.Seed)
 		if err != nil {

@@ -10,8 +10,8 @@ import (
 	"weir/problem"
 )
 
-// applyStartPreprocessing applies the preprocessing saved in the problem.start model, if any.
-func (p *Problem) applyStartPreprocessing(r *problem.Run) error {
+// applyWarmStartPreprocessing applies the preprocessing saved in the problem.start model, if any.
+func (p *Problem) applyWarmStartPreprocessing(r *problem.Run) error {
 	m, err := safetensors.OpenOptional(r.Start, r.Cluster)
 	if err != nil {
 		return problem.Fault("problem.start", "%w", err)
@@ -24,12 +24,12 @@ func (p *Problem) applyStartPreprocessing(r *problem.Run) error {
 	if err := json.Unmarshal(text, &preprocessing); err != nil {
 		return problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
 	}
-	set, unused, err := p.set.Adapt(preprocessing)
+	set, unused, err := p.dataSet.Adapt(preprocessing)
 	if err != nil {
 		return problem.Fault("problem.start", "the model %w", err)
 	}
-	if set != p.set {
-		p.set, p.StartDigest = set, fmt.Sprintf("%.8x", sha256.Sum256(text))
+	if set != p.dataSet {
+		p.dataSet, p.StartDigest = set, fmt.Sprintf("%.8x", sha256.Sum256(text))
 	}
 	if len(unused) > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("problem.start: left out %s of %s, which the model does not take: %s",

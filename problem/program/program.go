@@ -67,8 +67,9 @@ func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 	return openTrainerPool[float32](ctx, &c, &r)
 }
 
-// trainerRun returns the run description that is sent to a program, without the program's args.
-func trainerRun(r *problem.Run) trainer.RunInfo {
+// buildTrainerRunInfo returns the run description that is sent to a program, without the program's
+// args.
+func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 	run := trainer.RunInfo{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
 	if lr, schedule := r.Local.LR, r.Schedule; schedule != nil {
 		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
@@ -89,7 +90,7 @@ func trainerEnv() []string {
 }
 
 func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
-	run := trainerRun(r)
+	run := buildTrainerRunInfo(r)
 	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
 		run.Hosted = r.Hosted
 	}

@@ -30,7 +30,7 @@ type Problem struct {
 	clientWeights []float64 // client weights p_i
 
 	lr         float64
-	schedule   problem.Schedule
+	lrSchedule problem.Schedule
 	localSteps float64
 }
 
@@ -86,7 +86,7 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
 		}
 	}
 	p := newProblem(q)
-	p.lr, p.schedule, p.localSteps = l.LR, r.Schedule, max(float64(l.Steps), l.Epochs)
+	p.lr, p.lrSchedule, p.localSteps = l.LR, r.Schedule, max(float64(l.Steps), l.Epochs)
 	return p, nil
 }
 
@@ -175,22 +175,22 @@ func (p *Problem) Operator() problem.Operator[float64] {
 }
 
 type operator struct {
-	p                      *Problem
+	problem                *Problem
 	grad, offsetFromCentre []float64
 }
 
 // Work takes gradient steps from x. An epoch, or a fraction of one, is one step.
 func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float64) (problem.Report, error) {
-	steps := cmp.Or(r.Epochs, float64(r.Steps), o.p.localSteps)
+	steps := cmp.Or(r.Epochs, float64(r.Steps), o.problem.localSteps)
 	report := problem.Report{Steps: max(1, int(math.Round(steps)))}
-	report.Samples = report.Steps * o.p.Samples[r.Client]
-	local, lr := delta, o.p.schedule.Of(o.p.lr, r.Version)
+	report.Samples = report.Steps * o.problem.Samples[r.Client]
+	local, lr := delta, o.problem.lrSchedule.Of(o.problem.lr, r.Version)
 	copy(local, x)
 	for range report.Steps {
 		if err := ctx.Err(); err != nil {
 			return problem.Report{}, err
 		}
-		loss := o.p.gradient(r.Client, local, o.grad, o.offsetFromCentre)
+		loss := o.problem.gradient(r.Client, local, o.grad, o.offsetFromCentre)
 		report.Loss += loss / float64(report.Steps)
 		report.RMS += loss * loss / float64(report.Steps)
 		floats.AddScaled(local, -lr, o.grad)

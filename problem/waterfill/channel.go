@@ -34,7 +34,7 @@ func GeneratorKinds() []string { return []string{Rayleigh, Cells, Taps} }
 const (
 	generatedNoisePower = 0.1
 	pathLossExponent    = 3.7 // urban macro cells
-	numTaps             = 8   // taps in a multipath channel
+	numMultipathTaps    = 8   // taps in a multipath channel
 	tapDecayLength      = 3.0 // delay in taps at which the mean power has fallen to 1/e
 )
 
@@ -43,8 +43,8 @@ func (c Generator) Draw() (*Game, error) {
 	if !slices.Contains(GeneratorKinds(), c.Kind) {
 		return nil, fmt.Errorf("%q: must be one of %s", c.Kind, strings.Join(GeneratorKinds(), ", "))
 	}
-	if c.Users < 1 || c.Carriers < 1 || c.Users > maxPowerValues/max(c.Carriers, 1) {
-		return nil, fmt.Errorf("%d users on %d carriers: each must be at least 1, and their product at most %d", c.Users, c.Carriers, maxPowerValues)
+	if c.Users < 1 || c.Carriers < 1 || c.Users > maxUserCarrierPairs/max(c.Carriers, 1) {
+		return nil, fmt.Errorf("%d users on %d carriers: each must be at least 1, and their product at most %d", c.Users, c.Carriers, maxUserCarrierPairs)
 	}
 	if err := checkNonNegative(c.Cross); err != nil {
 		return nil, fmt.Errorf("cross gain %w", err)
@@ -109,10 +109,10 @@ func drawRayleighFading(gain []float64, r *rand.Rand) {
 func drawSelectiveFading(gain []float64, r *rand.Rand) {
 	taps := make([]complex128, len(gain))
 	power := 0.0
-	for l := range min(numTaps, len(taps)) {
+	for l := range min(numMultipathTaps, len(taps)) {
 		power += math.Exp(-float64(l) / tapDecayLength)
 	}
-	for l := range min(numTaps, len(taps)) {
+	for l := range min(numMultipathTaps, len(taps)) {
 		size := math.Sqrt(math.Exp(-float64(l)/tapDecayLength) / power / 2)
 		taps[l] = complex(size*r.NormFloat64(), size*r.NormFloat64())
 	}

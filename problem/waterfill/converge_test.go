@@ -138,7 +138,7 @@ func checkRest(t *testing.T, g *Game, p []float64) {
 	insr := make([]float64, g.Carriers)
 	for q := range g.Users {
 		g.INSR(q, p, insr)
-		if off := distance(plainFill(insr, g.mask[q], g.budget[q]), g.Block(p, q)); off > 1e-10 {
+		if off := distance(plainFill(insr, g.carrierPowerLimits[q], g.powerBudgets[q]), g.Block(p, q)); off > 1e-10 {
 			t.Errorf("user %d is %v away from its best response", q, off)
 		}
 	}
@@ -246,12 +246,12 @@ func TestCoresDoNotMatter(t *testing.T) {
 	}
 	p := g.Start()
 	many, one := make([]float64, len(p)), make([]float64, len(p))
-	c := &responderPool{}
+	c := &bestResponsePool{}
 	for range 4 {
-		c.responders = append(c.responders, newResponder(g))
+		c.solvers = append(c.solvers, newBestResponseSolver(g))
 	}
-	c.forEachUser(g.Users, func(s *responder, q int) { s.bestResponse(g.Block(many, q), q, p) })
-	s := newResponder(g)
+	c.forEachUser(g.Users, func(s *bestResponseSolver, q int) { s.bestResponse(g.Block(many, q), q, p) })
+	s := newBestResponseSolver(g)
 	for q := range g.Users {
 		s.bestResponse(g.Block(one, q), q, p)
 	}

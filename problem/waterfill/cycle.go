@@ -14,7 +14,7 @@ type cycleDetector struct {
 }
 
 const (
-	recurrenceTolerance = 1e-12 // powers are equal if they differ by less than this fraction of the largest
+	cycleMatchTolerance = 1e-12 // powers are equal if they differ by less than this fraction of the largest
 	minCycleResidual    = 1e-6  // a residual below this is slow convergence, not a cycle
 )
 
@@ -22,7 +22,7 @@ const (
 func (r *cycleDetector) observe(step Step) int {
 	scale := slices.Max(step.Power)
 	if r.savedPowers != nil && step.Residual > minCycleResidual &&
-		largestDifference(r.savedPowers, step.Power) <= recurrenceTolerance*scale {
+		largestDifference(r.savedPowers, step.Power) <= cycleMatchTolerance*scale {
 		return step.Iteration - r.savedIteration
 	}
 	if step.Iteration >= r.nextSaveIteration {
@@ -41,8 +41,8 @@ func largestDifference(a, b []float64) float64 {
 }
 
 const (
-	minRelaxation        = 1. / 64
-	relaxationBisections = 5
+	minRelaxationFactor      = 1. / 64
+	relaxationBisectionSteps = 5
 )
 
 // LargestRelaxation searches for the largest relaxation with which a game converges, after it has
@@ -60,17 +60,17 @@ func LargestRelaxation(ctx context.Context, g *Game, opt Options, onAttempt func
 		return err == nil && result.Converged, err
 	}
 	bad, good := opt.Relax, opt.Relax/2
-	for ; good >= minRelaxation; bad, good = good, good/2 {
+	for ; good >= minRelaxationFactor; bad, good = good, good/2 {
 		if ok, err := converges(good); err != nil {
 			return 0, err
 		} else if ok {
 			break
 		}
 	}
-	if good < minRelaxation {
+	if good < minRelaxationFactor {
 		return 0, nil
 	}
-	for range relaxationBisections {
+	for range relaxationBisectionSteps {
 		middle := (good + bad) / 2
 		ok, err := converges(middle)
 		switch {

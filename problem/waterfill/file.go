@@ -110,9 +110,9 @@ func (g *Game) AppendJSON(dst []byte, digits int) []byte {
 		}
 		return row
 	})
-	dst = appendRow(append(dst, ",\n \"budget\": "...), g.budget, digits)
+	dst = appendRow(append(dst, ",\n \"budget\": "...), g.powerBudgets, digits)
 	bounded := false
-	for _, mask := range g.mask {
+	for _, mask := range g.carrierPowerLimits {
 		bounded = bounded || mask != nil
 	}
 	if bounded {
@@ -120,7 +120,7 @@ func (g *Game) AppendJSON(dst []byte, digits int) []byte {
 			for k := range row {
 				row[k] = math.Inf(1)
 			}
-			copy(row, g.mask[q])
+			copy(row, g.carrierPowerLimits[q])
 			return row
 		})
 	}

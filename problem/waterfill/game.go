@@ -19,12 +19,12 @@ type Game struct {
 	// they do not depend on the unit of power.
 	Scale float64
 
-	directGain      [][]float64    // G_qq(k)
-	normalisedNoise [][]float64    // noise_q(k)/G_qq(k)
-	interferers     [][]interferer // interfering links per receiver, ordered by transmitter
-	budget          []float64
-	mask            [][]float64 // per-carrier power limits of each user; a nil row is unbounded
-	initialPowers   [][]float64 // nil: every user spreads its budget evenly
+	directGain         [][]float64    // G_qq(k)
+	normalisedNoise    [][]float64    // noise_q(k)/G_qq(k)
+	interferers        [][]interferer // interfering links per receiver, ordered by transmitter
+	powerBudgets       []float64
+	carrierPowerLimits [][]float64 // per-carrier power limits of each user; a nil row is unbounded
+	initialPowers      [][]float64 // nil: every user spreads its budget evenly
 }
 
 // interferer is a transmitter that interferes with a receiver: gain is G_qr(k)/G_qq(k).
@@ -45,8 +45,8 @@ type Channel struct {
 	Start  [][]float64 // [user][carrier] initial powers; nil for uniform powers
 }
 
-// maxPowerValues bounds users*carriers.
-const maxPowerValues = 1 << 28
+// maxUserCarrierPairs bounds users*carriers.
+const maxUserCarrierPairs = 1 << 28
 
 // New returns the game on a channel. An error names the invalid entry, such as gain[0][1][2].
 func New(c Channel) (*Game, error) {
@@ -57,10 +57,10 @@ func New(c Channel) (*Game, error) {
 	if k < 1 {
 		return nil, errors.New("gain[0][0]: has no carriers: must be [Q][Q][K] with K at least 1")
 	}
-	if q > maxPowerValues/k {
-		return nil, fmt.Errorf("gain: %d users on %d carriers: their product must be at most %d", q, k, maxPowerValues)
+	if q > maxUserCarrierPairs/k {
+		return nil, fmt.Errorf("gain: %d users on %d carriers: their product must be at most %d", q, k, maxUserCarrierPairs)
 	}
-	g := &Game{Users: q, Carriers: k, budget: c.Budget}
+	g := &Game{Users: q, Carriers: k, powerBudgets: c.Budget}
 	if err := g.addNoise(c); err != nil {
 		return nil, err
 	}
@@ -72,13 +72,13 @@ func New(c Channel) (*Game, error) {
 			return nil, err
 		}
 	}
-	for q, budget := range g.budget {
-		if mask := g.mask[q]; mask != nil {
+	for q, budget := range g.powerBudgets {
+		if mask := g.carrierPowerLimits[q]; mask != nil {
 			budget = min(budget, sumOf(mask))
 		}
 		g.Scale = max(g.Scale, budget)
 	}
-	return g, g.addStart(c)
+	return g, g.addInitialPowers(c)
 }
 
 // checkNonNegative returns an error unless v is finite and not negative.
@@ -180,7 +180,7 @@ func (g *Game) addBudgets(c Channel) error {
 		}
 	}
 	if c.Mask == nil {
-		g.mask = make([][]float64, g.Users)
+		g.carrierPowerLimits = make([][]float64, g.Users)
 		return nil
 	}
 	if len(c.Mask) != g.Users {
@@ -194,7 +194,7 @@ func (g *Game) addBudgets(c Channel) error {
 		if !bounded {
 			row = nil
 		}
-		g.mask = append(g.mask, row)
+		g.carrierPowerLimits = append(g.carrierPowerLimits, row)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (g *Game) checkMask(q int, row []float64) (bounded bool, err error) {
 	return bounded, nil
 }
 
-func (g *Game) addStart(c Channel) error {
+func (g *Game) addInitialPowers(c Channel) error {
 	if c.Start == nil {
 		return nil
 	}
@@ -230,11 +230,11 @@ func (g *Game) addStart(c Channel) error {
 		if err := g.checkRow(row, "start[%d]", q); err != nil {
 			return err
 		}
-		if sum := sumOf(row); sum > g.budget[q]*slack {
-			return fmt.Errorf("start[%d]: sums to %v: must not be above budget[%d], which is %v", q, sum, q, g.budget[q])
+		if sum := sumOf(row); sum > g.powerBudgets[q]*slack {
+			return fmt.Errorf("start[%d]: sums to %v: must not be above budget[%d], which is %v", q, sum, q, g.powerBudgets[q])
 		}
 		for k, v := range row {
-			if mask := g.mask[q]; mask != nil && v > mask[k]*slack {
+			if mask := g.carrierPowerLimits[q]; mask != nil && v > mask[k]*slack {
 				return fmt.Errorf("start[%d][%d]: %v: must not be above mask[%d][%d], which is %v", q, k, v, q, k, mask[k])
 			}
 		}
@@ -247,8 +247,8 @@ func (g *Game) addStart(c Channel) error {
 // at their mask limits.
 func (g *Game) Saturated() []int {
 	var users []int
-	for q, mask := range g.mask {
-		if mask != nil && sumOf(mask) <= g.budget[q] {
+	for q, mask := range g.carrierPowerLimits {
+		if mask != nil && sumOf(mask) <= g.powerBudgets[q] {
 			users = append(users, q)
 		}
 	}
@@ -265,7 +265,7 @@ func (g *Game) Start() []float64 {
 		if g.initialPowers != nil {
 			copy(g.Block(p, q), g.initialPowers[q])
 		} else {
-			f.Fill(g.Block(p, q), flat, g.mask[q], g.budget[q])
+			f.Fill(g.Block(p, q), flat, g.carrierPowerLimits[q], g.powerBudgets[q])
 		}
 	}
 	return p

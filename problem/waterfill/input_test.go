@@ -142,7 +142,7 @@ func TestGamesReadBack(t *testing.T) {
 		}
 		for q := range g.Users {
 			wantAll(t, "start", again.initialPowers[q], g.initialPowers[q], 0)
-			if (g.mask[q] == nil) != (again.mask[q] == nil) || again.budget[q] != g.budget[q] {
+			if (g.carrierPowerLimits[q] == nil) != (again.carrierPowerLimits[q] == nil) || again.powerBudgets[q] != g.powerBudgets[q] {
 				t.Errorf("game %d reads back with another budget or mask", seed)
 			}
 			for k, v := range again.normalisedNoise[q] {
@@ -150,7 +150,7 @@ func TestGamesReadBack(t *testing.T) {
 					t.Errorf("game %d reads back with other noise", seed)
 				}
 			}
-			if g.mask[q] != nil && !slices.Equal(g.mask[q], again.mask[q]) {
+			if g.carrierPowerLimits[q] != nil && !slices.Equal(g.carrierPowerLimits[q], again.carrierPowerLimits[q]) {
 				t.Errorf("game %d reads back with other masks", seed)
 			}
 		}
@@ -290,7 +290,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		p := g.Start()
-		s := newResponder(g)
+		s := newBestResponseSolver(g)
 		for q := range g.Users {
 			s.bestResponse(g.Block(p, q), q, p)
 			for _, v := range g.Block(p, q) {

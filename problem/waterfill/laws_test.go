@@ -96,9 +96,9 @@ func TestFillAgainstBisection(t *testing.T) {
 }
 
 // Floors that no good guess helps with: each so far above the others that the mean of all is above
-// all but one, with masks, and more of them than maxFastIterations allows guesses.
+// all but one, with masks, and more of them than maxNewtonSteps allows guesses.
 func TestFillWhenGuessesFail(t *testing.T) {
-	n := 6 * maxFastIterations
+	n := 6 * maxNewtonSteps
 	f := filling{insr: make([]float64, n), mask: make([]float64, n), budget: 1e-3}
 	for k := range f.insr {
 		f.insr[k] = math.Pow(10, float64(k*600/n)-300)
@@ -120,11 +120,11 @@ func TestFillBySorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFilling(t)
 		var filler Filler
-		filler.floors = f.insr
-		filler.loadCarriers(f.mask, f.budget, 1)
-		bends := append([]carrierBounds(nil), filler.undecided...)
+		filler.relativeINSR = f.insr
+		filler.initUndecidedCarriers(f.mask, f.budget, 1)
+		bends := append([]carrierBounds(nil), filler.undecidedCarriers...)
 		low, high := -math.MaxFloat64, math.MaxFloat64
-		at := filler.pickBreakpoint(low, high, 2*maxFastIterations)
+		at := filler.pickBreakpoint(low, high, 2*maxNewtonSteps)
 		below, above := 0, 0
 		for _, s := range bends {
 			for _, v := range []float64{s.floor, s.ceiling} {
@@ -217,14 +217,14 @@ func TestFillLaws(t *testing.T) {
 func checkFeasible(t tb, g *Game, p []float64) {
 	t.Helper()
 	for q := range g.Users {
-		own, budget := g.Block(p, q), g.budget[q]
+		own, budget := g.Block(p, q), g.powerBudgets[q]
 		for k, v := range own {
-			if v < 0 || g.mask[q] != nil && v > g.mask[q][k]*(1+1e-12) {
+			if v < 0 || g.carrierPowerLimits[q] != nil && v > g.carrierPowerLimits[q][k]*(1+1e-12) {
 				t.Fatalf("user %d has %v on carrier %d", q, v, k)
 			}
 		}
-		if g.mask[q] != nil {
-			budget = min(budget, sumOf(g.mask[q]))
+		if g.carrierPowerLimits[q] != nil {
+			budget = min(budget, sumOf(g.carrierPowerLimits[q]))
 		}
 		if math.Abs(sumOf(own)-budget) > 1e-12*budget {
 			t.Fatalf("user %d sends %v of %v", q, sumOf(own), budget)

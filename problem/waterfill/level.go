@@ -7,9 +7,9 @@ import (
 
 // Filler computes water-filling solutions. It holds scratch memory, for one goroutine at a time.
 type Filler struct {
-	floors      []float64       // insr minus its minimum
-	undecided   []carrierBounds // carriers not yet known to be dry (no power), full (at the mask) or in between
-	breakpoints []float64
+	relativeINSR      []float64       // insr minus its minimum
+	undecidedCarriers []carrierBounds // carriers not yet known to be dry (no power), full (at the mask) or in between
+	breakpoints       []float64
 }
 
 // carrierBounds holds the water levels at which a carrier starts to receive power (floor, its insr)
@@ -40,16 +40,16 @@ func (f *Filler) Fill(p, insr, mask []float64, budget float64) float64 {
 		clear(p)
 		return lowest
 	}
-	f.floors = slices.Grow(f.floors[:0], len(insr))[:len(insr)]
+	f.relativeINSR = slices.Grow(f.relativeINSR[:0], len(insr))[:len(insr)]
 	for k, v := range insr {
-		f.floors[k] = v - lowest // shifting preserves precision if all floors are high
+		f.relativeINSR[k] = v - lowest // shifting preserves precision if all floors are high
 	}
 	level, found := 0.0, false
 	if mask == nil {
-		level, found = f.findUnmaskedLevel(budget)
+		level, found = f.findUncappedWaterLevel(budget)
 	}
 	if !found {
-		level = f.findLevel(mask, budget)
+		level = f.findWaterLevel(mask, budget)
 	}
 	return lowest + f.writeExactPowers(p, mask, budget, level)
 }
@@ -58,18 +58,18 @@ func (f *Filler) Fill(p, insr, mask []float64, budget float64) float64 {
 // rounding error in the budget over the carriers between their bounds, first by correcting the
 // level, then by scaling their powers with a factor close to 1.
 func (f *Filler) writeExactPowers(p, mask []float64, budget, level float64) float64 {
-	full, between, n := writePowers(p, f.floors, mask, level)
+	full, between, n := writePowers(p, f.relativeINSR, mask, level)
 	if n > 0 {
 		level += (budget - full - between) / float64(n)
-		full, between, _ = writePowers(p, f.floors, mask, level)
+		full, between, _ = writePowers(p, f.relativeINSR, mask, level)
 	}
 	// The floors equal the level, and are so high that adding the power changes nothing.
 	if between == 0 && full < budget {
 		level = math.Nextafter(level, math.Inf(1))
-		full, between, _ = writePowers(p, f.floors, mask, level)
+		full, between, _ = writePowers(p, f.relativeINSR, mask, level)
 	}
 	if between > 0 {
-		scaleInteriorPowers(p, f.floors, mask, level, (budget-full)/between)
+		scaleInteriorPowers(p, f.relativeINSR, mask, level, (budget-full)/between)
 	}
 	return level
 }
@@ -119,14 +119,14 @@ func scaleInteriorPowers(p, floors, mask []float64, level, factor float64) {
 	}
 }
 
-// findUnmaskedLevel finds mu without a mask (Michelot 1986). It computes the level over all
+// findUncappedWaterLevel finds mu without a mask (Michelot 1986). It computes the level over all
 // carriers, drops the carriers above the level, and repeats until none is above. It gives up after
-// maxFastIterations, which happens if each iteration drops only a few carriers.
-func (f *Filler) findUnmaskedLevel(budget float64) (level float64, found bool) {
-	active := append(f.breakpoints[:0], f.floors...)
+// maxNewtonSteps, which happens if each iteration drops only a few carriers.
+func (f *Filler) findUncappedWaterLevel(budget float64) (level float64, found bool) {
+	active := append(f.breakpoints[:0], f.relativeINSR...)
 	f.breakpoints = active
 	sum := sumOf(active)
-	for range maxFastIterations {
+	for range maxNewtonSteps {
 		level = (budget + sum) / float64(len(active))
 		remaining := 0
 		sum = 0
@@ -147,34 +147,34 @@ func (f *Filler) findUnmaskedLevel(budget float64) (level float64, found bool) {
 	return 0, false
 }
 
-// findLevel finds mu for a positive budget that fits within the mask. With many carriers, the
+// findWaterLevel finds mu for a positive budget that fits within the mask. With many carriers, the
 // initial guess comes from a subsample.
-func (f *Filler) findLevel(mask []float64, budget float64) float64 {
+func (f *Filler) findWaterLevel(mask []float64, budget float64) float64 {
 	const minCarriersToSample, sampleStride = 512, 16
 	guess := math.Inf(1)
-	if len(f.floors) >= minCarriersToSample {
-		guess = f.searchLevel(budget/sampleStride, f.loadCarriers(mask, budget/sampleStride, sampleStride))
+	if len(f.relativeINSR) >= minCarriersToSample {
+		guess = f.searchWaterLevel(budget/sampleStride, f.initUndecidedCarriers(mask, budget/sampleStride, sampleStride))
 	}
-	mean := f.loadCarriers(mask, budget, 1)
+	mean := f.initUndecidedCarriers(mask, budget, 1)
 	if math.IsInf(guess, 0) {
 		guess = mean
 	}
-	return f.searchLevel(budget, guess)
+	return f.searchWaterLevel(budget, guess)
 }
 
-// searchLevel finds the level at which the undecided carriers hold the budget, by Newton's method
-// from an initial guess.
-func (f *Filler) searchLevel(budget, guess float64) float64 {
+// searchWaterLevel finds the level at which the undecided carriers hold the budget, by Newton's
+// method from an initial guess.
+func (f *Filler) searchWaterLevel(budget, guess float64) float64 {
 	const tolerance = 1e-14 // a relative step this small is below the rounding error
 	low, high := -math.MaxFloat64, math.MaxFloat64
 	// At a level in (low, high), the carriers already decided hold the power base + slope*level.
 	base, slope := 0.0, 0.0
-	for tries := 0; len(f.undecided) > 0; tries++ {
+	for tries := 0; len(f.undecidedCarriers) > 0; tries++ {
 		at := guess
-		if tries >= maxFastIterations || !(guess > low && guess < high) {
+		if tries >= maxNewtonSteps || !(guess > low && guess < high) {
 			at = f.pickBreakpoint(low, high, tries)
 		}
-		power, rising := powerAtLevel(f.undecided, at)
+		power, rising := powerAtLevel(f.undecidedCarriers, at)
 		power, rising = base+slope*at+power, slope+rising
 		if rising > 0 {
 			step := (budget - power) / rising
@@ -188,7 +188,7 @@ func (f *Filler) searchLevel(budget, guess float64) float64 {
 		} else {
 			high = at
 		}
-		full, floors, between := f.pruneDecided(low, high)
+		full, floors, between := f.pruneDecidedCarriers(low, high)
 		base += full - floors
 		slope += between
 	}
@@ -201,24 +201,24 @@ func (f *Filler) searchLevel(budget, guess float64) float64 {
 	return low
 }
 
-// maxFastIterations is the number of Newton steps, and then of median-of-three guesses, before the
+// maxNewtonSteps is the number of Newton steps, and then of median-of-three guesses, before the
 // search falls back to sorting the breakpoints.
-const maxFastIterations = 24
+const maxNewtonSteps = 24
 
-// loadCarriers makes the carriers whose index is a multiple of stride the undecided set. It returns
-// the level at which they would hold the budget if none were dry or full.
-func (f *Filler) loadCarriers(mask []float64, budget float64, stride int) float64 {
-	f.undecided = f.undecided[:0]
+// initUndecidedCarriers makes the carriers whose index is a multiple of stride the undecided set.
+// It returns the level at which they would hold the budget if none were dry or full.
+func (f *Filler) initUndecidedCarriers(mask []float64, budget float64, stride int) float64 {
+	f.undecidedCarriers = f.undecidedCarriers[:0]
 	sum := budget
-	for k := 0; k < len(f.floors); k += stride {
-		floor, ceiling := f.floors[k], math.MaxFloat64
+	for k := 0; k < len(f.relativeINSR); k += stride {
+		floor, ceiling := f.relativeINSR[k], math.MaxFloat64
 		if mask != nil {
 			ceiling = min(floor+mask[k], math.MaxFloat64)
 		}
-		f.undecided = append(f.undecided, carrierBounds{floor, ceiling})
+		f.undecidedCarriers = append(f.undecidedCarriers, carrierBounds{floor, ceiling})
 		sum += floor
 	}
-	return sum / float64(len(f.undecided))
+	return sum / float64(len(f.undecidedCarriers))
 }
 
 // powerAtLevel returns the carriers' total power at a water level, and its slope: the number of
@@ -251,22 +251,22 @@ func positivePart(v float64) (float64, int64) {
 	return selectIf(v, bitMask), bitMask & 1
 }
 
-// pruneDecided removes the carriers that have no breakpoint between low and high. It returns the
-// power of the full carriers, and the sum of the floors and the count of those between their
-// bounds.
-func (f *Filler) pruneDecided(low, high float64) (full, floors, between float64) {
+// pruneDecidedCarriers removes the carriers that have no breakpoint between low and high. It
+// returns the power of the full carriers, and the sum of the floors and the count of those between
+// their bounds.
+func (f *Filler) pruneDecidedCarriers(low, high float64) (full, floors, between float64) {
 	remaining, n := 0, int64(0)
-	for _, s := range f.undecided {
+	for _, s := range f.undecidedCarriers {
 		dry := nonNegativeMask(s.floor - high)
 		isFull := nonNegativeMask(low - s.ceiling)
 		wet := nonNegativeMask(low-s.floor) & nonNegativeMask(s.ceiling-high)
 		full += selectIf(s.ceiling-s.floor, isFull)
 		floors += selectIf(s.floor, wet)
 		n -= wet
-		f.undecided[remaining] = s
+		f.undecidedCarriers[remaining] = s
 		remaining += int(1 + (dry | isFull | wet))
 	}
-	f.undecided = f.undecided[:remaining]
+	f.undecidedCarriers = f.undecidedCarriers[:remaining]
 	return full, floors, float64(n)
 }
 
@@ -279,13 +279,13 @@ func (f *Filler) pickBreakpoint(low, high float64, tries int) float64 {
 		}
 		return s.ceiling
 	}
-	n := len(f.undecided)
-	if tries < 2*maxFastIterations {
-		a, b, c := breakpointOf(f.undecided[0]), breakpointOf(f.undecided[n/2]), breakpointOf(f.undecided[n-1])
+	n := len(f.undecidedCarriers)
+	if tries < 2*maxNewtonSteps {
+		a, b, c := breakpointOf(f.undecidedCarriers[0]), breakpointOf(f.undecidedCarriers[n/2]), breakpointOf(f.undecidedCarriers[n-1])
 		return max(min(a, b), min(max(a, b), c))
 	}
 	f.breakpoints = f.breakpoints[:0]
-	for _, s := range f.undecided {
+	for _, s := range f.undecidedCarriers {
 		for _, v := range [2]float64{s.floor, s.ceiling} {
 			if v > low && v < high {
 				f.breakpoints = append(f.breakpoints, v)

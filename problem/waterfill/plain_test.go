@@ -122,11 +122,11 @@ func (s *solver) guess() {
 			for k := range insr {
 				insr[k] = s.insr(q, k)
 			}
-			copy(s.power[q*g.Carriers:], plainFill(insr, g.mask[q], g.budget[q]))
+			copy(s.power[q*g.Carriers:], plainFill(insr, g.carrierPowerLimits[q], g.powerBudgets[q]))
 		}
 	}
 	for i, p := range s.power {
-		mask := g.mask[i/g.Carriers]
+		mask := g.carrierPowerLimits[i/g.Carriers]
 		switch {
 		case mask != nil && p >= mask[i%g.Carriers]-1e-12:
 			s.state[i] = full
@@ -148,7 +148,7 @@ func (s *solver) solve() bool {
 			a.Set(i, i, 1)
 			switch s.state[i] {
 			case full:
-				b.SetVec(i, g.mask[q][k])
+				b.SetVec(i, g.carrierPowerLimits[q][k])
 			case between:
 				free = true
 				for _, l := range g.interferers[q] {
@@ -165,7 +165,7 @@ func (s *solver) solve() bool {
 			for k := range g.Carriers {
 				a.Set(n+q, q*g.Carriers+k, 1)
 			}
-			b.SetVec(n+q, g.budget[q])
+			b.SetVec(n+q, g.powerBudgets[q])
 		} else {
 			for k := range g.Carriers {
 				a.Set(n+q, q*g.Carriers+k, 0)
@@ -188,8 +188,8 @@ func (s *solver) solve() bool {
 func (s *solver) correct() bool {
 	changed := false
 	for q := range s.game.Users {
-		mask := s.game.mask[q]
-		if mask != nil && sumOf(mask) <= s.game.budget[q] {
+		mask := s.game.carrierPowerLimits[q]
+		if mask != nil && sumOf(mask) <= s.game.powerBudgets[q] {
 			changed = s.setAll(q, full) || changed
 		} else if s.free(q) {
 			changed = s.correctUser(q) || changed
@@ -221,7 +221,7 @@ func (s *solver) correctUser(q int) bool {
 	changed := false
 	for k := range s.game.Carriers {
 		i := q*s.game.Carriers + k
-		p, mask, was := s.power[i], s.game.mask[q], s.state[i]
+		p, mask, was := s.power[i], s.game.carrierPowerLimits[q], s.state[i]
 		switch {
 		case mask != nil && mask[k] == 0:
 			s.state[i] = dry
@@ -241,7 +241,7 @@ func (s *solver) correctUser(q int) bool {
 // its sum is off by.
 func (s *solver) release(q int) bool {
 	const tiny = 1e-13
-	off := s.game.budget[q]
+	off := s.game.powerBudgets[q]
 	best, at := math.Inf(1), -1
 	for k := range s.game.Carriers {
 		off -= s.power[q*s.game.Carriers+k]
@@ -251,7 +251,7 @@ func (s *solver) release(q int) bool {
 	}
 	for k := range s.game.Carriers {
 		i := q*s.game.Carriers + k
-		mask := s.game.mask[q]
+		mask := s.game.carrierPowerLimits[q]
 		key := s.insr(q, k)
 		if off < 0 {
 			key = -key - s.power[i]
@@ -296,29 +296,29 @@ func drawGame(t tb, seed uint64, users, carriers int) *Game {
 	}
 	g.initialPowers = make([][]float64, users)
 	for q := range users {
-		g.budget[q] = 10 * r.ExpFloat64()
+		g.powerBudgets[q] = 10 * r.ExpFloat64()
 		for k := range carriers {
 			g.normalisedNoise[q][k] *= .1 + 3*r.Float64()
 		}
 		if r.IntN(2) == 0 {
-			g.mask[q] = make([]float64, carriers)
+			g.carrierPowerLimits[q] = make([]float64, carriers)
 			for k := range carriers {
-				g.mask[q][k] = g.budget[q] * 3 * r.Float64() / float64(carriers)
+				g.carrierPowerLimits[q][k] = g.powerBudgets[q] * 3 * r.Float64() / float64(carriers)
 				if r.IntN(5) == 0 {
-					g.mask[q][k] = 0
+					g.carrierPowerLimits[q][k] = 0
 				} else if r.IntN(5) == 0 {
-					g.mask[q][k] = math.Inf(1)
+					g.carrierPowerLimits[q][k] = math.Inf(1)
 				}
 			}
 		}
-		if g.mask[q] != nil && slices.Min(g.mask[q]) == math.Inf(1) {
-			g.mask[q] = nil
+		if g.carrierPowerLimits[q] != nil && slices.Min(g.carrierPowerLimits[q]) == math.Inf(1) {
+			g.carrierPowerLimits[q] = nil
 		}
 		wish := make([]float64, carriers) // the start is a random feasible point
 		for k := range wish {
-			wish[k] = g.budget[q] * r.NormFloat64()
+			wish[k] = g.powerBudgets[q] * r.NormFloat64()
 		}
-		g.initialPowers[q] = plainFill(wish, g.mask[q], g.budget[q])
+		g.initialPowers[q] = plainFill(wish, g.carrierPowerLimits[q], g.powerBudgets[q])
 	}
 	return g
 }

@@ -26,7 +26,7 @@ type Problem struct {
 	initialPowers []float64
 	measurement   Measurement
 	certificate   *certificate.Certificate
-	responders    sync.Pool // pool of *responder, for Evaluate
+	solverPool    sync.Pool // pool of *bestResponseSolver, for Evaluate
 }
 
 // Config holds the settings of the problem kind waterfill.
@@ -84,7 +84,7 @@ func NewProblem(g *Game, m Measurement) (*Problem, error) {
 		return nil, err
 	}
 	p := &Problem{game: g, initialPowers: g.Start(), measurement: m, certificate: c}
-	p.responders.New = func() any { return newResponder(g) }
+	p.solverPool.New = func() any { return newBestResponseSolver(g) }
 	p.Description = problem.Description{Dim: len(p.initialPowers), Samples: slices.Repeat([]int{1}, g.Users), Optimum: p.solveEquilibrium()}
 	return p, nil
 }
@@ -117,8 +117,8 @@ func (p *Problem) Evaluate(_ context.Context, x []float64, each problem.Each) (p
 	g := p.game
 	rates, distances := make([]float64, g.Users), make([]float64, g.Users)
 	each((g.Users+usersPerPart-1)/usersPerPart, func(part int) {
-		s := p.responders.Get().(*responder) //nolint:errcheck // the pool holds only this type
-		defer p.responders.Put(s)
+		s := p.solverPool.Get().(*bestResponseSolver) //nolint:errcheck // the pool holds only this type
+		defer p.solverPool.Put(s)
 		best := make([]float64, g.Carriers)
 		for q := part * usersPerPart; q < min(g.Users, (part+1)*usersPerPart); q++ {
 			s.bestResponse(best, q, x)
@@ -134,12 +134,12 @@ func (p *Problem) Evaluate(_ context.Context, x []float64, each problem.Each) (p
 
 // Operator returns a new operator.
 func (p *Problem) Operator() problem.Operator[float64] {
-	return &operator{p, newResponder(p.game), make([]float64, p.game.Carriers)}
+	return &operator{p, newBestResponseSolver(p.game), make([]float64, p.game.Carriers)}
 }
 
 type operator struct {
 	problem      *Problem
-	responder    *responder
+	solver       *bestResponseSolver
 	bestResponse []float64
 }
 
@@ -152,7 +152,7 @@ func (o *operator) Work(_ context.Context, r problem.Round, x, delta []float64) 
 	}
 	own := g.Block(x, r.Client)
 	source := rand.New(rand.NewPCG(r.Seed, uint64(r.Client)))
-	o.responder.measuredResponse(o.bestResponse, r.Client, own, func(u int) []float64 { return g.Block(x, u) },
+	o.solver.noisyBestResponse(o.bestResponse, r.Client, own, func(u int) []float64 { return g.Block(x, u) },
 		o.problem.measurement, source)
 	clear(delta)
 	change := g.Block(delta, r.Client)

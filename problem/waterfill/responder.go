@@ -26,10 +26,13 @@ func (m Measurement) Validate() error {
 	return nil
 }
 
-func (m Measurement) isPerfect() bool { return m.Noise == 0 && (m.Share == 0 || m.Share == 1) }
+func (m Measurement) isNoiselessAndComplete() bool {
+	return m.Noise == 0 && (m.Share == 0 || m.Share == 1)
+}
 
-// responder computes users' best responses, one at a time. It is scratch memory for one goroutine.
-type responder struct {
+// bestResponseSolver computes users' best responses, one at a time. It is scratch memory for one
+// goroutine.
+type bestResponseSolver struct {
 	game   *Game
 	filler Filler
 	insr   []float64
@@ -38,22 +41,26 @@ type responder struct {
 	measuredPowers, measuredINSR, measuredMask []float64
 }
 
-func newResponder(g *Game) *responder { return &responder{game: g, insr: make([]float64, g.Carriers)} }
+func newBestResponseSolver(g *Game) *bestResponseSolver {
+	return &bestResponseSolver{game: g, insr: make([]float64, g.Carriers)}
+}
 
 // bestResponse writes user q's best response to the others' powers p into best, and returns the
 // water level.
-func (s *responder) bestResponse(best []float64, q int, p []float64) float64 {
+func (s *bestResponseSolver) bestResponse(best []float64, q int, p []float64) float64 {
 	s.game.INSR(q, p, s.insr)
 	return s.waterFill(best, q)
 }
 
-func (s *responder) waterFill(best []float64, q int) float64 {
-	return s.filler.Fill(best, s.insr, s.game.mask[q], s.game.budget[q])
+func (s *bestResponseSolver) waterFill(best []float64, q int) float64 {
+	return s.filler.Fill(best, s.insr, s.game.carrierPowerLimits[q], s.game.powerBudgets[q])
 }
 
-// measuredResponse is bestResponse with a measurement that may be noisy and partial. own holds the
+// noisyBestResponse is bestResponse with a measurement that may be noisy and partial. own holds the
 // current powers of q, and sent returns the powers of another user.
-func (s *responder) measuredResponse(best []float64, q int, own []float64, sent func(r int) []float64, m Measurement, r *rand.Rand) {
+func (s *bestResponseSolver) noisyBestResponse(
+	best []float64, q int, own []float64, sent func(r int) []float64, m Measurement, r *rand.Rand,
+) {
 	s.game.measureINSR(q, s.insr, sent)
 	if m.Noise > 0 {
 		s.addNoise(m.Noise, r)
@@ -65,7 +72,7 @@ func (s *responder) measuredResponse(best []float64, q int, own []float64, sent 
 	s.sampleCarriers(m.Share, r)
 	copy(best, own)
 	unmeasuredPower := sumOf(own)
-	mask := s.game.mask[q]
+	mask := s.game.carrierPowerLimits[q]
 	s.measuredPowers, s.measuredINSR, s.measuredMask = s.measuredPowers[:0], s.measuredINSR[:0], s.measuredMask[:0]
 	for _, k := range s.measuredCarriers {
 		unmeasuredPower -= own[k]
@@ -79,14 +86,14 @@ func (s *responder) measuredResponse(best []float64, q int, own []float64, sent 
 	if mask == nil {
 		caps = nil
 	}
-	s.filler.Fill(s.measuredPowers, s.measuredINSR, caps, s.game.budget[q]-unmeasuredPower)
+	s.filler.Fill(s.measuredPowers, s.measuredINSR, caps, s.game.powerBudgets[q]-unmeasuredPower)
 	for i, k := range s.measuredCarriers {
 		best[k] = s.measuredPowers[i]
 	}
 }
 
 // addNoise adds a random error of the given norm to the measured INSR.
-func (s *responder) addNoise(norm float64, r *rand.Rand) {
+func (s *bestResponseSolver) addNoise(norm float64, r *rand.Rand) {
 	s.measuredPowers = s.measuredPowers[:0]
 	square := 0.0
 	for range s.insr {
@@ -101,7 +108,7 @@ func (s *responder) addNoise(norm float64, r *rand.Rand) {
 
 // sampleCarriers draws the carriers to measure: at least two, because power cannot be redistributed
 // within a single carrier.
-func (s *responder) sampleCarriers(share float64, r *rand.Rand) {
+func (s *bestResponseSolver) sampleCarriers(share float64, r *rand.Rand) {
 	n := len(s.insr)
 	s.measuredCarriers = s.measuredCarriers[:0]
 	for k := range n {

@@ -56,7 +56,7 @@ func (o Options) Validate() error {
 	want(o.Relax > 0 && o.Relax <= 1, "relax: %v: must be above 0 and at most 1", o.Relax)
 	want(o.Tol > 0 && !math.IsInf(o.Tol, 0), "tol: %v: must be above 0 (try 1e-9)", o.Tol)
 	want(o.Max >= 0, "iterations: %d: must not be negative", o.Max)
-	want(o.Delay >= 0 && o.Delay <= maxDelay, "delay: %d: must be between 0 and %d updates", o.Delay, maxDelay)
+	want(o.Delay >= 0 && o.Delay <= maxMeasurementDelay, "delay: %d: must be between 0 and %d updates", o.Delay, maxMeasurementDelay)
 	want(o.Pause >= 0 && o.Pause <= 1, "pause: %v: must be a probability between 0 and 1", o.Pause)
 	if err := o.Measurement.Validate(); err != nil {
 		errs = append(errs, err)
@@ -95,8 +95,8 @@ func (s Step) ErrorBound(c *certificate.Certificate) float64 {
 type solverState struct {
 	game          *Game
 	opt           Options
-	pool          *responderPool
-	current       Step
+	pool          *bestResponsePool
+	currentStep   Step
 	bestResponses []float64 // the best responses to current.Power
 	// maxWaterLevel is the highest water level of any user. Rounding errors are relative to it.
 	maxWaterLevel float64
@@ -116,33 +116,33 @@ func Solve(ctx context.Context, g *Game, opt Options) (*Result, error) {
 	p := newSolverState(g, opt)
 	order := p.newSchedule()
 	var detector *cycleDetector
-	if opt.Schedule != Async && opt.isPerfect() && !(opt.Certificate != nil && opt.Certificate.Certified) {
+	if opt.Schedule != Async && opt.isNoiselessAndComplete() && !(opt.Certificate != nil && opt.Certificate.Certified) {
 		detector = &cycleDetector{}
 	}
 	for {
 		p.computeBestResponses()
 		if opt.Observe != nil {
-			opt.Observe(p.current)
+			opt.Observe(p.currentStep)
 		}
-		result := &Result{Step: p.current, Converged: p.hasConverged()}
+		result := &Result{Step: p.currentStep, Converged: p.hasConverged()}
 		if detector != nil && !result.Converged {
-			result.CycleLength = detector.observe(p.current)
+			result.CycleLength = detector.observe(p.currentStep)
 		}
-		if result.Converged || result.CycleLength > 0 || p.current.Iteration == opt.Max {
+		if result.Converged || result.CycleLength > 0 || p.currentStep.Iteration == opt.Max {
 			return result, nil
 		}
 		if err := ctx.Err(); err != nil {
 			return result, err
 		}
 		order.iterate(p)
-		p.current.Iteration++
+		p.currentStep.Iteration++
 	}
 }
 
 func newSolverState(g *Game, opt Options) *solverState {
 	return &solverState{
-		game: g, opt: opt, pool: newResponderPool(g), bestResponses: make([]float64, g.Users*g.Carriers),
-		current: Step{Power: g.Start(), Distances: make([]float64, g.Users)},
+		game: g, opt: opt, pool: newBestResponsePool(g), bestResponses: make([]float64, g.Users*g.Carriers),
+		currentStep: Step{Power: g.Start(), Distances: make([]float64, g.Users)},
 	}
 }
 
@@ -151,20 +151,20 @@ func newSolverState(g *Game, opt Options) *solverState {
 func (p *solverState) computeBestResponses() {
 	g := p.game
 	levels := make([]float64, g.Users)
-	p.pool.forEachUser(g.Users, func(s *responder, q int) {
+	p.pool.forEachUser(g.Users, func(s *bestResponseSolver, q int) {
 		best := g.Block(p.bestResponses, q)
-		levels[q] = s.bestResponse(best, q, p.current.Power)
-		p.current.Distances[q] = distance(best, g.Block(p.current.Power, q))
+		levels[q] = s.bestResponse(best, q, p.currentStep.Power)
+		p.currentStep.Distances[q] = distance(best, g.Block(p.currentStep.Power, q))
 	})
-	p.current.Residual, p.maxWaterLevel = g.residual(p.current.Distances), slices.Max(levels)
+	p.currentStep.Residual, p.maxWaterLevel = g.residual(p.currentStep.Distances), slices.Max(levels)
 }
 
 // hasConverged reports whether the residual is within the tolerance, or as small as rounding
 // allows.
 func (p *solverState) hasConverged() bool {
 	const rounding = 4 * 0x1p-52 // relative error of a best response; up to 1.4 * 2^-52 was seen to persist
-	return p.current.Residual <= p.opt.Tol ||
-		slices.Max(p.current.Distances) <= rounding*p.maxWaterLevel*math.Sqrt(float64(p.game.Carriers))
+	return p.currentStep.Residual <= p.opt.Tol ||
+		slices.Max(p.currentStep.Distances) <= rounding*p.maxWaterLevel*math.Sqrt(float64(p.game.Carriers))
 }
 
 func (p *solverState) newSchedule() schedule {
@@ -180,7 +180,7 @@ func (p *solverState) newSchedule() schedule {
 
 // applyResponse moves a user's powers towards its best response, by the relaxation factor.
 func (p *solverState) applyResponse(q int, best []float64) {
-	own, relax := p.game.Block(p.current.Power, q), p.opt.Relax
+	own, relax := p.game.Block(p.currentStep.Power, q), p.opt.Relax
 	if relax == 1 {
 		copy(own, best)
 		return

@@ -63,7 +63,7 @@ func (t PhaseTimes) MarshalJSON() ([]byte, error) {
 
 // Analysis is the analysed prefix of a run: up to the last version whose updates are all loaded.
 type Analysis struct {
-	commits             []record.VersionRow // indexed by version
+	committedVersions   []record.VersionRow // indexed by version
 	updates             []record.UpdateRow  // includes updates that are in no version
 	updatesByVersion    [][]*record.UpdateRow
 	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline)
@@ -72,16 +72,16 @@ type Analysis struct {
 
 // Analyse prepares a loaded run for analysis.
 func Analyse(l *record.Loaded) *Analysis {
-	r := &Analysis{commits: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
+	r := &Analysis{committedVersions: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
 	pipeline := l.Setting("local.pipeline")
 	r.pipelined = pipeline != "" && pipeline != "0"
-	if n := len(r.commits); n > 0 && len(r.updates) == record.KeptUpdates {
-		r.commits = r.commits[:n-1]
+	if n := len(r.committedVersions); n > 0 && len(r.updates) == record.KeptUpdates {
+		r.committedVersions = r.committedVersions[:n-1]
 	}
-	r.updatesByVersion = make([][]*record.UpdateRow, len(r.commits))
+	r.updatesByVersion = make([][]*record.UpdateRow, len(r.committedVersions))
 	for i := range r.updates {
 		u := &r.updates[i]
-		if u.Version > 0 && u.Version < uint64(len(r.commits)) && u.Base < u.Version {
+		if u.Version > 0 && u.Version < uint64(len(r.committedVersions)) && u.Base < u.Version {
 			r.updatesByVersion[u.Version] = append(r.updatesByVersion[u.Version], u)
 		}
 	}
@@ -92,7 +92,7 @@ func Analyse(l *record.Loaded) *Analysis {
 // first. If a timer closed a window, the path branches equally into all of the window's updates.
 // Each round therefore has a weight, and the weights at any moment sum to 1.
 func (r *Analysis) WalkCriticalPath(each func(u *record.UpdateRow, weight float64)) {
-	weights := make([]float64, len(r.commits))
+	weights := make([]float64, len(r.committedVersions))
 	for v := len(weights) - 1; v > 0; v-- {
 		if v == len(weights)-1 {
 			weights[v] = 1
@@ -101,7 +101,7 @@ func (r *Analysis) WalkCriticalPath(each func(u *record.UpdateRow, weight float6
 			continue
 		}
 		causes := r.updatesByVersion[v]
-		if n := len(causes); n > 0 && causes[n-1].Arrived >= r.commits[v].Time {
+		if n := len(causes); n > 0 && causes[n-1].Arrived >= r.committedVersions[v].Time {
 			causes = causes[n-1:]
 		}
 		for _, u := range causes {
@@ -115,14 +115,14 @@ func (r *Analysis) WalkCriticalPath(each func(u *record.UpdateRow, weight float6
 // SecondsPerVersion returns the duration of each critical-path phase, in seconds per version.
 func (r *Analysis) SecondsPerVersion() (t PhaseTimes) {
 	r.WalkCriticalPath(func(u *record.UpdateRow, weight float64) { t.Add(r.phaseDurations(u), weight) })
-	return t.dividedBy(float64(max(1, len(r.commits)-1)))
+	return t.dividedBy(float64(max(1, len(r.committedVersions)-1)))
 }
 
 // phaseDurations returns the phase durations, in seconds, from a round's base to its version.
 // Cluster timestamps are imprecise, so no phase may end before it begins, or after the version's
 // commit.
 func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
-	now, end := r.commits[u.Base].Time, r.commits[u.Version].Time
+	now, end := r.committedVersions[u.Base].Time, r.committedVersions[u.Version].Time
 	logged := u.Assigned
 	if u.LogSeconds > 0 { // earlier builds did not record LogSeconds
 		logged += u.LogSeconds
@@ -183,5 +183,5 @@ func findLeaderlessIntervals(updates []record.UpdateRow) (pauses [][2]float64) {
 
 // versionAt returns the number of the newest version at the given time.
 func (r *Analysis) versionAt(seconds float64) int {
-	return sort.Search(len(r.commits), func(v int) bool { return r.commits[v].Time > seconds }) - 1
+	return sort.Search(len(r.committedVersions), func(v int) bool { return r.committedVersions[v].Time > seconds }) - 1
 }

@@ -154,7 +154,7 @@ func TestLittlesIdentityFindsLostWork(t *testing.T) {
 func TestPathLastsAsLongAsTheRun(t *testing.T) {
 	for name, sets := range policies {
 		r := simulated(t, append(sets, "clients.link={up: 1Mbit, down: 1Mbit, latency: 40ms}")...)
-		if got, want := r.Shares().Seconds, r.commits[len(r.commits)-1].Time; math.Abs(got-want) > 1e-6 {
+		if got, want := r.Shares().Seconds, r.committedVersions[len(r.committedVersions)-1].Time; math.Abs(got-want) > 1e-6 {
 			t.Errorf("%s: the path takes %g s, the run %g", name, got, want)
 		}
 	}

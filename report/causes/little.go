@@ -23,19 +23,19 @@ type LittlesLaw struct {
 // nil for records of earlier builds, and for pipelined runs, whose clients start their rounds
 // before the ledger assigns them.
 func (r *Analysis) LittlesLaw() *LittlesLaw {
-	if len(r.commits) < 2 || math.IsNaN(r.commits[1].InFlight) || r.pipelined {
+	if len(r.committedVersions) < 2 || math.IsNaN(r.committedVersions[1].InFlight) || r.pipelined {
 		return nil
 	}
 	var l LittlesLaw
-	n := float64(len(r.commits) - 1)
-	change := make([]float64, len(r.commits)+1) // per version, the change in the number of known active rounds
+	n := float64(len(r.committedVersions) - 1)
+	change := make([]float64, len(r.committedVersions)+1) // per version, the change in the number of known active rounds
 	for i := range r.updates {
 		u := &r.updates[i]
 		assigned, base, arrived := r.versionAt(u.Assigned), int(u.Base), int(u.Base)+u.Staleness
 		if u.Verdict == ledger.Refused.String() { // a refused update may have no valid base
 			base, arrived = assigned, r.versionAt(u.Arrived)
 		}
-		if u.Base >= uint64(len(r.commits)) || arrived >= len(r.commits) || arrived < base {
+		if u.Base >= uint64(len(r.committedVersions)) || arrived >= len(r.committedVersions) || arrived < base {
 			continue // the round was unfinished at the last version, or the row is damaged
 		}
 		passed := float64(arrived-base) / n
@@ -52,9 +52,9 @@ func (r *Analysis) LittlesLaw() *LittlesLaw {
 		change[begun+1]++
 		change[arrived+1]--
 	}
-	missing := make([]float64, len(r.commits)) // per version, active rounds that no update accounts for
+	missing := make([]float64, len(r.committedVersions)) // per version, active rounds that no update accounts for
 	known := 0.0
-	for v, c := range r.commits[1:] {
+	for v, c := range r.committedVersions[1:] {
 		known += change[v+1]
 		missing[v+1] = c.InFlight - known
 		l.InFlight += c.InFlight / n

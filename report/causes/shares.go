@@ -42,15 +42,15 @@ type Bottleneck struct {
 	Slower float64 `json:"slower,omitzero"` // the client's mean time in the phase, divided by the median client's
 }
 
-const maxClientShares = 100
+const maxReportedClients = 100
 
 // clientStats accumulates the phase durations of a client's committed rounds, in seconds.
 type clientStats struct {
-	id             int
-	numRounds      float64
-	totalTimes     PhaseTimes
-	criticalTimes  PhaseTimes // the part of totalTimes that is on the critical path
-	exclusiveTimes PhaseTimes // criticalTimes, with each round divided by the versions committed during it
+	id                      int
+	numRounds               float64
+	totalTimes              PhaseTimes
+	criticalPathTimes       PhaseTimes // the part of totalTimes that is on the critical path
+	criticalTimesPerVersion PhaseTimes // criticalPathTimes, with each round divided by the versions committed during it
 }
 
 func (k *clientStats) meanDuration(p Phase) float64 { return k.totalTimes[p] / k.numRounds }
@@ -61,8 +61,8 @@ func (r *Analysis) Shares() *Shares {
 	r.WalkCriticalPath(func(u *record.UpdateRow, weight float64) {
 		t := r.phaseDurations(u)
 		s.Phases.Add(t, weight)
-		clients[u.Client].criticalTimes.Add(t, weight)
-		clients[u.Client].exclusiveTimes.Add(t, weight/float64(u.Version-u.Base))
+		clients[u.Client].criticalPathTimes.Add(t, weight)
+		clients[u.Client].criticalTimesPerVersion.Add(t, weight/float64(u.Version-u.Base))
 	})
 	if s.Seconds = s.Phases.Sum(); s.Seconds == 0 {
 		return nil
@@ -72,12 +72,12 @@ func (r *Analysis) Shares() *Shares {
 	s.Classes = speedClassShares(sortedClients, s.Seconds)
 	s.Culprit = findBottleneck(s.Phases, sortedClients, s.Seconds)
 	for _, k := range sortedClients {
-		if t := k.criticalTimes.dividedBy(s.Seconds); t.ClientTime() > 0 {
+		if t := k.criticalPathTimes.dividedBy(s.Seconds); t.ClientTime() > 0 {
 			s.Clients = append(s.Clients, ClientShare{k.id, t.ClientTime(), t})
 		}
 	}
 	slices.SortStableFunc(s.Clients, func(a, b ClientShare) int { return cmp.Compare(b.Share, a.Share) })
-	s.Clients = s.Clients[:min(len(s.Clients), maxClientShares)]
+	s.Clients = s.Clients[:min(len(s.Clients), maxReportedClients)]
 	return s
 }
 
@@ -121,7 +121,7 @@ func findBottleneck(all PhaseTimes, clients []*clientStats, seconds float64) Bot
 		return c
 	}
 	slowest := slices.MaxFunc(clients, func(a, b *clientStats) int {
-		return cmp.Compare(a.exclusiveTimes[longest], b.exclusiveTimes[longest])
+		return cmp.Compare(a.criticalTimesPerVersion[longest], b.criticalTimesPerVersion[longest])
 	})
 	means := make([]float64, len(clients))
 	for i, k := range clients {
@@ -129,8 +129,9 @@ func findBottleneck(all PhaseTimes, clients []*clientStats, seconds float64) Bot
 	}
 	slices.Sort(means)
 	median := means[(len(means)-1)/2]
-	if slowest.exclusiveTimes[longest]/seconds >= max(0.2, 1.5/float64(len(means))) && slowest.meanDuration(longest) >= 1.5*median {
-		c.Client, c.Share = &slowest.id, slowest.criticalTimes[longest]/seconds
+	if slowest.criticalTimesPerVersion[longest]/seconds >= max(0.2, 1.5/float64(len(means))) &&
+		slowest.meanDuration(longest) >= 1.5*median {
+		c.Client, c.Share = &slowest.id, slowest.criticalPathTimes[longest]/seconds
 		if median > 0 {
 			c.Slower = slowest.meanDuration(longest) / median
 		}
@@ -151,7 +152,7 @@ func speedClassShares(clients []*clientStats, seconds float64) (all []ClassShare
 	for i, name := range names {
 		c := ClassShare{Name: name, Clients: len(members[i])}
 		for _, m := range members[i] {
-			c.Share += clients[m].criticalTimes.ClientTime() / seconds
+			c.Share += clients[m].criticalPathTimes.ClientTime() / seconds
 		}
 		all = append(all, c)
 	}

@@ -78,12 +78,12 @@ type Histogram struct {
 	Open   bool // the last bin also counts all larger values
 }
 
-// maxBins is the maximum number of bars. With more values, each bar covers several.
-const maxBins = 40
+// maxHistogramBins is the maximum number of bars. With more values, each bar covers several.
+const maxHistogramBins = 40
 
 // SVG draws the chart.
 func (h Histogram) SVG() template.HTML {
-	width := (len(h.Counts) + maxBins - 1) / maxBins // values per bar
+	width := (len(h.Counts) + maxHistogramBins - 1) / maxHistogramBins // values per bar
 	var total, top uint64
 	var bins []uint64
 	for v, n := range h.Counts {

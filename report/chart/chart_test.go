@@ -133,8 +133,8 @@ func TestHistogramPutsManyValuesTogether(t *testing.T) {
 		counts[i] = 1
 	}
 	svg := string(Histogram{Counts: counts, X: "staleness", Open: true}.SVG())
-	if n := strings.Count(svg, "<rect"); n != maxBins {
-		t.Errorf("%d bars, want %d", n, maxBins)
+	if n := strings.Count(svg, "<rect"); n != maxHistogramBins {
+		t.Errorf("%d bars, want %d", n, maxHistogramBins)
 	}
 	if n := strings.Count(svg, `"tick mid"`); n > 7 {
 		t.Errorf("%d labels such as 1,000 overlap on a phone", n)

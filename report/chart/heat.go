@@ -27,8 +27,8 @@ func (h HeatMap) SVG() template.HTML {
 	side := 1 / float64(len(h.Values))
 	c.printf(`<rect class="axis" fill="none" width="100%%" height="100%%"/>`)
 	for i, row := range h.Values {
-		c.drawText("-8", svgPercent((float64(i)+.5)*side), `dy=".32em" class="tick end"`, sparseTickLabel(i, len(h.Values)))
-		c.drawText(svgPercent((float64(i)+.5)*side), "100%", `dy="18" class="tick mid"`, sparseTickLabel(i, len(h.Values)))
+		c.drawText("-8", svgPercent((float64(i)+.5)*side), `dy=".32em" class="tick end"`, thinnedTickLabel(i, len(h.Values)))
+		c.drawText(svgPercent((float64(i)+.5)*side), "100%", `dy="18" class="tick mid"`, thinnedTickLabel(i, len(h.Values)))
 		for j, v := range row {
 			if v > 0 {
 				c.printf(`<rect class="bar c0" opacity="%.3g" x="%s" y="%s" width="%s" height="%s"><title>%s %d %s %d: %s</title></rect>`,
@@ -41,9 +41,9 @@ func (h HeatMap) SVG() template.HTML {
 	return wrapInFrame(h.Label, lineChartHeight, 3, true, c.String())
 }
 
-// sparseTickLabel returns the tick label for index i of n, or "", so that only about ten are
+// thinnedTickLabel returns the tick label for index i of n, or "", so that only about ten are
 // labelled.
-func sparseTickLabel(i, n int) string {
+func thinnedTickLabel(i, n int) string {
 	if i%int(max(1, roundToNiceNumber(float64(n)/10))) != 0 {
 		return ""
 	}

@@ -75,10 +75,10 @@ func (l LineChart) draw() (marks string, left int) {
 	}
 	c.printf(`</svg>`)
 	if l.Rule != nil && y.canPlot(l.Rule.Y) {
-		c.drawRule(*l.Rule, y)
+		c.drawReferenceLine(*l.Rule, y)
 	}
 	for _, m := range l.Marks {
-		c.drawMark(m, x, y)
+		c.drawLabelledPoint(m, x, y)
 	}
 	return c.String(), left
 }
@@ -162,7 +162,7 @@ func (c *canvas) drawCurve(s Series, x, y scale) {
 	if s.Faint {
 		class = "line faint"
 	}
-	c.drawBand(s, x, y)
+	c.drawErrorBand(s, x, y)
 	c.printf(`<path class="%s %s" data-name="%s" d="`, class, CSSClass(s.Color), html.EscapeString(s.Name))
 	move := true
 	for i := range s.X {
@@ -190,8 +190,8 @@ func CSSClass(color int) string {
 	return "c" + strconv.Itoa(color%8) + " dash" + strconv.Itoa(color/8%3)
 }
 
-// drawBand fills the area between the Low and High bounds of a series.
-func (c *canvas) drawBand(s Series, x, y scale) {
+// drawErrorBand fills the area between the Low and High bounds of a series.
+func (c *canvas) drawErrorBand(s Series, x, y scale) {
 	var low, high strings.Builder
 	for i := range s.Low {
 		at := len(s.Low) - 1 - i
@@ -212,7 +212,7 @@ func svgCoordinate(v float64) string {
 	return trimTrailingZeros(strconv.FormatFloat(1000*v, 'f', 2, 64))
 }
 
-func (c *canvas) drawRule(r ReferenceLine, y scale) {
+func (c *canvas) drawReferenceLine(r ReferenceLine, y scale) {
 	at, dy := svgPercent(1-y.position(r.Y)), "-5"
 	if r.Below {
 		dy = "15"
@@ -221,7 +221,7 @@ func (c *canvas) drawRule(r ReferenceLine, y scale) {
 	c.drawText("100%", at, `dy="`+dy+`" class="note end"`, r.Text)
 }
 
-func (c *canvas) drawMark(m LabelledPoint, x, y scale) {
+func (c *canvas) drawLabelledPoint(m LabelledPoint, x, y scale) {
 	if !x.canPlot(m.X) || !y.canPlot(m.Y) {
 		return
 	}

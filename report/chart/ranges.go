@@ -29,15 +29,15 @@ type Spread struct {
 }
 
 const (
-	markHeight = 12 // pixels
-	rowGap     = 14
+	rangeMarkHeightPixels = 12 // pixels
+	rowGapPixels          = 14
 )
 
 // SVG draws the chart. Row names are placed above their marks, so that they fit on a phone.
 func (r RangePlot) SVG() template.HTML {
 	maxValue, height := 0., 0
 	for _, row := range r.Rows {
-		height += rowGap + 8 + markHeight*len(row.Marks)
+		height += rowGapPixels + 8 + rangeMarkHeightPixels*len(row.Marks)
 		for _, m := range row.Marks {
 			for _, v := range []float64{m.Median, m.Least, m.Most} {
 				if !math.IsInf(v, 0) && !math.IsNaN(v) {
@@ -58,20 +58,20 @@ func (r RangePlot) SVG() template.HTML {
 	c.drawXAxis(r.X, x)
 	y := 0
 	for _, row := range r.Rows {
-		y += rowGap
+		y += rowGapPixels
 		c.drawText("4", svgPixels(y), `class="note start"`, row.Name)
 		y += 8
 		for _, m := range row.Marks {
-			c.drawSpread(m, x, y, len(row.Marks) == 1)
-			y += markHeight
+			c.drawMedianAndRange(m, x, y, len(row.Marks) == 1)
+			y += rangeMarkHeightPixels
 		}
 	}
 	return wrapInFrame(r.Label, height, 0, true, c.String())
 }
 
-// drawSpread draws a median and its range, y pixels below the top. If the mark is alone in its row,
-// its name is omitted from the "never" and "unknown" labels.
-func (c *canvas) drawSpread(m Spread, x scale, y int, alone bool) {
+// drawMedianAndRange draws a median and its range, y pixels below the top. If the mark is alone in
+// its row, its name is omitted from the "never" and "unknown" labels.
+func (c *canvas) drawMedianAndRange(m Spread, x scale, y int, alone bool) {
 	at := func(v float64) string { return svgPercent(math.Min(1, x.position(v))) }
 	name := html.EscapeString(m.Name)
 	if math.IsInf(m.Least, 1) || math.IsNaN(m.Median) {

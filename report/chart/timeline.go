@@ -36,7 +36,7 @@ type Lane struct {
 type Span struct{ From, To float64 }
 
 const (
-	laneHeight        = 14 // pixels
+	laneHeightPixels  = 14 // pixels
 	computeBarHeight  = 9
 	transferBarHeight = 3
 )
@@ -49,7 +49,7 @@ func (t Timeline) SVG() template.HTML {
 	a := t.X
 	a.Zero = true
 	x := newScale(a, 0, t.End, 6, false)
-	height := laneHeight * len(t.Lanes)
+	height := laneHeightPixels * len(t.Lanes)
 	longest := 0
 	var c canvas
 	for _, v := range t.Ticks {
@@ -57,7 +57,7 @@ func (t Timeline) SVG() template.HTML {
 		c.printf(`<line class="commit" x1="%s" x2="%s" y1="0" y2="100%%"/>`, at, at)
 	}
 	for i, lane := range t.Lanes {
-		middle := laneHeight*i + laneHeight/2
+		middle := laneHeightPixels*i + laneHeightPixels/2
 		c.printf(`<line class="lane" x1="0" x2="100%%" y1="%d" y2="%d"/>`, middle, middle)
 		c.drawText("-8", fmt.Sprint(middle), `dy=".32em" class="tick end"`, lane.Name)
 		longest = max(longest, len([]rune(lane.Name)))
@@ -65,7 +65,7 @@ func (t Timeline) SVG() template.HTML {
 	c.drawXAxis(a, x)
 	c.printf(`<svg viewBox="0 0 1000 %d" preserveAspectRatio="none" width="100%%" height="100%%">`, height)
 	for i, lane := range t.Lanes {
-		middle := laneHeight*i + laneHeight/2
+		middle := laneHeightPixels*i + laneHeightPixels/2
 		c.printf(`<g><title>%s</title>`, html.EscapeString(lane.Note))
 		c.drawSpans("wait c1", lane.Wait, x, middle, transferBarHeight)
 		c.drawSpans("work c0", lane.Work, x, middle, computeBarHeight)
@@ -76,7 +76,8 @@ func (t Timeline) SVG() template.HTML {
 	for i, lane := range t.Lanes {
 		for _, v := range lane.Cross {
 			if v <= t.End {
-				c.drawText(svgPercent(x.position(v)), fmt.Sprint(laneHeight*i+laneHeight/2), `dy=".34em" class="cross mid"`, "×")
+				c.drawText(svgPercent(x.position(v)), fmt.Sprint(laneHeightPixels*i+laneHeightPixels/2),
+					`dy=".34em" class="cross mid"`, "×")
 			}
 		}
 	}
@@ -110,7 +111,7 @@ func (c *canvas) drawCriticalPath(stops []PathSegment, x scale) {
 	}
 	d := "M0"
 	for i, s := range stops {
-		middle := fmt.Sprint(laneHeight*s.Lane + laneHeight/2)
+		middle := fmt.Sprint(laneHeightPixels*s.Lane + laneHeightPixels/2)
 		if i == 0 {
 			d += " " + middle
 		} else {

@@ -15,16 +15,16 @@ type WaterFilling struct {
 	Level float64   // the water level
 }
 
-// waterChartHeightFactor is the height of the chart in multiples of the water level. It clips the
+// chartHeightInWaterLevels is the height of the chart in multiples of the water level. It clips the
 // floor of a faded carrier, which may be a thousand times as high.
-const waterChartHeightFactor = 1.6
+const chartHeightInWaterLevels = 1.6
 
 // SVG draws the chart.
 func (w WaterFilling) SVG() template.HTML {
 	if len(w.Floor) == 0 || !(w.Level > 0) || math.IsInf(w.Level, 0) {
 		return ""
 	}
-	y := newScale(Axis{Zero: true}, 0, waterChartHeightFactor*w.Level, 4, true)
+	y := newScale(Axis{Zero: true}, 0, chartHeightInWaterLevels*w.Level, 4, true)
 	x := scale{lo: 0, hi: float64(len(w.Floor)), unit: unitMultiple{1, ""}}
 	every := max(1, roundToNiceNumber(x.hi/8))
 	for v := 0.0; v < x.hi; v += every {
@@ -40,7 +40,7 @@ func (w WaterFilling) SVG() template.HTML {
 	c.printf(`<svg viewBox="0 0 1000 1000" preserveAspectRatio="none" width="100%%" height="100%%">`)
 	c.printf(`<path class="bar c0" d="%s"/><path class="bar c7" d="%s"/></svg>`, staircasePath(top, y), staircasePath(w.Floor, y))
 	c.drawXAxis(Axis{Label: w.X}, x)
-	c.drawRule(ReferenceLine{Y: w.Level, Text: "level " + Number(w.Level)}, y)
+	c.drawReferenceLine(ReferenceLine{Y: w.Level, Text: "level " + Number(w.Level)}, y)
 	return wrapInFrame(w.Label, lineChartHeight, left, true, c.String())
 }
 

@@ -86,7 +86,7 @@ func (s *Set) mapInputs(model *problem.Preprocessing) (inputs []inputMapping, un
 	if !byName && n != s.Features {
 		return nil, nil, fmt.Errorf("expects %d columns, but %s has %d features", n, s.Name, s.Features)
 	}
-	if n > maxValues/max(1, s.Train.Len()) && byName {
+	if n > maxDenseValues/max(1, s.Train.Len()) && byName {
 		return nil, nil, fmt.Errorf("expects %d columns: too many to hold in memory for %d rows", n, s.Train.Len())
 	}
 	for i := range n {
@@ -97,13 +97,14 @@ func (s *Set) mapInputs(model *problem.Preprocessing) (inputs []inputMapping, un
 			}
 		}
 		if raw.feature >= 0 { // undo the set's own standardisation
-			raw.offset = featureStat(own.Mean, raw.feature, 0)
-			if scale := featureStat(own.Scale, raw.feature, 1); scale != 0 {
+			raw.offset = featureMeanOrScale(own.Mean, raw.feature, 0)
+			if scale := featureMeanOrScale(own.Scale, raw.feature, 1); scale != 0 {
 				raw.factor = 1 / scale
 			}
 		}
-		scale := featureStat(model.Scale, i, 1)
-		inputs = append(inputs, inputMapping{max(0, raw.feature), raw.factor * scale, (raw.offset - featureStat(model.Mean, i, 0)) * scale})
+		scale := featureMeanOrScale(model.Scale, i, 1)
+		inputs = append(inputs,
+			inputMapping{max(0, raw.feature), raw.factor * scale, (raw.offset - featureMeanOrScale(model.Mean, i, 0)) * scale})
 	}
 	if byName {
 		unused = slices.DeleteFunc(slices.Clone(own.Columns), func(name string) bool { return slices.Contains(model.Columns, name) })
@@ -111,8 +112,9 @@ func (s *Set) mapInputs(model *problem.Preprocessing) (inputs []inputMapping, un
 	return inputs, unused, nil
 }
 
-// featureStat returns a feature's mean or scale: its own entry, the shared entry, or fallback.
-func featureStat(values []float64, feature int, fallback float64) float64 {
+// featureMeanOrScale returns a feature's mean or scale: its own entry, the shared entry, or
+// fallback.
+func featureMeanOrScale(values []float64, feature int, fallback float64) float64 {
 	if len(values) == 0 {
 		return fallback
 	}
@@ -134,9 +136,9 @@ func (s *Set) findColumn(name string) (inputMapping, error) {
 		switch {
 		case c.Name == name:
 			return inputMapping{}, fmt.Errorf("expects the column %s, which is not a number in %s (%s)", name, s.Name, c.Use)
-		case ofColumn && c.constant != "" && word == c.constant:
+		case ofColumn && c.constantCategory != "" && word == c.constantCategory:
 			return inputMapping{feature: -1, offset: 1}, nil
-		case ofColumn && (c.constant != "" || c.isOneHot):
+		case ofColumn && (c.constantCategory != "" || c.isOneHot):
 			return inputMapping{feature: -1}, nil
 		}
 	}

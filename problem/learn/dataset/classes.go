@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxClasses    = 1 << 12
-	minClassLimit = 32 // up to this many distinct labels count as classes, even with one sample each
+	maxClasses             = 1 << 12
+	maxLabelsAlwaysClasses = 32 // up to this many distinct labels count as classes, even with one sample each
 )
 
 // fileLabels holds the labels of the samples in one file.
@@ -46,7 +46,7 @@ func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []str
 		}
 		classes = append(classes, name)
 	}
-	if limit := min(maxClasses, max(minClassLimit, samples/2)); len(all) > limit {
+	if limit := min(maxClasses, max(maxLabelsAlwaysClasses, samples/2)); len(all) > limit {
 		return nil, fmt.Errorf("%s: has %d distinct labels in %d samples: too many for classification, must be at most %d", path, len(all), samples, limit)
 	}
 	return classes, nil

@@ -14,7 +14,7 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-const maxValues = 1 << 30 // limit on the values in a dense data set: 4 GiB of float32
+const maxDenseValues = 1 << 30 // limit on the values in a dense data set: 4 GiB of float32
 
 // CSV is the format of tables, in delimited text or another file format: a row is a sample. Features
 // are standardised to mean 0 and variance 1 over the training rows, column by column.
@@ -48,7 +48,7 @@ func (c CSV) Read(path string, opt Options) (*Set, error) {
 	if opt.FirstReader && slices.Equal(files, []string{path}) && !opt.hasTableOptions() { // 0.1.0 supported only this case
 		return readLegacyCSV(path)
 	}
-	f, err := readFrame(path, files, opt)
+	f, err := readDataFrame(path, files, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -59,13 +59,13 @@ func (c CSV) Read(path string, opt Options) (*Set, error) {
 	return set, err
 }
 
-// readFrame reads the training tables that path resolves to, and their test tables.
-func readFrame(path string, files []string, opt Options) (f *dataFrame, err error) {
+// readDataFrame reads the training tables that path resolves to, and their test tables.
+func readDataFrame(path string, files []string, opt Options) (f *dataFrame, err error) {
 	f = &dataFrame{Options: opt}
 	var tests map[string]string
 	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
-		if files, tests, unused, err = separateHeldOut(files); err != nil {
+		if files, tests, unused, err = separateHeldOutFiles(files); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if unused != nil {
@@ -132,7 +132,7 @@ func (f *dataFrame) readTable(path string) (*tableFile, error) {
 // text: the label, the client, the excluded ones, and those that are text in the first table.
 func (f *dataFrame) matchColumns(p *tableFile, l *table.Layout) (textColumns []int, err error) {
 	if len(f.train) == 0 {
-		if err = f.assignRoles(l); err != nil {
+		if err = f.assignColumnRoles(l); err != nil {
 			return nil, err
 		}
 		f.firstLayout = l

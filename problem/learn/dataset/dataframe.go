@@ -45,11 +45,11 @@ type tableFile struct {
 
 // featureColumn is a column used as model input: numeric, or categorical and one-hot encoded.
 type featureColumn struct {
-	column     int // column index in the first table
-	offset     int // index of the column's first feature in a sample
-	categories []string
-	isEmpty    bool
-	constant   string // the only category of a column that is dropped for that reason
+	column            int // column index in the first table
+	firstFeatureIndex int // index of the column's first feature in a sample
+	categories        []string
+	isEmpty           bool
+	constantCategory  string // the only category of a column that is dropped for that reason
 }
 
 // buildSet converts the tables to a data set.
@@ -80,8 +80,8 @@ func (f *dataFrame) buildSet() (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, set.Column)
 	}
-	set.Features, set.Owners = f.numFeatures, f.groupByOwner()
-	if n := train.Len() + test.Len(); f.numFeatures > 0 && n > maxValues/f.numFeatures {
+	set.Features, set.Owners = f.numFeatures, f.groupRowsByClient()
+	if n := train.Len() + test.Len(); f.numFeatures > 0 && n > maxDenseValues/f.numFeatures {
 		return nil, fmt.Errorf("%s: the table is too large: %d rows of %d features", f.train[0].path, n, f.numFeatures)
 	}
 	s := f.fitStandardiser(&set.Preprocessing)
@@ -89,7 +89,7 @@ func (f *dataFrame) buildSet() (*Set, error) {
 	set.Train, set.Notes = train, f.notes
 	if len(f.test) > 0 {
 		test.values, set.Test = s.standardisedValues(f.test, test.Len()), test
-		if warning := overlapWarning(train, test); warning != "" {
+		if warning := trainTestOverlapWarning(train, test); warning != "" {
 			set.Notes = append(set.Notes, warning)
 		}
 	}
@@ -112,7 +112,7 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 	var dropped []string
 	var encodeLabel []int
 	if !f.Unchecked {
-		encodeLabel = f.findLabelColumns()
+		encodeLabel = f.findLabelLeakingColumns()
 	}
 	for i, name := range f.firstLayout.Names {
 		info := Column{Name: name, Use: "number", First: f.previewValues(i)}
@@ -126,8 +126,8 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 		case f.isExcluded[i]:
 			info.Use = "left out: problem.exclude"
 		default:
-			next := featureColumn{column: i, offset: f.numFeatures}
-			why, err := f.examineColumn(&next)
+			next := featureColumn{column: i, firstFeatureIndex: f.numFeatures}
+			why, err := f.collectCategories(&next)
 			if err != nil {
 				return err
 			}
@@ -135,14 +135,14 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 				why = "one-hot with the label"
 			}
 			if why != "" {
-				info.Use, info.constant, info.isEmpty = "left out: "+why, next.constant, next.isEmpty
+				info.Use, info.constantCategory, info.isEmpty = "left out: "+why, next.constantCategory, next.isEmpty
 				dropped = append(dropped, fmt.Sprintf("%s (%s)", columnDisplayName(name, i), why))
 				break
 			}
 			if f.numFeatures += max(1, len(next.categories)); next.categories != nil {
 				info.Use, info.isOneHot = fmt.Sprintf("%d columns: %s", len(next.categories), joinTruncated(next.categories)), true
 			}
-			if a, b := findSimilarWords(next.categories); a != "" && !f.Unchecked {
+			if a, b := findSpellingVariants(next.categories); a != "" && !f.Unchecked {
 				f.notes = append(f.notes, fmt.Sprintf("column %s has %.20q and %.20q as separate categories", name, a, b))
 			}
 			f.addFeature(next, &set.Preprocessing)
@@ -184,8 +184,9 @@ func (f *dataFrame) addFeature(c featureColumn, preprocessing *problem.Preproces
 	}
 }
 
-// examineColumn collects a column's categories. It returns the reason to drop the column, or "".
-func (f *dataFrame) examineColumn(c *featureColumn) (dropReason string, err error) {
+// collectCategories collects a column's categories. It returns the reason to drop the column, or
+// "".
+func (f *dataFrame) collectCategories(c *featureColumn) (dropReason string, err error) {
 	rows, missing, text, many := 0, 0, false, false
 	name := f.firstLayout.Names[c.column]
 	for _, p := range f.train {
@@ -205,11 +206,11 @@ func (f *dataFrame) examineColumn(c *featureColumn) (dropReason string, err erro
 		c.isEmpty = true
 		return "empty", nil
 	case text && len(c.categories) == 1 && missing == 0 && rows > 2:
-		c.constant = c.categories[0]
-		return "always " + c.constant, nil
+		c.constantCategory = c.categories[0]
+		return "always " + c.constantCategory, nil
 	case text && f.Categories == Drop:
 		return "words", nil
-	case text && f.Categories == Columns && (many || len(c.categories) > max(minClassLimit, rows/20)):
+	case text && f.Categories == Columns && (many || len(c.categories) > max(maxLabelsAlwaysClasses, rows/20)):
 		return fmt.Sprintf("%d words", len(c.categories)), nil
 	}
 	for _, p := range slices.Concat(f.train, f.test) {
@@ -328,8 +329,8 @@ func (f *dataFrame) encodeClasses(preprocessing *problem.Preprocessing) (trainCl
 	return found[0], found[1], err
 }
 
-// groupByOwner groups the training rows by the client column or, without one, by file.
-func (f *dataFrame) groupByOwner() []Owner {
+// groupRowsByClient groups the training rows by the client column or, without one, by file.
+func (f *dataFrame) groupRowsByClient() []Owner {
 	if f.clientColumn < 0 && len(f.train) == 1 {
 		return nil
 	}

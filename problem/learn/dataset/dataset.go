@@ -47,9 +47,9 @@ type Column struct {
 	Use   string   // for display
 	First []string // the first few values, as written in the file
 
-	isOneHot bool   // each category of the column is a feature
-	isEmpty  bool   // the column was left out because it has no values
-	constant string // the column's only category, if it was left out for that reason
+	isOneHot         bool   // each category of the column is a feature
+	isEmpty          bool   // the column was left out because it has no values
+	constantCategory string // the column's only category, if it was left out for that reason
 }
 
 // Sparse is implemented by Samples that store only their non-zero features.
@@ -88,16 +88,16 @@ func (r *denseSamples) Read(x []float32, i int) {
 
 // imageSamples stores images as one byte per pixel, a quarter of the memory of float32 features.
 type imageSamples struct {
-	pixels        []byte
-	greyToFeature *[256]float32 // lookup table from grey value to standardised feature
-	numFeatures   int
-	labels        []uint16
+	pixels             []byte
+	featureByGreyLevel *[256]float32 // lookup table from grey value to standardised feature
+	numFeatures        int
+	labels             []uint16
 }
 
 func (g *imageSamples) Len() int        { return len(g.labels) }
 func (g *imageSamples) Label(i int) int { return int(g.labels[i]) }
 func (g *imageSamples) Read(x []float32, i int) {
-	pixels, lookup := g.pixels[i*g.numFeatures:][:len(x)], g.greyToFeature
+	pixels, lookup := g.pixels[i*g.numFeatures:][:len(x)], g.featureByGreyLevel
 	for ; len(x) >= 8 && len(pixels) >= 8; x, pixels = x[8:], pixels[8:] {
 		x[0], x[1], x[2], x[3] = lookup[pixels[0]], lookup[pixels[1]], lookup[pixels[2]], lookup[pixels[3]]
 		x[4], x[5], x[6], x[7] = lookup[pixels[4]], lookup[pixels[5]], lookup[pixels[6]], lookup[pixels[7]]

@@ -41,7 +41,7 @@ func TestFilesOfASet(t *testing.T) {
 
 func TestSyntheticIsDrawnFromTheSeed(t *testing.T) {
 	x, y := make([]float32, syntheticFeatures), make([]float32, syntheticFeatures)
-	first, same, other := synthetic(1), synthetic(1), synthetic(2)
+	first, same, other := generateSyntheticSet(1), generateSyntheticSet(1), generateSyntheticSet(2)
 	first.Test.Read(x, 5)
 	if same.Test.Read(y, 5); x[0] != y[0] {
 		t.Error("the same seed draws another sample")
@@ -53,21 +53,21 @@ func TestSyntheticIsDrawnFromTheSeed(t *testing.T) {
 
 // The nearest of all modes says the class about as well as anything can.
 func TestSyntheticClassesOverlapALittle(t *testing.T) {
-	random := rand.New(rand.NewPCG(3, syntheticStream))
-	centres := drawCentres(random)
+	random := rand.New(rand.NewPCG(3, syntheticRandomStream))
+	centres := drawClusterCentres(random)
 	samples := drawSamples(centres, 2000, random)
 	x := make([]float32, syntheticFeatures)
 	right := 0
 	for i := range samples.Len() {
 		samples.Read(x, i)
 		best, least := 0, float32(1e9)
-		for mode := range syntheticClasses * syntheticModes {
+		for mode := range syntheticClasses * syntheticModesPerClass {
 			d := float32(0)
 			for j, c := range centres[mode*syntheticFeatures:][:syntheticFeatures] {
 				d += (x[j] - c) * (x[j] - c)
 			}
 			if d < least {
-				best, least = mode/syntheticModes, d
+				best, least = mode/syntheticModesPerClass, d
 			}
 		}
 		if best == samples.Label(i) {

@@ -52,8 +52,8 @@ func (g *imageSamples) writeTo(sum io.Writer) {
 }
 
 func (s *sparseSamples) writeTo(sum io.Writer) {
-	writeNumbers(sum, s.index)
-	writeFloats(sum, s.value)
+	writeNumbers(sum, s.featureIndices)
+	writeFloats(sum, s.featureValues)
 	for _, end := range s.rowEnds {
 		writeNumbers(sum, []int64{int64(end)})
 	}
@@ -62,7 +62,7 @@ func (s *sparseSamples) writeTo(sum io.Writer) {
 
 func (c *textSamples) writeTo(sum io.Writer) {
 	writeNumbers(sum, c.text)
-	writeNumbers(sum, c.positions)
+	writeNumbers(sum, c.targetPositions)
 }
 
 func writeFloats(sum io.Writer, all []float32) {

@@ -9,9 +9,9 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-// assignRoles finds the excluded columns of the first table, and among the others the label and the
-// client. A column that the config names as label or client keeps that role.
-func (f *dataFrame) assignRoles(l *table.Layout) (err error) {
+// assignColumnRoles finds the excluded columns of the first table, and among the others the label
+// and the client. A column that the config names as label or client keeps that role.
+func (f *dataFrame) assignColumnRoles(l *table.Layout) (err error) {
 	f.isExcluded = make([]bool, len(l.Names))
 	for _, pattern := range f.Exclude {
 		matches := regexp.MustCompile("(?is)^" + strings.ReplaceAll(regexp.QuoteMeta(strings.ToValidUTF8(pattern, "?")), `\*`, ".*") + "$")
@@ -32,7 +32,7 @@ func (f *dataFrame) assignRoles(l *table.Layout) (err error) {
 	if len(f.Exclude) > 0 && len(kept) < 2 {
 		return fmt.Errorf("problem.exclude leaves %d of its %d columns: a label and a feature must remain", len(kept), len(l.Names))
 	}
-	if f.labelColumn, f.clientColumn, err = f.findLabelAndClient(l.Select(kept)); err != nil {
+	if f.labelColumn, f.clientColumn, err = f.findLabelAndClientColumns(l.Select(kept)); err != nil {
 		return err
 	}
 	if f.labelColumn = kept[f.labelColumn]; f.clientColumn >= 0 {

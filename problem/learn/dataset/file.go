@@ -33,7 +33,7 @@ func openFile(path string) (*fileReader, error) {
 		if zipped, failed := os.Open(path + ".gz"); failed == nil {
 			f, err, path, compressed = zipped, nil, path+".gz", true
 		} else {
-			return nil, fmt.Errorf("neither %s nor %s.gz exists%w", path, path, silentError{fs.ErrNotExist})
+			return nil, fmt.Errorf("neither %s nor %s.gz exists%w", path, path, messagelessError{fs.ErrNotExist})
 		}
 	}
 	if err != nil {
@@ -88,8 +88,8 @@ func readText(path string, decode func(io.Reader) error) (guessedEncoding bool, 
 	return guessedEncoding, err
 }
 
-// silentError wraps an error for errors.Is without adding to the message.
-type silentError struct{ error }
+// messagelessError wraps an error for errors.Is without adding to the message.
+type messagelessError struct{ error }
 
-func (silentError) Error() string   { return "" }
-func (s silentError) Unwrap() error { return s.error }
+func (messagelessError) Error() string   { return "" }
+func (s messagelessError) Unwrap() error { return s.error }

@@ -65,7 +65,7 @@ func isDir(path string) bool {
 // has them. If there is no such file, the result is that of testFilePath.
 func findTestFile(path string) string {
 	usual := testFilePath(path)
-	word, others := splitRoleWord(path, trainWord)
+	word, others := extractSplitKeyword(path, trainWordPattern)
 	dir := filepath.Dir(path)
 	if filepath.Base(dir) == "train" && !hasExtensionOf("", path) {
 		sibling := filepath.Join(filepath.Dir(dir), "test", filepath.Base(usual))
@@ -79,7 +79,7 @@ func findTestFile(path string) string {
 	entries, _ := os.ReadDir(dir) //nolint:errcheck // an unreadable folder has no test table
 	for _, entry := range entries {
 		name := strings.TrimSuffix(entry.Name(), ".gz")
-		word, rest := splitRoleWord(name, heldOutWord)
+		word, rest := extractSplitKeyword(name, heldOutWordPattern)
 		if strings.HasPrefix(word, "test") && slices.Equal(rest, others) && strings.EqualFold(filepath.Ext(name), filepath.Ext(path)) {
 			return filepath.Join(dir, name)
 		}

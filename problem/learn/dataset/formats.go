@@ -67,7 +67,7 @@ func detectTableFormat(path string) string {
 func detectFileFormat(path string) string {
 	for _, format := range []string{"parquet", "xlsx", "jsonl"} {
 		if path := strings.TrimSuffix(path, ".gz"); hasExtensionOf(format, path) {
-			if start, err := readTextStart(path); format == "jsonl" && err == nil && records.IsLEAF(start) {
+			if start, err := readFirstLines(path); format == "jsonl" && err == nil && records.IsLEAF(start) {
 				return "leaf"
 			}
 			return format
@@ -76,11 +76,11 @@ func detectFileFormat(path string) string {
 	return ""
 }
 
-// maxBinaryBytes limits the size of a Parquet or xlsx file, which is held in memory.
-const maxBinaryBytes = 1 << 32
+// maxBinaryFileBytes limits the size of a Parquet or xlsx file, which is held in memory.
+const maxBinaryFileBytes = 1 << 32
 
-// jsonStart matches the beginning of a record, or of a list of records.
-var jsonStart = regexp.MustCompile(`^[\s\x{feff}]*\[?\s*\{\s*(["}]|$)`)
+// jsonStartPattern matches the beginning of a record, or of a list of records.
+var jsonStartPattern = regexp.MustCompile(`^[\s\x{feff}]*\[?\s*\{\s*(["}]|$)`)
 
 // openRecords opens a table that is not delimited text. It returns nil for any other file.
 func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, error) {
@@ -96,14 +96,14 @@ func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, 
 	if err != nil || !info.Mode().IsRegular() {
 		return nil, nil //nolint:nilerr // reading the file as text reports the error
 	}
-	magic, err := readStart(stored)
+	magic, err := readFirstBytes(stored)
 	if err != nil {
 		return nil, err
 	}
 	isParquet := hasParquetMagic(magic) || hasExtensionOf("parquet", path)
 	if isParquet || bytes.HasPrefix(magic, zipMagic) && hasExtensionOf("xlsx", path) {
-		if info.Size() > maxBinaryBytes {
-			return nil, fmt.Errorf("is larger than %d GB: load it in a trainer (weir init)", maxBinaryBytes>>30)
+		if info.Size() > maxBinaryFileBytes {
+			return nil, fmt.Errorf("is larger than %d GB: load it in a trainer (weir init)", maxBinaryFileBytes>>30)
 		}
 		content, err := os.ReadFile(stored)
 		if err != nil {
@@ -113,13 +113,13 @@ func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, 
 		}
 		return records.OpenWorkbook(content, f.Sheet)
 	}
-	start, err := readTextStart(path)
+	start, err := readFirstLines(path)
 	switch {
 	case err != nil:
 		return nil, err
 	case records.IsLEAF(start):
 		return records.OpenLEAF(text, info.Size())
-	case jsonStart.Match(start) || hasExtensionOf("jsonl", path) && bytes.Contains(start, []byte("{")):
+	case jsonStartPattern.Match(start) || hasExtensionOf("jsonl", path) && bytes.Contains(start, []byte("{")):
 		return records.OpenJSON(text, info.Size())
 	}
 	return nil, nil
@@ -133,8 +133,8 @@ func hasParquetMagic(start []byte) bool {
 	return len(start) > 4 && bytes.HasPrefix(start, []byte("PAR1")) && start[4] == 0x15
 }
 
-// readStart returns the first bytes of a file as it is stored.
-func readStart(path string) ([]byte, error) {
+// readFirstBytes returns the first bytes of a file as it is stored.
+func readFirstBytes(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -143,8 +143,8 @@ func readStart(path string) ([]byte, error) {
 	return start, errors.Join(err, file.Close())
 }
 
-// readTextStart returns the first lines of a text file, in UTF-8.
-func readTextStart(path string) (start []byte, err error) {
+// readFirstLines returns the first lines of a text file, in UTF-8.
+func readFirstLines(path string) (start []byte, err error) {
 	_, err = readText(path, func(r io.Reader) (err error) {
 		start, err = io.ReadAll(io.LimitReader(r, 1<<12))
 		return err

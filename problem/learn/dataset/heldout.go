@@ -9,16 +9,17 @@ import (
 )
 
 var (
-	// heldOutWord matches the words in a file name that mark data as held out from training.
-	heldOutWord = regexp.MustCompile(`(?i)^(test|testing|val|valid|validation|dev|eval|holdout|heldout)(set|data)?$`)
-	trainWord   = regexp.MustCompile(`(?i)^train(ing)?(set|data)?$`)
-	nameWords   = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+|[0-9]+`)
-	shardCount  = regexp.MustCompile(`-of-[0-9]+$`) // as in train-00000-of-00004; the splits have different counts
+	// heldOutWordPattern matches the words in a file name that mark data as held out from training.
+	heldOutWordPattern  = regexp.MustCompile(`(?i)^(test|testing|val|valid|validation|dev|eval|holdout|heldout)(set|data)?$`)
+	trainWordPattern    = regexp.MustCompile(`(?i)^train(ing)?(set|data)?$`)
+	fileNameWordPattern = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+|[0-9]+`)
+	shardSuffixPattern  = regexp.MustCompile(`-of-[0-9]+$`) // as in train-00000-of-00004; the splits have different counts
 )
 
-// splitRoleWord returns the word of a file's name that matches role, and the other words.
-func splitRoleWord(path string, role *regexp.Regexp) (word string, others []string) {
-	words := nameWords.FindAllString(shardCount.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), ""), -1)
+// extractSplitKeyword returns the word of a file's name that matches role, and the other words.
+func extractSplitKeyword(path string, role *regexp.Regexp) (word string, others []string) {
+	words := fileNameWordPattern.FindAllString(
+		shardSuffixPattern.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), ""), -1)
 	i := slices.IndexFunc(words, role.MatchString)
 	if i < 0 {
 		return "", words
@@ -26,21 +27,22 @@ func splitRoleWord(path string, role *regexp.Regexp) (word string, others []stri
 	return strings.ToLower(words[i]), slices.Concat(words[:i], words[i+1:])
 }
 
-// separateHeldOut classifies the tables of a folder or a pattern by name. It returns the training
-// tables, the test table paired with each (if any), and the remaining held-out tables.
+// separateHeldOutFiles classifies the tables of a folder or a pattern by name. It returns the
+// training tables, the test table paired with each (if any), and the remaining held-out tables.
 //
 // A name that merely begins with a held-out word may be a place name, such as val-de-marne.csv. It
 // counts as held out only if another table is marked as training data.
-func separateHeldOut(files []string) (train []string, tests map[string]string, unused []string, err error) {
+func separateHeldOutFiles(files []string) (train []string, tests map[string]string, unused []string, err error) {
 	marksTraining := slices.ContainsFunc(files, func(file string) bool {
-		word, _ := splitRoleWord(file, trainWord)
+		word, _ := extractSplitKeyword(file, trainWordPattern)
 		return word != ""
 	})
 	var held []string
 	for _, file := range files {
-		word, _ := splitRoleWord(file, heldOutWord)
+		word, _ := extractSplitKeyword(file, heldOutWordPattern)
 		stem := strings.ToLower(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
-		if trains, _ := splitRoleWord(file, trainWord); word != "" && trains == "" && (marksTraining || strings.HasSuffix(stem, word)) {
+		if trains, _ := extractSplitKeyword(file, trainWordPattern); word != "" && trains == "" &&
+			(marksTraining || strings.HasSuffix(stem, word)) {
 			held = append(held, file)
 		} else {
 			train = append(train, file)
@@ -51,9 +53,9 @@ func separateHeldOut(files []string) (train []string, tests map[string]string, u
 	}
 	tests = map[string]string{}
 	for _, file := range held {
-		word, others := splitRoleWord(file, heldOutWord)
+		word, others := extractSplitKeyword(file, heldOutWordPattern)
 		i := slices.IndexFunc(train, func(partner string) bool {
-			trains, rest := splitRoleWord(partner, trainWord)
+			trains, rest := extractSplitKeyword(partner, trainWordPattern)
 			return trains != "" && slices.Equal(rest, others) && filepath.Dir(partner) == filepath.Dir(file)
 		})
 		if i >= 0 && strings.HasPrefix(word, "test") && tests[train[i]] == "" {

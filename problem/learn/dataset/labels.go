@@ -110,9 +110,9 @@ func normaliseLabel(label string) string {
 	return strings.TrimSuffix(strings.ToLower(strings.Join(strings.Fields(width.Fold.String(label)), " ")), ".")
 }
 
-// maxLetterCodes is the maximum number of one-letter labels that are taken for codes, such as m and
-// f. With more, the labels are taken for actual letters, as in handwriting recognition.
-const maxLetterCodes = 10
+// maxOneLetterLabels is the maximum number of one-letter labels that are taken for codes, such as m
+// and f. With more, the labels are taken for actual letters, as in handwriting recognition.
+const maxOneLetterLabels = 10
 
 // isCaseSignificant reports whether a and A are different classes: either there are many one-letter
 // labels, or ignoring case would leave a single class, as with the genotypes AA, Aa and aa.
@@ -124,7 +124,7 @@ func isCaseSignificant(train labelCounts) bool {
 			letters[key] = true
 		}
 	}
-	return len(letters) > maxLetterCodes || len(all) == 1
+	return len(letters) > maxOneLetterLabels || len(all) == 1
 }
 
 // mergeSpellings maps each variant spelling, such as "Yes" or "yes." for "yes", to the most

@@ -15,9 +15,9 @@ import (
 // minRowsForOneHot is the number of rows below which columns may be one-hot by chance.
 const minRowsForOneHot = 20
 
-// findLabelColumns detects label leakage: it returns the columns that one-hot encode the label, or
-// form a one-hot group with it. A model would predict the label from these columns alone.
-func (f *dataFrame) findLabelColumns() []int {
+// findLabelLeakingColumns detects label leakage: it returns the columns that one-hot encode the
+// label, or form a one-hot group with it. A model would predict the label from these columns alone.
+func (f *dataFrame) findLabelLeakingColumns() []int {
 	if totalRows(f.train) < minRowsForOneHot {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (f *dataFrame) findLabelColumns() []int {
 			binary = append(binary, column)
 			continue
 		}
-		if group := f.findOneHot(binary); group != nil {
+		if group := f.findOneHotColumns(binary); group != nil {
 			return slices.DeleteFunc(group, func(c int) bool { return c == f.labelColumn })
 		}
 		binary = nil
@@ -75,9 +75,9 @@ func (f *dataFrame) isBinary(column int) bool {
 	}) && seen[0] && seen[1]
 }
 
-// findOneHot returns neighbouring binary columns of which exactly one is 1 in every row, and that
-// either include the label or have one column for each class.
-func (f *dataFrame) findOneHot(binary []int) []int {
+// findOneHotColumns returns neighbouring binary columns of which exactly one is 1 in every row, and
+// that either include the label or have one column for each class.
+func (f *dataFrame) findOneHotColumns(binary []int) []int {
 	for from := range binary {
 		for to := from + 2; to <= len(binary); to++ {
 			group, lacking := binary[from:to], false
@@ -92,7 +92,7 @@ func (f *dataFrame) findOneHot(binary []int) []int {
 			if !exclusive {
 				break
 			}
-			if !lacking && (slices.Contains(group, f.labelColumn) || f.encodesLabel(group)) {
+			if !lacking && (slices.Contains(group, f.labelColumn) || f.isOneHotOfLabel(group)) {
 				return slices.Clone(group)
 			}
 		}
@@ -100,8 +100,8 @@ func (f *dataFrame) findOneHot(binary []int) []int {
 	return nil
 }
 
-// encodesLabel reports whether one-hot columns and the classes correspond one to one.
-func (f *dataFrame) encodesLabel(group []int) bool {
+// isOneHotOfLabel reports whether one-hot columns and the classes correspond one to one.
+func (f *dataFrame) isOneHotOfLabel(group []int) bool {
 	classOf, columnOf := map[int]string{}, map[string]int{}
 	return f.holdsInAllRows(func(p *tableFile, row []float64) bool {
 		code := row[p.columnIndex[f.labelColumn]]
@@ -120,8 +120,9 @@ func (f *dataFrame) encodesLabel(group []int) bool {
 	})
 }
 
-// findSimilarWords returns two words that differ only in spelling, such as Bern and bern, if any.
-func findSimilarWords(words []string) (a, b string) {
+// findSpellingVariants returns two words that differ only in spelling, such as Bern and bern, if
+// any.
+func findSpellingVariants(words []string) (a, b string) {
 	first := map[string]string{}
 	for _, word := range words {
 		if other, found := first[normaliseLabel(word)]; found {
@@ -132,9 +133,10 @@ func findSimilarWords(words []string) (a, b string) {
 	return "", ""
 }
 
-// overlapWarning returns a warning if test rows leak into the training set, else "". It allows for
-// the rate of duplicates among the training rows, which is high if there are only a few categories.
-func overlapWarning(train, test *denseSamples) string {
+// trainTestOverlapWarning returns a warning if test rows leak into the training set, else "". It
+// allows for the rate of duplicates among the training rows, which is high if there are only a few
+// categories.
+func trainTestOverlapWarning(train, test *denseSamples) string {
 	seed, seen := maphash.MakeSeed(), make(map[uint64]bool, train.Len())
 	var encoded []byte
 	hash := func(r *denseSamples, i int) uint64 {

@@ -108,8 +108,8 @@ func (t *legacyTable) decode(r io.Reader) error {
 		if len(t.featureColumns) == 0 {
 			return errors.New("has one column: must have several, separated by commas, semicolons or tabs")
 		}
-		if len(t.values) > maxValues {
-			return fmt.Errorf("the table is too large: it has more than %d values", maxValues)
+		if len(t.values) > maxDenseValues {
+			return fmt.Errorf("the table is too large: it has more than %d values", maxDenseValues)
 		}
 		if err := t.addRow(row); err != nil {
 			line, _ := lines.FieldPos(0)
@@ -187,8 +187,9 @@ func (t *legacyTable) matchColumns() error {
 	return nil
 }
 
-// assignOwner assigns the next row to the named owner. An empty name leaves the row unassigned.
-func (t *legacyTable) assignOwner(name string) {
+// assignRowToClient assigns the next row to the named owner. An empty name leaves the row
+// unassigned.
+func (t *legacyTable) assignRowToClient(name string) {
 	if name == "" {
 		return
 	}
@@ -211,7 +212,7 @@ func (t *legacyTable) addRow(row []string) error {
 		t.values = append(t.values, value)
 	}
 	if t.clientColumn >= 0 && t.trainTable == nil { // the owners of test rows do not matter
-		t.assignOwner(strings.TrimSpace(row[t.clientColumn]))
+		t.assignRowToClient(strings.TrimSpace(row[t.clientColumn]))
 	}
 	t.labels = append(t.labels, strings.Clone(strings.TrimSpace(row[t.labelColumn])))
 	return nil

@@ -26,7 +26,7 @@ func readLegacyTextSet(path string, context int) (*Set, error) {
 		for _, b := range raw {
 			text = append(text, string(rune(b))...)
 		}
-		return checkLength(raw, context)
+		return checkTextLength(raw, context)
 	})
 	if err != nil {
 		return nil, err

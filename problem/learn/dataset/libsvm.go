@@ -19,16 +19,16 @@ const (
 	maxFeatures  = 1 << 25 // a model has at least one parameter per feature
 )
 
-// sparseDensityDivisor sets when a set counts as sparse: at most 1 in this many values is non-zero.
+// minValuesPerNonZero sets when a set counts as sparse: at most 1 in this many values is non-zero.
 // For denser sets, dense matrix products are just as fast.
-const sparseDensityDivisor = 32
+const minValuesPerNonZero = 32
 
 // sparseSamples stores the samples of a libsvm file in CSR form. It implements Sparse.
 type sparseSamples struct {
-	index   []int32 // feature index of each entry
-	value   []float32
-	rowEnds []int // end offset of each sample's entries
-	classes []uint16
+	featureIndices []int32 // feature index of each entry
+	featureValues  []float32
+	rowEnds        []int // end offset of each sample's entries
+	classes        []uint16
 }
 
 func (s *sparseSamples) Len() int        { return len(s.rowEnds) }
@@ -46,7 +46,7 @@ func (s *sparseSamples) Row(i int) Row {
 	if i > 0 {
 		low = s.rowEnds[i-1]
 	}
-	return Row{s.index[low:s.rowEnds[i]], s.value[low:s.rowEnds[i]]}
+	return Row{s.featureIndices[low:s.rowEnds[i]], s.featureValues[low:s.rowEnds[i]]}
 }
 
 // svmFile is the content of a libsvm file. Each line is a sample, "LABEL INDEX:VALUE ...", with
@@ -89,7 +89,7 @@ func (Libsvm) Read(path string, _ Options) (*Set, error) {
 	if set.Features > maxFeatures {
 		return nil, fmt.Errorf("%s: has the feature index %d: must be at most %d", path, set.Features, maxFeatures)
 	}
-	set.Sparse = len(train.index) <= train.Len()*set.Features/sparseDensityDivisor
+	set.Sparse = len(train.featureIndices) <= train.Len()*set.Features/minValuesPerNonZero
 	if hasTest {
 		set.Test = &test.sparseSamples
 	}
@@ -102,8 +102,8 @@ func (Libsvm) Read(path string, _ Options) (*Set, error) {
 
 // makeZeroBased converts one-based feature indices to zero-based.
 func (s *svmFile) makeZeroBased() {
-	for i := range s.index {
-		s.index[i]--
+	for i := range s.featureIndices {
+		s.featureIndices[i]--
 	}
 }
 
@@ -169,11 +169,11 @@ func (s *svmFile) parseLine(text string) error {
 		}
 		s.isZeroBased = s.isZeroBased || index == 0
 		next = int(index) + 1
-		s.index = append(s.index, int32(index))
-		s.value = append(s.value, float32(value))
+		s.featureIndices = append(s.featureIndices, int32(index))
+		s.featureValues = append(s.featureValues, float32(value))
 	}
 	s.numFeatures = max(s.numFeatures, next)
 	s.labels = append(s.labels, label)
-	s.rowEnds = append(s.rowEnds, len(s.index))
+	s.rowEnds = append(s.rowEnds, len(s.featureIndices))
 	return nil
 }

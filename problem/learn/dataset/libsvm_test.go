@@ -113,7 +113,7 @@ func FuzzLibsvm(f *testing.F) {
 		}
 		// Nothing is lost: what is not zero adds up.
 		var entries, all float64
-		for _, v := range s.value {
+		for _, v := range s.featureValues {
 			entries += float64(v)
 		}
 		x := make([]float32, s.numFeatures)

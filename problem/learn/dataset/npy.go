@@ -18,11 +18,11 @@ type npyArray struct {
 	data  []byte
 }
 
-// elementCount returns the product of dimensions, or -1 if it exceeds maxValues.
+// elementCount returns the product of dimensions, or -1 if it exceeds maxDenseValues.
 func elementCount(dimensions []int) int {
 	n := 1
 	for _, d := range dimensions {
-		if d > 0 && n > maxValues/d {
+		if d > 0 && n > maxDenseValues/d {
 			return -1
 		}
 		n *= d
@@ -32,9 +32,9 @@ func elementCount(dimensions []int) int {
 
 // The header is a dictionary in Python's syntax. Its keys may have any order.
 var (
-	npyType    = regexp.MustCompile(`['"]descr['"] *: *['"]([<>|=][^'"]+)['"]`)
-	npyFortran = regexp.MustCompile(`['"]fortran_order['"] *: *True`)
-	npyShape   = regexp.MustCompile(`['"]shape['"] *: *\(([0-9L, ]*)\)`) // Python 2 writes 12L
+	npyDtypePattern        = regexp.MustCompile(`['"]descr['"] *: *['"]([<>|=][^'"]+)['"]`)
+	npyFortranOrderPattern = regexp.MustCompile(`['"]fortran_order['"] *: *True`)
+	npyShapePattern        = regexp.MustCompile(`['"]shape['"] *: *\(([0-9L, ]*)\)`) // Python 2 writes 12L
 )
 
 // readArray decodes a file of the format NPY (numpy.lib.format), which cannot be longer than limit
@@ -55,7 +55,7 @@ func readArray(r io.Reader, limit int64) (npyArray, error) {
 	if _, err := io.ReadFull(r, header); err != nil {
 		return npyArray{}, truncationError(err, 0, "header", 1)
 	}
-	form, shape := npyType.FindSubmatch(header), npyShape.FindSubmatch(header)
+	form, shape := npyDtypePattern.FindSubmatch(header), npyShapePattern.FindSubmatch(header)
 	if form == nil || shape == nil {
 		return npyArray{}, fmt.Errorf("must be an array of integers or floats: its header is %.80s", header)
 	}
@@ -86,13 +86,13 @@ func readArray(r io.Reader, limit int64) (npyArray, error) {
 	if at, err := io.ReadFull(r, a.data); err != nil {
 		return npyArray{}, truncationError(err, int64(at/width), "element", int64(n))
 	}
-	if npyFortran.Match(header) {
+	if npyFortranOrderPattern.Match(header) {
 		a.convertToRowMajor()
 	}
 	return a, expectEOF(r)
 }
 
-func (a npyArray) isBytes() bool { return a.dtype[1:] == "u1" }
+func (a npyArray) isUint8() bool { return a.dtype[1:] == "u1" }
 
 // itemSize returns the size of an element in bytes, or 0 if the dtype is unsupported.
 func (a npyArray) itemSize() int {

@@ -50,7 +50,7 @@ func (NPZ) relatedFiles(folder string) (files []string) {
 func (NPZ) Read(path string, opt Options) (*Set, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s does not exist%w", path, silentError{err})
+		return nil, fmt.Errorf("%s does not exist%w", path, messagelessError{err})
 	}
 	all := npzReader{FS: os.DirFS(path), maxFileBytes: math.MaxInt64, isLegacy: opt.FirstReader}
 	if !info.IsDir() {
@@ -84,7 +84,7 @@ func (a *npzReader) readSet() (*Set, error) {
 		if test, err = a.readSplit("_test"); err != nil {
 			return nil, err
 		}
-		if !slices.Equal(test.x.shape[1:], sample) || test.x.isBytes() != train.x.isBytes() {
+		if !slices.Equal(test.x.shape[1:], sample) || test.x.isUint8() != train.x.isUint8() {
 			return nil, fmt.Errorf("x%s has the shape %v and the type %s, x_test %v and %s: must differ only in the number of samples",
 				suffix, train.x.shape, train.x.dtype, test.x.shape, test.x.dtype)
 		}
@@ -103,7 +103,7 @@ func (a *npzReader) readSet() (*Set, error) {
 	}
 	set.Classes, set.Preprocessing.Classes = len(labels), labels
 	var grey [256]float32
-	if train.x.isBytes() {
+	if train.x.isUint8() {
 		grey = set.standardisePixels(train.x.data)
 	}
 	if set.Train, err = train.toSamples(trainClasses, &grey); err == nil && a.hasSplit("_test") {
@@ -221,7 +221,7 @@ func (a *npzReader) readNamedArray(name string) (npyArray, error) {
 // toSamples returns the split's samples with their classes. grey maps grey values to features.
 func (p npzSplit) toSamples(classes []uint16, grey *[256]float32) (Samples, error) {
 	features := elementCount(p.x.shape[1:])
-	if p.x.isBytes() {
+	if p.x.isUint8() {
 		return &imageSamples{p.x.data, grey, features, classes}, nil
 	}
 	r := &denseSamples{decodeElements[float32](p.x), features, classes, nil}

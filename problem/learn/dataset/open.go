@@ -13,8 +13,9 @@ import (
 	"weir/kind"
 )
 
-// namedSets maps the name of each built-in data set to its format and path in the data folder.
-var namedSets = map[string]string{
+// builtInDataSets maps the name of each built-in data set to its format and path in the data
+// folder.
+var builtInDataSets = map[string]string{
 	"mnist":         "idx:mnist",
 	"fashion-mnist": "idx:fashion-mnist",
 	"a9a":           "libsvm:a9a/a9a",
@@ -42,7 +43,7 @@ type Name string
 
 // Move implements kind.Located.
 func (n *Name) Move(to func(path string) string) {
-	if form, path, isFile := strings.Cut(string(*n), ":"); isFile && path != "" && form+":" != ownPrefix {
+	if form, path, isFile := strings.Cut(string(*n), ":"); isFile && path != "" && form+":" != siteTablePrefix {
 		parts := tableListSeparator.Split(path, -1)
 		for i := range parts {
 			parts[i] = to(parts[i])
@@ -123,11 +124,11 @@ type Options struct {
 // hasTableOptions reports whether any table option differs from its default.
 func (o Options) hasTableOptions() bool {
 	return o.Label != "" || o.Clients != "" || cmp.Or(o.Missing, Refuse) != Refuse || cmp.Or(o.Categories, Refuse) != Refuse ||
-		o.tableOnlyKey() != ""
+		o.firstTableOnlyOption() != ""
 }
 
-// tableOnlyKey returns a key that is set, and that is an error for data other than tables.
-func (o Options) tableOnlyKey() string {
+// firstTableOnlyOption returns a key that is set, and that is an error for data other than tables.
+func (o Options) firstTableOnlyOption() string {
 	switch {
 	case o.Task == Regression:
 		return "problem.task: regression"
@@ -149,11 +150,11 @@ func (n Name) IsTable() bool {
 
 // Open reads the data set of a Name. Errors fit on one line and describe a valid value.
 func Open(name string, opt Options) (*Set, error) {
-	if key := opt.tableOnlyKey(); key != "" && !Name(name).IsTable() {
+	if key := opt.firstTableOnlyOption(); key != "" && !Name(name).IsTable() {
 		return nil, fmt.Errorf("is not a table, which %s needs: use csv:, parquet:, jsonl: or xlsx:, or a trainer (weir init)", key)
 	}
 	if name == "synthetic" {
-		return synthetic(opt.Seed), nil
+		return generateSyntheticSet(opt.Seed), nil
 	}
 	if _, isOwn := Name(name).Own(); isOwn {
 		return nil, ErrNeedsSites
@@ -161,9 +162,9 @@ func Open(name string, opt Options) (*Set, error) {
 	form, path, isFile := strings.Cut(name, ":")
 	path = strings.TrimSuffix(path, ".gz") // files are found with and without this suffix
 	if !isFile {
-		place, found := namedSets[name]
+		place, found := builtInDataSets[name]
 		if !found {
-			names := slices.Sorted(maps.Keys(namedSets))
+			names := slices.Sorted(maps.Keys(builtInDataSets))
 			return nil, fmt.Errorf("must be synthetic, %s, or %s", strings.Join(names, ", "), formatChoices())
 		}
 		form, path, _ = strings.Cut(place, ":")

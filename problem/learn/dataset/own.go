@@ -14,8 +14,9 @@ import (
 	"weir/problem"
 )
 
-// ownPrefix marks the name of a table that each site has in its own data folder: own:train.csv.
-const ownPrefix = "own:"
+// siteTablePrefix marks the name of a table that each site has in its own data folder:
+// own:train.csv.
+const siteTablePrefix = "own:"
 
 // MinDisclosedRows is the minimum number of rows behind every class, category and statistic that a
 // site discloses.
@@ -26,7 +27,7 @@ var ErrNeedsSites = errors.New("own: names a table at each site, so it needs wei
 	"to try the config on one machine, list the tables as csv:A, csv:B and set problem.partition.kind: natural")
 
 // Own returns the path of the table within each site's data folder, and whether n names one.
-func (n Name) Own() (path string, isOwn bool) { return strings.CutPrefix(string(n), ownPrefix) }
+func (n Name) Own() (path string, isOwn bool) { return strings.CutPrefix(string(n), siteTablePrefix) }
 
 // OwnTable is a site's own table, read but not yet encoded.
 type OwnTable struct {
@@ -50,7 +51,7 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := readFrame(full, files, opt)
+	f, err := readDataFrame(full, files, opt)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w; put the table into the site's datasets folder, or into the --data folder of weir worker", err)
 	} else if err != nil {
@@ -74,7 +75,7 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 	if f.isRegression {
 		t.targets, err = f.readTargets(f.train)
 	} else {
-		t.labels, err = newLabelEncoding(f.train[0].path, t.countWords(f.labelColumn), nil)
+		t.labels, err = newLabelEncoding(f.train[0].path, t.countCategories(f.labelColumn), nil)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, f.firstLayout.Names[f.labelColumn])
@@ -111,7 +112,7 @@ func (t *OwnTable) selectColumns() error {
 	}
 	for i, c := range set.Columns {
 		isFeature := slices.ContainsFunc(f.features, func(feature featureColumn) bool { return feature.column == i })
-		isConstant := c.constant != "" && f.Categories == Columns
+		isConstant := c.constantCategory != "" && f.Categories == Columns
 		isEmpty := c.isEmpty && f.Missing == Mean
 		lacksColumn := slices.ContainsFunc(f.test, func(p *tableFile) bool { return p.columnIndex[i] < 0 })
 		if !isFeature && (!isConstant && !isEmpty || lacksColumn) {
@@ -136,8 +137,8 @@ func (t *OwnTable) forEachValue(column int, visit func(p *tableFile, v float64))
 	}
 }
 
-// countWords counts the training rows by their value in a text column.
-func (t *OwnTable) countWords(column int) labelCounts {
+// countCategories counts the training rows by their value in a text column.
+func (t *OwnTable) countCategories(column int) labelCounts {
 	counts := labelCounts{}
 	t.forEachValue(column, func(p *tableFile, v float64) { counts[p.column(column).Words[int(v)]]++ })
 	return counts
@@ -149,7 +150,7 @@ func (t *OwnTable) countClasses() labelCounts {
 	if t.labels == nil {
 		return counts
 	}
-	for label, n := range t.countWords(t.frame.labelColumn) {
+	for label, n := range t.countCategories(t.frame.labelColumn) {
 		counts[t.labels.names[t.labels.classIndex[label]]] += n
 	}
 	return counts
@@ -167,7 +168,7 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 		minCount = math.MaxInt
 	}
 	s := &problem.TableSummary{
-		Label: f.firstLayout.Names[f.labelColumn], Classes: frequentWords(classes, minCount), HasTest: totalRows(f.test) > 0,
+		Label: f.firstLayout.Names[f.labelColumn], Classes: frequentCategories(classes, minCount), HasTest: totalRows(f.test) > 0,
 	}
 	if f.isRegression {
 		s.Target = summariseTargets(s.Label, t.targets, minCount)
@@ -179,7 +180,7 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 		case c.Rows < minCount:
 			c.Rows = 0
 		case c.Text:
-			c.Categories = frequentWords(t.countWords(i), minCount)
+			c.Categories = frequentCategories(t.countCategories(i), minCount)
 		default:
 			t.forEachValue(i, func(_ *tableFile, v float64) { c.Mean += v })
 			c.Mean /= float64(c.Rows)
@@ -190,8 +191,8 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 	return s
 }
 
-// frequentWords lists the words that occur at least minCount times, sorted.
-func frequentWords(counts labelCounts, minCount int) (all []problem.ClassCount) {
+// frequentCategories lists the words that occur at least minCount times, sorted.
+func frequentCategories(counts labelCounts, minCount int) (all []problem.ClassCount) {
 	for _, word := range slices.Sorted(maps.Keys(counts)) {
 		if counts[word] >= minCount {
 			all = append(all, problem.ClassCount{Name: word, Rows: counts[word]})
@@ -211,7 +212,8 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 	if schema.Target != nil {
 		set.Classes = numStrata // unused: a site's rows are not partitioned
 	}
-	if set.Features == 0 || set.Classes < 2 || set.Classes > maxClasses || totalRows(f.train)+totalRows(f.test) > maxValues/set.Features {
+	if set.Features == 0 || set.Classes < 2 || set.Classes > maxClasses ||
+		totalRows(f.train)+totalRows(f.test) > maxDenseValues/set.Features {
 		return nil, 0, fmt.Errorf("%s: cannot be encoded with the run's %d inputs and %d classes", t.name, set.Features, set.Classes)
 	}
 	if err := t.checkSchema(schema, set.Preprocessing.Classes); err != nil {
@@ -252,7 +254,8 @@ func (t *OwnTable) checkSchema(schema *problem.Schema, classes []string) error {
 		}
 		for _, p := range slices.Concat(f.train, f.test) {
 			if c := p.column(i); c.Missing < p.Rows && c.Text != (in.Category != "") {
-				return fmt.Errorf("its column %s has %s, but the other sites have %s", in.Column, typeName(c.Text), typeName(!c.Text))
+				return fmt.Errorf("its column %s has %s, but the other sites have %s",
+					in.Column, columnTypeName(c.Text), columnTypeName(!c.Text))
 			}
 		}
 	}
@@ -262,7 +265,7 @@ func (t *OwnTable) checkSchema(schema *problem.Schema, classes []string) error {
 		return fmt.Errorf("its labels look like measurements, but the run's are classes: %s", joinTruncated(classes))
 	}
 	var unknown []string
-	for _, class := range frequentWords(t.countClasses(), MinDisclosedRows) {
+	for _, class := range frequentCategories(t.countClasses(), MinDisclosedRows) {
 		if findClass(classes, class.Name) < 0 {
 			unknown = append(unknown, class.Name)
 		}

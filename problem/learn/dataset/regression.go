@@ -59,11 +59,11 @@ func (f *dataFrame) chooseTask() error {
 	values := slices.Sorted(maps.Keys(counts))
 	if hasFraction && !hasWord {
 		f.isRegression = true
-	} else if len(values) > minClassLimit && !areClassCodes(values, counts) {
+	} else if len(values) > maxLabelsAlwaysClasses && !areClassCodes(values, counts) {
 		f.isRegression = len(values) > maxClasses || totalRows(f.train) < minRowsPerClass*len(values)
 		if f.isRegression {
 			f.notes = append(f.notes, "if the labels are class codes, set problem.task: classification")
-		} else if l := f.firstLayout; !isCodeRange(values) || l.Named && !labelNamePattern.MatchString(l.Names[f.labelColumn]) {
+		} else if l := f.firstLayout; !areConsecutiveIntegers(values) || l.Named && !labelNamePattern.MatchString(l.Names[f.labelColumn]) {
 			f.notes = append(f.notes, "if the labels are measurements, set problem.task: regression")
 		}
 	}
@@ -79,8 +79,8 @@ func (f *dataFrame) chooseTask() error {
 	return nil
 }
 
-// isCodeRange reports whether sorted values count 0, 1, 2 or 1, 2, 3 without a gap.
-func isCodeRange(values []float64) bool {
+// areConsecutiveIntegers reports whether sorted values count 0, 1, 2 or 1, 2, 3 without a gap.
+func areConsecutiveIntegers(values []float64) bool {
 	for i, v := range values {
 		if v != values[0]+float64(i) {
 			return false
@@ -93,7 +93,7 @@ func isCodeRange(values []float64) bool {
 // with eight photos each. The values of a measurement are less evenly filled.
 func areClassCodes(values []float64, counts map[float64]int) bool {
 	sizes := slices.Collect(maps.Values(counts))
-	return isCodeRange(values) && 2*slices.Min(sizes) >= minRowsPerClass && 2*slices.Min(sizes) > slices.Max(sizes)
+	return areConsecutiveIntegers(values) && 2*slices.Min(sizes) >= minRowsPerClass && 2*slices.Min(sizes) > slices.Max(sizes)
 }
 
 // encodeTargets standardises the targets of the training and the test rows, and assigns strata.
@@ -107,7 +107,7 @@ func (f *dataFrame) encodeTargets(set *Set, train, test *denseSamples) error {
 		return err
 	}
 	all := summariseTargets(set.Column, trainValues, 1)
-	bounds, mean, scale := findStrata(trainValues), all.Mean, 1/math.Sqrt(all.Squares/float64(all.Rows))
+	bounds, mean, scale := findStratumBounds(trainValues), all.Mean, 1/math.Sqrt(all.Squares/float64(all.Rows))
 	if len(bounds) == 0 || !(scale > 0) || math.IsInf(scale, 0) {
 		return fmt.Errorf("%s: the target is constant, or its values are too large", f.train[0].path)
 	}
@@ -159,8 +159,8 @@ func (f *dataFrame) readTargets(tables []*tableFile) (values []float64, err erro
 	return values, nil
 }
 
-// findStrata returns the lower bounds of all strata but the first. No stratum is empty.
-func findStrata(values []float64) (bounds []float64) {
+// findStratumBounds returns the lower bounds of all strata but the first. No stratum is empty.
+func findStratumBounds(values []float64) (bounds []float64) {
 	sorted := slices.Sorted(slices.Values(values))
 	aboveMin := sort.Search(len(sorted), func(i int) bool { return sorted[i] > sorted[0] })
 	for k := 1; k < numStrata && aboveMin < len(sorted); k++ {

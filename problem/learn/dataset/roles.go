@@ -11,14 +11,16 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-// outcomeNames lists column names that nearly always denote the prediction target.
-var outcomeNames = []string{"survived", "diagnosis", "outcome", "species", "churn"}
+// targetColumnNames lists column names that nearly always denote the prediction target.
+var targetColumnNames = []string{"survived", "diagnosis", "outcome", "species", "churn"}
 
-func isOutcome(name string) bool { return slices.Contains(outcomeNames, strings.ToLower(name)) }
+func isTargetColumnName(name string) bool {
+	return slices.Contains(targetColumnNames, strings.ToLower(name))
+}
 
-// findLabelAndClient returns the indices of the label column and the client column. The client
-// index is -1 if there is none.
-func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err error) {
+// findLabelAndClientColumns returns the indices of the label column and the client column. The
+// client index is -1 if there is none.
+func (f *dataFrame) findLabelAndClientColumns(l *table.Layout) (label, client int, err error) {
 	if len(l.First) == 0 && !l.Named {
 		return 0, -1, nil // the file is empty
 	}
@@ -40,7 +42,7 @@ func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err 
 		}
 		// In tables of passengers, pupils and animals, "class" is often a feature and not the
 		// label.
-		if other := slices.IndexFunc(l.Names, isOutcome); name == "class" && other >= 0 {
+		if other := slices.IndexFunc(l.Names, isTargetColumnName); name == "class" && other >= 0 {
 			return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: %s or %s", l.Names[other], l.Names[i])
 		}
 		return i, client, nil
@@ -52,7 +54,7 @@ func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err 
 		return label, client, nil
 	}
 	others := f.otherLabelCandidates(l, label, client)
-	if mayBeMeasurement(l, label) {
+	if isLikelyContinuous(l, label) {
 		others = append(others, lowCardinalityColumns(l, label, client)...)
 	}
 	if len(others) > 0 {
@@ -64,7 +66,7 @@ func (f *dataFrame) findLabelAndClient(l *table.Layout) (label, client int, err 
 		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: %s", kind.Or(others))
 	}
 	n, rows := len(distinctValues(l, label)), len(l.First)
-	if mayBeMeasurement(l, label) && rows <= 2*minClassLimit && n > max(maxClassCodes, rows/2) {
+	if isLikelyContinuous(l, label) && rows <= 2*maxLabelsAlwaysClasses && n > max(maxClassCodes, rows/2) {
 		// Longer tables with this many values are read for regression, by chooseTask.
 		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: the last column, %s, has %d distinct numbers in %d rows",
 			l.Names[label], n, rows)
@@ -80,10 +82,10 @@ const (
 // labelNamePattern matches column names that suggest class codes.
 var labelNamePattern = regexp.MustCompile(`(?i)^y$|(class|label|target|categor(y|ies)|type|group|grade|quality|rating|result|status|level|stage|risk)$`)
 
-// mayBeMeasurement reports whether a numeric column could be a measurement, such as a size or a
+// isLikelyContinuous reports whether a numeric column could be a measurement, such as a size or a
 // year, rather than class codes. Only its position as the last column then suggests that it is the
 // label.
-func mayBeMeasurement(l *table.Layout, column int) bool {
+func isLikelyContinuous(l *table.Layout, column int) bool {
 	return l.Named && l.Numeric(column) && len(distinctValues(l, column)) > 2 && !labelNamePattern.MatchString(l.Names[column])
 }
 
@@ -144,26 +146,26 @@ func distinctValues(l *table.Layout, column int) (values []string) {
 // any with an outcome's name or, if the last looks like output of pandas.get_dummies, any with few
 // values.
 func (f *dataFrame) otherLabelCandidates(l *table.Layout, label, client int) (names []string) {
-	if !l.Named || len(l.First) == 0 || isOutcome(l.Names[label]) {
+	if !l.Named || len(l.First) == 0 || isTargetColumnName(l.Names[label]) {
 		return nil
 	}
-	dummies := oneHotSiblings(l, label)
+	dummies := otherColumnsOfOneHotGroup(l, label)
 	for i, name := range l.Names {
 		if i == label || i == client {
 			continue
 		}
 		values := len(distinctValues(l, i))
 		few := values > 1 && values <= 10 && values*2 <= len(l.First)
-		if isOutcome(name) || isBoolean(l, label) && few && !isBoolean(l, i) || slices.Contains(dummies, i) {
+		if isTargetColumnName(name) || isBoolean(l, label) && few && !isBoolean(l, i) || slices.Contains(dummies, i) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// oneHotSiblings returns the other columns of this column's one-hot group: their names share a
-// prefix, and exactly one of the group is True in each row.
-func oneHotSiblings(l *table.Layout, column int) (others []int) {
+// otherColumnsOfOneHotGroup returns the other columns of this column's one-hot group: their names
+// share a prefix, and exactly one of the group is True in each row.
+func otherColumnsOfOneHotGroup(l *table.Layout, column int) (others []int) {
 	group, _, found := cutLast(l.Names[column], "_")
 	for i, name := range l.Names {
 		if other, _, _ := cutLast(name, "_"); found && other == group && i != column && isBoolean(l, i) {

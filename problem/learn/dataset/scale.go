@@ -101,10 +101,10 @@ func (s *standardiser) forEachSample(tables []*tableFile, visit func(x []float64
 				c := &s.features[i]
 				v := row[p.columnIndex[c.column]]
 				if c.categories == nil {
-					x[c.offset] = v
+					x[c.firstFeatureIndex] = v
 					continue
 				}
-				part := x[c.offset : c.offset+len(c.categories)]
+				part := x[c.firstFeatureIndex : c.firstFeatureIndex+len(c.categories)]
 				if clear(part); v != v {
 					for j := range part {
 						part[j] = v

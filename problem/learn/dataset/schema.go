@@ -61,41 +61,42 @@ func AgreeSchema(sites []SiteTable) (*problem.Schema, error) {
 	}
 	var err error
 	if slices.ContainsFunc(sites, func(site SiteTable) bool { return site.Target != nil }) {
-		s.Target, err = agreeTarget(sites)
+		s.Target, err = poolTargetStatistics(sites)
 	} else {
-		s.Classes, err = agreeClasses(sites)
+		s.Classes, err = mergeSiteClasses(sites)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := agreeInputs(s, sites); err != nil {
+	if err := mergeSiteInputColumns(s, sites); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// agreeTarget returns the standardisation of a regression target over the rows of all sites. A site
-// that is too small to show classes or measurements follows the others.
-func agreeTarget(sites []SiteTable) (*problem.Target, error) {
-	var parts []siteColumn
+// poolTargetStatistics returns the standardisation of a regression target over the rows of all
+// sites. A site that is too small to show classes or measurements follows the others.
+func poolTargetStatistics(sites []SiteTable) (*problem.Target, error) {
+	var parts []siteColumnSummary
 	for _, site := range sites {
 		if site.Target != nil {
-			parts = append(parts, siteColumn{site.Site, *site.Target})
+			parts = append(parts, siteColumnSummary{site.Site, *site.Target})
 		}
 	}
 	if i := slices.IndexFunc(sites, func(site SiteTable) bool { return len(site.Classes) > 0 }); i >= 0 {
 		return nil, fmt.Errorf("the labels look like measurements at %s, but like classes at %s: set problem.task",
 			parts[0].site, sites[i].Site)
 	}
-	pooled, err := poolColumn(parts)
+	pooled, err := poolColumnStatistics(parts)
 	if err != nil || len(pooled) != 1 || pooled[0].Scale == 0 {
 		return nil, fmt.Errorf("the target %s is constant, or no site has %d rows of it", sites[0].Label, MinDisclosedRows)
 	}
 	return &problem.Target{Column: sites[0].Label, Mean: pooled[0].Mean, Scale: pooled[0].Scale}, nil
 }
 
-// classKey identifies a label across sites, which may write it as 1 or 1.0, or as Yes or yes.
-func classKey(label string) string {
+// canonicalClassLabel identifies a label across sites, which may write it as 1 or 1.0, or as Yes or
+// yes.
+func canonicalClassLabel(label string) string {
 	if v, err := strconv.ParseFloat(label, 64); err == nil {
 		return strconv.FormatFloat(v+0, 'f', -1, 64)
 	}
@@ -108,32 +109,32 @@ func findClass(classes []string, label string) int {
 	if i := slices.Index(classes, label); i >= 0 {
 		return i
 	}
-	key := classKey(label)
-	matches := func(class string) bool { return classKey(class) == key }
+	key := canonicalClassLabel(label)
+	matches := func(class string) bool { return canonicalClassLabel(class) == key }
 	if i := slices.IndexFunc(classes, matches); i >= 0 && !slices.ContainsFunc(classes[i+1:], matches) {
 		return i
 	}
 	return -1
 }
 
-// chooseClassKey returns classKey, or the identity if any site has classes that differ only in
-// spelling, such as the genotypes AA and Aa.
-func chooseClassKey(sites []SiteTable) func(string) string {
+// chooseLabelNormaliser returns canonicalClassLabel, or the identity if any site has classes that
+// differ only in spelling, such as the genotypes AA and Aa.
+func chooseLabelNormaliser(sites []SiteTable) func(string) string {
 	for _, site := range sites {
 		keys := map[string]bool{}
 		for _, class := range site.Classes {
-			keys[classKey(class.Name)] = true
+			keys[canonicalClassLabel(class.Name)] = true
 		}
 		if len(keys) < len(site.Classes) {
 			return func(label string) string { return label }
 		}
 	}
-	return classKey
+	return canonicalClassLabel
 }
 
-// agreeClasses returns the classes of all sites, sorted numerically or else alphabetically.
-func agreeClasses(sites []SiteTable) ([]problem.ClassCount, error) {
-	key := chooseClassKey(sites)
+// mergeSiteClasses returns the classes of all sites, sorted numerically or else alphabetically.
+func mergeSiteClasses(sites []SiteTable) ([]problem.ClassCount, error) {
+	key := chooseLabelNormaliser(sites)
 	if err := checkLabelsOverlap(sites, key); err != nil {
 		return nil, err
 	}
@@ -189,35 +190,35 @@ func describeLabels(sites []SiteTable) string {
 	return fmt.Sprintf("%s (%s)", joinTruncated(names), strings.Join(labels, ", "))
 }
 
-// siteColumn is a named site's summary of one column.
-type siteColumn struct {
+// siteColumnSummary is a named site's summary of one column.
+type siteColumnSummary struct {
 	site string
 	problem.ColumnSummary
 }
 
-// agreeInputs sets the schema's inputs, and warns of the columns that some sites lack.
-func agreeInputs(s *problem.Schema, sites []SiteTable) error {
+// mergeSiteInputColumns sets the schema's inputs, and warns of the columns that some sites lack.
+func mergeSiteInputColumns(s *problem.Schema, sites []SiteTable) error {
 	var order, incomplete, sparse []string
-	byName := map[string][]siteColumn{}
+	byName := map[string][]siteColumnSummary{}
 	for _, site := range sites {
 		for _, c := range site.Columns {
 			name := strings.ToLower(c.Name)
 			if byName[name] == nil {
 				order = append(order, name)
 			}
-			byName[name] = append(byName[name], siteColumn{site.Site, c})
+			byName[name] = append(byName[name], siteColumnSummary{site.Site, c})
 		}
 	}
 	for _, name := range order {
 		parts := byName[name]
 		lacking := slices.IndexFunc(sites, func(site SiteTable) bool {
-			return !slices.ContainsFunc(parts, func(c siteColumn) bool { return c.site == site.Site })
+			return !slices.ContainsFunc(parts, func(c siteColumnSummary) bool { return c.site == site.Site })
 		})
 		if lacking >= 0 {
 			incomplete = append(incomplete, fmt.Sprintf("%s (not at %s)", parts[0].Name, sites[lacking].Site))
 			continue
 		}
-		inputs, err := poolColumn(parts)
+		inputs, err := poolColumnStatistics(parts)
 		if err != nil {
 			return err
 		}
@@ -241,11 +242,12 @@ func agreeInputs(s *problem.Schema, sites []SiteTable) error {
 	return nil
 }
 
-// poolColumn returns the inputs of a column, with the mean and variance of all sites' rows together
-// (Chan, Golub and LeVeque 1979). It returns nil if no site has disclosed any statistics.
-func poolColumn(parts []siteColumn) (inputs []problem.Input, err error) {
+// poolColumnStatistics returns the inputs of a column, with the mean and variance of all sites'
+// rows together (Chan, Golub and LeVeque 1979). It returns nil if no site has disclosed any
+// statistics.
+func poolColumnStatistics(parts []siteColumnSummary) (inputs []problem.Input, err error) {
 	name := parts[0].Name
-	parts = slices.DeleteFunc(slices.Clone(parts), func(c siteColumn) bool { return c.Rows == 0 })
+	parts = slices.DeleteFunc(slices.Clone(parts), func(c siteColumnSummary) bool { return c.Rows == 0 })
 	if len(parts) == 0 {
 		return nil, nil
 	}
@@ -253,7 +255,7 @@ func poolColumn(parts []siteColumn) (inputs []problem.Input, err error) {
 	for _, c := range parts {
 		if first := parts[0]; c.Text != first.Text {
 			return nil, fmt.Errorf("the column %s has %s at %s, but %s at %s: use the same coding at all sites", name,
-				typeName(first.Text), first.site, typeName(c.Text), c.site)
+				columnTypeName(first.Text), first.site, columnTypeName(c.Text), c.site)
 		}
 		n, distance := float64(c.Rows), c.Mean-mean
 		squares += c.Squares + float64(distance*distance*rows*n/(rows+n))
@@ -281,7 +283,7 @@ func inverseDeviation(mean, variance float64) float64 {
 	return 0
 }
 
-func typeName(isText bool) string {
+func columnTypeName(isText bool) string {
 	if isText {
 		return "text"
 	}

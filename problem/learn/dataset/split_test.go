@@ -5,7 +5,7 @@ import "testing"
 // A sixth of the training samples is held out, every sample is on one side only, and the seed alone
 // says on which.
 func TestHoldOut(t *testing.T) {
-	s := synthetic(1)
+	s := generateSyntheticSet(1)
 	x := make([]float32, s.Features)
 	key := func(from Samples, i int) [2]float32 {
 		from.Read(x, i)

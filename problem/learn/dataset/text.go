@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	testSplitDivisor   = 10   // the last tenth of each speaker's text is the test split
-	minOwnerCharacters = 1000 // a speaker needs this many characters to become an owner
+	testSplitDivisor        = 10   // the last tenth of each speaker's text is the test split
+	minCharactersPerSpeaker = 1000 // a speaker needs this many characters to become an owner
 
-	maxSymbols = math.MaxUint16 + 1
+	maxVocabularySize = math.MaxUint16 + 1
 )
 
 // textSamples holds next-character samples: the class is a symbol, the features precede that
 // symbol.
 type textSamples struct {
-	text          []uint16 // the text as symbol indices
-	positions     []int32  // position in text of each sample's target symbol
-	contextLength int
+	text            []uint16 // the text as symbol indices
+	targetPositions []int32  // position in text of each sample's target symbol
+	contextLength   int
 }
 
-func (c *textSamples) Len() int        { return len(c.positions) }
-func (c *textSamples) Label(i int) int { return int(c.text[c.positions[i]]) }
+func (c *textSamples) Len() int        { return len(c.targetPositions) }
+func (c *textSamples) Label(i int) int { return int(c.text[c.targetPositions[i]]) }
 func (c *textSamples) Read(x []float32, i int) {
-	at := int(c.positions[i])
+	at := int(c.targetPositions[i])
 	for j, symbol := range c.text[at-c.contextLength : at] {
 		x[j] = float32(symbol)
 	}
@@ -58,7 +58,7 @@ func (Text) Read(path string, opt Options) (*Set, error) {
 		if bytes.IndexByte(text, '\n') < 0 {
 			text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // classic Mac OS line endings
 		}
-		return cmp.Or(err, checkLength(text, opt.Context))
+		return cmp.Or(err, checkTextLength(text, opt.Context))
 	})
 	if err != nil {
 		return nil, err
@@ -73,8 +73,8 @@ func (Text) Read(path string, opt Options) (*Set, error) {
 	return set, nil
 }
 
-// checkLength rejects a text whose sample positions could overflow int32.
-func checkLength(text []byte, context int) error {
+// checkTextLength rejects a text whose sample positions could overflow int32.
+func checkTextLength(text []byte, context int) error {
 	if limit := math.MaxInt32 / (1 + context); len(text) > limit {
 		return fmt.Errorf("is too long: must have at most %d characters", limit)
 	}
@@ -136,8 +136,8 @@ func buildVocabulary(text []byte) (index map[rune]uint16, symbols []string, err 
 			index[r] = 0
 		}
 	}
-	if len(index) > maxSymbols {
-		return nil, nil, fmt.Errorf("has %d different characters: must have at most %d", len(index), maxSymbols)
+	if len(index) > maxVocabularySize {
+		return nil, nil, fmt.Errorf("has %d different characters: must have at most %d", len(index), maxVocabularySize)
 	}
 	for i, r := range slices.Sorted(maps.Keys(index)) {
 		index[r] = uint16(i)
@@ -170,12 +170,12 @@ func newTextSet(text []byte, speakers []*speaker, context int) (*Set, error) {
 			if i++; i >= length-length/testSplitDivisor {
 				part = test
 			} else if natural {
-				own = append(own, int32(len(train.positions)))
+				own = append(own, int32(len(train.targetPositions)))
 			}
-			part.positions = append(part.positions, int32(len(stream)))
+			part.targetPositions = append(part.targetPositions, int32(len(stream)))
 			stream = append(stream, index[r])
 		}
-		if natural && length >= minOwnerCharacters {
+		if natural && length >= minCharactersPerSpeaker {
 			set.Owners = append(set.Owners, Owner{s.name, own})
 		}
 	}

@@ -25,7 +25,7 @@ func adviseConversion(read string) string {
 
 var imageExtensions = []string{".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp", ".dcm"}
 
-const imageAdvice = "load images in a trainer (weir init), or save them as arrays for npz:"
+const imageFileAdvice = "load images in a trainer (weir init), or save them as arrays for npz:"
 
 // unsupportedFormats is searched in order: formats with the same magic bytes, most specific first.
 var unsupportedFormats = []unsupportedFormat{
@@ -37,7 +37,7 @@ var unsupportedFormats = []unsupportedFormat{
 		"save it as xlsx or CSV, or " + adviseConversion("pandas.read_excel(FILE)"),
 	},
 	{"an HDF5 file", []string{".h5", ".hdf5"}, nil, "load it in a trainer (weir init), or " + adviseConversion("pandas.read_hdf(FILE)")},
-	{"an image", imageExtensions, nil, imageAdvice},
+	{"an image", imageExtensions, nil, imageFileAdvice},
 	{"NumPy data", []string{".npz", ".npy"}, nil, "use npz: instead of csv:, with the .npz file or the folder of the .npy files"},
 	{"a PyTorch file", []string{".pt", ".pth"}, nil, "load it in a trainer (weir init)"},
 	{"a pickle", []string{".pkl", ".pickle"}, nil, "load it in a trainer (weir init), or " + adviseConversion("pandas.read_pickle(FILE)")},
@@ -85,7 +85,7 @@ func (c CSV) describeOtherFiles(folder string) string {
 	case format != "" && format != c.fileFormat:
 		return fmt.Sprintf("; for its other tables, use %s:%s", format, folder)
 	case hasImages:
-		return "; it is an image folder: " + imageAdvice
+		return "; it is an image folder: " + imageFileAdvice
 	}
 	return ""
 }

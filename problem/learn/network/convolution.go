@@ -27,34 +27,34 @@ func newConvolution(module, height, width, channels, outChannels int, a Activati
 }
 
 func (c convolution) tensors() []problem.Tensor {
-	shape := []int{c.out, c.channels, cnnKernelSize, cnnKernelSize}
-	return c.torchTensors(shape, channelsFirstAxes(cnnKernelSize, cnnKernelSize, c.channels, c.out)...)
+	shape := []int{c.outputSize, c.channels, cnnKernelSize, cnnKernelSize}
+	return c.torchTensors(shape, channelsFirstAxes(cnnKernelSize, cnnKernelSize, c.channels, c.outputSize)...)
 }
 
-func (c convolution) numOutputs() int { return c.outHeight * c.outWidth * c.out }
-func (c convolution) numSaved() int   { return c.outHeight * c.outWidth * c.in }
+func (c convolution) numOutputs() int          { return c.outHeight * c.outWidth * c.outputSize }
+func (c convolution) numSavedActivations() int { return c.outHeight * c.outWidth * c.inputSize }
 
 // forward saves the patches for the backward pass.
 func (c convolution) forward(w []float32, b *batch) {
 	image := c.inHeight * c.inWidth * c.channels
-	for i := range b.n {
-		patches := b.saved[i*c.numSaved():][:c.numSaved()]
+	for i := range b.numSamples {
+		patches := b.savedActivations[i*c.numSavedActivations():][:c.numSavedActivations()]
 		c.forEachPatchRow(b.in[i*image:][:image], func(line []float32) {
 			copy(patches, line)
 			patches = patches[len(line):]
 		})
 	}
-	c.computeOutputs(w, b.n*c.outHeight*c.outWidth, b.saved, b.out)
+	c.computeOutputs(w, b.numSamples*c.outHeight*c.outWidth, b.savedActivations, b.out)
 }
 
 // backward accumulates the input gradients of overlapping patches (col2im).
 func (c convolution) backward(w []float32, b *batch, g gradientTarget) {
-	c.activation.backward(b.out, b.dOut[:b.n*c.numOutputs()])
-	if b.dIn != nil {
+	c.activation.backward(b.out, b.outputGrad[:b.numSamples*c.numOutputs()])
+	if b.inputGrad != nil {
 		image := c.inHeight * c.inWidth * c.channels
-		for i := range b.n {
-			c.backwardInputs(w, c.outHeight*c.outWidth, b.dOut[i*c.numOutputs():], b.scratch)
-			dPatches, dIn := b.scratch, b.dIn[i*image:][:image]
+		for i := range b.numSamples {
+			c.computeInputGradients(w, c.outHeight*c.outWidth, b.outputGrad[i*c.numOutputs():], b.scratch)
+			dPatches, dIn := b.scratch, b.inputGrad[i*image:][:image]
 			clear(dIn)
 			c.forEachPatchRow(dIn, func(line []float32) {
 				blas32.Axpy(1, asVector(dPatches[:len(line)]), asVector(line))
@@ -62,7 +62,7 @@ func (c convolution) backward(w []float32, b *batch, g gradientTarget) {
 			})
 		}
 	}
-	c.backwardParams(b.n*c.outHeight*c.outWidth, b.saved, b.dOut, g)
+	c.accumulateParamGradients(b.numSamples*c.outHeight*c.outWidth, b.savedActivations, b.outputGrad, g)
 }
 
 // forEachPatchRow calls do with every row of every patch of an image.
@@ -83,12 +83,12 @@ type maxPool struct{ height, width, channels int } // input shape
 func (p maxPool) numParams() int                   { return 0 }
 func (p maxPool) tensors() []problem.Tensor        { return nil }
 func (p maxPool) numOutputs() int                  { return (p.height / 2) * (p.width / 2) * p.channels }
-func (p maxPool) numSaved() int                    { return 0 }
+func (p maxPool) numSavedActivations() int         { return 0 }
 func (p maxPool) initParams([]float32, *rand.Rand) {}
 
 func (p maxPool) forward(_ []float32, b *batch) {
 	out := b.out
-	p.forEachWindow(b.n, func(at [4]int) {
+	p.forEachWindow(b.numSamples, func(at [4]int) {
 		for k := range p.channels {
 			out[k] = max(b.in[at[0]+k], b.in[at[1]+k], b.in[at[2]+k], b.in[at[3]+k])
 		}
@@ -98,13 +98,13 @@ func (p maxPool) forward(_ []float32, b *batch) {
 
 // backward routes the gradient to the pixel with the largest value; ties go to the first.
 func (p maxPool) backward(_ []float32, b *batch, _ gradientTarget) {
-	clear(b.dIn[:b.n*p.height*p.width*p.channels])
-	out, dOut := b.out, b.dOut
-	p.forEachWindow(b.n, func(at [4]int) {
+	clear(b.inputGrad[:b.numSamples*p.height*p.width*p.channels])
+	out, dOut := b.out, b.outputGrad
+	p.forEachWindow(b.numSamples, func(at [4]int) {
 		for k := range p.channels {
 			for _, from := range at {
 				if b.in[from+k] == out[k] {
-					b.dIn[from+k] = dOut[k]
+					b.inputGrad[from+k] = dOut[k]
 					break
 				}
 			}

@@ -101,32 +101,33 @@ func (a Activation) backward(v, d []float32) {
 // dense is a fully connected layer: out = activation(in W + b). Its parameters are the in x out
 // matrix W, followed by b.
 type dense struct {
-	in, out     int
-	activation  Activation
-	hasBias     bool
-	moduleIndex int // index in the equivalent torch.nn.Sequential, which also counts activations
+	inputSize, outputSize int
+	activation            Activation
+	hasBias               bool
+	torchModuleIndex      int // index in the equivalent torch.nn.Sequential, which also counts activations
 }
 
 func (d dense) numParams() int {
-	n := d.in * d.out
+	n := d.inputSize * d.outputSize
 	if d.hasBias {
-		n += d.out
+		n += d.outputSize
 	}
 	return n
 }
 
 func (d dense) tensors() []problem.Tensor {
-	return d.torchTensors([]int{d.out, d.in}, problem.Axis{Size: d.in, Stride: d.out})
+	return d.torchTensors([]int{d.outputSize, d.inputSize}, problem.Axis{Size: d.inputSize, Stride: d.outputSize})
 }
 
 // torchTensors describes the weight and bias in PyTorch's layout, where the output axis comes
 // first. inputs holds the remaining axes.
 func (d dense) torchTensors(shape []int, inputs ...problem.Axis) []problem.Tensor {
 	all := []problem.Tensor{{
-		Name: fmt.Sprintf("%d.weight", d.moduleIndex), Shape: shape, Axes: append([]problem.Axis{{Size: d.out, Stride: 1}}, inputs...),
+		Name: fmt.Sprintf("%d.weight", d.torchModuleIndex), Shape: shape,
+		Axes: append([]problem.Axis{{Size: d.outputSize, Stride: 1}}, inputs...),
 	}}
 	if d.hasBias {
-		all = append(all, problem.Tensor{Name: fmt.Sprintf("%d.bias", d.moduleIndex), Shape: []int{d.out}})
+		all = append(all, problem.Tensor{Name: fmt.Sprintf("%d.bias", d.torchModuleIndex), Shape: []int{d.outputSize}})
 	}
 	return all
 }
@@ -139,7 +140,7 @@ type flattenDense struct {
 }
 
 func (f flattenDense) tensors() []problem.Tensor {
-	return f.torchTensors([]int{f.out, f.in}, channelsFirstAxes(f.height, f.width, f.channels, f.out)...)
+	return f.torchTensors([]int{f.outputSize, f.inputSize}, channelsFirstAxes(f.height, f.width, f.channels, f.outputSize)...)
 }
 
 // channelsFirstAxes returns the axes of an image's weights in the order channel, row, column.
@@ -151,12 +152,12 @@ func channelsFirstAxes(height, width, channels, out int) []problem.Axis {
 	}
 }
 
-func (d dense) numOutputs() int { return d.out }
-func (d dense) numSaved() int   { return 0 }
+func (d dense) numOutputs() int          { return d.outputSize }
+func (d dense) numSavedActivations() int { return 0 }
 
 func (d dense) initParams(w []float32, random *rand.Rand) {
-	deviation := math.Sqrt(d.activation.initGain() / float64(d.in))
-	weights := d.in * d.out
+	deviation := math.Sqrt(d.activation.initGain() / float64(d.inputSize))
+	weights := d.inputSize * d.outputSize
 	for i := range weights {
 		w[i] = float32(deviation * random.NormFloat64())
 	}
@@ -168,55 +169,58 @@ func (d dense) forward(w []float32, b *batch) {
 		d.computeSparseOutputs(w, b)
 		return
 	}
-	d.computeOutputs(w, b.n, b.in, b.out)
+	d.computeOutputs(w, b.numSamples, b.in, b.out)
 }
 
 func (d dense) backward(w []float32, b *batch, g gradientTarget) {
-	d.activation.backward(b.out, b.dOut[:b.n*d.out])
-	if b.dIn != nil {
-		d.backwardInputs(w, b.n, b.dOut, b.dIn)
+	d.activation.backward(b.out, b.outputGrad[:b.numSamples*d.outputSize])
+	if b.inputGrad != nil {
+		d.computeInputGradients(w, b.numSamples, b.outputGrad, b.inputGrad)
 	}
 	if b.sparseRows != nil {
-		d.backwardSparseParams(b, g)
+		d.accumulateSparseGradients(b, g)
 		return
 	}
-	d.backwardParams(b.n, b.in, b.dOut, g)
+	d.accumulateParamGradients(b.numSamples, b.in, b.outputGrad, g)
 }
 
 // computeOutputs computes the layer's output for n rows of in.
 func (d dense) computeOutputs(w []float32, n int, in, out []float32) {
-	weights := asMatrix(d.in, d.out, w)
-	blas32.Gemm(blas.NoTrans, blas.NoTrans, 1, asMatrix(n, d.in, in), weights, 0, asMatrix(n, d.out, out))
-	d.activation.applyWithBias(out[:n*d.out], w[d.in*d.out:])
+	weights := asMatrix(d.inputSize, d.outputSize, w)
+	blas32.Gemm(blas.NoTrans, blas.NoTrans, 1, asMatrix(n, d.inputSize, in), weights, 0, asMatrix(n, d.outputSize, out))
+	d.activation.applyWithBias(out[:n*d.outputSize], w[d.inputSize*d.outputSize:])
 }
 
-// backwardInputs writes the input gradients, given the pre-activation gradients dSums of n rows.
-func (d dense) backwardInputs(w []float32, n int, dSums, dIn []float32) {
-	blas32.Gemm(blas.NoTrans, blas.Trans, 1, asMatrix(n, d.out, dSums), asMatrix(d.in, d.out, w), 0, asMatrix(n, d.in, dIn))
+// computeInputGradients writes the input gradients, given the pre-activation gradients dSums of n
+// rows.
+func (d dense) computeInputGradients(w []float32, n int, dSums, dIn []float32) {
+	blas32.Gemm(blas.NoTrans, blas.Trans, 1,
+		asMatrix(n, d.outputSize, dSums), asMatrix(d.inputSize, d.outputSize, w), 0, asMatrix(n, d.inputSize, dIn))
 }
 
-// backwardParams accumulates the parameter gradients into g.dst (see layer.backward), given the
-// pre-activation gradients dSums of n rows.
-func (d dense) backwardParams(n int, in, dSums []float32, g gradientTarget) {
-	inputs, derivatives := asMatrix(n, d.in, in), asMatrix(n, d.out, dSums)
-	if g.base == nil || !gemm.StepDelta(g.alpha, inputs, derivatives, g.beta, asMatrix(d.in, d.out, g.base), asMatrix(d.in, d.out, g.dst)) {
-		weights := asMatrix(d.in, d.out, g.beginUpdate(0, d.in*d.out))
+// accumulateParamGradients accumulates the parameter gradients into g.dst (see layer.backward),
+// given the pre-activation gradients dSums of n rows.
+func (d dense) accumulateParamGradients(n int, in, dSums []float32, g gradientTarget) {
+	inputs, derivatives := asMatrix(n, d.inputSize, in), asMatrix(n, d.outputSize, dSums)
+	if g.baseWeights == nil || !gemm.StepDelta(g.alpha, inputs, derivatives, g.beta,
+		asMatrix(d.inputSize, d.outputSize, g.baseWeights), asMatrix(d.inputSize, d.outputSize, g.dst)) {
+		weights := asMatrix(d.inputSize, d.outputSize, g.beginUpdate(0, d.inputSize*d.outputSize))
 		blas32.Gemm(blas.Trans, blas.NoTrans, g.alpha, inputs, derivatives, g.beta, weights)
-		g.endUpdate(0, d.in*d.out)
+		g.endUpdate(0, d.inputSize*d.outputSize)
 	}
 	if d.hasBias {
-		d.backwardBias(dSums[:n*d.out], g)
+		d.accumulateBiasGradient(dSums[:n*d.outputSize], g)
 	}
 }
 
-// backwardBias accumulates the bias gradient into the bias part of g.dst.
-func (d dense) backwardBias(dSums []float32, g gradientTarget) {
-	low := d.in * d.out
-	bias := g.beginUpdate(low, low+d.out)
-	defer g.endUpdate(low, low+d.out)
+// accumulateBiasGradient accumulates the bias gradient into the bias part of g.dst.
+func (d dense) accumulateBiasGradient(dSums []float32, g gradientTarget) {
+	low := d.inputSize * d.outputSize
+	bias := g.beginUpdate(low, low+d.outputSize)
+	defer g.endUpdate(low, low+d.outputSize)
 	scale(bias, g.beta)
-	for ; len(dSums) > 0; dSums = dSums[d.out:] {
-		for j, v := range dSums[:d.out] {
+	for ; len(dSums) > 0; dSums = dSums[d.outputSize:] {
+		for j, v := range dSums[:d.outputSize] {
 			bias[j] += g.alpha * v
 		}
 	}

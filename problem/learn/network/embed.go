@@ -16,8 +16,8 @@ func (e embedding) numParams() int { return e.vocabSize * e.dim }
 func (e embedding) tensors() []problem.Tensor {
 	return []problem.Tensor{{Name: "0.weight", Shape: []int{e.vocabSize, e.dim}}}
 }
-func (e embedding) numOutputs() int { return e.contextLength * e.dim }
-func (e embedding) numSaved() int   { return 0 }
+func (e embedding) numOutputs() int          { return e.contextLength * e.dim }
+func (e embedding) numSavedActivations() int { return 0 }
 
 // initParams draws values of variance 1, which the next layer expects of its inputs.
 func (e embedding) initParams(w []float32, random *rand.Rand) {
@@ -28,7 +28,7 @@ func (e embedding) initParams(w []float32, random *rand.Rand) {
 
 func (e embedding) forward(w []float32, b *batch) {
 	out := b.out
-	for _, symbol := range b.in[:b.n*e.contextLength] {
+	for _, symbol := range b.in[:b.numSamples*e.contextLength] {
 		copy(out[:e.dim], w[int(symbol)*e.dim:])
 		out = out[e.dim:]
 	}
@@ -38,8 +38,8 @@ func (e embedding) backward(_ []float32, b *batch, g gradientTarget) {
 	into := g.beginUpdate(0, len(g.dst))
 	defer g.endUpdate(0, len(g.dst))
 	scale(into, g.beta)
-	d := b.dOut
-	for _, symbol := range b.in[:b.n*e.contextLength] {
+	d := b.outputGrad
+	for _, symbol := range b.in[:b.numSamples*e.contextLength] {
 		row := into[int(symbol)*e.dim:][:e.dim]
 		blas32.Axpy(g.alpha, asVector(d[:e.dim]), asVector(row))
 		d = d[e.dim:]

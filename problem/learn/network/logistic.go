@@ -24,10 +24,10 @@ func (Logistic) IsConvex() {}
 // New implements Model.
 func (l Logistic) New(set *dataset.Set) (*Network, error) {
 	if set.IsRegression() {
-		d := dense{in: set.Features, out: 1, hasBias: l.Intercept}
+		d := dense{inputSize: set.Features, outputSize: 1, hasBias: l.Intercept}
 		return newNetwork(fmt.Sprintf("linear regression %d-1", set.Features), set.Features, zeroInitDense{d}), nil
 	}
-	d := dense{in: set.Features, out: numLogits(set.Classes), hasBias: l.Intercept || set.Classes > 2}
+	d := dense{inputSize: set.Features, outputSize: numLogits(set.Classes), hasBias: l.Intercept || set.Classes > 2}
 	return newNetwork(fmt.Sprintf("logistic regression %d-%d", set.Features, set.Classes), set.Features, zeroInitDense{d}), nil
 }
 

@@ -23,11 +23,11 @@ type Network struct {
 	Sparse                  bool      // samples come as Rows; the first layer must be dense
 	Regression              bool      // the single output predicts a number, with the squared error as loss
 	Weights                 []float32 // class weights in the loss; nil means 1 for each class
-	layers                  []layerSlot
+	layers                  []layerWithParamRange
 }
 
-// layerSlot is a layer and the range of its parameters in the flat vector.
-type layerSlot struct {
+// layerWithParamRange is a layer and the range of its parameters in the flat vector.
+type layerWithParamRange struct {
 	layer
 	paramStart, paramEnd int
 }
@@ -37,44 +37,44 @@ type layer interface {
 	numParams() int
 	tensors() []problem.Tensor // the parameter tensors, in vector order
 	numOutputs() int           // output values per sample
-	numSaved() int             // values per sample that forward saves for backward, besides in and out
+	numSavedActivations() int  // values per sample that forward saves for backward, besides in and out
 	initParams(w []float32, random *rand.Rand)
 	forward(w []float32, b *batch)
 	// backward replaces g.dst by g.beta*g.dst + g.alpha*(gradient with respect to w), and writes
-	// the input gradient to b.dIn unless that is nil. It reads w before it writes g.dst, which may
-	// alias w. It may change b.dOut.
+	// the input gradient to b.inputGrad unless that is nil. It reads w before it writes g.dst,
+	// which may alias w. It may change b.outputGrad.
 	backward(w []float32, b *batch, g gradientTarget)
 }
 
 // batch holds a layer's inputs and outputs for n samples, and their gradients.
 type batch struct {
-	n          int
-	in, out    []float32
-	sparseRows []dataset.Row // replaces in for the first layer of a sparse network
-	dIn, dOut  []float32     // gradients of the loss with respect to in and out; dIn is nil for the first layer
-	saved      []float32
-	scratch    []float32 // scratch space, as large as one sample's part of saved
+	numSamples            int
+	in, out               []float32
+	sparseRows            []dataset.Row // replaces in for the first layer of a sparse network
+	inputGrad, outputGrad []float32     // gradients of the loss with respect to in and out; inputGrad is nil for the first layer
+	savedActivations      []float32
+	scratch               []float32 // scratch space, as large as one sample's part of savedActivations
 }
 
 // gradientTarget says where and how parameter gradients are accumulated: see layer.backward.
 type gradientTarget struct {
 	dst         []float32
 	alpha, beta float32
-	base        []float32 // if not nil, the update starts from base, and dst receives base minus the result
+	baseWeights []float32 // if not nil, the update starts from these, and dst receives them minus the result
 }
 
 // beginUpdate returns the range of g.dst that a layer updates next. Call endUpdate afterwards.
 func (g gradientTarget) beginUpdate(low, high int) []float32 {
 	part := g.dst[low:high]
-	if g.base != nil {
-		copy(part, g.base[low:high])
+	if g.baseWeights != nil {
+		copy(part, g.baseWeights[low:high])
 	}
 	return part
 }
 
 func (g gradientTarget) endUpdate(low, high int) {
-	if g.base != nil {
-		vec.Sub(g.dst[low:high], g.base[low:high], g.dst[low:high])
+	if g.baseWeights != nil {
+		vec.Sub(g.dst[low:high], g.baseWeights[low:high], g.dst[low:high])
 	}
 }
 
@@ -84,7 +84,7 @@ func newNetwork(name string, inputs int, layers ...layer) *Network {
 	for _, l := range layers {
 		low := n.Params
 		n.Params += l.numParams()
-		n.layers = append(n.layers, layerSlot{l, low, n.Params})
+		n.layers = append(n.layers, layerWithParamRange{l, low, n.Params})
 		n.Outputs = l.numOutputs()
 	}
 	return n
@@ -121,7 +121,7 @@ func (n *Network) MaxBatchSize() int {
 		floatsPerSample = 0
 	}
 	for _, l := range n.layers {
-		floatsPerSample += 2*l.numOutputs() + l.numSaved()
+		floatsPerSample += 2*l.numOutputs() + l.numSavedActivations()
 	}
 	return max(1, min(512, maxScratchFloats/floatsPerSample))
 }
@@ -159,10 +159,10 @@ func (n *Network) NewPass(size int) *Pass {
 	in, dIn := p.X, []float32(nil)
 	for i, l := range n.layers {
 		b := &p.batches[i]
-		b.in, b.dIn = in, dIn
-		b.out, b.dOut = make([]float32, size*l.numOutputs()), make([]float32, size*l.numOutputs())
-		b.saved, b.scratch = make([]float32, size*l.numSaved()), make([]float32, l.numSaved())
-		in, dIn = b.out, b.dOut
+		b.in, b.inputGrad = in, dIn
+		b.out, b.outputGrad = make([]float32, size*l.numOutputs()), make([]float32, size*l.numOutputs())
+		b.savedActivations, b.scratch = make([]float32, size*l.numSavedActivations()), make([]float32, l.numSavedActivations())
+		in, dIn = b.out, b.outputGrad
 	}
 	return p
 }
@@ -173,16 +173,16 @@ func (p *Pass) Forward(w []float32, n int) (loss float64, correct int) {
 	p.batchSize = n
 	for i, l := range p.network.layers {
 		b := &p.batches[i]
-		b.n = n
+		b.numSamples = n
 		l.forward(w[l.paramStart:l.paramEnd], b)
 	}
 	last := &p.batches[len(p.batches)-1]
 	if p.network.Regression {
-		loss, p.Squares = squaredLoss(last.out[:n], p.Targets[:n], last.dOut)
+		loss, p.Squares = squaredLoss(last.out[:n], p.Targets[:n], last.outputGrad)
 	} else if outputs := p.network.Outputs; outputs > 1 {
-		loss, p.Squares, correct = softmaxLoss(last.out[:n*outputs], p.Y[:n], last.dOut, p.network.Weights)
+		loss, p.Squares, correct = softmaxLoss(last.out[:n*outputs], p.Y[:n], last.outputGrad, p.network.Weights)
 	} else {
-		loss, p.Squares, correct = logisticLoss(last.out[:n], p.Y[:n], last.dOut, p.network.Weights)
+		loss, p.Squares, correct = logisticLoss(last.out[:n], p.Y[:n], last.outputGrad, p.network.Weights)
 	}
 	return loss, correct
 }

@@ -296,7 +296,7 @@ func TestChunksBoundMemory(t *testing.T) {
 		p := net.NewPass(chunk)
 		floats := len(p.X)
 		for _, b := range p.batches {
-			floats += len(b.out) + len(b.dOut) + len(b.saved)
+			floats += len(b.out) + len(b.outputGrad) + len(b.savedActivations)
 		}
 		if chunk < 1 || chunk > 512 || chunk > 1 && floats > maxScratchFloats {
 			t.Errorf("%s: %d samples at once take %d numbers", net.Name, chunk, floats)
@@ -314,8 +314,8 @@ func TestConvolution(t *testing.T) {
 		w[i] = float32(random.NormFloat64())
 	}
 	b := batch{
-		n: n, in: make([]float32, n*height*width*channels),
-		out: make([]float32, n*c.numOutputs()), saved: make([]float32, n*c.numSaved()),
+		numSamples: n, in: make([]float32, n*height*width*channels),
+		out: make([]float32, n*c.numOutputs()), savedActivations: make([]float32, n*c.numSavedActivations()),
 	}
 	for i := range b.in {
 		b.in[i] = float32(random.NormFloat64())

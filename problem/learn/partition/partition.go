@@ -31,14 +31,14 @@ type Predefined interface{ IsPredefined() }
 // Partition assigns samples to clients.
 type Partition struct {
 	sampleIndices []int32
-	bounds        []int32 // client i holds order[bounds[i]:bounds[i+1]]
+	clientOffsets []int32 // client i holds sampleIndices[clientOffsets[i]:clientOffsets[i+1]]
 }
 
 // New returns the partition with the given samples of each client.
 func New(lists [][]int32) *Partition {
-	p := &Partition{sampleIndices: slices.Concat(lists...), bounds: make([]int32, 1, len(lists)+1)}
+	p := &Partition{sampleIndices: slices.Concat(lists...), clientOffsets: make([]int32, 1, len(lists)+1)}
 	for _, list := range lists {
-		p.bounds = append(p.bounds, p.bounds[len(p.bounds)-1]+int32(len(list)))
+		p.clientOffsets = append(p.clientOffsets, p.clientOffsets[len(p.clientOffsets)-1]+int32(len(list)))
 	}
 	return p
 }
@@ -65,14 +65,16 @@ func (p *Partition) HoldOut(inverse int, random *rand.Rand) (rest *Partition, he
 }
 
 // Clients is the number of clients.
-func (p *Partition) Clients() int { return len(p.bounds) - 1 }
+func (p *Partition) Clients() int { return len(p.clientOffsets) - 1 }
 
 // Size is the number of a client's samples.
-func (p *Partition) Size(client int) int { return int(p.bounds[client+1] - p.bounds[client]) }
+func (p *Partition) Size(client int) int {
+	return int(p.clientOffsets[client+1] - p.clientOffsets[client])
+}
 
 // SamplesOf returns a client's samples, read-only.
 func (p *Partition) SamplesOf(client int) []int32 {
-	return p.sampleIndices[p.bounds[client]:p.bounds[client+1]]
+	return p.sampleIndices[p.clientOffsets[client]:p.clientOffsets[client+1]]
 }
 
 // All returns all clients' samples, client by client, read-only.
@@ -88,9 +90,9 @@ func checkEnoughSamples(set *dataset.Set, pieces int, unit string) error {
 
 // splitEvenly cuts order into pieces whose lengths differ by at most one.
 func splitEvenly(order []int32, pieces int) *Partition {
-	p := &Partition{sampleIndices: order, bounds: make([]int32, pieces+1)}
-	for i := range p.bounds {
-		p.bounds[i] = int32(int64(i) * int64(len(order)) / int64(pieces))
+	p := &Partition{sampleIndices: order, clientOffsets: make([]int32, pieces+1)}
+	for i := range p.clientOffsets {
+		p.clientOffsets[i] = int32(int64(i) * int64(len(order)) / int64(pieces))
 	}
 	return p
 }

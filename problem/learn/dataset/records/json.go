@@ -25,7 +25,7 @@ var ErrNoRecords = errors.New("has no JSON records")
 // in order of first occurrence. size is the size of the file.
 func OpenJSON(source table.Source, size int64) (*File, error) {
 	f, columns := &File{}, map[string]int{}
-	rows, nameBytes := 0, newBudget(size)
+	rows, nameBytes := 0, newCellBudget(size)
 	register := func(name []byte, _ string) error {
 		if _, known := columns[string(name)]; known {
 			return nil
@@ -35,7 +35,7 @@ func OpenJSON(source table.Source, size int64) (*File, error) {
 		}
 		f.Names = append(f.Names, string(name))
 		columns[f.Names[len(f.Names)-1]] = len(f.Names) - 1
-		return nameBytes.spend(int64(len(name)))
+		return nameBytes.deductCells(int64(len(name)))
 	}
 	if err := source(func(r io.Reader) error { return scanRecords(r, register, func(int) error { rows++; return nil }) }); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func OpenJSON(source table.Source, size int64) (*File, error) {
 		return nil, ErrNoRecords
 	}
 	f.Rows = func(visit func(int, []string) error) error {
-		cells, remaining := make([]string, len(f.Names)), newBudget(size)
+		cells, remaining := make([]string, len(f.Names)), newCellBudget(size)
 		set := func(name []byte, value string) error {
 			i, known := columns[string(name)]
 			switch {
@@ -59,7 +59,7 @@ func OpenJSON(source table.Source, size int64) (*File, error) {
 		return source(func(r io.Reader) error {
 			return scanRecords(r, set, func(line int) error {
 				defer clear(cells)
-				if err := remaining.spendRow(cells, len(cells)); err != nil {
+				if err := remaining.deductRowCells(cells, len(cells)); err != nil {
 					return err
 				}
 				return visit(line, cells)
@@ -74,7 +74,7 @@ func scanRecords(r io.Reader, field func(name []byte, value string) error, endRe
 	d := newJSONDecoder(r)
 	isArray, name := d.PeekKind() == '[', make([]byte, 0, maxNameBytes)
 	if isArray {
-		if err := d.expect('[', "a list"); err != nil {
+		if err := d.expectToken('[', "a list"); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func scanRecords(r io.Reader, field func(name []byte, value string) error, endRe
 			if _, err := d.ReadToken(); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
-				return d.explain(err)
+				return d.addErrorContext(err)
 			}
 			return fmt.Errorf(`line %d: must be a record, such as {"age": 54, "label": "yes"}`, d.in.line)
 		}
@@ -95,32 +95,32 @@ func scanRecords(r io.Reader, field func(name []byte, value string) error, endRe
 			return err
 		}
 	}
-	return d.expectEnd(']')
+	return d.expectClosingBracket(']')
 }
 
 // jsonDecoder reads tokens, and reports errors with their line.
 type jsonDecoder struct {
 	*jsontext.Decoder
-	in *jsonText
+	in *lineTrackingReader
 }
 
 func newJSONDecoder(r io.Reader) *jsonDecoder {
-	in := &jsonText{in: bufio.NewReaderSize(r, 1<<16), atLineStart: true}
+	in := &lineTrackingReader{in: bufio.NewReaderSize(r, 1<<16), atLineStart: true}
 	return &jsonDecoder{jsontext.NewDecoder(in), in}
 }
 
-func (d *jsonDecoder) explain(err error) error {
+func (d *jsonDecoder) addErrorContext(err error) error {
 	if syntax := new(jsontext.SyntacticError); errors.As(err, &syntax) {
 		return fmt.Errorf("line %d: is not valid JSON: %w", d.in.line, syntax.Err)
 	}
 	return fmt.Errorf("line %d: %w", d.in.line, err)
 }
 
-// expect reads a token of the given kind. what describes the value that the token begins.
-func (d *jsonDecoder) expect(kind jsontext.Kind, what string) error {
+// expectToken reads a token of the given kind. what describes the value that the token begins.
+func (d *jsonDecoder) expectToken(kind jsontext.Kind, what string) error {
 	token, err := d.ReadToken()
 	if err != nil {
-		return d.explain(err)
+		return d.addErrorContext(err)
 	}
 	if token.Kind() != kind {
 		return fmt.Errorf("line %d: %.60s must be %s", d.in.line, d.StackPointer(), what)
@@ -128,9 +128,9 @@ func (d *jsonDecoder) expect(kind jsontext.Kind, what string) error {
 	return nil
 }
 
-// expectEnd reads the closing bracket of the file's only value.
-func (d *jsonDecoder) expectEnd(bracket jsontext.Kind) error {
-	if err := d.expect(bracket, "complete"); err != nil {
+// expectClosingBracket reads the closing bracket of the file's only value.
+func (d *jsonDecoder) expectClosingBracket(bracket jsontext.Kind) error {
+	if err := d.expectToken(bracket, "complete"); err != nil {
 		return err
 	}
 	if _, err := d.ReadToken(); !errors.Is(err, io.EOF) {
@@ -141,24 +141,24 @@ func (d *jsonDecoder) expectEnd(bracket jsontext.Kind) error {
 
 // forEachField reads an object. visit must read the value of the named field.
 func (d *jsonDecoder) forEachField(visit func(name string) error) error {
-	if err := d.expect('{', "an object"); err != nil {
+	if err := d.expectToken('{', "an object"); err != nil {
 		return err
 	}
 	for d.PeekKind() != '}' {
 		name, err := d.ReadToken()
 		if err != nil {
-			return d.explain(err)
+			return d.addErrorContext(err)
 		}
 		if err := visit(name.String()); err != nil {
 			return err
 		}
 	}
-	return d.expect('}', "complete")
+	return d.expectToken('}', "complete")
 }
 
 // forEachElement reads a list. visit must read the element.
 func (d *jsonDecoder) forEachElement(visit func(i int) error) error {
-	if err := d.expect('[', "a list"); err != nil {
+	if err := d.expectToken('[', "a list"); err != nil {
 		return err
 	}
 	for i := 0; d.PeekKind() != ']'; i++ {
@@ -166,7 +166,7 @@ func (d *jsonDecoder) forEachElement(visit func(i int) error) error {
 			return err
 		}
 	}
-	return d.expect(']', "complete")
+	return d.expectToken(']', "complete")
 }
 
 // flatten reads a value, and calls field with each scalar in it. null is an empty cell.
@@ -185,7 +185,7 @@ func (d *jsonDecoder) flatten(name []byte, field func(name []byte, value string)
 	}
 	token, err := d.ReadToken()
 	if err != nil {
-		return d.explain(err)
+		return d.addErrorContext(err)
 	}
 	switch token.Kind() {
 	case 'n':
@@ -196,19 +196,19 @@ func (d *jsonDecoder) flatten(name []byte, field func(name []byte, value string)
 	return field(name, token.String())
 }
 
-// jsonText passes JSON on at most a line at a time, so that line is the decoder's line too. It
-// limits the length of tokens, and replaces Python's NaN by an empty string.
-type jsonText struct {
+// lineTrackingReader passes JSON on at most a line at a time, so that line is the decoder's line
+// too. It limits the length of tokens, and replaces Python's NaN by an empty string.
+type lineTrackingReader struct {
 	in          *bufio.Reader
 	line        int
 	atLineStart bool
 
-	inString, isEscaped bool
-	tokenBytes          int    // since the current string began, or since the last comma
-	replacement         []byte // the rest of the text that replaces a NaN
+	inString, isEscaped   bool
+	tokenBytes            int    // since the current string began, or since the last comma
+	pendingNaNReplacement []byte // the rest of the text that replaces a NaN
 }
 
-func (t *jsonText) Read(p []byte) (int, error) {
+func (t *lineTrackingReader) Read(p []byte) (int, error) {
 	for n := range p {
 		c, err := t.in.ReadByte()
 		if err != nil && n > 0 && errors.Is(err, io.EOF) {
@@ -220,15 +220,15 @@ func (t *jsonText) Read(p []byte) (int, error) {
 			t.line, t.atLineStart = t.line+1, false
 		}
 		switch {
-		case len(t.replacement) > 0:
-			c, t.replacement = t.replacement[0], t.replacement[1:]
+		case len(t.pendingNaNReplacement) > 0:
+			c, t.pendingNaNReplacement = t.pendingNaNReplacement[0], t.pendingNaNReplacement[1:]
 		case t.inString:
 			t.inString, t.isEscaped = c != '"' || t.isEscaped, c == '\\' && !t.isEscaped
 		case c == '"' || c == ',':
 			t.inString, t.tokenBytes = c == '"', 0
 		case c == 'N':
 			if next, _ := t.in.Peek(2); bytes.Equal(next, []byte("aN")) { //nolint:errcheck // the next ReadByte reports the error
-				c, t.replacement = '"', []byte(`" `)
+				c, t.pendingNaNReplacement = '"', []byte(`" `)
 			}
 		}
 		if t.tokenBytes++; t.tokenBytes > maxTokenBytes {

@@ -13,8 +13,8 @@ import (
 	"weir/problem/learn/dataset/table"
 )
 
-// leafFields lists the top-level fields of a file of LEAF.
-var leafFields = []string{"users", "num_samples", "user_data", "hierarchies"}
+// leafTopLevelFields lists the top-level fields of a file of LEAF.
+var leafTopLevelFields = []string{"users", "num_samples", "user_data", "hierarchies"}
 
 // IsLEAF reports whether JSON that begins with start has the layout of the LEAF benchmark.
 func IsLEAF(start []byte) bool {
@@ -23,7 +23,7 @@ func IsLEAF(start []byte) bool {
 		return false
 	}
 	name, err := d.ReadToken()
-	return err == nil && slices.Contains(leafFields, name.String()) && (d.PeekKind() == '[' || d.PeekKind() == '{')
+	return err == nil && slices.Contains(leafTopLevelFields, name.String()) && (d.PeekKind() == '[' || d.PeekKind() == '{')
 }
 
 // OpenLEAF opens a file of the LEAF benchmark (Caldas et al. 2018). The columns are client, which
@@ -63,15 +63,15 @@ func OpenLEAF(source table.Source, size int64) (*File, error) {
 
 // scanLEAF calls visit with each sample of each user.
 func scanLEAF(r io.Reader, size int64, visit func(user string, x []string, y string) error) error {
-	d, remaining := newJSONDecoder(r), newBudget(size)
+	d, remaining := newJSONDecoder(r), newCellBudget(size)
 	err := d.forEachField(func(name string) error {
 		if name != "user_data" {
 			return d.skipValue()
 		}
 		return d.forEachField(func(user string) error {
-			x, y, err := d.readUser(user, &remaining)
+			x, y, err := d.readUserSamples(user, &remaining)
 			for i := 0; i < len(x) && err == nil; i++ {
-				if err = remaining.spendRow([]string{user}, 1); err == nil {
+				if err = remaining.deductRowCells([]string{user}, 1); err == nil {
 					err = visit(user, x[i], y[i][0])
 				}
 			}
@@ -89,13 +89,14 @@ func scanLEAF(r io.Reader, size int64, visit func(user string, x []string, y str
 
 func (d *jsonDecoder) skipValue() error {
 	if err := d.SkipValue(); err != nil {
-		return d.explain(err)
+		return d.addErrorContext(err)
 	}
 	return nil
 }
 
-// readUser returns the values of a user's samples and of their labels, which have one value each.
-func (d *jsonDecoder) readUser(user string, remaining *budget) (x, y [][]string, err error) {
+// readUserSamples returns the values of a user's samples and of their labels, which have one value
+// each.
+func (d *jsonDecoder) readUserSamples(user string, remaining *cellBudget) (x, y [][]string, err error) {
 	name := make([]byte, 0, maxNameBytes)
 	err = d.forEachField(func(field string) error {
 		list := map[string]*[][]string{"x": &x, "y": &y}[field]
@@ -112,12 +113,12 @@ func (d *jsonDecoder) readUser(user string, remaining *budget) (x, y [][]string,
 					return errTooManyColumns
 				}
 				values = append(values, value)
-				return remaining.spend(1)
+				return remaining.deductCells(1)
 			})
 			if *list = append(*list, values); err == nil && field == "y" && len(values) != 1 {
 				return fmt.Errorf("user %.40s has a label of %d values: such labels need a trainer (weir init)", user, len(values))
 			}
-			return errors.Join(err, remaining.spend(1))
+			return errors.Join(err, remaining.deductCells(1))
 		})
 	})
 	if err == nil && len(x) != len(y) {

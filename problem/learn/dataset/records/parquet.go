@@ -28,10 +28,10 @@ type parquetFile struct {
 }
 
 type parquetLeaf struct {
-	name         string
-	isList       bool
-	first, width int // the leaf's columns in the table; width is 0 if it has none
-	format       func(parquet.Value) string
+	name                    string
+	isList                  bool
+	firstColumn, numColumns int // the leaf's columns in the table; width is 0 if it has none
+	format                  func(parquet.Value) string
 }
 
 // pandasIndexPrefix begins the name under which pandas stores an unnamed index.
@@ -40,15 +40,15 @@ const pandasIndexPrefix = "__index_level_"
 // OpenParquet opens a Parquet file. The index of a pandas DataFrame is treated as by to_csv: it
 // comes first, and without a name it is not data.
 func OpenParquet(content []byte) (_ *File, err error) {
-	defer recoverDamage("Parquet", &err)
+	defer recoverCorruptFilePanic("Parquet", &err)
 	if err := checkParquetFooter(content); err != nil {
-		return nil, damaged("Parquet", err)
+		return nil, corruptFileError("Parquet", err)
 	}
 	p := new(parquetFile)
 	p.File, err = parquet.OpenFile(bytes.NewReader(content), int64(len(content)),
 		parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
 	if err != nil {
-		return nil, damaged("Parquet", err)
+		return nil, corruptFileError("Parquet", err)
 	}
 	columns := findLeafColumns(p.Root())
 	if err := checkParquetPages(content, p.Metadata(), columns); err != nil {
@@ -59,10 +59,10 @@ func OpenParquet(content []byte) (_ *File, err error) {
 		if strings.HasSuffix(name, ".bytes") { // how Hugging Face stores images and audio
 			return nil, fmt.Errorf("column %s holds images or other files: load them in a trainer (weir init)", name)
 		}
-		leaf := parquetLeaf{name: name, isList: c.MaxRepetitionLevel() > 0, width: 1, format: newValueFormatter(c.Type())}
+		leaf := parquetLeaf{name: name, isList: c.MaxRepetitionLevel() > 0, numColumns: 1, format: newValueFormatter(c.Type())}
 		p.leaves = append(p.leaves, leaf)
 	}
-	if err := p.measureLists(); err != nil {
+	if err := p.computeListWidths(); err != nil {
 		return nil, err
 	}
 	names, err := p.assignColumns()
@@ -84,14 +84,14 @@ func joinColumnPath(c *parquet.Column) string {
 	return strings.NewReplacer(".list.element", "", ".list.item", "").Replace(strings.Join(c.Path(), "."))
 }
 
-// measureLists widens each list column to its longest list.
-func (p *parquetFile) measureLists() error {
+// computeListWidths widens each list column to its longest list.
+func (p *parquetFile) computeListWidths() error {
 	if !slices.ContainsFunc(p.leaves, func(l parquetLeaf) bool { return l.isList }) {
 		return nil
 	}
 	return p.scanRows(func(row parquet.Row) error {
 		for leaf, values := range row.Range {
-			p.leaves[leaf].width = max(p.leaves[leaf].width, len(values))
+			p.leaves[leaf].numColumns = max(p.leaves[leaf].numColumns, len(values))
 		}
 		return nil
 	})
@@ -109,17 +109,17 @@ func (p *parquetFile) assignColumns() (names []string, err error) {
 		for i := range p.leaves {
 			l := &p.leaves[i]
 			if strings.HasPrefix(l.name, pandasIndexPrefix) {
-				l.width = 0
+				l.numColumns = 0
 			}
 			if slices.Contains(pandas.Index, any(l.name)) != isIndex {
 				continue
 			}
-			if l.first = len(names); l.first+l.width > maxColumns {
+			if l.firstColumn = len(names); l.firstColumn+l.numColumns > maxColumns {
 				return nil, errTooManyColumns
 			}
-			for j := range l.width {
+			for j := range l.numColumns {
 				if names = append(names, l.name); l.isList {
-					names[l.first+j] += "_" + strconv.Itoa(j)
+					names[l.firstColumn+j] += "_" + strconv.Itoa(j)
 				}
 			}
 		}
@@ -132,22 +132,22 @@ func (p *parquetFile) assignColumns() (names []string, err error) {
 
 // scanCells calls visit with the cells of each row.
 func (p *parquetFile) scanCells(width int, visit func(int, []string) error) error {
-	cells, remaining, line := make([]string, width), newBudget(p.Size()), 0
+	cells, remaining, line := make([]string, width), newCellBudget(p.Size()), 0
 	return p.scanRows(func(row parquet.Row) error {
 		clear(cells)
 		for leaf, values := range row.Range {
 			l := &p.leaves[leaf]
-			for i, v := range values[:min(l.width, len(values))] {
+			for i, v := range values[:min(l.numColumns, len(values))] {
 				if v.IsNull() {
 					continue
 				}
-				cells[l.first+i] = l.format(v)
-				if err := remaining.spendRow(cells[l.first+i:][:1], 1); err != nil { // a dictionary may repeat a long text
+				cells[l.firstColumn+i] = l.format(v)
+				if err := remaining.deductRowCells(cells[l.firstColumn+i:][:1], 1); err != nil { // a dictionary may repeat a long text
 					return err
 				}
 			}
 		}
-		if err := remaining.spend(int64(max(0, width-len(row)))); err != nil {
+		if err := remaining.deductCells(int64(max(0, width-len(row)))); err != nil {
 			return err
 		}
 		line++
@@ -157,7 +157,7 @@ func (p *parquetFile) scanCells(width int, visit func(int, []string) error) erro
 
 // scanRows calls visit with each row of each row group.
 func (p *parquetFile) scanRows(visit func(parquet.Row) error) (err error) {
-	defer recoverDamage("Parquet", &err)
+	defer recoverCorruptFilePanic("Parquet", &err)
 	for _, group := range p.RowGroups() {
 		if err := scanRowGroup(group, visit); err != nil {
 			return err
@@ -175,7 +175,7 @@ func scanRowGroup(group parquet.RowGroup, visit func(parquet.Row) error) error {
 	for {
 		n, err := rows.ReadRows(batch)
 		if err != nil && !errors.Is(err, io.EOF) {
-			return damaged("Parquet", err)
+			return corruptFileError("Parquet", err)
 		}
 		for _, row := range batch[:n] {
 			if err := visit(row); err != nil {
@@ -187,7 +187,7 @@ func scanRowGroup(group parquet.RowGroup, visit func(parquet.Row) error) error {
 		}
 	}
 	if count != group.NumRows() {
-		return damaged("Parquet", fmt.Sprintf("a row group has %d of its %d rows", count, group.NumRows()))
+		return corruptFileError("Parquet", fmt.Sprintf("a row group has %d of its %d rows", count, group.NumRows()))
 	}
 	return nil
 }
@@ -249,8 +249,8 @@ func formatDecimal(v parquet.Value, scale int32) string {
 	return formatFloat(number, 64)
 }
 
-// unixJulianDay is the Julian day of 1 January 1970.
-const unixJulianDay = 2440588
+// unixEpochJulianDay is the Julian day of 1 January 1970.
+const unixEpochJulianDay = 2440588
 
 func formatPhysicalValue(v parquet.Value) string {
 	switch v.Kind() {
@@ -266,7 +266,7 @@ func formatPhysicalValue(v parquet.Value) string {
 		return formatFloat(v.Double(), 64)
 	case parquet.Int96: // Spark's timestamp: nanoseconds of the day, and the Julian day
 		t := v.Int96()
-		return time.Unix((int64(t[2])-unixJulianDay)*86400, int64(t[1])<<32|int64(t[0])).UTC().Format("2006-01-02 15:04:05.999999999")
+		return time.Unix((int64(t[2])-unixEpochJulianDay)*86400, int64(t[1])<<32|int64(t[0])).UTC().Format("2006-01-02 15:04:05.999999999")
 	}
 	if b := v.ByteArray(); !utf8.Valid(b) {
 		return "bytes " + hex.EncodeToString(b)

@@ -23,13 +23,13 @@ import (
 // those lengths before the library sees them.
 
 const (
-	maxThriftDepth  = 16
-	maxSchemaGroups = 1 << 12
-	maxFixedBytes   = 1 << 10 // of a fixed-length value
-	bytesPerValue   = 8       // decompressed bytes count against the budget at this rate
+	maxThriftDepth           = 16
+	maxSchemaGroups          = 1 << 12
+	maxFixedLengthValueBytes = 1 << 10 // of a fixed-length value
+	bytesPerValue            = 8       // decompressed bytes count against the budget at this rate
 )
 
-var errLength = errors.New("a length does not match the data")
+var errLengthMismatch = errors.New("a length does not match the data")
 
 // checkParquetFooter verifies the lengths in the file's metadata.
 func checkParquetFooter(content []byte) error {
@@ -39,7 +39,7 @@ func checkParquetFooter(content []byte) error {
 	}
 	size := int64(binary.LittleEndian.Uint32(content[end:]))
 	if size > int64(end) {
-		return errLength
+		return errLengthMismatch
 	}
 	var meta format.FileMetaData
 	if _, err := decodeThrift(content[end-int(size):end], &meta); err != nil {
@@ -50,7 +50,7 @@ func checkParquetFooter(content []byte) error {
 		if e.NumChildren.V != 0 {
 			groups, children = groups+1, children+int(e.NumChildren.V)
 		}
-		if groups > maxSchemaGroups || e.NumChildren.V < 0 || children >= len(meta.Schema) || e.TypeLength.V > maxFixedBytes ||
+		if groups > maxSchemaGroups || e.NumChildren.V < 0 || children >= len(meta.Schema) || e.TypeLength.V > maxFixedLengthValueBytes ||
 			len(e.Name) > maxNameBytes {
 			return errors.New("its schema is invalid or too large")
 		}
@@ -119,14 +119,14 @@ func (e unsupportedError) Error() string {
 
 // pageChecker verifies the pages of a file.
 type pageChecker struct {
-	values, bytes budget
-	buffer        []byte
-	zstd          *zstd.Decoder
+	valueBudget, byteBudget cellBudget
+	buffer                  []byte
+	zstd                    *zstd.Decoder
 }
 
 func newPageChecker(fileSize int64) (*pageChecker, error) {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
-	return &pageChecker{values: newBudget(fileSize), bytes: newBudget(fileSize), zstd: decoder}, err
+	return &pageChecker{valueBudget: newCellBudget(fileSize), byteBudget: newCellBudget(fileSize), zstd: decoder}, err
 }
 
 // checkParquetPages verifies that every page holds what its header says, and that all pages
@@ -146,13 +146,13 @@ func checkParquetPages(content []byte, meta *format.FileMetaData, columns []*par
 				start = chunk.DictionaryPageOffset
 			}
 			if unread -= size; start < 0 || size < 0 || unread < 0 || start > int64(len(content))-size {
-				return damaged("Parquet", errLength)
+				return corruptFileError("Parquet", errLengthMismatch)
 			}
 			err := c.checkChunk(content[start:start+size], columns[i], group.NumRows)
-			if errors.Is(err, errExpands) || errors.As(err, new(unsupportedError)) {
+			if errors.Is(err, errExcessiveExpansion) || errors.As(err, new(unsupportedError)) {
 				return err
 			} else if err != nil {
-				return damaged("Parquet", err)
+				return corruptFileError("Parquet", err)
 			}
 		}
 	}
@@ -168,7 +168,7 @@ func (c *pageChecker) checkChunk(chunk []byte, column *parquet.Column, rows int6
 			return err
 		}
 		if h.CompressedPageSize < 0 || int(h.CompressedPageSize) > len(rest) || h.UncompressedPageSize < 0 {
-			return errLength
+			return errLengthMismatch
 		}
 		count, err := c.checkPage(&h, rest[:h.CompressedPageSize], column)
 		if err != nil {
@@ -177,7 +177,7 @@ func (c *pageChecker) checkChunk(chunk []byte, column *parquet.Column, rows int6
 		values, chunk = values+int64(count), rest[h.CompressedPageSize:]
 	}
 	if values < rows || values > rows && column.MaxRepetitionLevel() == 0 {
-		return errLength
+		return errLengthMismatch
 	}
 	return nil
 }
@@ -196,12 +196,12 @@ func (c *pageChecker) checkPage(h *format.PageHeader, page []byte, column *parqu
 	case format.DataPageV2:
 		count, encoding = v2.NumValues, v2.Encoding
 		if v2.NumNulls < 0 || v2.NumNulls > count {
-			return 0, errLength
+			return 0, errLengthMismatch
 		}
 		for i, length := range []int32{v2.RepetitionLevelsByteLength, v2.DefinitionLevelsByteLength} { // levels are not compressed
 			if length < 0 || int(length) > min(size, len(page)) ||
-				maxLevels[i] > 0 && !areRunsWithin(page[:length], bitWidth(maxLevels[i]), count) {
-				return 0, errLength
+				maxLevels[i] > 0 && !isRLECountWithinLimit(page[:length], bitWidth(maxLevels[i]), count) {
+				return 0, errLengthMismatch
 			}
 			page, size = page[length:], size-int(length)
 		}
@@ -215,8 +215,9 @@ func (c *pageChecker) checkPage(h *format.PageHeader, page []byte, column *parqu
 	if column.Type().Kind() == parquet.FixedLenByteArray {
 		cellsPerValue += int64(column.Type().Length() / bytesPerCell)
 	}
-	if c.values.spend(int64(count)*cellsPerValue) != nil || c.bytes.spend(int64(h.UncompressedPageSize)/bytesPerValue) != nil {
-		return 0, errExpands
+	if c.valueBudget.deductCells(int64(count)*cellsPerValue) != nil ||
+		c.byteBudget.deductCells(int64(h.UncompressedPageSize)/bytesPerValue) != nil {
+		return 0, errExcessiveExpansion
 	}
 	if page, err = c.decompress(codec, page, size); err != nil {
 		return 0, err
@@ -234,11 +235,11 @@ func (c *pageChecker) checkPage(h *format.PageHeader, page []byte, column *parqu
 		if levelEncoding != format.RLE {
 			return 0, unsupportedError{levelEncoding}
 		}
-		if page, err = skipPrefixedRuns(page, bitWidth(maxLevels[i]), count); err != nil {
+		if page, err = skipLengthPrefixedRLE(page, bitWidth(maxLevels[i]), count); err != nil {
 			return 0, err
 		}
 	}
-	return count, checkValues(page, encoding, column.Type().Kind(), count)
+	return count, checkValueCount(page, encoding, column.Type().Kind(), count)
 }
 
 // decompress returns the content of a page, which must not exceed size. The result is valid until
@@ -255,7 +256,7 @@ func (c *pageChecker) decompress(codec format.CompressionCodec, page []byte, siz
 	switch codec {
 	case format.Snappy:
 		if n, err := snappy.DecodedLen(page); err != nil || n > size {
-			return nil, errLength
+			return nil, errLengthMismatch
 		}
 		return snappy.Decode(buffer, page)
 	case format.Zstd:
@@ -274,22 +275,22 @@ func (c *pageChecker) decompress(codec format.CompressionCodec, page []byte, siz
 	}
 	out := bytes.NewBuffer(buffer[:0])
 	if _, err = out.ReadFrom(io.LimitReader(stream, int64(size)+1)); err == nil && out.Len() > size {
-		err = errLength
+		err = errLengthMismatch
 	}
 	return out.Bytes(), err
 }
 
-// checkValues verifies that the encoded values of a page are not more than count.
-func checkValues(data []byte, encoding format.Encoding, kind parquet.Kind, count int32) (err error) {
+// checkValueCount verifies that the encoded values of a page are not more than count.
+func checkValueCount(data []byte, encoding format.Encoding, kind parquet.Kind, count int32) (err error) {
 	switch {
 	case encoding == format.Plain || encoding == format.ByteStreamSplit: // these do not expand
 	case encoding == format.PlainDictionary || encoding == format.RLEDictionary: //nolint:staticcheck // older files use the first
-		if len(data) > 0 && !areRunsWithin(data[1:], uint64(data[0]), count) {
-			return errLength
+		if len(data) > 0 && !isRLECountWithinLimit(data[1:], uint64(data[0]), count) {
+			return errLengthMismatch
 		}
 	case encoding == format.RLE && kind == parquet.Boolean:
 		if len(data) > 0 {
-			_, err = skipPrefixedRuns(data, 1, count)
+			_, err = skipLengthPrefixedRLE(data, 1, count)
 		}
 	case encoding == format.DeltaBinaryPacked || encoding == format.DeltaLengthByteArray:
 		r, total := bytes.NewReader(data), uint64(0)
@@ -297,7 +298,7 @@ func checkValues(data []byte, encoding format.Encoding, kind parquet.Kind, count
 			total, err = binary.ReadUvarint(r)
 		}
 		if total > uint64(count) {
-			return errLength
+			return errLengthMismatch
 		}
 	default: // DELTA_BYTE_ARRAY can grow quadratically, which only decoding would show
 		return unsupportedError{encoding}
@@ -307,21 +308,22 @@ func checkValues(data []byte, encoding format.Encoding, kind parquet.Kind, count
 
 func bitWidth(maxLevel int) uint64 { return uint64(bits.Len(uint(maxLevel))) }
 
-// skipPrefixedRuns verifies runs that are preceded by their length, and returns the data after them.
-func skipPrefixedRuns(data []byte, width uint64, count int32) ([]byte, error) {
+// skipLengthPrefixedRLE verifies runs that are preceded by their length, and returns the data after
+// them.
+func skipLengthPrefixedRLE(data []byte, width uint64, count int32) ([]byte, error) {
 	if len(data) < 4 {
-		return nil, errLength
+		return nil, errLengthMismatch
 	}
 	length, data := uint64(binary.LittleEndian.Uint32(data)), data[4:]
-	if length > uint64(len(data)) || !areRunsWithin(data[:length], width, count) {
-		return nil, errLength
+	if length > uint64(len(data)) || !isRLECountWithinLimit(data[:length], width, count) {
+		return nil, errLengthMismatch
 	}
 	return data[length:], nil
 }
 
-// areRunsWithin reports whether data in the RLE/bit-packing hybrid encoding has at most count values
-// of width bits, apart from padding.
-func areRunsWithin(data []byte, width uint64, count int32) bool {
+// isRLECountWithinLimit reports whether data in the RLE/bit-packing hybrid encoding has at most
+// count values of width bits, apart from padding.
+func isRLECountWithinLimit(data []byte, width uint64, count int32) bool {
 	const maxPadding = 512 // DuckDB fills its last run up to 256 values
 	remaining := uint64(count) + maxPadding
 	for len(data) > 0 {

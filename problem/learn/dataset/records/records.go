@@ -36,52 +36,53 @@ const (
 	maxColumns = 1 << 20 // as in a CSV file
 
 	// A file may expand to this many cells for each of its bytes: about as many as a CSV file
-	// compressed with gzip can. Any file may expand to minBudget cells, and none to more than
-	// maxBudget.
-	maxExpansion = 512
-	minBudget    = 1 << 22
-	maxBudget    = 1 << 31
+	// compressed with gzip can. Any file may expand to minCellBudget cells, and none to more than
+	// maxCellBudget.
+	maxCellsPerFileByte = 512
+	minCellBudget       = 1 << 22
+	maxCellBudget       = 1 << 31
 
 	bytesPerCell = 32 // long texts count as several cells
 )
 
 var (
-	errExpands        = errors.New("expands to far more data than a table of its size holds: if the file is sound, save it as CSV")
-	errTooManyColumns = fmt.Errorf("has more than %d columns", maxColumns)
+	errExcessiveExpansion = errors.New("expands to far more data than a table of its size holds: if the file is sound, save it as CSV")
+	errTooManyColumns     = fmt.Errorf("has more than %d columns", maxColumns)
 )
 
-// budget is the number of cells that a file may still expand to.
-type budget int64
+// cellBudget is the number of cells that a file may still expand to.
+type cellBudget int64
 
-func newBudget(fileSize int64) budget {
-	return budget(min(maxBudget, max(minBudget, min(fileSize, maxBudget)*maxExpansion)))
+func newCellBudget(fileSize int64) cellBudget {
+	return cellBudget(min(maxCellBudget, max(minCellBudget, min(fileSize, maxCellBudget)*maxCellsPerFileByte)))
 }
 
-func (b *budget) spend(cells int64) error {
+func (b *cellBudget) deductCells(cells int64) error {
 	if cells < 0 || cells > int64(*b) {
-		return errExpands
+		return errExcessiveExpansion
 	}
-	*b -= budget(cells)
+	*b -= cellBudget(cells)
 	return nil
 }
 
-// spendRow charges a row of a table with the given width.
-func (b *budget) spendRow(cells []string, width int) error {
+// deductRowCells charges a row of a table with the given width.
+func (b *cellBudget) deductRowCells(cells []string, width int) error {
 	size := 0
 	for _, s := range cells {
 		size += len(s)
 	}
-	return b.spend(int64(max(1, width) + size/bytesPerCell))
+	return b.deductCells(int64(max(1, width) + size/bytesPerCell))
 }
 
-// recoverDamage turns a library's panic on a damaged file into an error. Defer it directly.
-func recoverDamage(format string, err *error) {
+// recoverCorruptFilePanic turns a library's panic on a damaged file into an error. Defer it
+// directly.
+func recoverCorruptFilePanic(format string, err *error) {
 	if cause := recover(); cause != nil {
-		*err = damaged(format, cause)
+		*err = corruptFileError(format, cause)
 	}
 }
 
-func damaged(format string, cause any) error {
+func corruptFileError(format string, cause any) error {
 	return fmt.Errorf("is not a valid %s file (%.120v): copy or export it again", format, cause)
 }
 

@@ -100,11 +100,11 @@ func TestParquetBombs(t *testing.T) {
 		"a large page":    writeParquet([]text{{A: strings.Repeat("a", 40<<20)}}, options...),
 		"a repeated text": writeParquet(long, options...),
 	} {
-		if err := readAll(t, func() (*File, error) { return OpenParquet(content) }); !errors.Is(err, errExpands) {
+		if err := readAll(t, func() (*File, error) { return OpenParquet(content) }); !errors.Is(err, errExcessiveExpansion) {
 			t.Errorf("%s in %d bytes: %v", name, len(content), err)
 		}
 	}
-	if run := binary.AppendUvarint(nil, (1<<31-1)<<1); areRunsWithin(append(run, 1), 1, 100) {
+	if run := binary.AppendUvarint(nil, (1<<31-1)<<1); isRLECountWithinLimit(append(run, 1), 1, 100) {
 		t.Error("accepted a run of 2^31 values in a page of 100")
 	}
 	footer := append([]byte{0x15, 2, 0x19, 0xfc}, binary.AppendUvarint(nil, 1<<31-1)...) // a schema of 2^31 elements
@@ -157,9 +157,9 @@ func TestDamagedWorkbooks(t *testing.T) {
 		sheetRow + "<row></c>" + sheetRow:       "not a valid xlsx file",
 		sheetRow + `<row r="9999999999"></row>`: "not a valid xlsx file",
 		strings.Repeat("<a>", 1000):             "nested too deeply",
-		strings.Repeat(" ", 5<<20):              errExpands.Error(),
+		strings.Repeat(" ", 5<<20):              errExcessiveExpansion.Error(),
 
-		`<row><c r="XFD1"><v>1</v></c></row>` + strings.Repeat(sheetRow, 300): errExpands.Error(),
+		`<row><c r="XFD1"><v>1</v></c></row>` + strings.Repeat(sheetRow, 300): errExcessiveExpansion.Error(),
 	} {
 		err := readAll(t, func() (*File, error) { return OpenWorkbook(makeWorkbook(rows), "") })
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -196,7 +196,7 @@ func TestJSONBomb(t *testing.T) {
 	for i := range 10000 {
 		text = fmt.Appendf(text, "{\"%d\":1}\n", i)
 	}
-	if err := readAll(t, func() (*File, error) { return OpenJSON(textSource(text), 1000) }); !errors.Is(err, errExpands) {
+	if err := readAll(t, func() (*File, error) { return OpenJSON(textSource(text), 1000) }); !errors.Is(err, errExcessiveExpansion) {
 		t.Error(err)
 	}
 }

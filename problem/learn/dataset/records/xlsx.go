@@ -28,7 +28,7 @@ const (
 // OpenWorkbook opens a sheet of an Excel workbook (xlsx). If sheet is empty, the workbook must have
 // data in only one visible sheet.
 func OpenWorkbook(content []byte, sheet string) (_ *File, err error) {
-	defer recoverDamage("xlsx", &err)
+	defer recoverCorruptFilePanic("xlsx", &err)
 	limit := min(maxUnzipBytes, max(minUnzipBytes, maxUnzipRatio*int64(len(content))))
 	if err := checkArchive(content, limit); err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func OpenWorkbook(content []byte, sheet string) (_ *File, err error) {
 	options := excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit, ShortDatePattern: "yyyy-mm-dd"}
 	book, err := excelize.OpenReader(bytes.NewReader(content), options)
 	if err != nil {
-		return nil, damaged("xlsx", err)
+		return nil, corruptFileError("xlsx", err)
 	}
 	keepOnlyDateFormats(book)
 	w := workbook{book, int64(len(content))}
@@ -52,19 +52,19 @@ func OpenWorkbook(content []byte, sheet string) (_ *File, err error) {
 func checkArchive(content []byte, limit int64) error {
 	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
 	if err != nil {
-		return damaged("xlsx", err)
+		return corruptFileError("xlsx", err)
 	}
 	remaining := uint64(limit)
 	for _, part := range archive.File {
 		if part.UncompressedSize64 > remaining { // package zip stops reading at the declared size
-			return errExpands
+			return errExcessiveExpansion
 		}
 		remaining -= part.UncompressedSize64
 	}
 	for _, part := range archive.File {
 		if name := strings.ToLower(part.Name); strings.HasSuffix(name, ".xml") && strings.HasPrefix(name, "xl") {
 			if err := checkXML(part); err != nil {
-				return damaged("xlsx", fmt.Errorf("%s: %w", part.Name, err))
+				return corruptFileError("xlsx", fmt.Errorf("%s: %w", part.Name, err))
 			}
 		}
 	}
@@ -97,14 +97,14 @@ func checkXML(part *zip.File) error {
 
 // Number formats by their id in ECMA-376, part 1, section 18.8.30.
 const (
-	dateFormat     = 14
-	dateTimeFormat = 22
-	noFormat       = -1 // an id without a format, for which excelize returns the stored value
+	excelDateFormatID     = 14
+	excelDateTimeFormatID = 22
+	rawValueFormatID      = -1 // an id without a format, for which excelize returns the stored value
 )
 
-// formatLiterals matches the parts of a number format that are no placeholders: quoted and escaped
-// text, spacing, colours and currencies.
-var formatLiterals = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]`)
+// formatLiteralPattern matches the parts of a number format that are no placeholders: quoted and
+// escaped text, spacing, colours and currencies.
+var formatLiteralPattern = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]`)
 
 // keepOnlyDateFormats makes cells return their stored values, and not the rounded ones that Excel
 // displays. Dates, which are stored as numbers of days, become text as in the other formats.
@@ -115,24 +115,24 @@ func keepOnlyDateFormats(book *excelize.File) {
 	codes := map[int]string{}
 	if book.Styles.NumFmts != nil {
 		for _, format := range book.Styles.NumFmts.NumFmt {
-			codes[format.NumFmtID] = strings.ToLower(formatLiterals.ReplaceAllString(format.FormatCode, ""))
+			codes[format.NumFmtID] = strings.ToLower(formatLiteralPattern.ReplaceAllString(format.FormatCode, ""))
 		}
 		book.Styles.NumFmts = nil
 	}
 	for i, style := range book.Styles.CellXfs.Xf {
 		if style.NumFmtID == nil {
-			book.Styles.CellXfs.Xf[i].NumFmtID = new(noFormat)
+			book.Styles.CellXfs.Xf[i].NumFmtID = new(rawValueFormatID)
 			continue
 		}
 		id := *style.NumFmtID
 		code, isCustom := codes[id]
 		switch {
 		case strings.ContainsAny(code, "hs") || !isCustom && (id >= 18 && id <= 22 || id >= 45 && id <= 47):
-			*style.NumFmtID = dateTimeFormat
+			*style.NumFmtID = excelDateTimeFormatID
 		case strings.ContainsAny(code, "ymd") || !isCustom && (id >= 14 && id <= 17 || id >= 27 && id <= 36 || id >= 50 && id <= 58):
-			*style.NumFmtID = dateFormat
+			*style.NumFmtID = excelDateFormatID
 		default:
-			*style.NumFmtID = noFormat
+			*style.NumFmtID = rawValueFormatID
 		}
 	}
 }
@@ -179,24 +179,24 @@ func (w workbook) chooseSheet(wanted string) (string, error) {
 
 // scanSheet calls visit with each row that has cells.
 func (w workbook) scanSheet(name string, visit func(int, []string) error) (err error) {
-	defer recoverDamage("xlsx", &err)
+	defer recoverCorruptFilePanic("xlsx", &err)
 	rows, err := w.Rows(name)
 	if err != nil {
-		return damaged("xlsx", err)
+		return corruptFileError("xlsx", err)
 	}
-	remaining, width := newBudget(w.size), 0
+	remaining, width := newCellBudget(w.size), 0
 	for line := 1; rows.Next(); line++ {
 		cells, err := rows.Columns()
 		switch {
 		case err != nil:
-			return damaged("xlsx", err)
+			return corruptFileError("xlsx", err)
 		case line > excelize.TotalRows:
-			return damaged("xlsx", excelize.ErrMaxRows)
+			return corruptFileError("xlsx", excelize.ErrMaxRows)
 		case len(cells) == 0:
 			continue
 		}
 		width = max(width, len(cells)) // shorter rows are padded
-		if err := remaining.spendRow(cells, width); err != nil {
+		if err := remaining.deductRowCells(cells, width); err != nil {
 			return err
 		}
 		if err := visit(line, cells); err != nil {
@@ -204,7 +204,7 @@ func (w workbook) scanSheet(name string, visit func(int, []string) error) (err e
 		}
 	}
 	if err := rows.Error(); err != nil {
-		return damaged("xlsx", err)
+		return corruptFileError("xlsx", err)
 	}
 	return nil
 }

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxWords limits the distinct words kept for a column that the caller did not request as text.
-const maxWords = 1 << 12
+// maxDistinctWords limits the distinct words kept for a column that the caller did not request as
+// text.
+const maxDistinctWords = 1 << 12
 
 // Example is a representative cell, for use in error messages.
 type Example struct {
@@ -25,25 +26,25 @@ type Column struct {
 	Name    string
 	Text    bool     // the cells are read as text, even if they look like numbers
 	Words   []string // distinct values of a text column, in order of first occurrence
-	Many    bool     // Words was truncated at maxWords
+	Many    bool     // Words was truncated at maxDistinctWords
 	Missing int      // number of cells without a value
 	Gap     Example  // the first missing cell
 	Odd     Example  // the first non-numeric cell
 
-	keepAllWords       bool // ignore maxWords
-	decimalSeparator   byte // '.' or ','
-	numberCount        int
-	boolLetterCount    int // cells t and f, which also count as numbers
-	nonNumericCount    int
-	hints              notationHints
-	firstOtherNotation Example // the first number that needs the other decimal separator, and so is unparsed
-	firstAmbiguous     Example // the first number whose point or comma may be a thousands separator
-	firstUnit          Example // the unit of the first number that has one
-	withUnitCount      int
-	hasMixedUnits      bool // the numbers have different units
-	wordCodes          map[string]int
-	lastWord           string // caches the previous cell's word; lastCode is its code
-	lastCode           float64
+	keepAllWords          bool // ignore maxDistinctWords
+	decimalSeparator      byte // '.' or ','
+	numberCount           int
+	boolLetterCount       int // cells t and f, which also count as numbers
+	nonNumericCount       int
+	notationHints         notationHints
+	firstOtherDecimalCell Example // the first number that needs the other decimal separator, and so is unparsed
+	firstAmbiguousNumber  Example // the first number whose point or comma may be a thousands separator
+	firstUnit             Example // the unit of the first number that has one
+	numCellsWithUnit      int
+	hasMixedUnits         bool // the numbers have different units
+	wordCodes             map[string]int
+	lastWord              string // caches the previous cell's word; lastWordCode is its code
+	lastWordCode          float64
 }
 
 // addCell returns the value of the next cell: a number, an index into Words, or NaN if missing.
@@ -53,11 +54,11 @@ func (c *Column) addCell(s string, line int) float64 {
 	}
 	v, hints, ok := parsePlainNumber(s, c.decimalSeparator)
 	if !ok {
-		return c.addFormatted(s, line)
+		return c.addFormattedCell(s, line)
 	}
 	c.numberCount++
-	if c.hints |= hints; hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguous.Line == 0 {
-		c.firstAmbiguous = Example{line, strings.Clone(s)}
+	if c.notationHints |= hints; hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguousNumber.Line == 0 {
+		c.firstAmbiguousNumber = Example{line, strings.Clone(s)}
 	}
 	return v
 }
@@ -66,14 +67,14 @@ func (c *Column) addCell(s string, line int) float64 {
 func (c *Column) addWord(s string, line int) float64 {
 	s = Trim(s)
 	if s == c.lastWord && c.lastWord != "" {
-		return c.lastCode
+		return c.lastWordCode
 	}
 	if IsMissing(s) {
-		return c.addMissing(s, line)
+		return c.addMissingCell(s, line)
 	}
 	code, known := c.wordCodes[s]
 	if !known {
-		if c.Many = c.Many || !c.keepAllWords && len(c.Words) >= maxWords; c.Many {
+		if c.Many = c.Many || !c.keepAllWords && len(c.Words) >= maxDistinctWords; c.Many {
 			return math.NaN()
 		}
 		text := spaceNormaliser.Replace(norm.NFC.String(s))
@@ -89,26 +90,27 @@ func (c *Column) addWord(s string, line int) float64 {
 		}
 		c.wordCodes[strings.Clone(s)], c.wordCodes[c.Words[code]] = code, code
 	}
-	c.lastWord, c.lastCode = c.Words[code], float64(code)
-	return c.lastCode
+	c.lastWord, c.lastWordCode = c.Words[code], float64(code)
+	return c.lastWordCode
 }
 
 // spaceNormaliser replaces the non-breaking and thin spaces of web pages and word processors.
 var spaceNormaliser = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u2009", " ")
 
-func (c *Column) addMissing(s string, line int) float64 {
+func (c *Column) addMissingCell(s string, line int) float64 {
 	if c.Missing++; c.Missing == 1 {
 		c.Gap = Example{line, strings.Clone(s)}
 	}
 	return math.NaN()
 }
 
-// addFormatted is addCell's slow path, for a cell with more than digits and a decimal separator.
-func (c *Column) addFormatted(s string, line int) float64 {
+// addFormattedCell is addCell's slow path, for a cell with more than digits and a decimal
+// separator.
+func (c *Column) addFormattedCell(s string, line int) float64 {
 	p := parseCell(s, c.decimalSeparator)
 	switch p.kind {
 	case missingCell:
-		return c.addMissing(s, line)
+		return c.addMissingCell(s, line)
 	case wordCell:
 		if c.nonNumericCount++; c.nonNumericCount == 1 {
 			c.Odd = Example{line, strings.Clone(Trim(s))}
@@ -116,22 +118,22 @@ func (c *Column) addFormatted(s string, line int) float64 {
 		return math.NaN()
 	}
 	c.numberCount++
-	c.hints |= p.hints
+	c.notationHints |= p.hints
 	if p.isBoolLetter {
 		c.boolLetterCount++
 	}
 	if p.unit != "" {
-		if c.withUnitCount++; c.withUnitCount == 1 {
+		if c.numCellsWithUnit++; c.numCellsWithUnit == 1 {
 			c.firstUnit = Example{line, p.unit}
 		}
 		c.hasMixedUnits = c.hasMixedUnits || p.unit != c.firstUnit.Text
 	}
-	if p.hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguous.Line == 0 {
-		c.firstAmbiguous = Example{line, strings.Clone(Trim(s))}
+	if p.hints&(ambiguousPoint|ambiguousComma) != 0 && c.firstAmbiguousNumber.Line == 0 {
+		c.firstAmbiguousNumber = Example{line, strings.Clone(Trim(s))}
 	}
 	if !p.hasValue {
-		if c.firstOtherNotation.Line == 0 {
-			c.firstOtherNotation = Example{line, strings.Clone(Trim(s))}
+		if c.firstOtherDecimalCell.Line == 0 {
+			c.firstOtherDecimalCell = Example{line, strings.Clone(Trim(s))}
 		}
 		return math.NaN()
 	}
@@ -144,18 +146,18 @@ func (c *Column) inferType(tableHints notationHints, separator byte) (*Column, e
 	if c.Text {
 		return nil, nil
 	}
-	if c.hasMixedUnits || c.withUnitCount > 0 && c.withUnitCount < c.numberCount { // words that begin with a number
-		if c.nonNumericCount += c.withUnitCount; c.Odd.Line == 0 || c.firstUnit.Line < c.Odd.Line {
+	if c.hasMixedUnits || c.numCellsWithUnit > 0 && c.numCellsWithUnit < c.numberCount { // words that begin with a number
+		if c.nonNumericCount += c.numCellsWithUnit; c.Odd.Line == 0 || c.firstUnit.Line < c.Odd.Line {
 			c.Odd = c.firstUnit
 		}
-		c.numberCount -= c.withUnitCount
+		c.numberCount -= c.numCellsWithUnit
 	}
 	if c.nonNumericCount*5 > c.numberCount && (c.nonNumericCount > 1 || c.numberCount < 2) ||
 		c.boolLetterCount > 0 && c.boolLetterCount < c.numberCount+c.nonNumericCount {
 		return &Column{Name: c.Name, Text: true}, nil
 	}
 	decimal, err := c.inferDecimalSeparator(tableHints, separator)
-	if err != nil || decimal == c.decimalSeparator || c.hints&^(shortInteger|longInteger) == 0 {
+	if err != nil || decimal == c.decimalSeparator || c.notationHints&^(shortInteger|longInteger) == 0 {
 		return nil, err
 	}
 	return &Column{Name: c.Name, decimalSeparator: decimal}, nil
@@ -173,7 +175,7 @@ func (t *Table) ParseWords(column int) (numbers []float64, isPlain bool, err err
 		for i, word := range words {
 			numbers[i] = c.addCell(word, i+1)
 		}
-		next, err := c.inferType(t.hints, t.separator)
+		next, err := c.inferType(t.notationHints, t.separator)
 		if err != nil {
 			return nil, false, errors.New("its points and commas are ambiguous: save it with plain numbers, such as 1234.5")
 		} else if next == nil {
@@ -186,37 +188,37 @@ func (t *Table) ParseWords(column int) (numbers []float64, isPlain bool, err err
 	if odd := cmp.Or(c.Odd.Line, slices.IndexFunc(numbers, math.IsNaN)+1); odd > 0 {
 		return numbers, false, fmt.Errorf("%.20q is not one", words[odd-1])
 	}
-	hasUsualSeparator := c.decimalSeparator == '.' || t.separator == ';' || t.hints&impliesDecimalComma != 0
-	return numbers, c.withUnitCount == 0 && hasUsualSeparator, nil
+	hasUsualSeparator := c.decimalSeparator == '.' || t.separator == ';' || t.notationHints&impliesDecimalComma != 0
+	return numbers, c.numCellsWithUnit == 0 && hasUsualSeparator, nil
 }
 
 // inferDecimalSeparator chooses the column's decimal separator. A point or comma before three
 // digits may be a thousands separator; the other numbers of the column and of the table then
 // decide.
 func (c *Column) inferDecimalSeparator(tableHints notationHints, separator byte) (byte, error) {
-	point, other := c.hints&impliesDecimalPoint != 0, c.hints&impliesDecimalComma != 0
+	point, other := c.notationHints&impliesDecimalPoint != 0, c.notationHints&impliesDecimalComma != 0
 	switch {
 	case point && other:
-		return 0, fmt.Errorf("line %d, column %s: %.20q: must use the same decimal separator as the other rows", c.firstOtherNotation.Line, c.Name, c.firstOtherNotation.Text)
+		return 0, fmt.Errorf("line %d, column %s: %.20q: must use the same decimal separator as the other rows", c.firstOtherDecimalCell.Line, c.Name, c.firstOtherDecimalCell.Text)
 	case point:
 		return '.', nil
 	case other:
 		return ',', nil
-	case c.hints&(ambiguousPoint|ambiguousComma) == 0:
+	case c.notationHints&(ambiguousPoint|ambiguousComma) == 0:
 		return c.decimalSeparator, nil
 	}
 	point, other = tableHints&impliesDecimalPoint != 0, tableHints&impliesDecimalComma != 0
 	switch {
-	case c.hints&ambiguousPoint != 0 && c.hints&ambiguousComma != 0:
+	case c.notationHints&ambiguousPoint != 0 && c.notationHints&ambiguousComma != 0:
 		return 0, fmt.Errorf("column %s: both points and commas could be thousands separators: save it with plain numbers, such as 1234.5", c.Name)
 	case separator == ',' || point && !other:
 		return '.', nil
 	case other && !point:
 		return ',', nil
-	case c.hints&shortInteger != 0 && c.hints&longInteger == 0: // such as 903 and 1,122 in one column
+	case c.notationHints&shortInteger != 0 && c.notationHints&longInteger == 0: // such as 903 and 1,122 in one column
 		return 0, fmt.Errorf("line %d, column %s: %.20q: could have a thousands or a decimal separator: save the column with plain numbers, such as 1122 or 1.1220",
-			c.firstAmbiguous.Line, c.Name, c.firstAmbiguous.Text)
-	case c.hints&ambiguousPoint != 0:
+			c.firstAmbiguousNumber.Line, c.Name, c.firstAmbiguousNumber.Text)
+	case c.notationHints&ambiguousPoint != 0:
 		return '.', nil
 	}
 	return ',', nil

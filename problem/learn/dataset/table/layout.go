@@ -9,8 +9,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// headLines is the number of rows from which the layout is detected.
-const headLines = 200
+// layoutSampleLines is the number of rows from which the layout is detected.
+const layoutSampleLines = 200
 
 // Layout describes the structure of a table file, as detected from its first rows.
 type Layout struct {
@@ -43,11 +43,15 @@ func (l *Layout) Select(columns []int) *Layout {
 	return part
 }
 
-// separators lists the candidates by priority. A table with semicolons may have decimal commas.
-const separators = "\t;|, "
+// candidateSeparators lists the candidates by priority. A table with semicolons may have decimal
+// commas.
+const candidateSeparators = "\t;|, "
 
-// isHeadComplete reports whether the first lines, of size bytes, suffice to detect the layout.
-func isHeadComplete(lines, size int) bool { return lines >= headLines || size >= 1<<20 && lines >= 3 }
+// hasEnoughLinesForLayout reports whether the first lines, of size bytes, suffice to detect the
+// layout.
+func hasEnoughLinesForLayout(lines, size int) bool {
+	return lines >= layoutSampleLines || size >= 1<<20 && lines >= 3
+}
 
 // detectLayout detects the layout of a table that begins with the given lines. forced is the
 // separator if it is known, and otherwise 0.
@@ -71,7 +75,7 @@ func detectLayout(head []line, forced byte) (*Layout, error) {
 	if len(head) > 0 && head[0].cells != nil {
 		at = l.countSheetHeadings(rows)
 	}
-	for at < len(rows)-1 && l.isTitle(rows[at].cells, rows[at+1].cells) {
+	for at < len(rows)-1 && l.isTitleRow(rows[at].cells, rows[at+1].cells) {
 		at++
 	}
 	if at > 0 {
@@ -106,16 +110,16 @@ func detectLayout(head []line, forced byte) (*Layout, error) {
 	return l, nil
 }
 
-// headRow is a non-empty row and its index among the first lines.
-type headRow struct {
+// layoutSampleRow is a non-empty row and its index among the first lines.
+type layoutSampleRow struct {
 	cells     []string
 	lineIndex int
 }
 
 // detectSeparator sets the separator and the column count. It returns the rows, without comments.
-func (l *Layout) detectSeparator(head []line, forced byte) (rows []headRow, err error) {
+func (l *Layout) detectSeparator(head []line, forced byte) (rows []layoutSampleRow, err error) {
 	best := 0
-	for _, c := range []byte(separators) {
+	for _, c := range []byte(candidateSeparators) {
 		if forced != 0 && c != forced || c == ' ' && best > 0 {
 			continue
 		}
@@ -138,7 +142,9 @@ func (l *Layout) detectSeparator(head []line, forced byte) (rows []headRow, err 
 			return nil, err
 		}
 	}
-	rows = slices.DeleteFunc(rows, func(r headRow) bool { return r.cells[0] != "" && r.cells[0][0] == '#' && len(r.cells) != l.numColumns })
+	rows = slices.DeleteFunc(rows, func(r layoutSampleRow) bool {
+		return r.cells[0] != "" && r.cells[0][0] == '#' && len(r.cells) != l.numColumns
+	})
 	for i := range rows {
 		rows[i].lineIndex += l.firstDataLine
 	}
@@ -146,7 +152,9 @@ func (l *Layout) detectSeparator(head []line, forced byte) (rows []headRow, err 
 		rows[0].cells[0] = strings.TrimPrefix(rows[0].cells[0], "# ")
 	}
 	for l.numColumns > 1 && !slices.ContainsFunc(rows,
-		func(r headRow) bool { return len(r.cells) >= l.numColumns && Trim(r.cells[l.numColumns-1]) != "" }) {
+		func(r layoutSampleRow) bool {
+			return len(r.cells) >= l.numColumns && Trim(r.cells[l.numColumns-1]) != ""
+		}) {
 		l.numColumns-- // each row ends with a separator
 	}
 	return rows, nil
@@ -154,7 +162,7 @@ func (l *Layout) detectSeparator(head []line, forced byte) (rows []headRow, err 
 
 // splitRows splits lines at a separator. It returns the non-empty rows, the most frequent column
 // count above 1, and how many rows have that count.
-func splitRows(head []line, separator byte) (rows []headRow, width, matchingRows int, err error) {
+func splitRows(head []line, separator byte) (rows []layoutSampleRow, width, matchingRows int, err error) {
 	s := newCellSplitter(separator)
 	widths := map[int]int{}
 	for i, text := range head {
@@ -170,7 +178,7 @@ func splitRows(head []line, separator byte) (rows []headRow, width, matchingRows
 		if isEmpty(cells) {
 			continue
 		}
-		rows = append(rows, headRow{slices.Clone(cells), i})
+		rows = append(rows, layoutSampleRow{slices.Clone(cells), i})
 		n := len(cells)
 		if widths[n]++; n > 1 && (widths[n] > matchingRows || widths[n] == matchingRows && n > width) {
 			width, matchingRows = n, widths[n]
@@ -199,7 +207,7 @@ func classifyCell(s string) cellKind {
 }
 
 // findNumericColumns marks the mostly numeric columns. It skips the first row, a possible header.
-func (l *Layout) findNumericColumns(rows []headRow) {
+func (l *Layout) findNumericColumns(rows []layoutSampleRow) {
 	l.isNumeric = make([]bool, l.numColumns)
 	for j := range l.isNumeric {
 		numbers, words := 0, 0
@@ -218,9 +226,9 @@ func (l *Layout) findNumericColumns(rows []headRow) {
 	}
 }
 
-// isTitle reports whether a row stands above the table: a title, a date, or names of groups of
+// isTitleRow reports whether a row stands above the table: a title, a date, or names of groups of
 // columns.
-func (l *Layout) isTitle(cells, next []string) bool {
+func (l *Layout) isTitleRow(cells, next []string) bool {
 	filled, below := 0, 0
 	for j, s := range cells {
 		if s = Trim(s); s == "" {
@@ -240,11 +248,11 @@ func (l *Layout) isTitle(cells, next []string) bool {
 	return l.numColumns > 1 && (filled*2 <= l.numColumns && below > filled || names && filled < below && filled < l.numColumns-1)
 }
 
-// roleColumnNames lists the column names that have a special meaning for weir.
-var roleColumnNames = []string{"label", "class", "target", "client"}
+// reservedColumnNames lists the column names that have a special meaning for weir.
+var reservedColumnNames = []string{"label", "class", "target", "client"}
 
 // isHeader reports whether the first row has the names of the columns.
-func (l *Layout) isHeader(rows []headRow) bool {
+func (l *Layout) isHeader(rows []layoutSampleRow) bool {
 	first, rest := rows[0].cells, rows[1:]
 	var numbers []string // numeric header cells, such as years
 	words, named, damaged := 0, false, false
@@ -252,7 +260,7 @@ func (l *Layout) isHeader(rows []headRow) bool {
 		s = Trim(s)
 		kind := classifyCell(s)
 		switch {
-		case slices.ContainsFunc(roleColumnNames, func(name string) bool { return strings.EqualFold(s, name) }):
+		case slices.ContainsFunc(reservedColumnNames, func(name string) bool { return strings.EqualFold(s, name) }):
 			return true
 		case j == 0 && s == "" && len(rest) > 0 && Trim(rest[0].cells[0]) != "": // the unnamed column of row numbers
 			named = true
@@ -295,13 +303,13 @@ func isIncreasing(cells []string, step int) bool {
 }
 
 // occursInColumn reports whether any of the rows has the value s in the given column.
-func occursInColumn(s string, column int, rows []headRow) bool {
-	return slices.ContainsFunc(rows, func(r headRow) bool { return column < len(r.cells) && Trim(r.cells[column]) == Trim(s) })
+func occursInColumn(s string, column int, rows []layoutSampleRow) bool {
+	return slices.ContainsFunc(rows, func(r layoutSampleRow) bool { return column < len(r.cells) && Trim(r.cells[column]) == Trim(s) })
 }
 
 // hasFractions reports whether any of the rows has a fraction outside its last column.
-func (l *Layout) hasFractions(rows []headRow) bool {
-	return slices.ContainsFunc(rows, func(r headRow) bool {
+func (l *Layout) hasFractions(rows []layoutSampleRow) bool {
+	return slices.ContainsFunc(rows, func(r layoutSampleRow) bool {
 		return slices.ContainsFunc(r.cells[:len(r.cells)-1], func(s string) bool { return strings.ContainsAny(s, ".,") })
 	})
 }

@@ -25,10 +25,10 @@ type line struct {
 
 // lineReader splits text into rows.
 type lineReader struct {
-	in         *bufio.Reader
-	terminator byte // \n, or \r in files from classic Mac OS
-	lineNumber int
-	overflow   []byte // buffers a row that exceeds the reader's buffer, or spans several lines
+	in            *bufio.Reader
+	terminator    byte // \n, or \r in files from classic Mac OS
+	lineNumber    int
+	longRowBuffer []byte // buffers a row that exceeds the reader's buffer, or spans several lines
 }
 
 func newLineReader(r io.Reader) (*lineReader, error) {
@@ -45,7 +45,7 @@ func newLineReader(r io.Reader) (*lineReader, error) {
 
 // next returns the next row without its line end. After the last it returns io.EOF.
 func (l *lineReader) next() (line, error) {
-	l.overflow = l.overflow[:0]
+	l.longRowBuffer = l.longRowBuffer[:0]
 	first, quotes := l.lineNumber+1, 0
 	for {
 		part, err := l.in.ReadSlice(l.terminator)
@@ -53,9 +53,9 @@ func (l *lineReader) next() (line, error) {
 		switch {
 		case err != nil && !cut && !atEnd:
 			return line{}, fmt.Errorf("line %d: %w", l.lineNumber+1, err)
-		case atEnd && len(part)+len(l.overflow) == 0:
+		case atEnd && len(part)+len(l.longRowBuffer) == 0:
 			return line{}, io.EOF
-		case len(l.overflow)+len(part) > maxRowBytes:
+		case len(l.longRowBuffer)+len(part) > maxRowBytes:
 			return line{}, fmt.Errorf("line %d: the row is longer than %d MB: check for an unclosed quote, and that the file is a table", first, maxRowBytes>>20)
 		case !cut:
 			l.lineNumber++
@@ -64,9 +64,9 @@ func (l *lineReader) next() (line, error) {
 			quotes += bytes.Count(part, []byte{'"'})
 		}
 		open := quotes%2 != 0 && !atEnd
-		if len(l.overflow) > 0 || cut || open {
-			l.overflow = append(l.overflow, part...)
-			part = l.overflow
+		if len(l.longRowBuffer) > 0 || cut || open {
+			l.longRowBuffer = append(l.longRowBuffer, part...)
+			part = l.longRowBuffer
 		}
 		if !cut && (!open || part[0] == '#') { // quotes in a comment are ignored
 			return line{text: string(l.trimLineEnding(part)), number: first}, nil

@@ -15,15 +15,15 @@ type RowSource func(visit func(line int, cells []string) error) error
 // ReadRecords reads a table whose format declares the column names, such as Parquet. Every row is
 // data, so no title, header or total is looked for.
 func ReadRecords(names []string, source RowSource, textColumns func(*Layout) ([]int, error)) (*Table, error) {
-	return readPasses(textColumns, func(r *reader) error {
+	return rereadUntilTypesSettle(textColumns, func(r *reader) error {
 		begin := func(head []line) error {
 			l := &Layout{Named: true, separator: ',', numColumns: len(names)}
 			for _, name := range names {
 				l.Names = append(l.Names, norm.NFC.String(Trim(name)))
 			}
-			rows := []headRow{{cells: names}}
+			rows := []layoutSampleRow{{cells: names}}
 			for _, row := range head {
-				rows, l.First = append(rows, headRow{cells: row.cells}), append(l.First, row.cells)
+				rows, l.First = append(rows, layoutSampleRow{cells: row.cells}), append(l.First, row.cells)
 			}
 			l.findNumericColumns(rows)
 			return r.initColumns(l)
@@ -37,7 +37,7 @@ const maxHeadingLines = 20 // limit on the rows above the header of a sheet
 // ReadSheet reads the rows of a spreadsheet, which may omit their trailing empty cells. Titles,
 // header and totals are detected as in a text file.
 func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Table, error) {
-	return readPasses(textColumns, func(r *reader) error {
+	return rereadUntilTypesSettle(textColumns, func(r *reader) error {
 		margin, width, linesAbove := maxColumns, 0, 0 // margin counts the empty columns left of the table
 		align := func(l line) line {
 			cells := make([]string, max(width, len(l.cells))-margin)
@@ -78,7 +78,7 @@ func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Tab
 
 // countSheetHeadings returns the number of short rows, such as a title and a date, above a header
 // that names every column.
-func (l *Layout) countSheetHeadings(rows []headRow) int {
+func (l *Layout) countSheetHeadings(rows []layoutSampleRow) int {
 	for i, r := range rows[:min(len(rows), maxHeadingLines)] {
 		filled, words := 0, 0
 		for _, s := range r.cells {
@@ -125,7 +125,7 @@ func forEachRow(source RowSource, begin func(head []line) error, add func(line) 
 		for _, s := range cells {
 			size += len(s) + 1
 		}
-		if isHeadComplete(len(head), size) {
+		if hasEnoughLinesForLayout(len(head), size) {
 			return flush()
 		}
 		return nil

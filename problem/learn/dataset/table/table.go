@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	maxValues      = 1 << 30 // limit on the cells of a table
+	maxTableCells  = 1 << 30 // limit on the cells of a table
 	valuesPerBlock = 1 << 16 // values are stored in blocks of whole rows, so that growing the table copies nothing
 	maxFooterLines = 20      // limit on the totals and remarks below the table
 )
@@ -23,26 +23,27 @@ type Table struct {
 	Rows    int
 	Notes   []string // notes for the user on skipped lines
 
-	blocks       [][]float64
-	rowsPerBlock int
-	hints        notationHints // of all numeric columns
+	valueBlocks   [][]float64
+	rowsPerBlock  int
+	notationHints notationHints // of all numeric columns
 }
 
 // Row returns the values of a row, by column: numbers, indices of Words, or NaN for a missing
 // value.
 func (t *Table) Row(i int) []float64 {
 	from := i % t.rowsPerBlock * len(t.Columns)
-	return t.blocks[i/t.rowsPerBlock][from : from+len(t.Columns)]
+	return t.valueBlocks[i/t.rowsPerBlock][from : from+len(t.Columns)]
 }
 
 // Read reads a table. textColumns selects the columns to read as text even if their cells look like
 // numbers.
 func Read(source Source, textColumns func(*Layout) ([]int, error)) (*Table, error) {
-	return readPasses(textColumns, func(r *reader) error { return source(r.read) })
+	return rereadUntilTypesSettle(textColumns, func(r *reader) error { return source(r.read) })
 }
 
-// readPasses repeats a pass over a file until the types and notations of the columns are settled.
-func readPasses(textColumns func(*Layout) ([]int, error), pass func(*reader) error) (*Table, error) {
+// rereadUntilTypesSettle repeats a pass over a file until the types and notations of the columns
+// are settled.
+func rereadUntilTypesSettle(textColumns func(*Layout) ([]int, error), pass func(*reader) error) (*Table, error) {
 	var t *Table
 	var nextColumns []Column
 	for range 3 {
@@ -52,11 +53,11 @@ func readPasses(textColumns func(*Layout) ([]int, error), pass func(*reader) err
 		}
 		t, nextColumns = r.table, nil
 		for i := range t.Columns {
-			t.hints |= t.Columns[i].hints
+			t.notationHints |= t.Columns[i].notationHints
 		}
 		changed := false
 		for i := range t.Columns {
-			c, err := t.Columns[i].inferType(t.hints, t.separator)
+			c, err := t.Columns[i].inferType(t.notationHints, t.separator)
 			if err != nil {
 				return nil, err
 			}
@@ -77,9 +78,9 @@ type reader struct {
 	textColumns func(*Layout) ([]int, error)
 	columns     []Column // column types inferred by the previous pass; nil in the first pass
 
-	table         *Table
-	splitter      *cellSplitter
-	pendingFooter []line // rows held back: they are a footer unless a data row follows
+	table              *Table
+	splitter           *cellSplitter
+	possibleFooterRows []line // rows held back: they are a footer unless a data row follows
 }
 
 func (r *reader) read(in io.Reader) error {
@@ -89,7 +90,7 @@ func (r *reader) read(in io.Reader) error {
 	}
 	var head []line
 	size := 0
-	for !isHeadComplete(len(head), size) {
+	for !hasEnoughLinesForLayout(len(head), size) {
 		l, err := all.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -138,7 +139,7 @@ func (r *reader) initColumns(layout *Layout) error {
 		return err
 	}
 	if t.Columns = r.columns; t.Columns == nil {
-		t.Columns = t.guessColumns()
+		t.Columns = t.inferColumnTypes()
 	}
 	for _, i := range texts {
 		t.Columns[i].Text, t.Columns[i].keepAllWords = true, true
@@ -146,8 +147,8 @@ func (r *reader) initColumns(layout *Layout) error {
 	return nil
 }
 
-// guessColumns infers the column types from the first rows.
-func (t *Table) guessColumns() []Column {
+// inferColumnTypes infers the column types from the first rows.
+func (t *Table) inferColumnTypes() []Column {
 	columns := make([]Column, t.numColumns)
 	for j := range columns {
 		columns[j] = Column{Name: t.Names[j], decimalSeparator: '.'}
@@ -157,7 +158,7 @@ func (t *Table) guessColumns() []Column {
 	}
 	all := notationHints(0)
 	for j := range columns {
-		all |= columns[j].hints
+		all |= columns[j].notationHints
 	}
 	for j := range columns {
 		settled, err := columns[j].inferType(all, t.separator)
@@ -190,19 +191,19 @@ func (r *reader) processLine(l line) error {
 	if first := Trim(cells[0]); first == "" && isEmpty(cells) || len(cells) != r.table.numColumns && strings.HasPrefix(first, "#") {
 		return nil
 	} else if r.mayBeFooter(cells, first) {
-		if r.pendingFooter = append(r.pendingFooter, l); len(r.pendingFooter) <= maxFooterLines {
+		if r.possibleFooterRows = append(r.possibleFooterRows, l); len(r.possibleFooterRows) <= maxFooterLines {
 			return nil
 		}
-		l, r.pendingFooter = r.pendingFooter[0], r.pendingFooter[1:]
+		l, r.possibleFooterRows = r.possibleFooterRows[0], r.possibleFooterRows[1:]
 		return r.addLine(l)
 	}
-	if len(r.pendingFooter) > 0 {
-		for _, before := range r.pendingFooter {
+	if len(r.possibleFooterRows) > 0 {
+		for _, before := range r.possibleFooterRows {
 			if err := r.addLine(before); err != nil {
 				return err
 			}
 		}
-		r.pendingFooter = r.pendingFooter[:0]
+		r.possibleFooterRows = r.possibleFooterRows[:0]
 		return r.addLine(l)
 	}
 	return r.addRow(l, cells)
@@ -244,11 +245,11 @@ func (r *reader) addRow(l line, cells []string) error {
 	if len(cells) != t.numColumns && (len(cells) < t.numColumns || !isEmpty(cells[t.numColumns:])) {
 		return fmt.Errorf("line %d: has %d columns: must be %d, as in most lines", l.number, len(cells), t.numColumns)
 	}
-	if (t.Rows+1)*t.numColumns > maxValues {
-		return fmt.Errorf("the table is too large: it has more than %d values", maxValues)
+	if (t.Rows+1)*t.numColumns > maxTableCells {
+		return fmt.Errorf("the table is too large: it has more than %d values", maxTableCells)
 	}
 	if t.Rows%t.rowsPerBlock == 0 {
-		t.blocks = append(t.blocks, make([]float64, t.rowsPerBlock*t.numColumns))
+		t.valueBlocks = append(t.valueBlocks, make([]float64, t.rowsPerBlock*t.numColumns))
 	}
 	row := t.Row(t.Rows)
 	for i := range row {
@@ -260,8 +261,8 @@ func (r *reader) addRow(l line, cells []string) error {
 
 // dropFooter discards the rows that are still held back, and adds a note for the user.
 func (r *reader) dropFooter() error {
-	if n := len(r.pendingFooter); n > 0 {
-		first, _, _ := strings.Cut(r.pendingFooter[0].text, string(rune(r.table.separator)))
+	if n := len(r.possibleFooterRows); n > 0 {
+		first, _, _ := strings.Cut(r.possibleFooterRows[0].text, string(rune(r.table.separator)))
 		r.table.Notes = append(r.table.Notes, fmt.Sprintf("left out %s below the table (%.20s)",
 			pluralise(n, "line"), strings.Trim(Trim(first), `"`)))
 	}

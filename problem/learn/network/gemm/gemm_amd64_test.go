@@ -257,7 +257,7 @@ func TestNaNAndInfinitySpreadAsInPlainLoops(t *testing.T) {
 // TestElementDependsOnItsRowAndColumnAlone: the same bits for any other rows and columns beside it,
 // for every way to store the operands, and for both sets of kernels.
 func TestElementDependsOnItsRowAndColumnAlone(t *testing.T) {
-	const m, n, k = minUsesForPacking + 9, minUsesForPacking + 11, 2*maxDepth + 3 // packed, and most parts are not
+	const m, n, k = minElementReuseForPacking + 9, minElementReuseForPacking + 11, 2*maxDepth + 3 // packed, and most parts are not
 	rng := rand.New(rand.NewPCG(9, 10))
 	a, b := store(plain, m, k, 0, normal(rng)), store(plain, k, n, 0, normal(rng))
 	old := store(plain, m, n, 0, normal(rng))
@@ -288,7 +288,7 @@ func TestChange(t *testing.T) {
 		return blas32.General{Rows: m.rows, Cols: m.cols, Stride: m.ld, Data: m.data}
 	}
 	for range 300 {
-		m, n, k, gap := 1+rng.IntN(2*minUsesForPacking), 1+rng.IntN(100), 1+rng.IntN(100), rng.IntN(9)
+		m, n, k, gap := 1+rng.IntN(2*minElementReuseForPacking), 1+rng.IntN(100), 1+rng.IntN(100), rng.IntN(9)
 		a, b := store(plain, k, m, rng.IntN(9), normal(rng)), store(plain, k, n, rng.IntN(9), normal(rng))
 		x, got := store(plain, m, n, gap, normal(rng)), store(plain, m, n, gap, normal(rng))
 		beta := []float32{0, 1, .9}[rng.IntN(3)]

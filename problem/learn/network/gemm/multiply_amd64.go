@@ -34,8 +34,9 @@ const (
 	// maxPackedCols is the number of columns of B that are packed at a time, so that each row spans
 	// a few cache lines.
 	maxPackedCols = 64
-	// minUsesForPacking is how often an element must be used for packing to be worth its cost.
-	minUsesForPacking = 64
+	// minElementReuseForPacking is how often an element must be used for packing to be worth its
+	// cost.
+	minElementReuseForPacking = 64
 )
 
 // strip holds the arguments of one kernel call: C = alpha A B + beta C for a vertical run of tiles.
@@ -74,15 +75,15 @@ func (r output) submatrix(i, j int) output {
 // multiply multiplies A (m x depth) by B (depth x n); neither may be empty. If r.isDelta is set,
 // depth must not exceed maxDepth.
 func (k instructionSet) multiply(m, n, depth int, a, b matrix, r output) {
-	packA, packB := min(m, n, depth) >= minUsesForPacking && a.colStride != 1, b.colStride != 1 || m >= minUsesForPacking
+	packA, packB := min(m, n, depth) >= minElementReuseForPacking && a.colStride != 1, b.colStride != 1 || m >= minElementReuseForPacking
 	var buf *packBuffers
 	if packA || packB {
 		buf = packBufferPool.Get().(*packBuffers)
 		defer packBufferPool.Put(buf)
 	}
-	pass, block, group := evenPartSize(depth, maxDepth), m, n
+	pass, block, group := largestEvenSplitSize(depth, maxDepth), m, n
 	if packA {
-		block = evenPartSize(m, maxPackedRows)
+		block = largestEvenSplitSize(m, maxPackedRows)
 	}
 	if packB {
 		group = maxPackedCols
@@ -144,8 +145,9 @@ func (k instructionSet) nextStripSize(m int) (tiles, rows int) {
 	return tiles, m / tiles
 }
 
-// evenPartSize returns the largest part's size when n is split evenly into parts of at most limit.
-func evenPartSize(n, limit int) int {
+// largestEvenSplitSize returns the largest part's size when n is split evenly into parts of at most
+// limit.
+func largestEvenSplitSize(n, limit int) int {
 	parts := (n + limit - 1) / limit
 	return (n + parts - 1) / parts
 }
