@@ -130,7 +130,7 @@ func (f *serviceRun) refresh(ctx context.Context) error {
 
 // pollUntil refreshes the run, with exponential backoff, until condition returns true.
 func (f *serviceRun) pollUntil(ctx context.Context, condition func() bool) error {
-	for wait := followInterval / 16; !condition(); wait = min(2*wait, followInterval) {
+	for wait := logPollInterval / 16; !condition(); wait = min(2*wait, logPollInterval) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -162,11 +162,12 @@ func (f *serviceRun) stateDetail() string {
 
 // statusLine returns the run's address, state and details on one line.
 func (f *serviceRun) statusLine() string {
-	return sanitize(f.address() + " " + f.withDetail(string(f.State)))
+	return replaceUnprintable(f.address() + " " + f.appendStateDetail(string(f.State)))
 }
 
-// withDetail appends the run's stateDetail to prefix, with a colon where the grammar needs one.
-func (f *serviceRun) withDetail(prefix string) string {
+// appendStateDetail appends the run's stateDetail to prefix, with a colon where the grammar needs
+// one.
+func (f *serviceRun) appendStateDetail(prefix string) string {
 	if detail := f.stateDetail(); strings.HasPrefix(detail, "behind ") || strings.HasPrefix(detail, "for ") {
 		return prefix + " " + detail
 	} else if detail != "" {

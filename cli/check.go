@@ -111,14 +111,14 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	}
 	fmt.Fprintf(out, "a round takes %s; loss %.4g, samples: %d, steps: %d\n",
 		console.FormatSeconds(time.Since(began).Seconds()), first.Loss, first.Samples, first.Steps)
-	if err := p.checkTrained(first, out); err != nil {
+	if err := p.checkParametersUpdated(first, out); err != nil {
 		return err
 	}
 	again, err := other.runRound(ctx, 0, nil)
 	if err != nil {
 		return err
 	}
-	if at := p.diffResults(first, again); at != "" {
+	if at := p.diffRoundResults(first, again); at != "" {
 		return failCheck(out, "the same round gives another result in a new process: %s. Does something random have no seed?", at)
 	}
 	client := min(1, p.Clients()-1)
@@ -139,7 +139,7 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	if again, err = p.runRound(ctx, 0, nil); err != nil {
 		return err
 	}
-	if at := p.diffResults(first, again); at != "" {
+	if at := p.diffRoundResults(first, again); at != "" {
 		return failCheck(out, "the same round gives another result after other rounds: %s. Keep what a client must remember in client.state",
 			at)
 	}
@@ -170,8 +170,8 @@ func (c *trainerInstance[T]) checkLateRound(ctx context.Context, cfg config.Conf
 	return nil
 }
 
-// evaluateAfter evaluates the model that results from a round.
-func (c *trainerInstance[T]) evaluateAfter(ctx context.Context, r roundResult[T]) (problem.Metrics, error) {
+// evaluateAfterRound evaluates the model that results from a round.
+func (c *trainerInstance[T]) evaluateAfterRound(ctx context.Context, r roundResult[T]) (problem.Metrics, error) {
 	x := slices.Clone(c.initialModel)
 	for i := range x {
 		x[i] -= r.delta[i]
@@ -179,14 +179,14 @@ func (c *trainerInstance[T]) evaluateAfter(ctx context.Context, r roundResult[T]
 	return c.problem.Evaluate(ctx, x, problem.Sequential)
 }
 
-// evaluateDeterministic is evaluateAfter without the metrics that differ between two evaluations,
-// such as a duration.
+// evaluateDeterministic is evaluateAfterRound without the metrics that differ between two
+// evaluations, such as a duration.
 func (c *trainerInstance[T]) evaluateDeterministic(ctx context.Context, r roundResult[T]) (problem.Metrics, error) {
-	once, err := c.evaluateAfter(ctx, r)
+	once, err := c.evaluateAfterRound(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	twice, err := c.evaluateAfter(ctx, r)
+	twice, err := c.evaluateAfterRound(ctx, r)
 	return slices.DeleteFunc(once, func(m problem.Metric) bool { return !slices.Contains(twice, m) }), err
 }
 
@@ -198,7 +198,7 @@ func (c *trainerInstance[T]) compareMetrics(ctx context.Context, other *trainerI
 	if err != nil {
 		return err
 	}
-	metrics, err := c.evaluateAfter(ctx, r)
+	metrics, err := c.evaluateAfterRound(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -247,8 +247,8 @@ func (c *trainerInstance[T]) runRound(ctx context.Context, client int, state []b
 	return r, err
 }
 
-// checkTrained checks that a round changed the model's parameters, and left them finite.
-func (c *trainerInstance[T]) checkTrained(r roundResult[T], out io.Writer) error {
+// checkParametersUpdated checks that a round changed the model's parameters, and left them finite.
+func (c *trainerInstance[T]) checkParametersUpdated(r roundResult[T], out io.Writer) error {
 	var still []string
 	trained := 0
 	for _, t := range c.Tensors {
@@ -277,8 +277,8 @@ func (c *trainerInstance[T]) checkTrained(r roundResult[T], out io.Writer) error
 	return nil
 }
 
-// diffResults describes how two results of a round differ, or returns "" if they are equal.
-func (c *trainerInstance[T]) diffResults(a, b roundResult[T]) string {
+// diffRoundResults describes how two results of a round differ, or returns "" if they are equal.
+func (c *trainerInstance[T]) diffRoundResults(a, b roundResult[T]) string {
 	switch at := c.diffTensors(a.delta, b.delta); {
 	case at != "":
 		return at

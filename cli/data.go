@@ -27,9 +27,9 @@ type dataFlag struct {
 	Data string `env:"WEIR_DATA" default:"data" placeholder:"DIR" help:"Folder of the data sets (default: data)."`
 }
 
-// repeatDataFlag returns the --data flag for a suggested follow-up command, or "" if none is
+// formatDataFlag returns the --data flag for a suggested follow-up command, or "" if none is
 // needed.
-func (d dataFlag) repeatDataFlag() string {
+func (d dataFlag) formatDataFlag() string {
 	if d.Data == "data" || d.Data == os.Getenv("WEIR_DATA") {
 		return ""
 	}
@@ -78,7 +78,7 @@ func (c *dataListCmd) Run(term console.Terminal) error {
 func (d dataSet) downloadState(dir string, verify bool) (string, error) {
 	var damaged error
 	for _, f := range d.files {
-		path, err := f.findIn(filepath.Join(dir, d.name))
+		path, err := f.findPathInFolder(filepath.Join(dir, d.name))
 		if err != nil {
 			return "no", nil
 		}
@@ -104,8 +104,8 @@ func (d dataSet) totalBytes() uint64 {
 	return uint64(total)
 }
 
-// findIn returns the path of the file in dir, uncompressed or compressed.
-func (f dataFile) findIn(dir string) (string, error) {
+// findPathInFolder returns the path of the file in dir, uncompressed or compressed.
+func (f dataFile) findPathInFolder(dir string) (string, error) {
 	path := filepath.Join(dir, f.name)
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
@@ -176,7 +176,7 @@ func (c *dataGetCmd) Run(ctx context.Context, term console.Terminal) error {
 		shown = io.Discard
 	}
 	for _, f := range set.files {
-		if path, err := f.findIn(dir); err == nil && f.verifyFile(path) == nil {
+		if path, err := f.findPathInFolder(dir); err == nil && f.verifyFile(path) == nil {
 			fmt.Fprintf(shown, "%s is already downloaded and verified\n", path)
 			continue
 		}

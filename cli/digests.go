@@ -72,8 +72,9 @@ func (d fileDigests) save(dir string, cfg config.Config) error {
 	return atomicfile.WriteBytes(filepath.Join(dir, digestsFile), text)
 }
 
-// findChanged returns the name of an input file that changed since the run in dir began, or "".
-func (d fileDigests) findChanged(dir string, cfg config.Config) (string, error) {
+// findChangedInputFile returns the name of an input file that changed since the run in dir began,
+// or "".
+func (d fileDigests) findChangedInputFile(dir string, cfg config.Config) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, digestsFile))
 	if errors.Is(err, fs.ErrNotExist) { // the problem has no files
 		return "", nil

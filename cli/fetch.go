@@ -127,7 +127,7 @@ func (f *serviceRun) download(ctx context.Context, dir string) error {
 	if _, err := newLogMirror(f, dir).update(ctx); err != nil {
 		return err
 	}
-	if err := record.AddRefusals(dir, refusalsPattern.FindString(f.Result)); err != nil {
+	if err := record.AddRefusals(dir, siteRefusalsPattern.FindString(f.Result)); err != nil {
 		return err
 	}
 	loaded, err := record.Open(dir)

@@ -25,16 +25,17 @@ import (
 // its config from what the Python package reports, and calls the package again after the run.
 
 const (
-	appConfigFile = "weir.yaml" // the user's settings, beside pyproject.toml
-	appModule     = "weir.flower"
+	flowerConfigFile   = "weir.yaml" // the user's settings, beside pyproject.toml
+	flowerPythonModule = "weir.flower"
 
-	// appPlanTimeout allows for an app that downloads its model and data when it starts.
-	appPlanTimeout = time.Hour
+	// flowerPlanTimeout allows for an app that downloads its model and data when it starts.
+	flowerPlanTimeout = time.Hour
 )
 
-// findApp returns the folder of the Flower app that path names: the folder itself, or its weir.yaml.
-func findApp(path string) (dir string, found bool) {
-	if dir = path; filepath.Base(path) == appConfigFile {
+// findFlowerAppFolder returns the folder of the Flower app that path names: the folder itself, or
+// its weir.yaml.
+func findFlowerAppFolder(path string) (dir string, found bool) {
+	if dir = path; filepath.Base(path) == flowerConfigFile {
 		dir = filepath.Dir(path)
 	}
 	text, err := config.ReadFile(filepath.Join(dir, "pyproject.toml"))
@@ -43,15 +44,15 @@ func findApp(path string) (dir string, found bool) {
 
 // loadConfig is config.Load, which also accepts a Flower app.
 func loadConfig(path string, sets []string) (config.Config, error) {
-	if dir, found := findApp(path); found {
-		cfg, _, err := loadApp(dir, sets)
+	if dir, found := findFlowerAppFolder(path); found {
+		cfg, _, err := loadFlowerAppConfig(dir, sets)
 		return cfg, err
 	}
 	return config.Load(path, sets)
 }
 
-// appPlan is the answer of python -m weir.flower plan.
-type appPlan struct {
+// flowerAppPlan is the answer of python -m weir.flower plan.
+type flowerAppPlan struct {
 	Strategy        string   `json:"strategy"`
 	Averages        bool     `json:"averages"` // whether the strategy aggregates as FedAvg does
 	Rounds          int      `json:"rounds"`
@@ -63,28 +64,29 @@ type appPlan struct {
 	RunConfig       json.Raw `json:"run_config"`
 }
 
-// loadApp returns the config of a Flower app: what the app means in Flower, then its weir.yaml, then sets.
-func loadApp(dir string, sets []string) (config.Config, *appPlan, error) {
+// loadFlowerAppConfig returns the config of a Flower app: what the app means in Flower, then its
+// weir.yaml, then sets.
+func loadFlowerAppConfig(dir string, sets []string) (config.Config, *flowerAppPlan, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return config.Config{}, nil, err
 	}
-	path := filepath.Join(dir, appConfigFile)
+	path := filepath.Join(dir, flowerConfigFile)
 	base := []string{
 		fmt.Sprintf("name=%q", filepath.Base(abs)), "problem.kind=program",
-		fmt.Sprintf("problem.command=[%s, -m, %s]", localPython(), appModule),
+		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), flowerPythonModule),
 	}
 	// These are the user's settings alone. Any error in them occurs again in the final config.
 	user, userErr := config.LoadOver(base, path, sets)
 	trainer, isProgram := user.Problem.Config.(program.Config)
-	if !isProgram || !isApp(user) {
-		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", appModule))
+	if !isProgram || !isFlowerApp(user) {
+		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", flowerPythonModule))
 	}
 	clients := 0
 	if slices.ContainsFunc([]string{"clients.count", "clients.durations", "clients.file"}, user.IsSet) {
 		clients = user.Clients.Count
 	}
-	plan, err := planApp(abs, trainer, clients)
+	plan, err := queryFlowerAppPlan(abs, trainer, clients)
 	if err != nil {
 		return user, nil, console.Usagef("%s: %v", dir, err)
 	}
@@ -107,7 +109,7 @@ func loadApp(dir string, sets []string) (config.Config, *appPlan, error) {
 }
 
 // settings returns the config keys that express the app, except those that conflict with the user's choices.
-func (p *appPlan) settings(user config.Config) []string {
+func (p *flowerAppPlan) settings(user config.Config) []string {
 	sets := []string{fmt.Sprint("problem.args.weir.rounds=", p.Rounds), "problem.args.weir.metrics=" + string(p.Metrics)}
 	if !user.IsSet("clients.file") {
 		sets = append(sets, fmt.Sprint("clients.count=", p.Clients))
@@ -139,20 +141,21 @@ func (p *appPlan) settings(user config.Config) []string {
 	return append(sets, "problem.args.weir.exact=false")
 }
 
-// appPlans holds the plans by request, since a sweep loads the same app many times.
-var appPlans sync.Map
+// flowerPlanCache holds the plans by request, since a sweep loads the same app many times.
+var flowerPlanCache sync.Map
 
-// planApp asks the Python package what an app needs. It takes as long as importing the app.
-func planApp(dir string, trainer program.Config, clients int) (*appPlan, error) {
+// queryFlowerAppPlan asks the Python package what an app needs. It takes as long as importing the
+// app.
+func queryFlowerAppPlan(dir string, trainer program.Config, clients int) (*flowerAppPlan, error) {
 	request, err := json.Marshal(map[string]any{"args": trainer.Args, "clients": clients})
 	if err != nil {
 		return nil, fmt.Errorf("problem.args: %w", err)
 	}
 	key := fmt.Sprint(dir, trainer.Command, string(request))
-	if known, ok := appPlans.Load(key); ok {
-		return known.(*appPlan), nil //nolint:errcheck // the map holds only plans
+	if known, ok := flowerPlanCache.Load(key); ok {
+		return known.(*flowerAppPlan), nil //nolint:errcheck // the map holds only plans
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), appPlanTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), flowerPlanTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, trainer.Command[0], slices.Concat(trainer.Command[1:], []string{"plan"})...)
 	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(request)
@@ -160,14 +163,14 @@ func planApp(dir string, trainer program.Config, clients int) (*appPlan, error) 
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return nil, explainPlanFailure(string(exit.Stderr), trainer.Command[0])
 	}
-	plan := &appPlan{}
+	plan := &flowerAppPlan{}
 	if err == nil {
 		err = json.Unmarshal(answer, plan)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("a Flower app needs Python with the packages weir and flwr: %w", err)
 	}
-	appPlans.Store(key, plan)
+	flowerPlanCache.Store(key, plan)
 	return plan, nil
 }
 
@@ -178,22 +181,23 @@ func explainPlanFailure(output, python string) error {
 		reason, _, _ = strings.Cut(reason, "\n")
 		return errors.New(reason)
 	}
-	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+appModule) {
+	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+flowerPythonModule) {
 		return fmt.Errorf("%s lacks this release of the package weir: install it beside the app's dependencies", python)
 	}
 	return fmt.Errorf("the app failed to start:\n%s", output[max(0, strings.LastIndex(output, "Traceback (most recent call last)")):])
 }
 
-// isApp reports whether a config runs a Flower app.
-func isApp(cfg config.Config) bool {
+// isFlowerApp reports whether a config runs a Flower app.
+func isFlowerApp(cfg config.Config) bool {
 	trainer, _ := cfg.Problem.Config.(program.Config)
-	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == appModule
+	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == flowerPythonModule
 }
 
-// finishApp gives the result of a finished run to the Flower app's code after training, if the run has an app.
-func (j *folderRun) finishApp(ctx context.Context, term console.Terminal) error {
+// runFlowerPostTraining gives the result of a finished run to the Flower app's code after training,
+// if the run has an app.
+func (j *folderRun) runFlowerPostTraining(ctx context.Context, term console.Terminal) error {
 	trainer, _ := j.cfg.Problem.Config.(program.Config)
-	if !isApp(j.cfg) {
+	if !isFlowerApp(j.cfg) {
 		return nil
 	}
 	dir, err := filepath.Abs(j.dir)
@@ -209,9 +213,10 @@ func (j *folderRun) finishApp(ctx context.Context, term console.Terminal) error 
 	return nil
 }
 
-// suggestForApp returns the overrides that are worth trying after a Flower app has run as in Flower, or else "".
-func (j *folderRun) suggestForApp() string {
-	if _, asInFlower := j.cfg.Aggregate.Weights.(aggregate.Samples); !asInFlower || !isApp(j.cfg) {
+// suggestFlowerNextCommand returns the overrides that are worth trying after a Flower app has run
+// as in Flower, or else "".
+func (j *folderRun) suggestFlowerNextCommand() string {
+	if _, asInFlower := j.cfg.Aggregate.Weights.(aggregate.Samples); !asInFlower || !isFlowerApp(j.cfg) {
 		return ""
 	}
 	asynchronous := "aggregate.memory=mean"
@@ -219,44 +224,45 @@ func (j *folderRun) suggestForApp() string {
 		asynchronous = "aggregate.kind=fedbuff"
 	}
 	return fmt.Sprintf("%s --set %s    # asynchronous: no round waits for its slowest client\n"+
-		"      %[1]s --set compress.kind=topk    # compressed updates", j.command, asynchronous)
+		"      %[1]s --set compress.kind=topk    # compressed updates", j.rerunCommand, asynchronous)
 }
 
 // prepareAppForSites adapts the config of a Flower app to a service, if path names an app. It refuses, by the
 // strategy's name, an aggregation that the servers would have to run in Python.
 func prepareAppForSites(path string, sets []string, cfg *config.Config) error {
-	dir, found := findApp(path)
+	dir, found := findFlowerAppFolder(path)
 	if !found {
 		return nil
 	}
 	if cfg.Combines() {
-		_, plan, err := loadApp(dir, sets)
+		_, plan, err := loadFlowerAppConfig(dir, sets)
 		if err != nil {
 			return err
 		}
 		return console.Usagef("%s: %s aggregates in Python, and the servers of a service run no user programs: use weir up, or "+
 			"replace it with --set aggregate.combine=sum and an outer.kind", dir, plan.Strategy)
 	}
-	if trainer, _ := cfg.Problem.Config.(program.Config); trainer.Command[0] == strings.Trim(localPython(), `"`) {
+	if trainer, _ := cfg.Problem.Config.(program.Config); trainer.Command[0] == strings.Trim(localPythonCommand(), `"`) {
 		trainer.Command = slices.Concat([]string{"python3"}, trainer.Command[1:]) // this machine's path means nothing at a site
 		cfg.Problem.Config = trainer
 	}
 	return nil
 }
 
-// localPython returns, as a YAML value, the interpreter that belongs to this executable.
-func localPython() string {
+// localPythonCommand returns, as a YAML value, the interpreter that belongs to this executable.
+func localPythonCommand() string {
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
 	return pythonCommand(self)
 }
 
-// initApp writes the weir.yaml of a Flower app. Its only setting is the app's own number of clients.
-func initApp(term console.Terminal, dir string) error {
-	path := filepath.Join(dir, appConfigFile)
+// writeFlowerStarterConfig writes the weir.yaml of a Flower app. Its only setting is the app's own
+// number of clients.
+func writeFlowerStarterConfig(term console.Terminal, dir string) error {
+	path := filepath.Join(dir, flowerConfigFile)
 	if _, err := os.Lstat(path); err == nil {
 		return console.Usagef("%s is there already, and stays as it is", path)
 	}
-	_, plan, err := loadApp(dir, nil)
+	_, plan, err := loadFlowerAppConfig(dir, nil)
 	if err != nil {
 		return err
 	}

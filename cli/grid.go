@@ -80,8 +80,9 @@ func withMeasuredMachines(file string, sets, over []string) ([]string, error) {
 	return append(slices.Clone(sets), "clients.file="+file), nil
 }
 
-// validateTarget rejects a target that the config's evaluations do not measure or cannot reach.
-func validateTarget(t *report.Target, path string, sets []string) error {
+// validateMetricTarget rejects a target that the config's evaluations do not measure or cannot
+// reach.
+func validateMetricTarget(t *report.Target, path string, sets []string) error {
 	if t == nil {
 		return nil
 	}

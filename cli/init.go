@@ -20,9 +20,9 @@ import (
 // The starter trainer that weir init writes, and its config.
 var (
 	//go:embed start/train.py
-	starterTrainer string
+	starterTrainerSource string
 	//go:embed start/train.yaml
-	starterConfig string
+	starterConfigYAML string
 )
 
 type initCmd struct {
@@ -40,13 +40,13 @@ Example:
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
-	if dir, found := findApp(c.Dir); found {
-		return initApp(term, dir)
+	if dir, found := findFlowerAppFolder(c.Dir); found {
+		return writeFlowerStarterConfig(term, dir)
 	}
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
-	trainConfig := strings.Replace(starterConfig, "[python,", "["+pythonCommand(self)+",", 1)
-	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": starterTrainer, "train.yaml": trainConfig}
+	trainConfig := strings.Replace(starterConfigYAML, "[python,", "["+pythonCommand(self)+",", 1)
+	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": starterTrainerSource, "train.yaml": trainConfig}
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
 		if _, err := os.Lstat(in(name)); !errors.Is(err, fs.ErrNotExist) {

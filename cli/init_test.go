@@ -18,7 +18,7 @@ func TestInitWritesWhatTheManualShows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"train.py": starterTrainer, "train.yaml": starterConfig} {
+	for name, text := range map[string]string{"train.py": starterTrainerSource, "train.yaml": starterConfigYAML} {
 		if !strings.Contains(string(page), " "+name+"\n"+text+"```") {
 			t.Errorf("python/README.md has another %s", name)
 		}

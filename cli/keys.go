@@ -88,7 +88,7 @@ func (c *keysMakeCmd) Run(term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.printCreated(term, made)
+	return c.printCreatedKeyFolders(term, made)
 }
 
 type keysAddCmd struct {
@@ -120,21 +120,21 @@ func (c *keysAddCmd) Run(term console.Terminal) error {
 	}
 	made, err := keys.Add(c.Out, cluster, life, c.Renew)
 	if err != nil {
-		return withAuthorityHint(c.Out, err)
+		return withCertAuthorityHint(c.Out, err)
 	}
-	return c.printCreated(term, made)
+	return c.printCreatedKeyFolders(term, made)
 }
 
-// withAuthorityHint adds a hint to err if the certificate authority is missing from dir.
-func withAuthorityHint(dir string, err error) error {
+// withCertAuthorityHint adds a hint to err if the certificate authority is missing from dir.
+func withCertAuthorityHint(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return console.Usagef("%s: there is no authority here: set --out to the folder that `weir keys make` created (%v)", dir, err)
 	}
 	return err
 }
 
-// printCreated lists the created key folders, and where to copy each.
-func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.FolderChange) error {
+// printCreatedKeyFolders lists the created key folders, and where to copy each.
+func (c keysClusterFlags) printCreatedKeyFolders(term console.Terminal, made []keys.FolderChange) error {
 	if c.JSON {
 		return console.PrintJSON(term.Out, map[string]any{"authority": filepath.Join(c.Out, "authority"), "folders": made})
 	}
@@ -166,12 +166,12 @@ func (c keysClusterFlags) printCreated(term console.Terminal, made []keys.Folder
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	c.printExample(term.Out, made)
+	c.printKeyCopyCommands(term.Out, made)
 	return nil
 }
 
-// printExample prints the commands that copy the keys of one node.
-func (c keysClusterFlags) printExample(out io.Writer, made []keys.FolderChange) {
+// printKeyCopyCommands prints the commands that copy the keys of one node.
+func (c keysClusterFlags) printKeyCopyCommands(out io.Writer, made []keys.FolderChange) {
 	for _, m := range made {
 		if m.Role == keys.Node && !m.Changed && !m.Removed {
 			fmt.Fprintf(out, "\nCopy each folder as in this example, and pass it to its process with --keys:\n"+
@@ -187,7 +187,7 @@ type keysShowCmd struct{ keysOutputFlags }
 func (c *keysShowCmd) Run(term console.Terminal) error {
 	all, err := keys.List(c.Out)
 	if err != nil {
-		return withAuthorityHint(c.Out, err)
+		return withCertAuthorityHint(c.Out, err)
 	}
 	if c.JSON {
 		return console.PrintJSON(term.Out, all)

@@ -8,31 +8,32 @@ import (
 	"weir/report"
 )
 
-// livePageInterval is the minimum time between two rewrites of a running simulation's report.
-const livePageInterval = 5 * time.Second
+// liveReportRefreshInterval is the minimum time between two rewrites of a running simulation's
+// report.
+const liveReportRefreshInterval = 5 * time.Second
 
-// livePage keeps the report of a running simulation up to date, using at most 2% of the time.
-type livePage struct {
-	rec         *record.Run
-	progress    *progress
-	nextRefresh time.Time
-	announced   bool
+// liveReportPage keeps the report of a running simulation up to date, using at most 2% of the time.
+type liveReportPage struct {
+	runRecord     *record.Run
+	progress      *progressDisplay
+	nextRefresh   time.Time
+	pathAnnounced bool
 }
 
-func newLivePage(rec *record.Run, show *progress) *livePage {
-	return &livePage{rec: rec, progress: show, nextRefresh: time.Now().Add(livePageInterval)}
+func newLiveReportPage(rec *record.Run, show *progressDisplay) *liveReportPage {
+	return &liveReportPage{runRecord: rec, progress: show, nextRefresh: time.Now().Add(liveReportRefreshInterval)}
 }
 
 // refresh rewrites the page if it is due. Errors are ignored: they only lose this one page, and an
 // error that also affects the record ends the run anyway.
-func (l *livePage) refresh() {
+func (l *liveReportPage) refresh() {
 	began := time.Now()
 	if began.Before(l.nextRefresh) {
 		return
 	}
-	if l.rec.Flush() == nil && report.WriteRunning(l.rec.Dir) == nil && !l.announced {
-		l.announced = true
-		l.progress.printLine(filepath.Join(l.rec.Dir, record.ReportFile) + " is updated during the run: open it in a browser")
+	if l.runRecord.Flush() == nil && report.WriteRunning(l.runRecord.Dir) == nil && !l.pathAnnounced {
+		l.pathAnnounced = true
+		l.progress.printLine(filepath.Join(l.runRecord.Dir, record.ReportFile) + " is updated during the run: open it in a browser")
 	}
-	l.nextRefresh = time.Now().Add(max(livePageInterval, 50*time.Since(began)))
+	l.nextRefresh = time.Now().Add(max(liveReportRefreshInterval, 50*time.Since(began)))
 }

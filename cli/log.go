@@ -32,22 +32,22 @@ func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 	}
 	return zap.New(zapcore.NewTee(
 		zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(out)), level),
-		eventCore{max(level, zapcore.WarnLevel), supervise.Report},
+		supervisorEventCore{max(level, zapcore.WarnLevel), supervise.Report},
 	))
 }
 
-// eventCore is a zapcore.Core that reports the log entries that a supervisor acts on as structured
-// events: the errors of a trainer, and errors caused by a full disk.
-type eventCore struct {
+// supervisorEventCore is a zapcore.Core that reports the log entries that a supervisor acts on as
+// structured events: the errors of a trainer, and errors caused by a full disk.
+type supervisorEventCore struct {
 	zapcore.LevelEnabler
-	report func(supervise.Event)
+	reportEvent func(supervise.Event)
 }
 
 // With implements zapcore.Core. Events need none of a logger's context fields.
-func (c eventCore) With([]zapcore.Field) zapcore.Core { return c }
+func (c supervisorEventCore) With([]zapcore.Field) zapcore.Core { return c }
 
 // Check implements zapcore.Core.
-func (c eventCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (c supervisorEventCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if c.Enabled(entry.Level) {
 		return checked.AddCore(entry, c)
 	}
@@ -55,7 +55,7 @@ func (c eventCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *za
 }
 
 // Write implements zapcore.Core.
-func (c eventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+func (c supervisorEventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	var cause error
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
@@ -67,13 +67,13 @@ func (c eventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 		if cause != nil {
 			e.Error = cause.Error()
 		}
-		c.report(e)
+		c.reportEvent(e)
 	}
 	if supervise.IsDiskFull(cause) {
-		c.report(supervise.Event{Kind: supervise.DiskFull})
+		c.reportEvent(supervise.Event{Kind: supervise.DiskFull})
 	}
 	return nil
 }
 
 // Sync implements zapcore.Core.
-func (eventCore) Sync() error { return nil }
+func (supervisorEventCore) Sync() error { return nil }

@@ -18,7 +18,8 @@ import (
 // Events follow from a log entry's logger, level and error type, and never from its text.
 func TestLogEntriesBecomeEvents(t *testing.T) {
 	var got []supervise.Event
-	log := zap.New(eventCore{zap.WarnLevel, func(e supervise.Event) { got = append(got, e) }}).With(zap.String("worker", "worker-1"))
+	log := zap.New(supervisorEventCore{zap.WarnLevel, func(e supervise.Event) { got = append(got, e) }}).
+		With(zap.String("worker", "worker-1"))
 	trainer := log.Named(worker.TrainerLogName)
 	trainer.Info("ready")
 	trainer.Warn("setup hangs")

@@ -33,8 +33,8 @@ Examples:
   weir logs runs/quickstart-1 node-1 node-2 --follow`
 }
 
-// followInterval is the time between two polls for new log lines.
-const followInterval = 200 * time.Millisecond
+// logPollInterval is the time between two polls for new log lines.
+const logPollInterval = 200 * time.Millisecond
 
 // Run prints the logs.
 func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
@@ -87,7 +87,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(followInterval):
+		case <-time.After(logPollInterval):
 		}
 	}
 }

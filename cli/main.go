@@ -135,7 +135,7 @@ func run(args []string, term console.Terminal) int {
 	go func() { ended <- parsed.Run(term) }()
 	select {
 	case err = <-ended:
-	case <-ctx.unobserved:
+	case <-ctx.signalledBeforeDone:
 		err = context.Canceled
 	}
 	if supervise.IsDiskFull(err) {

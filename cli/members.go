@@ -58,7 +58,7 @@ func refusalAsUsageError(err error) error {
 	if r := (*member.StatusError)(nil); errors.As(err, &r) && r.Status != http.StatusServiceUnavailable {
 		lines := strings.Split(r.Text, "\n")
 		for i := range lines {
-			lines[i] = sanitize(lines[i])
+			lines[i] = replaceUnprintable(lines[i])
 		}
 		return console.Usagef("%s", strings.Join(lines, "\n"))
 	}
@@ -105,7 +105,7 @@ func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 	for _, m := range all {
 		build, more := "", ""
 		if m.Build != "" {
-			build = abbreviateBuild(m.Build)
+			build = shortCommitHash(m.Build)
 		}
 		if m.Host != "" {
 			more = member.URL(m.Member)

@@ -45,7 +45,7 @@ Example:
 
 // Run adds a node.
 func (c *nodesAddCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.sendControl(ctx, term, c.ID+" is added", func(cluster config.Cluster) (protocol.Control, error) {
+	return c.sendControlRequest(ctx, term, c.ID+" is added", func(cluster config.Cluster) (protocol.Control, error) {
 		if _, known := cluster.Node(c.ID); !known {
 			return protocol.Control{}, console.Usagef("%s has no node %s: add it to that file first", c.Cluster, c.ID)
 		}
@@ -60,7 +60,7 @@ type nodesRemoveCmd struct {
 
 // Run removes a node.
 func (c *nodesRemoveCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.sendControl(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
+	return c.sendControlRequest(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Remove: c.ID}, nil
 	})
 }
@@ -106,7 +106,7 @@ type nodesStopCmd struct {
 
 // Run stops the run.
 func (c *nodesStopCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.sendControl(ctx, term, "the run is stopping", func(config.Cluster) (protocol.Control, error) {
+	return c.sendControlRequest(ctx, term, "the run is stopping", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Stop: c.Why}, nil
 	})
 }
@@ -127,16 +127,17 @@ Example:
 
 // Run retires a client.
 func (c *nodesRetireCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.sendControl(ctx, term, fmt.Sprintf("client %d is retired", c.Client), func(config.Cluster) (protocol.Control, error) {
+	return c.sendControlRequest(ctx, term, fmt.Sprintf("client %d is retired", c.Client), func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Retire: &c.Client}, nil
 	})
 }
 
-// controlTimeout limits a control request, including any leader election in the meantime.
-const controlTimeout = 15 * time.Second
+// controlRequestTimeout limits a control request, including any leader election in the meantime.
+const controlRequestTimeout = 15 * time.Second
 
-// sendControl sends the request made by build to the leader, and prints success once it is applied.
-func (c *operatorFlags) sendControl(ctx context.Context, term console.Terminal, success string,
+// sendControlRequest sends the request made by build to the leader, and prints success once it is
+// applied.
+func (c *operatorFlags) sendControlRequest(ctx context.Context, term console.Terminal, success string,
 	build func(config.Cluster) (protocol.Control, error),
 ) error {
 	cfg, err := config.Load(c.Config, nil)
@@ -159,7 +160,7 @@ func (c *operatorFlags) sendControl(ctx context.Context, term console.Terminal, 
 		return err
 	}
 	order.Name = cfg.Name
-	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
+	ctx, cancel := context.WithTimeout(ctx, controlRequestTimeout)
 	defer cancel()
 	if err := transport.SendControl(ctx, cluster, folder, order); err != nil {
 		return err

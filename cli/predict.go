@@ -45,7 +45,7 @@ Examples:
 
 // Run compares the configs.
 func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
-	all, err := c.loadCandidates()
+	all, err := c.loadCandidateConfigs()
 	if err != nil {
 		return err
 	}
@@ -53,13 +53,13 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 		return console.Usagef("--seeds %d: must be at least 1", c.Seeds)
 	}
 	p := measure.Predictor{Draws: c.Seeds, Machine: problem.Machine{Data: c.Data}}
-	if p.Target, err = parseTarget(c.Target); err != nil {
+	if p.Target, err = parseMetricTarget(c.Target); err != nil {
 		return err
 	}
-	if err := validateTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
+	if err := validateMetricTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
 		return err
 	}
-	progress := newProgress(term.Err, all[0].Config, c.Quiet)
+	progress := newProgressDisplay(term.Err, all[0].Config, c.Quiet)
 	p.Progress = progress.trackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
 	found, err := p.Predict(ctx, all)
 	progress.clearLine()
@@ -88,8 +88,8 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 	return err
 }
 
-// loadCandidates loads the configs, each with its variants from --over.
-func (c *predictCmd) loadCandidates() (all []measure.Candidate, err error) {
+// loadCandidateConfigs loads the configs, each with its variants from --over.
+func (c *predictCmd) loadCandidateConfigs() (all []measure.Candidate, err error) {
 	over, err := parseGrid(c.Over)
 	if err != nil {
 		return nil, err
@@ -130,8 +130,8 @@ func (c *predictCmd) whatIfCandidates(all []measure.Candidate) ([]measure.Candid
 	return measure.WhatIfCandidates(all[0]), nil
 }
 
-// parseTarget parses --target, and returns nil if it is empty.
-func parseTarget(text string) (*report.Target, error) {
+// parseMetricTarget parses --target, and returns nil if it is empty.
+func parseMetricTarget(text string) (*report.Target, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -215,7 +215,7 @@ func printWhatIf(term console.Terminal, f *report.Forecast) error {
 }
 
 func printRows(term console.Terminal, rows [][]string) error {
-	text := chooseLayout(terminalWidth(term.Out), formatAligned(rows), formatAligned(transpose(rows)), formatStacked(rows))
+	text := chooseTableLayout(terminalWidth(term.Out), formatAligned(rows), formatAligned(transpose(rows)), formatRowsAsLists(rows))
 	_, err := fmt.Fprint(term.Out, text)
 	return err
 }

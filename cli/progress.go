@@ -23,22 +23,22 @@ import (
 // progressLineInterval is the minimum time between progress lines when there is no terminal.
 var progressLineInterval = 3 * time.Second
 
-// progress displays the progress of a run. On a terminal it redraws one line; elsewhere it prints a
-// line every few seconds.
-type progress struct {
-	out           io.Writer // nil disables the progress display
-	errOut        io.Writer // receives the messages that are shown even with --quiet
-	runName       string
-	startTime     time.Time // time of the first update
-	startFraction float64   // fraction of the run that was done at startTime
-	lastPrintTime time.Time
+// progressDisplay displays the progress of a run. On a terminal it redraws one line; elsewhere it
+// prints a line every few seconds.
+type progressDisplay struct {
+	out                 io.Writer // nil disables the progress display
+	errOut              io.Writer // receives the messages that are shown even with --quiet
+	runName             string
+	startTime           time.Time // time of the first update
+	fractionDoneAtStart float64   // fraction of the run that was done at startTime
+	lastPrintTime       time.Time
 }
 
 // redrawInterval is the minimum time between two redraws of the line on a terminal.
 const redrawInterval = 100 * time.Millisecond
 
-func newProgress(out io.Writer, cfg config.Config, quiet bool) *progress {
-	p := &progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
+func newProgressDisplay(out io.Writer, cfg config.Config, quiet bool) *progressDisplay {
+	p := &progressDisplay{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
 	if quiet {
 		p.out = nil
 	}
@@ -51,13 +51,13 @@ func isTerminal(w io.Writer) bool {
 }
 
 // showVersion is called after every version of a simulated run.
-func (p *progress) showVersion(at simulate.Progress) {
+func (p *progressDisplay) showVersion(at simulate.Progress) {
 	p.update(at.Done, func() string { return formatSimProgress(at) })
 }
 
 // trackSimulations returns a callback that shows the combined progress of several simulations.
 // weight returns the fraction of the total work that one complete simulation makes up.
-func (p *progress) trackSimulations(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
+func (p *progressDisplay) trackSimulations(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
 	type one struct {
 		name string
 		draw int
@@ -72,9 +72,9 @@ func (p *progress) trackSimulations(weight func(measure.Candidate) float64) func
 }
 
 // update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
-func (p *progress) update(done float64, text func() string) {
+func (p *progressDisplay) update(done float64, text func() string) {
 	if p.startTime.IsZero() {
-		p.startTime, p.startFraction = time.Now(), done
+		p.startTime, p.fractionDoneAtStart = time.Now(), done
 	}
 	since := time.Since(p.lastPrintTime)
 	if p.out == nil || since < min(redrawInterval, progressLineInterval) {
@@ -85,8 +85,8 @@ func (p *progress) update(done float64, text func() string) {
 	case width > 0 && since >= redrawInterval:
 		p.lastPrintTime = time.Now()
 		left := ""
-		if spent := p.lastPrintTime.Sub(p.startTime); spent > time.Second && done > p.startFraction {
-			rest := time.Duration((1 - done) / (done - p.startFraction) * float64(spent))
+		if spent := p.lastPrintTime.Sub(p.startTime); spent > time.Second && done > p.fractionDoneAtStart {
+			rest := time.Duration((1 - done) / (done - p.fractionDoneAtStart) * float64(spent))
 			left = fmt.Sprintf("  %v left", rest.Round(time.Second))
 		}
 		redrawLine(p.out, width, fmt.Sprintf("%.0f%%%s  %s", 100*done, left, text()))
@@ -98,13 +98,13 @@ func (p *progress) update(done float64, text func() string) {
 }
 
 // printNotice prints a message that stays on the screen, even if progress is off.
-func (p *progress) printNotice(text string) {
+func (p *progressDisplay) printNotice(text string) {
 	p.clearLine()
 	fmt.Fprintf(p.errOut, "weir: %s\n", text)
 }
 
 // printLine prints a line, such as a trainer's output, unless progress is off.
-func (p *progress) printLine(line string) {
+func (p *progressDisplay) printLine(line string) {
 	if p.out != nil {
 		p.clearLine()
 		fmt.Fprintln(p.out, line)
@@ -112,14 +112,14 @@ func (p *progress) printLine(line string) {
 }
 
 // printPolicy prints the run's aggregation policy, unless progress is off.
-func (p *progress) printPolicy(cfg config.Config) {
+func (p *progressDisplay) printPolicy(cfg config.Config) {
 	if p.out != nil {
 		fmt.Fprintf(p.out, "policy: %s\n", cfg.Policy())
 	}
 }
 
 // printDataSummary prints a description of the run's data, unless progress is off.
-func (p *progress) printDataSummary(text string) {
+func (p *progressDisplay) printDataSummary(text string) {
 	if p.out == nil || text == "" {
 		return
 	}
@@ -128,7 +128,7 @@ func (p *progress) printDataSummary(text string) {
 }
 
 // clearLine erases the progress line on a terminal.
-func (p *progress) clearLine() {
+func (p *progressDisplay) clearLine() {
 	if width := terminalWidth(p.out); width > 0 {
 		redrawLine(p.out, width, "")
 	}
@@ -236,13 +236,14 @@ func formatClusterProgress(s web.Status) string {
 			up++
 		}
 	}
-	return formatAwaited(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
+	return formatAwaitedParticipants(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
 		formatModelMetrics(loss, metric) + stale +
 		fmt.Sprintf("  %s up  %s leads, %d of %d nodes", words.Bytes(s.BytesUp), s.Leader, up, len(s.Nodes))
 }
 
-// formatAwaited names the participants that block the run, or returns "" if there are none.
-func formatAwaited(who []string) string {
+// formatAwaitedParticipants names the participants that block the run, or returns "" if there are
+// none.
+func formatAwaitedParticipants(who []string) string {
 	if len(who) == 0 {
 		return ""
 	}

@@ -27,14 +27,14 @@ import (
 
 // folderRun is a run in a folder on this machine: new, resumed, or finished and being summarised.
 type folderRun struct {
-	cfg        config.Config
-	dir        string
-	command    string          // the command line that runs the config again
-	dataFlag   string          // the --data flag for follow-up commands, or ""
-	folderLock *dirlock.Folder // this process's lock on dir
-	rec        *record.Run
-	resumed    bool
-	inSweep    bool // the run is part of a sweep
+	cfg          config.Config
+	dir          string
+	rerunCommand string          // the command line that runs the config again
+	dataFlag     string          // the --data flag for follow-up commands, or ""
+	folderLock   *dirlock.Folder // this process's lock on dir
+	runRecord    *record.Run
+	resumed      bool
+	inSweep      bool // the run is part of a sweep
 }
 
 // loadFinishedRun returns the folderRun for the record of a finished run.
@@ -44,7 +44,7 @@ func loadFinishedRun(l *record.Loaded) (*folderRun, error) {
 		command = "sim"
 	}
 	cfg, err := config.Load(path, nil)
-	return &folderRun{cfg: cfg, dir: l.Dir, command: formatCommand(command, path, nil)}, err
+	return &folderRun{cfg: cfg, dir: l.Dir, rerunCommand: formatCommand(command, path, nil)}, err
 }
 
 // formatCommand returns the command line that runs a config with the given overrides.
@@ -110,7 +110,7 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 	}
 	if err = checkResumable(dir, cfg.Stop, sets); err == nil {
 		var file string
-		if file, err = (fileDigests{}).findChanged(dir, cfg); file != "" {
+		if file, err = (fileDigests{}).findChangedInputFile(dir, cfg); file != "" {
 			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
 				filepath.Join(dir, "config.yaml"))
 		}
@@ -234,7 +234,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 		}
 	}
 	for _, name := range s.Headlines() {
-		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !isApp(j.cfg)) { // an app's central metrics count as client 0's
+		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !isFlowerApp(j.cfg)) { // an app's central metrics count as client 0's
 			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
 				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
@@ -270,7 +270,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	}
 	// A diverged or interrupted run prints its own next step. A run of sites cannot be repeated here.
 	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && len(s.Sites) == 0 {
-		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestForApp(), j.suggestNextCommand()))
+		fmt.Fprintln(out, "next: "+cmp.Or(next, j.suggestFlowerNextCommand(), j.suggestNextCommand()))
 	}
 	return nil
 }
@@ -288,7 +288,7 @@ func formatLast10Count(m record.Metric) string {
 func (j *folderRun) suggestNextCommand() string {
 	siblings := listEarlierRuns(j.dir, j.cfg.Name)
 	for _, dir := range slices.Backward(siblings) {
-		if areComparable(dir, j.dir) {
+		if areRunsComparable(dir, j.dir) {
 			return "weir report " + shellQuote(dir) + " " + shellQuote(j.dir)
 		}
 	}
@@ -297,15 +297,15 @@ func (j *folderRun) suggestNextCommand() string {
 		other = "fedfix"
 	}
 	if !j.cfg.Accepts("aggregate.kind=" + other) { // another setting requires the current policy
-		return fmt.Sprint(j.command, " --set seed=", j.cfg.Seed+1, j.dataFlag)
+		return fmt.Sprint(j.rerunCommand, " --set seed=", j.cfg.Seed+1, j.dataFlag)
 	}
 	const flag = " --set aggregate.kind="
-	return strings.Replace(j.command, flag+own, "", 1) + flag + other + j.dataFlag
+	return strings.Replace(j.rerunCommand, flag+own, "", 1) + flag + other + j.dataFlag
 }
 
-// areComparable reports whether two runs have the same problem and stop conditions but different
-// configs, and are both simulated or both on a cluster.
-func areComparable(a, b string) bool {
+// areRunsComparable reports whether two runs have the same problem and stop conditions but
+// different configs, and are both simulated or both on a cluster.
+func areRunsComparable(a, b string) bool {
 	first, err := config.Load(filepath.Join(a, record.ConfigFile), nil)
 	second, err2 := config.Load(filepath.Join(b, record.ConfigFile), nil)
 	return errors.Join(err, err2) == nil && record.OnCluster(a) == record.OnCluster(b) && first.Stop == second.Stop &&

@@ -32,7 +32,7 @@ type serveCmd struct {
 	Retention time.Duration `placeholder:"TIME" help:"Delete each run and its model this long after its end, such as 720h for 30 days. Give all servers the same value (default: keep runs)."`
 	TLSCert   string        `name:"tls-cert" and:"tls" placeholder:"FILE" help:"PEM certificate chain that browsers see on the live pages, in place of the self-signed one. Needs --tls-key."`
 	TLSKey    string        `name:"tls-key" and:"tls" placeholder:"FILE" help:"PEM private key of --tls-cert."`
-	unattendedFlags
+	unattendedSetupFlags
 	logFlags
 }
 
@@ -85,7 +85,7 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	log := c.newLogger(term.Err, false)
-	if err := c.prepareUnattended(ctx, dir, log); err != nil {
+	if err := c.prepareUnattendedSetup(ctx, dir, log); err != nil {
 		return err
 	}
 	folder, err := lockServiceFolder(dir, folderInUseFormat)

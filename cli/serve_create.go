@@ -18,9 +18,9 @@ import (
 	"weir/service/server"
 )
 
-// unattendedFlags separate the creation of a service, which happens once, from the command that
-// Kubernetes or systemd repeats whatever has become of the server's folder.
-type unattendedFlags struct {
+// unattendedSetupFlags separate the creation of a service, which happens once, from the command
+// that Kubernetes or systemd repeats whatever has become of the server's folder.
+type unattendedSetupFlags struct {
 	JoinFile string `xor:"origin" placeholder:"FILE" help:"Never create a service: in an empty folder, wait until FILE holds a valid invitation, or until --init has been run."`
 	Init     bool   `xor:"origin" help:"Create a new service in the folder, and exit without serving it."`
 }
@@ -49,9 +49,9 @@ func createService(ctx context.Context, dir, name string, me service.Member, not
 	return link, err
 }
 
-// prepareUnattended validates --init and --join-file. With --join-file it returns once dir is a
-// server's folder.
-func (c *serveCmd) prepareUnattended(ctx context.Context, dir string, log *zap.Logger) error {
+// prepareUnattendedSetup validates --init and --join-file. With --join-file it returns once dir is
+// a server's folder.
+func (c *serveCmd) prepareUnattendedSetup(ctx context.Context, dir string, log *zap.Logger) error {
 	if !c.Init && c.JoinFile == "" {
 		return nil
 	}

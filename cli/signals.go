@@ -13,15 +13,15 @@ import (
 // because it is still reading a file. In that case unobserved is closed, and the process exits at
 // once. A second signal always exits at once.
 type signalContext struct {
-	context.Context //nolint:containedctx // this type is itself a context
-	observeOnce     sync.Once
-	observed        chan struct{} // closed by the first call of Done
-	unobserved      chan struct{} // closed if a signal arrives before any call of Done
+	context.Context     //nolint:containedctx // this type is itself a context
+	doneCalledOnce      sync.Once
+	doneCalled          chan struct{} // closed by the first call of Done
+	signalledBeforeDone chan struct{} // closed if a signal arrives before any call of Done
 }
 
 // Done implements context.Context, and records that the command watches for cancellation.
 func (s *signalContext) Done() <-chan struct{} {
-	s.observeOnce.Do(func() { close(s.observed) })
+	s.doneCalledOnce.Do(func() { close(s.doneCalled) })
 	return s.Context.Done()
 }
 
@@ -34,14 +34,14 @@ func catchSignals() *signalContext {
 	came := make(chan os.Signal, 2)
 	signal.Notify(came, ends...)
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &signalContext{Context: ctx, observed: make(chan struct{}), unobserved: make(chan struct{})}
+	s := &signalContext{Context: ctx, doneCalled: make(chan struct{}), signalledBeforeDone: make(chan struct{})}
 	go func() {
 		<-came
 		cancel()
 		select {
-		case <-s.observed:
+		case <-s.doneCalled:
 		default:
-			close(s.unobserved)
+			close(s.signalledBeforeDone)
 		}
 		second := exitFailure
 		if number, known := (<-came).(syscall.Signal); known {

@@ -53,11 +53,11 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	j.command, j.dataFlag = formatCommand("sim", cmp.Or(c.Config, filepath.Join(j.dir, "config.yaml")), c.Set), c.repeatDataFlag()
+	j.rerunCommand, j.dataFlag = formatCommand("sim", cmp.Or(c.Config, filepath.Join(j.dir, "config.yaml")), c.Set), c.formatDataFlag()
 	printWarnings(term, j.cfg)
-	p := newProgress(term.Err, j.cfg, c.Quiet)
+	p := newProgressDisplay(term.Err, j.cfg, c.Quiet)
 	p.printPolicy(j.cfg)
-	live := newLivePage(j.rec, p)
+	live := newLiveReportPage(j.runRecord, p)
 	loaded, result, err := j.simulate(ctx, simulate.Options{
 		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.printLine},
 		Opened:  func(d *problem.Description) { p.printDataSummary(d.Source()) },
@@ -72,7 +72,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	if c.Resume != "" { // the stored config already includes the overrides
-		j.command = formatCommand("sim", filepath.Join(j.dir, "config.yaml"), nil)
+		j.rerunCommand = formatCommand("sim", filepath.Join(j.dir, "config.yaml"), nil)
 	}
 	if err := j.printSummary(term, loaded, c.Quiet, c.JSON); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: %v; its record is in %s\n", err, j.dir)
 		return errAlreadyReported
 	}
-	return j.finishApp(ctx, term)
+	return j.runFlowerPostTraining(ctx, term)
 }
 
 // simulate runs the simulation and completes its folder. It returns the record even with a
@@ -95,16 +95,16 @@ func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record
 	ctx, end := j.folderLock.WithStopRequest(ctx)
 	defer end()
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.dir, "trainers"), opt.Warn
-	opt.Rows, opt.Sync, opt.Keep = j.rec, j.rec.Sync, j.rec.Keep
+	opt.Rows, opt.Sync, opt.Keep = j.runRecord, j.runRecord.Sync, j.runRecord.Keep
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	result, err := simulate.Run(ctx, j.cfg, opt)
 	if result.Summary.Kind == "" { // the run did not start or resume
-		return nil, result, j.abandon(err)
+		return nil, result, j.discardUnstartedRun(err)
 	}
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
 	states := writeClientStates(j.dir, result.States) // must precede the summary, which marks the folder as complete
-	loaded, finish := report.Finish(j.rec, result.Summary, result.Model)
+	loaded, finish := report.Finish(j.runRecord, result.Summary, result.Model)
 	finish = cmp.Or(finish, states)
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
 		if !failed {
@@ -163,27 +163,27 @@ func diskFullHint(err error) string {
 	return ""
 }
 
-// abandon closes the record of a run that did not start, and removes its files. A run that could
-// not be resumed is left unchanged.
-func (j *folderRun) abandon(err error) error {
+// discardUnstartedRun closes the record of a run that did not start, and removes its files. A run
+// that could not be resumed is left unchanged.
+func (j *folderRun) discardUnstartedRun(err error) error {
 	if !j.resumed {
 		os.Remove(filepath.Join(j.dir, digestsFile)) //nolint:errcheck // the file may not exist
-		return errors.Join(err, j.rec.Abandon(), j.folderLock.Remove())
+		return errors.Join(err, j.runRecord.Abandon(), j.folderLock.Remove())
 	}
 	by, _ := record.StoppedBy(j.dir) // already read without error by checkResumable
 	s, _, _ := record.ReadSummary(j.dir)
 	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
 	case nothing && by != "":
 		err = console.Usagef("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
-			j.dir, j.command+j.dataFlag)
+			j.dir, j.rerunCommand+j.dataFlag)
 	case nothing && s.StoppedBy == "error":
 		err = console.Usagef("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
-			j.dir, j.command+j.dataFlag)
+			j.dir, j.rerunCommand+j.dataFlag)
 	case nothing:
 		err = console.Usagef("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
 			j.dir, j.cfg.Checkpoint.Every.Time, filepath.Join(j.dir, "config.yaml"))
 	}
-	return errors.Join(err, j.rec.Close())
+	return errors.Join(err, j.runRecord.Close())
 }
 
 // openRun loads the config and prepares the run's folder, for a new or a resumed run.
@@ -217,7 +217,7 @@ func beginRun(cfg config.Config, folder *dirlock.Folder) (*folderRun, error) {
 	if err := (fileDigests{}).save(folder.Dir, cfg); err != nil {
 		return nil, errors.Join(err, rec.Abandon(), folder.Remove())
 	}
-	return &folderRun{cfg: cfg, dir: folder.Dir, folderLock: folder, rec: rec}, nil
+	return &folderRun{cfg: cfg, dir: folder.Dir, folderLock: folder, runRecord: rec}, nil
 }
 
 // reopenRun resumes a run with its stored config. Only the stop conditions may change, since any
@@ -263,5 +263,5 @@ func resumeRun(dir string, sets []string) (*folderRun, error) {
 	if len(sets) > 0 {
 		rec.Config = cfg.Written()
 	}
-	return &folderRun{cfg: cfg, dir: dir, folderLock: folder, rec: rec, resumed: true}, nil
+	return &folderRun{cfg: cfg, dir: dir, folderLock: folder, runRecord: rec, resumed: true}, nil
 }

@@ -9,8 +9,8 @@ import (
 	"weir/report"
 )
 
-// refusalsPattern matches the part of a service run's result that names the refusing sites.
-var refusalsPattern = regexp.MustCompile(`\b[^;]* refused the run( \(.*\))?`)
+// siteRefusalsPattern matches the part of a service run's result that names the refusing sites.
+var siteRefusalsPattern = regexp.MustCompile(`\b[^;]* refused the run( \(.*\))?`)
 
 // printSites prints which sites took part in a run, and the results of each.
 func printSites(out io.Writer, s *record.Summary) error {
@@ -18,9 +18,9 @@ func printSites(out io.Writer, s *record.Summary) error {
 	if rows == nil {
 		return nil
 	}
-	fmt.Fprintln(out, sanitize(s.SitesHeadline()))
+	fmt.Fprintln(out, replaceUnprintable(s.SitesHeadline()))
 	for _, row := range rows {
-		row[0] = "  " + sanitize(row[0])
+		row[0] = "  " + replaceUnprintable(row[0])
 	}
 	return printColumns(out, rows)
 }

@@ -215,7 +215,7 @@ func (c *statusCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err := printStatus(term.Out, s, look); err != nil || page == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(term.Out, "\nlive page:", sanitize(page))
+	_, err = fmt.Fprintln(term.Out, "\nlive page:", replaceUnprintable(page))
 	return err
 }
 
@@ -224,7 +224,7 @@ func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 	all := len(s.Clients)
 	found := filter.FilterAndSort(s.Clients)
 	first, end := filter.PageRange(len(found))
-	lines := append([]string{sanitize(s.Run + ": " + formatHeadline(s))}, alarmLines(s)...)
+	lines := append([]string{replaceUnprintable(s.Run + ": " + formatStatusHeadline(s))}, alarmLines(s)...)
 	s.Clients = found[first:end]
 	lines = append(append(lines, ""), formatColumns(nodeRows(s))...)
 	if len(s.Workers) > 0 {
@@ -248,7 +248,7 @@ func formatColumns(rows [][]string) []string {
 			if i > 0 {
 				fmt.Fprint(table, "\t")
 			}
-			fmt.Fprint(table, sanitize(cell))
+			fmt.Fprint(table, replaceUnprintable(cell))
 		}
 		fmt.Fprintln(table)
 	}
@@ -264,8 +264,9 @@ func printColumns(out io.Writer, rows [][]string) (err error) {
 	return err
 }
 
-// sanitize replaces unprintable characters, so that text from the network cannot move the cursor.
-func sanitize(text string) string {
+// replaceUnprintable replaces unprintable characters, so that text from the network cannot move the
+// cursor.
+func replaceUnprintable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return '?'
@@ -274,8 +275,8 @@ func sanitize(text string) string {
 	}, text)
 }
 
-// formatHeadline describes the state of the run in one line.
-func formatHeadline(s web.Status) string {
+// formatStatusHeadline describes the state of the run in one line.
+func formatStatusHeadline(s web.Status) string {
 	switch {
 	case s.Stopped != "":
 		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, console.FormatSeconds(s.Time))
@@ -287,7 +288,7 @@ func formatHeadline(s web.Status) string {
 
 func alarmLines(s web.Status) (lines []string) {
 	for _, a := range s.Alarms {
-		lines = append(lines, sanitize("! "+a.Text))
+		lines = append(lines, replaceUnprintable("! "+a.Text))
 	}
 	return lines
 }
@@ -308,7 +309,7 @@ func nodeRows(s web.Status) [][]string {
 		if n.Sync > 0 {
 			disk = console.FormatSeconds(n.Sync / 1e3)
 		}
-		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, abbreviateBuild(n.Build), pid, n.HTTP})
+		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, shortCommitHash(n.Build), pid, n.HTTP})
 	}
 	return rows
 }
@@ -325,9 +326,9 @@ func workerRows(s web.Status) [][]string {
 	return rows
 }
 
-// abbreviateBuild returns a build's short commit hash, with a + if the tree was modified. A build
+// shortCommitHash returns a build's short commit hash, with a + if the tree was modified. A build
 // without a commit is shown by its version.
-func abbreviateBuild(version string) string {
+func shortCommitHash(version string) string {
 	_, commit, known := strings.Cut(version, " commit ")
 	if !known {
 		return cmp.Or(strings.TrimPrefix(version, "weir "), "-")

@@ -198,7 +198,7 @@ func TestStatusOfThousands(t *testing.T) {
 func TestStatusOfAWaitingRun(t *testing.T) {
 	s := shown()
 	s.Waiting, s.Clients[3].State = 2, web.Absent
-	if text := formatHeadline(s); text != "waiting for 2 clients: 2-3" {
+	if text := formatStatusHeadline(s); text != "waiting for 2 clients: 2-3" {
 		t.Error(text)
 	}
 }
@@ -207,7 +207,7 @@ func TestStatusOfAWaitingRun(t *testing.T) {
 func TestStatusBeforeTheFirstVersion(t *testing.T) {
 	s := shown()
 	s.Version, s.Staleness = 0, math.NaN()
-	if text := formatHeadline(s); strings.Contains(text, "NaN") || strings.Contains(text, "staleness") {
+	if text := formatStatusHeadline(s); strings.Contains(text, "NaN") || strings.Contains(text, "staleness") {
 		t.Error(text)
 	}
 }

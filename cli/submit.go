@@ -33,7 +33,7 @@ type submitCmd struct {
 	Over   []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: submit a run for each of these values. Several keys give all combinations."`
 	Seeds  int      `placeholder:"N" help:"Submit each config with the seeds 1 to N (default: once, with the config's seed)."`
 
-	resumed resumeSource
+	resumeSource resumeSource
 }
 
 func (submitCmd) Help() string {
@@ -112,9 +112,9 @@ func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, 
 	if f.pollUntil(ctx, func() bool { return f.State != "" && (!f.Undecided || time.Since(began) > siteAnswerTimeout) }) != nil {
 		next = "is submitted"
 	} else if f.State == service.Queued && f.Waits != "" {
-		next = f.withDetail("waits")
+		next = f.appendStateDetail("waits")
 	}
-	_, err = fmt.Fprintln(term.Out, sanitize(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.DescribeSize(), next)))
+	_, err = fmt.Fprintln(term.Out, replaceUnprintable(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.DescribeSize(), next)))
 	return f.address(), err
 }
 
@@ -160,7 +160,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 			return b, err
 		}
 	}
-	if err := c.loadForOwnData(cfg, seats, members); err != nil {
+	if err := c.loadConfigForSiteData(cfg, seats, members); err != nil {
 		return b, err
 	}
 	if err := prepareAppForSites(c.Config, c.Set, cfg); err != nil {
@@ -179,7 +179,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.DryRun { // it lists the tables with the other files
 		return b, nil
 	}
-	return b, c.checkTablesMayTravel(cfg, &b, seats)
+	return b, c.checkDataFileUploadAllowed(cfg, &b, seats)
 }
 
 // upload signs and submits a bundle, and returns the number of the new run.

@@ -16,12 +16,13 @@ import (
 	"weir/service/bundle"
 )
 
-// numberedBuild matches the builds since 0.3.0. Earlier builds do not know clients.own_data.
-var numberedBuild = regexp.MustCompile(`^weir \d+\.\d+\.\d+`)
+// versionedBuildPattern matches the builds since 0.3.0. Earlier builds do not know
+// clients.own_data.
+var versionedBuildPattern = regexp.MustCompile(`^weir \d+\.\d+\.\d+`)
 
-// loadForOwnData sets clients.own_data for a trainer if every site of the run has its own data,
-// and checks that a run with own tables has no other sites.
-func (c *submitCmd) loadForOwnData(cfg *config.Config, seats []service.SiteAssignment, members []service.MemberStatus) (err error) {
+// loadConfigForSiteData sets clients.own_data for a trainer if every site of the run has its own
+// data, and checks that a run with own tables has no other sites.
+func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.SiteAssignment, members []service.MemberStatus) (err error) {
 	if i := slices.IndexFunc(seats, func(s service.SiteAssignment) bool { return !s.Own }); i >= 0 {
 		if cfg.HasOwnTables() {
 			return cfg.Fault("problem.dataset", "the site %s has shared data, not a table of its own: choose the sites with --sites", seats[i].Site)
@@ -30,7 +31,7 @@ func (c *submitCmd) loadForOwnData(cfg *config.Config, seats []service.SiteAssig
 	}
 	hasOldMachine := slices.ContainsFunc(members, func(m service.MemberStatus) bool {
 		takesPart := m.Role == service.RoleServer || len(c.Sites) == 0 || slices.Contains(c.Sites, m.Name)
-		return takesPart && m.Build != "" && !numberedBuild.MatchString(m.Build)
+		return takesPart && m.Build != "" && !versionedBuildPattern.MatchString(m.Build)
 	})
 	if _, isProgram := cfg.Problem.Config.(program.Config); !isProgram || cfg.IsSet("clients.own_data") || hasOldMachine {
 		return nil
@@ -41,9 +42,9 @@ func (c *submitCmd) loadForOwnData(cfg *config.Config, seats []service.SiteAssig
 
 var tableExtensions = []string{".csv", ".tsv", ".parquet", ".jsonl", ".xlsx", ".xls", ".feather"}
 
-// checkTablesMayTravel keeps tables from being copied to other organisations unasked. Sites with
-// shared data exist to train on the submitter's data, so a run on those alone needs no flag.
-func (c *submitCmd) checkTablesMayTravel(cfg *config.Config, b *bundle.Bundle, seats []service.SiteAssignment) error {
+// checkDataFileUploadAllowed keeps tables from being copied to other organisations unasked. Sites
+// with shared data exist to train on the submitter's data, so a run on those alone needs no flag.
+func (c *submitCmd) checkDataFileUploadAllowed(cfg *config.Config, b *bundle.Bundle, seats []service.SiteAssignment) error {
 	if c.SendTables || !slices.ContainsFunc(seats, func(s service.SiteAssignment) bool { return s.Own }) {
 		return nil
 	}

@@ -23,15 +23,15 @@ import (
 // resumeSource locates the files of the finished run that a submission resumes.
 type resumeSource struct {
 	bundleFolder string // the run's unpacked bundle
-	model        string // the run's newest model; empty if it made no version
+	modelPath    string // the run's newest model; empty if it made no version
 }
 
 // pack bundles the config with its files, or with the files of the run that is being resumed.
 func (c *submitCmd) pack(cfg config.Config) (bundle.Bundle, error) {
-	if c.resumed.bundleFolder == "" {
+	if c.resumeSource.bundleFolder == "" {
 		return bundle.Pack(c.Config, cfg)
 	}
-	return bundle.Repack(c.resumed.bundleFolder, cfg, c.resumed.model)
+	return bundle.Repack(c.resumeSource.bundleFolder, cfg, c.resumeSource.modelPath)
 }
 
 // prepareResume turns the command into an ordinary submission of the finished run whose address is
@@ -51,10 +51,10 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	case c.To != "" && strings.TrimSuffix(c.To, ":") != name:
 		return console.Usagef("--to %s: a run is resumed in its own service, %s; remove the flag", c.To, name)
 	}
-	if c.resumed.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
+	if c.resumeSource.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
 		return refusalAsUsageError(err)
 	}
-	c.To, c.Config = name, filepath.Join(c.resumed.bundleFolder, record.ConfigFile)
+	c.To, c.Config = name, filepath.Join(c.resumeSource.bundleFolder, record.ConfigFile)
 	cfg, err := config.Load(c.Config, nil)
 	if err != nil {
 		return err
@@ -78,18 +78,18 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 		fmt.Fprintf(term.Err, "weir: no server has a trained model of %s; the new run starts as that one did\n", f.address())
 		return nil
 	}
-	c.resumed.model = filepath.Join(tempDir, record.ResultFiles[0])
-	if err := f.downloadModel(ctx, c.resumed.model); err != nil {
+	c.resumeSource.modelPath = filepath.Join(tempDir, record.ResultFiles[0])
+	if err := f.downloadModel(ctx, c.resumeSource.modelPath); err != nil {
 		return refusalAsUsageError(err)
 	}
-	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, c.resumed.bundleFolder) {
+	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, c.resumeSource.bundleFolder) {
 		fmt.Fprintf(term.Err, "weir: warning: the model of %s replaces problem.start; frozen layers are no longer read from %s\n",
-			f.address(), sanitize(filepath.Base(string(cfg.Problem.Start))))
+			f.address(), replaceUnprintable(filepath.Base(string(cfg.Problem.Start))))
 	}
 	if !c.Quiet {
 		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.address())
 	}
-	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumed.model)}, c.Set)
+	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumeSource.modelPath)}, c.Set)
 	return nil
 }
 

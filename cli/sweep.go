@@ -89,7 +89,7 @@ type sweepRunSpec struct {
 
 // readSweep reads a sweep's file. An ordinary config is treated as a sweep of one run.
 func readSweep(path string) (sweepSpec, error) {
-	if dir, found := findApp(path); found {
+	if dir, found := findFlowerAppFolder(path); found {
 		dir, err := filepath.Abs(dir)
 		return sweepSpec{Title: filepath.Base(dir), Seeds: 3, Target: math.NaN(), Runs: []sweepRunSpec{{Config: dir}}}, err
 	}
@@ -145,7 +145,7 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	name := strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))
-	if _, found := findApp(c.File); found {
+	if _, found := findFlowerAppFolder(c.File); found {
 		name = s.Title
 	}
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, name))
@@ -230,7 +230,9 @@ func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, confi
 	if err != nil {
 		return nil, err
 	}
-	p := &sweepProgress{display: newProgress(term.Err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs))}
+	p := &sweepProgress{
+		display: newProgressDisplay(term.Err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs)),
+	}
 	defer p.display.clearLine()
 	runs := make([]*record.Loaded, len(configs))
 	group, running := errgroup.WithContext(ctx)
@@ -255,7 +257,7 @@ func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, confi
 		run, j, err := openSweepRun(cfg, dir, old)
 		group.Go(func() error {
 			if j != nil {
-				j.dataFlag, j.inSweep = c.repeatDataFlag(), true
+				j.dataFlag, j.inSweep = c.formatDataFlag(), true
 				run, err = p.simulate(running, j, c.Data, i)
 			}
 			if err != nil {
@@ -312,7 +314,7 @@ func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger
 		if err != nil {
 			continue // not a run, or written by an incompatible version of weir
 		}
-		file, err := now.findChanged(own, cfg)
+		file, err := now.findChangedInputFile(own, cfg)
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -437,7 +439,7 @@ func formatMarkdown(rows [][]string) string {
 // sweepProgress shows the combined progress of parallel simulations.
 type sweepProgress struct {
 	mu            sync.Mutex
-	display       *progress
+	display       *progressDisplay
 	fractionsDone []float64 // progress of each run, from 0 to 1
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// chooseLayout returns the first layout that fits into width columns, or else the last. A width of
-// 0 means unlimited, for output that is not a terminal.
-func chooseLayout(width int, layouts ...string) string {
+// chooseTableLayout returns the first layout that fits into width columns, or else the last. A
+// width of 0 means unlimited, for output that is not a terminal.
+func chooseTableLayout(width int, layouts ...string) string {
 	for _, text := range layouts {
 		wide := slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool { return ansi.StringWidth(line) > width })
 		if width == 0 || !wide {
@@ -44,8 +44,8 @@ func transpose(rows [][]string) [][]string {
 	return columns
 }
 
-// formatStacked formats each row of a table as a separate list. The first row has the headers.
-func formatStacked(rows [][]string) string {
+// formatRowsAsLists formats each row of a table as a separate list. The first row has the headers.
+func formatRowsAsLists(rows [][]string) string {
 	var text strings.Builder
 	for _, row := range rows[1:] {
 		figures := transpose([][]string{rows[0][1:], row[1:]})
@@ -60,6 +60,6 @@ func formatStacked(rows [][]string) string {
 // printSideBySide prints a table transposed, or stacked if that is too wide for the terminal.
 func printSideBySide(out io.Writer, figures [][]string) error {
 	figures[0][0] = ""
-	_, err := io.WriteString(out, chooseLayout(terminalWidth(out), formatAligned(transpose(figures)), formatStacked(figures)))
+	_, err := io.WriteString(out, chooseTableLayout(terminalWidth(out), formatAligned(transpose(figures)), formatRowsAsLists(figures)))
 	return err
 }

@@ -135,10 +135,10 @@ func (s *topScreen) View() tea.View {
 // renderLines returns the lines that fit on the screen.
 func (s *topScreen) renderLines() []string {
 	at := s.status
-	lines := []string{sanitize(at.Run + ": " + formatHeadline(at)), renderProgressBar(at.Done, min(s.width, 60)), ""}
+	lines := []string{replaceUnprintable(at.Run + ": " + formatStatusHeadline(at)), renderProgressBar(at.Done, min(s.width, 60)), ""}
 	if s.err != nil {
 		reason, _, _ := strings.Cut(s.err.Error(), "\n")
-		lines[2] = sanitize(reason + "; showing the last known status")
+		lines[2] = replaceUnprintable(reason + "; showing the last known status")
 	}
 	if alarms := alarmLines(at); alarms != nil {
 		lines = append(append(lines, alarms...), "")

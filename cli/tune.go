@@ -49,7 +49,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	target, err := parseTarget(c.Target)
+	target, err := parseMetricTarget(c.Target)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := validateTarget(target, c.Config, sets); err != nil {
+	if err := validateMetricTarget(target, c.Config, sets); err != nil {
 		return err
 	}
 	if own.Stop.Time == 0 {
@@ -119,7 +119,7 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 	for i, v := range all {
 		candidates[i] = measure.Candidate{Name: cmp.Or(strings.Join(v.overrides, " "), unchangedConfigLabel), Config: v.Config}
 	}
-	show := newProgress(term.Err, own, c.Quiet)
+	show := newProgressDisplay(term.Err, own, c.Quiet)
 	p := measure.Predictor{
 		Target: target, Machine: problem.Machine{Data: c.Data},
 		Progress: show.trackSimulations(func(at measure.Candidate) float64 {
@@ -139,7 +139,7 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 			return err
 		}
 	}
-	if err := c.printFinalists(term, found, reached); err != nil {
+	if err := c.printBestConfigs(term, found, reached); err != nil {
 		return err
 	}
 	if errors.Is(failed, context.Canceled) {
@@ -152,15 +152,15 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 	return failed
 }
 
-// printFinalists prints the best configs, and the command to run next.
-func (c *tuneCmd) printFinalists(term console.Terminal, found *measure.TuneResult, reached bool) error {
+// printBestConfigs prints the best configs, and the command to run next.
+func (c *tuneCmd) printBestConfigs(term console.Terminal, found *measure.TuneResult, reached bool) error {
 	if c.JSON {
 		return console.PrintJSON(term.Out, found)
 	}
 	if err := printPredictions(term, &found.Forecast); err != nil || !reached {
 		return err
 	}
-	_, err := fmt.Fprintf(term.Out, "%s\nnext: %s%s\n", describeTuning(found), formatCommand("sim", c.Out, nil), c.repeatDataFlag())
+	_, err := fmt.Fprintf(term.Out, "%s\nnext: %s%s\n", describeTuning(found), formatCommand("sim", c.Out, nil), c.formatDataFlag())
 	return err
 }
 

@@ -74,14 +74,14 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	defer end()
 	printWarnings(term, r.cfg)
 	printWarnings(term, r.cluster.Layout)
-	p := newProgress(term.Err, r.cfg, c.Quiet)
+	p := newProgressDisplay(term.Err, r.cfg, c.Quiet)
 	p.printPolicy(r.cfg)
 	if !r.cluster.Finished {
 		err = r.cluster.Run(ctx, r.newObserver(p))
 	}
 	p.clearLine()
 	if ctx.Err() != nil {
-		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", shellQuote(r.dir), c.repeatDataFlag())
+		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", shellQuote(r.dir), c.formatDataFlag())
 		return errAlreadyReported
 	}
 	if err != nil {
@@ -92,24 +92,24 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	j := &folderRun{
-		cfg: r.cfg, dir: r.dir, dataFlag: c.repeatDataFlag(),
-		command: formatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
+		cfg: r.cfg, dir: r.dir, dataFlag: c.formatDataFlag(),
+		rerunCommand: formatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
 	}
 	if c.Resume != "" { // the stored config already includes the overrides
-		j.command = formatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
+		j.rerunCommand = formatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
 	}
 	if err := j.printSummary(term, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
 	if summary := loaded.Summary; summary.StoppedBy == "diverged" || summary.StoppedBy == "error" {
-		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, separatorAfter(summary.Error), r.dir)
+		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, errorHintSeparator(summary.Error), r.dir)
 		return errAlreadyReported
 	}
-	return j.finishApp(ctx, term)
+	return j.runFlowerPostTraining(ctx, term)
 }
 
 // newObserver returns the callbacks that show the cluster's notices and progress.
-func (r *clusterRun) newObserver(p *progress) local.Observer {
+func (r *clusterRun) newObserver(p *progressDisplay) local.Observer {
 	announced, data := r.Quiet, ""
 	return local.Observer{Notice: p.printNotice, Status: func(liveURL string, s web.Status) {
 		if !announced {
@@ -261,9 +261,9 @@ func (r *clusterRun) applyStopOverrides() error {
 	return r.cluster.ApplyStopConditions()
 }
 
-// separatorAfter returns the separator between an error and a following hint: a line break if the
-// error has several lines.
-func separatorAfter(text string) string {
+// errorHintSeparator returns the separator between an error and a following hint: a line break if
+// the error has several lines.
+func errorHintSeparator(text string) string {
 	if strings.Contains(text, "\n") {
 		return "\n  "
 	}

@@ -161,7 +161,7 @@ func (c *waterfillCmd) suggestSettings(ctx context.Context, g *waterfill.Game, o
 			return err
 		case exact.Converged && c.Noise > 0:
 			r.Next = fmt.Sprintf("without --noise it settles: measurements are wrong by %v, so the residual stays around %s", c.Noise,
-				console.FormatNumber(watch.lateResidualSum/float64(watch.lateResidualCount)))
+				console.FormatNumber(watch.secondHalfResidualSum/float64(watch.secondHalfResidualCount)))
 			return nil
 		case exact.Converged:
 			r.Next = "--measured 1 settles"
@@ -232,17 +232,17 @@ func (c *waterfillCmd) loadGame(term console.Terminal) (*waterfill.Game, error) 
 // generatedGainDigits is the number of significant digits of a gain in a generated game's file.
 const generatedGainDigits = 6
 
-// maxGeneratedGains limits the number of gains in a generated game's file, to about 600 MB.
-const maxGeneratedGains = 1 << 26
+// maxGeneratedChannelGains limits the number of gains in a generated game's file, to about 600 MB.
+const maxGeneratedChannelGains = 1 << 26
 
 func (c *waterfillCmd) generateGame(term console.Terminal) error {
-	if gains := float64(c.Users) * float64(c.Users) * float64(c.Carriers); gains > maxGeneratedGains {
+	if gains := float64(c.Users) * float64(c.Users) * float64(c.Carriers); gains > maxGeneratedChannelGains {
 		return console.Usagef(
 			"--draw: %d users on %d carriers have %.3g gains: must be at most %.3g",
 			c.Users,
 			c.Carriers,
 			gains,
-			float64(maxGeneratedGains),
+			float64(maxGeneratedChannelGains),
 		)
 	}
 	generator := waterfill.Generator{
@@ -347,14 +347,14 @@ type gameProgress struct {
 	lastPrintTime time.Time
 	maxIterations int
 
-	lateResidualSum   float64 // sum of the residuals in the second half of the iterations
-	lateResidualCount int     // number of residuals in lateResidualSum
+	secondHalfResidualSum   float64 // sum of the residuals in the second half of the iterations
+	secondHalfResidualCount int     // number of residuals in secondHalfResidualSum
 }
 
 func (w *gameProgress) observeStep(s waterfill.Step) {
 	if 2*s.Iteration >= w.maxIterations {
-		w.lateResidualSum += s.Residual
-		w.lateResidualCount++
+		w.secondHalfResidualSum += s.Residual
+		w.secondHalfResidualCount++
 	}
 	if time.Since(w.lastPrintTime) >= progressLineInterval {
 		w.lastPrintTime = time.Now()

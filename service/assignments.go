@@ -26,8 +26,8 @@ func (r *Run) countCoveredClients(sites []string) (n int) {
 
 // isRefused reports whether so many sites refuse the run that the rest cover too few clients.
 func (r *Run) isRefused(t *siteTally) bool {
-	willing := slices.Concat(t.ready, t.reviewing, t.paused, t.diskFull, t.unanswered, t.offline)
-	return len(t.refusing) > 0 && r.countCoveredClients(willing) < r.Least
+	willing := slices.Concat(t.readySites, t.reviewingSites, t.pausedSites, t.diskFullSites, t.unansweredSites, t.offlineSites)
+	return len(t.refusingSites) > 0 && r.countCoveredClients(willing) < r.Least
 }
 
 // initialAssignments returns the site assignments with which a run starts.
@@ -76,10 +76,10 @@ func (p *planner) assignClients(assignments []SiteAssignment, clients []ClientRa
 	return slices.ContainsFunc(assignments, isEligible)
 }
 
-// rebalance admits late sites to a running run, removes refusing sites, and reassigns the clients
-// of offline sites. If too many sites refuse, it stops the run: the nodes then write the model, and
-// the run counts as failed.
-func (p *planner) rebalance(r *Run) {
+// rebalanceClients admits late sites to a running run, removes refusing sites, and reassigns the
+// clients of offline sites. If too many sites refuse, it stops the run: the nodes then write the
+// model, and the run counts as failed.
+func (p *planner) rebalanceClients(r *Run) {
 	if len(r.Seats) == 0 {
 		return
 	}
@@ -90,11 +90,11 @@ func (p *planner) rebalance(r *Run) {
 	}
 	assignments := slices.Clone(r.Seats)
 	eligible := selectSites(assignments, func(s SiteAssignment) bool {
-		return slices.Contains(t.ready, s.Site) && (s.Key != "" || !p.isAtCapacity(s.Site))
+		return slices.Contains(t.readySites, s.Site) && (s.Key != "" || !p.isAtCapacity(s.Site))
 	})
 	for i, s := range assignments {
-		withdrawn := slices.Contains(t.refusing, s.Site) || slices.Contains(t.reviewing, s.Site)
-		reassigned := !s.Own && (withdrawn || p.silentMillis(s.Site) > ReassignTimeoutMillis) &&
+		withdrawn := slices.Contains(t.refusingSites, s.Site) || slices.Contains(t.reviewingSites, s.Site)
+		reassigned := !s.Own && (withdrawn || p.millisSinceLastReport(s.Site) > ReassignTimeoutMillis) &&
 			p.assignClients(assignments, s.Clients, eligible)
 		if reassigned {
 			assignments[i].Clients = nil
@@ -112,8 +112,8 @@ func (p *planner) rebalance(r *Run) {
 		p.propose(Command{Kind: CmdRebalance, Run: Run{Number: r.Number, Seats: assignments}})
 	}
 	working := countMatching(assignments, func(s SiteAssignment) bool {
-		return s.Key != "" && !p.IsOffline(s.Site) && !slices.Contains(t.diskFull, s.Site)
-	}) - len(t.retrying)
+		return s.Key != "" && !p.IsOffline(s.Site) && !slices.Contains(t.diskFullSites, s.Site)
+	}) - len(t.retryingSites)
 	p.Waits[r.Number] = fmt.Sprintf("%d of %s", working, words.Count(len(assignments), "site"))
 	if absent := t.String(); absent != "" {
 		p.Waits[r.Number] += ": " + absent

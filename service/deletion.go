@@ -31,7 +31,7 @@ func (l *State) markDeleted(number uint64) error {
 // CheckServersCanDelete returns an error if a server has reported a build that would keep the files
 // of a deleted run.
 func (l *State) CheckServersCanDelete(s *Liveness) error {
-	outdated := slices.DeleteFunc(l.activeNames(RoleServer), func(name string) bool {
+	outdated := slices.DeleteFunc(l.activeMemberNames(RoleServer), func(name string) bool {
 		return s.Heard[name].At == 0 || s.Heard[name].Deletes
 	})
 	if len(outdated) > 0 {

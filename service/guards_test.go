@@ -48,9 +48,9 @@ func TestRunsBelongToKeys(t *testing.T) {
 
 func TestOthersReadNoErrorOfASite(t *testing.T) {
 	const cell = "record 4711"
-	refusing := siteTally{refusing: []string{"a"}, refusalReason: cell}
-	several := siteTally{refusing: []string{"a", "b"}, refusalReason: cell}
-	retrying := siteTally{retrying: []string{"a"}, retryReason: cell}
+	refusing := siteTally{refusingSites: []string{"a"}, refusalReason: cell}
+	several := siteTally{refusingSites: []string{"a", "b"}, refusalReason: cell}
+	retrying := siteTally{retryingSites: []string{"a"}, retryReason: cell}
 	for _, s := range []RunStatus{
 		{Run: Run{State: Queued}, Waits: refusing.String()},
 		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + several.String()},

@@ -64,9 +64,9 @@ func CheckName(text string) error {
 // ErrInvalidInvitation is returned for a secret that matches no valid invitation.
 var ErrInvalidInvitation = errors.New("this invitation was used already or has expired (after one day); ask for a new one from weir invite")
 
-// invite adds an invitation, replacing any earlier one with the same name. An invitation for an
-// existing member replaces that member's key when it is redeemed.
-func (l *State) invite(i Invitation, now int64) error {
+// addInvitation adds an invitation, replacing any earlier one with the same name. An invitation for
+// an existing member replaces that member's key when it is redeemed.
+func (l *State) addInvitation(i Invitation, now int64) error {
 	if err := CheckName(i.Name); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (l *State) invite(i Invitation, now int64) error {
 	return nil
 }
 
-func (l *State) admit(m Member, secret string, now int64) error {
+func (l *State) admitMember(m Member, secret string, now int64) error {
 	i := slices.IndexFunc(l.Invitations, func(o Invitation) bool { return o.Secret == secret && o.Name == m.Name && now <= o.Until })
 	if i < 0 {
 		return ErrInvalidInvitation
@@ -114,14 +114,14 @@ func (l *State) markActive(m Member) error {
 	return nil
 }
 
-func (l *State) revoke(name string) error {
+func (l *State) revokeMember(name string) error {
 	before := len(l.Members) + len(l.Invitations)
 	l.Members = slices.DeleteFunc(l.Members, func(m Member) bool { return m.Name == name })
 	l.Invitations = slices.DeleteFunc(l.Invitations, func(i Invitation) bool { return i.Name == name })
 	switch {
 	case len(l.Members)+len(l.Invitations) == before:
 		return fmt.Errorf("%s is not a member; weir members lists the members", name)
-	case len(l.activeNames(RoleServer)) == 0:
+	case len(l.activeMemberNames(RoleServer)) == 0:
 		return fmt.Errorf("cannot revoke %s: it is the only server", name)
 	}
 	return nil
@@ -130,8 +130,8 @@ func (l *State) revoke(name string) error {
 // maxRevokedKeys bounds the number of revoked keys that the state remembers.
 const maxRevokedKeys = 10 * MaxMembers
 
-// recordRevoked adds to l.Revoked the keys of earlier members that no current member has.
-func (l *State) recordRevoked(earlier []Member) {
+// recordRevokedKeys adds to l.Revoked the keys of earlier members that no current member has.
+func (l *State) recordRevokedKeys(earlier []Member) {
 	for _, m := range earlier {
 		if _, stays := l.MemberByKey(m.Key); !stays {
 			l.Revoked = append(slices.Clip(l.Revoked[max(0, len(l.Revoked)+1-maxRevokedKeys):]), m.Key)
@@ -163,8 +163,8 @@ func (l *State) MembersWithRole(role Role) []Member {
 	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.Role != role })
 }
 
-// activeNames returns the names of the active machines with a role. Runs may use only these.
-func (l *State) activeNames(role Role) (names []string) {
+// activeMemberNames returns the names of the active machines with a role. Runs may use only these.
+func (l *State) activeMemberNames(role Role) (names []string) {
 	for _, m := range l.Members {
 		if m.Role == role && m.Works {
 			names = append(names, m.Name)

@@ -11,9 +11,9 @@ import (
 
 // Timeouts of the scheduler, in milliseconds.
 const (
-	offlineTimeoutMillis  = 5_000   // a machine that has not reported for this long counts as offline
-	answerTimeoutMillis   = 10_000  // how long a run waits for sites that it could start without
-	ReassignTimeoutMillis = 600_000 // the clients of a shared-data site are reassigned after it is offline this long
+	offlineTimeoutMillis    = 5_000   // a machine that has not reported for this long counts as offline
+	siteAnswerTimeoutMillis = 10_000  // how long a run waits for sites that it could start without
+	ReassignTimeoutMillis   = 600_000 // the clients of a shared-data site are reassigned after it is offline this long
 )
 
 // Liveness is the leader's unreplicated knowledge of the machines: their latest reports.
@@ -31,14 +31,15 @@ type LastReport struct {
 	At int64
 }
 
-// silentMillis returns the time since a machine's last report, at most since this leader started.
-func (s *Liveness) silentMillis(machine string) int64 {
+// millisSinceLastReport returns the time since a machine's last report, at most since this leader
+// started.
+func (s *Liveness) millisSinceLastReport(machine string) int64 {
 	return s.Now - max(s.Heard[machine].At, s.Since)
 }
 
 // IsOffline reports whether a machine has been silent for longer than offlineTimeoutMillis.
 func (s *Liveness) IsOffline(machine string) bool {
-	return s.silentMillis(machine) > offlineTimeoutMillis
+	return s.millisSinceLastReport(machine) > offlineTimeoutMillis
 }
 
 // Plan is the scheduler's decision for a service state and the machines' reports.
@@ -53,9 +54,9 @@ type planner struct {
 	Plan
 	*State
 	*Liveness
-	isMember     map[string]bool
-	reservations map[string][]uint64 // by machine: the runs that are active there, or next in line
-	slotInUse    [MaxActiveRuns + 1]bool
+	isMember              map[string]bool
+	reservedRunsByMachine map[string][]uint64 // by machine: the runs that are active there, or next in line
+	slotInUse             [MaxActiveRuns + 1]bool
 }
 
 // Plan is the scheduler: it decides the next command, and explains why each run waits.
@@ -64,7 +65,7 @@ type planner struct {
 // and all have spare capacity. Until then no later run overtakes it at those sites. A run that
 // waits for a review or for an offline site reserves no site.
 func (l *State) Plan(s *Liveness) Plan {
-	p := planner{State: l, Liveness: s, isMember: map[string]bool{}, reservations: map[string][]uint64{}}
+	p := planner{State: l, Liveness: s, isMember: map[string]bool{}, reservedRunsByMachine: map[string][]uint64{}}
 	p.Waits, p.Undecided = map[uint64]string{}, map[uint64]bool{}
 	for _, m := range l.Members {
 		p.isMember[m.Name] = true
@@ -75,13 +76,13 @@ func (l *State) Plan(s *Liveness) Plan {
 	for _, r := range l.Runs {
 		if r.State.IsActive() {
 			p.slotInUse[r.Slot] = true
-			p.reserve(r.Number, r.Servers...)
-			p.reserve(r.Number, selectSites(r.Seats, func(s SiteAssignment) bool { return s.Key != "" })...)
+			p.reserveMachines(r.Number, r.Servers...)
+			p.reserveMachines(r.Number, selectSites(r.Seats, func(s SiteAssignment) bool { return s.Key != "" })...)
 		}
 	}
 	for _, r := range l.Runs {
 		if r.State.IsActive() && !p.finishIfEnded(&r) && r.State == Running {
-			p.rebalance(&r)
+			p.rebalanceClients(&r)
 		}
 		if r.State.IsActive() {
 			p.noteFullDisks(&r)
@@ -112,14 +113,14 @@ func (p *planner) propose(c Command) {
 	}
 }
 
-func (p *planner) reserve(run uint64, machines ...string) {
+func (p *planner) reserveMachines(run uint64, machines ...string) {
 	for _, m := range machines {
-		p.reservations[m] = append(p.reservations[m], run)
+		p.reservedRunsByMachine[m] = append(p.reservedRunsByMachine[m], run)
 	}
 }
 
 func (p *planner) isAtCapacity(machine string) bool {
-	return len(p.reservations[machine]) >= p.Heard[machine].Runs
+	return len(p.reservedRunsByMachine[machine]) >= p.Heard[machine].Runs
 }
 
 // filterOnline returns those of the machines that are members and not offline.
@@ -157,7 +158,7 @@ func (p *planner) finishIfEnded(r *Run) bool {
 		end.Why = cmp.Or(t.describeRefusals(), "its sites refused it")
 	case end.State == Stopped && r.isRefused(&t):
 		end.State, end.Why = Failed, strings.TrimSuffix(t.describeRefusals()+"; "+end.Why, "; ")
-	case end.State != Failed && len(t.refusing) > 0:
+	case end.State != Failed && len(t.refusingSites) > 0:
 		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
 	}
 	p.propose(Command{Kind: CmdFinish, Run: Run{Number: r.Number, State: end.State, Result: end.Why, Metric: end.Metric}})
@@ -166,49 +167,52 @@ func (p *planner) finishIfEnded(r *Run) bool {
 
 // scheduleRun starts a queued run if it can, and otherwise records what the run waits for.
 func (p *planner) scheduleRun(r *Run) {
-	t, servers := p.tallySites(r), p.activeNames(RoleServer)
-	if !p.hasOwner(r) {
+	t, servers := p.tallySites(r), p.activeMemberNames(RoleServer)
+	if !p.isSubmitterStillMember(r) {
 		p.propose(Command{Kind: CmdStop, Run: Run{Number: r.Number}})
 		return
 	}
-	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= answerTimeoutMillis {
+	if r.isRefused(&t) && p.Now-max(r.Submitted, p.Since) >= siteAnswerTimeoutMillis {
 		p.failQueuedRun(r)
 		return
 	}
 	online := p.filterOnline(servers)
 	awaitsReports := slices.ContainsFunc(online, func(name string) bool { return p.Heard[name].At == 0 })
 	p.Undecided[r.Number] = len(online) == 0 || awaitsReports ||
-		len(t.unanswered) > 0 && p.Now-max(r.Submitted, p.Since) < answerTimeoutMillis
-	if enough := r.countCoveredClients(t.ready) >= r.Least || len(r.Seats) == 0; !enough || p.Undecided[r.Number] {
+		len(t.unansweredSites) > 0 && p.Now-max(r.Submitted, p.Since) < siteAnswerTimeoutMillis
+	if enough := r.countCoveredClients(t.readySites) >= r.Least || len(r.Seats) == 0; !enough || p.Undecided[r.Number] {
 		p.Waits[r.Number] = cmp.Or(t.String(), "for the servers")
 		if p.Undecided[r.Number] { // the run keeps its place in the queue
-			p.reserve(r.Number, slices.Concat(t.ready, t.unanswered)...)
+			p.reserveMachines(r.Number, slices.Concat(t.readySites, t.unansweredSites)...)
 		} else {
-			p.Waits[r.Number] += r.describeShortfall(&t)
+			p.Waits[r.Number] += r.describeSiteShortfall(&t)
 		}
 		return
 	}
-	build, lacking := p.chooseBuild(online, t.ready)
-	if ready := slices.DeleteFunc(slices.Clone(t.ready), func(s string) bool { return slices.Contains(lacking, s) }); len(lacking) > 0 {
-		if len(ready)+len(lacking) > len(t.ready) || r.countCoveredClients(ready) < r.Least { // a server or too many sites lack the build
+	build, lacking := p.chooseBuild(online, t.readySites)
+	if ready := slices.DeleteFunc(slices.Clone(t.readySites), func(s string) bool {
+		return slices.Contains(lacking, s)
+	}); len(lacking) > 0 {
+		if len(ready)+len(lacking) > len(t.readySites) || r.countCoveredClients(ready) < r.Least {
+			// A server or too many sites lack the build.
 			p.Waits[r.Number] = fmt.Sprintf("for %s to be upgraded to %s", words.ShortList(lacking), build)
 			return
 		}
-		t.ready = ready
+		t.readySites = ready
 	}
 	slot := p.findFreeSlot(r.Number)
-	if p.Waits[r.Number] = p.describeBlockingRuns(online, t.ready, slot); p.Waits[r.Number] == "" {
-		placed := Run{Number: r.Number, Servers: servers, Slot: slot, Build: build, Seats: p.initialAssignments(r, t.ready)}
+	if p.Waits[r.Number] = p.describeBlockingRuns(online, t.readySites, slot); p.Waits[r.Number] == "" {
+		placed := Run{Number: r.Number, Servers: servers, Slot: slot, Build: build, Seats: p.initialAssignments(r, t.readySites)}
 		p.propose(Command{Kind: CmdPlace, Run: placed})
 	}
 	if p.Waits[r.Number] == "" || slices.ContainsFunc(online, p.isAtCapacity) { // otherwise runs at other sites may use the servers
-		p.reserve(r.Number, online...)
+		p.reserveMachines(r.Number, online...)
 	}
-	p.reserve(r.Number, t.ready...)
+	p.reserveMachines(r.Number, t.readySites...)
 }
 
-// hasOwner reports whether the key that submitted a run still belongs to a member.
-func (p *planner) hasOwner(r *Run) bool {
+// isSubmitterStillMember reports whether the key that submitted a run still belongs to a member.
+func (p *planner) isSubmitterStillMember(r *Run) bool {
 	m, known := p.Member(r.By)
 	return r.By == "" || known && r.IsAccessibleBy(m)
 }
@@ -235,7 +239,7 @@ func (p *planner) describeBlockingRuns(servers, sites []string, slot int) string
 	var blocking []string
 	var numbers []uint64
 	for _, name := range full {
-		numbers = append(numbers, p.reservations[name]...)
+		numbers = append(numbers, p.reservedRunsByMachine[name]...)
 	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {

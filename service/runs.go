@@ -97,7 +97,7 @@ func RunAddress(service string, number uint64) string {
 
 // NewAssignments returns empty assignments for the named sites, or for all active sites if none is named.
 func (l *State) NewAssignments(sites []string) (assignments []SiteAssignment, err error) {
-	all := l.activeNames(RoleSite)
+	all := l.activeMemberNames(RoleSite)
 	if len(all) == 0 && l.Name != LocalName {
 		return nil, errors.New("no site has joined yet; run weir invite NAME on a server to invite one")
 	}

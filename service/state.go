@@ -80,7 +80,7 @@ func (l State) Apply(c Command) (State, error) {
 		return l, err
 	}
 	if c.Kind == CmdAdmit || c.Kind == CmdRevoke {
-		next.recordRevoked(l.Members)
+		next.recordRevokedKeys(l.Members)
 	}
 	if c.Kind != CmdDelete {
 		next.Revision++
@@ -97,13 +97,13 @@ func (l *State) apply(c *Command) error {
 		l.ID, l.Name, l.Members, l.Last = c.ID, c.Name, []Member{c.Member}, c.Run.Number
 		return nil
 	case CmdInvite:
-		return l.invite(c.Invitation, c.Time)
+		return l.addInvitation(c.Invitation, c.Time)
 	case CmdAdmit:
-		return l.admit(c.Member, c.Invitation.Secret, c.Time)
+		return l.admitMember(c.Member, c.Invitation.Secret, c.Time)
 	case CmdActivate:
 		return l.markActive(c.Member)
 	case CmdRevoke:
-		return l.revoke(c.Name)
+		return l.revokeMember(c.Name)
 	case CmdSubmit:
 		return l.submit(c.Run, c.Time)
 	case CmdDelete:

@@ -5,7 +5,7 @@ import "testing"
 // What is timed allocates nothing, so that no collector's work is in the figures.
 func TestBenchedWorkAllocatesNothing(t *testing.T) {
 	g := (&vectorFlags{N: 30_000}).gaussianVector()
-	cases, err := compressCases(g)
+	cases, err := compressionBenchmarkCases(g)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,8 +23,9 @@ func TestBenchedWorkAllocatesNothing(t *testing.T) {
 
 // A stage is marked when axpy would read and write its floor in less than two thirds of its time.
 func TestOfAxpy(t *testing.T) {
-	stages := []stage{
-		{name: "axpy", minVectors: 3}, {name: "digest", minVectors: 1}, {name: "add", minVectors: 2, minUpdates: 1}, {name: "norm"},
+	stages := []updatePathStage{
+		{name: "axpy", minVectorsAccessed: 3}, {name: "digest", minVectorsAccessed: 1},
+		{name: "add", minVectorsAccessed: 2, minUpdatesAccessed: 1}, {name: "norm"},
 	}
 	times := []vectorResult{{N: 1000, NS: 12_000}, {N: 1000, NS: 8000}, {N: 1000, NS: 12_000}, {N: 1000, NS: 20_000}}
 	for i, want := range []stageResult{

@@ -33,30 +33,30 @@ Example:
   weir bench compress --json`
 }
 
-// encoding is a named combination of a compressor and an error feedback rule.
-type encoding struct {
+// compressionScheme is a named combination of a compressor and an error feedback rule.
+type compressionScheme struct {
 	name       string
 	compressor compress.Compressor
 	feedback   compress.Feedback
 }
 
-// onePercent returns the sparsification settings that send 1% of the coordinates.
-func onePercent(values compress.Values) compress.Share {
+// keepOnePercent returns the sparsification settings that send 1% of the coordinates.
+func keepOnePercent(values compress.Values) compress.Share {
 	return compress.Share{Density: 0.01, Values: values}
 }
 
-var encodings = []encoding{
-	{"topk 1% fp32 econtrol", compress.TopK{Share: onePercent(compress.FP32)}, compress.EControl{ServerMemory: compress.PerClient}},
-	{"topk 1% int8 econtrol", compress.TopK{Share: onePercent(compress.Int8)}, compress.EControl{ServerMemory: compress.PerClient}},
-	{"topk 1% int8 ec", compress.TopK{Share: onePercent(compress.Int8)}, compress.EC{Beta: 1}},
+var compressionSchemes = []compressionScheme{
+	{"topk 1% fp32 econtrol", compress.TopK{Share: keepOnePercent(compress.FP32)}, compress.EControl{ServerMemory: compress.PerClient}},
+	{"topk 1% int8 econtrol", compress.TopK{Share: keepOnePercent(compress.Int8)}, compress.EControl{ServerMemory: compress.PerClient}},
+	{"topk 1% int8 ec", compress.TopK{Share: keepOnePercent(compress.Int8)}, compress.EC{Beta: 1}},
 	{"int8", compress.Quant{Values: compress.Int8}, compress.None{}},
 	{"int4", compress.Quant{Values: compress.Int4}, compress.None{}},
 	{"sign", compress.Sign{}, compress.None{}},
-	{"randk 1% int8", compress.RandK{Share: onePercent(compress.Int8)}, compress.None{}},
+	{"randk 1% int8", compress.RandK{Share: keepOnePercent(compress.Int8)}, compress.None{}},
 }
 
 // newCodec returns the encoding's codec for updates of n values.
-func (e encoding) newCodec(n int) (*compress.Codec[float32], error) {
+func (e compressionScheme) newCodec(n int) (*compress.Codec[float32], error) {
 	cfg := compress.DefaultConfig()
 	cfg.Compressor, cfg.Feedback = e.compressor, e.feedback
 	return compress.NewCodec[float32](cfg, n, 1)
@@ -64,7 +64,7 @@ func (e encoding) newCodec(n int) (*compress.Codec[float32], error) {
 
 // Run measures every encoding and prints a table or JSON.
 func (c *CompressCmd) Run(ctx context.Context, term console.Terminal) error {
-	cases, err := compressCases(c.gaussianVector())
+	cases, err := compressionBenchmarkCases(c.gaussianVector())
 	if err != nil {
 		return err
 	}
@@ -75,18 +75,19 @@ func (c *CompressCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.printResults(term, results)
 }
 
-// compressCases returns a case for each encoding of gradient, each with its own client state.
-func compressCases(gradient []float32) ([]vectorCase, error) {
-	cases := make([]vectorCase, 0, len(encodings))
-	for _, e := range encodings {
+// compressionBenchmarkCases returns a case for each encoding of gradient, each with its own client
+// state.
+func compressionBenchmarkCases(gradient []float32) ([]vectorBenchmarkCase, error) {
+	cases := make([]vectorBenchmarkCase, 0, len(compressionSchemes))
+	for _, e := range compressionSchemes {
 		codec, err := e.newCodec(len(gradient))
 		if err != nil {
 			return nil, err
 		}
 		encoder, memory, id := codec.NewEncoder(), codec.NewMemory(0), compress.ID{}
-		cases = append(cases, vectorCase{name: e.name, codec: codec, run: func(c *vectorCase) (err error) {
+		cases = append(cases, vectorBenchmarkCase{name: e.name, codec: codec, run: func(c *vectorBenchmarkCase) (err error) {
 			id.Seq++
-			c.update, _, err = encoder.Encode(c.update[:0], id, memory, gradient)
+			c.encodedUpdate, _, err = encoder.Encode(c.encodedUpdate[:0], id, memory, gradient)
 			return err
 		}})
 	}

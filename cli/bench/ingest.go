@@ -54,18 +54,18 @@ Example:
 // ingestCase describes the updates that the clients send.
 type ingestCase struct {
 	name           string
-	params         int
+	parameterCount int
 	setCompression func(*compress.Config)
 }
 
 var ingestCases = []ingestCase{
 	{"10,000 parameters, dense", 10_000, func(*compress.Config) {}},
 	{"1,000,000 parameters, top-k 1% in 8 bits", 1_000_000, func(c *compress.Config) {
-		c.Compressor = compress.TopK{Share: onePercent(compress.Int8)}
+		c.Compressor = compress.TopK{Share: keepOnePercent(compress.Int8)}
 	}},
 	{"1,000,000 parameters, dense", 1_000_000, func(*compress.Config) {}},
 	{"25,000,000 parameters, top-k 1% in 8 bits", 25_000_000, func(c *compress.Config) {
-		c.Compressor = compress.TopK{Share: onePercent(compress.Int8)}
+		c.Compressor = compress.TopK{Share: keepOnePercent(compress.Int8)}
 	}},
 }
 
@@ -88,17 +88,17 @@ type ingestResult struct {
 	MemoryMost int64  `json:"memory_most_bytes"`
 }
 
-const ingestClients = 8
+const ingestClientCount = 8
 
 // config returns a run that accepts every update. A window closes after as many updates as there
 // are clients.
 func (k ingestCase) config() config.Config {
 	c := config.Default()
 	c.Name = "ingest"
-	c.Problem = config.Problem{Config: none.Config{Dim: k.params}}
-	c.Clients.Count, c.Clients.Concurrency = ingestClients, 0
+	c.Problem = config.Problem{Config: none.Config{Dim: k.parameterCount}}
+	c.Clients.Count, c.Clients.Concurrency = ingestClientCount, 0
 	c.Local.Pipeline = 1
-	c.Aggregate.Policy, c.Aggregate.Weights, c.Aggregate.Memory = aggregate.FedBuff{Size: ingestClients}, aggregate.Identical{},
+	c.Aggregate.Policy, c.Aggregate.Weights, c.Aggregate.Memory = aggregate.FedBuff{Size: ingestClientCount}, aggregate.Identical{},
 		aggregate.NoMemory{}
 	c.Compress.Feedback = compress.EC{Beta: 1}                       // the default rule needs an update memory
 	c.Evaluate.Every.Versions, c.Evaluate.By = 1_000_000_000, "node" // the load generator cannot evaluate
@@ -168,8 +168,8 @@ func (c *IngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (inges
 	l.maxNodeMemory = func() uint64 { return maxResidentBytes(supervisor.PIDs()) }
 	l.nodeCPUTime = func() time.Duration { return totalCPUTime(supervisor.PIDs()) }
 	r, err := l.run(ctx, c.Length)
-	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.params, nodes, ingestClients
-	r.MemoryMost = coordinator.MaxMemoryBytes(cfg, k.params)
+	r.Name, r.Parameters, r.Nodes, r.Clients = k.name, k.parameterCount, nodes, ingestClientCount
+	r.MemoryMost = coordinator.MaxMemoryBytes(cfg, k.parameterCount)
 	return r, err
 }
 
@@ -222,11 +222,11 @@ func startNodes(ctx context.Context, group *errgroup.Group, supervisor *supervis
 
 // loadGenerator hosts eight clients that send updates as fast as the protocol allows.
 type loadGenerator struct {
-	conn         transport.Conn
-	subjects     transport.Subjects
-	configDigest string
-	clients      [ingestClients]loadClient
-	notes        chan protocol.Notes
+	conn                transport.Conn
+	subjects            transport.Subjects
+	configDigest        string
+	clients             [ingestClientCount]loadClient
+	leaderNotifications chan protocol.Notes
 
 	maxNodeMemory func() uint64        // returns the bytes resident in the largest node
 	nodeCPUTime   func() time.Duration // returns the CPU time used by all nodes
@@ -241,14 +241,14 @@ type loadGenerator struct {
 // loadClient does no training: it sends the same update repeatedly, under new sequence numbers.
 type loadClient struct {
 	client.Client[float32]
-	update      []byte
-	lastSentSeq uint64 // sequence number of the last update sent
+	encodedUpdate []byte
+	lastSentSeq   uint64 // sequence number of the last update sent
 }
 
 func newLoadGenerator(conn transport.Conn, run string, cfg config.Config) (*loadGenerator, error) {
 	l := &loadGenerator{
 		conn: conn, subjects: transport.NewSubjects(run).WithSender("worker-1"), configDigest: cfg.Digest(),
-		notes: make(chan protocol.Notes, 1024),
+		leaderNotifications: make(chan protocol.Notes, 1024),
 	}
 	dim := cfg.Problem.Config.(none.Config).Dim
 	codec, err := compress.NewCodec[float32](cfg.Compress, dim, cfg.Seed)
@@ -262,7 +262,7 @@ func newLoadGenerator(conn transport.Conn, run string, cfg config.Config) (*load
 		if err != nil {
 			return nil, err
 		}
-		l.clients[i] = loadClient{Client: client.Client[float32]{Codec: codec, Pipeline: cfg.Local.Pipeline}, update: update}
+		l.clients[i] = loadClient{Client: client.Client[float32]{Codec: codec, Pipeline: cfg.Local.Pipeline}, encodedUpdate: update}
 	}
 	return l, nil
 }
@@ -270,8 +270,8 @@ func newLoadGenerator(conn transport.Conn, run string, cfg config.Config) (*load
 // ingestProcessName is the process name under which the load generator joins the run.
 const ingestProcessName = "bench"
 
-// ingestWarmUp is how long a case runs before the measurement begins.
-const ingestWarmUp = time.Second
+// ingestWarmUpDuration is how long a case runs before the measurement begins.
+const ingestWarmUpDuration = time.Second
 
 func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestResult, error) {
 	leader, err := l.subjects.AwaitHeartbeat(ctx, l.conn)
@@ -282,7 +282,7 @@ func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestRe
 	subscription, err := l.conn.Subscribe(l.subjects.Worker("worker-1", ingestProcessName), "", func(m transport.Message) {
 		var notes protocol.Notes
 		if protocol.Decode(m.Data, &notes) == nil {
-			l.notes <- notes
+			l.leaderNotifications <- notes
 		}
 	})
 	if err != nil {
@@ -298,15 +298,15 @@ func (l *loadGenerator) run(ctx context.Context, length time.Duration) (ingestRe
 		return ingestResult{}, err
 	}
 	began, used := time.Now(), time.Duration(0)
-	start, half, end := time.After(ingestWarmUp), time.After(ingestWarmUp+length/2), time.After(ingestWarmUp+length)
+	start, half, end := time.After(ingestWarmUpDuration), time.After(ingestWarmUpDuration+length/2), time.After(ingestWarmUpDuration+length)
 	var memoryHalf uint64
 	for {
 		select {
 		case <-ctx.Done():
 			return ingestResult{}, context.Cause(ctx)
-		case notes := <-l.notes:
+		case notes := <-l.leaderNotifications:
 			for _, n := range notes.Clients {
-				l.handleNote(n)
+				l.handleLeaderNotification(n)
 			}
 		case <-hello.C:
 			// No answer means that a leader election is in progress, which is not an error.
@@ -344,14 +344,14 @@ func (l *loadGenerator) describeProblem(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case notes := <-l.notes:
+		case notes := <-l.leaderNotifications:
 			asked = notes.Task.Describe
 		}
 	}
 	var err error
 	result := protocol.Result{Process: ingestProcessName, Task: protocol.Task{Describe: true}}
 	dim := l.clients[0].Codec.Dim()
-	return errors.Join(worker.SendDescription(none.New(ingestClients, dim).Describe(), make([]float32, dim), result,
+	return errors.Join(worker.SendDescription(none.New(ingestClientCount, dim).Describe(), make([]float32, dim), result,
 		func(r protocol.Result) bool {
 			for {
 				_, err = l.conn.Request(ctx, l.subjects.Result(), protocol.AppendResult(nil, r))
@@ -382,13 +382,14 @@ func (l *loadGenerator) sendHeartbeat(ctx context.Context) error {
 		return fmt.Errorf("the leader rejected the benchmark's worker: %s", s.Refused)
 	}
 	for _, n := range s.Clients {
-		l.handleNote(n)
+		l.handleLeaderNotification(n)
 	}
 	return nil
 }
 
-// handleNote counts a client's committed updates, and sends the updates that the note allows.
-func (l *loadGenerator) handleNote(n protocol.Note) {
+// handleLeaderNotification counts a client's committed updates, and sends the updates that the note
+// allows.
+func (l *loadGenerator) handleLeaderNotification(n protocol.Note) {
 	k := &l.clients[n.Client]
 	k.Learn(n)
 	for s, _ := k.Settle(); s != nil; s, _ = k.Settle() { // refused updates lower the measured rate
@@ -399,7 +400,7 @@ func (l *loadGenerator) handleNote(n protocol.Note) {
 		}
 	}
 	for seq, ok := k.Begin(); ok; seq, ok = k.Begin() {
-		k.Made(&client.Update{Seq: seq, Base: k.Base, Frames: k.update})
+		k.Made(&client.Update{Seq: seq, Base: k.Base, Frames: k.encodedUpdate})
 	}
 	if u := k.Due(); u != nil && u.Seq <= k.lastSentSeq && time.Since(time.Unix(0, u.Ready)) > protocol.ResendAfter {
 		l.resentUpdates++

@@ -55,8 +55,8 @@ Example:
   weir bench path --n 1000000`
 }
 
-// pathCases are the kinds of update to measure, each with its config overrides.
-var pathCases = []struct {
+// updatePathCases are the kinds of update to measure, each with its config overrides.
+var updatePathCases = []struct {
 	name string
 	sets []string
 }{
@@ -87,7 +87,7 @@ func (r *stageResult) isSlow() bool { return r.Bytes > 0 && r.OfAxpy < 1/1.5 }
 func (c *PathCmd) Run(ctx context.Context, term console.Terminal) error {
 	var all []stageResult
 	delta := c.gaussianVector()
-	for _, k := range pathCases {
+	for _, k := range updatePathCases {
 		results, err := c.measurePath(ctx, term, k.sets, delta)
 		if err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
@@ -121,30 +121,30 @@ func (c *PathCmd) measurePath(ctx context.Context, term console.Terminal, sets [
 		return nil, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary folder
-	w, err := newUpdatePath(sets, delta, dir)
+	w, err := newUpdatePathState(sets, delta, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer w.log.Close() //nolint:errcheck // a temporary file
 	stages := w.stages()
-	cases := make([]vectorCase, len(stages))
+	cases := make([]vectorBenchmarkCase, len(stages))
 	for i, s := range stages {
-		cases[i] = vectorCase{name: s.name, run: func(*vectorCase) error { return s.run() }}
+		cases[i] = vectorBenchmarkCase{name: s.name, run: func(*vectorBenchmarkCase) error { return s.run() }}
 	}
 	times, err := c.measure(ctx, term, cases)
 	if err != nil {
 		return nil, err
 	}
-	return compareStages(stages, times, len(w.update)), nil
+	return compareStages(stages, times, len(w.encodedUpdate)), nil
 }
 
 // compareStages relates each stage to the first one, axpy, and omits axpy from the result.
 // updateBytes is the size of an encoded update.
-func compareStages(stages []stage, times []vectorResult, updateBytes int) []stageResult {
+func compareStages(stages []updatePathStage, times []vectorResult, updateBytes int) []stageResult {
 	results := make([]stageResult, len(stages))
 	var total int64
 	for i, t := range times {
-		bytes := int(stages[i].minVectors*float64(4*t.N)) + stages[i].minUpdates*updateBytes
+		bytes := int(stages[i].minVectorsAccessed*float64(4*t.N)) + stages[i].minUpdatesAccessed*updateBytes
 		results[i] = stageResult{Stage: t.Name, N: t.N, NS: t.NS, BestNS: t.BestNS, Bytes: bytes}
 		if i > 0 {
 			total += t.NS
@@ -157,28 +157,29 @@ func compareStages(stages []stage, times []vectorResult, updateBytes int) []stag
 	return results[1:]
 }
 
-// stage is one step of the update path. It must read and write at least minVectors vectors and
-// minUpdates encoded updates, which gives a lower bound on its memory traffic.
-type stage struct {
-	name       string
-	minVectors float64
-	minUpdates int
-	run        func() error
+// updatePathStage is one step of the update path. It must read and write at least
+// minVectorsAccessed vectors and minUpdatesAccessed encoded updates, which gives a lower bound on
+// its memory traffic.
+type updatePathStage struct {
+	name               string
+	minVectorsAccessed float64
+	minUpdatesAccessed int
+	run                func() error
 }
 
-// updatePath holds the state that an update passes through from a client to the next version.
-type updatePath struct {
-	delta        []float32
-	model        *ledger.Model[float32]
-	log          *raftlog.Log
-	lastLogIndex uint64 // index of the last log entry
-	dense        bool   // updates are not compressed
-	seq          uint64
-	update       []byte // the most recently encoded update
-	frames       []compress.Frame
+// updatePathState holds the state that an update passes through from a client to the next version.
+type updatePathState struct {
+	delta          []float32
+	model          *ledger.Model[float32]
+	log            *raftlog.Log
+	lastLogIndex   uint64 // index of the last log entry
+	isUncompressed bool   // updates are not compressed
+	updateSeq      uint64
+	encodedUpdate  []byte // the most recently encoded update
+	frames         []compress.Frame
 }
 
-func newUpdatePath(sets []string, delta []float32, dir string) (*updatePath, error) {
+func newUpdatePathState(sets []string, delta []float32, dir string) (*updatePathState, error) {
 	cfg, err := config.New(sets...)
 	if err != nil {
 		return nil, err
@@ -188,7 +189,7 @@ func newUpdatePath(sets []string, delta []float32, dir string) (*updatePath, err
 		return nil, err
 	}
 	log, err := raftlog.OpenLog(dir, raftlog.Formats{Newest: replica.NewestLogFormat}, logSegmentBytes, nil)
-	return &updatePath{delta: delta, model: m.Model, log: log, dense: cfg.Compress.Lossless()}, err
+	return &updatePathState{delta: delta, model: m.Model, log: log, isUncompressed: cfg.Compress.Lossless()}, err
 }
 
 const (
@@ -198,7 +199,7 @@ const (
 )
 
 // stages returns axpy and the stages, in the order in which an update passes them.
-func (w *updatePath) stages() []stage {
+func (w *updatePathState) stages() []updatePathStage {
 	codec := w.model.Codec()
 	worker, simulator := codec.NewEncoder(), codec.NewEncoder()
 	workers, simulators := codec.NewMemory(0), codec.NewMemory(0)
@@ -206,7 +207,7 @@ func (w *updatePath) stages() []stage {
 	var published []byte
 	change, sum := make([]float32, len(w.delta)), make([]float32, len(w.delta))
 	encode, codes, norm, add, copies := 1.0, 1, 0.0, 2.0, 1
-	if w.dense {
+	if w.isUncompressed {
 		codes = 0 // a simulation does not copy the values, and verification yields the norm
 	}
 	if codec.Ordered() {
@@ -216,16 +217,16 @@ func (w *updatePath) stages() []stage {
 	if codec.Mirrored() {
 		norm, add, copies = 1, 3, 1
 	}
-	return []stage{
+	return []updatePathStage{
 		{"axpy", 3, 0, func() error { vec.Axpy(sum, updateWeight, w.delta); return nil }},
 		{"difference", 3, 0, func() error { vec.Change(change, w.model.Newest().X, sum); return nil }},
 		{"make", encode, codes, func() error {
-			_, err := simulator.Make(&made, compress.ID{Seq: w.seq}, simulators, w.delta)
+			_, err := simulator.Make(&made, compress.ID{Seq: w.updateSeq}, simulators, w.delta)
 			return err
 		}},
 		{"encode", encode, 1, func() (err error) {
-			w.seq++
-			w.update, _, err = worker.Encode(nil, compress.ID{Seq: w.seq}, workers, w.delta)
+			w.updateSeq++
+			w.encodedUpdate, _, err = worker.Encode(nil, compress.ID{Seq: w.updateSeq}, workers, w.delta)
 			return err
 		}},
 		{"log", 0, 2, w.appendToLog},
@@ -240,16 +241,16 @@ func (w *updatePath) stages() []stage {
 		}},
 		{"digest", 1, 0, func() error { w.model.Digest(); return nil }},
 		{"publish", 2, 0, func() (err error) {
-			published, err = compress.AppendWhole(published[:0], w.seq, w.model.Newest().X)
+			published, err = compress.AppendWhole(published[:0], w.updateSeq, w.model.Newest().X)
 			return err
 		}},
 	}
 }
 
 // appendToLog writes the update's frames to the log, and then truncates the log.
-func (w *updatePath) appendToLog() error {
+func (w *updatePathState) appendToLog() error {
 	var entries []*raft.Log
-	for rest := w.update; len(rest) > 0; {
+	for rest := w.encodedUpdate; len(rest) > 0; {
 		n := compress.SizeOf(rest)
 		w.lastLogIndex++
 		entries = append(entries, &raft.Log{Index: w.lastLogIndex, Data: rest[:n]})
@@ -264,10 +265,10 @@ func (w *updatePath) appendToLog() error {
 }
 
 // verifyUpdate checks the update, as followers and replays do.
-func (w *updatePath) verifyUpdate() error {
-	frames, why := w.model.Check(ledger.Command{Kind: ledger.Admit, Seq: w.seq}, w.update)
+func (w *updatePathState) verifyUpdate() error {
+	frames, why := w.model.Check(ledger.Command{Kind: ledger.Admit, Seq: w.updateSeq}, w.encodedUpdate)
 	if why != ledger.None {
-		return fmt.Errorf("update %d failed verification: %v", w.seq, why)
+		return fmt.Errorf("update %d failed verification: %v", w.updateSeq, why)
 	}
 	w.frames = frames
 	return nil

@@ -47,8 +47,8 @@ Example:
 // Validate is called by the parser of the command line.
 func (c *TrainerCmd) Validate() error {
 	for _, n := range c.N {
-		if n < 1 || n > maxTrainerValues {
-			return fmt.Errorf("--n=%d: must be 1 to %d", n, maxTrainerValues)
+		if n < 1 || n > maxModelParameters {
+			return fmt.Errorf("--n=%d: must be 1 to %d", n, maxModelParameters)
 		}
 	}
 	if c.Reps < 1 {
@@ -57,8 +57,8 @@ func (c *TrainerCmd) Validate() error {
 	return nil
 }
 
-// maxTrainerValues is the longest vector that package trainer allows.
-const maxTrainerValues = 1 << 28
+// maxModelParameters is the longest vector that package trainer allows.
+const maxModelParameters = 1 << 28
 
 // trainerResult is the result of a case.
 type trainerResult struct {
@@ -170,7 +170,7 @@ func (c *TrainerCmd) measureTorch(ctx context.Context, term console.Terminal) ([
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(term.Err, "torch trainers of %d parameters, repetitions: %d\n", b.oneProcess.Dim, c.Reps)
+		fmt.Fprintf(term.Err, "torch trainers of %d parameters, repetitions: %d\n", b.oneProcessPool.Dim, c.Reps)
 		r, err := b.measure(ctx, c.Reps)
 		b.close()
 		if err != nil {

@@ -21,13 +21,13 @@ type vectorFlags struct {
 	Reps int  `default:"15" help:"Number of repetitions of each case; the median is reported (default ${default})."`
 }
 
-// maxVectorValues limits --n, since the cases together allocate up to 90 bytes per value.
-const maxVectorValues = 1_000_000_000
+// maxVectorLength limits --n, since the cases together allocate up to 90 bytes per value.
+const maxVectorLength = 1_000_000_000
 
 // Validate is called by the parser of the command line.
 func (f *vectorFlags) Validate() error {
-	if f.N < 1 || f.N > maxVectorValues {
-		return fmt.Errorf("--n=%d: must be 1 to %d", f.N, maxVectorValues)
+	if f.N < 1 || f.N > maxVectorLength {
+		return fmt.Errorf("--n=%d: must be 1 to %d", f.N, maxVectorLength)
 	}
 	if f.Reps < 1 {
 		return fmt.Errorf("--reps=%d: must be at least 1", f.Reps)
@@ -46,13 +46,13 @@ func (f *vectorFlags) gaussianVector() []float32 {
 	return x
 }
 
-// vectorCase is an operation to time. Its run function reuses buffers, and allocates nothing once
-// they have grown.
-type vectorCase struct {
-	name   string
-	codec  *compress.Codec[float32] // nil if the case encodes nothing
-	update []byte                   // the output of run
-	run    func(*vectorCase) error
+// vectorBenchmarkCase is an operation to time. Its run function reuses buffers, and allocates
+// nothing once they have grown.
+type vectorBenchmarkCase struct {
+	name          string
+	codec         *compress.Codec[float32] // nil if the case encodes nothing
+	encodedUpdate []byte                   // the output of run
+	run           func(*vectorBenchmarkCase) error
 }
 
 // vectorResult is the result of a case.
@@ -69,7 +69,7 @@ type vectorResult struct {
 
 // measure times every case. The cases are interleaved, so that other load on the machine affects
 // them equally.
-func (f *vectorFlags) measure(ctx context.Context, term console.Terminal, cases []vectorCase) ([]vectorResult, error) {
+func (f *vectorFlags) measure(ctx context.Context, term console.Terminal, cases []vectorBenchmarkCase) ([]vectorResult, error) {
 	fmt.Fprintf(term.Err, "%d cases, repetitions: %d\n", len(cases), f.Reps)
 	times := make([][]time.Duration, len(cases))
 	for i := range times {
@@ -103,12 +103,12 @@ func (f *vectorFlags) measure(ctx context.Context, term console.Terminal, cases 
 	return results, nil
 }
 
-func (c *vectorCase) result(n int, median, best time.Duration) vectorResult {
+func (c *vectorBenchmarkCase) result(n int, median, best time.Duration) vectorResult {
 	r := vectorResult{Name: c.name, N: n, Threads: 1, Ratio: 1, NS: median.Nanoseconds(), BestNS: best.Nanoseconds()}
 	r.GBpsInput = 4 * float64(n) / float64(max(r.NS, 1))
 	if c.codec != nil {
-		r.Ratio = 4 * float64(n) / float64(len(c.update))
-		r.BitsPerIndex = bitsPerIndex(c.codec, c.update)
+		r.Ratio = 4 * float64(n) / float64(len(c.encodedUpdate))
+		r.BitsPerIndex = bitsPerIndex(c.codec, c.encodedUpdate)
 	}
 	return r
 }

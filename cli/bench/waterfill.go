@@ -48,14 +48,14 @@ func (c *WaterfillCmd) Run(ctx context.Context, term console.Terminal) error {
 		return console.Usagef("--reps=%d: must be at least 1", c.Reps)
 	}
 	fmt.Fprintf(term.Err, "3 cases, repetitions: %d\n", c.Reps)
-	sweeps, err := c.timeSweeps(ctx)
+	sweeps, err := c.timeGameIterations(ctx)
 	if err != nil {
 		return err
 	}
 	results := []waterfillResult{
 		summarizeTimings("sweep 1,000 x 1,024, 20 neighbours", runtime.GOMAXPROCS(0), sweeps),
-		summarizeTimings("fill 4,096", 1, c.timeFills(false)),
-		summarizeTimings("fill 4,096 with masks", 1, c.timeFills(true)),
+		summarizeTimings("fill 4,096", 1, c.timeWaterFillings(false)),
+		summarizeTimings("fill 4,096 with masks", 1, c.timeWaterFillings(true)),
 	}
 	if c.JSON {
 		return console.PrintJSON(term.Out, results)
@@ -75,8 +75,8 @@ func summarizeTimings(name string, cores int, times []time.Duration) waterfillRe
 	return waterfillResult{Name: name, Cores: cores, NS: int64(median), BestNS: int64(times[0]), PerSecond: 1 / median.Seconds()}
 }
 
-// timeSweeps times the iterations of a game that is far from converged.
-func (c *WaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, error) {
+// timeGameIterations times the iterations of a game that is far from converged.
+func (c *WaterfillCmd) timeGameIterations(ctx context.Context) ([]time.Duration, error) {
 	g, err := waterfill.Generator{Kind: waterfill.Rayleigh, Users: 1000, Carriers: 1024, Cross: 1, Neighbours: 20, Seed: 1}.Draw()
 	if err != nil {
 		return nil, err
@@ -95,8 +95,8 @@ func (c *WaterfillCmd) timeSweeps(ctx context.Context) ([]time.Duration, error) 
 	return times, err
 }
 
-// timeFills times single water-fillings, each on freshly drawn noise levels.
-func (c *WaterfillCmd) timeFills(masked bool) []time.Duration {
+// timeWaterFillings times single water-fillings, each on freshly drawn noise levels.
+func (c *WaterfillCmd) timeWaterFillings(masked bool) []time.Duration {
 	const carriers, each = 4096, 50
 	r := rand.New(rand.NewPCG(1, 1))
 	insr, p := make([]float64, carriers), make([]float64, carriers)

@@ -118,8 +118,9 @@ type nodeExit struct {
 	err  error
 }
 
-// lateNodeTimeout is how long the other nodes may take to finish after the first has finished.
-const lateNodeTimeout = 10 * time.Second
+// remainingNodesExitTimeout is how long the other nodes may take to finish after the first has
+// finished.
+const remainingNodesExitTimeout = 10 * time.Second
 
 // waitForNodes waits for the nodes to finish. It tolerates a failed minority, and nodes that finish
 // late: it notifies the user, and the result comes from the other nodes.
@@ -133,7 +134,7 @@ func (c *Cluster) waitForNodes(ended <-chan nodeExit, notify func(text string)) 
 			exited[e.node] = true
 			switch {
 			case e.err == nil && late == nil:
-				late = time.After(lateNodeTimeout)
+				late = time.After(remainingNodesExitTimeout)
 			case errors.Is(e.err, supervise.ErrCrashLoop) && 2*(lost+1) < len(c.Layout.Nodes):
 				lost++
 				notify("the run continues without a node: " + e.err.Error())

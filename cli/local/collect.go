@@ -26,10 +26,10 @@ func IsRecorded(dir string) bool {
 // CollectResults moves the record of one node and the clients' states into the run's folder, cleans
 // up the processes' folders, and returns the record.
 func (c *Cluster) CollectResults() (*record.Loaded, error) {
-	if err := c.checkModelsAgree(); err != nil {
+	if err := c.checkNodeModelsMatch(); err != nil {
 		return nil, err
 	}
-	if err := c.moveRecord(); err != nil {
+	if err := c.moveNodeRunRecord(); err != nil {
 		return nil, err
 	}
 	for _, other := range c.nodeRecordDirs() {
@@ -60,8 +60,8 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 	return loaded, report.WriteFile(filepath.Join(c.Dir, record.ReportFile), []*record.Loaded{loaded}, nil)
 }
 
-// moveRecord moves the record of one node into the run's folder.
-func (c *Cluster) moveRecord() error {
+// moveNodeRunRecord moves the record of one node into the run's folder.
+func (c *Cluster) moveNodeRunRecord() error {
 	if c.Finished {
 		return nil
 	}
@@ -110,8 +110,8 @@ func (c *Cluster) removeProcessFolders() error {
 	return err
 }
 
-// checkModelsAgree checks that all nodes that finished the run have the same model.
-func (c *Cluster) checkModelsAgree() error {
+// checkNodeModelsMatch checks that all nodes that finished the run have the same model.
+func (c *Cluster) checkNodeModelsMatch() error {
 	digest, first := "", ""
 	for _, n := range c.Layout.Nodes {
 		run, err := record.Open(filepath.Join(c.Dir, "nodes", n.ID, "run"))

@@ -14,8 +14,9 @@ import (
 const (
 	// diskFullNoticeInterval is the minimum time between two notices about a full disk.
 	diskFullNoticeInterval = 10 * time.Second
-	// maxTrainerNotices limits the trainer errors shown on the terminal. The logs have all of them.
-	maxTrainerNotices = 5
+	// maxTrainerErrorsShown limits the trainer errors shown on the terminal. The logs have all of
+	// them.
+	maxTrainerErrorsShown = 5
 )
 
 var digitsPattern = regexp.MustCompile(`\d+`)
@@ -50,7 +51,7 @@ func (n *notifier) handleEvent(name string, e supervise.Event) {
 func (n *notifier) showTrainerErrorLocked(name string, e supervise.Event) {
 	firstLine, _, _ := strings.Cut(cmp.Or(e.Error, e.Message), "\n")
 	key := digitsPattern.ReplaceAllString(firstLine, "")
-	if n.shownErrors[key] || len(n.shownErrors) == maxTrainerNotices {
+	if n.shownErrors[key] || len(n.shownErrors) == maxTrainerErrorsShown {
 		return
 	}
 	if n.shownErrors == nil {
@@ -61,7 +62,7 @@ func (n *notifier) showTrainerErrorLocked(name string, e supervise.Event) {
 	if e.Error != "" {
 		text += ": " + e.Error
 	}
-	if len(n.shownErrors) == maxTrainerNotices {
+	if len(n.shownErrors) == maxTrainerErrorsShown {
 		text += "\n  further trainer errors appear only in the logs"
 	}
 	n.notify(text)

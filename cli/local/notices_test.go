@@ -33,7 +33,7 @@ func TestComplaints(t *testing.T) {
 	for _, why := range strings.Split("abcdefgh", "") {
 		fail(3, why)
 	}
-	if len(shown) != maxTrainerNotices-2 {
-		t.Errorf("%d more errors, want %d", len(shown), maxTrainerNotices-2)
+	if len(shown) != maxTrainerErrorsShown-2 {
+		t.Errorf("%d more errors, want %d", len(shown), maxTrainerErrorsShown-2)
 	}
 }

@@ -104,19 +104,19 @@ func listenOnFreePort(port int) (l net.Listener, err error) {
 	return nil, err
 }
 
-// reservations holds a UDP socket for each port that this process has given to a cluster.
-var reservations sync.Map
+// reservedPortSockets holds a UDP socket for each port that this process has given to a cluster.
+var reservedPortSockets sync.Map
 
 // reservePort keeps other weir processes from choosing a TCP port while its node is starting or
 // restarting, and so is not listening. The reservation is the UDP port of the same number, which
 // the operating system releases when this process exits.
 func reservePort(port int) error {
-	if _, reserved := reservations.Load(port); reserved {
+	if _, reserved := reservedPortSockets.Load(port); reserved {
 		return nil
 	}
 	socket, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err == nil {
-		reservations.Store(port, socket)
+		reservedPortSockets.Store(port, socket)
 	}
 	return err
 }

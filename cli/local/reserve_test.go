@@ -19,7 +19,7 @@ func TestChosenPortsAreReserved(t *testing.T) {
 	if again, err := findFreePorts(own); err != nil || again[0] != own[0] {
 		t.Errorf("this process lost its port %d: got %v, %v", own[0], again, err)
 	}
-	socket, _ := reservations.LoadAndDelete(own[0]) // it now stands for that of another process
+	socket, _ := reservedPortSockets.LoadAndDelete(own[0]) // it now stands for that of another process
 	defer socket.(net.PacketConn).Close()
 	if other, err := findFreePorts(own); err != nil || other[0] == own[0] {
 		t.Errorf("port %d is reserved by another process: got %v, %v", own[0], other, err)

@@ -88,9 +88,9 @@ func Unmarshal(b []byte, v any) error {
 	return annotateError(json.Unmarshal(b, v, unmarshalOptions), v, func() io.Reader { return bytes.NewReader(b) })
 }
 
-// strictOptions is for hand-written files: unknown fields are errors. So is null for a number,
-// which pandas and JavaScript write for a missing value. A pointer may be null.
-var strictOptions = json.JoinOptions(
+// strictUnmarshalOptions is for hand-written files: unknown fields are errors. So is null for a
+// number, which pandas and JavaScript write for a missing value. A pointer may be null.
+var strictUnmarshalOptions = json.JoinOptions(
 	json.RejectUnknownMembers(true),
 	json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, _ *float64) error {
 		if in.PeekKind() == 'n' {
@@ -104,7 +104,7 @@ var strictOptions = json.JoinOptions(
 // errors. It reads the document from the beginning of in, and a second time to find the line of an
 // error.
 func UnmarshalStrict(in io.ReadSeeker, v any) error {
-	return annotateError(json.UnmarshalRead(in, v, strictOptions), v, func() io.Reader {
+	return annotateError(json.UnmarshalRead(in, v, strictUnmarshalOptions), v, func() io.Reader {
 		if _, err := in.Seek(0, io.SeekStart); err != nil {
 			return strings.NewReader("")
 		}
@@ -122,12 +122,12 @@ func annotateError(err error, v any, reopen func() io.Reader) error {
 	offset, text := int64(0), ""
 	switch {
 	case errors.As(err, &syntax):
-		offset, text = syntax.ByteOffset, pathPrefix(syntax.JSONPointer)+strings.TrimPrefix(syntax.Err.Error(), "jsontext: ")
+		offset, text = syntax.ByteOffset, formatJSONPathPrefix(syntax.JSONPointer)+strings.TrimPrefix(syntax.Err.Error(), "jsontext: ")
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			text = "ends too early"
 		}
 	case errors.As(err, &semantic):
-		offset, text = semantic.ByteOffset, pathPrefix(semantic.JSONPointer)
+		offset, text = semantic.ByteOffset, formatJSONPathPrefix(semantic.JSONPointer)
 		switch {
 		case errors.Is(err, json.ErrUnknownName):
 			text = unknownFieldMessage(semantic.JSONPointer.LastToken(), reflect.TypeOf(v))
@@ -170,8 +170,9 @@ func countNewlines(in io.Reader) (n int) {
 	}
 }
 
-// pathPrefix formats a JSON pointer such as /gain/0/1 as "gain[0][1]: ". It is "" for the root.
-func pathPrefix(at jsontext.Pointer) string {
+// formatJSONPathPrefix formats a JSON pointer such as /gain/0/1 as "gain[0][1]: ". It is "" for the
+// root.
+func formatJSONPathPrefix(at jsontext.Pointer) string {
 	text := ""
 	for token := range at.Tokens() {
 		switch _, err := strconv.Atoi(token); {

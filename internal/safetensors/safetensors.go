@@ -48,7 +48,7 @@ func Open(path string) (*Model, error) {
 	}
 	files := []string{path}
 	if strings.HasSuffix(path, indexSuffix) {
-		if files, err = readIndex(path); err != nil {
+		if files, err = readShardIndex(path); err != nil {
 			return nil, err
 		}
 	}
@@ -95,8 +95,8 @@ func resolveModelFile(path string) (string, error) {
 	return "", fmt.Errorf("%s: contains neither model.safetensors nor model.safetensors%s: give the path of the model's file", path, indexSuffix)
 }
 
-// readIndex returns the paths of a checkpoint's shards.
-func readIndex(path string) ([]string, error) {
+// readShardIndex returns the paths of a checkpoint's shards.
+func readShardIndex(path string) ([]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (m *Model) addTensors(path string, in io.Reader, size int64) error {
 			return fmt.Errorf("tensor %s is at bytes %d to %d, but the data has %d bytes: is the file truncated?", name, begin, end, size-data)
 		}
 		t := Tensor{File: path, Offset: data + begin, Bytes: end - begin, DType: h.DType, Shape: append([]int{}, h.Shape...)}
-		if !t.matchesShape() {
+		if !t.sizeMatchesShape() {
 			return fmt.Errorf("tensor %s has %d bytes, which do not match %s of shape %v", name, t.Bytes, t.DType, t.Shape)
 		}
 		if other, twice := m.Tensors[name]; twice {

@@ -13,15 +13,15 @@ type dtype struct {
 	decode     func(b []byte) float64
 }
 
-var le = binary.LittleEndian
+var littleEndian = binary.LittleEndian
 
 var dtypes = map[string]dtype{
-	"F64":  {8, func(b []byte) float64 { return math.Float64frombits(le.Uint64(b)) }},
-	"F32":  {4, func(b []byte) float64 { return float64(math.Float32frombits(le.Uint32(b))) }},
-	"BF16": {2, func(b []byte) float64 { return float64(math.Float32frombits(uint32(le.Uint16(b)) << 16)) }},
-	"F16":  {2, func(b []byte) float64 { return Float16ToFloat64(le.Uint16(b)) }},
-	"I64":  {8, func(b []byte) float64 { return float64(int64(le.Uint64(b))) }},
-	"I32":  {4, func(b []byte) float64 { return float64(int32(le.Uint32(b))) }},
+	"F64":  {8, func(b []byte) float64 { return math.Float64frombits(littleEndian.Uint64(b)) }},
+	"F32":  {4, func(b []byte) float64 { return float64(math.Float32frombits(littleEndian.Uint32(b))) }},
+	"BF16": {2, func(b []byte) float64 { return float64(math.Float32frombits(uint32(littleEndian.Uint16(b)) << 16)) }},
+	"F16":  {2, func(b []byte) float64 { return Float16ToFloat64(littleEndian.Uint16(b)) }},
+	"I64":  {8, func(b []byte) float64 { return float64(int64(littleEndian.Uint64(b))) }},
+	"I32":  {4, func(b []byte) float64 { return float64(int32(littleEndian.Uint32(b))) }},
 }
 
 // Float16ToFloat64 converts an IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction.
@@ -44,9 +44,9 @@ func Float16ToFloat64(bits uint16) float64 {
 	return v
 }
 
-// matchesShape reports whether the tensor's size in bytes matches its shape. Tensors of unknown
+// sizeMatchesShape reports whether the tensor's size in bytes matches its shape. Tensors of unknown
 // types pass, and are left to the program that reads them.
-func (t *Tensor) matchesShape() bool {
+func (t *Tensor) sizeMatchesShape() bool {
 	size := 1.0 // a float cannot overflow here, and is exact for any real file
 	for _, n := range t.Shape {
 		if n < 0 {

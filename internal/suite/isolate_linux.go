@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	testDirEnvVar = "WEIR_TEST_DIR" // the folder of the outermost test process
-	reaperName    = "weir-test-reaper"
+	testDirEnvVar     = "WEIR_TEST_DIR" // the folder of the outermost test process
+	reaperProcessName = "weir-test-reaper"
 
-	memoryDir     = "/dev/shm"
-	minFreeMemory = 4 << 30
+	tmpfsDir          = "/dev/shm"
+	minFreeTmpfsBytes = 4 << 30
 
 	reapInterval = 20 * time.Millisecond
 	reapTimeout  = 10 * time.Second
@@ -36,7 +36,7 @@ var reaperStdin io.Closer //nolint:unused // a finalizer would close it
 // The folder is in /dev/shm if that has enough space and TMPDIR is not set. A node syncs every log
 // entry, so cluster tests would otherwise spend nine tenths of their time waiting for a disk.
 func Isolate() {
-	if os.Args[0] == reaperName {
+	if os.Args[0] == reaperProcessName {
 		runReaper(os.Args[1], os.Args[2] == "true")
 		os.Exit(0)
 	}
@@ -54,8 +54,8 @@ func Isolate() {
 func startReaper() error {
 	parent := os.TempDir()
 	var fs syscall.Statfs_t
-	if os.Getenv("TMPDIR") == "" && syscall.Statfs(memoryDir, &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= minFreeMemory {
-		parent = memoryDir
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(tmpfsDir, &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= minFreeTmpfsBytes {
+		parent = tmpfsDir
 	}
 	dir, err := os.MkdirTemp(parent, "weir") // short: the path of a socket has at most 107 bytes
 	if err != nil {
@@ -66,7 +66,7 @@ func startReaper() error {
 	}
 	keep := slices.Contains(os.Args, "-testwork") // testscript's flag for inspecting files afterwards
 	reaper := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{reaperName, dir, strconv.FormatBool(keep)},
+		Path: "/proc/self/exe", Args: []string{reaperProcessName, dir, strconv.FormatBool(keep)},
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true}, // out of reach of Ctrl-C and of a kill of the group
 	}
 	if reaperStdin, err = reaper.StdinPipe(); err != nil {

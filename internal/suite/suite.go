@@ -19,7 +19,7 @@ import (
 // Long skips the test unless WEIR_LONG is set. The test's name must end in _Long.
 func Long(t *testing.T) {
 	t.Helper()
-	requireSuffix(t, "_Long")
+	requireTestNameSuffix(t, "_Long")
 	if os.Getenv("WEIR_LONG") == "" {
 		t.Skip("a long test: set WEIR_LONG=1")
 	}
@@ -37,7 +37,7 @@ func ShouldRun(t *testing.T, quick bool) bool {
 func Data(tb testing.TB, set string) string {
 	tb.Helper()
 	if t, isTest := tb.(*testing.T); isTest {
-		requireSuffix(t, "_Data")
+		requireTestNameSuffix(t, "_Data")
 	}
 	dir := os.Getenv("WEIR_DATA")
 	if _, err := os.Stat(filepath.Join(dir, set)); dir == "" || err != nil {
@@ -46,8 +46,8 @@ func Data(tb testing.TB, set string) string {
 	return dir
 }
 
-// requireSuffix fails a test that no step of CI would select.
-func requireSuffix(t *testing.T, suffix string) {
+// requireTestNameSuffix fails a test that no step of CI would select.
+func requireTestNameSuffix(t *testing.T, suffix string) {
 	t.Helper()
 	if name, _, _ := strings.Cut(t.Name(), "/"); !strings.HasSuffix(name, suffix) {
 		t.Fatalf("CI would never run %s: rename it to %s%s", name, name, suffix)

@@ -12,8 +12,8 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// probeBytes is the size of the file with which ProbeDiskFull tests for free space.
-const probeBytes = 64 << 10
+// diskProbeFileBytes is the size of the file with which ProbeDiskFull tests for free space.
+const diskProbeFileBytes = 64 << 10
 
 // ProbeDiskFull writes and removes a small file in dir, and reports whether the disk was too full
 // for it. Unlike statfs, a write also detects an exceeded quota.
@@ -23,6 +23,6 @@ func ProbeDiskFull(dir string) bool {
 		return IsDiskFull(err)
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // a leftover file is harmless
-	_, err = f.Write(make([]byte, probeBytes))
+	_, err = f.Write(make([]byte, diskProbeFileBytes))
 	return IsDiskFull(cmp.Or(err, f.Close()))
 }

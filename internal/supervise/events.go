@@ -41,8 +41,8 @@ const (
 
 	// The Go runtime ends a process that panics with status 2, which is also ExitPermanent. These
 	// two events tell the cases apart. The Monitor consumes them.
-	connected     EventKind = "connected"      // the process will send permanentExit if it means that status
-	permanentExit EventKind = "permanent_exit" // the process is about to exit with ExitPermanent
+	eventConnected     EventKind = "connected"      // the process will send eventPermanentExit if it means that status
+	eventPermanentExit EventKind = "permanent_exit" // the process is about to exit with ExitPermanent
 )
 
 // Event is a structured report from a child to its supervisor.
@@ -59,7 +59,7 @@ type Monitor struct {
 	done           chan struct{} // closed when readEvents returns
 
 	// These say whether the child has sent the event of that name. They are valid once done is closed.
-	diskFullExit, connected, permanentExit bool
+	sawDiskFullExit, sawConnected, sawPermanentExit bool
 }
 
 // NewMonitor gives cmd an event pipe. Call it when cmd's environment is set, just before cmd is
@@ -87,12 +87,12 @@ func (m *Monitor) readEvents(onEvent func(Event)) {
 		if json.Unmarshal(lines.Bytes(), &e) != nil {
 			continue
 		}
-		m.diskFullExit = m.diskFullExit || e.Kind == DiskFullExit
+		m.sawDiskFullExit = m.sawDiskFullExit || e.Kind == DiskFullExit
 		switch {
-		case e.Kind == connected:
-			m.connected = true
-		case e.Kind == permanentExit:
-			m.permanentExit = true
+		case e.Kind == eventConnected:
+			m.sawConnected = true
+		case e.Kind == eventPermanentExit:
+			m.sawPermanentExit = true
 		case onEvent != nil:
 			onEvent(e)
 		}
@@ -115,13 +115,13 @@ func (m *Monitor) Close() {
 func (m *Monitor) Exit(state *os.ProcessState, dir string) Exit {
 	exit := Exit{Code: state.ExitCode(), Status: state.String(), Uptime: time.Since(m.startTime)}
 	m.Close()
-	exit.Panicked = exit.Code == ExitPermanent && m.connected && !m.permanentExit
-	exit.DiskFull = m.diskFullExit || exit.Failed() && !exit.isPermanent() && ProbeDiskFull(dir)
+	exit.Panicked = exit.Code == ExitPermanent && m.sawConnected && !m.sawPermanentExit
+	exit.DiskFull = m.sawDiskFullExit || exit.Failed() && !exit.isPermanent() && ProbeDiskFull(dir)
 	return exit
 }
 
-// parent is this process's end of the pipe to its supervisor.
-var parent struct {
+// supervisorPipe is this process's end of the pipe to its supervisor.
+var supervisorPipe struct {
 	mu   sync.Mutex
 	pipe *os.File // nil without a supervisor, or after a failed write
 }
@@ -134,17 +134,17 @@ func Connect() {
 	pid := os.Getenv(supervisorEnvVar)
 	os.Unsetenv(supervisorEnvVar) //nolint:errcheck // the name is valid
 	if pid == strconv.Itoa(os.Getppid()) {
-		parent.mu.Lock()
-		parent.pipe = openEventPipe()
-		parent.mu.Unlock()
-		Report(Event{Kind: connected})
+		supervisorPipe.mu.Lock()
+		supervisorPipe.pipe = openEventPipe()
+		supervisorPipe.mu.Unlock()
+		Report(Event{Kind: eventConnected})
 	}
 }
 
 // ExitWith ends this process with an exit status, and tells its supervisor that it has not panicked.
 func ExitWith(status int) {
 	if status == ExitPermanent {
-		Report(Event{Kind: permanentExit})
+		Report(Event{Kind: eventPermanentExit})
 	}
 	os.Exit(status)
 }
@@ -152,22 +152,22 @@ func ExitWith(status int) {
 // Report sends an event to this process's supervisor, if it has one. A detached process outlives
 // its supervisor, so Report gives up for good once the pipe is broken or has stalled.
 func Report(e Event) {
-	parent.mu.Lock()
-	defer parent.mu.Unlock()
-	if parent.pipe == nil {
+	supervisorPipe.mu.Lock()
+	defer supervisorPipe.mu.Unlock()
+	if supervisorPipe.pipe == nil {
 		return
 	}
 	e.Message, e.Error = truncateText(e.Message), truncateText(e.Error)
 	line, err := json.Marshal(e)
 	if err == nil {
-		err = parent.pipe.SetWriteDeadline(time.Now().Add(pipeTimeout))
+		err = supervisorPipe.pipe.SetWriteDeadline(time.Now().Add(pipeTimeout))
 	}
 	if err == nil {
-		_, err = parent.pipe.Write(append(line, '\n'))
+		_, err = supervisorPipe.pipe.Write(append(line, '\n'))
 	}
 	if err != nil {
-		parent.pipe.Close()
-		parent.pipe = nil
+		supervisorPipe.pipe.Close()
+		supervisorPipe.pipe = nil
 	}
 }
 

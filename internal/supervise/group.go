@@ -49,7 +49,7 @@ func (g *Group) Run(ctx context.Context, name string, nice int, args ...string) 
 	defer runtime.UnlockOSThread()
 	var policy RestartPolicy
 	for {
-		out := new(output)
+		out := new(outputCapture)
 		exit, runErr := g.runOnce(ctx, name, nice, args, out)
 		if runErr == nil || ctx.Err() != nil {
 			return nil
@@ -69,7 +69,7 @@ func (g *Group) Run(ctx context.Context, name string, nice int, args ...string) 
 }
 
 // runOnce starts a process and waits for it to exit. The error is nil only for exit status 0.
-func (g *Group) runOnce(ctx context.Context, name string, nice int, args []string, out *output) (Exit, error) {
+func (g *Group) runOnce(ctx context.Context, name string, nice int, args []string, out *outputCapture) (Exit, error) {
 	notStarted := Exit{Code: -1}
 	onEvent := func(e Event) {
 		if g.OnEvent != nil {

@@ -11,9 +11,9 @@ const maxMessageBytes = 1 << 16
 // errorPrefix begins the error message that weir prints before it exits.
 const errorPrefix = "weir: "
 
-// output copies a process's output to its log, and keeps the last message in memory to show to the
-// user, since the log cannot be written on a full disk.
-type output struct {
+// outputCapture copies a process's output to its log, and keeps the last message in memory to show
+// to the user, since the log cannot be written on a full disk.
+type outputCapture struct {
 	log         *os.File // nil if the log could not be opened
 	onDiskFull  func()   // called when the log cannot be written because the disk is full
 	partialLine string   // text after the last newline
@@ -21,7 +21,7 @@ type output struct {
 }
 
 // Write never fails: a log that cannot be written must not end the process.
-func (o *output) Write(b []byte) (int, error) {
+func (o *outputCapture) Write(b []byte) (int, error) {
 	if _, err := o.log.Write(b); IsDiskFull(err) {
 		o.onDiskFull()
 	}
@@ -38,7 +38,7 @@ func (o *output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (o *output) addLine(line string) {
+func (o *outputCapture) addLine(line string) {
 	isDetail := strings.HasPrefix(line, "  ") && strings.HasPrefix(o.message, errorPrefix) // such as a traceback
 	if isDetail && len(o.message) < maxMessageBytes {
 		o.message += "\n" + line
@@ -48,4 +48,4 @@ func (o *output) addLine(line string) {
 }
 
 // lastMessage returns the last line of the output, or the process's error with its details.
-func (o *output) lastMessage() string { return strings.TrimPrefix(o.message, errorPrefix) }
+func (o *outputCapture) lastMessage() string { return strings.TrimPrefix(o.message, errorPrefix) }

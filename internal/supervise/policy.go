@@ -11,10 +11,10 @@ import (
 const ExitPermanent = 2
 
 const (
-	minRestartDelay = 100 * time.Millisecond // doubles with every consecutive crash
-	maxRestartDelay = 2 * time.Second
-	minStableUptime = 2 * time.Second // a process that dies sooner has crashed during start-up
-	maxCrashes      = 10              // consecutive crashes after which a process is given up
+	minRestartDelay       = 100 * time.Millisecond // doubles with every consecutive crash
+	maxRestartDelay       = 2 * time.Second
+	minStableUptime       = 2 * time.Second // a process that dies sooner has crashed during start-up
+	maxConsecutiveCrashes = 10              // consecutive crashes after which a process is given up
 )
 
 var (
@@ -22,7 +22,7 @@ var (
 	ErrPermanent = errors.New("failed permanently")
 	// ErrCrashLoop is returned by RestartPolicy.Next for a process that keeps crashing soon after
 	// its start. Its text follows the name of the process.
-	ErrCrashLoop = fmt.Errorf("died %d times in a row", maxCrashes)
+	ErrCrashLoop = fmt.Errorf("died %d times in a row", maxConsecutiveCrashes)
 )
 
 // Exit describes how a process ended.
@@ -47,7 +47,7 @@ type RestartPolicy struct {
 	// error still counts as a crash. Set it for processes that take long to reach their failure.
 	FailureWindow time.Duration
 
-	crashes int // consecutive crashes so far
+	consecutiveCrashes int // consecutive crashes so far
 }
 
 // Next records an exit, and returns the delay before the restart. It returns ErrPermanent or
@@ -56,16 +56,16 @@ func (p *RestartPolicy) Next(e Exit) (delay time.Duration, err error) {
 	switch {
 	case e.Code == 0 || e.DiskFull:
 		// Neither is a crash. The user can free disk space, so the process is retried indefinitely.
-		p.crashes = 0
+		p.consecutiveCrashes = 0
 		return maxRestartDelay, nil
 	case e.isPermanent():
 		return 0, ErrPermanent
 	case e.Uptime > minStableUptime && (!e.Failed() || e.Uptime > p.FailureWindow):
-		p.crashes = 0
+		p.consecutiveCrashes = 0
 		return minRestartDelay, nil
 	}
-	if p.crashes++; p.crashes >= maxCrashes {
+	if p.consecutiveCrashes++; p.consecutiveCrashes >= maxConsecutiveCrashes {
 		return 0, ErrCrashLoop
 	}
-	return min(minRestartDelay<<(p.crashes-1), maxRestartDelay), nil
+	return min(minRestartDelay<<(p.consecutiveCrashes-1), maxRestartDelay), nil
 }

@@ -36,15 +36,15 @@ func TestWhichExitsCountAsCrashes(t *testing.T) {
 		{"full disk", 0, Exit{Code: 1, DiskFull: true}, nil},
 		{"status 2", 0, Exit{Code: ExitPermanent, Uptime: time.Hour}, ErrPermanent},
 	} {
-		policy := RestartPolicy{FailureWindow: c.window, crashes: maxCrashes - 1}
-		if _, err := policy.Next(c.exit); !errors.Is(err, c.want) || err == nil && policy.crashes != 0 {
-			t.Errorf("%s: error %v with %d crashes, want %v", c.name, err, policy.crashes, c.want)
+		policy := RestartPolicy{FailureWindow: c.window, consecutiveCrashes: maxConsecutiveCrashes - 1}
+		if _, err := policy.Next(c.exit); !errors.Is(err, c.want) || err == nil && policy.consecutiveCrashes != 0 {
+			t.Errorf("%s: error %v with %d crashes, want %v", c.name, err, policy.consecutiveCrashes, c.want)
 		}
 	}
 }
 
 func TestLastMessageKeepsTheDetailsOfAnError(t *testing.T) {
-	var out output
+	var out outputCapture
 	for chunk := range slices.Chunk([]byte("starting\nweir: KeyError\n  File x\n"), 5) {
 		out.Write(chunk) //nolint:errcheck // never fails
 	}

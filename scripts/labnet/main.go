@@ -67,7 +67,7 @@ func (c *runCmd) Run() error {
 		}
 		command, err := bufio.NewReader(caller).ReadString('\n')
 		if err == nil {
-			err = n.execute(strings.Fields(command))
+			err = n.executeControlCommand(strings.Fields(command))
 		}
 		if err != nil {
 			fmt.Fprint(caller, err)

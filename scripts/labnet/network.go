@@ -21,25 +21,25 @@ import (
 
 // network moves packets between hosts.
 type network struct {
-	mu            sync.Mutex
-	hosts         []*host
-	paths         map[[2]int]*pipe // between regions, by direction
-	inFlight      packetHeap
-	deliveryTimer *time.Timer // fires when the earliest packet in flight is due
+	mu               sync.Mutex
+	hosts            []*host
+	interRegionLinks map[[2]int]*emulatedLink // between regions, by direction
+	packetsInFlight  packetHeap
+	deliveryTimer    *time.Timer // fires when the earliest packet in flight is due
 }
 
 // host is a network namespace. All its traffic passes through its TUN device.
 type host struct {
-	name     string
-	address  netip.Addr
-	region   int
-	device   *os.File
-	up, down pipe
-	cut      bool
+	name             string
+	address          netip.Addr
+	regionIndex      int
+	tunDevice        *os.File
+	uplink, downlink emulatedLink
+	isDisconnected   bool
 }
 
-// pipe is a link in one direction.
-type pipe struct {
+// emulatedLink is a link in one direction.
+type emulatedLink struct {
 	rate      fleet.Rate
 	latency   time.Duration
 	busyUntil time.Time // when the link will have sent all queued packets
@@ -53,7 +53,7 @@ const (
 )
 
 // enqueue queues a packet, and returns its arrival time, or false if the link drops it.
-func (p *pipe) enqueue(now time.Time, size int) (time.Time, bool) {
+func (p *emulatedLink) enqueue(now time.Time, size int) (time.Time, bool) {
 	if p.rate > 0 {
 		if p.busyUntil.Before(now) {
 			p.busyUntil = now
@@ -69,10 +69,10 @@ func (p *pipe) enqueue(now time.Time, size int) (time.Time, bool) {
 
 // packet is an IP packet in flight.
 type packet struct {
-	arrivalTime time.Time // arrival at the end of the current link
-	links       []*pipe   // remaining links of the route
-	to          *host
-	data        []byte
+	arrivalTime    time.Time       // arrival at the end of the current link
+	remainingLinks []*emulatedLink // remaining links of the route
+	destination    *host
+	data           []byte
 }
 
 // packetHeap is a heap, with the first to arrive on top.
@@ -92,22 +92,22 @@ func (p *packetHeap) Pop() any {
 
 // startNetwork creates the TUN devices of all hosts, and starts forwarding packets.
 func startNetwork(s *scenario, lab string) (*network, error) {
-	n := &network{paths: map[[2]int]*pipe{}}
+	n := &network{interRegionLinks: map[[2]int]*emulatedLink{}}
 	n.deliveryTimer = time.AfterFunc(time.Hour, n.deliver)
 	for _, p := range s.Between {
 		a, b := s.regionIndex(p.Regions[0]), s.regionIndex(p.Regions[1])
 		for _, way := range [][2]int{{a, b}, {b, a}} {
-			n.paths[way] = &pipe{rate: p.Rate, latency: time.Duration(p.Latency)}
+			n.interRegionLinks[way] = &emulatedLink{rate: p.Rate, latency: time.Duration(p.Latency)}
 		}
 	}
-	for _, h := range append(s.hosts(), hostSpec{name: "operator", address: subnet + "250"}) {
-		device, err := openDevice("/run/netns/" + lab + "-" + h.name)
+	for _, h := range append(s.hosts(), hostSpec{name: "operator", address: subnetPrefix + "250"}) {
+		device, err := openTUNDevice("/run/netns/" + lab + "-" + h.name)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", h.name, err)
 		}
-		at := &host{name: h.name, address: netip.MustParseAddr(h.address), region: h.region, device: device}
+		at := &host{name: h.name, address: netip.MustParseAddr(h.address), regionIndex: h.regionIndex, tunDevice: device}
 		if strings.HasPrefix(h.name, "worker") {
-			at.up.rate, at.down.rate = s.Regions[h.region].Up, s.Regions[h.region].Down
+			at.uplink.rate, at.downlink.rate = s.Regions[h.regionIndex].Up, s.Regions[h.regionIndex].Down
 		}
 		n.hosts = append(n.hosts, at)
 	}
@@ -117,8 +117,8 @@ func startNetwork(s *scenario, lab string) (*network, error) {
 	return n, nil
 }
 
-// openDevice makes eth0 in a network namespace. It lasts until the file is closed.
-func openDevice(namespace string) (device *os.File, err error) {
+// openTUNDevice makes eth0 in a network namespace. It lasts until the file is closed.
+func openTUNDevice(namespace string) (device *os.File, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -157,7 +157,7 @@ func createTUNInNamespace(namespace string) (*os.File, error) {
 func (n *network) readPackets(from *host) {
 	buffer := make([]byte, 1<<16)
 	for {
-		size, err := from.device.Read(buffer)
+		size, err := from.tunDevice.Read(buffer)
 		if errors.Is(err, os.ErrClosed) {
 			return
 		}
@@ -172,16 +172,18 @@ func (n *network) route(from *host, address netip.Addr, data []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	i := slices.IndexFunc(n.hosts, func(h *host) bool { return h.address == address })
-	if i < 0 || from.cut {
+	if i < 0 || from.isDisconnected {
 		return
 	}
-	p := packet{to: n.hosts[i], data: data}
-	for _, link := range []*pipe{&from.up, n.paths[[2]int{from.region, p.to.region}], &p.to.down} {
+	p := packet{destination: n.hosts[i], data: data}
+	for _, link := range []*emulatedLink{
+		&from.uplink, n.interRegionLinks[[2]int{from.regionIndex, p.destination.regionIndex}], &p.destination.downlink,
+	} {
 		if link != nil && (link.rate > 0 || link.latency > 0) {
-			p.links = append(p.links, link)
+			p.remainingLinks = append(p.remainingLinks, link)
 		}
 	}
-	if len(p.links) > 0 {
+	if len(p.remainingLinks) > 0 {
 		p.data = slices.Clone(data) // the caller reuses the buffer
 	}
 	n.forward(p)
@@ -189,19 +191,19 @@ func (n *network) route(from *host, address netip.Addr, data []byte) {
 
 // forward puts a packet on its next link, or hands it over at its end.
 func (n *network) forward(p packet) {
-	if len(p.links) == 0 {
-		if !p.to.cut {
-			p.to.device.Write(p.data) //nolint:errcheck // a packet may be lost
+	if len(p.remainingLinks) == 0 {
+		if !p.destination.isDisconnected {
+			p.destination.tunDevice.Write(p.data) //nolint:errcheck // a packet may be lost
 		}
 		return
 	}
-	at, passes := p.links[0].enqueue(time.Now(), len(p.data))
+	at, passes := p.remainingLinks[0].enqueue(time.Now(), len(p.data))
 	if !passes {
 		return
 	}
-	p.arrivalTime, p.links = at, p.links[1:]
-	heap.Push(&n.inFlight, p)
-	if n.inFlight[0].arrivalTime.Equal(at) {
+	p.arrivalTime, p.remainingLinks = at, p.remainingLinks[1:]
+	heap.Push(&n.packetsInFlight, p)
+	if n.packetsInFlight[0].arrivalTime.Equal(at) {
 		n.deliveryTimer.Reset(time.Until(at))
 	}
 }
@@ -210,17 +212,17 @@ func (n *network) forward(p packet) {
 func (n *network) deliver() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for len(n.inFlight) > 0 {
-		if wait := time.Until(n.inFlight[0].arrivalTime); wait > 0 {
+	for len(n.packetsInFlight) > 0 {
+		if wait := time.Until(n.packetsInFlight[0].arrivalTime); wait > 0 {
 			n.deliveryTimer.Reset(wait)
 			return
 		}
-		n.forward(heap.Pop(&n.inFlight).(packet))
+		n.forward(heap.Pop(&n.packetsInFlight).(packet))
 	}
 }
 
-// execute changes the network: rate HOST UP DOWN, cut HOST, or heal HOST.
-func (n *network) execute(command []string) error {
+// executeControlCommand changes the network: rate HOST UP DOWN, cut HOST, or heal HOST.
+func (n *network) executeControlCommand(command []string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(command) < 2 {
@@ -233,13 +235,13 @@ func (n *network) execute(command []string) error {
 	h := n.hosts[i]
 	switch {
 	case command[0] == "cut", command[0] == "heal":
-		h.cut = command[0] == "cut"
+		h.isDisconnected = command[0] == "cut"
 	case command[0] == "rate" && len(command) == 4:
 		var up, down fleet.Rate
 		if err := errors.Join(up.UnmarshalText([]byte(command[2])), down.UnmarshalText([]byte(command[3]))); err != nil {
 			return fmt.Errorf("rate: %w", err)
 		}
-		h.up.rate, h.down.rate = up, down
+		h.uplink.rate, h.downlink.rate = up, down
 	default:
 		return fmt.Errorf("there is no command %v", command)
 	}

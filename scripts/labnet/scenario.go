@@ -48,12 +48,12 @@ type event struct {
 	Do string        `yaml:"do"`
 }
 
-// subnet has the addresses of all hosts. They exist only in the hosts' namespaces.
-const subnet = "10.77.0."
+// subnetPrefix has the addresses of all hosts. They exist only in the hosts' namespaces.
+const subnetPrefix = "10.77.0."
 
 type hostSpec struct {
 	name, address string
-	region        int
+	regionIndex   int
 }
 
 // loadScenario reads and checks the scenario of a lab.
@@ -130,7 +130,7 @@ func (s *scenario) hosts() (all []hostSpec) {
 		for i, r := range s.Regions {
 			for range count(r) {
 				n++
-				all = append(all, hostSpec{fmt.Sprintf("%s-%d", role, n), fmt.Sprint(subnet, first+n), i})
+				all = append(all, hostSpec{fmt.Sprintf("%s-%d", role, n), fmt.Sprint(subnetPrefix, first+n), i})
 			}
 		}
 	}
@@ -163,8 +163,9 @@ type planCmd struct {
 	Lab string `arg:"" help:"The lab's folder, with scenario.yaml."`
 }
 
-// machines returns the clients' compute times for clients.file. Links are emulated by the lab.
-func (s *scenario) machines() *fleet.Machines {
+// clientComputeTimes returns the clients' compute times for clients.file. Links are emulated by the
+// lab.
+func (s *scenario) clientComputeTimes() *fleet.Machines {
 	all := &fleet.Machines{}
 	for _, r := range s.Regions {
 		for _, seconds := range r.Seconds {
@@ -182,12 +183,12 @@ func (c *planCmd) Run() error {
 	}
 	var hosts, events strings.Builder
 	for _, h := range s.hosts() {
-		fmt.Fprintln(&hosts, h.name, h.address, s.Regions[h.region].mtu())
+		fmt.Fprintln(&hosts, h.name, h.address, s.Regions[h.regionIndex].mtu())
 	}
 	for _, e := range s.Events {
 		fmt.Fprintln(&events, time.Duration(e.At).Microseconds(), e.Do)
 	}
-	machines, err := s.machines().MarshalYAML()
+	machines, err := s.clientComputeTimes().MarshalYAML()
 	if s.Regions[0].Seconds == nil {
 		machines = nil
 	}

@@ -5,40 +5,40 @@ import (
 	"slices"
 )
 
-// score is a policy's result in one environment, in accuracy points, averaged over the draws.
-type score struct {
-	mean, fall, draws  float64
-	diverged, tooLarge int
+// policyScore is a policy's result in one environment, in accuracy points, averaged over the draws.
+type policyScore struct {
+	meanAccuracy, accuracyDrop, trialCount float64
+	divergedRuns, tooLarge                 int
 }
 
 // results holds the scores by environment and policy.
 type results struct {
 	policies []string // in order of their first run
-	scores   map[int]map[string]score
+	scores   map[int]map[string]policyScore
 }
 
 func summarise(lines []Line) results {
-	r, fedavg := results{scores: map[int]map[string]score{}}, map[trial][]float64{}
+	r, fedavg := results{scores: map[int]map[string]policyScore{}}, map[trial][]float64{}
 	for _, l := range lines {
 		if l.Policy == "fedavg" {
-			fedavg[trial{env: l.ID, draw: l.Draw}] = l.Curve
+			fedavg[trial{envID: l.ID, repetition: l.Draw}] = l.Curve
 		}
 	}
 	for _, l := range lines {
 		if r.scores[l.ID] == nil {
-			r.scores[l.ID] = map[string]score{}
+			r.scores[l.ID] = map[string]policyScore{}
 		}
 		if !slices.Contains(r.policies, l.Policy) {
 			r.policies = append(r.policies, l.Policy)
 		}
 		s := r.scores[l.ID][l.Policy]
-		s.draws++
-		s.mean += (100*l.Mean - s.mean) / s.draws
-		if other := fedavg[trial{env: l.ID, draw: l.Draw}]; other != nil {
-			s.fall += (maxAccuracyDrop(l.Curve, other) - s.fall) / s.draws
+		s.trialCount++
+		s.meanAccuracy += (100*l.Mean - s.meanAccuracy) / s.trialCount
+		if other := fedavg[trial{envID: l.ID, repetition: l.Draw}]; other != nil {
+			s.accuracyDrop += (maxAccuracyDrop(l.Curve, other) - s.accuracyDrop) / s.trialCount
 		}
 		if s.tooLarge += l.TooLarge; l.Diverged {
-			s.diverged++
+			s.divergedRuns++
 		}
 		r.scores[l.ID][l.Policy] = s
 	}
@@ -56,18 +56,19 @@ func maxAccuracyDrop(c, fedavg []float64) (worst float64) {
 	return 100 * worst
 }
 
-// findGap returns a policy's lead over the best other baseline, and whether all of them have run.
-func findGap(scores map[string]score, policy string, baselines []string) (gap float64, known bool) {
+// leadOverBestBaseline returns a policy's lead over the best other baseline, and whether all of
+// them have run.
+func leadOverBestBaseline(scores map[string]policyScore, policy string, baselines []string) (gap float64, known bool) {
 	best := 0.
 	for _, b := range baselines {
-		if scores[b].draws == 0 {
+		if scores[b].trialCount == 0 {
 			return 0, false
 		}
 		if b != policy {
-			best = max(best, scores[b].mean)
+			best = max(best, scores[b].meanAccuracy)
 		}
 	}
-	return scores[policy].mean - best, scores[policy].draws > 0
+	return scores[policy].meanAccuracy - best, scores[policy].trialCount > 0
 }
 
 // printComparison prints how each policy compares with the best of the baselines. It returns the
@@ -80,10 +81,10 @@ func (r results) printComparison(title string, baselines []string, own string) (
 		var gaps, falls []float64
 		sum, diverged, tooLarge := 0., 0, 0
 		for _, scores := range r.scores {
-			if gap, known := findGap(scores, name, baselines); known {
+			if gap, known := leadOverBestBaseline(scores, name, baselines); known {
 				s := scores[name]
-				gaps, falls = append(gaps, gap), append(falls, -s.fall)
-				sum, diverged, tooLarge = sum+gap, diverged+s.diverged, tooLarge+s.tooLarge
+				gaps, falls = append(gaps, gap), append(falls, -s.accuracyDrop)
+				sum, diverged, tooLarge = sum+gap, diverged+s.divergedRuns, tooLarge+s.tooLarge
 			}
 		}
 		if len(gaps) == 0 {

@@ -21,25 +21,25 @@ const (
 	testSamples = 500
 )
 
-// table holds labelled samples. It implements dataset.Samples.
-type table struct {
+// sampleTable holds labelled samples. It implements dataset.Samples.
+type sampleTable struct {
 	features [][numFeatures]float32
 	labels   []int
 }
 
-func (t table) Len() int                { return len(t.labels) }
-func (t table) Label(i int) int         { return t.labels[i] }
-func (t table) Read(x []float32, i int) { copy(x, t.features[i][:]) }
+func (t sampleTable) Len() int                { return len(t.labels) }
+func (t sampleTable) Label(i int) int         { return t.labels[i] }
+func (t sampleTable) Read(x []float32, i int) { copy(x, t.features[i][:]) }
 
 // generateSamples returns Train training samples followed by testSamples test samples, with
 // features of mean 0 and variance 1. Dir holds the public data sets.
-func (e Env) generateSamples(dir string) table {
+func (e Env) generateSamples(dir string) sampleTable {
 	r := rand.New(rand.NewPCG(uint64(e.ID), 7))
-	t := table{make([][numFeatures]float32, e.Train+testSamples), make([]int, e.Train+testSamples)}
+	t := sampleTable{make([][numFeatures]float32, e.Train+testSamples), make([]int, e.Train+testSamples)}
 	if e.Data == "mixture" || e.Data == "ratings" { // ratings use only the labels, for the clients' sizes
-		e.drawMixture(t, r)
+		e.sampleGaussianMixture(t, r)
 	} else {
-		drawImages(t, filepath.Join(dir, e.Data), r)
+		sampleImages(t, filepath.Join(dir, e.Data), r)
 	}
 	var mean, squares float64
 	n := float64(t.Len() * numFeatures)
@@ -56,7 +56,7 @@ func (e Env) generateSamples(dir string) table {
 	return t
 }
 
-func drawImages(t table, dir string, r *rand.Rand) {
+func sampleImages(t sampleTable, dir string, r *rand.Rand) {
 	const width, block = 28, 28 / imageWidth
 	pixels := readGzip(filepath.Join(dir, "train-images-idx3-ubyte.gz"))[16:]
 	labels := readGzip(filepath.Join(dir, "train-labels-idx1-ubyte.gz"))[8:]
@@ -68,14 +68,14 @@ func drawImages(t table, dir string, r *rand.Rand) {
 	}
 }
 
-// drawMixture draws two Gaussian clusters per class, in a low-dimensional subspace.
-func (e Env) drawMixture(t table, r *rand.Rand) {
+// sampleGaussianMixture draws two Gaussian clusters per class, in a low-dimensional subspace.
+func (e Env) sampleGaussianMixture(t sampleTable, r *rand.Rand) {
 	const rank = 12
-	basis, centres := drawNormal(r, rank*numFeatures, 1), drawNormal(r, 2*numClasses*rank, 7)
+	basis, centres := sampleNormal(r, rank*numFeatures, 1), sampleNormal(r, 2*numClasses*rank, 7)
 	for i := range t.labels {
 		c := r.IntN(2 * numClasses)
-		copy(t.features[i][:], drawNormal(r, numFeatures, 12))
-		for k, z := range drawNormal(r, rank, 4.5) {
+		copy(t.features[i][:], sampleNormal(r, numFeatures, 12))
+		for k, z := range sampleNormal(r, rank, 4.5) {
 			for j := range numFeatures {
 				t.features[i][j] += (centres[c*rank+k] + z) * basis[k*numFeatures+j]
 			}
@@ -86,7 +86,7 @@ func (e Env) drawMixture(t table, r *rand.Rand) {
 	}
 }
 
-func drawNormal(r *rand.Rand, n int, deviation float64) []float32 {
+func sampleNormal(r *rand.Rand, n int, deviation float64) []float32 {
 	values := make([]float32, n)
 	for i := range values {
 		values[i] = float32(deviation * r.NormFloat64())

@@ -24,62 +24,63 @@ type Env struct {
 	Drift, Small bool    `json:",omitzero"` // all data changes during the run; the run has few clients, samples and rounds
 }
 
-// cycleSeconds is the median cycle time. It equals the lease, so a lost client blocks its slot for
-// about one round.
-const cycleSeconds = 10
+// medianClientCycleSeconds is the median cycle time. It equals the lease, so a lost client blocks
+// its slot for about one round.
+const medianClientCycleSeconds = 10
 
-func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
+func pickRandom[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 func generateEnv(id int) Env {
 	r := rand.New(rand.NewPCG(uint64(id), 20261226))
 	oneIn := func(n int) bool { return r.IntN(n) == 0 }
 	e := Env{ID: id, Small: oneIn(10)}
-	e.Data = pick(r, "mixture", "mixture", "mixture", "mixture", "fashion-mnist", "fashion-mnist", "fashion-mnist", "mnist", "ratings")
-	e.Clients = pick(r, 2, 3, 4, 5, 6, 6, 8, 8, 10, 12, 16, 20, 30, 40, 60, 100, 100, 200, 300)
+	e.Data = pickRandom(r, "mixture", "mixture", "mixture", "mixture",
+		"fashion-mnist", "fashion-mnist", "fashion-mnist", "mnist", "ratings")
+	e.Clients = pickRandom(r, 2, 3, 4, 5, 6, 6, 8, 8, 10, 12, 16, 20, 30, 40, 60, 100, 100, 200, 300)
 	switch {
 	case e.Small:
-		e.Clients = pick(r, 2, 3, 4, 5)
+		e.Clients = pickRandom(r, 2, 3, 4, 5)
 	case e.Data == "ratings": // with more clients, no policy learns their rows in so short a run
-		e.Clients = pick(r, 3, 4, 6, 8, 10, 16)
+		e.Clients = pickRandom(r, 3, 4, 6, 8, 10, 16)
 	}
 	e.Active = e.Clients
 	if e.Clients >= 6 {
 		few := max(3, e.Clients/10)
-		e.Active = pick(r, e.Clients, e.Clients, e.Clients, e.Clients/2, max(2, e.Clients/4), few, few)
+		e.Active = pickRandom(r, e.Clients, e.Clients, e.Clients, e.Clients/2, max(2, e.Clients/4), few, few)
 	}
-	e.Train = max(pick(r, 600, 1200, 2400), 8*e.Clients)
-	e.Horizon = pick(r, 25., 50.) * math.Sqrt(float64(e.Clients)/float64(e.Active))
+	e.Train = max(pickRandom(r, 600, 1200, 2400), 8*e.Clients)
+	e.Horizon = pickRandom(r, 25., 50.) * math.Sqrt(float64(e.Clients)/float64(e.Active))
 	if e.Small {
-		e.Train, e.Horizon = pick(r, 60, 120, 300), pick(r, 6., 10.)
+		e.Train, e.Horizon = pickRandom(r, 60, 120, 300), pickRandom(r, 6., 10.)
 	}
-	e.Speed = pick(r, "kind: fixed", "kind: fixed", "kind: uniform, spread: 0.3", "kind: lognormal, sigma: 0.5",
+	e.Speed = pickRandom(r, "kind: fixed", "kind: fixed", "kind: uniform, spread: 0.3", "kind: lognormal, sigma: 0.5",
 		"kind: lognormal, sigma: 1", "kind: lognormal, sigma: 1", "kind: two-class, slow: 0.15, factor: 10")
-	e.Split = pick(r, "iid", "zipf", "zipf", "dominant", "dirichlet 1", "dirichlet 0.3", "dirichlet 0.3",
+	e.Split = pickRandom(r, "iid", "zipf", "zipf", "dominant", "dirichlet 1", "dirichlet 0.3", "dirichlet 0.3",
 		"dirichlet 0.1", "dirichlet 0.1", "shards", "sorted")
-	e.Batch = pick(r, 8, 16, 32)
-	e.LR = pick(r, .02, .05, .1, .1, .2, .4)
-	e.Epochs = pick(r, 1, 1, 1, 2, 5)
+	e.Batch = pickRandom(r, 8, 16, 32)
+	e.LR = pickRandom(r, .02, .05, .1, .1, .2, .4)
+	e.Epochs = pickRandom(r, 1, 1, 1, 2, 5)
 	if oneIn(5) {
-		e.Steps = pick(r, 1, 4, 20)
+		e.Steps = pickRandom(r, 1, 4, 20)
 	}
 	if oneIn(4) {
 		e.Compress = "{kind: topk, density: 0.03}"
 	}
-	e.Presence = pick(r, "", "", "", "", "", "", "", "leave", "late", "shifts")
+	e.Presence = pickRandom(r, "", "", "", "", "", "", "", "leave", "late", "shifts")
 	e.TimeByData, e.Adam = oneIn(4), oneIn(8)
 	if oneIn(8) {
-		e.RateFactor = pick(r, .3, 3)
+		e.RateFactor = pickRandom(r, .3, 3)
 	}
 	if e.Data != "ratings" {
-		e.Hidden, e.Normalised, e.Drift = pick(r, 0, 16, 32, 64), oneIn(8), oneIn(10)
+		e.Hidden, e.Normalised, e.Drift = pickRandom(r, 0, 16, 32, 64), oneIn(8), oneIn(10)
 	}
 	if e.Data == "mixture" {
-		e.Noise = pick(r, 0, 0, .2)
+		e.Noise = pickRandom(r, 0, 0, .2)
 	}
 	return e
 }
 
-func (e Env) seconds() float64 { return e.Horizon * cycleSeconds }
+func (e Env) durationSeconds() float64 { return e.Horizon * medianClientCycleSeconds }
 
 // newConfig returns the config of one trial. Trials differ in speeds, selection and batches, but
 // share the data and the initial model.
@@ -88,14 +89,15 @@ func (e Env) newConfig(policy []string, draw int, sizes []int) config.Config {
 	if e.Steps > 0 {
 		work = fmt.Sprintf("steps: %d", e.Steps)
 	}
-	speed := fmt.Sprintf("%s, median: %ds", e.Speed, cycleSeconds)
+	speed := fmt.Sprintf("%s, median: %ds", e.Speed, medianClientCycleSeconds)
 	if e.TimeByData && e.Steps == 0 {
 		speed += fmt.Sprint(", samples: ", e.Epochs*e.Train/e.Clients)
 	}
 	sets := []string{
 		fmt.Sprintf("clients={count: %d, concurrency: %d, speed: {%s}}", e.Clients, e.Active, speed),
 		fmt.Sprintf("local={lr: %g, batch: %d, %s}", e.LR, e.Batch, work),
-		fmt.Sprintf("stop.time=%gs", e.seconds()), fmt.Sprintf("evaluate.every=%gs", e.seconds()/curvePoints), "checkpoint.every=0s",
+		fmt.Sprintf("stop.time=%gs", e.durationSeconds()), fmt.Sprintf("evaluate.every=%gs", e.durationSeconds()/accuracyCurvePoints),
+		"checkpoint.every=0s",
 		fmt.Sprint("seed=", 100*e.ID+draw),
 	}
 	if e.Compress != "" {
@@ -117,7 +119,7 @@ func (e Env) newConfig(policy []string, draw int, sizes []int) config.Config {
 
 // outages returns the intervals in which a client is offline, in seconds.
 func (e Env) outages(client int) [][2]float64 {
-	t := e.seconds()
+	t := e.durationSeconds()
 	switch {
 	case e.Presence == "leave" && client%3 == 1:
 		return [][2]float64{{t * (.15 + .05*float64(client%5)), 1e6}}

@@ -27,8 +27,8 @@ import (
 
 // The default is compared with the policies as published, and with variants that add server momentum.
 var (
-	plainBaselines = []string{"fedavg", "fedbuff", "fedfix"}
-	allBaselines   = append(slices.Clone(plainBaselines), "fedavg-tuned", "fedbuff-tuned")
+	untunedBaselines = []string{"fedavg", "fedbuff", "fedfix"}
+	allBaselines     = append(slices.Clone(untunedBaselines), "fedavg-tuned", "fedbuff-tuned")
 )
 
 // parsePolicy returns the name and the config overrides of an entry of -policies. The tuned
@@ -62,7 +62,7 @@ func main() {
 	flag.Parse()
 	w := must(os.OpenFile(*out, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
 	done := map[trial]bool{}
-	for _, l := range readLines(*out) {
+	for _, l := range readResultLines(*out) {
 		done[trial{l.ID, l.Draw, l.Policy}] = true
 	}
 	var from, to int
@@ -73,7 +73,7 @@ func main() {
 		if _, err := os.Stat(filepath.Join(*data, e.Data)); err != nil && e.Data != "ratings" {
 			e.Data = "mixture"
 		}
-		var t *task
+		var t *learningTask
 		for _, entry := range entries {
 			name, sets := e.parsePolicy(entry)
 			for draw := range *draws {
@@ -81,7 +81,7 @@ func main() {
 					continue
 				}
 				if t == nil {
-					t = newTask(e, *data)
+					t = newLearningTask(e, *data)
 				}
 				must(w.Write(append(must(json.Marshal(t.run(name, sets, draw))), '\n')))
 			}
@@ -89,8 +89,8 @@ func main() {
 	}
 	must(0, w.Close())
 	own, _, _ := strings.Cut(entries[0], ":")
-	results := summarise(readLines(*out))
-	lost := results.printComparison("plain", plainBaselines, own)
+	results := summarise(readResultLines(*out))
+	lost := results.printComparison("plain", untunedBaselines, own)
 	results.printComparison("plain or tuned", allBaselines, own)
 	if lost > *maxLostPercent {
 		fmt.Printf("lost by more than 5 points: %.0f%% of the environments, allowed %g%%\n", lost, *maxLostPercent)
@@ -100,12 +100,12 @@ func main() {
 
 // trial identifies a run.
 type trial struct {
-	env, draw int
-	policy    string
+	envID, repetition int
+	policy            string
 }
 
-// readLines reads the results so far. It skips the partial line of a killed run.
-func readLines(path string) (lines []Line) {
+// readResultLines reads the results so far. It skips the partial line of a killed run.
+func readResultLines(path string) (lines []Line) {
 	f := must(os.Open(path))
 	defer f.Close()
 	for s := bufio.NewScanner(f); s.Scan(); {

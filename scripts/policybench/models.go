@@ -20,20 +20,20 @@ type model interface {
 	measureAccuracy(w []float32, drifted bool) float64
 }
 
-const maxBatch = 32
+const maxBatchSize = 32
 
 // classifier is softmax regression or an MLP, optionally behind a BatchNorm layer without scale and
 // shift. The layer's running means and variances follow the network's parameters.
 type classifier struct {
-	samples    table
-	network    *network.Network
-	pass       *network.Pass
-	normalised bool
+	samples       sampleTable
+	network       *network.Network
+	pass          *network.Pass
+	usesBatchNorm bool
 }
 
 func (c *classifier) tensors() []problem.Tensor {
 	all := c.network.Tensors()
-	if c.normalised {
+	if c.usesBatchNorm {
 		all = append(all, problem.Tensor{Name: "statistics", Shape: []int{2, numFeatures}, At: c.network.Params, Role: problem.Mean})
 	}
 	return all
@@ -70,7 +70,7 @@ func (c *classifier) computeGradient(w, g []float32, batch []int32, drifted bool
 		c.loadSample(row, int(sample), drifted)
 	}
 	n, params, running := len(batch), w[:c.network.Params], w[c.network.Params:]
-	if c.normalised {
+	if c.usesBatchNorm {
 		var statistics [2 * numFeatures]float32
 		for k := range numFeatures {
 			var mean, squares float32
@@ -91,12 +91,12 @@ func (c *classifier) computeGradient(w, g []float32, batch []int32, drifted bool
 
 func (c *classifier) measureAccuracy(w []float32, drifted bool) float64 {
 	correct := 0
-	for first := c.samples.Len() - testSamples; first < c.samples.Len(); first += maxBatch {
-		n := min(maxBatch, c.samples.Len()-first)
+	for first := c.samples.Len() - testSamples; first < c.samples.Len(); first += maxBatchSize {
+		n := min(maxBatchSize, c.samples.Len()-first)
 		for row := range n {
 			c.loadSample(row, first+row, drifted)
 		}
-		if c.normalised {
+		if c.usesBatchNorm {
 			c.normalise(n, w[c.network.Params:])
 		}
 		_, right := c.pass.Forward(w[:c.network.Params], n)
@@ -108,8 +108,8 @@ func (c *classifier) measureAccuracy(w []float32, drifted bool) float64 {
 // factorisation predicts a rating as the dot product of a user's and an item's embedding. Only the
 // client that holds a user trains that user's row, and a batch touches few rows.
 type factorisation struct {
-	rows    int
-	ratings []rating // the training samples, then the test samples
+	embeddingRows int
+	ratings       []rating // the training samples, then the test samples
 }
 
 type rating struct {
@@ -120,8 +120,8 @@ type rating struct {
 const embeddingRank, numItems, usersPerClient = 4, 24, 2
 
 func newFactorisation(split *partition.Partition, train int, r *rand.Rand) *factorisation {
-	f := &factorisation{rows: numItems + usersPerClient*split.Clients(), ratings: make([]rating, train+testSamples)}
-	truth := drawNormal(r, f.rows*embeddingRank, .7)
+	f := &factorisation{embeddingRows: numItems + usersPerClient*split.Clients(), ratings: make([]rating, train+testSamples)}
+	truth := sampleNormal(r, f.embeddingRows*embeddingRank, .7)
 	draw := func(user int) rating {
 		item := r.IntN(numItems)
 		return rating{user, item, float32(vec.Dot(embedding(truth, user), embedding(truth, item)) + .1*r.NormFloat64())}
@@ -140,10 +140,10 @@ func newFactorisation(split *partition.Partition, train int, r *rand.Rand) *fact
 func embedding(w []float32, row int) []float32 { return w[row*embeddingRank:][:embeddingRank] }
 
 func (f *factorisation) tensors() []problem.Tensor {
-	return []problem.Tensor{{Name: "embeddings", Shape: []int{f.rows, embeddingRank}}}
+	return []problem.Tensor{{Name: "embeddings", Shape: []int{f.embeddingRows, embeddingRank}}}
 }
 
-func (*factorisation) initParams(w []float32, r *rand.Rand) { copy(w, drawNormal(r, len(w), .3)) }
+func (*factorisation) initParams(w []float32, r *rand.Rand) { copy(w, sampleNormal(r, len(w), .3)) }
 
 func (s rating) residual(w []float32) float64 {
 	return vec.Dot(embedding(w, s.user), embedding(w, s.item)) - float64(s.value)

@@ -14,8 +14,8 @@ func TestDefaultIsNeverTheBadChoice(t *testing.T) {
 		if e.Clients > 60 || e.Epochs > 2 {
 			continue
 		}
-		task, best := newTask(e, ""), 0.
-		for _, kind := range plainBaselines {
+		task, best := newLearningTask(e, ""), 0.
+		for _, kind := range untunedBaselines {
 			name, sets := e.parsePolicy(kind)
 			best = max(best, task.run(name, sets, 0).Mean)
 		}

@@ -13,10 +13,10 @@ import (
 	"weir/vec"
 )
 
-// task is the learning problem of an environment. It is both a problem.Config and the
+// learningTask is the learning problem of an environment. It is both a problem.Config and the
 // problem.Problem that this opens. The built-in problem has no Adam, BatchNorm, embeddings or drift,
 // and a trainer in Python would take a hundred times as long.
-type task struct {
+type learningTask struct {
 	learn.Config // plans the samples of a round, for round times that grow with the data
 
 	env         Env
@@ -30,17 +30,19 @@ type task struct {
 	drifted      bool
 }
 
-// newTask generates an environment's data. Dir holds the public data sets.
-func newTask(e Env, dir string) *task {
+// newLearningTask generates an environment's data. Dir holds the public data sets.
+func newLearningTask(e Env, dir string) *learningTask {
 	samples := e.generateSamples(dir)
-	set := &dataset.Set{Features: numFeatures, Classes: numClasses, Train: table{samples.features[:e.Train], samples.labels[:e.Train]}}
-	t := &task{Config: learn.DefaultConfig(), env: e, split: e.splitSamples(set)}
+	set := &dataset.Set{
+		Features: numFeatures, Classes: numClasses, Train: sampleTable{samples.features[:e.Train], samples.labels[:e.Train]},
+	}
+	t := &learningTask{Config: learn.DefaultConfig(), env: e, split: e.splitSamples(set)}
 	var architecture network.Model = network.Logistic{}
 	if e.Hidden > 0 {
 		architecture = network.MLP{Hidden: []int{e.Hidden}, Activation: network.ReLU}
 	}
 	n := must(architecture.New(set))
-	t.newModel = func() model { return &classifier{samples, n, n.NewPass(maxBatch), e.Normalised} }
+	t.newModel = func() model { return &classifier{samples, n, n.NewPass(maxBatchSize), e.Normalised} }
 	if e.Data == "ratings" {
 		f := newFactorisation(t.split, e.Train, rand.New(rand.NewPCG(uint64(e.ID), 9)))
 		t.newModel = func() model { return f }
@@ -63,34 +65,37 @@ func describeSizes(sizes []int) *problem.Description {
 	return &problem.Description{Samples: sizes, Rounds: 1}
 }
 
-func (t *task) Open(context.Context, problem.Run) (any, error) { return t, nil }
-func (t *task) Describe() *problem.Description                 { return t.description }
+func (t *learningTask) Open(context.Context, problem.Run) (any, error) { return t, nil }
+func (t *learningTask) Describe() *problem.Description                 { return t.description }
 
-func (t *task) Start(x []float32) error {
+func (t *learningTask) Start(x []float32) error {
 	t.evaluator.initParams(x, rand.New(rand.NewPCG(uint64(t.env.ID), 10)))
 	return nil
 }
 
-func (t *task) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {
+func (t *learningTask) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {
 	return problem.Metrics{{Name: "test_accuracy", Value: t.evaluator.measureAccuracy(x, t.drifted)}}, nil
 }
 
-func (t *task) Operator() problem.Operator[float32] {
+func (t *learningTask) Operator() problem.Operator[float32] {
 	n := t.description.Dim - t.description.Means()
-	return &trainer{task: t, model: t.newModel(), gradient: make([]float32, n), first: make([]float32, n), second: make([]float32, n)}
+	return &trainer{
+		task: t, model: t.newModel(), gradient: make([]float32, n),
+		adamFirstMoment: make([]float32, n), adamSecondMoment: make([]float32, n),
+	}
 }
 
 // trainer runs the clients' rounds, with SGD or Adam.
 type trainer struct {
-	task          *task
-	model         model
-	gradient      []float32
-	first, second []float32 // Adam's moments, which start at 0 in every round
-	order         []int32
+	task                              *learningTask
+	model                             model
+	gradient                          []float32
+	adamFirstMoment, adamSecondMoment []float32 // Adam's moments, which start at 0 in every round
+	sampleOrder                       []int32
 }
 
-// adamRateFactor turns an environment's rate for SGD into a typical rate for Adam.
-const adamRateFactor = 0.05
+// adamLearningRateFactor turns an environment's rate for SGD into a typical rate for Adam.
+const adamLearningRateFactor = 0.05
 
 func (o *trainer) Work(_ context.Context, r problem.Round, x, delta []float32) (report problem.Report, err error) {
 	e, random := &o.task.env, rand.New(rand.NewPCG(r.Seed, 11))
@@ -103,8 +108,8 @@ func (o *trainer) Work(_ context.Context, r problem.Round, x, delta []float32) (
 	var rest []int32 // the samples that remain in the current epoch
 	for report.Steps < e.Steps || e.Steps == 0 && report.Samples < e.Epochs*len(own) {
 		if len(rest) == 0 {
-			o.order = append(o.order[:0], own...)
-			rest = o.order
+			o.sampleOrder = append(o.sampleOrder[:0], own...)
+			rest = o.sampleOrder
 		}
 		n := min(e.Batch, len(rest))
 		for i := range n {
@@ -114,7 +119,7 @@ func (o *trainer) Work(_ context.Context, r problem.Round, x, delta []float32) (
 		report.Loss += o.model.computeGradient(w, o.gradient, rest[:n], drifted)
 		rest, report.Steps, report.Samples = rest[n:], report.Steps+1, report.Samples+n
 		if e.Adam {
-			o.stepAdam(w, rate*adamRateFactor, report.Steps)
+			o.stepAdam(w, rate*adamLearningRateFactor, report.Steps)
 		} else {
 			vec.Axpy(w[:len(o.gradient)], float32(-rate), o.gradient)
 		}
@@ -127,16 +132,16 @@ func (o *trainer) Work(_ context.Context, r problem.Round, x, delta []float32) (
 func (o *trainer) stepAdam(w []float32, rate float64, step int) {
 	const beta1, beta2, epsilon = .9, .999, 1e-8
 	if step == 1 {
-		clear(o.first)
-		clear(o.second)
+		clear(o.adamFirstMoment)
+		clear(o.adamSecondMoment)
 	}
 	corrected := float32(rate * math.Sqrt(1-math.Pow(beta2, float64(step))) / (1 - math.Pow(beta1, float64(step))))
 	for i, g := range o.gradient {
 		if g > -epsilon && g < epsilon { // the squares of such values are denormal, and slow
 			g = 0
 		}
-		o.first[i] = beta1*o.first[i] + (1-beta1)*g
-		o.second[i] = beta2*o.second[i] + (1-beta2)*g*g
-		w[i] -= corrected * o.first[i] / (float32(math.Sqrt(float64(o.second[i]))) + epsilon)
+		o.adamFirstMoment[i] = beta1*o.adamFirstMoment[i] + (1-beta1)*g
+		o.adamSecondMoment[i] = beta2*o.adamSecondMoment[i] + (1-beta2)*g*g
+		w[i] -= corrected * o.adamFirstMoment[i] / (float32(math.Sqrt(float64(o.adamSecondMoment[i]))) + epsilon)
 	}
 }

@@ -64,17 +64,17 @@ func (c *cluster) audit(ctx context.Context) (a auditResult) {
 			records[file] = string(b)
 		}
 	}
-	committed := c.parseCommitted(records["updates.csv"])
+	committed := c.parseCommittedUpdates(records["updates.csv"])
 	a.Committed = len(committed)
 	a.Versions = uint64(max(0, strings.Count(records["versions.csv"], "\n")-2)) // without the head and version 0
-	a.Told = c.checkAcknowledged(committed)
+	a.Told = c.checkAcknowledgedCommits(committed)
 	if a.Committed > 0 && a.Told == 0 {
 		c.reportFinding("%d updates are committed, but none was acknowledged to a worker", a.Committed)
 	}
 	if c.Run == "learning" {
 		a.Loss = c.checkFinalLoss()
 	} else {
-		a.Off = c.checkBalance(committed)
+		a.Off = c.checkUpdateConservation(committed)
 	}
 	if !c.recordsFullLog() {
 		return a
@@ -90,7 +90,7 @@ func (c *cluster) audit(ctx context.Context) (a auditResult) {
 func (c *cluster) stopRun(ctx context.Context) {
 	deadline := time.Now().Add(recoveryTimeout)
 	for !c.awaitHealthy(ctx) && time.Now().Before(deadline) {
-		c.restartExited(c.lastNodeFault, c.nodes)
+		c.restartExitedProcesses(c.lastNodeFault, c.nodes)
 	}
 	stop := exec.CommandContext(ctx, c.binary, "nodes", "stop", "--config", "run.yaml", "--cluster", c.labPath("cluster.yaml"),
 		"--keys", c.labPath("keys", "operator"))
@@ -110,8 +110,8 @@ func (c *cluster) stopRun(ctx context.Context) {
 	}
 }
 
-// parseCommitted returns the version of every committed update in a record.
-func (c *cluster) parseCommitted(text string) map[updateID]uint64 {
+// parseCommittedUpdates returns the version of every committed update in a record.
+func (c *cluster) parseCommittedUpdates(text string) map[updateID]uint64 {
 	in := map[updateID]uint64{}
 	rows := csv.NewReader(strings.NewReader(text))
 	column := map[string]int{}
@@ -145,9 +145,9 @@ func (c *cluster) parseCommitted(text string) map[updateID]uint64 {
 	}
 }
 
-// checkAcknowledged counts the commits that were acknowledged to workers, and reports each one that
-// the record lacks or has in a different version.
-func (c *cluster) checkAcknowledged(committed map[updateID]uint64) int {
+// checkAcknowledgedCommits counts the commits that were acknowledged to workers, and reports each
+// one that the record lacks or has in a different version.
+func (c *cluster) checkAcknowledgedCommits(committed map[updateID]uint64) int {
 	told := map[updateID]bool{}
 	for _, worker := range c.workers {
 		c.scanWorkerLog(worker, func(e updateEvent) {

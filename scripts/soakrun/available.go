@@ -58,8 +58,9 @@ func (c *cluster) measureAvailability(began, ended time.Time) (a availability) {
 	return a
 }
 
-// timeRestart records how long a restarted node takes to become ready, unless it exits first.
-func (c *cluster) timeRestart(node string, p *process) {
+// measureRestartTime records how long a restarted node takes to become ready, unless it exits
+// first.
+func (c *cluster) measureRestartTime(node string, p *process) {
 	at, _ := c.topology.Node(node)
 	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{TLSClientConfig: c.tlsConfig}}
 	defer client.CloseIdleConnections()

@@ -34,8 +34,8 @@ type cluster struct {
 	nodes        []string
 	workers      []string
 
-	memory, goroutines series
-	lastNodeFault      fault // latest node fault; the soak may end before the cluster recovers from it
+	memorySamples, goroutineSamples metricSeries
+	lastNodeFault                   fault // latest node fault; the soak may end before the cluster recovers from it
 
 	workerFaultMu  sync.Mutex // held during worker faults and changes of keys or the cluster file
 	startMu        sync.Mutex // serialises process starts, which both fault loops perform
@@ -71,7 +71,7 @@ func newCluster(o options) (*cluster, error) {
 	for _, n := range c.topology.Nodes {
 		c.nodes = append(c.nodes, n.ID)
 		urls = append(urls, "https://"+n.HTTPAddr())
-		if err := c.mount(n.ID); err != nil {
+		if err := c.mountNodeDisk(n.ID); err != nil {
 			return nil, err
 		}
 	}
@@ -103,8 +103,8 @@ func (c *cluster) folder(name string) string {
 	return filepath.Join("workers", name)
 }
 
-// mount gives a node its own disk.
-func (c *cluster) mount(node string) error {
+// mountNodeDisk gives a node its own disk.
+func (c *cluster) mountNodeDisk(node string) error {
 	at := filepath.Join("disks", node)
 	if err := os.MkdirAll(at, 0o777); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (c *cluster) start(name string) {
 	c.processes[name] = p
 	c.mu.Unlock()
 	if again && slices.Contains(c.nodes, name) {
-		go c.timeRestart(name, p)
+		go c.measureRestartTime(name, p)
 	}
 }
 

@@ -19,30 +19,30 @@ import (
 // explains. A round that is lost or counted twice makes a difference of up to 1 in some parameter.
 const roundingTolerance = 0.02
 
-// balance checks that no update is lost or counted twice: what a client computed must equal the
-// sum of its committed updates, pending updates and error-feedback residual.
-type balance struct {
-	cfg       config.Config
-	codec     *compress.Codec[float32]
-	committed map[updateID]uint64
-	computed  map[updateID]bool // updates that clients computed
-	sums      [][]float32       // by client: committed + pending + residual - computed
+// updateBalance checks that no update is lost or counted twice: what a client computed must equal
+// the sum of its committed updates, pending updates and error-feedback residual.
+type updateBalance struct {
+	cfg               config.Config
+	codec             *compress.Codec[float32]
+	committedVersions map[updateID]uint64
+	computedUpdates   map[updateID]bool // updates that clients computed
+	imbalanceByClient [][]float32       // by client: committed + pending + residual - computed
 }
 
-// checkBalance returns the largest imbalance of any client in any parameter. It skips the worker
-// that may be restored from an older folder, since that worker loses state by design.
-func (c *cluster) checkBalance(committed map[updateID]uint64) float64 {
-	b, err := c.computeBalance(committed)
+// checkUpdateConservation returns the largest imbalance of any client in any parameter. It skips
+// the worker that may be restored from an older folder, since that worker loses state by design.
+func (c *cluster) checkUpdateConservation(committed map[updateID]uint64) float64 {
+	b, err := c.computeUpdateBalance(committed)
 	if err != nil {
 		c.reportFinding("summing the clients' updates: %v", err)
 		return 0
 	}
 	if !c.recordsFullLog() {
-		return c.checkTotalBalance(b)
+		return c.checkTotalConservation(b)
 	}
 	worst := 0.0
 	for _, w := range c.topology.Workers {
-		if w.ID == c.stateLosingWorker() {
+		if w.ID == c.workerThatLostState() {
 			continue
 		}
 		for client := range w.Clients.All() {
@@ -55,49 +55,52 @@ func (c *cluster) checkBalance(committed map[updateID]uint64) float64 {
 	return worst
 }
 
-// checkTotalBalance checks the balance of all clients together, using the final model in place of
-// the committed updates.
-func (c *cluster) checkTotalBalance(b *balance) float64 {
+// checkTotalConservation checks the balance of all clients together, using the final model in place
+// of the committed updates.
+func (c *cluster) checkTotalConservation(b *updateBalance) float64 {
 	model, err := record.ReadModel(filepath.Join(c.folder(c.nodes[0]), "run"))
 	if err != nil {
 		c.reportFinding("%v", err)
 		return 0
 	}
-	for _, sum := range b.sums[1:] {
-		vec.Add(b.sums[0], sum)
+	for _, sum := range b.imbalanceByClient[1:] {
+		vec.Add(b.imbalanceByClient[0], sum)
 	}
-	vec.Axpy(b.sums[0], -denseWindow, model.X32)
+	vec.Axpy(b.imbalanceByClient[0], -denseUpdatesPerWindow, model.X32)
 	if b.maxImbalance(0) > roundingTolerance {
 		c.reportFinding("computed and accounted updates of all clients differ by %.3g", b.maxImbalance(0))
 	}
 	return b.maxImbalance(0)
 }
 
-// stateLosingWorker returns the worker that may be restarted with an older folder.
-func (c *cluster) stateLosingWorker() string { return c.workers[len(c.workers)-1] }
+// workerThatLostState returns the worker that may be restarted with an older folder.
+func (c *cluster) workerThatLostState() string { return c.workers[len(c.workers)-1] }
 
-func (c *cluster) computeBalance(committed map[updateID]uint64) (*balance, error) {
+func (c *cluster) computeUpdateBalance(committed map[updateID]uint64) (*updateBalance, error) {
 	cfg, err := config.Load("run.yaml", nil)
 	if err != nil {
 		return nil, err
 	}
-	b := &balance{cfg: cfg, committed: committed, computed: map[updateID]bool{}, sums: make([][]float32, cfg.Clients.Count)}
+	b := &updateBalance{
+		cfg: cfg, committedVersions: committed, computedUpdates: map[updateID]bool{},
+		imbalanceByClient: make([][]float32, cfg.Clients.Count),
+	}
 	dim := cfg.Problem.Config.(none.Config).Dim
 	if b.codec, err = compress.NewCodec[float32](cfg.Compress, dim, cfg.Seed); err != nil {
 		return nil, err
 	}
-	for i := range b.sums {
-		b.sums[i] = make([]float32, dim)
+	for i := range b.imbalanceByClient {
+		b.imbalanceByClient[i] = make([]float32, dim)
 	}
 	if !c.recordsFullLog() {
 		for id := range committed {
-			b.computed[id] = true
+			b.computedUpdates[id] = true
 		}
-	} else if err := b.addCommitted(); err != nil {
+	} else if err := b.addCommittedUpdates(); err != nil {
 		return nil, err
 	}
 	for _, w := range c.topology.Workers {
-		c.scanWorkerLog(w.ID, func(e updateEvent) { b.computed[e.id] = true })
+		c.scanWorkerLog(w.ID, func(e updateEvent) { b.computedUpdates[e.id] = true })
 		for client := range w.Clients.All() {
 			if err := b.addSavedState(c.folder(w.ID), client); err != nil {
 				return nil, err
@@ -105,54 +108,54 @@ func (c *cluster) computeBalance(committed map[updateID]uint64) (*balance, error
 		}
 	}
 	noise := make([]float32, dim)
-	for id := range b.computed {
+	for id := range b.computedUpdates {
 		none.Noise(noise, fleet.Round(cfg.Seed, uint32(id.client), id.round))
 		for i, v := range noise {
-			b.sums[id.client][i] -= v
+			b.imbalanceByClient[id.client][i] -= v
 		}
 	}
 	return b, nil
 }
 
-// add adds an update's frames.
-func (b *balance) add(client uint32, frames []byte) error {
+// addUpdateFrames adds an update's frames.
+func (b *updateBalance) addUpdateFrames(client uint32, frames []byte) error {
 	all, err := b.codec.Frames(nil, frames)
 	for _, f := range all {
-		b.codec.Add(b.sums[client], 1, f)
+		b.codec.Add(b.imbalanceByClient[client], 1, f)
 	}
 	return err
 }
 
-// addCommitted adds the committed updates, from the recorded log.
-func (b *balance) addCommitted() error {
+// addCommittedUpdates adds the committed updates, from the recorded log.
+func (b *updateBalance) addCommittedUpdates() error {
 	logs, err := filepath.Glob("state/*/ledger")
 	if err != nil {
 		return err
 	}
 	var faults []error
 	err = replay.ReadUpdates(logs, func(client uint32, round uint64, frames []byte) {
-		if id := (updateID{uint64(client), round}); b.committed[id] > 0 && !b.computed[id] {
-			b.computed[id] = true
-			faults = append(faults, b.add(client, frames))
+		if id := (updateID{uint64(client), round}); b.committedVersions[id] > 0 && !b.computedUpdates[id] {
+			b.computedUpdates[id] = true
+			faults = append(faults, b.addUpdateFrames(client, frames))
 		}
 	})
 	return errors.Join(append(faults, err)...)
 }
 
 // addSavedState adds the residual and the pending updates that a client saved on disk.
-func (b *balance) addSavedState(dir string, client uint32) error {
+func (b *updateBalance) addSavedState(dir string, client uint32) error {
 	kept, err := worker.ReadClientState(worker.Config{Dir: dir, Run: b.cfg}, b.codec, client)
 	if kept == nil || err != nil {
 		return err
 	}
 	for i, v := range kept.Memory.Owed() {
-		b.sums[client][i] += v
+		b.imbalanceByClient[client][i] += v
 	}
 	for _, u := range kept.Pending {
 		id := updateID{uint64(client), u.Seq}
-		b.computed[id] = true
-		if b.committed[id] == 0 {
-			if err := b.add(client, u.Frames); err != nil {
+		b.computedUpdates[id] = true
+		if b.committedVersions[id] == 0 {
+			if err := b.addUpdateFrames(client, u.Frames); err != nil {
 				return err
 			}
 		}
@@ -160,8 +163,8 @@ func (b *balance) addSavedState(dir string, client uint32) error {
 	return nil
 }
 
-func (b *balance) maxImbalance(client uint32) (worst float64) {
-	for _, v := range b.sums[client] {
+func (b *updateBalance) maxImbalance(client uint32) (worst float64) {
+	for _, v := range b.imbalanceByClient[client] {
 		worst = max(worst, math.Abs(float64(v)))
 	}
 	return worst

@@ -32,14 +32,14 @@ type fault struct {
 type injectFunc func(*cluster, context.Context, string, *rand.Rand)
 
 var nodeFaults = []fault{
-	{name: "leader-killed", description: "kill -9 of the leader", inject: onLeader((*cluster).killAndRestart)},
+	{name: "leader-killed", description: "kill -9 of the leader", inject: targetLeader((*cluster).killAndRestart)},
 	{name: "node-killed", description: "kill -9 of any node", inject: (*cluster).killAndRestart},
 	{name: "node-restarted", description: "a node shuts down cleanly and restarts", inject: (*cluster).restartCleanly},
 	{name: "all-killed", description: "kill -9 of every process at once", inject: (*cluster).killAllAndRestart},
 	{name: "majority-killed", description: "kill -9 of two nodes, which come back one after the other", inject: (*cluster).killMajority},
-	{name: "leader-paused", description: "the leader is paused (SIGSTOP) for up to 12 s", inject: onLeader((*cluster).pauseProcess)},
+	{name: "leader-paused", description: "the leader is paused (SIGSTOP) for up to 12 s", inject: targetLeader((*cluster).pauseProcess)},
 	{name: "node-paused", description: "a node is paused (SIGSTOP) for up to 12 s", inject: (*cluster).pauseProcess},
-	{name: "leader-cut", description: "the leader's network link is cut", inject: onLeader((*cluster).cutLink)},
+	{name: "leader-cut", description: "the leader's network link is cut", inject: targetLeader((*cluster).cutLink)},
 	{name: "node-cut", description: "a node's network link is cut", inject: (*cluster).cutLink},
 	{name: "node-slow-link", description: "a node's link carries 2 Mbit/s", inject: (*cluster).throttleLink},
 	{name: "disk-lost", description: "a node comes back with an empty folder", inject: (*cluster).wipeDisk},
@@ -57,11 +57,11 @@ var nodeFaults = []fault{
 		mayExit: true, inject: (*cluster).appendLogGarbage,
 	},
 	{name: "disk-full", description: "a node's disk is full for some seconds", mayExit: true, inject: (*cluster).fillDisk},
-	{name: "disk-hangs", description: "the leader's disk hangs for some seconds", mayExit: true, inject: onLeader((*cluster).hangDisk)},
+	{name: "disk-hangs", description: "the leader's disk hangs for some seconds", mayExit: true, inject: targetLeader((*cluster).hangDisk)},
 	{name: "disk-slow", description: "every write of a node's disk takes up to 80 ms", inject: (*cluster).slowDownDisk},
 	{name: "keys-renewed", description: "a node and a worker get new keys", changesConfig: true, inject: (*cluster).renewKeys},
 	{name: "node-replaced", description: "a node is removed, and added again with an empty folder", inject: (*cluster).replaceNode},
-	{name: "node-moved", description: "a node gets another address", changesConfig: true, inject: (*cluster).moveNode},
+	{name: "node-moved", description: "a node gets another address", changesConfig: true, inject: (*cluster).changeNodePorts},
 	{
 		name: "client-moved", description: "a client moves to another worker, and back",
 		changesConfig: true, losesClientState: true, inject: (*cluster).moveClient,
@@ -100,8 +100,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// onLeader injects a fault into the leader, or into the named process while there is none.
-func onLeader(do injectFunc) injectFunc {
+// targetLeader injects a fault into the leader, or into the named process while there is none.
+func targetLeader(do injectFunc) injectFunc {
 	return func(c *cluster, ctx context.Context, name string, r *rand.Rand) {
 		if s, ok := c.status(ctx); ok && s.Leader != "" {
 			name = s.Leader
@@ -222,8 +222,8 @@ func (c *cluster) wipeDiskWhileNodeDown(ctx context.Context, away string, r *ran
 	c.start(s.Leader)
 }
 
-// copy copies the contents of a folder into another, existing folder.
-func (c *cluster) copy(from, to string) {
+// copyFolderContents copies the contents of a folder into another, existing folder.
+func (c *cluster) copyFolderContents(from, to string) {
 	if out, err := exec.Command("cp", "-a", "--sparse=always", from+"/.", to).CombinedOutput(); err != nil {
 		c.reportFinding("copying %s: %v: %s", from, err, out)
 	}
@@ -239,12 +239,12 @@ func (c *cluster) restoreOldFolder(ctx context.Context, name string, r *rand.Ran
 	}
 	defer os.RemoveAll(before)
 	c.kill(name)
-	c.copy(c.folder(name), before)
+	c.copyFolderContents(c.folder(name), before)
 	c.start(name)
 	sleep(ctx, randomDuration(r, 2*time.Second, 4*time.Second))
 	c.kill(name)
 	c.clearFolder(name)
-	c.copy(before, c.folder(name))
+	c.copyFolderContents(before, c.folder(name))
 	c.start(name)
 }
 
@@ -279,7 +279,7 @@ func (c *cluster) flipLogBit(ctx context.Context, name string, r *rand.Rand) {
 	if len(files) > 0 {
 		path := files[r.IntN(len(files))]
 		if b, end := readNonZeroExtent(path); end > 0 {
-			c.overwrite(path, int64(r.IntN(end)), func(at int64) []byte { return []byte{b[at] ^ 1<<r.IntN(8)} })
+			c.overwriteFileAt(path, int64(r.IntN(end)), func(at int64) []byte { return []byte{b[at] ^ 1<<r.IntN(8)} })
 		}
 	}
 	c.start(name)
@@ -294,12 +294,12 @@ func (c *cluster) appendLogGarbage(ctx context.Context, name string, r *rand.Ran
 		for i := range garbage {
 			garbage[i] = byte(r.Uint32())
 		}
-		c.overwrite(path, int64(end), func(int64) []byte { return garbage })
+		c.overwriteFileAt(path, int64(end), func(int64) []byte { return garbage })
 	}
 	c.start(name)
 }
 
-func (c *cluster) overwrite(path string, at int64, with func(at int64) []byte) {
+func (c *cluster) overwriteFileAt(path string, at int64, with func(at int64) []byte) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err == nil {
 		_, err = f.WriteAt(with(at), at)
@@ -329,8 +329,8 @@ func (c *cluster) fillDisk(ctx context.Context, name string, r *rand.Rand) {
 	}
 }
 
-// freeze makes a node's disk hang for a while, without an error.
-func (c *cluster) freeze(name string, length time.Duration) {
+// freezeDisk makes a node's disk hang for a while, without an error.
+func (c *cluster) freezeDisk(name string, length time.Duration) {
 	at := filepath.Join("disks", name)
 	if out, err := exec.Command("fsfreeze", "-f", at).CombinedOutput(); err != nil {
 		c.reportFinding("fsfreeze: %v: %s", err, out)
@@ -343,12 +343,12 @@ func (c *cluster) freeze(name string, length time.Duration) {
 }
 
 func (c *cluster) hangDisk(_ context.Context, name string, r *rand.Rand) {
-	c.freeze(name, randomDuration(r, 2*time.Second, 8*time.Second))
+	c.freezeDisk(name, randomDuration(r, 2*time.Second, 8*time.Second))
 }
 
 func (c *cluster) slowDownDisk(ctx context.Context, name string, r *rand.Rand) {
 	for end := time.Now().Add(randomDuration(r, 2*time.Second, 4*time.Second)); time.Now().Before(end) && ctx.Err() == nil; {
-		c.freeze(name, randomDuration(r, 10*time.Millisecond, 80*time.Millisecond))
+		c.freezeDisk(name, randomDuration(r, 10*time.Millisecond, 80*time.Millisecond))
 		sleep(ctx, 5*time.Millisecond)
 	}
 }

@@ -13,34 +13,34 @@ import (
 
 const sampleInterval = 5 * time.Second
 
-// series holds samples of a node metric over time.
-type series struct {
+// metricSeries holds samples of a node metric over time.
+type metricSeries struct {
 	mu     sync.Mutex
 	values []float64
 }
 
-func (s *series) add(v float64) {
+func (s *metricSeries) add(v float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values = append(s.values, v)
 }
 
-// growth is the mean of a metric in the second and in the last third of the soak.
-type growth struct {
+// metricGrowth is the mean of a metric in the second and in the last third of the soak.
+type metricGrowth struct {
 	Second float64 `json:"second_third"`
 	Last   float64 `json:"last_third"`
 }
 
-func (g growth) String() string { return fmt.Sprintf("%.0f, then %.0f", g.Second, g.Last) }
+func (g metricGrowth) String() string { return fmt.Sprintf("%.0f, then %.0f", g.Second, g.Last) }
 
-func (s *series) growth() growth {
+func (s *metricSeries) growth() metricGrowth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := len(s.values) / 3
 	if n == 0 {
-		return growth{}
+		return metricGrowth{}
 	}
-	return growth{mean(s.values[n : 2*n]), mean(s.values[2*n:])}
+	return metricGrowth{mean(s.values[n : 2*n]), mean(s.values[2*n:])}
 }
 
 func mean(of []float64) (m float64) {
@@ -50,8 +50,8 @@ func mean(of []float64) (m float64) {
 	return m
 }
 
-// watchGrowth measures the nodes until ctx is done.
-func (c *cluster) watchGrowth(ctx context.Context) {
+// sampleResourceUsage measures the nodes until ctx is done.
+func (c *cluster) sampleResourceUsage(ctx context.Context) {
 	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{TLSClientConfig: c.tlsConfig}}
 	defer client.CloseIdleConnections()
 	for sleep(ctx, sampleInterval) {
@@ -60,8 +60,8 @@ func (c *cluster) watchGrowth(ctx context.Context) {
 			if err != nil {
 				continue // the node is down
 			}
-			c.memory.add(figures["process_resident_memory_bytes"] / 1e6)
-			c.goroutines.add(figures["go_goroutines"])
+			c.memorySamples.add(figures["process_resident_memory_bytes"] / 1e6)
+			c.goroutineSamples.add(figures["go_goroutines"])
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (c *cluster) metrics(ctx context.Context, client *http.Client, url string) 
 }
 
 // checkForLeaks reports a leak if a metric grew by more than 50% plus a margin for noise.
-func (c *cluster) checkForLeaks(memory, routines growth) {
+func (c *cluster) checkForLeaks(memory, routines metricGrowth) {
 	if memory.Last > 1.5*memory.Second+20 {
 		c.reportFinding("the nodes' memory grows: %s MB", memory)
 	}

@@ -59,8 +59,8 @@ type report struct {
 	Kinds     map[string]int `json:"kinds"`
 	Audit     auditResult    `json:"audit"`
 	Available availability   `json:"availability"`
-	Memory    growth         `json:"node_memory_mb"`
-	Routines  growth         `json:"node_goroutines"`
+	Memory    metricGrowth   `json:"node_memory_mb"`
+	Routines  metricGrowth   `json:"node_goroutines"`
 	Findings  []string       `json:"findings"`
 }
 
@@ -111,7 +111,7 @@ func soak(ctx context.Context, o options) error {
 	}
 	lanes.Go(func() { lane(1, nodes) })
 	lanes.Go(func() { lane(2, workers) })
-	lanes.Go(func() { c.watchGrowth(faults) })
+	lanes.Go(func() { c.sampleResourceUsage(faults) })
 	lanes.Wait()
 	ended := time.Now()
 	r.Seconds = ended.Sub(began).Seconds()
@@ -119,7 +119,7 @@ func soak(ctx context.Context, o options) error {
 		return errors.New("interrupted")
 	}
 	r.Audit, r.Available = c.audit(ctx), c.measureAvailability(began, ended)
-	r.Memory, r.Routines = c.memory.growth(), c.goroutines.growth()
+	r.Memory, r.Routines = c.memorySamples.growth(), c.goroutineSamples.growth()
 	c.checkForLeaks(r.Memory, r.Routines)
 	r.Findings = c.findings()
 	return r.print(o.JSON)

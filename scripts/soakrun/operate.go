@@ -81,9 +81,9 @@ func (c *cluster) writeClusterFile(workers []config.Worker) {
 	}
 }
 
-// moveNode changes a node's raft and route ports. With --before, all nodes restart, because the
-// previous release must read the new ports from the cluster file.
-func (c *cluster) moveNode(_ context.Context, node string, _ *rand.Rand) {
+// changeNodePorts changes a node's raft and route ports. With --before, all nodes restart, because
+// the previous release must read the new ports from the cluster file.
+func (c *cluster) changeNodePorts(_ context.Context, node string, _ *rand.Rand) {
 	n := &c.topology.Nodes[slices.Index(c.nodes, node)]
 	n.Raft, n.Routes = n.Raft+1, n.Routes+1
 	c.writeClusterFile(c.topology.Workers)

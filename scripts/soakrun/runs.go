@@ -26,7 +26,7 @@ evaluate: {every: 1000000}`,
 problem: {kind: none, dim: 100000}
 aggregate: {kind: fedbuff, size: %d, weights: identical}
 staleness: {kind: constant}
-evaluate: {every: 1000000}`, denseWindow),
+evaluate: {every: 1000000}`, denseUpdatesPerWindow),
 
 	// The default policy, with its memory, and a trainer in Python that solves least squares.
 	"learning": `
@@ -35,7 +35,7 @@ local: {lr: 0.5, epochs: 2}
 evaluate: {every: 10}`,
 }
 
-const denseWindow = 4
+const denseUpdatesPerWindow = 4
 
 // writeRunConfig writes the config of the cluster.
 func (o *options) writeRunConfig() error {
@@ -52,11 +52,12 @@ func (o *options) recordsFullLog() bool { return o.Run != "dense" }
 func (c *cluster) checkFinalLoss() float64 {
 	s, _, err := record.ReadSummary(filepath.Join(c.folder(c.nodes[0]), "run"))
 	loss, evaluations := s.Metrics["loss"].Final, s.Metrics["loss"].Evaluations
-	if err != nil || evaluations < 2 || !(loss < convergedLoss) {
+	if err != nil || evaluations < 2 || !(loss < convergedLossThreshold) {
 		c.reportFinding("the run ends with a loss of %g, after %d evaluations: %v", loss, evaluations, err)
 	}
 	return loss
 }
 
-// convergedLoss is the loss below which the run has converged: a thousandth of the initial loss.
-const convergedLoss = 0.01
+// convergedLossThreshold is the loss below which the run has converged: a thousandth of the initial
+// loss.
+const convergedLossThreshold = 0.01

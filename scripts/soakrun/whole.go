@@ -24,7 +24,7 @@ func (c *cluster) injectAndRecover(ctx context.Context, f fault, r *rand.Rand) {
 	}
 	name := among[r.IntN(len(among))]
 	if f.losesClientState {
-		name = c.stateLosingWorker()
+		name = c.workerThatLostState()
 	}
 	if c.inject(ctx, f, name, !nodes, r); !nodes {
 		return
@@ -34,9 +34,9 @@ func (c *cluster) injectAndRecover(ctx context.Context, f fault, r *rand.Rand) {
 		if ctx.Err() != nil {
 			return
 		}
-		c.restartExited(f, c.nodes)
+		c.restartExitedProcesses(f, c.nodes)
 		if time.Since(began) > recoveryTimeout {
-			c.reportFinding("the cluster has not recovered %v after %s of %s: %s", recoveryTimeout, f.name, name, c.describe(ctx))
+			c.reportFinding("the cluster has not recovered %v after %s of %s: %s", recoveryTimeout, f.name, name, c.describeState(ctx))
 			for _, n := range c.nodes {
 				c.kill(n)
 				c.start(n)
@@ -54,7 +54,7 @@ func (c *cluster) inject(ctx context.Context, f fault, name string, ofWorkers bo
 	}
 	c.logFault(f.name, name)
 	if f.inject(c, ctx, name, r); ofWorkers {
-		c.restartExited(f, c.workers)
+		c.restartExitedProcesses(f, c.workers)
 	}
 }
 
@@ -68,10 +68,10 @@ func (c *cluster) logFault(what, name string) {
 	_, _ = f.WriteString(time.Now().Format("15:04:05.000 ") + what + " " + name + "\n") //nolint:errcheck // for people
 }
 
-// restartExited restarts processes that have ended by themselves. A process that may have ended
-// because of the fault, and has logged why, gets an empty folder, as its message tells the operator
-// to do.
-func (c *cluster) restartExited(f fault, names []string) {
+// restartExitedProcesses restarts processes that have ended by themselves. A process that may have
+// ended because of the fault, and has logged why, gets an empty folder, as its message tells the
+// operator to do.
+func (c *cluster) restartExitedProcesses(f fault, names []string) {
 	for _, name := range names {
 		if c.isRunning(name) || c.process(name).exitExpected.Load() { // or the other fault loop restarts it
 			continue
@@ -107,9 +107,9 @@ func exitMessage(path string) string {
 	return strings.Join(lines[first:], "; ")
 }
 
-// settleDuration is how long all nodes must stay healthy, since their reports about each other may
-// be that old.
-const settleDuration = 600 * time.Millisecond
+// minHealthyDuration is how long all nodes must stay healthy, since their reports about each other
+// may be that old.
+const minHealthyDuration = 600 * time.Millisecond
 
 // awaitHealthy waits a few seconds for all nodes to be healthy and commit a version, and reports
 // success.
@@ -122,7 +122,7 @@ func (c *cluster) awaitHealthy(ctx context.Context) bool {
 			since = time.Time{}
 		case since.IsZero():
 			since, first = time.Now(), s.Version
-		case time.Since(since) > settleDuration && s.Version > first:
+		case time.Since(since) > minHealthyDuration && s.Version > first:
 			return true
 		}
 		if !sleep(ctx, 100*time.Millisecond) || slices.ContainsFunc(c.nodes, func(n string) bool { return !c.isRunning(n) }) {
@@ -143,8 +143,8 @@ func (c *cluster) areNodesCaughtUp(s web.Status) bool {
 	return there == len(c.nodes) && s.Leader != ""
 }
 
-// describe returns the state of the cluster in a line.
-func (c *cluster) describe(ctx context.Context) string {
+// describeState returns the state of the cluster in a line.
+func (c *cluster) describeState(ctx context.Context) string {
 	s, ok := c.status(ctx)
 	if !ok {
 		return "no node responds"

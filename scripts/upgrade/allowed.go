@@ -9,7 +9,7 @@ import (
 )
 
 //go:embed allowed.txt
-var allowedText string
+var allowListText string
 
 // allowList has the items that may differ, by the name of their check.
 type allowList map[string][]string
@@ -42,8 +42,8 @@ func parseAllowed(text, newest string) (allowList, error) {
 	return allowed, nil
 }
 
-// requireKnown fails for an entry whose check does not exist.
-func (a allowList) requireKnown(checks []check) error {
+// requireKnownChecks fails for an entry whose check does not exist.
+func (a allowList) requireKnownChecks(checks []check) error {
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		if !slices.ContainsFunc(checks, func(c check) bool { return c.name == name }) {
 			return fmt.Errorf("allowed.txt: there is no check %s: remove the entry", name)

@@ -29,7 +29,7 @@ func (p *releasePair) apiChecks() []check {
 // compareGoAPI runs apidiff over the packages that the release's own page calls public, and over
 // the types of other packages that their users can reach.
 func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
-	page, err := os.ReadFile(filepath.Join(p.old.source, releasesPage))
+	page, err := os.ReadFile(filepath.Join(p.old.sourceDir, releasesPage))
 	if err != nil {
 		return nil, err
 	}
@@ -43,11 +43,11 @@ func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference,
 	if len(public) == 0 {
 		return nil, errors.New("the release's " + releasesPage + " has no table of Go packages")
 	}
-	old, err := newImporter(ctx, p.old.source, public)
+	old, err := newImporter(ctx, p.old.sourceDir, public)
 	if err != nil {
 		return nil, err
 	}
-	today, err := newImporter(ctx, p.current.source, public)
+	today, err := newImporter(ctx, p.current.sourceDir, public)
 	if err != nil {
 		return nil, err
 	}
@@ -71,11 +71,12 @@ func newImporter(ctx context.Context, module string, packages []string) (types.I
 	}), err
 }
 
-// changedName finds the top-level name in a message of apidiff, such as "(*Run).Close: removed".
-var changedName = regexp.MustCompile(`^\(?\*?(\w+)`)
+// apidiffNamePattern finds the top-level name in a message of apidiff, such as "(*Run).Close:
+// removed".
+var apidiffNamePattern = regexp.MustCompile(`^\(?\*?(\w+)`)
 
 func diffPackages(old, today types.Importer, public []string) (differences []difference, err error) {
-	reached := reachedTypes{}
+	reached := publiclyReachableTypes{}
 	for _, path := range public {
 		pkg, err := old.Import(path)
 		if err != nil {
@@ -95,7 +96,7 @@ func diffPackages(old, today types.Importer, public []string) (differences []dif
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		for _, change := range apidiff.Changes(before, after).Changes {
-			name := changedName.FindStringSubmatch(change.Message)
+			name := apidiffNamePattern.FindStringSubmatch(change.Message)
 			if change.Compatible || name != nil && !slices.Contains(public, path) && !reached[path][name[1]] {
 				continue
 			}
@@ -107,10 +108,11 @@ func diffPackages(old, today types.Importer, public []string) (differences []dif
 	return differences, nil
 }
 
-// reachedTypes has the names of weir's types that occur in a public signature, by package.
-type reachedTypes map[string]map[string]bool
+// publiclyReachableTypes has the names of weir's types that occur in a public signature, by
+// package.
+type publiclyReachableTypes map[string]map[string]bool
 
-func (r reachedTypes) visit(t types.Type) {
+func (r publiclyReachableTypes) visit(t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
 		for argument := range t.TypeArgs().Types() {
@@ -150,7 +152,7 @@ func (r reachedTypes) visit(t types.Type) {
 	}
 }
 
-func (r reachedTypes) visitExported(method *types.Func) {
+func (r publiclyReachableTypes) visitExported(method *types.Func) {
 	if method.Exported() {
 		r.visit(method.Type())
 	}
@@ -158,11 +160,11 @@ func (r reachedTypes) visitExported(method *types.Func) {
 
 // comparePythonAPI has python_api.py describe the release's package, and compare today's with it.
 func (p *releasePair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
-	script := filepath.Join(p.current.source, "scripts", "upgrade", "python_api.py")
-	if _, err := p.old.in(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
+	script := filepath.Join(p.current.sourceDir, "scripts", "upgrade", "python_api.py")
+	if _, err := p.old.commandInDir(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
 		return nil, err
 	}
-	out, err := p.current.in(dir).output(ctx, p.current.python, script, "compare", "api.json")
+	out, err := p.current.commandInDir(dir).output(ctx, p.current.python, script, "compare", "api.json")
 	for line := range strings.Lines(out) {
 		item, detail, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		differences = append(differences, difference{item: item, detail: detail})
@@ -176,11 +178,11 @@ func (p *releasePair) testModule(ctx context.Context, dir string) ([]difference,
 		return nil, err
 	}
 	module := command{dir: filepath.Join(dir, "examples", "extend"), timeout: buildTimeout}
-	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.current.source); err != nil {
+	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.current.sourceDir); err != nil {
 		return nil, err
 	}
 	// Today's weir may need other libraries, which its users add with go mod tidy.
-	sums, err := os.ReadFile(filepath.Join(p.current.source, "go.sum"))
+	sums, err := os.ReadFile(filepath.Join(p.current.sourceDir, "go.sum"))
 	if err != nil {
 		return nil, err
 	}

@@ -16,16 +16,16 @@ import (
 
 // runCase is a config that a user of the release could have.
 type runCase struct {
-	name          string
-	config        string   // path of the file
-	endlessConfig string   // for clusters: a copy without the section stop, if that could end the run too soon
-	overrides     []string // --set overrides that shorten a shipped config
-	slow          bool
-	slowJoin      bool // the short form does not run it on a cluster
-	slowResume    bool // the short form does not resume it
-	needsPython   bool
-	emulate       bool // rounds are short enough to run with --emulate
-	isSweep       bool
+	name                   string
+	configPath             string   // path of the file
+	configPathWithoutStop  string   // for clusters: a copy without the section stop, if that could end the run too soon
+	overrides              []string // --set overrides that shorten a shipped config
+	slow                   bool
+	skipClusterInShortMode bool // the short form does not run it on a cluster
+	skipResumeInShortMode  bool // the short form does not resume it
+	needsPython            bool
+	emulate                bool // rounds are short enough to run with --emulate
+	isSweep                bool
 }
 
 // args returns the flags with which a command reads the case.
@@ -42,7 +42,7 @@ func (p *releasePair) collectCases(ctx context.Context) ([]runCase, error) {
 	if err := p.writeInputs(ctx); err != nil {
 		return nil, err
 	}
-	written, err := p.writtenCases()
+	written, err := p.handWrittenCases()
 	if err != nil {
 		return nil, err
 	}
@@ -54,24 +54,25 @@ func (p *releasePair) collectCases(ctx context.Context) ([]runCase, error) {
 	return slices.Concat(written, shipped, schema), err
 }
 
-// caseTag matches a comment of cases.txtar, such as "# since: 0.2.0".
-var caseTag = regexp.MustCompile(`(?m)^# (since|until): (\S+)$`)
+// versionTagPattern matches a comment of cases.txtar, such as "# since: 0.2.0".
+var versionTagPattern = regexp.MustCompile(`(?m)^# (since|until): (\S+)$`)
 
-// writtenCases are those of testdata/cases.txtar that the release can run.
-func (p *releasePair) writtenCases() (cases []runCase, err error) {
-	for _, file := range writtenConfigs() {
-		if slices.ContainsFunc(caseTag.FindAllStringSubmatch(string(file.Data), -1), func(tag []string) bool {
-			return tag[1] == "since" && slices.Contains(p.later, tag[2]) || tag[1] == "until" && slices.Contains(p.earlier, tag[2])
+// handWrittenCases are those of testdata/cases.txtar that the release can run.
+func (p *releasePair) handWrittenCases() (cases []runCase, err error) {
+	for _, file := range handWrittenConfigs() {
+		if slices.ContainsFunc(versionTagPattern.FindAllStringSubmatch(string(file.Data), -1), func(tag []string) bool {
+			return tag[1] == "since" && slices.Contains(p.laterVersions, tag[2]) ||
+				tag[1] == "until" && slices.Contains(p.earlierVersions, tag[2])
 		}) {
 			continue
 		}
 		text := string(file.Data)
 		c := runCase{
-			name: strings.TrimSuffix(file.Name, ".yaml"), config: filepath.Join(p.inputs, file.Name),
+			name: strings.TrimSuffix(file.Name, ".yaml"), configPath: filepath.Join(p.inputsDir, file.Name),
 			needsPython: strings.Contains(text, "[python,"), slow: strings.Contains(text, "# slow\n"),
-			slowJoin: strings.Contains(text, "_torch.py"), emulate: true,
+			skipClusterInShortMode: strings.Contains(text, "_torch.py"), emulate: true,
 		}
-		if err := os.WriteFile(c.config, file.Data, 0o666); err != nil {
+		if err := os.WriteFile(c.configPath, file.Data, 0o666); err != nil {
 			return nil, err
 		}
 		cases = append(cases, c)
@@ -79,15 +80,15 @@ func (p *releasePair) writtenCases() (cases []runCase, err error) {
 	return cases, nil
 }
 
-// heavyTrainer matches the examples that need a download or minutes. Their configs run with a small
-// trainer in their place; the examples' own tests run the real ones.
-var heavyTrainer = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora)/`)
+// slowExamplePattern matches the examples that need a download or minutes. Their configs run with a
+// small trainer in their place; the examples' own tests run the real ones.
+var slowExamplePattern = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora)/`)
 
-var stopSection = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
+var stopSectionPattern = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
 
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.
 func (p *releasePair) shippedCases() (cases []runCase, err error) {
-	inputs := os.DirFS(p.inputs)
+	inputs := os.DirFS(p.inputsDir)
 	for _, pattern := range []string{"configs/*.yaml", "configs/*/*.yaml", "examples/*/*.yaml"} {
 		files, err := fs.Glob(inputs, pattern)
 		if err != nil {
@@ -106,21 +107,21 @@ func (p *releasePair) shippedCases() (cases []runCase, err error) {
 				continue
 			}
 			c := runCase{
-				name: strings.ReplaceAll(strings.TrimSuffix(file, ".yaml"), "/", ":"), config: filepath.Join(p.inputs, file),
+				name: strings.ReplaceAll(strings.TrimSuffix(file, ".yaml"), "/", ":"), configPath: filepath.Join(p.inputsDir, file),
 				overrides: []string{"stop={versions: 6}"}, needsPython: strings.HasPrefix(file, "examples/"),
-				isSweep:  sections["runs"] != nil,
-				slowJoin: true,
+				isSweep:                sections["runs"] != nil,
+				skipClusterInShortMode: true,
 			}
 			if file == "configs/experiments/selection.yaml" { // its tables need the whole length
 				c.overrides = []string{"problem.model={kind: logistic}"}
 			}
-			c.endlessConfig = strings.TrimSuffix(c.config, ".yaml") + "-endless.yml"
-			if err := os.WriteFile(c.endlessConfig, stopSection.ReplaceAll(text, nil), 0o666); err != nil {
+			c.configPathWithoutStop = strings.TrimSuffix(c.configPath, ".yaml") + "-endless.yml"
+			if err := os.WriteFile(c.configPathWithoutStop, stopSectionPattern.ReplaceAll(text, nil), 0o666); err != nil {
 				return nil, err
 			}
-			if heavyTrainer.MatchString(file) {
+			if slowExamplePattern.MatchString(file) {
 				c.overrides = append(c.overrides, "problem.command=[python, trainer_numpy.py]",
-					"problem.folder="+p.inputs, "problem.dtype=float32")
+					"problem.folder="+p.inputsDir, "problem.dtype=float32")
 			}
 			cases = append(cases, c)
 		}

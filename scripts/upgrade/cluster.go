@@ -26,7 +26,7 @@ type cluster struct {
 	nodes, workers []string
 	urls           []string // one for each node
 	processes      map[string]*process
-	audited        bool // nodes record their log, workers log every update, and every client must progress
+	auditEnabled   bool // nodes record their log, workers log every update, and every client must progress
 }
 
 // Ports come from below the range of outgoing connections, which could otherwise take the port of a
@@ -74,24 +74,24 @@ func (p *releasePair) newCluster(dir string, rc runCase, nodes, workers, clients
 		fmt.Fprintf(&text, "- {id: %s, clients: %d-%d}\n", c.workers[i], clients*i/workers, clients*(i+1)/workers-1)
 	}
 	return c, errors.Join(
-		os.Symlink(filepath.Join(p.inputs, "data"), filepath.Join(dir, "data")),
+		os.Symlink(filepath.Join(p.inputsDir, "data"), filepath.Join(dir, "data")),
 		os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte(text.String()), 0o666))
 }
 
 func (c *cluster) start(ctx context.Context, b build, name string) error {
 	args := []string{"coordinator"}
 	switch isWorker := slices.Contains(c.workers, name); {
-	case isWorker && c.audited:
+	case isWorker && c.auditEnabled:
 		args = []string{"worker", "--emulate", "--log-level", "debug"}
 	case isWorker:
 		args = []string{"worker", fmt.Sprint("--emulate=", c.runCase.emulate)}
-	case c.audited:
+	case c.auditEnabled:
 		args = append(args, "--record", "frames")
 	}
-	args = append(args, "--config", cmp.Or(c.runCase.endlessConfig, c.runCase.config),
+	args = append(args, "--config", cmp.Or(c.runCase.configPathWithoutStop, c.runCase.configPath),
 		"--cluster", "cluster.yaml", "--id", name, "--dir", name)
 	args = append(args, c.runCase.args("stop.versions=1000000")...)
-	p, err := b.in(c.dir).start(ctx, name+".log", b.binary(), args...)
+	p, err := b.commandInDir(c.dir).start(ctx, name+".log", b.binary(), args...)
 	if err == nil {
 		c.processes[name] = p
 	}
@@ -113,8 +113,8 @@ func (c *cluster) close() {
 	}
 }
 
-// replace terminates a process, and starts it again with another build.
-func (c *cluster) replace(ctx context.Context, b build, name string) error {
+// restartWithBuild terminates a process, and starts it again with another build.
+func (c *cluster) restartWithBuild(ctx context.Context, b build, name string) error {
 	if err := c.processes[name].terminate(ctx); err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (c *cluster) awaitProgress(ctx context.Context) error {
 			return false, nil
 		}
 		for i, client := range leader.Clients {
-			if c.audited && client.Updates <= first.Clients[i].Updates {
+			if c.auditEnabled && client.Updates <= first.Clients[i].Updates {
 				return false, nil
 			}
 		}

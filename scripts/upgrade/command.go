@@ -28,7 +28,7 @@ type command struct {
 	timeout time.Duration // limits the output method; commandTimeout by default
 }
 
-func (c command) with(env ...string) command {
+func (c command) withEnv(env ...string) command {
 	c.env = append(c.env[:len(c.env):len(c.env)], env...)
 	return c
 }
@@ -58,16 +58,16 @@ func (c command) output(ctx context.Context, name string, args ...string) (strin
 
 // process is a program that runs in the background.
 type process struct {
-	cmd  *exec.Cmd
-	log  string
-	done chan struct{}
-	err  error // valid once done is closed
+	cmd     *exec.Cmd
+	logPath string
+	done    chan struct{}
+	err     error // valid once done is closed
 }
 
 // start starts a program, whose output is appended to the file log in the command's folder.
 func (c command) start(ctx context.Context, log, name string, args ...string) (*process, error) {
-	p := &process{cmd: c.prepare(ctx, name, args...), log: filepath.Join(c.dir, log), done: make(chan struct{})}
-	file, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
+	p := &process{cmd: c.prepare(ctx, name, args...), logPath: filepath.Join(c.dir, log), done: make(chan struct{})}
+	file, err := os.OpenFile(p.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +94,8 @@ func (p *process) hasExited() bool {
 
 // exitError describes the exit of a process that should still run, or should have succeeded.
 func (p *process) exitError() error {
-	text, _ := os.ReadFile(p.log) //nolint:errcheck // then it printed nothing
-	return fmt.Errorf("%s: %s\n%s", filepath.Base(p.log), p.cmd.ProcessState, lastLines(string(text), 4))
+	text, _ := os.ReadFile(p.logPath) //nolint:errcheck // then it printed nothing
+	return fmt.Errorf("%s: %s\n%s", filepath.Base(p.logPath), p.cmd.ProcessState, lastLines(string(text), 4))
 }
 
 // wait waits for the process to exit, with any status.

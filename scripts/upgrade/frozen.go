@@ -12,15 +12,15 @@ import (
 	"strings"
 )
 
-// slowTests are the release's tests that the short form leaves out: those that start large
+// slowTestsPattern are the release's tests that the short form leaves out: those that start large
 // frameworks again and again, or train for long.
-var slowTests = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
+var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
 	`example/(actors|cifar10|classp|fashion|graph|halpern|languages|lora|operators|personal|spirals))$`)
 
 // releaseTestChecks run the release's own tests against today's build.
 func (p *releasePair) releaseTestChecks() (checks []check) {
 	glob := func(pattern string) []string {
-		files, _ := fs.Glob(os.DirFS(p.old.source), pattern) //nolint:errcheck // the patterns are valid
+		files, _ := fs.Glob(os.DirFS(p.old.sourceDir), pattern) //nolint:errcheck // the patterns are valid
 		return files
 	}
 	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
@@ -42,20 +42,21 @@ func (p *releasePair) releaseTestChecks() (checks []check) {
 		})
 	}
 	for i := range checks {
-		checks[i].slow = slowTests.MatchString(checks[i].name)
+		checks[i].slow = slowTestsPattern.MatchString(checks[i].name)
 	}
 	return checks
 }
 
-// scriptFailure matches what testscript logs of a failed line: the command, its output, the reason.
-var scriptFailure = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.txtar:(\d+): .*`)
+// scriptFailurePattern matches what testscript logs of a failed line: the command, its output, the
+// reason.
+var scriptFailurePattern = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.txtar:(\d+): .*`)
 
 // runScript runs one testscript. Each line that fails is a difference.
 func (p *releasePair) runScript(ctx context.Context, name string) (differences []difference, err error) {
-	c := p.current.in(filepath.Join(p.old.source, "cli"))
+	c := p.current.commandInDir(filepath.Join(p.old.sourceDir, "cli"))
 	c.timeout = buildTimeout
-	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunner.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
-	for _, at := range scriptFailure.FindAllStringSubmatchIndex(out, -1) {
+	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunnerProgram.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
+	for _, at := range scriptFailurePattern.FindAllStringSubmatchIndex(out, -1) {
 		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 6)})
 	}
 	switch {
@@ -74,10 +75,10 @@ func (p *releasePair) runPytest(ctx context.Context, dir, file string) ([]differ
 		return nil, err
 	}
 	pkg := filepath.Join(dir, "python", "weir")
-	if err := errors.Join(os.RemoveAll(pkg), os.Symlink(filepath.Join(p.current.source, "python", "weir"), pkg)); err != nil {
+	if err := errors.Join(os.RemoveAll(pkg), os.Symlink(filepath.Join(p.current.sourceDir, "python", "weir"), pkg)); err != nil {
 		return nil, err
 	}
-	c := p.current.in(dir)
+	c := p.current.commandInDir(dir)
 	c.timeout = buildTimeout
 	_, failed := c.output(ctx, p.current.python, "-m", "pytest", "-q", "--tb=short", "--junitxml=report.xml", "--basetemp=tmp", file)
 	text, err := os.ReadFile(filepath.Join(dir, "report.xml"))

@@ -21,22 +21,22 @@ var (
 	casesText []byte
 )
 
-func writtenConfigs() []txtar.File { return txtar.Parse(casesText).Files }
+func handWrittenConfigs() []txtar.File { return txtar.Parse(casesText).Files }
 
 // writeInputs fills the folder in which the release's configs run.
 func (p *releasePair) writeInputs(ctx context.Context) error {
-	if err := p.extract(ctx, p.inputs, "configs", "examples"); err != nil {
+	if err := p.extract(ctx, p.inputsDir, "configs", "examples"); err != nil {
 		return err
 	}
 	own, err := fs.Sub(inputFiles, "testdata/inputs")
 	if err != nil {
 		return err
 	}
-	if err := os.CopyFS(p.inputs, own); err != nil {
+	if err := os.CopyFS(p.inputsDir, own); err != nil {
 		return err
 	}
 	for name, content := range generateData() {
-		file := filepath.Join(p.inputs, name)
+		file := filepath.Join(p.inputsDir, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 			return err
 		}
@@ -47,20 +47,20 @@ func (p *releasePair) writeInputs(ctx context.Context) error {
 	return nil
 }
 
-// row is a sample of the generated tables.
-type row struct {
+// sampleRow is a sample of the generated tables.
+type sampleRow struct {
 	i     int
 	a, b  float64
 	class int // 0 or 1
 }
 
 // generateTable returns a header and 120 rows.
-func generateTable(header string, format func(r row) string) string {
+func generateTable(header string, format func(r sampleRow) string) string {
 	random := rand.New(rand.NewPCG(1, 2))
 	lines := []string{header}
 	for i := range 120 {
 		class := random.IntN(2)
-		lines = append(lines, format(row{i, random.NormFloat64() + float64(class), random.NormFloat64(), class}))
+		lines = append(lines, format(sampleRow{i, random.NormFloat64() + float64(class), random.NormFloat64(), class}))
 	}
 	return strings.Join(lines, "\n") + "\n"
 }
@@ -69,10 +69,10 @@ func generateTable(header string, format func(r row) string) string {
 // and small stand-ins for the public data sets.
 func generateData() map[string]string {
 	f := fmt.Sprintf
-	plain := func(r row) string { return f("%.3f,%.3f,%d", r.a, r.b, r.class) }
+	plain := func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.class) }
 	// sometimes replaces every seventh row.
-	sometimes := func(other func(r row) string) func(r row) string {
-		return func(r row) string {
+	sometimes := func(other func(r sampleRow) string) func(r sampleRow) string {
+		return func(r sampleRow) string {
 			if r.i%7 == 3 {
 				return other(r)
 			}
@@ -81,30 +81,34 @@ func generateData() map[string]string {
 	}
 	files := map[string]string{
 		"plain.csv":   generateTable("a,b,label", plain),
-		"ten.csv":     generateTable("a,b,label", func(r row) string { return f("%.3f,%.3f,%d", r.a+float64(r.i%10), r.b, r.i%10) }),
-		"clients.csv": generateTable("client,a,b,label", func(r row) string { return f("site%d,%s", r.i%6, plain(r)) }),
-		"id.csv":      generateTable("Id,a,b,label", func(r row) string { return f("%d,%s", r.i, plain(r)) }),
-		"index.csv":   generateTable(",a,b,label", func(r row) string { return f("%d,%s", r.i, plain(r)) }),
-		"spelling.csv": generateTable("a,b,label", func(r row) string {
+		"ten.csv":     generateTable("a,b,label", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a+float64(r.i%10), r.b, r.i%10) }),
+		"clients.csv": generateTable("client,a,b,label", func(r sampleRow) string { return f("site%d,%s", r.i%6, plain(r)) }),
+		"id.csv":      generateTable("Id,a,b,label", func(r sampleRow) string { return f("%d,%s", r.i, plain(r)) }),
+		"index.csv":   generateTable(",a,b,label", func(r sampleRow) string { return f("%d,%s", r.i, plain(r)) }),
+		"spelling.csv": generateTable("a,b,label", func(r sampleRow) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][3]string{{"no", "No", "no"}, {"yes", "Yes", "yes."}}[r.class][r.i%3])
 		}),
-		"two-labels.csv": generateTable("survived,a,b,class", func(r row) string {
+		"two-labels.csv": generateTable("survived,a,b,class", func(r sampleRow) string {
 			return f("%d,%.3f,%.3f,%d", r.class, r.a, r.b, 1+r.i%3)
 		}),
 		"numbered-names.csv": generateTable("0,1,2", plain),
-		"unlabelled.csv": generateTable("a,b,label", func(r row) string {
+		"unlabelled.csv": generateTable("a,b,label", func(r sampleRow) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][4]string{{"no", "no", "no", ""}, {"yes", "yes", "yes", "yes"}}[r.class][r.i%4])
 		}),
-		"offset.csv":    generateTable("a,b,label", func(r row) string { return f("%.3f,%.3f,%d", 1.7e9+r.a, r.b, r.class) }),
-		"thousands.csv": generateTable("a;b;label", func(r row) string { return f("%d,%03d;%.3f;%d", 1+r.class, r.i*7, r.b, r.class) }),
-		"excel.csv": generateTable("\ufeffa;b;label\r", func(r row) string {
+		"offset.csv": generateTable("a,b,label", func(r sampleRow) string { return f("%.3f,%.3f,%d", 1.7e9+r.a, r.b, r.class) }),
+		"thousands.csv": generateTable("a;b;label", func(r sampleRow) string {
+			return f("%d,%03d;%.3f;%d", 1+r.class, r.i*7, r.b, r.class)
+		}),
+		"excel.csv": generateTable("\ufeffa;b;label\r", func(r sampleRow) string {
 			return strings.NewReplacer(",", ";", ".", ",").Replace(plain(r)) + "\r"
 		}),
-		"missing.csv": generateTable("a,b,label", sometimes(func(r row) string { return f(",%.3f,%d", r.b, r.class) })),
-		"words.csv": generateTable("colour,a,b,label", func(r row) string {
+		"missing.csv": generateTable("a,b,label", sometimes(func(r sampleRow) string { return f(",%.3f,%d", r.b, r.class) })),
+		"words.csv": generateTable("colour,a,b,label", func(r sampleRow) string {
 			return []string{"red,", "blue,", "green,"}[r.i%3] + plain(r)
 		}),
-		"sparse.txt":    generateTable("+1 1:1", func(r row) string { return f("%+d %d:%.3f 9:%.3f", 2*r.class-1, 1+r.i%5, r.a, r.b) }),
+		"sparse.txt": generateTable("+1 1:1", func(r sampleRow) string {
+			return f("%+d %d:%.3f 9:%.3f", 2*r.class-1, 1+r.i%5, r.a, r.b)
+		}),
 		"measured.yaml": "machines:\n" + strings.Repeat("- rounds: [[0, 0.02, 0], [0, 0.05, 0]]\n", 6),
 		"umlauts.txt":   strings.Repeat("Zwölf Boxkämpfer jagen Viktor quer über den großen Sylter Deich.\n", 12),
 		"play.txt":      strings.Repeat("ANN:\nGood morrow to you.\n\nBOB:\nHe went hunting at dawn.\n\n", 12),

@@ -64,7 +64,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	allowed, err := parseAllowed(allowedText, releases[len(releases)-1].version)
+	allowed, err := parseAllowed(allowListText, releases[len(releases)-1].version)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if err := allowed.requireKnown(checks); err != nil {
+	if err := allowed.requireKnownChecks(checks); err != nil {
 		return err
 	}
 	checks = slices.DeleteFunc(checks, func(c check) bool {
@@ -99,7 +99,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if o.Jobs < 1 {
 		o.Jobs = 3 * runtime.GOMAXPROCS(0)
 	}
-	r := runner{work: work, jobs: o.Jobs, verbose: o.Verbose, allowed: allowed, out: os.Stdout}
+	r := runner{workDir: work, maxParallelChecks: o.Jobs, verbose: o.Verbose, allowed: allowed, out: os.Stdout}
 	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
 }
 
@@ -117,7 +117,7 @@ func findTempDir() string {
 type releasePair struct {
 	release
 	old, current build
-	inputs       string // folder of the configs, trainers and data that both builds read
+	inputsDir    string // folder of the configs, trainers and data that both builds read
 }
 
 // collectChecks builds what is not cached, and returns the checks of all releases.
@@ -138,7 +138,7 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 	today.python = python
 	var checks []check
 	for _, r := range releases {
-		p := &releasePair{release: r, current: today, inputs: filepath.Join(work, r.version, "inputs")}
+		p := &releasePair{release: r, current: today, inputsDir: filepath.Join(work, r.version, "inputs")}
 		if p.old, err = r.build(ctx, filepath.Join(cache, "releases")); err != nil {
 			return nil, fmt.Errorf("building release %s: %w", r.version, err)
 		}

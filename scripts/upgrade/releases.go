@@ -18,14 +18,14 @@ import (
 
 // release is a row of the table in docs/compatibility.md.
 type release struct {
-	version, commit string
-	earlier, later  []string // versions of the other releases
+	version, commit                string
+	earlierVersions, laterVersions []string // versions of the other releases
 }
 
 const releasesPage = "docs/compatibility.md"
 
-// releaseRow matches a row of the table, on the page or as a line that a commit added.
-var releaseRow = regexp.MustCompile("(?m)^\\+?\\| (\\d+\\.\\d+\\.\\d+) \\| `([0-9a-f]{7,40})` \\|")
+// releaseRowPattern matches a row of the table, on the page or as a line that a commit added.
+var releaseRowPattern = regexp.MustCompile("(?m)^\\+?\\| (\\d+\\.\\d+\\.\\d+) \\| `([0-9a-f]{7,40})` \\|")
 
 // readReleases returns the releases, oldest first. Every row that the page has ever had must still
 // be there, so that no commit gets past a release by dropping it or by naming another commit.
@@ -41,10 +41,10 @@ func readReleases(ctx context.Context, root string) ([]release, error) {
 	}
 	var releases []release
 	var versions []string
-	for _, row := range releaseRow.FindAllStringSubmatch(string(page), -1) {
+	for _, row := range releaseRowPattern.FindAllStringSubmatch(string(page), -1) {
 		releases, versions = append(releases, release{version: row[1], commit: row[2]}), append(versions, row[1])
 	}
-	for _, row := range releaseRow.FindAllStringSubmatch(history, -1) {
+	for _, row := range releaseRowPattern.FindAllStringSubmatch(history, -1) {
 		if i := slices.Index(versions, row[1]); i < 0 || releases[i].commit != row[2] {
 			return nil, fmt.Errorf("%s once listed release %s as commit %s: restore that row, since people use the release",
 				releasesPage, row[1], row[2])
@@ -55,7 +55,7 @@ func readReleases(ctx context.Context, root string) ([]release, error) {
 	}
 	for i := range releases {
 		r := &releases[i]
-		r.earlier, r.later = versions[:i], versions[i+1:]
+		r.earlierVersions, r.laterVersions = versions[:i], versions[i+1:]
 		if _, err := (command{dir: root}).output(ctx, "git", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
 			return nil, fmt.Errorf("commit %s of release %s is missing: git fetch --unshallow brings it", r.commit, r.version)
 		}
@@ -65,28 +65,29 @@ func readReleases(ctx context.Context, root string) ([]release, error) {
 
 // build is a weir binary with its source, which has the Python package.
 type build struct {
-	dir    string // has the binary weir
-	source string
-	python string // the interpreter; empty if there is none
+	dir       string // has the binary weir
+	sourceDir string
+	python    string // the interpreter; empty if there is none
 }
 
 func (b build) binary() string { return filepath.Join(b.dir, "weir") }
 
-// in returns a command that runs in dir, and finds this build as weir and as the Python package.
-func (b build) in(dir string) command {
+// commandInDir returns a command that runs in dir, and finds this build as weir and as the Python
+// package.
+func (b build) commandInDir(dir string) command {
 	path := []string{b.dir, os.Getenv("PATH")}
 	if b.python != "" {
 		path = slices.Insert(path, 1, filepath.Dir(b.python))
 	}
 	return command{dir: dir, env: []string{
 		"PATH=" + strings.Join(path, string(os.PathListSeparator)), "WEIR_BINARY=" + b.binary(),
-		"PYTHONPATH=" + filepath.Join(b.source, "python"), "OMP_NUM_THREADS=1",
+		"PYTHONPATH=" + filepath.Join(b.sourceDir, "python"), "OMP_NUM_THREADS=1",
 	}}
 }
 
-// weir runs the binary in dir, and returns its standard output.
-func (b build) weir(ctx context.Context, dir string, args ...string) (string, error) {
-	return b.in(dir).output(ctx, b.binary(), args...)
+// runWeir runs the binary in dir, and returns its standard output.
+func (b build) runWeir(ctx context.Context, dir string, args ...string) (string, error) {
+	return b.commandInDir(dir).output(ctx, b.binary(), args...)
 }
 
 var errNoPython = errors.New("there is no Python environment: .ci/run --install makes one")
@@ -107,7 +108,7 @@ func findPython(given, cache string) (string, error) {
 
 func buildCurrent(ctx context.Context, o options, dir string) (b build, err error) {
 	b.dir = dir
-	if b.source, err = os.Getwd(); err != nil {
+	if b.sourceDir, err = os.Getwd(); err != nil {
 		return b, err
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil || o.List {
@@ -120,25 +121,26 @@ func buildCurrent(ctx context.Context, o options, dir string) (b build, err erro
 	return b, err
 }
 
-// A variant is a further program that is built from a release's source with a few lines replaced.
-type variant struct {
-	name, file   string
-	replacements []string // pairs of old and new text
-	addition     string   // to the end of the file
-	goArgs       []string // without the output, and with the package last
+// patchedProgram is a further program that is built from a release's source with a few lines
+// replaced.
+type patchedProgram struct {
+	name, file     string
+	replacements   []string // pairs of old and new text
+	appendedSource string   // to the end of the file
+	goArgs         []string // without the output, and with the package last
 }
 
-// interruptible leaves a simulation by the path of Ctrl-C, three events after the version in
+// interruptibleProgram leaves a simulation by the path of Ctrl-C, three events after the version in
 // $INTERRUPT_AT. A real signal would arrive at a different point of these short runs each time, or
 // after their end. Every expected result comes from the unmodified binary.
-var interruptible = variant{
+var interruptibleProgram = patchedProgram{
 	name: "weir-interruptible", file: "simulate/run.go", goArgs: []string{"build", "./cmd/weir"},
 	replacements: []string{
 		"if steps%64 == 0 && ctx.Err() != nil {",
 		"if isInterrupted(r.replica.Ledger.Version()) { return context.Canceled }\nif steps%64 == 0 && ctx.Err() != nil {",
 		"import (", "import (\nhookos \"os\"\nhookstrconv \"strconv\"",
 	},
-	addition: `
+	appendedSource: `
 var eventsPast int
 
 func isInterrupted(version uint64) bool {
@@ -149,9 +151,9 @@ func isInterrupted(version uint64) bool {
 }`,
 }
 
-// scriptRunner is the release's own harness for testscripts. It takes weir from PATH instead of
-// being weir, and continues after a failed line, so an allowed difference hides no later one.
-var scriptRunner = variant{
+// scriptRunnerProgram is the release's own harness for testscripts. It takes weir from PATH instead
+// of being weir, and continues after a failed line, so an allowed difference hides no later one.
+var scriptRunnerProgram = patchedProgram{
 	name: "cli.test", file: "cli/main_test.go", goArgs: []string{"test", "-c", "-vet=off", "./cli"},
 	replacements: []string{`{"weir": Main}`, `{}`, "testscript.Params{", "testscript.Params{ContinueOnError: true,"},
 }
@@ -159,7 +161,7 @@ var scriptRunner = variant{
 // build returns the release's build, which it makes unless the cache has it.
 func (r release) build(ctx context.Context, cache string) (build, error) {
 	dir := filepath.Join(cache, r.commit)
-	b := build{dir: dir, source: filepath.Join(dir, "source")}
+	b := build{dir: dir, sourceDir: filepath.Join(dir, "source")}
 	if err := os.MkdirAll(cache, 0o777); err != nil {
 		return b, err
 	}
@@ -169,19 +171,19 @@ func (r release) build(ctx context.Context, cache string) (build, error) {
 	}
 	defer lock.Close()
 	// The stamp holds the recipe and is written last, so an unfinished or outdated build is redone.
-	stamp, recipe := filepath.Join(dir, "recipe"), fmt.Sprint(interruptible, scriptRunner)
+	stamp, recipe := filepath.Join(dir, "recipe"), fmt.Sprint(interruptibleProgram, scriptRunnerProgram)
 	if text, err := os.ReadFile(stamp); err == nil && string(text) == recipe {
 		return b, nil
 	}
 	fmt.Fprintf(os.Stderr, "building release %s into %s\n", r.version, dir)
-	if err := errors.Join(os.RemoveAll(dir), r.extract(ctx, b.source)); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), r.extract(ctx, b.sourceDir)); err != nil {
 		return b, err
 	}
-	inSource := command{dir: b.source, timeout: buildTimeout}
+	inSource := command{dir: b.sourceDir, timeout: buildTimeout}
 	if _, err := inSource.output(ctx, "go", "build", "-buildvcs=false", "-o", b.binary(), "./cmd/weir"); err != nil {
 		return b, err
 	}
-	for _, v := range []variant{interruptible, scriptRunner} {
+	for _, v := range []patchedProgram{interruptibleProgram, scriptRunnerProgram} {
 		if err := v.compile(ctx, b); err != nil {
 			return b, fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -199,9 +201,9 @@ func (r release) extract(ctx context.Context, dir string, paths ...string) error
 	return err
 }
 
-// compile builds the variant through an overlay, which leaves the source as it is.
-func (v variant) compile(ctx context.Context, b build) error {
-	original, patched := filepath.Join(b.source, v.file), filepath.Join(b.dir, v.name+".go")
+// compile builds the program through an overlay, which leaves the source as it is.
+func (v patchedProgram) compile(ctx context.Context, b build) error {
+	original, patched := filepath.Join(b.sourceDir, v.file), filepath.Join(b.dir, v.name+".go")
 	content, err := os.ReadFile(original)
 	if err != nil {
 		return err
@@ -217,12 +219,12 @@ func (v variant) compile(ctx context.Context, b build) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(os.WriteFile(patched, []byte(text+v.addition), 0o666), os.WriteFile(patched+".json", overlay, 0o666))
+	err = errors.Join(os.WriteFile(patched, []byte(text+v.appendedSource), 0o666), os.WriteFile(patched+".json", overlay, 0o666))
 	if err != nil {
 		return err
 	}
 	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1,
 		"-buildvcs=false", "-ldflags=-s -w", "-overlay", patched+".json", "-o", filepath.Join(b.dir, v.name))
-	_, err = command{dir: b.source, timeout: buildTimeout}.output(ctx, "go", args...)
+	_, err = command{dir: b.sourceDir, timeout: buildTimeout}.output(ctx, "go", args...)
 	return err
 }

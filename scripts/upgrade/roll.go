@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// rollPrefix begins the names of the cases with which a whole cluster is upgraded.
-const rollPrefix = "cluster-"
+// rollingUpgradeCasePrefix begins the names of the cases with which a whole cluster is upgraded.
+const rollingUpgradeCasePrefix = "cluster-"
 
 // checkJoin starts a run on a node and a worker of the release. Today's worker, and then today's
 // node, must continue it with the same files.
-func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref *reference) error {
+func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref *referenceSimulation) error {
 	c, err := p.newCluster(dir, rc, 1, 1, ref.result.Clients)
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref
 		return fmt.Errorf("the release fails on this case: %w", err)
 	}
 	for _, name := range []string{"worker-1", "node-1"} {
-		if err := c.replace(ctx, p.current, name); err != nil {
+		if err := c.restartWithBuild(ctx, p.current, name); err != nil {
 			return fmt.Errorf("after the upgrade of %s: %w", name, err)
 		}
 	}
@@ -34,13 +34,13 @@ func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref
 
 // checkRollingUpgrade starts a run with the release, upgrades every process, and downgrades it
 // again. Then it stops the run, and checks that nothing was lost.
-func (p *releasePair) checkRollingUpgrade(ctx context.Context, dir string, rc runCase, ref *reference) error {
+func (p *releasePair) checkRollingUpgrade(ctx context.Context, dir string, rc runCase, ref *referenceSimulation) error {
 	c, err := p.newCluster(dir, rc, 3, 2, ref.result.Clients)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	c.audited = true
+	c.auditEnabled = true
 	if err := c.startAll(ctx, p.old); err != nil {
 		return fmt.Errorf("the release fails on this case: %w", err)
 	}
@@ -48,12 +48,12 @@ func (p *releasePair) checkRollingUpgrade(ctx context.Context, dir string, rc ru
 	order := []string{"worker-1", "node-1", "node-2", "worker-2", "node-3"}
 	for i, b := range []build{p.current, p.old} {
 		for _, name := range order {
-			if err := c.replace(ctx, b, name); err != nil {
+			if err := c.restartWithBuild(ctx, b, name); err != nil {
 				return fmt.Errorf("after the %s of %s: %w", []string{"upgrade", "downgrade"}[i], name, err)
 			}
 		}
 	}
-	if _, err := p.current.weir(ctx, dir, "nodes", "stop", "--config", rc.config, "--cluster", "cluster.yaml"); err != nil {
+	if _, err := p.current.runWeir(ctx, dir, "nodes", "stop", "--config", rc.configPath, "--cluster", "cluster.yaml"); err != nil {
 		return err
 	}
 	for _, process := range c.processes {
@@ -82,12 +82,12 @@ func (c *cluster) audit(ctx context.Context, builds ...build) error {
 			records[i] = b
 		}
 	}
-	if err := c.requireAcknowledged(records[1]); err != nil {
+	if err := c.requireAckedUpdatesRecorded(records[1]); err != nil {
 		return err
 	}
 	versions := bytes.Count(records[0], []byte("\n")) - 2 // without the header and the initial model
 	for _, b := range builds {
-		out, err := b.weir(ctx, c.dir, "replay", "--json", c.nodes[0])
+		out, err := b.runWeir(ctx, c.dir, "replay", "--json", c.nodes[0])
 		if err != nil {
 			return err
 		}
@@ -100,15 +100,15 @@ func (c *cluster) audit(ctx context.Context, builds ...build) error {
 
 // These patterns extract client, round and version from a worker's log and from updates.csv.
 var (
-	acknowledgedLogLine = regexp.MustCompile(`\tcommitted\t.*"client": (\d+), "round": (\d+), .*"version": (\d+)`)
-	updatesCSVRow       = regexp.MustCompile(`(?m)^(\d+),(\d+),(?:[^,]*,){7}(\d+),`)
+	commitLogLinePattern = regexp.MustCompile(`\tcommitted\t.*"client": (\d+), "round": (\d+), .*"version": (\d+)`)
+	updatesCSVRowPattern = regexp.MustCompile(`(?m)^(\d+),(\d+),(?:[^,]*,){7}(\d+),`)
 )
 
-// requireAcknowledged requires that the record has every update that was acknowledged to a worker,
-// exactly once.
-func (c *cluster) requireAcknowledged(updates []byte) error {
+// requireAckedUpdatesRecorded requires that the record has every update that was acknowledged to a
+// worker, exactly once.
+func (c *cluster) requireAckedUpdatesRecorded(updates []byte) error {
 	in := map[string]string{}
-	for _, row := range updatesCSVRow.FindAllSubmatch(updates, -1) {
+	for _, row := range updatesCSVRowPattern.FindAllSubmatch(updates, -1) {
 		id := string(row[1]) + "," + string(row[2])
 		if before, twice := in[id]; twice {
 			return fmt.Errorf("update %s is in the versions %s and %s", id, before, row[3])
@@ -120,7 +120,7 @@ func (c *cluster) requireAcknowledged(updates []byte) error {
 		if err != nil {
 			return err
 		}
-		all := acknowledgedLogLine.FindAllSubmatch(log, -1)
+		all := commitLogLinePattern.FindAllSubmatch(log, -1)
 		if len(all) == 0 {
 			return fmt.Errorf("no update was acknowledged to %s", worker)
 		}

@@ -39,11 +39,11 @@ type difference struct {
 
 // runner runs checks and reports their results.
 type runner struct {
-	work    string
-	jobs    int
-	verbose bool
-	allowed allowList
-	out     io.Writer
+	workDir           string
+	maxParallelChecks int
+	verbose           bool
+	allowed           allowList
+	out               io.Writer
 
 	mu                      sync.Mutex
 	passed, failed, skipped int
@@ -52,7 +52,7 @@ type runner struct {
 func (r *runner) runAll(ctx context.Context, checks []check) error {
 	began := time.Now()
 	var group errgroup.Group
-	group.SetLimit(r.jobs)
+	group.SetLimit(r.maxParallelChecks)
 	for _, c := range checks {
 		group.Go(func() error {
 			if ctx.Err() != nil {
@@ -75,7 +75,7 @@ func (r *runner) runAll(ctx context.Context, checks []check) error {
 }
 
 func (r *runner) runCheck(ctx context.Context, c check) error {
-	parent := filepath.Join(r.work, filepath.Dir(c.name))
+	parent := filepath.Join(r.workDir, filepath.Dir(c.name))
 	if err := os.MkdirAll(parent, 0o777); err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ import (
 // settings are values in YAML by their dotted keys.
 type settings map[string]string
 
-// prerequisites has what a key, or a key=value, needs beyond the example that the release gives. An
-// empty value removes a key.
-var prerequisites = map[string]settings{
+// prerequisiteSettings has what a key, or a key=value, needs beyond the example that the release
+// gives. An empty value removes a key.
+var prerequisiteSettings = map[string]settings{
 	"problem.kind=none":              {"problem.dim": "50"},
 	"problem.kind=quadratic":         {"problem.file": "quadratic.json"},
 	"problem.kind=waterfill":         {"problem.file": "configs/waterfill-game.json", "clients.count": "8"},
@@ -57,18 +57,18 @@ var prerequisites = map[string]settings{
 	"checkpoint.best":                {"checkpoint.best": "loss"},
 }
 
-// placeholders are keys that the release adds to the examples of their neighbours.
-var placeholders = []string{"problem.start", "problem.label", "problem.clients", "checkpoint.best"}
+// placeholderConfigKeys are keys that the release adds to the examples of their neighbours.
+var placeholderConfigKeys = []string{"problem.start", "problem.label", "problem.clients", "checkpoint.best"}
 
 // schemaCases returns a config for each kind and switch of the release's schema, and one for each
 // other key.
 func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err error) {
-	out, err := p.old.weir(ctx, p.inputs, "config", "list", "--json")
+	out, err := p.old.runWeir(ctx, p.inputsDir, "config", "list", "--json")
 	if err != nil {
 		return nil, err
 	}
 	// The model of problem.start.
-	if _, err := p.old.weir(ctx, p.inputs, "sim", "sweep.yaml", "--out=start",
+	if _, err := p.old.runWeir(ctx, p.inputsDir, "sim", "sweep.yaml", "--out=start",
 		"--set=problem={dataset: csv:plain.csv, model: {hidden: [64]}}"); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 		if key.Type == "section" {
 			continue
 		}
-		example, err := flatten([]byte(key.Example))
+		example, err := flattenConfig([]byte(key.Example))
 		if err != nil {
 			return nil, fmt.Errorf("the example of %s: %w", key.Name, err)
 		}
@@ -112,10 +112,10 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 			text := completeExample(example, key.Name).render()
 			needsPython := strings.Contains(text, "[python,")
 			c := runCase{
-				name: name, config: filepath.Join(p.inputs, fmt.Sprintf("schema-%d.yaml", len(cases))),
-				slowJoin: !isChoice || needsPython, slowResume: !isChoice, needsPython: needsPython, emulate: true,
+				name: name, configPath: filepath.Join(p.inputsDir, fmt.Sprintf("schema-%d.yaml", len(cases))),
+				skipClusterInShortMode: !isChoice || needsPython, skipResumeInShortMode: !isChoice, needsPython: needsPython, emulate: true,
 			}
-			if err := os.WriteFile(c.config, []byte(text), 0o666); err != nil {
+			if err := os.WriteFile(c.configPath, []byte(text), 0o666); err != nil {
 				return nil, err
 			}
 			cases = append(cases, c)
@@ -128,14 +128,14 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 func completeExample(example settings, key string) settings {
 	s := settings{"clients.count": "6", "clients.speed.median": "40ms", "stop.versions": "24"}
 	for _, name := range slices.Sorted(maps.Keys(example)) {
-		if name == key || !slices.Contains(placeholders, name) {
+		if name == key || !slices.Contains(placeholderConfigKeys, name) {
 			s[name] = example[name]
 		}
 	}
 	// What the case's own key needs comes last, and wins.
 	for _, name := range append(slices.Sorted(maps.Keys(s)), key) {
 		for _, needed := range []string{name, name + "=" + s[name]} {
-			maps.Copy(s, prerequisites[needed])
+			maps.Copy(s, prerequisiteSettings[needed])
 		}
 	}
 	if kind := s["problem.kind"]; (kind == "" || kind == "learn") && s["problem.dataset"] == "" {
@@ -145,8 +145,8 @@ func completeExample(example settings, key string) settings {
 	return s
 }
 
-// flatten returns the settings of a config.
-func flatten(config []byte) (settings, error) {
+// flattenConfig returns the settings of a config.
+func flattenConfig(config []byte) (settings, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal(config, &document); err != nil || len(document.Content) == 0 {
 		return settings{}, err

@@ -55,8 +55,8 @@ func requireResult(run string, want result) error {
 	return err
 }
 
-// reference is the release's uninterrupted simulation of a case, which its checks share.
-type reference struct {
+// referenceSimulation is the release's uninterrupted simulation of a case, which its checks share.
+type referenceSimulation struct {
 	once   sync.Once
 	dir    string
 	result result
@@ -64,7 +64,7 @@ type reference struct {
 }
 
 func (p *releasePair) simulate(ctx context.Context, b build, c runCase, out string) (result, error) {
-	if _, err := b.weir(ctx, p.inputs, append([]string{"sim", c.config, "--quiet", "--out", out}, c.args()...)...); err != nil {
+	if _, err := b.runWeir(ctx, p.inputsDir, append([]string{"sim", c.configPath, "--quiet", "--out", out}, c.args()...)...); err != nil {
 		return result{}, err
 	}
 	return readResult(out)
@@ -78,33 +78,33 @@ func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 		}
 		if c.isSweep {
 			add("new", true, func(ctx context.Context, dir string) ([]difference, error) {
-				args := append([]string{"sweep", c.config, "--seeds=1", "--quiet", "--out", dir}, c.args()...)
-				_, err := p.current.weir(ctx, p.inputs, args...)
+				args := append([]string{"sweep", c.configPath, "--seeds=1", "--quiet", "--out", dir}, c.args()...)
+				_, err := p.current.runWeir(ctx, p.inputsDir, args...)
 				return refusalDifference(err), nil
 			})
 			continue
 		}
-		ref := &reference{}
-		withReference := func(run func(context.Context, string, runCase, *reference) error) checkFunc {
+		ref := &referenceSimulation{}
+		withReference := func(run func(context.Context, string, runCase, *referenceSimulation) error) checkFunc {
 			return withoutAllowList(func(ctx context.Context, dir string) error {
-				if err := p.makeReference(ctx, dir, c, ref); err != nil {
+				if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
 					return err
 				}
 				return run(ctx, dir, c, ref)
 			})
 		}
-		add("resume", c.slowResume, withReference(p.resumeSimulation))
-		add("join", c.slowJoin, withReference(p.checkJoin))
-		if strings.HasPrefix(c.name, rollPrefix) {
-			add("roll", c.name != rollPrefix+"logistic", withReference(p.checkRollingUpgrade))
+		add("resume", c.skipResumeInShortMode, withReference(p.resumeSimulation))
+		add("join", c.skipClusterInShortMode, withReference(p.checkJoin))
+		if strings.HasPrefix(c.name, rollingUpgradeCasePrefix) {
+			add("roll", c.name != rollingUpgradeCasePrefix+"logistic", withReference(p.checkRollingUpgrade))
 		}
 		add("new", false, func(ctx context.Context, dir string) ([]difference, error) { return p.compareNewRun(ctx, dir, c, ref) })
 	}
 	return checks
 }
 
-// makeReference simulates the case with the release, unless another check has done so.
-func (p *releasePair) makeReference(ctx context.Context, dir string, c runCase, ref *reference) error {
+// ensureReferenceSimulation simulates the case with the release, unless another check has done so.
+func (p *releasePair) ensureReferenceSimulation(ctx context.Context, dir string, c runCase, ref *referenceSimulation) error {
 	ref.once.Do(func() {
 		ref.dir = filepath.Join(dir, "reference")
 		if ref.result, ref.err = p.simulate(ctx, p.old, c, ref.dir); ref.err != nil {
@@ -122,7 +122,7 @@ func refusalDifference(err error) []difference {
 }
 
 // resumeSimulation has the release simulate the first third of a run, and today's build the rest.
-func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCase, ref *reference) error {
+func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCase, ref *referenceSimulation) error {
 	for _, rule := range []struct {
 		prefix string
 		count  int
@@ -132,23 +132,23 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 		}
 	}
 	run := filepath.Join(dir, "run")
-	args := append([]string{"sim", c.config, "--quiet", "--out", run}, c.args()...)
-	_, exit := p.old.in(p.inputs).with(fmt.Sprint("INTERRUPT_AT=", max(1, ref.result.Versions/3))).
-		output(ctx, filepath.Join(p.old.dir, interruptible.name), args...)
+	args := append([]string{"sim", c.configPath, "--quiet", "--out", run}, c.args()...)
+	_, exit := p.old.commandInDir(p.inputsDir).withEnv(fmt.Sprint("INTERRUPT_AT=", max(1, ref.result.Versions/3))).
+		output(ctx, filepath.Join(p.old.dir, interruptibleProgram.name), args...)
 	begun, err := readResult(run)
 	if err != nil || begun.StoppedBy != "interrupt" || begun.Versions == 0 || begun.Versions >= ref.result.Versions {
 		return errors.Join(fmt.Errorf("the release's run was not interrupted half-way: %v", begun), err, exit)
 	}
 	finishers := []build{p.current}
 	if strings.HasPrefix(c.name, "trainer-") { // the binary is upgraded, and the Python package is not
-		finishers = append(finishers, build{dir: p.current.dir, source: p.old.source, python: p.old.python})
+		finishers = append(finishers, build{dir: p.current.dir, sourceDir: p.old.sourceDir, python: p.old.python})
 	}
 	for i, b := range finishers {
 		copied := fmt.Sprint(run, "-", i+1)
 		if err := os.CopyFS(copied, os.DirFS(run)); err != nil {
 			return err
 		}
-		if _, err = b.weir(ctx, p.inputs, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil {
+		if _, err = b.runWeir(ctx, p.inputsDir, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil {
 			err = requireResult(copied, ref.result)
 		}
 		if err != nil && i > 0 {
@@ -162,13 +162,15 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 
 // compareNewRun starts a run with today's build. It must have the settings, files and result of the
 // newest release's run. Earlier releases, which that one may contradict, only require that it runs.
-func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, ref *reference) (differences []difference, err error) {
-	if err := p.makeReference(ctx, dir, c, ref); err != nil {
+func (p *releasePair) compareNewRun(
+	ctx context.Context, dir string, c runCase, ref *referenceSimulation,
+) (differences []difference, err error) {
+	if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
 		return nil, err
 	}
 	run := filepath.Join(dir, "run")
 	got, err := p.simulate(ctx, p.current, c, run)
-	if err != nil || len(p.later) > 0 {
+	if err != nil || len(p.laterVersions) > 0 {
 		return refusalDifference(err), nil
 	}
 	differences, err = compareRuns(ref.dir, run, ref.result, got)
@@ -240,7 +242,7 @@ func describeRun(run string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	facts, err := flatten(files["config.yaml"])
+	facts, err := flattenConfig(files["config.yaml"])
 	if err != nil {
 		return nil, err
 	}

@@ -16,10 +16,10 @@ import (
 func (p *releasePair) resumeChecks() []check {
 	checks := []check{
 		{name: "resume/sweep", run: withoutAllowList(p.resumeSweep)},
-		{name: "resume/killed", needsPython: true, run: withoutAllowList(p.resumeKilled)},
+		{name: "resume/killed", needsPython: true, run: withoutAllowList(p.resumeKilledSimulation)},
 		{name: "resume/up", needsPython: true, run: withoutAllowList(p.resumeCluster)},
 	}
-	if _, err := os.Stat(filepath.Join(p.old.source, "service")); err == nil {
+	if _, err := os.Stat(filepath.Join(p.old.sourceDir, "service")); err == nil {
 		checks = append(checks, check{name: "resume/service", needsPython: true, run: withoutAllowList(p.resumeService)})
 	}
 	return checks
@@ -29,7 +29,7 @@ func (p *releasePair) resumeChecks() []check {
 // with all seeds: the same rows, of runs with the same digests.
 func (p *releasePair) resumeSweep(ctx context.Context, dir string) error {
 	sweep := func(b build, out string, seeds int) (rows []string, err error) {
-		text, err := b.weir(ctx, dir, "sweep", filepath.Join(p.inputs, "sweep.yaml"), "--over", "local.lr=0.1,0.3",
+		text, err := b.runWeir(ctx, dir, "sweep", filepath.Join(p.inputsDir, "sweep.yaml"), "--over", "local.lr=0.1,0.3",
 			fmt.Sprint("--seeds=", seeds), "--out", out, "--quiet", "--json")
 		if err != nil {
 			return nil, err
@@ -66,20 +66,20 @@ func (p *releasePair) resumeSweep(ctx context.Context, dir string) error {
 	return err
 }
 
-// gate holds the run of gated.yaml half-way: while the file exists, trainer_numpy.py finishes no
-// round from version 20 on. So a real signal finds the run unfinished on any machine.
-type gate string
+// pauseFile holds the run of gated.yaml half-way: while the file exists, trainer_numpy.py finishes
+// no round from version 20 on. So a real signal finds the run unfinished on any machine.
+type pauseFile string
 
-func closeGate(dir string) (gate, error) {
+func createPauseFile(dir string) (pauseFile, error) {
 	path := filepath.Join(dir, "gate")
-	return gate(path), os.WriteFile(path, nil, 0o666)
+	return pauseFile(path), os.WriteFile(path, nil, 0o666)
 }
 
-func (g gate) env() string { return "GATE=" + string(g) }
-func (g gate) open() error { return os.Remove(string(g)) }
+func (g pauseFile) env() string   { return "GATE=" + string(g) }
+func (g pauseFile) remove() error { return os.Remove(string(g)) }
 
-// awaitArrival waits until a trainer of the process p stands at the gate.
-func (g gate) awaitArrival(ctx context.Context, p *process) error {
+// awaitTrainerPaused waits until a trainer of the process p has paused.
+func (g pauseFile) awaitTrainerPaused(ctx context.Context, p *process) error {
 	return poll(ctx, "a trainer at the gate", func() (bool, error) {
 		if p.hasExited() {
 			return false, p.exitError()
@@ -89,8 +89,8 @@ func (g gate) awaitArrival(ctx context.Context, p *process) error {
 	})
 }
 
-// resumeKilled finishes a simulation of the unmodified release after kill -9.
-func (p *releasePair) resumeKilled(ctx context.Context, dir string) error {
+// resumeKilledSimulation finishes a simulation of the unmodified release after kill -9.
+func (p *releasePair) resumeKilledSimulation(ctx context.Context, dir string) error {
 	return p.killAndResume(ctx, dir, "sim", "--set", "checkpoint.every=1ms")
 }
 
@@ -99,34 +99,34 @@ func (p *releasePair) resumeCluster(ctx context.Context, dir string) error {
 	if err := p.killAndResume(ctx, dir, "up", "--workers=1", "--coordinators=1", "--record=frames"); err != nil {
 		return err
 	}
-	_, errOld := p.old.weir(ctx, dir, "replay", "run")
-	_, errToday := p.current.weir(ctx, dir, "replay", "run")
+	_, errOld := p.old.runWeir(ctx, dir, "replay", "run")
+	_, errToday := p.current.runWeir(ctx, dir, "replay", "run")
 	return errors.Join(errOld, errToday)
 }
 
 func (p *releasePair) killAndResume(ctx context.Context, dir string, verb string, flags ...string) error {
-	args := slices.Concat([]string{verb, filepath.Join(p.inputs, "gated.yaml"), "--quiet"}, flags, []string{"--out"})
-	if _, err := p.old.weir(ctx, dir, append(args, "reference")...); err != nil {
+	args := slices.Concat([]string{verb, filepath.Join(p.inputsDir, "gated.yaml"), "--quiet"}, flags, []string{"--out"})
+	if _, err := p.old.runWeir(ctx, dir, append(args, "reference")...); err != nil {
 		return err
 	}
 	want, err := readResult(filepath.Join(dir, "reference"))
 	if err != nil {
 		return err
 	}
-	g, err := closeGate(dir)
+	g, err := createPauseFile(dir)
 	if err != nil {
 		return err
 	}
-	begun, err := p.old.in(dir).with(g.env()).start(ctx, "begun.log", p.old.binary(), append(args, "run")...)
+	begun, err := p.old.commandInDir(dir).withEnv(g.env()).start(ctx, "begun.log", p.old.binary(), append(args, "run")...)
 	if err != nil {
 		return err
 	}
-	err = g.awaitArrival(ctx, begun)
+	err = g.awaitTrainerPaused(ctx, begun)
 	begun.kill()
 	if err != nil {
 		return err
 	}
-	if _, err := p.current.weir(ctx, dir, verb, "--resume", "run", "--quiet"); err != nil {
+	if _, err := p.current.runWeir(ctx, dir, verb, "--resume", "run", "--quiet"); err != nil {
 		return err
 	}
 	return requireResult(filepath.Join(dir, "run"), want)
@@ -134,11 +134,13 @@ func (p *releasePair) killAndResume(ctx context.Context, dir string, verb string
 
 // resumeService upgrades a service that has a finished, a running and a queued run.
 func (p *releasePair) resumeService(ctx context.Context, dir string) error {
-	g, err := closeGate(dir)
+	g, err := createPauseFile(dir)
 	if err != nil {
 		return err
 	}
-	in := func(b build) command { return b.in(dir).with(g.env(), "WEIR_SERVICE="+filepath.Join(dir, "service")) }
+	in := func(b build) command {
+		return b.commandInDir(dir).withEnv(g.env(), "WEIR_SERVICE="+filepath.Join(dir, "service"))
+	}
 	serve := func(b build) (*process, error) {
 		server, err := in(b).start(ctx, "serve.log", b.binary(), "serve", "--runs=1")
 		if err != nil {
@@ -152,8 +154,8 @@ func (p *releasePair) resumeService(ctx context.Context, dir string) error {
 			return err == nil, nil
 		})
 	}
-	// Runs outlive their service. With the gate open they end by themselves, also after a failure.
-	defer g.open() //nolint:errcheck // it is open unless something failed
+	// Runs outlive their service. Once unpaused they end by themselves, also after a failure.
+	defer g.remove() //nolint:errcheck // it is open unless something failed
 	old, err := serve(p.old)
 	if old != nil {
 		defer old.kill()
@@ -163,23 +165,23 @@ func (p *releasePair) resumeService(ctx context.Context, dir string) error {
 	}
 	configs := []string{"sweep.yaml", "gated.yaml", "sweep.yaml"}
 	for _, config := range configs {
-		if _, err := in(p.old).output(ctx, p.old.binary(), "submit", filepath.Join(p.inputs, config), "--sim"); err != nil {
+		if _, err := in(p.old).output(ctx, p.old.binary(), "submit", filepath.Join(p.inputsDir, config), "--sim"); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(g.awaitArrival(ctx, old), old.terminate(ctx)); err != nil {
+	if err := errors.Join(g.awaitTrainerPaused(ctx, old), old.terminate(ctx)); err != nil {
 		return err
 	}
 	today, err := serve(p.current)
 	if today != nil {
 		defer today.kill()
 	}
-	if err := errors.Join(err, g.open()); err != nil {
+	if err := errors.Join(err, g.remove()); err != nil {
 		return err
 	}
 	for i, config := range configs {
 		address, run := fmt.Sprint("local:", i+1), filepath.Join(dir, fmt.Sprint("run-", i+1))
-		want, err := p.simulate(ctx, p.old, runCase{config: filepath.Join(p.inputs, config)}, run+"-reference")
+		want, err := p.simulate(ctx, p.old, runCase{configPath: filepath.Join(p.inputsDir, config)}, run+"-reference")
 		if err != nil {
 			return err
 		}

@@ -77,7 +77,7 @@ func TestAllowedDifferences(t *testing.T) {
 			t.Errorf("%s %v: got %q, want %q", c.check, c.differences, got, c.want)
 		}
 	}
-	if allowed.requireKnown([]check{{name: "0.1.0/script/up"}}) == nil {
+	if allowed.requireKnownChecks([]check{{name: "0.1.0/script/up"}}) == nil {
 		t.Error("an entry for a check that does not exist is accepted")
 	}
 	for text, want := range map[string]string{

@@ -44,18 +44,18 @@ type Config struct {
 // agent is the state of a running agent. Only the reconcile goroutine uses it.
 type agent struct {
 	Config
-	siteName        string
-	site            SiteConfig
-	siteYAML        []byte // content of site.yaml when it was last read
-	siteInvalid     bool   // siteYAML is invalid; site keeps the last valid settings
-	supervisor      *keeper.Keeper
-	offers          map[uint64]*offer
-	logUploader     *logUploader
-	wake            chan struct{}
-	downloadResults chan downloadResult // receives the result of the single download in progress
-	downloadingRun  uint64              // run whose bundle is being downloaded, or 0
-	tasks           sync.WaitGroup
-	readyOnce       sync.Once
+	siteName          string
+	site              SiteConfig
+	siteYAML          []byte // content of site.yaml when it was last read
+	siteConfigInvalid bool   // siteYAML is invalid; site keeps the last valid settings
+	supervisor        *keeper.Keeper
+	runStates         map[uint64]*siteRunState
+	logUploader       *logUploader
+	wake              chan struct{}
+	downloadResults   chan downloadResult // receives the result of the single download in progress
+	downloadingRun    uint64              // run whose bundle is being downloaded, or 0
+	tasks             sync.WaitGroup
+	readyOnce         sync.Once
 }
 
 const (
@@ -67,23 +67,23 @@ const (
 // terminates the workers only if the site is revoked.
 func Run(ctx context.Context, c Config) (err error) {
 	a := &agent{
-		Config: c, siteName: c.Link.Membership().Me.Name, offers: map[uint64]*offer{}, wake: make(chan struct{}, 1),
+		Config: c, siteName: c.Link.Membership().Me.Name, runStates: map[uint64]*siteRunState{}, wake: make(chan struct{}, 1),
 		downloadResults: make(chan downloadResult, 1),
 	}
-	if err := a.reloadSite(); err != nil {
+	if err := a.reloadSiteConfig(); err != nil {
 		return err
 	}
 	if a.supervisor, err = keeper.Open(c.Dir, a.siteName, a.wake); err != nil {
 		return err
 	}
 	for _, run := range keeper.RunsWithFile(c.Dir, member.BundleFolder) {
-		a.offers[run] = new(offer)
-		a.offers[run].Review, _ = readReview(c.Dir, run) //nolint:errcheck // on error the bundle is downloaded again
+		a.runStates[run] = new(siteRunState)
+		a.runStates[run].Review, _ = readReview(c.Dir, run) //nolint:errcheck // on error the bundle is downloaded again
 	}
 	defer a.tasks.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, runs: map[uint64]bool{}}
+	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, isActiveByRun: map[uint64]bool{}}
 	a.tasks.Go(func() { a.logUploader.uploadLoop(ctx) })
 	err = c.Link.RunReconcileLoop(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
@@ -92,26 +92,26 @@ func Run(ctx context.Context, c Config) (err error) {
 	return err
 }
 
-// reloadSite reloads site.yaml if it has changed. If the file is invalid, the last valid settings
-// stay in effect for the runs that the site already takes part in.
-func (a *agent) reloadSite() error {
+// reloadSiteConfig reloads site.yaml if it has changed. If the file is invalid, the last valid
+// settings stay in effect for the runs that the site already takes part in.
+func (a *agent) reloadSiteConfig() error {
 	text, err := config.ReadFile(filepath.Join(a.Dir, SiteFile))
 	if a.siteYAML != nil && bytes.Equal(text, a.siteYAML) {
 		return nil
 	}
-	a.siteYAML, a.siteInvalid = append([]byte{}, text...), true
+	a.siteYAML, a.siteConfigInvalid = append([]byte{}, text...), true
 	if err != nil {
 		return err
 	}
 	if len(bytes.TrimSpace(text)) == 0 { // an editor may truncate the file briefly while saving it
 		return fmt.Errorf("%s is empty; remove it so that weir join writes a new one", filepath.Join(a.Dir, SiteFile))
 	}
-	site, err := parseSite(a.Dir, text)
+	site, err := parseSiteConfig(a.Dir, text)
 	if err != nil {
 		return err
 	}
-	a.site, a.siteInvalid = site, false
-	for _, o := range a.offers {
+	a.site, a.siteConfigInvalid = site, false
+	for _, o := range a.runStates {
 		o.configChecked, o.workerErr = false, nil
 	}
 	return nil
@@ -120,21 +120,21 @@ func (a *agent) reloadSite() error {
 // reconcile starts and stops workers to match the view, and returns the site's report.
 func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 	a.readyOnce.Do(a.Ready)
-	if err := a.reloadSite(); err != nil {
+	if err := a.reloadSiteConfig(); err != nil {
 		a.Log.Error("invalid site.yaml; keeping the previous settings for running runs, and starting no new run", zap.Error(err))
 	}
-	a.collectDownload()
+	a.applyDownloadResult()
 	report := service.Report{
 		Runs: a.site.Runs, Share: a.site.capacityWeight(), Own: a.site.Data == "own", Builds: a.supervisor.Builds,
 		Answers: map[uint64]service.Answer{},
 	}
 	wanted, invited := map[uint64]bool{}, map[uint64]bool{}
 	for _, r := range v.Runs {
-		if invited[r.Number] = true; a.offers[r.Number] == nil {
-			a.offers[r.Number] = new(offer)
+		if invited[r.Number] = true; a.runStates[r.Number] == nil {
+			a.runStates[r.Number] = new(siteRunState)
 		}
-		o := a.offers[r.Number]
-		answer := a.answerRun(ctx, v, &r, o)
+		o := a.runStates[r.Number]
+		answer := a.decideRunStatus(ctx, v, &r, o)
 		if assignment, _ := r.AssignmentOf(a.siteName); answer.Say == service.StatusReady && r.State.IsActive() &&
 			assignment.Key == answer.Key {
 			if time.Now().After(o.restartAt) {
@@ -147,11 +147,11 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		if answer.Say != "" {
 			report.Answers[r.Number] = answer
 		}
-		a.logAnswerChange(&r, o, answer)
+		a.logRunStatusChange(&r, o, answer)
 	}
 	a.supervisor.StopOthers(wanted)
 	a.logUploader.setRuns(wanted, a.site.Logs)
-	for run, o := range a.offers {
+	for run, o := range a.runStates {
 		if !wanted[run] && !a.supervisor.HasProcess(run) {
 			o.Place = 0
 			if !invited[run] && run != a.downloadingRun {
@@ -171,7 +171,7 @@ const (
 // recordWorkerResult records the result of ensureWorker. If the worker has already trained in this
 // run, a failure may be transient, as when data are mounted late after a reboot: the site counts as
 // offline, and the worker is restarted. Any other failure is final until site.yaml changes.
-func (a *agent) recordWorkerResult(run uint64, o *offer, err error) {
+func (a *agent) recordWorkerResult(run uint64, o *siteRunState, err error) {
 	o.restartAt = time.Time{}
 	switch {
 	case err == nil:
@@ -180,7 +180,7 @@ func (a *agent) recordWorkerResult(run uint64, o *offer, err error) {
 		} else if a.hasTrainedSince(run, o.restartedAt) {
 			o.restartCause = nil
 		}
-	case errors.Is(err, errAssignment) || !supervise.IsDiskFull(err) && !a.hasTrainedSince(run, time.Time{}):
+	case errors.Is(err, errInvalidClientAssignment) || !supervise.IsDiskFull(err) && !a.hasTrainedSince(run, time.Time{}):
 		o.workerErr = err
 	default:
 		o.restartDelay = min(max(minRestartDelay, 2*o.restartDelay), maxRestartDelay)
@@ -199,12 +199,12 @@ func (a *agent) hasTrainedSince(run uint64, since time.Time) bool {
 	})
 }
 
-// logAnswerChange logs the site's answer to a run if it differs from the one logged last.
-func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer) {
-	if answer == o.loggedAnswer {
+// logRunStatusChange logs the site's answer to a run if it differs from the one logged last.
+func (a *agent) logRunStatusChange(r *service.Run, o *siteRunState, answer service.Answer) {
+	if answer == o.lastLoggedStatus {
 		return
 	}
-	o.loggedAnswer = answer
+	o.lastLoggedStatus = answer
 	log := a.Log.With(zap.Uint64("run", r.Number), zap.String("name", r.Name), zap.String("by", r.By))
 	if answer.Why == service.DiskFullReason {
 		log.Error("the disk is full; the run continues here when there is room", zap.String("folder", a.Dir))
@@ -226,7 +226,7 @@ func (a *agent) logAnswerChange(r *service.Run, o *offer, answer service.Answer)
 
 // ensureWorker keeps a run's worker running, once the site has capacity for it. It returns an error
 // if the assignment is invalid or the supervisor has given up on the worker.
-func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
+func (a *agent) ensureWorker(v *service.View, r *service.Run, o *siteRunState) error {
 	assignment, _ := r.AssignmentOf(a.siteName)
 	if err := validateAssignment(assignment, r, o.cfg.Clients.Count, a.site.Data == "own"); err != nil {
 		return err
@@ -239,46 +239,46 @@ func (a *agent) ensureWorker(v *service.View, r *service.Run, o *offer) error {
 	}
 	if o.Place == 0 {
 		if o.Started == 0 {
-			if err := a.auditStart(r, o); err != nil {
+			if err := a.recordRunStartInAuditLog(r, o); err != nil {
 				return err
 			}
 		}
 		taken := []int{0}
-		for _, other := range a.offers {
+		for _, other := range a.runStates {
 			taken = append(taken, other.Place)
 		}
 		for slices.Contains(taken, o.Place) {
 			o.Place++
 		}
-		if err := o.write(filepath.Join(p.Dir, offerFile)); err != nil {
+		if err := o.write(filepath.Join(p.Dir, reviewJSONFile)); err != nil {
 			return err
 		}
 	}
-	if o.jobRevision != v.Revision {
-		o.job, o.jobRevision = a.buildWorkerJob(v, r, o, p.Dir), v.Revision
+	if o.jobViewRevision != v.Revision {
+		o.workerJob, o.jobViewRevision = a.buildWorkerJob(v, r, o, p.Dir), v.Revision
 	}
-	return p.EnsureRunning(o.job)
+	return p.EnsureRunning(o.workerJob)
 }
 
-// errAssignment marks an assignment of clients that the site must not host.
-var errAssignment = errors.New("the service's assignment is invalid")
+// errInvalidClientAssignment marks an assignment of clients that the site must not host.
+var errInvalidClientAssignment = errors.New("the service's assignment is invalid")
 
 // validateAssignment checks the client IDs that a server assigned against the signed config.
 func validateAssignment(assignment service.SiteAssignment, r *service.Run, clients int, hasOwnData bool) error {
 	n := 0
 	for _, span := range assignment.Clients {
 		if span.First < 0 || span.Count < 1 || span.First >= clients || span.Count > clients-span.First {
-			return fmt.Errorf("%w: it names client IDs that the run does not have", errAssignment)
+			return fmt.Errorf("%w: it names client IDs that the run does not have", errInvalidClientAssignment)
 		}
 		n += span.Count
 	}
 	if r.Clients != clients || n > clients || hasOwnData && n != 1 {
-		return fmt.Errorf("%w: its number of clients does not match the run's config or the data setting in site.yaml", errAssignment)
+		return fmt.Errorf("%w: its number of clients does not match the run's config or the data setting in site.yaml", errInvalidClientAssignment)
 	}
 	return nil
 }
 
-func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir string) keeper.Job {
+func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState, dir string) keeper.Job {
 	rules := a.site.workerPolicy(o.Place - 1)
 	policy, _ := json.MarshalIndent(rules) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
@@ -305,12 +305,12 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *offer, dir st
 
 // cleanUpRun removes the files and keys of a finished run. Logs and client states stay.
 func (a *agent) cleanUpRun(run uint64) {
-	if o := a.offers[run]; o.Started > 0 {
+	if o := a.runStates[run]; o.Started > 0 {
 		if err := appendAuditEntry(a.Dir, new(o.newAuditEntry("ended"))); err != nil {
 			a.Log.Error("cannot record the end of a run in the audit log", zap.Uint64("run", run), zap.Error(err))
 		}
 	}
-	delete(a.offers, run)
+	delete(a.runStates, run)
 	dir := keeper.RunFolder(a.Dir, run)
 	toRemove := []string{member.BundleFolder, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
 	if _, err := os.Stat(filepath.Join(dir, keeper.LogsFolder)); err != nil { // the run never had a worker here

@@ -121,8 +121,9 @@ func appendAuditEntry(dir string, e *AuditEntry) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// auditStart records that a run is about to use the site's data, and notes the time in o.
-func (a *agent) auditStart(r *service.Run, o *offer) error {
+// recordRunStartInAuditLog records that a run is about to use the site's data, and notes the time
+// in o.
+func (a *agent) recordRunStartInAuditLog(r *service.Run, o *siteRunState) error {
 	e := o.newAuditEntry("started")
 	e.Approval, e.Build, e.Datasets, e.Wrap = "trusted", r.Build, a.site.Datasets, a.site.Wrap
 	if o.isApproved(a.Dir) {

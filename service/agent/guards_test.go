@@ -58,9 +58,9 @@ func TestASiteChecksWhatAServerOffers(t *testing.T) {
 		},
 		{"other files under the number", func(_ *agent, r *service.Run) { *r = signRun(t, ada, other) }, service.StatusRefused, "a different bundle"},
 		{"own data dealt as shared", func(_ *agent, r *service.Run) { r.Seats[0].Own = false }, service.StatusRefused, "no longer has shared data"},
-		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.siteInvalid = true }, service.StatusPaused, ""},
+		{"invalid site.yaml", func(a *agent, _ *service.Run) { a.siteConfigInvalid = true }, service.StatusPaused, ""},
 		{
-			"invalid site.yaml during the run", func(a *agent, r *service.Run) { a.siteInvalid, r.Seats[0].Key = true, "worker" },
+			"invalid site.yaml during the run", func(a *agent, r *service.Run) { a.siteConfigInvalid, r.Seats[0].Key = true, "worker" },
 			service.StatusReady, "",
 		},
 	} {
@@ -71,8 +71,8 @@ func TestASiteChecksWhatAServerOffers(t *testing.T) {
 		}
 		r := signRun(t, ada, unpacked)
 		c.change(a, &r)
-		o := &offer{Review: Review{ID: "id", Key: trusted, Bundle: unpacked}, configChecked: true, workerKey: "worker"}
-		if got := a.answerRun(t.Context(), nil, &r, o); got.Say != c.say || !strings.Contains(got.Why, c.why) {
+		o := &siteRunState{Review: Review{ID: "id", Key: trusted, Bundle: unpacked}, configChecked: true, workerKey: "worker"}
+		if got := a.decideRunStatus(t.Context(), nil, &r, o); got.Say != c.say || !strings.Contains(got.Why, c.why) {
 			t.Errorf("%s: got %+v, want %s with %q", c.name, got, c.say, c.why)
 		}
 	}
@@ -97,11 +97,11 @@ func TestASiteHostsOnlyClientsThatItMay(t *testing.T) {
 		r := service.Run{Clients: c.runClients, Seats: []service.SiteAssignment{{Site: "a", Clients: c.spans}}}
 		err := validateAssignment(r.Seats[0], &r, 4, c.own)
 		if !c.valid { // through the caller, which must refuse before it starts a worker
-			o := new(offer)
+			o := new(siteRunState)
 			o.cfg.Clients.Count = 4
 			err = a.ensureWorker(nil, &r, o)
 		}
-		if errors.Is(err, errAssignment) == c.valid {
+		if errors.Is(err, errInvalidClientAssignment) == c.valid {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestASiteHostsOnlyClientsThatItMay(t *testing.T) {
 
 func TestOnlyAWorkerThatHasTrainedIsRestarted(t *testing.T) {
 	a, failure := &agent{Config: Config{Dir: t.TempDir()}}, errors.New("the data are not there")
-	var untrained, trained offer
+	var untrained, trained siteRunState
 	if a.recordWorkerResult(1, &untrained, failure); untrained.workerErr == nil {
 		t.Error("a worker that never started is tried again")
 	}

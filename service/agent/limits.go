@@ -25,7 +25,7 @@ func (s *SiteConfig) hidesAllDevices() bool {
 
 // checkLimits returns an error if a run needs more than the site's limits allow. The site hosts
 // hostedClients of the run's clients.
-func (s *SiteConfig) checkLimits(o *offer, hostedClients int, now time.Time) error {
+func (s *SiteConfig) checkLimits(o *siteRunState, hostedClients int, now time.Time) error {
 	trainer, _ := o.cfg.Problem.Config.(program.Config)
 	switch limits := s.Limits; {
 	case limits.Time > 0 && o.Started > 0 && now.Sub(time.UnixMilli(o.Started)) > time.Duration(limits.Time):

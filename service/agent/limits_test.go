@@ -29,7 +29,7 @@ func writeFile(t *testing.T, path, text string) {
 
 // newSharedSite returns an agent with these lines in its site.yaml, and a trusted run of four clients
 // whose problem section has these keys.
-func newSharedSite(t *testing.T, rules, problem string) (*agent, *service.Run, *offer) {
+func newSharedSite(t *testing.T, rules, problem string) (*agent, *service.Run, *siteRunState) {
 	t.Helper()
 	ada, dir := makeKey(t, "ada"), t.TempDir()
 	link, err := member.CreateFirstServer(dir, "team", "id", service.Member{Name: "a"})
@@ -39,11 +39,11 @@ func newSharedSite(t *testing.T, rules, problem string) (*agent, *service.Run, *
 	a := &agent{Config: Config{Dir: dir, Link: link, Log: zap.NewNop()}, siteName: "a"}
 	r := signRun(t, ada, strings.Repeat("a", 64))
 	r.Clients, r.Seats = 4, []service.SiteAssignment{{Site: "a", Clients: []service.ClientRange{{Count: 4}}}}
-	o := &offer{Review: Review{ID: "id", Run: 1, Key: keys.Fingerprint(ada.Leaf), Bundle: r.Bundle}, configChecked: true}
+	o := &siteRunState{Review: Review{ID: "id", Run: 1, Key: keys.Fingerprint(ada.Leaf), Bundle: r.Bundle}, configChecked: true}
 	writeFile(t, filepath.Join(dir, SiteFile), fmt.Sprintf("from: ['ada:%s']\nprograms: any\ndata: shared\n%s\n", o.Key, rules))
 	writeFile(t, o.ConfigPath(dir), "clients: {count: 4}\nproblem: {kind: program, command: [t], "+problem+"}\n")
-	if o.cfg, err = config.Load(o.ConfigPath(dir), nil); errors.Join(err, a.reloadSite()) != nil {
-		t.Fatal(err, a.siteInvalid)
+	if o.cfg, err = config.Load(o.ConfigPath(dir), nil); errors.Join(err, a.reloadSiteConfig()) != nil {
+		t.Fatal(err, a.siteConfigInvalid)
 	}
 	return a, &r, o
 }
@@ -64,7 +64,7 @@ func TestASiteRefusesRunsBeyondItsLimits(t *testing.T) {
 	} {
 		a, r, o := newSharedSite(t, c.rules, c.problem)
 		o.Started = time.Now().Add(-c.age).UnixMilli()
-		got := a.answerRun(t.Context(), nil, r, o)
+		got := a.decideRunStatus(t.Context(), nil, r, o)
 		if (got.Say == service.StatusReady) != (c.why == "") || !strings.Contains(got.Why, c.why) {
 			t.Errorf("%s with %s: %+v", c.rules, c.problem, got)
 		}
@@ -99,8 +99,8 @@ func TestAnInvalidSiteFilePausesNewRuns(t *testing.T) {
 	a, r, o := newSharedSite(t, "", "")
 	o.workerKey = "worker"
 	writeFile(t, filepath.Join(a.Dir, SiteFile), "leaves: {smpls: 50}")
-	err := a.reloadSite()
-	if got := a.answerRun(t.Context(), nil, r, o); err == nil || got.Say != service.StatusPaused {
+	err := a.reloadSiteConfig()
+	if got := a.decideRunStatus(t.Context(), nil, r, o); err == nil || got.Say != service.StatusPaused {
 		t.Errorf("%+v: %v", got, err)
 	}
 }
@@ -138,7 +138,7 @@ func TestAReviewShowsTheDifferenceFromTheLastApproval(t *testing.T) {
 		}
 		writeFile(t, r.ConfigPath(dir), "{}")
 		writeFile(t, filepath.Join(keeper.RunFolder(dir, run), pendingReviewFile), "")
-		if err := r.write(filepath.Join(keeper.RunFolder(dir, run), offerFile)); err != nil {
+		if err := r.write(filepath.Join(keeper.RunFolder(dir, run), reviewJSONFile)); err != nil {
 			t.Fatal(err)
 		}
 		return r

@@ -32,9 +32,9 @@ type logUploader struct {
 	link *member.Link
 	dir  string
 
-	mu    sync.Mutex
-	level string
-	runs  map[uint64]bool // by run: whether its worker should run; false entries get one last upload
+	mu            sync.Mutex
+	level         string
+	isActiveByRun map[uint64]bool // by run: whether its worker should run; false entries get one last upload
 }
 
 // setRuns sets the runs whose workers should be running, and the logs setting of site.yaml.
@@ -42,10 +42,10 @@ func (l *logUploader) setRuns(wanted map[uint64]bool, level string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.level = level
-	for run := range l.runs {
-		l.runs[run] = false
+	for run := range l.isActiveByRun {
+		l.isActiveByRun[run] = false
 	}
-	maps.Copy(l.runs, wanted)
+	maps.Copy(l.isActiveByRun, wanted)
 }
 
 // uploadLoop uploads new log lines periodically until ctx is done.
@@ -59,8 +59,8 @@ func (l *logUploader) uploadLoop(ctx context.Context) {
 		case <-tick.C:
 		}
 		l.mu.Lock()
-		runs, level := maps.Clone(l.runs), l.level
-		maps.DeleteFunc(l.runs, func(_ uint64, wanted bool) bool { return !wanted })
+		runs, level := maps.Clone(l.isActiveByRun), l.level
+		maps.DeleteFunc(l.isActiveByRun, func(_ uint64, wanted bool) bool { return !wanted })
 		l.mu.Unlock()
 		for run := range runs {
 			l.uploadRunLogs(ctx, run, level)

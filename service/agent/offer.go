@@ -25,8 +25,8 @@ const (
 	downloadRetryDelay = 5 * time.Second
 )
 
-// offer is the site's state for a run that it is invited to.
-type offer struct {
+// siteRunState is the site's state for a run that it is invited to.
+type siteRunState struct {
 	Review // its ID is empty until the bundle is unpacked
 
 	signerKey       string    // fingerprint of the key whose signature was verified
@@ -38,12 +38,12 @@ type offer struct {
 	cfg             config.Config
 	workerKey       string // public key of the run's worker
 
-	lastExcludedAt time.Time // when the run was last seen active without this site
-	job            keeper.Job
-	jobRevision    uint64 // revision of the view that job was built for
-	workerErr      error  // the worker's final failure; cleared when site.yaml changes
-	isDiskFull     bool   // the worker's disk was just found to be full
-	loggedAnswer   service.Answer
+	lastExcludedAt   time.Time // when the run was last seen active without this site
+	workerJob        keeper.Job
+	jobViewRevision  uint64 // revision of the view that job was built for
+	workerErr        error  // the worker's final failure; cleared when site.yaml changes
+	isDiskFull       bool   // the worker's disk was just found to be full
+	lastLoggedStatus service.Answer
 
 	restartCause error         // why a worker that had trained failed; nil once it trains again
 	restartDelay time.Duration // doubles with each such failure
@@ -51,9 +51,9 @@ type offer struct {
 	restartedAt  time.Time     // time of the latest restart
 }
 
-// answerRun decides the site's status for a run, and starts the bundle's download if necessary. The
-// status is empty until the bundle is unpacked.
-func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, o *offer) service.Answer {
+// decideRunStatus decides the site's status for a run, and starts the bundle's download if
+// necessary. The status is empty until the bundle is unpacked.
+func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service.Run, o *siteRunState) service.Answer {
 	refuse := func(err error) service.Answer { return service.Answer{Say: service.StatusRefused, Why: err.Error()} }
 	if err := a.checkSignature(r, o); err != nil {
 		return refuse(err)
@@ -68,7 +68,7 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 		return service.Answer{}
 	}
 	if !o.configChecked {
-		o.configChecked, o.configErr, o.jobRevision = true, a.checkConfig(r, o), 0
+		o.configChecked, o.configErr, o.jobViewRevision = true, a.checkConfig(r, o), 0
 		o.workerKey = a.Link.DeriveRunKeys(v, r, keys.Worker, "", map[string][]byte{}).Key
 	}
 	assignment, _ := r.AssignmentOf(a.siteName)
@@ -93,7 +93,7 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
-	case a.siteInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
+	case a.siteConfigInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
 		return service.Answer{Say: service.StatusPaused}
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
@@ -106,7 +106,7 @@ func (a *agent) answerRun(ctx context.Context, v *service.View, r *service.Run, 
 }
 
 // checkSignature returns an error unless a submitter whom the site accepts has signed the bundle.
-func (a *agent) checkSignature(r *service.Run, o *offer) error {
+func (a *agent) checkSignature(r *service.Run, o *siteRunState) error {
 	if o.signedDigest != r.Bundle || o.signerKey == "" {
 		cert, err := keys.VerifySignature(r.Signer, r.Bundle, r.Signature)
 		if err != nil || !bundle.IsDigest(r.Bundle) || cert.Subject.CommonName != r.By {
@@ -121,7 +121,7 @@ func (a *agent) checkSignature(r *service.Run, o *offer) error {
 }
 
 // checkConfig loads a run's config, and returns an error if it needs files that the site withholds.
-func (a *agent) checkConfig(r *service.Run, o *offer) (err error) {
+func (a *agent) checkConfig(r *service.Run, o *siteRunState) (err error) {
 	dir := filepath.Join(keeper.RunFolder(a.Dir, r.Number), member.BundleFolder)
 	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
@@ -151,7 +151,7 @@ type downloadResult struct {
 }
 
 // startDownload downloads and unpacks a run's bundle in the background, one bundle at a time.
-func (a *agent) startDownload(ctx context.Context, r *service.Run, o *offer) {
+func (a *agent) startDownload(ctx context.Context, r *service.Run, o *siteRunState) {
 	if a.downloadingRun != 0 || time.Now().Before(o.downloadRetryAt) || r.Number == 0 {
 		return
 	}
@@ -184,14 +184,14 @@ func unpackBundle(dir string, r *Review) error {
 	if err != nil {
 		return err
 	}
-	return r.write(filepath.Join(dir, offerFile))
+	return r.write(filepath.Join(dir, reviewJSONFile))
 }
 
-// collectDownload applies the result of a finished download, if there is one.
-func (a *agent) collectDownload() {
+// applyDownloadResult applies the result of a finished download, if there is one.
+func (a *agent) applyDownloadResult() {
 	select {
 	case f := <-a.downloadResults:
-		o := a.offers[a.downloadingRun]
+		o := a.runStates[a.downloadingRun]
 		a.downloadingRun = 0
 		switch {
 		case f.err == nil:

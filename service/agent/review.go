@@ -20,7 +20,7 @@ import (
 // A review covers a program and the key that signed it. The agent records it right after unpacking
 // a bundle, before anything has run that could modify the files.
 const (
-	offerFile         = "offer.json" // in a run's folder: the Review as JSON
+	reviewJSONFile    = "offer.json" // in a run's folder: the Review as JSON
 	pendingReviewFile = ".review"    // in a run's folder: a marker that exists while the review is pending
 	approvalsFolder   = "allowed"    // in the site's folder: a copy of each approved review
 )
@@ -55,7 +55,7 @@ func (r *Review) write(path string) error {
 }
 
 func readReview(dir string, run uint64) (r Review, err error) {
-	text, err := os.ReadFile(filepath.Join(keeper.RunFolder(dir, run), offerFile))
+	text, err := os.ReadFile(filepath.Join(keeper.RunFolder(dir, run), reviewJSONFile))
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}

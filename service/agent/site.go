@@ -67,8 +67,8 @@ func WriteDefaultSite(dir string) (bool, error) {
 
 var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 
-// parseSite parses and validates the text of the site.yaml in dir.
-func parseSite(dir string, text []byte) (SiteConfig, error) {
+// parseSiteConfig parses and validates the text of the site.yaml in dir.
+func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {

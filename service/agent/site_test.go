@@ -7,12 +7,12 @@ import (
 )
 
 func TestEnvironmentValuesStayText(t *testing.T) {
-	s, err := parseSite(t.TempDir(), []byte(`env: {CUDA_VERSION: 12.10, UMASK: 0027, DEBUG: True, BIG: 1e3, EMPTY: ""}`))
+	s, err := parseSiteConfig(t.TempDir(), []byte(`env: {CUDA_VERSION: 12.10, UMASK: 0027, DEBUG: True, BIG: 1e3, EMPTY: ""}`))
 	want := []string{"BIG=1e3", "CUDA_VERSION=12.10", "DEBUG=True", "EMPTY=", "UMASK=0027"}
 	if got := s.environment(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
-	if _, err := parseSite(t.TempDir(), []byte("env: {GPUS: [0, 1]}")); err == nil || !strings.Contains(err.Error(), "single value") {
+	if _, err := parseSiteConfig(t.TempDir(), []byte("env: {GPUS: [0, 1]}")); err == nil || !strings.Contains(err.Error(), "single value") {
 		t.Errorf("a list as a value: %v", err)
 	}
 }

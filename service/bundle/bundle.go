@@ -24,10 +24,10 @@ import (
 
 // Bundle lists the contents of an archive that has not been written yet.
 type Bundle struct {
-	Order      LaunchOptions
-	Files      []File
-	config     []byte
-	referenced []referencedFile
+	Order           LaunchOptions
+	Files           []File
+	config          []byte
+	referencedFiles []referencedFile
 	// LeftOut names the files and folders that PrepareForSites has excluded.
 	LeftOut []string
 }

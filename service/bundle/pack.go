@@ -48,12 +48,12 @@ func Pack(file string, cfg config.Config) (b Bundle, err error) {
 	}
 	if p, is := cfg.Problem.Config.(program.Config); is {
 		for _, word := range p.Command {
-			b.referenced = append(b.referenced, referencedFile{"problem.command", filepath.ToSlash(filepath.Clean(word))})
+			b.referencedFiles = append(b.referencedFiles, referencedFile{"problem.command", filepath.ToSlash(filepath.Clean(word))})
 		}
 	}
 	rewritePaths(&cfg, func(key, path string) string {
 		if name, is := includeIfInside(path); is {
-			b.referenced = append(b.referenced, referencedFile{key, filepath.ToSlash(name)})
+			b.referencedFiles = append(b.referencedFiles, referencedFile{key, filepath.ToSlash(name)})
 			return filepath.Join(FilesFolder, name)
 		}
 		return path
@@ -69,7 +69,7 @@ func selectFiles(root string, wanted []string) ([]File, error) {
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	unignored, err := listUnignored(root, wanted)
+	unignored, err := listFilesNotGitIgnored(root, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -130,9 +130,9 @@ func totalSize(files []File) (sum int64) {
 	return sum
 }
 
-// listUnignored returns the wanted files under root that git does not ignore, and their parent
-// folders. A folder outside any repository is treated as a new, empty repository.
-func listUnignored(root string, wanted []string) (map[string]bool, error) {
+// listFilesNotGitIgnored returns the wanted files under root that git does not ignore, and their
+// parent folders. A folder outside any repository is treated as a new, empty repository.
+func listFilesNotGitIgnored(root string, wanted []string) (map[string]bool, error) {
 	list := func(repository ...string) ([]byte, error) {
 		args := slices.Concat([]string{"--literal-pathspecs"}, repository, []string{
 			"ls-files", "-z", "--cached", "--others", "--exclude-standard", "--exclude=runs/", "--",
@@ -181,12 +181,12 @@ func rewritePaths(cfg *config.Config, rewrite func(key, path string) string) {
 func (b *Bundle) PrepareForSites(config string) (err error) {
 	configPath, _ := filepath.Abs(config) //nolint:errcheck // the same call succeeded in Pack
 	b.Files = slices.DeleteFunc(b.Files, func(f File) bool {
-		i := slices.IndexFunc(b.referenced, func(n referencedFile) bool {
+		i := slices.IndexFunc(b.referencedFiles, func(n referencedFile) bool {
 			return n.name == f.Name || n.name+".gz" == f.Name || strings.HasPrefix(n.name, f.Name+"/")
 		})
 		if f.Link && i >= 0 && err == nil {
 			err = fmt.Errorf("%s: %s is not sent to the sites, because it is a link, in runs/, or ignored by git; "+
-				"copy it next to the config, or give its absolute path at the sites", b.referenced[i].key, b.referenced[i].name)
+				"copy it next to the config, or give its absolute path at the sites", b.referencedFiles[i].key, b.referencedFiles[i].name)
 		}
 		leftOut := f.Link || i < 0 && isEnvFile(f.Name)
 		if leftOut {

@@ -10,8 +10,9 @@ import (
 	"weir/internal/safetensors"
 )
 
-// resumeModel is the name, among a bundle's files, of the model from which a resumed run starts.
-const resumeModel = "weir-resume/model.safetensors"
+// resumeModelPath is the name, among a bundle's files, of the model from which a resumed run
+// starts.
+const resumeModelPath = "weir-resume/model.safetensors"
 
 // Repack collects the files of a bundle that was unpacked into folder, for a new run with the
 // config cfg. If model is not empty, that file is added as the run's problem.start.
@@ -20,11 +21,11 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 	rewritePaths(&cfg, func(key, path string) string {
 		name, err := filepath.Rel(root, path)
 		if key == "problem.start" && path == model && model != "" {
-			name = resumeModel
+			name = resumeModelPath
 		} else if err != nil || !filepath.IsLocal(name) {
 			return path
 		}
-		b.referenced = append(b.referenced, referencedFile{key, filepath.ToSlash(name)})
+		b.referencedFiles = append(b.referencedFiles, referencedFile{key, filepath.ToSlash(name)})
 		return filepath.Join(FilesFolder, name)
 	})
 	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
@@ -42,13 +43,13 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 		return err
 	}
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || name == resumeModel && model != "" {
+		if err != nil || d.IsDir() || name == resumeModelPath && model != "" {
 			return err
 		}
 		return add(name, filepath.Join(root, name))
 	})
 	if err == nil && model != "" {
-		err = add(resumeModel, model)
+		err = add(resumeModelPath, model)
 	}
 	if err != nil {
 		return b, err
@@ -59,14 +60,14 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 // IsResumed reports whether the config of a bundle that was unpacked into folder starts from the
 // model of an earlier run.
 func IsResumed(cfg *config.Config, folder string) bool {
-	return string(cfg.Problem.Start) == filepath.Join(folder, FilesFolder, resumeModel)
+	return string(cfg.Problem.Start) == filepath.Join(folder, FilesFolder, resumeModelPath)
 }
 
 // isResumeModel reports whether a bundle's file is the initial model of a resumed run, which is
 // data and needs no review. Only one fixed name qualifies, and only as a valid safetensors file, so
 // that problem.start cannot hide a module from the review.
 func isResumeModel(cfg *config.Config, folder, name string) bool {
-	if name != resumeModel || !IsResumed(cfg, folder) {
+	if name != resumeModelPath || !IsResumed(cfg, folder) {
 		return false
 	}
 	_, err := safetensors.Open(string(cfg.Problem.Start))

@@ -15,9 +15,9 @@ func TestOnlyTheModelOfAResumedRunEscapesTheReview(t *testing.T) {
 		name, content, start string
 		reviewed             bool
 	}{
-		{resumeModel, model, resumeModel, false},
-		{resumeModel, "import os", resumeModel, true},
-		{resumeModel, model, "other.safetensors", true},
+		{resumeModelPath, model, resumeModelPath, false},
+		{resumeModelPath, "import os", resumeModelPath, true},
+		{resumeModelPath, model, "other.safetensors", true},
 		{"numpy.py", model, "numpy.py", true},
 	} {
 		dir := t.TempDir()

@@ -75,7 +75,7 @@ func (k *Keeper) Process(run uint64) *Process {
 	p := k.processes[run]
 	if p == nil {
 		p = &Process{Dir: RunFolder(k.dir, run), keeper: k, Alive: true} // assumed alive until polled
-		p.policy.FailureWindow = failureWindow
+		p.restartPolicy.FailureWindow = crashLoopUptimeThreshold
 		k.processes[run] = p
 	}
 	p.poll()

@@ -20,11 +20,13 @@ import (
 )
 
 const (
-	// failureWindow is the uptime within which an exit with an error counts towards a crash loop.
-	failureWindow = time.Minute
-	stopTimeout   = time.Minute // from SIGTERM to SIGKILL
-	// diskFullMemory is how long a full disk is reported after a failure. It spans the next restart.
-	diskFullMemory = 6 * time.Second
+	// crashLoopUptimeThreshold is the uptime within which an exit with an error counts towards a
+	// crash loop.
+	crashLoopUptimeThreshold = time.Minute
+	stopTimeout              = time.Minute // from SIGTERM to SIGKILL
+	// diskFullReportDuration is how long a full disk is reported after a failure. It spans the next
+	// restart.
+	diskFullReportDuration = 6 * time.Second
 )
 
 // Job describes how to run the process of a run.
@@ -48,7 +50,7 @@ type Process struct {
 	nextStartTime   time.Time           // the backoff forbids a restart before this time
 	diskFullTime    time.Time           // when the disk was last found to be full
 	diskProbeTime   time.Time
-	policy          supervise.RestartPolicy
+	restartPolicy   supervise.RestartPolicy
 	permanentErr    error
 }
 
@@ -58,12 +60,12 @@ func (p *Process) LogPath() string { return filepath.Join(p.Dir, LogsFolder, p.k
 // CheckDiskFull reports whether the process has just failed on a full disk, or would. It probes the
 // disk periodically, because a worker that cannot save its state waits without exiting.
 func (p *Process) CheckDiskFull() bool {
-	if time.Since(p.diskProbeTime) > diskFullMemory/2 {
+	if time.Since(p.diskProbeTime) > diskFullReportDuration/2 {
 		if p.diskProbeTime = time.Now(); supervise.ProbeDiskFull(p.Dir) {
 			p.diskFullTime = p.diskProbeTime
 		}
 	}
-	return time.Since(p.diskFullTime) < diskFullMemory
+	return time.Since(p.diskFullTime) < diskFullReportDuration
 }
 
 // poll updates Alive, and handles the exit of a child.
@@ -94,7 +96,7 @@ func (p *Process) handleExit(exit supervise.Exit) {
 	if p.Exited = exit.Failed(); exit.DiskFull {
 		p.diskFullTime = time.Now()
 	}
-	delay, err := p.policy.Next(exit)
+	delay, err := p.restartPolicy.Next(exit)
 	p.nextStartTime = time.Now().Add(delay)
 	if errors.Is(err, supervise.ErrPermanent) {
 		p.permanentErr = errors.New(LastLogLine(p.LogPath()))

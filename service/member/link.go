@@ -50,10 +50,10 @@ type Link struct {
 	// Transport connects only to the service's servers: it pins their keys.
 	Transport *http.Transport
 
-	dir             string
-	membership      atomic.Pointer[Membership]
-	writeMu         sync.Mutex   // serialises updates of membership
-	preferredServer atomic.Int64 // index, modulo the number of servers, of the server that responded last; it is tried first
+	dir                  string
+	membership           atomic.Pointer[Membership]
+	writeMu              sync.Mutex   // serialises updates of membership
+	preferredServerIndex atomic.Int64 // index, modulo the number of servers, of the server that responded last; it is tried first
 }
 
 // ErrNotMember is returned for a folder that has no member.json.

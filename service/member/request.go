@@ -106,7 +106,7 @@ func (l *Link) Send(ctx context.Context, server service.Member, method, path str
 // TryServers calls try on each server in turn, with backoff, until one succeeds or refuses permanently.
 func (l *Link) TryServers(ctx context.Context, try func(server service.Member, round int) error) error {
 	for round, began := 0, time.Now(); ; round++ {
-		membership, first := l.Membership(), l.preferredServer.Load()
+		membership, first := l.Membership(), l.preferredServerIndex.Load()
 		var errs []error
 		var notFoundErr error
 		for i := first; i < first+int64(len(membership.Servers)); i++ {
@@ -119,7 +119,7 @@ func (l *Link) TryServers(ctx context.Context, try func(server service.Member, r
 			case HasStatus(err, http.StatusNotFound), errors.Is(err, ErrDigestMismatch):
 				notFoundErr = err
 			case err == nil, errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable:
-				l.preferredServer.Store(i)
+				l.preferredServerIndex.Store(i)
 				return err
 			default:
 				errs = append(errs, err)
@@ -146,7 +146,7 @@ func (l *Link) TryServers(ctx context.Context, try func(server service.Member, r
 // PreferServer makes the next request try the named server first.
 func (l *Link) PreferServer(name string) {
 	if i := slices.IndexFunc(l.Membership().Servers, func(m service.Member) bool { return m.Name == name }); i >= 0 {
-		l.preferredServer.Store(int64(i))
+		l.preferredServerIndex.Store(int64(i))
 	}
 }
 

@@ -25,22 +25,22 @@ import (
 )
 
 const (
-	bundlesFolder   = "bundles"
-	ticksPerSweep   = 100       // maintenance ticks between two garbage collections of bundles
-	orphanBundleTTL = time.Hour // a bundle without a run is kept this long, since its submission may follow
+	bundlesFolder         = "bundles"
+	ticksPerBundleCleanup = 100       // maintenance ticks between two garbage collections of bundles
+	orphanBundleTTL       = time.Hour // a bundle without a run is kept this long, since its submission may follow
 )
 
 func (s *server) bundlePath(digest string) string {
 	return filepath.Join(s.Dir, bundlesFolder, digest)
 }
 
-var errBundleName = errors.New("invalid bundle name: must be the bundle's SHA-256 in hex")
+var errInvalidBundleName = errors.New("invalid bundle name: must be the bundle's SHA-256 in hex")
 
 // handleUploadBundle streams an uploaded bundle to disk, and verifies its digest.
 func (s *server) handleUploadBundle(c *apiCall) (any, error) {
 	digest := c.PathValue("digest")
 	if !bundle.IsDigest(digest) {
-		return nil, errBundleName
+		return nil, errInvalidBundleName
 	}
 	c.setTimeout(transferTimeout)
 	body, sum := http.MaxBytesReader(c.w, c.Body, bundle.MaxArchiveBytes), sha256.New()
@@ -100,7 +100,7 @@ func (s *server) handleReplicateBundle(c *apiCall) (any, error) {
 // ensureBundle downloads a bundle unless this server has it, and returns its size in bytes.
 func (s *server) ensureBundle(ctx context.Context, digest string) (int64, error) {
 	if !bundle.IsDigest(digest) {
-		return 0, errBundleName
+		return 0, errInvalidBundleName
 	}
 	path := s.bundlePath(digest)
 	if _, err := os.Stat(path); err != nil {

@@ -40,22 +40,22 @@ const (
 // runHost supervises this server's processes of runs. Only the reconcile goroutine uses it.
 type runHost struct {
 	*server
-	supervisor      *keeper.Keeper
-	runs            map[uint64]*hostedRun
-	readyOnce       sync.Once
-	cleanedRevision uint64 // revision of the last view that removeSecrets processed
+	supervisor             *keeper.Keeper
+	runs                   map[uint64]*hostedRun
+	readyOnce              sync.Once
+	secretsRemovedRevision uint64 // revision of the last view that removeSecrets processed
 }
 
 // hostedRun is a runHost's in-memory state for one run. It need not survive a restart.
 type hostedRun struct {
-	job             keeper.Job
-	jobRevision     uint64 // revision of the view that job was built for
-	finalAnswer     service.Answer
-	finishedAt      time.Time
-	stopRequestedAt time.Time
-	nextSaveMillis  atomic.Int64 // Unix time at which the node next saves its model
-	stopInFlight    atomic.Bool  // a stop request is in flight
-	stopAccepted    atomic.Bool  // the nodes have accepted the stop request
+	job                     keeper.Job
+	jobViewRevision         uint64 // revision of the view that job was built for
+	finalRunStatus          service.Answer
+	finishedAt              time.Time
+	stopRequestedAt         time.Time
+	nextModelSaveUnixMillis atomic.Int64 // Unix time at which the node next saves its model
+	stopInFlight            atomic.Bool  // a stop request is in flight
+	stopAccepted            atomic.Bool  // the nodes have accepted the stop request
 }
 
 // hostRuns runs the server's reconcile loop until ctx is done.
@@ -125,8 +125,9 @@ func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report
 	return report
 }
 
-// ensureUnpacked unpacks a run's bundle if necessary, and reports whether the files are available.
-func (h *runHost) ensureUnpacked(r *service.Run, dir string) (bool, error) {
+// ensureBundleUnpacked unpacks a run's bundle if necessary, and reports whether the files are
+// available.
+func (h *runHost) ensureBundleUnpacked(r *service.Run, dir string) (bool, error) {
 	to := filepath.Join(dir, member.BundleFolder)
 	if _, err := os.Stat(to); err == nil {
 		return true, nil
@@ -144,9 +145,9 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 	hosted := h.runs[r.Number]
 	if hosted.finishedAt.IsZero() {
 		if s, ended, _ := record.ReadSummary(filepath.Join(p.Dir, recordFolder)); ended {
-			hosted.finalAnswer, hosted.finishedAt = answerFromSummary(&s), time.Now()
-			if hosted.finalAnswer.State != service.Failed && s.Versions > 0 {
-				hosted.finalAnswer.Why += describeAbsentSites(r, &s)
+			hosted.finalRunStatus, hosted.finishedAt = runStatusFromSummary(&s), time.Now()
+			if hosted.finalRunStatus.State != service.Failed && s.Versions > 0 {
+				hosted.finalRunStatus.Why += describeAbsentSites(r, &s)
 			}
 		} else if r.State == service.Stopping {
 			if p.CheckDiskFull() { // the newest model cannot be saved yet, so the timeout starts when there is room
@@ -162,27 +163,27 @@ func (h *runHost) reconcileNode(ctx context.Context, v *service.View, r *service
 		}
 	}
 	if !hosted.finishedAt.IsZero() && len(r.Servers) == 1 { // a restart would rewrite the only copy of the result
-		return hosted.finalAnswer, nil
+		return hosted.finalRunStatus, nil
 	}
-	if hosted.jobRevision != v.Revision {
-		if unpacked, err := h.ensureUnpacked(r, p.Dir); !unpacked {
+	if hosted.jobViewRevision != v.Revision {
+		if unpacked, err := h.ensureBundleUnpacked(r, p.Dir); !unpacked {
 			return a, err
 		}
 		if hosted.job, err = h.buildNodeJob(v, r, p.Dir); err != nil {
 			return a, err
 		}
-		hosted.jobRevision = v.Revision
+		hosted.jobViewRevision = v.Revision
 	}
 	if err = p.EnsureRunning(hosted.job); hosted.finishedAt.IsZero() {
 		return a, err
 	}
-	hosted.finalAnswer.Long = time.Since(hosted.finishedAt) > finishGracePeriod
-	return hosted.finalAnswer, nil
+	hosted.finalRunStatus.Long = time.Since(hosted.finishedAt) > finishGracePeriod
+	return hosted.finalRunStatus, nil
 }
 
-// answerFromSummary returns the final status of a run that has written its summary.
-func answerFromSummary(s *record.Summary) service.Answer {
-	a := service.Answer{Say: service.StatusFinished, Metric: headlineMetric(s)}
+// runStatusFromSummary returns the final status of a run that has written its summary.
+func runStatusFromSummary(s *record.Summary) service.Answer {
+	a := service.Answer{Say: service.StatusFinished, Metric: primaryMetric(s)}
 	switch {
 	case s.Error != "":
 		a.State, a.Why = service.Failed, s.Error
@@ -198,8 +199,8 @@ func answerFromSummary(s *record.Summary) service.Answer {
 // has saved an interim result instead of a final one.
 func (h *runHost) describeForcedStop(run uint64) service.Answer {
 	a := service.Answer{Say: service.StatusFinished, State: service.Stopped, Long: true}
-	if dir, s := h.findResult(run); dir != "" {
-		a.Why, a.Metric = fmt.Sprintf("after version %d, without a final evaluation", s.Versions), headlineMetric(&s)
+	if dir, s := h.findNewestSavedModel(run); dir != "" {
+		a.Why, a.Metric = fmt.Sprintf("after version %d, without a final evaluation", s.Versions), primaryMetric(&s)
 	}
 	return a
 }

@@ -17,8 +17,9 @@ import (
 	"weir/service/keeper"
 )
 
-// maxPlanInterval is the longest time between two plans: no event signals a machine's silence.
-const maxPlanInterval = 500 * time.Millisecond
+// maxSchedulingInterval is the longest time between two plans: no event signals a machine's
+// silence.
+const maxSchedulingInterval = 500 * time.Millisecond
 
 // watchLeadership runs a leader term whenever raft elects this server.
 func (s *server) watchLeadership(ctx context.Context) error {
@@ -27,7 +28,7 @@ func (s *server) watchLeadership(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.quorum.LeaderCh():
-		case <-time.After(maxPlanInterval):
+		case <-time.After(maxSchedulingInterval):
 		}
 		if s.quorum.IsLeader() && s.quorum.Barrier() == nil { // the barrier applies all entries of earlier terms
 			s.runLeaderTerm(ctx)
@@ -67,7 +68,7 @@ func (s *server) runLeaderTerm(ctx context.Context) {
 		case <-s.quorum.LeaderCh():
 			return
 		case <-s.replan:
-		case <-time.After(maxPlanInterval):
+		case <-time.After(maxSchedulingInterval):
 		}
 	}
 }
@@ -140,7 +141,7 @@ func (s *server) propose(c service.Command) error {
 // addServersToRaft adds newly admitted servers to the raft configuration until ctx is done.
 func (s *server) addServersToRaft(ctx context.Context) {
 	for {
-		attemptCtx, cancel := context.WithTimeout(ctx, 4*maxPlanInterval) // a server that never starts must not block the others
+		attemptCtx, cancel := context.WithTimeout(ctx, 4*maxSchedulingInterval) // a server that never starts must not block the others
 		s.mu.Lock()
 		servers, changed := s.state.MembersWithRole(service.RoleServer), s.changed
 		s.mu.Unlock()

@@ -26,12 +26,12 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 		return a
 	}
 	if a = readLocalOutcome(p, stopping); a.Say != "" {
-		_, newest := h.findResult(r.Number) // an interrupted run has only an interim summary
-		a.Metric = headlineMetric(&newest)
+		_, newest := h.findNewestSavedModel(r.Number) // an interrupted run has only an interim summary
+		a.Metric = primaryMetric(&newest)
 		return a
 	}
 	job := keeper.Job{Build: r.Build}
-	_, err := h.ensureUnpacked(r, p.Dir)
+	_, err := h.ensureBundleUnpacked(r, p.Dir)
 	if err == nil {
 		job.Args, job.Env, err = prepareLocalCommand(p.Dir)
 	}
@@ -56,7 +56,7 @@ func readLocalOutcome(p *keeper.Process, stopping bool) service.Answer {
 		return service.Answer{Say: service.StatusFinished, State: service.Failed, Why: summaryErr.Error()}
 	case ended && reportErr != nil && !p.Exited && !stopping: // the process was killed while collecting the record
 	case ended:
-		return answerFromSummary(&s)
+		return runStatusFromSummary(&s)
 	case stopping:
 		return service.Answer{Say: service.StatusFinished, State: service.Stopped}
 	case p.Exited:
@@ -94,10 +94,10 @@ func prepareLocalCommand(dir string) (args, env []string, err error) {
 // It does so once for each view.
 func (h *runHost) removeSecrets(v *service.View) {
 	state := h.currentState()
-	if h.cleanedRevision == v.Revision || state.Revision < v.Revision {
+	if h.secretsRemovedRevision == v.Revision || state.Revision < v.Revision {
 		return
 	}
-	h.cleanedRevision = v.Revision
+	h.secretsRemovedRevision = v.Revision
 	entries, _ := os.ReadDir(filepath.Join(h.Dir, bundlesFolder)) //nolint:errcheck // the folder may not exist yet
 	for _, e := range entries {
 		if r, _ := state.FindRunByBundle(e.Name()); r.State.IsFinished() {

@@ -25,11 +25,11 @@ import (
 // that the run's node has saved (see record.Interim).
 
 const (
-	firstSaveInterval = 2 * time.Second // between attempts, until the run has a version to save
-	minSaveInterval   = 30 * time.Second
-	idleTimePerSave   = 100              // the pause after a save is this many times as long as the save
-	saveTimeout       = 20 * time.Second // must be shorter than the idle timeout of a member's connection
-	exitPollInterval  = 50 * time.Millisecond
+	firstModelSaveRetryInterval = 2 * time.Second // between attempts, until the run has a version to save
+	minModelSaveInterval        = 30 * time.Second
+	pauseToSaveDurationRatio    = 100              // the pause after a save is this many times as long as the save
+	modelSaveTimeout            = 20 * time.Second // must be shorter than the idle timeout of a member's connection
+	exitPollInterval            = 50 * time.Millisecond
 )
 
 // recordFolderOf returns the folder with this server's record of a run.
@@ -40,9 +40,9 @@ func (s *server) recordFolderOf(run uint64) string {
 	return filepath.Join(keeper.RunFolder(s.Dir, run), recordFolder)
 }
 
-// findResult returns the folder with this server's newest model of a run, and that model's summary.
-// The folder is empty if there is no model.
-func (s *server) findResult(run uint64) (string, record.Summary) {
+// findNewestSavedModel returns the folder with this server's newest model of a run, and that
+// model's summary. The folder is empty if there is no model.
+func (s *server) findNewestSavedModel(run uint64) (string, record.Summary) {
 	dir := s.recordFolderOf(run)
 	if summary, found, err := record.ReadSummary(dir); found && err == nil {
 		return dir, summary
@@ -63,8 +63,8 @@ func (s *server) findResult(run uint64) (string, record.Summary) {
 	return "", record.Summary{}
 }
 
-// requestSave asks this server's node of an active run to save its newest model.
-func (s *server) requestSave(ctx context.Context, r *service.Run) {
+// requestModelSave asks this server's node of an active run to save its newest model.
+func (s *server) requestModelSave(ctx context.Context, r *service.Run) {
 	at, err := s.nodeURL(r)
 	if err == nil {
 		err = web.RequestInterim(ctx, at.String(), s.nodeTransport())
@@ -78,19 +78,19 @@ func (s *server) requestSave(ctx context.Context, r *service.Run) {
 // saves when it shuts down, so this matters if it is killed and never regains its quorum.
 func (h *runHost) saveModelIfDue(ctx context.Context, r *service.Run) {
 	hosted, began := h.runs[r.Number], time.Now()
-	if began.UnixMilli() < hosted.nextSaveMillis.Load() {
+	if began.UnixMilli() < hosted.nextModelSaveUnixMillis.Load() {
 		return
 	}
-	hosted.nextSaveMillis.Store(math.MaxInt64) // until this save has ended
+	hosted.nextModelSaveUnixMillis.Store(math.MaxInt64) // until this save has ended
 	h.tasks.Go(func() {
-		saveCtx, cancel := context.WithTimeout(ctx, saveTimeout)
+		saveCtx, cancel := context.WithTimeout(ctx, modelSaveTimeout)
 		defer cancel()
-		h.requestSave(saveCtx, r)
-		pause := firstSaveInterval
-		if dir, _ := h.findResult(r.Number); dir != "" {
-			pause = max(minSaveInterval, idleTimePerSave*time.Since(began))
+		h.requestModelSave(saveCtx, r)
+		pause := firstModelSaveRetryInterval
+		if dir, _ := h.findNewestSavedModel(r.Number); dir != "" {
+			pause = max(minModelSaveInterval, pauseToSaveDurationRatio*time.Since(began))
 		}
-		hosted.nextSaveMillis.Store(time.Now().Add(pause).UnixMilli())
+		hosted.nextModelSaveUnixMillis.Store(time.Now().Add(pause).UnixMilli())
 	})
 }
 
@@ -113,15 +113,15 @@ func (s *server) handleSaveModel(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), saveTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), modelSaveTimeout)
 	defer cancel()
 	if r.State.IsActive() {
-		s.requestSave(ctx, &r)
+		s.requestModelSave(ctx, &r)
 	}
-	dir, summary := s.findResult(r.Number)
+	dir, summary := s.findNewestSavedModel(r.Number)
 	for r.State.IsFinished() && dir != s.recordFolderOf(r.Number) && ctx.Err() == nil { // a node saves while it shuts down
 		isAlive := keeper.MayBeAlive(s.Dir, r.Number)
-		if dir, summary = s.findResult(r.Number); !isAlive {
+		if dir, summary = s.findNewestSavedModel(r.Number); !isAlive {
 			break
 		}
 		time.Sleep(exitPollInterval)
@@ -134,10 +134,10 @@ func (s *server) handleSaveModel(c *apiCall) (any, error) {
 
 var errNoModel = httpError{http.StatusNotFound, errors.New("no server has a model of this run")}
 
-// openResult opens the model and the summary of this server's newest result of a run.
-func (s *server) openResult(run uint64) (model, summary *os.File, err error) {
+// openModelAndSummary opens the model and the summary of this server's newest result of a run.
+func (s *server) openModelAndSummary(run uint64) (model, summary *os.File, err error) {
 	for range 3 { // the node may replace its interim result at any moment
-		dir, _ := s.findResult(run)
+		dir, _ := s.findNewestSavedModel(run)
 		if dir == "" {
 			break
 		}
@@ -160,7 +160,7 @@ func (s *server) handleDownloadModel(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	model, summary, err := s.openResult(r.Number)
+	model, summary, err := s.openModelAndSummary(r.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (s *server) handleDownloadModel(c *apiCall) (any, error) {
 
 // addResultToTar archives the newest model of a run and its summary, if there are any.
 func (s *server) addResultToTar(out *tar.Writer, run uint64) error {
-	model, summary, err := s.openResult(run)
+	model, summary, err := s.openModelAndSummary(run)
 	if errors.Is(err, errNoModel) {
 		return nil
 	} else if err != nil {
@@ -187,8 +187,8 @@ func (s *server) addResultToTar(out *tar.Writer, run uint64) error {
 	return addFileToTar(out, record.ResultFiles[1], summary)
 }
 
-// headlineMetric returns the newest value of a run's main metric, or the zero Metric.
-func headlineMetric(s *record.Summary) service.Metric {
+// primaryMetric returns the newest value of a run's main metric, or the zero Metric.
+func primaryMetric(s *record.Summary) service.Metric {
 	if names := s.Headlines(); len(names) > 0 {
 		if value := s.Metrics[names[0]].Final; !math.IsNaN(value) && !math.IsInf(value, 0) {
 			return service.Metric{Name: names[0], Value: value}

@@ -120,15 +120,15 @@ func (s *server) handleGetRun(c *apiCall) (any, error) {
 	return buildRunStatus(r, &plan, c.caller), nil
 }
 
-// progressTimeout is how long nodes may take to report the progress of their runs.
-const progressTimeout = time.Second
+// progressQueryTimeout is how long nodes may take to report the progress of their runs.
+const progressQueryTimeout = time.Second
 
 func (s *server) handleListRuns(c *apiCall) (any, error) {
 	state, plan, err := s.readLinearizable()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), progressTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), progressQueryTimeout)
 	defer cancel()
 	runs := slices.DeleteFunc(slices.Clone(state.Runs), func(r service.Run) bool { return r.Deleted })
 	all := make([]service.RunStatus, len(runs))
@@ -159,8 +159,8 @@ func (s *server) queryProgress(ctx context.Context, r *service.Run) (progress st
 	if err != nil {
 		return "", metric
 	}
-	_, saved := s.findResult(r.Number) // only a summary says which metric is the main one
-	metric = headlineMetric(&saved)
+	_, saved := s.findNewestSavedModel(r.Number) // only a summary says which metric is the main one
+	metric = primaryMetric(&saved)
 	if value, isLive := status.Metrics[metric.Name]; isLive {
 		metric.Value = value
 	}

@@ -91,7 +91,7 @@ func Run(ctx context.Context, c Config) error {
 	defer peers.Close()
 	q := quorum.Config{
 		Node: s.self.Name, Dir: filepath.Join(c.Dir, raftFolder), Run: "service " + membership.Service, Network: peers,
-		Joins: len(membership.Servers) > 1, Formats: queueFormats,
+		Joins: len(membership.Servers) > 1, Formats: raftLogFormats,
 		Log: c.Log.WithOptions(zap.IncreaseLevel(max(zap.WarnLevel, c.Log.Level()))), Fail: s.fail, Segment: logSegmentBytes,
 	}
 	for _, m := range membership.Servers {
@@ -147,7 +147,7 @@ func (s *server) runMaintenance(ctx context.Context) error {
 		case <-tick.C:
 			s.quorum.TuneTimeouts(ctx)
 			s.removeDeletedRuns(removedRuns)
-			s.syncBundles(ctx, n%ticksPerSweep == 0)
+			s.syncBundles(ctx, n%ticksPerBundleCleanup == 0)
 		}
 	}
 }
@@ -247,6 +247,6 @@ func (s *server) Restore(from io.ReadCloser) error {
 	return err
 }
 
-// queueFormats are the formats of the service's raft log. The number is the one that 0.2.0 wrote.
+// raftLogFormats are the formats of the service's raft log. The number is the one that 0.2.0 wrote.
 // Training rules do not change it, so a release can join a service that a later one founded.
-var queueFormats = raftlog.Formats{Oldest: 9, Newest: 9}
+var raftLogFormats = raftlog.Formats{Oldest: 9, Newest: 9}
