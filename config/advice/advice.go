@@ -33,21 +33,21 @@ func After(separator, advice string) string {
 func SendLess(c config.Config) string {
 	const effect = "sends less data"
 	if c.Compress.Lossless() {
-		return suggestIfAccepted(c, "compress.kind=topk", effect)
+		return suggestOverrideIfValid(c, "compress.kind=topk", effect)
 	}
-	return cmp.Or(suggestIfAccepted(c, scaledSetting(c, "compress.density", .25), effect),
-		suggestIfAccepted(c, scaledSetting(c, "compress.k", .25), effect),
-		suggestIfAccepted(c, "compress.kind=topk", effect))
+	return cmp.Or(suggestOverrideIfValid(c, scaledSetting(c, "compress.density", .25), effect),
+		suggestOverrideIfValid(c, scaledSetting(c, "compress.k", .25), effect),
+		suggestOverrideIfValid(c, "compress.kind=topk", effect))
 }
 
 // WorkMore suggests more local training per round, for transfers that compression cannot shorten.
 func WorkMore(c config.Config) string {
 	const effect = "does more work for each transfer"
 	if c.Local.Budget > 0 {
-		return suggestIfAccepted(c, fmt.Sprint("local.budget=", 2*time.Duration(c.Local.Budget)), effect)
+		return suggestOverrideIfValid(c, fmt.Sprint("local.budget=", 2*time.Duration(c.Local.Budget)), effect)
 	}
 	set := cmp.Or(scaledSetting(c, "local.epochs", 2), scaledSetting(c, "local.steps", 2), scaledSetting(c, "local.steps_by_speed", 2))
-	return suggestIfAccepted(c, set, effect)
+	return suggestOverrideIfValid(c, set, effect)
 }
 
 // SpareSlow suggests fewer local steps for stragglers. Steps is the typical number per round.
@@ -55,7 +55,7 @@ func SpareSlow(c config.Config, steps int) string {
 	if steps = cmp.Or(c.Local.Steps, steps); steps < 2 || c.Local.Budget > 0 || c.Local.StepsBySpeed > 0 {
 		return ""
 	}
-	return suggestIfAccepted(c, fmt.Sprint("local.steps_by_speed=", steps), "gives slow clients fewer steps")
+	return suggestOverrideIfValid(c, fmt.Sprint("local.steps_by_speed=", steps), "gives slow clients fewer steps")
 }
 
 // WaitLess suggests how to stop waiting for a straggler: a lower quorum for synchronous rounds, and
@@ -74,7 +74,7 @@ func WaitLess(c config.Config, steps int) string {
 	if share == 0 || c.InFlight() < 2 {
 		return SpareSlow(c, steps)
 	}
-	return suggestIfAccepted(c, fmt.Sprint("aggregate.quorum=", share), "closes rounds without the slowest clients")
+	return suggestOverrideIfValid(c, fmt.Sprint("aggregate.quorum=", share), "closes rounds without the slowest clients")
 }
 
 // HearLate suggests which limit to relax so that late updates are aggregated.
@@ -95,7 +95,7 @@ func HearLate(c config.Config) string {
 
 // Remember suggests an update memory, with which late updates still count in later versions.
 func Remember(c config.Config) string {
-	return suggestIfAccepted(c, "aggregate.memory=mean", "remembers every client's last update")
+	return suggestOverrideIfValid(c, "aggregate.memory=mean", "remembers every client's last update")
 }
 
 // Fresher suggests a lower concurrency, which reduces staleness.
@@ -103,12 +103,12 @@ func Fresher(c config.Config) string {
 	if c.InFlight() < 2 {
 		return ""
 	}
-	return suggestIfAccepted(c, fmt.Sprint("clients.concurrency=", c.InFlight()/2), "reduces staleness")
+	return suggestOverrideIfValid(c, fmt.Sprint("clients.concurrency=", c.InFlight()/2), "reduces staleness")
 }
 
 // SelectAll suggests uniform client sampling, for a client that the selection rule never picks.
 func SelectAll(c config.Config) string {
-	return suggestIfAccepted(c, "selection.kind=random", "selects clients uniformly")
+	return suggestOverrideIfValid(c, "selection.kind=random", "selects clients uniformly")
 }
 
 // Steady suggests lower learning rates for a run that diverges or gets worse. It leaves plain
@@ -128,8 +128,9 @@ func Steady(c config.Config) string {
 	return "try a lower learning rate: " + strings.Join(sets, " ")
 }
 
-// suggestIfAccepted returns the override followed by its effect, or "" if c does not accept it.
-func suggestIfAccepted(c config.Config, set, effect string) string {
+// suggestOverrideIfValid returns the override followed by its effect, or "" if c does not accept
+// it.
+func suggestOverrideIfValid(c config.Config, set, effect string) string {
 	if set == "" || !c.Accepts(set) {
 		return ""
 	}

@@ -33,10 +33,10 @@ var defaultNotes = map[string]string{
 	"stop.versions":       "The default is 0 if stop.time is set",
 }
 
-// resolvedSchema returns config.Describe with the defaults that a run really gets, and with the
-// notes appended to the descriptions. The defaults in the structs are only a starting point, so
-// each key is looked up in the smallest config that has it, loaded as for a run.
-var resolvedSchema = sync.OnceValue(func() []kind.Described {
+// keysWithEffectiveDefaults returns config.Describe with the defaults that a run really gets, and
+// with the notes appended to the descriptions. The defaults in the structs are only a starting
+// point, so each key is looked up in the smallest config that has it, loaded as for a run.
+var keysWithEffectiveDefaults = sync.OnceValue(func() []kind.Described {
 	all, empty := config.Describe(), config.Default()
 	loaded := map[string]config.Config{"": empty} // by their joined overrides
 	for i, d := range all {
@@ -46,7 +46,7 @@ var resolvedSchema = sync.OnceValue(func() []kind.Described {
 		if d.IsSection() || d.IsLocated() { // loading would make a path absolute
 			continue
 		}
-		sets := requiredKinds(all, d, empty)
+		sets := overridesToEnableKey(all, d, empty)
 		id := strings.Join(sets, " ")
 		c, ok := loaded[id]
 		if !ok {
@@ -60,11 +60,11 @@ var resolvedSchema = sync.OnceValue(func() []kind.Described {
 	return all
 })
 
-// requiredKinds returns the overrides, each KEY=VALUE, that give the key d an effect: the kinds
-// that d and its sections need, unless the empty config already selects them.
-func requiredKinds(all []kind.Described, d kind.Described, empty config.Config) (sets []string) {
+// overridesToEnableKey returns the overrides, each KEY=VALUE, that give the key d an effect: the
+// kinds that d and its sections need, unless the empty config already selects them.
+func overridesToEnableKey(all []kind.Described, d kind.Described, empty config.Config) (sets []string) {
 	for {
-		if chooser, kinds := requirement(d); chooser != "" {
+		if chooser, kinds := enablingKeyAndValues(d); chooser != "" {
 			if v, ok := kind.Lookup(reflect.ValueOf(empty), chooser); !ok || !slices.Contains(kinds, kind.Text(v)) {
 				sets = append(sets, chooser+"="+kinds[0])
 			}
@@ -77,9 +77,9 @@ func requiredKinds(all []kind.Described, d kind.Described, empty config.Config) 
 	}
 }
 
-// requirement returns the key that decides whether d has an effect, and the values with which it
-// does. The chooser is empty if d always has an effect.
-func requirement(d kind.Described) (chooser string, kinds []string) {
+// enablingKeyAndValues returns the key that decides whether d has an effect, and the values with
+// which it does. The chooser is empty if d always has an effect.
+func enablingKeyAndValues(d kind.Described) (chooser string, kinds []string) {
 	if d.Chooser != "" {
 		return d.Chooser, d.Kinds
 	}

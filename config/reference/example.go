@@ -36,7 +36,7 @@ func (k Key) buildExample(all []Key) string {
 	}
 }
 
-var suchAsPattern = regexp.MustCompile(`such as ([\w./:-]*\w)`)
+var exampleValuePattern = regexp.MustCompile(`such as ([\w./:-]*\w)`)
 
 // exampleValue returns a valid value for k: its example, its default or a made-up number.
 func (k Key) exampleValue() string {
@@ -44,7 +44,7 @@ func (k Key) exampleValue() string {
 	if d.Example != "" {
 		return d.Example
 	}
-	if found := suchAsPattern.FindStringSubmatch(k.Type); found != nil && d.Default.IsZero() {
+	if found := exampleValuePattern.FindStringSubmatch(k.Type); found != nil && d.Default.IsZero() {
 		return found[1]
 	}
 	number := "1"

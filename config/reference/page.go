@@ -74,12 +74,12 @@ func Page() string {
 	return page.String()
 }
 
-// leadingWord matches a text that begins with an ordinary word, not with a formula or a key.
-var leadingWord = regexp.MustCompile(`^[a-z]+(?:[ ,:;-]|$)`)
+// leadingWordPattern matches a text that begins with an ordinary word, not with a formula or a key.
+var leadingWordPattern = regexp.MustCompile(`^[a-z]+(?:[ ,:;-]|$)`)
 
 // capitalise upper-cases the first letter of a description that begins with an ordinary word.
 func capitalise(doc string) string {
-	if !leadingWord.MatchString(doc) {
+	if !leadingWordPattern.MatchString(doc) {
 		return doc
 	}
 	return strings.ToUpper(doc[:1]) + doc[1:]

@@ -54,7 +54,7 @@ func (k Key) Meaning() string {
 // Keys lists all keys in the order of the config, with the defaults that a run gets.
 func Keys() []Key {
 	var keys []Key
-	for _, d := range resolvedSchema() {
+	for _, d := range keysWithEffectiveDefaults() {
 		keys = append(keys, newKey(d))
 	}
 	for i, k := range keys {
@@ -74,7 +74,7 @@ func Below(name string) []Key {
 
 func newKey(d kind.Described) Key {
 	k := Key{schemaEntry: d, Name: d.Name, Doc: d.Doc, Unit: d.Unit, Type: typeDescription(d.Type)}
-	k.Needs, k.Of = requirement(d)
+	k.Needs, k.Of = enablingKeyAndValues(d)
 	k.Of = slices.Clone(k.Of) // the schema is cached
 	for _, name := range d.Options {
 		k.Options = append(k.Options, Option{Name: name})

@@ -42,7 +42,7 @@ type schema struct {
 // Schema returns the JSON Schema (2020-12) of a config. It accepts everything that config.Load
 // accepts; constraints across sections are checked only by Load.
 func Schema() any {
-	s := sectionSchema(resolvedSchema(), "")
+	s := sectionSchema(keysWithEffectiveDefaults(), "")
 	s.Schema, s.Title = "https://json-schema.org/draft/2020-12/schema", "weir config"
 	return s
 }
@@ -64,7 +64,7 @@ func sectionSchema(all []kind.Described, name string) schema {
 	for _, d := range own {
 		if l := d.List(); l != nil {
 			for _, kind := range l.Names() {
-				s.AllOf = append(s.AllOf, kindSchema(all, own, d, kind))
+				s.AllOf = append(s.AllOf, conditionalSchemaForKind(all, own, d, kind))
 			}
 		}
 	}
@@ -80,9 +80,9 @@ func sectionSchema(all []kind.Described, name string) schema {
 	return s
 }
 
-// kindSchema returns a conditional schema: if chooser selects the named kind, that kind's keys are
-// allowed and the keys of other kinds are forbidden.
-func kindSchema(all, own []kind.Described, chooser kind.Described, name string) schema {
+// conditionalSchemaForKind returns a conditional schema: if chooser selects the named kind, that
+// kind's keys are allowed and the keys of other kinds are forbidden.
+func conditionalSchemaForKind(all, own []kind.Described, chooser kind.Described, name string) schema {
 	then := map[string]any{}
 	for _, d := range own {
 		if d.Chooser != chooser.Name {
@@ -117,7 +117,7 @@ func keySchema(all []kind.Described, d kind.Described) schema {
 
 func valueSchema(t reflect.Type, k kind.Key) schema {
 	if v, isText := reflect.New(t).Interface().(encoding.TextUnmarshaler); isText {
-		return textSchema(v)
+		return textUnmarshalerSchema(v)
 	}
 	switch l := kind.ListOf(t); {
 	case l != nil:
@@ -157,9 +157,9 @@ func numberSchema(name string, r kind.Range) schema {
 	return s
 }
 
-// textSchema returns the schema of a type that implements TextUnmarshaler. It probes the type to
-// find out which numbers it accepts.
-func textSchema(v encoding.TextUnmarshaler) schema {
+// textUnmarshalerSchema returns the schema of a type that implements TextUnmarshaler. It probes the
+// type to find out which numbers it accepts.
+func textUnmarshalerSchema(v encoding.TextUnmarshaler) schema {
 	must := v.UnmarshalText([]byte("?")).Error()
 	text := schema{Type: "string", PatternError: must, TypeError: must}
 	if p, ok := v.(interface{ Pattern() string }); ok {

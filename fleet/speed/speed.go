@@ -32,8 +32,8 @@ const second = kind.Duration(1e9)
 
 // IDs of the random streams derived from the seed. Changing them changes the clients' speeds.
 const (
-	speedStream = iota + 1
-	stragglerStream
+	speedRandomStreamID = iota + 1
+	stragglerRandomStreamID
 )
 
 // Fixed makes all clients equally fast.
@@ -56,7 +56,7 @@ type Uniform struct {
 
 // Draw implements Distribution.
 func (d Uniform) Draw(rounds []float64, seed uint64) {
-	random := rand.New(rand.NewPCG(seed, speedStream))
+	random := rand.New(rand.NewPCG(seed, speedRandomStreamID))
 	for i := range rounds {
 		rounds[i] = float64(d.Median) * (1 + d.Spread*(2*random.Float64()-1))
 	}
@@ -70,7 +70,7 @@ type Lognormal struct {
 
 // Draw implements Distribution.
 func (d Lognormal) Draw(rounds []float64, seed uint64) {
-	random := rand.New(rand.NewPCG(seed, speedStream))
+	random := rand.New(rand.NewPCG(seed, speedRandomStreamID))
 	for i := range rounds {
 		rounds[i] = float64(d.Median) * math.Exp(d.Sigma*random.NormFloat64())
 	}
@@ -86,7 +86,7 @@ type TwoClass struct {
 // Draw implements Distribution.
 func (d TwoClass) Draw(rounds []float64, seed uint64) {
 	Fixed{d.Median}.Draw(rounds, seed)
-	order := rand.New(rand.NewPCG(seed, stragglerStream)).Perm(len(rounds))
+	order := rand.New(rand.NewPCG(seed, stragglerRandomStreamID)).Perm(len(rounds))
 	slow := int(math.Round(d.Slow * float64(len(rounds))))
 	if slow == 0 && d.Slow > 0 && len(rounds) > 1 {
 		slow = 1

@@ -31,14 +31,14 @@ type Store[V Value] struct {
 	newValue    func() V
 	decodeValue func([]byte) (V, error)
 
-	lru       *list.List // entries in memory, most recently used first
-	inMemory  map[uint32]*list.Element
-	usedBytes int64 // total size of the values in memory
+	lru           *list.List // entries in memory, most recently used first
+	cachedEntries map[uint32]*list.Element
+	usedBytes     int64 // total size of the values in memory
 
-	file     *os.File // nil until a value is written
-	extents  map[uint32]extent
-	fileSize int64  // offset at which the next extent is allocated
-	buffer   []byte // scratch space for one encoded value
+	file        *os.File // nil until a value is written
+	fileExtents map[uint32]extent
+	fileSize    int64  // offset at which the next extent is allocated
+	buffer      []byte // scratch space for one encoded value
 }
 
 type entry[V Value] struct {
@@ -57,19 +57,19 @@ type extent struct {
 func New[V Value](config Config, fresh func() V, restore func([]byte) (V, error)) *Store[V] {
 	return &Store[V]{
 		config: config, newValue: fresh, decodeValue: restore,
-		lru: list.New(), inMemory: map[uint32]*list.Element{}, extents: map[uint32]extent{},
+		lru: list.New(), cachedEntries: map[uint32]*list.Element{}, fileExtents: map[uint32]extent{},
 	}
 }
 
 // Has reports whether the client has a value.
 func (s *Store[V]) Has(client uint32) bool {
-	return s.inMemory[client] != nil || s.extents[client].length > 0
+	return s.cachedEntries[client] != nil || s.fileExtents[client].length > 0
 }
 
 // Get returns the client's value, or a new one if it has none. The caller may modify the value,
 // but not its size, until the next call to the Store.
 func (s *Store[V]) Get(client uint32) V {
-	if e := s.inMemory[client]; e != nil {
+	if e := s.cachedEntries[client]; e != nil {
 		s.lru.MoveToFront(e)
 		return e.Value.(entry[V]).value
 	}
@@ -83,11 +83,11 @@ func (s *Store[V]) Get(client uint32) V {
 //
 // Take panics if the value cannot be read back, since that part of the state is gone.
 func (s *Store[V]) Take(client uint32) V {
-	if e := s.inMemory[client]; e != nil {
+	if e := s.cachedEntries[client]; e != nil {
 		s.remove(e)
 		return e.Value.(entry[V]).value
 	}
-	at := s.extents[client]
+	at := s.fileExtents[client]
 	if at.length == 0 {
 		return s.newValue()
 	}
@@ -97,21 +97,21 @@ func (s *Store[V]) Take(client uint32) V {
 		panic(fmt.Errorf("the vectors of client %d in %s are damaged: %w", client, s.file.Name(), err))
 	}
 	at.length = 0
-	s.extents[client] = at
+	s.fileExtents[client] = at
 	return v
 }
 
 // Set stores a client's value.
 func (s *Store[V]) Set(client uint32, v V) {
-	if e := s.inMemory[client]; e != nil {
+	if e := s.cachedEntries[client]; e != nil {
 		s.remove(e)
 	}
-	if at := s.extents[client]; at.length > 0 {
+	if at := s.fileExtents[client]; at.length > 0 {
 		at.length = 0
-		s.extents[client] = at
+		s.fileExtents[client] = at
 	}
 	size := int64(v.Size())
-	s.inMemory[client] = s.lru.PushFront(entry[V]{client, v, size})
+	s.cachedEntries[client] = s.lru.PushFront(entry[V]{client, v, size})
 	s.usedBytes += size
 	for s.usedBytes > s.config.Budget && s.lru.Len() > 1 {
 		if err := s.evict(); err != nil {
@@ -123,7 +123,7 @@ func (s *Store[V]) Set(client uint32, v V) {
 
 func (s *Store[V]) remove(e *list.Element) {
 	old := s.lru.Remove(e).(entry[V])
-	delete(s.inMemory, old.client)
+	delete(s.cachedEntries, old.client)
 	s.usedBytes -= old.size
 }
 
@@ -140,7 +140,7 @@ func (s *Store[V]) evict() error {
 	e := s.lru.Back()
 	old := e.Value.(entry[V])
 	s.buffer = old.value.Append(s.buffer[:0])
-	at := s.extents[old.client]
+	at := s.fileExtents[old.client]
 	if at.length = len(s.buffer); at.length > at.capacity {
 		at.offset, at.capacity = s.fileSize, at.length
 	}
@@ -148,14 +148,14 @@ func (s *Store[V]) evict() error {
 		return err
 	}
 	s.fileSize = max(s.fileSize, at.offset+int64(at.capacity))
-	s.extents[old.client] = at
+	s.fileExtents[old.client] = at
 	s.remove(e)
 	return nil
 }
 
 // Append appends a client's encoded value to dst. A value in the file stays there.
 func (s *Store[V]) Append(dst []byte, client uint32) []byte {
-	if at := s.extents[client]; at.length > 0 {
+	if at := s.fileExtents[client]; at.length > 0 {
 		return s.readExtent(dst, at)
 	}
 	return s.Get(client).Append(dst)
