@@ -81,7 +81,7 @@ type Config struct {
 	Memory  Memory    `yaml:"memory" doc:"variance reduction (update memory): what the server stores of earlier updates"`
 	Combine Combiner  `yaml:"combine" before:"sum" doc:"aggregation function: how the buffered updates are combined into the next model version"`
 	Weights Weighting `yaml:"weights" doc:"aggregation weights of the updates"`
-	MaxNorm NormBound `yaml:"max_norm" doc:"norm bound: larger updates are refused; a number, or a multiple of the clients' median norm such as 12x; 0 is no bound; a simulation has none unless this key is set"`
+	MaxNorm NormBound `yaml:"max_norm" doc:"norm bound: larger updates are refused; a number, or a multiple of the clients' median norm such as 12x; 0 is no bound; a simulation has none unless this key or clients.durations is set"`
 }
 
 // DefaultConfig returns fedfix with unbiased weights.

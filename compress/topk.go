@@ -29,9 +29,11 @@ func (topKCoder[T]) alignment() int { return tileSize }
 func (c topKCoder[T]) payloadBound(n int) int {
 	return maxSparseBytes[T](c.Values, n, c.maxShare.sentCoordinateCount(n))
 }
+
 func (c topKCoder[T]) contraction(n int) float64 {
 	return c.Share.contraction(n, c.sentCoordinateCount(n))
 }
+
 func (c topKCoder[T]) checkFragmentSize(n int) error { return c.checkPayloadSize(c.payloadBound(n)) }
 
 func (c topKCoder[T]) encode(enc *Encoder[T], dst []byte, h *Header) ([]byte, float64) {

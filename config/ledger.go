@@ -34,10 +34,11 @@ const maxNormKey = "aggregate.max_norm"
 
 // BoundsSimulation reports whether aggregate.max_norm also holds in a simulation. From
 // ledger.RulesV4 on its default does not: nobody attacks a simulation, and a refusal would change
-// a published algorithm.
+// a published algorithm. With clients.durations it does, because a simulation must then equal a
+// cluster's run bit for bit.
 func (c Config) BoundsSimulation() bool {
-	return c.Rules() < ledger.RulesV4 || c.Aggregate.MaxNorm != aggregate.DefaultConfig().MaxNorm ||
-		c.origin != nil && c.origin.explicitSettings.has(maxNormKey)
+	return c.Rules() < ledger.RulesV4 || len(c.Clients.Durations) > 0 ||
+		c.Aggregate.MaxNorm != aggregate.DefaultConfig().MaxNorm || c.origin != nil && c.origin.explicitSettings.has(maxNormKey)
 }
 
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description

@@ -489,8 +489,10 @@ func compressionSection(l loadedRun) section {
 	}
 	s.Panels = append(s.Panels, panel{Title: "Summary", Rows: []labelledValue{
 		{"Uploaded", chart.Size(float64(l.Summary.Bytes.Up)), describeCompressionRatio(l.Summary.Bytes.Up, l.Summary.Bytes.UpUncompressed)},
-		{"Downloaded", chart.Size(float64(l.Summary.Bytes.Down)),
-			describeCompressionRatio(l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed)},
+		{
+			"Downloaded", chart.Size(float64(l.Summary.Bytes.Down)),
+			describeCompressionRatio(l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed),
+		},
 		{"Measured contraction", chart.Number(f.MeasuredDelta), "mean over all updates"},
 		{"Error norm", chart.Number(f.ErrorNorm), "mean over the clients, after their last update"},
 		{"Feedback epochs reset", chart.Count(f.EpochsReset), chart.Count(f.Returned) + " updates were returned to the residual"},

@@ -24,8 +24,10 @@ func TestBenchedWorkAllocatesNothing(t *testing.T) {
 // A stage is marked when axpy would read and write its floor in less than two thirds of its time.
 func TestOfAxpy(t *testing.T) {
 	stages := []updatePathStage{
-		{name: "axpy", minVectorsAccessed: 3}, {name: "digest", minVectorsAccessed: 1},
-		{name: "add", minVectorsAccessed: 2, minUpdatesAccessed: 1}, {name: "norm"},
+		{name: "axpy", minVectorsAccessed: 3},
+		{name: "digest", minVectorsAccessed: 1},
+		{name: "add", minVectorsAccessed: 2, minUpdatesAccessed: 1},
+		{name: "norm"},
 	}
 	times := []vectorResult{{N: 1000, NS: 12_000}, {N: 1000, NS: 8000}, {N: 1000, NS: 12_000}, {N: 1000, NS: 20_000}}
 	for i, want := range []stageResult{
