@@ -74,7 +74,7 @@ def test_regression_agrees_with_scikit_learn(tmp_path, model):
         tmp_path / "run",
         {"dataset": "csv:train.csv", "model": {"kind": model}, "l2": 0.1},
         aggregate={"kind": "fedavg"},
-        local={"batch": "full", "lr": 0.2},
+        local={"batch": "full", "lr": 0.2 if model == "logistic" else 0.1},
         stop={"versions": 500},
         evaluate={"every": 500},
     )

@@ -34,6 +34,7 @@ func encodeLabels[T cmp.Ordered](train, test fileLabels[T]) (trainClasses, testC
 
 // classNames formats the distinct labels in all as class names. It rejects labels that look like
 // regression targets: fractions, or too many distinct values for the number of samples.
+// weir.split in Python recognises measured targets by the words "must be classes" in these errors.
 func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []string, err error) {
 	for _, label := range all {
 		number, isNumber := any(label).(float64)
@@ -47,7 +48,7 @@ func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []str
 		classes = append(classes, name)
 	}
 	if limit := min(maxClasses, max(maxLabelsAlwaysClasses, samples/2)); len(all) > limit {
-		return nil, fmt.Errorf("%s: has %d distinct labels in %d samples: too many for classification, must be at most %d", path, len(all), samples, limit)
+		return nil, fmt.Errorf("%s: has %d distinct labels in %d samples: must be classes, of which there may be at most %d", path, len(all), samples, limit)
 	}
 	return classes, nil
 }

@@ -91,7 +91,7 @@ func TestDamagedLibsvm(t *testing.T) {
 		"1 1:inf":               `DIR: line 1: entry "1:inf": must have a finite number as its value`,
 		"1 1:1\n2 2000000000:1": `DIR: has the feature index 2000000000: must be at most 33554432`,
 		"24.1 1:1\n21 1:2":      `DIR: has the label 24.1: must be classes, not fractions; regression needs a table and problem.task: regression`,
-		many.String():           `DIR: has 100 distinct labels in 100 samples: too many for classification, must be at most 50`,
+		many.String():           `DIR: has 100 distinct labels in 100 samples: must be classes, of which there may be at most 50`,
 		"":                      `has no training samples`,
 		"1\n2\n":                `has samples without features`,
 		"1 1:1\n1 1:2":          `has samples of one class only: classification needs at least two`,
