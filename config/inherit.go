@@ -27,6 +27,11 @@ func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 	if !c.isUnmodified() || len(stored.errs) > 0 {
 		return c, errors.New(differs[0])
 	}
+	// The release's own defaults are tried first, because they may have replaced an explicit value:
+	// compress.feedback none is stored as ef21 beside a default update memory.
+	if next, err := c.WithDefaultsOf(rules); err == nil && len(Differences(run, next.Shared())) == 0 {
+		return next, nil
+	}
 	given := stored.values
 	given.upgradeStoredConfig(storedConfigName)
 	for _, d := range allKeys() {
