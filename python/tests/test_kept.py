@@ -95,11 +95,15 @@ def test_cluster_and_its_continuation(config: Path, policy: str) -> None:
     processes = ["--coordinators=1", "--workers=2"]
     run_weir("up", config, "--out", out, *processes, f"--set=aggregate.kind={policy}")
     first = check_kept_models(out)
-    versions, own = first.summary["versions"], first.client(0).state["own"]
+    versions = first.summary["versions"]
+    own = np.array([first.client(i).state.get("own", 0.0) for i in range(4)])
     (config.parent / "delay").touch()
     run_weir("up", "--resume", out, "--set=stop.patience=9")
     second = check_kept_models(out)
     assert list(second.versions()["version"]) == list(range(second.summary["versions"] + 1))
     assert second.summary["versions"] > versions
-    assert second.client(0).state["own"] > own
+    gained = np.array([second.client(i).state.get("own", 0.0) for i in range(4)]) - own
+    assert gained.min() >= 0
+    # An asynchronous run may end before the two clients of the late worker have trained again.
+    assert np.count_nonzero(gained) >= (4 if policy == "fedavg" else 2)
     assert second.clients()["version"][0] == 0
