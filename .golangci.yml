@@ -25,6 +25,7 @@ linters:
             - "**/schedule/*.go"
             - "**/compress/*.go"
             - "**/selection/*.go"
+            - "**/privacy/*.go"
             - "**/fleet/*.go"
             - "**/fleet/speed/*.go"
             - "**/ledger/*.go"

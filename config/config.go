@@ -12,6 +12,7 @@ import (
 	"weir/kind"
 	"weir/ledger"
 	"weir/outer"
+	"weir/privacy"
 	"weir/problem"
 	"weir/schedule"
 	"weir/selection"
@@ -30,6 +31,7 @@ type Config struct {
 	Staleness   staleness.Config `yaml:"staleness" doc:"staleness weighting: how updates trained on an older version are discounted"`
 	Outer       Outer            `yaml:"outer" doc:"server optimiser, which applies the aggregated update to the global model"`
 	Selection   selection.Config `yaml:"selection" doc:"client sampling: which idle clients train next"`
+	Privacy     privacy.Config   `yaml:"privacy" doc:"differential privacy: what the model and the servers may learn about one record or one client"`
 	Stop        Stop             `yaml:"stop" doc:"stopping conditions: the run ends as soon as one of them is met"`
 	Evaluate    Evaluate         `yaml:"evaluate" doc:"evaluation: when, where and on which data the global model is evaluated"`
 	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"checkpointing: the models and the resumable state that a run saves"`

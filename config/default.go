@@ -13,6 +13,7 @@ import (
 	"weir/fleet"
 	"weir/kind"
 	"weir/outer"
+	"weir/privacy"
 	"weir/problem/learn"
 	"weir/problem/program"
 	"weir/schedule"
@@ -39,6 +40,7 @@ func baseDefaults() Config {
 		Staleness:   staleness.DefaultConfig(),
 		Outer:       Outer{outer.Default, schedule.Default},
 		Selection:   selection.DefaultConfig(),
+		Privacy:     privacy.Config{Kind: privacy.None{}},
 		Stop:        Stop{Versions: 100},
 		Evaluate:    Evaluate{Every: Interval{Versions: 5}, Split: "test", By: "worker"},
 		Checkpoint:  Checkpoint{Every: Saving{Time: Duration(2 * time.Second)}},
@@ -136,6 +138,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 	if c.hasOwnedBlocks() {
 		c.deriveBlockDefaults(d)
 	}
+	c.derivePrivacyDefaults(d)
 	c.deriveOwnDataDefaults(d)
 	if l, learns := c.Problem.Config.(learn.Config); learns && strings.HasPrefix(string(l.Dataset), "leaf:") {
 		d.addImpliedSettings("problem.partition.kind=natural") // LEAF's users are the clients

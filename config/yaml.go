@@ -190,6 +190,9 @@ func (c Config) defaultValues() map[string]reflect.Value {
 // omittedKeys lists the keys that are not encoded: those without effect or excluded by another key.
 func (c Config) omittedKeys() []string {
 	var keys []string
+	if !c.Privacy.Enabled() { // releases without the section must be able to read the config
+		keys = append(keys, "privacy")
+	}
 	for _, u := range c.unusedKeys() {
 		keys = append(keys, u.Key)
 	}

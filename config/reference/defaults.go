@@ -15,6 +15,8 @@ import (
 var defaultNotes = map[string]string{
 	"clients.count":       "With clients.durations or clients.file, the default is the number of clients listed there",
 	"clients.concurrency": "The default is at most clients.count, and is all clients with selection.kind all, a pipeline or block ownership",
+	"local.epochs":        "The default is 0 with privacy",
+	"local.steps":         "The default is 10 with privacy",
 	"local.pipeline":      "The default is 1 with aggregate.kind co2",
 	"compress.feedback":   "With compression the default is econtrol. Without an update memory it is none, or ec with compression. With block ownership it is forget",
 	"compress.memory":     "The default is per-client without an update memory",
