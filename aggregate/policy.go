@@ -82,6 +82,8 @@ type Config struct {
 	Combine Combiner  `yaml:"combine" before:"sum" doc:"aggregation function: how the buffered updates are combined into the next model version"`
 	Weights Weighting `yaml:"weights" doc:"aggregation weights of the updates"`
 	MaxNorm NormBound `yaml:"max_norm" doc:"norm bound: larger updates are refused; a number, or a multiple of the clients' median norm such as 12x; 0 is no bound; a simulation has none unless this key or clients.durations is set"`
+
+	Separation int `yaml:"separation" range:"[0,10000000]" unit:"versions" doc:"minimum separation: the least difference between the numbers of two versions with updates of the same client; 0 and 1 are no limit"`
 }
 
 // DefaultConfig returns fedfix with unbiased weights.

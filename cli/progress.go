@@ -217,6 +217,8 @@ func formatClusterProgress(s web.Status) string {
 		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, config.NewClientIDs(absent))
 	case s.Model > 0:
 		return fmt.Sprintf("receiving the initial model: %.0f%%", 100*s.Model)
+	case s.Stall != "":
+		return fmt.Sprintf("version %d  %s  %s", s.Version, console.FormatSeconds(s.Time), replaceUnprintable(s.Stall))
 	}
 	metric := func(name string) (float64, bool) {
 		v, measured := s.Metrics[name]

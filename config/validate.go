@@ -311,6 +311,7 @@ func (c *validator) checkCombine() {
 
 func (c *validator) checkAggregation() {
 	c.checkCombine()
+	c.checkSeparation()
 	c.checkUpdateMemory()
 	_, isBlock := c.Aggregate.Weights.(aggregate.Block)
 	if c.hasOwnedBlocks() {

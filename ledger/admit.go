@@ -21,6 +21,9 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	case !l.clients[c.Client].isPresent():
 		l.refuseUpdate(d, UnknownClient)
 		return
+	case l.isResting(c.Client): // a resting client has no round, but a privacy guarantee must not rest on selection alone
+		l.refuseUpdate(d, TooSoon)
+		return
 	case l.clients[c.Client].phase != training && l.clients[c.Client].phase != straggling || c.Seq != l.clients[c.Client].seq:
 		l.refuseUpdate(d, NotAssigned)
 		return
@@ -191,7 +194,8 @@ func (l *Ledger) refreshWeigher(newlyCommitted int) {
 }
 
 func (l *Ledger) population() aggregate.Population {
-	p := aggregate.Population{Concurrency: min(l.config.Concurrency, len(l.clients)), Dropouts: l.config.Dropouts}
+	// Like a dropout, a rest keeps a client's participation rate from following its cycle time.
+	p := aggregate.Population{Concurrency: min(l.config.Concurrency, len(l.clients)), Dropouts: l.config.Dropouts || l.config.separates()}
 	cycles := make([]float64, len(l.clients))
 	for i := range l.clients {
 		if l.clients[i].declaredCycleTime <= 0 {

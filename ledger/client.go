@@ -50,6 +50,9 @@ func (l *Ledger) registerClient(c Command) {
 		if l.config.tracksMemoryTerms() {
 			l.clientMemoryTerms.byClient = append(l.clientMemoryTerms.byClient, memoryTerm{})
 		}
+		if l.config.separates() {
+			l.separation.lastVersions = append(l.separation.lastVersions, 0)
+		}
 	}
 	k := &l.clients[c.Client]
 	if k.sampleCount == 0 { // a retired client is registering again
@@ -70,10 +73,10 @@ func (l *Ledger) registerClient(c Command) {
 	}
 }
 
-// markIdle makes a client available for selection.
+// markIdle makes a client available for selection, at once or when its rest ends.
 func (l *Ledger) markIdle(id uint32, k *clientState) {
 	k.phase = idle
-	if !k.inIdleList {
+	if !k.inIdleList && !l.isResting(id) {
 		k.inIdleList = true
 		l.idleClients = append(l.idleClients, id)
 	}

@@ -46,13 +46,14 @@ const (
 	RoundOver            // the update arrived after its round's deadline
 	RunOver              // the update arrived after the run had stopped
 	TooLarge             // the update's norm exceeds aggregate.max_norm
-	lastReason    = TooLarge
+	TooSoon              // the client's last update is fewer than aggregate.separation versions back
+	lastReason    = TooSoon
 )
 
 var reasonNames = [...]string{
 	None: "", UnknownClient: "unknown client", NotAssigned: "not assigned", UnknownBase: "unknown base", BadFrame: "bad frame",
 	NotFinite: "not finite", OutOfStep: "out of step",
-	TooOld: "too old", RoundOver: "round over", RunOver: "run over", TooLarge: "too large",
+	TooOld: "too old", RoundOver: "round over", RunOver: "run over", TooLarge: "too large", TooSoon: "too soon",
 }
 
 func (r Reason) String() string {

@@ -39,6 +39,7 @@
 // A concurrency slot is freed as soon as an update arrives, so another client starts at once from
 // the newest version. The sender itself waits until its update is committed. A client is therefore
 // in a window at most once, and its next round starts from a version that includes its update.
+// With aggregate.separation, an idle client also rests for some versions (separation.go).
 //
 // # Absence and unbiased weights
 //

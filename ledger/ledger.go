@@ -49,6 +49,7 @@ type Ledger struct {
 	inFlightRounds      []inFlightRound
 	freeInFlightIndices []uint32       // unused indices of inFlightRounds
 	cancellableRounds   []startedRound // rounds that staleness.cutoff may cancel, in order of their start
+	separation          separation
 
 	windowUpdates          []Update  // the admitted updates of the open window
 	sealState              sealState // whether the window is waiting for the aggregation program

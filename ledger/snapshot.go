@@ -91,6 +91,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.tracksMemoryTerms() {
 		l.appendMemoryTerms(&w)
 	}
+	l.appendSeparation(&w)
 	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
 		for i := range l.clients {
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Samples))
@@ -184,6 +185,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if l.clientMemoryTerms = (memoryTerms{}); l.config.tracksMemoryTerms() {
 		l.restoreMemoryTerms(&r)
 	}
+	l.restoreSeparation(&r)
 	for i := range l.clients {
 		history := &l.clients[i].normHistory
 		if rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {

@@ -133,6 +133,7 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.needsMemoryCosine = false
 	l.lastCommit = l.buildCommit(now)
 	l.recordMemoryStep(&l.lastCommit)
+	l.rotateRestingClients()
 	for _, e := range l.windowUpdates {
 		k := &l.clients[e.Client]
 		k.committedUpdates++

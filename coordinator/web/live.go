@@ -56,6 +56,8 @@ func (s *Status) summaryLines() []string {
 			lede = append(lede, "Missing: "+strings.Join(s.Awaits, ", ")+".")
 		}
 		return lede
+	case s.Stall != "":
+		return []string{fmt.Sprintf("Version %s after %s; %s.", chart.Count(s.Version), chart.Time(s.Time), s.Stall)}
 	case s.Version == 0:
 		return []string{"Started; no version is committed yet."}
 	}

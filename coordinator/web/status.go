@@ -17,6 +17,7 @@ type Status struct {
 	Stopped string   `json:"stopped,omitempty"`
 	Waiting int      `json:"waiting,omitzero"`       // clients still needed to start the run; from the leader
 	Awaits  []string `json:"waits_for,omitempty"`    // workers or clients that the run is stalled on; from the leader
+	Stall   string   `json:"stall,omitempty"`        // why the run's rules keep the model from changing
 	Model   float64  `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
 	Window  int      `json:"window"`                 // updates in the open window
 

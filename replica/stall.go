@@ -1,0 +1,12 @@
+package replica
+
+import "fmt"
+
+// Stall says why the run's rules keep the model from changing, or returns "" if they do not.
+func (r *Run[T]) Stall() string {
+	if n := r.Ledger.ClientsNeededForSeparation(); n > 0 {
+		return fmt.Sprintf("waiting for %d of the absent clients: aggregate.separation %d lets no present client train",
+			n, r.config.Aggregate.Separation)
+	}
+	return ""
+}
