@@ -163,7 +163,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 	if n := len(c.Clients.Durations); n > 0 {
 		d.addImpliedSettings(fmt.Sprint("clients.count=", n))
 	}
-	if c.Selection.ChoosesAll() || c.Local.Pipeline > 0 {
+	if c.Selection.ChoosesAll() || c.Local.TrainsDuringTransfers() {
 		d.addImpliedSettings(fmt.Sprint("clients.concurrency=", c.Clients.Count))
 	}
 	c.forEachKeyWithUpperBound(func(key string, maximum int64, _ string) {

@@ -44,7 +44,7 @@ func (c Config) BoundsSimulation() bool {
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description
 // d, to scale a round's time by its number of samples if the problem can predict that number.
 func (c Config) Fleet(d *problem.Description) *fleet.Fleet {
-	w := fleet.Work{Budget: c.Local.Budget, Steps: c.Local.StepsBySpeed}
+	w := fleet.Work{Budget: c.Local.Budget, Steps: c.Local.StepsBySpeed, Overlap: c.Local.Overlap, FullSteps: c.localSettings().Steps}
 	if p, planned := c.Problem.Config.(problem.Planned); planned && d != nil {
 		w.Samples = func(client int, epochs float64, steps int) int {
 			return p.Plan(c.localSettings(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})

@@ -105,7 +105,7 @@ func (c Config) localSettings() problem.Local {
 	l := c.Local
 	return problem.Local{
 		LR: l.LR, Momentum: l.Momentum, WeightDecay: l.WeightDecay, Clip: l.Clip, Prox: l.Prox,
-		Batch: int(l.Batch), Epochs: l.Epochs, Steps: max(l.Steps, l.StepsBySpeed),
+		Batch: int(l.Batch), Epochs: l.Epochs, Steps: max(l.Steps, l.StepsBySpeed), Overlap: l.Overlap,
 	}
 }
 

@@ -176,6 +176,7 @@ func (c *validator) checkLocal() {
 		c.addError("local", "must set only one of epochs, steps, steps_by_speed and budget")
 	}
 	c.checkPipeline()
+	c.checkOverlap()
 }
 
 // checkPipeline checks the requirements of pipelining. Pipelined clients are never idle, so client

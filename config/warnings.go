@@ -15,6 +15,10 @@ const maxStableMomentumPlusLR = 0.9
 // it a run is stable, but over a point of accuracy behind plain averaging (docs/results.md).
 const minEffectiveLR = 0.8
 
+// maxPipelinedNesterovMomentum is the outer momentum from which Nesterov's method was measured to
+// suffer from a delay of one round (docs/algorithms.md#overlap).
+const maxPipelinedNesterovMomentum = 0.7
+
 // Warnings returns an *Error for each setting that is valid but likely to train poorly.
 func (c Config) Warnings() []error {
 	var all []error
@@ -39,6 +43,14 @@ func (c Config) Warnings() []error {
 	}
 	if step := lr / (1 - beta); isCO2 && step < minEffectiveLR-1e-9 {
 		warn("outer.lr", "the effective learning rate lr/(1 - momentum) is %s, so training is slower than with plain averaging (%s)", formatNumber(step), suggestion)
+	}
+	if n, ok := c.Outer.Optimiser.(outer.Nesterov); ok && c.Local.Pipeline > 0 && n.Momentum >= maxPipelinedNesterovMomentum {
+		instead := "try outer.kind=co2"
+		if c.Uses("local.overlap") {
+			instead = "in a script that calls weir.join, use local.overlap instead"
+		}
+		warn("local.pipeline", "rounds start one version behind, which trains poorly with Nesterov momentum %s (%s)",
+			formatNumber(n.Momentum), instead)
 	}
 	if q, ok := c.Aggregate.Policy.(aggregate.Quorate); ok {
 		if share, grace := q.Enough(); share == 0 && grace > 0 {

@@ -104,11 +104,11 @@ func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) err
 }
 
 // estimateTransferTime estimates the network time of an update that arrives now: the time since its
-// assignment, minus replication, queueing and computation. Pipelined clients report their blocked
-// time instead.
+// assignment, minus replication, queueing and computation. Clients that train during their
+// transfers report their blocked time instead.
 func (l *leader[T]) estimateTransferTime(u *update, now int64) time.Duration {
 	r := &u.report
-	if l.n.cfg.Run.Local.Pipeline > 0 {
+	if l.n.cfg.Run.Local.TrainsDuringTransfers() {
 		return time.Duration(r.Blocked)
 	}
 	var assigned int64

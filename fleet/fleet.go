@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -41,6 +42,7 @@ type Fleet struct {
 	computeTimes       []int64 // each client's local training time for a round as configured
 	localEpochs        []float64
 	localSteps         []int
+	overlap, fullSteps int // see Work
 	link               Link
 	dropoutProbability float64
 	exactCycleTimes    bool             // computeTimes holds whole cycle times (clients.durations), so transfers take no time
@@ -51,6 +53,9 @@ type Fleet struct {
 type Work struct {
 	Budget kind.Duration // if positive, the time budget of every round of local training
 	Steps  int           // if positive, the fastest client's local steps per round; slower clients do fewer
+	// Overlap is how many of a round's FullSteps a client takes before the round's model arrives. A
+	// client with fewer steps overlaps the same share of them, rounded down.
+	Overlap, FullSteps int
 	// Samples returns the number of samples that a client processes in the given number of epochs
 	// or steps, or in a round as configured if both are 0. If Samples is nil, round durations do
 	// not depend on the amount of work.
@@ -75,7 +80,7 @@ func (w Work) scaleToWorkload(times []float64, samples func(client int) int) {
 // New returns the fleet that c describes. c.Durations must be empty or have one value per client.
 func New(c Config, seed uint64, w Work) *Fleet {
 	n := c.Count
-	f := &Fleet{computeTimes: make([]int64, n), link: c.Link, dropoutProbability: c.Dropout}
+	f := &Fleet{computeTimes: make([]int64, n), link: c.Link, dropoutProbability: c.Dropout, overlap: w.Overlap, fullSteps: w.FullSteps}
 	if len(c.Durations) > 0 {
 		f.exactCycleTimes = true
 		for i, seconds := range c.Durations {
@@ -141,6 +146,18 @@ func (f *Fleet) Compute(client uint32, seq uint64) int64 {
 		return typical
 	}
 	return max(1, int64(math.Round(float64(typical)*f.measuredTimings.relativeComputeTime(client, seq))))
+}
+
+// Overlapped returns how much of a round's training time is over when its model arrives, if that
+// is gap after the end of the previous round's training: docs/algorithms.md#overlap. It is 0 with
+// clients.durations, which fixes the time from assignment to arrival.
+func (f *Fleet) Overlapped(client uint32, seq uint64, gap int64) int64 {
+	if f.overlap == 0 || f.exactCycleTimes {
+		return 0
+	}
+	steps := int64(cmp.Or(f.Steps(client), f.fullSteps))
+	early := int64(f.overlap) * steps / int64(f.fullSteps)
+	return max(0, min(gap, int64(float64(f.Compute(client, seq))*float64(early)/float64(steps))))
 }
 
 // Drops reports whether a client drops out of a round, and after what fraction of the round.
@@ -249,7 +266,8 @@ func (f *Fleet) Cycles(down, up int) []int64 {
 			cycles[i] = toNanoseconds(f.measuredTimings.machines[i].Cycle)
 			continue
 		}
-		cycles[i] = t + f.transferTime(down, f.link.Down) + f.transferTime(up, f.link.Up)
+		transfers := f.transferTime(down, f.link.Down) + f.transferTime(up, f.link.Up)
+		cycles[i] = t + transfers - f.Overlapped(uint32(i), 0, transfers)
 	}
 	return cycles
 }

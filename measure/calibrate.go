@@ -53,8 +53,9 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 			return nil, fmt.Errorf("%s has %d clients, but %s has %d: all runs must use the same machines", first.Dir,
 				len(histories), run.Dir, n)
 		}
-		if run.Setting("local.pipeline") == "1" {
-			return nil, fmt.Errorf("%s: pipelined transfers overlap with training and cannot be timed: take a run with local.pipeline 0", run.Dir)
+		if run.TrainsDuringTransfers() {
+			return nil, fmt.Errorf(
+				"%s: its transfers overlap with training and cannot be timed: take a run with local.pipeline 0 and local.overlap 0", run.Dir)
 		}
 		if cutoff := run.Setting("staleness.cutoff"); cutoff != "" && cutoff != "0" {
 			return nil, fmt.Errorf("%s: slow rounds were cancelled and cannot be timed: use a run without staleness.cutoff",

@@ -123,6 +123,9 @@ type Local struct {
 	Batch       int     `json:"batch"`  // batch size; 0 means all of the client's samples
 	Epochs      float64 `json:"epochs"` // local epochs per round
 	Steps       int     `json:"steps"`  // local steps per round; overrides Epochs if above 0
+
+	// Overlap is how many of the next round's Steps a client takes before that round's model arrives.
+	Overlap int `json:"overlap,omitzero"`
 }
 
 // Close releases an open problem's resources, if the problem is an io.Closer.

@@ -89,6 +89,10 @@ type Report struct {
 	// Metrics holds additional metrics of the round, such as training accuracy: see CheckReported.
 	Metrics Metrics `json:",omitzero"`
 
+	// TrainingTime is the round's training time in nanoseconds, if its first steps were taken before
+	// it was requested (Local.Overlap); otherwise 0.
+	TrainingTime int64 `json:"-"`
+
 	// Unmeasured is true if the trainer reported no loss; Loss is then 0.
 	Unmeasured bool `json:",omitzero"`
 }

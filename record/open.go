@@ -194,3 +194,9 @@ func (l *Loaded) Setting(key string) string {
 	}
 	return ""
 }
+
+// TrainsDuringTransfers reports whether the run had local.pipeline or local.overlap.
+func (l *Loaded) TrainsDuringTransfers() bool {
+	isOn := func(key string) bool { return l.Setting(key) != "" && l.Setting(key) != "0" }
+	return isOn("local.pipeline") || isOn("local.overlap")
+}

@@ -340,7 +340,7 @@ func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *
 	if report.Downloaded > 0 {
 		s.Journal.Downloaded(report.Downloaded)
 	}
-	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.Local.Pipeline > 0), size)
+	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.Local.TrainsDuringTransfers()), size)
 }
 
 // applyEvaluation records an evaluation, and checks it for divergence and against the stop

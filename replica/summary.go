@@ -39,7 +39,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 			Up: j.BytesUp, Down: j.BytesDown, UpUncompressed: j.Sent * dense, DownUncompressed: j.Downloads * dense,
 		},
 		Staleness: r.Staleness(), Feedback: j.summariseFeedback(e.Epochs), Outer: j.Steps.Summary(), Bias: r.aggregationBias(),
-		Time: j.timeShares(float64(e.Now)*float64(clients), e.Kind != "cluster" || r.config.Local.Pipeline == 0),
+		Time: j.timeShares(float64(e.Now)*float64(clients), e.Kind != "cluster" || !r.config.Local.TrainsDuringTransfers()),
 	}
 	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), compareClocksByMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))

@@ -48,6 +48,9 @@ func (r *run[T]) sendModel(f *flight[T]) {
 	f.downloadedBytes = r.recordDownload(f.client, f.baseVersion.Number)
 	r.replica.Journal.Downloaded(f.downloadedBytes)
 	f.startTime = r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes))
+	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
+		f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
+	}
 	f.finishTime = f.startTime + r.fleet.Compute(f.client, f.seq)
 	f.dropoutTime = max(r.now, min(f.dropoutTime, r.dropoutTime(f)))
 	r.scheduleTraining(f)
@@ -91,6 +94,9 @@ func (r *run[T]) scheduleTraining(f *flight[T]) {
 	if f.dropoutTime < f.finishTime {
 		r.events.push(event{f.dropoutTime, eventDropout, f.client})
 		return
+	}
+	if r.config.Local.Overlap > 0 {
+		r.counters.recordTrainingEnd(f.client, f.finishTime)
 	}
 	if r.replica.Problem.Dim > 0 { // without a model, another core would gain nothing
 		r.pool.submit(f)

@@ -390,7 +390,10 @@ func (r *run[T]) handleArrival(f *flight[T]) error {
 		return err
 	}
 	f.arrivalTime = r.now
-	r.replica.Journal.Spent(f.finishTime-f.startTime, f.startTime-f.assignTime+r.now-f.finishTime)
+	r.replica.Journal.Spent(f.finishTime-f.startTime, max(0, f.startTime-f.assignTime+r.now-f.finishTime))
+	if r.config.Local.Overlap > 0 {
+		r.replica.Journal.Communicated(r.fleet.Down(f.client, f.seq, f.downloadedBytes) + r.now - f.finishTime)
+	}
 	d, err := r.admit(f)
 	if err == nil && d.Verdict != ledger.Admitted {
 		err = r.returnUpdate(f, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
@@ -433,6 +436,9 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 		Eta: f.compressionStats.Eta, Downloaded: f.downloadedBytes,
 	}
 	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
+	if r.config.Local.Overlap > 0 { // the round may have begun before its assignment
+		at.Assigned = min(at.Assigned, at.Started)
+	}
 	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
 }
 
@@ -527,7 +533,7 @@ func (r *run[T]) cancelRound(client uint32) {
 // recordAbortedTime records the compute and waiting time of a round that ends before it arrives.
 func (r *run[T]) recordAbortedTime(f *flight[T]) {
 	worked := max(0, min(r.now, f.finishTime)-f.startTime)
-	r.replica.Journal.Spent(worked, r.now-f.assignTime-worked)
+	r.replica.Journal.Spent(worked, max(0, r.now-f.assignTime-worked))
 }
 
 // evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state

@@ -12,6 +12,15 @@ import (
 type tally struct {
 	Events    uint64   // number of events handled, including ticks
 	Published []uint64 // per version: cumulative size in bytes of all published frames
+
+	TrainingEnds map[uint32]int64 // with local.overlap, by client: when its last round's training ends
+}
+
+func (t *tally) recordTrainingEnd(client uint32, at int64) {
+	if t.TrainingEnds == nil { // gob does not restore an empty map
+		t.TrainingEnds = map[uint32]int64{}
+	}
+	t.TrainingEnds[client] = at
 }
 
 // recordVersion evaluates and records the version of commit c, or the initial model if c is nil. It

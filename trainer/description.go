@@ -26,6 +26,8 @@ type modelDescription struct {
 	SizedLater bool `json:"sized_later"`
 	// Validates says whether the program answers validate; nil if the program does not say.
 	Validates *bool `json:"validates"`
+	// Overlaps is set if the program implements local.overlap.
+	Overlaps bool `json:"overlaps"`
 	// Unweighted is set if the clients' data sizes are unknown. Every client then counts as 1.
 	Unweighted bool          `json:"unweighted"`
 	Metrics    []metricSpec  `json:"metrics"`

@@ -16,8 +16,9 @@ const protocolVersion = 1
 
 // Limits of what a program may send.
 const (
-	maxMessageBytes = 16 << 20      // bytes of JSON
-	maxStateBytes   = math.MaxInt32 // bytes of a client's state
+	maxMessageBytes = 16 << 20        // bytes of JSON
+	maxStateBytes   = math.MaxInt32   // bytes of a client's state
+	maxRoundSeconds = 365 * 24 * 3600 // training time of a round
 )
 
 // helloMessage is a program's first message.
@@ -48,7 +49,8 @@ type response struct {
 	Steps   int                `json:"steps"`
 	Own     int                `json:"own"` // the client's size, if the description has sized_later
 	ESS     float64            `json:"ess"`
-	State   int64              `json:"state"` // length of the client state that follows the message
+	Seconds float64            `json:"seconds"` // training time, with local.overlap
+	State   int64              `json:"state"`   // length of the client state that follows the message
 	Metrics map[string]float64 `json:"metrics"`
 	Warning string             `json:"warning"` // a warning to show to the user
 	reportedError

@@ -70,6 +70,20 @@ type slot struct {
 	watchdog   *time.Timer // terminates the process if it does not respond, even to an abandoned request
 }
 
+func (s *slot) raiseCancelFlag() {
+	for i := range s.cancelFlag {
+		s.cancelFlag[i] = 1
+	}
+}
+
+// cancelOverlapLocked makes an idle process read its next message. With local.overlap the process
+// is training, and watches only its cancel flags. The caller holds the pool's lock.
+func (s *session) cancelOverlapLocked() {
+	for i := range s.slots {
+		s.slots[i].raiseCancelFlag()
+	}
+}
+
 // readMessages performs the handshake, and then reads the process's responses until it exits.
 func (s *session) readMessages() {
 	in := bufio.NewReaderSize(s.conn, 64<<10)
@@ -201,6 +215,8 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return d.toError()
 	case d.Op != "describe":
 		return newProtocolError("sent %q, but the protocol expects describe", d.Op)
+	case s.pool.run.MustOverlap && !d.Overlaps:
+		return newProtocolError("does not support local.overlap: that needs a script that calls weir.join, with the package weir 0.3.0 or later")
 	}
 	p, err := d.toProblemDescription(s.pool.run.Clients, s.pool.run.Hosted...)
 	if err != nil {
@@ -392,8 +408,8 @@ func (s *session) call(
 	case a := <-slot.response:
 		return s.consumeResponse(slot, a, consume)
 	case <-ctx.Done():
-		for i := range slot.cancelFlag {
-			slot.cancelFlag[i] = 1
+		if r.Op == "work" { // after another request, the flag would end the overlap of a round
+			slot.raiseCancelFlag()
 		}
 		s.pool.abandonRequest(s, slot)
 		return ctx.Err()

@@ -33,6 +33,9 @@ type RunInfo struct {
 	OwnData      bool `json:"-"`
 	MustValidate bool `json:"-"`
 
+	// MustOverlap is set if the program has to implement local.overlap.
+	MustOverlap bool `json:"-"`
+
 	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
 	LR func(version uint64) float64 `json:"-"`
 
@@ -120,6 +123,7 @@ func (p *pool) Close() error {
 	for _, s := range p.sessions {
 		if s.ready && s.busySlots == 0 {
 			idle = append(idle, s)
+			s.cancelOverlapLocked()
 		} else {
 			others = append(others, s)
 		}
@@ -174,6 +178,12 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 				return newProtocolError("reports the size %d for client %d after a round: must be at least 1", a.Own, r.Client)
 			}
 			p.firstReportedDatasetSizes.LoadOrStore(r.Client, a.Own)
+		}
+		if p.run.MustOverlap {
+			if !(a.Seconds >= 0 && a.Seconds <= maxRoundSeconds) {
+				return newProtocolError("reports %g seconds of training: must be between 0 and %d", a.Seconds, maxRoundSeconds)
+			}
+			report.TrainingTime = int64(a.Seconds * 1e9)
 		}
 		report.Metrics = sortedMetrics(a.Metrics)
 		if err := report.Metrics.CheckReported(); err != nil {

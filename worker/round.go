@@ -143,6 +143,7 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 		return w.discardRound(c, t)
 	}
 	if t.err == nil && !c.isEncodingUpdate {
+		w.countOverlap(c, t)
 		c.recordSpeed(t)
 		w.requestEncoding(c, t)
 		return nil
@@ -224,7 +225,7 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.lastBaseVersionPlusOne = t.base.Number + 1
 	c.hasUnsavedState = false
 	if w.Emulate {
-		w.extendRoundForEmulation(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))))
+		w.extendRoundForEmulation(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))-w.emulatedOverlap(c, r, t.seq)))
 		if c.emulatedTrainingEnd.After(c.uplinkFreeAt) {
 			c.uplinkFreeAt = c.emulatedTrainingEnd
 		}

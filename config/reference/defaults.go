@@ -14,7 +14,7 @@ import (
 // fails if a key needs a note and has none.
 var defaultNotes = map[string]string{
 	"clients.count":       "With clients.durations or clients.file, the default is the number of clients listed there",
-	"clients.concurrency": "The default is at most clients.count, and is all clients with selection.kind all, a pipeline or block ownership",
+	"clients.concurrency": "The default is at most clients.count, and is all clients with selection.kind all, a pipeline, overlap or block ownership",
 	"local.epochs":        "The default is 0 with privacy",
 	"local.steps":         "The default is 10 with privacy",
 	"local.pipeline":      "The default is 1 with aggregate.kind co2",

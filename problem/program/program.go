@@ -37,7 +37,7 @@ type Config struct {
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "program", Doc: "external trainer, written in any language", Default: Config{Folder: ".", DType: "float32", Retries: 3},
-		Uses: problem.StepKeys,
+		Uses: slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }
 
@@ -94,7 +94,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
 		run.Hosted = r.Hosted
 	}
-	run.Args = preserveFloats(c.Args)
+	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
 	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
 		run.Args = c.Args
 	}

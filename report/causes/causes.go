@@ -66,15 +66,14 @@ type Analysis struct {
 	committedVersions   []record.VersionRow // indexed by version
 	updates             []record.UpdateRow  // includes updates that are in no version
 	updatesByVersion    [][]*record.UpdateRow
-	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline)
+	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline, local.overlap)
 	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 }
 
 // Analyse prepares a loaded run for analysis.
 func Analyse(l *record.Loaded) *Analysis {
 	r := &Analysis{committedVersions: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
-	pipeline := l.Setting("local.pipeline")
-	r.pipelined = pipeline != "" && pipeline != "0"
+	r.pipelined = l.TrainsDuringTransfers()
 	if n := len(r.committedVersions); n > 0 && len(r.updates) == record.KeptUpdates {
 		r.committedVersions = r.committedVersions[:n-1]
 	}
