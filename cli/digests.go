@@ -59,8 +59,12 @@ func hashFile(path string) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// save writes the digests of the input files into dir, the folder of a new run.
+// save writes the digests of the input files into dir, the folder of a new run. A private run has
+// none, since a digest would confirm a guess at the data.
 func (d fileDigests) save(dir string, cfg config.Config) error {
+	if cfg.Privacy.Enabled() {
+		return nil
+	}
 	own := d.hashInputs(cfg)
 	if len(own) == 0 {
 		return nil

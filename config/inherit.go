@@ -16,8 +16,19 @@ import (
 // the run's config, as stored in its log or folder.
 //
 // A key that the user did not set takes the run's value, so a changed default never locks a process
-// out of its run. The error names an explicit key that conflicts with the run.
+// out of its run. The error names an explicit key that conflicts with the run. The keys of a privacy
+// section all count as set, because nodes must not be able to weaken a worker's guarantee.
 func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
+	next, err := c.inheritUnsetKeys(run, rules)
+	if err != nil || !c.Privacy.Enabled() || next.Privacy == c.Privacy {
+		return next, err
+	}
+	own := next
+	own.Privacy = c.Privacy
+	return c.UnderRules(rules), errors.New(append(Differences(run, own.Shared()), "privacy: differs from the run's")[0])
+}
+
+func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error) {
 	c = c.UnderRules(rules)
 	differs := Differences(run, c.Shared())
 	if len(differs) == 0 {

@@ -143,5 +143,5 @@ func (c Config) Fits(d *problem.Description) error {
 	if i := slices.IndexFunc(d.Samples, func(n int) bool { return n < 0 || n == 0 && !d.Private }); i >= 0 {
 		return c.Fault("clients.count", "client %d of %d holds no data: use fewer clients or another partition", i, c.Clients.Count)
 	}
-	return nil
+	return c.fitsPrivacy(d)
 }

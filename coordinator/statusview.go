@@ -63,5 +63,8 @@ func (n *node[T]) publishStatusLocked() {
 		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.bytesSinceSnapshot,
 		Finished: n.state.Finished,
 	}
+	if j.HidesSizes { // the log grows by the sizes of the updates
+		s.node.LogBytes = 0
+	}
 	n.statusView.Store(s)
 }

@@ -52,16 +52,17 @@ type UpdateRow struct {
 	Staleness int     `csv:"staleness"`
 	Weight    float64 `csv:"weight"`       // aggregation weight, after normalisation
 	Loss      float64 `csv:"loss,omitnan"` // training loss; NaN if it was not measured
-	Norm      float64 `csv:"norm"`         // ||delta||_2
+	Norm      float64 `csv:"norm,omitnan"` // ||delta||_2; NaN in a private run
 	Samples   int     `csv:"samples"`
 	Steps     int     `csv:"steps"`
 	BytesUp   int     `csv:"bytes_up"`
 	BytesDown int     `csv:"bytes_down"`
 	// Contraction and ErrorNorm are defined as in VersionRow; they are 1 and 0 for an uncompressed
-	// update. Eta is the step size of econtrol, and 0 for other feedback rules.
-	Contraction float64 `csv:"contraction"`
-	ErrorNorm   float64 `csv:"error_norm"`
-	Eta         float64 `csv:"eta"`
+	// update. Eta is the step size of econtrol, and 0 for other feedback rules. All three are NaN in
+	// a private run.
+	Contraction float64 `csv:"contraction,omitnan"`
+	ErrorNorm   float64 `csv:"error_norm,omitnan"`
+	Eta         float64 `csv:"eta,omitnan"`
 	// Score is the client's selection score, and Probability its chance of being drawn first.
 	// Components are the terms of heteroselect's score. Values that the rule does not use are NaN.
 	Score       float64    `csv:"score,omitnan"`

@@ -16,19 +16,19 @@ import (
 )
 
 // Initial returns the initial model of a run: the file named by problem.start (a warm start), or
-// otherwise the problem's own. It also returns the problem's description for the run, whose
-// Warnings name the tensors that are only in the file or only in the model.
+// otherwise the problem's own. It also returns the problem's description as the run may know it
+// (Config.Disclose), whose Warnings name the tensors that are only in the file or only in the model.
 func Initial[T vec.Float](c *config.Config, p problem.Problem[T]) ([]T, *problem.Description, error) {
 	x, err := problem.Initial(p)
 	if err != nil || c.Problem.Start == "" {
-		return x, p.Describe(), err
+		return x, c.Disclose(p.Describe()), err
 	}
 	path := string(c.Problem.Start)
 	m, err := safetensors.Open(path)
 	if err != nil {
 		return nil, nil, c.Fault("problem.start", "%w", err)
 	}
-	d := *p.Describe()
+	d := *c.Disclose(p.Describe())
 	unused, err := loadTensors(&d, x, m)
 	if err != nil {
 		return nil, nil, c.Fault("problem.start", "%s: %w", path, err)

@@ -61,6 +61,8 @@ type Journal struct {
 	AtFinish   *OpenRows                // nil until a Finish entry has been applied
 	Coverage   Coverage                 // kept only if sites with their own data evaluate
 	Attendance []Attendance             // per client; kept only with own data
+	Private    bool                     // the run has differential privacy: nothing that clients measure is recorded
+	HidesSizes bool                     // updates are secret (client-level privacy), and so are their sizes and norms
 
 	rows Rows
 }
@@ -95,8 +97,9 @@ type Open struct {
 
 // NewJournal returns the journal of a run. With nil rows it keeps only what the summary needs.
 func NewJournal(rows Rows, c config.Config) *Journal {
-	j := &Journal{Metrics: map[string]*record.Series{}, Compressed: !c.Compress.Lossless(), Balance: newBalance(c), rows: rows}
-	if j.Compressed {
+	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
+	_, j.HidesSizes = c.Privacy.Client()
+	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
 	}
 	return j
@@ -121,6 +124,13 @@ type Times struct{ Assigned, Started, Finished, Arrived int64 }
 // Arrived records an update of the given size, and the decision on it. The row of an admitted
 // update is written when its window closes and its weight is final.
 func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protocol.Report, at Times, bytes int) error {
+	if j.Private { // workers withhold these values already, but a simulation's encoder does not
+		c = &ledger.Command{Client: c.Client, Seq: c.Seq, Base: c.Base, Fault: c.Fault, Why: c.Why, Loss: math.NaN(), Norm: math.NaN()}
+		report = report.Disclosed()
+	}
+	if j.HidesSizes {
+		bytes = 0
+	}
 	j.Sent++
 	j.BytesUp += uint64(bytes)
 	j.Delta += report.Contraction
@@ -149,6 +159,9 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		Loss: c.Loss, Norm: c.Norm, Samples: int(c.Samples), Steps: report.Steps, BytesUp: bytes, BytesDown: report.Downloaded,
 		Contraction: report.Contraction, ErrorNorm: report.ErrorNorm, Eta: report.Eta, LogSeconds: toSeconds(report.Logged),
 		Score: d.Choice.Score, Probability: d.Choice.Probability, Components: d.Choice.Components, Density: d.Choice.Density,
+	}
+	if j.Private {
+		row.Contraction, row.ErrorNorm, row.Eta = math.NaN(), math.NaN(), math.NaN()
 	}
 	if c.Why != "" {
 		row.Reason = "failed"
@@ -225,7 +238,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 	if c != nil {
 		fillVersionRow(&row, c)
 		for _, u := range c.Updates {
-			if u.Norm == 0 {
+			if u.Norm == 0 && !j.HidesSizes {
 				j.Zero++
 			}
 		}

@@ -118,7 +118,7 @@ func (s *State[T]) fillSiteSummary(site *record.Site, shares []float64) {
 	for _, client := range site.Clients {
 		updates := s.Ledger.Standing(uint32(client)).Committed
 		site.Updates += updates
-		if !s.Problem.Unweighted && (!s.Problem.SizedLater || updates > 0) {
+		if !j.HidesSizes && !s.Problem.Unweighted && (!s.Problem.SizedLater || updates > 0) {
 			site.Rows += int(s.Ledger.Samples(uint32(client)))
 		}
 		if client < len(shares) {

@@ -162,6 +162,9 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 			r.pipelines = append(r.pipelines, &pipeline[T]{Client: r.newClient(uint32(i))})
 		}
 	}
+	if cfg.Privacy.Enabled() {
+		p = privateProblem[T]{p}
+	}
 	r.pool = newPool(ctx, p, r.codec, rules, cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
 	return r, nil
 }
@@ -539,6 +542,9 @@ func (r *run[T]) recordAbortedTime(f *flight[T]) {
 // evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state
 // is consistent enough for a checkpoint only once the current event has been handled in full.
 func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
+	if !r.config.Privacy.AllowsEvaluation() {
+		return nil, nil
+	}
 	model := r.replica.Model
 	defer model.Release(model.Hold(v))
 	if r.config.Evaluate.By != "clients" {

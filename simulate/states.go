@@ -16,7 +16,11 @@ func (r *run[T]) setClientState(client uint32, state []byte) {
 }
 
 // finalClientStates returns the states that belong to the newest version, by client.
+// A private run saves none, because they are not protected.
 func (r *run[T]) finalClientStates() [][]byte {
+	if r.config.Privacy.Enabled() {
+		return nil
+	}
 	states := slices.Clone(r.clientStates)
 	for client, state := range r.clientStatesAtEvaluation {
 		if int(client) < len(states) {
@@ -32,9 +36,10 @@ func (r *run[T]) finalClientStates() [][]byte {
 // modelWithClientStates returns the newest model together with the clients' current states.
 func (r *run[T]) modelWithClientStates() record.Model {
 	m := r.replica.Final()
-	if r.clientStates != nil {
-		m.States = record.States{}
+	if r.clientStates == nil || r.config.Privacy.Enabled() {
+		return m
 	}
+	m.States = record.States{}
 	for client, state := range r.clientStates {
 		if state != nil {
 			m.States[uint32(client)] = state

@@ -141,7 +141,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		}
 		c.seqAtHeartbeat = c.Seq
 		hello.Clients = append(hello.Clients, protocol.Member{
-			Client: c.id, Samples: uint64(w.problem.Describe().Samples[c.id]),
+			Client: c.id, Samples: uint64(w.description.Samples[c.id]),
 			Cycle: w.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
 	}
@@ -237,7 +237,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 // adoptLegacyDigest switches to the problem digest of a leader of the first release, which refuses
 // the worker's digest although the problem is the same. It reports whether the digest changed.
 func (w *worker[T]) adoptLegacyDigest(s *protocol.Sync) bool {
-	if s.Problem == nil || !strings.HasPrefix(w.problem.Describe().Digest(), s.Problem.Digest()) {
+	if s.Problem == nil || !strings.HasPrefix(w.description.Digest(), s.Problem.Digest()) {
 		return false
 	}
 	before := w.problemDigest
@@ -249,7 +249,7 @@ func (w *worker[T]) adoptLegacyDigest(s *protocol.Sync) bool {
 // data sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
 // reports whether the worker should retry with the new declaration.
 func (w *worker[T]) declareOwnDatasetSizes(s *protocol.Sync) bool {
-	own := *w.problem.Describe()
+	own := *w.description
 	_, isProgram := w.Run.Problem.Config.(program.Config)
 	if s.Problem == nil || w.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
 		return false
@@ -273,7 +273,7 @@ func (w *worker[T]) explainRefusal(s *protocol.Sync) string {
 		}
 	}
 	if s.Problem != nil {
-		return s.Refused + ": " + w.problem.Describe().Difference(s.Problem)
+		return s.Refused + ": " + w.description.Difference(s.Problem)
 	}
 	return s.Refused
 }

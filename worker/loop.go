@@ -31,6 +31,7 @@ type worker[T vec.Float] struct {
 	configDigest               string      // digest of configYAML
 	problemDigest              string      // digest of the problem's description
 	problem                    problem.Problem[T]
+	description                *problem.Description // what the run may know of the problem
 	codec                      *compress.Codec[T]
 	reader                     *modelReader[T]
 	fleet                      *fleet.Fleet
@@ -114,10 +115,12 @@ func runWorker[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T
 }
 
 func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error) {
-	d := p.Describe()
-	if err := cfg.Run.Fits(d); err != nil {
+	local := p.Describe()
+	if err := cfg.Run.Fits(local); err != nil {
 		return nil, err
 	}
+	d := cfg.Run.Disclose(local)
+	cfg.Rules.Silent = cfg.Rules.Silent || cfg.Run.Privacy.Enabled()
 	cfg.Run.Compress.Means = d.Means()
 	if cfg.Bulk == nil {
 		cfg.Bulk = cfg.Conn
@@ -139,7 +142,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w := &worker[T]{
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
 		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
-		problem: p, codec: codec, reader: reader,
+		problem: p, description: d, codec: codec, reader: reader,
 		requiresExactBaseVersion: len(cfg.Run.Clients.Durations) > 0,
 		fleet:                    cfg.Run.Fleet(d),
 		clientsByID:              make(map[uint32]*hostedClient[T], n),
@@ -154,11 +157,11 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.taskResults = make(chan taskResult[T], 1)
 	w.pool = trainingPool[T]{
 		codec: codec, dir: cfg.Dir, configYAML: w.configYAML, keepUndoState: cfg.Run.Staleness.Cutoff > 0,
-		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules,
+		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 	}
-	if !d.Unweighted {
-		w.pool.clientSamples = d.Samples
+	if !local.Unweighted {
+		w.pool.clientSamples = local.Samples
 	}
 	if err := w.restoreClients(); err != nil {
 		return nil, err

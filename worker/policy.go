@@ -8,6 +8,7 @@ import (
 
 	"weir/internal/json"
 	"weir/problem"
+	"weir/protocol"
 	"weir/vec"
 )
 
@@ -68,7 +69,7 @@ func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) erro
 // describeFailure returns the text of a failure that the site discloses to the run.
 func (r *SitePolicy) describeFailure(f *problem.Failure) string {
 	if r.Silent && !errors.Is(f, errEgressLimitExceeded) {
-		return "the trainer failed; its site does not disclose the reason"
+		return protocol.UndisclosedFailure
 	}
 	return f.What
 }

@@ -12,6 +12,7 @@ import (
 
 	"weir/client"
 	"weir/compress"
+	"weir/privacy"
 	"weir/problem"
 	"weir/protocol"
 	"weir/vec"
@@ -56,6 +57,7 @@ type trainingPool[T vec.Float] struct {
 	configYAML    string // the run's config
 	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
 	policy        SitePolicy
+	privacy       privacy.Config
 	clientSamples []int // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
@@ -92,7 +94,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil {
-			t.err = checkEgressLimits(&p.policy, p.maxDistinctSamples(t.round.Client, &t.report), delta)
+			t.err = p.applyEgressRules(t, delta)
 		}
 		if t.predict != nil {
 			t.delta = slices.Clone(delta)

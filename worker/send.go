@@ -128,7 +128,9 @@ func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 		if c := w.sendQueue[0]; c.canPublish() {
 			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
 			if c.sentFrames == 0 {
-				f.Report = &c.outgoingUpdate.Report
+				if f.Report = &c.outgoingUpdate.Report; w.Run.Privacy.Enabled() {
+					f.Report = f.Report.Disclosed()
+				}
 			}
 			return outgoingFrame{client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f}, w.outgoing
 		}

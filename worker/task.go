@@ -137,6 +137,10 @@ func SendDescription[T vec.Float](d *problem.Description, x []T, template protoc
 
 // evaluate evaluates the task's version: base, or a download from the leader if base is nil.
 func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) error {
+	if !a.w.Run.Privacy.AllowsEvaluation() { // the worker enforces this, since it need not trust the leader
+		a.sendResult(ctx)
+		return nil
+	}
 	var x []T
 	if base != nil {
 		x = base.X

@@ -83,7 +83,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer a.tasks.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, isActiveByRun: map[uint64]bool{}}
+	a.logUploader = &logUploader{link: c.Link, dir: c.Dir, isActiveByRun: map[uint64]bool{}, isPrivateByRun: map[uint64]bool{}}
 	a.tasks.Go(func() { a.logUploader.uploadLoop(ctx) })
 	err = c.Link.RunReconcileLoop(ctx, c.Log, a.wake, func(v *service.View) service.Report { return a.reconcile(ctx, v) })
 	if errors.Is(err, member.ErrRevoked) {
@@ -128,7 +128,7 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		Runs: a.site.Runs, Share: a.site.capacityWeight(), Own: a.site.Data == "own", Builds: a.supervisor.Builds,
 		Answers: map[uint64]service.Answer{},
 	}
-	wanted, invited := map[uint64]bool{}, map[uint64]bool{}
+	wanted, invited, private := map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
 	for _, r := range v.Runs {
 		if invited[r.Number] = true; a.runStates[r.Number] == nil {
 			a.runStates[r.Number] = new(siteRunState)
@@ -140,6 +140,7 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 			if time.Now().After(o.restartAt) {
 				a.recordWorkerResult(r.Number, o, a.ensureWorker(v, &r, o))
 				wanted[r.Number] = o.workerErr == nil && o.restartAt.IsZero()
+				private[r.Number] = o.cfg.Privacy.Enabled()
 			}
 		} else if r.State.IsActive() {
 			o.lastExcludedAt = time.Now()
@@ -150,7 +151,7 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		a.logRunStatusChange(&r, o, answer)
 	}
 	a.supervisor.StopOthers(wanted)
-	a.logUploader.setRuns(wanted, a.site.Logs)
+	a.logUploader.setRuns(wanted, private, a.site.Logs)
 	for run, o := range a.runStates {
 		if !wanted[run] && !a.supervisor.HasProcess(run) {
 			o.Place = 0

@@ -32,13 +32,15 @@ type logUploader struct {
 	link *member.Link
 	dir  string
 
-	mu            sync.Mutex
-	level         string
-	isActiveByRun map[uint64]bool // by run: whether its worker should run; false entries get one last upload
+	mu             sync.Mutex
+	level          string
+	isActiveByRun  map[uint64]bool // by run: whether its worker should run; false entries get one last upload
+	isPrivateByRun map[uint64]bool // for the same runs: whether it has differential privacy, and so uploads nothing
 }
 
-// setRuns sets the runs whose workers should be running, and the logs setting of site.yaml.
-func (l *logUploader) setRuns(wanted map[uint64]bool, level string) {
+// setRuns sets the runs whose workers should be running, which of them are private, and the logs
+// setting of site.yaml.
+func (l *logUploader) setRuns(wanted, private map[uint64]bool, level string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.level = level
@@ -46,6 +48,7 @@ func (l *logUploader) setRuns(wanted map[uint64]bool, level string) {
 		l.isActiveByRun[run] = false
 	}
 	maps.Copy(l.isActiveByRun, wanted)
+	maps.Copy(l.isPrivateByRun, private)
 }
 
 // uploadLoop uploads new log lines periodically until ctx is done.
@@ -60,7 +63,9 @@ func (l *logUploader) uploadLoop(ctx context.Context) {
 		}
 		l.mu.Lock()
 		runs, level := maps.Clone(l.isActiveByRun), l.level
+		maps.DeleteFunc(runs, func(run uint64, _ bool) bool { return l.isPrivateByRun[run] })
 		maps.DeleteFunc(l.isActiveByRun, func(_ uint64, wanted bool) bool { return !wanted })
+		maps.DeleteFunc(l.isPrivateByRun, func(run uint64, _ bool) bool { return !l.isActiveByRun[run] })
 		l.mu.Unlock()
 		for run := range runs {
 			l.uploadRunLogs(ctx, run, level)

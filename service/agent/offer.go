@@ -89,7 +89,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 		return refuse(errors.New("this site runs only programs that it has already approved"))
 	case pending:
 		return service.Answer{Say: service.StatusReviewing}
-	case o.workerErr != nil && a.site.Logs == "none":
+	case o.workerErr != nil && a.logLevel(o) == "none":
 		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
@@ -97,12 +97,21 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 		return service.Answer{Say: service.StatusPaused}
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
-	case o.restartCause != nil && a.site.Logs == "none":
+	case o.restartCause != nil && a.logLevel(o) == "none":
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: "the site does not disclose the reason"}
 	case o.restartCause != nil:
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: o.restartCause.Error()}
 	}
 	return service.Answer{Say: service.StatusReady, Key: o.workerKey}
+}
+
+// logLevel returns which logs of a run its submitter may read. Logs and errors carry no noise, so a
+// private run discloses none.
+func (a *agent) logLevel(o *siteRunState) string {
+	if o.cfg.Privacy.Enabled() {
+		return "none"
+	}
+	return a.site.Logs
 }
 
 // checkSignature returns an error unless a submitter whom the site accepts has signed the bundle.

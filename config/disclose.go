@@ -1,0 +1,60 @@
+package config
+
+import (
+	"slices"
+
+	"weir/ledger"
+	"weir/problem"
+)
+
+// Disclose returns the part of a problem's description that may leave the machine with the data:
+// all of it without privacy, and otherwise the fields that do not depend on protected data.
+func (c Config) Disclose(d *problem.Description) *problem.Description {
+	if !c.Privacy.Enabled() {
+		return d
+	}
+	public := &problem.Description{
+		Dim: d.Dim, Tensors: d.Tensors, Saved: d.Saved, Rounds: d.Rounds,
+		StartDigest: d.StartDigest, StartLoaded: d.StartLoaded, StartMissing: d.StartMissing,
+		Samples: slices.Repeat([]int{1}, d.Clients()),
+	}
+	if c.Privacy.AllowsEvaluation() {
+		public.Measures = d.Measures
+	}
+	// Record-level privacy publishes the sizes that a trainer declares at its start. A size that comes
+	// with a round's report might count the items drawn, which are secret.
+	if _, is := c.Privacy.Sample(); is {
+		if public.Unweighted = d.Unweighted || d.SizedLater; !public.Unweighted {
+			public.Samples, public.Private = d.Samples, d.Private
+		}
+	}
+	return public
+}
+
+// fitsPrivacy returns an error if the guarantee cannot hold for the opened problem. Workers, nodes
+// and the simulator all call it before the first round.
+func (c Config) fitsPrivacy(d *problem.Description) error {
+	g, enabled := c.Privacy.Guarantee()
+	if !enabled {
+		return nil
+	}
+	if c.Rules() < ledger.RulesV4 {
+		return c.Fault("privacy.kind", "is not available in a run that weir 0.2.0 or earlier began: upgrade all machines, and start a new run")
+	}
+	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 {
+		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: replace BatchNorm by GroupNorm or LayerNorm",
+			d.Tensors[i].Name)
+	}
+	if _, is := c.Privacy.Sample(); !is || d.Unweighted || d.SizedLater {
+		return nil
+	}
+	items := 0.0
+	for _, n := range d.Samples {
+		items += float64(n)
+	}
+	if g.Delta*items >= 1 {
+		return c.Fault("privacy.delta", "must be below %.3g with privacy.kind sample and %.0f items: a larger delta would permit publishing an item",
+			1/items, items)
+	}
+	return nil
+}
