@@ -12,6 +12,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator"
+	"weir/worker"
 )
 
 // A node and a worker take no more memory than docs/benchmarks.md#memory says, from their start on.
@@ -69,18 +70,13 @@ func measureProcesses(t *testing.T, dim int, sections string) {
 	for range 6 { // one by one, since large ones take long
 		m.commits(1)
 	}
-	for name, most := range map[string]int64{"node-1": coordinator.MaxMemoryBytes(run, dim), "worker-1": workerMemory(run, dim)} {
+	for name, most := range map[string]int64{
+		"node-1": coordinator.MaxMemoryBytes(run, dim), "worker-1": worker.MaxMemoryBytes(run, dim, clients, runtime.NumCPU()),
+	} {
 		took := int64(bench.ProcessMemory(m.all[name].Process.Pid, "VmHWM:"))
 		t.Logf("%s took %d MB of %d", name, took/1e6, most/1e6)
 		if took > most {
 			t.Errorf("%s took %d MB, not %d", name, took/1e6, most/1e6)
 		}
 	}
-}
-
-// workerMemory is the most that a worker takes which hosts all clients, without their data and what
-// trains. Each has two vectors: e and h of econtrol, or the update that is sent and the next one.
-func workerMemory(run config.Config, dim int) int64 {
-	vectors := 3 + runtime.NumCPU() + 2*run.Clients.Count
-	return 2*4*int64(vectors)*int64(dim) + 250<<20
 }

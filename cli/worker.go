@@ -74,7 +74,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	restrictToOwner(c.Dir)
 	w := worker.Config{
-		Name: c.ID, Clients: clients, Dir: c.Dir, Data: c.Data, Processes: c.Processes, Run: cfg,
+		Name: c.ID, Clients: clients, Dir: c.Dir, Data: c.Data, Processes: c.Processes, Run: cfg, OwnProcess: true,
 		Subjects: transport.NewSubjects(cluster.Run),
 		Emulate:  c.Emulate, Drain: c.Drain, Log: c.newLogger(term.Err, c.JSONLog).With(zap.String("worker", c.ID)),
 	}

@@ -168,11 +168,12 @@ func (l *leader[T]) resultHandler(ctx context.Context) func(transport.Message) {
 		}
 		l.runOnLoop(ctx, func() {
 			var reply protocol.Reply
-			if err := l.handleResult(ctx, m.Sender(), &r); err != nil {
+			if err := l.handleResult(ctx, m.Sender(), &r, &reply); err != nil {
 				reply.Error = err.Error()
 				n.rejectMessage(m.Sender(), "result", invalidMessageTokenCost)
 				level := zap.WarnLevel
-				if errors.Is(err, errTaskNotAssigned) { // harmless: the task was resent while its result was in flight
+				// Harmless: the task was resent while its result was in flight, or a message was lost.
+				if errors.Is(err, errTaskNotAssigned) || errors.Is(err, errFrameOutOfOrder) {
 					level = zap.DebugLevel
 				}
 				n.log.Log(level, "task result rejected", zap.String("worker", m.Sender()), zap.Error(err))
@@ -187,21 +188,25 @@ func (l *leader[T]) resultHandler(ctx context.Context) func(transport.Message) {
 // errTaskNotAssigned rejects a result for a task that is not, or no longer, assigned to the worker.
 var errTaskNotAssigned = errors.New("the task is not assigned to this worker")
 
-// handleResult validates and processes a worker's task result.
-func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol.Result) error {
+// handleResult validates and processes a worker's task result, and fills in the reply.
+func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol.Result, reply *protocol.Reply) error {
 	t := &l.tasks
 	w := l.workers[worker]
 	if before, has := t.assignees[w]; !has || before != nil || w.process != r.Process || t.Task != r.Task {
 		return errTaskNotAssigned
 	}
 	now := l.leaseClock.read()
+	if t.Describe && r.Problem == nil && len(r.Frames) == 0 { // a request for an acknowledgement is no progress
+		reply.Received = t.initialModelFrames
+		return nil
+	}
 	t.taskTimeByWorker[worker] += max(now-t.lastProgressTime, 1)
 	t.lastProgressTime = now
 	switch {
 	case r.Failure != "" && t.Evaluate > 0:
 		return l.handleFailedEvaluation(ctx, w, problem.Brief(r.Failure))
 	case r.Problem != nil:
-		return l.proposeProblem(ctx, w, r)
+		return l.proposeProblem(ctx, w, r, reply)
 	case t.Describe:
 		return l.proposeInitialModel(ctx, r.Frames)
 	}
@@ -277,7 +282,7 @@ func (l *leader[T]) finishEvaluationTask(ctx context.Context, m problem.Metrics)
 
 // proposeProblem validates and proposes a worker's problem description. An invalid description
 // stops the node: all workers share the config, so retrying elsewhere would not help.
-func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *protocol.Result) error {
+func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *protocol.Result, reply *protocol.Reply) error {
 	n, t := l.n, &l.tasks
 	p := r.Problem
 	err := p.Check()
@@ -295,46 +300,13 @@ func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *
 		return err
 	}
 	n.log.Info("received the problem description", zap.String("from", from.name), zap.Int("parameters", p.Dim))
+	if reply.Window = true; r.Resume {
+		if err := l.resumeInitialModel(ctx, p, reply); err != nil || reply.Received > 0 {
+			return err
+		}
+	}
 	t.initialModelFrames = 0
 	return l.proposeOrEndTerm(ctx, (*replica.Problem)(p))
-}
-
-// proposeInitialModel proposes frames of the initial model.
-func (l *leader[T]) proposeInitialModel(ctx context.Context, frames []byte) error {
-	t := &l.tasks
-	if t.initialModelCodec == nil {
-		return errors.New("received the initial model before the problem description")
-	}
-	for len(frames) > 0 {
-		f, rest, err := t.initialModelCodec.Parse(frames)
-		if err != nil {
-			return err
-		}
-		if int(f.Fragment) != t.initialModelFrames {
-			return fmt.Errorf("received frame %d of the initial model, expected frame %d", f.Fragment, t.initialModelFrames)
-		}
-		if err := l.proposeOrEndTerm(ctx, replica.Start{Frame: frames[:len(frames)-len(rest)]}); err != nil {
-			return err
-		}
-		t.initialModelFrames++
-		frames = rest
-	}
-	t.initialModelDone = t.initialModelFrames == t.initialModelCodec.Fragments()
-	return l.awaitPipelineSpace(ctx)
-}
-
-// awaitPipelineSpace applies backpressure: it blocks until the proposal pipeline has space. A
-// pipeline full of large entries would delay raft's heartbeats to the other nodes.
-func (l *leader[T]) awaitPipelineSpace(ctx context.Context) error {
-	err := l.proposer.flush(ctx)
-	for err == nil && l.proposer.batchesInFlight.Load() >= proposalPipelineDepth {
-		select {
-		case <-ctx.Done():
-			err = context.Cause(ctx)
-		case <-time.After(time.Millisecond):
-		}
-	}
-	return err
 }
 
 // proposeOrEndTerm proposes an entry, and ends the term if that fails.

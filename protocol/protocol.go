@@ -16,6 +16,7 @@ import (
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
+	"weir/vec"
 )
 
 // Intervals and timeouts, in nanoseconds. They are untyped, so they convert to time.Duration.
@@ -149,7 +150,8 @@ type Task struct {
 }
 
 // Result is a worker's response to a Task. The description of a problem is followed by the initial
-// model, in results of a few frames each. A worker waits for a reply before it sends the next one.
+// model, in results of whole frames. A worker waits for a reply before it sends the next one, unless
+// the leader has set Reply.Window.
 type Result struct {
 	Process string
 	Task    Task
@@ -158,6 +160,7 @@ type Result struct {
 	Samples []int                `json:",omitempty"` // sample count for each metric, if the clients evaluate
 	Clients []problem.Own        `json:",omitempty"` // per-client metrics, if the clients evaluate; omitted if too large for a message
 	Failure string               `json:",omitzero"`  // why the evaluation failed, in one line; Metrics is then empty
+	Resume  bool                 `json:",omitzero"`  // with Problem: keep the frames that the log has for this problem
 	Frames  []byte               `json:"-"`          // complete frames of the initial model
 }
 
@@ -404,6 +407,28 @@ type Control struct {
 // Reply answers a Control or a Result.
 type Reply struct {
 	Error string `json:",omitempty"`
+
+	// Window is set if the leader states Received, so that a worker may publish MaxInFlight frames of
+	// the initial model ahead of it. A Result without frames asks for Received.
+	Window bool `json:",omitzero"`
+	// Received is the number of frames of the initial model that the leader has accepted.
+	Received int `json:",omitzero"`
+	// Sum answers Result.Resume with the ChecksumValues of those frames. A worker whose model begins
+	// differently describes the problem again, without Resume.
+	Sum uint32 `json:",omitzero"`
+}
+
+// ChecksumValues returns a checksum of a vector in which -0 counts as 0, as it does once decoded.
+func ChecksumValues[T vec.Float](x []T) (sum uint32) {
+	const chunkLen = 4096
+	decoded := make([]T, min(chunkLen, len(x)))
+	for chunk := range slices.Chunk(x, chunkLen) {
+		y := decoded[:len(chunk)]
+		clear(y)
+		vec.Add(y, chunk)
+		sum = crc32.Update(sum, crc32.IEEETable, vec.Bytes(y))
+	}
+	return sum
 }
 
 // Encode returns a message's JSON. It panics for types that are not messages.

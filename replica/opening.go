@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"fmt"
 
 	"weir/compress"
@@ -11,7 +12,8 @@ import (
 
 // A run's log defines its problem: a Problem entry is followed by one Start entry for each frame of
 // the initial model. A worker supplies both, so nodes need neither the data nor the training
-// program. If the leader fails partway through, the next leader starts the sequence again.
+// program. If the leader fails partway through, the next leader continues the sequence if a worker has
+// the same problem and model, and otherwise starts it again.
 
 // Problem is a log entry with the description of the run's problem.
 type Problem problem.Description
@@ -83,6 +85,17 @@ func (s *State[T]) Received() float64 {
 		return 0
 	}
 	return float64(s.modelLoader.framesLoaded) / float64(s.modelLoader.codec.Fragments())
+}
+
+// PartialModel returns how many frames of the initial model the log has for the problem p, and their
+// values, which never change. It returns none if the log has begun another problem.
+func (s *State[T]) PartialModel(p *problem.Description) (frames int, values []T) {
+	o := s.modelLoader
+	if o == nil || !bytes.Equal(protocol.Encode(o.problem), protocol.Encode(p)) {
+		return 0, nil
+	}
+	end, _ := o.codec.Bounds(o.framesLoaded)
+	return o.framesLoaded, o.params[:end]
 }
 
 // applyProblem applies a Problem entry, and starts loading the initial model.

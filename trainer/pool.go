@@ -167,7 +167,7 @@ func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, erro
 		}
 		var best *session
 		for _, s := range p.sessions {
-			if s.ready && s.busySlots < slotsPerProcess && (best == nil || s.busySlots < best.busySlots) &&
+			if s.ready && s.busySlots < s.slotCount && (best == nil || s.busySlots < best.busySlots) &&
 				(!needsOwnProcess || s.number == r.Client) {
 				best = s
 			}

@@ -15,6 +15,16 @@ import (
 // slotsPerProcess is the number of vectors per process: one in use, and one for the next request.
 const slotsPerProcess = 2
 
+// SlotCount returns how many of a process's slots are used for vectors of the given size. The second
+// slot hides the time of one copy, which does not justify the memory of a large model.
+func SlotCount(vectorBytes int64) int {
+	const minLargeVectorBytes = 64 << 20
+	if vectorBytes >= minLargeVectorBytes {
+		return 1
+	}
+	return slotsPerProcess
+}
+
 // helloTimeout is how long a program may take to send hello. Large libraries load for a minute.
 const helloTimeout = 5 * time.Minute
 
@@ -33,6 +43,7 @@ type session struct {
 	slotMemory               []byte // the slots' shared memory; nil if vectors are streamed
 	updateMemory             []byte // the shared memory after the slots, for the updates that the program aggregates
 	slots                    [slotsPerProcess]slot
+	slotCount                int // the number of slots that have memory
 
 	wantsStatistics bool // the updates to aggregate include statistics
 
@@ -270,15 +281,16 @@ func (s *session) readHello(in *bufio.Reader) error {
 func (s *session) allocateSlots(vectorBytes int) error {
 	page := max(4096, os.Getpagesize()) // page-aligned, since the region after the slots is mapped separately
 	stride := (vectorBytes + len(canary) + 1 + page - 1) / page * page
-	m := memoryMessage{Op: "memory", Slots: make([]int, slotsPerProcess)}
+	s.slotCount = SlotCount(int64(vectorBytes))
+	m := memoryMessage{Op: "memory", Slots: make([]int, s.slotCount)}
 	if !s.streamsVectors {
 		var err error
-		m.Bytes = slotsPerProcess * stride
+		m.Bytes = s.slotCount * stride
 		if s.slotMemory, err = s.memory.mapRegion(0, m.Bytes); err != nil {
 			return &Error{What: "could not be given shared memory: " + err.Error()}
 		}
 	}
-	for i := range s.slots {
+	for i := range s.slotCount {
 		s.slots[i].response = make(chan *response, 1)
 		if s.streamsVectors {
 			s.slots[i].bytes = make([]byte, vectorBytes)

@@ -43,6 +43,8 @@ type Config struct {
 	// and deliver the rounds in progress. With 0, Run returns at once.
 	Drain time.Duration
 	Rules SitePolicy
+	// OwnProcess means that the worker has the process to itself, and may tune the garbage collector.
+	OwnProcess bool
 
 	processID   string                        // for tests: the name of this process; random if empty
 	shouldCrash func(crashPoint, uint32) bool // for tests: whether to simulate a crash at this point for this client

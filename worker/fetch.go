@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"weir/compress"
 	"weir/protocol"
 	"weir/transport"
-	"weir/vec"
 )
 
 // Downloads use a congestion window: as many bytes are in flight as the link carries in a second or
@@ -24,7 +22,13 @@ const (
 	maxPieceBytes   = compress.MaxFrame
 	piecesPerWindow = 4
 
-	fastPieceDownloadTime = 250 * time.Millisecond // the window grows when a piece arrives within this time
+	// The window exceeds localWindowBytes only on a link whose latency requires that, since a larger
+	// window waits in the nodes' buffers.
+	localWindowBytes       = piecesPerWindow * maxPieceBytes
+	maxWindowBytes         = protocol.MaxInFlight * maxPieceBytes
+	fastLinkBytesPerSecond = 250e6
+
+	fastPieceDownloadTime = 250 * time.Millisecond // the window grows when a piece queues for less than this time
 	slowPieceDownloadTime = 2 * time.Second        // the window shrinks when a piece takes longer than this
 
 	minPieceTimeout = 2 * time.Second // a piece is requested again after this time, or later on a slow link
@@ -39,8 +43,8 @@ type downloadLink struct {
 	windowBytes      int           // the congestion window: bytes requested at the same time
 	bytesSinceResize int           // received since the window changed; a link may carry an initial burst faster
 	avgPieceTime     time.Duration // exponential moving average (EMA) of the time per piece
+	minPieceTime     time.Duration // the link's round-trip time at most; 0 before the first piece
 	totalBytes       atomic.Int64
-	buffer           []byte // reused between downloads: allocating it costs as much as the transfer
 
 	mu             sync.Mutex
 	lastResponseAt time.Time          // when the last response arrived
@@ -123,11 +127,15 @@ func (l *downloadLink) recordPiece(size int, t time.Duration) {
 	l.bytesSinceResize += size
 	l.avgPieceTime += (t - l.avgPieceTime) / 4
 	l.windowBytes = max(l.windowBytes, minWindowBytes)
+	if size > 0 && (l.minPieceTime == 0 || t < l.minPieceTime) {
+		l.minPieceTime = t
+	}
+	limit := min(max(int(l.minPieceTime.Seconds()*fastLinkBytesPerSecond), localWindowBytes), maxWindowBytes)
 	switch {
 	case t > slowPieceDownloadTime:
 		l.windowBytes, l.bytesSinceResize = max(l.windowBytes/2, minWindowBytes), 0
-	case t < fastPieceDownloadTime && l.bytesSinceResize >= 2*l.windowBytes:
-		l.windowBytes, l.bytesSinceResize = min(2*l.windowBytes, piecesPerWindow*maxPieceBytes), 0
+	case t < min(l.minPieceTime, 2*fastPieceDownloadTime)+fastPieceDownloadTime && l.bytesSinceResize >= 2*l.windowBytes:
+		l.windowBytes, l.bytesSinceResize = min(2*l.windowBytes, limit), 0
 	}
 }
 
@@ -157,175 +165,4 @@ func (w *worker[T]) describeSlowDownload(c *hostedClient[T], now time.Time) stri
 	rate := float64(w.reader.link.totalBytes.Load()-w.downloadStart.bytes) / now.Sub(w.downloadStart.at).Seconds()
 	return fmt.Sprintf("client %d has waited %v for a model: the download runs at %.2g Mbit/s, and a model is %.2g MB", c.id,
 		now.Sub(c.round.startedAt).Round(time.Second), rate*8/1e6, float64(w.reader.fullModelBytes)/1e6)
-}
-
-// download is one attempt to get a newer model version.
-type download[T vec.Float] struct {
-	base    *modelVersion[T] // the newest version that the worker has, or nil
-	target  *modelVersion[T]
-	request protocol.Want
-
-	bytes      int
-	deltaSizes []int
-	nodeBehind bool          // the node does not have the version yet, or may not give it to this worker yet
-	retryAfter time.Duration // how long until it does
-	err        error
-}
-
-// fetch downloads and decodes a version from any node. The transfer takes at least pace(bytes).
-func (r *modelReader[T]) fetch(
-	ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T], pace func(int) time.Duration,
-) {
-	began := time.Now()
-	d.err = func() error {
-		offer, first, err := r.requestDownloadOffer(ctx, conn, s, d.request)
-		if err != nil {
-			return err
-		}
-		if d.nodeBehind = offer.Behind || offer.Version < d.request.AtLeast || offer.Version < d.request.Have; d.nodeBehind {
-			d.retryAfter = time.Duration(offer.Wait)
-			return nil
-		}
-		if err := r.validateDownloadOffer(offer, d.request.Have); err != nil {
-			return err
-		}
-		from := downloadSource{conn, s.FetchFrom(offer.Node), protocol.Part{
-			Have: d.request.Have, Version: offer.Version, Whole: offer.Whole,
-		}}
-		get := r.link.downloadPieces
-		if !offer.Pieces {
-			get = r.link.downloadParts
-		}
-		frames, err := get(ctx, from, offer.Bytes, first)
-		if err == nil && len(frames) < offer.Bytes {
-			err = errModelVersionEvicted
-		}
-		if err != nil {
-			return err
-		}
-		d.bytes = offer.Bytes
-		d.deltaSizes, err = r.decode(d.target.X, d.base, offer, frames)
-		d.target.Number = offer.Version
-		return err
-	}()
-	if rest := pace(d.bytes) - time.Since(began); d.err == nil && !d.nodeBehind && rest > 0 {
-		d.err = sleep(ctx, rest)
-	}
-}
-
-// requestDownloadOffer asks any node for a version, and returns its offer and the first bytes.
-func (r *modelReader[T]) requestDownloadOffer(
-	ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want,
-) (protocol.Offer, []byte, error) {
-	w.Most = r.link.pieceSize()
-	began := time.Now()
-	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.requestTimeout())
-	if err != nil {
-		r.link.recordFailure(err, time.Since(began))
-		return protocol.Offer{}, nil, err
-	}
-	offer, first, err := protocol.DecodeOffer(answer)
-	r.link.recordPiece(len(first), time.Since(began))
-	return offer, first, err
-}
-
-// downloadSource identifies the node and the version to download.
-type downloadSource struct {
-	conn    transport.Conn
-	subject string
-	part    protocol.Part
-}
-
-func (l *downloadLink) requestPart(ctx context.Context, s downloadSource, p protocol.Part, timeout time.Duration) ([]byte, error) {
-	p.Have, p.Version, p.Whole = s.part.Have, s.part.Version, s.part.Whole
-	return l.request(ctx, s.conn, s.subject, protocol.Encode(p), timeout)
-}
-
-// downloadPieces downloads size bytes with concurrent range requests; first holds the bytes already
-// received. Pieces that time out are retried as long as the download makes progress. The result is
-// valid until the next call.
-func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, size int, first []byte) ([]byte, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type answer struct {
-		protocol.Part
-		b    []byte
-		took time.Duration
-		err  error
-	}
-	answers := make(chan answer, piecesPerWindow)
-	inFlight := 0
-	get := func(p protocol.Part) {
-		inFlight++
-		timeout := l.requestTimeout()
-		go func() { // ends by its timeout at the latest; the loop below waits for it
-			began := time.Now()
-			b, err := l.requestPart(ctx, from, p, timeout)
-			answers <- answer{p, b, time.Since(began), err}
-		}()
-	}
-	if len(first) > size {
-		return nil, fmt.Errorf("%w: received at least %d bytes, but %d were announced", errInvalidOffer, len(first), size)
-	}
-	l.buffer = slices.Grow(l.buffer[:0], size)
-	all := l.buffer[:size]
-	next, lastProgress := copy(all, first), time.Now()
-	var failed error
-	for inFlight > 0 || next < size && failed == nil {
-		if failed == nil && next < size && !l.isWindowFull(inFlight) {
-			p := protocol.Part{From: next, Most: min(l.pieceSize(), size-next)}
-			next += p.Most
-			get(p)
-			continue
-		}
-		a := <-answers
-		inFlight--
-		switch {
-		case failed != nil:
-		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(lastProgress) < protocol.Stalled:
-			l.recordFailure(a.err, a.took)
-			get(a.Part)
-		case a.err != nil:
-			failed = a.err
-		case len(a.b) == 0:
-			failed = errModelVersionEvicted
-		case len(a.b) != a.Most:
-			failed = fmt.Errorf("%w: received %d bytes instead of %d", errInvalidOffer, len(a.b), a.Most)
-		default:
-			copy(all[a.From:], a.b)
-			lastProgress = time.Now()
-			l.recordPiece(a.Most, a.took)
-		}
-		if failed != nil {
-			cancel()
-		}
-	}
-	return all, failed
-}
-
-// downloadParts downloads parts sequentially, until the node has no more or maxBytes have arrived.
-// The argument first is part 0, or empty. Nodes of the first release ignore From and Most, and send
-// whole frames.
-func (l *downloadLink) downloadParts(ctx context.Context, from downloadSource, maxBytes int, first []byte) (all []byte, err error) {
-	all = first
-	for k := min(len(first), 1); len(all) < maxBytes; k++ {
-		began := time.Now()
-		b, err := l.requestPart(ctx, from, protocol.Part{Part: k, From: len(all), Most: l.pieceSize()}, maxPieceTimeout)
-		if err != nil || len(b) == 0 {
-			return all, err
-		}
-		l.recordPiece(len(b), time.Since(began))
-		all = append(all, b...)
-	}
-	return all, nil
-}
-
-// sleep waits for d, or returns ctx's error.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

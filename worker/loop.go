@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -60,20 +61,25 @@ type worker[T vec.Float] struct {
 	finished             bool          // the run has stopped, and all outcomes are known or no longer awaited
 	warnedSlowMachine    bool          // the warning that this machine is slower than the emulated one was logged
 
-	currentTask protocol.Task // the latest task from the leader
-	taskResults chan taskResult[T]
-	taskRunning bool // a task from the leader is in progress
-	stateStore  *stateStore
+	currentTask  protocol.Task // the latest task from the leader
+	taskResults  chan taskResult[T]
+	runningTask  protocol.Task      // the task in progress; zero if there is none
+	cancelUpload context.CancelFunc // interrupts the upload of the initial model; nil if there is none
+	initialModel *initialModel[T]   // kept from one attempt to upload it to the next
+	takesTurns   bool               // see hasTwoVectors
+	stateStore   *stateStore
 
-	pool               trainingPool[T]
-	inbox              chan any // protocol.Beat, protocol.Notes
-	outgoing           chan outgoingFrame
-	heartbeatResults   chan *heartbeatExchange
-	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
-	downloadResults    chan *download[T]
-	downloading        bool
-	downloadStart      downloadProgress // the link's progress when the current download began
-	warnedSlowDownload bool             // the warning that a client waits long for a model was logged
+	pool                trainingPool[T]
+	inbox               chan any // protocol.Beat, protocol.Notes
+	outgoing            chan outgoingFrame
+	frameCopied         chan struct{} // the publisher no longer needs the bytes of the frame from outgoing
+	heartbeatResults    chan *heartbeatExchange
+	cancelHeartbeat     context.CancelFunc // cancels the heartbeat in flight; nil if there is none
+	downloadResults     chan *download[T]
+	downloading         bool
+	interruptedDownload *download[T]     // the download that the next attempt continues, or nil
+	downloadStart       downloadProgress // the link's progress when the current download began
+	warnedSlowDownload  bool             // the warning that a client waits long for a model was logged
 
 	timer                                 *time.Timer
 	timerDeadline                         time.Time // when timer fires; zero when nothing is due
@@ -137,7 +143,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if err != nil {
 		return nil, err
 	}
-	n := len(cfg.Clients)
+	n, modelBytes := len(cfg.Clients), int64(d.Dim)*int64(vec.Size[T]())
+	cfg.configureGC(modelBytes)
+	vectors := &vectorPool[T]{dim: d.Dim}
 	random := rand.New(rand.NewPCG(cfg.Run.Seed, hashName(cfg.Name)))
 	w := &worker[T]{
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
@@ -147,24 +155,29 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		fleet:                    cfg.Run.Fleet(d),
 		clientsByID:              make(map[uint32]*hostedClient[T], n),
 		models: modelCache[T]{
-			dim: d.Dim, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
+			vectors: vectors, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
 			trackDirection: cfg.Run.Selection.Directed(),
 		},
 		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame), heartbeatResults: make(chan *heartbeatExchange, 1),
 		downloadResults:  make(chan *download[T], 1),
 		heartbeatBackoff: backoff{random: random}, downloadBackoff: backoff{random: random},
 	}
-	w.taskResults = make(chan taskResult[T], 1)
+	w.taskResults, w.frameCopied = make(chan taskResult[T], 1), make(chan struct{})
+	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
 		codec: codec, dir: cfg.Dir, configYAML: w.configYAML, keepUndoState: cfg.Run.Staleness.Cutoff > 0,
 		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
+		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
 	if !local.Unweighted {
 		w.pool.clientSamples = local.Samples
 	}
 	if err := w.restoreClients(); err != nil {
 		return nil, err
+	}
+	if modelBytes >= largeModelBytes {
+		debug.FreeOSMemory() // the state files were read whole
 	}
 	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, lastPeriodicCheckVersion: w.newestKnownVersion.Version}
 	ordinary := d.Ordinary()
@@ -296,6 +309,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 		case a := <-w.taskResults:
 			err = w.handleTaskResult(a)
 		case out <- frame:
+			<-w.frameCopied
 			err = w.recordFrameSent()
 		case <-w.timer.C:
 			err = w.handleTimer()
@@ -456,6 +470,9 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	if leaderChanged {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.nameTakenSince = time.Time{}
+		if w.cancelUpload != nil {
+			w.cancelUpload() // the old leader will not respond
+		}
 		for _, c := range w.clients {
 			c.resetSendState()
 			w.wakeClientAt(c, w.now())

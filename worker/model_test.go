@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -57,18 +58,45 @@ func versionOf(number uint64, x []float64) *modelVersion[float64] {
 	return &modelVersion[float64]{Version: ledger.Version[float64]{Number: number, X: x}}
 }
 
+// decodeInPieces decodes a download whose pieces ignore the boundaries of its frames.
+func decodeInPieces(r *modelReader[float64], x []float64, base *modelVersion[float64], o protocol.Offer, all []byte) ([]int, error) {
+	d := r.newDecoder(x, base, o)
+	for piece := range slices.Chunk(all, len(all)/7+1) {
+		if err := d.write(piece); err != nil {
+			return nil, err
+		}
+	}
+	if !d.isComplete() {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return d.deltaSizes, nil
+}
+
+// byteSink collects a download of a known size.
+type byteSink struct {
+	bytes []byte
+	size  int
+}
+
+func (s *byteSink) write(b []byte) error {
+	s.bytes = append(s.bytes, b...)
+	return nil
+}
+
+func (s *byteSink) isComplete() bool { return len(s.bytes) == s.size }
+
 func TestReadVersions(t *testing.T) {
 	r, models, changes, whole := versions(t)
 	base := versionOf(0, models[0])
 	x := make([]float64, len(models[0]))
-	sizes, err := r.decode(x, base, protocol.Offer{Version: 3}, slices.Concat(changes...))
+	sizes, err := decodeInPieces(r, x, base, protocol.Offer{Version: 3}, slices.Concat(changes...))
 	if err != nil || !slices.Equal(x, models[3]) {
 		t.Errorf("three versions of changes lead elsewhere: %v", err)
 	}
 	if want := []int{len(changes[1]), len(changes[2]), len(changes[3])}; !slices.Equal(sizes, want) {
 		t.Errorf("got sizes %v, want %v", sizes, want)
 	}
-	if sizes, err = r.decode(x, nil, protocol.Offer{Version: 2, Whole: true}, whole(2)); err != nil || sizes != nil ||
+	if sizes, err = decodeInPieces(r, x, nil, protocol.Offer{Version: 2, Whole: true}, whole(2)); err != nil || sizes != nil ||
 		!slices.Equal(x, models[2]) {
 		t.Errorf("the whole model is another: %v", err)
 	}
@@ -85,7 +113,7 @@ func TestReadVersions(t *testing.T) {
 		"half a model":   {protocol.Offer{Version: 2, Whole: true}, whole(2)[:len(whole(2))/2]},
 		"not a model":    {protocol.Offer{Version: 1, Whole: true}, changes[1]},
 	} {
-		if _, err := r.decode(x, base, c.o, c.b); err == nil {
+		if _, err := decodeInPieces(r, x, base, c.o, c.b); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -165,10 +193,11 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				from := downloadSource{conn, subjects.WithSender("w").FetchFrom("node"), protocol.Part{}}
-				got, err := new(downloadLink).downloadPieces(t.Context(), from, size, model[:10])
+				from := downloadSource{conn, subjects.WithSender("w").FetchFrom("node"), protocol.Part{From: 10}, true}
+				got := &byteSink{slices.Clone(model[:10]), size}
+				err = new(downloadLink).download(t.Context(), from, size, got)
 				switch {
-				case c.fault == "" && (err != nil || !bytes.Equal(got, model)):
+				case c.fault == "" && (err != nil || !bytes.Equal(got.bytes, model)):
 					t.Errorf("not the model: %v", err)
 				case c.fault != "" && (err == nil || !strings.Contains(err.Error(), c.fault)):
 					t.Errorf("got %v; want %s", err, c.fault)
@@ -199,10 +228,29 @@ func TestPiecesFitTheLink(t *testing.T) {
 			}}
 			const size = 4 << 20
 			began, l := time.Now(), new(downloadLink)
-			_, err := l.downloadPieces(t.Context(), downloadSource{conn: conn}, size, nil)
+			err := l.downloadPieces(t.Context(), downloadSource{conn: conn}, size, &byteSink{size: size})
 			took, ideal := time.Since(began), time.Duration(size)*time.Second/time.Duration(rate)
 			if err != nil || longest > most || took > ideal*11/10+2*time.Second {
 				t.Errorf("%d bytes/s: %d pieces, the slowest in %v, all in %v of %v: %v", rate, requests, longest, took, ideal, err)
+			}
+		})
+	}
+}
+
+// A link with a long round trip gets a window of 4 MiB.
+func TestPiecesFillALongLink(t *testing.T) {
+	for _, roundTrip := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			piece := make([]byte, maxPieceBytes)
+			conn := &slowLink{request: func(p protocol.Part) []byte {
+				time.Sleep(roundTrip)
+				return piece[:p.Most]
+			}}
+			const size, slowStartRoundTrips = 16 * maxWindowBytes, 22
+			began := time.Now()
+			err := new(downloadLink).downloadPieces(t.Context(), downloadSource{conn: conn}, size, &byteSink{make([]byte, 0, size), size})
+			if trips := time.Since(began) / roundTrip; err != nil || trips > 16+slowStartRoundTrips {
+				t.Errorf("%d round trips of %v for 16 windows: %v", trips, roundTrip, err)
 			}
 		})
 	}

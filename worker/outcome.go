@@ -73,6 +73,7 @@ func (w *worker[T]) applyOutcomes(c *hostedClient[T]) error {
 			return nil
 		}
 		w.logOutcome(c, s)
+		w.pool.recycleFrameBuffer(s.Update.Frames) // scheduleSend drops the update before another frame is sent
 		c.returnedUpdates += s.Returned
 		c.hasUnsavedState = true
 		if s.Outcome.Cancelled() { // an emulated machine and its link stop at once

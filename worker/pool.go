@@ -65,6 +65,9 @@ type trainingPool[T vec.Float] struct {
 	sendsAbsoluteStatistics atomic.Bool // the run's semantics version sends statistics as values, not as deltas
 	firstInFull             atomic.Bool // compress.Encoder.FirstInFull under the run's semantics version
 
+	vectors           *vectorPool[T]
+	spareFrameBuffers chan []byte // see takeFrameBuffer
+
 	queue   chan *roundJob[T] // has room for one job per client, which is the maximum
 	results chan *roundJob[T] // each job arrives twice: after training, and after encoding
 }
@@ -72,7 +75,6 @@ type trainingPool[T vec.Float] struct {
 // runJobs trains and encodes queued rounds until ctx is done.
 func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator[T]) {
 	encoder := p.codec.NewEncoder()
-	delta := make([]T, p.codec.Dim())
 	var start []T
 	for {
 		var t *roundJob[T]
@@ -82,7 +84,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		case t = <-p.queue:
 		}
 		t.startedAt = time.Now()
-		x := t.base.X
+		x, delta := t.base.X, p.vectors.get() // the event loop may need the vector as soon as the job is done
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
@@ -107,6 +109,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 			t.err = errSimulatedCrash
 		}
 		if t.err != nil {
+			p.vectors.put(delta)
 			p.results <- t
 			continue
 		}
@@ -115,11 +118,12 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		case <-ctx.Done():
 			return
 		case o, wanted := <-t.encodeInput:
-			if !wanted {
-				continue
+			if wanted {
+				t.err = p.encodeAndSave(ctx, encoder, t, o, delta)
 			}
-			t.err = p.encodeAndSave(ctx, encoder, t, o, delta)
-			p.results <- t
+			if p.vectors.put(delta); wanted {
+				p.results <- t
+			}
 		}
 	}
 }
@@ -190,7 +194,8 @@ func (p *trainingPool[T]) encodeUpdate(
 	if p.sendsAbsoluteStatistics.Load() {
 		encoder.Base = t.base.X
 	}
-	frames, stats, err := encoder.Encode(nil, compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}, input.state.Memory, delta)
+	id := compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}
+	frames, stats, err := encoder.Encode(p.takeFrameBuffer(), id, input.state.Memory, delta)
 	if err != nil {
 		return nil, err
 	}

@@ -120,6 +120,9 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 		w.requireVersion(r.minBaseVersion)
 		return false
 	}
+	if w.mustRoundWait() {
+		return false
+	}
 	if w.requiresExactBaseVersion && newest.Number > r.minBaseVersion && c.Working == c.Seq {
 		w.Log.Warn("the assigned base version is no longer available; this run will differ from its simulation",
 			zap.Uint32("client", c.id), zap.Uint64("round", c.Working), zap.Uint64("base", r.minBaseVersion),
@@ -151,6 +154,7 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	if err := w.finishJob(t); err != nil {
 		return err
 	}
+	w.startTask(w.currentTask) // the task may have waited for its turn
 	return w.advanceClient(c)
 }
 
@@ -166,6 +170,7 @@ func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 	w.models.release(t.base)
 	c.round = nil
 	c.Abandon()
+	w.startTask(w.currentTask) // the task may have waited for its turn
 	return w.advanceClient(c)
 }
 
@@ -265,14 +270,22 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	if w.downloading || newest != nil && newest.Number+1 >= w.neededVersionPlusOne || w.neededVersionPlusOne == 0 {
 		return
 	}
+	if w.takesTurns && w.isEvaluatingOtherVersion() { // handleTaskResult calls again
+		return
+	}
 	if w.now().Before(w.nextDownloadAt) {
 		w.wakeLoopAt(w.nextDownloadAt)
 		return
 	}
 	w.downloading = true
 	w.downloadStart = downloadProgress{w.now(), w.reader.link.totalBytes.Load()}
-	d := &download[T]{target: w.models.allocate(), request: protocol.Want{AtLeast: w.neededVersionPlusOne - 1}}
-	if newest != nil {
+	w.releaseInitialModel()
+	d := w.interruptedDownload
+	if d == nil {
+		d = &download[T]{target: w.models.allocate()}
+	}
+	w.interruptedDownload, d.request.AtLeast = nil, w.neededVersionPlusOne-1
+	if newest != nil { // only this download replaces the newest version, so all attempts have the same base
 		d.base, d.request.Have = w.models.retain(newest), newest.Number+1
 	}
 	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
@@ -295,7 +308,7 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 		w.models.release(d.base)
 	}
 	if d.err != nil || d.nodeBehind {
-		w.models.recycle(d.target)
+		w.interruptedDownload = d
 		wait := max(d.retryAfter, nodeBehindRetryDelay)
 		if d.err != nil {
 			wait = w.downloadBackoff.next()
@@ -328,5 +341,5 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 		}
 	}
 	w.startDownloadIfNeeded()
-	return nil
+	return w.resumeWaitingRound()
 }

@@ -26,6 +26,7 @@ func (w *worker[T]) publishFrames(ctx context.Context) {
 			return
 		case m := <-w.outgoing:
 			b = protocol.AppendFrame(b[:0], m.frame)
+			w.frameCopied <- struct{}{} // the update's buffer may be recycled from now on
 			w.writingFrame.Store(true)
 			if err := w.Bulk.Publish(m.subject, b); err != nil {
 				w.Log.Debug("cannot publish a frame", zap.Uint32("client", m.client), zap.Error(err))

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,7 @@ import (
 //	magic "weir client", format version, the run's configuration (length in 4 bytes, YAML)
 //	client (4 bytes), settled (8), the newest version that was heard of (8), its proof (length in 1, bytes)
 //	updates (1), each: seq (8), base (8), report's JSON (length in 4, bytes), frames (length in 4, bytes)
+//	    frames of 4 GiB or more have the length 0xFFFFFFFF, followed by the length in 8 bytes
 //	what the next round needs (length in 8, bytes)
 //	memory as Memory.Append appends it (to the end)
 //	CRC-32C of all before it (4)
@@ -64,7 +66,7 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 		head = le.AppendUint64(head, u.Seq)
 		head = le.AppendUint64(head, u.Base)
 		head = append(le.AppendUint32(head, uint32(len(report))), report...)
-		head = le.AppendUint32(head, uint32(len(u.Frames)))
+		head = appendFramesLength(head, uint64(len(u.Frames)))
 		for _, piece := range append([][]byte{head}, u.Split()...) {
 			if _, err := w.Write(piece); err != nil {
 				return err
@@ -80,6 +82,16 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 		_, err = file.Write(le.AppendUint32(nil, sum.Sum32()))
 	}
 	return err
+}
+
+// appendFramesLength appends the length of an update's frames. Releases 0.1.0 and 0.2.0 know only
+// the short form, and begin no run that needs the long one.
+func appendFramesLength(dst []byte, length uint64) []byte {
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(min(length, math.MaxUint32)))
+	if length >= math.MaxUint32 {
+		dst = binary.LittleEndian.AppendUint64(dst, length)
+	}
+	return dst
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -165,7 +177,7 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, configYAML stri
 		if err := protocol.Decode(r.readBytes(int(r.uint32())), &u.Report); err != nil {
 			return nil, err
 		}
-		if u.Frames = r.readBytes(int(r.uint32())); u.Report.Void == 0 {
+		if u.Frames = r.readBytes(int(r.framesLength())); u.Report.Void == 0 {
 			if _, err := codec.Check(u.Frames); err != nil {
 				return nil, err
 			}
@@ -174,7 +186,11 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, configYAML stri
 	}
 	s.State = slices.Clone(r.readBytes(int(r.uint64()))) // a copy, so that the file's buffer can be freed
 	var err error
-	s.Memory, err = codec.RestoreMemory(r.rest)
+	if s.Memory, err = codec.RestoreMemory(r.rest); len(r.rest) > len(b)/4 { // the frames must not keep a second copy of the memory alive
+		for _, u := range s.Pending {
+			u.Frames = slices.Clone(u.Frames)
+		}
+	}
 	return s, err
 }
 
@@ -199,7 +215,26 @@ func (r *stateReader) byte() uint8    { return uint8(r.readUint(1)) }
 func (r *stateReader) uint32() uint32 { return uint32(r.readUint(4)) }
 func (r *stateReader) uint64() uint64 { return r.readUint(8) }
 
+// framesLength reads what appendFramesLength has written.
+func (r *stateReader) framesLength() uint64 {
+	if length := r.uint32(); length < math.MaxUint32 {
+		return uint64(length)
+	}
+	return r.uint64()
+}
+
+// minUncachedStateBytes is the size from which a state file bypasses the page cache. A smaller file
+// is cheap to cache, and its round should not wait for the disk.
+const minUncachedStateBytes = 32 << 20
+
 // save replaces a client's state file atomically.
 func (s *savedClient[T]) save(dir, configYAML string, client uint32) error {
-	return atomicfile.WriteNoSync(statePath(dir, client), func(w io.Writer) error { return s.writeTo(w, configYAML, client) })
+	write, bytes := atomicfile.WriteNoSync, s.Memory.Size()
+	for _, u := range s.Pending {
+		bytes += len(u.Frames)
+	}
+	if bytes >= minUncachedStateBytes {
+		write = atomicfile.WriteUncached
+	}
+	return write(statePath(dir, client), func(w io.Writer) error { return s.writeTo(w, configYAML, client) })
 }

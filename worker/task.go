@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,20 +33,22 @@ func (w *worker[T]) startTask(t protocol.Task) {
 	if t == (protocol.Task{}) {
 		return
 	}
-	if w.currentTask = t; w.taskRunning {
+	if w.currentTask = t; w.runningTask != (protocol.Task{}) {
 		return
 	}
 	var base *modelVersion[T]
 	if t.Evaluate > 0 {
 		switch newest, number := w.models.newest, t.Evaluate-1; {
+		case newest != nil && newest.Number == number:
+			base = w.models.retain(newest)
+		case w.mustEvaluationWait(): // the end of the round or the download calls startTask again
+			return
 		case newest == nil || newest.Number < number:
 			w.requireVersion(number) // handleDownloadResult calls startTask again
 			return
-		case newest.Number == number:
-			base = w.models.retain(newest)
 		}
 	}
-	w.taskRunning = true
+	w.runningTask = t
 	a := taskRunner[T]{
 		w: w, leaderHeartbeatAtStart: w.lastLeaderHeartbeat, subjects: w.subjects,
 		result: protocol.Result{Process: w.folder.Processes[0], Task: t},
@@ -53,26 +56,38 @@ func (w *worker[T]) startTask(t protocol.Task) {
 	if t.Evaluate > 0 && w.Run.Evaluate.By == "clients" {
 		a.states = w.clientStates()
 	}
-	w.goroutines.Go(func() {
-		run := a.describeProblem
-		if t.Evaluate > 0 {
-			run = func(ctx context.Context) error { return a.evaluate(ctx, base) }
+	run := func() error { return a.evaluate(w.ctx, base) }
+	if t.Evaluate == 0 {
+		ctx, cancel := context.WithCancel(w.ctx)
+		m := cmp.Or(w.initialModel, new(initialModel[T]))
+		w.initialModel, w.cancelUpload = m, cancel
+		run = func() error {
+			defer cancel()
+			return a.describeProblem(ctx, m)
 		}
-		w.taskResults <- taskResult[T]{t, base, run(w.ctx)} // never blocks: the buffer holds the only running task
-	})
+	}
+	w.goroutines.Go(func() { w.taskResults <- taskResult[T]{t, base, run()} }) // never blocks: the buffer holds the only running task
 }
 
 // handleTaskResult releases a finished task's resources, and starts the next task.
 func (w *worker[T]) handleTaskResult(a taskResult[T]) error {
-	w.taskRunning = false
+	w.runningTask, w.cancelUpload = protocol.Task{}, nil
 	if a.base != nil {
 		w.models.release(a.base)
 	}
 	if w.currentTask == a.task {
 		w.currentTask = protocol.Task{}
 	}
+	if a.err != nil {
+		return a.err
+	}
+	w.releaseInitialModel()
+	w.startDownloadIfNeeded()
+	if err := w.resumeWaitingRound(); err != nil { // before the next task, so that tasks cannot starve the rounds
+		return err
+	}
 	w.startTask(w.currentTask) // a task may have arrived meanwhile
-	return a.err
+	return nil
 }
 
 // taskRunner runs one task from the leader, outside the event loop.
@@ -84,55 +99,49 @@ type taskRunner[T vec.Float] struct {
 	result                 protocol.Result
 }
 
-// sendResult sends the task's result, and reports whether the leader accepted it.
-func (a *taskRunner[T]) sendResult(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, taskResultTimeout)
-	defer cancel()
-	answer, err := a.w.Conn.Request(ctx, a.subjects.Result(), protocol.AppendResult(nil, a.result))
-	var reply protocol.Reply
-	if err == nil {
-		err = protocol.Decode(answer, &reply)
+// sendResult sends the task's result. The leader repeats the task if the result is lost.
+func (a *taskRunner[T]) sendResult(ctx context.Context) {
+	if _, err := requestResult(ctx, a.w.Conn, a.subjects.Result(), a.result); err != nil {
+		a.w.Log.Debug("cannot deliver a task result", zap.Error(err))
 	}
-	if err != nil || reply.Error != "" {
-		a.w.Log.Debug("the leader did not accept a task result", zap.Error(err), zap.String("why", reply.Error))
-		return false
-	}
-	return true
 }
 
-func (a *taskRunner[T]) describeProblem(ctx context.Context) error {
-	x, d, err := record.Initial(&a.w.Run, a.w.problem)
-	if err != nil {
-		return fmt.Errorf("creating the initial model: %w", err)
-	}
-	for _, warning := range d.Warnings {
-		a.w.Log.Warn(warning)
-	}
-	return SendDescription(d, x, a.result, func(r protocol.Result) bool {
-		a.result = r
-		return a.sendResult(ctx)
-	})
+// initialModel is the model that a run starts from, with the description of its problem.
+type initialModel[T vec.Float] struct {
+	x           []T
+	description *problem.Description
 }
 
-// SendDescription sends a problem's description and then the initial model x, as a series of results based
-// on template. It stops when send returns false.
-func SendDescription[T vec.Float](d *problem.Description, x []T, template protocol.Result, send func(protocol.Result) bool) error {
-	frames, err := compress.EncodeWhole(0, x)
-	if err != nil {
-		return fmt.Errorf("encoding the initial model: %w", err)
-	}
-	template.Problem = d
-	ok := send(template)
-	template.Problem = nil
-	for ok && len(frames) > 0 {
-		size := 0
-		for size < len(frames) && size+compress.MaxFrame <= protocol.MaxMessage/2 {
-			size += compress.SizeOf(frames[size:])
+// describeProblem sends the problem's description and the initial model, which it creates unless an
+// earlier attempt has. The leader repeats the task after an interruption, and the upload resumes.
+func (a *taskRunner[T]) describeProblem(ctx context.Context, m *initialModel[T]) (err error) {
+	if m.x == nil {
+		if m.x, m.description, err = record.Initial(&a.w.Run, a.w.problem); err != nil {
+			return fmt.Errorf("creating the initial model: %w", err)
 		}
-		template.Frames, frames = frames[:size], frames[size:]
-		ok = send(template)
+		for _, warning := range m.description.Warnings {
+			a.w.Log.Warn(warning)
+		}
+	}
+	switch err := SendDescription(ctx, a.w.Bulk, a.subjects.Result(), m.description, m.x, a.result); {
+	case errors.Is(err, compress.ErrNotFinite):
+		return fmt.Errorf("encoding the initial model: %w", err)
+	case err != nil:
+		a.w.Log.Debug("the upload of the initial model was interrupted", zap.Error(err))
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, transport.ErrNoResponders) {
+			a.w.Bulk.SwitchServer() // the server may be cut off from the leader
+		}
 	}
 	return nil
+}
+
+// releaseInitialModel recycles the initial model's vector once the run has that model.
+func (w *worker[T]) releaseInitialModel() {
+	runHasModel := w.models.newest != nil || w.neededVersionPlusOne > 0 && w.Run.Local.Pipeline == 0 // a pipeline prefetches version 0
+	if runHasModel && w.initialModel != nil && !w.runningTask.Describe {
+		w.models.vectors.put(w.initialModel.x)
+		w.initialModel = nil
+	}
 }
 
 // evaluate evaluates the task's version: base, or a download from the leader if base is nil.
@@ -144,8 +153,13 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 	var x []T
 	if base != nil {
 		x = base.X
-	} else if x = a.downloadVersion(ctx); x == nil {
-		return nil
+	} else {
+		x = a.w.models.vectors.get()
+		defer a.w.models.vectors.put(x)
+		if err := a.downloadVersion(ctx, x); err != nil {
+			a.w.Log.Debug("cannot download the version to evaluate", zap.Uint64("version", a.result.Task.Evaluate-1), zap.Error(err))
+			return nil
+		}
 	}
 	each := problem.Parallel(a.w.Cores)
 	var err error
@@ -175,19 +189,13 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 	return nil
 }
 
-// downloadVersion downloads the version to evaluate, which only the leader is sure to keep.
-func (a *taskRunner[T]) downloadVersion(ctx context.Context) []T {
-	reader, link := a.w.reader, new(downloadLink)
-	part := protocol.Part{Whole: true, Version: a.result.Task.Evaluate - 1}
-	from := downloadSource{a.w.Conn, a.subjects.FetchFrom(a.leaderHeartbeatAtStart.Node), part}
-	frames, err := link.downloadParts(ctx, from, reader.fullModelBytes, nil) // an upper bound: a model that starts as zeros is smaller
-	x := make([]T, a.w.models.dim)
-	if err == nil {
-		_, err = reader.decode(x, nil, protocol.Offer{Whole: true}, frames)
+// downloadVersion downloads the version to evaluate into x. Only the leader is sure to keep it.
+func (a *taskRunner[T]) downloadVersion(ctx context.Context, x []T) error {
+	reader, leader, version := a.w.reader, a.leaderHeartbeatAtStart, a.result.Task.Evaluate-1
+	from := downloadSource{
+		conn: a.w.Conn, subject: a.subjects.FetchFrom(leader.Node), part: protocol.Part{Whole: true, Version: version},
+		hasPieces: leader.Parts, // release 0.2.0 introduced both
 	}
-	if err != nil {
-		a.w.Log.Debug("cannot download the version to evaluate", zap.Uint64("version", from.part.Version), zap.Error(err))
-		return nil
-	}
-	return x
+	decoder := reader.newDecoder(x, nil, protocol.Offer{Whole: true, Version: version})
+	return new(downloadLink).download(ctx, from, reader.fullModelBytes, decoder) // an upper bound: a model with zeros is smaller
 }

@@ -348,19 +348,15 @@ func (l *loadGenerator) describeProblem(ctx context.Context) error {
 			asked = notes.Task.Describe
 		}
 	}
-	var err error
 	result := protocol.Result{Process: ingestProcessName, Task: protocol.Task{Describe: true}}
-	dim := l.clients[0].Codec.Dim()
-	return errors.Join(worker.SendDescription(none.New(ingestClientCount, dim).Describe(), make([]float32, dim), result,
-		func(r protocol.Result) bool {
-			for {
-				_, err = l.conn.Request(ctx, l.subjects.Result(), protocol.AppendResult(nil, r))
-				if !errors.Is(err, transport.ErrNoResponders) {
-					return err == nil
-				}
-				time.Sleep(50 * time.Millisecond) // a leader election is in progress
-			}
-		}), err)
+	x := make([]float32, l.clients[0].Codec.Dim())
+	for {
+		err := worker.SendDescription(ctx, l.conn, l.subjects.Result(), none.New(ingestClientCount, len(x)).Describe(), x, result)
+		if !errors.Is(err, transport.ErrNoResponders) {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond) // a leader election is in progress
+	}
 }
 
 func (l *loadGenerator) sendHeartbeat(ctx context.Context) error {

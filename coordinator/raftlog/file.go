@@ -213,8 +213,10 @@ func (f *File) Close() error { return errors.Join(f.writer.Flush(), f.file.Close
 func (f *File) remove() error { return errors.Join(f.file.Close(), os.Remove(f.path)) }
 
 // maxRecycledSegmentFiles is the number of obsolete files that are kept for recycling. Their blocks
-// are already allocated, on disk and in the page cache, so writing to them is cheaper.
-const maxRecycledSegmentFiles = 2
+// are already allocated, on disk and in the page cache, so writing to them is cheaper. Only files that
+// the log has needed become spares, and it needs them again before the next snapshot, so spares do
+// not raise the peak use of the disk.
+const maxRecycledSegmentFiles = 16
 
 func sparePath(dir string, i int) string { return filepath.Join(dir, fmt.Sprintf("spare-%d", i)) }
 

@@ -67,21 +67,28 @@ func RemoveTempFiles(dir string) error {
 }
 
 func replaceFile(path string, write func(io.Writer) error, sync func(*os.File) error) error {
+	return replaceFileWith(path, func(f *os.File) error {
+		out := bufio.NewWriterSize(f, 1<<16)
+		err := write(out)
+		if err == nil {
+			err = out.Flush()
+		}
+		if err == nil {
+			err = sync(f)
+		}
+		return err
+	})
+}
+
+// replaceFileWith has fill write a temporary file, and renames that file to path.
+func replaceFileWith(path string, fill func(*os.File) error) error {
 	// os.CreateTemp would use the mode 0600, but the umask should decide who may read the file.
 	name := fmt.Sprintf(".%s.%016x%s", filepath.Base(path), rand.Uint64(), tempSuffix)
 	f, err := os.OpenFile(filepath.Join(filepath.Dir(path), name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(f, 1<<16)
-	err = write(out)
-	if err == nil {
-		err = out.Flush()
-	}
-	if err == nil {
-		err = sync(f)
-	}
-	err = errors.Join(err, f.Close())
+	err = errors.Join(fill(f), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

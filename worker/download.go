@@ -1,0 +1,263 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"weir/protocol"
+	"weir/transport"
+	"weir/vec"
+)
+
+// download gets a newer model version, in as many attempts as it takes.
+type download[T vec.Float] struct {
+	base    *modelVersion[T] // the newest version that the worker has, or nil
+	target  *modelVersion[T]
+	request protocol.Want
+	decoder *versionDecoder[T] // the progress of an interrupted attempt; nil if there is none
+
+	// The result of the latest attempt.
+	bytes      int
+	deltaSizes []int
+	nodeBehind bool          // the node does not have the version yet, or may not give it to this worker yet
+	retryAfter time.Duration // how long until it does
+	err        error
+}
+
+// fetch makes one attempt to download and decode a version from any node. The transfer takes at
+// least pace(bytes).
+func (r *modelReader[T]) fetch(
+	ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T], pace func(int) time.Duration,
+) {
+	began := time.Now()
+	d.nodeBehind, d.retryAfter = false, 0
+	if d.err = r.downloadFromAnyNode(ctx, conn, s, d); d.err != nil || d.nodeBehind {
+		return
+	}
+	d.target.Number, d.bytes, d.deltaSizes = d.decoder.offer.Version, d.decoder.decodedBytes, d.decoder.deltaSizes
+	if rest := pace(d.bytes) - time.Since(began); rest > 0 {
+		d.err = sleep(ctx, rest)
+	}
+}
+
+func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T]) error {
+	offer, first, err := r.requestDownloadOffer(ctx, conn, s, d.request)
+	if err != nil {
+		return err
+	}
+	from := downloadSource{conn: conn, subject: s.FetchFrom(offer.Node), hasPieces: true}
+	if d.canResumeAt(offer) {
+		if err := d.downloadRest(ctx, &r.link, from); d.decoder != nil {
+			return err
+		}
+	}
+	if d.nodeBehind = offer.Behind || offer.Version < d.request.AtLeast || offer.Version < d.request.Have; d.nodeBehind {
+		d.retryAfter = time.Duration(offer.Wait)
+		return nil
+	}
+	d.decoder = nil
+	if err := r.validateDownloadOffer(offer, d.request.Have); err != nil {
+		return err
+	}
+	decoder := r.newDecoder(d.target.X, d.base, offer)
+	if err := decoder.write(first); err != nil {
+		return err
+	}
+	if d.decoder, from.hasPieces = decoder, offer.Pieces; len(first) > 0 {
+		from.part.Part = 1
+	}
+	return d.downloadRest(ctx, &r.link, from)
+}
+
+// canResumeAt reports whether the node that made an offer may have the rest of an interrupted
+// download. All nodes compute the same versions, and serve ranges of them without an offer. So a node
+// that offers a newer version, or that throttles new downloads, is worth a request too.
+func (d *download[T]) canResumeAt(o protocol.Offer) bool {
+	if d.decoder == nil {
+		return false
+	}
+	begun := d.decoder.offer
+	if !begun.Pieces || begun.Version < d.request.AtLeast {
+		return false
+	}
+	encodedAlike := o.Whole == begun.Whole && o.Bytes == begun.Bytes // releases encode zeros differently
+	return o.Wait > 0 || o.Pieces && (o.Version > begun.Version || o.Version == begun.Version && encodedAlike)
+}
+
+// downloadRest downloads what the decoder lacks. It drops the decoder after an error from which no
+// attempt can resume.
+func (d *download[T]) downloadRest(ctx context.Context, link *downloadLink, from downloadSource) error {
+	decoder := d.decoder
+	from.part.Have, from.part.Version, from.part.Whole = d.request.Have, decoder.offer.Version, decoder.offer.Whole
+	from.part.From = decoder.decodedBytes + len(decoder.undecoded)
+	err := link.download(ctx, from, decoder.offer.Bytes, decoder)
+	if err == nil && decoder.decodedBytes != decoder.offer.Bytes {
+		err = fmt.Errorf("%w: received %d bytes, but %d were announced", errInvalidOffer, decoder.decodedBytes, decoder.offer.Bytes)
+	}
+	decoder.undecoded = decoder.undecoded[:0] // no frame consists of two nodes' bytes
+	if errors.Is(err, errInvalidOffer) || errors.Is(err, errModelVersionEvicted) {
+		d.decoder = nil
+	}
+	return err
+}
+
+// requestDownloadOffer asks any node for a version, and returns its offer and the first bytes.
+func (r *modelReader[T]) requestDownloadOffer(
+	ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want,
+) (protocol.Offer, []byte, error) {
+	w.Most = r.link.pieceSize()
+	began := time.Now()
+	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.requestTimeout())
+	if err != nil {
+		r.link.recordFailure(err, time.Since(began))
+		return protocol.Offer{}, nil, err
+	}
+	offer, first, err := protocol.DecodeOffer(answer)
+	r.link.recordPiece(len(first), time.Since(began))
+	return offer, first, err
+}
+
+// downloadSource identifies the node and the version to download.
+type downloadSource struct {
+	conn      transport.Conn
+	subject   string
+	part      protocol.Part // the first part that is missing
+	hasPieces bool          // the node serves byte ranges
+}
+
+// download passes a download to sink until sink is complete. The download ends at the offset end at
+// the latest.
+func (l *downloadLink) download(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
+	get := l.downloadPieces
+	if !from.hasPieces {
+		get = l.downloadParts
+	}
+	err := get(ctx, from, end, sink)
+	if err == nil && !sink.isComplete() {
+		err = fmt.Errorf("%w: frames are missing after %d bytes", errInvalidOffer, end)
+	}
+	return err
+}
+
+// pieceResult is the outcome of one range request.
+type pieceResult struct {
+	protocol.Part
+	bytes []byte
+	took  time.Duration
+	err   error
+}
+
+// downloadPieces downloads with concurrent range requests. Pieces that time out are requested again
+// as long as the download makes progress.
+func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
+	ctx, cancel := context.WithCancel(ctx)
+	results, inFlight := make(chan pieceResult, protocol.MaxInFlight), 0
+	defer func() {
+		for cancel(); inFlight > 0; inFlight-- {
+			<-results
+		}
+	}()
+	request := func(p protocol.Part) {
+		inFlight++
+		timeout := l.requestTimeout()
+		go func() { // ends with ctx
+			began := time.Now()
+			b, err := l.request(ctx, from.conn, from.subject, protocol.Encode(p), timeout)
+			results <- pieceResult{p, b, time.Since(began), err}
+		}()
+	}
+	next, order, lastProgress := from.part, pieceOrder{next: from.part.From, sink: sink}, time.Now()
+	var timedOut []protocol.Part
+	for order.next < end && !sink.isComplete() {
+		switch hasRoom := !l.isWindowFull(inFlight); {
+		case len(timedOut) > 0 && (hasRoom || inFlight < piecesPerWindow): // repeating a large window would overflow the node's buffer
+			request(timedOut[0])
+			timedOut = timedOut[1:]
+			continue
+		case hasRoom && next.From < min(end, order.next+2*maxWindowBytes): // the limit bounds the pieces that wait for a lost one
+			next.Most = min(l.pieceSize(), end-next.From)
+			request(next)
+			next.From += next.Most
+			continue
+		}
+		a := <-results
+		inFlight--
+		switch {
+		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(lastProgress) < protocol.Stalled:
+			l.recordFailure(a.err, a.took)
+			timedOut = append(timedOut, a.Part)
+		case a.err != nil:
+			return a.err
+		default:
+			lastProgress = time.Now()
+			l.recordPiece(len(a.bytes), a.took)
+			if err := order.add(a); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// pieceOrder passes pieces that arrive in any order to a sink.
+type pieceOrder struct {
+	next  int                 // the offset that the sink needs next
+	early map[int]pieceResult // by offset
+	sink  downloadSink
+}
+
+// add accepts a piece. A piece may be short only if it completes the sink.
+func (o *pieceOrder) add(a pieceResult) error {
+	if o.early == nil {
+		o.early = map[int]pieceResult{}
+	}
+	o.early[a.From] = a
+	for a, found := o.early[o.next]; found && !o.sink.isComplete(); a, found = o.early[o.next] {
+		delete(o.early, o.next)
+		if len(a.bytes) == 0 {
+			return errModelVersionEvicted
+		}
+		if err := o.sink.write(a.bytes); err != nil {
+			return err
+		}
+		if len(a.bytes) != a.Most && !o.sink.isComplete() {
+			return fmt.Errorf("%w: received %d bytes instead of %d", errInvalidOffer, len(a.bytes), a.Most)
+		}
+		o.next += a.Most
+	}
+	return nil
+}
+
+// downloadParts downloads numbered parts one after another. Nodes of the first release ignore From
+// and Most, and send whole frames.
+func (l *downloadLink) downloadParts(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
+	for p := from.part; p.From < end && !sink.isComplete(); p.Part++ {
+		p.Most = l.pieceSize()
+		began := time.Now()
+		b, err := l.request(ctx, from.conn, from.subject, protocol.Encode(p), maxPieceTimeout)
+		if err != nil {
+			return err
+		}
+		if len(b) == 0 {
+			return errModelVersionEvicted
+		}
+		l.recordPiece(len(b), time.Since(began))
+		if err := sink.write(b); err != nil {
+			return err
+		}
+		p.From += len(b)
+	}
+	return nil
+}
+
+// sleep waits for d, or returns ctx's error.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
