@@ -61,6 +61,7 @@ func (c Config) Validate() error {
 	}
 	if kindsValid { // the checks below call methods on the kinds, so none may be nil
 		v.checkUnusedKeys()
+		v.checkPrivacy()
 		v.checkName()
 		v.checkOwnedBlocks()
 		v.checkOwnData()

@@ -30,6 +30,10 @@ func (k Key) buildExample(all []Key) string {
 		}
 		i := slices.IndexFunc(all, func(above Key) bool { return above.Name == parentKey(at.Name) })
 		if i < 0 {
+			if slices.Contains(set, [2]string{"privacy.kind", "sample"}) { // only a trainer can follow its plan
+				add("problem.command", "[python, train.py]")
+				add("problem.kind", "program")
+			}
 			return strings.Join(formatFlowYAML(set), "\n")
 		}
 		at = all[i]
