@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"weir/internal/capacity"
 	"weir/internal/supervise"
 	"weir/worker"
 )
@@ -37,7 +38,7 @@ func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 }
 
 // supervisorEventCore is a zapcore.Core that reports the log entries that a supervisor acts on as
-// structured events: the errors of a trainer, and errors caused by a full disk.
+// structured events: the errors of a trainer, what a large run needs, and errors caused by a full disk.
 type supervisorEventCore struct {
 	zapcore.LevelEnabler
 	reportEvent func(supervise.Event)
@@ -68,6 +69,9 @@ func (c supervisorEventCore) Write(entry zapcore.Entry, fields []zapcore.Field) 
 			e.Error = cause.Error()
 		}
 		c.reportEvent(e)
+	}
+	if entry.LoggerName == capacity.LogName {
+		c.reportEvent(supervise.Event{Kind: supervise.Capacity, Message: entry.Message})
 	}
 	if supervise.IsDiskFull(cause) {
 		c.reportEvent(supervise.Event{Kind: supervise.DiskFull})

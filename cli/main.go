@@ -21,6 +21,7 @@ import (
 	"weir/config"
 	"weir/coordinator/quorum"
 	"weir/internal/build"
+	"weir/internal/capacity"
 	"weir/internal/supervise"
 	"weir/service/member"
 	"weir/transport"
@@ -195,7 +196,7 @@ func isPermanentError(err error) bool {
 	var refused *worker.RefusedError
 	var unopened *worker.TrainerStartError
 	return errors.As(err, &folder) || errors.As(err, &refused) || errors.As(err, &unopened) ||
-		errors.Is(err, worker.ErrState) || errors.Is(err, member.ErrRevoked) ||
+		errors.Is(err, worker.ErrState) || errors.Is(err, member.ErrRevoked) || errors.Is(err, capacity.ErrInsufficient) ||
 		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrUnexpectedKeys)
 }
 

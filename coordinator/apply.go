@@ -18,6 +18,8 @@ import (
 func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.awaitVectorReadersLocked()
+	versionsBefore := n.versionsSinceSnapshot
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
 			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
@@ -27,9 +29,12 @@ func (n *node[T]) Apply(l *raft.Log) any {
 		}
 	}
 	n.bytesSinceSnapshot += int64(len(l.Extensions) + len(l.Data))
-	if n.isSnapshotDueLocked() {
+	// A snapshot stops a node that spills, so it follows a commit: the workers are then busy with
+	// their next round, and the state holds no part of an update.
+	if n.isSnapshotDueLocked() && (!n.spills.Load() || n.versionsSinceSnapshot > versionsBefore) {
 		select {
 		case n.snapshotRequests <- struct{}{}:
+			n.snapshotRequested = true
 		default:
 		}
 	}
@@ -74,12 +79,22 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	if e.Kind == replica.AdmissionEntry && e.Decision != nil {
 		n.counters.countVerdict(e.Decision)
 	}
+	if e.Kind == replica.ProblemEntry {
+		if err := n.planResourcesLocked(n.state.Dim()); err != nil {
+			n.failFatallyLocked(err)
+			return err
+		}
+	}
 	if e.Opened {
 		n.sizeForModelLocked()
 	}
 	if e.Version != nil {
 		n.versionsSinceSnapshot++
-		n.recentModelDeltas.add(e.Version.Version, n.state.Model.Frames(n.recentModelDeltas.takeSpareBuffer()))
+		if model := n.state.Model; !n.spills.Load() {
+			n.recentModelDeltas.add(e.Version.Version, model.Frames(n.recentModelDeltas.takeSpareBuffer()))
+		} else if err := n.deltaFiles.add(n.cfg.Dir, e.Version.Version, model.Delta(), model.Dense()); err != nil {
+			return err
+		}
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
 			zap.Float64("loss", e.Version.TrainLoss))
 		n.scheduleDigestLocked(e.Version.Version)
@@ -89,7 +104,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != ""); err != nil {
+	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.parametersOf); err != nil {
 		return err
 	}
 	if e.Finished {

@@ -42,8 +42,10 @@ func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T]) error
 }
 
 // saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says
-// whether the run keeps its best model.
-func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State[T], e *replica.Effect, keepBest bool) error {
+// whether the run keeps its best model, and parametersOf reads a retained version.
+func (k *modelCheckpointer[T]) saveCheckpoints(
+	rec *record.Run, s *replica.State[T], e *replica.Effect, keepBest bool, parametersOf func(*ledger.Version[T]) ([]T, error),
+) error {
 	if rec == nil {
 		return nil
 	}
@@ -67,7 +69,13 @@ func (k *modelCheckpointer[T]) saveCheckpoints(rec *record.Run, s *replica.State
 		held := slices.Concat(k.nextBestModelCandidates, k.laterBestModelCandidates)
 		i := slices.IndexFunc(held, func(v *ledger.Version[T]) bool { return v.Number == best.Version })
 		if i >= 0 {
-			err = rec.Keep(s.Saved(held[i].X), best)
+			x := held[i].X
+			if x == nil { // the version is in a file
+				x, err = parametersOf(held[i])
+			}
+			if err == nil {
+				err = rec.Keep(s.Saved(x), best)
+			}
 		} else { // this node no longer has that version; the leader saves it
 			err = rec.Forget()
 		}

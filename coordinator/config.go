@@ -12,6 +12,7 @@ import (
 	"weir/config"
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
+	"weir/internal/capacity"
 	"weir/keys"
 	"weir/transport"
 )
@@ -61,7 +62,9 @@ type Config struct {
 	segmentBytes       int                         // size of a log file, in bytes
 	diskWriteHook      func() error                // called before each disk write to inject errors; may be nil
 	wallClock          func(t time.Time) time.Time // fakes the wall clock at t; nil uses wallTime
-	freeDiskSpace      func(dir string) uint64     // fakes the free disk space in bytes; nil uses freeSpace
+	freeDiskSpace      func(dir string) uint64     // fakes the free disk space in bytes; nil asks the system
+	machine            *capacity.Machine           // fakes the machine's capacity; nil measures it
+	alwaysSpill        bool                        // makes the node spill however small the model is
 	counters           *counters                   // lets a test read the node's counters; nil allocates new counters
 }
 
@@ -74,7 +77,7 @@ func (c *Config) validate() error {
 		c.wallClock = wallTime
 	}
 	if c.freeDiskSpace == nil {
-		c.freeDiskSpace = freeSpace
+		c.freeDiskSpace = capacity.FreeDiskBytes
 	}
 	if c.Subjects == (transport.Subjects{}) {
 		c.Subjects = transport.NewSubjects(c.Run.Name)
@@ -96,23 +99,16 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// maxUpdateBytes limits the size of an update, because every node writes it to its log at about 100
-// MB/s.
-const maxUpdateBytes = 256 << 20
-
-// checkModelSize returns an error if a model with dim parameters is too large for the log or the
-// memory budget.
+// checkModelSize returns an error if a model with dim parameters is too large for the memory budget
+// or for this machine.
 func (c *Config) checkModelSize(dim int) error {
-	if bytes := vectorBytes(c.Run, dim); c.Run.Compress.Lossless() && bytes > maxUpdateBytes {
-		return c.Run.Fault("compress.kind",
-			"an uncompressed update of %d MB is too large for the replicated log: must be topk, quant or another lossy compressor", bytes/1e6)
-	}
 	if need := feedbackMirrorBytes(c.Run, dim); need > int64(c.Run.Compress.ServerMemory().Budget) {
 		return c.Run.Fault("compress.budget",
 			"%s stores a vector for each of %d clients on every node, %d MB in all: raise the budget, or choose memory mean or feedback ec",
 			compress.Feedbacks.NameOf(c.Run.Compress.Feedback), c.Run.Clients.Count, need/1e6)
 	}
-	return nil
+	_, err := c.planResources(dim)
+	return err
 }
 
 // allowsAnonymousHTTP reports whether HTTP may be served without authentication: it is disabled,

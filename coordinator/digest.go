@@ -87,6 +87,7 @@ func (n *node[T]) scheduleDigestLocked(version uint64) {
 		job := digestJob[T]{model.Hold(model.Newest())}
 		select {
 		case n.digestJobs <- job:
+			n.vectorReaders.count++
 		default:
 			model.Release(job.version)
 		}
@@ -98,10 +99,14 @@ func (n *node[T]) runDigestLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
+			n.mu.Lock()
+			n.vectorReaders.abandoned = true
+			n.mu.Unlock()
 			return
 		case job := <-n.digestJobs:
 			x := replica.Digest{Version: job.version.Number, Digest: ledger.Digest(job.version.X)}
 			n.mu.Lock()
+			n.vectorReaders.count--
 			n.state.Model.Release(job.version)
 			n.recordDigestLocked(x)
 			n.publishStatusLocked()

@@ -24,9 +24,53 @@ const (
 
 // cachedDownload is an encoded full model, or the delta between two versions.
 type cachedDownload struct {
-	protocol.Part // the cache key; only Have, Version and Whole are used
-	frames        []byte
+	protocol.Part                              // the cache key; only Have, Version and Whole are used
+	frames        []byte                       // nil if source is set
+	source        downloadSource               // set if the node spills
+	frameEnds     []int                        // offset of the end of each frame; computed on demand from frames
 	readers       map[string]*downloadProgress // by worker name
+}
+
+// size returns the download's length in bytes.
+func (s *cachedDownload) size() int {
+	if s.source == nil {
+		return len(s.frames)
+	}
+	return frameStart(s.frameEnds, len(s.frameEnds))
+}
+
+// readRange returns a copy of at most count bytes from an offset on. The result is empty if there
+// are no such bytes, or if the node no longer has them.
+func (s *cachedDownload) readRange(offset, count int) []byte {
+	offset = min(offset, s.size())
+	count = min(count, s.size()-offset)
+	if s.source == nil {
+		return slices.Clone(s.frames[offset:][:count])
+	}
+	b := make([]byte, count)
+	if s.source.read(b, offset) != nil {
+		return nil
+	}
+	return b
+}
+
+// findPart splits the download into parts at frame boundaries, and returns the range of part k and
+// the number of parts. Workers of the first release download in such parts.
+func (s *cachedDownload) findPart(k int) (offset, count, parts int) {
+	if s.frameEnds == nil {
+		s.frameEnds = appendFrameEnds(nil, s.frames)
+	}
+	begin := 0
+	for i, end := range s.frameEnds {
+		if i+1 < len(s.frameEnds) && s.frameEnds[i+1]-begin <= maxDownloadPartBytes {
+			continue
+		}
+		if parts == k {
+			offset, count = begin, end-begin
+		}
+		begin, parts = end, parts+1
+	}
+	return offset, count, max(parts, 1)
 }
 
 // downloadProgress tracks one worker's progress through a download.
@@ -52,18 +96,28 @@ func (k *downloadCache) findLocked(p protocol.Part) *cachedDownload {
 // evictAndAllocateLocked evicts entries until size bytes fit, and returns a buffer for them. Idle
 // entries are evicted first. If all entries are in use, the older half is spared, so that every
 // download eventually completes and new downloads can still start. The caller must hold k.mu.
-func (k *downloadCache) evictAndAllocateLocked(size, modelBytes int) (buf []byte) {
+func (k *downloadCache) evictAndAllocateLocked(size, modelBytes int) []byte {
+	if buf := k.evictLocked(size, modelBytes); buf != nil {
+		return buf
+	}
+	return make([]byte, 0, size)
+}
+
+// evictLocked is like evictAndAllocateLocked, but returns nil unless an evicted buffer is suitable.
+func (k *downloadCache) evictLocked(size, modelBytes int) (buf []byte) {
 	now, limit := time.Now(), max(maxCachedModels*modelBytes, minCacheBytes)
 	used, idle := size, 1
 	for _, s := range k.entries {
-		used += cap(s.frames)
+		used += max(cap(s.frames), s.size())
 		if !s.pruneReaders(now) {
 			idle++
 		}
 	}
 	drop := func(s *cachedDownload) {
-		used -= cap(s.frames)
-		if c := cap(s.frames); c >= size && c <= 2*size {
+		used -= max(cap(s.frames), s.size())
+		if s.source != nil {
+			s.source.close()
+		} else if c := cap(s.frames); c >= size && c <= 2*size {
 			buf = s.frames[:0]
 		}
 	}
@@ -80,9 +134,6 @@ func (k *downloadCache) evictAndAllocateLocked(size, modelBytes int) (buf []byte
 		drop(k.entries[i])
 		k.entries = slices.Delete(k.entries, i, i+1)
 	}
-	if buf == nil {
-		buf = make([]byte, 0, size)
-	}
 	return buf
 }
 
@@ -94,11 +145,57 @@ func (k *downloadCache) addLocked(p protocol.Part, frames []byte) *cachedDownloa
 	return s
 }
 
+// addSourceLocked evicts entries as necessary, and inserts one that is read from source. The caller
+// must hold k.mu, and must not hold node.mu.
+func (k *downloadCache) addSourceLocked(p protocol.Part, source downloadSource, frameEnds []int, modelBytes int) *cachedDownload {
+	s := newCachedDownload(p, nil)
+	if s.source, s.frameEnds = source, frameEnds; s.size() > 0 { // empty entries would never fill the cache
+		k.evictLocked(s.size(), modelBytes)
+		k.entries = append(k.entries, s)
+	}
+	return s
+}
+
+// pauseIdleSourcesLocked pauses the sources that no worker is reading. The caller must hold k.mu,
+// and must not hold node.mu.
+func (k *downloadCache) pauseIdleSourcesLocked() {
+	now := time.Now()
+	for _, s := range k.entries {
+		if s.source != nil && !s.hasActiveReader(now) {
+			s.source.pause()
+		}
+	}
+}
+
+// clear drops all entries. The caller must not hold node.mu.
+func (k *downloadCache) clear() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, s := range k.entries {
+		if s.source != nil {
+			s.source.close()
+		}
+	}
+	k.entries = nil
+}
+
+// isOver reports whether a download of size bytes has finished or stalled.
+func (r *downloadProgress) isOver(size int, now time.Time) bool {
+	return r.sentBytes >= size || now.Sub(r.lastRequest) > protocol.Stalled
+}
+
+func (s *cachedDownload) hasActiveReader(now time.Time) bool {
+	for _, r := range s.readers {
+		if !r.isOver(s.size(), now) {
+			return true
+		}
+	}
+	return false
+}
+
 // pruneReaders removes finished and stalled downloads, and reports whether any remain.
 func (s *cachedDownload) pruneReaders(now time.Time) bool {
-	maps.DeleteFunc(s.readers, func(_ string, r *downloadProgress) bool {
-		return r.sentBytes >= len(s.frames) || now.Sub(r.lastRequest) > protocol.Stalled
-	})
+	maps.DeleteFunc(s.readers, func(_ string, r *downloadProgress) bool { return r.isOver(s.size(), now) })
 	return len(s.readers) > 0
 }
 
@@ -117,7 +214,7 @@ func (s *cachedDownload) continueDownload(worker string, bytes int) (cost float6
 		return 0
 	}
 	r.sentBytes, r.lastRequest = r.sentBytes+bytes, now
-	if r.sentBytes <= 2*len(s.frames) {
+	if r.sentBytes <= 2*s.size() {
 		return 0
 	}
 	return uselessMessageCost + float64(bytes)/uselessBytesPerToken

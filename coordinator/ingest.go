@@ -25,11 +25,12 @@ type updateReceiver[T vec.Float] struct {
 	l                   *leader[T]
 	ctx                 context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
 	partialUpdates      map[uint32]*update
+	spooledUpdates      map[uint32]*update // each client's newest complete update that has a spool
 	lastExpiryCheckTime time.Time
 }
 
 func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateReceiver[T] {
-	return &updateReceiver[T]{l: l, ctx: ctx, partialUpdates: map[uint32]*update{}}
+	return &updateReceiver[T]{l: l, ctx: ctx, partialUpdates: map[uint32]*update{}, spooledUpdates: map[uint32]*update{}}
 }
 
 // handleFrame validates one frame message and adds it to its update.
@@ -162,6 +163,12 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 // appendFrame appends a verified frame to its update. Out-of-order frames are dropped, and the
 // cumulative acknowledgement tells the client where to resume (go-back-N).
 func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame, m protocol.Frame, size int) {
+	if u := in.spooledUpdates[f.Client]; u.isWaitingForLog() && u.process == host.process && u.seq == f.Seq {
+		// The log is slower than the worker's retransmission timeout, but nothing was lost.
+		in.l.n.chargeSender(host.name, frameTokenCost(size))
+		in.acknowledgeFrames(host, f, u)
+		return
+	}
 	u := in.partialUpdates[f.Client]
 	if u != nil && u.process != host.process {
 		in.dropPartialUpdate(f.Client)
@@ -172,9 +179,9 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 			return
 		}
 	}
-	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != len(u.frames) {
+	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != u.frameCount() {
 		in.l.n.chargeSender(host.name, frameTokenCost(size))
-		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > len(u.frames) {
+		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > u.frameCount() {
 			in.acknowledgeFrames(host, f, u)
 			return
 		}
@@ -188,13 +195,20 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 		u.receivedBytes += size
 		u.lastFrameTime = time.Now()
-		u.frames = append(u.frames, m.Bytes)
+		if err := u.appendFrame(m.Bytes); err != nil {
+			in.l.n.failOnSpillError(err)
+			in.dropPartialUpdate(f.Client)
+			return
+		}
 	}
-	if f.Fragments > 1 && (len(u.frames)%(protocol.MaxInFlight/4) == 0 || len(u.frames) == int(f.Fragments)) {
+	if f.Fragments > 1 && (u.frameCount()%(protocol.MaxInFlight/4) == 0 || u.frameCount() == int(f.Fragments)) {
 		in.acknowledgeFrames(host, f, u)
 	}
-	if len(u.frames) == int(f.Fragments) {
+	if u.frameCount() == int(f.Fragments) {
 		delete(in.partialUpdates, f.Client) // the leader loop releases the update's quota
+		if u.spool != nil {
+			in.spooledUpdates[f.Client] = &update{process: u.process, seq: u.seq, spool: u.spool}
+		}
 		in.sendToLeaderLoop(u)
 	}
 }
@@ -219,7 +233,15 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	}
 	u := &update{
 		client: f.Client, worker: host.name, process: host.process, seq: f.Seq, baseVersion: f.Base, report: *report,
-		frames: make([][]byte, 0, f.Fragments), reservedBytes: reserve,
+		reservedBytes: reserve,
+	}
+	var err error
+	if f.Fragments == 1 || !in.l.n.spills.Load() {
+		u.frames = make([][]byte, 0, f.Fragments)
+	} else if u.spool, err = newSpool(in.l.n.cfg.Dir); err != nil {
+		in.l.n.failOnSpillError(err)
+		in.l.bufferQuota.release(u)
+		return nil
 	}
 	in.partialUpdates[f.Client] = u
 	return u
@@ -252,7 +274,7 @@ func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.
 	n.mu.Unlock()
 	note.AckSeq = f.Seq
 	if u != nil && u.seq == f.Seq {
-		note.Received = uint32(len(u.frames))
+		note.Received = uint32(u.frameCount())
 	}
 	in.l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
 }

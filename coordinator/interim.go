@@ -24,6 +24,7 @@ func (n *node[T]) SaveInterim() error {
 		return nil
 	}
 	newest := s.Model.Hold(s.Model.Newest())
+	n.vectorReaders.count++
 	interim, err := record.NewInterim(s.Summary(), s.Saved(newest.X))
 	flushErr := n.runRecord.Flush()
 	n.mu.Unlock()
@@ -32,6 +33,7 @@ func (n *node[T]) SaveInterim() error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.vectorReaders.count--
 	s.Model.Release(newest)
 	return errors.Join(err, flushErr)
 }

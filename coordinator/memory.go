@@ -1,11 +1,26 @@
 package coordinator
 
 import (
+	"cmp"
+	"math"
 	"os"
 	"runtime/debug"
 
+	"go.uber.org/zap"
+
+	"weir/compress"
 	"weir/config"
+	"weir/internal/capacity"
 	"weir/ledger"
+	"weir/outer"
+)
+
+// A node spills (spill.go) if the model is large, or if the machine lacks the memory to do without.
+// Smaller models stay in memory, where dense updates can be pre-aggregated and snapshots do not
+// stop the run. See docs/benchmarks.md#memory.
+const (
+	maxInMemoryModelBytes = 128 << 20
+	minSpilledModelBytes  = 8 << 20 // below this size, spilling saves less than the program itself takes
 )
 
 const (
@@ -13,11 +28,24 @@ const (
 	partialUpdateCopies = 3                       // copies of a partially replicated update while a snapshot is written
 	memorySlackBytes    = 150<<20 + minCacheBytes // buffers, small in-flight updates and garbage
 	binaryOverheadBytes = 100 << 20               // memory that the garbage collector does not account for
+
+	// A node that spills collects garbage as soon as it reaches this percentage of the live heap. A
+	// heap of a few large vectors is collected in a millisecond.
+	spillGarbagePercent  = 5
+	minSpillGarbageBytes = 16 << 20
+	spillSlackBytes      = 100 << 20 // frames in raft's and NATS's queues
 )
 
-// MaxMemoryBytes returns the upper bound on a node's memory use, in bytes, for a model with dim parameters.
-// See docs/benchmarks.md#memory.
+// MaxMemoryBytes returns the upper bound on a node's memory use, in bytes, for a model with dim
+// parameters.
 func MaxMemoryBytes(run config.Config, dim int) int64 {
+	if vectorBytes(run, dim) > maxInMemoryModelBytes {
+		return maxBytesWithSpilling(run, dim)
+	}
+	return maxBytesWithoutSpilling(run, dim)
+}
+
+func maxBytesWithoutSpilling(run config.Config, dim int) int64 {
 	models := ledger.Vectors(run.Ledger(), run.Compress, run.Outer.Optimiser) + encodedModelCopies
 	others := 2*feedbackMirrorBytes(run, dim) + memorySlackBytes + gcOverheadBytes(run, dim) // snapshots copy mirrors on write
 	if run.Compress.Lossless() {                                                             // updates are as large as the model
@@ -28,8 +56,53 @@ func MaxMemoryBytes(run config.Config, dim int) int64 {
 	return int64(models)*vectorBytes(run, dim) + others
 }
 
-// gcOverheadBytes returns the bytes that GOMEMLIMIT does not cover: the binary, and one extra
-// vector that is allocated during a collection.
+func maxBytesWithSpilling(run config.Config, dim int) int64 {
+	model := vectorBytes(run, dim)
+	state, scratch := ledger.CountVectors(run.Ledger(), run.Compress, run.Outer.Optimiser)
+	live := int64(state+scratch)*model + encodedBytes(run, run.Compress, dim) + deltaBytes(run, dim)
+	if run.Compress.Few() || run.Compress.Density() > 0 {
+		live += model / 4 // sparse updates waiting for the next commit
+	}
+	if run.Evaluate.By == "node" {
+		live += model
+	}
+	if run.Checkpoint.Best != "" {
+		live += model // a replaced version is read back from its file
+	}
+	if run.Combines() {
+		live += 3 * model // the program's result, as it is returned, proposed and applied
+	}
+	if mirrors := feedbackMirrorBytes(run, dim); mirrors > 0 {
+		live += 2*mirrors + 2*model // a snapshot's mirrors are encoded one by one, and decoded together
+	}
+	return live + max(live*spillGarbagePercent/100, minSpillGarbageBytes) + spillSlackBytes + binaryOverheadBytes
+}
+
+// encodedBytes returns the maximum size of a vector that is encoded with the configuration c.
+func encodedBytes(run config.Config, c compress.Config, dim int) int64 {
+	if !c.Lossless() {
+		if run.Problem.Float64() {
+			if codec, err := compress.NewCodec[float64](c, dim, 0); err == nil {
+				return int64(codec.Fragments()) * compress.MaxFrame
+			}
+		} else if codec, err := compress.NewCodec[float32](c, dim, 0); err == nil {
+			return int64(codec.Fragments()) * compress.MaxFrame
+		}
+	}
+	return vectorBytes(run, dim)
+}
+
+// deltaBytes returns the maximum size of the encoded difference between two versions, or 0 if
+// versions are only sent in full.
+func deltaBytes(run config.Config, dim int) int64 {
+	if _, linear := run.Outer.Optimiser.(outer.Linear); run.Compress.Versions().Lossless() && !(linear && run.Compress.Few()) {
+		return 0
+	}
+	return encodedBytes(run, run.Compress.Versions(), dim)
+}
+
+// gcOverheadBytes returns the bytes that GOMEMLIMIT does not cover without spilling: the binary,
+// and one extra vector that is allocated during a collection.
 func gcOverheadBytes(run config.Config, dim int) int64 {
 	return binaryOverheadBytes + vectorBytes(run, dim)
 }
@@ -51,16 +124,120 @@ func vectorBytes(run config.Config, dim int) int64 {
 	return 4 * int64(dim)
 }
 
-// configureGC configures the garbage collector so that collections are rare and the process stays
-// within the bound given by Memory. GOGC and GOMEMLIMIT take precedence.
-func (c *Config) configureGC(dim int) {
-	if !c.OwnProcess {
-		return
+// Disk space that a node needs besides the log since the newest snapshot.
+const (
+	snapshotsOnDisk    = 3         // raft keeps two, and writes the next
+	spilledModelCopies = 2         // replaced versions that are still downloaded or evaluated
+	logSlackBytes      = 320 << 20 // entries before the newest snapshot, and recycled log files
+)
+
+// maxDiskBytes returns the disk space that a node needs for a run, without a recorded log and
+// without the CSV files, which grow for as long as the run lasts.
+func maxDiskBytes(run config.Config, dim int, spills bool) int64 {
+	model, update := vectorBytes(run, dim), encodedBytes(run, run.Compress, dim)
+	state, _ := ledger.CountVectors(run.Ledger(), run.Compress, run.Outer.Optimiser)
+	total := max(snapshotThresholdBytes, snapshotThresholdInModels*model) + logSlackBytes
+	total += model // the final model
+	if every := run.Checkpoint.Every.Versions; every > 0 {
+		total += int64(run.Stop.Versions/every) * model
+	}
+	if run.Checkpoint.Best != "" {
+		total += 2 * model // the best model, and the next while it is written
+	}
+	if spills {
+		state--                                 // the window's sum is zero after a commit, and takes no space
+		total += int64(run.InFlight()) * update // the log grows until the commit
+		total += min(int64(run.InFlight())*update, bufferQuotaInDenseUpdates*model) + spilledModelCopies*model
+		if deltaBytes(run, dim) > 0 {
+			total += model
+		}
+	}
+	return total + snapshotsOnDisk*(int64(state)*model+feedbackMirrorBytes(run, dim))
+}
+
+// EstimateNeed returns the memory and the disk space that a node needs for a model with dim
+// parameters.
+func EstimateNeed(run config.Config, dim int) capacity.Need {
+	return estimateNeed(run, dim, vectorBytes(run, dim) > maxInMemoryModelBytes)
+}
+
+// Earlier releases refused larger models and updates. A run within these limits may have worked with
+// less than the bounds, so it is refused only if not even the state and the final model would fit.
+const (
+	maxDimOfEarlierReleases         = 1 << 28
+	maxUpdateBytesOfEarlierReleases = 256 << 20
+)
+
+func estimateNeed(run config.Config, dim int, spills bool) capacity.Need {
+	need := capacity.Need{Process: "a node", Parameters: dim, Disk: capacity.Range{Max: maxDiskBytes(run, dim, spills)}}
+	if need.Memory.Max = maxBytesWithoutSpilling(run, dim); spills {
+		need.Memory.Max = maxBytesWithSpilling(run, dim)
+	}
+	need.Memory.Min, need.Disk.Min = need.Memory.Max, need.Disk.Max
+	if dim <= maxDimOfEarlierReleases && (!run.Compress.Lossless() || vectorBytes(run, dim) <= maxUpdateBytesOfEarlierReleases) {
+		state, _ := ledger.CountVectors(run.Ledger(), run.Compress, run.Outer.Optimiser)
+		need.Memory.Min, need.Disk.Min = int64(state)*vectorBytes(run, dim), vectorBytes(run, dim)
+	}
+	return need
+}
+
+// resourcePlan says how a node uses its machine.
+type resourcePlan struct {
+	capacity.Need
+	machine capacity.Machine
+	spills  bool
+}
+
+// planResources decides whether the node spills. It returns an error if the machine is too small
+// for the run.
+func (c *Config) planResources(dim int) (p resourcePlan, err error) {
+	if c.machine != nil {
+		p.machine = *c.machine
+	} else {
+		p.machine = capacity.Measure(c.Dir)
+	}
+	limit := cmp.Or(p.machine.Memory, math.MaxInt64)
+	if os.Getenv("GOMEMLIMIT") != "" {
+		limit = min(limit, debug.SetMemoryLimit(-1))
+	}
+	model := vectorBytes(c.Run, dim)
+	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run, dim)
+	p.spills = model > maxInMemoryModelBytes || lacksMemory || c.alwaysSpill
+	p.Need = estimateNeed(c.Run, dim, p.spills)
+	return p, p.machine.Check(p.Need)
+}
+
+// planResourcesLocked checks the machine, says what the run needs, and configures the node for a
+// model with dim parameters. Only its first call has an effect.
+func (n *node[T]) planResourcesLocked(dim int) error {
+	if n.hasPlannedResources {
+		return nil
+	}
+	plan, err := n.cfg.planResources(dim)
+	if err != nil {
+		return err
+	}
+	plan.machine.Announce(n.log.With(zap.Bool("spills", plan.spills)), plan.Need)
+	n.hasPlannedResources = true
+	n.spills.Store(plan.spills)
+	if n.cfg.OwnProcess {
+		plan.configureGC(n.cfg.Run, dim)
+	}
+	return nil
+}
+
+// configureGC configures the garbage collector so that the process stays within the plan. GOGC and
+// GOMEMLIMIT take precedence.
+func (p *resourcePlan) configureGC(run config.Config, dim int) {
+	percent, limit := 400, p.Memory.Max-gcOverheadBytes(run, dim) // collections are rare
+	if p.spills {
+		percent = max(spillGarbagePercent, int(100*minSpillGarbageBytes/(p.Memory.Max-binaryOverheadBytes)))
+		limit = p.Memory.Max - binaryOverheadBytes
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
+		debug.SetGCPercent(percent)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(MaxMemoryBytes(c.Run, dim) - gcOverheadBytes(c.Run, dim))
+		debug.SetMemoryLimit(limit)
 	}
 }

@@ -79,12 +79,18 @@ type node[T vec.Float] struct {
 	statusView       atomic.Pointer[statusView]
 	restartErr       atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
 	startupStep      atomic.Value                 // a string that describes the current startup step
+	spills           atomic.Bool                  // the node keeps large buffers in files (spill.go); never reset
+	spilledVersions  spilledVersions[T]
 
 	mu                    sync.Mutex // guards the fields below
 	state                 *replica.State[T]
 	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
 	signedVersionCache    versionProof
-	recentModelDeltas     deltaRing // deltas that lead to the newest versions
+	recentModelDeltas     deltaRing  // deltas that lead to the newest versions
+	deltaFiles            deltaFiles // replaces recentModelDeltas if the node spills
+	vectorReaders         vectorReaders
+	hasPlannedResources   bool
+	snapshotRequested     bool // a snapshot has been requested, and raft has not taken it yet
 	history               *record.History
 	stateUpdatedAt        time.Time // local time that corresponds to the timestamp of the newest command
 	evalQueue             evaluationQueue[T]
@@ -213,15 +219,16 @@ func (n *node[T]) setStateLocked(s *replica.State[T]) {
 	n.publishStatusLocked()
 }
 
-// sizeForModelLocked sizes the node's buffers and memory limit for the model, once the problem is
-// known.
+// sizeForModelLocked sizes the node's buffers for the model, once the problem is known.
 func (n *node[T]) sizeForModelLocked() {
 	if n.state.Problem == nil {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
 	n.recentModelDeltas.reset(n.state.Model.Dense(), n.state.Ledger.Version()+1)
-	n.cfg.configureGC(n.state.Problem.Dim)
+	if n.deltaFiles = (deltaFiles{newestVersion: n.state.Ledger.Version()}); n.spills.Load() {
+		n.state.Model.StoreHeldVersions(n)
+	}
 	if l := n.leader.Load(); l != nil {
 		l.bufferQuota.resize(n.state.Model.Dense())
 	}

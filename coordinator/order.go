@@ -26,14 +26,7 @@ func (l *leader[T]) proposeInOrder(ctx context.Context) error {
 		u, tick, now := l.takeNextEvent()
 		switch {
 		case u != nil:
-			all := u.logEntries(now)
-			last := len(all) - 1
-			for _, e := range all[:last] {
-				if err := l.proposer.add(ctx, e); err != nil {
-					return err
-				}
-			}
-			if err := l.proposer.proposeAndWait(all[last]); err != nil {
+			if err := l.proposeUpdateAndWait(ctx, u, now); err != nil {
 				return err
 			}
 		case tick:
@@ -45,6 +38,22 @@ func (l *leader[T]) proposeInOrder(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// proposeUpdateAndWait proposes an update with the given timestamp, and waits until it is applied.
+func (l *leader[T]) proposeUpdateAndWait(ctx context.Context, u *update, now int64) error {
+	defer l.bufferQuota.release(u)
+	if u.spool != nil {
+		if err := l.proposeSpooledFrames(ctx, u, ctx.Err); err != nil {
+			return err
+		}
+	}
+	all := u.logEntries(now)
+	last := len(all) - 1
+	if err := l.proposer.add(ctx, all[:last]...); err != nil {
+		return err
+	}
+	return l.proposer.proposeAndWait(all[last])
 }
 
 // takeNextEvent returns the next event and its timestamp: an update, a tick, or neither if the
@@ -83,6 +92,5 @@ func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		return nil, false, 0
 	}
 	delete(l.earlyUpdates, awaited)
-	l.bufferQuota.release(u)
 	return u, false, max(at, s.Time)
 }

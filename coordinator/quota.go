@@ -2,10 +2,10 @@ package coordinator
 
 import "sync"
 
-// bufferQuota limits the leader's memory for updates that are not yet in the log. A worker may use
-// as much as remains free (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory
-// packet switches", 1998). One worker thus gets at most half, and there is always space for
-// another.
+// bufferQuota limits the leader's memory or disk space for updates that are not yet in the log. A
+// worker may use as much as remains free (Choudhury and Hahne, "Dynamic queue length thresholds for
+// shared-memory packet switches", 1998). One worker thus gets at most half, and there is always
+// space for another.
 type bufferQuota struct {
 	capacityBytes int
 
@@ -43,8 +43,10 @@ func (r *bufferQuota) reserve(worker string, bytes int) bool {
 	return true
 }
 
-// release releases the quota that an update has reserved. Calling it again has no effect.
+// release releases the quota that an update has reserved, and deletes its spool. Calling it again
+// has no effect.
 func (r *bufferQuota) release(u *update) {
+	u.spool.close()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reservedBytes -= u.reservedBytes

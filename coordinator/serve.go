@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -73,6 +74,7 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	}
 	n.downloads.mu.Lock()
 	defer n.downloads.mu.Unlock()
+	defer n.downloads.pauseIdleSourcesLocked()
 	o := protocol.Offer{Node: n.cfg.Node, Behind: true}
 	n.mu.Lock()
 	version, dense, hasProblem := uint64(0), n.state.Model.Dense(), n.state.Problem != nil
@@ -91,16 +93,18 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	if s == nil { // another version was committed just now
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	if o.Wait = int64(n.rateLimiter.throttleDownload(worker, s.Version, len(s.frames), dense)); o.Wait > 0 {
+	if o.Wait = int64(n.rateLimiter.throttleDownload(worker, s.Version, s.size(), dense)); o.Wait > 0 {
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	o.Version, o.Whole, o.Bytes, o.Behind = s.Version, s.Whole, len(s.frames), false
-	var first []byte
-	if o.Pieces = want.Most > 0; o.Pieces {
-		first = s.frames[:min(want.Most, maxDownloadPartBytes, len(s.frames))]
-	} else {
-		first, o.Parts = splitIntoParts(s.frames, 0)
+	count := min(want.Most, maxDownloadPartBytes)
+	if o.Pieces = want.Most > 0; !o.Pieces {
+		_, count, o.Parts = s.findPart(0)
 	}
+	first := s.readRange(0, count)
+	if len(first) == 0 && s.size() > 0 { // another version was committed just now
+		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
+	}
+	o.Version, o.Whole, o.Bytes, o.Behind = s.Version, s.Whole, s.size(), false
 	s.startDownload(worker, len(first))
 	return protocol.AppendOffer(nil, o, first), 0
 }
@@ -114,6 +118,7 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	}
 	n.downloads.mu.Lock()
 	defer n.downloads.mu.Unlock()
+	defer n.downloads.pauseIdleSourcesLocked()
 	s := n.downloads.findLocked(want)
 	if s == nil && want.Whole {
 		s = n.fullModelDownloadLocked(want.Version)
@@ -121,17 +126,15 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	if s == nil {
 		return []byte{}, uselessMessageCost
 	}
-	var bytes []byte
-	if want.Most > 0 {
-		from := min(want.From, len(s.frames))
-		bytes = s.frames[from:min(len(s.frames), from+min(want.Most, maxDownloadPartBytes))]
-	} else {
-		bytes, _ = splitIntoParts(s.frames, want.Part)
+	offset, count := want.From, min(want.Most, maxDownloadPartBytes)
+	if want.Most == 0 {
+		offset, count, _ = s.findPart(want.Part)
 	}
+	bytes := s.readRange(offset, count)
 	if len(bytes) == 0 {
 		return []byte{}, uselessMessageCost
 	}
-	return slices.Clone(bytes), s.continueDownload(worker, len(bytes))
+	return bytes, s.continueDownload(worker, len(bytes))
 }
 
 // deltaDownloadLocked returns the delta from the worker's version to the given version, or nil if
@@ -144,6 +147,9 @@ func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense 
 	p := protocol.Part{Have: want.Have, Version: version}
 	if s := n.downloads.findLocked(p); s != nil {
 		return s
+	}
+	if n.spills.Load() {
+		return n.spooledDeltaDownloadLocked(p, dense)
 	}
 	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // prevents the reuse of evicted buffers
 		n.mu.Lock()
@@ -178,13 +184,13 @@ func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
+	if n.spills.Load() {
+		return n.encodeVersionLocked(version)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	v := n.state.Model.Newest()
-	if e := n.evalQueue.current; e != nil && e.Number == version {
-		v = e
-	}
-	if v.Number != version {
+	v := n.findVersionLocked(version)
+	if v == nil || n.spills.Load() { // the node may have learnt the model's size just now
 		return nil
 	}
 	dense := n.state.Model.Dense()
@@ -195,27 +201,12 @@ func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 	return n.downloads.addLocked(p, frames)
 }
 
-// splitIntoParts splits frames into parts at frame boundaries, and returns part k and the number of
-// parts. Workers of the first release download in such parts.
-func splitIntoParts(frames []byte, k int) (part []byte, parts int) {
-	begin, end := 0, 0
-	flush := func() {
-		if parts == k {
-			part = frames[begin:end]
+// findVersionLocked returns a version that is the newest or is being evaluated, and otherwise nil.
+func (n *node[T]) findVersionLocked(number uint64) *ledger.Version[T] {
+	for _, v := range []*ledger.Version[T]{n.evalQueue.current, n.state.Model.Newest()} {
+		if v != nil && v.Number == number && n.state.Problem != nil {
+			return v
 		}
-		parts++
-		begin = end
 	}
-	for end < len(frames) {
-		size := compress.SizeOf(frames[end:])
-		if size == 0 {
-			break // unreachable: this node encoded the frames
-		}
-		if end > begin && end+size-begin > maxDownloadPartBytes {
-			flush()
-		}
-		end += size
-	}
-	flush()
-	return part, parts
+	return nil
 }

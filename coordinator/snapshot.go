@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
@@ -25,6 +27,7 @@ type fsmSnapshot[T vec.Float] struct {
 	model           *ledger.Frozen[T]
 	recordFiles     *record.Frozen
 	syncRecordedLog func() error // syncs the recorded log; nil if frames are not recorded
+	startWriting    func()
 	releaseModel    func()
 }
 
@@ -62,8 +65,17 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 			return nil, err
 		}
 	}
+	n.vectorReaders.count++
+	n.vectorReaders.snapshotTakenAt, n.snapshotRequested = time.Now(), false
+	f.startWriting = func() {
+		n.mu.Lock()
+		n.vectorReaders.snapshotTakenAt = time.Time{}
+		n.mu.Unlock()
+	}
 	f.releaseModel = func() {
 		n.mu.Lock()
+		n.vectorReaders.count--
+		n.vectorReaders.snapshotTakenAt = time.Time{}
 		s.Model.Thaw(model)
 		n.mu.Unlock()
 	}
@@ -75,6 +87,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 // Persist writes the snapshot while the run continues. Raft then compacts its log, so the recorded
 // log must be synced first.
 func (f *fsmSnapshot[T]) Persist(sink raft.SnapshotSink) error {
+	f.startWriting()
 	out := bufio.NewWriterSize(sink, 1<<20)
 	err := f.write(out)
 	if err == nil {
@@ -196,16 +209,12 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
 	}
-	model, err := io.ReadAll(newCompressedSectionReader(in))
-	if err != nil {
-		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
+	if n.spills.Load() {
+		n.downloads.clear()
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err = n.restoreRecordLocked(head.Rows, in)
-	if err == nil {
-		err = n.restoreStateLocked(&head, model)
-	}
+	err = n.restoreStateLocked(&head, in)
 	if err == nil && n.logRecorder != nil {
 		n.logRecorder.SkipThrough(head.Entries)
 	}
@@ -228,12 +237,40 @@ func (n *node[T]) restoreRecordLocked(present bool, in io.Reader) error {
 	return nil
 }
 
-func (n *node[T]) restoreStateLocked(head *replica.Snapshot, model []byte) error {
+// makeRoomForSnapshotLocked checks that the machine can hold the snapshot's model. A node that
+// spills also drops its old state, because it has no memory for two.
+func (n *node[T]) makeRoomForSnapshotLocked(head *replica.Snapshot) error {
+	if n.spills.Load() {
+		empty, err := n.newState(n.newJournalSink())
+		if err != nil {
+			return err
+		}
+		n.checkpointer.releaseCandidates(n.state.Model, n.state.Ledger.Version())
+		n.setStateLocked(empty)
+		runtime.GC()
+	}
+	if head.Problem == nil {
+		return nil
+	}
+	return n.planResourcesLocked(head.Problem.Dim)
+}
+
+// restoreStateLocked restores the state and the record. The reader in is positioned after head.
+func (n *node[T]) restoreStateLocked(head *replica.Snapshot, in io.Reader) error {
 	s, err := n.newState(nil)
+	if err == nil {
+		err = n.makeRoomForSnapshotLocked(head)
+	}
 	if err != nil {
 		return err
 	}
-	if err := n.reconcileConfigLocked(head.Genesis, s.Restore(head, model)); err != nil {
+	if err := n.reconcileConfigLocked(head.Genesis, s.Restore(head, newCompressedSectionReader(in))); err != nil {
+		return err
+	}
+	if head.Opening != nil {
+		err = n.planResourcesLocked(s.Dim())
+	}
+	if err := errors.Join(err, n.restoreRecordLocked(head.Rows, in)); err != nil {
 		return err
 	}
 	if s.Genesis != nil {
@@ -259,8 +296,9 @@ func (n *node[T]) restoreStateLocked(head *replica.Snapshot, model []byte) error
 // parameters. The threshold is at least four times the model size, so writing snapshots costs a
 // fraction of writing the log.
 const (
-	snapshotThresholdBytes = 128 << 20
-	rebuildBytesPerLogByte = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
+	snapshotThresholdBytes    = 128 << 20
+	snapshotThresholdInModels = 4
+	rebuildBytesPerLogByte    = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
 )
 
 // isSnapshotDueLocked reports whether enough log has accumulated for a new snapshot.
@@ -272,7 +310,8 @@ func (n *node[T]) isSnapshotDueLocked() bool {
 		return n.bytesSinceSnapshot > n.cfg.snapshotAfterBytes
 	}
 	dense := int64(n.state.Model.Dense())
-	return n.bytesSinceSnapshot+n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte > max(snapshotThresholdBytes, 4*dense)
+	threshold := max(snapshotThresholdBytes, snapshotThresholdInModels*dense)
+	return n.bytesSinceSnapshot+n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte > threshold
 }
 
 // runSnapshotLoop takes a snapshot whenever Apply requests one, until ctx is done.
@@ -286,11 +325,13 @@ func (n *node[T]) runSnapshotLoop(ctx context.Context) {
 		n.mu.Lock()
 		due := n.isSnapshotDueLocked()
 		n.mu.Unlock()
-		if !due { // the request was made just before the previous snapshot started
-			continue
+		if due { // otherwise the request was made just before the previous snapshot started
+			if err := n.quorum.Snapshot(); err != nil {
+				n.log.Warn("cannot take a snapshot; the log will keep growing", zap.Error(err))
+			}
 		}
-		if err := n.quorum.Snapshot(); err != nil {
-			n.log.Warn("cannot take a snapshot; the log will keep growing", zap.Error(err))
-		}
+		n.mu.Lock()
+		n.snapshotRequested = len(n.snapshotRequests) > 0
+		n.mu.Unlock()
 	}
 }

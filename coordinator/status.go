@@ -16,6 +16,7 @@ import (
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
 	"weir/internal/build"
+	"weir/internal/capacity"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
@@ -302,7 +303,7 @@ func (n *node[T]) MetricValues() web.MetricValues {
 	m.Refusals, m.Verdicts = n.counters.rejectionCounts(), n.counters.verdictCounts()
 	m.Alarms = n.alarms.Counts()
 	if n.cfg.Dir != "" {
-		m.Free = freeSpace(n.cfg.Dir)
+		m.Free = capacity.FreeDiskBytes(n.cfg.Dir)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -334,7 +334,11 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 			if v == nil {
 				break
 			}
-			metrics, err := problem.Evaluate(ctx, n.problem, v.Number, v.X, problem.Parallel(runtime.GOMAXPROCS(0)))
+			var metrics problem.Metrics
+			x, err := n.parametersOf(v)
+			if err == nil {
+				metrics, err = problem.Evaluate(ctx, n.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
+			}
 			if err != nil {
 				l.endTerm(fmt.Errorf("evaluating version %d: %w", v.Number, err))
 				return

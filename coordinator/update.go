@@ -18,7 +18,9 @@ type update struct {
 	seq             uint64
 	baseVersion     uint64
 	report          protocol.Report
-	frames          [][]byte
+	frames          [][]byte // the frames that are in memory
+	spool           *spool   // holds the frames if the node spills; otherwise nil
+	proposedFrames  int      // frames of the spool that precede frames, and are already proposed
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
 
@@ -53,7 +55,7 @@ func (u *update) logEntries(now int64) []replica.Entry {
 		for _, frame := range u.frames[:n] {
 			all = append(all, replica.Frame{Client: u.client, Seq: u.seq, Bytes: frame})
 		}
-		a.Before, a.Frame = uint32(n), u.frames[n]
+		a.Before, a.Frame = uint32(u.proposedFrames+n), u.frames[n]
 	}
 	return append(all, a)
 }

@@ -73,8 +73,14 @@ func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
 // shows their order.
 const minUpdateSpacing = int64(time.Microsecond)
 
-// timestampAndPropose timestamps an update and proposes it.
+// timestampAndPropose timestamps an update and proposes it. A spooled update arrives when its
+// frames have been proposed.
 func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
+	if u.spool != nil {
+		if err := l.proposeSpooledFramesAndServe(ctx, u); err != nil {
+			return err
+		}
+	}
 	l.lastUpdateTimestamp = max(l.nextTimestamp(), l.lastUpdateTimestamp+minUpdateSpacing)
 	l.lastTimestamp = l.lastUpdateTimestamp
 	return l.proposeUpdate(ctx, u, l.lastUpdateTimestamp)
@@ -94,7 +100,7 @@ func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) err
 	}
 	u.report.Computed += u.report.Queued // the record counts time queued on the worker as compute time
 	u.report.Queued = 0
-	if !l.shouldPreAggregate(u) {
+	if l.n.spills.Load() || !l.shouldPreAggregate(u) { // a pre-aggregated sum takes two more vectors
 		return l.flushAndPropose(ctx, u.logEntries(now)...)
 	}
 	queued := *u // the copy takes over the quota, which the caller would otherwise release

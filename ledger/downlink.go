@@ -11,7 +11,6 @@ type downlink[T vec.Float] struct {
 	codec      *compress.Codec[T]
 	encoder    *compress.Encoder[T]
 	exactModel []T // the server's exact model x, which the published x^ approximates; nil if compression is lossless
-	residual   []T // scratch buffer for x - x^
 	frames     []byte
 }
 
@@ -37,6 +36,14 @@ func (m *Model[T]) Frames(spare []byte) []byte {
 	return frames
 }
 
+// Delta is like Frames, but the model keeps the bytes, and overwrites them at the next commit.
+func (m *Model[T]) Delta() []byte {
+	if m.downlink == nil {
+		return nil
+	}
+	return m.downlink.frames
+}
+
 // applySparseStep writes x + rate*sum into next and encodes the step; statistics use statisticsRate
 // in place of rate. It returns the step's encoded size and whether the step is finite.
 func (d *downlink[T]) applySparseStep(
@@ -55,13 +62,18 @@ func (d *downlink[T]) applySparseStep(
 
 // publishCompressed writes x^ + C(x - x^) into next, where C is the compressor, and returns the
 // encoded size of C(x - x^). A non-finite model is published uncompressed, with the dense size.
-func (d *downlink[T]) publishCompressed(next, last *Version[T], denseBytes int) int {
-	vec.Sub(d.residual, d.exactModel, last.X)
-	frames, _, err := d.encoder.Encode(d.frames[:0], compress.ID{Seq: next.Number}, nil, d.residual)
+// The window's sum must have been consumed, because its vector holds x - x^ meanwhile.
+func (m *Model[T]) publishCompressed(next, last *Version[T]) int {
+	m.sum.clear()
+	d, residual := m.downlink, m.sum.materialise()
+	vec.Sub(residual, d.exactModel, last.X)
+	frames, _, err := d.encoder.Encode(d.frames[:0], compress.ID{Seq: next.Number}, nil, residual)
+	clear(residual)
+	m.sum.clear()
 	d.frames = frames
 	if err != nil {
 		vec.Copy(next.X, d.exactModel)
-		return denseBytes
+		return m.denseVersionBytes
 	}
 	if next != last {
 		vec.Copy(next.X, last.X)

@@ -151,7 +151,7 @@ func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	finite := vec.Finite(exact)
 	next.Number, next.Bytes = last.Number+1, m.denseVersionBytes
 	if m.downlink != nil {
-		next.Bytes = m.downlink.publishCompressed(next, last, m.denseVersionBytes)
+		next.Bytes = m.publishCompressed(next, last)
 	}
 	m.updateBuffer.clear()
 	m.publishVersion(next, last, finite)

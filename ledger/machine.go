@@ -47,6 +47,7 @@ func (m *Machine[T]) Apply(c Command, update ...[]byte) *Decision {
 	if m.needsUpdateCheck(c) {
 		frames, c.Fault = m.Model.Check(c, update...)
 	}
+	defer clear(frames) // the model reuses this slice, which must not keep the update's bytes alive
 	return m.apply(c, frames)
 }
 

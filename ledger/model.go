@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"math"
 
 	"weir/aggregate"
@@ -15,13 +14,27 @@ import (
 )
 
 // Version is one published version of the global model. X does not change while the version is held
-// (see Model.Hold).
+// (see Model.Hold), unless the model has a VersionStore.
 type Version[T vec.Float] struct {
 	Number   uint64
 	X        []T
 	Bytes    int // download size: the encoded difference from the previous version, or the full model
 	refCount int
+	isStored bool // the VersionStore has the parameters, and X is nil
 }
+
+// VersionStore keeps held versions outside the Model, so that every commit can update the newest
+// version's vector in place.
+type VersionStore[T vec.Float] interface {
+	// SaveVersion copies v.X, which a commit is about to overwrite. Afterwards the holders of v must
+	// read the copy. If SaveVersion returns false, v keeps its vector.
+	SaveVersion(v *Version[T]) bool
+	// DeleteVersion drops the copy of a version that is no longer held.
+	DeleteVersion(v *Version[T])
+}
+
+// StoreHeldVersions makes the model move a held version to store when a commit replaces it.
+func (m *Model[T]) StoreHeldVersions(store VersionStore[T]) { m.versionStore = store }
 
 // Model holds the state machine's vectors: the newest version, the window's weighted sum and the
 // server optimiser's state. The function Vectors returns how many there are.
@@ -31,10 +44,11 @@ type Model[T vec.Float] struct {
 	optimiserState     *outer.Memory[T] // momentum buffers and other optimiser state
 	newestVersion      *Version[T]
 	sum                windowSum[T]
-	spareVersions      []*Version[T] // released versions, for reuse
-	downlink           *downlink[T]  // nil if versions are sent in full
-	denseVersionBytes  int           // encoded size of a version that is sent in full
-	numTrainableParams int           // number of trainable parameters; the statistics follow them in the vector
+	spareVersions      []*Version[T]   // released versions, for reuse
+	versionStore       VersionStore[T] // nil if held versions stay in memory
+	downlink           *downlink[T]    // nil if versions are sent in full
+	denseVersionBytes  int             // encoded size of a version that is sent in full
+	numTrainableParams int             // number of trainable parameters; the statistics follow them in the vector
 
 	feedbackCursors []compress.Cursor // error feedback positions, indexed by client; empty unless the codec is Ordered
 	mirrors         Mirrors[T]
@@ -93,7 +107,7 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 	}
 	m.downlink = &downlink[T]{codec: down, encoder: down.NewEncoder()}
 	if !c.Versions().Lossless() {
-		m.downlink.exactModel, m.downlink.residual = vec.Clone(start), make([]T, d)
+		m.downlink.exactModel = vec.Clone(start)
 	}
 	return m, nil
 }
@@ -102,11 +116,17 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 // holds, excluding mirrors: its state, a copy of the state while a snapshot is written, and scratch
 // buffers. Each older version that is held, other than the snapshot's, adds one vector.
 func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
-	state, _ := o.Memory()
+	state, scratch := CountVectors(cfg, c, o)
+	return 2*state + scratch
+}
+
+// CountVectors returns the number of model-sized vectors in a Model's state, excluding mirrors, and
+// the number of its scratch buffers.
+func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scratch int) {
+	state, _ = o.Memory()
 	state += 2 // the newest version and the window's sum
-	scratch := 0
 	if !c.Versions().Lossless() {
-		state, scratch = state+1, scratch+1 // the downlink's exact model, and its residual
+		state++ // the downlink's exact model
 	}
 	if _, ok := cfg.Aggregate.Memory.(aggregate.MeanMemory); ok {
 		state++
@@ -117,7 +137,7 @@ func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
 	if cfg.Staleness.UsesGap() {
 		scratch++
 	}
-	return 2*state + scratch
+	return state, scratch
 }
 
 // Codec returns the codec that decodes updates.
@@ -265,7 +285,7 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 		next.Bytes, finite = m.downlink.applySparseStep(next, last, m.gradientTileFunc, -factor, -statisticsRate, m.denseVersionBytes)
 	default:
 		finite = m.applyOptimiser(m.downlink.exactModel, m.downlink.exactModel, T(scale), T(rate), statisticsRate)
-		next.Bytes = m.downlink.publishCompressed(next, last, m.denseVersionBytes)
+		next.Bytes = m.publishCompressed(next, last)
 	}
 	m.sum.clear()
 	if m.updateMemory != nil {
@@ -277,7 +297,9 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 // publishVersion makes next the newest version, and measures the step that led to it.
 func (m *Model[T]) publishVersion(next, last *Version[T], finite bool) {
 	if next != last {
-		next.refCount = 1
+		if next.refCount = 1; last.isStored {
+			last.X = nil
+		}
 		m.Release(last)
 	}
 	m.newestVersion = next
@@ -347,6 +369,10 @@ func (m *Model[T]) allocateVersion() *Version[T] {
 	if m.newestVersion.refCount == 1 {
 		return m.newestVersion
 	}
+	if last := m.newestVersion; m.versionStore != nil && m.versionStore.SaveVersion(last) {
+		last.isStored = true
+		return &Version[T]{X: last.X}
+	}
 	if n := len(m.spareVersions); n > 0 {
 		next := m.spareVersions[n-1]
 		m.spareVersions = m.spareVersions[:n-1]
@@ -367,7 +393,11 @@ func (m *Model[T]) Hold(v *Version[T]) *Version[T] {
 
 // Release decrements the reference count of v, and recycles v when the count reaches 0.
 func (m *Model[T]) Release(v *Version[T]) {
-	if v.refCount--; v.refCount == 0 && len(v.X) == m.codec.Dim() {
+	switch v.refCount--; {
+	case v.refCount > 0:
+	case m.versionStore != nil:
+		m.versionStore.DeleteVersion(v)
+	case v.refCount == 0 && len(v.X) == m.codec.Dim():
 		m.spareVersions = append(m.spareVersions, v)
 	}
 }
@@ -380,49 +410,4 @@ func Digest[T vec.Float](x []T) string {
 	h := sha256.New()
 	must(0, vec.Write(h, x))
 	return hex.EncodeToString(h.Sum(nil))
-}
-
-// Restore loads a snapshot of a model with the same configuration. For any other bytes it returns
-// ErrSnapshot.
-func (m *Model[T]) Restore(snapshot []byte) error {
-	r, rules, err := openSnapshot(snapshot)
-	if err != nil {
-		return err
-	}
-	m.semanticsVersion = rules
-	next := &Version[T]{Number: r.Uint64(), X: make([]T, len(m.newestVersion.X)), refCount: 1}
-	for _, v := range append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).stateVectors...) {
-		if n := r.Uint64(); n != uint64(len(v)) {
-			return fmt.Errorf("%w: a stored vector has %d values, expected %d", ErrSnapshot, n, len(v))
-		}
-		if b := r.Take(len(v) * vec.Size[T]()); b != nil {
-			vec.Read(v, b)
-		}
-	}
-	r.Floats(m.optimiserState.Scalars)
-	if m.updateMemory != nil {
-		m.updateMemory.windowSampleCount, m.updateMemory.resetPending = r.Float(), r.Float() != 0
-	}
-	if m.averagesStatistics() {
-		m.statistics.totalWeight = r.Float()
-	}
-	if m.updateBuffer != nil {
-		m.updateBuffer.restore(&r, len(next.X))
-	}
-	m.feedbackCursors = make([]compress.Cursor, r.Count(3*8))
-	for i := range m.feedbackCursors {
-		m.feedbackCursors[i] = compress.Cursor{Epoch: uint32(r.Uint64()), Step: uint32(r.Uint64())}
-		if b := r.Take(r.Count(1)); len(b) > 0 {
-			mirror, err := m.codec.RestoreMirror(b)
-			if err != nil {
-				return fmt.Errorf("%w: %w", ErrSnapshot, err)
-			}
-			m.mirrors.Set(uint32(i), mirror)
-		}
-	}
-	if r.Failed || len(r.Rest) > 0 {
-		return fmt.Errorf("%w: the model state is truncated or has trailing bytes", ErrSnapshot)
-	}
-	m.newestVersion = next
-	return nil
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -88,7 +89,7 @@ func (w *twins) next(random *rand.Rand) Admission {
 func (w *twins) restart() {
 	head, err := w.folded.Snapshot()
 	model := w.folded.Model.AppendSnapshot(nil)
-	if w.folded, _ = New[float32](w.cfg, nil); err != nil || w.folded.Restore(&head, model) != nil ||
+	if w.folded, _ = New[float32](w.cfg, nil); err != nil || w.folded.Restore(&head, bytes.NewReader(model)) != nil ||
 		w.folded.Journal.Record(&w.rows[1]) != nil {
 		w.t.Fatal("no snapshot", err)
 	}

@@ -54,7 +54,15 @@ func (p *Partial) Complete(a *Admission) ([][]byte, bool) {
 	return update, true
 }
 
-func (p *Partial) clear() { *p = Partial{frames: p.frames[:0]} }
+// maxReusedFrames limits the slice of frames that is reused, since it keeps their bytes alive.
+const maxReusedFrames = 64
+
+func (p *Partial) clear() {
+	if cap(p.frames) > maxReusedFrames {
+		p.frames = nil
+	}
+	*p = Partial{frames: p.frames[:0]}
+}
 
 // save returns a copy for a snapshot.
 func (p *Partial) save() Partial {

@@ -5,6 +5,7 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -72,9 +73,18 @@ func DecodeSnapshot(b []byte) (s Snapshot, err error) {
 	return s, nil
 }
 
+// Dim returns the number of parameters, even while the initial model is still arriving. The result
+// is 0 until the log has described the problem.
+func (s *State[T]) Dim() int {
+	if s.modelLoader != nil {
+		return s.modelLoader.problem.Dim
+	}
+	return s.Model.Codec().Dim()
+}
+
 // Restore loads a snapshot and the corresponding model snapshot into a new State. Call
 // Journal.Record afterwards to resume writing rows.
-func (s *State[T]) Restore(from *Snapshot, model []byte) error {
+func (s *State[T]) Restore(from *Snapshot, model io.Reader) error {
 	if from.Genesis != nil {
 		if err := s.adoptGenesis(*from.Genesis); err != nil {
 			return err
@@ -95,7 +105,7 @@ func (s *State[T]) Restore(from *Snapshot, model []byte) error {
 	s.Combining = from.Combining
 	s.Journal = new(Journal)
 	return errors.Join(
-		s.Ledger.Restore(from.Ledger), s.Model.Restore(model),
+		s.Ledger.Restore(from.Ledger), s.Model.ReadSnapshot(model),
 		gob.NewDecoder(bytes.NewReader(from.Journal)).Decode(s.Journal),
 	)
 }

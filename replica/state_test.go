@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 	"slices"
@@ -168,7 +169,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		second := newState(t, nil)
-		if err := second.Restore(&read, model); err != nil {
+		if err := second.Restore(&read, bytes.NewReader(model)); err != nil {
 			t.Fatal(err)
 		}
 		if err := second.Journal.Record(rows); err != nil {

@@ -38,6 +38,8 @@ const (
 	DiskFullExit EventKind = "disk_full_exit"
 	// TrainerError says that a worker's trainer has failed or misbehaved.
 	TrainerError EventKind = "trainer_error"
+	// Capacity says how much memory and disk space a large run needs, or that the machine may lack them.
+	Capacity EventKind = "capacity"
 
 	// The Go runtime ends a process that panics with status 2, which is also ExitPermanent. These
 	// two events tell the cases apart. The Monitor consumes them.

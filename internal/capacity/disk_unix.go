@@ -1,11 +1,11 @@
 //go:build linux || darwin
 
-package coordinator
+package capacity
 
 import "syscall"
 
-// freeSpace returns the free bytes on the file system that holds dir, or 0 if that is unknown.
-func freeSpace(dir string) uint64 {
+// FreeDiskBytes returns the free bytes on the file system that holds dir, or 0 if that is unknown.
+func FreeDiskBytes(dir string) uint64 {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0

@@ -1,0 +1,216 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/compress"
+	"weir/ledger"
+	"weir/vec"
+)
+
+// With a large model a node keeps only the replicated state and the update that it is applying in
+// memory, and spills everything else to temporary files:
+//
+//   - updates while they arrive and wait for the log (spooledupdates.go),
+//   - versions that are still downloaded or evaluated after a commit has replaced them,
+//   - the deltas of compressed versions (spilleddownloads.go).
+//
+// The node also makes no copy for a snapshot or a digest: applying the log waits until they are
+// done. Its memory therefore does not grow with the number of workers. Spilling changes no result,
+// and each node chooses it for itself (memory.go).
+
+// createSpillFile creates a file without a name in dir, so that not even a crash leaves it behind.
+// Closing the file frees its space. If nobody closes it, the garbage collector does.
+func createSpillFile(dir string) (*os.File, error) {
+	f, err := os.CreateTemp(dir, ".spill-*")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// failOnSpillError shuts the node down, because a temporary file cannot be written or read.
+func (n *node[T]) failOnSpillError(err error) {
+	n.cancelWithError(fmt.Errorf("node %s: cannot use a temporary file: %w: make room in %s and restart the node; the other nodes continue",
+		n.cfg.Node, err, n.cfg.Dir))
+}
+
+// spool is a sequence of frames in a temporary file.
+type spool struct {
+	file      *os.File
+	frameEnds []int // offset of the end of each frame
+	closed    atomic.Bool
+}
+
+func newSpool(dir string) (*spool, error) {
+	f, err := createSpillFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &spool{file: f}, nil
+}
+
+// frameStart returns the offset of frame i, given the offsets of the frames' ends.
+func frameStart(frameEnds []int, i int) int {
+	if i == 0 {
+		return 0
+	}
+	return frameEnds[i-1]
+}
+
+// appendFrameEnds appends the end offsets of valid frames that follow those in frameEnds.
+func appendFrameEnds(frameEnds []int, frames []byte) []int {
+	for size := compress.SizeOf(frames); size > 0; size = compress.SizeOf(frames) {
+		frameEnds, frames = append(frameEnds, frameStart(frameEnds, len(frameEnds))+size), frames[size:]
+	}
+	return frameEnds
+}
+
+func (s *spool) size() int { return frameStart(s.frameEnds, len(s.frameEnds)) }
+
+// appendFrames appends one or more valid frames.
+func (s *spool) appendFrames(frames []byte) error {
+	s.frameEnds = appendFrameEnds(s.frameEnds, frames)
+	_, err := s.file.Write(frames)
+	return err
+}
+
+// readFrame returns frame i in a new buffer.
+func (s *spool) readFrame(i int) ([]byte, error) {
+	start := frameStart(s.frameEnds, i)
+	frame := make([]byte, s.frameEnds[i]-start)
+	_, err := s.file.ReadAt(frame, int64(start))
+	return frame, err
+}
+
+// close frees the file's space. It may be called twice, and on nil.
+func (s *spool) close() {
+	if s != nil && !s.closed.Swap(true) {
+		_ = s.file.Close() // the content is no longer needed
+	}
+}
+
+// spilledVersions holds the files of the versions that a commit has replaced while they were held.
+type spilledVersions[T vec.Float] struct {
+	mu    sync.RWMutex // lock order: after node.mu
+	files map[*ledger.Version[T]]*os.File
+}
+
+// SaveVersion implements ledger.VersionStore. The caller holds node.mu.
+func (n *node[T]) SaveVersion(v *ledger.Version[T]) bool {
+	if n.vectorReaders.count > 0 {
+		return false
+	}
+	f, err := createSpillFile(n.cfg.Dir)
+	if err == nil {
+		err = vec.Write(f, v.X)
+	}
+	if err != nil {
+		n.failOnSpillError(errors.Join(err, f.Close()))
+		return false
+	}
+	s := &n.spilledVersions
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.files == nil {
+		s.files = map[*ledger.Version[T]]*os.File{}
+	}
+	s.files[v] = f
+	return true
+}
+
+// DeleteVersion implements ledger.VersionStore.
+func (n *node[T]) DeleteVersion(v *ledger.Version[T]) {
+	s := &n.spilledVersions
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f := s.files[v]; f != nil {
+		_ = f.Close() // the content is no longer needed
+		delete(s.files, v)
+	}
+}
+
+// has reports whether a held version is in a file.
+func (s *spilledVersions[T]) has(v *ledger.Version[T]) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.files[v] != nil
+}
+
+// readBytes fills dst with the little-endian parameters of a held version, from a byte offset on.
+func (s *spilledVersions[T]) readBytes(v *ledger.Version[T], dst []byte, offset int) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.files[v]; f != nil {
+		_, err := f.ReadAt(dst, int64(offset))
+		return err
+	}
+	width := vec.Size[T]()
+	copy(dst, vec.Bytes(v.X[offset/width : (offset+len(dst)+width-1)/width])[offset%width:])
+	return nil
+}
+
+// readValues fills dst with the parameters of a held version, from coordinate lo on.
+func (s *spilledVersions[T]) readValues(v *ledger.Version[T], dst []T, lo int) error {
+	var chunk [32 << 10]byte
+	for width := vec.Size[T](); len(dst) > 0; {
+		count := min(len(dst), len(chunk)/width)
+		if err := s.readBytes(v, chunk[:count*width], lo*width); err != nil {
+			return err
+		}
+		vec.Read(dst[:count], chunk[:count*width])
+		dst, lo = dst[count:], lo+count
+	}
+	return nil
+}
+
+// parametersOf returns the parameters of a held version, which do not change while it is held. A
+// node that spills returns a copy, because a commit may reuse the version's vector.
+func (n *node[T]) parametersOf(v *ledger.Version[T]) ([]T, error) {
+	if !n.spills.Load() {
+		return v.X, nil
+	}
+	x := make([]T, n.statusView.Load().problem.Dim)
+	return x, n.spilledVersions.readValues(v, x, 0)
+}
+
+// vectorReaders counts the background jobs that read the model's vectors without node.mu: a
+// snapshot, digests and an interim result. It is guarded by node.mu.
+type vectorReaders struct {
+	count int
+	// snapshotTakenAt is set from when raft takes a snapshot until it starts to write it.
+	snapshotTakenAt time.Time
+	abandoned       bool // the node is shutting down, so a queued digest may never be computed
+}
+
+const (
+	vectorReaderPollInterval = 5 * time.Millisecond
+	// snapshotStartTimeout limits the wait for a snapshot that raft has not started to write. Raft
+	// needs its main loop for that, which may itself be waiting for Apply.
+	snapshotStartTimeout = time.Second
+)
+
+// mustWait reports whether applying an entry now might copy vectors that are being read.
+func (r *vectorReaders) mustWait() bool {
+	return r.count > 0 && !r.abandoned && (r.snapshotTakenAt.IsZero() || time.Since(r.snapshotTakenAt) < snapshotStartTimeout)
+}
+
+// awaitVectorReadersLocked makes a node that spills wait until it can change the model in place.
+// It releases node.mu meanwhile.
+func (n *node[T]) awaitVectorReadersLocked() {
+	// Raft takes a snapshot only between two entries. Without a pause, a backlog of frames would be
+	// applied first, and the snapshot would have to copy them.
+	for pause := n.snapshotRequested; n.spills.Load() && (pause || n.vectorReaders.mustWait()); pause = false {
+		n.mu.Unlock()
+		time.Sleep(vectorReaderPollInterval)
+		n.mu.Lock()
+	}
+}
