@@ -56,7 +56,12 @@ func (c Config) OpenProblem(ctx context.Context, on problem.Machine) (any, error
 }
 
 func (c Config) openProblem(ctx context.Context, on problem.Machine) (any, error) {
-	p, err := c.Problem.Open(ctx, c.problemRun(on))
+	run := c.problemRun(on)
+	var err error
+	if run.PrivateSGD, err = c.privateSGD(); err != nil {
+		return nil, err
+	}
+	p, err := c.Problem.Open(ctx, run)
 	return p, c.addLocationToError(err)
 }
 

@@ -72,6 +72,8 @@ type Run struct {
 	// MustValidate is false if federated evaluation is only a default, which a trainer that knows
 	// nothing of it must survive.
 	MustValidate bool
+	// PrivateSGD is the plan that every round must follow with privacy.kind: sample; otherwise nil.
+	PrivateSGD *PrivateSGD
 	Machine
 }
 

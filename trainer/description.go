@@ -32,6 +32,8 @@ type modelDescription struct {
 	Unweighted bool          `json:"unweighted"`
 	Metrics    []metricSpec  `json:"metrics"`
 	Start      warmStartInfo `json:"start"`
+	// Privacy repeats that field of welcome if the program will follow the privacy plan.
+	Privacy string `json:"privacy"`
 }
 
 // warmStartInfo says what a program has loaded from problem.start, besides the federated tensors.

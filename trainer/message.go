@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"weir/internal/json"
+	"weir/problem"
 )
 
 // protocolVersion is the version of the protocol in PROTOCOL.md.
@@ -55,6 +56,10 @@ type response struct {
 	Warning string             `json:"warning"` // a warning to show to the user
 	reportedError
 
+	// With privacy.kind: sample, the steps that followed the plan, and the size of the data set.
+	NoisySteps int `json:"noisy_steps"`
+	Items      int `json:"items"`
+
 	state []byte
 }
 
@@ -73,6 +78,8 @@ type welcomeMessage struct {
 	Op string `json:"op"`
 	RunInfo
 	Client *int `json:"client,omitempty"` // the process's only client, if clients are isolated
+
+	Privacy string `json:"privacy,omitempty"` // samplePrivacy if every round must follow a privacy plan
 }
 
 // memoryMessage tells the program where the slots are in shared memory.
@@ -97,6 +104,8 @@ type request struct {
 	LR      float64      `json:"lr,omitzero"`
 	State   int          `json:"state"` // length of the client state that follows the message
 	Updates *updateBatch `json:"updates,omitempty"`
+
+	Privacy *problem.PrivateSGD `json:"privacy,omitempty"`
 
 	isForClient bool // an evaluate request that stands in for the validate of Client
 }

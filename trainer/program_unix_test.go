@@ -84,6 +84,8 @@ func play(how string, args []string) {
 			}
 			return message{"steps": rounds}, nil
 		}
+	case "private":
+		playPrivate(p)
 	case "heeds":
 		p.Work = func(m message, _ []byte, _ []float32) (message, []byte) {
 			for i := 0; i < 1000 && m["client"] == 1. && !p.Cancelled(m); i++ {

@@ -207,6 +207,9 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if s.pool.config.Isolate {
 		welcome.Client = &s.number
 	}
+	if welcome.PrivateSGD != nil {
+		welcome.Privacy = samplePrivacy
+	}
 	if welcome.Model != nil && !s.wantsStatistics {
 		welcome.Model = welcome.Model.withoutStatistics()
 	}
@@ -228,6 +231,9 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return newProtocolError("sent %q, but the protocol expects describe", d.Op)
 	case s.pool.run.MustOverlap && !d.Overlaps:
 		return newProtocolError("does not support local.overlap: that needs a script that calls weir.join, with the package weir 0.3.0 or later")
+	}
+	if err := s.pool.checkPrivateDescription(&d.modelDescription); err != nil {
+		return err
 	}
 	p, err := d.toProblemDescription(s.pool.run.Clients, s.pool.run.Hosted...)
 	if err != nil {

@@ -39,6 +39,9 @@ type RunInfo struct {
 	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
 	LR func(version uint64) float64 `json:"-"`
 
+	// PrivateSGD is the plan of every round with privacy.kind: sample; otherwise nil.
+	PrivateSGD *problem.PrivateSGD `json:"-"`
+
 	// Start locates the tensors of problem.start. The program loads the non-federated ones itself.
 	Start map[string]safetensors.Tensor `json:"start,omitempty"`
 
@@ -165,7 +168,11 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			m.LR = math.SmallestNonzeroFloat64
 		}
 	}
+	p.addPrivacyPlan(&m)
 	err := p.callWithRetry(ctx, m, r.State, fillWith(x), func(slot []byte, a *response) error {
+		if err := p.acceptPrivateResponse(a); err != nil {
+			return err
+		}
 		if a.Samples < 0 || a.Steps < 0 {
 			return newProtocolError("reports %d samples and %d steps: must not be negative", a.Samples, a.Steps)
 		}

@@ -95,6 +95,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
+	run.PrivateSGD = r.PrivateSGD
 	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
 		run.Args = c.Args
 	}

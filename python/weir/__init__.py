@@ -12,6 +12,7 @@ An existing training script can join a run with `weir.join()` and keep its own t
 
 from weir.joined import Joined, join
 from weir.partition import split
+from weir.private import train_private
 from weir.record import Record, read
 from weir.rules import Updates
 from weir.running import serve, simulate
@@ -38,4 +39,5 @@ __all__ = [
     "serve",
     "simulate",
     "split",
+    "train_private",
 ]

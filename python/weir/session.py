@@ -121,7 +121,10 @@ class Session:
                 "this program only combines updates: name it in aggregate.command, "
                 "and a trainer in problem.command"
             )
-        self._worker = Worker(self._trainer, run, read_rules(message), message.get("start"))
+        private = message.get("privacy") == "sample"
+        self._worker = Worker(
+            self._trainer, run, read_rules(message), message.get("start"), private=private
+        )
         self._layout = self._worker.model.layout
         sizes = _describe_sizes(self._trainer, run)
         self._sized_later = "sized_later" in sizes
@@ -132,6 +135,7 @@ class Session:
             validates=type(self._trainer).validate is not Trainer.validate,
             **sizes,
             **self._worker.start_use,
+            **({"privacy": "sample"} if private else {}),
         )
 
     def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
@@ -160,12 +164,15 @@ class Session:
             local=local,
             steps=message.get("steps") or local.get("steps", 0),
             cancel=self._cancel[slot],
+            privacy=message.get("privacy"),
         )
         self._rounds += 1
         report, state_after = self._worker.work(self._slots[slot], round, state)
         more = f'"ess":{_json_number(report.ess)},' if report.ess else ""
         if self._sized_later and self._trainer is not None:
             more += f'"own":{stated_size(self._trainer.samples(round.client))},'
+        if guard := self._worker.privacy:
+            more += f'"noisy_steps":{guard.noisy_steps},"items":{guard.items},'
         if report.metrics:
             more += f'"metrics":{json.dumps(measured(report.metrics))},'
         if warning := take_warning():

@@ -113,6 +113,9 @@ class Round:
     steps: int = 0
     """Steps of the optimiser: `local.steps`, or what the client's speed allows; 0 with `epochs`."""
     cancel: Any = field(default=None, repr=False, compare=False)
+    privacy: Mapping[str, Any] | None = field(default=None, repr=False)
+    """With `privacy.kind: sample`, the plan that `train_private` follows: `noise_multiplier`,
+    `clip`, `rate` and `steps`. Otherwise None."""
 
     @property
     def cancelled(self) -> bool:

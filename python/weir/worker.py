@@ -9,6 +9,7 @@ from weir import state
 from weir.arrays import ArrayModel
 from weir.layout import RULES_V4
 from weir.noise import NoiseGuard
+from weir.private import PrivacyGuard
 from weir.seeds import queue_cuda_seed, seed_everything
 from weir.trainer import Report, Round, Run, Trainer, ValidatingClient, WorkingClient
 
@@ -17,7 +18,13 @@ class Worker:
     """A trainer with its model. Slots are made by `model.slot` from vectors."""
 
     def __init__(
-        self, trainer: Trainer, run: Run, rules: int = RULES_V4, stored: Any = None
+        self,
+        trainer: Trainer,
+        run: Run,
+        rules: int = RULES_V4,
+        stored: Any = None,
+        *,
+        private: bool = False,
     ) -> None:
         """Seeds the generators, runs the trainer's `setup`, and wraps its model.
 
@@ -26,6 +33,7 @@ class Worker:
             run: The run's settings.
             rules: The run's semantics version.
             stored: Locations of the tensors in `problem.start`, if it is set.
+            private: Whether every round must follow a privacy plan.
 
         """
         self.start_use: dict[str, Any] = {}
@@ -38,6 +46,7 @@ class Worker:
         if rules >= RULES_V4:
             queue_cuda_seed(run.seed)
         trainer.setup(run)
+        self.privacy = PrivacyGuard(trainer, run.kind) if private else None
         if trainer.model is None:
             self.model: Any = ArrayModel(trainer)
         else:

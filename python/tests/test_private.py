@@ -1,0 +1,343 @@
+"""Record-level privacy: the step of DP-SGD, its noise, and the trainers that are refused."""
+
+import math
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import weir
+from weir.notices import UnsupportedError
+from weir.running import binary
+from weir.worker import Worker
+
+pytest.importorskip("opacus")
+
+import torch
+from private_trainers import Memoriser, ZeroGradients
+from torch import nn
+from torch.nn.functional import cross_entropy
+from torch.utils.data import TensorDataset
+
+NOISELESS = {"noise_multiplier": 0.0, "clip": 0.5, "rate": 1.0, "steps": 1}
+
+
+def make_items(count=9):
+    generator = torch.Generator().manual_seed(1)
+    x = torch.randn(count, 4, generator=generator) * torch.logspace(-2, 1, count)[:, None]
+    return x, torch.arange(count) % 3
+
+
+class Small(weir.Trainer):
+    chunk = 256
+
+    def setup(self, run):
+        self.model = nn.Sequential(nn.Linear(4, 5), nn.Tanh(), nn.Linear(5, 3))
+        self.data = TensorDataset(*make_items())
+
+    def losses(self, batch):
+        return cross_entropy(self.model(batch[0]), batch[1], reduction="none")
+
+    def work(self, client, round):
+        optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
+        return weir.train_private(
+            self.model, optimizer, self.data, round, self.losses, chunk=self.chunk
+        )
+
+
+class Process:
+    """A trainer's process in a private run."""
+
+    def __init__(self, trainer, kind="sim"):
+        self.trainer = trainer
+        self.worker = Worker(trainer, weir.Run(1, 1, {}, {"lr": 1}, kind), private=True)
+        self.vector = np.zeros(self.worker.model.layout.dim, np.float32)
+        self.slot = self.worker.model.slot(self.vector)
+
+    def update(self, **plan):
+        """Does a round from the initial model, and returns the update tensor by tensor."""
+        self.worker.model.start(self.slot)
+        start = [t.clone() for t in self.slot]
+        round = weir.Round(0, 1, 0, seed=7, epochs=0, local={"lr": 1}, privacy=NOISELESS | plan)
+        self.report, _ = self.worker.work(self.slot, round, bytearray())
+        return torch.cat([(a - b).reshape(-1) for a, b in zip(start, self.slot, strict=True)])
+
+
+def clip_one_by_one(process, items, clip):
+    """Returns the sum of the items' clipped gradients at the initial model, without Opacus."""
+    process.worker.model.start(process.slot)
+    total = 0
+    for x, y in items:
+        loss = process.trainer.losses((x[None], y[None])).sum()
+        gradients = torch.autograd.grad(loss, list(process.trainer.model.parameters()))
+        flat = torch.cat([g.reshape(-1) for g in gradients])
+        total = total + flat * min(1, clip / flat.norm())
+    return total
+
+
+@pytest.mark.parametrize("clip", [0.5, 1.5, 100])
+@pytest.mark.parametrize(("chunk", "is_list"), [(256, False), (2, True)])
+def test_a_step_is_the_mean_of_clipped_gradients(clip, chunk, is_list):
+    process = Process(Small())
+    items = list(zip(*make_items(), strict=True))
+    process.trainer.chunk = chunk
+    if is_list:
+        process.trainer.data = items
+    update = process.update(clip=clip)
+    assert torch.allclose(update, clip_one_by_one(process, items, clip) / 9, atol=1e-6)
+    assert (process.worker.privacy.noisy_steps, process.worker.privacy.items) == (1, 9)
+
+
+@pytest.mark.parametrize("value", [math.nan, math.inf])
+def test_an_item_whose_gradient_is_not_finite_counts_as_zero(value):
+    process, (x, y) = Process(Small()), make_items()
+    x[0] = value
+    process.trainer.data = TensorDataset(x, y)
+    update, others = process.update(), zip(x[1:], y[1:], strict=True)
+    assert torch.allclose(update, clip_one_by_one(process, others, 0.5) / 9, atol=1e-6)
+    assert math.isfinite(process.report.loss)
+
+
+@pytest.mark.parametrize("kind", ["sim", "cluster"])
+def test_batches_are_poisson_samples(kind):
+    batches = []
+
+    class Recording(Small):
+        def losses(self, batch):
+            batches.append(batch[2])
+            return super().losses(batch)
+
+    process = Process(Recording(), kind)
+    process.trainer.data = TensorDataset(*make_items(1000), torch.arange(1000))
+    process.update(rate=0.1, steps=200)
+    sizes, uses = np.array([len(b) for b in batches]), np.bincount(torch.cat(batches))
+    # All are binomial. The limits are more than six standard errors wide.
+    assert abs(sizes.mean() - 100) < 5
+    assert 40 < sizes.var() < 170
+    assert 12 < uses.var() < 25
+
+
+@pytest.mark.parametrize("rate", [0.1, 1e-9])  # at 1e-9 every batch is empty
+def test_the_noise_of_a_cluster_is_gaussian_and_secret(rate):
+    process = Process(ZeroGradients(), "cluster")
+    plan = {"noise_multiplier": 3.0, "clip": 0.5, "rate": rate, "steps": 4}
+    first, second = (
+        process.update(**plan).double() / (3 * 0.5 * 2 / (rate * ZeroGradients.items))
+        for _ in range(2)
+    )
+    assert abs(first.std() - 1) < 0.02
+    assert abs(first.mean()) < 0.03
+    assert abs((first * second).mean()) < 0.03  # 1 if the noise followed from the round's seed
+    one_step = process.update(**plan | {"steps": 1}).double()
+    assert abs((one_step**4).mean() / one_step.var() ** 2 - 3) < 0.15
+
+
+@pytest.mark.parametrize(("kind", "repeats"), [("sim", True), ("cluster", False)])
+def test_only_a_simulation_repeats_batches_and_augmentations(kind, repeats):
+    import random
+
+    draws = []
+
+    class Augmenting(Small):
+        def losses(self, batch):
+            draws.append((batch[2].tolist(), random.random(), np.random.rand(), torch.rand(2)))
+            return super().losses(batch)
+
+    process = Process(Augmenting(), kind)
+    process.trainer.data = TensorDataset(*make_items(200), torch.arange(200))
+    process.update(rate=0.5), process.update(rate=0.5)
+    assert [np.array_equal(a, b) for a, b in zip(*draws, strict=True)] == [repeats] * 4
+
+
+class Ignores(Small):
+    def work(self, client, round):
+        return weir.Report(1.0, 9, steps=1)
+
+
+class TrainsTwice(Small):
+    def work(self, client, round):
+        super().work(client, round)
+        return super().work(client, round)
+
+
+class ChangesBefore(Small):
+    def work(self, client, round):
+        self.model[0].bias.data += self.data[0][0][0]
+        return super().work(client, round)
+
+
+class ChangesAfter(Small):
+    def work(self, client, round):
+        report = super().work(client, round)
+        self.model[0].bias.data += self.data[0][0][0]
+        return report
+
+
+class KeepsState(Small):
+    def work(self, client, round):
+        client.state["mean"] = self.data.tensors[0].mean()
+        return super().work(client, round)
+
+
+class AveragesLosses(Small):
+    def losses(self, batch):
+        return super().losses(batch).mean()
+
+
+class SplitsItems(Small):
+    def losses(self, batch):
+        rows = batch[0].repeat_interleave(2, 0)
+        return self.model(rows).reshape(len(batch[0]), -1).sum(1)
+
+
+class BypassesALayer(Small):
+    def losses(self, batch):
+        return (batch[0] @ self.model[0].weight.T).sum(1)
+
+
+class HasBatchNorm(Small):
+    def setup(self, run):
+        super().setup(run)
+        self.model[1] = nn.BatchNorm1d(5, affine=False, track_running_stats=False)
+
+
+class RenormalisesUsedRows(Small):
+    def setup(self, run):
+        super().setup(run)
+        self.model = nn.Embedding(3, 8, max_norm=0.1)
+
+    def losses(self, batch):
+        return self.model(batch[1]).sum(1)
+
+
+class HasHalfPrecision(Small):
+    def setup(self, run):
+        super().setup(run)
+        self.model.bfloat16()
+
+
+class HasArrays(weir.Trainer):
+    def start(self):
+        return {"x": np.zeros(3, np.float32)}
+
+
+@pytest.mark.parametrize(
+    ("trainer", "reason"),
+    [
+        (Ignores, "must train with weir.train_private"),
+        (TrainsTwice, "called twice"),
+        (ChangesBefore, "0.bias was changed before"),
+        (ChangesAfter, "0.bias was changed after"),
+        (KeepsState, "client.state"),
+        (AveragesLosses, "one loss for each item"),
+        (SplitsItems, "0.weight has no gradient for each item"),
+        (BypassesALayer, "0.weight has no gradient for each item"),
+        (HasBatchNorm, "1 is a BatchNorm1d"),
+        (RenormalisesUsedRows, "weight changes in the forward pass"),
+        (HasHalfPrecision, "bfloat16"),
+        (HasArrays, "Flower apps"),
+    ],
+)
+def test_a_trainer_that_would_void_the_guarantee_is_refused(trainer, reason):
+    with pytest.raises(UnsupportedError, match=reason):
+        Process(trainer()).update()
+
+
+def test_several_ranks_are_refused(monkeypatch):
+    monkeypatch.setattr(torch.distributed, "is_initialized", lambda: True)
+    monkeypatch.setattr(torch.distributed, "get_world_size", lambda: 2)
+    with pytest.raises(UnsupportedError, match="several ranks"):
+        Process(Small())
+
+
+def test_a_private_trainer_does_not_train_without_the_config():
+    worker = Worker(Small(), weir.Run(1, 1, {}, {}))
+    slot = worker.model.slot(np.zeros(worker.model.layout.dim, np.float32))
+    with pytest.raises(UnsupportedError, match=r"needs privacy\.kind: sample"):
+        worker.work(slot, weir.Round(0, 1, 0, 0, 0, {}), bytearray())
+
+
+def test_a_failed_round_leaves_nothing_to_the_next():
+    class FailsOnce(Small):
+        has_failed = False
+
+        def losses(self, batch):
+            losses = super().losses(batch)
+            if not self.has_failed:
+                self.has_failed = True
+                raise OSError("a scan cannot be read")
+            return losses
+
+    process = Process(FailsOnce())
+    with pytest.raises(OSError, match="scan"):
+        process.update()
+    assert not hasattr(process.trainer.model[0], "activations")
+    assert torch.equal(process.update(), Process(Small()).update())
+
+
+@pytest.fixture
+def config(tmp_path):
+    """Returns a function that writes a config for one client."""
+    try:
+        binary()
+    except FileNotFoundError as error:
+        pytest.skip(str(error))
+
+    def write(text):
+        script = Path(__file__).parent / "trainers" / "private_trainers.py"
+        command = f"problem: {{kind: program, command: [{sys.executable}, {script}]}}\n"
+        (tmp_path / "run.yaml").write_text(f"{command}clients: {{count: 1}}\n{text}")
+        return tmp_path / "run.yaml"
+
+    return write
+
+
+ONE_ROUND = """
+privacy: {kind: sample, epsilon: 2, delta: 1e-5, clip: 0.5, rate: 0.02, rounds: 30}
+local: {steps: 10, lr: 0.3}
+stop: {versions: 1}
+"""
+# lr·z·C·√steps/(q·n), with the z that dp-accounting gives for this budget.
+DEVIATION = 0.3 * 1.1671927 * 0.5 * math.sqrt(10) / (0.02 * ZeroGradients.items)
+
+
+def test_an_update_has_the_deviation_that_epsilon_needs(config, tmp_path):
+    weights = weir.simulate(ZeroGradients, config(ONE_ROUND), out=tmp_path / "run").model()
+    assert abs(weights["weight"].std() / DEVIATION - 1) < 0.02
+
+
+@pytest.mark.skipif(not os.environ.get("WEIR_PRIVATE_CLUSTER"), reason="set WEIR_PRIVATE_CLUSTER=1")
+def test_two_cluster_runs_have_independent_noise(config, tmp_path):
+    path, models = config(ONE_ROUND), []
+    for name in ("first", "second"):
+        command = [binary(), "up", path, "--coordinators=1", "--workers=1", "-q", "--out", name]
+        subprocess.run(command, cwd=tmp_path, check=True, timeout=300)
+        models.append(weir.read(tmp_path / name).model()["weight"].ravel() / DEVIATION)
+    print(f"deviations {np.std(models, 1)}, correlation {np.corrcoef(models)[0, 1]:.4f}")
+    assert np.allclose(np.std(models, 1), 1, atol=0.02)
+    assert abs(np.corrcoef(models)[0, 1]) < 0.03
+
+
+def attack_membership(weights):
+    """Returns the accuracy of the best threshold on the loss at telling members from others."""
+    x, y = Memoriser.draw_candidates()
+    losses = cross_entropy(x @ torch.tensor(weights["weight"]).T, y, reduction="none")
+    is_member = (losses.argsort() < Memoriser.members).numpy()
+    right = np.cumsum(is_member) + Memoriser.members - np.cumsum(~is_member)
+    return right.max() / len(y)
+
+
+def test_membership_inference_stays_within_the_bound(config, tmp_path):
+    local = "local: {steps: 10, lr: 20}\naggregate: {kind: fedavg}\nstop: {versions: 3}\n"
+    private = "privacy: {kind: sample, epsilon: 1, delta: 1e-5, rate: 0.25}\n"
+    exposed, protected = (
+        attack_membership(weir.simulate(Memoriser, config(text), out=tmp_path / name).model())
+        for name, text in (("exposed", local), ("protected", local + private))
+    )
+    bound = (math.e + 1e-5) / (math.e + 1)  # (e^ε + δ)/(e^ε + 1): Kairouz, Oh and Viswanath 2015
+    print(f"attack: {exposed:.3f} without privacy, {protected:.3f} with it; bound {bound:.3f}")
+    assert exposed > 0.95
+    assert protected < bound

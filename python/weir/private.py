@@ -1,0 +1,351 @@
+"""Record-level differential privacy: DP-SGD as weir has planned it (`privacy.kind: sample`).
+
+Opacus computes each item's gradient. Its optimiser and its data loader are not used: they draw
+from torch's generators, and they pass a gradient that is not finite on to the model, which would
+reveal the item. The loop is here, not in the trainer, so that no step can be added or left without
+noise. torch and Opacus are imported only when a run needs them.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import warnings
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from weir.notices import UnsupportedError
+from weir.trainer import Client, Report, Round, Trainer
+
+RandomBytes = Callable[[int], bytes]
+
+_KIND = "privacy.kind: sample"
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The field `privacy` of the message `work`."""
+
+    noise_multiplier: float
+    clip: float
+    rate: float
+    steps: int
+
+
+def train_private(
+    model: Any,
+    optimizer: Any,
+    dataset: Any,
+    round: Round,
+    losses: Callable[[Any], Any],
+    *,
+    collate: Callable[[list[Any]], Any] | None = None,
+    chunk: int = 256,
+) -> Report:
+    """Trains a torch model for one round with DP-SGD, in a run with `privacy.kind: sample`.
+
+    Call it once in `Trainer.work`, and return its result. The config decides the number of steps,
+    the sampling rate, the clipping norm and the noise. It needs Opacus: install `weir[privacy]`.
+
+    The guarantee needs each item's loss to depend on no other item. weir refuses BatchNorm, but it
+    cannot see mixup, contrastive losses, or inputs that were standardised with the site's own mean.
+
+    Args:
+        model: The trainer's `self.model`. The first dimension of every trained layer's input must
+            be the items.
+        optimizer: A torch optimiser of the model's parameters. It sees only noisy gradients.
+        dataset: The client's data, with `len` and indexing. An item is the unit that is protected.
+            The number of items is not protected.
+        round: The `Round` that `work` was given.
+        losses: Takes a batch, and returns a tensor with one loss for each item, as
+            `cross_entropy(..., reduction="none")` does.
+        collate: Makes a batch of a list of items. The default is that of torch's `DataLoader`.
+        chunk: The most items whose gradients are in memory at once. A larger batch is computed in
+            parts.
+
+    Returns:
+        The round's report. Its loss stays at the site.
+
+    """
+    guard = _active_guard.get()
+    if guard is None:
+        raise UnsupportedError(f"weir.train_private needs {_KIND} in the config, and Trainer.work")
+    if len(dataset) < 1 or chunk < 1:
+        raise ValueError(f"{len(dataset)} items in chunks of {chunk}: both must be at least 1")
+    plan, random_bytes = guard.begin_training(model, round)
+    parameters = _find_trained_parameters(model, optimizer)
+    loss_sum, loss_count, steps = 0.0, 0, 0
+    with _item_gradients(model):
+        while steps < plan.steps and not round.cancelled:
+            drawn = np.flatnonzero(draw_uniform(random_bytes, len(dataset)) < plan.rate)
+            sums = {name: p.new_zeros(p.shape) for name, p in parameters.items()}
+            for at in range(0, len(drawn), chunk):
+                indices = drawn[at : at + chunk].tolist()
+                batch = _load(dataset, indices, collate)
+                values = _backpropagate(model, losses, batch, len(indices))
+                _add_clipped(sums, _take_gradients(parameters, len(indices)), plan.clip)
+                finite = values[values.isfinite()]
+                loss_sum, loss_count = loss_sum + float(finite.sum()), loss_count + len(finite)
+            for name, parameter in parameters.items():
+                noisy = _add_noise(sums.pop(name), plan.noise_multiplier * plan.clip, random_bytes)
+                parameter.grad = (noisy / (plan.rate * len(dataset))).to(parameter)
+            optimizer.step()
+            steps += 1
+    guard.end_training(steps, len(dataset))
+    return Report(loss_sum / loss_count if loss_count else None, loss_count, steps)
+
+
+def draw_uniform(random_bytes: RandomBytes, count: int) -> NDArray[np.float64]:
+    """Returns uniform numbers of 52 bits, strictly between 0 and 1 and symmetric about 1/2.
+
+    Args:
+        random_bytes: The source of randomness.
+        count: How many numbers to draw.
+
+    """
+    bits = np.frombuffer(random_bytes(8 * count), "<u8") >> np.uint64(12)
+    return np.asarray((bits + 0.5) * 2.0**-52, np.float64)
+
+
+def _add_noise(total: Any, deviation: float, random_bytes: RandomBytes) -> Any:
+    """Returns the sum with Gaussian noise, in float64 on the CPU."""
+    import torch
+
+    uniform = torch.from_numpy(draw_uniform(random_bytes, total.numel())).reshape(total.shape)
+    return total.cpu().double() + deviation * torch.special.ndtri(uniform)
+
+
+def _find_trained_parameters(model: Any, optimizer: Any) -> dict[str, Any]:
+    """Returns the parameters that the optimiser steps, by name."""
+    names = {id(p): name for name, p in model.named_parameters()}
+    trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
+    if not trained or any(id(p) not in names for p in trained):
+        raise UnsupportedError("weir.train_private needs an optimiser of self.model's parameters")
+    for p in trained:
+        if p.element_size() < 4:
+            raise UnsupportedError(
+                f"{names[id(p)]} is {p.dtype}, whose rounding would exceed the clipping norm: "
+                f"train float32 parameters with {_KIND}"
+            )
+    return {names[id(p)]: p for p in trained}
+
+
+@contextmanager
+def _item_gradients(model: Any) -> Iterator[None]:
+    """Makes a backward pass leave each item's gradient in the parameters' `grad_sample`."""
+    from opacus import GradSampleModule
+
+    own_attributes = {module: set(vars(module)) for module in model.modules()}
+    wrapper = GradSampleModule(model, loss_reduction="sum", strict=False)
+    try:
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "Full backward hook is firing")  # for any first layer
+            yield
+    finally:
+        wrapper.to_standard_module()
+        model.zero_grad()
+        for module in model.modules():  # a round that failed must leave no items to the next one
+            for name in {"activations", "max_batch_len"} - own_attributes.get(module, set()):
+                vars(module).pop(name, None)
+
+
+def _load(dataset: Any, indices: list[int], collate: Callable[[list[Any]], Any] | None) -> Any:
+    from torch.utils.data import TensorDataset, default_collate
+
+    if collate is None and type(dataset) is TensorDataset:  # the same batch, much faster
+        return [tensor[indices] for tensor in dataset.tensors]
+    return (collate or default_collate)([dataset[i] for i in indices])
+
+
+def _backpropagate(model: Any, losses: Callable[[Any], Any], batch: Any, items: int) -> Any:
+    """Computes the gradients of a batch, and returns its losses."""
+    before = _list_versions(model)
+    for parameter in model.parameters():
+        parameter.grad = parameter.grad_sample = None
+    values = losses(batch)
+    if tuple(getattr(values, "shape", ())) != (items,):
+        raise UnsupportedError(
+            'losses must return a tensor with one loss for each item: use reduction="none"'
+        )
+    values.sum().backward()
+    for name, version in _list_versions(model).items():
+        if before.get(name) != version:
+            raise UnsupportedError(f"{name} changes in the forward pass, which {_KIND} forbids")
+    return values.detach()
+
+
+def _list_tensors(model: Any) -> list[tuple[str, Any]]:
+    return [*model.named_parameters(), *model.named_buffers()]
+
+
+def _list_versions(model: Any) -> dict[str, tuple[int, int]]:
+    """Returns for each tensor a value that changes when it is replaced or written to."""
+    return {name: (id(t), t._version) for name, t in _list_tensors(model)}
+
+
+def _take_gradients(parameters: Mapping[str, Any], items: int) -> dict[str, Any]:
+    """Returns the gradients with a row for each item. Parameters that no item used are left out."""
+    rows = {}
+    for name, p in parameters.items():
+        gradients = p.grad_sample
+        if gradients is None and p.grad is None:
+            continue
+        if tuple(getattr(gradients, "shape", ())) != (items, *p.shape):
+            raise UnsupportedError(
+                f"{name} has no gradient for each item: use it only by calling its layer, on "
+                "inputs whose first dimension is the items"
+            )
+        rows[name] = gradients.to(p.dtype).reshape(items, p.numel())
+    return rows
+
+
+def _add_clipped(sums: Mapping[str, Any], rows: Mapping[str, Any], clip: float) -> None:
+    """Adds each item's gradient, scaled to a norm of at most `clip`, or zero if it has no norm."""
+    import torch
+
+    if not rows:
+        return
+    device = next(iter(rows.values())).device
+    # torch's `norm` loses digits on long rows, and its `sum` does not.
+    norms = torch.stack([g.square().sum(1).to(device) for g in rows.values()]).sum(0).sqrt()
+    factors = torch.where(norms.isfinite(), (clip / norms).clamp(max=1.0), 0.0)
+    for name, gradients in rows.items():
+        # This is no matrix product, which a GPU may compute with fewer digits.
+        clipped = gradients.mul(factors.to(gradients)[:, None]).nan_to_num_(0.0, 0.0, 0.0)
+        sums[name].add_(clipped.sum(0).reshape(sums[name].shape))
+
+
+class PrivacyGuard:
+    """Lets a round succeed only if `train_private`, and nothing else, has changed the model."""
+
+    noisy_steps = 0
+    """The steps of the last round that followed the plan."""
+    items = 0
+    """The size of the data set of the last round."""
+
+    def __init__(self, trainer: Trainer, kind: str) -> None:
+        """Refuses a trainer that cannot follow a privacy plan, and guards its `work`.
+
+        Args:
+            trainer: The user's trainer, after its `setup`.
+            kind: The kind of run: `sim` or `cluster`.
+
+        """
+        _check_trainer(trainer)
+        self._trainer = trainer
+        self._is_simulation = kind == "sim"
+        self._has_begun = False
+        self._unguarded_work = trainer.work
+        # The checks must run after the model was loaded and before it is stored.
+        trainer.work = self._work  # type: ignore[method-assign]
+
+    def begin_training(self, model: Any, round: Round) -> tuple[Plan, RandomBytes]:
+        """Returns the round's plan, and the source of its batches and noise.
+
+        Args:
+            model: The model that is about to be trained.
+            round: The settings of the round.
+
+        """
+        if self._has_begun:
+            raise UnsupportedError("weir.train_private was called twice: a round pays for one call")
+        if model is not self._trainer.model:
+            raise UnsupportedError("weir.train_private must be given self.model")
+        _check_layers(model)
+        self._check_unchanged("before")
+        self._has_begun = True
+        if self._is_simulation:
+            return self._plan, np.random.default_rng([round.seed, 1]).bytes
+        return self._plan, os.urandom
+
+    def end_training(self, steps: int, items: int) -> None:
+        """Notes the model that the noisy steps have led to.
+
+        Args:
+            steps: The number of noisy steps.
+            items: The size of the data set.
+
+        """
+        self._checksums = _compute_checksums(self._trainer.model)
+        self.noisy_steps, self.items = steps, items
+
+    def _work(self, client: Client, round: Round) -> Any:
+        self._plan = Plan(**(round.privacy or {}))
+        self._has_begun, self.noisy_steps, self.items = False, 0, 0
+        self._checksums = _compute_checksums(self._trainer.model)
+        if not self._is_simulation:  # NoiseGuard has done this for torch
+            random.seed(os.urandom(32))
+            np.random.seed(np.frombuffer(os.urandom(32), np.uint32))
+        token = _active_guard.set(self)
+        try:
+            report = self._unguarded_work(client, round)
+        finally:
+            _active_guard.reset(token)
+        if not self.items:
+            raise UnsupportedError(f"work must train with weir.train_private, because of {_KIND}")
+        self._check_unchanged("after")
+        if client.state:
+            raise UnsupportedError(
+                f"client.state would carry data into later rounds without noise: with {_KIND}, "
+                "leave it empty"
+            )
+        return report
+
+    def _check_unchanged(self, when: str) -> None:
+        for name, checksum in _compute_checksums(self._trainer.model).items():
+            if self._checksums.get(name) != checksum:
+                raise UnsupportedError(
+                    f"{name} was changed {when} weir.train_private, without noise: with {_KIND}, "
+                    "nothing else may change the model"
+                )
+
+
+_active_guard: ContextVar[PrivacyGuard | None] = ContextVar("weir.private", default=None)
+
+
+def _check_trainer(trainer: Trainer) -> None:
+    if trainer.model is None:
+        raise UnsupportedError(
+            f"{_KIND} needs a torch model in self.model: Flower apps, and JAX and numpy trainers, "
+            "are not supported"
+        )
+    import torch.distributed as distributed
+
+    is_distributed = distributed.is_available() and distributed.is_initialized()
+    if is_distributed and distributed.get_world_size() > 1:
+        raise UnsupportedError(f"{_KIND} does not support several ranks: train in one process")
+    try:
+        import opacus  # noqa: F401 - before any round, so that NoiseGuard hides torch's seed
+    except ImportError as error:
+        raise UnsupportedError(f"{_KIND} needs Opacus: pip install opacus ({error})") from error
+    _check_layers(trainer.model)
+
+
+def _check_layers(model: Any) -> None:
+    """Refuses layers through which one item changes the gradients of others."""
+    from torch.nn.modules.batchnorm import _BatchNorm
+
+    for name, layer in model.named_modules():
+        if isinstance(layer, _BatchNorm) or getattr(layer, "track_running_stats", False):
+            raise UnsupportedError(
+                f"{name or 'the model'} is a {type(layer).__name__}, whose statistics mix the "
+                f"items of a batch: use GroupNorm or LayerNorm with {_KIND}"
+            )
+
+
+def _compute_checksums(model: Any) -> dict[str, int]:
+    """Returns a checksum of each trainable parameter and buffer. weir checks frozen ones anyway."""
+    import torch
+
+    return {
+        name: zlib.crc32(t.detach().cpu().contiguous().reshape(-1).view(torch.uint8).numpy())
+        for name, t in _list_tensors(model)
+        if t.layout == torch.strided and (t.requires_grad or not isinstance(t, torch.nn.Parameter))
+    }
