@@ -72,7 +72,8 @@ func (c *joinCmd) Run(ctx context.Context, term console.Terminal) error {
 }
 
 type allowCmd struct {
-	ID string `arg:"" optional:"" name:"review" help:"ID of the review to approve, as listed by weir allow."`
+	ID     string `arg:"" optional:"" name:"review" help:"ID of the review to approve, as listed by weir allow."`
+	Budget bool   `help:"Show the account of the site's privacy budget (leaves.epsilon in site.yaml), and open it if there is none."`
 }
 
 func (allowCmd) Help() string {
@@ -85,16 +86,22 @@ or to the command needs a new review.
 Examples:
 
   weir allow
-  weir allow 3fa9c2d07be1465a90cd`
+  weir allow 3fa9c2d07be1465a90cd
+  weir allow --budget`
 }
 
-// Run lists the pending reviews, or approves one.
-func (c *allowCmd) Run(term console.Terminal) error {
+// Run lists the pending reviews, approves one, or shows the privacy budget.
+func (c *allowCmd) Run(ctx context.Context, term console.Terminal) error {
 	dir, err := findJoinedSite()
 	if err != nil {
 		return err
 	}
-	if c.ID != "" {
+	switch {
+	case c.Budget && c.ID != "":
+		return console.Usagef("--budget takes no review: run weir allow %s by itself", c.ID)
+	case c.Budget:
+		return showPrivacyBudget(ctx, term.Out, dir)
+	case c.ID != "":
 		file, err := agent.ApproveReview(dir, c.ID)
 		if err != nil {
 			return console.Usagef("%v", err)

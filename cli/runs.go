@@ -22,6 +22,7 @@ import (
 	"weir/internal/words"
 	"weir/problem/waterfill"
 	"weir/record"
+	"weir/replica"
 	"weir/report"
 )
 
@@ -141,7 +142,7 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	}
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
-	case by == "diverged" || record.OnCluster(dir) && by != "" && !local.IsStopCondition(by):
+	case by == "diverged" || by == replica.StoppedByBudget || record.OnCluster(dir) && by != "" && !local.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)

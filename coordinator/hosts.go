@@ -19,6 +19,7 @@ type workerSession struct {
 	wasUnresponsive           bool          // the previous process was unresponsive when this process took over
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
+	exhaustedClients          []uint32      // from Hello.Exhausted
 	problemDigest             string        // from Hello.Problem
 	fastestStepNanos          float64       // from Hello.Step
 	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown

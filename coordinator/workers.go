@@ -198,6 +198,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
+	l.recordExhaustedClientsLocked(state, w, h)
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {

@@ -91,6 +91,8 @@ type Hello struct {
 	Clock    Exchange `json:",omitzero"` // clock sample from the previous heartbeat and its reply
 	OwnSizes bool     `json:",omitzero"` // the clients have their own data, whose sizes the run's problem does not know
 	Leaving  bool     // the worker is shutting down: the leader must not wait for its clients
+	// Exhausted lists the clients in [From, Until) that have left because their privacy budget is used up.
+	Exhausted []uint32 `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
 	Table *problem.TableSummary `json:",omitzero"`
 }

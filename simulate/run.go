@@ -311,6 +311,8 @@ func (r *run[T]) handleEvent(e event) error {
 		}
 		r.events.push(event{r.fleet.Through(e.Client, r.now, r.now+max(1, int64(away))), eventReconnect, e.Client})
 		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
+	case eventBudgetUsed:
+		return r.removeExhaustedClient(e.Client)
 	case eventReconnect:
 		return r.applyAndExecute(r.registerCommand(e.Client))
 	case eventModelRequested:
@@ -490,12 +492,17 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		}
 	}
 	for _, a := range d.Cancel {
-		r.cancelRound(a.Client)
+		if !r.isBeyondBudget(a) {
+			r.cancelRound(a.Client)
+		}
 	}
 	for _, a := range d.Assign {
-		if r.pipelines != nil {
+		switch {
+		case r.isBeyondBudget(a):
+			r.events.push(event{r.now, eventBudgetUsed, a.Client})
+		case r.pipelines != nil:
 			r.awaitRound(a)
-		} else {
+		default:
 			r.startRound(a)
 		}
 	}

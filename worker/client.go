@@ -18,7 +18,8 @@ type hostedClient[T vec.Float] struct {
 	feedbackMemoryInvalid bool   // the feedback memory is inconsistent after an error, and must not be saved
 	syncedWithLeader      bool   // a Sync has reported the client's state
 	seqAtHeartbeat        uint64 // the value of Seq when the last heartbeat was sent
-	hasLeft               bool   // the client has left the run because the worker is draining
+	hasLeft               bool   // the client has left the run because the worker is draining, or isExhausted
+	isExhausted           bool   // the privacy budget pays for no further round
 
 	round                  *activeRound[T]
 	isEncodingUpdate       bool      // the pool owns the feedback memory

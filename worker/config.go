@@ -95,7 +95,7 @@ func (c Config) Validate() error {
 	if c.Cores < 0 {
 		addError("cores: %d: must be positive, or 0 to use all cores", c.Cores)
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.Rules.Budget.CheckRun(&c.Run))...)
 }
 
 // RefusedError reports that the run has refused the worker. Retrying does not help.
@@ -138,6 +138,9 @@ func Run(ctx context.Context, cfg Config) error {
 func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
+	}
+	if err := cfg.Rules.Budget.CheckRun(&cfg.Run); err != nil { // opening the problem already reads the data
+		return err
 	}
 	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,

@@ -132,6 +132,9 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		return cmp.Compare(c.id, id)
 	})
 	for _, c := range w.clients[first:] {
+		if c.isExhausted && c.hasLeft && !leaving {
+			hello.Exhausted = append(hello.Exhausted, c.id)
+		}
 		if c.hasLeft && !leaving {
 			continue
 		}

@@ -170,6 +170,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
+	if w.pool.payer, err = newRoundPayer(&cfg); err != nil {
+		return nil, err
+	}
 	if !local.Unweighted {
 		w.pool.clientSamples = local.Samples
 	}
@@ -525,6 +528,7 @@ func (w *worker[T]) advanceClient(c *hostedClient[T]) error {
 		w.excludeClient(c)
 		return nil
 	}
+	w.leaveIfExhausted(c)
 	w.startRound(c)
 	w.scheduleSend(c)
 	c.updateBlockedTime(w.now())

@@ -20,6 +20,8 @@ type SitePolicy struct {
 	Samples int      `json:"samples,omitzero"`  // updates from fewer samples are not sent
 	Norm    float64  `json:"norm,omitzero"`     // updates with a larger norm are not sent; 0 is no limit
 	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
+
+	Budget *SiteBudget `json:"budget,omitempty"` // the privacy budget that every round is charged to; nil if there is none
 }
 
 // ReadSitePolicy reads a site policy from a JSON file. An empty path gives the zero policy.

@@ -58,6 +58,7 @@ type trainingPool[T vec.Float] struct {
 	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
 	policy        SitePolicy
 	privacy       privacy.Config
+	payer         *roundPayer
 	clientSamples []int // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
@@ -93,7 +94,9 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 			}
 			x = start
 		}
-		t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
+		if t.err = p.payer.pay(t.ctx, t.client, t.seq); t.err == nil {
+			t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
+		}
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil {
 			t.err = p.applyEgressRules(t, delta)

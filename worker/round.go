@@ -11,6 +11,7 @@ import (
 
 	"weir/fleet"
 	"weir/ledger"
+	"weir/privacy/budget"
 	"weir/problem"
 	"weir/protocol"
 	"weir/transport"
@@ -24,7 +25,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 			w.wakeClientAt(c, c.emulatedTrainingEnd)
 			return
 		}
-		if w.lastLeaderHeartbeat.Stopped != "" || w.failures.Aside(c.id) || !w.drainDeadline.IsZero() {
+		if w.lastLeaderHeartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || !w.drainDeadline.IsZero() {
 			return
 		}
 		seq, ok := c.Begin()
@@ -142,6 +143,9 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 // handleJobResult handles a job that the pool has finished training or encoding.
 func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
+	if errors.Is(t.err, budget.ErrExhausted) {
+		return w.dropUnpaidRound(c, t)
+	}
 	if c.Cancelled() && !c.isEncodingUpdate && !errors.Is(t.err, errSimulatedCrash) {
 		return w.discardRound(c, t)
 	}

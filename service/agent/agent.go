@@ -281,6 +281,7 @@ func validateAssignment(assignment service.SiteAssignment, r *service.Run, clien
 
 func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState, dir string) keeper.Job {
 	rules := a.site.workerPolicy(o.Place - 1)
+	rules.Budget = a.workerBudget(o)
 	policy, _ := json.MarshalIndent(rules) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
 	job := keeper.Job{

@@ -74,6 +74,9 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	assignment, _ := r.AssignmentOf(a.siteName)
 	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
 	limitErr := a.site.checkLimits(o, countClients(assignment), time.Now())
+	if o.configErr == nil && limitErr == nil {
+		limitErr = a.checkBudget(ctx, v, r, o)
+	}
 	pending := o.configErr == nil && limitErr == nil && !trusted && !o.isApproved(a.Dir)
 	a.setReviewPending(r.Number, pending)
 	switch {

@@ -39,6 +39,11 @@ type SiteConfig struct {
 type EgressLimits struct {
 	Samples int     `yaml:"samples" range:"[0,1000000000]"`
 	Norm    float64 `yaml:"norm"`
+
+	// Epsilon and Delta are the privacy budget of one item over all runs. An Epsilon of 0 is no budget.
+	Epsilon     float64 `yaml:"epsilon" range:"[0,1000]"`
+	Delta       float64 `yaml:"delta" range:"(0,1)"`
+	Evaluations bool    `yaml:"evaluations"` // with a budget, privacy.test: public is accepted
 }
 
 // defaultSiteYAML is the site.yaml that a new site gets. Its values are the defaults.
@@ -52,6 +57,7 @@ devices: []         # GPUs, divided among the concurrent runs
 env: {}             # environment variables for trainers, such as {CHEST: /srv/chest, PATH: /opt/torch/bin:/usr/bin}
 wrap: []            # sandbox: a prefix for every trainer's command, such as [weir-jail, /srv/chest, /opt/torch, --]
 leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum norm of an update; 0 is no limit
+# A privacy budget across runs is leaves: {epsilon: 8, delta: 1e-5}. Then run weir allow --budget.
 limits: {processes: 0, devices: any, time: 0s}   # per run: trainer processes, GPUs (any | listed) and run time; 0 is no limit
 logs: errors        # which logs submitters may read: none | errors | all
 `
@@ -70,6 +76,7 @@ var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 // parseSiteConfig parses and validates the text of the site.yaml in dir.
 func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
+	s.Leaves.Delta = defaultBudgetDelta
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {
 		return s, err
@@ -89,6 +96,8 @@ func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 		return s, places.Fault(fmt.Sprintf("from[%d]", wrong), "must be NAME:KEY, as weir login printed it for that person")
 	case s.Programs == "any" && len(s.From) == 0:
 		return s, places.Fault("programs", "would run code signed by any member, including a server: list the trusted submitters under from")
+	case s.Leaves.Epsilon == 0 && (s.Leaves.Delta != defaultBudgetDelta || s.Leaves.Evaluations):
+		return s, places.Fault("leaves", "delta and evaluations belong to a privacy budget: set leaves.epsilon too")
 	case len(s.Devices) > 0 && len(s.Devices) < s.Runs:
 		return s, places.Fault("runs", "must be at most %d, the number of devices: each run gets its own GPUs", len(s.Devices))
 	}

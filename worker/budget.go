@@ -1,0 +1,111 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"go.uber.org/zap"
+
+	"weir/config"
+	"weir/privacy"
+	"weir/privacy/budget"
+)
+
+// With privacy.kind: sample the worker pays for each round before it begins: from the client's
+// budget for the run, and from the site's budget if there is one. The nodes decide when a client
+// trains, but they cannot make it train more often than it can pay for.
+
+// SiteBudget is a site's privacy budget across runs.
+type SiteBudget struct {
+	budget.Budget
+	Run         string `json:"run"`                  // the name under which this run is charged
+	Evaluations bool   `json:"evaluations,omitzero"` // privacy.test: public is accepted
+}
+
+// CheckRun returns an error for a run that would disclose what the budget cannot account for. A nil
+// budget accepts every run.
+func (b *SiteBudget) CheckRun(run *config.Config) error {
+	switch _, isSample := run.Privacy.Sample(); {
+	case b == nil:
+		return nil
+	case !isSample:
+		return fmt.Errorf("this site has a privacy budget (leaves.epsilon), so privacy.kind must be sample, not %s", run.Privacy.Name())
+	case run.Privacy.AllowsEvaluation() && !b.Evaluations:
+		return errors.New("privacy.test: public would send metrics without noise, which this site does not allow (leaves.evaluations)")
+	}
+	return nil
+}
+
+// roundPayer charges the rounds of a run. It is nil unless the run has record-level privacy.
+type roundPayer struct {
+	plan *privacy.SamplePlan
+	run  string
+	dir  string      // the worker's folder, with an account for each client
+	site *SiteBudget // may be nil
+}
+
+func newRoundPayer(cfg *Config) (*roundPayer, error) {
+	plan, err := cfg.Run.SamplePlan()
+	if plan == nil {
+		return nil, err
+	}
+	p := &roundPayer{plan: plan, run: cfg.Run.Name, dir: cfg.Dir, site: cfg.Rules.Budget}
+	if p.site != nil {
+		p.run = p.site.Run
+	}
+	return p, nil
+}
+
+// pay returns nil once a round is paid for on disk, and budget.ErrExhausted if it cannot be.
+func (p *roundPayer) pay(ctx context.Context, client uint32, round uint64) error {
+	if p == nil {
+		return nil
+	}
+	if round > uint64(p.plan.Rounds) { // the round's number also counts rounds in a folder that was lost or left
+		return fmt.Errorf("privacy.rounds is %d: %w", p.plan.Rounds, budget.ErrExhausted)
+	}
+	own := budget.Budget{File: filepath.Join(p.dir, fmt.Sprintf("client-%d.budget", client)), Epsilon: p.plan.Epsilon, Delta: p.plan.Delta}
+	payer := budget.Payer{Run: p.run, Client: client, Round: round}
+	if _, err := own.Create(ctx); err != nil {
+		return err
+	}
+	if p.site != nil {
+		if err := p.chargeSite(ctx, own, payer); err != nil {
+			return err
+		}
+	}
+	return own.Charge(ctx, p.plan, payer)
+}
+
+// chargeSite charges the site's budget, unless the client's own budget is going to refuse the round.
+func (p *roundPayer) chargeSite(ctx context.Context, own budget.Budget, payer budget.Payer) error {
+	a, err := own.Read(ctx)
+	if err != nil {
+		return err
+	}
+	if !a.CanAfford(p.plan.RoundCost(a.Order)) {
+		return fmt.Errorf("%s: %w", own.File, budget.ErrExhausted)
+	}
+	if err = p.site.Charge(ctx, p.plan, payer); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; restore the file", err)
+	}
+	return err
+}
+
+// dropUnpaidRound ends a round that the client could not pay for. The client begins no other.
+func (w *worker[T]) dropUnpaidRound(c *hostedClient[T], t *roundJob[T]) error {
+	w.Log.Info("a client has used its privacy budget, and leaves the run", zap.Uint32("client", c.id), zap.Error(t.err))
+	c.Working, c.isExhausted = 0, true
+	return w.discardRound(c, t)
+}
+
+// leaveIfExhausted lets a client without budget leave, once the updates that it paid for have arrived.
+func (w *worker[T]) leaveIfExhausted(c *hostedClient[T]) {
+	if c.isExhausted && !c.hasLeft && c.ToSend(0) == nil {
+		c.hasLeft = true
+		w.expediteHeartbeat()
+	}
+}
