@@ -296,7 +296,7 @@ func (p *Pool[T]) orderMetrics(values map[string]float64) (problem.Metrics, erro
 }
 
 func fillWith[T vec.Float](x []T) func([]byte) {
-	return func(slot []byte) { copy(asVector[T](slot), x) }
+	return func(slot []byte) { vec.Copy(asVector[T](slot), x) }
 }
 
 // asVector reinterprets a slot's bytes as a vector, without copying. It assumes a little-endian

@@ -45,7 +45,14 @@
 // Workers request versions from any node, so followers share the load. They download part by part,
 // each as large as their link carries in a second or two. So heartbeats are not delayed long by a
 // model, and a download fails only if it makes no progress for protocol.Stalled. Nodes keep a
-// version while it is being downloaded.
+// version while it is being downloaded. Up to MaxInFlight parts are in flight. All nodes encode a
+// version alike, so a worker whose node fails continues the download at another node.
+//
+// # The initial model
+//
+// A worker publishes the initial model on result, at most MaxInFlight frames ahead of the leader's
+// acknowledgement. After a loss or a change of leader it describes the problem again. The reply
+// states the frames that the log has, with their checksum, and the worker continues from there.
 //
 // # Updates
 //

@@ -34,7 +34,7 @@ func (r *modelReader[T]) newDecoder(x []T, base *modelVersion[T], o protocol.Off
 	if o.Whole {
 		return &versionDecoder[T]{offer: o, codec: r.fullCodec, x: x, nextVersion: o.Version}
 	}
-	copy(x, base.X)
+	vec.Copy(x, base.X)
 	return &versionDecoder[T]{offer: o, codec: r.deltaCodec, x: x, nextVersion: base.Number + 1}
 }
 
