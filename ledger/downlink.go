@@ -68,7 +68,7 @@ func (m *Model[T]) publishCompressed(next, last *Version[T]) int {
 	d, residual := m.downlink, m.sum.materialise()
 	vec.Sub(residual, d.exactModel, last.X)
 	frames, _, err := d.encoder.Encode(d.frames[:0], compress.ID{Seq: next.Number}, nil, residual)
-	clear(residual)
+	vec.Clear(residual)
 	m.sum.clear()
 	d.frames = frames
 	if err != nil {

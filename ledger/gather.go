@@ -98,7 +98,7 @@ func (g *updateBuffer[T]) newZeroVector(dim int) []T {
 	}
 	change := g.spareVectors[n-1]
 	g.spareVectors = g.spareVectors[:n-1]
-	clear(change)
+	vec.Clear(change)
 	return change
 }
 

@@ -65,7 +65,7 @@ func (m *Model[T]) finishMemoryWindow() {
 	u := m.updateMemory
 	u.windowSampleCount = 0
 	if u.resetPending {
-		clear(u.weightedEstimateSum)
+		vec.Clear(u.weightedEstimateSum)
 		u.resetSubsamples(m.numTrainableParams)
 		for i := range m.feedbackCursors {
 			m.feedbackCursors[i].Epoch, m.feedbackCursors[i].Step = m.feedbackCursors[i].Epoch+1, 0

@@ -77,7 +77,7 @@ func (s *windowSum[T]) materialise() []T {
 func (s *windowSum[T]) resetToZero() []T {
 	s.dropDeferred()
 	if s.ensureWritable(); s.hasDenseSum {
-		clear(s.denseSum)
+		vec.Clear(s.denseSum)
 	}
 	return s.materialise()
 }

@@ -54,5 +54,5 @@ func adamStep[T vec.Float](o Adam, s Step[T]) {
 		// result.
 		s.Next[i] = s.X[i] - T(lr*mean[i])/(T(math.Sqrt(float64(largest[i])))+epsilon)
 	}
-	clear(s.Sum)
+	vec.Clear(s.Sum)
 }

@@ -32,12 +32,12 @@ func (Halpern) Step64(s Step[float64]) { halpernStep(s) }
 func halpernStep[T vec.Float](s Step[T]) {
 	anchor, k := s.Vectors[0], s.Scalars[0]
 	if k == 0 {
-		copy(anchor, s.X)
+		vec.Copy(anchor, s.X)
 	}
 	anchorWeight, factor := T(1/(k+2)), T(s.Scale*s.Rate)
 	for i, v := range s.Sum {
 		s.Next[i] = T(anchorWeight*anchor[i]) + T((1-anchorWeight)*(s.X[i]-T(factor*v)))
 	}
-	clear(s.Sum)
+	vec.Clear(s.Sum)
 	s.Scalars[0]++
 }

@@ -58,7 +58,7 @@ func heLoCoStep[T vec.Float](o HeLoCo, s Step[T]) {
 		m[i] = T(momentum*m[i]) + T((1-momentum)*g)
 		s.Next[i] = s.X[i] - T(lr*(g+T(momentum*m[i])))
 	}
-	clear(s.Sum)
+	vec.Clear(s.Sum)
 }
 
 // alignWithMomentum corrects a block of the gradient according to its cosine with the momentum.

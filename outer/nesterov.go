@@ -57,5 +57,5 @@ func nesterovStep[T vec.Float](o Nesterov, s Step[T]) {
 		buffer[i] = b
 		s.Next[i] = s.X[i] - T(lr*(g+T(lookahead*b)))
 	}
-	clear(s.Sum)
+	vec.Clear(s.Sum)
 }

@@ -18,6 +18,10 @@ type Float interface{ float32 | float64 }
 // Axpy adds a*x to y.
 func Axpy[T Float](y []T, a T, x []T) {
 	x = x[:len(y)]
+	if len(y) > maxChunkLen {
+		forEachChunk(len(y), func(lo, hi int) { Axpy(y[lo:hi], a, x[lo:hi]) })
+		return
+	}
 	if y32, ok := any(y).([]float32); ok {
 		axpy32(y32, float32(a), any(x).([]float32))
 		return
@@ -31,6 +35,10 @@ func Add[T Float](y, x []T) { Axpy(y, 1, x) }
 // Sub writes x - y to out.
 func Sub[T Float](out, x, y []T) {
 	x, y = x[:len(out)], y[:len(out)]
+	if len(out) > maxChunkLen {
+		forEachChunk(len(out), func(lo, hi int) { Sub(out[lo:hi], x[lo:hi], y[lo:hi]) })
+		return
+	}
 	if o, ok := any(out).([]float32); ok {
 		sub32(o, any(x).([]float32), any(y).([]float32))
 		return
@@ -63,6 +71,11 @@ func Clone[T Float](x []T) []T {
 // Change writes the difference x - y to out, like Sub, and reports whether all of out is finite.
 func Change[T Float](out, x, y []T) bool {
 	x, y = x[:len(out)], y[:len(out)]
+	if len(out) > maxChunkLen {
+		finite := true
+		forEachChunk(len(out), func(lo, hi int) { finite = Change(out[lo:hi], x[lo:hi], y[lo:hi]) && finite })
+		return finite
+	}
 	if o, ok := any(out).([]float32); ok {
 		return subFinite32(o, any(x).([]float32), any(y).([]float32))
 	}
@@ -90,6 +103,11 @@ func Step[T Float](out, x []T, lr T, acc []T) {
 
 // Finite reports whether no value is NaN or infinite.
 func Finite[T Float](x []T) bool {
+	if len(x) > maxChunkLen {
+		finite := true
+		forEachChunk(len(x), func(lo, hi int) { finite = finite && Finite(x[lo:hi]) })
+		return finite
+	}
 	if x32, ok := any(x).([]float32); ok {
 		return allFinite32(x32)
 	}
@@ -110,7 +128,12 @@ func Dot[T Float](x, y []T) float64 {
 	y = y[:len(x)]
 	var lane [16]float64
 	if x32, ok := any(x).([]float32); ok {
-		dotInto32(&lane, x32, any(y).([]float32))
+		y32 := any(y).([]float32)
+		for ; len(x32) > maxChunkLen; x32, y32 = x32[maxChunkLen:], y32[maxChunkLen:] {
+			dotInto32(&lane, x32[:maxChunkLen], y32[:maxChunkLen])
+			runtime.Gosched()
+		}
+		dotInto32(&lane, x32, y32)
 	} else {
 		dotInto(&lane, x, y)
 	}
