@@ -71,6 +71,9 @@ func (c *fetchCmd) fetchRun(ctx context.Context, term console.Terminal, address 
 	if err != nil {
 		return errors.Join(refusalAsUsageError(err), folder.Remove())
 	}
+	if err := record.ExtractModelConfig(folder.Dir); err != nil {
+		fmt.Fprintf(term.Err, "warning: %v\n", err)
+	}
 	if _, err := os.Stat(model); wasActive && err == nil {
 		fmt.Fprintf(term.Err, "weir: %s has not finished; its model is that of version %d\n", f.address(), saved.Version)
 	} else if wasActive {

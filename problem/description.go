@@ -21,8 +21,10 @@ type Description struct {
 	Tensors []Tensor // model tensors in vector order; empty means a single tensor named x
 	// Saved maps a tensor to its names in the model file, if these differ from its own name. Names
 	// after the first are aliases of the same tensor, as with tied weights.
-	Saved   map[string][]string `json:",omitzero"`
-	Samples []int               // sample count per client; the client's weight p_i is Samples[i] over the sum
+	Saved map[string][]string `json:",omitzero"`
+	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
+	HFConfig string `json:",omitzero"`
+	Samples  []int  // sample count per client; the client's weight p_i is Samples[i] over the sum
 	// Unweighted is true if the clients' sample counts are unknown; Samples is then 1 for each.
 	Unweighted bool `json:",omitzero"`
 	// Private is true if only a client's own worker knows its sample count; the entries of other
@@ -171,10 +173,16 @@ func forEachElementOffset(at int, axes []Axis, visit func(at int)) {
 	}
 }
 
+// maxHFConfigBytes leaves room for the tensors in the message that carries a description.
+const maxHFConfigBytes = 256 << 10
+
 // Check validates a description received from another process, and returns the first error.
 func (d *Description) Check() error {
 	if d.Dim < 0 || d.Dim > math.MaxInt32 {
 		return fmt.Errorf("the model has %d parameters: must be 0 to %d", d.Dim, math.MaxInt32)
+	}
+	if text := d.HFConfig; text != "" && (len(text) > maxHFConfigBytes || json.Unmarshal([]byte(text), new(map[string]any)) != nil) {
+		return fmt.Errorf("the model's Hugging Face config must be a JSON object of at most %d bytes", maxHFConfigBytes)
 	}
 	end, inStatistics, names, saved := 0, false, map[string]bool{}, map[string]bool{}
 	for _, t := range d.Tensors {
@@ -246,8 +254,8 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings = "", "", nil
-	shared.Unweighted = false // equal weights are the same problem, whether declared or assumed
-	shared.Saved = nil        // names in the model file do not affect training
+	shared.Unweighted = false               // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.HFConfig = nil, "" // the form of the model file does not affect training
 	if d.Private {
 		shared.Samples = nil
 	}
@@ -258,7 +266,7 @@ func (d *Description) Digest() string {
 func (d *Description) FirstDigest() string {
 	legacy := *d
 	legacy.Unweighted, legacy.Private, legacy.Content = false, false, ""
-	legacy.Saved, legacy.Warnings = nil, nil
+	legacy.Saved, legacy.HFConfig, legacy.Warnings = nil, "", nil
 	return legacy.hashJSON()
 }
 

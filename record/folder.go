@@ -372,6 +372,9 @@ func Move(from, to string) error {
 	}
 	for _, name := range []string{versionsFile, updatesFile, clientsFile, sitesFile, modelFile, summaryFile} {
 		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
+		if err == nil && name == modelFile && hasModelConfig(from) {
+			err = ExtractModelConfig(to)
+		}
 		if err != nil && (name != clientsFile && name != sitesFile || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("moving a run's record: %w", err)
 		}

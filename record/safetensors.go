@@ -30,6 +30,7 @@ type Model struct {
 	X64     []float64        // the parameters of a float64 model
 
 	Saved         map[string][]string    // names under which tensors are saved; see problem.Description
+	HFConfig      string                 // see problem.Description
 	Preprocessing *problem.Preprocessing // nil if the inputs need no preprocessing
 
 	// States are the client states that Keep saves beside the model; nil if there are none.
@@ -61,13 +62,19 @@ func (m *Model) tensorsOrDefault() []problem.Tensor {
 
 // writeFinalModel writes the final model to path, with its digest in the metadata.
 func (m *Model) writeFinalModel(path, digest string) error {
-	return m.save(path, atomicfile.Write, map[string]string{"model_digest": digest})
+	if err := m.save(path, atomicfile.Write, map[string]string{"model_digest": digest}); err != nil || m.HFConfig == "" {
+		return err
+	}
+	return ExtractModelConfig(filepath.Dir(path))
 }
 
 // save encodes the model as safetensors and stores it with write. It adds extra to the metadata.
 func (m *Model) save(path string, write func(string, func(io.Writer) error) error, extra map[string]string) error {
 	metadata := map[string]string{"format": "pt", "written_by": "weir"} // the transformers library requires "pt"
 	maps.Copy(metadata, extra)
+	if m.HFConfig != "" {
+		metadata[modelConfigKey] = m.HFConfig
+	}
 	if m.Preprocessing != nil {
 		text, err := json.Marshal(m.Preprocessing)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"weir/internal/json"
@@ -12,7 +13,7 @@ import (
 )
 
 // maxModelDimension is the maximum number of model parameters.
-const maxModelDimension = 1 << 28
+const maxModelDimension = math.MaxInt32
 
 // modelDescription is a program's description of the model that it trains.
 type modelDescription struct {
@@ -20,8 +21,10 @@ type modelDescription struct {
 	Dim     int                 `json:"dim"`
 	Tensors []tensor            `json:"tensors"`
 	Saved   map[string][]string `json:"saved"` // each tensor's names in the saved model file
-	Samples sampleCounts        `json:"samples"`
-	Own     int                 `json:"own"` // samples of an isolated process's own client; replaces Samples
+	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
+	HFConfig string       `json:"hf_config"`
+	Samples  sampleCounts `json:"samples"`
+	Own      int          `json:"own"` // samples of an isolated process's own client; replaces Samples
 	// SizedLater is set if the program states a client's size only in its responses to work.
 	SizedLater bool `json:"sized_later"`
 	// Validates says whether the program answers validate; nil if the program does not say.
@@ -111,7 +114,7 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	if len(d.Tensors) == 0 {
 		return nil, errors.New("it has no tensors")
 	}
-	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved}
+	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, HFConfig: d.HFConfig}
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
 	switch {
 	case d.Own < 0:

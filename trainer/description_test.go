@@ -11,8 +11,8 @@ func TestDescriptions(t *testing.T) {
 		{`"float": 32, "dim": 6, "tensors": [{"name": "a", "shape": [2, 2], "role": "param", "at": 1}], "samples": [1, 2]`, ""},
 		{`"float": 64, "dim": 1, "tensors": [{"name": "a", "shape": [], "role": "mean", "at": 0}], "samples": 5, "metrics": [{"name": "return", "larger": true}]`, ""},
 		{`"float": 16, "dim": 1`, "float is 16: must be 32 or 64"},
-		{`"float": 32, "dim": 0`, "dim is 0: must be between 1 and 268435456"},
-		{`"float": 32, "dim": 268435457`, "dim is 268435457: must be between 1 and 268435456"},
+		{`"float": 32, "dim": 0`, "dim is 0: must be between 1 and 2147483647"},
+		{`"float": 32, "dim": 2147483648`, "dim is 2147483648: must be between 1 and 2147483647"},
 		{`"float": 32, "dim": 1`, "it has no tensors"},
 		{
 			`"float": 32, "dim": 5, "samples": 1, "tensors": [{"name": "a", "shape": [1], "at": 0}, {"name": "a", "shape": [1], "at": 1}]`,

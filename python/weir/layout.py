@@ -40,6 +40,7 @@ class Layout:
         tensors: Iterable[tuple[str, tuple[int, ...], str]],
         dtype: str,
         saved: Mapping[str, list[str]] | None = None,
+        hf_config: str = "",
     ) -> None:
         """Places the tensors in order, at aligned offsets.
 
@@ -47,9 +48,11 @@ class Layout:
             tensors: The name, shape and role of each tensor.
             dtype: Precision of the model vector: `float32` or `float64`.
             saved: The names in the model file, for tensors that are saved under other names.
+            hf_config: The text of `config.json`, if the saved model is a Hugging Face model.
 
         """
         self._saved = saved or {}
+        self._hf_config = hf_config
         self.dtype = np.dtype(dtype).newbyteorder("<")
         self.tensors: list[Tensor] = []
         self.dim = 0
@@ -77,7 +80,7 @@ class Layout:
 
         """
         layout = cls.__new__(cls)
-        layout._saved = {}
+        layout._saved, layout._hf_config = {}, ""
         layout.dtype = np.dtype(f"<f{model['float'] // 8}")
         layout.tensors = [
             Tensor(t["name"], tuple(t["shape"]), t["role"], t["at"]) for t in model["tensors"]
@@ -92,6 +95,7 @@ class Layout:
             "dim": self.dim,
             "tensors": [t._asdict() for t in self.tensors],
             "saved": self._saved,
+            **({"hf_config": self._hf_config} if self._hf_config else {}),
         }
 
     def views(self, vector: NDArray[Any]) -> list[NDArray[Any]]:
