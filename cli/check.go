@@ -14,9 +14,11 @@ import (
 
 	"weir/cli/console"
 	"weir/config"
+	"weir/coordinator"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/vec"
+	"weir/worker"
 )
 
 type checkCmd struct {
@@ -34,6 +36,8 @@ evaluation. It reports
   whether a round leaves the model, or a part of it, unchanged
   which tensor of a torch model changes but is not saved, including in a round at the end of the run
   which metric depends on earlier rounds, so that the saved model would not reproduce it
+
+For a large model it also says how much memory and disk space a node needs, and a worker with one client.
 
 The exit status is 1 if a check fails. Without a config, the program gets ten clients and the default local settings.
 
@@ -101,6 +105,9 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	}
 	fmt.Fprintf(out, "%d tensors: %d parameters, %d averaged statistics; %d clients\n", len(p.Tensors), sizes[problem.Param],
 		sizes[problem.Mean], p.Clients())
+	if node := coordinator.EstimateNeed(cfg, p.Dim); node.IsNotable() {
+		fmt.Fprintf(out, "%v\n%v\n", node, worker.EstimateNeed[T](cfg, p.Dim, 1, 1))
+	}
 	if at := p.diffTensors(p.initialModel, other.initialModel); at != "" {
 		return failCheck(out, "the initial model is another one in a new process: %s. Does something random have no seed?", at)
 	}

@@ -17,6 +17,7 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 	const (
 		twoClients = "problem: {kind: none, dim: 1}\nclients: {count: 2, concurrency: 0}\n"
 		dense      = twoClients + "compress: {kind: identity}\naggregate: {kind: fedbuff, size: 2}\n"
+		diLoCo     = twoClients + "aggregate: {kind: fedavg}\nouter: {kind: nesterov}\n"
 		topK       = twoClients + "compress: {kind: topk, density: 0.01, feedback: econtrol}\n" +
 			"aggregate: {kind: fedbuff, size: 2, memory: mean}\n"
 	)
@@ -26,9 +27,8 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 	}{
 		{"docs/benchmarks.md", `\| 25 million, dense \| \S+ \| (\S+) `, dense, 25e6},
 		{"docs/benchmarks.md", `\| 25 million, top-k [^|]*\| \S+ \| (\S+) `, topK, 25e6},
-		{"docs/benchmarks.md", `\| 124 million, the same \| \S+ \| (\S+) `, topK, 124e6},
 		{"docs/benchmarks.md", `default config[^.]* (\S+) MB`, "", 25e6},
-		{"README.md", `\[up to (\S+) MB\]`, "", 25e6},
+		{"README.md", `\[up to (\S+) MB\]`, diLoCo, 1e9},
 	} {
 		path := filepath.Join(t.TempDir(), "run.yaml")
 		write(t, path, c.config+"stop: {versions: 1}\n")

@@ -40,9 +40,6 @@ func TestMemoryOfProcesses(t *testing.T) {
 			"dense": "compress: {kind: identity}\naggregate: {kind: fedbuff, size: 2}",
 			"top-k": "compress: {kind: topk, density: 0.01, feedback: econtrol}\naggregate: {kind: fedbuff, size: 2, memory: mean}",
 		} {
-			if name == "dense" && dim > 64<<20 { // such updates are refused
-				continue
-			}
 			t.Run(name+" "+size, func(t *testing.T) { measureProcesses(t, dim, sections) })
 		}
 	}

@@ -22,6 +22,11 @@
 // snapshots (snapshot.go), computes model digests (digest.go), and reports its status over HTTP:
 // status.go collects the values, and package web renders them.
 //
+// # Memory
+//
+// A node checks its machine once the model's size is known (memory.go). With a large model it keeps
+// only its state and one update in memory, and everything else in temporary files (spill.go).
+//
 // # Concurrency
 //
 // Raft applies the log on its own goroutine (apply.go), holding node.mu. That mutex guards the

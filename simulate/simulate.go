@@ -107,6 +107,9 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 	if err != nil {
 		return Result{}, err
 	}
+	if err := checkMemory[T](cfg, p.Describe().Dim); err != nil {
+		return Result{}, errors.Join(err, problem.Close(p))
+	}
 	if opt.Draw > 0 {
 		cfg.Seed = fleet.Redraw(cfg.Seed, opt.Draw)
 	}

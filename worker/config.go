@@ -182,6 +182,9 @@ func serveProblem[T vec.Float](ctx context.Context, cfg Config, p problem.Proble
 		return fmt.Errorf("worker %s: %w", cfg.Name, err)
 	}
 	defer lock.Close()
+	if err := checkCapacity[T](&cfg, p.Describe().Dim); err != nil {
+		return err
+	}
 	for {
 		if err = runWorker(ctx, cfg, p); !errors.Is(err, errRolledBack) {
 			return err

@@ -16,7 +16,8 @@ import (
 // ErrInsufficient is wrapped by the error for a machine that is too small for a run.
 var ErrInsufficient = errors.New("this machine is too small for the run")
 
-// Range is a need in bytes. A process cannot work with less than Min, and never takes more than Max.
+// Range is a need in bytes. A process cannot work with less than Min, and never takes more than Max,
+// which is 0 if it is unknown.
 type Range struct{ Min, Max int64 }
 
 // Need is what one process needs for a run.
@@ -27,6 +28,9 @@ type Need struct {
 }
 
 func (n Need) String() string {
+	if n.Memory.Max == 0 {
+		return fmt.Sprintf("with %d parameters, %s needs at least %s of memory", n.Parameters, n.Process, formatBytes(n.Memory.Min))
+	}
 	text := fmt.Sprintf("with %d parameters, %s needs up to %s of memory", n.Parameters, n.Process, formatBytes(n.Memory.Max))
 	if n.Disk.Max > 0 {
 		text += " and " + formatBytes(n.Disk.Max) + " of disk space"
@@ -69,13 +73,17 @@ func folderBytes(dir string) (total int64) {
 	return total
 }
 
+// minRefusedDiskBytes is the smallest need for which a disk counts as too small. A disk that lacks
+// less is merely full, and a supervised process waits until there is room.
+const minRefusedDiskBytes = 64 << 20
+
 // Check returns an error that wraps ErrInsufficient if the machine has less than the minimum of a
 // need.
 func (m Machine) Check(need Need) error {
 	switch {
 	case m.Memory > 0 && m.Memory+m.Swap < need.Memory.Min:
 		return fmt.Errorf("%w: %s", ErrInsufficient, m.describeMemoryShortage(need))
-	case m.Disk > 0 && m.Disk < need.Disk.Min:
+	case m.Disk > 0 && m.Disk < need.Disk.Min && need.Disk.Min >= minRefusedDiskBytes:
 		return fmt.Errorf("%w: %s", ErrInsufficient, m.describeDiskShortage(need))
 	}
 	return nil
@@ -84,14 +92,14 @@ func (m Machine) Check(need Need) error {
 // LogName is the name of the logger that Announce writes to.
 const LogName = "capacity"
 
-// minNotableBytes is the need from which Announce makes sure that the user sees it.
-const minNotableBytes = 1e9
+// IsNotable reports whether a need is large enough to show to the user.
+func (n Need) IsNotable() bool { return n.Memory.Max >= 1e9 }
 
 // Announce logs a need, and warns if the machine has less than its maximum. A large need is logged
 // as a warning, because a terminal shows nothing less.
 func (m Machine) Announce(log *zap.Logger, need Need) {
 	switch log = log.Named(LogName); {
-	case need.Memory.Max < minNotableBytes:
+	case !need.IsNotable():
 		log.Info(need.String())
 	case m.Memory > 0 && m.Memory < need.Memory.Max:
 		log.Warn(m.describeMemoryShortage(need))

@@ -118,7 +118,7 @@ def measure(folder: Path, args: argparse.Namespace) -> list[str]:
     if args.total and total > args.total * 1e9:
         failures.append(f"all processes took more than {args.total} GB")
     logs = "".join(path.read_text() for path in (run / "logs").glob("*.log"))
-    leaders, leases = logs.count("became leader"), logs.count("lease expired")
+    leaders, leases = logs.count("became leader"), logs.count("worker lost")
     print(f"{summary['versions']} versions, {leaders} leader(s), {leases} expired lease(s)")
     if (summary["versions"], leaders, leases) != (args.versions, 1, 0):
         failures.append("the run was disturbed")
