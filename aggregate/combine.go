@@ -18,7 +18,8 @@ type Aggregator interface {
 	// median norm for Arrival, and refuses MeanMemory, which ignores the weights of updates.
 	ScalesWeights() bool
 	// WeightFactor returns the multiplier, in [0, 1], for the weight of an admitted update. The
-	// normaliser is not scaled, so a factor below 1 shortens the server step.
+	// normaliser is not scaled, so a factor below 1 shortens the server step. A second call, with
+	// the norms of the changes to the normalisation statistics, scales those changes further.
 	WeightFactor(a Arrival) float64
 }
 
@@ -51,7 +52,7 @@ func (c Config) UsesProgram() bool {
 }
 
 // Combiners is the table of all aggregation functions.
-var Combiners = kind.NewTable("aggregation function", sumCombinerKind, programCombinerKind)
+var Combiners = kind.NewTable("aggregation function", sumCombinerKind, clipCombinerKind, programCombinerKind)
 
 // Sum is the default aggregation function: the weighted sum of the updates, which the server
 // optimiser applies.

@@ -212,17 +212,6 @@ func (n *Norms) Regrets(bound NormBound, client *Sizes) bool {
 	return true
 }
 
-// Observe records an update's norm as the client's newest, whether or not there is a bound. It
-// returns the median of the clients' newest norms, and the number of clients that it covers.
-// Observing a norm that TooLarge or Refuses has just recorded changes nothing. Observe must not be
-// used if Differences is set.
-func (n *Norms) Observe(client *Sizes, norm float64) (median float64, clients int) {
-	newest := encodeNorm(norm)
-	n.newestNorms.replace(client.Newest, newest)
-	client.Newest = newest
-	return n.newestNorms.median().decode(), int(n.newestNorms.clientCount)
-}
-
 func (n *Norms) setLargestNorm(client *Sizes, largest NormCode) {
 	n.largestNorms.replace(client.Largest, largest)
 	client.Largest = largest

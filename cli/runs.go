@@ -250,6 +250,9 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	}
 	fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
 	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", console.FormatNumber(s.Staleness.Mean), s.Staleness.Max)
+	if s.Clipping != nil {
+		fmt.Fprintf(out, "  %-19s %s\n", "clipped", report.DescribeClipping(s.Clipping))
+	}
 	if s.WindowSeconds > 0 {
 		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", console.FormatSeconds(s.WindowSeconds))
 	}

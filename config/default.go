@@ -143,6 +143,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 	if l, learns := c.Problem.Config.(learn.Config); learns && strings.HasPrefix(string(l.Dataset), "leaf:") {
 		d.addImpliedSettings("problem.partition.kind=natural") // LEAF's users are the clients
 	}
+	c.deriveClipDefaults(d)
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
 		// With a larger size, every window would wait for the slowest client.

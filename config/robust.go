@@ -5,6 +5,7 @@ import (
 
 	"weir/aggregate"
 	"weir/ledger"
+	"weir/staleness"
 )
 
 const separationKey = "aggregate.separation"
@@ -33,6 +34,40 @@ func (c *validator) checkSeparation() {
 	default:
 		c.addError(separationKey, "must be at most %d with clients.count %d: otherwise all clients rest, and no version follows", count/size, count)
 	}
+}
+
+// deriveClipDefaults adds the defaults of aggregate.combine clip. They precede those of the policy,
+// which may weight updates by what clients claim.
+func (c *Config) deriveClipDefaults(d impliedDefaults) {
+	if !c.Aggregate.Clips() {
+		return
+	}
+	if !d.explicit.needsFedFix() {
+		d.addImpliedSettings("aggregate.kind=fedbuff")
+	}
+	d.addImpliedSettings("aggregate.memory=none")
+	d.addImpliedSettings("aggregate.weights=identical")
+	d.addImpliedSettings("aggregate.max_norm=0")
+	d.addImpliedSettings("staleness.kind=constant") // a discount favours fast attackers: docs/security.md#robust-aggregation
+}
+
+// checkClip rejects settings that would give a client influence beyond its clipped update.
+func (c *validator) checkClip() {
+	if !c.Aggregate.Clips() {
+		return
+	}
+	const why = "with aggregate.combine clip"
+	c.requireNewRules("aggregate.combine")
+	if c.hasOwnedBlocks() {
+		c.addError("aggregate.combine", "must be sum when each client owns a block of the model: a client can harm only its own block")
+		return
+	}
+	c.require(!c.hasUpdateMemory(), "aggregate.memory", "must be none %s: a forged update would stay in every version", why)
+	c.require(c.Aggregate.Weights == aggregate.Identical{}, "aggregate.weights",
+		"must be identical %s: other weights follow from what a client claims, so its influence has no bound", why)
+	_, slows := c.Staleness.Rule.(staleness.Slowing)
+	c.require(!slows, "staleness.kind", "must not be %s %s: one client's claim could slow down every server step",
+		staleness.Rules.NameOf(c.Staleness.Rule), why)
 }
 
 // requireNewRules rejects a key in a run that keeps the semantics version of a release without it.

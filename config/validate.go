@@ -273,6 +273,9 @@ func (c *validator) checkUpdateMemory() {
 		c.require(!c.Compress.Mean(), "compress.memory", "must be per-client without aggregate.memory mean")
 		return
 	}
+	if slices.Contains(c.invalidKeys, "aggregate.memory") { // the memory itself is refused, so its requirements would mislead
+		return
+	}
 	c.require(
 		usesServerEstimate(c.Compress.Feedback),
 		"compress.feedback",
@@ -313,6 +316,7 @@ func (c *validator) checkCombine() {
 
 func (c *validator) checkAggregation() {
 	c.checkCombine()
+	c.checkClip()
 	c.checkSeparation()
 	c.checkUpdateMemory()
 	_, isBlock := c.Aggregate.Weights.(aggregate.Block)

@@ -70,6 +70,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	l.markUpdateReceived(c.Client)
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
+	scaling := l.observeNorms(&c)
 	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
 		d.Verdict, d.Reason = Late, TooOld
 		if late {
@@ -83,6 +84,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	if late {
 		l.carriedOverUpdateCount++
 	}
+	d.Scaling = scaling
 	l.addToWindow(d, c, k)
 }
 
@@ -158,7 +160,9 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		Score:     d.Choice.Score,
 		Samples:   float64(c.Samples),
 	})
-	weight = float64(weight * l.aggregatorWeightFactor(k, c.Norm))
+	if d.Scaling.Applied {
+		weight = float64(weight * d.Scaling.Weight)
+	}
 	d.Verdict, d.Weight = Admitted, weight
 	l.weightNormaliser += part
 	l.recordStalenessDiscount(weight, discount)
@@ -167,17 +171,6 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	})
 	l.verdictCounts.Admitted++
 	l.stalenessHistogram.Add(d.Staleness)
-}
-
-// aggregatorWeightFactor returns the aggregation function's multiplier for the weight of a client's
-// update. The norm is recorded only if the function scales weights, because recorded norms are part
-// of snapshots and digests.
-func (l *Ledger) aggregatorWeightFactor(k *clientState, norm float64) float64 {
-	arrival := aggregate.Arrival{Norm: norm, Clients: len(l.clients), Concurrency: l.config.Concurrency}
-	if l.aggregator.ScalesWeights() {
-		arrival.MedianNorm, arrival.ClientsInMedian = l.updateNorms.Observe(&k.normHistory, norm)
-	}
-	return l.aggregator.WeightFactor(arrival)
 }
 
 // refreshWeigher recomputes the participation estimates after the client population has changed,

@@ -56,6 +56,10 @@ type Command struct {
 	Why     string  // stop: the reason; admit: the error message of a failed round; at most 255 bytes
 	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
 
+	// StatisticsNorm is the L2 distance of an admit's statistics from the model's. The field is not
+	// encoded: Machine computes it, if the aggregation function scales weights.
+	StatisticsNorm float64
+
 	// Verified reports that this process has already verified the frames of an admit. The field is
 	// not encoded and affects no decision.
 	Verified bool

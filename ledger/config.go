@@ -94,8 +94,8 @@ func (c Config) Validate() error {
 	if _, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok && c.Aggregate.Aggregator().ScalesWeights() {
 		errs = append(errs, errors.New("aggregate.memory: must be none, because mean would ignore the weights that aggregate.combine sets"))
 	}
-	if c.Rules < RulesV4 && c.separates() {
-		errs = append(errs, fmt.Errorf("aggregate.separation: must be unset in a run that began under rules %d", c.Rules))
+	if c.Rules < RulesV4 && (c.separates() || c.Aggregate.Clips()) {
+		errs = append(errs, fmt.Errorf("aggregate: separation and combine clip are not available in a run that began under rules %d", c.Rules))
 	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)
 }

@@ -69,6 +69,7 @@ type Decision struct {
 	Reason    Reason
 	Staleness uint64           // staleness of a decoded update, in versions
 	Weight    float64          // weight of an admitted update in the window's sum
+	Scaling   Scaling          // the aggregation function's factors for an admitted update
 	Choice    selection.Choice // why the sender of an awaited update was selected
 	Commit    *Commit          // the new version if the window closed, else nil
 	Cancel    []Assignment     // rounds that are cancelled now, because their updates would be too stale

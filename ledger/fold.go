@@ -16,8 +16,9 @@ import (
 
 // Trace is the metadata that the log keeps of a pre-aggregated update, besides its command.
 type Trace struct {
-	Norm        float64 // L2 norm of the decoded update
-	Epoch, Step uint32  // error feedback position, from the update's frame header
+	Norm           float64 // L2 norm of the decoded update
+	StatisticsNorm float64 // see Command.StatisticsNorm
+	Epoch, Step    uint32  // error feedback position, from the update's frame header
 }
 
 // Fold is a pre-aggregator: it decides on updates speculatively, ahead of a Machine, and sums them.
@@ -55,7 +56,7 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 	f.Mark, f.model.feedbackCursors = crc64.Checksum(state, checksumTable), slices.Clone(m.Model.feedbackCursors)
 	f.model.semanticsVersion, f.model.numTrainableParams = m.Model.semanticsVersion, m.Model.numTrainableParams
 	statistics := &f.model.statistics
-	statistics.totalWeight = m.Model.statistics.totalWeight
+	statistics.totalWeight, statistics.scaling = m.Model.statistics.totalWeight, m.Model.statistics.scaling
 	statistics.baseValues = append(statistics.baseValues[:0], m.Model.Statistics()...)
 	sum := f.model.sum.resetToZero()
 	if from := m.Model.sum.shallowCopy(); from.hasDenseSum || len(from.deferredUpdates) > 0 {
@@ -80,13 +81,13 @@ func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	if fault != None {
 		return Trace{}, nil
 	}
-	c.Norm = f.model.Norm(frames)
+	c.Norm, c.StatisticsNorm = f.model.Norm(frames), f.model.statisticsNorm(frames)
 	d := f.ledger.Apply(c)
 	if d.Verdict != Admitted || d.Weight == 0 {
 		return Trace{}, nil
 	}
-	f.model.Decode(frames, d.Weight, f.ledger.Samples(c.Client))
-	return Trace{c.Norm, frames[0].Epoch, frames[0].Step}, d
+	f.model.decodeAsDecided(frames, d, f.ledger.Samples(c.Client))
+	return Trace{c.Norm, c.StatisticsNorm, frames[0].Epoch, frames[0].Step}, d
 }
 
 // Sum returns the window's sum including all pre-aggregated updates. It is valid until the next
@@ -106,7 +107,7 @@ func (m *Machine[T]) SetSum(whole *compress.Codec[T], frames []compress.Frame) {
 // window's sum. It returns nil if the ledger does not admit the update, which means that no correct
 // leader wrote this log.
 func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
-	c.Norm = t.Norm
+	c.Norm, c.StatisticsNorm = t.Norm, t.StatisticsNorm
 	first := compress.Frame{Header: compress.Header{
 		ID: compress.ID{Client: c.Client, Seq: c.Seq, Base: c.Base}, Epoch: t.Epoch,
 		Step: t.Step,

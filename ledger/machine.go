@@ -36,6 +36,7 @@ func NewMachine[T vec.Float](c Config, updates compress.Config, optimiser outer.
 		m.enableUpdateBuffer()
 	}
 	m.semanticsVersion, m.tracksStepNorm = c.Rules, l.Measures()
+	m.statistics.scaling.enabled = l.aggregator.ScalesWeights()
 	return &Machine[T]{l, m}, nil
 }
 
@@ -67,7 +68,7 @@ func (m *Machine[T]) needsUpdateCheck(c Command) bool {
 
 func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	if m.needsUpdateCheck(c) {
-		c.Norm = m.Model.Norm(frames)
+		c.Norm, c.StatisticsNorm = m.Model.Norm(frames), m.Model.statisticsNorm(frames)
 	}
 	d := m.Ledger.Apply(c)
 	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets {
@@ -78,7 +79,7 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	case gathers && d.Verdict == Admitted:
 		m.Model.bufferUpdate(frames)
 	case d.Verdict.Decoded():
-		m.Model.Decode(frames, d.Weight, m.Ledger.Samples(c.Client))
+		m.Model.decodeAsDecided(frames, d, m.Ledger.Samples(c.Client))
 	}
 	m.commit(d)
 	return d

@@ -92,6 +92,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 		l.appendMemoryTerms(&w)
 	}
 	l.appendSeparation(&w)
+	l.appendMedianNorms(&w)
 	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
 		for i := range l.clients {
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Samples))
@@ -186,6 +187,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		l.restoreMemoryTerms(&r)
 	}
 	l.restoreSeparation(&r)
+	l.restoreMedianNorms(&r)
 	for i := range l.clients {
 		history := &l.clients[i].normHistory
 		if rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {

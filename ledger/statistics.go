@@ -27,6 +27,7 @@ type statisticsState[T vec.Float] struct {
 	totalWeight float64 // sum of the w_i so far
 	baseValues  []T     // the newest version's statistics; used only in a Fold, which has no versions
 	scratch     []T     // buffer that readStatistics returns
+	scaling     statisticsScaling
 }
 
 // averagesStatistics reports whether the model has statistics and averages them as values.
@@ -70,18 +71,23 @@ func (m *Model[T]) checkStatistics(frames []compress.Frame) Reason {
 }
 
 // readStatistics decodes a client's statistics. Values that the frames omit are taken from the
-// model. The result is valid until the next call.
+// model, and marked variances are at least 0. The result is valid until the next call.
 func (m *Model[T]) readStatistics(frames []compress.Frame) []T {
 	s := &m.statistics
 	s.scratch = append(s.scratch[:0], m.Statistics()...)
 	m.codec.ReadValues(s.scratch, frames)
+	for _, r := range s.scaling.variances {
+		for i := r.Lo; i < r.Hi; i++ {
+			s.scratch[i] = max(0, s.scratch[i])
+		}
+	}
 	return s.scratch
 }
 
 // addStatistics adds a client's statistics to the window's running mean.
 func (m *Model[T]) addStatistics(frames []compress.Frame, weight float64) {
 	if part := m.addStatisticsWeight(weight); part > 0 {
-		moveTowards(m.sum.materialise()[m.numTrainableParams:], m.readStatistics(frames), T(part))
+		moveTowards(m.sum.materialise()[m.numTrainableParams:], m.readScaledStatistics(frames), T(part))
 	}
 }
 

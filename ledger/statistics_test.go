@@ -64,6 +64,7 @@ func newStatRun(t *testing.T, statistics int, sets ...string) *statRun {
 func (r *statRun) blank() *ledger.Machine[float32] {
 	m, err := ledger.NewMachine(r.cfg.Ledger(), r.cfg.Compress, r.cfg.Outer.Optimiser, r.start)
 	r.check(err)
+	m.Model.MarkVariances([]ledger.Range{{Lo: statTrained, Hi: statTrained + statDead + 1}})
 	return m
 }
 

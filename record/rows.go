@@ -108,6 +108,7 @@ type Summary struct {
 	Bias           Bias               `json:"bias"`
 	Time           TimeShares         `json:"time"`
 	Feedback       *Feedback          `json:"feedback,omitempty"` // nil without compression
+	Clipping       *Clipping          `json:"clipping,omitempty"` // nil unless the aggregation function scales weights
 	Outer          OuterSteps         `json:"outer"`
 	Theta          []float64          `json:"theta,omitempty"`
 	XStarDistance  *float64           `json:"x_star_distance,omitempty"`

@@ -37,6 +37,10 @@ type FoldedUpdate struct {
 // has this ID.
 const preAggregatedSumClientID = math.MaxUint32
 
+// statisticsNormMarker precedes a FoldedUpdate's StatisticsNorm, which is omitted if it is 0. No Kind
+// has this value.
+const statisticsNormMarker = 0xff
+
 // Append implements Entry.
 func (f *Folded) Append(dst []byte) []byte { return append(f.appendHeader(dst), f.Frame...) }
 
@@ -48,6 +52,9 @@ func (f *Folded) appendHeader(dst []byte) []byte {
 		u := &f.Updates[i]
 		dst = le.AppendUint64(le.AppendUint64(dst, math.Float64bits(u.Norm)), u.Bytes)
 		dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, u.Epoch), u.Step), u.Checksum)
+		if u.StatisticsNorm != 0 {
+			dst = le.AppendUint64(append(dst, statisticsNormMarker), math.Float64bits(u.StatisticsNorm))
+		}
 		dst = u.Admission.appendHeader(dst)
 	}
 	return dst
@@ -59,7 +66,11 @@ func decodeFolded(b []byte) (f Folded, err error) {
 	for n := r.Uint32(); n > 0 && !r.Failed; n-- {
 		var u FoldedUpdate
 		u.Norm, u.Bytes, u.Epoch, u.Step, u.Checksum = r.Float(), r.Uint64(), r.Uint32(), r.Uint32(), r.Uint32()
-		if Kind(r.Byte()) != AdmissionEntry {
+		next := r.Byte()
+		if next == statisticsNormMarker {
+			u.StatisticsNorm, next = r.Float(), r.Byte()
+		}
+		if Kind(next) != AdmissionEntry {
 			return f, ErrEntry
 		}
 		if u.Admission, err = DecodeAdmission(r.Rest); err != nil {

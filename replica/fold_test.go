@@ -101,6 +101,7 @@ func TestFoldingChangesNoBit(t *testing.T) {
 	for sets, dim := range map[string]int{
 		"seed=1":                70_000, // the default, with its memory; a sum has several frames
 		"aggregate.kind=fedavg": 50,
+		"aggregate.combine=clip aggregate.size=3 aggregate.separation=2":                  50,
 		"aggregate.kind=fedavg aggregate.memory=mean outer.kind=adam":                     50,
 		"aggregate.kind=fedbuff aggregate.size=4 clients.concurrency=5 staleness.max=1":   50,
 		"aggregate.kind=fedfix aggregate.window=1s staleness.kind=gap":                    50,

@@ -53,6 +53,7 @@ type Journal struct {
 	Updates    int                // number of update rows written
 	Compressed bool
 	Balance    Balance
+	Clipping   Clipping
 	Steps      Steps
 	Warnings   []string // warnings about the run's metrics
 	Clocks     []protocol.Clock
@@ -139,6 +140,7 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	}
 	if d.Verdict == ledger.Admitted {
 		j.Waiting += c.Samples
+		j.Clipping.add(c.Client, d.Scaling)
 	}
 	if d.Reason == ledger.TooLarge {
 		j.TooLarge = incrementCount(j.TooLarge, c.Client)

@@ -37,6 +37,7 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 	if err != nil {
 		return nil, err
 	}
+	m.Model.MarkVariances(variances(p))
 	return &Run[T]{Ledger: m.Ledger, Model: m.Model, Journal: NewJournal(rows, c), Fleet: c.Fleet(p), Problem: p, config: c, machine: m},
 		nil
 }

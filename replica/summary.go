@@ -44,6 +44,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), compareClocksByMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
+	s.Clipping = r.summariseClipping()
 	if r.Problem != nil {
 		s.Data, s.Measures = r.Problem.Source(), r.declaredMetrics()
 		s.Warnings = append(s.Warnings, r.Problem.Warnings...)
@@ -102,6 +103,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	}
 	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings
 		all = append(all, cmp.Or(
+			r.unfinishedWarmUpWarning(),
 			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config),
 		))
 	}

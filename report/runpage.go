@@ -121,6 +121,9 @@ func (l loadedRun) summarySentences(c Comparison) []string {
 	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
 		lede = append(lede, describeBias(s.Bias.TotalVariation, expectedSamplingBias(s.Bias.Target, s.Updates.Committed)))
 	}
+	if s.Clipping != nil {
+		lede = append(lede, "Clipped: "+DescribeClipping(s.Clipping)+".")
+	}
 	return lede
 }
 

@@ -65,7 +65,7 @@ func trimForComparison(l *record.Loaded, maxEvaluations int, interned map[string
 	short := *l
 	short.Config, short.Updates, short.Commits, short.Reasons = nil, nil, nil, nil
 	short.Summary.Bias.Share, short.Summary.Bias.Target = nil, nil
-	short.Summary.Cycles, short.Summary.Unfinished, short.Summary.Theta = nil, nil, nil
+	short.Summary.Cycles, short.Summary.Unfinished, short.Summary.Theta, short.Summary.Clipping = nil, nil, nil, nil
 	short.Settings = make([]config.Setting, len(l.Settings))
 	for i, s := range l.Settings {
 		short.Settings[i] = config.Setting{Key: intern(s.Key), Value: intern(s.Value)}

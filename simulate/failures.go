@@ -87,8 +87,8 @@ func (r *run[T]) excludeIfFailing(id uint32) error {
 
 // stalledError returns the error for a run with no active client and no pending deadline.
 func (r *run[T]) stalledError() error {
-	if stall := r.replica.Stall(); stall != "" && r.replica.Ledger.ClientsNeededForSeparation() > 0 {
-		return fmt.Errorf("clients that failed were set aside, and the run is %s", stall)
+	if r.replica.Ledger.ClientsNeededForSeparation() > 0 {
+		return fmt.Errorf("clients that failed were set aside, and the run is %s", r.replica.Stall())
 	}
 	if len(r.failures.Row) == 0 {
 		return errors.New("the simulation has stalled: no client is training and no deadline is pending")

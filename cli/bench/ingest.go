@@ -35,6 +35,7 @@ type IngestCmd struct {
 	JSON   bool          `name:"json" help:"Print the results as JSON."`
 	Nodes  []int         `default:"3,1" help:"Cluster sizes to measure, in coordinator nodes (default ${default})."`
 	Length time.Duration `default:"5s" help:"Duration of each case (default ${default})."`
+	Clip   bool          `help:"Clip every update to the median norm (aggregate.combine: clip)."`
 }
 
 // Help returns the command's long help text.
@@ -141,6 +142,9 @@ func (c *IngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (inges
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary folder
 	cfg := k.config()
+	if c.Clip {
+		cfg.Aggregate.Combine = aggregate.Clip{}
+	}
 	if err := cfg.Validate(); err != nil {
 		return ingestResult{}, err
 	}
