@@ -414,6 +414,7 @@ func (r *run[T]) restore(fromScratch bool) error {
 	if err := r.restoreFlights(&c); err != nil {
 		return err
 	}
+	r.retainCheckpointStates()
 	return r.replica.Journal.Record(r.opt.Rows)
 }
 

@@ -80,5 +80,6 @@ func (r *run[T]) writeCheckpoint() error {
 		return fmt.Errorf("writing a checkpoint: %w", err)
 	}
 	r.checkpoints.checkpointExists = true
+	r.retainCheckpointStates()
 	return nil
 }

@@ -90,15 +90,18 @@ func (l *processLog) tail() string {
 // child, explains why the trainer cannot run.
 const startupFailurePrefix = "weir cannot run this trainer: "
 
+// rankFailurePrefix marks a log line in which one of a job's processes gives its rank and its error.
+// Unlike after startupFailurePrefix, a new job may succeed.
+const rankFailurePrefix = "weir trainer failed in rank "
+
 // maxFailureReasonBytes is the length to which a program's reason or warning is truncated.
 const maxFailureReasonBytes = 400
 
-// findStartupFailureReason returns the text after startupFailurePrefix in the end of the output, or
-// an empty string.
-func (l *processLog) findStartupFailureReason() string {
+// findReason returns the text after the first prefix in the end of the output, or an empty string.
+func (l *processLog) findReason(prefix string) string {
 	for _, line := range l.readLines(64 << 10) {
-		if _, reason, found := strings.Cut(line, startupFailurePrefix); found {
-			reason, _, _ = strings.Cut(reason, startupFailurePrefix) // several children may write to the same line
+		if _, reason, found := strings.Cut(line, prefix); found {
+			reason, _, _ = strings.Cut(reason, prefix) // several children may write to the same line
 			return sanitiseLine([]byte(reason[:min(len(reason), maxFailureReasonBytes)]))
 		}
 	}

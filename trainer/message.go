@@ -104,6 +104,7 @@ type request struct {
 	LR      float64      `json:"lr,omitzero"`
 	State   int          `json:"state"` // length of the client state that follows the message
 	Updates *updateBatch `json:"updates,omitempty"`
+	Retain  []string     `json:"retain,omitempty"` // see keptFiles.retained
 
 	Privacy *problem.PrivateSGD `json:"privacy,omitempty"`
 

@@ -20,6 +20,8 @@ type pool struct {
 	run       RunInfo
 	floatBits int // bits per number: 32 or 64
 
+	kept keptFiles
+
 	goroutines    sync.WaitGroup
 	done          chan struct{} // closed when fatalErr is set
 	shownWarnings sync.Map      // the kinds of warnings that were already shown

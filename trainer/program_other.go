@@ -20,7 +20,7 @@ type program struct {
 	exitStatus int
 }
 
-func startProgram(*Config, int) (*program, error) {
+func startProgram(*Config, int, []string) (*program, error) {
 	return nil, errors.New("trainers need Linux or macOS: on Windows, run weir in WSL")
 }
 
@@ -28,6 +28,7 @@ func (*program) wait() string            { return "" }
 func (*program) close(...[]byte)         {}
 func (*program) terminate(time.Duration) {}
 func (*program) terminateHung()          {}
+func (*program) noteHello()              {}
 
 type sharedMemory struct{}
 

@@ -24,6 +24,8 @@ type program struct {
 	memory sharedMemory
 	log    *processLog // nil for an attached program
 
+	launcher *launcherSocket // nil for an attached program, and if no socket could be named
+
 	cmd           *exec.Cmd          // nil for an attached program
 	process       *childproc.Process // nil for an attached program
 	waitForOutput func()             // returns when all of the program's output has been forwarded
@@ -34,9 +36,9 @@ type program struct {
 	exitStatus int  // the exit status otherwise; valid after wait returns
 }
 
-// startProgram starts the process with the given number. The caller must stay locked to its OS
-// thread until wait returns.
-func startProgram(c *Config, number int) (*program, error) {
+// startProgram starts the process with the given number and additional environment variables. The
+// caller must stay locked to its OS thread until wait returns.
+func startProgram(c *Config, number int, env []string) (*program, error) {
 	if c.Attached != nil {
 		return attachProgram(c.Attached)
 	}
@@ -46,7 +48,11 @@ func startProgram(c *Config, number int) (*program, error) {
 		return nil, fmt.Errorf("socketpair: %w", err)
 	}
 	childSocket := os.NewFile(uintptr(pair[1]), "socket")
-	defer childSocket.Close()
+	defer func() {
+		if p.launcher == nil { // otherwise the launcher socket owns it
+			childSocket.Close()
+		}
+	}()
 	if p.conn, err = connFromDescriptor(pair[0]); err != nil {
 		return nil, err
 	}
@@ -54,19 +60,23 @@ func startProgram(c *Config, number int) (*program, error) {
 		return nil, errors.Join(fmt.Errorf("shared memory: %w", err), p.conn.Close())
 	}
 	if p.log, err = openLog(c.Logs, number); err == nil {
-		err = p.spawn(c, number, childSocket)
+		if p.launcher = listenForLauncher(childSocket, p.memory.File); p.launcher != nil {
+			env = append(env, "WEIR_SOCKET="+p.launcher.path())
+		}
+		err = p.spawn(c, number, childSocket, env)
 	}
 	if err != nil {
 		p.close()
 		return nil, err
 	}
+	p.launcher.serve()
 	return p, nil
 }
 
 // spawn starts the child process, and passes it its end of the socket.
-func (p *program) spawn(c *Config, number int, socket *os.File) (err error) {
+func (p *program) spawn(c *Config, number int, socket *os.File, env []string) (err error) {
 	p.cmd = exec.Command(c.Command[0], c.Command[1:]...)
-	p.cmd.Dir, p.cmd.Env = c.Dir, c.environment(number)
+	p.cmd.Dir, p.cmd.Env = c.Dir, append(c.environment(number), env...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log.file, p.log.file
 	p.cmd.ExtraFiles = []*os.File{socket, p.memory.File} // descriptors 3 and 4
 	if c.Print != nil {
@@ -82,6 +92,9 @@ func (p *program) spawn(c *Config, number int, socket *os.File) (err error) {
 	}
 	return nil
 }
+
+// noteHello releases what only a program that has not connected yet could need.
+func (p *program) noteHello() { p.launcher.closeIfUnused() }
 
 // socketPair returns two connected sockets that no other child inherits.
 func socketPair() ([2]int, error) {
@@ -143,6 +156,7 @@ func (p *program) wait() string {
 		return "has closed its connection"
 	}
 	_ = p.process.Wait() // ProcessState has the result
+	p.launcher.close()   // a launcher's children are in process groups of their own, and exit when they notice this
 	p.waitForOutput()
 	close(p.exited)
 	_ = p.conn.CloseRead() // the reader gets the remaining data and then EOF, even if a child holds the socket
@@ -165,6 +179,7 @@ func (p *program) close(mapped ...[]byte) {
 	for _, part := range mapped {
 		unmap(part)
 	}
+	p.launcher.close()
 	if p.log != nil {
 		p.log.file.Close()
 	}

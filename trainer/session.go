@@ -203,13 +203,8 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.readHello(in); err != nil {
 		return err
 	}
-	welcome := welcomeMessage{Op: "welcome", RunInfo: s.pool.run}
-	if s.pool.config.Isolate {
-		welcome.Client = &s.number
-	}
-	if welcome.PrivateSGD != nil {
-		welcome.Privacy = samplePrivacy
-	}
+	s.noteHello()
+	welcome := s.pool.welcome(s.number)
 	if welcome.Model != nil && !s.wantsStatistics {
 		welcome.Model = welcome.Model.withoutStatistics()
 	}

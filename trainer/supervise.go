@@ -39,7 +39,7 @@ func (p *pool) superviseProcess(number int) {
 
 // runProcess runs one process from start to exit, and returns why it exited.
 func (p *pool) runProcess(number int) (*session, *Error) {
-	program, err := startProgram(&p.config, number)
+	program, err := startProgram(&p.config, number, p.rankEnvironment(number))
 	if err != nil {
 		return nil, &Error{What: "could not be run: " + err.Error()}
 	}
@@ -67,9 +67,9 @@ func (p *pool) runProcess(number int) (*session, *Error) {
 
 // explainExit returns why the process exited, with the end of its log.
 func (s *session) explainExit(exitDescription string) *Error {
-	e, output, reason := s.killReason, "", ""
+	e, output, reason, rankFailure := s.killReason, "", "", ""
 	if s.log != nil {
-		output, reason = s.log.tail(), s.log.findStartupFailureReason()
+		output, reason, rankFailure = s.log.tail(), s.log.findReason(startupFailurePrefix), s.log.findReason(rankFailurePrefix)
 	}
 	if e == nil {
 		e = &Error{What: exitDescription, retryable: s.cmd != nil}
@@ -77,6 +77,8 @@ func (s *session) explainExit(exitDescription string) *Error {
 		switch {
 		case reason != "" && (s.exitStatus != 0 || s.killed): // the rest of the log is only a launcher's reaction
 			e.What, e.retryable = "cannot run: "+reason, false
+		case rankFailure != "":
+			e.What = "failed in rank " + rankFailure
 		case s.exitStatus != 0 && last != "":
 			e.What += ": " + last
 		case !s.helloReceived && !s.killed:

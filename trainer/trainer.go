@@ -66,6 +66,9 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	p := &pool{config: c, run: r, floatBits: 8 * vec.Size[T](), done: make(chan struct{}), crashesByOp: map[string]int{}}
 	p.stateChanged = sync.NewCond(&p.mu)
 	p.isProcessSupervised = make([]bool, c.processCount())
+	if err := p.kept.open(&c); err != nil {
+		return nil, err
+	}
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -144,6 +147,7 @@ func (p *pool) Close() error {
 		})
 	}
 	p.goroutines.Wait()
+	p.kept.close()
 	return nil
 }
 
@@ -162,6 +166,7 @@ func (p *Pool[T]) Operator() problem.Operator[T] { return p }
 func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (problem.Report, error) {
 	var report problem.Report
 	m := request{Op: "work", Client: r.Client, Round: r.Number, Version: r.Version, Seed: r.Seed, Epochs: r.Epochs, Steps: r.Steps}
+	m.Retain = p.kept.retainedStates(r.Client)
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r.Version)
 		if m.LR == 0 && p.run.Rules.Number() >= 4 { // the rate has underflowed; omitting the field would select the base rate

@@ -98,20 +98,12 @@ def test_losses_are_added_in_a_wide_type_without_skipped_batches(dtype):
     assert losses.summarize() == (3, 128_000)
 
 
-LAUNCHERS = {
-    "closes the descriptors": "subprocess.run([sys.executable, '-c', 'import weir; weir.join()'])",
-    "starts the script again": (
-        "weir.join(); subprocess.run([sys.executable, '-c', 'import weir; weir.join()'])"
-    ),
-}
-
-
-@pytest.mark.parametrize("launcher", LAUNCHERS)
-def test_several_processes_are_refused_by_name(tmp_path, launcher):
-    """As torchrun does, and Lightning with two devices, which then kills its first process."""
-    script = f"import os, subprocess, sys, weir; {LAUNCHERS[launcher]}; os.kill(os.getpid(), 9)"
+def test_a_script_that_starts_itself_again_is_refused_by_name(tmp_path):
+    """As multiprocessing does without a guard for the main module."""
+    again = "subprocess.run([sys.executable, '-c', 'import weir; weir.join()'])"
+    script = f"import os, subprocess, sys, weir; weir.join(); {again}; os.kill(os.getpid(), 9)"
     (tmp_path / "t.py").write_text(script)
     ended = simulate(tmp_path, "t.py")
     first = ended.stderr.splitlines()[0]
-    assert ended.returncode == 1 and "torchrun, DDP and Lightning" in first
+    assert ended.returncode == 1 and "it has started its script again" in first
     assert "out of memory" not in ended.stderr

@@ -10,6 +10,7 @@ trainer in this process, under a debugger or in a notebook.
 An existing training script can join a run with `weir.join()` and keep its own training loop.
 """
 
+from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split
 from weir.private import train_private
@@ -25,6 +26,7 @@ TrainResult = Report
 
 __all__ = [
     "Client",
+    "Cycle",
     "Joined",
     "Record",
     "Report",

@@ -13,11 +13,16 @@ from weir.constants import Constants, is_in_state
 from weir.counters import Counters
 from weir.layout import RULES_V4, Layout
 from weir.notices import UnsupportedError, warn
+from weir.parallel import to_local
 from weir.roles import Role, assign_roles, is_quantised
 from weir.start import Stored, load_start
 from weir.tensors import Bound, Index, Place, saved_names
 
 Values = Mapping[str, torch.Tensor]
+
+# weir asks for the initial model only before it sends another, so a large one needs no copy. Other
+# hosts, such as tests, may ask at any time.
+_MAX_INITIAL_COPY_BYTES = 16 << 20
 
 
 class Module:
@@ -65,7 +70,9 @@ class Module:
         """Which tensors were loaded from `problem.start`, as fields of the `describe` message."""
         self.layout = self._lay_out(dtype)
         self._uses_shared_memory = self._find_shareable(dtype)
-        self._initial_tensors = [b.own.to("cpu", copy=True) for b in self.travelling]
+        self._dtype = getattr(torch, dtype)
+        self._is_initial = True  # whether the module still holds the initial model
+        self._initial_copy: list[torch.Tensor] | None = None
         self._initial_buffers = {b: b.own.clone() for b in self._select("local", "reset")}
         self.local = self._select("local")
         """Buffers that stay with their client instead of being averaged."""
@@ -93,7 +100,14 @@ class Module:
             slot: The model's tensors in one slot of shared memory.
 
         """
-        for view, tensor in zip(slot, self._initial_tensors, strict=True):
+        if self._is_initial:
+            self._copy_model(slot)
+            return
+        if self._initial_copy is None:
+            raise RuntimeError(
+                "the initial model is gone: ask for it before rounds and evaluations"
+            )
+        for view, tensor in zip(slot, self._initial_copy, strict=True):
             view.copy_(tensor)
 
     def load(self, slot: list[torch.Tensor]) -> None:
@@ -103,6 +117,7 @@ class Module:
             slot: The model's tensors in one slot of shared memory.
 
         """
+        self._save_initial_model()
         for bound, view in zip(self.travelling, slot, strict=True):
             self._write(bound, view)
 
@@ -115,6 +130,7 @@ class Module:
             slot: The model's tensors in one slot of shared memory.
 
         """
+        self._save_initial_model()
         for bound, lent, view in zip(self.travelling, self._uses_shared_memory, slot, strict=True):
             if lent:
                 bound.tensor.data = view
@@ -131,21 +147,16 @@ class Module:
 
         """
         for bound, view in zip(self.travelling, slot, strict=True):
-            if bound.tensor.data_ptr() == view.data_ptr() and view.numel():
-                continue
-            tensor, low = bound.tensor.detach(), bound.tensor.dtype
-            if self.follows:
-                _check_shape(bound.name, tensor.shape, view.shape)
-                low = min(low, bound.own.dtype, key=lambda dtype: dtype.itemsize)
-            if low.itemsize >= view.dtype.itemsize:
-                view.copy_(tensor)
-                continue
-            # Training started from rounded weights. The rounding error must not enter the update.
-            trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
-            if self.follows and self._roles[bound] == "mean":  # a variance stays positive
-                view.copy_(torch.where(trained == rounded, view, trained))
-            else:
-                view.add_(trained - rounded)
+            if bound.tensor.data_ptr() != view.data_ptr() or not view.numel():
+                self._store_tensor(bound, bound.tensor.detach(), view)
+
+    def local_tensors(self) -> list[torch.Tensor]:
+        """Returns the synchronised tensors without a copy: of a sharded one, this rank's shard."""
+        return [to_local(bound.tensor) for bound in self.travelling]
+
+    def unsynchronised_state(self) -> dict[str, torch.Tensor]:
+        """Returns by name the buffers that are in the state dict but not sent, such as counters."""
+        return {b.name: b.tensor.detach() for b in self._select("reset") if self._was_saved(b)}
 
     def restore(self, values: Values) -> None:
         """Sets the buffers that are not synchronised.
@@ -249,6 +260,36 @@ class Module:
 
     def _select(self, *roles: Role) -> list[Bound]:
         return [bound for bound, role in self._roles.items() if role in roles]
+
+    def _copy_model(self, slot: list[torch.Tensor]) -> None:
+        for view, bound in zip(slot, self.travelling, strict=True):
+            view.copy_(bound.own)
+
+    def _allocate_model(self) -> list[torch.Tensor]:
+        return [torch.empty(t.shape, dtype=self._dtype, device="cpu") for t in self.layout.tensors]
+
+    def _save_initial_model(self) -> None:
+        """Runs before the module gets another model."""
+        if self._is_initial and self.layout.dim * self._dtype.itemsize <= _MAX_INITIAL_COPY_BYTES:
+            self._initial_copy = self._allocate_model()
+            self._copy_model(self._initial_copy)
+        self._is_initial = False
+
+    def _store_tensor(self, bound: Bound, tensor: torch.Tensor, view: torch.Tensor) -> None:
+        """Writes a trained tensor, or a shard of it, over its starting point."""
+        low = tensor.dtype
+        if self.follows:
+            _check_shape(bound.name, tensor.shape, view.shape)
+            low = min(low, bound.own.dtype, key=lambda dtype: dtype.itemsize)
+        if low.itemsize >= view.dtype.itemsize:
+            view.copy_(tensor)
+            return
+        # Training started from rounded weights. The rounding error must not enter the update.
+        trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
+        if self.follows and self._roles[bound] == "mean":  # a variance stays positive
+            view.copy_(torch.where(trained == rounded, view, trained))
+        else:
+            view.add_(trained - rounded)
 
     def _lay_out(self, dtype: str) -> Layout:
         for bound in self.travelling:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
+from weir.cycle import Cycle
 from weir.joined import Joined, size
+from weir.notices import UnsupportedError
+from weir.parallel import DEEPSPEED, SUPPORTED
 
 
 class Callback(transformers.TrainerCallback):
@@ -16,6 +20,9 @@ class Callback(transformers.TrainerCallback):
 
     By default a client's weight is the size of its training set. The trainer must be configured for
     more steps than the run needs.
+
+    With `keep=[]`, which is the default under torchrun, accelerate and srun, the optimiser, the
+    scheduler, the GradScaler, the step and the data position survive restarts.
     """
 
     def __init__(self, run: Joined, **options: Any) -> None:
@@ -29,6 +36,7 @@ class Callback(transformers.TrainerCallback):
         self._run = run
         self._options = options
         self._trainer: Any = None
+        self._progress: _Progress | None = None
         self._reset_loss()
 
     def on_train_begin(
@@ -55,14 +63,25 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
-        self._run._require_single_process(args.world_size)
+        _require_data_parallelism(args)
+        self._run._expect_ranks(args.world_size)
         inner = getattr(optimizer, "optimizer", optimizer)  # accelerate wraps it
         if (trainer := _trainer()) is not self._trainer:
             self._trainer = trainer
             self._wrap_training_step(trainer)
         inner.register_step_pre_hook(self._log_step_loss)  # before the step that ends the round
         self._options.setdefault("samples", size(train_dataloader))
-        self._run.attach(model, inner, **self._options)
+        options = dict(self._options)
+        if (keep := options.get("keep", self._run._default_keep)) is not None:
+            self._progress = _Progress(trainer, train_dataloader)
+            scaler = trainer.accelerator.scaler
+            options["keep"] = [
+                trainer.lr_scheduler,
+                self._progress,
+                *([scaler] if scaler else []),
+                *keep,
+            ]
+        self._run.attach(model, inner, **options)
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:
         """Wraps `training_step` to sum the loss of every batch.
@@ -103,7 +122,7 @@ class Callback(transformers.TrainerCallback):
         self._reset_loss()
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """Stops training when the run has finished.
+        """Ends an iteration, and stops training when the run has finished.
 
         Args:
             args: The `TrainingArguments`.
@@ -112,7 +131,58 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
+        if self._progress is not None:
+            self._progress.end_step(control)
+        self._run.step()
         control.should_training_stop |= self._run.over
+
+
+class _Progress:
+    """The trainer's step and data position. It supplies the trainer's batches."""
+
+    def __init__(self, trainer: transformers.Trainer, loader: Any) -> None:
+        if not hasattr(trainer, "get_batch_samples"):
+            raise UnsupportedError("keep needs transformers 4.46 or later: pass keep=None")
+        self._trainer = trainer
+        self._batches = Cycle(loader)
+        if transformers.trainer_utils.has_length(loader):
+            self._batches._length = len(loader)
+        collect = type(trainer).get_batch_samples
+
+        def get_batch_samples(_: Any, __: int, *more: Any, **named: Any) -> Any:
+            count = trainer.args.gradient_accumulation_steps
+            return collect(trainer, self._rest_of_epoch(), count, *more, **named)
+
+        trainer.get_batch_samples = get_batch_samples
+
+    def _rest_of_epoch(self) -> Iterator[Any]:
+        yield next(self._batches)
+        while not self._batches._is_epoch_over():
+            yield next(self._batches)
+
+    def end_step(self, control: Any) -> None:
+        """Aligns the trainer's epochs, which begin anew after a restart, with the data's."""
+        batches = self._batches
+        control.should_epoch_stop |= batches._is_epoch_over()
+        if batches._length:
+            self._trainer.state.epoch = batches.epoch + batches.position / batches._length
+
+    def state_dict(self) -> dict[str, Any]:
+        return {"step": self._trainer.state.global_step, "batches": self._batches.state_dict()}
+
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        self._trainer.state.global_step = self._trainer._globalstep_last_logged = state["step"]
+        self._batches.load_state_dict(state["batches"])
+
+
+def _require_data_parallelism(args: Any) -> None:
+    """Refuses what the model does not show, since the trainer hands over the bare model."""
+    if getattr(args, "deepspeed_plugin", None) is not None:
+        raise UnsupportedError(DEEPSPEED)
+    config = getattr(args, "parallelism_config", None)
+    for size_name, kind in (("tp_size", "tensor"), ("cp_size", "context"), ("sp_size", "sequence")):
+        if (getattr(config, size_name, None) or 1) > 1:
+            raise UnsupportedError(f"{kind} parallelism is not supported: {SUPPORTED}")
 
 
 def _trainer() -> transformers.Trainer:

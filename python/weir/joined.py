@@ -3,21 +3,34 @@
 from __future__ import annotations
 
 import atexit
+import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Literal
 
+from weir.launch import (
+    MEMORY,
+    Launch,
+    find_process_group,
+    open_channels,
+    read_welcome,
+    refuse,
+    report_failure,
+    report_refusal,
+)
 from weir.layout import RULES_V4
 from weir.losses import Losses, NarrowLosses
 from weir.noise import NoiseGuard
-from weir.notices import UnsupportedError, take_warning
-from weir.running import MEMORY, ONE_PROCESS, connect
+from weir.notices import UnsupportedError, take_warning, warn
+from weir.ranks import Group, Ranks, is_communication_error
+from weir.running import start_process
 from weir.seeds import seed_everything
 from weir.session import (
     cancels,
     complain,
     directions,
+    explain_error,
     greet,
     number,
     read_rules,
@@ -25,13 +38,19 @@ from weir.session import (
     stated_size,
 )
 from weir.session import measured as metrics
+from weir.watchdog import Watchdog
 from weir.wire import Wire
 
 Metrics = Mapping[str, float | None]
 
+_MAX_OVERDUE_STEPS = 10  # steps after a round's last one before a missing run.step() is an error
+
 
 def join() -> Joined:
     """Joins the run that started this script, as one of its clients.
+
+    Under torchrun, accelerate or srun every rank calls this function, best before
+    `init_process_group`. All ranks of the job are one client.
 
     If weir did not start the script, this function prints usage instructions and exits.
 
@@ -39,7 +58,9 @@ def join() -> Joined:
         The handle with which the script attaches its model.
 
     """
-    return Joined(connect("problem: {{kind: program, command: [python, {script}], isolate: true}}"))
+    launch = start_process("problem: {{kind: program, command: [python, {script}], isolate: true}}")
+    wire, memory = open_channels(launch) if launch.rank == 0 else (None, -1)
+    return Joined(wire, memory, launch)
 
 
 class Joined:
@@ -58,20 +79,33 @@ class Joined:
     over: bool = False
     """Whether the run has finished. The script then has a few seconds to exit."""
 
-    def __init__(self, wire: Wire) -> None:
+    def __init__(
+        self, wire: Wire | None, memory: int = MEMORY, launch: Launch | None = None
+    ) -> None:
         """Performs the handshake with weir. Use `weir.join()` instead of calling this.
 
         Args:
-            wire: The connection to weir.
+            wire: The connection to weir. Only rank 0 has one.
+            memory: File descriptor of the shared memory.
+            launch: How this process was started.
 
         """
         self._wire = wire
+        self._memory = memory
+        self._launch = launch or Launch()
+        self._ranks = Ranks()
+        self._pid = os.getpid()
         self._slot = 0
+        self._round = 0
         self._module: Any = None
+        self._kept: Any = None
+        self._steps_at_last_call: int | None = None  # of `step`
+        self._watchdog = Watchdog(lambda: self.over) if self._launch.has_launcher else None
         sys.excepthook = self._report_exception
         atexit.register(self._report_early_exit)
-        greet(wire)
-        message, _ = wire.receive()
+        if wire is not None:
+            greet(wire)
+        message = read_welcome() if wire is None else wire.receive()[0]
         if message["op"] == "stop":
             self.over = True
             sys.exit()
@@ -97,6 +131,7 @@ class Joined:
         evaluate: Callable[[], Metrics | tuple[Metrics, int]] | None = None,
         metrics: Mapping[str, Literal["up", "down", "neither"]] | None = None,
         statistics: Sequence[str] = (),
+        keep: Sequence[Any] | None = None,
     ) -> None:
         """Loads the global model into a torch model, now and after every `every` steps.
 
@@ -108,7 +143,10 @@ class Joined:
         follows the step that ends an iteration.
 
         A script that replaces its model calls `attach` again. The round then continues with the new
-        model, and all options except `evaluate` are ignored.
+        model, and all options except `evaluate` and `keep` are ignored.
+
+        In a job of several ranks, every rank attaches its DDP or FSDP2 model. Losses and metrics
+        are averaged over the ranks, and `samples` is the size of the whole client.
 
         Args:
             model: The torch module to train.
@@ -125,18 +163,20 @@ class Joined:
             metrics: The metrics that `evaluate` returns and which direction is better, as in
                 `Trainer.metrics`. The default is a loss.
             statistics: Names of frozen parameters that are averaged too.
+            keep: Objects with `state_dict` and `load_state_dict` that must survive a restart, such
+                as a scheduler, a GradScaler and a `weir.Cycle`. They are saved with every update,
+                and so are the optimisers, even if the list is empty. The script must then call
+                `step` after each iteration.
 
         """
         import torch
 
-        from weir.binding import Module
-        from weir.optimizers import Optimizers, Schedule
-        from weir.tensors import bare
+        from weir.optimizers import Optimizers, Schedule, unwrap_optimizer
 
-        if isinstance(optimizer, list | tuple):
-            optimizer = optimizer[0]
+        given = optimizer if isinstance(optimizer, list | tuple) else [optimizer]
+        optimizers = [unwrap_optimizer(o) for o in given]
         if self._module is not None:
-            self._attach_again(model, optimizer, evaluate)
+            self._attach_again(model, optimizers, evaluate, keep)
             return
         self._fixed_steps = every
         self._steps_per_round = every or self.local.get("steps") or 0
@@ -144,26 +184,22 @@ class Joined:
             raise ValueError(f"samples is {samples}: a client needs data to train on")
         if self._steps_per_round < 1:
             raise ValueError("the round length is not set: set local.steps in the config, or every")
-        if isinstance(model, torch.nn.parallel.DistributedDataParallel):
-            self._require_single_process(model.process_group.size())
+        self._join_ranks(model)
+        samples = samples if callable(samples) else self._ranks.broadcast(samples)
         self._model, self._evaluate = model, evaluate
         self._count_samples = samples if callable(samples) else None
         self._weight = 1 if callable(samples) else samples or 1
         self._metrics = (metrics or {"loss": "down"}) if evaluate else {}
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
-        self._module = Module(
-            bare(model),
-            "mean",
-            "float64" if double else "float32",
-            statistics=statistics,
-            rules=self._rules,
-            resets=False,
-            stored=self._start_tensors,
-        )
+        self._module = self._bind_module(model, "float64" if double else "float32", statistics)
+        if keep is not None:
+            from weir.kept import Kept
+
+            self._kept = Kept(self._ranks, self._module, optimizers, keep)
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": self._weight}
         if callable(samples):
             own = {"sized_later": True}
-        self._wire.send(
+        self._send(
             op="describe",
             **self._module.layout.describe(),
             metrics=directions(self._metrics),
@@ -175,8 +211,19 @@ class Joined:
         self._schedule = Schedule(self.local)
         self.local = self._schedule.local
         self._optimizers = Optimizers(self._module, self._schedule, self._after_iteration)
-        self._optimizers.attach(optimizer)
+        self._optimizers.attach(optimizers[0])
         self._wait_for_round()
+
+    def step(self) -> None:
+        """Ends an iteration of a script that has passed `keep` to `attach`.
+
+        Call it on every rank, after the steps of all optimisers and schedulers. At the end of a
+        round it saves their state, sends the model, and blocks until the next version arrives.
+        Without `keep` it does nothing, since the optimiser's step makes the exchange.
+        """
+        if self._kept is not None and self._optimizers.steps != self._steps_at_last_call:
+            self._exchange_if_due()  # never amid gradient accumulation, when there was no new step
+            self._steps_at_last_call = self._optimizers.steps
 
     def log(self, loss: Any, samples: int = 1) -> None:
         """Records the training loss of a batch.
@@ -191,19 +238,84 @@ class Joined:
         """
         self._losses.add(loss, samples)
 
-    def _attach_again(self, model: Any, optimizer: Any, evaluate: Any) -> None:
-        from weir.tensors import bare
-
-        self._module.continue_in(bare(model))
+    def _attach_again(
+        self, model: Any, optimizers: list[Any], evaluate: Any, keep: Sequence[Any] | None
+    ) -> None:
+        self._module.continue_in(self._unwrap(model))
         self._model = model
         if evaluate and self._evaluate:
             self._evaluate = evaluate
-        self._optimizers.attach(optimizer)
+        self._optimizers.attach(optimizers[0])
+        if self._kept is not None:
+            self._kept.replace(optimizers, keep)
 
-    def _require_single_process(self, count: int) -> None:
-        """Ends the run if a library trains this client in several processes."""
+    @property
+    def _default_keep(self) -> list[Any] | None:
+        """The callbacks' `keep`. Scripts without a launcher behave as in the releases before it."""
+        return [] if self._launch.has_launcher else None
+
+    def _expect_ranks(self, count: int) -> None:
+        """Notes how many processes a library trains in, which it may have started itself."""
         if count > 1:
-            raise UnsupportedError(f"the script trains in {count} processes. {ONE_PROCESS}")
+            self._launch = Launch(self._launch.rank, count, has_launcher=True)
+
+    def _join_ranks(self, model: Any) -> None:
+        """Makes one client of all ranks, if this process is one of several or has shards."""
+        from weir.parallel import is_distributed, require_data_parallelism
+
+        distributed = find_process_group()
+        if distributed is None:
+            if self._launch.count > 1:
+                raise UnsupportedError(
+                    f"the job has {self._launch.count} processes, but no process group: "
+                    "call torch.distributed.init_process_group before attach"
+                )
+            return
+        # A script that weir has started itself may have a process group for another purpose.
+        if not (self._launch.has_launcher or is_distributed(model)):
+            return
+        if os.getpid() != self._pid:
+            refuse(
+                "ranks that are spawned or forked after weir.join are not supported: use torchrun"
+            )
+        if distributed.get_rank() != 0 and self._wire is not None:
+            raise UnsupportedError(
+                f"rank {distributed.get_rank()} of the process group is the launcher's rank 0: "
+                "give init_process_group the launcher's ranks"
+            )
+        if self._rules < RULES_V4:
+            raise UnsupportedError("several ranks need a run that weir 0.3.0 or later has begun")
+        require_data_parallelism(model, distributed.get_world_size())
+        self._ranks = group = Group()
+        self._start_tensors = group.broadcast(self._start_tensors)
+        if self._watchdog is not None:
+            self._watchdog.watch_store(group.store)
+
+    def _bind_module(self, model: Any, dtype: str, statistics: Sequence[str]) -> Any:
+        from weir.binding import Module
+
+        arguments: Any = self._unwrap(model), "mean", dtype
+        options: dict[str, Any] = {"statistics": statistics, "rules": self._rules, "resets": False}
+        if not isinstance(self._ranks, Group):
+            return Module(*arguments, stored=self._start_tensors, **options)
+        from weir.distributed import DistributedModule
+
+        return DistributedModule(self._ranks, *arguments, stored=self._start_tensors, **options)
+
+    def _unwrap(self, model: Any) -> Any:
+        from weir.parallel import unwrap
+        from weir.tensors import bare
+
+        return unwrap(model) if self._rules >= RULES_V4 else bare(model)
+
+    def _send(self, state: bytes = b"", **message: Any) -> None:
+        if self._wire is not None:
+            self._wire.send(state, **message)
+
+    def _receive(self) -> tuple[dict[str, Any], bytearray]:
+        """Returns weir's next message on every rank."""
+        received = ({}, bytearray()) if self._wire is None else self._wire.receive()
+        return self._ranks.broadcast(received)
 
     def _detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""
@@ -215,22 +327,51 @@ class Joined:
 
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
-        steps = self._optimizers.steps
-        if self.over or (steps < self._steps_per_round and not self._is_cancelled()):
+        if self._kept is None:
+            self._exchange_if_due()
+        elif (
+            self._steps_at_last_call is None
+            and self._optimizers.steps > self._steps_per_round + _MAX_OVERDUE_STEPS
+        ):
+            raise UnsupportedError(
+                "keep needs run.step(): call it after the optimisers' and schedulers' steps"
+            )
+
+    def _exchange_if_due(self) -> None:
+        if self.over:
             return
+        if self._optimizers.steps >= self._steps_per_round or self._is_cancelled():
+            self._end_round()
+            self._wait_for_round()
+
+    def _end_round(self) -> None:
+        """Sends the trained model, with the name of the state that belongs to it."""
         self._noise.check_round()
         self._rebind_tensors()
         self._module.verify()
         self._module.store(self._slots[self._slot])
-        loss, samples = self._losses.summarize()
+        loss, samples = self._ranks.average_loss(*self._losses.summarize())
         # Omit a loss that was not measured: 0 would look like a perfect loss.
         more: dict[str, Any] = {} if loss is None else {"loss": number(loss)}
         if self._count_samples:
             more["own"] = self._weight = stated_size(self._count_samples())
+        state = b"" if self._kept is None else self._save_kept()
         if warning := take_warning():
             more["warning"] = warning
-        self._wire.send(op="done", slot=self._slot, rms=0, samples=samples, steps=steps, **more)
-        self._wait_for_round()
+        steps = self._optimizers.steps
+        self._send(state, op="done", slot=self._slot, rms=0, samples=samples, steps=steps, **more)
+
+    def _save_kept(self) -> bytes:
+        if others := self._optimizers.find_others(self._kept.objects):
+            raise UnsupportedError(
+                f"keep lacks an optimiser ({type(others[0]).__name__}) that trains the model: "
+                "pass a list of all optimisers to attach"
+            )
+        if self._is_cancelled():  # weir discards the round
+            self._kept.invalidate()
+            return b""
+        state: bytes = self._kept.save(self._round)
+        return state
 
     def _rebind_tensors(self) -> None:
         self._module.follow(self._module.index.model)
@@ -238,42 +379,59 @@ class Joined:
     def _is_cancelled(self) -> bool:
         """Whether weir no longer wants this round: the next one begins at once."""
         cancel = self._cancel[self._slot]
-        return cancel is not None and bool(cancel[0])
+        return self._ranks.broadcast(cancel is not None and bool(cancel[0]))
 
     def _wait_for_round(self) -> None:
         """Serves weir's requests until this client gets its next round or the run finishes."""
         while True:
-            message, _ = self._wire.receive()
+            message, state = self._receive()
             op, slot = message["op"], message.get("slot", 0)
             if op == "stop":
                 self.over = True
                 return
             if op == "memory":
-                self._slots = slots(MEMORY, message, self._module)
-                self._cancel = cancels(MEMORY, message)
+                self._map_memory(message)
             elif op == "start":
                 self._module.start(self._slots[slot])
-                self._wire.send(op="started", slot=slot)
+                self._send(op="started", slot=slot)
             elif op == "evaluate":
-                self._wire.send(op="measured", slot=slot, metrics=self._measure(slot)[0])
+                self._send(op="measured", slot=slot, metrics=self._measure(slot)[0])
             elif op == "validate":
                 measured, samples = self._measure(slot)
-                self._wire.send(op="validated", slot=slot, metrics=measured, samples=samples)
+                self._send(op="validated", slot=slot, metrics=measured, samples=samples)
             elif op == "work":
-                self._module.load(self._slots[slot])
-                seed_everything(int(message["seed"]))
-                self._noise.begin_round()
-                self._slot, self._optimizers.steps = slot, 0
-                if self._rules >= RULES_V4:
-                    self._schedule.begin_round(message.get("lr"))
-                self._steps_per_round = (
-                    self._fixed_steps or message.get("steps") or self._steps_per_round
-                )
-                self._reset_losses()
+                self._begin_round(message, state)
                 return
             else:
                 self._slot = slot
                 raise ValueError(f"weir sent {op!r}: this package is older than the program weir")
+
+    def _map_memory(self, message: dict[str, Any]) -> None:
+        if self._wire is None:
+            self._slots: list[Any] = [[] for _ in message["slots"]]
+            self._cancel: list[Any] = [None for _ in message["slots"]]
+        else:
+            self._slots = slots(self._memory, message, self._module)
+            self._cancel = cancels(self._memory, message)
+
+    def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
+        slot = message["slot"]
+        self._module.load(self._slots[slot])
+        if self._kept is not None:
+            self._kept.restore(state, message.get("retain") or [])
+        elif self._round == 0 and message["round"] > 1:
+            warn(
+                f"keep is not set, and the script of client {self.client} has started at round "
+                f"{message['round']} with a new optimiser, schedule and data position. To restore "
+                "them after a restart, pass keep to attach or to the callback"
+            )
+        seed_everything((int(message["seed"]) + self._ranks.rank) % 2**64)
+        self._noise.begin_round()
+        self._slot, self._round, self._optimizers.steps = slot, message["round"], 0
+        if self._rules >= RULES_V4:
+            self._schedule.begin_round(message.get("lr"))
+        self._steps_per_round = self._fixed_steps or message.get("steps") or self._steps_per_round
+        self._reset_losses()
 
     def _measure(self, slot: int) -> tuple[dict[str, float | None], int]:
         """Returns the metrics of the model in a slot and their weight; keeps train/eval modes."""
@@ -296,31 +454,44 @@ class Joined:
             for module, training in modes:
                 module.training = training
         self._module.verify()
-        samples = self._weight
+        samples = None
         if isinstance(measured, tuple) and len(measured) == 2:
             measured, samples = measured[0], int(measured[1])
         if not isinstance(measured, Mapping) or measured.keys() != self._metrics.keys():
             raise ValueError(
                 f"evaluate returned {measured}: return a dict with {list(self._metrics)}"
             )
-        return metrics({k: None if v is None else float(v) for k, v in measured.items()}), samples
+        values = {k: None if v is None else float(v) for k, v in measured.items()}
+        values, samples = self._ranks.average_metrics(values, samples)
+        return metrics(values), self._weight if samples is None else samples
 
     def _report_exception(
         self, kind: type[BaseException], error: BaseException, stack: TracebackType | None
     ) -> None:
         """Runs when an exception ends the script."""
-        complain(self._wire, error, self._slot)
+        self._report_error(error)
         self.over = True  # for _report_early_exit
         sys.__excepthook__(kind, error, stack)
 
     def _report_early_exit(self) -> None:
         """Runs at the end of the script."""
         if not self.over:
-            complain(
-                self._wire,
-                RuntimeError("the script has ended before the run: train until run.over"),
-                self._slot,
+            self._report_error(
+                RuntimeError("the script has ended before the run: train until run.over")
             )
+
+    def _report_error(self, error: BaseException) -> None:
+        """Tells weir why this process exits.
+
+        A job's round does not count as failed, but is repeated by a new job: a rank cannot always
+        tell its own error from the effect of another rank's death.
+        """
+        if self._wire is not None and self._launch.count == self._ranks.count == 1:
+            complain(self._wire, error, self._slot)
+        elif isinstance(error, UnsupportedError):
+            report_refusal(str(error))
+        elif not is_communication_error(error):
+            report_failure(self._launch.rank, explain_error(error)[0])
 
 
 def size(loader: Any) -> int | None:

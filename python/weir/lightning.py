@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Mapping
 from typing import Any
 
 import lightning
 import torch
 
+from weir.cycle import Cycle
 from weir.joined import Joined, size
+from weir.notices import UnsupportedError
+from weir.parallel import DEEPSPEED
 
 
 class Callback(lightning.Callback):
@@ -15,6 +20,9 @@ class Callback(lightning.Callback):
 
     By default a client's weight is the size of its training set. The trainer must be configured for
     more steps than the run needs.
+
+    With `keep=[]`, which is the default with several devices or a launcher, the optimisers, the
+    schedulers, the GradScaler, the step and the data position survive restarts.
     """
 
     def __init__(self, run: Joined, **options: Any) -> None:
@@ -37,9 +45,15 @@ class Callback(lightning.Callback):
             pl_module: The LightningModule being trained.
 
         """
-        self._run._require_single_process(trainer.world_size)
+        if isinstance(trainer.strategy, lightning.pytorch.strategies.DeepSpeedStrategy):
+            raise UnsupportedError(DEEPSPEED)
+        self._run._expect_ranks(trainer.world_size)
         self._options.setdefault("samples", size(trainer.train_dataloader))
-        self._run.attach(pl_module, trainer.optimizers, **self._options)
+        options = dict(self._options)
+        if (keep := options.get("keep", self._run._default_keep)) is not None:
+            schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
+            options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
+        self._run.attach(pl_module, trainer.optimizers, **options)
 
     def on_train_batch_start(
         self, trainer: Any, pl_module: Any, batch: Any, batch_idx: int
@@ -74,14 +88,82 @@ class Callback(lightning.Callback):
         self._run.log(loss, self._samples)
 
     def on_train_batch_end(self, trainer: Any, *_: Any) -> None:
-        """Stops training when the run has finished.
+        """Ends an iteration, and stops training when the run has finished.
 
         Args:
             trainer: The Lightning trainer.
             *_: Further arguments, which are ignored.
 
         """
+        self._run.step()
         trainer.should_stop |= self._run.over
+
+
+class _Progress:
+    """The trainer's step and data position. It takes the place of Lightning's data fetcher."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._loop = loop = trainer.fit_loop
+        if trainer.reload_dataloaders_every_n_epochs or hasattr(loop._data_fetcher, "_batch_idx"):
+            raise UnsupportedError(
+                "keep works with neither reload_dataloaders_every_n_epochs nor dataloader_iter: "
+                "pass keep=None"
+            )
+        self._original = loop._data_fetcher
+        self._batches = Cycle(loop._combined_loader)
+        if math.isfinite(trainer.num_training_batches):
+            self._batches._length = trainer.num_training_batches
+        self.fetched, self.done = 0, False
+        loop._data_fetcher = self
+
+    def __iter__(self) -> _Progress:
+        return self
+
+    def __next__(self) -> tuple[Any, int, int]:
+        """Returns the next batch, and sets Lightning's counters to its place in the data."""
+        batch = next(self._batches)[0]
+        index, epoch = self._batches.position - 1, self._batches.epoch
+        batches = self._loop.epoch_loop.batch_progress
+        _set_counters(batches.current, index, index)
+        _set_counters(batches.total, batches.total.ready, batches.total.ready)
+        for epochs in (self._loop.epoch_progress.current, self._loop.epoch_progress.total):
+            _set_counters(epochs, epoch + 1, epoch)
+        self.fetched, self.done = index + 1, self._batches._is_epoch_over()
+        return batch, index, 0
+
+    def teardown(self) -> None:
+        self._original.teardown()
+
+    def _trackers(self) -> list[Any]:
+        loop = self._loop.epoch_loop
+        return [
+            loop.batch_progress.total,
+            loop.scheduler_progress,
+            loop.automatic_optimization.optim_progress,
+            loop.manual_optimization.optim_step_progress,
+        ]
+
+    def state_dict(self) -> dict[str, Any]:
+        return {
+            "trackers": [tracker.state_dict() for tracker in self._trackers()],
+            "logged_steps": self._loop.epoch_loop._batches_that_stepped,
+            "batches": self._batches.state_dict(),
+        }
+
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        for tracker, saved in zip(self._trackers(), state["trackers"], strict=True):
+            tracker.load_state_dict(saved)
+        self._batches.load_state_dict(state["batches"])
+        # Lightning counts a step for its loggers after the hook in which the state was saved.
+        is_new_process = not self.fetched
+        self._loop.epoch_loop._batches_that_stepped = state["logged_steps"] + is_new_process
+        if is_new_process:
+            _set_counters(self._loop.epoch_progress.current, *[self._batches.epoch] * 2)
+
+
+def _set_counters(tracker: Any, started: int, completed: int) -> None:
+    tracker.ready = tracker.started = started
+    tracker.processed = tracker.completed = completed
 
 
 def _batch_size(batch: Any) -> int:

@@ -71,6 +71,15 @@ class Optimizers:
         self._foreign_steps = 0
         self._schedule.note_rates(optimizer)
 
+    def find_others(self, known: list[Any]) -> list[Any]:
+        """Returns the optimisers that have trained a part of the model, except for some.
+
+        Args:
+            known: The optimisers to leave out.
+
+        """
+        return [o for o in self._seen if not any(o is other for other in known)]
+
     def _before_step(self, optimizer: Any, *_: Any) -> None:
         if self._schedule.factor != 1 and (
             optimizer is self._attached or self._trains_model(optimizer)
@@ -177,7 +186,7 @@ class Schedule:
         """The config's `local` section, with this round's learning rate as `lr`."""
         self.factor = 1.0
         self._base_lr = local.get("lr")
-        self._first_rates: dict[int, Any] = {}
+        self._first_rates: dict[tuple[int, int], Any] = {}
         self._unscaled: dict[int, tuple[dict[str, Any], Any]] = {}
 
     def begin_round(self, lr: float | None) -> None:
@@ -198,7 +207,9 @@ class Schedule:
             optimizer: The torch optimiser.
 
         """
-        self._first_rates = {id(group): group.get("lr") for group in optimizer.param_groups}
+        # Groups are known by their index, since load_state_dict replaces them.
+        groups = enumerate(optimizer.param_groups)
+        self._first_rates = {(id(optimizer), i): group.get("lr") for i, group in groups}
 
     def apply(self, optimizer: Any) -> None:
         """Multiplies the rates, unless the script has set them from `run.local["lr"]` itself.
@@ -207,11 +218,11 @@ class Schedule:
             optimizer: The torch optimiser.
 
         """
-        for group in optimizer.param_groups:
+        for i, group in enumerate(optimizer.param_groups):
             rate = group.get("lr")
             if rate is None or id(group) in self._unscaled:
                 continue
-            if not (self.local.lr_was_read and rate != self._first_rates.get(id(group))):
+            if not (self.local.lr_was_read and rate != self._first_rates.get((id(optimizer), i))):
                 self._unscaled[id(group)] = group, rate
                 group["lr"] = rate * self.factor
 
@@ -220,6 +231,18 @@ class Schedule:
         while self._unscaled:
             _, (group, rate) = self._unscaled.popitem()
             group["lr"] = rate
+
+
+def unwrap_optimizer(optimizer: Any) -> Any:
+    """Returns the optimiser that accelerate has wrapped, or the optimiser itself.
+
+    Args:
+        optimizer: The torch optimiser.
+
+    """
+    while type(optimizer).__module__ == "accelerate.optimizer":
+        optimizer = optimizer.optimizer
+    return optimizer
 
 
 def _parameters(optimizer: Any) -> Iterator[torch.Tensor]:

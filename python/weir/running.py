@@ -9,7 +9,6 @@ import os
 import shutil
 import signal
 import socket
-import stat
 import subprocess
 import sys
 import sysconfig
@@ -19,6 +18,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from weir.launch import Launch, find_launch, open_channels, refuse
 from weir.record import Record, read
 from weir.rules import Rule
 from weir.session import Measured, Session
@@ -41,39 +41,29 @@ def serve(trainer: type[Trainer] | None = None, *, combine: Rule | None = None) 
     if trainer is not None and not isinstance(trainer, type):
         raise TypeError(f"{trainer!r} is not a class: for a rule, call weir.serve(combine=rule)")
     usage = TRAINER if trainer else COMBINER
-    Session(trainer() if trainer else None, connect(usage), MEMORY, combine=combine).run()
-
-
-MEMORY = 4  # file descriptor of the shared memory
+    instance = trainer() if trainer else None
+    launch = start_process(usage)
+    if launch.count > 1:
+        refuse(
+            f"weir.serve runs in one process, but its launcher has started {launch.count}: "
+            "for torchrun, accelerate and srun, write a script that calls weir.join"
+        )
+    Session(instance, *open_channels(launch), combine=combine).run()
 
 
 TRAINER = "problem: {{kind: program, command: [python, {script}]}}"
 COMBINER = "aggregate: {{kind: program, command: [python, {script}]}}"
 
-# weir reports the rest of a line with this prefix as the cause, whatever a launcher prints later.
-_REASON_PREFIX = "weir cannot run this trainer: "
-ONE_PROCESS = (
-    "A client is one process: torchrun, DDP and Lightning with several devices are not supported. "
-    "Use one device (devices=1), and problem.devices for more GPUs"
-)
 
-
-def connect(usage: str = TRAINER) -> Wire:
-    """Connects to weir, or prints usage instructions and exits if weir did not start us.
+def start_process(usage: str) -> Launch:
+    """Prepares a process of a run, or prints usage instructions and exits if it is none.
 
     Args:
         usage: The config line to show in the instructions.
 
     """
-    started = os.environ.pop("WEIR_TRAINER", None) == "1"
-    if not started and os.environ.get("WEIR_TRAINER_PID") == str(os.getppid()):
-        sys.exit(
-            f"{_REASON_PREFIX}it has started its script again. {ONE_PROCESS}. "
-            'With multiprocessing, call weir under `if __name__ == "__main__":`'
-        )
-    if started and not _has_channels():
-        sys.exit(f"{_REASON_PREFIX}a launcher has closed descriptors 3 and 4. {ONE_PROCESS}")
-    if not started:
+    launch = find_launch()
+    if launch is None:
         script = Path(sys.argv[0])
         config = script.with_suffix(".yaml")
         print(
@@ -91,18 +81,7 @@ Then one of:
     # SIGUSR1 makes a hung trainer dump its stack. weir handles Ctrl-C and then sends `stop`.
     faulthandler.register(signal.SIGUSR1, all_threads=True)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    for descriptor in (3, MEMORY):
-        os.set_inheritable(descriptor, False)
-    os.environ["WEIR_TRAINER_PID"] = str(os.getpid())
-    return Wire(socket.socket(fileno=3))
-
-
-def _has_channels() -> bool:
-    """Returns whether this process has inherited weir's socket and shared memory."""
-    try:
-        return stat.S_ISSOCK(os.fstat(3).st_mode) and bool(os.fstat(MEMORY))
-    except OSError:
-        return False
+    return launch
 
 
 def simulate(

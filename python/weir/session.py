@@ -348,12 +348,23 @@ def complain(wire: Wire, error: BaseException, slot: int) -> None:
     if isinstance(error, UnsupportedError):
         wire.send(op="failed", slot=_NO_SLOT, error=str(error))
         return
+    what, details = explain_error(error)
+    wire.send(op="failed", slot=slot, error=what, traceback=details)
+
+
+def explain_error(error: BaseException) -> tuple[str, str]:
+    """Returns an error with its place in the user's code, and its traceback.
+
+    Args:
+        error: The exception.
+
+    """
     what = "".join(traceback.format_exception_only(error)).strip()
     stack = error.__traceback__  # skip this package's frames, up to the call of the trainer
     while stack and stack.tb_frame.f_code.co_filename.startswith(os.path.dirname(__file__)):
         stack = stack.tb_next
     details = "".join(traceback.format_exception(type(error), error, stack))
-    wire.send(op="failed", slot=slot, error=_user_code_location(stack) + what, traceback=details)
+    return _user_code_location(stack) + what, details
 
 
 def _user_code_location(stack: TracebackType | None) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 import torch
 
 from weir.notices import UnsupportedError
+from weir.parallel import find_parts, is_sharded, to_local
 from weir.tensors import saved_names
 
 Stored = Mapping[str, Mapping[str, Any]]
@@ -100,7 +101,10 @@ def _copy_tensor(
             "as in the trainer's model"
         )
     if data:
-        tensor.detach().copy_(torch.frombuffer(data, dtype=dtype).reshape(shape))
+        values = torch.frombuffer(data, dtype=dtype).reshape(shape)
+        if is_sharded(tensor):
+            values = values[find_parts(tensor)[torch.distributed.get_rank()]]
+        to_local(tensor).copy_(values)
 
 
 def _is_convertible(*dtypes: torch.dtype) -> bool:

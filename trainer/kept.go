@@ -1,0 +1,75 @@
+package trainer
+
+import (
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// maxRetainedStateBytes is the size up to which a client's state may be the name of files.
+const maxRetainedStateBytes = 256
+
+// keptFiles manages the folders in which isolated clients keep what is too large for a client's
+// state, such as an optimiser's shards. A program writes and removes the files itself. Its state
+// names them, so they are committed together with the update.
+type keptFiles struct {
+	parent      string // the folder of the clients' folders; empty if there is none
+	isTemporary bool
+
+	mu       sync.Mutex
+	retained map[int][]string // by client: the states, in hexadecimal, to which a checkpoint may return
+}
+
+// open puts the folders beside the logs. Without logs, as in weir check, they are temporary.
+func (k *keptFiles) open(c *Config) (err error) {
+	if !c.Isolate {
+		return nil
+	}
+	parent := c.Logs
+	if k.isTemporary = parent == ""; k.isTemporary {
+		parent, err = os.MkdirTemp("", "weir-kept-")
+	}
+	if err == nil {
+		k.parent, err = filepath.Abs(parent) // the program has another working directory
+	}
+	return err
+}
+
+func (k *keptFiles) close() {
+	if k.isTemporary && k.parent != "" {
+		_ = os.RemoveAll(k.parent) // nothing depends on it
+	}
+}
+
+// folder returns a client's folder, which the program creates when it needs it.
+func (k *keptFiles) folder(client int) string {
+	if k.parent == "" {
+		return ""
+	}
+	return filepath.Join(k.parent, fmt.Sprint(client, ".kept"))
+}
+
+func (k *keptFiles) retainedStates(client int) []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.retained[client]
+}
+
+// RetainStates tells the programs, with every later round, that the run may return to these states
+// of their clients. The list replaces the previous one, and is computed only if programs need it.
+func (p *pool) RetainStates(list func(retain func(client int, state []byte))) {
+	if !p.config.Isolate {
+		return
+	}
+	retained := map[int][]string{}
+	list(func(client int, state []byte) {
+		if len(state) > 0 && len(state) <= maxRetainedStateBytes {
+			retained[client] = append(retained[client], hex.EncodeToString(state))
+		}
+	})
+	p.kept.mu.Lock()
+	defer p.kept.mu.Unlock()
+	p.kept.retained = retained
+}

@@ -1,0 +1,38 @@
+package trainer
+
+import (
+	"os"
+
+	"weir/internal/json"
+)
+
+// maxWelcomeVariableBytes limits WEIR_WELCOME. Linux starts no program with a variable of 128 KiB.
+const maxWelcomeVariableBytes = 64 << 10
+
+// welcome returns the welcome message for the process with the given number.
+func (p *pool) welcome(number int) welcomeMessage {
+	m := welcomeMessage{Op: "welcome", RunInfo: p.run}
+	if p.config.Isolate {
+		m.Client = &number
+	}
+	if m.PrivateSGD != nil {
+		m.Privacy = samplePrivacy
+	}
+	return m
+}
+
+// rankEnvironment returns the variables from which a launcher's children learn about the run. Only
+// rank 0 gets messages, and it cannot forward them before the ranks have formed a process group.
+func (p *pool) rankEnvironment(number int) []string {
+	host, _ := os.Hostname() // without a name, every rank counts as remote
+	env := []string{
+		"WEIR_HOST=" + host, "WEIR_HOST_RANK=" + os.Getenv("RANK"), "WEIR_KEEP=" + p.kept.folder(number),
+		"WEIR_SOCKET=", "WEIR_WELCOME=", // hides those of a weir that has started this one
+	}
+	m := p.welcome(number)
+	m.Start = nil // it lists every tensor of a file
+	if b, err := json.Marshal(m); err == nil && p.config.Isolate && len(b) <= maxWelcomeVariableBytes {
+		env = append(env, "WEIR_WELCOME="+string(b))
+	}
+	return env
+}
