@@ -79,6 +79,8 @@ then forms a cluster on its own.
 Updates that only the lost folders held are lost. Start the chosen node, and then the others with empty folders: they copy
 its state and become voters. Never start a node from any other old folder again.
 
+A run with privacy.kind client ends instead, and keeps its model: repeating the lost versions would exceed its budget.
+
 Example:
 
   weir nodes rescue node-1 --dir nodes/quickstart/node-1`

@@ -109,7 +109,7 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 	if err != nil {
 		return nil, err
 	}
-	if err = checkResumable(dir, cfg.Stop, sets); err == nil {
+	if err = cmp.Or(checkPrivateResume(dir, cfg), checkResumable(dir, cfg.Stop, sets)); err == nil {
 		var file string
 		if file, err = (fileDigests{}).findChangedInputFile(dir, cfg); file != "" {
 			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,

@@ -59,6 +59,10 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	if err != nil {
 		return err
 	}
+	if cfg.Privacy.Enabled() {
+		return console.Usagef("--resume %s: not possible with privacy.kind %s: the new model would depend on two runs, but state the "+
+			"epsilon of one; to accept that, fetch the model and submit the config with problem.start", f.address(), cfg.Privacy.Name())
+	}
 	saved, err := f.findNewestModel(ctx)
 	if err != nil && (!member.HasStatus(err, http.StatusNotFound) || f.State == service.Done) {
 		return refusalAsUsageError(err)

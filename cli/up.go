@@ -70,6 +70,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	defer r.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
+	defer warnOfSecretFolders(term, r.dir, r.cfg)
 	ctx, end := r.folderLock.WithStopRequest(ctx)
 	defer end()
 	printWarnings(term, r.cfg)

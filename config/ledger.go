@@ -23,6 +23,7 @@ func (c Config) Ledger() ledger.Config {
 		Schedule:    c.Outer.Schedule,
 		Stop:        ledger.Bounds{Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time)},
 	}
+	_, l.ClientPrivacy = c.Privacy.Client()
 	if t := c.Stop.Target; t.Metric != "" {
 		l.Stop.Target = &ledger.Target{Value: t.Value, Smaller: !problem.LargerIsBetter(t.Metric), Mean: problem.TargetMean(t.Metric)}
 	}

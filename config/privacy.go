@@ -31,6 +31,7 @@ func (c *Config) derivePrivacyDefaults(d impliedDefaults) {
 	d.addImpliedSettings("aggregate.weights=identical")
 	d.addImpliedSettings("aggregate.max_norm=0")
 	d.addImpliedSettings("staleness.kind=constant")
+	c.deriveSeparationDefault(d)
 }
 
 // defaultPrivateSteps replaces the default of one epoch, whose length depends on the data.

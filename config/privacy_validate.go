@@ -84,6 +84,7 @@ func (c *validator) checkClientPrivacy() {
 	c.requireForPrivacy(isDirect(c.Compress.Feedback), "compress.feedback", "must be "+kind.Or(compress.Feedbacks.Such(isDirect)),
 		"the nodes' estimates of the clients' updates would bypass the clipping")
 	c.requireForPrivacy(c.Stop.Versions > 0, "stop.versions", "must be above 0", "the noise is planned for that many versions")
+	c.checkNoiseTarget()
 	c.requireForPrivacy(c.Local.Batch > 0, "local.batch", "must be a number", "a full batch takes longer for a client with more data")
 	g, _ := c.Privacy.Guarantee()
 	c.require(g.Delta*float64(c.Clients.Count) < 1, "privacy.delta",

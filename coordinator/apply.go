@@ -99,6 +99,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			zap.Float64("loss", e.Version.TrainLoss))
 		n.scheduleDigestLocked(e.Version.Version)
 	}
+	n.requestNoiseLocked(e)
 	if e.Digest != nil {
 		if err := n.digestChecker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
 			return err

@@ -180,6 +180,9 @@ func (l *leader[T]) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := l.commitNoiseKey(); err != nil {
+		return err
+	}
 	if needsResume { // resume first, so that no worker is told that the run has stopped
 		if err := l.proposer.proposeAndWait(replica.Resume{Config: n.cfg.Run.Shared()}); err != nil {
 			return err

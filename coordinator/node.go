@@ -107,6 +107,7 @@ type node[T vec.Float] struct {
 	genesisApplied        chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
 	cancelWithError       context.CancelCauseFunc // shuts the node down with an error
 	snapshotRequests      chan struct{}           // wakes the snapshot goroutine
+	noiseRequests         chan struct{}           // wakes the goroutine that draws noise ahead
 	digestJobs            chan digestJob[T]
 }
 
@@ -114,7 +115,7 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 	n := &node[T]{
 		cfg: cfg, configDigest: cfg.Run.Digest(), log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p,
 		counters: cmp.Or(cfg.counters, newCounters()), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}},
-		history:     record.NewHistory(),
+		history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),
 		raftStarted: make(chan struct{}), runFinished: make(chan struct{}), genesisApplied: make(chan struct{}), nameIsUnique: !cfg.Shared,
 		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
@@ -283,6 +284,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.serveDownloads(inner) })
 	wg.Go(func() { n.runSnapshotLoop(inner) })
 	wg.Go(func() { n.runDigestLoop(inner) })
+	wg.Go(func() { n.runNoiseLoop(inner) })
 	wg.Go(func() { n.watchLeadership(inner) })
 	wg.Go(func() { n.watchClockJumps(inner) })
 	wg.Go(func() { n.watchNodes(inner) })

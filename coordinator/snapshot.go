@@ -299,6 +299,7 @@ const (
 	snapshotThresholdBytes    = 128 << 20
 	snapshotThresholdInModels = 4
 	rebuildBytesPerLogByte    = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
+	logBytesPerNoiseDraw      = 27 // log bytes that can be replayed in the time it takes to draw one parameter's noise
 )
 
 // isSnapshotDueLocked reports whether enough log has accumulated for a new snapshot.
@@ -311,7 +312,11 @@ func (n *node[T]) isSnapshotDueLocked() bool {
 	}
 	dense := int64(n.state.Model.Dense())
 	threshold := max(snapshotThresholdBytes, snapshotThresholdInModels*dense)
-	return n.bytesSinceSnapshot+n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte > threshold
+	replayBytes := n.bytesSinceSnapshot + n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte
+	if n.state.Model.Noise() != nil {
+		replayBytes += n.versionsSinceSnapshot * int64(n.state.Dim()) * logBytesPerNoiseDraw
+	}
+	return replayBytes > threshold
 }
 
 // runSnapshotLoop takes a snapshot whenever Apply requests one, until ctx is done.

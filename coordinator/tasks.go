@@ -306,6 +306,9 @@ func (l *leader[T]) proposeProblem(ctx context.Context, from *workerSession, r *
 		}
 	}
 	t.initialModelFrames = 0
+	if err := l.proposeNoisePlan(ctx, p.Dim); err != nil {
+		return err
+	}
 	return l.proposeOrEndTerm(ctx, (*replica.Problem)(p))
 }
 

@@ -58,6 +58,8 @@ type Config struct {
 	Density     float64         // compress.density, which the selection rule may distribute among clients
 	Schedule    schedule.Config // learning rate schedule of the server optimiser
 	Stop        Bounds
+
+	ClientPrivacy bool // updates are clipped and versions get noise; see Model.Noise
 }
 
 // Bounds holds the stop conditions of a run, which stops at the first one it reaches. A zero field

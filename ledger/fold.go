@@ -30,9 +30,9 @@ type Fold[T vec.Float] struct {
 }
 
 // Folds reports whether the run's updates can be pre-aggregated. They cannot if individual updates
-// are needed: by an external aggregation program, or for per-client mirrors.
+// are needed: by an external aggregation program, for per-client mirrors, or to clip them for privacy.
 func (m *Machine[T]) Folds() bool {
-	return m.Ledger.Rules() >= RulesV3 && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored()
+	return m.Ledger.Rules() >= RulesV3 && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored() && m.Model.noise == nil
 }
 
 var checksumTable = crc64.MakeTable(crc64.ECMA)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/privacy"
 	"weir/vec"
 )
 
@@ -20,6 +21,7 @@ type modelSnapshot[T vec.Float] struct {
 	bufferedUpdates  [][]T     // the window's individual updates; nil unless an external program aggregates them
 	feedbackCursors  []compress.Cursor
 	mirrors          Mirrors[T]
+	noise            *privacy.Mechanism[T] // nil without client-level privacy
 }
 
 // minOptimiserVectors is the minimum number of optimiser vectors in a snapshot. An optimiser with
@@ -50,7 +52,11 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 	if m.updateBuffer != nil {
 		changes = append([][]T{}, m.updateBuffer.deltas...)
 	}
-	return modelSnapshot[T]{m.semanticsVersion, v, m.sum.shallowCopy(), all, scalars, changes, m.feedbackCursors, m.mirrors}
+	var noise *privacy.Mechanism[T]
+	if m.noise != nil {
+		noise = m.noise.View()
+	}
+	return modelSnapshot[T]{m.semanticsVersion, v, m.sum.shallowCopy(), all, scalars, changes, m.feedbackCursors, m.mirrors, noise}
 }
 
 // write encodes the snapshot to out. Equal models produce equal bytes.
@@ -76,6 +82,11 @@ func (s modelSnapshot[T]) write(out io.Writer) error {
 			return err
 		}
 		w = w[:0]
+	}
+	if s.noise != nil {
+		if err := s.noise.WriteSnapshot(out); err != nil {
+			return err
+		}
 	}
 	w.putFloats(s.stateScalars)
 	if s.bufferedUpdates != nil {
@@ -150,6 +161,9 @@ func (m *Model[T]) Freeze() (*Frozen[T], error) {
 	if m.updateBuffer != nil {
 		m.updateBuffer.sharedWithSnapshot = true
 	}
+	if m.noise != nil {
+		m.noise.SetShared(true)
+	}
 	s := m.snapshotView(m.Hold(m.newestVersion))
 	s.sum = m.sum.freeze()
 	s.feedbackCursors, s.mirrors = slices.Clone(s.feedbackCursors), store.freeze()
@@ -179,6 +193,9 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 func (m *Model[T]) Thaw(f *Frozen[T]) {
 	m.sharedWithSnapshot = false
 	m.sum.thaw()
+	if m.noise != nil {
+		m.noise.SetShared(false)
+	}
 	if store, ok := m.mirrors.(*inMemoryMirrors[T]); ok {
 		store.sharedWithSnapshot = nil
 	}

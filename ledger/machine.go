@@ -35,6 +35,11 @@ func NewMachine[T vec.Float](c Config, updates compress.Config, optimiser outer.
 	if l.Gathers() {
 		m.enableUpdateBuffer()
 	}
+	if c.ClientPrivacy {
+		if err := m.enableNoise(&c); err != nil {
+			return nil, err
+		}
+	}
 	m.semanticsVersion, m.tracksStepNorm = c.Rules, l.Measures()
 	m.statistics.scaling.enabled = l.aggregator.ScalesWeights()
 	return &Machine[T]{l, m}, nil
@@ -67,7 +72,9 @@ func (m *Machine[T]) needsUpdateCheck(c Command) bool {
 }
 
 func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
-	if m.needsUpdateCheck(c) {
+	if m.Model.noise != nil {
+		c.Norm = 0 // the norm is secret, so no decision may depend on it
+	} else if m.needsUpdateCheck(c) {
 		c.Norm, c.StatisticsNorm = m.Model.Norm(frames), m.Model.statisticsNorm(frames)
 	}
 	d := m.Ledger.Apply(c)
@@ -78,6 +85,8 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	switch gathers := m.Model.updateBuffer != nil; {
 	case gathers && d.Verdict == Admitted:
 		m.Model.bufferUpdate(frames)
+	case m.Model.noise != nil && d.Verdict.Decoded():
+		m.Model.addClipped(frames, d.Weight*float64(m.Ledger.bufferSize())) // identical weights are the staleness discount / K
 	case d.Verdict.Decoded():
 		m.Model.decodeAsDecided(frames, d, m.Ledger.Samples(c.Client))
 	}
@@ -102,6 +111,9 @@ func (m *Machine[T]) commit(d *Decision) {
 			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
 				m.Ledger.clearMemoryTerms()
 			}
+		}
+		if noise := m.Model.noise; noise != nil {
+			noise.Release(m.Model.sum.materialise(), d.Commit.Version, m.Ledger.bufferSize())
 		}
 		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
 		m.reportStepToLedger(d)

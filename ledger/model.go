@@ -10,6 +10,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/outer"
+	"weir/privacy"
 	"weir/vec"
 )
 
@@ -65,6 +66,8 @@ type Model[T vec.Float] struct {
 	statistics statisticsState[T]
 
 	updateBuffer *updateBuffer[T] // nil unless an external program aggregates the updates
+
+	noise *privacy.Mechanism[T] // nil unless Config.ClientPrivacy is set
 
 	tracksStepNorm   bool    // whether to compute lastStepNorm at every commit
 	paramsBeforeStep []T     // copy of the model before the step, for computing lastStepNorm
@@ -136,6 +139,9 @@ func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scra
 	}
 	if cfg.Staleness.UsesGap() {
 		scratch++
+	}
+	if cfg.ClientPrivacy {
+		state, scratch = state+noiseStateVectors, scratch+noiseScratchVectors
 	}
 	return state, scratch
 }

@@ -38,6 +38,11 @@ func (m *Model[T]) ReadSnapshot(in io.Reader) error {
 			return fmt.Errorf("%w: %w", ErrSnapshot, err)
 		}
 	}
+	if m.noise != nil {
+		if err := m.noise.ReadSnapshot(in); err != nil {
+			return fmt.Errorf("%w: %w", ErrSnapshot, err)
+		}
+	}
 	rest, err := io.ReadAll(in)
 	if err != nil {
 		return err

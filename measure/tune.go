@@ -91,6 +91,9 @@ func (s *hyperparameterSearch) simulateCandidates(ctx context.Context, indices, 
 			c.Config.Stop = config.Stop{
 				Time: config.Duration(length * float64(s.fullRunDuration)), Target: config.Target(s.tuneResult.Target),
 			}
+			if _, isPrivate := c.Config.Privacy.Client(); isPrivate { // the noise is planned for stop.versions
+				c.Config.Stop.Versions = s.candidates[i].Config.Stop.Versions
+			}
 			trials = append(trials, trial{c, draw})
 		}
 	}

@@ -1,6 +1,7 @@
 package privacy
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -55,16 +56,15 @@ func (t NoiseTarget) ReplacementEpsilon() float64 {
 func (t NoiseTarget) Check() error {
 	switch {
 	case !(t.Epsilon > 0 && t.Delta > 0 && t.Delta < 1):
-		return fmt.Errorf("privacy.epsilon: %g with privacy.delta %g: both must be positive, and delta below 1", t.Epsilon, t.Delta)
+		return errors.New("privacy.epsilon: must be above 0, with a privacy.delta between 0 and 1")
 	case !(t.Clip >= minNoiseClip && t.Clip <= maxNoiseClip):
-		return fmt.Errorf("privacy.clip: %g: must be from %g to %g", t.Clip, minNoiseClip, maxNoiseClip)
+		return fmt.Errorf("privacy.clip: must be from %g to %g with privacy.kind client", minNoiseClip, maxNoiseClip)
 	case t.Versions < 1 || t.Versions > maxPlannedVersions:
-		return fmt.Errorf("stop.versions: %d: privacy.kind client plans its noise for 1 to %d versions", t.Versions, maxPlannedVersions)
+		return fmt.Errorf("stop.versions: must be from 1 to %d with privacy.kind client: the noise is planned for that many", maxPlannedVersions)
 	case t.Separation < 1:
-		return fmt.Errorf("aggregate.separation: %d: must be at least 1", t.Separation)
+		return errors.New("aggregate.separation: must be at least 1")
 	case !(GaussianMu(t.Epsilon, t.Delta) > 2*t.roundingMu()):
-		return fmt.Errorf("privacy.epsilon: %g is too small for %d versions of %d parameters: rounding would use up half of it",
-			t.Epsilon, t.Versions, t.Dim)
+		return fmt.Errorf("privacy.epsilon: must be larger: over %d versions, rounding would use up half of it", t.Versions)
 	}
 	return nil
 }

@@ -97,12 +97,12 @@ func TestNoPatternExceedsThePlannedSensitivity(t *testing.T) {
 
 func TestImpossibleNoiseTargetsNameTheirKey(t *testing.T) {
 	for want, change := range map[string]func(*NoiseTarget){
-		"privacy.epsilon: NaN":     func(t *NoiseTarget) { t.Epsilon = math.NaN() },
-		"privacy.epsilon: 1e-09":   func(t *NoiseTarget) { t.Epsilon, t.Delta = 1e-9, 1e-12 },
-		"privacy.clip: 1e-200":     func(t *NoiseTarget) { t.Clip = 1e-200 },
-		"stop.versions: 0":         func(t *NoiseTarget) { t.Versions = 0 },
-		"stop.versions: 100001":    func(t *NoiseTarget) { t.Versions = maxPlannedVersions + 1 },
-		"aggregate.separation: -1": func(t *NoiseTarget) { t.Separation = -1 },
+		"privacy.epsilon: must be above":          func(t *NoiseTarget) { t.Epsilon = math.NaN() },
+		"privacy.epsilon: must be larger":         func(t *NoiseTarget) { t.Epsilon, t.Delta = 1e-9, 1e-12 },
+		"privacy.clip: must":                      func(t *NoiseTarget) { t.Clip = 1e-200 },
+		"stop.versions: must":                     func(t *NoiseTarget) { t.Versions = 0 },
+		"stop.versions: must be from 1 to 100000": func(t *NoiseTarget) { t.Versions = maxPlannedVersions + 1 },
+		"aggregate.separation: must":              func(t *NoiseTarget) { t.Separation = -1 },
 	} {
 		target := documentedTarget
 		change(&target)

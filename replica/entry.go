@@ -37,7 +37,9 @@ const (
 	CombinedEntry                   // Combined
 	FoldedEntry                     // Folded
 	ResumeEntry                     // Resume
-	maxEntryKind    = ResumeEntry
+	NoiseKeyEntry                   // NoiseKey
+	NoisePlanEntry                  // NoisePlan
+	maxEntryKind    = NoisePlanEntry
 )
 
 // The format numbers of the raft log and the recorded log. Every change to the encoding or the
@@ -89,6 +91,8 @@ type Genesis struct {
 	Run    string       // the run ID: random, so it is unique even among runs with the same name
 	Secret []byte       // HMAC key for Prove, known only to the nodes
 	Rules  ledger.Rules `json:",omitempty"` // the run's semantics version
+
+	Rescued bool `json:",omitempty"` // a Rescue entry has ended the run, which has client-level privacy
 }
 
 // Prove returns an HMAC of the version number under the run's secret, as proof that the version was
@@ -332,7 +336,7 @@ func (c Clock) Append(dst []byte) []byte {
 
 // Rescue is a log entry that continues a run after committed entries were lost. Entries that
 // followed this point in another copy of the log are abandoned. Rescue sets a new secret, which
-// invalidates the proofs of the lost versions.
+// invalidates the proofs of the lost versions. It ends a run with client-level privacy.
 type Rescue struct{ Secret []byte }
 
 // Append implements Entry.

@@ -133,10 +133,14 @@ func (s *State[T]) applyInitialFrame(frame []byte) (opened bool, err error) {
 // initRun replaces the state's placeholder Run with a Run for problem p and initial model x.
 func (s *State[T]) initRun(p *problem.Description, x []T) error {
 	run, err := NewRun(s.config, s.ledgerConfig, p, x, s.Journal.rows)
-	if err == nil {
-		s.Run = run
+	if err != nil {
+		return err
 	}
-	return err
+	if noise := run.Model.Noise(); noise != nil {
+		noise.Inherit(s.Model.Noise())
+	}
+	s.Run = run
+	return nil
 }
 
 // savedOpening is the snapshot form of an initialModelLoader. Gob stores the type's name.

@@ -41,16 +41,21 @@ func (r *OpenRows) lacksFinalMetrics() bool {
 func (s *State[T]) AllowResume() { s.requestedStopConditions = new(s.config.Stop) }
 
 // ResumeIsDue reports whether a Resume entry is needed, because the log's stop conditions differ
-// from this process's config. A run that has diverged or failed is never resumed.
+// from this process's config. A run that has diverged or failed is never resumed, nor one that has
+// spent its privacy budget.
 func (s *State[T]) ResumeIsDue() bool {
 	stopped := s.Ledger.Stopped()
-	return s.requestedStopConditions != nil && *s.requestedStopConditions != s.config.Stop && stopped != "diverged" && Failed(stopped) == ""
+	return s.requestedStopConditions != nil && *s.requestedStopConditions != s.config.Stop &&
+		stopped != "diverged" && Failed(stopped) == "" && !s.hasEndedForPrivacy()
 }
 
 // adoptStopConditions takes the stop conditions from the config in the log, if AllowResume was
 // called.
 func (s *State[T]) adoptStopConditions(resolved []byte) (err error) {
 	if s.requestedStopConditions != nil {
+		if err := s.config.CheckResumedStop(resolved); err != nil {
+			return fmt.Errorf("%w: %w", ErrOtherRun, err)
+		}
 		s.config.Stop, err = config.StopOf(resolved)
 		s.ledgerConfig.Stop = s.config.Ledger().Stop
 	}
@@ -71,6 +76,9 @@ func (s *State[T]) applyFinish(e *Effect) error {
 func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 	if s.Genesis == nil {
 		return fmt.Errorf("%w: a resume entry precedes the run's first entry", ErrEntry)
+	}
+	if s.hasEndedForPrivacy() {
+		return fmt.Errorf("%w: a resume entry follows the end of a run with privacy.kind client", ErrEntry)
 	}
 	g := *s.Genesis // copy: a snapshot in progress may reference the old value
 	g.Config = bytes.Clone(resolved)

@@ -178,7 +178,9 @@ func (s *State[T]) dispatchEntry(e *Effect, entry Logged, b []byte, onEffect fun
 			g.Secret = bytes.Clone(b)
 			s.Genesis = &g
 		}
-		return nil
+		return s.endPrivateRunAfterRescue(e)
+	case NoiseKeyEntry, NoisePlanEntry:
+		return s.applyNoiseEntry(e.Kind, b)
 	case ProblemEntry:
 		return s.applyProblem(b)
 	case StartEntry:
@@ -270,6 +272,9 @@ func (s *State[T]) applyCommand(e *Effect, c ledger.Command, onEffect func(*Effe
 // applyAdmission applies an update if all of its frames are in the log, and otherwise sets e.Cut.
 func (s *State[T]) applyAdmission(e *Effect, a *Admission, onEffect func(*Effect) error) error {
 	e.Client, e.Fell = a.Command.Client, max(0, s.Time-a.Command.Time)
+	if err := s.checkNoiseIsReady(); err != nil {
+		return err
+	}
 	partial := s.partialUpdate
 	update, whole := s.partialUpdate.Complete(a)
 	if !whole {

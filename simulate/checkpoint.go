@@ -379,6 +379,11 @@ func (r *run[T]) restore(fromScratch bool) error {
 	if err == nil && len(config.DifferencesExceptStop(c.Config, r.config.Shared())) > 0 {
 		return fmt.Errorf("the checkpoint %s was left by another configuration", r.opt.Checkpoint)
 	}
+	if err == nil {
+		if err := r.config.CheckResumedStop(c.Config); err != nil {
+			return err
+		}
+	}
 	if err == nil && c.StartDigest != r.replica.Problem.StartDigest {
 		return r.config.Fault("problem.start", "has changed since the run began: restore the file, or start a new run")
 	}

@@ -142,6 +142,9 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 		rules.Aggregate.MaxNorm = aggregate.NormBound{}
 	}
 	m, err := replica.NewRun(cfg, rules, d, start, opt.Rows)
+	if err == nil {
+		err = m.SeedNoise()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -36,14 +36,17 @@ func IsStopCondition(stoppedBy string) bool {
 }
 
 // saveCheckpoint keeps the state that the run needs to resume with later stop conditions, unless it
-// exceeds MaxKeptCheckpointBytes.
+// is secret or exceeds MaxKeptCheckpointBytes.
 func (c *Cluster) saveCheckpoint() error {
 	if by, err := record.StoppedBy(c.Dir); err != nil || !IsStopCondition(by) {
 		return err
 	}
 	checkpoint := filepath.Join(c.Dir, CheckpointFolder)
-	if c.Keep {
+	if c.keepsProcessFolders() {
 		return os.MkdirAll(checkpoint, 0o700)
+	}
+	if c.hasSecretState() {
+		return nil
 	}
 	for _, records := range c.nodeRecordDirs() { // redundant: the snapshot has the rows, the run folder the models
 		if err := os.RemoveAll(records); err != nil {

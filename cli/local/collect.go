@@ -51,7 +51,7 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 	if err := c.saveCheckpoint(); err != nil {
 		return nil, fmt.Errorf("saving the checkpoint for --resume: %w", err)
 	}
-	if !c.Keep { // frees disk space before the report is written
+	if !c.keepsProcessFolders() { // frees disk space before the report is written
 		if err := c.removeProcessFolders(); err != nil {
 			return nil, err
 		}
@@ -62,6 +62,17 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 	}
 	return loaded, report.WriteFile(filepath.Join(c.Dir, record.ReportFile), []*record.Loaded{loaded}, nil)
 }
+
+// hasSecretState reports whether the nodes' logs and snapshots would undo the run's privacy. They
+// then never move into the rest of the run's folder, which users share.
+func (c *Cluster) hasSecretState() bool {
+	_, isPrivate := c.Config.Privacy.Client()
+	return isPrivate
+}
+
+// keepsProcessFolders reports whether the folders of the nodes and workers stay in place after the
+// run.
+func (c *Cluster) keepsProcessFolders() bool { return c.Keep || c.Record && c.hasSecretState() }
 
 // moveNodeRunRecord moves the record of one node into the run's folder.
 func (c *Cluster) moveNodeRunRecord() error {
@@ -133,7 +144,7 @@ func (c *Cluster) checkNodeModelsMatch() error {
 // collectLogs moves the recorded logs of all nodes into the run's folder. One log may not be
 // enough, since the log of a node that received a snapshot has a gap.
 func (c *Cluster) collectLogs() error {
-	if !c.Record {
+	if !c.Record || c.hasSecretState() {
 		return nil
 	}
 	for _, n := range c.Layout.Nodes {

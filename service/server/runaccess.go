@@ -230,22 +230,38 @@ func (s *server) handleDownloadRecord(c *apiCall) (any, error) {
 	c.setTimeout(transferTimeout)
 	return c.stream(func(w io.Writer) error {
 		out := tar.NewWriter(w)
-		err := errors.Join(s.addResultToTar(out, r.Number), addFilesToTar(out, os.DirFS(from), "."))
+		err := errors.Join(s.addResultToTar(out, r.Number), addFilesToTar(out, os.DirFS(from), ".", hasSecretState(from)))
 		if !s.isLocal {
-			err = errors.Join(err, addFilesToTar(out, os.DirFS(keeper.RunFolder(s.Dir, r.Number)), member.ClusterFile))
+			err = errors.Join(err, addFilesToTar(out, os.DirFS(keeper.RunFolder(s.Dir, r.Number)), member.ClusterFile, false))
 		}
 		return errors.Join(err, out.Close())
 	})
 }
 
-// addFilesToTar archives the files under root, except hidden files, the unpacked bundle and the
-// result (see addResultToTar). It skips files that an active run removes meanwhile.
-func addFilesToTar(out *tar.Writer, files fs.FS, root string) error {
+// hasSecretState reports whether the processes of the run in dir hold state that must not leave this
+// machine: with client-level privacy, the updates without noise and the noise keys.
+func hasSecretState(dir string) bool {
+	resolved, err := config.ReadFile(filepath.Join(dir, record.ConfigFile))
+	return err != nil || config.HasClientPrivacy(resolved)
+}
+
+// isProcessState reports whether a path in the folder of a local run is the state of a worker or of
+// a node. A node's record is not.
+func isProcessState(name string) bool {
+	parts := strings.Split(name, "/")
+	return parts[0] == "workers" || parts[0] == "nodes" && len(parts) > 2 && parts[2] != "run"
+}
+
+// addFilesToTar archives the files under root, except hidden files, the unpacked bundle, the result
+// (see addResultToTar) and, on request, the processes' state. It skips files that an active run
+// removes meanwhile.
+func addFilesToTar(out *tar.Writer, files fs.FS, root string, withholdsState bool) error {
 	return fs.WalkDir(files, root, func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 		case name == member.BundleFolder:
 			return fs.SkipDir
+		case withholdsState && isProcessState(name):
 		case d.Type().IsRegular() && path.Base(name)[0] != '.' && !slices.Contains(record.ResultFiles[:], name):
 			var f fs.File
 			if f, err = files.Open(name); err == nil {
