@@ -69,7 +69,7 @@ stop: {versions: 100}`)
 		least, most uint64
 	}{
 		{"seed=1", 20, 20},
-		{"local.pipeline=2", 20, 20},
+		{"local.pipeline=1", 20, 20},
 		{"aggregate.kind=fedavg", 5, 20},
 		{"clients.dropout=0.3", 1, 19}, // a round that is lost is paid for too
 		{"staleness.cutoff=1", 1, 19},

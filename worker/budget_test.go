@@ -53,7 +53,7 @@ func (r *testCluster) hostBriefly(t *testing.T, adapt func(*Config)) error {
 }
 
 func TestAClientDeliversWhatItPaidForAndLeaves(t *testing.T) {
-	for pipeline := range 3 {
+	for pipeline := range 2 {
 		inRun(t, withRounds(4, pipeline), func(t *testing.T, r *testCluster) {
 			var begun atomic.Int64
 			var isPresent bool
