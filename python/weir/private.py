@@ -47,7 +47,7 @@ def train_private(
     losses: Callable[[Any], Any],
     *,
     collate: Callable[[list[Any]], Any] | None = None,
-    chunk: int = 256,
+    chunk: int = 128,
 ) -> Report:
     """Trains a torch model for one round with DP-SGD, in a run with `privacy.kind: sample`.
 
@@ -218,7 +218,7 @@ def _add_clipped(sums: Mapping[str, Any], rows: Mapping[str, Any], clip: float) 
     factors = torch.where(norms.isfinite(), (clip / norms).clamp(max=1.0), 0.0)
     for name, gradients in rows.items():
         # This is no matrix product, which a GPU may compute with fewer digits.
-        clipped = gradients.mul(factors.to(gradients)[:, None]).nan_to_num_(0.0, 0.0, 0.0)
+        clipped = gradients.mul_(factors.to(gradients)[:, None]).nan_to_num_(0.0, 0.0, 0.0)
         sums[name].add_(clipped.sum(0).reshape(sums[name].shape))
 
 
