@@ -26,6 +26,7 @@ import (
 )
 
 const (
+	formatVersion     = 1
 	lockTimeout       = 30 * time.Second
 	lockRetryInterval = 2 * time.Millisecond
 	maxLineBytes      = 4096
@@ -56,6 +57,7 @@ type Payer struct {
 
 // header is the first line of an account. Epsilon and Delta record why the order was chosen.
 type header struct {
+	Format  int       `json:"format"`
 	Time    time.Time `json:"time"`
 	Order   int       `json:"order"`
 	Epsilon float64   `json:"epsilon"`
@@ -75,6 +77,7 @@ type Account struct {
 	Spent     float64
 	Runs      []RunTotal // in the order of their first charges
 
+	format   int
 	size     int64  // of the file
 	checksum uint32 // of the file's last line
 }
@@ -107,7 +110,7 @@ func (b Budget) Create(ctx context.Context) (created bool, err error) {
 		if _, err := os.Lstat(b.File); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		line, err := encodeLine(0, header{now(), privacy.BestOrder(b.Epsilon, b.Delta), b.Epsilon, b.Delta})
+		line, err := encodeLine(0, header{formatVersion, now(), privacy.BestOrder(b.Epsilon, b.Delta), b.Epsilon, b.Delta})
 		if err != nil {
 			return err
 		}
@@ -191,6 +194,9 @@ func (b Budget) parse(file io.Reader) (a Account, err error) {
 		case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, bufio.ErrBufferFull):
 			return Account{}, err
 		case err != nil || !a.addLine(line):
+			if a.format > formatVersion {
+				return Account{}, fmt.Errorf("%s has privacy account format %d, which a later weir wrote: upgrade", b.File, a.format)
+			}
 			return Account{}, fmt.Errorf("%s:%d: %w; if a power failure has cut off the last line, remove that line", b.File, number, ErrDamaged)
 		}
 	}
@@ -209,8 +215,8 @@ func (a *Account) addLine(line []byte) bool {
 	if a.Order == 0 {
 		var h header
 		err := json.Unmarshal(text, &h)
-		a.Order = h.Order
-		return err == nil && h.Order >= privacy.MinOrder && h.Order <= privacy.MaxOrder
+		a.Order, a.format = h.Order, h.Format
+		return err == nil && h.Format == formatVersion && h.Order >= privacy.MinOrder && h.Order <= privacy.MaxOrder
 	}
 	var c charge
 	if json.Unmarshal(text, &c) != nil || !(c.Cost >= 0) {

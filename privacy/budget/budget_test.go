@@ -93,14 +93,15 @@ func TestAMissingOrDamagedAccountPaysForNothing(t *testing.T) {
 
 // The fuzzer's lines get valid checksums, so that it reaches what lies behind them.
 func FuzzAccount(f *testing.F) {
-	f.Add([]byte(`{"order":4}`), []byte(`{"run":"a","cost":0.5}`))
-	f.Add([]byte(`{"order":1}`), []byte(`{"cost":-1}`))
-	f.Add([]byte(`{"order":4}`), []byte(`{"cost":null}`))
+	f.Add([]byte(`{"format":1,"order":4}`), []byte(`{"run":"a","cost":0.5}`))
+	f.Add([]byte(`{"format":1,"order":1}`), []byte(`{"cost":-1}`))
+	f.Add([]byte(`{"format":1,"order":4}`), []byte(`{"cost":null}`))
+	f.Add([]byte(`{"format":2,"order":4}`), []byte(`{}`))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		file := fmt.Appendf(nil, "%08x %s\n", crc32.ChecksumIEEE(first), first)
 		file = fmt.Appendf(file, "%08x %s\n", crc32.ChecksumIEEE(slices.Concat(first, second)), second)
 		a, err := Budget{Epsilon: 8, Delta: 1e-5}.parse(bytes.NewReader(file))
-		if err == nil && !(a.Spent >= 0 && a.Order >= privacy.MinOrder && a.Order <= privacy.MaxOrder) {
+		if err == nil && !(a.format == formatVersion && a.Spent >= 0 && a.Order >= privacy.MinOrder && a.Order <= privacy.MaxOrder) {
 			t.Errorf("accepted %+v", a)
 		}
 	})
