@@ -24,11 +24,11 @@ func init() {
 }
 
 // An asynchronous run wants more versions than its clients have rounds for. A site's budget of epsilon
-// 2 pays for one such run. WEIR_SITE_RUNS=1 has a budget of 8 pay for 17 runs of 30 rounds instead.
+// 2 pays for one such run. WEIR_PRIVACY=1 has a budget of 8 pay for 17 runs of 30 rounds instead.
 func TestASiteSpendsItsPrivacyBudget(t *testing.T) {
 	t.Parallel()
 	epsilon, runs, rounds := 2, 1, 3
-	if os.Getenv("WEIR_SITE_RUNS") != "" {
+	if os.Getenv("WEIR_PRIVACY") != "" {
 		epsilon, runs, rounds = 8, 17, 30
 	}
 	m := newTeam(t).found(1)

@@ -309,7 +309,7 @@ def test_an_update_has_the_deviation_that_epsilon_needs(config, tmp_path):
     assert abs(weights["weight"].std() / DEVIATION - 1) < 0.02
 
 
-@pytest.mark.skipif(not os.environ.get("WEIR_PRIVATE_CLUSTER"), reason="set WEIR_PRIVATE_CLUSTER=1")
+@pytest.mark.skipif(not os.environ.get("WEIR_PRIVACY"), reason="set WEIR_PRIVACY=1")
 def test_two_cluster_runs_have_independent_noise(config, tmp_path):
     path, models = config(ONE_ROUND), []
     for name in ("first", "second"):

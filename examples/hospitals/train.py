@@ -1,0 +1,54 @@
+"""Five hospitals train with record-level privacy. Fashion-MNIST stands in for their scans."""
+
+import gzip
+import os
+from pathlib import Path
+
+import numpy as np
+import torch
+from torch.nn.functional import cross_entropy
+from torch.utils.data import TensorDataset
+
+import weir
+
+DATA = Path(os.environ.get("WEIR_DATA", "../../data")) / "fashion-mnist"
+
+
+def load(part):
+    """Returns images and labels. Shift and scale are constants: the data's mean is private too."""
+
+    def read(name, header):
+        data = gzip.decompress((DATA / f"{part}-{name}-ubyte.gz").read_bytes())
+        return torch.from_numpy(np.frombuffer(data, np.uint8, offset=header).copy())
+
+    return read("images-idx3", 16).reshape(-1, 784) / 64 - 1, read("labels-idx1", 8).long()
+
+
+class Hospital(weir.Trainer):
+    metrics = {"test_accuracy": "up"}
+
+    def setup(self, run):
+        x, y = load("train")  # a real site reads only its own patients, one item for each
+        parts = weir.split(y, run.clients, "dirichlet", alpha=0.5, seed=run.seed)
+        self.patients = [TensorDataset(x[part], y[part]) for part in parts]
+        self.public_x, self.public_y = load("t10k")
+        self.model = torch.nn.Linear(784, 10)
+
+    def samples(self, client):
+        return len(self.patients[client])
+
+    def losses(self, batch):
+        x, y = batch
+        return cross_entropy(self.model(x), y, reduction="none")
+
+    def work(self, client, round):
+        optimizer = torch.optim.SGD(self.model.parameters(), lr=round.local["lr"])
+        return weir.train_private(self.model, optimizer, self.patients[client], round, self.losses)
+
+    def evaluate(self):
+        is_right = self.model(self.public_x).argmax(1) == self.public_y
+        return {"test_accuracy": is_right.float().mean().item()}
+
+
+if __name__ == "__main__":
+    weir.serve(Hospital)
