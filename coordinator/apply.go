@@ -19,7 +19,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
-	versionsBefore := n.versionsSinceSnapshot
+	versionsBefore, timeBefore := n.versionsSinceSnapshot, n.state.Time
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
 			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
@@ -30,8 +30,10 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	}
 	n.bytesSinceSnapshot += int64(len(l.Extensions) + len(l.Data))
 	// A snapshot stops a node that spills, so it follows a commit: the workers are then busy with
-	// their next round, and the state holds no part of an update.
-	if n.isSnapshotDueLocked() && (!n.spills.Load() || n.versionsSinceSnapshot > versionsBefore) {
+	// their next round, and the state holds no part of an update. If updates keep being refused, it
+	// follows any entry with a timestamp, which frames lack.
+	isGoodMoment := n.versionsSinceSnapshot > versionsBefore || n.state.Time > timeBefore && n.isSnapshotOverdueLocked()
+	if n.isSnapshotDueLocked() && (!n.spills.Load() || isGoodMoment) {
 		select {
 		case n.snapshotRequests <- struct{}{}:
 			n.snapshotRequested = true

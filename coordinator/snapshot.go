@@ -246,7 +246,7 @@ func (n *node[T]) makeRoomForSnapshotLocked(head *replica.Snapshot) error {
 			return err
 		}
 		n.checkpointer.releaseCandidates(n.state.Model, n.state.Ledger.Version())
-		n.setStateLocked(empty)
+		empty.Genesis, n.state = n.state.Genesis, empty // the status keeps showing the old state
 		runtime.GC()
 	}
 	if head.Problem == nil {
@@ -317,6 +317,13 @@ func (n *node[T]) isSnapshotDueLocked() bool {
 		replayBytes += n.versionsSinceSnapshot * int64(n.state.Dim()) * logBytesPerNoiseDraw
 	}
 	return replayBytes > threshold
+}
+
+// isSnapshotOverdueLocked reports whether the log has outgrown its threshold by more than the
+// updates of one version.
+func (n *node[T]) isSnapshotOverdueLocked() bool {
+	models := int64(snapshotThresholdInModels + n.cfg.Run.InFlight() + 1)
+	return n.bytesSinceSnapshot > snapshotThresholdBytes+models*int64(n.state.Model.Dense())
 }
 
 // runSnapshotLoop takes a snapshot whenever Apply requests one, until ctx is done.

@@ -110,10 +110,11 @@ func (n *node[T]) SaveVersion(v *ledger.Version[T]) bool {
 		return false
 	}
 	f, err := createSpillFile(n.cfg.Dir)
-	if err == nil {
-		err = vec.Write(f, v.X)
-	}
 	if err != nil {
+		n.failOnSpillError(err)
+		return false
+	}
+	if err := vec.Write(f, v.X); err != nil {
 		n.failOnSpillError(errors.Join(err, f.Close()))
 		return false
 	}

@@ -333,7 +333,7 @@ func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLas
 		if !l.isLeaseExpired(w) {
 			continue
 		}
-		if w.leftGracefully {
+		if w.leftGracefully || s.Finished { // workers exit silently at the end, long before a large final snapshot is written
 			n.log.Info("worker left", zap.String("worker", name))
 		} else {
 			n.log.Warn("worker lost: no heartbeat for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),

@@ -188,6 +188,7 @@ func (r *Run[T]) Saved(x []T) record.Model {
 	var m record.Model
 	if r.Problem != nil {
 		m.Tensors, m.Saved, m.Preprocessing = r.Problem.Tensors, r.Problem.Saved, r.Problem.Preprocessing
+		m.HFConfig = r.Problem.HFConfig
 	}
 	switch x := any(x).(type) {
 	case []float32:

@@ -11,7 +11,7 @@ import (
 
 // Config holds the settings of the problem kind none.
 type Config struct {
-	Dim int `yaml:"dim" range:"[0,268435456]" doc:"model size: number of parameters in each update"`
+	Dim int `yaml:"dim" range:"[0,2147483647]" doc:"model size: number of parameters in each update"`
 }
 
 func init() {

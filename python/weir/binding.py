@@ -14,6 +14,7 @@ from weir.counters import Counters
 from weir.layout import RULES_V4, Layout
 from weir.notices import UnsupportedError, warn
 from weir.parallel import to_local
+from weir.pretrained import describe_config
 from weir.roles import Role, assign_roles, is_quantised
 from weir.start import Stored, load_start
 from weir.tensors import Bound, Index, Place, saved_names
@@ -308,6 +309,7 @@ class Module:
             [(b.name, tuple(b.tensor.shape), self._roles[b]) for b in self.travelling],
             dtype,
             {name: others for name, others in saved.items() if others != [name]},
+            describe_config(self.index.model, (b.tensor for b in self.travelling)),
         )
 
     def _find_shareable(self, dtype: str) -> list[bool]:

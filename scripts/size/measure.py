@@ -37,7 +37,7 @@ def write_config(path: Path, args: argparse.Namespace) -> None:
         "clients": {
             "count": args.sites,
             "concurrency": args.sites,
-            "speed": {"kind": "fixed", "median": "1ms"},
+            "speed": {"kind": "fixed", "median": "1ms"},  # no emulated delay
             "link": {},
         },
         "local": {"lr": 1e-4, "steps": 1},
