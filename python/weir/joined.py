@@ -99,6 +99,9 @@ class Joined:
         self._round = 0
         self._module: Any = None
         self._kept: Any = None
+        self._overlap: Any = None
+        self._work: dict[str, Any] = {}  # the message that began the round
+        self._is_repeating_overlap = False  # that message waits for the overlapped steps
         self._steps_at_last_call: int | None = None  # of `step`
         self._watchdog = Watchdog(lambda: self.over) if self._launch.has_launcher else None
         sys.excepthook = self._report_exception
@@ -136,7 +139,7 @@ class Joined:
         """Loads the global model into a torch model, now and after every `every` steps.
 
         The last optimiser step of a round sends the trained model to weir, and blocks until the
-        next version arrives.
+        next version arrives. With `local.overlap` it blocks that many steps later.
 
         With several optimisers, as in a GAN, attach a module that holds all networks, and any of
         the optimisers or a list of them. The first optimiser's steps are counted, and the exchange
@@ -184,6 +187,8 @@ class Joined:
             raise ValueError(f"samples is {samples}: a client needs data to train on")
         if self._steps_per_round < 1:
             raise ValueError("the round length is not set: set local.steps in the config, or every")
+        if every and self.local.get("overlap"):
+            raise UnsupportedError("local.overlap needs the round length of the config: omit every")
         self._join_ranks(model)
         samples = samples if callable(samples) else self._ranks.broadcast(samples)
         self._model, self._evaluate = model, evaluate
@@ -199,12 +204,15 @@ class Joined:
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": self._weight}
         if callable(samples):
             own = {"sized_later": True}
+        if self.local.get("overlap"):
+            self._prepare_overlap()
         self._send(
             op="describe",
             **self._module.layout.describe(),
             metrics=directions(self._metrics),
             samples=1,
             validates=True,
+            overlaps=True,
             **own,
             **self._module.start_use,
         )
@@ -302,6 +310,13 @@ class Joined:
 
         return DistributedModule(self._ranks, *arguments, stored=self._start_tensors, **options)
 
+    def _prepare_overlap(self) -> None:
+        from weir.overlap import Overlap
+
+        self._overlap = Overlap(self._ranks, self._module, self.local)
+        if self._kept is not None:
+            self._kept.add(self._overlap)
+
     def _unwrap(self, model: Any) -> Any:
         from weir.parallel import unwrap
         from weir.tensors import bare
@@ -340,8 +355,34 @@ class Joined:
     def _exchange_if_due(self) -> None:
         if self.over:
             return
-        if self._optimizers.steps >= self._steps_per_round or self._is_cancelled():
+        if self._is_overlapping():
+            if self._optimizers.steps >= self._overlap.steps or self._is_cancelled():
+                self._end_overlap()
+        elif self._optimizers.steps >= self._steps_per_round or self._is_cancelled():
             self._end_round()
+            if self._overlap is not None and self._overlap.steps:
+                self._begin_overlap()
+            else:
+                self._wait_for_round()
+
+    def _is_overlapping(self) -> bool:
+        return self._overlap is not None and self._overlap.is_active
+
+    def _begin_overlap(self) -> None:
+        """Begins the next round from the model that was sent."""
+        self._overlap.begin()
+        self._seed_steps(self._overlap.seed, self._overlap.lr)
+        self._reset_round()
+
+    def _end_overlap(self) -> None:
+        self._noise.check_round()
+        self._rebind_tensors()
+        self._overlap.end()
+        if self._is_repeating_overlap:
+            self._is_repeating_overlap = False
+            self._module.load(self._slots[self._slot])
+            self._train_from_version()
+        else:
             self._wait_for_round()
 
     def _end_round(self) -> None:
@@ -355,7 +396,11 @@ class Joined:
         more: dict[str, Any] = {} if loss is None else {"loss": number(loss)}
         if self._count_samples:
             more["own"] = self._weight = stated_size(self._count_samples())
+        if self._overlap is not None and not self._is_cancelled():
+            self._overlap.record_sent(self._work)
         state = b"" if self._kept is None else self._save_kept()
+        if self._overlap is not None:
+            more["seconds"] = self._overlap.measure_round()
         if warning := take_warning():
             more["warning"] = warning
         steps = self._optimizers.steps
@@ -415,22 +460,41 @@ class Joined:
             self._cancel = cancels(self._memory, message)
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
-        slot = message["slot"]
-        self._module.load(self._slots[slot])
+        self._slot, self._work = message["slot"], message
+        self._module.load(self._slots[self._slot])
+        is_restored = False
         if self._kept is not None:
-            self._kept.restore(state, message.get("retain") or [])
+            is_restored = self._kept.restore(state, message.get("retain") or [])
         elif self._round == 0 and message["round"] > 1:
             warn(
                 f"keep is not set, and the script of client {self.client} has started at round "
                 f"{message['round']} with a new optimiser, schedule and data position. To restore "
                 "them after a restart, pass keep to attach or to the callback"
             )
-        seed_everything((int(message["seed"]) + self._ranks.rank) % 2**64)
-        self._noise.begin_round()
-        self._slot, self._round, self._optimizers.steps = slot, message["round"], 0
-        if self._rules >= RULES_V4:
-            self._schedule.begin_round(message.get("lr"))
+        self._round = message["round"]
         self._steps_per_round = self._fixed_steps or message.get("steps") or self._steps_per_round
+        if is_restored and self._overlap is not None and self._overlap.steps:
+            self._is_repeating_overlap = True
+            self._overlap.rewind()
+            self._begin_overlap()
+        else:
+            self._train_from_version()
+
+    def _train_from_version(self) -> None:
+        """Begins the round, or its rest after the overlap, from the version in the module."""
+        if self._overlap is None or not self._overlap.carry_over():
+            self._reset_round()
+        self._seed_steps(int(self._work["seed"]), self._work.get("lr"))
+
+    def _seed_steps(self, seed: int, lr: float | None) -> None:
+        """Sets the random generators and the scheduled learning rate for the next steps."""
+        seed_everything((seed + self._ranks.rank) % 2**64)
+        self._noise.begin_round()
+        if self._rules >= RULES_V4:
+            self._schedule.begin_round(lr)
+
+    def _reset_round(self) -> None:
+        self._optimizers.steps = 0
         self._reset_losses()
 
     def _measure(self, slot: int) -> tuple[dict[str, float | None], int]:
@@ -487,7 +551,10 @@ class Joined:
         tell its own error from the effect of another rank's death.
         """
         if self._wire is not None and self._launch.count == self._ranks.count == 1:
-            complain(self._wire, error, self._slot)
+            # During the overlap no request is open that could fail. A new process does the round.
+            is_requested = not self._is_overlapping() or self._is_repeating_overlap
+            if is_requested or isinstance(error, UnsupportedError):
+                complain(self._wire, error, self._slot)
         elif isinstance(error, UnsupportedError):
             report_refusal(str(error))
         elif not is_communication_error(error):
