@@ -1,0 +1,37 @@
+package scripts
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// The documented commands for a GPT across sites start a dozen processes with torch each. They need
+// root, the data set shakespeare in WEIR_DATA, and a Python with torchft and the package weir.
+func TestSites(t *testing.T) {
+	if os.Getenv("WEIR_SITES") == "" {
+		t.Skip("takes ten minutes: WEIR_SITES=1 go test ./scripts -run Sites -v -timeout 30m")
+	}
+	root, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
+	for _, command := range []string{
+		`weir up "$ROOT"/examples/gpt-shakespeare/sites.yaml --set stop.versions=2`,
+		`weir sweep "$ROOT"/examples/gpt-shakespeare/overlap.yaml --over local.overlap=0,16 --seeds 1 --set stop.versions=2`,
+		`python "$ROOT"/scripts/torchft/tune.py torchft steps=24,momentum=.7`,
+		`python "$ROOT"/scripts/torchft/compare.py --lab test-sites --seeds 1 --kill site weir torchft-by-hand`,
+	} {
+		t.Run(command, func(t *testing.T) {
+			c := exec.Command("sh", "-c", command)
+			c.Dir, c.Env = t.TempDir(), append(os.Environ(), "PATH="+path, "ROOT="+root)
+			out, err := c.CombinedOutput()
+			t.Logf("%s", out)
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
