@@ -96,6 +96,7 @@ type Commit struct {
 
 	MemorySamples float64 // divisor of the update memory's sum of n_i h_i
 	Uptake        float64 // mean fraction of delta_i - h_i that the window's clients sent
+	Fresh         float64 // weight of the window's differences: aggregate.fresh, or more with a dominant client
 }
 
 // Weight returns an update's final aggregation weight, excluding the server learning rate.

@@ -107,7 +107,7 @@ func (m *Machine[T]) commit(d *Decision) {
 	if d.Commit != nil {
 		rate := d.Commit.Rate * m.Ledger.config.Schedule.Factor(d.Commit.Version-1)
 		if u := m.Model.updateMemory; u != nil {
-			u.emaCoefficient = d.Commit.Uptake
+			u.emaCoefficient, u.Fresh = d.Commit.Uptake, d.Commit.Fresh
 			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
 				m.Ledger.clearMemoryTerms()
 			}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"math"
+	"slices"
 
 	"weir/aggregate"
 	"weir/vec"
@@ -72,7 +73,35 @@ func (l *Ledger) nextStepSize(memory aggregate.MeanMemory) float64 {
 	if l.needsMemoryCosine = g.Add(&l.stepScale, updates, active, len(l.clients)); l.needsMemoryCosine {
 		l.stepScale.Lag = l.memoryLag()
 	}
-	return g.Step(&l.stepScale, updates, active, l.dominantClientOvershoot())
+	overshoot := l.dominantClientOvershoot()
+	if l.correctsDominantClient() {
+		overshoot /= maxDominantUpdateReuses
+	}
+	return g.Step(&l.stepScale, updates, active, overshoot)
+}
+
+// maxDominantUpdateReuses is how many times over the model may apply a dominant client's stored
+// update until the next one arrives. With the correction of freshWeight, 1.5 is stable wherever
+// FedAvg is.
+const maxDominantUpdateReuses = 1.5
+
+// correctsDominantClient reports whether freshWeight may exceed aggregate.fresh in this run.
+func (l *Ledger) correctsDominantClient() bool {
+	memory, _ := l.config.Aggregate.Memory.(aggregate.MeanMemory)
+	return l.config.Rules >= RulesV4 && l.config.adaptiveStepParams() != nil && memory.Fresh > 0
+}
+
+// freshWeight returns the weight of a commit's differences delta_i - h_i. A slow, dominant client
+// shortens the step so much that its own difference would hardly count. The model would then follow
+// that client two of its rounds late, and oscillate. So its difference gets the weight with which
+// its stored update has been applied, up to the fraction that the client sent.
+func (l *Ledger) freshWeight(c *Commit) float64 {
+	memory, _ := l.config.Aggregate.Memory.(aggregate.MeanMemory)
+	isDominant := func(e Update) bool { return int(e.Client) == l.dominantClient }
+	if !l.correctsDominantClient() || !slices.ContainsFunc(c.Updates, isDominant) || c.Scale == 0 {
+		return memory.Fresh
+	}
+	return max(memory.Fresh, min(l.Uptake(), l.lastUpdateReuseCount(uint32(l.dominantClient)))/c.Scale)
 }
 
 // memoryLag computes aggregate.Stride.Lag. A client's term in the update memory H ages in inverse

@@ -50,7 +50,6 @@ func (l *Ledger) lacksMemoryTerm(id uint32) bool {
 
 // changeMemoryTerm calls change on a client's term, if the run tracks terms, and updates
 // missingSampleCount.
-// missingSamples.
 func (l *Ledger) changeMemoryTerm(id uint32, change func(*memoryTerm)) {
 	if len(l.clientMemoryTerms.byClient) > 0 {
 		l.clientMemoryTerms.missingSampleCount -= l.missingSamples(id)
@@ -129,6 +128,7 @@ func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
 func (l *Ledger) recordMemoryStep(c *Commit) {
 	// A client that is away and has no term would only shorten the others' steps.
 	c.MemorySamples, c.Uptake = float64(max(1, l.totalSamples-l.clientMemoryTerms.missingSampleCount)), l.Uptake()
+	c.Fresh = l.freshWeight(c)
 	if len(l.clientMemoryTerms.byClient) == 0 {
 		return
 	}
@@ -140,10 +140,10 @@ func (l *Ledger) recordMemoryStep(c *Commit) {
 	}
 	windowSamples = max(1, windowSamples)
 	c.Uptake += float64((1-c.Uptake)*firstSamples) / windowSamples // first updates are sent in full
-	step, fresh := float64(c.Scale*c.Rate), l.config.Aggregate.Memory.(aggregate.MeanMemory).Fresh
+	step := float64(c.Scale * c.Rate)
 	l.clientMemoryTerms.cumulativeMemoryWeight += step / c.MemorySamples
 	for _, e := range c.Updates {
-		l.addUpdateToMemoryTerm(e.Client, float64(step*fresh*l.Samples(e.Client))/float64(c.Uptake*windowSamples))
+		l.addUpdateToMemoryTerm(e.Client, float64(step*c.Fresh*l.Samples(e.Client))/float64(c.Uptake*windowSamples))
 	}
 	// One scan per n updates costs O(1) per update.
 	if n, before := uint64(len(l.clients)), l.verdictCounts.Committed; before/n != (before+uint64(len(c.Updates)))/n {

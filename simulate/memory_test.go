@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -84,5 +85,25 @@ func TestMemoryOfASlowClientDoesNotSwing(t *testing.T) {
 	).Summary.Theta
 	if !(math.Abs(theta[0]-1) < 0.2) { // the mean of the optima c, by their strengths A
 		t.Errorf("the model is %v after 90 rounds of the slow client, want 1", theta)
+	}
+}
+
+// A slow hospital with most of the data trains to its own optimum in every round, as with many local
+// steps. FedAvg settles in a few rounds; so must the default policy, with and without idle clients.
+func TestSlowDominantClientSettles(t *testing.T) {
+	game := filepath.Join(t.TempDir(), "dominant.json")
+	if err := os.WriteFile(game, []byte(`{"A": [[[1]], [[0.01]], [[0.01]], [[0.01]]], "c": [[1], [1], [1], [1]],
+		"theta0": [0], "samples": [30, 1, 1, 1]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, active := range []string{"2", "4"} {
+		for _, rounds := range []int{20, 21, 22} { // one of three samples of an oscillation is far from its centre
+			theta := simulated(t, "worked.yaml", "problem.file="+game, "local.lr=1", "clients.durations=[40, 1, 1.1, 1.2]",
+				"aggregate={kind: fedbuff, size: 1, memory: mean, weights: share, max_norm: 0}", "clients.concurrency="+active,
+				fmt.Sprintf("stop={time: %ds}", 40*rounds+1)).Summary.Theta
+			if !(math.Abs(theta[0]-1) < 0.05) {
+				t.Errorf("%s clients active: the model is %.3f after %d rounds of the slow client, want 1", active, theta[0], rounds)
+			}
+		}
 	}
 }
