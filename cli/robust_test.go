@@ -21,7 +21,7 @@ stop: {versions: 1000000}
 `
 
 // In the record of a cluster no two updates of a client are closer than the separation, although
-// leaders are killed, and a worker leaves and returns. Without that worker the run waits, and says
+// leaders are killed, and workers leave and return. With one worker the run waits, and says
 // why. All nodes clip alike.
 func TestSeparationOutlivesFailures_Long(t *testing.T) {
 	suite.Long(t)
@@ -43,9 +43,11 @@ func TestSeparationOutlivesFailures_Long(t *testing.T) {
 			time.Sleep(200 * time.Millisecond) // a lease takes seconds to expire
 			return false
 		}
-		out, _ := m.weir("status", "--config", m.path("run.yaml"), "--cluster", m.path("cluster.yaml")) //nolint:errcheck // it is repeated
-		return strings.Contains(out, "waiting for 3 of the absent clients")
+		out, err := m.weir("status", "--at", "http://"+m.cluster.Nodes[0].HTTPAddr())
+		return err == nil && strings.Contains(out, "of the absent clients")
 	})
+	m.kill("worker-1") // its clients rest, and register again
+	m.start("worker-1")
 	m.start("worker-2")
 	m.commits(10)
 	m.failover()
