@@ -52,3 +52,11 @@ func TestDefaultsOfClip(t *testing.T) {
 		}
 	}
 }
+
+func TestClipWarnsOfSettingsThatFavourAttackers(t *testing.T) {
+	for set, want := range map[string]int{"seed=1": 0, "staleness.kind=polynomial": 1, "selection.kind=size": 1} {
+		if cfg, err := New("aggregate.combine=clip", set); err != nil || len(cfg.Warnings()) != want {
+			t.Errorf("%s: error %v, warnings %v", set, err, cfg.Warnings())
+		}
+	}
+}

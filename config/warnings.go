@@ -5,6 +5,7 @@ import (
 
 	"weir/aggregate"
 	"weir/outer"
+	"weir/staleness"
 )
 
 // maxStableMomentumPlusLR is the stability limit for outer momentum + lr when updates are delayed
@@ -51,6 +52,13 @@ func (c Config) Warnings() []error {
 		}
 		warn("local.pipeline", "rounds start one version behind, which trains poorly with Nesterov momentum %s (%s)",
 			formatNumber(n.Momentum), instead)
+	}
+	if c.Aggregate.Clips() && c.Staleness.Rule != (staleness.Constant{}) {
+		warn("staleness.kind", "a discount gives fast attackers more weight under aggregate.combine clip (try staleness.kind=constant)")
+	}
+	if c.Aggregate.Clips() && c.Selection.Informed() {
+		warn("selection.kind", "follows what clients claim, so attackers can be selected more often under aggregate.combine clip "+
+			"(try selection.kind=random)")
 	}
 	if q, ok := c.Aggregate.Policy.(aggregate.Quorate); ok {
 		if share, grace := q.Enough(); share == 0 && grace > 0 {
