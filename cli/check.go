@@ -39,6 +39,8 @@ evaluation. It reports
 
 For a large model it also says how much memory and disk space a node needs, and a worker with one client.
 
+For a config with privacy, it first prints the plan and who learns what. That part needs neither the data nor the trainer.
+
 The exit status is 1 if a check fails. Without a config, the program gets ten clients and the default local settings.
 
 Examples:
@@ -63,6 +65,9 @@ func (c *checkCmd) Run(ctx context.Context, term console.Terminal) error {
 			return console.Usagef("%s: after a config come only --set KEY=VALUE and --data DIR", strings.Join(c.Trainer[1:], " "))
 		}
 		if cfg, err = config.Load(name, sets); err != nil {
+			return err
+		}
+		if err := printPrivacyPlan(term.Out, cfg); err != nil {
 			return err
 		}
 	} else {
@@ -90,6 +95,11 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 			return err
 		}
 		defer problem.Close(p) //nolint:errcheck // only the rounds are being checked
+		if cfg.Privacy.Enabled() {
+			if err := cfg.Fits(p.Describe()); err != nil {
+				return err
+			}
+		}
 		both[i] = trainerInstance[T]{problem: p, Description: *p.Describe()}
 		if len(both[i].Tensors) == 0 {
 			both[i].Tensors = []problem.Tensor{{Name: "x", Shape: []int{both[i].Dim}}}

@@ -114,6 +114,19 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 	{"consortium", `weir audit`, `on oslo $0 >audit; grep network audit`},
 	{"consortium", `weir report team:.*`, `await_run team:3; await_run team:4; await_run team:5; on ada $0`},
 	{"consortium", `weir .*`, `on ada $0`},
+	// Importing Opacus takes most of this page's time, so only the site starts the trainer.
+	{"privacy", `weir check .*`, `$0 --set 'problem.command=[false]' >plan || grep 'noise multiplier 1.167' plan`},
+	{
+		"privacy", `weir allow --budget`, `source "$$REPOSITORY/cli/testdata/consortium.sh"
+start srv1 weir serve --host $${subnet}1:8443
+on srv1 weir invite oslo >oslo.invitation; on srv1 weir invite ada --role submit >ada.invitation
+on ada weir login "$$(invitation ada)" >ada.login; join oslo weir join; await 'oslo .* here' on ada weir members; on oslo $0`,
+	},
+	{"privacy", `(weir allow) REVIEW`, `await 'weir allow ' on oslo $1; on oslo $$(on oslo $1 | grep -o '$1 [0-9a-f]*$$')`},
+	{"privacy", `weir fetch .*`, `await_run team:1; on ada $0; on oslo weir allow --budget >spent; grep 'in 30 rounds' spent`},
+	{"privacy", `weir report .*`, `$0 >report; grep 'this run protects it' report`},
+	{"privacy", `weir sweep .*`, `$0 --seeds 1 --set stop.versions=5 --set problem.partition.kind=iid`},
+	{"privacy", `weir submit .*`, `on ada $0 --set problem.threads=1`},
 	{"runs", `weir serve.*`, `export WEIR_SERVICE=$$PWD/queue; weir serve & serves=$$!; until weir runs local:; do sleep .1; done`},
 	{"runs", `weir submit .*`, `$0 --set stop.time=1h`}, // they are at work until they are stopped
 	{"runs", `weir logs .*`, `$0 >followed &`},
@@ -317,7 +330,7 @@ func runPage(t *testing.T, page, script, data string) {
 	case strings.Contains(script, "scripts/"):
 		shell = append(strings.Fields(alone), "bash", "-x", "-c", everywhere+hosts+script)
 		lacks = lacksHosts()
-	case page == "docs/consortium.md":
+	case page == "docs/consortium.md", page == "docs/privacy.md":
 		lacks = lacksTorch()
 	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"), slices.Contains(pythonPages, page):
 		lacks = lacksPython()

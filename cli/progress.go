@@ -116,6 +116,9 @@ func (p *progressDisplay) printPolicy(cfg config.Config) {
 	if p.out != nil {
 		fmt.Fprintf(p.out, "policy: %s\n", cfg.Policy())
 	}
+	if p.out != nil && !cfg.Privacy.AllowsEvaluation() {
+		fmt.Fprintln(p.out, "evaluation: off in a private run; if the test data is public, set privacy.test: public")
+	}
 }
 
 // printDataSummary prints a description of the run's data, unless progress is off.
@@ -171,7 +174,16 @@ func formatSimProgress(at simulate.Progress) string {
 		loss = r.TrainLoss
 	}
 	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
-		fmt.Sprintf("  staleness %s  %s up", console.FormatNumber(r.StalenessMean), words.Bytes(r.BytesUp))
+		"  staleness " + console.FormatNumber(r.StalenessMean) + formatUpload(r.Version, r.BytesUp)
+}
+
+// formatUpload describes the bytes uploaded so far. It returns "" if versions exist without any,
+// because client-level privacy withholds them.
+func formatUpload(version, bytes uint64) string {
+	if version > 0 && bytes == 0 {
+		return ""
+	}
+	return "  " + words.Bytes(bytes) + " up"
 }
 
 // formatModelMetrics describes a model by its loss, unless that is NaN, and its accuracy, naming
@@ -239,8 +251,8 @@ func formatClusterProgress(s web.Status) string {
 		}
 	}
 	return formatAwaitedParticipants(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
-		formatModelMetrics(loss, metric) + stale +
-		fmt.Sprintf("  %s up  %s leads, %d of %d nodes", words.Bytes(s.BytesUp), s.Leader, up, len(s.Nodes))
+		formatModelMetrics(loss, metric) + stale + formatUpload(s.Version, s.BytesUp) +
+		fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes))
 }
 
 // formatAwaitedParticipants names the participants that block the run, or returns "" if there are

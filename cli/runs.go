@@ -109,7 +109,7 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 	if err != nil {
 		return nil, err
 	}
-	if err = cmp.Or(checkPrivateResume(dir, cfg), checkResumable(dir, cfg.Stop, sets)); err == nil {
+	if err = cmp.Or(checkPrivacyUnchanged(dir, cfg), checkPrivateResume(dir, cfg), checkResumable(dir, cfg.Stop, sets)); err == nil {
 		var file string
 		if file, err = (fileDigests{}).findChangedInputFile(dir, cfg); file != "" {
 			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
@@ -120,6 +120,19 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 		return nil, errors.Join(err, folder.Close())
 	}
 	return folder, nil
+}
+
+// checkPrivacyUnchanged rejects stop conditions that would change the plan of a private run.
+func checkPrivacyUnchanged(dir string, cfg config.Config) error {
+	if !cfg.Privacy.Enabled() {
+		return nil
+	}
+	original, err := config.LoadRun(filepath.Join(dir, record.ConfigFile), nil)
+	if err == nil && original.Privacy != cfg.Privacy {
+		err = console.Usagef("--resume %s: privacy.rounds follows stop.versions, and must not change, because the noise was planned for it; "+
+			"a new run spends a new budget", dir)
+	}
+	return err
 }
 
 // checkResumable rejects a run that has finished, or that its stop conditions would end at once.
@@ -248,7 +261,15 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if _, training := s.Metrics["train_accuracy"]; training || s.Metrics["train_r2"].Evaluations > 0 && len(s.Measures) == 0 {
 		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
 	}
-	fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
+	if s.Privacy != nil {
+		fmt.Fprintf(out, "  %-19s %s\n", "privacy", replaceUnprintable(s.Privacy.Guarantee()))
+		fmt.Fprintf(out, "  %-19s %s\n", "", replaceUnprintable(s.Privacy.Verdict()))
+	}
+	if s.Privacy.HidesUpdates() {
+		fmt.Fprintf(out, "  %-19s %s down; the sizes of updates are withheld\n", "bytes", words.Bytes(s.Bytes.Down))
+	} else {
+		fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
+	}
 	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", console.FormatNumber(s.Staleness.Mean), s.Staleness.Max)
 	if s.Clipping != nil {
 		fmt.Fprintf(out, "  %-19s %s\n", "clipped", report.DescribeClipping(s.Clipping))

@@ -63,7 +63,8 @@ func TestRefusalsOfPrivacy(t *testing.T) {
 	for privacyKind, own := range map[string][]string{
 		"sample": {"aggregate.weights=samples", "local.steps=4;local.overlap=1"},
 		"client": {
-			"aggregate.kind=fedavg", "aggregate.kind=fedasync", "aggregate.kind=fedfix", "aggregate.combine=program",
+			"aggregate.kind=fedavg", "aggregate.kind=fedasync", "aggregate.kind=fedfix",
+			"aggregate.combine=program", "aggregate.combine=clip",
 			"aggregate.max_norm=12x", "aggregate.max_norm=3", "aggregate.weights=share", "aggregate.weights=unbiased",
 			"compress.feedback=ef21", "compress.feedback=ef21m", "compress.feedback=econtrol",
 			"stop.time=1s;stop.versions=0", "local.batch=full",
@@ -165,7 +166,8 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 	full := problem.Description{
 		Data: "9 rows", Dim: 1, Tensors: []problem.Tensor{{}}, Saved: map[string][]string{}, Samples: []int{9, 0}, Private: true,
 		Schema: &problem.Schema{}, Measures: []problem.Measure{{}}, Optimum: []float64{1}, Preprocessing: &problem.Preprocessing{},
-		Content: "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
+		HFConfig: `{"id2label": {}}`,
+		Content:  "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
 	}
 	model := []string{"Dim", "Tensors", "Saved", "Rounds", "StartDigest", "StartLoaded", "StartMissing"}
 	for _, c := range []struct {

@@ -3,6 +3,7 @@ package record
 import (
 	"slices"
 
+	"weir/privacy"
 	"weir/problem"
 )
 
@@ -95,6 +96,7 @@ type Summary struct {
 	Warnings       []string           `json:"warnings,omitempty"`
 	ModelDigest    string             `json:"model_digest"`
 	BestModel      *Kept              `json:"best_model,omitempty"` // set if checkpoint.best is configured
+	Privacy        *privacy.Statement `json:"privacy,omitempty"`    // nil without differential privacy
 	Metrics        map[string]Metric  `json:"metrics"`
 	ByClient       map[string]Spread  `json:"by_client,omitempty"` // per-client statistics of the last evaluation (evaluate.by: clients)
 	Measures       []string           `json:"measures,omitempty"`  // metrics that a trainer declares, the most important first

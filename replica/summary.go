@@ -45,6 +45,8 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	s.Clipping = r.summariseClipping()
+	noise, _ := r.Model.NoisePlan() // none without client-level privacy
+	s.Privacy = r.config.PrivacyStatement(e.Kind == "cluster", noise)
 	if r.Problem != nil {
 		s.Data, s.Measures = r.Problem.Source(), r.declaredMetrics()
 		s.Warnings = append(s.Warnings, r.Problem.Warnings...)

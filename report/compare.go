@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"weir/ledger"
+	"weir/privacy"
 	"weir/problem"
 	"weir/record"
 	"weir/report/causes"
@@ -130,6 +131,7 @@ type ComparedRun struct {
 	Samples        uint64                   `json:"samples"` // training samples processed for committed updates
 	Metrics        map[string]record.Metric `json:"metrics"`
 	ByClient       map[string]record.Spread `json:"by_client,omitempty"` // how each metric varies across clients
+	Privacy        *privacy.Statement       `json:"privacy,omitempty"`
 	Waits          *causes.Shares           `json:"waits,omitempty"`
 	Little         *causes.LittlesLaw       `json:"little,omitempty"`
 	// TimeToTarget is when the moving average of the metric reached the target; nil if it never
@@ -194,7 +196,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
-			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient,
+			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
 			Waits: times[i].timeShares, Little: times[i].littlesLaw,
 		}
 		if s.Unsettled() {

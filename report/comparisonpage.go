@@ -93,9 +93,11 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 		return nil
 	}
 	p := c.Pools[best[0]]
-	lede := []string{fmt.Sprintf("%s is best: %s %s, with %s uploaded%s.",
-		p.Label, metricLabel(c.Metric), p.Figures[c.rankingKey()], chart.Size(p.Figures["bytes_up"].Mean),
-		c.biasPhrase(best[0], " and bias "))}
+	costs := ""
+	if uploaded := p.Figures["bytes_up"]; uploaded.N > 0 { // client-level privacy withholds it
+		costs = ", with " + chart.Size(uploaded.Mean) + " uploaded" + c.biasPhrase(best[0], " and bias ")
+	}
+	lede := []string{fmt.Sprintf("%s is best: %s %s%s.", p.Label, metricLabel(c.Metric), p.Figures[c.rankingKey()], costs)}
 	if len(best) > 1 {
 		lede = []string{fmt.Sprintf("%s are equally good: %s %s.", c.joinLabels(best), metricLabel(c.Metric), p.Figures[c.rankingKey()])}
 	}
@@ -192,6 +194,7 @@ func describeFastestConfig(c Comparison, clock string) []string {
 func (c Comparison) Caveats() (all []string) {
 	for _, text := range []string{
 		c.describeLeadOverRunnerUp(), c.describeRarelyEvaluatedRuns(), c.describeEquilibria(), c.describeMixedSemantics(),
+		c.describePrivacyOfRuns(),
 	} {
 		if text != "" {
 			all = append(all, text)

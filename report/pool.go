@@ -265,7 +265,7 @@ func (c *Comparison) columns() []comparisonColumn {
 			return math.NaN()
 		}
 	}
-	bytesPerUpdate := func(r *ComparedRun) float64 { return float64(r.BytesUp) / float64(r.Sent) }
+	bytesPerUpdate := func(r *ComparedRun) float64 { return r.uploadedBytes() / float64(r.Sent) }
 	end, other := "at the end", "sum_rate"
 	if c.allWaterFillingGames { // no "best" column precedes it to name the metric
 		end = metricLabel(c.Metric) + " " + end
@@ -291,9 +291,14 @@ func (c *Comparison) columns() []comparisonColumn {
 		{"staleness", "staleness", chart.Plain, false, func(r, _ *ComparedRun) float64 { return r.StalenessMean }},
 		{
 			"bytes_to_target", "bytes up to " + goal, chart.Bytes, false,
-			reached(func(t *record.TimeToTarget) float64 { return float64(t.BytesUp) }),
+			func(r, _ *ComparedRun) float64 {
+				if t := r.reliableTimeToTarget(); t != nil && !r.Privacy.HidesUpdates() {
+					return float64(t.BytesUp)
+				}
+				return math.NaN()
+			},
 		},
-		{"bytes_up", "bytes up", chart.Bytes, false, func(r, _ *ComparedRun) float64 { return float64(r.BytesUp) }},
+		{"bytes_up", "bytes up", chart.Bytes, false, func(r, _ *ComparedRun) float64 { return r.uploadedBytes() }},
 		{
 			"bytes_saved", "times fewer bytes an update", chart.Plain, false,
 			func(r, first *ComparedRun) float64 { return bytesPerUpdate(first) / bytesPerUpdate(r) },
@@ -311,6 +316,7 @@ func (c *Comparison) columns() []comparisonColumn {
 			func(r, first *ComparedRun) float64 { return best(r, nil) - best(first, nil) },
 		},
 	}
+	all = slices.Insert(all, 1, c.privacyColumns()...)
 	var omitted []string
 	if len(c.Pools) == 1 { // there is nothing to compare with
 		omitted = []string{"best_minus_first", "speedup", "bytes_saved"}
@@ -372,9 +378,9 @@ func (c *Comparison) resultTable() *htmlTable {
 	for i, p := range c.Pools {
 		g.Rows = append(g.Rows, []cell{{Text: p.Label, Color: i, Swatch: true}})
 	}
-	always := 1
+	always := 1 + len(c.privacyColumns())
 	if c.allWaterFillingGames { // also show the sum rate, which distinguishes equilibria
-		always = 2
+		always++
 	}
 	for n, column := range c.columns() {
 		largest := 0.0

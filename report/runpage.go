@@ -111,12 +111,12 @@ func (l loadedRun) describeError() string {
 // summarySentences returns the sentences that summarise the run at the top of the page.
 func (l loadedRun) summarySentences(c Comparison) []string {
 	s := l.Summary
-	lede := []string{l.headline()}
+	lede := append([]string{l.headline()}, l.describePrivacy()...)
 	if c.Target != nil && len(l.Evaluated) > 0 {
 		lede = append(lede, c.Runs[0].describeTimeToTarget(c.Target, timeLabel(s.Kind)))
 	} else if t := s.TimeToTarget; t != nil {
-		lede = append(lede, fmt.Sprintf("The target was reached after %s (version %s, %s uploaded).", chart.Time(t.Seconds),
-			chart.Count(t.Versions), chart.Size(float64(t.BytesUp))))
+		lede = append(lede, fmt.Sprintf("The target was reached after %s (version %s%s).", chart.Time(t.Seconds),
+			chart.Count(t.Versions), l.uploadPhrase(", %s uploaded", float64(t.BytesUp))))
 	}
 	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
 		lede = append(lede, describeBias(s.Bias.TotalVariation, expectedSamplingBias(s.Bias.Target, s.Updates.Committed)))
@@ -140,9 +140,9 @@ func (l loadedRun) headline() string {
 				chart.Number(s.Metrics[proof].Final), chart.Count(end.Version), chart.Time(end.Time), timeLabel(s.Kind),
 				chart.Size(float64(end.BytesUp)))
 		}
-		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s of %s and %s uploaded; it averaged %s over the last %s.",
+		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s of %s%s; it averaged %s over the last %s.",
 			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion), chart.Time(at.Time), timeLabel(s.Kind),
-			chart.Size(float64(at.BytesUp)),
+			l.uploadPhrase(" and %s uploaded", float64(at.BytesUp)),
 			chart.Number(m.Last10Mean), l.describeLastEvaluations(m))
 	}
 	text := fmt.Sprintf("%s from %s in %s of %s. Nothing was evaluated.",
@@ -169,9 +169,12 @@ func (r ComparedRun) describeTimeToTarget(t *Target, clock string) string {
 	if r.TimeToTarget == nil {
 		return fmt.Sprintf("The run did not reach %s%s.", goal, t.averagingPhrase())
 	}
-	return fmt.Sprintf("The run reached %s%s after %s of %s (version %s, %s uploaded).",
-		goal, t.averagingPhrase(), chart.Time(r.TimeToTarget.Seconds), clock, chart.Count(r.TimeToTarget.Versions),
-		chart.Size(float64(r.TimeToTarget.BytesUp)))
+	uploaded := ""
+	if !r.Privacy.HidesUpdates() {
+		uploaded = ", " + chart.Size(float64(r.TimeToTarget.BytesUp)) + " uploaded"
+	}
+	return fmt.Sprintf("The run reached %s%s after %s of %s (version %s%s).",
+		goal, t.averagingPhrase(), chart.Time(r.TimeToTarget.Seconds), clock, chart.Count(r.TimeToTarget.Versions), uploaded)
 }
 
 // formatBias formats an aggregation bias, which is NaN for a killed run.
@@ -248,7 +251,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 	f = append(f, took,
 		labelledValue{"Versions", chart.Count(s.Versions), l.describeStopReason()},
 		labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"},
-		labelledValue{"Uploaded", chart.Size(float64(s.Bytes.Up)), describeCompressionRatio(s.Bytes.Up, s.Bytes.UpUncompressed)},
+		l.uploadedValue("Uploaded"),
 		labelledValue{"Staleness", chart.Number(s.Staleness.Mean), fmt.Sprintf("versions on average; 95th percentile %d", s.Staleness.P95)})
 	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
 		return append(f, labelledValue{"Aggregation bias", formatBias(s.Bias.TotalVariation), "0 is unbiased, 1 the worst"})
@@ -378,10 +381,10 @@ func costSection(l loadedRun) section {
 	bytes := panel{Title: "Bytes"}
 	if s.Bytes.Up > 0 || s.Bytes.Down > 0 {
 		bytes.Rows = []labelledValue{
-			{"uploaded", chart.Size(float64(s.Bytes.Up)), describeCompressionRatio(s.Bytes.Up, s.Bytes.UpUncompressed)},
+			l.uploadedValue("uploaded"),
 			{"downloaded", chart.Size(float64(s.Bytes.Down)), describeCompressionRatio(s.Bytes.Down, s.Bytes.DownUncompressed)},
 		}
-		if s.Updates.Sent > 0 {
+		if s.Updates.Sent > 0 && !s.Privacy.HidesUpdates() {
 			bytes.Rows = append(bytes.Rows, labelledValue{"per update", chart.Size(float64(s.Bytes.Up) / float64(s.Updates.Sent)), "mean upload"})
 		}
 	}

@@ -122,6 +122,10 @@ func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic 
 			facts = append(facts, report.KeyStatistic{Name: strings.ToUpper(name[:1]) + name[1:], Value: chart.Number(m.Final), Note: note})
 		}
 	}
+	uploaded := chart.Size(float64(s.BytesUp))
+	if s.BytesUp == 0 && s.Updates.Committed > 0 { // by client-level privacy
+		uploaded = "withheld"
+	}
 	facts = append(facts,
 		report.KeyStatistic{
 			Name: "Updates committed", Value: chart.Count(s.Updates.Committed),
@@ -131,7 +135,7 @@ func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic 
 			Name: "Staleness", Value: chart.Number(summary.Staleness.Mean),
 			Note: fmt.Sprintf("versions on average; 95%% within %d", summary.Staleness.P95),
 		},
-		report.KeyStatistic{Name: "Bytes up", Value: chart.Size(float64(s.BytesUp)), Note: chart.Size(float64(s.BytesDown)) + " down"},
+		report.KeyStatistic{Name: "Bytes up", Value: uploaded, Note: chart.Size(float64(s.BytesDown)) + " down"},
 		report.KeyStatistic{
 			Name: "Refused", Value: chart.Count(s.Updates.Refused),
 			Note: fmt.Sprintf("%s late, %s sent twice", chart.Count(s.Updates.Late), chart.Count(s.Updates.Duplicate)),

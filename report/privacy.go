@@ -1,0 +1,90 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"weir/report/chart"
+)
+
+// describePrivacy returns the sentence on the run's differential privacy, or nothing without it.
+func (l loadedRun) describePrivacy() []string {
+	s := l.Summary.Privacy
+	if s == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("Differential privacy: %s. %s.", s.Guarantee(), capitalise(s.Verdict()))}
+}
+
+// uploadPhrase returns the uploaded bytes in the given format, or "" if the record withholds them.
+func (l loadedRun) uploadPhrase(format string, bytes float64) string {
+	if l.Summary.Privacy.HidesUpdates() {
+		return ""
+	}
+	return fmt.Sprintf(format, chart.Size(bytes))
+}
+
+// uploadedValue returns the run's total upload under a label.
+func (l loadedRun) uploadedValue(label string) labelledValue {
+	if l.Summary.Privacy.HidesUpdates() {
+		return labelledValue{label, missingValueText, "withheld for privacy"}
+	}
+	b := l.Summary.Bytes
+	return labelledValue{label, chart.Size(float64(b.Up)), describeCompressionRatio(b.Up, b.UpUncompressed)}
+}
+
+// uploadedBytes returns the run's total upload, or NaN if the record withholds it.
+func (r *ComparedRun) uploadedBytes() float64 {
+	if r.Privacy.HidesUpdates() {
+		return math.NaN()
+	}
+	return float64(r.BytesUp)
+}
+
+// privacyColumns returns the columns epsilon and delta, or nothing if no run is private.
+func (c *Comparison) privacyColumns() []comparisonColumn {
+	if !slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.Privacy != nil }) {
+		return nil
+	}
+	column := func(name string, of func(r *ComparedRun) float64) comparisonColumn {
+		return comparisonColumn{name, name, chart.Plain, false, func(r, _ *ComparedRun) float64 {
+			if r.Privacy == nil {
+				return math.NaN()
+			}
+			return of(r)
+		}}
+	}
+	return []comparisonColumn{
+		column("epsilon", func(r *ComparedRun) float64 { return r.Privacy.Epsilon }),
+		column("delta", func(r *ComparedRun) float64 { return r.Privacy.Delta }),
+	}
+}
+
+// describePrivacyOfRuns says what the epsilons of a comparison mean, or returns "" if it has none.
+func (c Comparison) describePrivacyOfRuns() string {
+	var units []string
+	private, protecting := 0, 0
+	for _, r := range c.Runs {
+		if r.Privacy == nil {
+			continue
+		}
+		if private++; r.Privacy.Protects {
+			protecting++
+		}
+		if !slices.Contains(units, r.Privacy.Unit) {
+			units = append(units, r.Privacy.Unit)
+		}
+	}
+	if private == 0 {
+		return ""
+	}
+	text := "Epsilon and delta are those of one run, for " + units[0] + "."
+	if len(units) > 1 {
+		text = "The epsilons cannot be compared: some protect " + units[0] + ", and others " + units[1] + "."
+	}
+	if protecting == 0 {
+		return text + " These runs show what privacy costs, and protect nothing."
+	}
+	return text + " Runs on the same data add up: together they spend more."
+}
