@@ -35,6 +35,8 @@ var others = []other{
 	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*|weir sim own\.yaml --out flowers`, "test_page", "with the page's Python"},
+	{`weir sim sites\.yaml`, "test_multi_gpu_page", "where WEIR_RANKS is set"},
+	{`sbatch .*`, "test_two_requeues_change_nothing", "where WEIR_SLURM is set, without GPUs"},
 	{`weir sim digits\.yaml`, "test_agrees_on_the_solution", "with a whole trainer"},
 	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "scripts/testdata/systemd.sh", "on a machine of its own"},
 	{`.*kubectl .*|cp -r scripts/kubernetes .*`, "TestKustomizations", "makes the objects, and has no cluster for them"},

@@ -18,6 +18,7 @@ import (
 	"weir/record"
 	"weir/report"
 	"weir/simulate"
+	"weir/trainer"
 )
 
 type simCmd struct {
@@ -117,6 +118,7 @@ func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record
 		if err := os.Remove(j.checkpointPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, result, err
 		}
+		trainer.RemoveKeptFiles(opt.Machine.Logs)
 	}
 	return loaded, result, err
 }

@@ -115,7 +115,8 @@ func TestScriptsAreClean(t *testing.T) {
 	if _, err := exec.LookPath("shellcheck"); err != nil {
 		t.Skip("no shellcheck here")
 	}
-	if out, err := exec.Command("shellcheck", "cluster", "jail", "lab", "soak", "../.ci/run").CombinedOutput(); err != nil {
+	scripts := []string{"cluster", "jail", "lab", "soak", "slurm/worker.sbatch", "../.ci/run"}
+	if out, err := exec.Command("shellcheck", scripts...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -11,6 +11,8 @@ import (
 // maxRetainedStateBytes is the size up to which a client's state may be the name of files.
 const maxRetainedStateBytes = 256
 
+const keptFolderSuffix = ".kept"
+
 // keptFiles manages the folders in which isolated clients keep what is too large for a client's
 // state, such as an optimiser's shards. A program writes and removes the files itself. Its state
 // names them, so they are committed together with the update.
@@ -48,7 +50,17 @@ func (k *keptFiles) folder(client int) string {
 	if k.parent == "" {
 		return ""
 	}
-	return filepath.Join(k.parent, fmt.Sprint(client, ".kept"))
+	return filepath.Join(k.parent, fmt.Sprint(client, keptFolderSuffix))
+}
+
+// RemoveKeptFiles removes the clients' folders beside the given logs, for a run that cannot continue.
+func RemoveKeptFiles(logs string) {
+	entries, _ := os.ReadDir(logs) // a run without trainers has no such folder
+	for _, e := range entries {
+		if e.IsDir() && filepath.Ext(e.Name()) == keptFolderSuffix {
+			_ = os.RemoveAll(filepath.Join(logs, e.Name())) // what is left only takes space
+		}
+	}
 }
 
 func (k *keptFiles) retainedStates(client int) []string {

@@ -50,7 +50,8 @@ def write_config(folder, commands, versions=4, retries=3, **args):
             "args": args,
         },
         "clients": dict.fromkeys(("count", "concurrency"), len(commands)),
-        "aggregate": {"kind": "fedavg"},
+        # These rounds wait for every site. Those of fedavg go on without a worker that is away.
+        "aggregate": {"kind": "fedbuff", "size": len(commands)},
         "local": {"steps": STEPS},
         "evaluate": {"every": 1},
         "stop": {"versions": versions},

@@ -159,6 +159,7 @@ def test_crash_begins_the_loop_anew(sim, tmp_path):
     record = weir.read(tmp_path / "run")
     assert (tmp_path / "crashed").exists()
     assert len(record.updates()["client"]) == 10
+    assert "keep is not set, and the script of client 1 has started at round 3" in ended.stderr
     assert "client 1 has made 12 steps" in (tmp_path / "run/trainers/1.log").read_text()
 
 

@@ -3,9 +3,12 @@
 import contextlib
 import os
 import random
+import re
 import signal
 import subprocess
+import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -26,6 +29,8 @@ from sites import (
     weir_binary,
     write_config,
 )
+
+import weir
 
 full = needs("WEIR_RANKS")
 KINDS = ["ddp", "fsdp", "hf", "lightning"]
@@ -83,6 +88,18 @@ def test_accelerate_launch(tmp_path):
     check_run(tmp_path, [2])
 
 
+@full
+def test_multi_gpu_page(tmp_path, monkeypatch):
+    page = (Path(__file__).parents[2] / "docs/multi-gpu.md").read_text()
+    for name, text in re.findall(r"(?ms)^```\w+ (\S+)\n(.*?)^```", page):
+        (tmp_path / name).write_text(text)
+    monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}:{os.environ['PATH']}")
+    ended = run_weir(tmp_path, *SIM)
+    assert ended.returncode == 0, ended.stderr
+    loss = weir.read(tmp_path / "run").versions()["loss"]
+    assert loss[-1] < loss[0] / 10
+
+
 # Joins its network namespace by a cable to a second one, that of process $FAR. Runs its arguments.
 TWO_MACHINES = """
 set -e
@@ -128,6 +145,13 @@ def test_errors_name_their_cause(tmp_path, args, said):
     write_config(tmp_path, [two_ranks("ddp")], retries=0, **args)
     ended = run_weir(tmp_path, *SIM)
     assert ended.returncode == 1 and said in ended.stderr, ended.stderr
+
+
+def test_a_trainer_class_is_refused_in_several_processes(tmp_path):
+    (tmp_path / "t.py").write_text("import weir\nweir.serve(weir.Trainer)")
+    write_config(tmp_path, [f"env RANK=0 WORLD_SIZE=2 {PYTHON} t.py 3>&- 4>&-"])
+    ended = run_weir(tmp_path, *SIM)
+    assert ended.returncode == 1 and "weir.serve runs in one process" in ended.stderr
 
 
 class Sites(contextlib.ExitStack):

@@ -147,6 +147,10 @@ class _Progress:
         self._batches = Cycle(loader)
         if transformers.trainer_utils.has_length(loader):
             self._batches._length = len(loader)
+            # With resume_from_checkpoint the trainer begins at a later step.
+            accumulated = trainer.args.gradient_accumulation_steps
+            epoch, step = divmod(trainer.state.global_step, max(1, -(-len(loader) // accumulated)))
+            self._batches.epoch, self._batches.position = epoch, step * accumulated
         collect = type(trainer).get_batch_samples
 
         def get_batch_samples(_: Any, __: int, *more: Any, **named: Any) -> Any:

@@ -24,6 +24,7 @@ from weir.notices import UnsupportedError, warn
 from weir.parallel import is_sharded, to_local
 from weir.ranks import Ranks
 
+_MAX_INITIAL_BYTES = 16 << 20
 _PREFIX = "round-"
 _INITIAL = ""  # the name of the state before the first round
 _UNSAVED = None  # the name of a state that has no files
@@ -50,7 +51,7 @@ class Kept:
         self._ranks = ranks
         self._module = module
         self._name: str | None = _INITIAL  # the name of the objects' state when this round began
-        self._initial: io.BytesIO | None = None  # held until a round has counted
+        self._initial: io.BytesIO | None = None  # the state before the first round
         self._internal: list[Any] = []
         self._others: list[Any] = []
         self.objects: list[Any] = []
@@ -126,7 +127,9 @@ class Kept:
         is_loaded = name != self._name and self._load(name)
         self._name = name
         if name != _INITIAL:
-            self._initial = None
+            # Once a round has counted, only `weir check` returns to the beginning.
+            if self._initial is not None and self._initial.tell() > _MAX_INITIAL_BYTES:
+                self._initial = None
             self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
         elif self._initial is None:
             self._initial = io.BytesIO()

@@ -111,6 +111,7 @@ class _Progress:
             )
         self._original = loop._data_fetcher
         self._batches = Cycle(loop._combined_loader)
+        self._batches.epoch = trainer.current_epoch  # a later one if fit has a ckpt_path
         if math.isfinite(trainer.num_training_batches):
             self._batches._length = trainer.num_training_batches
         self.fetched, self.done = 0, False

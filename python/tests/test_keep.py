@@ -1,0 +1,167 @@
+"""The inner state of a joined script survives restarts."""
+
+import copy
+import itertools
+import os
+import sys
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import SCRIPTS, run_weir
+from torch.utils.data import DataLoader, DistributedSampler
+
+import weir
+from weir.binding import Module
+from weir.kept import Kept
+from weir.notices import UnsupportedError, take_warning
+from weir.ranks import Ranks
+
+
+def test_a_killed_simulation_resumes_with_the_same_model(tmp_path):
+    (tmp_path / "t.yaml").write_text(f"""
+problem: {{kind: program, command: [{sys.executable}, {SCRIPTS / "joins_keeps.py"}], isolate: true}}
+clients: {{count: 1, concurrency: 1}}
+aggregate: {{kind: fedavg}}
+local: {{steps: 3}}
+checkpoint: {{every: 1ms}}
+stop: {{versions: 12}}
+""")
+    sim = ["sim", "t.yaml", "--quiet"]
+    assert run_weir(tmp_path, *sim, "--out=plain").returncode == 0
+    assert run_weir(tmp_path, *sim, "--out=killed", "--set=problem.args={crash: 28}").returncode < 0
+    ended = run_weir(tmp_path, "sim", "--resume=killed", "--quiet")
+    assert ended.returncode == 0 and "warning" not in ended.stderr, ended.stderr
+    plain, killed = (weir.read(tmp_path / name) for name in ("plain", "killed"))
+    assert plain.summary["model_digest"] == killed.summary["model_digest"]
+    steps = [
+        {
+            line
+            for line in (run.folder / "trainers/0.log").read_text().splitlines()
+            if "step " in line
+        }
+        for run in (plain, killed)
+    ]
+    assert steps[0] == steps[1] and len(steps[0]) == 36
+    assert len(os.listdir(killed.folder / "trainers/0.kept")) <= 5  # two are the checkpoint's
+
+
+class Script:
+    """An optimiser that is kept, as in a new process."""
+
+    def __init__(self, *keep):
+        self.model = torch.nn.Linear(1, 1)
+        self.optimizer = torch.optim.SGD(self.model.parameters(), 0.1, momentum=1)
+        self.kept = Kept(Ranks(), Module(self.model, "mean", "float32"), [self.optimizer], keep)
+
+    def begin(self, state, *retain):
+        """Returns how many steps the optimiser remembers."""
+        self.kept.restore(bytearray(state), [s.hex() for s in retain])
+        return float(self.optimizer.state[self.model.bias].get("momentum_buffer", 0))
+
+    def train(self, round):
+        self.model.bias.grad = torch.ones(1)
+        self.optimizer.step()
+        return self.kept.save(round)
+
+
+@pytest.fixture
+def folder(tmp_path, monkeypatch):
+    monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
+    return tmp_path
+
+
+def test_rounds_that_do_not_count_are_undone(folder):
+    script = Script()
+    assert script.begin(b"") == 0
+    script.train(1)
+    assert script.begin(b"") == 0
+    state = script.train(2)
+    assert script.begin(state) == 1
+    script.train(2)  # with a number that was used before
+    assert script.begin(state) == 1
+    assert Script().begin(state) == 1
+    assert script.begin(b"") == 0  # as in weir check
+
+
+def test_old_states_are_removed_unless_a_checkpoint_has_them(folder):
+    script, states = Script(), [b""]
+    for round in range(1, 12):
+        script.begin(states[-1], *states[2:3])
+        states.append(script.train(round))
+    assert sorted(os.listdir(folder)) == ["round-10", "round-11", "round-2", "round-9"]
+    assert Script().begin(states[2]) == 2
+
+
+def test_unusable_states_are_named(folder):
+    script = Script()
+    script.begin(b"")
+    state = script.train(1)
+    with pytest.raises(UnsupportedError, match="state of SGD, but the script keeps SGD, Cycle"):
+        Script(weir.Cycle([1])).begin(state)
+    with pytest.raises(UnsupportedError, match="from another program"):
+        Script().begin(weir.state.encode({"kept": "../round-1"}))
+    with pytest.raises(UnsupportedError, match=r"keep weir\.Cycle\(loader\)"):
+        Script(DataLoader([1]))
+    file = folder / "round-1/rank-0.pt"
+    torch.save(torch.load(file) | {"ranks": 2}, file)
+    with pytest.raises(UnsupportedError, match="state of 2 ranks, but the job has 1"):
+        Script().begin(state)
+    file.write_bytes(file.read_bytes()[:100])
+    with pytest.raises(UnsupportedError, match="round-1 is unreadable"):
+        Script().begin(state)
+    file.unlink()
+    assert Script().begin(state) == 0
+    assert any("round-1 is missing" in warning for warning in iter(take_warning, ""))
+
+
+class Stream(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        return iter(torch.randperm(10))
+
+
+LOADERS = {
+    "shuffled": lambda: DataLoader(range(10), 3, shuffle=True),
+    "own generator": lambda: DataLoader(
+        range(10), 3, shuffle=True, generator=torch.Generator().manual_seed(1)
+    ),
+    "distributed": lambda: DataLoader(range(10), 3, sampler=DistributedSampler(range(10), 1, 0)),
+    "stream": lambda: DataLoader(Stream(), 3),
+}
+
+
+@pytest.mark.parametrize("kind", LOADERS)
+def test_a_cycle_continues_as_a_plain_loop_does(kind):
+    """Like weir, the test seeds the global generator before each round, here of one batch."""
+
+    def take(batches, steps):
+        return [torch.manual_seed(step) and next(batches).tolist() for step in steps]
+
+    def loop(loader):
+        for epoch in itertools.count():
+            getattr(loader.sampler, "set_epoch", int)(epoch)
+            yield from loader
+
+    expected = take(loop(LOADERS[kind]()), range(13))
+    assert expected[:4] != expected[4:8]
+    for stop in range(10):
+        before, after = weir.Cycle(LOADERS[kind]()), weir.Cycle(LOADERS[kind]())
+        found = take(before, range(stop))
+        after.load_state_dict(copy.deepcopy(before.state_dict()))
+        assert found + take(after, range(stop, 13)) == expected
+
+
+def test_a_cycle_skips_batches_without_reading_them():
+    read = []
+    batches = weir.Cycle(DataLoader(range(100), collate_fn=read.extend))
+    state = [next(batches) for _ in range(50)] and batches.state_dict()
+    read.clear()
+    batches.load_state_dict(state)
+    next(batches)
+    assert read == [49, 50]
+
+
+def test_a_cycle_needs_batches():
+    with pytest.raises(ValueError, match="no batches"):
+        next(weir.Cycle([]))
