@@ -3,7 +3,6 @@ package compress
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"weir/vec"
 )
@@ -90,9 +89,8 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		out, fragmentError = c.coderOf(uint32(i)).encode(enc, appendZeros(out, HeaderSize), &enc.header)
 		errorNorm2 += fragmentError
 		finish(out[start:], enc.header)
-		if i == 0 { // preallocate: the other frames are about the same size
-			rest := (c.Fragments() - 1) * (len(out) - start)
-			out = slices.Grow(out, rest+rest/32)
+		if i == 0 {
+			out = reserveFrames(out, c.Fragments()-1, len(out)-start)
 		}
 	}
 	finite := true
@@ -118,6 +116,15 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		vec.Add(m.ensureResidual(c.dim), rest)
 	}
 	return out, stats, nil
+}
+
+// reserveFrames makes room in out for count frames of about the given size, of which the last may be
+// shorter. Unlike slices.Grow it can be preempted, so a large update does not stall the process.
+func reserveFrames(out []byte, count, size int) []byte {
+	if rest := count * size; count > 0 && cap(out)-len(out) <= rest-size {
+		return append(make([]byte, 0, len(out)+rest+rest/32), out...)
+	}
+	return out
 }
 
 // blendUpdateWithEstimate replaces the coordinates [lo, hi) of g with h + Uptake (g - h).

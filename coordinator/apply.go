@@ -19,7 +19,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
-	versionsBefore, timeBefore := n.versionsSinceSnapshot, n.state.Time
+	versionsBefore, timeBefore, framesBefore := n.versionsSinceSnapshot, n.state.Time, n.state.PartialFrames()
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
 			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
@@ -33,7 +33,10 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	// their next round, and the state holds no part of an update. If updates keep being refused, it
 	// follows any entry with a timestamp, which frames lack.
 	isGoodMoment := n.versionsSinceSnapshot > versionsBefore || n.state.Time > timeBefore && n.isSnapshotOverdueLocked()
-	if n.isSnapshotDueLocked() && (!n.spills.Load() || isGoodMoment) {
+	if !n.spills.Load() { // any other node only waits until an update is complete, since a snapshot would copy its frames
+		isGoodMoment = n.state.PartialFrames() <= framesBefore
+	}
+	if n.isSnapshotDueLocked() && isGoodMoment {
 		select {
 		case n.snapshotRequests <- struct{}{}:
 			n.snapshotRequested = true

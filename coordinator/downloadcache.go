@@ -14,6 +14,8 @@ import (
 type downloadCache struct {
 	mu      sync.Mutex        // lock order: before node.mu
 	entries []*cachedDownload // oldest first
+
+	partBuffer []byte // the answer of handlePartRequest, which only one goroutine calls
 }
 
 const (
@@ -39,15 +41,15 @@ func (s *cachedDownload) size() int {
 	return frameStart(s.frameEnds, len(s.frameEnds))
 }
 
-// readRange returns a copy of at most count bytes from an offset on. The result is empty if there
-// are no such bytes, or if the node no longer has them.
-func (s *cachedDownload) readRange(offset, count int) []byte {
+// readRange copies at most count bytes from an offset on into buf, or into a larger buffer. The
+// result is empty if there are no such bytes, or if the node no longer has them.
+func (s *cachedDownload) readRange(buf []byte, offset, count int) []byte {
 	offset = min(offset, s.size())
 	count = min(count, s.size()-offset)
 	if s.source == nil {
-		return slices.Clone(s.frames[offset:][:count])
+		return append(buf[:0], s.frames[offset:][:count]...)
 	}
-	b := make([]byte, count)
+	b := slices.Grow(buf[:0], count)[:count]
 	if s.source.read(b, offset) != nil {
 		return nil
 	}

@@ -29,6 +29,10 @@ const (
 	memorySlackBytes    = 150<<20 + minCacheBytes // buffers, small in-flight updates and garbage
 	binaryOverheadBytes = 100 << 20               // memory that the garbage collector does not account for
 
+	// A node that does not spill allows this much garbage for each vector that it holds.
+	garbageBytesPerVector = 16 << 20
+	maxGarbagePercent     = 400
+
 	// A node that spills collects garbage as soon as it reaches this percentage of the live heap. A
 	// heap of a few large vectors is collected in a millisecond.
 	spillGarbagePercent  = 5
@@ -229,7 +233,10 @@ func (n *node[T]) planResourcesLocked(dim int) error {
 // configureGC configures the garbage collector so that the process stays within the plan. GOGC and
 // GOMEMLIMIT take precedence.
 func (p *resourcePlan) configureGC(run config.Config, dim int) {
-	percent, limit := 400, p.Memory.Max-gcOverheadBytes(run, dim) // collections are rare
+	// Collections are rare for a small model. With a larger one, the fresh pages for that much garbage
+	// would cost far more than the collections.
+	percent := int(min(100*garbageBytesPerVector/max(vectorBytes(run, dim), 1), maxGarbagePercent))
+	limit := p.Memory.Max - gcOverheadBytes(run, dim)
 	if p.spills {
 		percent = max(spillGarbagePercent, int(100*minSpillGarbageBytes/(p.Memory.Max-binaryOverheadBytes)))
 		limit = p.Memory.Max - binaryOverheadBytes

@@ -100,7 +100,7 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	if o.Pieces = want.Most > 0; !o.Pieces {
 		_, count, o.Parts = s.findPart(0)
 	}
-	first := s.readRange(0, count)
+	first := s.readRange(nil, 0, count)
 	if len(first) == 0 && s.size() > 0 { // another version was committed just now
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
@@ -111,6 +111,7 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 
 // handlePartRequest answers a protocol.Part, and returns the token cost for the worker's rate
 // limit. The answer is empty if the download has been evicted, and nil if the request is malformed.
+// It is valid until the next call.
 func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var want protocol.Part
 	if protocol.Decode(b, &want) != nil || want.Part < 0 || want.From < 0 || want.Most < 0 {
@@ -130,10 +131,11 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	if want.Most == 0 {
 		offset, count, _ = s.findPart(want.Part)
 	}
-	bytes := s.readRange(offset, count)
+	bytes := s.readRange(n.downloads.partBuffer, offset, count)
 	if len(bytes) == 0 {
 		return []byte{}, uselessMessageCost
 	}
+	n.downloads.partBuffer = bytes
 	return bytes, s.continueDownload(worker, len(bytes))
 }
 

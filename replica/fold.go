@@ -118,16 +118,21 @@ func (f *Folder[T]) Add(a Admission, frames [][]byte) *ledger.Decision {
 
 // Entries returns the log entries of the pre-aggregated batch. It fails if the sum is not finite.
 func (f *Folder[T]) Entries() (all []Entry, err error) {
-	frames, err := compress.EncodeWhole(0, f.preAggregator.Sum())
+	sum, last := f.preAggregator.Sum(), f.entry
+	codec, err := compress.NewWhole[T](len(sum))
 	if err != nil {
 		return nil, err
 	}
-	last := f.entry
-	for n := compress.SizeOf(frames); n < len(frames); n = compress.SizeOf(frames) {
-		all = append(all, Frame{Client: preAggregatedSumClientID, Seq: last.Mark, Bytes: frames[:n:n]})
-		frames = frames[n:]
+	for i := range codec.Fragments() { // small buffers reuse the memory of the updates' frames, and one large buffer would not
+		if i > 0 {
+			all = append(all, Frame{Client: preAggregatedSumClientID, Seq: last.Mark, Bytes: last.Frame})
+		}
+		lo, hi := codec.Bounds(i)
+		if last.Frame, err = codec.AppendWholeFrame(nil, 0, i, sum[lo:hi]); err != nil {
+			return nil, err
+		}
 	}
-	last.Before, last.Frame = uint32(len(all)), frames
+	last.Before = uint32(len(all))
 	return append(all, &last), nil
 }
 

@@ -54,6 +54,9 @@ func (p *Partial) Complete(a *Admission) ([][]byte, bool) {
 	return update, true
 }
 
+// PartialFrames returns how many frames of an incomplete update the state holds.
+func (s *State[T]) PartialFrames() int { return int(s.partialUpdate.Count) }
+
 // maxReusedFrames limits the slice of frames that is reused, since it keeps their bytes alive.
 const maxReusedFrames = 64
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 
 	"weir/compress"
@@ -45,7 +44,7 @@ func SendDescription[T vec.Float](
 	if err != nil {
 		return err
 	}
-	if norm := vec.Norm2(x); math.IsNaN(norm) || math.IsInf(norm, 0) {
+	if !vec.Finite(x) {
 		return compress.ErrNotFinite
 	}
 	description := template
@@ -59,7 +58,7 @@ func SendDescription[T vec.Float](
 	if err != nil {
 		return err
 	}
-	s := &initialModelSender[T]{conn: conn, subject: subject, template: template, encoder: codec.NewEncoder(), x: x}
+	s := &initialModelSender[T]{conn: conn, subject: subject, template: template, codec: codec, x: x}
 	next := reply.Received
 	if last := codec.Fragments() - 1; reply.Window && next < last { // the last frame ends the task, so no request may follow it
 		err, next = s.publishFrames(ctx, next, last), last
@@ -87,14 +86,15 @@ type initialModelSender[T vec.Float] struct {
 	conn     transport.Conn
 	subject  string
 	template protocol.Result
-	encoder  *compress.Encoder[T]
+	codec    *compress.Codec[T]
 	x        []T
 	frame    []byte
 }
 
 // encodeResult returns the result with a frame, which is valid until the next call.
 func (s *initialModelSender[T]) encodeResult(fragment int) (r protocol.Result, err error) {
-	s.frame, err = s.encoder.AppendWholeFrame(s.frame[:0], 0, s.x, fragment)
+	lo, hi := s.codec.Bounds(fragment)
+	s.frame, err = s.codec.AppendWholeFrame(s.frame[:0], 0, fragment, s.x[lo:hi])
 	r = s.template
 	r.Frames = s.frame
 	return r, err

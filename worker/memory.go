@@ -75,11 +75,8 @@ func (p *trainingPool[T]) recycleFrameBuffer(b []byte) {
 	}
 }
 
-// frameBufferBytes includes the margin that compress.Encoder.Encode reserves. The margin's pages are
-// never touched.
 func frameBufferBytes[T vec.Float](c *compress.Codec[T]) int {
-	bytes := c.Fragments() * compress.MaxFrame
-	return bytes + bytes/32
+	return c.Fragments() * compress.MaxFrame
 }
 
 // hasTwoVectors reports whether a worker holds at most two vectors, apart from its feedback memory.
@@ -170,7 +167,7 @@ func maxMemoryBytes[T vec.Float](run *config.Config, dim, clients, cores int) in
 	if run.Staleness.Cutoff > 0 { // the undo state
 		memories += feedback * active
 	}
-	frames := int64(active*(run.Local.Pipeline+1)) * int64(codec.Fragments()) * compress.MaxFrame
+	frames := int64(active*(run.Local.Pipeline+1)) * int64(frameBufferBytes(codec))
 	heap := int64(versions+deltas+memories)*modelBytes + frames
 	bytes := heap + heap*int64(gcPercent(modelBytes))/100 + memorySlackBytes
 	if _, isProgram := run.Problem.Config.(program.Config); isProgram {

@@ -48,7 +48,7 @@ func statePath(dir string, client uint32) string {
 }
 
 // writeTo serialises the client's state. Frames and feedback memory are large, so they are streamed
-// without a copy, and written while checksumming still has them in the CPU cache.
+// without a copy, and checksummed while writing still has them in the CPU cache.
 func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint32) error {
 	le := binary.LittleEndian
 	head := append([]byte(stateMagic), stateFormatVersion)
@@ -60,7 +60,7 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 	head = append(append(head, byte(len(s.newestKnownVersion.Proof))), s.newestKnownVersion.Proof...)
 	head = append(head, byte(len(s.Pending)))
 	sum := crc32.New(castagnoli)
-	w := io.MultiWriter(sum, file)
+	w := io.MultiWriter(file, sum)
 	for _, u := range s.Pending {
 		report := protocol.Encode(u.Report)
 		head = le.AppendUint64(head, u.Seq)
