@@ -331,7 +331,8 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 // recordArrival records an update and its verdict. Duplicates and updates that were not awaited are
 // skipped.
 func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *protocol.Report, size int, checksum uint32) error {
-	if d.Verdict == ledger.Duplicate || d.Reason == ledger.UnknownClient || d.Reason == ledger.NotAssigned || d.Reason == ledger.RunOver {
+	unassigned := d.Reason == ledger.UnknownClient || d.Reason == ledger.NotAssigned || d.Reason == ledger.TooSoon
+	if d.Verdict == ledger.Duplicate || unassigned || d.Reason == ledger.RunOver {
 		return nil
 	}
 	o := protocol.Outcome{Seq: c.Seq, Verdict: d.Verdict, Reason: d.Reason}
