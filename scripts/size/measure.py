@@ -123,7 +123,7 @@ def measure(folder: Path, args: argparse.Namespace) -> list[str]:
     if (summary["versions"], leaders, leases) != (args.versions, 1, 0):
         failures.append("the run was disturbed")
     if args.model:
-        failures += check_final_model(run, args.model, summary["metrics"]["loss"]["last"])
+        failures += check_final_model(run, args.model, summary["metrics"]["loss"]["final"])
     return failures
 
 
