@@ -202,7 +202,7 @@ func (r *Run[T]) aggregationBias() record.Bias {
 		b.Classes = summariseSpeedClasses(r.Fleet, cycles, committed, achieved, target)
 	}
 	switch {
-	case r.Problem != nil && r.Problem.Unweighted: // the problem defines no target weights for the clients
+	case r.Problem != nil && r.Problem.Unweighted, r.Journal.HidesSizes: // the clients' shares of the data are unknown
 		b.TotalVariation = math.NaN()
 	case l.Version() > 0:
 		b.TotalVariation = aggregate.TotalVariation(achieved, target)
