@@ -170,6 +170,7 @@ func (m *team) watchAndFetch(run string) map[string]string {
 			m.t.Fatal(address, err)
 		}
 	}
+	m.addStoredFiles(seen, run) // the node's raft log may not outlive the run
 	m.must("ada", "stop", run)
 	m.shows(run, " stopped ")
 	seen["fetch"] = m.must("ada", "fetch", run, "--out", fetchedFolder(run))

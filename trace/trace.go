@@ -31,7 +31,7 @@ type roundRow struct {
 	Version   uint64  `csv:"version"`
 	Staleness int     `csv:"staleness"`
 	Weight    float64 `csv:"weight"`
-	Loss      float64 `csv:"loss"`
+	Loss      float64 `csv:"loss,omitnan"`
 	Steps     int     `csv:"steps"`
 	BytesUp   int     `csv:"bytes_up"`
 	BytesDown int     `csv:"bytes_down"`
