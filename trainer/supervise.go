@@ -79,6 +79,8 @@ func (s *session) explainExit(exitDescription string) *Error {
 			e.What, e.retryable = "cannot run: "+reason, false
 		case rankFailure != "":
 			e.What = "failed in rank " + rankFailure
+		case s.exitStatus != 0 && strings.Contains(output, "Signal 9 (SIGKILL) received by PID"): // in torchrun's report
+			e.What, s.killed = "had a rank that was killed (signal 9): out of memory?", true
 		case s.exitStatus != 0 && last != "":
 			e.What += ": " + last
 		case !s.helloReceived && !s.killed:
