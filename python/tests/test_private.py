@@ -260,6 +260,11 @@ def test_a_private_trainer_does_not_train_without_the_config():
         worker.work(slot, weir.Round(0, 1, 0, 0, 0, {}), bytearray())
 
 
+def test_a_trainer_can_serve_a_second_run():
+    trainer = Small()
+    assert torch.equal(Process(trainer).update(), Process(trainer).update())
+
+
 def test_a_failed_round_leaves_nothing_to_the_next():
     class FailsOnce(Small):
         has_failed = False

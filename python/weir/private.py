@@ -231,7 +231,7 @@ class PrivacyGuard:
     """The size of the data set of the last round."""
 
     def __init__(self, trainer: Trainer, kind: str) -> None:
-        """Refuses a trainer that cannot follow a privacy plan, and guards its `work`.
+        """Refuses a trainer that cannot follow a privacy plan.
 
         Args:
             trainer: The user's trainer, after its `setup`.
@@ -243,8 +243,23 @@ class PrivacyGuard:
         self._is_simulation = kind == "sim"
         self._has_begun = False
         self._unguarded_work = trainer.work
-        # The checks must run after the model was loaded and before it is stored.
-        trainer.work = self._work  # type: ignore[method-assign]
+
+    def run_round(self, run: Callable[[], Any]) -> Any:
+        """Runs a round, with checks after the model was loaded and before it is stored.
+
+        Args:
+            run: Loads the model, calls the trainer's `work`, and stores the model.
+
+        """
+        attributes = vars(self._trainer)
+        own = attributes.get("work")
+        attributes["work"] = self._work
+        try:
+            return run()
+        finally:  # a notebook may pass the same trainer to another run
+            del attributes["work"]
+            if own is not None:
+                attributes["work"] = own
 
     def begin_training(self, model: Any, round: Round) -> tuple[Plan, RandomBytes]:
         """Returns the round's plan, and the source of its batches and noise.

@@ -67,7 +67,10 @@ class Worker:
         client = WorkingClient(round.client, state.decode(kept) if kept else {})
         seed_everything(round.seed)
         self._noise.begin_round()
-        report = self.model.work(slot, client, round)
+        if self.privacy is None:
+            report = self.model.work(slot, client, round)
+        else:
+            report = self.privacy.run_round(lambda: self.model.work(slot, client, round))
         self._noise.check_round()
         if not isinstance(report, Report):
             raise TypeError(f"work returned {report!r}: return weir.Report(loss=..., samples=...)")
