@@ -13,7 +13,7 @@ import (
 )
 
 // Limits for a worker or an operator at a node's NATS server. A worker has two connections, and
-// requests four parts of a model at a time, of half a megabyte at most.
+// requests at most 4 MiB of a model at a time, for a round and for an evaluation.
 const (
 	maxSubscriptions   = 12 // per connection, since each subscription may get a copy of every reply
 	maxConnections     = 4  // per worker, which may have been started twice
