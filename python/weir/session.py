@@ -128,6 +128,7 @@ class Session:
         self._layout = self._worker.model.layout
         sizes = _describe_sizes(self._trainer, run)
         self._sized_later = "sized_later" in sizes
+        privacy: dict[str, Any] = {"privacy": "sample"} if private else {}
         self._wire.send(
             op="describe",
             **self._layout.describe(),
@@ -135,7 +136,7 @@ class Session:
             validates=type(self._trainer).validate is not Trainer.validate,
             **sizes,
             **self._worker.start_use,
-            **({"privacy": "sample"} if private else {}),
+            **privacy,
         )
 
     def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
