@@ -86,6 +86,8 @@ class Cycle:
             _set_epoch(loader, self.epoch)
         if self._shuffle_state is None:
             self._shuffle_state = _get_global_state(), [g.get_state() for g in self._generators()]
+            if self.position == 0:
+                return _iterate(self._loader)
         now, (shuffle, own) = _get_global_state(), self._shuffle_state
         _set_global_state(shuffle)
         for generator, state in zip(self._generators(), own, strict=False):
