@@ -146,9 +146,11 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	if _, err := p.runRound(ctx, 0, first.State); err != nil {
 		return err
 	}
-	metrics, err := p.problem.Evaluate(ctx, p.initialModel, problem.Sequential)
-	if err != nil {
-		return err
+	var metrics problem.Metrics
+	if cfg.Privacy.AllowsEvaluation() { // otherwise the run never evaluates, so the trainer need not be able to
+		if metrics, err = p.problem.Evaluate(ctx, p.initialModel, problem.Sequential); err != nil {
+			return err
+		}
 	}
 	for _, m := range metrics {
 		fmt.Fprintf(out, "%s of the initial model: %.4g\n", m.Name, m.Value)
@@ -161,7 +163,7 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 			at)
 	}
 	fmt.Fprintln(out, "the same round gives the same result, in two processes and after other rounds")
-	if err := p.checkLateRound(ctx, cfg, client, second.State, out); err != nil {
+	if err := p.checkLateRound(ctx, cfg, client, second.State, out); err != nil || !cfg.Privacy.AllowsEvaluation() {
 		return err
 	}
 	return p.compareMetrics(ctx, &other, first, out)
