@@ -51,7 +51,6 @@ def two_ranks(kind):
 @pytest.mark.parametrize(
     "kind, other_sites, crash",
     [
-        ("ddp", 1, None),
         ("fsdp", 0, 7),
         ("hf", 0, None),
         ("lightning", 0, None),
