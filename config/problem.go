@@ -17,6 +17,20 @@ import (
 	_ "weir/problem/waterfill" // registers its kind
 )
 
+// Problems register themselves in the order in which Go initialises their packages, which any new
+// import may change. Messages and the reference list them in a fixed order, before those of other
+// modules.
+func init() {
+	order := []string{"none", "quadratic", "waterfill", "learn", "program"}
+	rank := func(m kind.Member) int {
+		if i := slices.Index(order, m.Name); i >= 0 {
+			return i
+		}
+		return len(order)
+	}
+	slices.SortStableFunc(problem.Kinds.Members, func(a, b kind.Member) int { return rank(a) - rank(b) })
+}
+
 // problemOpenCancelTimeout is how long a cancelled OpenProblem waits for the problem's processes to
 // exit.
 const problemOpenCancelTimeout = 500 * time.Millisecond
