@@ -28,6 +28,7 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 		{"docs/benchmarks.md", `\| 25 million, dense \| \S+ \| (\S+) `, dense, 25e6},
 		{"docs/benchmarks.md", `\| 25 million, top-k [^|]*\| \S+ \| (\S+) `, topK, 25e6},
 		{"docs/benchmarks.md", `default config[^.]* (\S+) MB`, "", 25e6},
+		{"docs/benchmarks.md", `billion parameters[^.]* (\S+) MB`, diLoCo, 1e9},
 		{"README.md", `\[up to (\S+) MB\]`, diLoCo, 1e9},
 	} {
 		path := filepath.Join(t.TempDir(), "run.yaml")
