@@ -8,7 +8,7 @@ from torch.nn.parallel import DistributedDataParallel
 
 import weir
 
-from gpt import GPT, Batches, loss_of, plays, validate
+from gpt import GPT, Batches, compute_loss, estimate_loss, load_plays
 
 run = weir.join()
 rank = int(os.environ.get("RANK", 0))
@@ -16,17 +16,20 @@ if torch.cuda.is_available():
     torch.cuda.set_device(int(os.environ.get("LOCAL_RANK", 0)))
     torch.set_default_device("cuda")
 torch.manual_seed(run.seed)
-train, validation = plays()
+train, validation = load_plays()
 train = train.chunk(run.clients)[run.client]
 batches = Batches(train, run.args["batch"], f"{run.seed} {run.client} {rank}")
-model = gpt = GPT(run.args["width"], run.args["layers"])
+gpt = GPT(run.args["width"], run.args["layers"])
+model: torch.nn.Module = gpt
 if "RANK" in os.environ:
     dist.init_process_group("nccl" if torch.cuda.is_available() else "gloo")
     model = DistributedDataParallel(gpt)
 optimizer = torch.optim.AdamW(model.parameters(), run.local["lr"], (0.9, 0.99), fused=True)
-run.attach(model, optimizer, keep=[batches], evaluate=lambda: {"loss": validate(gpt, validation)})
+run.attach(
+    model, optimizer, keep=[batches], evaluate=lambda: {"loss": estimate_loss(gpt, validation)}
+)
 while not run.over:
-    loss = loss_of(model, train, next(batches))
+    loss = compute_loss(model, train, next(batches))
     run.log(loss, samples=batches.size)
     optimizer.zero_grad()
     loss.backward()

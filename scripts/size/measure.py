@@ -59,16 +59,17 @@ def read_memory(pid: int) -> Counter[str]:
 
 
 def find_descendants(pid: int) -> list[int]:
-    children = []
+    children: list[int] = []
     with contextlib.suppress(OSError):
         for thread in Path(f"/proc/{pid}/task").iterdir():
             children += map(int, (thread / "children").read_text().split())
     return children + [below for child in children for below in find_descendants(child)]
 
 
-def watch_memory(process: subprocess.Popen, run: Path) -> tuple[Counter[str], int]:
+def watch_memory(process: subprocess.Popen[bytes], run: Path) -> tuple[Counter[str], int]:
     """Returns the peak of each process, which includes shared memory, and the peak of their sum."""
-    peaks, peak_total = Counter(), 0
+    peaks: Counter[str] = Counter()
+    peak_total = 0
     while process.poll() is None:
         time.sleep(0.1)
         try:
@@ -98,11 +99,11 @@ def check_final_model(run: Path, name: str, reported_loss: float) -> list[str]:
     return failures + ["the losses differ"] * (abs(loss - reported_loss) > 1e-4)
 
 
-def measure(folder: Path, args: argparse.Namespace) -> list[str]:
+def measure_run(folder: Path, args: argparse.Namespace) -> list[str]:
     """Runs the cluster, prints its measurements, and returns what is wrong with them."""
     write_config(folder / "run.yaml", args)
     run = folder / "run"
-    command = [binary(), "up", folder / "run.yaml", "--out", run]
+    command = [binary(), "up", str(folder / "run.yaml"), "--out", str(run)]
     command += ["--workers", str(args.sites), "--coordinators", str(args.nodes)]
     with subprocess.Popen([*command, *(f"--set={s}" for s in args.set)]) as process:
         peaks, total = watch_memory(process, run)
@@ -144,7 +145,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=".") as temporary:  # /tmp may be in memory
         folder = args.out or Path(temporary)
         folder.mkdir(exist_ok=not args.out)
-        failures = measure(folder.resolve(), args)
+        failures = measure_run(folder.resolve(), args)
     sys.exit("\n".join(failures) or None)
 
 

@@ -11,6 +11,7 @@ import sys
 import time
 from datetime import timedelta
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import setting
 import torch
@@ -19,12 +20,18 @@ import torch.distributed as dist
 from probe import Probe
 from torch.nn.parallel import DistributedDataParallel
 
-from gpt import GPT, Batches, loss_of, plays
+from gpt import GPT, Batches, compute_loss, load_plays
+
+if TYPE_CHECKING:  # only rank 0 imports torchft, after the fork
+    from torchft import Manager
+    from torchft.local_sgd import DiLoCo
 
 site, address, seed = int(sys.argv[1]), sys.argv[2], int(sys.argv[3])
 plan = setting.Schedule(**json.loads(sys.argv[4]))
-interval = plan.scale(plan.steps // plan.fragments, site)  # steps from one exchange to the next
-delay = plan.scale(plan.delay, site)
+interval = plan.scale_steps(
+    plan.steps // plan.fragments, site
+)  # steps from one exchange to the next
+delay = plan.scale_steps(plan.delay, site)
 socket.gethostname = lambda: address  # torchft advertises it, and the lab has no names
 
 rank = 0 if os.fork() else 1
@@ -32,7 +39,7 @@ os.environ.update(MASTER_ADDR=address, MASTER_PORT="29500", GLOO_SOCKET_IFNAME="
 dist.init_process_group("gloo", rank=rank, world_size=setting.RANKS)
 probe = Probe(site, rank)
 torch.manual_seed(seed)
-train = plays()[0].chunk(len(setting.STEP_SECONDS))[site]
+train = load_plays()[0].chunk(len(setting.STEP_SECONDS))[site]
 batches = Batches(train, setting.BATCH, f"{seed} {site} {rank}")
 gpt = GPT(setting.WIDTH, setting.LAYERS)
 model = DistributedDataParallel(gpt)
@@ -40,7 +47,7 @@ optimizer = torch.optim.AdamW(model.parameters(), setting.LR, (0.9, 0.99), fused
 healed = False
 
 
-def heal(state):
+def heal_site(state: dict[str, Any]) -> None:
     """Takes the state of another site, as torchft asks of a site that has missed an exchange."""
     global healed
     gpt.load_state_dict(state["model"])
@@ -48,13 +55,13 @@ def heal(state):
     healed = True
 
 
-def start_diloco():
+def start_diloco() -> tuple["Manager", "DiLoCo", list[torch.nn.Module]]:
     from torchft import Manager, ProcessGroupGloo
     from torchft.local_sgd import DiLoCo
 
     manager = Manager(
         ProcessGroupGloo(timedelta(seconds=10)),
-        heal,
+        heal_site,
         lambda: {"model": gpt.state_dict(), "optimizer": optimizer.state_dict()},
         min_replica_size=2,
         use_async_quorum=False,
@@ -65,7 +72,7 @@ def start_diloco():
         init_sync=False,
         quorum_retries=100,  # so that a site outlives the lighthouse's restart
     )
-    parts = setting.split(gpt, plan.fragments)
+    parts = setting.split_model(gpt, plan.fragments)
     outer = [
         torch.optim.SGD(p.parameters(), plan.outer_lr, plan.momentum, nesterov=True) for p in parts
     ]
@@ -82,7 +89,7 @@ def start_diloco():
     return manager, diloco.__enter__(), parts
 
 
-def global_parameters():
+def get_global_parameters() -> list[torch.Tensor]:
     """Returns the parameters of the outer optimiser, in the model's order."""
     by_id = {
         id(p): fragment.original_parameters[name]
@@ -92,9 +99,9 @@ def global_parameters():
     return [by_id[id(p)] for p in gpt.parameters()]
 
 
-def share_with_other_rank(commits):
+def share_with_other_rank(commits: int) -> None:
     """Passes on what an exchange, or healing, has changed in rank 0."""
-    box = [gpt.state_dict(), optimizer.state_dict() if healed else None, commits]
+    box: list[Any] = [gpt.state_dict(), optimizer.state_dict() if healed else None, commits]
     dist.broadcast_object_list(box)
     if rank > 0:
         gpt.load_state_dict(box[0])
@@ -106,14 +113,14 @@ def share_with_other_rank(commits):
 
 if rank == 0:
     manager, diloco, parts = start_diloco()
-    probe.record(event="ready")
+    probe.record_event(event="ready")
 while not Path(os.environ["PROBE"], "go").exists():
     time.sleep(0.02)
 commits = 0
 while True:
     for step in range(1, interval + 1):
         optimizer.zero_grad()
-        loss_of(model, train, next(batches)).backward()
+        compute_loss(model, train, next(batches)).backward()
         optimizer.step()
         if step == interval - delay and delay:
             share_with_other_rank(0)
@@ -121,7 +128,7 @@ while True:
         committed = manager.current_step() == commits + 1
         probe.record_update(counted=committed and not healed)
         if manager.current_step() > commits:
-            probe.record_model(global_parameters())
+            probe.record_model(get_global_parameters())
         commits = manager.current_step()
     share_with_other_rank(commits)
     healed = False

@@ -3,6 +3,7 @@
 import json
 import os
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 import setting
@@ -22,31 +23,31 @@ class Probe:
         self._step_end = 0.0
         draw = Batches.__next__
 
-        def draw_and_record(batches):
+        def draw_and_record(batches: Batches) -> torch.Tensor:
             self._step_end = time.monotonic() + setting.STEP_SECONDS[site]
             places = draw(batches)
             self._batches.append((batches.position, time.time()))
             if batches.position == 1:
-                self.record(event="start", time=time.time())
+                self.record_event(event="start", time=time.time())
             return places
 
-        Batches.__next__ = draw_and_record
-        register_optimizer_step_pre_hook(self._pace)
+        Batches.__next__ = draw_and_record  # type: ignore[method-assign, assignment]
+        register_optimizer_step_pre_hook(self._pace_step)
 
-    def _pace(self, *_) -> None:
+    def _pace_step(self, *_: object) -> None:
         time.sleep(max(0, self._step_end - time.monotonic()))
 
-    def record(self, **event) -> None:
+    def record_event(self, **event: object) -> None:
         if self._is_first:
             with open(self._folder / f"site-{self._site}.jsonl", "a") as log:
                 print(json.dumps(event), file=log)
 
-    def record_update(self, **outcome) -> None:
+    def record_update(self, **outcome: object) -> None:
         """Records which batches are in the update that the site has just sent."""
-        self.record(event="update", batches=self._batches, **outcome)
+        self.record_event(event="update", batches=self._batches, **outcome)
         self._batches = []
 
-    def record_model(self, parameters) -> None:
+    def record_model(self, parameters: Iterable[torch.Tensor]) -> None:
         if self._is_first and self._site == 0:
             partial = self._folder / "model.partial"
             torch.save((time.time(), [p.detach().clone() for p in parameters]), partial)

@@ -2,7 +2,12 @@
 
 import sys
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from torch.nn import Module
+
+    from gpt import GPT
 
 HERE = Path(__file__).resolve().parent
 EXAMPLE = HERE.parents[1] / "examples/gpt-shakespeare"
@@ -26,12 +31,12 @@ class Schedule(NamedTuple):
     fragments: int = 1  # torchft's parts of the model, which are exchanged in turn
     alpha: float = 0  # torchft's fragment_update_alpha: the share of the local model that stays
 
-    def scale(self, steps: int, site: int) -> int:
+    def scale_steps(self, steps: int, site: int) -> int:
         """Returns the steps that a site takes while a fast one takes these."""
         return round(steps * min(STEP_SECONDS) / STEP_SECONDS[site]) if self.by_speed else steps
 
 
-def split(model, fragments):
+def split_model(model: "GPT", fragments: int) -> list["Module"]:
     """Returns the model in one part, or in two of about equal size."""
     from torch.nn import ModuleList
 

@@ -14,13 +14,13 @@ import setting
 import torch
 from setting import STEP_SECONDS, Schedule
 
-from gpt import CONTEXT, GPT, Batches, loss_of, plays, validate
+from gpt import CONTEXT, GPT, Batches, compute_loss, estimate_loss, load_plays
 
 MAX_SECONDS = 200
 EXCHANGE_LATENCY = 0.4  # seconds, for the round trips of an exchange
 
 
-def estimate_time(system, plan):
+def estimate_time(system: str, plan: Schedule) -> float:
     """Returns the seconds until the global model reaches the target loss."""
     torch.manual_seed(0)
     model, sites = GPT(setting.WIDTH, setting.LAYERS), range(len(STEP_SECONDS))
@@ -29,7 +29,8 @@ def estimate_time(system, plan):
     texts = train.chunk(len(sites))
     batches = [Batches(texts[i], setting.RANKS * setting.BATCH, f"0 {i}") for i in sites]
     parts = [
-        [list(p.parameters()) for p in setting.split(m, plan.fragments)] for m in (model, *own)
+        [list(p.parameters()) for p in setting.split_model(m, plan.fragments)]
+        for m in (model, *own)
     ]
     outer = [torch.optim.SGD(p, plan.outer_lr, plan.momentum, nesterov=True) for p in parts[0]]
     # A ring all-reduce sends 2 (n - 1) / n models; weir sends a quarter up and a quarter down.
@@ -37,15 +38,16 @@ def estimate_time(system, plan):
     bits = models * 32 * sum(p.numel() for p in model.parameters())
     exchange = bits / setting.LINK_BITS_PER_SECOND + EXCHANGE_LATENCY
 
-    def take_steps(steps):
+    def take_steps(steps: int) -> float:
         for i in sites:
-            for _ in range(plan.scale(steps, i)):
+            for _ in range(plan.scale_steps(steps, i)):
                 inner[i].zero_grad()
-                loss_of(own[i], texts[i], next(batches[i])).backward()
+                compute_loss(own[i], texts[i], next(batches[i])).backward()
                 inner[i].step()
-        return max(plan.scale(steps, i) * STEP_SECONDS[i] for i in sites)
+        return max(plan.scale_steps(steps, i) * STEP_SECONDS[i] for i in sites)
 
-    now, turn, before = 0.0, 0, (0.0, validate(model, validation))
+    loss: float = estimate_loss(model, validation)
+    now, turn, before = 0.0, 0, (0.0, loss)
     while now < MAX_SECONDS:
         now += take_steps(plan.steps // plan.fragments - plan.delay)
         shared, *local = (p[turn] for p in parts)
@@ -59,14 +61,14 @@ def estimate_time(system, plan):
                 for p, x, s in zip(shared, part, old, strict=True):
                     x.copy_(p + (x - s) if system == "weir" else p.lerp(x, plan.alpha))
         turn = (turn + 1) % plan.fragments
-        if (loss := validate(model, validation)) <= setting.TARGET_LOSS:
+        if (loss := estimate_loss(model, validation)) <= setting.TARGET_LOSS:
             return now - (now - before[0]) * (setting.TARGET_LOSS - loss) / (before[1] - loss)
         before = now, loss
     return float("inf")
 
 
 torch.set_num_threads(1)
-train, validation = plays()
+train, validation = load_plays()
 validation = validation[2 * CONTEXT :][: len(validation) // 4]
 for text in sys.argv[2:]:
     values = {key: literal_eval(value) for key, value in (p.split("=") for p in text.split(","))}
