@@ -2,14 +2,20 @@ package worker
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"math"
 	"os"
 	"runtime/debug"
+	"slices"
 	"testing"
+
+	"go.uber.org/zap"
 
 	"weir/client"
 	"weir/compress"
 	"weir/config"
+	"weir/problem"
 	"weir/problem/none"
 	"weir/problem/program"
 )
@@ -71,5 +77,48 @@ func TestLargeUpdateSurvivesARestart(t *testing.T) {
 	back, err := loadState(codec, dir, string(cfg.Shared()), 2)
 	if err != nil || !bytes.Equal(back.Pending[0].Frames, frames) || string(back.State) != "state" {
 		t.Errorf("the update of %d bytes does not come back: %v", len(frames), err)
+	}
+}
+
+func TestDiscardedRoundReleasesItsVersions(t *testing.T) {
+	run := testConfig(t, nil)
+	codec, err := compress.NewCodec[float64](run.Compress, 2, run.Seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &worker[float64]{Config: Config{Run: run, Log: zap.NewNop()}, models: modelCache[float64]{vectors: &vectorPool[float64]{dim: 2}}}
+	c := &hostedClient[float64]{round: &activeRound[float64]{cancel: func() {}}}
+	c.Codec = codec
+	base, previous := w.models.retain(w.models.allocate()), w.models.retain(w.models.allocate())
+	job := &roundJob[float64]{base: base, previous: previous, err: context.Canceled}
+	if err := w.discardRound(c, job); err != nil || len(w.models.vectors.free) != 2 {
+		t.Errorf("%d of 2 vectors are free: %v", len(w.models.vectors.free), err)
+	}
+}
+
+// partialOperator trains only the first parameter. It keeps its delta, and ends the job.
+type partialOperator struct{ delta []float64 }
+
+func (o *partialOperator) Work(_ context.Context, _ problem.Round, _, delta []float64) (problem.Report, error) {
+	delta[0] = 1
+	o.delta = slices.Clone(delta)
+	return problem.Report{}, errors.ErrUnsupported
+}
+
+func TestRecycledModelDoesNotEnterAnUpdate(t *testing.T) {
+	run := testConfig(t, nil)
+	codec, err := compress.NewCodec[float64](run.Compress, 2, run.Seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &trainingPool[float64]{
+		codec: codec, vectors: &vectorPool[float64]{dim: 2, free: [][]float64{{7, 7}}},
+		queue: make(chan *roundJob[float64]), results: make(chan *roundJob[float64]),
+	}
+	operator := new(partialOperator)
+	go p.runJobs(t.Context(), operator)
+	p.queue <- &roundJob[float64]{ctx: t.Context(), base: versionOf(1, []float64{7, 7})}
+	if <-p.results; !slices.Equal(operator.delta, []float64{1, 0}) {
+		t.Errorf("the update is %v", operator.delta)
 	}
 }

@@ -86,6 +86,8 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		}
 		t.startedAt = time.Now()
 		x, delta := t.base.X, p.vectors.get() // the event loop may need the vector as soon as the job is done
+		// The vector may have held a model, and an operator need not write the values that it never trains.
+		vec.Clear(delta)
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)

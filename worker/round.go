@@ -171,11 +171,19 @@ func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 	c.round.cancel()
 	w.models.unreportedDownloadBytes += c.round.downloadedBytes
 	c.lastBaseVersionPlusOne = t.base.Number + 1
-	w.models.release(t.base)
+	w.releaseVersions(t)
 	c.round = nil
 	c.Abandon()
 	w.startTask(w.currentTask) // the task may have waited for its turn
 	return w.advanceClient(c)
+}
+
+// releaseVersions releases the model versions that a job has held.
+func (w *worker[T]) releaseVersions(t *roundJob[T]) {
+	w.models.release(t.base)
+	if t.previous != nil {
+		w.models.release(t.previous)
+	}
 }
 
 // requestEncoding hands the client's current feedback memory to the pool, to encode a round.
@@ -204,10 +212,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
 	r, wasEncoding := c.round, c.isEncodingUpdate
-	w.models.release(t.base)
-	if t.previous != nil {
-		w.models.release(t.previous)
-	}
+	w.releaseVersions(t)
 	r.cancel()
 	c.round, c.isEncodingUpdate, c.Before = nil, false, t.stateBeforeRound
 	if t.err != nil {
