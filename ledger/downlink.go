@@ -64,6 +64,7 @@ func (d *downlink[T]) applySparseStep(
 // encoded size of C(x - x^). A non-finite model is published uncompressed, with the dense size.
 // The window's sum must have been consumed, because its vector holds x - x^ meanwhile.
 func (m *Model[T]) publishCompressed(next, last *Version[T]) int {
+	m.sum.ensureWritable() // a snapshot may be reading a restored sum, which an aggregation program leaves untouched
 	m.sum.clear()
 	d, residual := m.downlink, m.sum.materialise()
 	vec.Sub(residual, d.exactModel, last.X)

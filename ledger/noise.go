@@ -6,6 +6,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/privacy"
+	"weir/vec"
 )
 
 // With Config.ClientPrivacy, updates reach the model only through a privacy.Mechanism, which clips
@@ -54,7 +55,7 @@ func (m *Model[T]) addClipped(frames []compress.Frame, weight float64) {
 		m.codec.Add(update, 1, f)
 	}
 	m.noise.Add(update, weight)
-	clear(update)
+	vec.Clear(update)
 	m.sum.clear()
 }
 
