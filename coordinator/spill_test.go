@@ -101,6 +101,41 @@ func TestOnlySomeNodesSpill(t *testing.T) {
 	})
 }
 
+// Noise and clipping have state of their own, on which nodes that spill and a node that does not
+// still agree after restarts from snapshots.
+func TestSpillingWithNoiseAndClipping(t *testing.T) {
+	for name, set := range map[string][]string{
+		"noise":    {"privacy={kind: client, clip: 0.1}", "aggregate={size: 2, separation: 1}", "outer={kind: sgd}"},
+		"clipping": {"aggregate.combine=clip"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := loadConfig(t, severalFrames, append(set, "problem.dim=70000")...)
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, cfg, 3)
+				l.tune = func(c *Config) {
+					if c.Node != "node-3" {
+						spillAndSnapshot(c)
+					}
+				}
+				l.begin(map[string][]uint32{"worker-a": {0, 1}, "worker-b": {2}})
+				for _, id := range l.ids {
+					time.Sleep(700 * time.Millisecond)
+					l.kill(id)
+					time.Sleep(700 * time.Millisecond)
+					l.startNode(id)
+				}
+				l.end()
+				want := l.summary("node-3")
+				for _, id := range l.ids {
+					if got := l.summary(id); got.Versions != 6 || got.ModelDigest != want.ModelDigest {
+						t.Errorf("%s ends with version %d, %.12s, node-3 with %.12s", id, got.Versions, got.ModelDigest, want.ModelDigest)
+					}
+				}
+			})
+		})
+	}
+}
+
 // newSpillingNode returns a node without raft that spills, at version 0 of the model x.
 func newSpillingNode(t *testing.T, x []float32) *node[float32] {
 	t.Helper()
