@@ -73,6 +73,7 @@ stop: {versions: 100}`)
 		{"aggregate.kind=fedavg", 5, 20},
 		{"clients.dropout=0.3", 1, 19}, // a round that is lost is paid for too
 		{"staleness.cutoff=1", 1, 19},
+		{"aggregate={kind: fedbuff, size: 3}", 5, 6}, // the last clients cannot fill a window
 	} {
 		out := fmt.Sprint("run-", i)
 		m.must("ada", "sim", "run.yaml", "--quiet", "--out", out, "--set", c.set)
@@ -80,5 +81,20 @@ stop: {versions: 100}`)
 		if err != nil || s.StoppedBy != "budget" || s.Versions < c.least || s.Versions > c.most {
 			t.Errorf("%s: %d versions, stopped by %s: %v", c.set, s.Versions, s.StoppedBy, err)
 		}
+	}
+}
+
+func TestAClusterEndsWhenTooFewClientsHaveBudget(t *testing.T) {
+	t.Parallel()
+	m := newTeam(t)
+	write(t, filepath.Join(m.dir, "run.yaml"), `
+problem: {kind: program, command: [claims-privacy], processes: 1}
+clients: {count: 3}
+privacy: {kind: sample, rounds: 1}
+aggregate: {kind: fedbuff, size: 2}
+stop: {versions: 100}`)
+	m.must("ada", "up", "run.yaml", "--quiet", "--out", "run", "--workers", "1", "--coordinators", "1")
+	if s, _, err := record.ReadSummary(filepath.Join(m.dir, "run")); err != nil || s.StoppedBy != "budget" || s.Versions != 1 {
+		t.Errorf("%d versions, stopped by %s: %v", s.Versions, s.StoppedBy, err)
 	}
 }

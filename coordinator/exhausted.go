@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 
+	"weir/aggregate"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -35,9 +36,13 @@ func (l *leader[T]) canAnyClientTrain(state *ledger.Ledger) bool {
 			isExhausted[id] = true
 		}
 	}
+	// Without a deadline, a present client that has no round waits for other clients: it is in a window
+	// that is not full, or it rests.
+	canAdvance := !state.Started() || state.Sealed() || state.Due() != aggregate.Never
 	for id := range uint32(state.Clients()) {
-		isRetired := state.Samples(id) == 0
-		if state.Standing(id).Present || !isExhausted[id] && !isRetired && !l.failures.Aside(id) {
+		standing, isRetired := state.Standing(id), state.Samples(id) == 0
+		mayReturn := !standing.Present && !isExhausted[id] && !isRetired && !l.failures.Aside(id)
+		if standing.Awaited || standing.Present && canAdvance || mayReturn {
 			return true
 		}
 	}

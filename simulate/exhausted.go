@@ -14,6 +14,16 @@ func (r *run[T]) isBeyondBudget(a ledger.Assignment) bool {
 	return isSample && a.Seq > uint64(s.Rounds)
 }
 
+// hasExhaustedClient reports whether any client has been assigned a round beyond its budget.
+func (r *run[T]) hasExhaustedClient() bool {
+	for id := range uint32(len(r.flights)) {
+		if r.isBeyondBudget(ledger.Assignment{Seq: r.replica.Ledger.Standing(id).Seq}) {
+			return true
+		}
+	}
+	return false
+}
+
 // removeExhaustedClient lets a client without budget leave, and stops the run if it was the last.
 func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if !r.replica.Ledger.Standing(client).Present {

@@ -242,6 +242,8 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 				r.events.push(e)
 				r.counters.Events--
 			}
+		case due == aggregate.Never && r.hasExhaustedClient(): // the others are too few for a version
+			err = r.applyAndExecute(ledger.Command{Kind: ledger.Stop, Time: r.now, Why: replica.StoppedByBudget})
 		case due == aggregate.Never:
 			err = r.stalledError()
 		default:
