@@ -174,13 +174,13 @@ func formatSimProgress(at simulate.Progress) string {
 		loss = r.TrainLoss
 	}
 	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
-		"  staleness " + console.FormatNumber(r.StalenessMean) + formatUpload(r.Version, r.BytesUp)
+		"  staleness " + console.FormatNumber(r.StalenessMean) + formatUpload(r.BytesUp)
 }
 
-// formatUpload describes the bytes uploaded so far. It returns "" if versions exist without any,
-// because client-level privacy withholds them.
-func formatUpload(version, bytes uint64) string {
-	if version > 0 && bytes == 0 {
+// formatUpload describes the bytes uploaded so far. It returns "" if none are recorded, because
+// client-level privacy withholds them.
+func formatUpload(bytes uint64) string {
+	if bytes == 0 {
 		return ""
 	}
 	return "  " + words.Bytes(bytes) + " up"
@@ -251,7 +251,7 @@ func formatClusterProgress(s web.Status) string {
 		}
 	}
 	return formatAwaitedParticipants(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
-		formatModelMetrics(loss, metric) + stale + formatUpload(s.Version, s.BytesUp) +
+		formatModelMetrics(loss, metric) + stale + formatUpload(s.BytesUp) +
 		fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes))
 }
 

@@ -224,7 +224,9 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 		first, own := c.Runs[c.findRunWithSameSeed(c.Pools[0], i)].reliableTimeToTarget(), c.Runs[i].reliableTimeToTarget()
 		if first != nil && own != nil {
 			c.Runs[i].Speedup = ratio(first.Seconds, own.Seconds)
-			c.Runs[i].BytesSaved = ratio(float64(first.BytesUp), float64(own.BytesUp))
+			if first.BytesUp > 0 { // client-level privacy withholds them
+				c.Runs[i].BytesSaved = ratio(float64(first.BytesUp), float64(own.BytesUp))
+			}
 		}
 	}
 	c.semanticsVersions = slices.Compact(slices.Sorted(slices.Values(c.semanticsVersions)))

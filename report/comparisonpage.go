@@ -300,7 +300,7 @@ func biasComparison(runs []loadedRun, c Comparison) section {
 		marks = append(marks, legendEntry{p.Label, "", i})
 	}
 	first := runs[0].Summary.Bias.Classes
-	if len(first) < 2 || len(c.Pools) > 6 || c.allWaterFillingGames {
+	if len(first) < 2 || len(c.Pools) > 6 || c.allWaterFillingGames || runs[0].Summary.Privacy.HidesUpdates() {
 		return section{}
 	}
 	for k, class := range first {

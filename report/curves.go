@@ -151,7 +151,7 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 		c.Rule = target.targetReferenceLine(&l.Summary)
 	}
 	p := panel{Title: title}
-	if metric == "loss" {
+	if metric == "loss" && l.Summary.Privacy == nil { // a private run withholds the training loss
 		c.Series = append(c.Series, l.trainLossCurve(x))
 		p.Legend = []legendEntry{{"evaluated", "line", color}, {"training loss of the updates, on the clients' own data", "line", 7}}
 	}
@@ -289,7 +289,11 @@ func overlaidCurvesSection(runs []loadedRun, c Comparison) section {
 	if hasWideUploadRange(runs) {
 		bytes = logBytesAxis
 	}
-	for _, row := range [][]xAxis{{timeAxis(runs[0].Summary.Kind), bytes}, {versionsAxis}} {
+	costs := []xAxis{timeAxis(runs[0].Summary.Kind), bytes}
+	if slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Summary.Privacy.HidesUpdates() }) {
+		costs = costs[:1]
+	}
+	for _, row := range [][]xAxis{costs, {versionsAxis}} {
 		for _, metric := range allMetrics(runs) {
 			for _, x := range row {
 				lines := overlayChart(runs, c, metric, x, banded)

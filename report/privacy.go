@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"weir/internal/json"
+	"weir/record"
 	"weir/report/chart"
 )
 
@@ -40,6 +42,34 @@ func (r *ComparedRun) uploadedBytes() float64 {
 		return math.NaN()
 	}
 	return float64(r.BytesUp)
+}
+
+// MarshalJSON writes null, not 0, for the counts that a private run withholds.
+func (r ComparedRun) MarshalJSON() ([]byte, error) {
+	type plain ComparedRun // drops the methods, to avoid infinite recursion
+	if r.Privacy == nil {
+		return json.Marshal(plain(r))
+	}
+	type withoutSamples struct { // the outer fields hide the embedded ones of the same name
+		plain
+		Samples *uint64 `json:"samples"`
+	}
+	if !r.Privacy.HidesUpdates() {
+		return json.Marshal(withoutSamples{plain: plain(r)})
+	}
+	type target struct {
+		record.TimeToTarget
+		BytesUp *uint64 `json:"bytes_up"`
+	}
+	withoutUploads := struct {
+		withoutSamples
+		BytesUp *uint64 `json:"bytes_up"`
+		Target  *target `json:"time_to_target,omitempty"`
+	}{withoutSamples: withoutSamples{plain: plain(r)}}
+	if r.TimeToTarget != nil {
+		withoutUploads.Target = &target{TimeToTarget: *r.TimeToTarget}
+	}
+	return json.Marshal(withoutUploads)
 }
 
 // privacyColumns returns the columns epsilon and delta, or nothing if no run is private.

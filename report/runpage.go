@@ -136,9 +136,9 @@ func (l loadedRun) headline() string {
 		}
 		if proof := s.Proof(); proof != "" {
 			end := l.evaluationAt(s.Versions)
-			return fmt.Sprintf("%s %s at the end (version %s), after %s of %s and %s uploaded.", capitalise(metricLabel(proof)),
+			return fmt.Sprintf("%s %s at the end (version %s), after %s of %s%s.", capitalise(metricLabel(proof)),
 				chart.Number(s.Metrics[proof].Final), chart.Count(end.Version), chart.Time(end.Time), timeLabel(s.Kind),
-				chart.Size(float64(end.BytesUp)))
+				l.uploadPhrase(" and %s uploaded", float64(end.BytesUp)))
 		}
 		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s of %s%s; it averaged %s over the last %s.",
 			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion), chart.Time(at.Time), timeLabel(s.Kind),
@@ -289,7 +289,7 @@ func describeCompressionRatio(sent, dense uint64) string {
 // data.
 func biasSection(l loadedRun) section {
 	b := l.Summary.Bias
-	if l.Summary.Updates.Committed == 0 || len(b.Classes) == 0 {
+	if l.Summary.Updates.Committed == 0 || len(b.Classes) == 0 || l.Summary.Privacy.HidesUpdates() { // the data's shares are unknown
 		return section{}
 	}
 	bars := chart.BarChart{

@@ -166,7 +166,9 @@ func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 	f := p.outbox[i]
 	f.hasArrived = true
 	if f.updateRecalled {
-		r.replica.Journal.BytesUp += uint64(f.update.Size())
+		if !r.replica.Journal.HidesSizes {
+			r.replica.Journal.BytesUp += uint64(f.update.Size())
+		}
 		r.replica.Model.Release(f.baseVersion)
 		p.outbox = slices.Delete(p.outbox, i, i+1)
 	}
