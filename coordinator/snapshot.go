@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -137,16 +138,20 @@ func (f *fsmSnapshot[T]) Release() {
 
 type sectionWriter struct{ out io.Writer }
 
-func (s sectionWriter) Write(b []byte) (int, error) {
-	if len(b) == 0 {
-		return 0, nil
+// maxSectionChunkBytes keeps a chunk's length within its 32 bits, also for an update above 4 GiB.
+const maxSectionChunkBytes = 1 << 30
+
+func (s sectionWriter) Write(b []byte) (written int, err error) {
+	for chunk := range slices.Chunk(b, maxSectionChunkBytes) {
+		if _, err := s.out.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(chunk)))); err != nil {
+			return written, err
+		}
+		n, err := s.out.Write(chunk)
+		if written += n; err != nil {
+			return written, err
+		}
 	}
-	var length [4]byte
-	binary.LittleEndian.PutUint32(length[:], uint32(len(b)))
-	if _, err := s.out.Write(length[:]); err != nil {
-		return 0, err
-	}
-	return s.out.Write(b)
+	return written, nil
 }
 
 func writeSection(out io.Writer, write func(io.Writer) error) error {
