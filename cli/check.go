@@ -75,7 +75,9 @@ func (c *checkCmd) Run(ctx context.Context, term console.Terminal) error {
 		cfg.Clients.Count = 10
 	}
 	if p, ok := cfg.Problem.Config.(program.Config); ok {
-		p.Processes, p.Retries = 1, 0
+		if p.Retries = 0; !p.Isolate { // isolated clients have a process each
+			p.Processes = 1
+		}
 		cfg.Problem.Config = p
 	}
 	on := problem.Machine{Data: c.Data, Warn: func(err error) { fmt.Fprintf(term.Err, "warning: %v\n", err) }}
@@ -159,8 +161,11 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 		return err
 	}
 	if at := p.diffRoundResults(first, again); at != "" {
-		return failCheck(out, "the same round gives another result after other rounds: %s. Keep what a client must remember in client.state",
-			at)
+		where := "client.state"
+		if c, ok := cfg.Problem.Config.(program.Config); ok && c.Isolate {
+			where += ", or in keep if the script calls weir.join"
+		}
+		return failCheck(out, "the same round gives another result after other rounds: %s. Keep what a client must remember in %s", at, where)
 	}
 	fmt.Fprintln(out, "the same round gives the same result, in two processes and after other rounds")
 	if err := p.checkLateRound(ctx, cfg, client, second.State, out); err != nil || !cfg.Privacy.AllowsEvaluation() {

@@ -47,6 +47,18 @@ stop: {{versions: 12}}
     assert len(os.listdir(killed.folder / "trainers/0.kept")) <= 5  # two are the checkpoint's
 
 
+def test_weir_check_accepts_a_script_that_keeps_its_state(tmp_path):
+    (tmp_path / "t.yaml").write_text(f"""
+problem: {{kind: program, command: [{sys.executable}, {SCRIPTS / "joins_keeps.py"}], isolate: true}}
+clients: {{count: 1}}
+local: {{steps: 3}}
+stop: {{versions: 3}}
+""")
+    ended = run_weir(tmp_path, "check", "t.yaml")
+    assert ended.returncode == 0 and "gives the same result" in ended.stdout, ended
+    assert "warning" not in ended.stderr
+
+
 class Script:
     """An optimiser that is kept, as in a new process."""
 
