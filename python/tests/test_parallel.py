@@ -53,6 +53,12 @@ def test_fsdp1_and_deepspeed_are_refused(mesh):
     """DeepSpeed is no dependency of the tests, so a class of its name stands for its engine."""
     with pytest.raises(UnsupportedError, match="FSDP1"):
         require_data_parallelism(FullyShardedDataParallel(make_model(), device_id="cpu"), 4)
+    for keeps_parameters in False, True:  # Lightning hands over the module within the wrapper
+        FullyShardedDataParallel(
+            inner := make_model(), device_id="cpu", use_orig_params=keeps_parameters
+        )
+        with pytest.raises(UnsupportedError, match="FSDP1"):
+            require_data_parallelism(inner, 4)
     engine = type("DeepSpeedEngine", (torch.nn.Module,), {"__module__": "deepspeed.runtime.engine"})
     with pytest.raises(UnsupportedError, match="DeepSpeed"):
         require_data_parallelism(engine(), 4)
@@ -70,6 +76,22 @@ def test_ranks_count_by_their_samples(monkeypatch):
     assert job.average_loss(0.0, 3) == (1, 4)
     monkeypatch.setattr(job, "gather", lambda mine: [mine, ({"a": 4.0, "b": None}, 1)])
     assert job.average_metrics({"a": 0.0, "b": 0.1}, 3) == ({"a": 1, "b": 0.1}, 4)
+
+
+def test_ranks_must_attach_with_the_same_options(monkeypatch):
+    job = ranks.Ranks()
+    monkeypatch.setattr(job, "gather", lambda mine: [mine, {"every": 2, "evaluate": False}])
+    job.require_equal(every=2, evaluate=False)
+    with pytest.raises(UnsupportedError, match="evaluate differs between ranks 0 and 1"):
+        job.require_equal(every=2, evaluate=True)
+
+
+def test_a_rank_repeats_an_evaluation_that_another_rank_needs():
+    """Its own counters have not changed, but an evaluation has collective operations."""
+    loads = []
+    counters = Module(make_model(), "mean", "float32").counters
+    assert counters.measure(lambda: loads.append(1), lambda: {"a": 1}, lambda _: True) == {"a": 1}
+    assert len(loads) == 3
 
 
 def test_a_large_model_has_no_copy_of_its_initial_values():

@@ -31,12 +31,19 @@ class Counters:
         self._initial = {bound: bound.own.clone() for bound in buffers}
         self._change_count = 0
 
-    def measure(self, prepare: Callable[[], None], evaluate: Callable[[], Any]) -> Any:
+    def measure(
+        self,
+        prepare: Callable[[], None],
+        evaluate: Callable[[], Any],
+        on_any_rank: Callable[[bool], bool] = bool,
+    ) -> Any:
         """Returns the result of `evaluate` with the initial buffer values.
 
         Args:
             prepare: Loads the model and seeds the random generators.
             evaluate: Computes the metrics.
+            on_any_rank: Returns whether a condition holds on any rank of the job. All ranks must
+                evaluate equally often.
 
         """
 
@@ -48,11 +55,12 @@ class Counters:
         trained = {bound: bound.tensor.detach().clone() for bound in self._initial}
         changed = [b.name for b, t in trained.items() if not t.equal(self._initial[b].to(t))]
         result = attempt(self._initial)
-        self._change_count += bool(changed)
-        if changed and self._change_count.bit_count() == 1:
+        has_changed = on_any_rank(bool(changed))
+        self._change_count += has_changed
+        if has_changed and self._change_count.bit_count() == 1:
             differing = _find_differences(result, attempt(trained))
             # Ignore nondeterministic metrics, such as durations, which differ on every call.
-            if differing and (
+            if on_any_rank(bool(differing)) and (
                 differing := differing - _find_differences(result, attempt(self._initial))
             ):
                 raise UnsupportedError(

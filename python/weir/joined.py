@@ -190,6 +190,9 @@ class Joined:
         if every and self.local.get("overlap"):
             raise UnsupportedError("local.overlap needs the round length of the config: omit every")
         self._join_ranks(model)
+        self._ranks.require_equal(
+            every=every, evaluate=bool(evaluate), keep=keep is not None, samples=callable(samples)
+        )
         samples = samples if callable(samples) else self._ranks.broadcast(samples)
         self._model, self._evaluate = model, evaluate
         self._count_samples = samples if callable(samples) else None
@@ -512,7 +515,9 @@ class Joined:
         try:
             with torch.no_grad():
                 measured = self._module.counters.measure(
-                    lambda: self._module.load(self._slots[slot]), evaluate
+                    lambda: self._module.load(self._slots[slot]),
+                    evaluate,
+                    lambda holds: any(self._ranks.gather(holds)),
                 )
         finally:
             for module, training in modes:

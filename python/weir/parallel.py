@@ -15,6 +15,7 @@ from weir.tensors import bare
 
 SUPPORTED = "use DDP or FSDP2 (fully_shard) over all ranks"
 DEEPSPEED = f"DeepSpeed is not supported: {SUPPORTED}"
+_FSDP1 = f"FullyShardedDataParallel (FSDP1) is not supported: {SUPPORTED}"
 PIPELINE = f"pipeline parallelism is not supported: {SUPPORTED}"
 
 Part = tuple[slice, ...]
@@ -128,9 +129,7 @@ def require_data_parallelism(model: torch.nn.Module, count: int) -> None:
         if type(module).__module__.partition(".")[0] == "deepspeed":
             raise UnsupportedError(DEEPSPEED)
         if isinstance(module, fsdp1):
-            raise UnsupportedError(
-                f"FullyShardedDataParallel (FSDP1) is not supported: {SUPPORTED}"
-            )
+            raise UnsupportedError(_FSDP1)
     for size in _ddp_sizes(model):
         if size < count:
             raise UnsupportedError(f"DDP spans {size} of {count} ranks: tensor or {PIPELINE}")
@@ -139,6 +138,8 @@ def require_data_parallelism(model: torch.nn.Module, count: int) -> None:
     for name, tensor in itertools.chain(model.named_parameters(), model.named_buffers()):
         if hasattr(tensor, "ds_id"):  # ZeRO stage 3
             raise UnsupportedError(DEEPSPEED)
+        if hasattr(tensor, "_fsdp_flattened"):  # the callbacks get the model without its wrapper
+            raise UnsupportedError(_FSDP1)
         if not is_sharded(tensor):
             continue
         kinds = [type(placement).__name__ for placement in tensor.placements]

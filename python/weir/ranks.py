@@ -43,6 +43,20 @@ class Ranks:
         """
         return [value]
 
+    def require_equal(self, **options: object) -> None:
+        """Refuses ranks that attach with different options: they would wait for each other forever.
+
+        Args:
+            **options: What matters of this rank's options, by name.
+
+        """
+        for rank, theirs in enumerate(given := self.gather(options)):
+            for name in options:
+                if theirs[name] != given[0][name]:
+                    raise UnsupportedError(
+                        f"{name} differs between ranks 0 and {rank}: pass it on every rank"
+                    )
+
     def average_loss(self, loss: float | None, samples: int) -> tuple[float | None, int]:
         """Returns the mean loss of all ranks and its number of samples, as `Losses.summarize`.
 
