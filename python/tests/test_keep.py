@@ -106,6 +106,14 @@ def test_old_states_are_removed_unless_a_checkpoint_has_them(folder):
     assert Script().begin(states[2]) == 2
 
 
+def test_states_are_removed_although_no_round_has_counted(folder):
+    script = Script()
+    for round in range(1, 6):
+        script.begin(b"")
+        script.train(round)
+    assert sorted(os.listdir(folder)) == ["round-4", "round-5"]
+
+
 def test_unusable_states_are_named(folder):
     script = Script()
     script.begin(b"")

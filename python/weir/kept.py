@@ -126,11 +126,11 @@ class Kept:
         name = _read_name(client_state)
         is_loaded = name != self._name and self._load(name)
         self._name = name
+        self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
         if name != _INITIAL:
             # Once a round has counted, only `weir check` returns to the beginning.
             if self._initial is not None and self._initial.tell() > _MAX_INITIAL_BYTES:
                 self._initial = None
-            self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
         elif self._initial is None:
             self._initial = io.BytesIO()
             self._write(self._initial)
