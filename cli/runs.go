@@ -284,6 +284,9 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if _, isGame := j.cfg.Problem.Config.(waterfill.Config); isGame {
 		shows = "the residual beside the certified rate, water levels, who disturbs whom, and who computed when"
 	}
+	if j.cfg.Privacy.Enabled() {
+		shows = "the privacy guarantee, staleness, who took part, and who computed when"
+	}
 	_, isBlock := j.cfg.Aggregate.Weights.(aggregate.Block)
 	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // block weights average nothing, and NaN means unknown
 		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
