@@ -31,7 +31,7 @@ type (
 var others = []other{
 	{testCommands, "TestDocumentedTestsExist", "which checks their names; the steps of .ci/run run the tests"},
 	{`podman build .*|python scripts/flower/.*`, "TestDownloads", "where WEIR_DOWNLOADS is set"},
-	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap)\.yaml.*`, "TestSites", "where WEIR_SITES is set"},
+	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap)\.yaml.*`, "TestTorchftComparison", "where WEIR_TORCHFT is set"},
 	{`pip install .*|pytest`, "step python", "the packages are kept"},
 	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},

@@ -9,9 +9,9 @@ import (
 
 // The documented commands for a GPT across sites start a dozen processes with torch each. They need
 // root, the data set shakespeare in WEIR_DATA, and a Python with torchft and the package weir.
-func TestSites(t *testing.T) {
-	if os.Getenv("WEIR_SITES") == "" {
-		t.Skip("takes ten minutes: WEIR_SITES=1 go test ./scripts -run Sites -v -timeout 30m")
+func TestTorchftComparison(t *testing.T) {
+	if os.Getenv("WEIR_TORCHFT") == "" {
+		t.Skip("takes ten minutes: WEIR_TORCHFT=1 go test ./scripts -run Torchft -v -timeout 30m")
 	}
 	root, err := filepath.Abs("..")
 	if err != nil {
