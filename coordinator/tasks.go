@@ -78,7 +78,8 @@ func (l *leader[T]) selectTask() protocol.Task {
 func (l *leader[T]) updateWorkersReconnectedLocked(s *replica.State[T]) bool {
 	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
 		for i := range uint32(s.Ledger.Clients()) {
-			if s.Ledger.Standing(i).Present && l.clientHosts.get(i) == nil {
+			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
+			if host := l.clientHosts.get(i); s.Ledger.Standing(i).Present && (host == nil || len(host.clients) == 0) {
 				return false
 			}
 		}
