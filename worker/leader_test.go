@@ -39,6 +39,8 @@ type fakeLeader struct {
 	encoder   *compress.Encoder[float64]
 	published []publishedVersion
 
+	deadProcesses []string // their delayed heartbeats are dropped, and so cannot readmit their delayed frames
+
 	conn    transport.Conn
 	node    string
 	term    uint64
@@ -234,6 +236,9 @@ func (l *fakeLeader) hello(m transport.Message) {
 	}
 	sync := protocol.Sync{Refused: l.refusal, Taken: l.taken, Rules: ledger.NewestRules}
 	l.hellos = append(l.hellos, h)
+	if slices.Contains(l.deadProcesses, h.Process) {
+		return
+	}
 	if l.taken != "" {
 		l.send(m.Reply, sync)
 		return

@@ -58,6 +58,7 @@ func (f *faultScenario) restoreAgainAndAgain(restores int) {
 			f.t.Fatal(err)
 		}
 		f.leader.do(func() {
+			f.leader.deadProcesses = append(f.leader.deadProcesses, fmt.Sprint("a", i))
 			for id, s := range f.leader.clients {
 				s.process = "" // what is on its way from the dead arrives nowhere
 				s.gatherSeq, s.gathered, s.report, s.ahead = 0, nil, nil, nil
