@@ -150,7 +150,7 @@ var hints = []hint{
 		follow: []string{"aggregate.max_norm=0"}, less: warnings,
 	},
 	{sets: []string{"aggregate={kind: fedfix, window: 10ms}"}, says: "aggregate.weights=share they always", less: warnings},
-	{sets: []string{inRounds, "local.pipeline=1", "outer={kind: nesterov, momentum: 0.9}"}, says: "try outer.kind=co2", less: warnings},
+	{sets: []string{inRounds, "local.pipeline=1", "outer={kind: nesterov, momentum: 0.9}"}, says: "try outer.momentum=0.2", less: warnings},
 	{sets: []string{"aggregate.combine=clip", "staleness.kind=polynomial"}, says: "try staleness.kind=constant", less: warnings},
 	{
 		sets: []string{"aggregate.combine=clip", "clients.concurrency=4", "selection.kind=size"},

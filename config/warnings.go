@@ -46,7 +46,7 @@ func (c Config) Warnings() []error {
 		warn("outer.lr", "the effective learning rate lr/(1 - momentum) is %s, so training is slower than with plain averaging (%s)", formatNumber(step), suggestion)
 	}
 	if n, ok := c.Outer.Optimiser.(outer.Nesterov); ok && c.Local.Pipeline > 0 && n.Momentum >= maxPipelinedNesterovMomentum {
-		instead := "try outer.kind=co2"
+		instead := "try outer.momentum=0.2"
 		if c.Uses("local.overlap") {
 			instead = "in a script that calls weir.join, use local.overlap instead"
 		}
