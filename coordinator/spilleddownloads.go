@@ -47,7 +47,7 @@ type versionEncoder[T vec.Float] struct {
 // not hold n.mu.
 func (n *node[T]) encodeVersionLocked(number uint64) *cachedDownload {
 	e := &versionEncoder[T]{n: n, number: number}
-	if e.hold() != nil {
+	if e.holdVersion() != nil {
 		return nil
 	}
 	if e.indexFrames() != nil {
@@ -71,7 +71,7 @@ func (e *versionEncoder[T]) indexFrames() (err error) {
 	return nil
 }
 
-func (e *versionEncoder[T]) hold() error {
+func (e *versionEncoder[T]) holdVersion() error {
 	if e.version != nil {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (e *versionEncoder[T]) encodeFrame(i int) error {
 }
 
 func (e *versionEncoder[T]) read(dst []byte, offset int) error {
-	if err := e.hold(); err != nil {
+	if err := e.holdVersion(); err != nil {
 		return err
 	}
 	for i, _ := slices.BinarySearch(e.frameEnds, offset+1); len(dst) > 0; i++ {

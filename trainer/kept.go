@@ -45,8 +45,8 @@ func (k *keptFiles) close() {
 	}
 }
 
-// folder returns a client's folder, which the program creates when it needs it.
-func (k *keptFiles) folder(client int) string {
+// clientFolder returns a client's folder, which the program creates when it needs it.
+func (k *keptFiles) clientFolder(client int) string {
 	if k.parent == "" {
 		return ""
 	}

@@ -51,16 +51,16 @@ func listenForLauncher(childSocket, memory *os.File) *launcherSocket {
 
 func (l *launcherSocket) path() string { return l.listener.Addr().String() }
 
-// serve begins to accept connections. The program must have been started.
-func (l *launcherSocket) serve() {
+// startAccepting begins to accept connections. The program must have been started.
+func (l *launcherSocket) startAccepting() {
 	if l != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		l.cancel = cancel
-		l.goroutines.Go(func() { l.accept(ctx) })
+		l.goroutines.Go(func() { l.acceptConnections(ctx) })
 	}
 }
 
-func (l *launcherSocket) accept(ctx context.Context) {
+func (l *launcherSocket) acceptConnections(ctx context.Context) {
 	for {
 		conn, err := l.listener.AcceptUnix()
 		if err != nil {

@@ -22,7 +22,7 @@ func TestLauncherSocketHandsOverOnce(t *testing.T) {
 	}
 	defer in.Close()
 	l := listenForLauncher(out, in)
-	l.serve()
+	l.startAccepting()
 	defer l.close()
 	if info, err := os.Stat(filepath.Dir(l.path())); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the socket's folder: %v, %v", info, err)

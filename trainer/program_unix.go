@@ -63,18 +63,18 @@ func startProgram(c *Config, number int, env []string) (*program, error) {
 		if p.launcher = listenForLauncher(childSocket, p.memory.File); p.launcher != nil {
 			env = append(env, "WEIR_SOCKET="+p.launcher.path())
 		}
-		err = p.spawn(c, number, childSocket, env)
+		err = p.startChild(c, number, childSocket, env)
 	}
 	if err != nil {
 		p.close()
 		return nil, err
 	}
-	p.launcher.serve()
+	p.launcher.startAccepting()
 	return p, nil
 }
 
-// spawn starts the child process, and passes it its end of the socket.
-func (p *program) spawn(c *Config, number int, socket *os.File, env []string) (err error) {
+// startChild starts the child process, and passes it its end of the socket.
+func (p *program) startChild(c *Config, number int, socket *os.File, env []string) (err error) {
 	p.cmd = exec.Command(c.Command[0], c.Command[1:]...)
 	p.cmd.Dir, p.cmd.Env = c.Dir, append(c.environment(number), env...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log.file, p.log.file

@@ -26,7 +26,7 @@ func (p *pool) welcome(number int) welcomeMessage {
 func (p *pool) rankEnvironment(number int) []string {
 	host, _ := os.Hostname() // without a name, every rank counts as remote
 	env := []string{
-		"WEIR_HOST=" + host, "WEIR_HOST_RANK=" + os.Getenv("RANK"), "WEIR_KEEP=" + p.kept.folder(number),
+		"WEIR_HOST=" + host, "WEIR_HOST_RANK=" + os.Getenv("RANK"), "WEIR_KEEP=" + p.kept.clientFolder(number),
 		"WEIR_SOCKET=", "WEIR_WELCOME=", // hides those of a weir that has started this one
 	}
 	m := p.welcome(number)

@@ -26,9 +26,9 @@ type download[T vec.Float] struct {
 	err        error
 }
 
-// fetch makes one attempt to download and decode a version from any node. The transfer takes at
-// least pace(bytes).
-func (r *modelReader[T]) fetch(
+// fetchVersion makes one attempt to download and decode a version from any node. The transfer takes
+// at least pace(bytes).
+func (r *modelReader[T]) fetchVersion(
 	ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T], pace func(int) time.Duration,
 ) {
 	began := time.Now()
@@ -92,7 +92,7 @@ func (d *download[T]) downloadRest(ctx context.Context, link *downloadLink, from
 	decoder := d.decoder
 	from.part.Have, from.part.Version, from.part.Whole = d.request.Have, decoder.offer.Version, decoder.offer.Whole
 	from.part.From = decoder.decodedBytes + len(decoder.undecoded)
-	err := link.download(ctx, from, decoder.offer.Bytes, decoder)
+	err := link.downloadBytes(ctx, from, decoder.offer.Bytes, decoder)
 	if err == nil && decoder.decodedBytes != decoder.offer.Bytes {
 		err = fmt.Errorf("%w: received %d bytes, but %d were announced", errInvalidOffer, decoder.decodedBytes, decoder.offer.Bytes)
 	}
@@ -127,9 +127,9 @@ type downloadSource struct {
 	hasPieces bool          // the node serves byte ranges
 }
 
-// download passes a download to sink until sink is complete. The download ends at the offset end at
-// the latest.
-func (l *downloadLink) download(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
+// downloadBytes passes a download to sink until sink is complete. The download ends at the offset
+// end at the latest.
+func (l *downloadLink) downloadBytes(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
 	get := l.downloadPieces
 	if !from.hasPieces {
 		get = l.downloadParts

@@ -140,7 +140,7 @@ func FuzzOffer(f *testing.F) {
 		if holds {
 			d.base, d.request.Have = versionOf(4, make([]float64, dim)), 5
 		}
-		r.fetch(t.Context(), n, subjects, &d, func(int) time.Duration { return 0 })
+		r.fetchVersion(t.Context(), n, subjects, &d, func(int) time.Duration { return 0 })
 		if d.err != nil || d.nodeBehind {
 			return
 		}

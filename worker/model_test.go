@@ -195,7 +195,7 @@ func TestPieces(t *testing.T) {
 				}
 				from := downloadSource{conn, subjects.WithSender("w").FetchFrom("node"), protocol.Part{From: 10}, true}
 				got := &byteSink{slices.Clone(model[:10]), size}
-				err = new(downloadLink).download(t.Context(), from, size, got)
+				err = new(downloadLink).downloadBytes(t.Context(), from, size, got)
 				switch {
 				case c.fault == "" && (err != nil || !bytes.Equal(got.bytes, model)):
 					t.Errorf("not the model: %v", err)

@@ -305,7 +305,7 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	}
 	subjects := w.subjects
 	w.goroutines.Go(func() {
-		w.reader.fetch(w.ctx, w.Conn, subjects, d, pace)
+		w.reader.fetchVersion(w.ctx, w.Conn, subjects, d, pace)
 		w.downloadResults <- d // never blocks: the buffer holds the only download
 	})
 }

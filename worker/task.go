@@ -197,5 +197,5 @@ func (a *taskRunner[T]) downloadVersion(ctx context.Context, x []T) error {
 		hasPieces: leader.Parts, // release 0.2.0 introduced both
 	}
 	decoder := reader.newDecoder(x, nil, protocol.Offer{Whole: true, Version: version})
-	return new(downloadLink).download(ctx, from, reader.fullModelBytes, decoder) // an upper bound: a model with zeros is smaller
+	return new(downloadLink).downloadBytes(ctx, from, reader.fullModelBytes, decoder) // an upper bound: a model with zeros is smaller
 }

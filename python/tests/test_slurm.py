@@ -51,14 +51,14 @@ class Slurm(contextlib.ExitStack):
     def __enter__(self):
         super().__enter__()
         unshare = ["unshare", *NAMESPACES, "--fork", "--kill-child", "--mount-proc"]
-        cluster = self._spawn([*unshare, "bash", HERE / "slurm.sh"], "slurm")
+        cluster = self._start_process([*unshare, "bash", HERE / "slurm.sh"], "slurm")
         wait_for(lambda: (self.folder / "slurm/started").exists() or cluster.poll() is not None)
         assert cluster.poll() is None, (self.folder / "slurm.log").read_text()
         first = pytest.importorskip("psutil").Process(cluster.pid).children()[0]
         self.enter = ["nsenter", f"--target={first.pid}", *NAMESPACES, "--wd"]
         return self
 
-    def _spawn(self, command, name):
+    def _start_process(self, command, name):
         with open(self.folder / f"{name}.log", "w") as log:
             process = subprocess.Popen(
                 command, cwd=self.folder, env=self.environment, stdout=log, stderr=log
@@ -68,7 +68,7 @@ class Slurm(contextlib.ExitStack):
         return process
 
     def start(self, name, *command):
-        return self._spawn([*self.enter, *command], name)
+        return self._start_process([*self.enter, *command], name)
 
     def run(self, *command):
         return subprocess.check_output(
