@@ -98,3 +98,20 @@ stop: {versions: 100}`)
 		t.Errorf("%d versions, stopped by %s: %v", s.Versions, s.StoppedBy, err)
 	}
 }
+
+// Two clients take turns. When the first has no budget left, the second rests for ever, although
+// the deadline of the empty round keeps expiring.
+func TestADeadlineDoesNotProlongASimulationWithoutBudget(t *testing.T) {
+	t.Parallel()
+	m := newTeam(t)
+	write(t, filepath.Join(m.dir, "run.yaml"), `
+problem: {kind: program, command: [claims-privacy], processes: 1}
+clients: {count: 2, concurrency: 1, speed: {kind: fixed, median: 10ms}}
+privacy: {kind: sample, rounds: 1}
+aggregate: {kind: fedavg, deadline: 1m, separation: 2}
+stop: {versions: 100}`)
+	m.must("ada", "sim", "run.yaml", "--quiet", "--out", "run")
+	if s, _, err := record.ReadSummary(filepath.Join(m.dir, "run")); err != nil || s.StoppedBy != "budget" || s.Versions != 2 {
+		t.Errorf("%d versions, stopped by %s: %v", s.Versions, s.StoppedBy, err)
+	}
+}

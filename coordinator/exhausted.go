@@ -3,7 +3,6 @@ package coordinator
 import (
 	"slices"
 
-	"weir/aggregate"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -36,9 +35,9 @@ func (l *leader[T]) canAnyClientTrain(state *ledger.Ledger) bool {
 			isExhausted[id] = true
 		}
 	}
-	// Without a deadline, a present client that has no round waits for other clients: it is in a window
-	// that is not full, or it rests.
-	canAdvance := !state.Started() || state.Sealed() || state.Due() != aggregate.Never
+	// A present client that has no round is in a window that is not full, or it rests. Unless a deadline
+	// commits the window, the client waits for other clients.
+	canAdvance := !state.Started() || state.Sealed() || state.CanAdvanceByTime()
 	for id := range uint32(state.Clients()) {
 		standing, isRetired := state.Standing(id), state.Samples(id) == 0
 		mayReturn := !standing.Present && !isExhausted[id] && !isRetired && !l.failures.Aside(id)

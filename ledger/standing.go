@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 
+	"weir/aggregate"
 	"weir/staleness"
 )
 
@@ -63,6 +64,12 @@ func (l *Ledger) Standing(id uint32) Standing {
 
 // Gathered returns the number of updates in the open window.
 func (l *Ledger) Gathered() int { return len(l.windowUpdates) }
+
+// CanAdvanceByTime reports whether the passing of time alone will commit a version or stop the run.
+// Due does not tell: the deadline of an empty window expires again and again, without effect.
+func (l *Ledger) CanAdvanceByTime() bool {
+	return l.Due() != aggregate.Never && (len(l.windowUpdates) > 0 || l.config.Stop.Time > 0)
+}
 
 // Clients returns the number of clients that ever registered.
 func (l *Ledger) Clients() int { return len(l.clients) }

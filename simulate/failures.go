@@ -85,7 +85,7 @@ func (r *run[T]) excludeIfFailing(id uint32) error {
 	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: id})
 }
 
-// stalledError returns the error for a run with no active client and no pending deadline.
+// stalledError returns the error for a run with no active client and no deadline that would commit a version.
 func (r *run[T]) stalledError() error {
 	if r.replica.Ledger.ClientsNeededForSeparation() > 0 {
 		return fmt.Errorf("clients that failed were set aside, and the run is %s", r.replica.Stall())

@@ -234,6 +234,7 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		}
 		r.counters.Events++
 		var err error
+		isStalled := len(r.events) == 0 && !r.replica.Ledger.CanAdvanceByTime()
 		switch due := r.replica.Ledger.Due(); {
 		case len(r.events) > 0 && r.events[0].Time <= due:
 			e := r.events.pop()
@@ -242,9 +243,9 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 				r.events.push(e)
 				r.counters.Events--
 			}
-		case due == aggregate.Never && r.hasExhaustedClient(): // the others are too few for a version
+		case isStalled && r.hasExhaustedClient(): // the others are too few for a version
 			err = r.applyAndExecute(ledger.Command{Kind: ledger.Stop, Time: r.now, Why: replica.StoppedByBudget})
-		case due == aggregate.Never:
+		case isStalled:
 			err = r.stalledError()
 		default:
 			r.now = due
