@@ -15,6 +15,7 @@ type column struct {
 	name                   string
 	fieldIndex, arrayIndex int
 	omitNaN                bool
+	isWithheld             bool // the cell is always written empty; see markWithheldColumns
 }
 
 var (
@@ -27,7 +28,7 @@ func csvColumnsOf[R any]() []column {
 	for i, t := 0, reflect.TypeFor[R](); i < t.NumField(); i++ {
 		tag, omitNaN := strings.CutSuffix(t.Field(i).Tag.Get("csv"), ",omitnan")
 		for item, name := range strings.Fields(tag) {
-			all = append(all, column{name, i, item, omitNaN})
+			all = append(all, column{name: name, fieldIndex: i, arrayIndex: item, omitNaN: omitNaN})
 		}
 	}
 	return all
@@ -57,6 +58,9 @@ func appendRow[R any](b []byte, columns []column, row *R) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
+		if columns[i].isWithheld {
+			continue
+		}
 		switch v := columns[i].fieldValue(from); v.Kind() {
 		case reflect.Int:
 			b = strconv.AppendInt(b, v.Int(), 10)
@@ -76,6 +80,10 @@ func appendRow[R any](b []byte, columns []column, row *R) []byte {
 // parseCell stores cell in the column's field of row. For an invalid cell it returns what was
 // expected, such as "a number".
 func (c *column) parseCell(row reflect.Value, cell string) (want string) {
+	if cell == "" && !c.omitNaN && canBeWithheld(c.name) {
+		c.fieldValue(row).SetZero()
+		return ""
+	}
 	var err error
 	switch v := c.fieldValue(row); v.Kind() {
 	case reflect.Int:

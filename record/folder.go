@@ -42,6 +42,8 @@ type Run struct {
 
 	versionsTable         *csvTable
 	updatesTable          *csvTable
+	versionColumns        []column // this and updateColumns mark the columns that the run withholds
+	updateColumns         []column
 	clientsTable          *csvTable // nil until the first client-side evaluation
 	lastClientEvalVersion uint64    // the version that the clients evaluated last
 	metricColumns         []string  // the metric columns of versions.csv, in order
@@ -124,6 +126,7 @@ func Reopen(dir string) (*Run, error) {
 
 func openRun(dir string, config []byte) (*Run, error) {
 	r := &Run{Dir: dir, Config: config, mayHaveRows: true}
+	r.versionColumns, r.updateColumns = markWithheldColumns(versionColumns, config), markWithheldColumns(updateColumns, config)
 	var err error
 	if r.versionsTable, err = openTable(filepath.Join(dir, versionsFile), columnNames(versionColumns)); err != nil {
 		return nil, err
@@ -155,7 +158,7 @@ func (r *Run) writeVersion(v VersionRow) error {
 	err := r.addMetricColumns(v)
 	if err == nil {
 		t := r.versionsTable
-		err = t.writeLine(appendVersionRow(t.lineBuf[:0], &v, versionColumns[:t.numFixedColumns], r.metricColumns))
+		err = t.writeLine(appendVersionRow(t.lineBuf[:0], &v, r.versionColumns[:t.numFixedColumns], r.metricColumns))
 	}
 	if now := time.Now(); err == nil && now.Sub(r.lastFlushTime) >= flushInterval {
 		r.lastFlushTime = now
@@ -220,7 +223,7 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 			return err
 		}
 	}
-	line := appendRow(t.lineBuf[:0], updateColumns[:t.numFixedColumns], u)
+	line := appendRow(t.lineBuf[:0], r.updateColumns[:t.numFixedColumns], u)
 	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
 		if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {

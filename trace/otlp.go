@@ -147,7 +147,9 @@ func (s *spanExporter) addRound(r roundRow) {
 		b = appendAttribute(b, "weir.staleness", r.Staleness)
 		b = appendAttribute(b, "weir.weight", r.Weight)
 		b = appendAttribute(b, "weir.loss", r.Loss)
-		b = appendAttribute(b, "weir.bytes_up", r.BytesUp)
+		if isFinite(r.BytesUp) {
+			b = appendAttribute(b, "weir.bytes_up", int(r.BytesUp))
+		}
 		b = appendAttribute(b, "weir.bytes_down", r.BytesDown)
 		b = appendBytes(b, fieldSpanLink, s.appendIDs(nil, versionSpanKey(r.Base), versionSpanKey(r.Base)))
 		if errorMessage != "" {

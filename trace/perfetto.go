@@ -54,7 +54,8 @@ const (
 	eventCounter    = 4
 )
 
-// annotation is a debug annotation: a value that viewers show when its event is selected.
+// annotation is a debug annotation: a value that viewers show when its event is selected. A NaN
+// is a missing value, and is omitted.
 type annotation struct {
 	name  string
 	value float64
@@ -87,6 +88,9 @@ func (e *perfettoEncoder) writeEvent(kind, track uint64, at int64, name string, 
 		e.messageBuf = appendFixed64Field(e.messageBuf, fieldEventFlowID, id)
 	}
 	for _, d := range annotations {
+		if math.IsNaN(d.value) {
+			continue
+		}
 		e.annotationBuf = appendBytes(e.annotationBuf[:0], fieldAnnotationName, d.name)
 		e.annotationBuf = appendFixed64Field(e.annotationBuf, fieldAnnotationValue, math.Float64bits(d.value))
 		e.messageBuf = appendBytes(e.messageBuf, fieldEventAnnotation, e.annotationBuf)

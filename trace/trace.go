@@ -32,8 +32,8 @@ type roundRow struct {
 	Staleness int     `csv:"staleness"`
 	Weight    float64 `csv:"weight"`
 	Loss      float64 `csv:"loss,omitnan"`
-	Steps     int     `csv:"steps"`
-	BytesUp   int     `csv:"bytes_up"`
+	Steps     float64 `csv:"steps,omitnan"`    // NaN if withheld
+	BytesUp   float64 `csv:"bytes_up,omitnan"` // NaN if withheld
 	BytesDown int     `csv:"bytes_down"`
 }
 
@@ -128,8 +128,8 @@ func (w *perfettoWriter) writeRound(r roundRow) {
 	track := w.reserveClientTrack(r.Client, at[0], at[3])
 	w.writeEvent(eventSliceBegin, track, at[0], name, w.addUpdateFlowArrow(r),
 		annotation{"base", float64(r.Base)}, annotation{"staleness", float64(r.Staleness)}, annotation{"weight", r.Weight},
-		annotation{"loss", r.Loss}, annotation{"steps", float64(r.Steps)},
-		annotation{"bytes_up", float64(r.BytesUp)}, annotation{"bytes_down", float64(r.BytesDown)})
+		annotation{"loss", r.Loss}, annotation{"steps", r.Steps},
+		annotation{"bytes_up", r.BytesUp}, annotation{"bytes_down", float64(r.BytesDown)})
 	for i, phase := range phaseNames {
 		w.writeEvent(eventSliceBegin, track, at[i], phase, nil)
 		w.writeEvent(eventSliceEnd, track, at[i+1], "", nil)

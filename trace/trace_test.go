@@ -2,7 +2,9 @@ package trace
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"os/exec"
@@ -47,7 +49,7 @@ func TestFlows(t *testing.T) {
 						"/coordinator/bases version %d map[]\n/clients/client %d round %d %v\n/coordinator/versions version %d map[]\n",
 						r.Base, r.Client, r.Seq, map[string]float64{
 							"base": float64(r.Base), "staleness": float64(r.Staleness), "weight": r.Weight, "loss": r.Loss,
-							"steps": float64(r.Steps), "bytes_up": float64(r.BytesUp), "bytes_down": float64(r.BytesDown),
+							"steps": r.Steps, "bytes_up": r.BytesUp, "bytes_down": float64(r.BytesDown),
 						}, r.Version))
 				}
 			})
@@ -181,4 +183,34 @@ func written(t *testing.T, dir string, workers []config.Worker) ([]*event, *reco
 		}
 	}
 	return shown, run
+}
+
+// A private run's trace lacks the values that its record withholds.
+func TestWithheldValuesAreAbsent(t *testing.T) {
+	folder, err := record.Create(t.TempDir(), []byte("privacy: {kind: client}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	update := record.UpdateRow{Seq: 1, Arrived: 1, Verdict: "admitted", Loss: math.NaN(), BytesDown: 100}
+	if err := errors.Join(folder.Version(record.VersionRow{}), folder.Update(update), folder.Close()); err != nil {
+		t.Fatal(err)
+	}
+	shown, run := written(t, folder.Dir, nil)
+	rounds := 0
+	for _, e := range shown {
+		if !strings.HasPrefix(e.name, "round") {
+			continue
+		}
+		rounds++
+		if names := slices.Sorted(maps.Keys(e.details)); !slices.Equal(names, []string{"base", "bytes_down", "staleness", "weight"}) {
+			t.Fatalf("%s has %v", e.name, e.details)
+		}
+	}
+	var spans spanExporter
+	if err := record.EachUpdate(run, spans.addRound); err != nil || rounds == 0 {
+		t.Fatalf("%d rounds, %v", rounds, err)
+	}
+	if bytes.Contains(spans.batch, []byte("weir.bytes_up")) || !bytes.Contains(spans.batch, []byte("weir.bytes_down")) {
+		t.Error("the spans have weir.bytes_up, or lack weir.bytes_down")
+	}
 }

@@ -74,7 +74,7 @@ def _read_rounds(record: Record, project: Project) -> dict[int, RoundMetrics]:
     updates = record.updates()
     reported = {c: c.removeprefix("round_") for c in updates if c.startswith("round_")}
     for row in _rows(updates):
-        if row["version"] > 0:
+        if row["version"] > 0 and not math.isnan(row["samples"]):  # a private run withholds them
             reply = Reply(int(row["client"]), int(row["samples"]), _select(row, reported))
             rounds[project.server_round(int(row["version"]))].trained.append(reply)
     if (record.folder / "clients.csv").exists():
