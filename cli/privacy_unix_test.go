@@ -141,7 +141,8 @@ func checkUpdatesAreHidden(t *testing.T, l *record.Loaded, metrics string) {
 	if len(l.Updates) == 0 || l.Summary.Bytes.Up != 0 || l.Summary.Sites[0].Rows != 0 {
 		t.Errorf("%d updates, and the summary %+v", len(l.Updates), l.Summary)
 	}
-	if zero := regexp.MustCompile(`(?m)^weir_(received_bytes_total|log_since_snapshot_bytes) 0$`); len(zero.FindAllString(metrics, -1)) != 2 {
+	sizes := regexp.MustCompile(`weir_(received_bytes_total|log_since_snapshot_bytes)`)
+	if sizes.MatchString(metrics) || !strings.Contains(metrics, "weir_sent_bytes_total") {
 		t.Errorf("the metrics have the sizes of updates:\n%s", metrics)
 	}
 }

@@ -294,6 +294,7 @@ func (n *node[T]) MetricValues() web.MetricValues {
 		return m
 	}
 	m.Run, m.Node, m.Clients = n.runStatus(), n.nodeStatus(), map[string]int{}
+	_, m.HidesSizes = n.cfg.Run.Privacy.Client()
 	for _, c := range n.clientStatuses() {
 		m.Clients[c.State]++
 	}

@@ -33,6 +33,7 @@ type MetricValues struct {
 	Expires    time.Time      // expiry of the node's certificate; zero without a certificate
 	Alarms     map[string]int // number of active alarms of each kind
 	Free       uint64         // free bytes on the node's disk; 0 if unknown
+	HidesSizes bool           // client-level privacy withholds the sizes of updates
 }
 
 // Verdict holds the labels under which the ledger's decision on an update is counted.
@@ -61,7 +62,8 @@ var metrics = []metric{
 	}),
 	gauge("window_updates", "Updates in the open aggregation window.", func(m *MetricValues) float64 { return float64(m.Run.Window) }),
 	{newDescriptor("update_staleness_versions", "Staleness of admitted updates, in versions."), collectStaleness},
-	counter("received_bytes_total", "Bytes of updates received from clients.", func(m *MetricValues) uint64 { return m.Run.BytesUp }),
+	omitIfSizesAreHidden(counter("received_bytes_total", "Bytes of updates received from clients.",
+		func(m *MetricValues) uint64 { return m.Run.BytesUp })),
 	counter("sent_bytes_total", "Bytes of model versions sent to clients.", func(m *MetricValues) uint64 { return m.Run.BytesDown }),
 	gauge("train_loss", "Mean training loss of the newest version's updates.",
 		func(m *MetricValues) float64 { return m.Run.TrainLoss }),
@@ -118,8 +120,8 @@ var metrics = []metric{
 		func(m *MetricValues) float64 { return float64(m.Node.Applied) }),
 	gauge("raft_commit_index", "Index of the last log entry that this node knows to be committed.",
 		func(m *MetricValues) float64 { return float64(m.Committed) }),
-	gauge("log_since_snapshot_bytes", "Bytes appended to the log since the last snapshot.",
-		func(m *MetricValues) float64 { return float64(m.Node.LogBytes) }),
+	omitIfSizesAreHidden(gauge("log_since_snapshot_bytes", "Bytes appended to the log since the last snapshot.",
+		func(m *MetricValues) float64 { return float64(m.Node.LogBytes) })),
 }
 
 // diskMetrics are the metrics that remain available while the disk hangs.
@@ -146,6 +148,15 @@ func gauge(name, help string, value func(*MetricValues) float64) metric {
 
 func counter(name, help string, value func(*MetricValues) uint64) metric {
 	return labelledCounter(name, help, func(m *MetricValues, set emitFunc) { set(float64(value(m))) })
+}
+
+// omitIfSizesAreHidden wraps a metric that depends on the sizes of updates.
+func omitIfSizesAreHidden(inner metric) metric {
+	return metric{inner.desc, func(m *MetricValues, d *prometheus.Desc, to chan<- prometheus.Metric) {
+		if !m.HidesSizes {
+			inner.collect(m, d, to)
+		}
+	}}
 }
 
 // emitFunc emits one sample with the given label values.

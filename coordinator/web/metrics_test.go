@@ -40,3 +40,12 @@ weir_update_staleness_versions_count 9
 		t.Error(err)
 	}
 }
+
+func TestHiddenSizesAreAbsent(t *testing.T) {
+	for hidesSizes, want := range map[bool]int{false: 2, true: 0} {
+		x := exporter{func() MetricValues { return MetricValues{HidesSizes: hidesSizes} }}
+		if got := testutil.CollectAndCount(x, "weir_received_bytes_total", "weir_log_since_snapshot_bytes"); got != want {
+			t.Errorf("HidesSizes is %v: %d metrics, want %d", hidesSizes, got, want)
+		}
+	}
+}
