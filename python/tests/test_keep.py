@@ -14,7 +14,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 import weir
 from weir.binding import Module
-from weir.kept import Kept
+from weir.kept import Kept, record_first_round
 from weir.notices import UnsupportedError, take_warning
 from weir.ranks import Ranks
 
@@ -112,6 +112,18 @@ def test_states_are_removed_although_no_round_has_counted(folder):
         script.begin(b"")
         script.train(round)
     assert sorted(os.listdir(folder)) == ["round-4", "round-5"]
+
+
+def test_only_an_earlier_process_makes_a_restart(folder, monkeypatch):
+    assert record_first_round(3) == 3  # rounds 1 and 2 dropped out
+    assert record_first_round(3) == 3  # a crash in the first round loses nothing
+    assert record_first_round(5) == 3
+    assert record_first_round(1) == 1  # the run begins anew
+    assert record_first_round(2) == 1
+    monkeypatch.setenv("WEIR_KEEP", str(folder / "first-round"))  # not a folder
+    assert record_first_round(3) == 1
+    monkeypatch.delenv("WEIR_KEEP")
+    assert record_first_round(3) == 1
 
 
 def test_unusable_states_are_named(folder):

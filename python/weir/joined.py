@@ -468,12 +468,8 @@ class Joined:
         is_restored = False
         if self._kept is not None:
             is_restored = self._kept.restore(state, message.get("retain") or [])
-        elif self._round == 0 and message["round"] > 1:
-            warn(
-                f"keep is not set, and the script of client {self.client} has started at round "
-                f"{message['round']} with a new optimiser, schedule and data position. To restore "
-                "them after a restart, pass keep to attach or to the callback"
-            )
+        elif self._round == 0 and self._wire is not None:
+            self._warn_if_restarted(message["round"])
         self._round = message["round"]
         self._steps_per_round = self._fixed_steps or message.get("steps") or self._steps_per_round
         if is_restored and self._overlap is not None and self._overlap.steps:
@@ -482,6 +478,17 @@ class Joined:
             self._begin_overlap()
         else:
             self._train_from_version()
+
+    def _warn_if_restarted(self, round: int) -> None:
+        """Warns, in a process's first round, if an earlier process had state that is now lost."""
+        from weir.kept import record_first_round
+
+        if record_first_round(round) < round:
+            warn(
+                f"keep is not set, and the script of client {self.client} has started at round "
+                f"{round} with a new optimiser, schedule and data position. To restore "
+                "them after a restart, pass keep to attach or to the callback"
+            )
 
     def _train_from_version(self) -> None:
         """Begins the round, or its rest after the overlap, from the version in the module."""

@@ -26,6 +26,7 @@ from weir.ranks import Ranks
 
 _MAX_INITIAL_BYTES = 16 << 20
 _PREFIX = "round-"
+_FIRST_ROUND_FILE = "first-round"
 _INITIAL = ""  # the name of the state before the first round
 _UNSAVED = None  # the name of a state that has no files
 
@@ -219,6 +220,30 @@ class Kept:
             for name in sorted(others, key=lambda name: float(name.removeprefix(_PREFIX)))[:-1]:
                 if name not in retained:
                     shutil.rmtree(self._folder / name, ignore_errors=True)
+
+
+def record_first_round(round: int) -> int:
+    """Records that a process begins to train, and returns the first round that any process began.
+
+    The round's number alone does not reveal a restart: the earlier rounds of a client that dropped
+    out may never have reached the script. If the client's folder is unusable, the result is 1.
+
+    Args:
+        round: Number of this process's first round.
+
+    """
+    if not (folder := os.environ.get("WEIR_KEEP")):
+        return 1
+    path = Path(folder) / _FIRST_ROUND_FILE
+    with contextlib.suppress(OSError, ValueError):
+        if (first := int(path.read_text())) <= round:
+            return first
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"{round}\n")
+    except OSError:
+        return 1
+    return round
 
 
 _DISCARD_ADVICE = "To continue with a new optimiser and data position, remove that folder"
