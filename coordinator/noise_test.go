@@ -19,6 +19,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/replay"
+	"weir/record"
 	"weir/replica"
 )
 
@@ -67,10 +68,39 @@ func (l *lab) agreedDigest() string {
 	return r.Digest
 }
 
-// Through failovers and snapshots, all nodes and a replay add the same noise. Every leader has its
-// own key, which appears in no record and no log line.
+// checkSeparation checks that the run did not stall, and that the closest two updates of any client
+// are exactly the separation apart: a run that never reaches the limit proves nothing.
+func (l *lab) checkSeparation(id string) {
+	l.t.Helper()
+	run, err := record.Open(filepath.Join(l.dir, id, "run"))
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	if s := run.Summary; s.StoppedBy != "versions" { // a resting client that is selected blocks its slot
+		l.t.Fatalf("%s: stopped by %s at version %d", id, s.StoppedBy, s.Versions)
+	}
+	minGap, lastVersions := run.Summary.Versions, map[int]uint64{}
+	for _, u := range run.Updates {
+		if u.Version == 0 {
+			continue
+		}
+		if last := lastVersions[u.Client]; last > 0 {
+			minGap = min(minGap, u.Version-last)
+		}
+		lastVersions[u.Client] = u.Version
+	}
+	if want := uint64(l.cfg.Aggregate.Separation); minGap != want {
+		l.t.Errorf("%s: the closest updates of a client are %d versions apart, want %d", id, minGap, want)
+	}
+}
+
+// Through failovers and snapshots, all nodes and a replay add the same noise, and keep the
+// separation that it was planned for. Every leader has its own key, which appears in no record and
+// no log line.
 func TestNoiseAgreesAcrossFailovers(t *testing.T) {
-	cfg := loadConfig(t, privateYAML, "compress={kind: topk, feedback: ec}")
+	// A round lasts one version, so it is shorter than a rest, and every client is needed.
+	cfg := loadConfig(t, privateYAML, "compress={kind: topk, feedback: ec}",
+		"clients={count: 8, concurrency: 2, speed: {kind: fixed, median: 500ms}}", "aggregate.separation=4", "stop.time=1m")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
 		core, lines := observer.New(zap.DebugLevel)
@@ -85,6 +115,9 @@ func TestNoiseAgreesAcrossFailovers(t *testing.T) {
 		}
 		l.end()
 		l.agreedDigest()
+		for _, id := range l.ids {
+			l.checkSeparation(id)
+		}
 		keys := l.noiseKeys()
 		slices.SortFunc(keys, bytes.Compare)
 		if n := len(keys); n < 3 || len(slices.CompactFunc(keys, bytes.Equal)) != n {
