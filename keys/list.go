@@ -2,7 +2,9 @@ package keys
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 )
@@ -20,6 +22,9 @@ func List(dir string) ([]UserStatus, error) {
 	m, err := openIssuer(dir, 0)
 	if err != nil {
 		return nil, err
+	}
+	if _, err := os.Lstat(pendingUpdatePath(dir)); err == nil {
+		return nil, fmt.Errorf("%s: `weir keys add` was interrupted: run it again to complete the change", dir)
 	}
 	var all []UserStatus
 	for _, u := range m.users {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -73,23 +74,40 @@ func randomToken() string {
 }
 
 // Add updates the key folders in dir after a change of the cluster. It creates the missing folders,
-// recreates the folders named in renew, and gives every node the new users.json.
+// recreates the folders named in renew, and gives every node the new users.json. It first completes
+// an earlier Add that was interrupted, and returns that call's changes too.
 func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []string) ([]FolderChange, error) {
-	m, err := openIssuer(dir, certLifetime)
-	if err != nil {
-		return nil, err
-	}
 	wanted := clusterUsers(c)
 	for _, name := range renew {
 		if !slices.ContainsFunc(wanted, func(w FolderChange) bool { return w.Name == name }) {
 			return nil, fmt.Errorf("%s: is not a node, a worker or the operator of this cluster", name)
 		}
 	}
+	earlier, err := installPendingUpdate(dir)
+	if err != nil {
+		return nil, err
+	}
+	m, err := openIssuer(dir, certLifetime)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.stageUpdate(wanted, renew); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(filepath.Join(dir, pendingFolder)))
+	}
+	made, err := installPendingUpdate(dir)
+	if err != nil {
+		return nil, err
+	}
+	return mergeChanges(earlier, made), nil
+}
+
+// stageUpdate prepares all changes in the pending folder, and changes no key folder.
+func (m *issuer) stageUpdate(wanted []FolderChange, renew []string) error {
 	if slices.ContainsFunc(m.users, func(u User) bool { return u.Role == Node && !containsUser(wanted, u) }) {
 		renew = append(slices.Clone(renew), operatorName) // the removed node has seen the operator's token
 	}
 	for _, w := range wanted {
-		if w.Role == Node && hasHostChanged(filepath.Join(dir, w.Name), w.Host) {
+		if w.Role == Node && hasHostChanged(filepath.Join(m.dir, w.Name), w.Host) {
 			renew = append(slices.Clone(renew), w.Name)
 		}
 	}
@@ -99,7 +117,7 @@ func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []strin
 		at := slices.IndexFunc(m.users, func(u User) bool { return u.Name == w.Name && u.Role == w.Role })
 		if at < 0 || slices.Contains(renew, w.Name) {
 			if err := m.createFolder(&w, at >= 0); err != nil {
-				return nil, err
+				return err
 			}
 			made = append(made, w)
 		} else {
@@ -108,27 +126,20 @@ func Add(dir string, c config.Cluster, certLifetime time.Duration, renew []strin
 		users = append(users, w.User)
 	}
 	if bytes.Equal(mustEncodeJSON(users), mustEncodeJSON(m.users)) {
-		return made, nil
+		return nil
 	}
 	for _, w := range wanted {
-		isNew := slices.ContainsFunc(made, func(n FolderChange) bool { return n.Name == w.Name })
-		if w.Role != Node {
-			continue
-		}
-		if err := replaceFile(filepath.Join(dir, w.Name, usersFile), mustEncodeJSON(users)); err != nil {
-			return nil, err
-		}
-		if !isNew {
-			w.Folder, w.Changed = filepath.Join(dir, w.Name), true
+		if w.Role == Node && !containsUser(made, w.User) {
+			w.Changed = true
 			made = append(made, w)
 		}
 	}
 	for _, u := range m.users {
 		if !containsUser(wanted, u) {
-			made = append(made, FolderChange{User: u, Folder: filepath.Join(dir, u.Name), Removed: true})
+			made = append(made, FolderChange{User: u, Removed: true})
 		}
 	}
-	return made, replaceFile(filepath.Join(dir, authorityFolder, usersFile), mustEncodeJSON(users))
+	return replaceFile(pendingUpdatePath(m.dir), mustEncodeJSON(pendingUpdate{Users: users, Changes: made}))
 }
 
 // hasHostChanged reports whether the certificate in a node's folder is not valid for host. It
@@ -181,7 +192,7 @@ func openIssuer(dir string, certLifetime time.Duration) (*issuer, error) {
 	return m, readJSON(filepath.Join(caDir, usersFile), &m.users)
 }
 
-// createFolder creates the key folder for w, and fills in w's public credentials and their expiry.
+// createFolder stages the key folder for w, and fills in w's public credentials and their expiry.
 func (m *issuer) createFolder(w *FolderChange, overwrite bool) error {
 	w.Folder = filepath.Join(m.dir, w.Name)
 	if _, err := os.Lstat(w.Folder); err == nil && !overwrite {
@@ -223,27 +234,21 @@ func (m *issuer) createFolder(w *FolderChange, overwrite bool) error {
 			return err
 		}
 		w.Certificate = publicKeyHash(cert)
-		files[usersFile] = mustEncodeJSON([]User{}) // Add writes the list when it is known
 	}
-	return writeFolder(w.Folder, files)
+	return writeFolder(stagedFolderPath(m.dir, w.Name), files)
 }
 
-// writeFolder writes a folder through a temporary one, and replaces any folder of the same name.
+// writeFolder creates a folder with the given files, which only its owner can read.
 func writeFolder(dir string, files map[string][]byte) error {
-	tempDir, err := os.MkdirTemp(filepath.Dir(dir), ".keys-") // readable only by its owner
-	if err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	defer os.RemoveAll(tempDir) //nolint:errcheck // after success it has been renamed
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(tempDir, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			return err
 		}
 	}
-	if err := os.RemoveAll(dir); err != nil {
-		return err
-	}
-	return os.Rename(tempDir, dir)
+	return nil
 }
 
 // replaceFile writes a file atomically. It recreates the file's folder if that has been moved away.
