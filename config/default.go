@@ -211,10 +211,15 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.Compress.Lossless() {
 		d.addImpliedSettings("compress.feedback=econtrol")
 	}
-	switch {
-	case !c.hasAdaptiveMemory():
-	case c.InFlight() == c.Clients.Count: // no sampling noise, against which a lower weight would help
+	if !c.hasAdaptiveMemory() {
+		return
+	}
+	if !c.Compress.Lossless() { // a compressed difference has only a part of the change
 		d.addImpliedSettings("aggregate.fresh=1")
+	}
+	switch {
+	case c.InFlight() == c.Clients.Count: // no sampling noise, against which a lower weight would help
+		d.addImpliedSettings("aggregate.fresh=0.8")
 	case c.Clients.Count <= maxClientsSelectedBySize: // the largest terms of the memory are then renewed most often
 		d.addImpliedSettings("selection.kind=size")
 	}

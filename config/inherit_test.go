@@ -37,7 +37,7 @@ var changedDefaults = []struct{ file, then string }{
 	},
 	{
 		"compress: {kind: topk}\nselection: {kind: heteroselect, adapt_density: true}",
-		"compress: {kind: topk}\nselection: {kind: heteroselect, adapt_density: true, headroom: 0}",
+		"compress: {kind: topk}\nselection: {kind: heteroselect, adapt_density: true, headroom: 0}\naggregate: {fresh: 0.5}",
 	},
 	{"aggregate: {kind: fedasync, weights: identical}", "aggregate: {kind: fedasync, weights: identical}\nstaleness: {kind: constant}"},
 }

@@ -15,7 +15,6 @@ func (c Config) Ledger() ledger.Config {
 		Clients:     c.Clients.Count,
 		Concurrency: c.InFlight(),
 		Dropouts:    c.Clients.Dropout > 0 || c.Clients.Machines != nil || c.Local.Pipeline > 0, // measured cycle times vary
-		Lossy:       !c.Compress.Lossless(),
 		Aggregate:   c.Aggregate,
 		Staleness:   c.Staleness,
 		Selection:   c.Selection,

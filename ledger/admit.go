@@ -70,6 +70,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	l.markUpdateReceived(c.Client)
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
+	d.FromSlowClient = l.classifyClient(c.Client, d.Staleness)
 	scaling := l.observeNorms(&c)
 	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
 		d.Verdict, d.Reason = Late, TooOld

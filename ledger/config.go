@@ -47,9 +47,8 @@ func (r Rules) IsSupported() bool { return r == FirstRules || r >= RulesV3 && r 
 type Config struct {
 	Rules       Rules
 	Seed        uint64
-	Clients     int  // expected number of clients, for preallocation; any number may register
-	Concurrency int  // maximum number of clients that train at the same time, at least 1
-	Lossy       bool // updates are compressed with a loss
+	Clients     int // expected number of clients, for preallocation; any number may register
+	Concurrency int // maximum number of clients that train at the same time, at least 1
 	Dropouts    bool
 	SizedLater  bool // clients state their sizes with their first updates (Command.Size)
 	Aggregate   aggregate.Config

@@ -78,6 +78,8 @@ type Decision struct {
 	Regrets   bool             // the update memory must be reset: it holds an oversized earlier update of this client
 	// OversizedClients lists other clients whose earlier update requires such a reset.
 	OversizedClients []uint32
+	// FromSlowClient is set if the decoded update also belongs in the slow clients' part of the update memory.
+	FromSlowClient bool
 }
 
 // Commit describes the server step that produces a new version: x_{Version} = x_{Version-1} -
@@ -96,7 +98,9 @@ type Commit struct {
 
 	MemorySamples float64 // divisor of the update memory's sum of n_i h_i
 	Uptake        float64 // mean fraction of delta_i - h_i that the window's clients sent
-	Fresh         float64 // weight of the window's differences: aggregate.fresh, or more with a dominant client
+	Fresh         float64 // weight of the window's differences: aggregate.fresh, or more with a slow client
+	FastFraction  float64 // fraction of the step that follows only the fast clients' part of the update memory
+	FastSamples   float64 // divisor of that part
 }
 
 // Weight returns an update's final aggregation weight, excluding the server learning rate.

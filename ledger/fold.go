@@ -69,9 +69,9 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 }
 
 // Add decides on an update whose frames are already verified, and adds it to the sum. The decision
-// is nil if the update is not admitted with a non-zero weight, or arrives after its window's
-// deadline; the sum is then unchanged. After a nil decision or a commit, Add must not be called
-// again before the next Fork.
+// is nil if the update is not admitted with a non-zero weight, arrives after its window's
+// deadline, or is needed individually (slow.go); the sum is then unchanged. After a nil decision or a
+// commit, Add must not be called again before the next Fork.
 func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	c.Verified = true
 	if !f.ledger.Known(c.Client) || c.Fault != None || f.ledger.Due() < c.Time {
@@ -83,7 +83,7 @@ func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	}
 	c.Norm, c.StatisticsNorm = f.model.Norm(frames), f.model.statisticsNorm(frames)
 	d := f.ledger.Apply(c)
-	if d.Verdict != Admitted || d.Weight == 0 {
+	if d.Verdict != Admitted || d.Weight == 0 || d.FromSlowClient {
 		return Trace{}, nil
 	}
 	f.model.decodeAsDecided(frames, d, f.ledger.Samples(c.Client))
@@ -116,7 +116,7 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 		return nil
 	}
 	d := m.Ledger.Apply(c)
-	if d.Verdict != Admitted {
+	if d.Verdict != Admitted || d.FromSlowClient {
 		return nil
 	}
 	if d.Regrets && m.Ledger.Rules() >= RulesV4 {

@@ -43,6 +43,9 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 		if m.semanticsVersion > FirstRules {
 			all = append(all, m.updateMemory.subsamples[:]...)
 		}
+		if m.semanticsVersion >= RulesV4 {
+			all = append(all, m.updateMemory.slowEstimateSum)
+		}
 		scalars = append(scalars, m.updateMemory.windowSampleCount, float64(boolToUint(m.updateMemory.resetPending)))
 	}
 	if m.averagesStatistics() {
@@ -214,7 +217,10 @@ func (m *Model[T]) copyOnWrite() {
 	if m.downlink != nil {
 		m.downlink.exactModel = vec.Clone(m.downlink.exactModel)
 	}
-	if m.updateMemory != nil {
-		m.updateMemory.weightedEstimateSum = vec.Clone(m.updateMemory.weightedEstimateSum)
+	if u := m.updateMemory; u != nil {
+		u.weightedEstimateSum, u.subsamples = vec.Clone(u.weightedEstimateSum), [2][]T{slices.Clone(u.subsamples[0]), slices.Clone(u.subsamples[1])}
+		if u.slowEstimateSum != nil {
+			u.slowEstimateSum = vec.Clone(u.slowEstimateSum)
+		}
 	}
 }

@@ -63,8 +63,8 @@ type Ledger struct {
 	medianNorms         medianNorms
 	verdictCounts       Counts
 	stalenessHistogram  staleness.Histogram // staleness of the admitted updates
-	stepScale           aggregate.Stride    // adaptive step size state; used if adaptiveStepParams is not nil
-	needsMemoryCosine   bool                // see Compares
+	stepScale           aggregate.Stride    // adaptive step size state; used if Config.hasAdaptiveStep
+	needsCosine         bool                // see Compares
 	clientMemoryTerms   memoryTerms         // the clients' terms in the update memory
 	modelPath           *staleness.Path     // distance that the model has moved; nil unless the staleness rule needs it
 

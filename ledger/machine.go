@@ -108,6 +108,7 @@ func (m *Machine[T]) commit(d *Decision) {
 		rate := d.Commit.Rate * m.Ledger.config.Schedule.Factor(d.Commit.Version-1)
 		if u := m.Model.updateMemory; u != nil {
 			u.emaCoefficient, u.Fresh = d.Commit.Uptake, d.Commit.Fresh
+			u.fastFraction, u.fastSampleCount = d.Commit.FastFraction, d.Commit.FastSamples
 			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
 				m.Ledger.clearMemoryTerms()
 			}
@@ -126,8 +127,17 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 	if m.Ledger.Measures() {
 		m.Ledger.Moved(m.Model.lastStepNorm)
 	}
-	if m.Ledger.Compares() {
-		m.Ledger.Turned(m.Model.updateMemory.recordSubsampleAndCosine(m.Model.sampledParamIndices, m.Ledger.Rules()))
+	switch u := m.Model.updateMemory; {
+	case m.Ledger.config.limitsReuse():
+		if !m.Ledger.favoursFastClients() {
+			u.slowEstimateSum = nil
+		}
+		m.Ledger.clientMemoryTerms.fastCosine = u.measureFastCosine(m.Model.sampledParamIndices)
+		if u.addToPeriod(m.Model.sampledGradient); m.Ledger.Compares() {
+			m.Ledger.Turned(u.finishPeriod())
+		}
+	case m.Ledger.Compares():
+		m.Ledger.Turned(u.recordSubsampleAndCosine(m.Model.sampledParamIndices))
 	}
 	if m.Model.diverged {
 		m.Ledger.stop(d, "diverged")

@@ -11,16 +11,21 @@ import (
 type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
 	weightedEstimateSum []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
+	slowEstimateSum     []T     // the slow clients' part of that sum, including the open window; nil if there is none (slow.go)
 	windowSampleCount   float64 // total sample count of the clients in the open window
 	emaCoefficient      float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
 	tileBuffer          [tileLen]T
-	resetPending        bool   // reset the memory at the next commit: a client has lost its h_i, which only it knew
-	subsamples          [2][]T // the last two subsamples of weightedEstimateSum, newest first, for recordSubsampleAndCosine; never modified
+	resetPending        bool // reset the memory at the next commit: a client has lost its h_i, which only it knew
+	// subsamples are the vectors that adapt the step scale, newest first: the summed pseudo-gradients of
+	// two periods, or before RulesV4 two values of weightedEstimateSum.
+	subsamples [2][]T
+
+	fastFraction, fastSampleCount float64 // Commit.FastFraction and Commit.FastSamples
 
 	// These factors apply to the commit in progress: freshWeight scales the window's sum for
-	// parameters, statisticsWeight scales it for statistics, and memoryWeight scales
-	// weightedEstimateSum.
-	freshWeight, statisticsWeight, memoryWeight T
+	// parameters, statisticsWeight scales it for statistics, memoryWeight scales
+	// weightedEstimateSum, and fastWeight scales the fast clients' part of that.
+	freshWeight, statisticsWeight, memoryWeight, fastWeight T
 }
 
 // enableUpdateMemory makes the model keep an update memory. Call it before the first update.
@@ -42,7 +47,8 @@ func (m *Model[T]) scheduleMemoryReset(client uint32) {
 func (u *updateMemory[T]) prepareCommit(totalSamples float64) {
 	u.freshWeight = T(u.Fresh / u.emaCoefficient / u.windowSampleCount)
 	u.statisticsWeight = T(1 / u.emaCoefficient / u.windowSampleCount)
-	u.memoryWeight = T(1 / totalSamples)
+	u.memoryWeight = T((1 - u.fastFraction) / totalSamples)
+	u.fastWeight = T(u.fastFraction / max(1, u.fastSampleCount))
 }
 
 // blendIntoGradient adds a tile of the window's sum, starting at coordinate lo, to the memory, and
@@ -58,6 +64,10 @@ func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
 	vec.Scale(sum, fresh)
 	vec.Axpy(sum, u.memoryWeight, total)
 	vec.Add(total[:n], u.tileBuffer[:n])
+	if u.fastWeight > 0 && u.slowEstimateSum != nil {
+		vec.Sub(u.tileBuffer[:n], total[:n], u.slowEstimateSum[lo:][:n])
+		vec.Axpy(sum, u.fastWeight, u.tileBuffer[:n])
+	}
 }
 
 // finishMemoryWindow prepares the update memory for the next window, and performs a pending reset.
@@ -66,6 +76,7 @@ func (m *Model[T]) finishMemoryWindow() {
 	u.windowSampleCount = 0
 	if u.resetPending {
 		vec.Clear(u.weightedEstimateSum)
+		u.slowEstimateSum = nil
 		u.resetSubsamples(m.numTrainableParams)
 		for i := range m.feedbackCursors {
 			m.feedbackCursors[i].Epoch, m.feedbackCursors[i].Step = m.feedbackCursors[i].Epoch+1, 0

@@ -134,6 +134,9 @@ func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scra
 	if _, ok := cfg.Aggregate.Memory.(aggregate.MeanMemory); ok {
 		state++
 	}
+	if cfg.limitsReuse() {
+		state++ // the slow clients' part of the update memory
+	}
 	if cfg.Aggregate.UsesProgram() { // a snapshot shares the updates
 		scratch += 1 + cmp.Or(aggregate.Quota(cfg.Aggregate.Policy), cfg.Concurrency)
 	}

@@ -33,10 +33,8 @@ func (m *Model[T]) ReadSnapshot(in io.Reader) error {
 		next = &Version[T]{X: make([]T, len(next.X)), refCount: 1}
 	}
 	next.Number, next.Bytes = r.Uint64(), 0
-	for _, v := range append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).stateVectors...) {
-		if err := readVector(in, v); err != nil {
-			return fmt.Errorf("%w: %w", ErrSnapshot, err)
-		}
+	if err := m.readVectors(in, next); err != nil {
+		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	if m.noise != nil {
 		if err := m.noise.ReadSnapshot(in); err != nil {
@@ -50,15 +48,31 @@ func (m *Model[T]) ReadSnapshot(in io.Reader) error {
 	return m.restoreScalarsAndClients(wire.Reader{Rest: rest}, next)
 }
 
-// readVector reads a vector's length, which must be that of v, and then its values into v.
-func readVector[T vec.Float](in io.Reader, v []T) error {
-	var length uint64
-	if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
-		return err
+// readVectors reads the parameters of next and the model's other vectors, each after its length.
+func (m *Model[T]) readVectors(in io.Reader, next *Version[T]) error {
+	all := append([][]T{next.X, m.sum.materialise()}, m.snapshotView(next).stateVectors...)
+	for i, v := range all {
+		var length uint64
+		if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
+			return err
+		}
+		if u := m.updateMemory; u != nil && m.semanticsVersion >= RulesV4 && i == len(all)-1 { // the slow clients' part may be empty
+			if v = nil; length > 0 {
+				v = make([]T, len(next.X))
+			}
+			u.slowEstimateSum = v
+		}
+		if length != uint64(len(v)) {
+			return fmt.Errorf("a stored vector has %d values, expected %d", length, len(v))
+		}
+		if err := readValues(in, v); err != nil {
+			return err
+		}
 	}
-	if length != uint64(len(v)) {
-		return fmt.Errorf("a stored vector has %d values, expected %d", length, len(v))
-	}
+	return nil
+}
+
+func readValues[T vec.Float](in io.Reader, v []T) error {
 	buffer := make([]byte, min(len(v), writeChunkLen)*vec.Size[T]())
 	for chunk := range slices.Chunk(v, writeChunkLen) {
 		b := buffer[:len(chunk)*vec.Size[T]()]

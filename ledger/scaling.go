@@ -121,4 +121,7 @@ func (m *Model[T]) readScaledStatistics(frames []compress.Frame) []T {
 func (m *Model[T]) decodeAsDecided(frames []compress.Frame, d *Decision, samples float64) {
 	m.statistics.scaling.factor = d.Scaling.Statistics
 	m.Decode(frames, d.Weight, samples)
+	if d.FromSlowClient {
+		m.addToSlowPart(frames, samples)
+	}
 }

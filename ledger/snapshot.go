@@ -85,7 +85,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.Staleness.Cutoff > 0 {
 		l.appendCancellableRounds(&w)
 	}
-	if l.config.adaptiveStepParams() != nil {
+	if l.config.hasAdaptiveStep() {
 		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates), math.Float64bits(l.stepScale.Lag))
 	}
 	if l.config.tracksMemoryTerms() {
@@ -180,7 +180,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			}
 		}
 	}
-	if l.config.adaptiveStepParams() != nil {
+	if l.config.hasAdaptiveStep() {
 		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64()), Lag: r.Float()}
 	}
 	if l.clientMemoryTerms = (memoryTerms{}); l.config.tracksMemoryTerms() {

@@ -18,16 +18,20 @@ const (
 	// toleratedAbsenceMultiplier times the longest absence from which any client has returned is
 	// tolerated in any case, so that fleets with regular downtime keep their memory.
 	toleratedAbsenceMultiplier = 2
+	// maxAbsentShare is the data share of disconnected clients above which no absence is tolerated: the
+	// others are too few to balance their stored updates.
+	maxAbsentShare = 2. / 3
 )
 
 // memoryTerm describes one client's term n_i h_i in the update memory.
 type memoryTerm struct {
-	memoryWeightAtLastChange float64 // memoryTerms.cumulativeMemoryWeight when the term last changed
+	memoryWeightAtLastChange float64 // memoryTerms.sampleWeight when the term last changed
 	weight                   float64 // weight with which the client's updates had entered the model by memoryWeightAtLastChange
 	// absentSinceVersion is 1 + the version at which the client left, or at which a round of the
 	// client ended without a decoded update. It is 0 once an update has been decoded again.
 	absentSinceVersion uint64
 	inUpdateMemory     bool // H holds an update of the client
+	speed              speedClass
 }
 
 // memoryTerms is the ledger's account of the update memory.
@@ -36,6 +40,34 @@ type memoryTerms struct {
 	cumulativeMemoryWeight float64      // weight with which a sample in H has entered the model, summed over all versions
 	longestAbsenceVersions uint64       // in versions, among the absences that have ended
 	missingSampleCount     uint64       // samples of the clients that are away and not in H; follows from byClient
+
+	// These fields serve the adaptive step size: stepsize.go and slow.go.
+	fastSampleCount, slowSampleCount uint64  // samples of the clients of each speedClass; follow from byClient
+	cumulativeFastWeight             float64 // further weight with which a fast client's sample has entered the model
+	reuseNorm, fastReuseNorm         float64 // see measureReuse: over all clients, and over the fast ones as if they had all data
+	fastCosine                       float64 // the last result of measureFastCosine
+	spentBudget                      float64 // see fastStepBudget
+}
+
+// sampleWeight returns the cumulative weight of a sample in the term t.
+func (terms *memoryTerms) sampleWeight(t *memoryTerm) float64 {
+	if t.speed == fastClient {
+		return terms.cumulativeMemoryWeight + terms.cumulativeFastWeight
+	}
+	return terms.cumulativeMemoryWeight
+}
+
+// sampleCounter returns the counter that includes the samples of a term's client, or nil.
+func (terms *memoryTerms) sampleCounter(t *memoryTerm) *uint64 {
+	switch {
+	case t.speed == fastClient:
+		return &terms.fastSampleCount
+	case t.speed == slowClient:
+		return &terms.slowSampleCount
+	case t.absentSinceVersion > 0 && !t.inUpdateMemory:
+		return &terms.missingSampleCount
+	}
+	return nil
 }
 
 func (c *Config) tracksMemoryTerms() bool {
@@ -48,27 +80,32 @@ func (l *Ledger) lacksMemoryTerm(id uint32) bool {
 	return len(l.clientMemoryTerms.byClient) > 0 && !l.clientMemoryTerms.byClient[id].inUpdateMemory
 }
 
-// changeMemoryTerm calls change on a client's term, if the run tracks terms, and updates
-// missingSampleCount.
+// changeMemoryTerm calls change on a client's term, if the run tracks terms, and updates the counters
+// of samples.
 func (l *Ledger) changeMemoryTerm(id uint32, change func(*memoryTerm)) {
-	if len(l.clientMemoryTerms.byClient) > 0 {
-		l.clientMemoryTerms.missingSampleCount -= l.missingSamples(id)
-		change(&l.clientMemoryTerms.byClient[id])
-		l.clientMemoryTerms.missingSampleCount += l.missingSamples(id)
+	terms := &l.clientMemoryTerms
+	if len(terms.byClient) == 0 {
+		return
+	}
+	t := &terms.byClient[id]
+	if counter := terms.sampleCounter(t); counter != nil {
+		*counter -= l.clients[id].sampleCount
+	}
+	change(t)
+	if counter := terms.sampleCounter(t); counter != nil {
+		*counter += l.clients[id].sampleCount
 	}
 }
 
-func (l *Ledger) missingSamples(id uint32) uint64 {
-	if t := &l.clientMemoryTerms.byClient[id]; t.absentSinceVersion == 0 || t.inUpdateMemory {
-		return 0
-	}
-	return l.clients[id].sampleCount
+// settleMemoryTerm adds the weight that a client's term has had since its last change to t.weight.
+func (l *Ledger) settleMemoryTerm(id uint32, t *memoryTerm) {
+	t.weight, t.memoryWeightAtLastChange = l.totalAppliedWeight(id), l.clientMemoryTerms.sampleWeight(t)
 }
 
 // resizeMemoryTerm sets a client's sample count, which is the factor of its term.
 func (l *Ledger) resizeMemoryTerm(id uint32, samples uint64) {
 	l.changeMemoryTerm(id, func(t *memoryTerm) {
-		t.weight, t.memoryWeightAtLastChange = l.totalAppliedWeight(id), l.clientMemoryTerms.cumulativeMemoryWeight
+		l.settleMemoryTerm(id, t)
 		l.clients[id].sampleCount = samples
 	})
 	l.clients[id].sampleCount = samples // also in a run that tracks no terms
@@ -100,7 +137,8 @@ func (l *Ledger) lastUpdateReuseCount(id uint32) float64 {
 	if l.lacksMemoryTerm(id) {
 		return 0
 	}
-	return float64(l.Samples(id) * (l.clientMemoryTerms.cumulativeMemoryWeight - l.clientMemoryTerms.byClient[id].memoryWeightAtLastChange))
+	t := &l.clientMemoryTerms.byClient[id]
+	return float64(l.Samples(id) * (l.clientMemoryTerms.sampleWeight(t) - t.memoryWeightAtLastChange))
 }
 
 // totalAppliedWeight returns the total weight with which a client's updates have entered the model.
@@ -116,7 +154,7 @@ func (l *Ledger) totalAppliedWeight(id uint32) float64 {
 // the client's weight only while h_i is 0; later it replaces an old update by a new one.
 func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
 	l.changeMemoryTerm(id, func(t *memoryTerm) {
-		t.weight, t.memoryWeightAtLastChange = l.totalAppliedWeight(id), l.clientMemoryTerms.cumulativeMemoryWeight
+		l.settleMemoryTerm(id, t)
 		if !t.inUpdateMemory {
 			t.weight, t.inUpdateMemory = t.weight+freshWeight, true
 		}
@@ -128,7 +166,8 @@ func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
 func (l *Ledger) recordMemoryStep(c *Commit) {
 	// A client that is away and has no term would only shorten the others' steps.
 	c.MemorySamples, c.Uptake = float64(max(1, l.totalSamples-l.clientMemoryTerms.missingSampleCount)), l.Uptake()
-	c.Fresh = l.freshWeight(c)
+	memory, _ := l.config.Aggregate.Memory.(aggregate.MeanMemory)
+	c.Fresh, c.FastSamples = l.freshWeight(c, memory.Fresh), float64(l.clientMemoryTerms.fastSampleCount)
 	if len(l.clientMemoryTerms.byClient) == 0 {
 		return
 	}
@@ -141,23 +180,36 @@ func (l *Ledger) recordMemoryStep(c *Commit) {
 	windowSamples = max(1, windowSamples)
 	c.Uptake += float64((1-c.Uptake)*firstSamples) / windowSamples // first updates are sent in full
 	step := float64(c.Scale * c.Rate)
-	l.clientMemoryTerms.cumulativeMemoryWeight += step / c.MemorySamples
+	l.clientMemoryTerms.cumulativeMemoryWeight += float64(step*(1-c.FastFraction)) / c.MemorySamples
+	l.clientMemoryTerms.cumulativeFastWeight += float64(step*c.FastFraction) / max(1, c.FastSamples)
 	for _, e := range c.Updates {
 		l.addUpdateToMemoryTerm(e.Client, float64(step*c.Fresh*l.Samples(e.Client))/float64(c.Uptake*windowSamples))
 	}
-	// One scan per n updates costs O(1) per update.
-	if n, before := uint64(len(l.clients)), l.verdictCounts.Committed; before/n != (before+uint64(len(c.Updates)))/n {
+	if l.crossesMultipleOf(len(l.clients)) { // one scan per n updates costs O(1) per update
 		c.Forgotten = l.findLongAbsentClients()
 	}
 }
 
 // findLongAbsentClients returns the clients that have been away for too long to stay in H.
 func (l *Ledger) findLongAbsentClients() (overdue []uint32) {
+	var absent []uint32
+	var absentShare, absentReuses float64
 	for i, t := range l.clientMemoryTerms.byClient {
-		if t.absentSinceVersion > 0 && l.lastUpdateReuseCount(uint32(i)) > maxAbsentUpdateReuses &&
-			l.version+1-t.absentSinceVersion > toleratedAbsenceMultiplier*l.clientMemoryTerms.longestAbsenceVersions {
-			overdue = append(overdue, uint32(i))
+		id := uint32(i)
+		reuses := l.lastUpdateReuseCount(id)
+		if t.absentSinceVersion == 0 || !t.inUpdateMemory {
+			continue
 		}
+		if !l.clients[i].isPresent() {
+			absent, absentShare, absentReuses = append(absent, id), absentShare+l.Share(id), absentReuses+reuses
+		}
+		if reuses > maxAbsentUpdateReuses &&
+			l.version+1-t.absentSinceVersion > toleratedAbsenceMultiplier*l.clientMemoryTerms.longestAbsenceVersions {
+			overdue = append(overdue, id)
+		}
+	}
+	if absentShare > maxAbsentShare && absentReuses > maxAbsentUpdateReuses {
+		return absent
 	}
 	return overdue
 }
@@ -166,30 +218,42 @@ func (l *Ledger) findLongAbsentClients() (overdue []uint32) {
 func (l *Ledger) clearMemoryTerms() {
 	for i := range uint32(len(l.clientMemoryTerms.byClient)) {
 		l.changeMemoryTerm(i, func(t *memoryTerm) {
-			t.weight, t.memoryWeightAtLastChange, t.inUpdateMemory =
-				l.totalAppliedWeight(i), l.clientMemoryTerms.cumulativeMemoryWeight, false
+			l.settleMemoryTerm(i, t)
+			t.inUpdateMemory, t.speed = false, unclassified
 		})
 	}
 }
 
+// storedFloats lists the floating-point fields that a snapshot stores.
+func (terms *memoryTerms) storedFloats() []*float64 {
+	return []*float64{
+		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm, &terms.fastCosine, &terms.spentBudget,
+	}
+}
+
 func (l *Ledger) appendMemoryTerms(w *snapshotWriter) {
-	w.putUints(math.Float64bits(l.clientMemoryTerms.cumulativeMemoryWeight), l.clientMemoryTerms.longestAbsenceVersions)
+	for _, v := range l.clientMemoryTerms.storedFloats() {
+		w.putUints(math.Float64bits(*v))
+	}
+	w.putUints(l.clientMemoryTerms.longestAbsenceVersions)
 	for _, t := range l.clientMemoryTerms.byClient {
 		w.putUints(math.Float64bits(t.memoryWeightAtLastChange), math.Float64bits(t.weight),
-			t.absentSinceVersion<<1|boolToUint(t.inUpdateMemory))
+			t.absentSinceVersion<<3|uint64(t.speed)<<1|boolToUint(t.inUpdateMemory))
 	}
 }
 
 // restoreMemoryTerms decodes the output of appendMemoryTerms. The clients must already be restored.
 func (l *Ledger) restoreMemoryTerms(r *wire.Reader) {
-	l.clientMemoryTerms = memoryTerms{
-		cumulativeMemoryWeight: r.Float(), longestAbsenceVersions: r.Uint64(), byClient: make([]memoryTerm, len(l.clients)),
+	l.clientMemoryTerms = memoryTerms{byClient: make([]memoryTerm, len(l.clients))}
+	for _, v := range l.clientMemoryTerms.storedFloats() {
+		*v = r.Float()
 	}
-	for i := range l.clientMemoryTerms.byClient {
-		t := &l.clientMemoryTerms.byClient[i]
-		t.memoryWeightAtLastChange, t.weight = r.Float(), r.Float()
-		bits := r.Uint64()
-		t.absentSinceVersion, t.inUpdateMemory = bits>>1, bits&1 != 0
-		l.clientMemoryTerms.missingSampleCount += l.missingSamples(uint32(i))
+	l.clientMemoryTerms.longestAbsenceVersions = r.Uint64()
+	for i := range uint32(len(l.clients)) {
+		l.changeMemoryTerm(i, func(t *memoryTerm) {
+			t.memoryWeightAtLastChange, t.weight = r.Float(), r.Float()
+			bits := r.Uint64()
+			t.absentSinceVersion, t.speed, t.inUpdateMemory = bits>>3, speedClass(bits>>1&3), bits&1 != 0
+		})
 	}
 }

@@ -130,7 +130,7 @@ func (l *Ledger) tick(d *Decision, now int64) {
 // commitWindow commits the open window and opens the next.
 func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.version++
-	l.needsMemoryCosine = false
+	l.needsCosine = false
 	l.lastCommit = l.buildCommit(now)
 	l.recordMemoryStep(&l.lastCommit)
 	l.rotateRestingClients()
@@ -166,9 +166,10 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 
 // buildCommit returns the Commit for the open window, numbered with the current l.version.
 func (l *Ledger) buildCommit(now int64) Commit {
-	scale := l.weigher.Scale(l.weightNormaliser)
+	scale, fastFraction := l.weigher.Scale(l.weightNormaliser), 0.0
 	if memory, ok := l.config.Aggregate.Memory.(aggregate.MeanMemory); ok {
-		scale = float64(aggregate.Gain(l.policy) * l.nextStepSize(memory))
+		scale, fastFraction = l.nextStepSize(memory)
+		scale = float64(aggregate.Gain(l.policy) * scale)
 	}
 	var w staleness.Window
 	for _, e := range l.windowUpdates {
@@ -177,7 +178,7 @@ func (l *Ledger) buildCommit(now int64) Commit {
 	discount := l.learningRateDiscount(w)
 	return Commit{
 		Version: l.version, Time: now, Scale: scale / discount, Rate: l.config.Staleness.Rate(w) * discount, Updates: l.windowUpdates,
-		InFlight: len(l.inFlightRounds) - len(l.freeInFlightIndices),
+		InFlight: len(l.inFlightRounds) - len(l.freeInFlightIndices), FastFraction: fastFraction,
 	}
 }
 

@@ -37,7 +37,11 @@ func newTwins(t *testing.T, dim int, sets string) *twins {
 		t.Fatal(err)
 	}
 	for i := range uint32(6) {
-		entries = append(entries, Command{Kind: ledger.Register, Client: i, Samples: uint64(i) + 1, Cycle: 1e9})
+		samples := uint64(i) + 1
+		if cfg.Name == "dominant" && i == 0 {
+			samples = 100
+		}
+		entries = append(entries, Command{Kind: ledger.Register, Client: i, Samples: samples, Cycle: 1e9})
 	}
 	for _, s := range []*State[float32]{w.plain, w.folded} {
 		w.apply(s, s.Identity())
@@ -101,6 +105,7 @@ func TestFoldingChangesNoBit(t *testing.T) {
 	for sets, dim := range map[string]int{
 		"seed=1":                70_000, // the default, with its memory; a sum has several frames
 		"aggregate.kind=fedavg": 50,
+		"name=dominant aggregate.kind=fedbuff aggregate.memory=mean aggregate.size=4":     50, // client 0 counts as slow, so its updates are not folded
 		"aggregate.combine=clip aggregate.size=3 aggregate.separation=2":                  50,
 		"aggregate.kind=fedavg aggregate.memory=mean outer.kind=adam":                     50,
 		"aggregate.kind=fedbuff aggregate.size=4 clients.concurrency=5 staleness.max=1":   50,

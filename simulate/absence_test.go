@@ -65,6 +65,16 @@ func TestMemoryKeepsClientsThatTakeTurns(t *testing.T) {
 	}
 }
 
+// One of four clients cannot balance the stored updates of the others, so the memory forgets them in each
+// of their absences, however regular.
+func TestMemoryForgetsAnAbsentMajority(t *testing.T) {
+	const nights = "[5, 65], [90, 150], [175, 235]"
+	s := simulated(t, "worked.yaml", withOutages(t, "[[0], [6], [6], [6]]", [4]string{"", nights, nights, nights}, "stop.time=234s")...).Summary
+	if math.Abs(s.Theta[0]) > 0.1 || countForgotten(s) == 0 {
+		t.Errorf("the model is %v, want the present client's optimum 0; warnings %q", s.Theta, s.Warnings)
+	}
+}
+
 // A client that is gone after its first lease has almost no weight, and one that arrives halfway has about half of its share.
 func TestBiasCountsMissingClients(t *testing.T) {
 	for outage, want := range map[string][2]float64{"": {0, 0.01}, "[0, 100000]": {0.22, 0.25}, "[0, 100]": {0.05, 0.2}} {

@@ -6,50 +6,168 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"weir/record"
 )
 
-// Two equal clients reach their own optimum, 6 and 0, in each round. The formulas of
-// docs/algorithms.md#update-memory, written out for them, give the simulator's versions.
-func TestWorkedStride(t *testing.T) {
-	sets := equalClients(t, 2, "aggregate={kind: fedbuff, size: 1, memory: mean, weights: share}")
-	var x, lag float64
-	var base, h, turns [2]float64
-	var compared []float64
-	k := 2.
-	for v := 1; v <= 20; v++ {
-		i, u := (v-1)%2, .6
-		if turns[i] == 0 {
-			u = 1
-		}
-		if v%2 == 0 {
-			age := [2]float64{1, 1} // a client without a term adds no lag
-			for c, t := range turns {
-				if t > 0 {
-					age[c] = (float64(v)/2 + 1) / (t + 1)
-				}
-			}
-			lag = (age[0]+age[1])/2 - 1
-		}
-		q := u * (base[i] - float64(6*(1-i)) - h[i])
-		x -= min(1, k/(1+1.5*lag/math.Sqrt2)/2) * (q/u + (h[0]+h[1])/2)
-		base[i], h[i], turns[i] = x, h[i]+q, turns[i]+1
-		if v%2 == 0 {
-			compared = append(compared, h[0]+h[1])
-			if n := len(compared); n > 1 {
-				cosine, before := math.Copysign(1, compared[n-1]*compared[max(0, n-3)]), k
-				if k = min(2, max(.6, k*min(1.5, .25+1.15*cosine))); before >= 2 {
-					k = max(k, min(4, before*min(4./3, 2*cosine-.6)))
-				}
-			}
-		}
-		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]
-		if math.Abs(theta-x) > 1e-12 {
-			t.Errorf("version %d is %.15f, want %.15f", v, theta, x)
-		}
-		t.Logf("version %d: %.3f", v, x)
+// referenceRun is the default policy of docs/algorithms.md#update-memory, written out for a scalar model
+// and a buffer of one update. All clients are active, and reach their optimum in each round.
+type referenceRun struct {
+	optima, shares        []float64
+	base, h, turns, reuse []float64
+	baseVersion           []int
+	isSlow                map[int]bool // has an entry for each client that has sent an update
+	x, k, spent, lag      float64
+	periods               [2]float64 // summed steps of the current and the previous period
+	version, inPeriod     int
+}
+
+func newReferenceRun(optima, shares []float64) *referenceRun {
+	zeros := func() []float64 { return make([]float64, len(optima)) }
+	return &referenceRun{
+		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.7,
 	}
+}
+
+// sumMemory returns the update memory, the fast clients' part of it, and their data share.
+func (r *referenceRun) sumMemory() (all, fast, fastShare float64) {
+	for c, isSlow := range r.isSlow {
+		if all += r.shares[c] * r.h[c]; !isSlow {
+			fast, fastShare = fast+r.shares[c]*r.h[c], fastShare+r.shares[c]
+		}
+	}
+	return all, fast, fastShare
+}
+
+// nextStepSizes returns s and s' for an update of client i.
+func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
+	n := float64(len(r.optima))
+	var slowSum, fastSum, fastReuse, knownShare float64
+	for c, isSlow := range r.isSlow {
+		if knownShare += r.shares[c]; r.turns[c] > 0 {
+			own := r.shares[c] * float64(r.version+1) / r.turns[c]
+			if isSlow {
+				slowSum += own
+			} else {
+				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own)
+			}
+		}
+	}
+	scaled := r.k * math.Pow(min(1, n*r.shares[i]), .25) / n
+	limit := func(reuse float64) float64 { return min(1, 1/math.Hypot(1/scaled, reuse/1.6)) }
+	s = limit(math.Hypot(slowSum, fastReuse))
+	all, fast, fastShare := r.sumMemory()
+	if fastShare > 0 && fastShare < knownShare-1e-9 {
+		lost := max(0, limit(fastReuse*knownShare/fastShare/3)-s)
+		if further = lost * max(0, 1-r.spent/100); all*fast < 0 { // the cosine of scalars is 1 or -1
+			further, r.spent = 0, r.spent+3*lost
+		}
+	}
+	r.spent, r.lag = r.spent+s, max(0, fastSum/max(1e-9, fastShare)/n-1)
+	return s, further
+}
+
+// commit makes a version of client i's update.
+func (r *referenceRun) commit(i int) {
+	n, u := len(r.optima), .6
+	if r.turns[i] == 0 {
+		u, r.isSlow[i] = 1, r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .5
+	}
+	r.inPeriod++
+	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
+	s, further := r.nextStepSizes(i)
+	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), .8*(s+further)
+	if r.isSlow[i] { // the tests have at most one slow client
+		fresh = max(fresh, min(.6, r.reuse[i]))
+	}
+	memory, _, _ := r.sumMemory()
+	r.h[i] += q
+	step := fresh*q/u + s*memory
+	if _, fast, fastShare := r.sumMemory(); further > 0 {
+		step += further * fast / fastShare
+	}
+	for c := range r.isSlow {
+		r.reuse[c] += s * r.shares[c]
+	}
+	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+step, r.version+1
+	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
+	if endsPeriod {
+		if r.periods[1] != 0 {
+			target := 5.2 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
+		}
+		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
+	}
+}
+
+// checkVersions compares the simulator with a reference run whose clients have the given round times.
+func (r *referenceRun) checkVersions(t *testing.T, durations []float64, sets []string) {
+	t.Helper()
+	arrivals := slices.Clone(durations)
+	for v := 1; v <= 40; v++ {
+		i := slices.Index(arrivals, slices.Min(arrivals))
+		arrivals[i] += durations[i]
+		r.commit(i)
+		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]
+		if math.Abs(theta-r.x) > 1e-9 {
+			t.Fatalf("version %d is %.15f, want %.15f", v, theta, r.x)
+		}
+		t.Logf("version %d: %.3f", v, r.x)
+	}
+}
+
+const bufferOfOne = "aggregate={kind: fedbuff, size: 1, memory: mean, weights: share, max_norm: 0}"
+
+func TestWorkedStride(t *testing.T) {
+	newReferenceRun([]float64{6, 0}, []float64{.5, .5}).checkVersions(t, []float64{1, 1}, equalClients(t, 2, bufferOfOne))
+}
+
+func TestWorkedSlowClient(t *testing.T) {
+	sets := []string{
+		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]]], "c": [[6], [1], [3]], "theta0": [0], "samples": [5, 2, 1]}`),
+		"local.lr=1", "clients.durations=[3.71, 1, 1.33]", bufferOfOne,
+	}
+	newReferenceRun([]float64{6, 1, 3}, []float64{5. / 8, 2. / 8, 1. / 8}).checkVersions(t, []float64{3.71, 1, 1.33}, sets)
+}
+
+// Small local steps need many rounds. While a hospital with most of the data finishes five, the others
+// must get the model near the optimum if they agree with it, and must not keep it away if they do not.
+func TestFastClientsMakeUpForASlowOne(t *testing.T) {
+	run := func(optima, stop string) record.Summary {
+		game := writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": `+optima+`, "theta0": [0], "samples": [9, 1, 1, 1]}`)
+		return simulated(t, "worked.yaml", "problem.file="+game, "local.lr=0.02", "clients.durations=[20, 1, 1.1, 1.2]", bufferOfOne,
+			"stop={versions: 0, time: "+stop+"}").Summary
+	}
+	if s := run("[[1], [1], [1], [1]]", "101s"); math.Abs(s.Theta[0]-1) > .1 || s.Bias.TotalVariation < .3 {
+		t.Errorf("clients that agree: the model is %.3f, want 1; bias %.2f, want the fast clients' large weight", s.Theta[0], s.Bias.TotalVariation)
+	}
+	if theta := run("[[1], [5], [5], [5]]", "8000s").Theta[0]; math.Abs(theta-2) > 1e-3 {
+		t.Errorf("clients that disagree: the model is %.5f, want 2", theta)
+	}
+}
+
+// A client with one sample delivers a hundred updates while each of the others delivers one. None of the
+// others dominates, but their stored updates must not be applied a hundred times.
+func TestTinyFastClientDoesNotSetThePace(t *testing.T) {
+	game := writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[1], [1], [1], [1]], "theta0": [0], "samples": [100, 100, 100, 1]}`)
+	theta := simulated(t, "worked.yaml", "problem.file="+game, "local.lr=1", "clients.durations=[100, 107, 113, 1]", bufferOfOne,
+		"stop={versions: 0, time: 4000s}").Summary.Theta[0]
+	if !(math.Abs(theta-1) < .05) {
+		t.Errorf("the model is %.3f, want 1", theta)
+	}
+}
+
+func writeGame(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "game.json")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // Clients of equal speed that train until they are done settle at the mean of their optima, however
@@ -83,10 +201,7 @@ func equalClients(t *testing.T, n int, sets ...string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "equal.json")
-	if err := os.WriteFile(path, game, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeGame(t, string(game))
 	return append([]string{"problem.file=" + path, strings.ReplaceAll(fmt.Sprint("clients.durations=", durations), " ", ","), "local.lr=1"},
 		sets...)
 }

@@ -1,0 +1,137 @@
+package ledger
+
+import (
+	"math"
+
+	"weir/aggregate"
+	"weir/portable"
+	"weir/vec"
+)
+
+// This file holds the adaptive step size of the update memory from RulesV4 on:
+// docs/algorithms.md#step-size. Its constants were tuned on environments below 5000 of
+// scripts/policybench.
+
+const (
+	// The step scale is the number of full steps that the model takes while every active client
+	// delivers one update.
+	initialStepScale = 2.7
+	minStepScale     = .75
+	maxStepScale     = 8
+
+	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing of the
+	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)), for m active clients.
+	stepScaleSmoothing = .125
+	targetStepScale    = 5.2
+	cosineGain         = 4
+
+	// maxReuse limits a norm, over the clients, of the total weight with which the model applies a
+	// stored update before the next one arrives: see measureReuse.
+	maxReuse = 1.6
+	// reuseRefreshesPerPass is how often that norm is computed while every client delivers one update.
+	reuseRefreshesPerPass = 16
+)
+
+// limitsReuse reports whether the run has the adaptive step size of RulesV4.
+func (c *Config) limitsReuse() bool { return c.Rules >= RulesV4 && c.hasAdaptiveStep() }
+
+// nextLimitedStepSize advances the adaptive state by the open window. It returns the step size along
+// the update memory, and the further step along the fast clients' part of it.
+func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
+	clients, updates, terms := len(l.clients), len(l.windowUpdates), &l.clientMemoryTerms
+	active := min(l.config.Concurrency, clients)
+	if l.stepScale.Steps == 0 {
+		l.stepScale.Steps = initialStepScale
+	}
+	// An oscillation shows only once the terms of the memory have been renewed, so a lag lengthens the period.
+	l.needsCosine = aggregate.Gait{Period: 1 + l.stepScale.Lag}.Add(&l.stepScale, updates, active, clients)
+	if l.crossesMultipleOf(max(1, clients/reuseRefreshesPerPass)) {
+		l.measureReuse(active)
+	}
+	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(active)
+	limit := func(reuseNorm float64) float64 {
+		excess := float64(scaled*reuseNorm) / maxReuse
+		return min(1, scaled/math.Sqrt(1+float64(excess*excess)))
+	}
+	step = limit(terms.reuseNorm)
+	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm/fastReuseFactor)-step))
+}
+
+// countWindowByData counts the open window's updates. A client with less data than the mean counts
+// less, because its update renews less of the update memory.
+func (l *Ledger) countWindowByData() (count float64) {
+	for _, e := range l.windowUpdates {
+		count += math.Sqrt(math.Sqrt(min(1, float64(l.Share(e.Client)*float64(len(l.clients))))))
+	}
+	return count
+}
+
+// crossesMultipleOf reports whether the number of committed updates reaches a multiple of n with the
+// open window.
+func (l *Ledger) crossesMultipleOf(n int) bool {
+	before := l.verdictCounts.Committed
+	return before/uint64(n) != (before+uint64(len(l.windowUpdates)))/uint64(n)
+}
+
+// measureReuse updates the figures that follow from r_i = p_i K_i, where K_i is the mean number of
+// versions between two updates of client i. At step size 1, the model applies a stored update r_i times.
+func (l *Ledger) measureReuse(active int) {
+	terms, clients := &l.clientMemoryTerms, float64(len(l.clients))
+	var slowSum, fastSum, fastSquares float64
+	for i, t := range terms.byClient {
+		if !t.inUpdateMemory {
+			continue
+		}
+		participated, windows := l.participationCounts(i)
+		reuse := float64(l.Share(uint32(i))*windows) / max(1, participated)
+		if t.speed == slowClient {
+			slowSum += reuse
+		} else {
+			fastSum, fastSquares = fastSum+reuse, fastSquares+float64(reuse*reuse)
+		}
+	}
+	// The errors of the slow clients' few updates add up. Those of the others partly cancel, the more so
+	// if they wait for their turns, and so date from many versions.
+	fastSquares = float64(fastSquares*float64(active)) / clients
+	terms.reuseNorm = math.Sqrt(float64(slowSum*slowSum) + fastSquares)
+	fastSamples := float64(max(1, terms.fastSampleCount))
+	terms.fastReuseNorm = float64(math.Sqrt(fastSquares)*(fastSamples+float64(terms.slowSampleCount))) / fastSamples
+	ageInVersions := float64(fastSum*float64(l.totalSamples)) / fastSamples
+	updatesPerVersion := float64(l.verdictCounts.Admitted) / float64(max(1, l.windowCount))
+	l.stepScale.Lag = max(0, float64(ageInVersions*updatesPerVersion)/clients-1)
+}
+
+// adaptStepScale adapts the step scale to the cosine similarity of the pseudo-gradients of the last
+// two periods. It is near 1 while the model makes steady progress, and negative if the model
+// oscillates or only follows noise. The noise falls with the number of active clients.
+func (l *Ledger) adaptStepScale(cosine float64, active int) {
+	if math.IsNaN(cosine) {
+		return
+	}
+	scale := l.stepScale.Steps
+	target := float64(targetStepScale*portable.Pow(float64(active), 1./3)) * portable.Exp(float64(cosineGain*(cosine-1)))
+	scale = float64(scale * portable.Pow(target/scale, stepScaleSmoothing))
+	l.stepScale.Steps = min(maxStepScale, max(minStepScale/(1+l.stepScale.Lag), scale))
+}
+
+// addToPeriod adds a commit's sampled pseudo-gradient to the sum of the current period.
+func (u *updateMemory[T]) addToPeriod(gradient []float32) {
+	for k, g := range gradient {
+		u.subsamples[0][k] += T(g)
+	}
+}
+
+// finishPeriod returns the cosine similarity of the sums of the current and the previous period, or
+// NaN after the first period.
+func (u *updateMemory[T]) finishPeriod() float64 {
+	current, previous := u.subsamples[0], u.subsamples[1]
+	cosine := cosineSimilarity(current, previous)
+	clear(previous)
+	u.subsamples = [2][]T{previous, current}
+	return cosine
+}
+
+// cosineSimilarity is NaN if a or b is 0.
+func cosineSimilarity[T vec.Float](a, b []T) float64 {
+	return vec.Dot(a, b) / math.Sqrt(float64(vec.Norm2(a)*vec.Norm2(b)))
+}
