@@ -2,11 +2,11 @@ package aggregate
 
 import "math"
 
-// Stride is the state of the adaptive step scale, used by MeanMemory when Step is auto:
-// docs/algorithms.md#update-memory. The step scale is the number of full steps that the model takes
-// while every active client delivers one update. If it is too large, the model oscillates around
-// the optimum. The update memory H, which points to the optimum, then reverses direction within two
-// such periods; noise and slow progress rotate H less.
+// Stride is the state of the adaptive step scale, used by MeanMemory when Step is auto. The step
+// scale is the number of full steps that the model takes while every active client delivers one
+// update. If it is too large, the model oscillates around the optimum. The update memory H, which
+// points to the optimum, then reverses direction within two such periods; noise and slow progress
+// rotate H less.
 type Stride struct {
 	Steps   float64 // the step scale; 0 before the first version
 	Updates int     // number of updates since H was last compared with its earlier value
@@ -15,8 +15,8 @@ type Stride struct {
 	Lag float64
 }
 
-// Gait holds the parameters of the adaptive step size (see Stride). They were tuned on environments
-// 0 to 549 of scripts/policybench.
+// Gait holds the parameters of the adaptive step size (see Stride) in runs begun by release 0.2.0.
+// docs/algorithms.md#step-size has the rule of new runs.
 type Gait struct {
 	First    float64 // initial step scale if all clients are active
 	Shortest float64 // minimum step scale

@@ -13,7 +13,7 @@ import (
 	"weir/record"
 )
 
-// referenceRun is the default policy of docs/algorithms.md#update-memory, written out for a scalar model
+// referenceRun is the default policy of docs/algorithms.md#step-size, written out for a scalar model
 // and a buffer of one update. All clients are active, and reach their optimum in each round.
 type referenceRun struct {
 	optima, shares        []float64
