@@ -27,7 +27,8 @@ var noMemoryKind = kind.Kind[Memory]{Name: "none", Doc: "no variance reduction: 
 //	g = Step * (Fresh * sum_A p_i q_i / sum_A p_i  +  H)
 //
 // where H is the value before the commit; the q_i are added to H afterwards. At a fixed point H =
-// 0, so the fixed points are those of FedAvg, whatever the clients' speeds.
+// 0, so the fixed points are those of FedAvg, whatever the clients' speeds. With Step auto,
+// fast clients take a further step for a while: docs/algorithms.md#slow-clients.
 //
 // Only client i stores h_i. If a client loses its state, H and all clients' h_i are reset to 0, and
 // the next few versions are as noisy as without variance reduction. The alternatives are worse:
@@ -39,7 +40,7 @@ type MeanMemory struct {
 }
 
 var meanMemoryKind = kind.Kind[Memory]{
-	Name: "mean", Doc: "variance reduction with the mean of every client's last update: unbiased at any client speed, and less noisy", Default: MeanMemory{Fresh: 0.5},
+	Name: "mean", Doc: "variance reduction with the mean of every client's last update: converges without bias at any client speed, and is less noisy", Default: MeanMemory{Fresh: 0.5},
 	Brings: [][]string{{"compress.feedback=ef21"}, {"compress.memory=mean"}},
 }
 

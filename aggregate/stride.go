@@ -6,7 +6,7 @@ import "math"
 // scale is the number of full steps that the model takes while every active client delivers one
 // update. If it is too large, the model oscillates around the optimum. The update memory H, which
 // points to the optimum, then reverses direction within two such periods; noise and slow progress
-// rotate H less.
+// rotate H less. Runs begun after release 0.2.0 compare the model's steps instead of H.
 type Stride struct {
 	Steps   float64 // the step scale; 0 before the first version
 	Updates int     // number of updates since H was last compared with its earlier value

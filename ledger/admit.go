@@ -78,6 +78,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 			d.Reason = RoundOver
 		}
 		l.verdictCounts.Late++
+		l.changeMemoryTerm(c.Client, func(t *memoryTerm) { t.lateUpdates++ })
 		l.addUpdateToMemoryTerm(c.Client, 0)
 		l.markIdle(c.Client, k)
 		return

@@ -64,7 +64,8 @@ func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
 	vec.Scale(sum, fresh)
 	vec.Axpy(sum, u.memoryWeight, total)
 	vec.Add(total[:n], u.tileBuffer[:n])
-	if u.fastWeight > 0 && u.slowEstimateSum != nil {
+	// Until a pending reset, the fast clients' part may hold a term that fastSampleCount leaves out.
+	if u.fastWeight > 0 && u.slowEstimateSum != nil && !u.resetPending {
 		vec.Sub(u.tileBuffer[:n], total[:n], u.slowEstimateSum[lo:][:n])
 		vec.Axpy(sum, u.fastWeight, u.tileBuffer[:n])
 	}

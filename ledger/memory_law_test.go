@@ -160,3 +160,45 @@ func (r *memoryRun) compare() {
 		}
 	}
 }
+
+// A retired client has no data, but its update may still be in the open window, and its term in the
+// memory. The next version must stay near the model, whichever clients remain.
+func TestRetiringAClientCausesNoLargeStep(t *testing.T) {
+	compression := compress.DefaultConfig()
+	compression.Feedback = compress.EF21{ServerMemory: compress.ServerMemory{Memory: "mean"}}
+	for _, lastWindow := range [][]uint32{{1}, {1, 2}} {
+		m, err := ledger.NewMachine(ledger.Config{
+			Rules: ledger.NewestRules, Concurrency: 3, Selection: selection.DefaultConfig(), Staleness: staleness.Config{Rule: staleness.Constant{}},
+			Aggregate: aggregate.Config{Policy: aggregate.FedFix{}.Every(10), Memory: aggregate.MeanMemory{Fresh: .5}, Weights: aggregate.Share{}},
+		}, compression, outer.Default, []float64{0})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var memories []*compress.Memory[float64]
+		for i, samples := range []uint64{6000, 3999, 1} {
+			m.Apply(ledger.Command{Kind: ledger.Register, Client: uint32(i), Samples: samples})
+			memories = append(memories, m.Model.Codec().NewMemory(0))
+		}
+		m.Apply(ledger.Command{Kind: ledger.Start})
+		var before float64
+		for i, window := range [][]uint32{{0, 1, 2}, {1, 2}, {1, 2}, {1, 2}, lastWindow} {
+			now := int64(10*i + 1)
+			for _, c := range window {
+				id := compress.ID{Client: c, Seq: m.Ledger.Standing(c).Seq, Base: m.Ledger.Version()}
+				frames, _, err := m.Model.Codec().NewEncoder().Encode(nil, id, memories[c], []float64{1})
+				d := m.Apply(ledger.Command{Kind: ledger.Admit, Time: now, Client: c, Seq: id.Seq, Base: id.Base}, frames)
+				if err != nil || d.Verdict != ledger.Admitted {
+					t.Fatal(err, d.Verdict, d.Reason)
+				}
+			}
+			if before = m.Model.Newest().X[0]; i == 4 {
+				m.Apply(ledger.Command{Kind: ledger.Leave, Time: now, Client: 1})
+				m.Apply(ledger.Command{Kind: ledger.Retire, Time: now, Client: 1})
+			}
+			m.Apply(ledger.Command{Kind: ledger.Tick, Time: now + 9})
+		}
+		if step := before - m.Model.Newest().X[0]; m.Ledger.Version() != 5 || !(math.Abs(step) < 3) {
+			t.Errorf("last window %v: version %d has a step of %v, after updates of 1", lastWindow, m.Ledger.Version(), step)
+		}
+	}
+}

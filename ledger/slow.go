@@ -13,8 +13,8 @@ import (
 
 const (
 	// A client is slow if its data share, times the length of its first round in mean rounds (at least
-	// 1), exceeds slowClientThreshold. So few updates come from slow clients that it costs little not to
-	// pre-aggregate them.
+	// 1), exceeds slowClientThreshold. Its updates are not pre-aggregated, which costs little because
+	// few clients can be slow.
 	slowClientThreshold = .5
 	// fastReuseFactor multiplies maxReuse for the fast clients' step, which the cosine limits as well.
 	fastReuseFactor = 3
@@ -72,7 +72,7 @@ func (l *Ledger) nextFastStep(step, lost float64) float64 {
 
 // freshWeight returns the weight of a commit's differences delta_i - h_i. A slow client shortens the
 // step so much that its own difference would hardly count. The model would then follow that client two
-// of its rounds late, and oscillate. So its difference gets the weight with which its stored update has
+// of its rounds late, and oscillate. So its window gets the weight with which its stored update has
 // been applied, up to its share among the slow clients of the fraction that it sent.
 func (l *Ledger) freshWeight(c *Commit, configured float64) float64 {
 	weight := configured

@@ -46,7 +46,7 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	// An oscillation shows only once the terms of the memory have been renewed, so a lag lengthens the period.
 	l.needsCosine = aggregate.Gait{Period: 1 + l.stepScale.Lag}.Add(&l.stepScale, updates, active, clients)
 	if l.crossesMultipleOf(max(1, clients/reuseRefreshesPerPass)) {
-		l.measureReuse(active)
+		l.measureReuse()
 	}
 	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(active)
 	limit := func(reuseNorm float64) float64 {
@@ -75,15 +75,17 @@ func (l *Ledger) crossesMultipleOf(n int) bool {
 
 // measureReuse updates the figures that follow from r_i = p_i K_i, where K_i is the mean number of
 // versions between two updates of client i. At step size 1, the model applies a stored update r_i times.
-func (l *Ledger) measureReuse(active int) {
+func (l *Ledger) measureReuse() {
 	terms, clients := &l.clientMemoryTerms, float64(len(l.clients))
+	active, versions := min(l.config.Concurrency, len(l.clients)), float64(max(1, l.version))
+	versionsPerWindow := min(1, versions/float64(max(1, l.windowCount))) // an empty window takes no step
 	var slowSum, fastSum, fastSquares float64
 	for i, t := range terms.byClient {
 		if !t.inUpdateMemory {
 			continue
 		}
 		participated, windows := l.participationCounts(i)
-		reuse := float64(l.Share(uint32(i))*windows) / max(1, participated)
+		reuse := float64(l.Share(uint32(i))*windows*versionsPerWindow) / max(1, participated+float64(t.lateUpdates))
 		if t.speed == slowClient {
 			slowSum += reuse
 		} else {
@@ -97,7 +99,7 @@ func (l *Ledger) measureReuse(active int) {
 	fastSamples := float64(max(1, terms.fastSampleCount))
 	terms.fastReuseNorm = float64(math.Sqrt(fastSquares)*(fastSamples+float64(terms.slowSampleCount))) / fastSamples
 	ageInVersions := float64(fastSum*float64(l.totalSamples)) / fastSamples
-	updatesPerVersion := float64(l.verdictCounts.Admitted) / float64(max(1, l.windowCount))
+	updatesPerVersion := float64(l.verdictCounts.Admitted) / versions
 	l.stepScale.Lag = max(0, float64(ageInVersions*updatesPerVersion)/clients-1)
 }
 

@@ -39,6 +39,9 @@ func (l *Ledger) nextStepSize(memory aggregate.MeanMemory) (step, fastFraction f
 	switch {
 	case l.config.limitsReuse():
 		step, fastStep := l.nextLimitedStepSize()
+		if fastStep == 0 { // step is 0 too if the window's clients have been retired
+			return step, 0
+		}
 		return step + fastStep, fastStep / (step + fastStep)
 	case !l.config.hasAdaptiveStep():
 		return memory.Step.Of(updates, active, l.dominantClientOvershoot()), 0

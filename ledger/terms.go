@@ -32,6 +32,7 @@ type memoryTerm struct {
 	absentSinceVersion uint64
 	inUpdateMemory     bool // H holds an update of the client
 	speed              speedClass
+	lateUpdates        uint64 // updates that renewed the term without being in a version
 }
 
 // memoryTerms is the ledger's account of the update memory.
@@ -153,12 +154,16 @@ func (l *Ledger) totalAppliedWeight(id uint32) float64 {
 // weight of delta_i - h_i in the newest version, or 0 for a late update. That difference adds to
 // the client's weight only while h_i is 0; later it replaces an old update by a new one.
 func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
+	isFirst := l.lacksMemoryTerm(id)
 	l.changeMemoryTerm(id, func(t *memoryTerm) {
 		l.settleMemoryTerm(id, t)
 		if !t.inUpdateMemory {
 			t.weight, t.inUpdateMemory = t.weight+freshWeight, true
 		}
 	})
+	if isFirst && l.clientMemoryTerms.byClient[id].speed == slowClient { // its reuse must limit the very next step
+		l.measureReuse()
+	}
 }
 
 // recordMemoryStep completes the newest commit with what the update memory needs, accounts for its
@@ -237,7 +242,7 @@ func (l *Ledger) appendMemoryTerms(w *snapshotWriter) {
 	}
 	w.putUints(l.clientMemoryTerms.longestAbsenceVersions)
 	for _, t := range l.clientMemoryTerms.byClient {
-		w.putUints(math.Float64bits(t.memoryWeightAtLastChange), math.Float64bits(t.weight),
+		w.putUints(math.Float64bits(t.memoryWeightAtLastChange), math.Float64bits(t.weight), t.lateUpdates,
 			t.absentSinceVersion<<3|uint64(t.speed)<<1|boolToUint(t.inUpdateMemory))
 	}
 }
@@ -251,7 +256,7 @@ func (l *Ledger) restoreMemoryTerms(r *wire.Reader) {
 	l.clientMemoryTerms.longestAbsenceVersions = r.Uint64()
 	for i := range uint32(len(l.clients)) {
 		l.changeMemoryTerm(i, func(t *memoryTerm) {
-			t.memoryWeightAtLastChange, t.weight = r.Float(), r.Float()
+			t.memoryWeightAtLastChange, t.weight, t.lateUpdates = r.Float(), r.Float(), r.Uint64()
 			bits := r.Uint64()
 			t.absentSinceVersion, t.speed, t.inUpdateMemory = bits>>3, speedClass(bits>>1&3), bits&1 != 0
 		})

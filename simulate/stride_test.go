@@ -205,3 +205,18 @@ func equalClients(t *testing.T, n int, sets ...string) []string {
 	return append([]string{"problem.file=" + path, strings.ReplaceAll(fmt.Sprint("clients.durations=", durations), " ", ","), "local.lr=1"},
 		sets...)
 }
+
+// Neither the empty windows of a timed policy nor a client whose updates are always late may shorten
+// the step.
+func TestStepIgnoresEmptyWindowsAndLateUpdates(t *testing.T) {
+	game := writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[1], [1], [1], [1]], "theta0": [0]}`)
+	for _, sets := range [][]string{
+		{"aggregate={kind: fedfix, window: 2ms, memory: mean, weights: share}", "clients.durations=[1, 1.1, 1.2, 1.3]"},
+		{bufferOfOne, "staleness.max=4", "clients.durations=[1, 1.1, 1.2, 2.5]"},
+	} {
+		s := simulated(t, "worked.yaml", append(sets, "problem.file="+game, "local.lr=0.02", "stop={versions: 0, time: 100s}")...).Summary
+		if theta := s.Theta[0]; !(math.Abs(theta-1) < .05) {
+			t.Errorf("%s: the model is %.3f, want 1", sets[:2], theta)
+		}
+	}
+}
