@@ -218,7 +218,8 @@ func (m *Model[T]) copyOnWrite() {
 		m.downlink.exactModel = vec.Clone(m.downlink.exactModel)
 	}
 	if u := m.updateMemory; u != nil {
-		u.weightedEstimateSum, u.subsamples = vec.Clone(u.weightedEstimateSum), [2][]T{slices.Clone(u.subsamples[0]), slices.Clone(u.subsamples[1])}
+		u.weightedEstimateSum = vec.Clone(u.weightedEstimateSum)
+		u.subsamples = [2][]T{slices.Clone(u.subsamples[0]), slices.Clone(u.subsamples[1])}
 		if u.slowEstimateSum != nil {
 			u.slowEstimateSum = vec.Clone(u.slowEstimateSum)
 		}

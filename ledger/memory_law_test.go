@@ -168,8 +168,11 @@ func TestRetiringAClientCausesNoLargeStep(t *testing.T) {
 	compression.Feedback = compress.EF21{ServerMemory: compress.ServerMemory{Memory: "mean"}}
 	for _, lastWindow := range [][]uint32{{1}, {1, 2}} {
 		m, err := ledger.NewMachine(ledger.Config{
-			Rules: ledger.NewestRules, Concurrency: 3, Selection: selection.DefaultConfig(), Staleness: staleness.Config{Rule: staleness.Constant{}},
-			Aggregate: aggregate.Config{Policy: aggregate.FedFix{}.Every(10), Memory: aggregate.MeanMemory{Fresh: .5}, Weights: aggregate.Share{}},
+			Rules: ledger.NewestRules, Concurrency: 3, Selection: selection.DefaultConfig(),
+			Staleness: staleness.Config{Rule: staleness.Constant{}},
+			Aggregate: aggregate.Config{
+				Policy: aggregate.FedFix{}.Every(10), Memory: aggregate.MeanMemory{Fresh: .5}, Weights: aggregate.Share{},
+			},
 		}, compression, outer.Default, []float64{0})
 		if err != nil {
 			t.Fatal(err)

@@ -232,7 +232,8 @@ func (l *Ledger) clearMemoryTerms() {
 // storedFloats lists the floating-point fields that a snapshot stores.
 func (terms *memoryTerms) storedFloats() []*float64 {
 	return []*float64{
-		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm, &terms.fastCosine, &terms.spentBudget,
+		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm,
+		&terms.fastCosine, &terms.spentBudget,
 	}
 }
 

@@ -69,7 +69,8 @@ func TestMemoryKeepsClientsThatTakeTurns(t *testing.T) {
 // of their absences, however regular.
 func TestMemoryForgetsAnAbsentMajority(t *testing.T) {
 	const nights = "[5, 65], [90, 150], [175, 235]"
-	s := simulated(t, "worked.yaml", withOutages(t, "[[0], [6], [6], [6]]", [4]string{"", nights, nights, nights}, "stop.time=234s")...).Summary
+	sets := withOutages(t, "[[0], [6], [6], [6]]", [4]string{"", nights, nights, nights}, "stop.time=234s")
+	s := simulated(t, "worked.yaml", sets...).Summary
 	if math.Abs(s.Theta[0]) > 0.1 || countForgotten(s) == 0 {
 		t.Errorf("the model is %v, want the present client's optimum 0; warnings %q", s.Theta, s.Warnings)
 	}
