@@ -15,8 +15,8 @@ const (
 	// A client is slow if its data share, times the length of its first round in mean rounds (at least
 	// 1), exceeds slowClientThreshold. Its updates are not pre-aggregated, which costs little because
 	// few clients can be slow.
-	slowClientThreshold = .5
-	// fastReuseFactor multiplies maxReuse for the fast clients' step, which the cosine limits as well.
+	slowClientThreshold = .67
+	// fastReuseFactor multiplies maxReuse for fast clients, because the step scale reacts to their updates.
 	fastReuseFactor = 3
 	// fastStepBudget is the total step along H after which the fast clients get no further step. From
 	// then on a run is unbiased, also under noise.

@@ -15,7 +15,7 @@ import (
 const (
 	// The step scale is the number of full steps that the model takes while every active client
 	// delivers one update.
-	initialStepScale = 2.7
+	initialStepScale = 2
 	minStepScale     = .75
 	maxStepScale     = 8
 
@@ -54,7 +54,7 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 		return min(1, scaled/math.Sqrt(1+float64(excess*excess)))
 	}
 	step = limit(terms.reuseNorm)
-	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm/fastReuseFactor)-step))
+	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
 }
 
 // countWindowByData counts the open window's updates. A client with less data than the mean counts
@@ -94,7 +94,7 @@ func (l *Ledger) measureReuse() {
 	}
 	// The errors of the slow clients' few updates add up. Those of the others partly cancel, the more so
 	// if they wait for their turns, and so date from many versions.
-	fastSquares = float64(fastSquares*float64(active)) / clients
+	fastSquares = float64(fastSquares*float64(active)) / float64(clients*(fastReuseFactor*fastReuseFactor))
 	terms.reuseNorm = math.Sqrt(float64(slowSum*slowSum) + fastSquares)
 	fastSamples := float64(max(1, terms.fastSampleCount))
 	terms.fastReuseNorm = float64(math.Sqrt(fastSquares)*(fastSamples+float64(terms.slowSampleCount))) / fastSamples

@@ -29,7 +29,7 @@ func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.7,
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2,
 	}
 }
 
@@ -53,7 +53,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			if isSlow {
 				slowSum += own
 			} else {
-				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own)
+				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/3)
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
 	if fastShare > 0 && fastShare < knownShare-1e-9 {
-		lost := max(0, limit(fastReuse*knownShare/fastShare/3)-s)
+		lost := max(0, limit(fastReuse*knownShare/fastShare)-s)
 		if further = lost * max(0, 1-r.spent/100); all*fast < 0 { // the cosine of scalars is 1 or -1
 			further, r.spent = 0, r.spent+3*lost
 		}
@@ -75,7 +75,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 func (r *referenceRun) commit(i int) {
 	n, u := len(r.optima), .6
 	if r.turns[i] == 0 {
-		u, r.isSlow[i] = 1, r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .5
+		u, r.isSlow[i] = 1, r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
 	}
 	r.inPeriod++
 	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
