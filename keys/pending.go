@@ -37,15 +37,15 @@ func installPendingUpdate(dir string) ([]FolderChange, error) {
 	case err != nil:
 		return nil, err
 	default:
-		if err := u.install(dir); err != nil {
+		if err := u.applyToFolders(dir); err != nil {
 			return nil, fmt.Errorf("installing the new keys: %w; remove the cause, and run `weir keys add` again", err)
 		}
 	}
 	return u.Changes, os.RemoveAll(filepath.Join(dir, pendingFolder))
 }
 
-// install applies the update to the key folders in dir, and then marks the update as done.
-func (u *pendingUpdate) install(dir string) error {
+// applyToFolders applies the update to the key folders in dir, and then marks the update as done.
+func (u *pendingUpdate) applyToFolders(dir string) error {
 	users := mustEncodeJSON(u.Users)
 	for i := range u.Changes {
 		c := &u.Changes[i]
