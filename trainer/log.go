@@ -37,8 +37,22 @@ func openLog(folder string, number int) (*processLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	begin, err := f.Seek(0, io.SeekEnd)
+	begin, err := finishLastLine(f)
 	return &processLog{f, name, begin}, err
+}
+
+// finishLastLine ends a line that a killed process left incomplete, so that the next process begins on
+// a new line. It returns the size of the file.
+func finishLastLine(f *os.File) (size int64, err error) {
+	if size, err = f.Seek(0, io.SeekEnd); err != nil || size == 0 {
+		return size, err
+	}
+	var last [1]byte
+	if _, err := f.ReadAt(last[:], size-1); err != nil || last[0] == '\n' {
+		return size, err
+	}
+	written, _ := f.WriteString("\n") // a log error, such as a full disk, must not stop the program
+	return size + int64(written), nil
 }
 
 // Size limits of a log. A log longer than maxLogBytes loses its middle. Tests lower these values.

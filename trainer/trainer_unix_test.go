@@ -355,6 +355,27 @@ func TestRoundThatSeemsToHang(t *testing.T) {
 	}
 }
 
+func TestARestartedProcessBeginsOnANewLine(t *testing.T) {
+	folder := t.TempDir()
+	for _, c := range []struct{ output, want string }{
+		{"killed in the midd", "killed in the midd"},
+		{"complete\n", "killed in the midd\ncomplete\n"},
+		{"last", "killed in the midd\ncomplete\nlast"},
+	} {
+		l, err := openLog(folder, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.file.Close()
+		if _, err := l.file.WriteString(c.output); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(l.path); err != nil || string(got) != c.want || l.tail() != strings.TrimSpace(c.output) {
+			t.Errorf("the log is %q, %v, with the tail %q; want %q", got, err, l.tail(), c.want)
+		}
+	}
+}
+
 // A log keeps its beginning and its end.
 func TestLongLog(t *testing.T) {
 	defer func(most, part int64) { maxLogBytes, logBytesKeptOnTruncation = most, part }(maxLogBytes, logBytesKeptOnTruncation)

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import sys
 from pathlib import Path
 
 import torch
@@ -26,7 +27,9 @@ while not run.over:
         os.kill(os.getppid(), signal.SIGKILL)  # weir
         signal.pause()
     x = next(batches)
-    print("step", step, scaler.get_scale(), *x.int().flatten().tolist())
+    # One write for the line: print would write each piece separately, and the kill could cut it.
+    samples = " ".join(map(str, x.int().flatten().tolist()))
+    sys.stdout.write(f"step {step} {scaler.get_scale()} {samples}\n")
     model.zero_grad()
     scaler.scale((model(x) - x).square().mean()).backward()
     scaler.step(first)
