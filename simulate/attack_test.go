@@ -196,3 +196,20 @@ func attackAlways(t *testing.T, rules ledger.Rules, sets ...string) float64 {
 	accuracy, _, _ := attack(t, cfg, 1)
 	return accuracy
 }
+
+// Under ordered error feedback a refusal also invalidates the pipelined updates behind the refused
+// one. The client repeats their rounds, so the coordinator must not see the old ones.
+func TestARefusalRecallsPipelinedUpdates(t *testing.T) {
+	for _, feedback := range []string{"ef21", "econtrol"} {
+		cfg := load(t, "attacked.yaml", "aggregate={kind: fedbuff, size: 4}", "local.pipeline=1", "stop.time=60s",
+			"compress={kind: topk, density: 0.3, feedback: "+feedback+"}", "clients.link={latency: 1s}")
+		_, _, updates := attack(t, cfg, .3)
+		reasons := map[string]int{}
+		for _, u := range updates {
+			reasons[u.Reason]++
+		}
+		if len(reasons) != 2 || reasons[ledger.TooLarge.String()] == 0 {
+			t.Errorf("%s: the reasons are %v, want none but too large", feedback, reasons)
+		}
+	}
+}

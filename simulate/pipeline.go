@@ -194,8 +194,8 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	if d.Verdict == ledger.Admitted {
 		due.Frames = nil // an admitted update never returns to the client
 	}
-	returned, err := r.settleOutcome(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
-	if returned > 1 {
+	err = r.settleOutcome(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
+	if len(p.Pending) == 0 { // the client has dropped any later updates together with this one
 		r.recallUpdates(p)
 	}
 	r.replica.Model.Release(f.baseVersion)
@@ -228,27 +228,25 @@ func (r *run[T]) recallUpdates(p *pipeline[T]) {
 func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
 	for _, e := range c.Updates {
 		o := protocol.Outcome{Seq: e.Seq, Verdict: ledger.Admitted, Version: c.Version}
-		if _, err := r.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
+		if err := r.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settleOutcome tells a client the outcome of an update, and returns how many updates went back
-// into the client's error feedback memory.
-func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) (returned int, err error) {
+// settleOutcome tells a client the outcome of an update.
+func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) error {
 	c.Debts = r.replica.Ledger.Rules() == ledger.FirstRules
 	c.Ordinary = o.Reason == ledger.TooLarge && r.isOrdinaryClient(id) // only this reason needs the flag
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
 	r.feedbackResetCount -= feedbackEpoch(c.Memory)
 	s, err := c.Settle()
 	r.feedbackResetCount += feedbackEpoch(c.Memory)
-	if s == nil {
-		return 0, err
+	if s != nil {
+		r.replica.Journal.Returned += uint64(s.Returned)
 	}
-	r.replica.Journal.Returned += uint64(s.Returned)
-	return s.Returned, err
+	return err
 }
 
 // feedbackEpoch returns the feedback epoch of a memory, or 0 if the client has no memory yet.

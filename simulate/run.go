@@ -458,7 +458,7 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
 	c := client.Client[T]{Codec: r.codec, Memory: f.feedbackMemory}
 	c.Made(f.pendingUpdate(f.update.Append(nil)))
-	_, err := r.settleOutcome(f.client, &c, o)
+	err := r.settleOutcome(f.client, &c, o)
 	f.feedbackMemory = c.Memory
 	return err
 }
