@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"math"
 
 	"weir/aggregate"
@@ -21,6 +22,11 @@ const (
 	// maxAbsentShare is the data share of disconnected clients above which no absence is tolerated: the
 	// others are too few to balance their stored updates.
 	maxAbsentShare = 2. / 3
+	// A connected client counts as away once its round has lasted hungRoundMultiplier times its usual
+	// cycle and at least minHungRoundNanos, as in the alarm for a hung client. Otherwise the reuse of its
+	// last update would shorten everybody's step without bound.
+	hungRoundMultiplier = 10
+	minHungRoundNanos   = 30e9
 )
 
 // memoryTerm describes one client's term n_i h_i in the update memory.
@@ -28,7 +34,7 @@ type memoryTerm struct {
 	memoryWeightAtLastChange float64 // memoryTerms.sampleWeight when the term last changed
 	weight                   float64 // weight with which the client's updates had entered the model by memoryWeightAtLastChange
 	// absentSinceVersion is 1 + the version at which the client left, or at which a round of the
-	// client ended without a decoded update. It is 0 once an update has been decoded again.
+	// client hung or ended without a decoded update. It is 0 once an update has been decoded again.
 	absentSinceVersion uint64
 	inUpdateMemory     bool // H holds an update of the client
 	speed              speedClass
@@ -112,8 +118,8 @@ func (l *Ledger) resizeMemoryTerm(id uint32, samples uint64) {
 	l.clients[id].sampleCount = samples // also in a run that tracks no terms
 }
 
-// markClientAbsent records that a client has left, or that its round has ended without a decoded
-// update.
+// markClientAbsent records that a client has left, or that its round hangs or has ended without a
+// decoded update.
 func (l *Ledger) markClientAbsent(id uint32) {
 	l.changeMemoryTerm(id, func(t *memoryTerm) {
 		if t.absentSinceVersion == 0 {
@@ -191,7 +197,23 @@ func (l *Ledger) recordMemoryStep(c *Commit) {
 		l.addUpdateToMemoryTerm(e.Client, float64(step*c.Fresh*l.Samples(e.Client))/float64(c.Uptake*windowSamples))
 	}
 	if l.crossesMultipleOf(len(l.clients)) { // one scan per n updates costs O(1) per update
+		l.markHungClientsAbsent(c.Time)
 		c.Forgotten = l.findLongAbsentClients()
+	}
+}
+
+// markHungClientsAbsent records the clients whose rounds are far longer than usual at time now as away.
+func (l *Ledger) markHungClientsAbsent(now int64) {
+	for i := range l.clients {
+		k := &l.clients[i]
+		cycle := cmp.Or(k.declaredCycleTime, k.measuredCycleTime)
+		if cycle == 0 || k.phase != training && k.phase != straggling {
+			continue
+		}
+		elapsed := now - l.inFlightRounds[k.inFlightRoundIndex].assignTime
+		if elapsed > minHungRoundNanos && elapsed/hungRoundMultiplier > cycle {
+			l.markClientAbsent(uint32(i))
+		}
 	}
 }
 

@@ -19,6 +19,12 @@ func withOutages(t *testing.T, optima string, outages [4]string, sets ...string)
 	for i, intervals := range outages {
 		machines += fmt.Sprintf("- {rounds: [[0, %g, 0, 0]], outages: [%s]}\n", 1+float64(i)/16, intervals)
 	}
+	return withMachines(t, optima, machines, sets...)
+}
+
+// withMachines is withOutages for any clients.file of four machines.
+func withMachines(t *testing.T, optima, machines string, sets ...string) []string {
+	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"machines.yaml": machines,
@@ -48,6 +54,16 @@ func TestMemoryForgetsAClientThatLeft(t *testing.T) {
 	}
 	if bias := s.Bias.TotalVariation; bias < 0.23 || bias > 0.25 {
 		t.Errorf("bias %.3f, want almost 1/4", bias)
+	}
+}
+
+// A client that stays connected, but hangs in its third round, must not hold back the others.
+func TestMemoryForgetsAHungClient(t *testing.T) {
+	machines := "seed: 1\nmachines:\n- {cycle: 1, rounds: [[0, 1, 0, 0], [0, 1, 0, 0], [0, 100000, 0, 0]]}\n" +
+		strings.Repeat("- {rounds: [[0, 1.1, 0, 0]]}\n", 3)
+	s := simulated(t, "worked.yaml", withMachines(t, "[[9], [0], [1], [2]]", machines, "seed=1", "stop.time=600s")...).Summary
+	if math.Abs(s.Theta[0]-1) > 1e-6 || countForgotten(s) != 1 {
+		t.Errorf("the model is %v, want the others' optimum 1; warnings %q", s.Theta, s.Warnings)
 	}
 }
 
