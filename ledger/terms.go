@@ -23,8 +23,8 @@ const (
 	// others are too few to balance their stored updates.
 	maxAbsentShare = 2. / 3
 	// A connected client counts as away once its round has lasted hungRoundMultiplier times its usual
-	// cycle and at least minHungRoundNanos, as in the alarm for a hung client. Otherwise the reuse of its
-	// last update would shorten everybody's step without bound.
+	// cycle and at least minHungRoundNanos. Otherwise the reuse of its last update
+	// would shorten everybody's step without bound.
 	hungRoundMultiplier = 10
 	minHungRoundNanos   = 30e9
 )
