@@ -9,6 +9,7 @@ import (
 
 	"weir/cli/console"
 	"weir/internal/dirlock"
+	"weir/record"
 )
 
 type stopCmd struct {
@@ -71,7 +72,9 @@ func isClusterProcessFolder(dir string) bool {
 			return true
 		}
 	}
-	return false
+	// A worker of weir up that has not started yet has an empty folder.
+	workers := filepath.Join(dir, "..")
+	return filepath.Base(workers) == "workers" && pathExists(filepath.Join(workers, ".."), record.ClusterFile)
 }
 
 // stopServiceRun stops a submitted run, waits until it has stopped, and returns a line to print.

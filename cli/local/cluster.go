@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -67,6 +68,12 @@ const workerNiceness = 5
 // Run starts all processes, and supervises them until the nodes have finished, a worker fails
 // permanently, or ctx is cancelled.
 func (c *Cluster) Run(ctx context.Context, o Observer) error {
+	// A worker can start later than the run's first version, and scripts expect its folder by then.
+	for _, w := range c.Layout.Workers {
+		if err := os.MkdirAll(filepath.Join(c.Dir, "workers", w.ID), 0o755); err != nil {
+			return err
+		}
+	}
 	c.supervisor.OnEvent = (&notifier{runDir: c.Dir, notify: o.Notice}).handleEvent
 	group, ctx := errgroup.WithContext(ctx)
 	workers, stopWorkers := context.WithCancel(ctx)
