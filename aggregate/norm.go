@@ -63,6 +63,14 @@ const (
 	// typicalNormAfterRefusal is a client's typical norm after a refusal, as a multiple of the
 	// median.
 	typicalNormAfterRefusal = 0.25
+	// minTypicalDifferenceNorm is the floor of a client's typical norm with Differences and Lenient,
+	// as a multiple of the largest norms. It admits four times those. When the loss of a small
+	// network spikes, honest clients reach 2.2 times.
+	minTypicalDifferenceNorm = 0.5
+	// minMedianNorm is the floor of the median with Lenient, as a multiple of the median of the
+	// clients' largest norms. In a run that has converged, honest norms differ by orders of
+	// magnitude, and all are too small to do harm.
+	minMedianNorm = 0.01
 	// maxOrdinaryDatasetSizeRatio is the multiple of the median data set size up to which Discount
 	// changes nothing, because the bound has room for such clients anyway.
 	maxOrdinaryDatasetSizeRatio = 2
@@ -111,6 +119,9 @@ type Norms struct {
 	// Differences shrink over time, while a slow client's first update is as large as the other
 	// clients' first updates were. Each client then counts with its largest norm.
 	Differences bool
+	// Lenient makes Refuses admit a sudden rise of a client's norm, as long as the norm is small
+	// compared with the largest norms of the run. Runs of weir 0.2.0 and earlier leave it unset.
+	Lenient bool
 
 	newestNorms, largestNorms, dataSizes runningMedian
 }
@@ -173,6 +184,8 @@ func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bo
 	usual := n.newestNorms.median()
 	if lagging {
 		usual = max(usual, n.largestNorms.median())
+	} else if n.Lenient {
+		usual = max(usual, encodeNorm(minMedianNorm*n.largestNorms.median().decode()))
 	}
 	if bound.Medians {
 		n.setLargestNorm(client, max(client.Largest, encodeNorm(norm)))
@@ -182,7 +195,7 @@ func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bo
 
 // checkDifferenceNorm implements Refuses if Differences is set. The median then never falls, so it
 // says little about a client's current updates. The client's typical norm therefore tracks its own
-// norms, down to a floor that still admits twice the median or twice the client's largest norm.
+// norms, down to a floor that still admits a few times the median or the client's largest norm.
 func (n *Norms) checkDifferenceNorm(bound NormBound, client *Sizes, norm float64) bool {
 	median := n.newestNorms.median()
 	usual := cmp.Or(client.Usual, median)
@@ -192,7 +205,11 @@ func (n *Norms) checkDifferenceNorm(bound NormBound, client *Sizes, norm float64
 	}
 	n.setLargestNorm(client, max(client.Largest, encodeNorm(norm)))
 	if usual > 0 {
-		floor := encodeNorm(typicalNormAfterRefusal * max(median, client.Largest).decode())
+		ratio := typicalNormAfterRefusal
+		if n.Lenient {
+			ratio = minTypicalDifferenceNorm
+		}
+		floor := encodeNorm(ratio * max(median, client.Largest).decode())
 		client.Usual = usual + NormCode((int(max(encodeNorm(norm), floor))-int(usual))/4)
 	}
 	return false

@@ -147,3 +147,36 @@ func TestAFirstDifferenceIsRegrettedOnce(t *testing.T) {
 		t.Error("it gets in again")
 	}
 }
+
+// The norms are those of examples/jax, whose loss spikes late in the run.
+func TestLenientBoundAdmitsASpike(t *testing.T) {
+	n, bound, clients := Norms{Differences: true, Lenient: true}, NormBound{12, true}, make([]Sizes, 3)
+	for round := range 40 {
+		for i := range clients {
+			n.Refuses(bound, &clients[i], max(0.06, 0.5*math.Pow(0.5, float64(round))), false)
+		}
+	}
+	if n.Refuses(bound, &clients[0], 1.1, false) || !n.Refuses(bound, &clients[1], 2.2, false) {
+		t.Errorf("the bound is not between 2.2 and 4.4 times the first norms: %v", clients)
+	}
+	if !n.Refuses(bound, &clients[1], 1.1, false) {
+		t.Error("a refusal does not halve the bound")
+	}
+}
+
+func TestLenientBoundAdmitsRoundingErrors(t *testing.T) {
+	for _, lenient := range []bool{false, true} {
+		n, bound, clients := Norms{Lenient: lenient}, NormBound{12, true}, make([]Sizes, 3)
+		for round := range 50 {
+			for i := range clients {
+				n.Refuses(bound, &clients[i], math.Pow(0.5, float64(round)), false)
+			}
+		}
+		if refused := n.Refuses(bound, &clients[0], 1e-10, false); refused == lenient {
+			t.Errorf("lenient %t: a norm of 1e-10 among norms of 2e-15: refused is %t", lenient, refused)
+		}
+		if !n.Refuses(bound, &clients[1], 0.1, false) {
+			t.Errorf("lenient %t: a tenth of the first norms is admitted", lenient)
+		}
+	}
+}

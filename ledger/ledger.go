@@ -95,6 +95,7 @@ func New(c Config) (*Ledger, error) {
 	}
 	l.setCommitPeriod(period)
 	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
+	l.updateNorms.Lenient = c.Rules >= RulesV4
 	l.synchronous = aggregate.Rounds(l.policy)
 	l.graceDeadline = aggregate.Never
 	if q, ok := l.policy.(aggregate.Quorate); ok {

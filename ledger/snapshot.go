@@ -118,7 +118,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	l.started, l.totalSamples, l.activeClientCount, l.populationChanged = r.Uint64() != 0, r.Uint64(), int(r.Uint64()), r.Uint64() != 0
 	l.dominantClientKnown = false
 	l.stopReason = string(r.Take(r.Count(1)))
-	l.updateNorms = aggregate.Norms{Differences: l.updateNorms.Differences}
+	l.updateNorms = aggregate.Norms{Differences: l.updateNorms.Differences, Lenient: rules >= RulesV4}
 	l.clients = make([]clientState, r.Count(11*8))
 	for i := range l.clients {
 		k := &l.clients[i]
