@@ -87,6 +87,9 @@ type Sizes struct {
 	// Samples is the data set size to which the client's norms were discounted. Only Norms.Discount
 	// maintains it.
 	Samples NormCode
+	// Undiscounted is the client's largest norm before the discount, whatever its verdict. Only
+	// Norms.Discount maintains it.
+	Undiscounted NormCode
 }
 
 // NormCode is a norm quantized to about three significant digits: the upper 16 bits of its float32,
@@ -151,7 +154,11 @@ func (n *Norms) Discount(client *Sizes, norm, samples float64) float64 {
 		n.setLargestNorm(client, encodeNorm(discount(client.Largest.decode(), before)))
 	case client.Samples < encodeNorm(counted) && before > 0:
 		client.Usual = encodeNorm(client.Usual.decode() * (counted / before))
+		if n.Differences { // otherwise the median would stay that of the small sizes that were heard first
+			n.setNewestNorm(client, max(client.Newest, encodeNorm(discount(client.Undiscounted.decode(), samples))))
+		}
 	}
+	client.Undiscounted = max(client.Undiscounted, encodeNorm(norm))
 	n.dataSizes.replace(client.Samples, encodeNorm(counted))
 	client.Samples = encodeNorm(counted)
 	return discount(norm, samples)
@@ -229,6 +236,11 @@ func (n *Norms) Regrets(bound NormBound, client *Sizes) bool {
 	return true
 }
 
+func (n *Norms) setNewestNorm(client *Sizes, newest NormCode) {
+	n.newestNorms.replace(client.Newest, newest)
+	client.Newest = newest
+}
+
 func (n *Norms) setLargestNorm(client *Sizes, largest NormCode) {
 	n.largestNorms.replace(client.Largest, largest)
 	client.Largest = largest
@@ -242,8 +254,7 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 	if n.Differences {
 		newest = max(newest, client.Newest)
 	}
-	n.newestNorms.replace(client.Newest, newest)
-	client.Newest = newest
+	n.setNewestNorm(client, newest)
 	if median == 0 {
 		return false
 	}
@@ -263,7 +274,7 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 
 // Restore adds a client's norm history from a snapshot, and reports whether the values are valid.
 func (n *Norms) Restore(client Sizes) bool {
-	if max(client.Newest, client.Usual, client.Largest, client.Samples) >= numNormCodes {
+	if max(client.Newest, client.Usual, client.Largest, client.Samples, client.Undiscounted) >= numNormCodes {
 		return false
 	}
 	n.newestNorms.replace(0, client.Newest)

@@ -96,6 +96,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
 		for i := range l.clients {
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Samples))
+			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Undiscounted))
 		}
 	}
 	return w
@@ -192,6 +193,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		history := &l.clients[i].normHistory
 		if rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
 			history.Samples = aggregate.NormCode(r.Byte()) | aggregate.NormCode(r.Byte())<<8
+			history.Undiscounted = aggregate.NormCode(r.Byte()) | aggregate.NormCode(r.Byte())<<8
 		}
 		if !l.updateNorms.Restore(*history) {
 			return fmt.Errorf("%w: the stored update norms of client %d are invalid", ErrSnapshot, i)

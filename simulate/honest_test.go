@@ -3,6 +3,7 @@ package simulate
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -57,11 +58,20 @@ func TestLateJoinersAreNotRefused(t *testing.T) {
 	}
 }
 
+var (
+	firstFleet = flag.Int("first-fleet", 0, "seed of the first fleet with unequal sizes")
+	fleetCount = flag.Int("fleets", 50, "number of fleets with unequal sizes")
+)
+
 // The norm bound of clusters refuses no honest client in fleets whose sizes differ by up to 100 to 1,
 // at small and large learning rates, whether or not large clients take longer.
 func TestLargeClientsAreNotRefused(t *testing.T) {
 	policies := []string{"seed=1", "aggregate.kind=fedavg", "seed=1", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
-	for seed := range 50 {
+	seeds := []int{1917} // a tiny client is heard first, and the largest ones last
+	for i := range *fleetCount {
+		seeds = append(seeds, *firstFleet+i)
+	}
+	for _, seed := range seeds {
 		random := rand.New(rand.NewPCG(uint64(seed), 45))
 		lists, next := make([][]int, 3+random.IntN(10)), 0
 		oneLarge := random.IntN(2) == 0
