@@ -2,8 +2,12 @@ package record
 
 import (
 	"math"
+	"os"
+	"path/filepath"
 	"strconv"
 
+	"weir/config"
+	"weir/privacy"
 	"weir/problem"
 )
 
@@ -89,9 +93,10 @@ func (t *summaryBuilder) buildSummary(l *Loaded) Summary {
 		Bias:  Bias{TotalVariation: math.NaN(), Gini: math.NaN()},
 		Outer: t.outerSteps.Summary(),
 	}
-	if l.csvDir != l.Dir {
+	if _, err := os.Stat(filepath.Join(l.csvDir, "..", "node.json")); err == nil || l.csvDir != l.Dir {
 		s.Kind = "cluster"
 	}
+	s.Privacy = l.readPrivacyStatement(s.Kind == "cluster")
 	s.Seed, _ = strconv.ParseUint(l.Setting("seed"), 10, 64)
 	if n, err := strconv.Atoi(l.Setting("clients.count")); err == nil {
 		s.Clients = n
@@ -101,6 +106,19 @@ func (t *summaryBuilder) buildSummary(l *Loaded) Summary {
 	}
 	s.Staleness = summariseStaleness(t.stalenessHistogram)
 	return s
+}
+
+// readPrivacyStatement returns the guarantee of a killed run, which has spent no more than its config
+// allows. The result is nil without privacy, or if this machine cannot load the config.
+func (l *Loaded) readPrivacyStatement(onCluster bool) *privacy.Statement {
+	if kind := l.Setting("privacy.kind"); kind == "" || kind == "none" {
+		return nil
+	}
+	cfg, err := config.LoadRun(filepath.Join(l.Dir, ConfigFile), nil)
+	if err != nil {
+		return nil
+	}
+	return cfg.PrivacyStatement(onCluster, privacy.NoisePlan{}) // only the nodes' state has the plan of the noise
 }
 
 func summariseStaleness(histogram []uint64) StalenessSummary {

@@ -123,7 +123,7 @@ func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic 
 		}
 	}
 	uploaded := chart.Size(float64(s.BytesUp))
-	if s.BytesUp == 0 && s.Updates.Admitted > 0 { // by client-level privacy
+	if s.withholdsUploads() {
 		uploaded = "withheld"
 	}
 	facts = append(facts,

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"weir/internal/json"
 	"weir/problem"
 	"weir/record"
 )
@@ -32,6 +33,22 @@ type Status struct {
 	Workers   []WorkerStatus      `json:"workers"`       // from the leader
 	States    map[string]int      `json:"client_states"` // number of clients in each state
 	Clients   []ClientStatus      `json:"clients"`
+}
+
+// withholdsUploads reports whether BytesUp is 0 because of client-level privacy. Otherwise every
+// admitted update adds to it.
+func (s *Status) withholdsUploads() bool { return s.BytesUp == 0 && s.Updates.Admitted > 0 }
+
+// MarshalJSON writes null, not 0, for the uploaded bytes if they are withheld.
+func (s Status) MarshalJSON() ([]byte, error) {
+	type plain Status // drops the methods, to avoid infinite recursion
+	if !s.withholdsUploads() {
+		return json.Marshal(plain(s))
+	}
+	return json.Marshal(struct {
+		plain
+		BytesUp *uint64 `json:"bytes_up"` // hides the embedded field
+	}{plain: plain(s)})
 }
 
 // HasLoss reports whether clients report a training loss. Clients of a game-theoretic problem do
