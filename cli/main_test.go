@@ -99,8 +99,8 @@ func oneNode(ts *testscript.TestScript, neg bool, args []string) {
 	for _, kind := range []string{"raft", "nats", "routes", "http"} {
 		free, err := net.Listen("tcp", "127.0.0.1:0")
 		ts.Check(err)
+		defer free.Close() // held until all are chosen, so that no port is chosen twice
 		at := port(free)
-		ts.Check(free.Close())
 		if kind == args[1] {
 			at = args[2]
 		}
