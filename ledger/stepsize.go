@@ -15,15 +15,20 @@ import (
 const (
 	// The step scale is the number of full steps that the model takes while every active client
 	// delivers one update.
-	initialStepScale = 2
+	initialStepScale = 2.4
 	minStepScale     = .75
 	maxStepScale     = 8
+	// maxStepSize is where even synchronous rounds begin to diverge, if clients train to their optimum.
+	maxStepSize = 2
 
 	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing of the
 	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)), for m active clients.
 	stepScaleSmoothing = .125
-	targetStepScale    = 5.2
+	targetStepScale    = 7
 	cosineGain         = 4
+
+	// maxRelativeSize is the multiple of the mean data size above which an update counts no more.
+	maxRelativeSize = 1.5
 
 	// maxReuse limits a norm, over the clients, of the total weight with which the model applies a
 	// stored update before the next one arrives: see measureReuse.
@@ -48,20 +53,21 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	if l.crossesMultipleOf(max(1, clients/reuseRefreshesPerPass)) {
 		l.measureReuse()
 	}
-	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(active)
+	present := max(1, min(active, l.activeClientCount+updates)) // absent clients cause no staleness
+	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(present)
 	limit := func(reuseNorm float64) float64 {
 		excess := float64(scaled*reuseNorm) / maxReuse
-		return min(1, scaled/math.Sqrt(1+float64(excess*excess)))
+		return min(maxStepSize, scaled/math.Sqrt(1+float64(excess*excess)))
 	}
 	step = limit(terms.reuseNorm)
 	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
 }
 
-// countWindowByData counts the open window's updates. A client with less data than the mean counts
-// less, because its update renews less of the update memory.
+// countWindowByData counts the open window's updates. A client with more data counts more, because
+// its update renews more of the update memory.
 func (l *Ledger) countWindowByData() (count float64) {
 	for _, e := range l.windowUpdates {
-		count += math.Sqrt(math.Sqrt(min(1, float64(l.Share(e.Client)*float64(len(l.clients))))))
+		count += math.Sqrt(min(maxRelativeSize, float64(l.Share(e.Client)*float64(len(l.clients)))))
 	}
 	return count
 }

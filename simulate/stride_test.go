@@ -29,7 +29,7 @@ func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2,
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.4,
 	}
 }
 
@@ -53,12 +53,12 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			if isSlow {
 				slowSum += own
 			} else {
-				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/3)
+				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/6)
 			}
 		}
 	}
-	scaled := r.k * math.Pow(min(1, n*r.shares[i]), .25) / n
-	limit := func(reuse float64) float64 { return min(1, 1/math.Hypot(1/scaled, reuse/1.6)) }
+	scaled := r.k * math.Sqrt(min(1.5, n*r.shares[i])) / n
+	limit := func(reuse float64) float64 { return min(2, 1/math.Hypot(1/scaled, reuse/1.6)) }
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
 	if fastShare > 0 && fastShare < knownShare-1e-9 {
@@ -73,14 +73,14 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 
 // commit makes a version of client i's update.
 func (r *referenceRun) commit(i int) {
-	n, u := len(r.optima), .6
+	n, u := len(r.optima), .25
 	if r.turns[i] == 0 {
-		u, r.isSlow[i] = 1, r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
+		r.isSlow[i] = r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
 	}
 	r.inPeriod++
 	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
 	s, further := r.nextStepSizes(i)
-	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), .8*(s+further)
+	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), s+further
 	if r.isSlow[i] { // the tests have at most one slow client
 		fresh = max(fresh, min(.6, r.reuse[i]))
 	}
@@ -97,7 +97,7 @@ func (r *referenceRun) commit(i int) {
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
 	if endsPeriod {
 		if r.periods[1] != 0 {
-			target := 5.2 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target := 7 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
 			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
