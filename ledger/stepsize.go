@@ -22,10 +22,14 @@ const (
 	maxStepSize = 2
 
 	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing of the
-	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)), for m active clients.
+	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)) * sqrt(ratio), for m active
+	// clients. The ratio is that of recordPeriodNorm.
 	stepScaleSmoothing = .125
-	targetStepScale    = 7
+	targetStepScale    = 11
 	cosineGain         = 4
+	// maxGradientDecay shrinks the largest pseudo-gradient in each period, so that one spike does not
+	// shorten the steps for ever.
+	maxGradientDecay = .97
 
 	// maxRelativeSize is the multiple of the mean data size above which an update counts no more.
 	maxRelativeSize = 1.5
@@ -60,7 +64,9 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 		return min(maxStepSize, scaled/math.Sqrt(1+float64(excess*excess)))
 	}
 	step = limit(terms.reuseNorm)
-	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
+	fastStep = l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
+	terms.periodStepSum += step + fastStep
+	return step, fastStep
 }
 
 // countWindowByData counts the open window's updates. A client with more data counts more, because
@@ -109,16 +115,29 @@ func (l *Ledger) measureReuse() {
 	l.stepScale.Lag = max(0, float64(ageInVersions*updatesPerVersion)/clients-1)
 }
 
+// recordPeriodNorm takes the norm of the summed pseudo-gradients of the period that has just ended. It
+// returns the ratio of the period's mean pseudo-gradient to the largest of recent periods. A low ratio
+// means that the model has nearly converged, so that long steps would mostly fit noise.
+func (l *Ledger) recordPeriodNorm(norm float64) (ratio float64) {
+	terms := &l.clientMemoryTerms
+	mean := norm / terms.periodStepSum
+	if terms.periodStepSum = 0; !isFinite(mean) || mean == 0 {
+		return 1
+	}
+	terms.maxGradientNorm = max(maxGradientDecay*terms.maxGradientNorm, mean)
+	return mean / terms.maxGradientNorm
+}
+
 // adaptStepScale adapts the step scale to the cosine similarity of the pseudo-gradients of the last
 // two periods. It is near 1 while the model makes steady progress, and negative if the model
 // oscillates or only follows noise. The noise falls with the number of active clients.
-func (l *Ledger) adaptStepScale(cosine float64, active int) {
+func (l *Ledger) adaptStepScale(cosine, gradientRatio float64) {
 	if math.IsNaN(cosine) {
 		return
 	}
-	scale := l.stepScale.Steps
+	scale, active := l.stepScale.Steps, min(l.config.Concurrency, len(l.clients))
 	target := float64(targetStepScale*portable.Pow(float64(active), 1./3)) * portable.Exp(float64(cosineGain*(cosine-1)))
-	scale = float64(scale * portable.Pow(target/scale, stepScaleSmoothing))
+	scale = float64(scale * portable.Pow(float64(target*math.Sqrt(gradientRatio))/scale, stepScaleSmoothing))
 	l.stepScale.Steps = min(maxStepScale, max(minStepScale/(1+l.stepScale.Lag), scale))
 }
 
@@ -130,13 +149,13 @@ func (u *updateMemory[T]) addToPeriod(gradient []float32) {
 }
 
 // finishPeriod returns the cosine similarity of the sums of the current and the previous period, or
-// NaN after the first period.
-func (u *updateMemory[T]) finishPeriod() float64 {
+// NaN after the first period, and the norm of the current sum.
+func (u *updateMemory[T]) finishPeriod() (cosine, norm float64) {
 	current, previous := u.subsamples[0], u.subsamples[1]
-	cosine := cosineSimilarity(current, previous)
+	cosine = cosineSimilarity(current, previous)
 	clear(previous)
 	u.subsamples = [2][]T{previous, current}
-	return cosine
+	return cosine, math.Sqrt(vec.Norm2(current))
 }
 
 // cosineSimilarity is NaN if a or b is 0.

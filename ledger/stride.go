@@ -56,14 +56,13 @@ func (l *Ledger) Compares() bool { return l.needsCosine }
 
 // Turned adapts the step scale to a cosine similarity, or ignores NaN. Under RulesV3 it is that of the
 // update memory now and two calls earlier. From RulesV4 on it is that of the summed pseudo-gradients
-// since the last call, and between the two calls before.
+// since the last call, and between the two calls before; a Machine also takes their norms into account.
 func (l *Ledger) Turned(cosine float64) {
-	active := min(l.config.Concurrency, len(l.clients))
 	if l.config.limitsReuse() {
-		l.adaptStepScale(cosine, active)
+		l.adaptStepScale(cosine, 1)
 		return
 	}
-	adaptiveStepV3.Turn(&l.stepScale, cosine, active)
+	adaptiveStepV3.Turn(&l.stepScale, cosine, min(l.config.Concurrency, len(l.clients)))
 }
 
 // recordSubsampleAndCosine stores a subsample of the update memory, and returns its cosine

@@ -58,6 +58,7 @@ type memoryTerms struct {
 	reuseNorm, fastReuseNorm         float64 // see measureReuse: over all clients, and over the fast ones as if they had all data
 	fastCosine                       float64 // the last result of measureFastCosine
 	spentBudget                      float64 // see fastStepBudget
+	periodStepSum, maxGradientNorm   float64 // see recordPeriodNorm
 }
 
 // sampleWeight returns the cumulative weight of a sample in the term t.
@@ -176,11 +177,24 @@ func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
 	}
 }
 
+// memoryDivisor returns Commit.MemorySamples. A client without a term would only shorten the others'
+// steps, so it does not count while it is away. With an adaptive step size it counts in part while it is
+// awaited: the mean of the first few terms alone would be too noisy. It counts in full during the first
+// updates of a run, which the norm bound cannot judge yet.
+func (l *Ledger) memoryDivisor() float64 {
+	terms := &l.clientMemoryTerms
+	expected := float64(max(1, l.totalSamples-terms.missingSampleCount))
+	isStarting := l.verdictCounts.Committed < uint64(min(l.config.Concurrency, len(l.clients)))
+	if heard := float64(terms.fastSampleCount + terms.slowSampleCount); heard > 0 && heard < expected && !isStarting {
+		return math.Sqrt(heard * expected)
+	}
+	return expected
+}
+
 // recordMemoryStep completes the newest commit with what the update memory needs, accounts for its
 // step, and decides whether H must forget any clients.
 func (l *Ledger) recordMemoryStep(c *Commit) {
-	// A client that is away and has no term would only shorten the others' steps.
-	c.MemorySamples, c.Uptake = float64(max(1, l.totalSamples-l.clientMemoryTerms.missingSampleCount)), l.Uptake()
+	c.MemorySamples, c.Uptake = l.memoryDivisor(), l.Uptake()
 	memory, _ := l.config.Aggregate.Memory.(aggregate.MeanMemory)
 	c.Fresh, c.FastSamples = l.freshWeight(c, memory.Fresh), float64(l.clientMemoryTerms.fastSampleCount)
 	if len(l.clientMemoryTerms.byClient) == 0 {
@@ -246,6 +260,8 @@ func (l *Ledger) findLongAbsentClients() (overdue []uint32) {
 
 // clearMemoryTerms records that the model has reset the update memory.
 func (l *Ledger) clearMemoryTerms() {
+	// A forgotten update may have been a wrong one, whose norm would shorten all later steps.
+	l.clientMemoryTerms.periodStepSum, l.clientMemoryTerms.maxGradientNorm = 0, 0
 	for i := range uint32(len(l.clientMemoryTerms.byClient)) {
 		l.changeMemoryTerm(i, func(t *memoryTerm) {
 			l.settleMemoryTerm(i, t)
@@ -258,7 +274,7 @@ func (l *Ledger) clearMemoryTerms() {
 func (terms *memoryTerms) storedFloats() []*float64 {
 	return []*float64{
 		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm,
-		&terms.fastCosine, &terms.spentBudget,
+		&terms.fastCosine, &terms.spentBudget, &terms.periodStepSum, &terms.maxGradientNorm,
 	}
 }
 

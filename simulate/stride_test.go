@@ -21,6 +21,7 @@ type referenceRun struct {
 	baseVersion           []int
 	isSlow                map[int]bool // has an entry for each client that has sent an update
 	x, k, spent, lag      float64
+	stepSum, maxGradient  float64
 	periods               [2]float64 // summed steps of the current and the previous period
 	version, inPeriod     int
 }
@@ -86,18 +87,28 @@ func (r *referenceRun) commit(i int) {
 	}
 	memory, _, _ := r.sumMemory()
 	r.h[i] += q
-	step := fresh*q/u + s*memory
+	heard := 0.
+	for c := range r.isSlow {
+		heard += r.shares[c]
+	}
+	if r.version < n {
+		heard = 1
+	}
+	step := fresh*q/u + s*memory/math.Sqrt(heard)
 	if _, fast, fastShare := r.sumMemory(); further > 0 {
 		step += further * fast / fastShare
 	}
 	for c := range r.isSlow {
-		r.reuse[c] += s * r.shares[c]
+		r.reuse[c] += s * r.shares[c] / math.Sqrt(heard)
 	}
-	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+step, r.version+1
+	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+float64(float32(step)), r.version+1 // steps are sampled in float32
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
-	if endsPeriod {
+	if r.stepSum += s + further; endsPeriod {
+		gradient := math.Abs(r.periods[0]) / r.stepSum
+		r.stepSum, r.maxGradient = 0, max(.97*r.maxGradient, gradient)
 		if r.periods[1] != 0 {
-			target := 7 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target := 11 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target *= math.Sqrt(gradient / r.maxGradient)
 			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
