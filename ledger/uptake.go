@@ -28,7 +28,7 @@ func (c Config) Uptake() float64 {
 }
 
 // EtaFactor returns the value for compress.Encoder.EtaFactor. EControl's residual collects only the
-// fraction Uptake of the compression error, so the client must feed the residual back that much faster.
+// fraction Uptake of the compression error, so the client can feed the residual back faster.
 func (c Config) EtaFactor() float64 {
 	if !c.limitsReuse() {
 		return 1
