@@ -15,7 +15,7 @@ import (
 const (
 	// The step scale is the number of full steps that the model takes while every active client
 	// delivers one update.
-	initialStepScale = 2.4
+	initialStepScale = 2.25
 	minStepScale     = .75
 	maxStepScale     = 8
 	// maxStepSize is where even synchronous rounds begin to diverge, if clients train to their optimum.
@@ -27,9 +27,8 @@ const (
 	stepScaleSmoothing = .125
 	targetStepScale    = 11
 	cosineGain         = 4
-	// maxGradientDecay shrinks the largest pseudo-gradient in each period, so that one spike does not
-	// shorten the steps for ever.
-	maxGradientDecay = .97
+	// minGradientRatio lets a run without noise keep long steps, and limits the effect of one spike.
+	minGradientRatio = .05
 
 	// maxRelativeSize is the multiple of the mean data size above which an update counts no more.
 	maxRelativeSize = 1.5
@@ -116,7 +115,7 @@ func (l *Ledger) measureReuse() {
 }
 
 // recordPeriodNorm takes the norm of the summed pseudo-gradients of the period that has just ended. It
-// returns the ratio of the period's mean pseudo-gradient to the largest of recent periods. A low ratio
+// returns the ratio of the period's mean pseudo-gradient to the largest of any period. A low ratio
 // means that the model has nearly converged, so that long steps would mostly fit noise.
 func (l *Ledger) recordPeriodNorm(norm float64) (ratio float64) {
 	terms := &l.clientMemoryTerms
@@ -124,8 +123,8 @@ func (l *Ledger) recordPeriodNorm(norm float64) (ratio float64) {
 	if terms.periodStepSum = 0; !isFinite(mean) || mean == 0 {
 		return 1
 	}
-	terms.maxGradientNorm = max(maxGradientDecay*terms.maxGradientNorm, mean)
-	return mean / terms.maxGradientNorm
+	terms.maxGradientNorm = max(terms.maxGradientNorm, mean)
+	return max(minGradientRatio, mean/terms.maxGradientNorm)
 }
 
 // adaptStepScale adapts the step scale to the cosine similarity of the pseudo-gradients of the last

@@ -30,7 +30,7 @@ func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.4,
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.25,
 	}
 }
 
@@ -105,10 +105,10 @@ func (r *referenceRun) commit(i int) {
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
 	if r.stepSum += s + further; endsPeriod {
 		gradient := math.Abs(r.periods[0]) / r.stepSum
-		r.stepSum, r.maxGradient = 0, max(.97*r.maxGradient, gradient)
+		r.stepSum, r.maxGradient = 0, max(r.maxGradient, gradient)
 		if r.periods[1] != 0 {
 			target := 11 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
-			target *= math.Sqrt(gradient / r.maxGradient)
+			target *= math.Sqrt(max(.05, gradient/r.maxGradient))
 			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
