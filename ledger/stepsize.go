@@ -30,9 +30,6 @@ const (
 	// minGradientRatio lets a run without noise keep long steps, and limits the effect of one spike.
 	minGradientRatio = .05
 
-	// maxRelativeSize is the multiple of the mean data size above which an update counts no more.
-	maxRelativeSize = 1.5
-
 	// maxReuse limits a norm, over the clients, of the total weight with which the model applies a
 	// stored update before the next one arrives: see measureReuse.
 	maxReuse = 1.6
@@ -68,11 +65,11 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	return step, fastStep
 }
 
-// countWindowByData counts the open window's updates. A client with more data counts more, because
-// its update renews more of the update memory.
+// countWindowByData counts the open window's updates. A client with less data than the mean counts
+// less, because its update renews less of the update memory.
 func (l *Ledger) countWindowByData() (count float64) {
 	for _, e := range l.windowUpdates {
-		count += math.Sqrt(min(maxRelativeSize, float64(l.Share(e.Client)*float64(len(l.clients)))))
+		count += math.Sqrt(min(1, float64(l.Share(e.Client)*float64(len(l.clients)))))
 	}
 	return count
 }

@@ -58,7 +58,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			}
 		}
 	}
-	scaled := r.k * math.Sqrt(min(1.5, n*r.shares[i])) / n
+	scaled := r.k * math.Sqrt(min(1, n*r.shares[i])) / n
 	limit := func(reuse float64) float64 { return min(2, 1/math.Hypot(1/scaled, reuse/1.6)) }
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
