@@ -16,9 +16,9 @@ type Encoder[T vec.Float] struct {
 	// Uptake is an EMA coefficient for rules with an estimate h: g is overwritten with
 	// h + Uptake (g - h) before it is encoded. Both 0 and 1 leave g unchanged.
 	Uptake float64
-	// EtaFactor multiplies econtrol's step size if that is auto, as far as the step size still starts
-	// at 1/4 or less. Values up to 1 leave the step size unchanged.
-	EtaFactor float64
+	// FirstInFull exempts the first update of a feedback epoch from Uptake, because there is no
+	// estimate to average it with.
+	FirstInFull bool
 	// Base is the model that the round started from. If it is set, the statistics (Config.Means)
 	// are sent as the absolute values Base - g and bypass error feedback. If it is nil, they are
 	// sent like parameters, but uncompressed.
@@ -74,7 +74,6 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		defer copy(hidden, enc.statisticDeltas)
 	}
 	rest, g := c.applyBackoff(m, g)
-	s.etaFactor = max(1, min(enc.EtaFactor, maxInitialEta/c.Contraction()))
 	epoch, step := c.beginUpdate(s, m, g)
 	out := dst
 	var errorNorm2 float64 // ||p - q||^2
@@ -131,7 +130,7 @@ func reserveFrames(out []byte, count, size int) []byte {
 // blendUpdateWithEstimate replaces the coordinates [lo, hi) of g with h + Uptake (g - h).
 func (enc *Encoder[T]) blendUpdateWithEstimate(lo, hi int) {
 	s := &enc.step
-	if enc.Uptake == 0 || enc.Uptake == 1 || !s.keepsEstimate {
+	if enc.Uptake == 0 || enc.Uptake == 1 || !s.keepsEstimate || enc.FirstInFull && enc.header.Step == 0 {
 		return
 	}
 	for at := lo; at < hi; at += tileSize {

@@ -134,8 +134,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 		}
 		m.Ledger.clientMemoryTerms.fastCosine = u.measureFastCosine(m.Model.sampledParamIndices)
 		if u.addToPeriod(m.Model.sampledGradient); m.Ledger.Compares() {
-			cosine, norm := u.finishPeriod()
-			m.Ledger.adaptStepScale(cosine, m.Ledger.recordPeriodNorm(norm))
+			m.Ledger.Turned(u.finishPeriod())
 		}
 	case m.Ledger.Compares():
 		m.Ledger.Turned(u.recordSubsampleAndCosine(m.Model.sampledParamIndices))
