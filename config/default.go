@@ -217,10 +217,14 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.Compress.Lossless() { // a compressed difference has only a part of the change
 		d.addImpliedSettings("aggregate.fresh=1")
 	}
-	switch {
-	case c.InFlight() == c.Clients.Count: // no sampling noise, against which a lower weight would help
-		d.addImpliedSettings("aggregate.fresh=0.8")
-	case c.Clients.Count <= maxClientsSelectedBySize: // the largest terms of the memory are then renewed most often
+	switch active := c.InFlight(); { // a lower weight helps only against the noise of sampling clients
+	case active == c.Clients.Count:
+		d.addImpliedSettings("aggregate.fresh=1")
+		return
+	case 4*active > c.Clients.Count:
+		d.addImpliedSettings("aggregate.fresh=0.75")
+	}
+	if c.Clients.Count <= maxClientsSelectedBySize { // the largest terms of the memory are then renewed most often
 		d.addImpliedSettings("selection.kind=size")
 	}
 }

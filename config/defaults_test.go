@@ -21,7 +21,9 @@ func TestDefaultsOfTheAdaptiveMemory(t *testing.T) {
 		fresh float64
 	}{
 		{"seed=1", ledger.RulesV4, selection.Size{}, .5},
-		{"clients.concurrency=0", ledger.RulesV4, selection.Random{}, .8},
+		{"clients.concurrency=0", ledger.RulesV4, selection.Random{}, 1},
+		{"clients.concurrency=50", ledger.RulesV4, selection.Size{}, .75},
+		{"clients.concurrency=50", ledger.RulesV3, selection.Random{}, .5},
 		{"compress.kind=topk", ledger.RulesV4, selection.Size{}, 1},
 		{"compress.kind=topk", ledger.RulesV3, selection.Random{}, .5},
 		{"clients.count=10001", ledger.RulesV4, selection.Random{}, .5},

@@ -24,6 +24,7 @@ type workerSession struct {
 	fastestStepNanos          float64       // from Hello.Step
 	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown
 	nanosSinceJoin            atomic.Int64  // from Hello.Joined; read by other goroutines
+	isV3Worker                atomic.Bool   // see ledger.Command.FromV3Worker; read by other goroutines
 	lastReplyTime             int64         // Sync.Time of the last reply
 	lastRejectedProcess       string        // the last process rejected for claiming this session's name or clients
 	unreportedRejectedProcess string        // a rejected process that has not yet been reported to this worker

@@ -233,7 +233,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	}
 	u := &update{
 		client: f.Client, worker: host.name, process: host.process, seq: f.Seq, baseVersion: f.Base, report: *report,
-		reservedBytes: reserve,
+		reservedBytes: reserve, fromV3Worker: host.isV3Worker.Load(),
 	}
 	var err error
 	if f.Fragments == 1 || !in.l.n.spills.Load() {

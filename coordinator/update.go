@@ -23,6 +23,7 @@ type update struct {
 	proposedFrames  int      // frames of the spool that precede frames, and are already proposed
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
+	fromV3Worker    bool   // see ledger.Command.FromV3Worker
 
 	receivedBytes int       // bytes received so far
 	reservedBytes int       // bytes reserved from the buffer quota
@@ -41,7 +42,7 @@ func (u *update) admissionEntry(now int64) *replica.Admission {
 			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.baseVersion, Samples: uint64(u.report.Samples),
 			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm,
 			Fault: u.rejectionReason, Why: u.trainerError,
-			Value: u.report.Effective(), Size: uint64(u.report.Size),
+			Value: u.report.Effective(), Size: uint64(u.report.Size), FromV3Worker: u.fromV3Worker,
 		},
 		Report: u.report,
 	}

@@ -172,6 +172,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
 	w.nanosSinceJoin.Store(h.Joined)
+	w.isV3Worker.Store(h.Rules < ledger.RulesV4 && state.Ledger.Rules() >= ledger.RulesV4)
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
 		l.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)

@@ -48,7 +48,8 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	}
 	norm := c.Norm
 	if reason == None {
-		norm = l.normForRelativeBound(c.Client, norm)
+		l.changeMemoryTerm(c.Client, func(t *memoryTerm) { t.hasV3Worker = c.FromV3Worker })
+		norm = l.normForBound(c.Client, norm)
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
 	isFirst := k.normHistory.Newest == 0
@@ -98,14 +99,14 @@ func (l *Ledger) clientsOwnBlocks() bool {
 	return block && l.config.Rules > FirstRules
 }
 
-// normForRelativeBound returns the norm that a bound relative to the median judges. From RulesV4
-// on, it allows for the client's amount of data, and for a first update that is sent in full.
-func (l *Ledger) normForRelativeBound(id uint32, norm float64) float64 {
+// normForBound returns the norm that aggregate.max_norm judges. From RulesV4 on, a bound relative to
+// the median allows for the client's amount of data.
+func (l *Ledger) normForBound(id uint32, norm float64) float64 {
+	if l.config.limitsReuse() { // a bound means the same under every EMA coefficient
+		norm *= adaptiveStepV3.Uptake / l.clientUptake(id)
+	}
 	if l.config.Rules < RulesV4 || !l.config.Aggregate.MaxNorm.Medians {
 		return norm
-	}
-	if l.lacksMemoryTerm(id) {
-		norm *= l.Uptake()
 	}
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }

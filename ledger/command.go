@@ -56,6 +56,10 @@ type Command struct {
 	Why     string  // stop: the reason; admit: the error message of a failed round; at most 255 bytes
 	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
 
+	// FromV3Worker marks an admit that a worker of release 0.2.0 sent to a run with later rules. Such a
+	// worker encodes its updates with the EMA coefficient of RulesV3.
+	FromV3Worker bool
+
 	// StatisticsNorm is the L2 distance of an admit's statistics from the model's. The field is not
 	// encoded: Machine computes it, if the aggregation function scales weights.
 	StatisticsNorm float64
@@ -68,8 +72,11 @@ type Command struct {
 // ErrCommand is returned by DecodeCommand for malformed bytes.
 var ErrCommand = errors.New("ledger: malformed command")
 
-// hasSizeFlag is set in the encoded Kind if Size follows the other fields.
-const hasSizeFlag Kind = 0x80
+// These flags are bits of the encoded Kind.
+const (
+	hasSizeFlag  Kind = 0x80 // Size follows the other fields
+	v3WorkerFlag Kind = 0x40 // FromV3Worker is set
+)
 
 // Append appends the encoded command to dst: the fields in struct order, little-endian, with Why
 // prefixed by its length.
@@ -77,6 +84,9 @@ func (c *Command) Append(dst []byte) []byte {
 	le := binary.LittleEndian
 	if dst = append(dst, byte(c.Kind)); c.Size > 0 {
 		dst[len(dst)-1] |= byte(hasSizeFlag)
+	}
+	if c.FromV3Worker {
+		dst[len(dst)-1] |= byte(v3WorkerFlag)
 	}
 	dst = le.AppendUint64(dst, uint64(c.Time))
 	dst = le.AppendUint32(dst, c.Client)
@@ -109,6 +119,9 @@ func DecodeCommand(b []byte) (Command, []byte, error) {
 		if c.Size = r.Uint64(); c.Size > 0 { // otherwise the kind stays invalid
 			c.Kind &^= hasSizeFlag
 		}
+	}
+	if c.Kind == Admit|v3WorkerFlag {
+		c.Kind, c.FromV3Worker = Admit, true
 	}
 	if r.Failed {
 		return Command{}, nil, fmt.Errorf("%w: truncated after %d bytes", ErrCommand, len(b))

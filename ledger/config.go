@@ -47,7 +47,7 @@ func (r Rules) IsSupported() bool { return r == FirstRules || r >= RulesV3 && r 
 type Config struct {
 	Rules       Rules
 	Seed        uint64
-	Clients     int // expected number of clients, for preallocation; any number may register
+	Clients     int // expected number of clients, for Uptake and preallocation; any number may register
 	Concurrency int // maximum number of clients that train at the same time, at least 1
 	Dropouts    bool
 	SizedLater  bool // clients state their sizes with their first updates (Command.Size)

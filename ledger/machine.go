@@ -134,7 +134,8 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 		}
 		m.Ledger.clientMemoryTerms.fastCosine = u.measureFastCosine(m.Model.sampledParamIndices)
 		if u.addToPeriod(m.Model.sampledGradient); m.Ledger.Compares() {
-			m.Ledger.Turned(u.finishPeriod())
+			cosine, norm := u.finishPeriod()
+			m.Ledger.adaptStepScale(cosine, m.Ledger.recordPeriodNorm(norm))
 		}
 	case m.Ledger.Compares():
 		m.Ledger.Turned(u.recordSubsampleAndCosine(m.Model.sampledParamIndices))

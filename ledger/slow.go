@@ -17,13 +17,15 @@ const (
 	// few clients can be slow.
 	slowClientThreshold = .67
 	// fastReuseFactor multiplies maxReuse for fast clients, because the step scale reacts to their updates.
-	fastReuseFactor = 3
+	fastReuseFactor = 6
 	// fastStepBudget is the total step along H after which the fast clients get no further step. From
 	// then on a run is unbiased, also under noise.
 	fastStepBudget = 100
 	// conflictCost makes the budget run out sooner while the fast clients oppose H. They have then reached
 	// their own optimum, and their further step would only make the model oscillate.
 	conflictCost = 3
+	// maxSlowFreshWeight limits the weight that freshWeight gives to the slow clients together.
+	maxSlowFreshWeight = .6
 )
 
 // speedClass tells which part of the update memory holds a client's term.
@@ -73,7 +75,7 @@ func (l *Ledger) nextFastStep(step, lost float64) float64 {
 // freshWeight returns the weight of a commit's differences delta_i - h_i. A slow client shortens the
 // step so much that its own difference would hardly count. The model would then follow that client two
 // of its rounds late, and oscillate. So its window gets the weight with which its stored update has
-// been applied, up to its share among the slow clients of the fraction that it sent.
+// been applied, up to its share among the slow clients of maxSlowFreshWeight.
 func (l *Ledger) freshWeight(c *Commit, configured float64) float64 {
 	weight := configured
 	if !l.config.limitsReuse() || configured == 0 || c.Scale == 0 {
@@ -81,7 +83,7 @@ func (l *Ledger) freshWeight(c *Commit, configured float64) float64 {
 	}
 	for _, e := range c.Updates {
 		if l.clientMemoryTerms.byClient[e.Client].speed == slowClient {
-			share := float64(l.Uptake()*l.Samples(e.Client)) / float64(max(1, l.clientMemoryTerms.slowSampleCount))
+			share := float64(maxSlowFreshWeight*l.Samples(e.Client)) / float64(max(1, l.clientMemoryTerms.slowSampleCount))
 			weight = max(weight, min(share, l.lastUpdateReuseCount(e.Client))/c.Scale)
 		}
 	}

@@ -94,7 +94,7 @@ func (r *statRun) encode(c ledger.Command, base, trained []float32) []byte {
 		delta[i] = base[i] - trained[i]
 	}
 	encoder := codec.NewEncoder()
-	encoder.Uptake, encoder.FirstInFull, encoder.Base = r.Ledger.Uptake(), r.Ledger.Rules().SendsFirstInFull(), base[:len(delta)]
+	encoder.Uptake, encoder.Base = r.Ledger.Uptake(), base[:len(delta)]
 	update, _, err := encoder.Encode(nil, compress.ID{Client: c.Client, Seq: c.Seq, Base: c.Base}, memory, delta)
 	r.check(err)
 	return update

@@ -15,15 +15,20 @@ import (
 const (
 	// The step scale is the number of full steps that the model takes while every active client
 	// delivers one update.
-	initialStepScale = 2
+	initialStepScale = 2.25
 	minStepScale     = .75
 	maxStepScale     = 8
+	// maxStepSize is where even synchronous rounds begin to diverge, if clients train to their optimum.
+	maxStepSize = 2
 
 	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing of the
-	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)), for m active clients.
+	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)) * sqrt(ratio), for m active
+	// clients. The ratio is that of recordPeriodNorm.
 	stepScaleSmoothing = .125
-	targetStepScale    = 5.2
+	targetStepScale    = 11
 	cosineGain         = 4
+	// minGradientRatio lets a run without noise keep long steps, and limits the effect of one spike.
+	minGradientRatio = .05
 
 	// maxReuse limits a norm, over the clients, of the total weight with which the model applies a
 	// stored update before the next one arrives: see measureReuse.
@@ -48,20 +53,23 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	if l.crossesMultipleOf(max(1, clients/reuseRefreshesPerPass)) {
 		l.measureReuse()
 	}
-	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(active)
+	present := max(1, min(active, l.activeClientCount+updates)) // absent clients cause no staleness
+	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(present)
 	limit := func(reuseNorm float64) float64 {
 		excess := float64(scaled*reuseNorm) / maxReuse
-		return min(1, scaled/math.Sqrt(1+float64(excess*excess)))
+		return min(maxStepSize, scaled/math.Sqrt(1+float64(excess*excess)))
 	}
 	step = limit(terms.reuseNorm)
-	return step, l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
+	fastStep = l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
+	terms.periodStepSum += step + fastStep
+	return step, fastStep
 }
 
 // countWindowByData counts the open window's updates. A client with less data than the mean counts
 // less, because its update renews less of the update memory.
 func (l *Ledger) countWindowByData() (count float64) {
 	for _, e := range l.windowUpdates {
-		count += math.Sqrt(math.Sqrt(min(1, float64(l.Share(e.Client)*float64(len(l.clients))))))
+		count += math.Sqrt(min(1, float64(l.Share(e.Client)*float64(len(l.clients)))))
 	}
 	return count
 }
@@ -103,16 +111,29 @@ func (l *Ledger) measureReuse() {
 	l.stepScale.Lag = max(0, float64(ageInVersions*updatesPerVersion)/clients-1)
 }
 
+// recordPeriodNorm takes the norm of the summed pseudo-gradients of the period that has just ended. It
+// returns the ratio of the period's mean pseudo-gradient to the largest of any period. A low ratio
+// means that the model has nearly converged, so that long steps would mostly fit noise.
+func (l *Ledger) recordPeriodNorm(norm float64) (ratio float64) {
+	terms := &l.clientMemoryTerms
+	mean := norm / terms.periodStepSum
+	if terms.periodStepSum = 0; !isFinite(mean) || mean == 0 {
+		return 1
+	}
+	terms.maxGradientNorm = max(terms.maxGradientNorm, mean)
+	return max(minGradientRatio, mean/terms.maxGradientNorm)
+}
+
 // adaptStepScale adapts the step scale to the cosine similarity of the pseudo-gradients of the last
 // two periods. It is near 1 while the model makes steady progress, and negative if the model
 // oscillates or only follows noise. The noise falls with the number of active clients.
-func (l *Ledger) adaptStepScale(cosine float64, active int) {
+func (l *Ledger) adaptStepScale(cosine, gradientRatio float64) {
 	if math.IsNaN(cosine) {
 		return
 	}
-	scale := l.stepScale.Steps
+	scale, active := l.stepScale.Steps, min(l.config.Concurrency, len(l.clients))
 	target := float64(targetStepScale*portable.Pow(float64(active), 1./3)) * portable.Exp(float64(cosineGain*(cosine-1)))
-	scale = float64(scale * portable.Pow(target/scale, stepScaleSmoothing))
+	scale = float64(scale * portable.Pow(float64(target*math.Sqrt(gradientRatio))/scale, stepScaleSmoothing))
 	l.stepScale.Steps = min(maxStepScale, max(minStepScale/(1+l.stepScale.Lag), scale))
 }
 
@@ -124,13 +145,13 @@ func (u *updateMemory[T]) addToPeriod(gradient []float32) {
 }
 
 // finishPeriod returns the cosine similarity of the sums of the current and the previous period, or
-// NaN after the first period.
-func (u *updateMemory[T]) finishPeriod() float64 {
+// NaN after the first period, and the norm of the current sum.
+func (u *updateMemory[T]) finishPeriod() (cosine, norm float64) {
 	current, previous := u.subsamples[0], u.subsamples[1]
-	cosine := cosineSimilarity(current, previous)
+	cosine = cosineSimilarity(current, previous)
 	clear(previous)
 	u.subsamples = [2][]T{previous, current}
-	return cosine
+	return cosine, math.Sqrt(vec.Norm2(current))
 }
 
 // cosineSimilarity is NaN if a or b is 0.

@@ -2,8 +2,8 @@ package ledger
 
 import "weir/aggregate"
 
-// adaptiveStepV3 holds the parameters of the adaptive step size under RulesV3. Later rules keep only
-// Uptake, because workers of release 0.2.0 may serve new runs; stepsize.go has their step size.
+// adaptiveStepV3 holds the parameters of the adaptive step size under RulesV3. Those of later rules
+// are in stepsize.go and uptake.go.
 var adaptiveStepV3 = aggregate.Gait{
 	First: 1.3, Shortest: .6, Period: .7, Base: .25, Slope: 1.15, Growth: 1.5, Widest: .7, Caution: 1.5, Uptake: .6,
 }
@@ -16,21 +16,6 @@ func (c *Config) hasAutoStep() bool {
 }
 
 func (c *Config) hasAdaptiveStep() bool { return c.Rules > FirstRules && c.hasAutoStep() }
-
-// Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
-func (c Config) Uptake() float64 {
-	if c.hasAdaptiveStep() {
-		return adaptiveStepV3.Uptake
-	}
-	return 1
-}
-
-// SendsFirstInFull reports whether a client's first update in a feedback epoch replaces its empty
-// memory, instead of being averaged with it: see compress.Encoder.FirstInFull.
-func (r Rules) SendsFirstInFull() bool { return r >= RulesV4 }
-
-// Uptake returns the EMA coefficient of the clients' update memories; see Config.Uptake.
-func (l *Ledger) Uptake() float64 { return l.config.Uptake() }
 
 // nextStepSize advances the adaptive step size state by the open window, and returns the server step
 // size for that window under an update memory, and the fraction of it that only fast clients get.
@@ -71,14 +56,13 @@ func (l *Ledger) Compares() bool { return l.needsCosine }
 
 // Turned adapts the step scale to a cosine similarity, or ignores NaN. Under RulesV3 it is that of the
 // update memory now and two calls earlier. From RulesV4 on it is that of the summed pseudo-gradients
-// since the last call, and between the two calls before.
+// since the last call, and between the two calls before; a Machine also takes their norms into account.
 func (l *Ledger) Turned(cosine float64) {
-	active := min(l.config.Concurrency, len(l.clients))
 	if l.config.limitsReuse() {
-		l.adaptStepScale(cosine, active)
+		l.adaptStepScale(cosine, 1)
 		return
 	}
-	adaptiveStepV3.Turn(&l.stepScale, cosine, active)
+	adaptiveStepV3.Turn(&l.stepScale, cosine, min(l.config.Concurrency, len(l.clients)))
 }
 
 // recordSubsampleAndCosine stores a subsample of the update memory, and returns its cosine

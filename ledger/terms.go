@@ -39,6 +39,10 @@ type memoryTerm struct {
 	inUpdateMemory     bool // H holds an update of the client
 	speed              speedClass
 	lateUpdates        uint64 // updates that renewed the term without being in a version
+	// emaWeight is the total weight of the client's updates in its moving average h_i: 1 - (1 - u)^t
+	// after t updates, or 1 if the first was sent in full.
+	emaWeight   float64
+	hasV3Worker bool // Command.FromV3Worker of the client's newest update
 }
 
 // memoryTerms is the ledger's account of the update memory.
@@ -54,6 +58,7 @@ type memoryTerms struct {
 	reuseNorm, fastReuseNorm         float64 // see measureReuse: over all clients, and over the fast ones as if they had all data
 	fastCosine                       float64 // the last result of measureFastCosine
 	spentBudget                      float64 // see fastStepBudget
+	periodStepSum, maxGradientNorm   float64 // see recordPeriodNorm
 }
 
 // sampleWeight returns the cumulative weight of a sample in the term t.
@@ -153,43 +158,55 @@ func (l *Ledger) totalAppliedWeight(id uint32) float64 {
 	if len(l.clientMemoryTerms.byClient) == 0 {
 		return l.clients[id].committedWeight
 	}
-	return l.clientMemoryTerms.byClient[id].weight + l.lastUpdateReuseCount(id)
+	t := &l.clientMemoryTerms.byClient[id]
+	return t.weight + float64(t.emaWeight*l.lastUpdateReuseCount(id))
 }
 
 // addUpdateToMemoryTerm records that an update has entered the client's h_i. freshWeight is the
-// weight of delta_i - h_i in the newest version, or 0 for a late update. That difference adds to
-// the client's weight only while h_i is 0; later it replaces an old update by a new one.
+// weight of the sent difference in the newest version, or 0 for a late update. That difference adds to
+// the client's weight only as far as it fills h_i; the rest replaces old updates by a new one.
 func (l *Ledger) addUpdateToMemoryTerm(id uint32, freshWeight float64) {
 	isFirst := l.lacksMemoryTerm(id)
 	l.changeMemoryTerm(id, func(t *memoryTerm) {
 		l.settleMemoryTerm(id, t)
-		if !t.inUpdateMemory {
-			t.weight, t.inUpdateMemory = t.weight+freshWeight, true
-		}
+		added := float64(l.clientUptake(id) * (1 - t.emaWeight))
+		t.weight, t.emaWeight, t.inUpdateMemory = t.weight+float64(freshWeight*added), t.emaWeight+added, true
 	})
 	if isFirst && l.clientMemoryTerms.byClient[id].speed == slowClient { // its reuse must limit the very next step
 		l.measureReuse()
 	}
 }
 
+// memoryDivisor returns Commit.MemorySamples. A client without a term would only shorten the others'
+// steps, so it does not count while it is away. With an adaptive step size it counts in part while it is
+// awaited: the mean of the first few terms alone would be too noisy. It counts in full during the first
+// updates of a run, which the norm bound cannot judge yet.
+func (l *Ledger) memoryDivisor() float64 {
+	terms := &l.clientMemoryTerms
+	expected := float64(max(1, l.totalSamples-terms.missingSampleCount))
+	isStarting := l.verdictCounts.Committed < uint64(min(l.config.Concurrency, len(l.clients)))
+	if heard := float64(terms.fastSampleCount + terms.slowSampleCount); heard > 0 && heard < expected && !isStarting {
+		return math.Sqrt(heard * expected)
+	}
+	return expected
+}
+
 // recordMemoryStep completes the newest commit with what the update memory needs, accounts for its
 // step, and decides whether H must forget any clients.
 func (l *Ledger) recordMemoryStep(c *Commit) {
-	// A client that is away and has no term would only shorten the others' steps.
-	c.MemorySamples, c.Uptake = float64(max(1, l.totalSamples-l.clientMemoryTerms.missingSampleCount)), l.Uptake()
+	c.MemorySamples, c.Uptake = l.memoryDivisor(), l.Uptake()
 	memory, _ := l.config.Aggregate.Memory.(aggregate.MeanMemory)
 	c.Fresh, c.FastSamples = l.freshWeight(c, memory.Fresh), float64(l.clientMemoryTerms.fastSampleCount)
 	if len(l.clientMemoryTerms.byClient) == 0 {
 		return
 	}
-	var windowSamples, firstSamples float64
+	var windowSamples, excessUptake float64
 	for _, e := range c.Updates {
-		if windowSamples += l.Samples(e.Client); l.lacksMemoryTerm(e.Client) {
-			firstSamples += l.Samples(e.Client)
-		}
+		windowSamples += l.Samples(e.Client)
+		excessUptake += float64(l.Samples(e.Client) * (l.clientUptake(e.Client) - c.Uptake))
 	}
 	windowSamples = max(1, windowSamples)
-	c.Uptake += float64((1-c.Uptake)*firstSamples) / windowSamples // first updates are sent in full
+	c.Uptake += excessUptake / windowSamples
 	step := float64(c.Scale * c.Rate)
 	l.clientMemoryTerms.cumulativeMemoryWeight += float64(step*(1-c.FastFraction)) / c.MemorySamples
 	l.clientMemoryTerms.cumulativeFastWeight += float64(step*c.FastFraction) / max(1, c.FastSamples)
@@ -243,10 +260,12 @@ func (l *Ledger) findLongAbsentClients() (overdue []uint32) {
 
 // clearMemoryTerms records that the model has reset the update memory.
 func (l *Ledger) clearMemoryTerms() {
+	// A forgotten update may have been a wrong one, whose norm would shorten all later steps.
+	l.clientMemoryTerms.periodStepSum, l.clientMemoryTerms.maxGradientNorm = 0, 0
 	for i := range uint32(len(l.clientMemoryTerms.byClient)) {
 		l.changeMemoryTerm(i, func(t *memoryTerm) {
 			l.settleMemoryTerm(i, t)
-			t.inUpdateMemory, t.speed = false, unclassified
+			t.inUpdateMemory, t.speed, t.emaWeight = false, unclassified, 0
 		})
 	}
 }
@@ -255,7 +274,7 @@ func (l *Ledger) clearMemoryTerms() {
 func (terms *memoryTerms) storedFloats() []*float64 {
 	return []*float64{
 		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm,
-		&terms.fastCosine, &terms.spentBudget,
+		&terms.fastCosine, &terms.spentBudget, &terms.periodStepSum, &terms.maxGradientNorm,
 	}
 }
 
@@ -265,8 +284,8 @@ func (l *Ledger) appendMemoryTerms(w *snapshotWriter) {
 	}
 	w.putUints(l.clientMemoryTerms.longestAbsenceVersions)
 	for _, t := range l.clientMemoryTerms.byClient {
-		w.putUints(math.Float64bits(t.memoryWeightAtLastChange), math.Float64bits(t.weight), t.lateUpdates,
-			t.absentSinceVersion<<3|uint64(t.speed)<<1|boolToUint(t.inUpdateMemory))
+		w.putUints(math.Float64bits(t.memoryWeightAtLastChange), math.Float64bits(t.weight), math.Float64bits(t.emaWeight), t.lateUpdates,
+			t.absentSinceVersion<<4|boolToUint(t.hasV3Worker)<<3|uint64(t.speed)<<1|boolToUint(t.inUpdateMemory))
 	}
 }
 
@@ -279,9 +298,9 @@ func (l *Ledger) restoreMemoryTerms(r *wire.Reader) {
 	l.clientMemoryTerms.longestAbsenceVersions = r.Uint64()
 	for i := range uint32(len(l.clients)) {
 		l.changeMemoryTerm(i, func(t *memoryTerm) {
-			t.memoryWeightAtLastChange, t.weight, t.lateUpdates = r.Float(), r.Float(), r.Uint64()
+			t.memoryWeightAtLastChange, t.weight, t.emaWeight, t.lateUpdates = r.Float(), r.Float(), r.Float(), r.Uint64()
 			bits := r.Uint64()
-			t.absentSinceVersion, t.speed, t.inUpdateMemory = bits>>3, speedClass(bits>>1&3), bits&1 != 0
+			t.absentSinceVersion, t.hasV3Worker, t.speed, t.inUpdateMemory = bits>>4, bits>>3&1 != 0, speedClass(bits>>1&3), bits&1 != 0
 		})
 	}
 }

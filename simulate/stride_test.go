@@ -21,6 +21,7 @@ type referenceRun struct {
 	baseVersion           []int
 	isSlow                map[int]bool // has an entry for each client that has sent an update
 	x, k, spent, lag      float64
+	stepSum, maxGradient  float64
 	periods               [2]float64 // summed steps of the current and the previous period
 	version, inPeriod     int
 }
@@ -29,7 +30,7 @@ func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2,
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.25,
 	}
 }
 
@@ -53,12 +54,12 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			if isSlow {
 				slowSum += own
 			} else {
-				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/3)
+				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/6)
 			}
 		}
 	}
-	scaled := r.k * math.Pow(min(1, n*r.shares[i]), .25) / n
-	limit := func(reuse float64) float64 { return min(1, 1/math.Hypot(1/scaled, reuse/1.6)) }
+	scaled := r.k * math.Sqrt(min(1, n*r.shares[i])) / n
+	limit := func(reuse float64) float64 { return min(2, 1/math.Hypot(1/scaled, reuse/1.6)) }
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
 	if fastShare > 0 && fastShare < knownShare-1e-9 {
@@ -73,31 +74,44 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 
 // commit makes a version of client i's update.
 func (r *referenceRun) commit(i int) {
-	n, u := len(r.optima), .6
+	n, u := len(r.optima), .25
 	if r.turns[i] == 0 {
-		u, r.isSlow[i] = 1, r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
+		r.isSlow[i] = r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
+		if n <= 3 {
+			u = 1
+		}
 	}
 	r.inPeriod++
 	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
 	s, further := r.nextStepSizes(i)
-	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), .8*(s+further)
+	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), s+further
 	if r.isSlow[i] { // the tests have at most one slow client
 		fresh = max(fresh, min(.6, r.reuse[i]))
 	}
 	memory, _, _ := r.sumMemory()
 	r.h[i] += q
-	step := fresh*q/u + s*memory
+	heard := 0.
+	for c := range r.isSlow {
+		heard += r.shares[c]
+	}
+	if r.version < n {
+		heard = 1
+	}
+	step := fresh*q/u + s*memory/math.Sqrt(heard)
 	if _, fast, fastShare := r.sumMemory(); further > 0 {
 		step += further * fast / fastShare
 	}
 	for c := range r.isSlow {
-		r.reuse[c] += s * r.shares[c]
+		r.reuse[c] += s * r.shares[c] / math.Sqrt(heard)
 	}
-	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+step, r.version+1
+	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+float64(float32(step)), r.version+1 // steps are sampled in float32
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
-	if endsPeriod {
+	if r.stepSum += s + further; endsPeriod {
+		gradient := math.Abs(r.periods[0]) / r.stepSum
+		r.stepSum, r.maxGradient = 0, max(r.maxGradient, gradient)
 		if r.periods[1] != 0 {
-			target := 5.2 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target := 11 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target *= math.Sqrt(max(.05, gradient/r.maxGradient))
 			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
@@ -132,6 +146,15 @@ func TestWorkedSlowClient(t *testing.T) {
 		"local.lr=1", "clients.durations=[3.71, 1, 1.33]", bufferOfOne,
 	}
 	newReferenceRun([]float64{6, 1, 3}, []float64{5. / 8, 2. / 8, 1. / 8}).checkVersions(t, []float64{3.71, 1, 1.33}, sets)
+}
+
+// With four clients, the moving averages start at 0.
+func TestWorkedFourClients(t *testing.T) {
+	sets := []string{
+		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[6], [1], [3], [2]], "theta0": [0], "samples": [4, 2, 1, 1]}`),
+		"local.lr=1", "clients.durations=[3.71, 1, 1.33, 1.57]", bufferOfOne,
+	}
+	newReferenceRun([]float64{6, 1, 3, 2}, []float64{.5, .25, .125, .125}).checkVersions(t, []float64{3.71, 1, 1.33, 1.57}, sets)
 }
 
 // Small local steps need many rounds. While a hospital with most of the data finishes five, the others

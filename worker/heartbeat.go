@@ -213,8 +213,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		c.Debts = g.answer.Rules == ledger.FirstRules
 	}
 	rules := w.Run.Ledger()
-	w.emaCoefficient = rules.Uptake()
-	w.pool.firstInFull.Store(rules.Rules.SendsFirstInFull())
+	w.emaCoefficient, w.etaFactor = rules.Uptake(), rules.EtaFactor()
+	w.pool.firstInFull.Store(rules.SendsFirstInFull())
 	w.pool.sendsAbsoluteStatistics.Store(rules.Rules.AveragesValues())
 	w.runFastestStepNanos = g.answer.Step
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}

@@ -1,0 +1,62 @@
+package ledger
+
+import "math"
+
+// With an adaptive step size, a client's stored update h_i is an exponential moving average (EMA) of
+// its updates. The client sends u (delta_i - h_i), for the EMA coefficient or "uptake" u, and the server
+// divides by u where it needs the whole difference: docs/algorithms.md#update-memory.
+
+const (
+	// minUptake is the EMA coefficient if all clients are active. The model applies a stored update many
+	// times, and with it the noise and the staleness of a single round. A low coefficient leaves the
+	// fast changes to the fresh differences, which are applied once.
+	minUptake = .25
+	// etaFactorTimesUptake sets Config.EtaFactor.
+	etaFactorTimesUptake = 2
+	// maxClientsForFirstInFull sets Config.SendsFirstInFull.
+	maxClientsForFirstInFull = 3
+)
+
+// Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
+// From RulesV4 on it is higher if clients wait for their turns, because each then sends few updates.
+func (c Config) Uptake() float64 {
+	switch {
+	case !c.hasAdaptiveStep():
+		return 1
+	case !c.limitsReuse():
+		return adaptiveStepV3.Uptake
+	}
+	return min(adaptiveStepV3.Uptake, minUptake*math.Sqrt(max(1, float64(c.Clients)/float64(c.Concurrency))))
+}
+
+// SendsFirstInFull returns the value for compress.Encoder.FirstInFull. An average that starts at 0 gives
+// a slow client too little weight for several rounds. Among very few clients, no other may have similar
+// data, so their averages start at the first update. That update is far larger than later ones and
+// lingers in the average, which costs more than it gains in larger runs.
+func (c Config) SendsFirstInFull() bool {
+	return c.limitsReuse() && c.Clients <= maxClientsForFirstInFull
+}
+
+// EtaFactor returns the value for compress.Encoder.EtaFactor. EControl's residual collects only the
+// fraction Uptake of the compression error, so the client can feed the residual back faster.
+func (c Config) EtaFactor() float64 {
+	if !c.limitsReuse() {
+		return 1
+	}
+	return etaFactorTimesUptake / c.Uptake()
+}
+
+// Uptake returns the EMA coefficient of the clients' update memories; see Config.Uptake.
+func (l *Ledger) Uptake() float64 { return l.config.Uptake() }
+
+// clientUptake returns the EMA coefficient with which a client encoded its newest update. Call it
+// before addUpdateToMemoryTerm has recorded that update.
+func (l *Ledger) clientUptake(id uint32) float64 {
+	if l.config.limitsReuse() && l.clientMemoryTerms.byClient[id].hasV3Worker {
+		return adaptiveStepV3.Uptake
+	}
+	if l.config.SendsFirstInFull() && l.lacksMemoryTerm(id) {
+		return 1
+	}
+	return l.Uptake()
+}
