@@ -12,6 +12,7 @@ import (
 	"weir/compress"
 	"weir/fleet"
 	"weir/kind"
+	"weir/ledger"
 	"weir/outer"
 	"weir/privacy"
 	"weir/problem/learn"
@@ -217,14 +218,15 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.Compress.Lossless() { // a compressed difference has only a part of the change
 		d.addImpliedSettings("aggregate.fresh=1")
 	}
-	switch active := c.InFlight(); { // a lower weight helps only against the noise of sampling clients
-	case active == c.Clients.Count:
+	active := c.InFlight()
+	switch { // a lower weight helps against the noise of sampling clients
+	case active == c.Clients.Count && active > ledger.MaxSmallRunClients:
 		d.addImpliedSettings("aggregate.fresh=1")
-		return
 	case 4*active > c.Clients.Count:
 		d.addImpliedSettings("aggregate.fresh=0.75")
 	}
-	if c.Clients.Count <= maxClientsSelectedBySize { // the largest terms of the memory are then renewed most often
+	// Selection by size renews the largest terms of the memory most often.
+	if active < c.Clients.Count && c.Clients.Count <= maxClientsSelectedBySize {
 		d.addImpliedSettings("selection.kind=size")
 	}
 }

@@ -22,6 +22,8 @@ func TestDefaultsOfTheAdaptiveMemory(t *testing.T) {
 	}{
 		{"seed=1", ledger.RulesV4, selection.Size{}, .5},
 		{"clients.concurrency=0", ledger.RulesV4, selection.Random{}, 1},
+		{"clients.count=4", ledger.RulesV4, selection.Random{}, 1},
+		{"clients.count=3", ledger.RulesV4, selection.Random{}, .75},
 		{"clients.concurrency=50", ledger.RulesV4, selection.Size{}, .75},
 		{"clients.concurrency=50", ledger.RulesV3, selection.Random{}, .5},
 		{"compress.kind=topk", ledger.RulesV4, selection.Size{}, 1},

@@ -13,9 +13,13 @@ const (
 	minUptake = .25
 	// etaFactorTimesUptake sets Config.EtaFactor.
 	etaFactorTimesUptake = 2
-	// maxClientsForFirstInFull sets Config.SendsFirstInFull.
-	maxClientsForFirstInFull = 3
 )
+
+// MaxSmallRunClients is the largest number of clients whose moving averages start at their first updates.
+// An average that starts at 0 gives a slow client too little weight for several rounds, and among so few
+// clients no other may have similar data. A first update is far larger than later ones, so such runs need
+// a high coefficient to forget it, and a lower aggregate.fresh against overshooting.
+const MaxSmallRunClients = 3
 
 // Uptake returns the EMA coefficient of the clients' update memories, for compress.Encoder.Uptake.
 // From RulesV4 on it is higher if clients wait for their turns, because each then sends few updates.
@@ -23,19 +27,14 @@ func (c Config) Uptake() float64 {
 	switch {
 	case !c.hasAdaptiveStep():
 		return 1
-	case !c.limitsReuse():
+	case !c.limitsReuse() || c.SendsFirstInFull():
 		return adaptiveStepV3.Uptake
 	}
 	return min(adaptiveStepV3.Uptake, minUptake*math.Sqrt(max(1, float64(c.Clients)/float64(c.Concurrency))))
 }
 
-// SendsFirstInFull returns the value for compress.Encoder.FirstInFull. An average that starts at 0 gives
-// a slow client too little weight for several rounds. Among very few clients, no other may have similar
-// data, so their averages start at the first update. That update is far larger than later ones and
-// lingers in the average, which costs more than it gains in larger runs.
-func (c Config) SendsFirstInFull() bool {
-	return c.limitsReuse() && c.Clients <= maxClientsForFirstInFull
-}
+// SendsFirstInFull returns the value for compress.Encoder.FirstInFull.
+func (c Config) SendsFirstInFull() bool { return c.limitsReuse() && c.Clients <= MaxSmallRunClients }
 
 // EtaFactor returns the value for compress.Encoder.EtaFactor. EControl's residual collects only the
 // fraction Uptake of the compression error, so the client can feed the residual back faster.

@@ -74,7 +74,10 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 
 // commit makes a version of client i's update.
 func (r *referenceRun) commit(i int) {
-	n, u := len(r.optima), .25
+	n, u, freshWeight := len(r.optima), .25, 1.
+	if n <= 3 {
+		u, freshWeight = .6, .75
+	}
 	if r.turns[i] == 0 {
 		r.isSlow[i] = r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
 		if n <= 3 {
@@ -84,7 +87,7 @@ func (r *referenceRun) commit(i int) {
 	r.inPeriod++
 	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
 	s, further := r.nextStepSizes(i)
-	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), s+further
+	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), freshWeight*(s+further)
 	if r.isSlow[i] { // the tests have at most one slow client
 		fresh = max(fresh, min(.6, r.reuse[i]))
 	}

@@ -23,7 +23,7 @@ var defaultNotes = map[string]string{
 	"aggregate.kind":       "If unset, model training uses fedbuff with an update memory; setting fedbuff gives the published FedBuff, without one. Other problems without aggregate.combine clip, and configs that set aggregate.window, default to fedfix",
 	"aggregate.size":       "The default is a quarter of clients.concurrency with an update memory; otherwise half, and at most 10",
 	"aggregate.memory":     "The default is mean under the default policy and for fedavg with compression, unless another key rules it out; otherwise none",
-	"aggregate.fresh":      "With an asynchronous policy and aggregate.step auto, the default is 1 for lossy compression or if all clients are active, else 0.75 if over a quarter are",
+	"aggregate.fresh":      "With an asynchronous policy and aggregate.step auto, the default is 1 for lossy compression or if all of four or more clients are active, else 0.75 if over a quarter are",
 	"selection.kind":       "The default is size if an asynchronous policy has an update memory with aggregate.step auto, and only some of at most 10,000 clients are active; otherwise random",
 	"aggregate.combine":    "The default is program with aggregate.kind program",
 	"aggregate.separation": "With privacy.kind client the default is (0.8 clients.count - clients.concurrency) / aggregate.size, rounded down, and at least 1",
