@@ -34,7 +34,7 @@ type econtrolRule[T vec.Float] struct{ eta Eta }
 func (r econtrolRule[T]) beginUpdate(s *feedbackStep[T], m *Memory[T]) {
 	s.coefficient = T(r.eta)
 	if r.eta == 0 {
-		s.coefficient = T(m.etaGuard.eta * s.etaFactor)
+		s.coefficient = T(m.etaGuard.eta)
 	}
 	s.marksCandidates = true // econtrolStep is memory-bound, so it can mark candidates at no extra cost
 }

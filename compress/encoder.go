@@ -19,9 +19,6 @@ type Encoder[T vec.Float] struct {
 	// FirstInFull exempts the first update of a feedback epoch from Uptake, because there is no
 	// estimate to average it with.
 	FirstInFull bool
-	// EtaFactor multiplies econtrol's step size if that is auto, as far as the step size still starts
-	// at 1/4 or less. Values up to 1 leave the step size unchanged.
-	EtaFactor float64
 	// Base is the model that the round started from. If it is set, the statistics (Config.Means)
 	// are sent as the absolute values Base - g and bypass error feedback. If it is nil, they are
 	// sent like parameters, but uncompressed.
@@ -77,7 +74,6 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 		defer copy(hidden, enc.statisticDeltas)
 	}
 	rest, g := c.applyBackoff(m, g)
-	s.etaFactor = max(1, min(enc.EtaFactor, maxInitialEta/c.Contraction()))
 	epoch, step := c.beginUpdate(s, m, g)
 	out := dst
 	var errorNorm2 float64 // ||p - q||^2

@@ -56,9 +56,8 @@ type feedbackRule[T vec.Float] interface {
 type feedbackStep[T vec.Float] struct {
 	rule feedbackRule[T]
 	feedbackTraits
-	coefficient                          T       // beta, momentum or eta, depending on the rule
-	etaFactor                            float64 // Encoder.EtaFactor, within its limits
-	update, residual, estimate, momentum []T     // g, e, h and v in the formulas
+	coefficient                          T   // beta, momentum or eta, depending on the rule
+	update, residual, estimate, momentum []T // g, e, h and v in the formulas
 	scratch                              [tileSize]T
 	topKThreshold                        T                  // top-k candidates have |p| >= topKThreshold
 	marksCandidates                      bool               // advanceTile also fills candidateBitmap

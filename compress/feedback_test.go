@@ -454,26 +454,3 @@ func TestUptakeSendsAPartOfTheWay(t *testing.T) {
 		}
 	}
 }
-
-// EtaFactor raises only an automatic step size, and not beyond the range in which quantizers are stable.
-func TestEtaFactor(t *testing.T) {
-	for _, c := range []struct {
-		density, factor float64
-		eta             Eta
-		want            float64
-	}{{.01, 0, 0, .01}, {.01, 8, 0, .08}, {.1, 8, 0, .25}, {.5, 8, 0, .25}, {.01, 8, .02, .02}} {
-		cfg, share := DefaultConfig(), defaultShare
-		share.Density = c.density
-		cfg.Compressor, cfg.Feedback = TopK{share}, EControl{Eta: c.eta, ServerMemory: PerClient}
-		codec, err := NewCodec[float64](cfg, 1000, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		encoder := codec.NewEncoder()
-		encoder.EtaFactor = c.factor
-		_, stats, err := encoder.Encode(nil, ID{}, codec.NewMemory(0), slices.Repeat([]float64{1}, 1000))
-		if err != nil || math.Abs(stats.Eta-c.want) > 1e-12 {
-			t.Errorf("%+v: eta is %v, error %v", c, stats.Eta, err)
-		}
-	}
-}

@@ -6,14 +6,10 @@ import "math"
 // its updates. The client sends u (delta_i - h_i), for the EMA coefficient or "uptake" u, and the server
 // divides by u where it needs the whole difference: docs/algorithms.md#update-memory.
 
-const (
-	// minUptake is the EMA coefficient if all clients are active. The model applies a stored update many
-	// times, and with it the noise and the staleness of a single round. A low coefficient leaves the
-	// fast changes to the fresh differences, which are applied once.
-	minUptake = .25
-	// etaFactorTimesUptake sets Config.EtaFactor.
-	etaFactorTimesUptake = 2
-)
+// minUptake is the EMA coefficient if all clients are active. The model applies a stored update many
+// times, and with it the noise and the staleness of a single round. A low coefficient leaves the
+// fast changes to the fresh differences, which are applied once.
+const minUptake = .25
 
 // MaxSmallRunClients is the largest number of clients whose moving averages start at their first updates.
 // An average that starts at 0 gives a slow client too little weight for several rounds, and among so few
@@ -35,15 +31,6 @@ func (c Config) Uptake() float64 {
 
 // SendsFirstInFull returns the value for compress.Encoder.FirstInFull.
 func (c Config) SendsFirstInFull() bool { return c.limitsReuse() && c.Clients <= MaxSmallRunClients }
-
-// EtaFactor returns the value for compress.Encoder.EtaFactor. EControl's residual collects only the
-// fraction Uptake of the compression error, so the client can feed the residual back faster.
-func (c Config) EtaFactor() float64 {
-	if !c.limitsReuse() {
-		return 1
-	}
-	return etaFactorTimesUptake / c.Uptake()
-}
 
 // Uptake returns the EMA coefficient of the clients' update memories; see Config.Uptake.
 func (l *Ledger) Uptake() float64 { return l.config.Uptake() }

@@ -70,7 +70,7 @@ type workspace[T vec.Float] struct {
 
 func newWorkspace[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules ledger.Config) *workspace[T] {
 	b := &workspace[T]{operator: p.Operator(), encoder: c.NewEncoder(), rules: rules.Rules}
-	b.encoder.Uptake, b.encoder.EtaFactor, b.encoder.FirstInFull = rules.Uptake(), rules.EtaFactor(), rules.SendsFirstInFull()
+	b.encoder.Uptake, b.encoder.FirstInFull = rules.Uptake(), rules.SendsFirstInFull()
 	return b
 }
 

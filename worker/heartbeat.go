@@ -213,7 +213,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		c.Debts = g.answer.Rules == ledger.FirstRules
 	}
 	rules := w.Run.Ledger()
-	w.emaCoefficient, w.etaFactor = rules.Uptake(), rules.EtaFactor()
+	w.emaCoefficient = rules.Uptake()
 	w.pool.firstInFull.Store(rules.SendsFirstInFull())
 	w.pool.sendsAbsoluteStatistics.Store(rules.Rules.AveragesValues())
 	w.runFastestStepNanos = g.answer.Step

@@ -39,7 +39,6 @@ type worker[T vec.Float] struct {
 	expectedCycleNanosByClient []int64 // expected cycle time by client; 0 is unknown
 	runFastestStepNanos        float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
 	emaCoefficient             float64 // compress.Encoder.Uptake under the run's semantics version
-	etaFactor                  float64 // compress.Encoder.EtaFactor under that version
 	requiresExactBaseVersion   bool    // with clients.durations, a round starts from exactly its assigned base version
 
 	folder             folderInfo

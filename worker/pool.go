@@ -28,7 +28,6 @@ type roundJob[T vec.Float] struct {
 	round          problem.Round
 	density        float64             // sparsification density chosen by the ledger; 0 uses the config
 	emaCoefficient float64             // EMA coefficient of the update memory, under the run's semantics version
-	etaFactor      float64             // compress.Encoder.EtaFactor under that version
 	encodeInput    chan encodeInput[T] // receives one value after training; closed if the result is not wanted
 
 	predict  func(start []T)  // nil for a round that starts from its base
@@ -196,8 +195,7 @@ func (p *trainingPool[T]) encodeUpdate(
 		}
 		return u, nil
 	}
-	encoder.Density, encoder.Uptake, encoder.EtaFactor = t.density, t.emaCoefficient, t.etaFactor
-	encoder.FirstInFull = p.firstInFull.Load()
+	encoder.Density, encoder.Uptake, encoder.FirstInFull = t.density, t.emaCoefficient, p.firstInFull.Load()
 	if p.sendsAbsoluteStatistics.Load() {
 		encoder.Base = t.base.X
 	}

@@ -50,8 +50,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		w.expediteHeartbeat() // the whole run waits until this client has its base
 	}
 	t := &roundJob[T]{
-		client: c.id, seq: c.Working, base: r.base, emaCoefficient: w.emaCoefficient, etaFactor: w.etaFactor,
-		encodeInput: make(chan encodeInput[T], 1),
+		client: c.id, seq: c.Working, base: r.base, emaCoefficient: w.emaCoefficient, encodeInput: make(chan encodeInput[T], 1),
 		round: problem.Round{
 			Client: int(c.id), Number: c.Working, Version: r.base.Number,
 			Seed: fleet.Round(w.Run.Seed, c.id, c.Working), State: c.State,
