@@ -125,8 +125,28 @@ type Norms struct {
 	// Lenient makes Refuses admit a sudden rise of a client's norm, as long as the norm is small
 	// compared with the largest norms of the run. Runs of weir 0.2.0 and earlier leave it unset.
 	Lenient bool
+	// Overshoot raises the bound after an update of a weight above 1; see RecordWeight.
+	Overshoot Overshoot
 
 	newestNorms, largestNorms, dataSizes runningMedian
+}
+
+// Overshoot is the distance by which a client's newest update moved the model past the point that the
+// client had reached.
+type Overshoot struct {
+	Client   uint32
+	Distance float64
+}
+
+// RecordWeight records the weight with which an update has entered the model. Unbiased weights can
+// give a slow client with much data a weight far above 1. Honest clients then undo the overshoot, so
+// updates up to its length pass the bound until that client's next update or a larger overshoot. The norm
+// counts only up to the bound without an overshoot: otherwise a client could raise its own limit without end.
+func (n *Norms) RecordWeight(bound NormBound, client uint32, weight, norm float64) {
+	distance := float64(max(0, weight-1) * min(norm, float64(bound.Value*n.newestNorms.median().decode())))
+	if client == n.Overshoot.Client || distance > n.Overshoot.Distance {
+		n.Overshoot = Overshoot{client, distance}
+	}
 }
 
 // runningMedian maintains the median of one norm per client, using a histogram of NormCodes.
@@ -262,7 +282,8 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 		client.Usual = median
 	}
 	maxGrowth := max(maxNormGrowthFactor, float64(normGrowthLimitPerBound*bound.Value))
-	if norm > min(float64(bound.Value*median.decode()), float64(maxGrowth*client.Usual.decode())) {
+	limit := min(float64(bound.Value*median.decode()), float64(maxGrowth*client.Usual.decode()))
+	if norm > max(limit, n.Overshoot.Distance) {
 		client.Usual = encodeNorm(typicalNormAfterRefusal * median.decode())
 		return true
 	}

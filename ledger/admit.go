@@ -111,6 +111,12 @@ func (l *Ledger) normForBound(id uint32, norm float64) float64 {
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }
 
+// allowsForOvershoot reports whether the norm bound follows aggregate.Norms.Overshoot. An update memory
+// limits its own steps.
+func (l *Ledger) allowsForOvershoot() bool {
+	return l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians && !l.updateNorms.Differences
+}
+
 // recheckFirstUpdateNorms judges the updates in the update memory again while the median is
 // forming, and returns the clients whose update is too large. Otherwise a wrong update that was
 // admitted for lack of a median would move the model until its sender's next update.

@@ -99,6 +99,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Undiscounted))
 		}
 	}
+	if l.allowsForOvershoot() {
+		w.putUints(uint64(l.updateNorms.Overshoot.Client), math.Float64bits(l.updateNorms.Overshoot.Distance))
+	}
 	return w
 }
 
@@ -198,6 +201,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		if !l.updateNorms.Restore(*history) {
 			return fmt.Errorf("%w: the stored update norms of client %d are invalid", ErrSnapshot, i)
 		}
+	}
+	if l.allowsForOvershoot() {
+		l.updateNorms.Overshoot = aggregate.Overshoot{Client: uint32(r.Uint64()), Distance: r.Float()}
 	}
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: the ledger state is truncated or corrupt", ErrSnapshot)

@@ -138,6 +138,9 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 		k := &l.clients[e.Client]
 		k.committedUpdates++
 		k.committedWeight += l.lastCommit.Weight(e)
+		if l.allowsForOvershoot() {
+			l.updateNorms.RecordWeight(l.config.Aggregate.MaxNorm, e.Client, l.lastCommit.Weight(e), e.Norm)
+		}
 		switch k.phase {
 		case awaitingCommit:
 			l.markIdle(e.Client, k)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/aggregate"
 	"weir/config"
 	"weir/ledger"
 )
@@ -67,7 +68,11 @@ var (
 // at small and large learning rates, whether or not large clients take longer.
 func TestLargeClientsAreNotRefused(t *testing.T) {
 	policies := []string{"seed=1", "aggregate.kind=fedavg", "seed=1", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
-	seeds := []int{1917} // a tiny client is heard first, and the largest ones last
+	seeds := []int{
+		1917,             // a tiny client is heard first, and the largest ones last
+		8004, 8039, 8814, // fedfix gives a slow client's updates weights of 7 to 15
+		8164, // such weights make the run diverge
+	}
 	for i := range *fleetCount {
 		seeds = append(seeds, *firstFleet+i)
 	}
@@ -100,6 +105,13 @@ func TestLargeClientsAreNotRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		result, err := Run(t.Context(), cfg, Options{})
+		if diverged := (*DivergedError)(nil); errors.As(err, &diverged) { // the bound must not be the cause
+			cfg.Aggregate.MaxNorm = aggregate.NormBound{}
+			if _, unbounded := Run(t.Context(), cfg, Options{}); unbounded != nil && unbounded.Error() == err.Error() {
+				t.Logf("%q: also without a bound: %v", sets, err)
+				err = nil
+			}
+		}
 		if n := result.Summary.Updates; err != nil || n.Refused > 0 {
 			t.Errorf("%q: %d of %d updates refused, %q, error %v", sets, n.Refused, n.Sent, result.Summary.Warnings, err)
 		}
