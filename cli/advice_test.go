@@ -174,6 +174,13 @@ var hints = []hint{
 		file: "../configs/waterfill.yaml", sets: []string{"stop.versions=5"}, says: "raise stop.versions",
 		follow: []string{"stop.versions=50"}, less: residual,
 	},
+	{
+		sets: []string{
+			"aggregate={kind: fedfix, window: 1s}", "clients={count: 3, concurrency: 3, speed: {kind: two-class, slow: 0.3, factor: 10}}",
+			"problem.model={kind: mlp, hidden: [8]}", "local={lr: 0.5, steps: 50}", "stop.versions=100",
+		},
+		says: "aggregate.memory=mean avoids its large weight", less: finalLoss,
+	},
 }
 
 var advisedSet = regexp.MustCompile(`\b[a-z]+\.[a-z_]+=[\w.]+`)

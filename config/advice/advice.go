@@ -125,7 +125,16 @@ func Steady(c config.Config) string {
 	if sets == nil {
 		return ""
 	}
-	return "try a lower learning rate: " + strings.Join(sets, " ")
+	return "try a lower learning rate: " + strings.Join(sets, " ") + After("; if a slow client has much of the data, ", avoidLargeWeights(c))
+}
+
+// avoidLargeWeights suggests an update memory instead of unbiased weights. These can give a slow
+// client's update a weight far above 1, for which a lower learning rate is a poor remedy.
+func avoidLargeWeights(c config.Config) string {
+	if _, isUnbiased := c.Aggregate.Weights.(aggregate.Unbiased); !isUnbiased || aggregate.Rounds(c.Aggregate.Policy) {
+		return ""
+	}
+	return suggestOverrideIfValid(c, "aggregate.memory=mean", "avoids its large weight")
 }
 
 // suggestOverrideIfValid returns the override followed by its effect, or "" if c does not accept
