@@ -125,7 +125,8 @@ func Steady(c config.Config) string {
 	if sets == nil {
 		return ""
 	}
-	return "try a lower learning rate: " + strings.Join(sets, " ") + After("; if a slow client has much of the data, ", avoidLargeWeights(c))
+	alternative := After("; if a slow client has much of the data, ", avoidLargeWeights(c))
+	return "try a lower learning rate: " + strings.Join(sets, " ") + alternative
 }
 
 // avoidLargeWeights suggests an update memory instead of unbiased weights. These can give a slow
