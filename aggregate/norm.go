@@ -125,28 +125,14 @@ type Norms struct {
 	// Lenient makes Refuses admit a sudden rise of a client's norm, as long as the norm is small
 	// compared with the largest norms of the run. Runs of weir 0.2.0 and earlier leave it unset.
 	Lenient bool
-	// Overshoot raises the bound after an update of a weight above 1; see RecordWeight.
-	Overshoot Overshoot
 
 	newestNorms, largestNorms, dataSizes runningMedian
 }
 
-// Overshoot is the distance by which a client's newest update moved the model past the point that the
-// client had reached.
-type Overshoot struct {
-	Client   uint32
-	Distance float64
-}
-
-// RecordWeight records the weight with which an update has entered the model. Unbiased weights can
-// give a slow client with much data a weight far above 1. Honest clients then undo the overshoot, so
-// updates up to its length pass the bound until that client's next update or a larger overshoot. The norm
-// counts only up to the bound without an overshoot: otherwise a client could raise its own limit without end.
-func (n *Norms) RecordWeight(bound NormBound, client uint32, weight, norm float64) {
-	distance := float64(max(0, weight-1) * min(norm, float64(bound.Value*n.newestNorms.median().decode())))
-	if client == n.Overshoot.Client || distance > n.Overshoot.Distance {
-		n.Overshoot = Overshoot{client, distance}
-	}
+// Clamp limits a norm to the relative bound, without any allowance. An Overshoot takes such a norm:
+// otherwise a client could raise its own limit without end.
+func (n *Norms) Clamp(bound NormBound, norm float64) float64 {
+	return min(norm, float64(bound.Value*n.newestNorms.median().decode()))
 }
 
 // runningMedian maintains the median of one norm per client, using a histogram of NormCodes.
@@ -197,7 +183,7 @@ func (n *Norms) HasOrdinarySize(client *Sizes) bool {
 
 // TooLarge records an update's norm, and reports whether it exceeds the bound.
 func (n *Norms) TooLarge(bound NormBound, client *Sizes, norm float64) bool {
-	return n.checkNorm(bound, client, norm, n.newestNorms.median())
+	return n.checkNorm(bound, client, norm, n.newestNorms.median(), 0)
 }
 
 // Refuses is like TooLarge, but allows for a client that lags behind the others because it is slow,
@@ -205,6 +191,12 @@ func (n *Norms) TooLarge(bound NormBound, client *Sizes, norm float64) bool {
 // the other clients' were earlier. They are therefore compared with the median of the clients'
 // largest norms.
 func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bool) bool {
+	return n.RefusesBeyond(bound, client, norm, lagging, 0)
+}
+
+// RefusesBeyond is like Refuses, but a relative bound also admits every norm up to the allowance,
+// unless Differences is set.
+func (n *Norms) RefusesBeyond(bound NormBound, client *Sizes, norm float64, lagging bool, allowance float64) bool {
 	if n.Differences && bound.Medians {
 		return n.checkDifferenceNorm(bound, client, norm)
 	}
@@ -217,7 +209,7 @@ func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bo
 	if bound.Medians {
 		n.setLargestNorm(client, max(client.Largest, encodeNorm(norm)))
 	}
-	return n.checkNorm(bound, client, norm, usual)
+	return n.checkNorm(bound, client, norm, usual, allowance)
 }
 
 // checkDifferenceNorm implements Refuses if Differences is set. The median then never falls, so it
@@ -226,7 +218,7 @@ func (n *Norms) Refuses(bound NormBound, client *Sizes, norm float64, lagging bo
 func (n *Norms) checkDifferenceNorm(bound NormBound, client *Sizes, norm float64) bool {
 	median := n.newestNorms.median()
 	usual := cmp.Or(client.Usual, median)
-	if n.checkNorm(bound, client, norm, median) {
+	if n.checkNorm(bound, client, norm, median, 0) {
 		client.Usual = max(client.Usual, encodeNorm(typicalNormAfterRefusal*client.Largest.decode()))
 		return true
 	}
@@ -266,7 +258,7 @@ func (n *Norms) setLargestNorm(client *Sizes, largest NormCode) {
 	client.Largest = largest
 }
 
-func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median NormCode) bool {
+func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median NormCode, allowance float64) bool {
 	if !bound.Medians {
 		return bound.Value > 0 && norm > bound.Value
 	}
@@ -283,7 +275,7 @@ func (n *Norms) checkNorm(bound NormBound, client *Sizes, norm float64, median N
 	}
 	maxGrowth := max(maxNormGrowthFactor, float64(normGrowthLimitPerBound*bound.Value))
 	limit := min(float64(bound.Value*median.decode()), float64(maxGrowth*client.Usual.decode()))
-	if norm > max(limit, n.Overshoot.Distance) {
+	if norm > max(limit, allowance) {
 		client.Usual = encodeNorm(typicalNormAfterRefusal * median.decode())
 		return true
 	}

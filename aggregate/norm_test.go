@@ -180,34 +180,3 @@ func TestLenientBoundAdmitsRoundingErrors(t *testing.T) {
 		}
 	}
 }
-
-// After an update of weight 11, the bound admits ten times its norm until that client's next update.
-// Repeating such updates raises the bound no further than ten times its ordinary value.
-func TestBoundAllowsForAnOvershoot(t *testing.T) {
-	bound, n, clients := NormBound{12, true}, Norms{Lenient: true}, make([]Sizes, 9)
-	for i := range clients {
-		n.Refuses(bound, &clients[i], 1, false)
-	}
-	checkLimit := func(when string, want float64) {
-		t.Helper()
-		for _, factor := range []float64{0.99, 1.01} {
-			client := &clients[1]
-			if refused := n.Refuses(bound, client, factor*want, false); refused != (factor > 1) {
-				t.Errorf("%s: norm %g is refused: %v", when, factor*want, refused)
-			}
-			client.Usual = encodeNorm(1)
-		}
-	}
-	n.RecordWeight(bound, 0, 1, 4)
-	checkLimit("after weight 1", maxNormGrowthFactor)
-	n.RecordWeight(bound, 0, 11, 4)
-	checkLimit("after weight 11", 40)
-	n.RecordWeight(bound, 2, 2, 1)
-	checkLimit("after a smaller overshoot of another client", 40)
-	for range 5 {
-		n.RecordWeight(bound, 0, 11, n.Overshoot.Distance)
-	}
-	checkLimit("after updates at the limit", 120)
-	n.RecordWeight(bound, 0, 0.5, 4)
-	checkLimit("after the client's next ordinary update", maxNormGrowthFactor)
-}

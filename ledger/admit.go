@@ -53,7 +53,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
 	isFirst := k.normHistory.Newest == 0
-	if reason == None && l.checkNormBound(k, norm) {
+	if reason == None && l.checkNormBound(k, norm, c.Base) {
 		reason = TooLarge
 	}
 	if isFirst && k.normHistory.Newest > 0 {
@@ -111,7 +111,7 @@ func (l *Ledger) normForBound(id uint32, norm float64) float64 {
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }
 
-// allowsForOvershoot reports whether the norm bound follows aggregate.Norms.Overshoot. An update memory
+// allowsForOvershoot reports whether the norm bound follows aggregate.Overshoot. An update memory
 // limits its own steps.
 func (l *Ledger) allowsForOvershoot() bool {
 	return l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians && !l.updateNorms.Differences
@@ -137,13 +137,13 @@ func (l *Ledger) recheckFirstUpdateNorms() (oversized []uint32) {
 // client is lagging if its number of rounds is less than half the mean number of committed updates
 // per client. Refused rounds count too: otherwise an attacker would eventually qualify as lagging
 // and get a higher bound.
-func (l *Ledger) checkNormBound(k *clientState, norm float64) bool {
+func (l *Ledger) checkNormBound(k *clientState, norm float64, base uint64) bool {
 	bound := l.config.Aggregate.MaxNorm
 	if l.config.Rules == FirstRules {
 		return l.updateNorms.TooLarge(bound, &k.normHistory, norm)
 	}
 	lagging := 2*k.seq*uint64(len(l.clients)) < l.verdictCounts.Committed
-	return l.updateNorms.Refuses(bound, &k.normHistory, norm, lagging)
+	return l.updateNorms.RefusesBeyond(bound, &k.normHistory, norm, lagging, l.overshoot.Allowance(base))
 }
 
 // addToWindow computes the aggregation weight of an update and appends it to the open window.

@@ -60,6 +60,7 @@ type Ledger struct {
 
 	recentTargetMetrics []float64 // the last Stop.Target.Mean values of the target metric
 	updateNorms         aggregate.Norms
+	overshoot           aggregate.Overshoot // stays zero unless allowsForOvershoot
 	medianNorms         medianNorms
 	verdictCounts       Counts
 	stalenessHistogram  staleness.Histogram // staleness of the admitted updates

@@ -31,10 +31,13 @@ func TestAnswerToAnOvershootIsAdmitted(t *testing.T) {
 		if d := first.Apply(Command{Kind: Admit, Client: 0, Seq: 1, Norm: 2}); d.Weight < 20 {
 			t.Fatalf("rules %d: the slow client has the weight %g, want at least 20", rules, d.Weight)
 		}
+		if d := first.Apply(Command{Kind: Admit, Client: 2, Seq: 2, Base: 2, Norm: 30}); d.Reason != TooLarge {
+			t.Errorf("rules %d: a large update from before the overshoot has the verdict %v", rules, d.Verdict)
+		}
 		if err := second.Restore(first.AppendSnapshot(nil)); err != nil {
 			t.Fatal(err)
 		}
-		if d := second.Apply(Command{Kind: Admit, Client: 1, Seq: 2, Norm: 30}); d.Reason != want {
+		if d := second.Apply(Command{Kind: Admit, Client: 1, Seq: 2, Base: 3, Norm: 30}); d.Reason != want {
 			t.Errorf("rules %d: the verdict is %v with the reason %v, want the reason %v", rules, d.Verdict, d.Reason, want)
 		}
 	}

@@ -100,7 +100,8 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 		}
 	}
 	if l.allowsForOvershoot() {
-		w.putUints(uint64(l.updateNorms.Overshoot.Client), math.Float64bits(l.updateNorms.Overshoot.Distance))
+		o := &l.overshoot
+		w.putUints(uint64(o.Client), math.Float64bits(o.Distance), o.FirstVersion, o.LastVersion, math.Float64bits(o.CorrectionWeight))
 	}
 	return w
 }
@@ -203,7 +204,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		}
 	}
 	if l.allowsForOvershoot() {
-		l.updateNorms.Overshoot = aggregate.Overshoot{Client: uint32(r.Uint64()), Distance: r.Float()}
+		l.overshoot = aggregate.Overshoot{
+			Client: uint32(r.Uint64()), Distance: r.Float(), FirstVersion: r.Uint64(), LastVersion: r.Uint64(), CorrectionWeight: r.Float(),
+		}
 	}
 	if r.Failed || len(r.Rest) > 0 {
 		return fmt.Errorf("%w: the ledger state is truncated or corrupt", ErrSnapshot)

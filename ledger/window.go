@@ -139,7 +139,8 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 		k.committedUpdates++
 		k.committedWeight += l.lastCommit.Weight(e)
 		if l.allowsForOvershoot() {
-			l.updateNorms.RecordWeight(l.config.Aggregate.MaxNorm, e.Client, l.lastCommit.Weight(e), e.Norm)
+			norm := l.updateNorms.Clamp(l.config.Aggregate.MaxNorm, e.Norm)
+			l.overshoot.RecordUpdate(e.Client, l.version-1-e.Staleness, l.version, l.lastCommit.Weight(e), norm)
 		}
 		switch k.phase {
 		case awaitingCommit:

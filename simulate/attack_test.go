@@ -33,6 +33,19 @@ func (f misled) fails(client uint32, seq uint64) bool {
 	return client < 3 && fleet.Fate(f.seed+99, client, seq).Float64() < f.often
 }
 
+// countWrongUpdates returns how many wrong updates passed the norm bound, and how many were sent.
+func (f misled) countWrongUpdates(updates []record.UpdateRow) (admitted, sent int) {
+	for _, u := range updates {
+		if !f.fails(uint32(u.Client), u.Seq) {
+			continue
+		}
+		if sent++; u.Reason != ledger.TooLarge.String() {
+			admitted++
+		}
+	}
+	return admitted, sent
+}
+
 func (f misled) Operator() problem.Operator[float32] { return misledWork{f.Problem.Operator(), f} }
 
 type misledWork struct {
@@ -101,15 +114,7 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 				}
 				honest := result.Summary.Metrics["test_accuracy"].Last10Mean
 				attacked, f, updates := attack(t, cfg, *often)
-				wrong, passed := 0, 0
-				for _, u := range updates {
-					if !f.fails(uint32(u.Client), u.Seq) {
-						continue
-					}
-					if wrong++; u.Reason != ledger.TooLarge.String() {
-						passed++
-					}
-				}
+				passed, wrong := f.countWrongUpdates(updates)
 				unbounded, _, _, err := tryAttack(t, load(t, "attacked.yaml", append(sets, "aggregate.max_norm=0")...), *often)
 				if diverged := (*DivergedError)(nil); !errors.As(err, &diverged) && (err != nil || unbounded > 0.5) {
 					t.Errorf("seed %d: without a bound the accuracy is %.3f and the error %v, want a lost model", seed, unbounded, err)
@@ -126,6 +131,22 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 func TestWrongUpdatesCostLittle_Long(t *testing.T) {
 	suite.Long(t)
 	TestWrongUpdatesCostLittle(t)
+}
+
+// With unbiased weights a slow client overshoots, which raises the norm bound. Wrong updates must not
+// pass for the rest of its long round, whether that client is an attacker (0) or honest (3).
+func TestAnOvershootAdmitsFewWrongUpdates(t *testing.T) {
+	for _, durations := range []string{"[20, 1, 1, 1, 1, 1, 1, 1, 1]", "[1, 1, 1, 20, 1, 1, 1, 1, 1]"} {
+		cfg := load(t, "attacked.yaml", "aggregate={kind: fedasync, weights: unbiased}", "clients.durations="+durations,
+			"stop.time=90s", "evaluate.every=1000", "seed=3")
+		_, f, updates := attack(t, cfg, .3)
+		if !slices.ContainsFunc(updates, func(u record.UpdateRow) bool { return u.Weight > 2 }) {
+			t.Errorf("durations %s: no update overshoots", durations)
+		}
+		if admitted, wrong := f.countWrongUpdates(updates); wrong < 40 || 20*admitted > wrong {
+			t.Errorf("durations %s: %d of %d wrong updates admitted", durations, admitted, wrong)
+		}
+	}
 }
 
 // Clients whose updates have grown past the bound take part again.

@@ -71,6 +71,7 @@ func TestLargeClientsAreNotRefused(t *testing.T) {
 	seeds := []int{
 		1917,             // a tiny client is heard first, and the largest ones last
 		8004, 8039, 8814, // fedfix gives a slow client's updates weights of 7 to 15
+		8884, 9459, // a correction arrives after others have undone the overshoot
 		8164, // such weights make the run diverge
 	}
 	for i := range *fleetCount {
