@@ -36,6 +36,7 @@ func TestStrangersOfAService(t *testing.T) {
 	endless := []string{"--set", "stop.versions=1000000000", "--set", "aggregate={kind: fedfix, window: 200ms}", "--sites"}
 	m.shows(m.submit(append(endless, "a")...), ", version ")
 	m.shows(m.submit(append(endless, "b")...), ", version ")
+	until(t, "a model to save", func() bool { return !strings.Contains(m.shows("team:1", ", version "), ", version 0") })
 	var runs []service.RunStatus
 	m.read(&runs, "runs", "team:")
 	nobody, err := member.CreateFirstServer(filepath.Join(m.dir, "nobody"), "team", "", service.Member{Name: "ada"})

@@ -144,10 +144,13 @@ func (g *gates) plain() error {
 		return err
 	}
 	answer, err := io.ReadAll(conn)
-	if errors.Is(err, syscall.ECONNRESET) || err == nil && !strings.Contains(string(answer), "PONG") {
+	switch {
+	case strings.Contains(string(answer), "\r\nPONG\r\n"): // the random keys in the greeting may contain these letters
+		return nil
+	case err == nil || errors.Is(err, syscall.ECONNRESET):
 		return io.EOF
 	}
-	return nil
+	return err
 }
 
 // said is what the server has against what a connection did last.
