@@ -44,7 +44,7 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 			all = append(all, m.updateMemory.subsamples[:]...)
 		}
 		if m.semanticsVersion >= RulesV4 {
-			all = append(all, m.updateMemory.slowEstimateSum)
+			all = append(all, m.updateMemory.initialSample, m.updateMemory.slowEstimateSum)
 		}
 		scalars = append(scalars, m.updateMemory.windowSampleCount, float64(boolToUint(m.updateMemory.resetPending)))
 	}

@@ -133,6 +133,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 			u.slowEstimateSum = nil
 		}
 		m.Ledger.clientMemoryTerms.fastCosine = u.measureFastCosine(m.Model.sampledParamIndices)
+		m.Ledger.clientMemoryTerms.displacement = u.measureDisplacement(m.Model.Exact(), m.Model.sampledParamIndices)
 		if u.addToPeriod(m.Model.sampledGradient); m.Ledger.Compares() {
 			cosine, norm := u.finishPeriod()
 			m.Ledger.adaptStepScale(cosine, m.Ledger.recordPeriodNorm(norm))

@@ -19,6 +19,8 @@ type updateMemory[T vec.Float] struct {
 	// subsamples are the vectors that adapt the step scale, newest first: the summed pseudo-gradients of
 	// two periods, or before RulesV4 two values of weightedEstimateSum.
 	subsamples [2][]T
+	// initialSample holds the sampled parameters of version 0; see measureDisplacement.
+	initialSample []T
 
 	fastFraction, fastSampleCount float64 // Commit.FastFraction and Commit.FastSamples
 
@@ -32,6 +34,9 @@ type updateMemory[T vec.Float] struct {
 func (m *Model[T]) enableUpdateMemory(rule aggregate.MeanMemory) {
 	m.updateMemory = &updateMemory[T]{MeanMemory: rule, emaCoefficient: 1, weightedEstimateSum: make([]T, m.codec.Dim())}
 	m.updateMemory.resetSubsamples(m.numTrainableParams)
+	for _, i := range chooseSampleIndices(m.numTrainableParams) {
+		m.updateMemory.initialSample = append(m.updateMemory.initialSample, m.newestVersion.X[i])
+	}
 }
 
 // scheduleMemoryReset resets the update memory at the next commit if it includes an update from the

@@ -13,26 +13,28 @@ import (
 // scripts/policybench.
 
 const (
-	// The step scale is the number of full steps that the model takes while every active client
-	// delivers one update.
-	initialStepScale = 2.25
-	minStepScale     = .75
-	maxStepScale     = 8
-	// maxStepSize is where even synchronous rounds begin to diverge, if clients train to their optimum.
-	maxStepSize = 2
+	// The step scale, times the damping factor, is the number of full steps that the model takes while
+	// every active client delivers one update. It starts at initialStepScale * m^(1/4) for m active clients.
+	initialStepScale = 2
+	minStepScale     = 1.2
+	maxStepScale     = 17
+	// maxStepSize stays below 2, where even synchronous rounds diverge if clients train to their optimum.
+	maxStepSize = 1.6
 
-	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing of the
-	// way to targetStepScale * m^(1/3) * exp(cosineGain * (cosine - 1)) * sqrt(ratio), for m active
-	// clients. The ratio is that of recordPeriodNorm.
-	stepScaleSmoothing = .125
-	targetStepScale    = 11
-	cosineGain         = 4
+	// After each period the step scale moves, in its logarithm, the fraction stepScaleSmoothing * (m/n)^(1/4)
+	// of the way to targetStepScale * m^(1/4) * exp(cosineGain * (cosine - 1)) * sqrt(ratio) * f^2. The
+	// ratio is that of recordPeriodNorm, and f is the damping factor.
+	stepScaleSmoothing = .09
+	targetStepScale    = 50
+	cosineGain         = 5
+	// displacementGain is the rate at which the damping factor falls with the displacement.
+	displacementGain = .75
 	// minGradientRatio lets a run without noise keep long steps, and limits the effect of one spike.
 	minGradientRatio = .05
 
 	// maxReuse limits a norm, over the clients, of the total weight with which the model applies a
 	// stored update before the next one arrives: see measureReuse.
-	maxReuse = 1.6
+	maxReuse = 1.2
 	// reuseRefreshesPerPass is how often that norm is computed while every client delivers one update.
 	reuseRefreshesPerPass = 16
 )
@@ -46,7 +48,8 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	clients, updates, terms := len(l.clients), len(l.windowUpdates), &l.clientMemoryTerms
 	active := min(l.config.Concurrency, clients)
 	if l.stepScale.Steps == 0 {
-		l.stepScale.Steps = initialStepScale
+		l.stepScale.Steps = float64(initialStepScale * portable.Pow(float64(active), 1./4))
+		terms.displacement = 1 // unknown before the first step
 	}
 	// An oscillation shows only once the terms of the memory have been renewed, so a lag lengthens the period.
 	l.needsCosine = aggregate.Gait{Period: 1 + l.stepScale.Lag}.Add(&l.stepScale, updates, active, clients)
@@ -54,7 +57,7 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 		l.measureReuse()
 	}
 	present := max(1, min(active, l.activeClientCount+updates)) // absent clients cause no staleness
-	scaled := float64(l.stepScale.Steps*l.countWindowByData()) / float64(present)
+	scaled := float64(float64(l.stepScale.Steps*l.dampingFactor())*l.countWindowByData()) / float64(present)
 	limit := func(reuseNorm float64) float64 {
 		excess := float64(scaled*reuseNorm) / maxReuse
 		return min(maxStepSize, scaled/math.Sqrt(1+float64(excess*excess)))
@@ -63,6 +66,13 @@ func (l *Ledger) nextLimitedStepSize() (step, fastStep float64) {
 	fastStep = l.nextFastStep(step, max(0, limit(terms.fastReuseNorm)-step))
 	terms.periodStepSum += step + fastStep
 	return step, fastStep
+}
+
+// dampingFactor shortens the steps of a model that has moved far for the size of its parameters. Near its
+// start a model is almost linear, and long steps only save time. Far from it, they also amplify the bias
+// of local training and fit wrong labels, which the cosine similarity takes for steady progress.
+func (l *Ledger) dampingFactor() float64 {
+	return portable.Exp(float64(-displacementGain * l.clientMemoryTerms.displacement))
 }
 
 // countWindowByData counts the open window's updates. A client with less data than the mean counts
@@ -131,10 +141,26 @@ func (l *Ledger) adaptStepScale(cosine, gradientRatio float64) {
 	if math.IsNaN(cosine) {
 		return
 	}
-	scale, active := l.stepScale.Steps, min(l.config.Concurrency, len(l.clients))
-	target := float64(targetStepScale*portable.Pow(float64(active), 1./3)) * portable.Exp(float64(cosineGain*(cosine-1)))
-	scale = float64(scale * portable.Pow(float64(target*math.Sqrt(gradientRatio))/scale, stepScaleSmoothing))
+	scale, active, damping := l.stepScale.Steps, float64(min(l.config.Concurrency, len(l.clients))), l.dampingFactor()
+	target := float64(targetStepScale*portable.Pow(active, 1./4)) * portable.Exp(float64(cosineGain*(cosine-1)))
+	target = float64(float64(target*math.Sqrt(gradientRatio)) * float64(damping*damping))
+	smoothing := float64(stepScaleSmoothing * portable.Pow(active/float64(len(l.clients)), 1./4))
+	scale = float64(scale * portable.Pow(target/scale, smoothing))
 	l.stepScale.Steps = min(maxStepScale, max(minStepScale/(1+l.stepScale.Lag), scale))
+}
+
+// measureDisplacement returns the distance of x from the initial parameters, divided by the norm of x,
+// on the given coordinates. It is at most 1, as for a model that starts at 0.
+func (u *updateMemory[T]) measureDisplacement(x []T, sample []int) float64 {
+	current, change := u.tileBuffer[:len(sample)], u.tileBuffer[maxSampledParams:][:len(sample)]
+	for k, i := range sample {
+		current[k] = x[i]
+	}
+	vec.Sub(change, current, u.initialSample)
+	if ratio := math.Sqrt(vec.Norm2(change) / vec.Norm2(current)); ratio < 1 {
+		return ratio
+	}
+	return 1 // also for NaN
 }
 
 // addToPeriod adds a commit's sampled pseudo-gradient to the sum of the current period.

@@ -56,6 +56,7 @@ type memoryTerms struct {
 	fastSampleCount, slowSampleCount uint64  // samples of the clients of each speedClass; follow from byClient
 	cumulativeFastWeight             float64 // further weight with which a fast client's sample has entered the model
 	reuseNorm, fastReuseNorm         float64 // see measureReuse: over all clients, and over the fast ones as if they had all data
+	displacement                     float64 // the last result of measureDisplacement
 	fastCosine                       float64 // the last result of measureFastCosine
 	spentBudget                      float64 // see fastStepBudget
 	periodStepSum, maxGradientNorm   float64 // see recordPeriodNorm
@@ -274,7 +275,7 @@ func (l *Ledger) clearMemoryTerms() {
 func (terms *memoryTerms) storedFloats() []*float64 {
 	return []*float64{
 		&terms.cumulativeMemoryWeight, &terms.cumulativeFastWeight, &terms.reuseNorm, &terms.fastReuseNorm,
-		&terms.fastCosine, &terms.spentBudget, &terms.periodStepSum, &terms.maxGradientNorm,
+		&terms.fastCosine, &terms.spentBudget, &terms.periodStepSum, &terms.maxGradientNorm, &terms.displacement,
 	}
 }
 

@@ -9,7 +9,11 @@ import "math"
 // minUptake is the EMA coefficient if all clients are active. The model applies a stored update many
 // times, and with it the noise and the staleness of a single round. A low coefficient leaves the
 // fast changes to the fresh differences, which are applied once.
-const minUptake = .25
+const minUptake = .3
+
+// sparseUptakeFactor raises the EMA coefficient of sparse updates, which renew each coordinate of a
+// stored update only rarely.
+const sparseUptakeFactor = 1.5
 
 // MaxSmallRunClients is the largest number of clients whose moving averages start at their first updates.
 // An average that starts at 0 gives a slow client too little weight for several rounds, and among so few
@@ -26,7 +30,11 @@ func (c Config) Uptake() float64 {
 	case !c.limitsReuse() || c.SendsFirstInFull():
 		return adaptiveStepV3.Uptake
 	}
-	return min(adaptiveStepV3.Uptake, minUptake*math.Sqrt(max(1, float64(c.Clients)/float64(c.Concurrency))))
+	uptake := min(adaptiveStepV3.Uptake, minUptake*math.Sqrt(max(1, float64(c.Clients)/float64(c.Concurrency))))
+	if c.Density > 0 && c.Density < 1 {
+		return float64(sparseUptakeFactor * uptake)
+	}
+	return uptake
 }
 
 // SendsFirstInFull returns the value for compress.Encoder.FirstInFull.

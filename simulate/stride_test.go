@@ -26,11 +26,13 @@ type referenceRun struct {
 	version, inPeriod     int
 }
 
+var scalarDamping = math.Exp(-.75)
+
 func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2.25,
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2 * math.Pow(float64(len(optima)), .25),
 	}
 }
 
@@ -58,8 +60,8 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			}
 		}
 	}
-	scaled := r.k * math.Sqrt(min(1, n*r.shares[i])) / n
-	limit := func(reuse float64) float64 { return min(2, 1/math.Hypot(1/scaled, reuse/1.6)) }
+	scaled := r.k * scalarDamping * math.Sqrt(min(1, n*r.shares[i])) / n
+	limit := func(reuse float64) float64 { return min(1.6, 1/math.Hypot(1/scaled, reuse/1.2)) }
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
 	if fastShare > 0 && fastShare < knownShare-1e-9 {
@@ -74,7 +76,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 
 // commit makes a version of client i's update.
 func (r *referenceRun) commit(i int) {
-	n, u, freshWeight := len(r.optima), .25, 1.
+	n, u, freshWeight := len(r.optima), .3, 1.
 	if n <= 3 {
 		u, freshWeight = .6, .75
 	}
@@ -113,9 +115,9 @@ func (r *referenceRun) commit(i int) {
 		gradient := math.Abs(r.periods[0]) / r.stepSum
 		r.stepSum, r.maxGradient = 0, max(r.maxGradient, gradient)
 		if r.periods[1] != 0 {
-			target := 11 * math.Cbrt(float64(n)) * math.Exp(4*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
-			target *= math.Sqrt(max(.05, gradient/r.maxGradient))
-			r.k = min(8, max(.75/(1+r.lag), r.k*math.Pow(target/r.k, 1./8)))
+			target := 50 * math.Pow(float64(n), .25) * math.Exp(5*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
+			target *= math.Sqrt(max(.05, gradient/r.maxGradient)) * scalarDamping * scalarDamping
+			r.k = min(17, max(1.2/(1+r.lag), r.k*math.Pow(target/r.k, .09)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
 	}
