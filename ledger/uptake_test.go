@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weir/compress"
+	"weir/config"
 	"weir/ledger"
 )
 
@@ -57,6 +58,43 @@ func TestAbsoluteNormBoundKeepsItsMeaning(t *testing.T) {
 			if d := admitConstantUpdate(r, 2, value, isV3); d.Reason != want {
 				t.Errorf("worker of 0.2.0 %v, coordinates of %v: reason %q, want %q", isV3, value, d.Reason, want)
 			}
+		}
+	}
+}
+
+// The step size depends on the distance from the initial parameters. A node that restores a snapshot may
+// never have seen them, and must still take the same steps.
+func TestSnapshotKeepsTheInitialParameters(t *testing.T) {
+	var got [2]float32
+	for i, restores := range []bool{false, true} {
+		r := newStatRun(t, statDead+1, adaptiveMemory, "aggregate.size=1")
+		copy(r.start, slices.Repeat([]float32{10}, statTrained))
+		r.Machine = r.blank()
+		for client := range uint32(statClients) {
+			r.Apply(ledger.Command{Kind: ledger.Register, Client: client, Samples: 1})
+		}
+		r.Apply(ledger.Command{Kind: ledger.Start})
+		if clear(r.start[:statTrained]); restores {
+			r.Machine = r.restored()
+		}
+		for client := range uint32(3) {
+			admitConstantUpdate(r, client, .5, false)
+		}
+		got[i] = r.Model.Newest().X[0]
+	}
+	if got[0] == 10 || got[1] != got[0] {
+		t.Errorf("the model is %v after a restore, and %v without", got[1], got[0])
+	}
+}
+
+func TestSparseUpdatesHaveAHigherUptake(t *testing.T) {
+	for compressor, want := range map[string]float64{"kind: quant": .3, "kind: topk, density: 0.03": .45, "kind: topk, density: 1": .3} {
+		cfg, err := config.New("clients={count: 8, concurrency: 8}", "compress={"+compressor+"}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Ledger().Uptake(); math.Abs(got-want) > 1e-12 {
+			t.Errorf("%s: the uptake is %v, want %v", compressor, got, want)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 // and a buffer of one update. All clients are active, and reach their optimum in each round.
 type referenceRun struct {
 	optima, shares        []float64
+	start, displacement   float64
 	base, h, turns, reuse []float64
 	baseVersion           []int
 	isSlow                map[int]bool // has an entry for each client that has sent an update
@@ -26,13 +27,11 @@ type referenceRun struct {
 	version, inPeriod     int
 }
 
-var scalarDamping = math.Exp(-.75)
-
 func newReferenceRun(optima, shares []float64) *referenceRun {
 	zeros := func() []float64 { return make([]float64, len(optima)) }
 	return &referenceRun{
 		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, k: 2 * math.Pow(float64(len(optima)), .25),
+		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, displacement: 1, k: 2 * math.Pow(float64(len(optima)), .25),
 	}
 }
 
@@ -60,7 +59,7 @@ func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 			}
 		}
 	}
-	scaled := r.k * scalarDamping * math.Sqrt(min(1, n*r.shares[i])) / n
+	scaled := r.k * math.Exp(-.75*r.displacement) * math.Sqrt(min(1, n*r.shares[i])) / n
 	limit := func(reuse float64) float64 { return min(1.6, 1/math.Hypot(1/scaled, reuse/1.2)) }
 	s = limit(math.Hypot(slowSum, fastReuse))
 	all, fast, fastShare := r.sumMemory()
@@ -110,13 +109,14 @@ func (r *referenceRun) commit(i int) {
 		r.reuse[c] += s * r.shares[c] / math.Sqrt(heard)
 	}
 	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+float64(float32(step)), r.version+1 // steps are sampled in float32
+	r.displacement = min(1, math.Abs((r.x-r.start)/r.x))
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
 	if r.stepSum += s + further; endsPeriod {
 		gradient := math.Abs(r.periods[0]) / r.stepSum
 		r.stepSum, r.maxGradient = 0, max(r.maxGradient, gradient)
 		if r.periods[1] != 0 {
 			target := 50 * math.Pow(float64(n), .25) * math.Exp(5*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
-			target *= math.Sqrt(max(.05, gradient/r.maxGradient)) * scalarDamping * scalarDamping
+			target *= math.Sqrt(max(.05, gradient/r.maxGradient)) * math.Exp(-1.5*r.displacement)
 			r.k = min(17, max(1.2/(1+r.lag), r.k*math.Pow(target/r.k, .09)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
@@ -160,6 +160,17 @@ func TestWorkedFourClients(t *testing.T) {
 		"local.lr=1", "clients.durations=[3.71, 1, 1.33, 1.57]", bufferOfOne,
 	}
 	newReferenceRun([]float64{6, 1, 3, 2}, []float64{.5, .25, .125, .125}).checkVersions(t, []float64{3.71, 1, 1.33, 1.57}, sets)
+}
+
+// A model that starts near its optimum, as a pretrained one does, has a displacement far below 1.
+func TestWorkedPretrainedModel(t *testing.T) {
+	sets := []string{
+		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]]], "c": [[16], [11], [13]], "theta0": [10], "samples": [1, 1, 1]}`),
+		"local.lr=1", "clients.durations=[1.21, 1, 1.33]", bufferOfOne,
+	}
+	r := newReferenceRun([]float64{16, 11, 13}, []float64{1. / 3, 1. / 3, 1. / 3})
+	r.start, r.x, r.base = 10, 10, []float64{10, 10, 10}
+	r.checkVersions(t, []float64{1.21, 1, 1.33}, sets)
 }
 
 // Small local steps need many rounds. While a hospital with most of the data finishes five, the others
