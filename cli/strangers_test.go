@@ -145,7 +145,7 @@ func (g *gates) plain() error {
 	}
 	answer, err := io.ReadAll(conn)
 	switch {
-	case strings.Contains(string(answer), "\r\nPONG\r\n"): // the random keys in the greeting may contain these letters
+	case strings.Contains(string(answer), "PONG\r\n"): // without the line end, it could be part of a random key in the greeting
 		return nil
 	case err == nil || errors.Is(err, syscall.ECONNRESET):
 		return io.EOF
