@@ -38,6 +38,7 @@ linters:
             - "**/vec/*.go"
             - "**/portable/*.go"
             - "**/internal/json/*.go"
+            - "**/internal/semantics/*.go"
             - "**/internal/wire/*.go"
             - "!$test"
           deny:

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"weir/ledger"
+	"weir/internal/semantics"
 	"weir/problem"
 )
 
@@ -38,7 +38,7 @@ func (c Config) fitsPrivacy(d *problem.Description) error {
 	if !enabled {
 		return nil
 	}
-	if c.Rules() < ledger.RulesV4 {
+	if !semantics.Has(c.Rules(), semantics.PrivacyAndClipping) {
 		return c.Fault("privacy.kind", "is not available in a run that weir 0.2.0 or earlier began: upgrade all machines, and start a new run")
 	}
 	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 {

@@ -7,17 +7,17 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/internal/semantics"
 	"weir/kind"
-	"weir/ledger"
 )
 
 // freeFormParser returns the scalar parser for free-form sections, such as problem.args, under the
 // run's semantics version. The config must have been loaded.
 func (c *Config) freeFormParser() func(text string) any {
 	switch rules := c.Rules(); {
-	case rules == ledger.FirstRules:
+	case !semantics.Has(rules, semantics.FloatArgs):
 		return parseScalarFirstRelease
-	case rules < ledger.RulesV4:
+	case !semantics.Has(rules, semantics.LargeIntegerArgs):
 		return parseScalar
 	case c.origin.fromFirstRelease:
 		return parseScalarPreferringInts

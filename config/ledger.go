@@ -3,6 +3,7 @@ package config
 import (
 	"weir/aggregate"
 	"weir/fleet"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 )
@@ -37,7 +38,7 @@ const maxNormKey = "aggregate.max_norm"
 // a published algorithm. With clients.durations it does, because a simulation must then equal a
 // cluster's run bit for bit.
 func (c Config) BoundsSimulation() bool {
-	return c.Rules() < ledger.RulesV4 || len(c.Clients.Durations) > 0 ||
+	return !semantics.Has(c.Rules(), semantics.UnboundedSimulations) || len(c.Clients.Durations) > 0 ||
 		c.Aggregate.MaxNorm != aggregate.DefaultConfig().MaxNorm || c.origin != nil && c.origin.explicitSettings.has(maxNormKey)
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/kind"
-	"weir/ledger"
 	"weir/problem"
 	_ "weir/problem/none" // registers its kind
 	"weir/problem/program"
@@ -86,7 +86,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
 	r.OwnData, r.MustValidate = c.Clients.OwnData, !c.Clients.OwnData || c.IsSet("evaluate.by")
-	if c.Rules() >= ledger.RulesV4 {
+	if semantics.Has(c.Rules(), semantics.StartSuppliesConstants) {
 		r.Start = string(c.Problem.Start)
 	}
 	if c.Local.Schedule.Changes() {

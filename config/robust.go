@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"weir/aggregate"
-	"weir/ledger"
+	"weir/internal/semantics"
 	"weir/staleness"
 )
 
@@ -72,5 +72,6 @@ func (c *validator) checkClip() {
 
 // requireNewRules rejects a key in a run that keeps the semantics version of a release without it.
 func (c *validator) requireNewRules(key string) {
-	c.require(c.Rules() >= ledger.RulesV4, key, "is not available in a run or sweep that weir 0.2.0 or earlier began: start a new one")
+	c.require(semantics.Has(c.Rules(), semantics.PrivacyAndClipping), key,
+		"is not available in a run or sweep that weir 0.2.0 or earlier began: start a new one")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/ledger"
 )
 
@@ -61,11 +62,11 @@ func LoadRun(path string, sets []string) (Config, error) {
 // semantics version. A sweep started by that release needs this to recognise its runs.
 func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	c = c.UnderRules(rules)
-	if rules >= ledger.RulesV4 || c.origin == nil {
+	if semantics.Has(rules, semantics.LimitedReuse) || c.origin == nil {
 		return c, nil
 	}
 	given := maps.Clone(c.origin.explicitSettings)
-	if rules == ledger.FirstRules {
+	if !semantics.Has(rules, semantics.PolicyOnlyByKind) {
 		given.addFirstPolicyDefaults(&c)
 		resolved, _ := resolve(c.origin.file, given)
 		given.addLegacyValues(resolved.selectedKinds())

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -62,7 +63,7 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 		in.rejectInvalidFrame(host, client, clientState, r.Fault(), "impossible report")
 		return
 	}
-	if message.Report != nil && rules == ledger.FirstRules { // these rules reject a NaN loss and store no metrics
+	if message.Report != nil && !semantics.Has(rules, semantics.OptionalReports) {
 		message.Report.Unmeasured, message.Report.Metrics = false, nil
 	}
 	if r := message.Report; r != nil && r.Void > 0 {

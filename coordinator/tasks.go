@@ -14,6 +14,7 @@ import (
 
 	"weir/compress"
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -266,7 +267,7 @@ func (l *leader[T]) mergeEvaluationResults(ctx context.Context) error {
 		return nil
 	}
 	// Nodes of the first release reject per-client metrics, so runs that it started omit them.
-	if genesis := l.n.statusView.Load().genesis; len(perClient.All) > 0 && genesis.Rules > ledger.FirstRules {
+	if genesis := l.n.statusView.Load().genesis; len(perClient.All) > 0 && semantics.Has(genesis.Rules, semantics.MetricsByClient) {
 		slices.SortFunc(perClient.All, func(a, b problem.Own) int { return cmp.Compare(a.Client, b.Client) })
 		if err := l.proposeOrEndTerm(ctx, perClient); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/internal/build"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -127,7 +128,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	var s protocol.Sync
 	l.withLockedState(func(state *replica.State[T]) {
 		ownerProcess = state.Holders[h.Worker]
-		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: state.Genesis.Rules}
+		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: chooseWorkerRules(state.Genesis.Rules, h)}
 	})
 	isOwner := ownerProcess == h.Process
 	other, what := l.findConflictingSession(h)
@@ -157,6 +158,17 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	return l.proposer.add(ctx, replica.Holder{Worker: h.Worker})
 }
 
+// chooseWorkerRules returns the semantics version that a worker is told to follow. A worker of 0.3.0
+// refuses a number that it does not know, although its updates are valid in a later run, as those of
+// earlier releases are. It is told its own, so that a team's sites need not upgrade with their
+// servers. If it reads its data in another way, its problem differs from the run's, and it is refused.
+func chooseWorkerRules(run ledger.Rules, h *protocol.Hello) ledger.Rules {
+	if h.Rules == ledger.RulesV4 {
+		return min(run, h.Rules)
+	}
+	return run
+}
+
 // renewSession renews the worker's lease, records which clients it hosts, and returns s with their
 // state added.
 func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sync {
@@ -172,7 +184,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
 	w.nanosSinceJoin.Store(h.Joined)
-	w.isV3Worker.Store(h.Rules < ledger.RulesV4 && state.Ledger.Rules() >= ledger.RulesV4)
+	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
 		l.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)

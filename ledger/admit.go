@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/staleness"
 )
 
@@ -39,7 +40,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 		k.measuredCycleTime = max(1, c.Time-round.assignTime)
 	}
 	reason := c.Fault
-	lossNotMeasured := math.IsNaN(c.Loss) && l.config.Rules > FirstRules
+	lossNotMeasured := math.IsNaN(c.Loss) && semantics.Has(l.config.Rules, semantics.OptionalReports)
 	if reason == None && (!isFinite(c.Loss) && !lossNotMeasured || !isFinite(c.Norm)) {
 		reason = NotFinite
 	}
@@ -96,7 +97,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 // freeze the block of a slow client for ever, because that client is late every time.
 func (l *Ledger) clientsOwnBlocks() bool {
 	_, block := l.config.Aggregate.Weights.(aggregate.Block)
-	return block && l.config.Rules > FirstRules
+	return block && semantics.Has(l.config.Rules, semantics.LateBlocksCount)
 }
 
 // normForBound returns the norm that aggregate.max_norm judges. From RulesV4 on, a bound relative to
@@ -105,7 +106,7 @@ func (l *Ledger) normForBound(id uint32, norm float64) float64 {
 	if l.config.limitsReuse() { // a bound means the same under every EMA coefficient
 		norm *= adaptiveStepV3.Uptake / l.clientUptake(id)
 	}
-	if l.config.Rules < RulesV4 || !l.config.Aggregate.MaxNorm.Medians {
+	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) || !l.config.Aggregate.MaxNorm.Medians {
 		return norm
 	}
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
@@ -114,7 +115,7 @@ func (l *Ledger) normForBound(id uint32, norm float64) float64 {
 // allowsForOvershoot reports whether the norm bound follows aggregate.Overshoot. An update memory
 // limits its own steps.
 func (l *Ledger) allowsForOvershoot() bool {
-	return l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians && !l.updateNorms.Differences
+	return semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) && l.config.Aggregate.MaxNorm.Medians && !l.updateNorms.Differences
 }
 
 // recheckFirstUpdateNorms judges the updates in the update memory again while the median is
@@ -139,7 +140,7 @@ func (l *Ledger) recheckFirstUpdateNorms() (oversized []uint32) {
 // and get a higher bound.
 func (l *Ledger) checkNormBound(k *clientState, norm float64, base uint64) bool {
 	bound := l.config.Aggregate.MaxNorm
-	if l.config.Rules == FirstRules {
+	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsLag) {
 		return l.updateNorms.TooLarge(bound, &k.normHistory, norm)
 	}
 	lagging := 2*k.seq*uint64(len(l.clients)) < l.verdictCounts.Committed
@@ -154,7 +155,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	if l.modelPath != nil {
 		age.Gap = l.modelPath.Since(c.Base)
 	}
-	if l.config.Rules > FirstRules {
+	if semantics.Has(l.config.Rules, semantics.OptionalReports) {
 		age.Effective = c.Value
 	}
 	committed, windows := l.participationCounts(int(c.Client))

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/kind"
 	"weir/schedule"
 	"weir/selection"
@@ -17,27 +18,16 @@ import (
 // stored in its first log entry and in its snapshots.
 type Rules uint8
 
-// The semantics versions.
+// The semantics versions. The package internal/semantics lists the behaviours of each.
 const (
-	// FirstRules is the semantics version of release 0.1.0, whose logs and snapshots name none. The
-	// step scale of the update memory is constant.
-	FirstRules Rules = iota
-
-	// No release used the numbers 1 and 2. They are not supported, and must not be reused.
-	_
-	_
-
-	// RulesV3 is the semantics version of release 0.2.0: each client's update memory is an
-	// exponential moving average, the step scale adapts, slow clients reduce it, and the log may
-	// hold pre-aggregated updates.
-	RulesV3
-
-	// RulesV4 follows release 0.2.0: statistics are averaged as values, not as differences.
-	RulesV4
-
-	// NewestRules is the semantics version of new runs. Code that depends on a change compares with
-	// the version that introduced the change, never with NewestRules.
-	NewestRules Rules = iota - 1
+	// FirstRules is the semantics version of release 0.1.0, whose logs and snapshots name none.
+	FirstRules Rules = semantics.Release010
+	// RulesV3 is the semantics version of release 0.2.0.
+	RulesV3 Rules = semantics.Release020
+	// RulesV4 is the semantics version of release 0.3.0.
+	RulesV4 Rules = semantics.Release030
+	// NewestRules is the semantics version of new runs.
+	NewestRules Rules = semantics.Newest
 )
 
 // IsSupported reports whether this build implements the semantics version.
@@ -95,7 +85,7 @@ func (c Config) Validate() error {
 	if _, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok && c.Aggregate.Aggregator().ScalesWeights() {
 		errs = append(errs, errors.New("aggregate.memory: must be none, because mean would ignore the weights that aggregate.combine sets"))
 	}
-	if c.Rules < RulesV4 && (c.separates() || c.Aggregate.Clips()) {
+	if !semantics.Has(c.Rules, semantics.PrivacyAndClipping) && (c.separates() || c.Aggregate.Clips()) {
 		errs = append(errs, fmt.Errorf("aggregate: separation and combine clip are not available in a run that began under rules %d", c.Rules))
 	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)

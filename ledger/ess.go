@@ -1,6 +1,9 @@
 package ledger
 
-import "weir/staleness"
+import (
+	"weir/internal/semantics"
+	"weir/staleness"
+)
 
 // minLearningRateDiscount is the smallest discount that moves from the gradient to the server
 // learning rate. Commit.Scale grows by its inverse, and must stay finite in float32.
@@ -10,7 +13,7 @@ const minLearningRateDiscount = 1e-6
 // server learning rate, as in VCPO. Before RulesV4 they shrank the gradient, which Adam undoes.
 func (l *Ledger) discountsLearningRate() bool {
 	_, ess := l.config.Staleness.Rule.(staleness.ESS)
-	return ess && l.config.Rules >= RulesV4
+	return ess && semantics.Has(l.config.Rules, semantics.ESSScalesLearningRate)
 }
 
 // recordStalenessDiscount adds the weight that an admitted update would have without its discount

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/vec"
 )
 
@@ -32,7 +33,8 @@ type Fold[T vec.Float] struct {
 // Folds reports whether the run's updates can be pre-aggregated. They cannot if individual updates
 // are needed: by an external aggregation program, for per-client mirrors, or to clip them for privacy.
 func (m *Machine[T]) Folds() bool {
-	return m.Ledger.Rules() >= RulesV3 && m.Model.updateBuffer == nil && !m.Model.codec.Mirrored() && m.Model.noise == nil
+	return semantics.Has(m.Ledger.Rules(), semantics.PreAggregation) &&
+		m.Model.updateBuffer == nil && !m.Model.codec.Mirrored() && m.Model.noise == nil
 }
 
 var checksumTable = crc64.MakeTable(crc64.ECMA)
@@ -119,7 +121,7 @@ func (m *Machine[T]) Folded(c Command, t Trace) *Decision {
 	if d.Verdict != Admitted || d.FromSlowClient {
 		return nil
 	}
-	if d.Regrets && m.Ledger.Rules() >= RulesV4 {
+	if d.Regrets && semantics.Has(m.Ledger.Rules(), semantics.PromptMemoryResets) {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
 	m.forgetOversizedClients(d)

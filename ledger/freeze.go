@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/privacy"
 	"weir/vec"
 )
@@ -40,10 +41,10 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 	scalars := slices.Clone(m.optimiserState.Scalars)
 	if m.updateMemory != nil {
 		all = append(all, m.updateMemory.weightedEstimateSum)
-		if m.semanticsVersion > FirstRules {
+		if semantics.Has(m.semanticsVersion, semantics.AdaptiveStep) {
 			all = append(all, m.updateMemory.subsamples[:]...)
 		}
-		if m.semanticsVersion >= RulesV4 {
+		if semantics.Has(m.semanticsVersion, semantics.LimitedReuse) {
 			all = append(all, m.updateMemory.initialSample, m.updateMemory.slowEstimateSum)
 		}
 		scalars = append(scalars, m.updateMemory.windowSampleCount, float64(boolToUint(m.updateMemory.resetPending)))

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/selection"
 	"weir/staleness"
 )
@@ -96,7 +97,7 @@ func New(c Config) (*Ledger, error) {
 	}
 	l.setCommitPeriod(period)
 	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
-	l.updateNorms.Lenient = c.Rules >= RulesV4
+	l.updateNorms.Lenient = semantics.Has(c.Rules, semantics.NormBoundAllowsSize)
 	l.synchronous = aggregate.Rounds(l.policy)
 	l.graceDeadline = aggregate.Never
 	if q, ok := l.policy.(aggregate.Quorate); ok {

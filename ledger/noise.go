@@ -5,6 +5,7 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/privacy"
 	"weir/vec"
 )
@@ -21,7 +22,8 @@ const noiseStateVectors, noiseScratchVectors = 4, 2
 // this check only ensures that no caller can void the guarantee.
 func (m *Model[T]) enableNoise(c *Config) error {
 	_, isBuffered := c.Aggregate.Policy.(aggregate.FedBuff)
-	if !isBuffered || c.Rules < RulesV4 || c.Stop.Versions == 0 || c.Aggregate.Weights != (aggregate.Identical{}) ||
+	if !isBuffered || !semantics.Has(c.Rules, semantics.PrivacyAndClipping) || c.Stop.Versions == 0 ||
+		c.Aggregate.Weights != (aggregate.Identical{}) ||
 		c.Aggregate.MaxNorm.Value != 0 || c.Aggregate.Aggregator().ScalesWeights() ||
 		m.updateMemory != nil || m.updateBuffer != nil || m.codec.Mirrored() || m.numTrainableParams < m.codec.Dim() {
 		return errors.New("privacy.kind: client needs a new run with fedbuff, identical weights, plain sums and stop.versions, " +

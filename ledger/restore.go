@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/internal/wire"
 	"weir/vec"
 )
@@ -56,7 +57,8 @@ func (m *Model[T]) readVectors(in io.Reader, next *Version[T]) error {
 		if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
 			return err
 		}
-		if u := m.updateMemory; u != nil && m.semanticsVersion >= RulesV4 && i == len(all)-1 { // the slow clients' part may be empty
+		// The last vector is the slow clients' part, which may be empty.
+		if u := m.updateMemory; u != nil && semantics.Has(m.semanticsVersion, semantics.LimitedReuse) && i == len(all)-1 {
 			if v = nil; length > 0 {
 				v = make([]T, len(next.X))
 			}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/internal/wire"
 )
 
@@ -93,7 +94,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	}
 	l.appendSeparation(&w)
 	l.appendMedianNorms(&w)
-	if l.config.Rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
+	if semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) && l.config.Aggregate.MaxNorm.Medians {
 		for i := range l.clients {
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Samples))
 			w = binary.LittleEndian.AppendUint16(w, uint16(l.clients[i].normHistory.Undiscounted))
@@ -123,7 +124,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	l.started, l.totalSamples, l.activeClientCount, l.populationChanged = r.Uint64() != 0, r.Uint64(), int(r.Uint64()), r.Uint64() != 0
 	l.dominantClientKnown = false
 	l.stopReason = string(r.Take(r.Count(1)))
-	l.updateNorms = aggregate.Norms{Differences: l.updateNorms.Differences, Lenient: rules >= RulesV4}
+	l.updateNorms = aggregate.Norms{Differences: l.updateNorms.Differences, Lenient: semantics.Has(rules, semantics.NormBoundAllowsSize)}
 	l.clients = make([]clientState, r.Count(11*8))
 	for i := range l.clients {
 		k := &l.clients[i]
@@ -195,7 +196,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	l.restoreMedianNorms(&r)
 	for i := range l.clients {
 		history := &l.clients[i].normHistory
-		if rules >= RulesV4 && l.config.Aggregate.MaxNorm.Medians {
+		if semantics.Has(rules, semantics.NormBoundAllowsSize) && l.config.Aggregate.MaxNorm.Medians {
 			history.Samples = aggregate.NormCode(r.Byte()) | aggregate.NormCode(r.Byte())<<8
 			history.Undiscounted = aggregate.NormCode(r.Byte()) | aggregate.NormCode(r.Byte())<<8
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/vec"
 )
 
@@ -19,7 +20,7 @@ import (
 
 // AveragesValues reports whether clients send their statistics as values instead of differences
 // (see compress.Encoder.Base).
-func (r Rules) AveragesValues() bool { return r >= RulesV4 }
+func (r Rules) AveragesValues() bool { return semantics.Has(r, semantics.StatisticsAsValues) }
 
 // statisticsState holds what averaging the open window's statistics needs, besides the running
 // mean.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/portable"
 	"weir/vec"
 )
@@ -40,7 +41,9 @@ const (
 )
 
 // limitsReuse reports whether the run has the adaptive step size of RulesV4.
-func (c *Config) limitsReuse() bool { return c.Rules >= RulesV4 && c.hasAdaptiveStep() }
+func (c *Config) limitsReuse() bool {
+	return semantics.Has(c.Rules, semantics.LimitedReuse) && c.hasAdaptiveStep()
+}
 
 // nextLimitedStepSize advances the adaptive state by the open window. It returns the step size along
 // the update memory, and the further step along the fast clients' part of it.

@@ -1,6 +1,9 @@
 package ledger
 
-import "weir/aggregate"
+import (
+	"weir/aggregate"
+	"weir/internal/semantics"
+)
 
 // adaptiveStepV3 holds the parameters of the adaptive step size under RulesV3. Those of later rules
 // are in stepsize.go and uptake.go.
@@ -15,7 +18,9 @@ func (c *Config) hasAutoStep() bool {
 	return ok && memory.Step == 0 && !aggregate.Rounds(c.Aggregate.Policy)
 }
 
-func (c *Config) hasAdaptiveStep() bool { return c.Rules > FirstRules && c.hasAutoStep() }
+func (c *Config) hasAdaptiveStep() bool {
+	return semantics.Has(c.Rules, semantics.AdaptiveStep) && c.hasAutoStep()
+}
 
 // nextStepSize advances the adaptive step size state by the open window, and returns the server step
 // size for that window under an update memory, and the fraction of it that only fast clients get.

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/internal/wire"
 )
 
@@ -85,7 +86,7 @@ func (terms *memoryTerms) sampleCounter(t *memoryTerm) *uint64 {
 
 func (c *Config) tracksMemoryTerms() bool {
 	_, mean := c.Aggregate.Memory.(aggregate.MeanMemory)
-	return mean && c.Rules >= RulesV4
+	return mean && semantics.Has(c.Rules, semantics.MemoryTerms)
 }
 
 // lacksMemoryTerm reports whether the run tracks terms, and H holds no update of the client.

@@ -139,7 +139,7 @@ type Sync struct {
 	Time    int64 `json:",omitzero"`
 	Task    Task  `json:",omitzero"`
 	Clients []Note
-	Rules   ledger.Rules `json:",omitzero"` // the run's semantics version
+	Rules   ledger.Rules `json:",omitzero"` // the semantics version that the worker must follow
 	// Schema answers Hello.Table; it is nil until the sites have agreed.
 	Schema *problem.Schema `json:",omitzero"`
 }

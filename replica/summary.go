@@ -10,7 +10,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/config/advice"
-	"weir/ledger"
+	"weir/internal/semantics"
 	"weir/protocol"
 	"weir/record"
 	"weir/vec"
@@ -187,7 +187,7 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	l, clients := r.Ledger, r.config.Clients.Count
 	achieved, target := l.Shares()
 	committed := l.Participation(nil)
-	if r.config.Compress.Mean() && l.Rules() < ledger.RulesV4 {
+	if r.config.Compress.Mean() && !semantics.Has(l.Rules(), semantics.MemoryTerms) {
 		achieved = sharesUnderUpdateMemory(committed, target)
 	}
 	if missing := clients - len(achieved); len(achieved) > 0 && (missing > 0 || slices.Contains(target, 0)) {

@@ -6,6 +6,7 @@ import (
 	"weir/aggregate"
 	"weir/client"
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/vec"
@@ -237,7 +238,7 @@ func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
 
 // settleOutcome tells a client the outcome of an update.
 func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) error {
-	c.Debts = r.replica.Ledger.Rules() == ledger.FirstRules
+	c.Debts = !semantics.Has(r.replica.Ledger.Rules(), semantics.RefusalsAreDropped)
 	c.Ordinary = o.Reason == ledger.TooLarge && r.isOrdinaryClient(id) // only this reason needs the flag
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
 	r.feedbackResetCount -= feedbackEpoch(c.Memory)

@@ -1,7 +1,7 @@
 package simulate
 
 import (
-	"weir/ledger"
+	"weir/internal/semantics"
 	"weir/protocol"
 )
 
@@ -10,7 +10,7 @@ import (
 
 // memoryEpoch returns the feedback epoch that a client must follow, or 0 if there is none.
 func (r *run[T]) memoryEpoch(client uint32) uint32 {
-	if !r.codec.Mean() || r.replica.Ledger.Rules() < ledger.RulesV4 {
+	if !r.codec.Mean() || !semantics.Has(r.replica.Ledger.Rules(), semantics.PromptMemoryResets) {
 		return 0
 	}
 	return r.replica.Model.Cursor(client).Epoch

@@ -52,7 +52,7 @@ func (f *folderInfo) possibleRules(fresh ledger.Rules) []ledger.Rules {
 
 // recordRun records the run that the worker has joined.
 func (f *folderInfo) recordRun(dir, run string, rules ledger.Rules) error {
-	if f.Run == run && f.Rules != nil {
+	if f.Run == run && f.Rules != nil && *f.Rules == rules {
 		return nil
 	}
 	f.Run, f.Rules = run, &rules

@@ -13,6 +13,7 @@ import (
 
 	"weir/config"
 	"weir/internal/build"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem/program"
 	"weir/protocol"
@@ -210,7 +211,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 			zap.String("process", protocol.Place(g.answer.Rival)))
 	}
 	for _, c := range w.clients {
-		c.Debts = g.answer.Rules == ledger.FirstRules
+		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
 	}
 	rules := w.Run.Ledger()
 	w.emaCoefficient = rules.Uptake()

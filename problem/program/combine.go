@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/trainer"
 	"weir/vec"
@@ -27,7 +28,7 @@ func OpenCombiner[T vec.Float](
 		}
 		if own, ok := problemConfig.(Config); ok {
 			c.Command, c.Folder = own.Command, own.Folder
-			if r.Rules.Number() >= 4 {
+			if semantics.Has(r.Rules.Number(), semantics.ArgsForAggregation) {
 				run.Args = preserveFloats(own.Args)
 			}
 		}

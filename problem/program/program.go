@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/internal/safetensors"
+	"weir/internal/semantics"
 	"weir/kind"
 	"weir/problem"
 	"weir/trainer"
@@ -96,7 +97,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	}
 	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
 	run.PrivateSGD = r.PrivateSGD
-	if r.Rules.Number() == 0 { // 0.1.0 sent 2.0 as 2
+	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
 		run.Args = c.Args
 	}
 	start, err := safetensors.OpenOptional(r.Start, r.Cluster)

@@ -1,0 +1,89 @@
+// Package semantics is the table from a run's semantics version (ledger.Rules) to its behaviours.
+//
+// A run keeps the behaviours of the release that began it. Code asks for a behaviour by name, with
+// Has; only this table and the readers of stored formats know the numbers. The Python package has
+// its part of the table in python/weir/semantics.py.
+package semantics
+
+// The semantics version of each release. Stored files carry these numbers. No release used 1 or 2.
+const (
+	Release010 = 0
+	Release020 = 3
+	Release030 = 4
+	Release040 = 5
+
+	// Newest is the semantics version of new runs.
+	Newest = Release040
+)
+
+// Behaviour is something that runs do from a semantics version on. Its value is that version.
+type Behaviour uint8
+
+// Has reports whether a run with the given semantics version has the behaviour.
+func Has[Version ~uint8 | ~int](version Version, b Behaviour) bool { return version >= Version(b) }
+
+// The behaviours that release 0.2.0 introduced.
+const (
+	// AdaptiveStep adapts the step scale of the update memory, which was constant.
+	AdaptiveStep Behaviour = Release020
+	// PreAggregation lets the log hold the sum of a window's updates.
+	PreAggregation Behaviour = Release020
+	// OptionalReports lets a report omit its loss, and carry metrics and an effective sample size.
+	OptionalReports Behaviour = Release020
+	// MetricsByClient logs each client's metrics of an evaluation.
+	MetricsByClient Behaviour = Release020
+	// LateBlocksCount admits every late update of a client that owns a block of the model.
+	LateBlocksCount Behaviour = Release020
+	// RefusalsAreDropped keeps a late or oversized update out of the client's next one.
+	RefusalsAreDropped Behaviour = Release020
+	// NormBoundAllowsLag raises the norm bound for slow and new clients.
+	NormBoundAllowsLag Behaviour = Release020
+	// CleanedTables leaves out ID columns, merges spellings of labels and reads texts by characters.
+	CleanedTables Behaviour = Release020
+	// FloatArgs passes 2.0 in problem.args as a float.
+	FloatArgs Behaviour = Release020
+	// PolicyOnlyByKind lets no key but aggregate.kind choose a policy.
+	PolicyOnlyByKind Behaviour = Release020
+)
+
+// The behaviours that release 0.3.0 introduced.
+const (
+	// StatisticsAsValues averages statistics, such as BatchNorm's, as values and not as differences.
+	StatisticsAsValues Behaviour = Release030
+	// LimitedReuse is the step size rule of ledger/stepsize.go, with its EMA coefficients and defaults.
+	LimitedReuse Behaviour = Release030
+	// MemoryTerms tracks each client's term in the update memory, to measure the bias and to forget
+	// clients that stay away.
+	MemoryTerms Behaviour = Release030
+	// PromptMemoryResets applies a reset of the update memory after pre-aggregated updates too, and
+	// tells simulated clients of it before they encode an update.
+	PromptMemoryResets Behaviour = Release030
+	// NormBoundAllowsSize raises the norm bound for clients with much data, and after an overshoot.
+	NormBoundAllowsSize Behaviour = Release030
+	// UnboundedSimulations turns the default norm bound off in simulations.
+	UnboundedSimulations Behaviour = Release030
+	// ESSScalesLearningRate applies staleness.kind: ess to the server learning rate, not the gradient.
+	ESSScalesLearningRate Behaviour = Release030
+	// PrivacyAndClipping provides the section privacy, aggregate.separation and aggregate.combine: clip.
+	PrivacyAndClipping Behaviour = Release030
+	// CheckedTables keeps held-out files and columns that encode the label out of training, and reads
+	// regression targets and formats other than delimited text.
+	CheckedTables Behaviour = Release030
+	// StartSuppliesConstants takes frozen layers and a table's preprocessing from problem.start.
+	StartSuppliesConstants Behaviour = Release030
+	// LargeIntegerArgs passes 1e3 and 1_000 in problem.args as whole numbers.
+	LargeIntegerArgs Behaviour = Release030
+	// ArgsForAggregation passes problem.args to a trainer that is started only to aggregate.
+	ArgsForAggregation Behaviour = Release030
+	// ZeroLearningRate keeps a learning rate that a schedule has lowered to 0.
+	ZeroLearningRate Behaviour = Release030
+)
+
+// The behaviours that release 0.4.0 introduces.
+const (
+	// NamedClassColumns reads whole numbers in a column with a name such as class as classes.
+	NamedClassColumns Behaviour = Release040
+	// HeldOutNeedsContrast takes a table for held-out data only if its name sets it apart from the
+	// other tables.
+	HeldOutNeedsContrast Behaviour = Release040
+)
