@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"time"
@@ -47,7 +46,7 @@ type session struct {
 
 	wantsStatistics bool // the updates to aggregate include statistics
 
-	writeMu         sync.Mutex     // held while a message is sent
+	writer          messageWriter
 	activeSlotUsers sync.WaitGroup // the callers that may be using the slots
 
 	ended            chan struct{} // closed when no more responses can arrive
@@ -208,7 +207,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if welcome.Model != nil && !s.wantsStatistics {
 		welcome.Model = welcome.Model.withoutStatistics()
 	}
-	if err := s.send(context.Background(), welcome, nil, nil); err != nil {
+	if err := s.send(context.Background(), welcome); err != nil {
 		return err
 	}
 	var d describeMessage
@@ -304,7 +303,7 @@ func (s *session) allocateSlots(vectorBytes int) error {
 			s.slots[i].cancelFlag = s.slotMemory[m.Cancel[i]:][:1]
 		}
 	}
-	return s.send(context.Background(), m, nil, nil)
+	return s.send(context.Background(), m)
 }
 
 // dispatchResponses reads responses and passes them to the waiting callers.
@@ -357,28 +356,16 @@ func (s *session) matchRequest(a *response) (op string, err error) {
 	return op, nil
 }
 
-// send sends a message, followed by an optional vector and client state.
-func (s *session) send(ctx context.Context, message any, vector, state []byte) error {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	return s.sendLocked(ctx, message, vector, state)
-}
-
-// sendLocked is send for a caller that holds s.writeMu. If ctx ends meanwhile, it closes the
-// connection, since the program could not recover from a partial message.
-func (s *session) sendLocked(ctx context.Context, message any, vector, state []byte) error {
+// send sends a message that has no vector and no client state.
+func (s *session) send(ctx context.Context, message any) error {
 	b, err := encodeMessage(message)
 	if err != nil {
 		return &Error{What: "could not be sent a message: " + err.Error()}
 	}
-	stop := context.AfterFunc(ctx, func() { s.conn.Close() })
-	defer stop()
-	if len(vector)+len(state) == 0 {
-		_, err = s.conn.Write(b)
+	if err := s.writer.acquire(ctx); err != nil {
 		return err
 	}
-	_, err = (&net.Buffers{b, vector, state}).WriteTo(s.conn)
-	return err
+	return s.writer.writeAndRelease(ctx, s.conn, b)
 }
 
 // call sends a request for slot i and waits for the response. It calls fill to write the slot
@@ -405,13 +392,19 @@ func (s *session) call(
 	if s.streamsVectors && fill != nil {
 		vector = slot.bytes
 	}
-	s.writeMu.Lock() // sequence numbers must match the send order, to attribute a crash to a request
-	median := s.pool.beginRequest(s, slot, r.Op)
-	err := s.sendLocked(ctx, r, vector, state)
-	s.writeMu.Unlock()
+	message, err := encodeMessage(r)
 	if err != nil {
-		s.conn.Close() // makes readMessages return
+		err = &Error{What: "could not be sent a message: " + err.Error()}
+	} else {
+		err = s.writer.acquire(ctx)
 	}
+	if err != nil {
+		s.pool.releaseSlot(s, slot)
+		return err
+	}
+	median := s.pool.beginRequest(s, slot, r.Op) // in the order of sending, to attribute a crash to a request
+	// A failed write closes the connection, which ends the session.
+	_ = s.writer.writeAndRelease(ctx, s.conn, message, vector, state)
 	if r.Op == "work" && median > 0 {
 		defer stopTimer(s.pool.startSlowRoundWarning(r.Client, max(minSlowRoundTime, slowRoundMedianMultiplier*median)))
 	} else if r.Op != "start" {

@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"weir/internal/safetensors"
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/vec"
 )
@@ -142,7 +143,7 @@ func (p *pool) Close() error {
 		p.goroutines.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), processExitGracePeriod)
 			defer cancel()
-			_ = s.send(ctx, stopMessage{"stop", "the run is over"}, nil, nil) // on error the connection is closed, which also means stop
+			_ = s.send(ctx, stopMessage{"stop", "the run is over"}) // a process that does not get it is terminated
 			s.terminate(processExitGracePeriod)
 		})
 	}
@@ -169,7 +170,8 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	m.Retain = p.kept.retainedStates(r.Client)
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r.Version)
-		if m.LR == 0 && p.run.Rules.Number() >= 4 { // the rate has underflowed; omitting the field would select the base rate
+		// If the rate has underflowed, omitting the field would select the base rate.
+		if m.LR == 0 && semantics.Has(p.run.Rules.Number(), semantics.ZeroLearningRate) {
 			m.LR = math.SmallestNonzeroFloat64
 		}
 	}
