@@ -179,6 +179,10 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.DryRun { // it lists the tables with the other files
 		return b, nil
 	}
+	if names := b.ListWithheldEnvFiles(); len(names) > 0 {
+		fmt.Fprintf(term.Err, "weir: warning: not sent to the sites, since such files hold secrets: %s; if the trainer reads one, "+
+			"add its name to problem.command, or have each site set env in its site.yaml\n", replaceUnprintable(words.ShortList(names)))
+	}
 	return b, c.checkDataFileUploadAllowed(cfg, &b, seats)
 }
 

@@ -83,6 +83,10 @@ func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setti
 			v.Set(reflect.ValueOf(all))
 		}
 	case v.Kind() == reflect.Slice, v.Kind() == reflect.Array:
+		if _, accepts := v.Interface().(interface{ AcceptsSingleValue() }); accepts && !isList && !isMap {
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+			return readScalar(v.Index(0), s.rawValue, s.node != nil && isQuoted(s.node))
+		}
 		if !isList {
 			return fmt.Errorf("must be a list such as %s", cmp.Or(k.Example, "[1, 2]"))
 		}

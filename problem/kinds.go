@@ -97,6 +97,8 @@ type Machine struct {
 	Print   func(string) // receives the trainers' output line by line; may be nil
 	Warn    func(error)  // receives warnings for the user; may be nil
 	Cluster bool         // true in a cluster run, false in a simulation
+	// OtherData lists a site's further data folders, which may hold its own table.
+	OtherData []string
 	// Hosted lists the clients that train on this machine; empty means all clients.
 	Hosted []uint32
 	// Processes overrides the configured number of trainer processes on this machine, unless 0.

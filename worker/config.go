@@ -145,7 +145,8 @@ func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,
 		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap, AgreeSchema: cfg.negotiateTableSchema, MinRows: cfg.Rules.Samples,
-		Warn: func(err error) { cfg.Log.Named(TrainerLogName).Warn(err.Error()) },
+		OtherData: cfg.Rules.OtherData,
+		Warn:      func(err error) { cfg.Log.Named(TrainerLogName).Warn(err.Error()) },
 	})
 	if errors.Is(err, errRunStopped) {
 		return nil

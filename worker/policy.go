@@ -21,6 +21,8 @@ type SitePolicy struct {
 	Norm    float64  `json:"norm,omitzero"`     // updates with a larger norm are not sent; 0 is no limit
 	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
 
+	OtherData []string `json:"other_data,omitempty"` // the site's data folders after the first
+
 	Budget *SiteBudget `json:"budget,omitempty"` // the privacy budget that every round is charged to; nil if there is none
 }
 

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
@@ -101,11 +102,20 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	if m, ofText := c.Model.Model.(network.TextModel); ofText {
 		context = m.ContextLength()
 	}
-	return openCachedSet(string(c.Dataset), dataset.Options{
-		Folder: r.Data, Seed: r.Seed, Context: context, Label: c.Label, Clients: c.Owners, Missing: c.Missing, Categories: c.Categories,
-		Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
-		FirstReader: r.Rules.Number() == 0, Unchecked: r.Rules.Number() < 4,
-	}, r.Shared)
+	options := c.readerOptions(&r)
+	options.Seed, options.Context, options.Clients = r.Seed, context, c.Owners
+	return openCachedSet(string(c.Dataset), options, r.Shared)
+}
+
+// readerOptions returns the options that a site's own table shares with other data sets.
+func (c Config) readerOptions(r *problem.Run) dataset.Options {
+	lacks := func(b semantics.Behaviour) bool { return !semantics.Has(r.Rules.Number(), b) }
+	return dataset.Options{
+		Folder: r.Data, OtherFolders: r.OtherData,
+		Label: c.Label, Missing: c.Missing, Categories: c.Categories, Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
+		FirstReader: lacks(semantics.CleanedTables), Unchecked: lacks(semantics.CheckedTables),
+		IgnoresClassNames: lacks(semantics.NamedClassColumns), HoldsOutByWord: lacks(semantics.HeldOutNeedsContrast),
+	}
 }
 
 // partitionData divides the samples among the clients, and holds out a validation split. The split

@@ -35,9 +35,7 @@ func (c Config) openSiteProblem(ctx context.Context, r problem.Run) (any, error)
 		return nil, problem.Fault("clients.count", "must be the number of sites: a worker with its own table hosts exactly one client")
 	}
 	path, _ := c.Dataset.Own()
-	table, err := dataset.ReadOwn(path, dataset.Options{
-		Folder: r.Data, Label: c.Label, Missing: c.Missing, Categories: c.Categories, Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
-	})
+	table, err := dataset.ReadOwn(path, c.readerOptions(&r))
 	if err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}

@@ -24,6 +24,10 @@ func (p *Problem) applyWarmStartPreprocessing(r *problem.Run) error {
 	if err := json.Unmarshal(text, &preprocessing); err != nil {
 		return problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
 	}
+	preprocessing, warnings := p.dataSet.DropForeignNames(preprocessing)
+	for _, warning := range warnings {
+		p.Warnings = append(p.Warnings, "problem.start: the model "+warning)
+	}
 	set, unused, err := p.dataSet.Adapt(preprocessing)
 	if err != nil {
 		return problem.Fault("problem.start", "the model %w", err)

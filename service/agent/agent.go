@@ -288,12 +288,12 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState,
 		Build: r.Build, Env: append(os.Environ(), env...),
 		Files: map[string][]byte{
 			member.ClusterFile: member.BuildClusterFile(v, r, true), workerPolicyFile: policy,
-			".env": fmt.Appendln(nil, strings.Join(env, "\n"), a.site.Datasets), // so that a change restarts the worker
+			".env": fmt.Appendln(nil, strings.Join(env, "\n"), a.site.Datasets[0]), // so that a change restarts the worker
 		},
 		Args: []string{
 			"worker", "--id", a.siteName, "--config", filepath.Join(dir, member.BundleFolder, record.ConfigFile),
 			"--cluster", member.ClusterFile, "--keys", member.KeysFolder, "--dir", filepath.Join(dir, member.StateFolder),
-			"--data", a.site.Datasets, "--rules", workerPolicyFile, "--drain", "0s", "--json-log",
+			"--data", a.site.Datasets[0], "--rules", workerPolicyFile, "--drain", "0s", "--json-log",
 		},
 	}
 	assignment, _ := r.AssignmentOf(a.siteName)

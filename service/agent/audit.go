@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"weir/internal/atomicfile"
@@ -125,7 +126,7 @@ func appendAuditEntry(dir string, e *AuditEntry) error {
 // in o.
 func (a *agent) recordRunStartInAuditLog(r *service.Run, o *siteRunState) error {
 	e := o.newAuditEntry("started")
-	e.Approval, e.Build, e.Datasets, e.Wrap = "trusted", r.Build, a.site.Datasets, a.site.Wrap
+	e.Approval, e.Build, e.Datasets, e.Wrap = "trusted", r.Build, strings.Join(a.site.Datasets, ", "), a.site.Wrap
 	if o.isApproved(a.Dir) {
 		e.Approval = "review"
 	}

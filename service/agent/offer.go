@@ -138,7 +138,7 @@ func (a *agent) checkConfig(r *service.Run, o *siteRunState) (err error) {
 	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
 	}
-	return bundle.CheckPathsConfined(o.cfg, filepath.Join(dir, bundle.FilesFolder), a.site.Datasets)
+	return bundle.CheckPathsConfined(o.cfg, append([]string{filepath.Join(dir, bundle.FilesFolder)}, a.site.Datasets...)...)
 }
 
 // setReviewPending creates or removes the marker file by which weir allow finds pending reviews.

@@ -25,7 +25,7 @@ type SiteConfig struct {
 	From     []string       `yaml:"from" example:"[ada:KEY]"`
 	Programs string         `yaml:"programs" options:"ask,any,known"`
 	Data     string         `yaml:"data" options:"own,shared"`
-	Datasets string         `yaml:"datasets"`
+	Datasets folderList     `yaml:"datasets" example:"[data, /mnt/disk]"`
 	Runs     int            `yaml:"runs" range:"[1,24]"`
 	Devices  []string       `yaml:"devices" example:"[0, 1]"`
 	Env      map[string]any `yaml:"env"`
@@ -34,6 +34,12 @@ type SiteConfig struct {
 	Limits   ResourceLimits `yaml:"limits"`
 	Logs     string         `yaml:"logs" options:"none,errors,all"`
 }
+
+// folderList is one folder, or a list of folders.
+type folderList []string
+
+// AcceptsSingleValue tells config.Decode that the list may be written without brackets.
+func (folderList) AcceptsSingleValue() {}
 
 // EgressLimits holds a site's egress limits: updates that violate them are not sent.
 type EgressLimits struct {
@@ -51,7 +57,7 @@ const defaultSiteYAML = `# Settings of this site. Only its administrator can cha
 from: []            # accepted submitters, each as the NAME:KEY that weir login prints; if empty, any member may request a review
 programs: ask       # ask: review each new program (weir allow) | any: run all that these submitters sign | known: only approved ones
 data: own           # own: this site is one client of a run | shared: it hosts any clients, in proportion to its cores or GPUs
-datasets: data      # the only folder that built-in models may read
+datasets: data      # the only folder that built-in models may read, or a list of folders
 runs: 1             # maximum number of concurrent runs
 devices: []         # GPUs, divided among the concurrent runs
 env: {}             # environment variables for trainers, such as {CHEST: /srv/chest, PATH: /opt/torch/bin:/usr/bin}
@@ -75,7 +81,7 @@ var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 
 // parseSiteConfig parses and validates the text of the site.yaml in dir.
 func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
-	s := SiteConfig{Programs: "ask", Data: "own", Datasets: "data", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
+	s := SiteConfig{Programs: "ask", Data: "own", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
 	s.Leaves.Delta = defaultBudgetDelta
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {
@@ -88,8 +94,13 @@ func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 		}
 		s.Env[name] = text
 	}
-	if !filepath.IsAbs(s.Datasets) {
-		s.Datasets = filepath.Join(dir, s.Datasets)
+	if len(s.Datasets) == 0 {
+		s.Datasets = []string{"data"}
+	}
+	for i, folder := range s.Datasets {
+		if !filepath.IsAbs(folder) {
+			s.Datasets[i] = filepath.Join(dir, folder)
+		}
 	}
 	switch wrong := slices.IndexFunc(s.From, func(who string) bool { return !submitterPattern.MatchString(who) }); {
 	case wrong >= 0:
@@ -120,6 +131,7 @@ func (s *SiteConfig) capacityWeight() int {
 // workerPolicy returns the settings for the worker in one of the site's run slots, counted from 0.
 func (s *SiteConfig) workerPolicy(slot int) worker.SitePolicy {
 	r := worker.SitePolicy{Wrap: s.Wrap, Samples: s.Leaves.Samples, Norm: s.Leaves.Norm, Silent: s.Logs == "none"}
+	r.OtherData = s.Datasets[1:]
 	if n, slot := len(s.Devices), slot%s.Runs; n > 0 {
 		r.Devices = s.Devices[slot*n/s.Runs : (slot+1)*n/s.Runs]
 	}

@@ -197,6 +197,11 @@ func (b *Bundle) PrepareForSites(config string) (err error) {
 	return err
 }
 
+// ListWithheldEnvFiles returns the files of environment variables that PrepareForSites has excluded.
+func (b *Bundle) ListWithheldEnvFiles() []string {
+	return slices.DeleteFunc(slices.Clone(b.LeftOut), func(name string) bool { return !isEnvFile(name) })
+}
+
 // isEnvFile reports whether a file's name marks it as a file of environment variables.
 func isEnvFile(name string) bool {
 	base := path.Base(name)

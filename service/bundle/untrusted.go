@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 
 	"weir/config"
 	"weir/problem"
@@ -64,9 +63,12 @@ func LoadConfig(folder string) (config.Config, error) {
 // CheckPathsConfined returns an error if a config refers to a file outside the given folders.
 func CheckPathsConfined(cfg config.Config, folders ...string) (err error) {
 	check := func(key, path string) string {
-		inside := slices.ContainsFunc(folders, func(folder string) bool { return dataset.IsWithin(folder, path) })
-		if !inside && err == nil {
+		switch why := dataset.CheckWithin(folders, path); {
+		case err != nil:
+		case errors.Is(why, dataset.ErrOutside):
 			err = fmt.Errorf("%s: %s is outside both the run's files and the site's datasets folder", key, path)
+		case why != nil:
+			err = fmt.Errorf("%s: %w", key, why)
 		}
 		return path
 	}

@@ -53,6 +53,27 @@ func (s *Set) Adapt(model problem.Preprocessing) (adapted *Set, unused []string,
 	return &out, unused, nil
 }
 
+// DropForeignNames returns the model's preprocessing without the classes or columns that have the
+// set's number but other names. Adapt then matches them by position, as transfer to another task
+// needs. The warnings are written to follow the words "the model".
+func (s *Set) DropForeignNames(model problem.Preprocessing) (_ problem.Preprocessing, warnings []string) {
+	own := &s.Preprocessing
+	if _, err := s.mapClasses(model.Classes); err != nil && len(model.Classes) == s.Classes {
+		warnings = append(warnings, fmt.Sprintf("has the classes %s, and %s has %s: they are matched by position",
+			joinTruncated(model.Classes), s.Name, joinTruncated(own.Classes)))
+		model.Classes = nil
+	}
+	if _, _, err := s.mapInputs(&model); err != nil && len(model.Columns) == s.Features && len(own.Columns) > 0 {
+		warnings = append(warnings, fmt.Sprintf("has the columns %s, and %s has %s: they are matched by position, and standardised anew",
+			joinTruncated(model.Columns), s.Name, joinTruncated(own.Columns)))
+		model.Columns, model.Mean, model.Scale = nil, nil, nil
+		if model.Target != nil && own.Target != nil && model.Target.Column != own.Target.Column {
+			model.Target = own.Target
+		}
+	}
+	return model, warnings
+}
+
 // mapClasses returns the model's class index for each of the set's classes.
 func (s *Set) mapClasses(model []string) ([]int, error) {
 	if len(model) > maxClasses {

@@ -13,6 +13,8 @@ const (
 	maxLabelsAlwaysClasses = 32 // up to this many distinct labels count as classes, even with one sample each
 )
 
+func maxClassCount(samples int) int { return min(maxClasses, max(maxLabelsAlwaysClasses, samples/2)) }
+
 // fileLabels holds the labels of the samples in one file.
 type fileLabels[T cmp.Ordered] struct {
 	path   string
@@ -47,7 +49,7 @@ func classNames[T cmp.Ordered](path string, all []T, samples int) (classes []str
 		}
 		classes = append(classes, name)
 	}
-	if limit := min(maxClasses, max(maxLabelsAlwaysClasses, samples/2)); len(all) > limit {
+	if limit := maxClassCount(samples); len(all) > limit {
 		return nil, fmt.Errorf("%s: has %d distinct labels in %d samples: must be classes, of which there may be at most %d", path, len(all), samples, limit)
 	}
 	return classes, nil

@@ -65,7 +65,7 @@ func readDataFrame(path string, files []string, opt Options) (f *dataFrame, err 
 	var tests map[string]string
 	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
-		if files, tests, unused, err = separateHeldOutFiles(files); err != nil {
+		if files, tests, unused, err = separateHeldOutFiles(files, opt.HoldsOutByWord); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if unused != nil {

@@ -104,6 +104,8 @@ type Options struct {
 	Seed    uint64 // synthetic: seed for generating the samples
 	Context int    // text: context length in symbols
 
+	OtherFolders []string // own table: a site's further data folders
+
 	Label      string // table: name of the label column; empty to detect it
 	Clients    string // table: name of the client column; empty for the column named client
 	Missing    string // table: Refuse, Drop or Mean; empty for Refuse
@@ -119,6 +121,11 @@ type Options struct {
 	// Unchecked disables the leakage checks, as in 0.1.0 and 0.2.0: held-out files and columns that
 	// encode the label are used for training. Tables are then delimited text, and labels are classes.
 	Unchecked bool
+	// IgnoresClassNames lets the label column's name play no part in choosing the task, as in 0.3.0.
+	IgnoresClassNames bool
+	// HoldsOutByWord takes every table whose name ends in a word such as test or dev for held-out
+	// data, whatever the other tables are named, as in 0.3.0.
+	HoldsOutByWord bool
 }
 
 // hasTableOptions reports whether any table option differs from its default.

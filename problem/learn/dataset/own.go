@@ -38,13 +38,17 @@ type OwnTable struct {
 	targets []float64      // of the training rows, for regression
 }
 
-// ReadOwn reads the table at path within opt.Folder. No link may lead out of that folder.
+// ReadOwn reads the table at path within the first of the site's data folders that has it. No link may
+// lead out of those folders.
 func ReadOwn(path string, opt Options) (*OwnTable, error) {
-	full := filepath.Join(opt.Folder, strings.TrimSuffix(path, ".gz"))
+	path = strings.TrimSuffix(path, ".gz")
+	folders := append([]string{opt.Folder}, opt.OtherFolders...)
+	i := slices.IndexFunc(folders, func(folder string) bool { return exists(filepath.Join(folder, path)) })
+	full := filepath.Join(folders[max(i, 0)], path)
 	format := detectTableFormat(full)
 	for _, file := range Name(cmp.Or(format, "csv") + ":" + full).Files() {
-		if !IsWithin(opt.Folder, file) {
-			return nil, fmt.Errorf("%s leads out of the data folder %s: copy the file into that folder", file, opt.Folder)
+		if err := CheckWithin(folders, file); err != nil {
+			return nil, err
 		}
 	}
 	files, err := CSV{format}.resolveTablePaths(full)
@@ -81,26 +85,6 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, f.firstLayout.Names[f.labelColumn])
 	}
 	return t, nil
-}
-
-// IsWithin reports whether path lies in folder, also after following links. A path that does not
-// exist is judged by its name.
-func IsWithin(folder, path string) bool {
-	if name, err := filepath.Rel(folder, path); err != nil || !filepath.IsLocal(name) {
-		return false
-	}
-	target, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return true // the file cannot be opened either
-	}
-	root, err := filepath.EvalSymlinks(folder)
-	if err != nil {
-		return false
-	}
-	target, targetErr := filepath.Abs(target)
-	root, rootErr := filepath.Abs(root)
-	name, err := filepath.Rel(root, target)
-	return errors.Join(targetErr, rootErr, err) == nil && filepath.IsLocal(name)
 }
 
 // selectColumns finds the columns that can be inputs. A column that is constant or empty at this

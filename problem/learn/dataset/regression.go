@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"sort"
 
@@ -59,7 +60,7 @@ func (f *dataFrame) chooseTask() error {
 	values := slices.Sorted(maps.Keys(counts))
 	if hasFraction && !hasWord {
 		f.isRegression = true
-	} else if len(values) > maxLabelsAlwaysClasses && !areClassCodes(values, counts) {
+	} else if len(values) > maxLabelsAlwaysClasses && !areClassCodes(values, counts) && !f.isNamedAsClasses(values) {
 		f.isRegression = len(values) > maxClasses || totalRows(f.train) < minRowsPerClass*len(values)
 		if f.isRegression {
 			f.notes = append(f.notes, "if the labels are class codes, set problem.task: classification")
@@ -77,6 +78,22 @@ func (f *dataFrame) chooseTask() error {
 		}
 	}
 	return nil
+}
+
+var (
+	classNamePattern = regexp.MustCompile(`(?i)(class|classes|category|species)([ _.-]?(id|idx|index|code|label|number|no))?$`)
+	// Tables of measurements use these names too.
+	codeNamePattern = regexp.MustCompile(`(?i)labels?([ _.-]?(id|idx|index|code))?$`)
+)
+
+// isNamedAsClasses reports whether the label column's name says that its sorted values are classes.
+func (f *dataFrame) isNamedAsClasses(values []float64) bool {
+	l := f.firstLayout
+	if f.IgnoresClassNames || !l.Named || len(values) > maxClassCount(totalRows(f.train)) {
+		return false
+	}
+	name := l.Names[f.labelColumn]
+	return classNamePattern.MatchString(name) || codeNamePattern.MatchString(name) && areConsecutiveIntegers(values)
 }
 
 // areConsecutiveIntegers reports whether sorted values count 0, 1, 2 or 1, 2, 3 without a gap.
