@@ -15,7 +15,7 @@ import (
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/json"
-	"weir/ledger"
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 )
@@ -69,35 +69,47 @@ func (d fileDigests) save(dir string, cfg config.Config) error {
 	if len(own) == 0 {
 		return nil
 	}
-	text, err := json.MarshalIndent(own)
+	return own.write(dir)
+}
+
+func (d fileDigests) write(dir string) error {
+	text, err := json.MarshalIndent(d)
 	if err != nil {
 		return err
 	}
 	return atomicfile.WriteBytes(filepath.Join(dir, digestsFile), text)
 }
 
-// findChangedInputFile returns the name of an input file that changed since the run in dir began,
-// or "".
-func (d fileDigests) findChangedInputFile(dir string, cfg config.Config) (string, error) {
+// readDigests returns the digests that the run in dir recorded, or nil if its problem has no files.
+func readDigests(dir string) (d fileDigests, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, digestsFile))
-	if errors.Is(err, fs.ErrNotExist) { // the problem has no files
-		return "", nil
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	} else if err != nil {
-		return "", err
+		return nil, err
 	}
-	var before fileDigests
-	if err := json.Unmarshal(text, &before); err != nil {
-		return "", fmt.Errorf("%s: %w", filepath.Join(dir, digestsFile), err)
+	if err := json.Unmarshal(text, &d); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, digestsFile), err)
+	}
+	return d, nil
+}
+
+// findChangedInputFile returns the path of an input file that has changed or disappeared since the
+// run in dir began, or "".
+func (d fileDigests) findChangedInputFile(dir string, cfg config.Config) (string, error) {
+	before, err := readDigests(dir)
+	if before == nil {
+		return "", err
 	}
 	now := d.hashInputs(cfg)
 	all := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(all)
 	for _, file := range all {
-		if before[file] == "" && cfg.Rules() < ledger.RulesV4 && dataset.IsNewTestFile(file, all) {
+		if before[file] == "" && !semantics.Has(cfg.Rules(), semantics.CheckedTables) && dataset.IsNewTestFile(file, all) {
 			continue // the run's release did not find this file, so the run does not read it
 		}
 		if before[file] != now[file] {
-			return filepath.Base(file), nil
+			return file, nil
 		}
 	}
 	return "", nil

@@ -111,9 +111,12 @@ func lockFolderForResume(dir string, cfg config.Config, sets []string) (*dirlock
 	}
 	if err = cmp.Or(checkPrivacyUnchanged(dir, cfg), checkPrivateResume(dir, cfg), checkResumable(dir, cfg.Stop, sets)); err == nil {
 		var file string
-		if file, err = (fileDigests{}).findChangedInputFile(dir, cfg); file != "" {
-			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir, file,
-				filepath.Join(dir, "config.yaml"))
+		if file, err = (fileDigests{}).findChangedInputFile(dir, cfg); file != "" && !isPresent(file) {
+			err = console.Usagef("--resume %s: %s is missing, and no file near the run has its content: restore it, or name its folder with --data",
+				dir, file)
+		} else if file != "" {
+			err = console.Usagef("--resume %s: %s has changed since the run began: restore it, or start a new run with %s", dir,
+				filepath.Base(file), filepath.Join(dir, "config.yaml"))
 		}
 	}
 	if err != nil {

@@ -50,6 +50,11 @@ Examples:
 
 // Run simulates one config.
 func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Resume != "" {
+		if err := followMovedFiles(c.Resume, c.Data, term.Err); err != nil {
+			return err
+		}
+	}
 	j, err := c.openRun()
 	if err != nil {
 		return err
@@ -209,7 +214,7 @@ func (c *simCmd) openRun() (*folderRun, error) {
 
 // beginRun creates the record of a new run in its folder.
 func beginRun(cfg config.Config, folder *dirlock.Folder) (*folderRun, error) {
-	rec, err := record.Create(folder.Dir, cfg.Written())
+	rec, err := record.Create(folder.Dir, cfg.WrittenForSimulation())
 	if errors.Is(err, record.ErrHoldsRun) {
 		err = console.Usagef("%v", err)
 	}
@@ -263,7 +268,7 @@ func resumeRun(dir string, sets []string) (*folderRun, error) {
 		return nil, errors.Join(err, folder.Close())
 	}
 	if len(sets) > 0 {
-		rec.Config = cfg.Written()
+		rec.Config = cfg.WrittenForSimulation()
 	}
 	return &folderRun{cfg: cfg, dir: dir, folderLock: folder, runRecord: rec, resumed: true}, nil
 }

@@ -226,7 +226,7 @@ const maxParallelSimulations = 4
 
 // simulateAll runs the configs in parallel, and reuses the results of earlier invocations.
 func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
-	earlier, changed, rules, err := scanSweepFolder(dir)
+	earlier, changed, rules, err := scanSweepFolder(dir, c.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -301,7 +301,7 @@ func openSweepRun(cfg config.Config, dir, existingDir string) (*record.Loaded, *
 // scanSweepFolder maps the configs of the finished and resumable runs in dir to their folders. For
 // a run whose data has changed, changed has the name of the changed file instead. rules is the
 // oldest semantics version of the runs found; the whole sweep follows it, to stay comparable.
-func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger.Rules, err error) {
+func scanSweepFolder(dir, dataDir string) (found, changed map[string]string, rules ledger.Rules, err error) {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, nil, 0, err
@@ -310,6 +310,9 @@ func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger
 	now := fileDigests{}
 	for _, f := range folders {
 		own := filepath.Join(dir, f.Name())
+		if err := followMovedFiles(own, dataDir, io.Discard); err != nil {
+			return nil, nil, 0, err
+		}
 		cfg, err := config.LoadRun(filepath.Join(own, record.ConfigFile), nil)
 		if err != nil {
 			continue // not a run, or written by an incompatible version of weir
@@ -319,7 +322,7 @@ func scanSweepFolder(dir string) (found, changed map[string]string, rules ledger
 			return nil, nil, 0, err
 		}
 		if file != "" {
-			changed[string(cfg.YAML())] = file
+			changed[string(cfg.YAML())] = filepath.Base(file)
 			continue
 		}
 		by, err := record.StoppedBy(own)

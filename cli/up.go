@@ -65,6 +65,11 @@ type clusterRun struct {
 
 // Run starts a local cluster and waits for its run to finish.
 func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Resume != "" {
+		if err := followMovedFiles(c.Resume, c.Data, term.Err); err != nil {
+			return err
+		}
+	}
 	r, err := c.openRun()
 	if err != nil {
 		return err

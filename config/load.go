@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"weir/fleet"
+	"weir/internal/semantics"
 	"weir/kind"
-	"weir/ledger"
 )
 
 // Load reads the config at path and applies the overrides in sets, each KEY=VALUE with a YAML
@@ -83,6 +83,9 @@ func New(sets ...string) (Config, error) { return load("", nil, sets) }
 func load(path string, text []byte, sets []string, base ...string) (Config, error) {
 	file := readSource(path, text)
 	marked := hasDefaultMarks(text)
+	if n := file.values[maxNormKey].node; n != nil && n.Value == "0" && n.LineComment == simulationDefaultMark {
+		file.values.remove(maxNormKey)
+	}
 	stored := file.values.upgradeStoredConfig(path) && file.values.has("coordinator.checkpoint_every")
 	if marked {
 		file.values = file.values.explicitSettings(path)
@@ -123,7 +126,7 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		c, _ = resolve(path, given)
 		c.Clients.Machines = machines
 	}
-	c.origin = &origin{file: path, explicitSettings: given, fromFirstRelease: stored && RulesOf(text) == ledger.FirstRules}
+	c.origin = &origin{file: path, explicitSettings: given, fromFirstRelease: stored && !semantics.Has(RulesOf(text), semantics.FloatArgs)}
 	c.convertFreeFormValues(parseScalar)
 	if faults := c.makePathsAbsolute(); len(faults) > 0 {
 		return c, joinErrors(faults)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math"
@@ -34,10 +35,26 @@ func (c Config) Written() []byte {
 	return append([]byte(defaultMarksHeader+"\n"+rules), c.encodeYAML(c.origin.explicitSettings, false)...)
 }
 
+// WrittenForSimulation is Written with the norm bound that a simulation uses. Its mark keeps the
+// bound's default for a cluster that is started from the file.
+func (c Config) WrittenForSimulation() []byte {
+	if c.BoundsSimulation() {
+		return c.Written()
+	}
+	const key = "\n  max_norm: "
+	unused := key + kind.Text(reflect.ValueOf(c.Aggregate.MaxNorm))
+	if c.origin != nil {
+		unused += " " + defaultMark
+	}
+	return bytes.Replace(c.Written(), []byte(unused+"\n"), []byte(key+"0 "+simulationDefaultMark+"\n"), 1)
+}
+
 // The first line of a file with marked defaults, and the comment that marks each. Both are parsed.
 const (
 	defaultMarksHeader = `# Values with the mark "default" follow from the others. A changed one counts as chosen.`
 	defaultMark        = "# default"
+
+	simulationDefaultMark = "# default of simulations"
 )
 
 // encodeYAML encodes c. If chosen is not nil, it writes every chosen value and marks the others.
@@ -62,6 +79,15 @@ func (c Config) encodeYAML(chosen settings, shared bool) []byte {
 		_, isPath := v.Addr().Interface().(kind.Located) // paths are absolute, so their default would differ in another folder
 		if chosen != nil && !isPath && (!own || chosen[key].fromMachinesFile) {
 			n.LineComment = defaultMark
+		}
+		comment := ""
+		if isPath || slices.Contains(commandKeys, key) {
+			comment = c.findMoveComment(key)
+		}
+		if chosen != nil && comment != "" {
+			n.LineComment = comment
+		} else if first := parseMoveComment(comment); shared && first != nil {
+			n = first
 		}
 		insertValue(doc, strings.Split(key, "."), n)
 	})

@@ -129,6 +129,20 @@ func Steady(c config.Config) string {
 	return "try a lower learning rate: " + strings.Join(sets, " ") + alternative
 }
 
+// SteadySimulation is Steady for a simulation, which by default lacks the norm bound of a cluster.
+func SteadySimulation(c config.Config) string {
+	steady := Steady(c)
+	if c.BoundsSimulation() {
+		return steady
+	}
+	bound := "if a client is faulty, refuse its large updates, as a cluster would: aggregate.max_norm=" +
+		kind.Text(reflect.ValueOf(c.Aggregate.MaxNorm))
+	if steady == "" {
+		return bound
+	}
+	return steady + "; " + bound
+}
+
 // avoidLargeWeights suggests an update memory instead of unbiased weights. These can give a slow
 // client's update a weight far above 1, for which a lower learning rate is a poor remedy.
 func avoidLargeWeights(c config.Config) string {
