@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from weir import semantics
 from weir.layout import Layout
 from weir.notices import warn
 from weir.trainer import Client, Round, Trainer
@@ -19,11 +20,12 @@ _MAX_ROUNDING = 0.01  # float32 rounding errors exceed this only for values abov
 class ArrayModel:
     """Passes the model to a trainer as a dict of arrays, with the dtypes from `start()`."""
 
-    def __init__(self, trainer: Trainer) -> None:
+    def __init__(self, trainer: Trainer, rules: int = semantics.NEWEST) -> None:
         """Wraps the trainer's initial model.
 
         Args:
             trainer: The user's trainer.
+            rules: The run's semantics version.
 
         """
         self._trainer = trainer
@@ -37,7 +39,9 @@ class ArrayModel:
         self._rounds = 0
         narrow = np.dtype(trainer.dtype).itemsize
         self._float64_names = [n for n, a in self._initial.items() if a.dtype.itemsize > narrow]
-        self._statistics = match_statistics(trainer.statistics, self._initial)
+        self._statistics = match_statistics(
+            read_statistics(trainer, self._initial, rules), self._initial
+        )
         order = sorted(self._initial, key=lambda n: n in self._statistics)  # statistics are last
         self.layout = Layout(
             [
@@ -149,28 +153,51 @@ class ArrayModel:
         )
 
 
+def read_statistics(trainer: Trainer, names: Collection[str], rules: int) -> list[str]:
+    """Returns the patterns in `Trainer.statistics`, unless the attribute means something else.
+
+    Trainers that are older than this attribute may keep their own data under its name.
+
+    Args:
+        trainer: The user's trainer.
+        names: The names of the model's tensors.
+        rules: The run's semantics version.
+
+    """
+    patterns = _list_patterns(trainer.statistics) if rules in semantics.MARKED_STATISTICS else []
+    if patterns and not any(_match_names(pattern, names) for pattern in patterns):
+        warn(f"{_explain_mismatch(patterns[0], names)}. No tensor is marked as a statistic")
+        return []
+    return patterns
+
+
 def match_statistics(patterns: Any, names: Collection[str]) -> set[str]:
-    """Returns the names that `Trainer.statistics` selects.
+    """Returns the names that the patterns select. Each pattern must match.
 
     Args:
         patterns: Tensor names or glob patterns.
         names: The names of the model's tensors.
 
     """
-    if isinstance(patterns, str):
-        patterns = [patterns]
-    # Trainers older than this attribute may keep something else under its name.
-    if not isinstance(patterns, list | tuple | set) or not all(
-        isinstance(p, str) for p in patterns
-    ):
-        return set()
     matched: set[str] = set()
-    for pattern in patterns:
-        found = [pattern] if pattern in names else [n for n in names if fnmatchcase(n, pattern)]
-        if not found:
-            shown = ", ".join(list(names)[:8]) + (", ..." if len(names) > 8 else "")
-            raise ValueError(
-                f"statistics: {pattern!r} matches no tensor: use the model's names ({shown})"
-            )
+    for pattern in _list_patterns(patterns):
+        if not (found := _match_names(pattern, names)):
+            raise ValueError(_explain_mismatch(pattern, names))
         matched.update(found)
     return matched
+
+
+def _list_patterns(value: Any) -> list[str]:
+    if isinstance(value, str):
+        return [value]
+    is_list = isinstance(value, list | tuple | set) and all(isinstance(p, str) for p in value)
+    return list(value) if is_list else []
+
+
+def _match_names(pattern: str, names: Collection[str]) -> list[str]:
+    return [pattern] if pattern in names else [n for n in names if fnmatchcase(n, pattern)]
+
+
+def _explain_mismatch(pattern: str, names: Collection[str]) -> str:
+    shown = ", ".join(list(names)[:8]) + (", ..." if len(names) > 8 else "")
+    return f"statistics: {pattern!r} matches no tensor: use the model's names ({shown})"

@@ -9,15 +9,17 @@ from typing import Any, Literal
 import torch
 from numpy.typing import NDArray
 
-from weir.constants import Constants, is_in_state
-from weir.counters import Counters
-from weir.layout import RULES_V4, Layout
+from weir import semantics
+from weir.constants import Constants
+from weir.frozen import FrozenTensors
+from weir.layout import Layout
 from weir.notices import UnsupportedError, warn
 from weir.parallel import to_local
 from weir.pretrained import describe_config
-from weir.roles import Role, assign_roles, is_quantised
+from weir.roles import Role, assign_roles
 from weir.start import Stored, load_start
 from weir.tensors import Bound, Index, Place, saved_names
+from weir.unsaved import UnsavedState
 
 Values = Mapping[str, torch.Tensor]
 
@@ -41,7 +43,7 @@ class Module:
         dtype: str,
         *,
         statistics: Any = (),
-        rules: int = RULES_V4,
+        rules: int = semantics.NEWEST,
         resets: bool = True,
         stored: Stored | None = None,
     ) -> None:
@@ -57,7 +59,7 @@ class Module:
             stored: Locations of the tensors in `problem.start`, if it is set.
 
         """
-        self.follows = rules >= RULES_V4
+        self.follows = rules in semantics.TRACKED_TENSORS
         self.index = Index(module)
         self._resets = resets
         self._warned = False
@@ -79,11 +81,14 @@ class Module:
         """Buffers that stay with their client instead of being averaged."""
         reset = self._select("reset")
         self._generators = [b for b in reset if b.name.endswith("/seed_generator_state")]
-        self.counters = Counters([b for b in reset if self._is_counter(b)])
-        self._constants = Constants(self._select("constant") if self.follows else [], resets=resets)
-        self._client_constants: list[Bound] = []  # constants that the trainer keeps in client.state
-        self._added_tensors: Values = {}
-        self._client_additions: set[str] = set()
+        self.unsaved = UnsavedState([b for b in reset if self._is_counter(b)])
+        self.frozen = FrozenTensors(
+            Constants(self._select("constant") if self.follows else [], resets=resets),
+            self.unsaved,
+            self.travelling,
+            restores=rules in semantics.RESTORED_TENSORS,
+        )
+        self.frozen.copy_initial_values(self.index)
 
     def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
         """Returns the model's tensors as views of a vector in shared memory.
@@ -160,7 +165,7 @@ class Module:
         return {b.name: b.tensor.detach() for b in self._select("reset") if self._was_saved(b)}
 
     def restore(self, values: Values) -> None:
-        """Sets the buffers that are not synchronised.
+        """Sets the buffers that are not synchronised, and the frozen tensors that have changed.
 
         Args:
             values: Values by name. Buffers that are not listed get their initial values.
@@ -171,6 +176,9 @@ class Module:
                 self._write(bound, values.get(bound.name, initial))
             else:
                 bound.tensor.detach().copy_(values.get(bound.name, initial))
+        for bound, initial in self.frozen.changed.items():
+            bound.reset()
+            bound.own.copy_(initial)
 
     def seed(self, seed: int) -> None:
         """Seeds the generators that Keras keeps in a model, so that Dropout differs by round.
@@ -208,8 +216,8 @@ class Module:
             self._replace(bound, found[bound])
         self.index = Index(model) if replaced else index
         known = {id(b.tensor) for b in self._roles}
-        self._added_tensors = {
-            path: p.tensor
+        self.unsaved.added = {
+            path: p
             for path, p in self.index.places.items()
             if self.follows and id(p.tensor) not in known and p.is_saved
         }
@@ -230,7 +238,7 @@ class Module:
                 bound.own.copy_(values)
 
     def verify(self, state: Any = None, *, sample: bool = True) -> None:
-        """Ends the run if a tensor changed that is neither synchronised nor in client state.
+        """Ends the run if the program has trained a tensor that would not be saved.
 
         Args:
             state: The client's state. If None, the module must equal its saved file plus `setup`.
@@ -238,26 +246,7 @@ class Module:
                 detected only by a later call.
 
         """
-        changed = self._constants.find_changed(sample=sample)
-        if state is None:
-            changed += [
-                b for b in self._client_constants if not self._constants.has_initial_values(b)
-            ]
-        for bound in changed:
-            if not is_in_state(bound.tensor, state):
-                raise UnsupportedError(self._explain_change(bound))
-        if changed:
-            self._constants.release(changed)
-            self._client_constants += changed
-        for name, tensor in self._added_tensors.items():
-            if state is not None and name in self._client_additions:
-                continue
-            if not is_in_state(tensor, state):
-                raise UnsupportedError(
-                    f"{name} was added to the model during the run, and would not be saved: "
-                    "create it before the first round, or keep it outside the model"
-                )
-            self._client_additions.add(name)
+        self.frozen.verify(self.index, state, sample=sample)
 
     def _select(self, *roles: Role) -> list[Bound]:
         return [bound for bound, role in self._roles.items() if role in roles]
@@ -378,22 +367,7 @@ class Module:
     def _untrack(self, bound: Bound) -> None:
         del self._roles[bound]
         self._initial_buffers.pop(bound, None)
-        self._constants.release([bound])
-
-    def _explain_change(self, bound: Bound) -> str:
-        what = f"{bound.name} has changed, but is not synchronised and would not be saved"
-        if isinstance(bound.tensor, torch.nn.Parameter):
-            return (
-                f"{what}: it was frozen at first. To train it later, leave requires_grad on until "
-                "the first round. To average it, name it in `statistics`. Otherwise keep it "
-                "outside the model"
-            )
-        if any(is_quantised(place.owner) for place in bound.locate(self.index)):
-            return f"{what}: its layer is quantised. To average it, name it in `statistics`"
-        return (
-            f"{what}: it had infinities at first. Give it finite values before the first round, "
-            "for example by passing one batch through the model"
-        )
+        self.frozen.forget(bound)
 
     def _warn_if_replaced(self, model: Any) -> None:
         if self._warned or not isinstance(model, torch.nn.Module):

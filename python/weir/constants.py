@@ -32,8 +32,8 @@ class Constants:
         """
         self._resets = resets
         self._check_count = 0
-        self._watched = [b for b in tensors if _is_plain(b.own)]
-        self._checksums = {b: _checksum(b.own) for b in self._watched}
+        self.watched = [b for b in tensors if _is_plain(b.own)]
+        self._checksums = {b: _checksum(b.own) for b in self.watched}
         self._take_snapshot()
 
     def find_changed(self, *, sample: bool) -> list[Bound]:
@@ -43,7 +43,7 @@ class Constants:
             sample: Whether this check must also compare sampled values.
 
         """
-        if not self._watched:
+        if not self.watched:
             return []
         self._check_count += 1
         marks = self._read_write_stamps()
@@ -54,12 +54,23 @@ class Constants:
             return []
         changed = [
             bound
-            for bound, mark, before in zip(self._watched, marks, self._write_stamps, strict=True)
+            for bound, mark, before in zip(self.watched, marks, self._write_stamps, strict=True)
             if (thorough or mark != before) and not self._accept_move_or_cast(bound)
         ]
         if not changed:
             self._take_snapshot()
         return changed
+
+    def find_duplicates(self, others: list[torch.Tensor]) -> set[Bound]:
+        """Returns the watched tensors whose initial values equal those of another tensor.
+
+        Args:
+            others: The other tensors.
+
+        """
+        shapes = {b.own.shape for b in self.watched}
+        checksums = {_checksum(t) for t in others if t.shape in shapes and _is_plain(t)}
+        return {b for b in self.watched if self._checksums[b] in checksums}
 
     def release(self, tensors: list[Bound]) -> None:
         """Stops watching some tensors.
@@ -68,7 +79,7 @@ class Constants:
             tensors: The tensors that may change from now on.
 
         """
-        self._watched = [b for b in self._watched if b not in tensors]
+        self.watched = [b for b in self.watched if b not in tensors]
         self._take_snapshot()
 
     def has_initial_values(self, bound: Bound) -> bool:
@@ -94,12 +105,12 @@ class Constants:
         return True
 
     def _read_write_stamps(self) -> list[tuple[int, int]]:
-        return [(b.tensor._version, b.tensor.data_ptr()) for b in self._watched]
+        return [(b.tensor._version, b.tensor.data_ptr()) for b in self.watched]
 
     def _take_snapshot(self) -> None:
         self._write_stamps = self._read_write_stamps()
         groups: dict[Any, list[torch.Tensor]] = {}
-        for bound in self._watched:
+        for bound in self.watched:
             if bound.own.is_contiguous():  # else the sample would be a copy
                 sample = _bits(bound.own)[:: bound.own.numel() // _SAMPLE_SIZE | 1]
                 groups.setdefault((sample.device, sample.dtype), []).append(sample)

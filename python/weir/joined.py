@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Literal
 
+from weir import semantics
 from weir.launch import (
     MEMORY,
     Launch,
@@ -19,7 +20,6 @@ from weir.launch import (
     report_failure,
     report_refusal,
 )
-from weir.layout import RULES_V4
 from weir.losses import Losses, NarrowLosses
 from weir.noise import NoiseGuard
 from weir.notices import UnsupportedError, take_warning, warn
@@ -33,7 +33,6 @@ from weir.session import (
     explain_error,
     greet,
     number,
-    read_rules,
     slots,
     stated_size,
 )
@@ -119,7 +118,7 @@ class Joined:
         self.seed = int(message["seed"])
         self.args = message.get("args") or {}
         self.local = message.get("local") or {}
-        self._rules = read_rules(message)
+        self._rules = semantics.read_rules(message)
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
         self._reset_losses()
@@ -294,7 +293,7 @@ class Joined:
                 f"rank {distributed.get_rank()} of the process group is the launcher's rank 0: "
                 "give init_process_group the launcher's ranks"
             )
-        if self._rules < RULES_V4:
+        if self._rules not in semantics.RANKS:
             raise UnsupportedError("several ranks need a run that weir 0.3.0 or later has begun")
         require_data_parallelism(model, distributed.get_world_size())
         self._ranks = group = Group()
@@ -324,7 +323,7 @@ class Joined:
         from weir.parallel import unwrap
         from weir.tensors import bare
 
-        return unwrap(model) if self._rules >= RULES_V4 else bare(model)
+        return unwrap(model) if self._rules in semantics.TRACKED_TENSORS else bare(model)
 
     def _send(self, state: bytes = b"", **message: Any) -> None:
         if self._wire is not None:
@@ -338,10 +337,11 @@ class Joined:
     def _detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""
         loss = loss.detach()
-        return loss.float() if self._rules >= RULES_V4 and loss.element_size() < 4 else loss
+        widens = self._rules in semantics.WIDE_LOSSES and loss.element_size() < 4
+        return loss.float() if widens else loss
 
     def _reset_losses(self) -> None:
-        self._losses = Losses() if self._rules >= RULES_V4 else NarrowLosses()
+        self._losses = Losses() if self._rules in semantics.WIDE_LOSSES else NarrowLosses()
 
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
@@ -500,7 +500,7 @@ class Joined:
         """Sets the random generators and the scheduled learning rate for the next steps."""
         seed_everything((seed + self._ranks.rank) % 2**64)
         self._noise.begin_round()
-        if self._rules >= RULES_V4:
+        if self._rules in semantics.SCHEDULED_SCRIPTS:
             self._schedule.begin_round(lr)
 
     def _reset_round(self) -> None:
@@ -521,7 +521,7 @@ class Joined:
         self._model.eval()
         try:
             with torch.no_grad():
-                measured = self._module.counters.measure(
+                measured = self._module.unsaved.measure(
                     lambda: self._module.load(self._slots[slot]),
                     evaluate,
                     lambda holds: any(self._ranks.gather(holds)),

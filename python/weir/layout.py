@@ -11,10 +11,6 @@ from numpy.typing import NDArray
 
 ALIGN = 64  # bytes: torch, numpy and XLA compute on such tensors without a copy
 
-RULES_V4 = 4
-"""The first semantics version in which tensors are tracked by name and constant buffers are not
-sent. A run with an earlier version keeps its layout and its results."""
-
 
 class Tensor(NamedTuple):
     """A tensor of the model."""

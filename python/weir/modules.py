@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from copy import copy
 from math import isfinite
 from typing import Any
 
 import torch
 
+from weir import semantics
+from weir.arrays import read_statistics
 from weir.binding import Module, Values
 from weir.notices import warn
 from weir.seeds import seed_everything
@@ -48,19 +50,18 @@ class TorchModel:
                 f"self.model is a {type(module).__name__}: "
                 "set it to a torch.nn.Module, or define start()"
             )
+        names = [name for name, _ in (*module.named_parameters(), *module.named_buffers())]
         self._module = Module(
             module,
             trainer.buffers,
             trainer.dtype,
-            statistics=trainer.statistics,
+            statistics=read_statistics(trainer, names, rules),
             rules=rules,
             stored=stored,
         )
-        # Runs that began with 0.1.0 train in the train/eval modes that setup left, and validate
-        # with the initial buffers.
-        self._is_first_semantics = rules == 0
+        self._validates_with_buffers = rules in semantics.VALIDATION_BUFFERS
         training = {m: m.training for m in module.modules()}
-        if not self._is_first_semantics:
+        if rules in semantics.TRAIN_MODE:
             training = dict(modes(module))
         self._training = {path: training[m] for path, m in self._module.index.modules}
         self._cache_modules(self._module.index)
@@ -126,7 +127,8 @@ class TorchModel:
             again.state = dict(client.state)
             return self._trainer.validate(again, **more)
 
-        answer = self._measure(slot, {} if self._is_first_semantics else own, validate)
+        buffers = own if self._validates_with_buffers else {}
+        answer = self._measure(slot, buffers, validate, self._module.frozen.personal)
         self._module.verify(client.state)
         return answer
 
@@ -146,7 +148,13 @@ class TorchModel:
             )
         return report._replace(loss=None, rms=0.0)
 
-    def _measure(self, slot: list[torch.Tensor], buffers: Values, how: Callable[[], Any]) -> Any:
+    def _measure(
+        self,
+        slot: list[torch.Tensor],
+        buffers: Values,
+        how: Callable[[], Any],
+        personal: Collection[str] = (),
+    ) -> Any:
         def prepare() -> None:
             seed_everything(self._seed)
             self._module.load(slot)
@@ -160,7 +168,8 @@ class TorchModel:
             finally:
                 self._rebind_tensors()
 
-        return self._module.counters.measure(prepare, evaluate)
+        self._module.verify({})  # a round's check may have missed a change
+        return self._module.unsaved.measure(prepare, evaluate, personal=personal)
 
     def _rebind_tensors(self) -> None:
         model = self._trainer.model

@@ -6,13 +6,13 @@ from typing import Any, Literal
 
 import torch
 
+from weir import semantics
 from weir.arrays import match_statistics
-from weir.layout import RULES_V4
 from weir.tensors import Index, Place
 
 Role = Literal["param", "mean", "local", "reset", "constant"]
 """`param` and `mean` tensors are synchronised. `local` tensors stay with their client, `reset`
-tensors start every round at their initial values, and `constant` tensors must never change."""
+tensors start every round at their initial values, and `constant` tensors are frozen."""
 
 _KERAS_STATISTICS = ("moving_mean", "moving_variance")  # Keras 3 has them as frozen parameters
 
@@ -33,7 +33,8 @@ def assign_roles(
     saved = model.state_dict(keep_vars=True).keys()
     averaged: Role = "local" if buffers == "local" else "mean"
     named = dict(model.named_parameters()) | dict(model.named_buffers())
-    marked = match_statistics(statistics, named) if rules >= RULES_V4 else set()
+    marks = rules in semantics.MARKED_STATISTICS
+    marked = match_statistics(statistics, named) if marks else set()
 
     def choose(name: str, place: Place) -> Role:
         tensor = place.tensor
@@ -47,14 +48,15 @@ def assign_roles(
                 )
             return "mean"
         if place.is_parameter:
-            if rules < RULES_V4:
+            if not marks:
                 return "constant"
             if name.endswith(_KERAS_STATISTICS):
                 return averaged
             # Keras 3 has its counters and random states as parameters, too.
             return "constant" if tensor.is_floating_point() or tensor.ndim > 1 else "reset"
         role: Role = averaged if tensor.is_floating_point() and name in saved else "reset"
-        return "constant" if rules >= RULES_V4 and _is_constant(place, role) else role
+        is_constant = rules in semantics.TRACKED_TENSORS and _is_constant(place, role)
+        return "constant" if is_constant else role
 
     return [(n, t, choose(n, index.places[index.paths[id(t)][0]])) for n, t in named.items()]
 

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import io
 import mmap
 import os
 import sys
 from collections.abc import Callable
-from typing import Any
+from contextlib import redirect_stdout
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from weir import state
-from weir.layout import Layout
+from weir import semantics, state
+from weir.layout import Layout, Tensor
+from weir.seeds import seed_everything
 from weir.trainer import Report, Run
 
 
@@ -72,10 +75,29 @@ Rule = Callable[[NDArray[Any], Updates, dict[str, Any]], NDArray[Any]]
 persists between calls. It returns the next model."""
 
 
-class Combiner:
-    """Calls an aggregation function on the model and updates in shared memory."""
+_STATISTICS_KEY = "weir.statistics"  # in a rule's state: that of its calls for the statistics
 
-    def __init__(self, rule: Rule, memory: int, layout: Layout, run: Run) -> None:
+
+class _Window(NamedTuple):
+    """The arguments of one call of an aggregation function."""
+
+    model: NDArray[Any]
+    delta: NDArray[Any]
+    updates: dict[str, Any]
+    seed: int | None  # None leaves the random generators as they are
+
+
+class Combiner:
+    """Calls an aggregation function on the model and updates in shared memory.
+
+    Statistics can be far larger than parameters, and would dominate a norm or a distance. So the
+    function computes the parameters without them, unless it asks for them. A second call on the
+    whole model, with a state of its own, gives the statistics.
+    """
+
+    def __init__(
+        self, rule: Rule, memory: int, layout: Layout, run: Run, rules: int = semantics.NEWEST
+    ) -> None:
         """Maps the shared memory.
 
         Args:
@@ -83,9 +105,11 @@ class Combiner:
             memory: File descriptor of the shared memory.
             layout: The layout of the model vector.
             run: The run's settings.
+            rules: The run's semantics version.
 
         """
         self._rule = rule
+        self._separates = rules in semantics.SEPARATE_STATISTICS
         self._memory = memory
         self._run = run
         self._shared = mmap.mmap(memory, 1)
@@ -111,42 +135,94 @@ class Combiner:
             self._shared = mmap.mmap(self._memory, end)
         delta = np.frombuffer(self._shared, model.dtype, count * dim, updates["at"])
         delta = delta.reshape(count, dim)
-        if dim == self._parameter_dim:
-            return self._call_rule(model, delta, updates, kept)
-        before = model.copy()
+        window = _Window(model, delta, updates, self._run.seed + message["version"])
+        with_statistics = getattr(self._rule, "with_statistics", None)
+        if dim == self._parameter_dim or with_statistics is True:
+            return self._call_once(window, kept)
+        if with_statistics is False:
+            return self._call_once(self._cut_statistics(window), kept)
+        if self._separates:
+            return self._call_twice(window, kept)
+        return self._call_as_in_030(window, kept)
+
+    def _call_once(self, window: _Window, kept: bytearray) -> bytes:
+        memory = _decode_state(kept)
+        answer = self._call_rule(window, memory)
+        after = _encode_state(memory)  # before the write, since it may have views of the slot
+        self._write_result(window.model, answer)
+        return after
+
+    def _call_twice(self, window: _Window, kept: bytearray) -> bytes:
+        memory = _decode_state(kept)
+        second_memory = memory.pop(_STATISTICS_KEY, None)
+        cut = self._cut_statistics(window)
         try:
-            return self._call_rule(model, delta, updates, bytearray(kept))
+            # The copies keep a rule that writes into its arguments from changing the next call's.
+            parameters = self._call_rule(
+                cut._replace(model=cut.model.copy(), delta=cut.delta.copy()), memory
+            )
         except Exception as error:
-            # Rules written for 0.2.0 or earlier may assume a vector without statistics.
-            model[:] = before
+            # A rule asks for the statistics by looking one up, or by never having worked without.
+            if second_memory is not None and not self._is_missing_statistic(error):
+                raise
+            return self._call_once(window, kept)
+        parameters, second_memory = parameters.copy(), second_memory or {}
+        try:
+            with redirect_stdout(io.StringIO()):  # the rule has printed its lines for this version
+                answer = self._call_rule(window._replace(model=window.model.copy()), second_memory)
+        except Exception as error:
+            answer, second_memory = window.model, {}  # weir averages unchanged statistics
+            self._warn_of_averaging(error)
+        after = _encode_state(memory | {_STATISTICS_KEY: second_memory})
+        self._write_result(window.model, np.concatenate([parameters, answer[len(parameters) :]]))
+        return after
+
+    def _call_as_in_030(self, window: _Window, kept: bytearray) -> bytes:
+        before = window.model.copy()
+        try:
+            return self._call_once(window, kept)
+        except Exception as error:
+            window.model[:] = before
             try:
-                after = self._call_rule(
-                    model[: self._parameter_dim], delta[:, : self._parameter_dim], updates, kept
-                )
+                after = self._call_once(self._cut_statistics(window)._replace(seed=None), kept)
             except Exception:
                 raise error from error.__cause__
-            if not self._warned:
-                self._warned = True
-                print(
-                    f"{_describe_rule(self._rule)} fails on a model with statistics ({error}): "
-                    "it gets only the parameters, and the statistics are averaged",
-                    file=sys.stderr,
-                )
+            self._warn_of_averaging(error)
             return after
 
-    def _call_rule(
-        self, model: NDArray[Any], delta: NDArray[Any], updates: dict[str, Any], kept: bytearray
-    ) -> bytes:
-        tensors = [t for t in self._layout.tensors if t.role == "param" or t.at < len(model)]
-        part = {t.name: slice(t.at, t.at + t.size) for t in tensors}
-        memory = state.decode(kept) if kept else {}
-        answer = self._rule(model, Updates(delta, part, self._run, updates), memory)
-        after = state.encode(memory, "state") if memory else b""  # it may have views of the slot
-        model[:] = self._check_result(answer, model)
+    def _cut_statistics(self, window: _Window) -> _Window:
+        dim = self._parameter_dim
+        return window._replace(model=window.model[:dim], delta=window.delta[:, :dim])
+
+    def _is_missing_statistic(self, error: Exception) -> bool:
+        names = [(t.name,) for t in self._layout.tensors if t.role != "param"]
+        return isinstance(error, KeyError) and error.args in names
+
+    def _warn_of_averaging(self, error: Exception) -> None:
+        if not self._warned:
+            self._warned = True
+            print(
+                f"{_describe_rule(self._rule)} fails on a model with statistics ({error}): "
+                "it gets only the parameters, and the statistics are averaged",
+                file=sys.stderr,
+            )
+
+    def _list_tensors(self, model: NDArray[Any]) -> list[Tensor]:
+        return [t for t in self._layout.tensors if t.role == "param" or t.at < len(model)]
+
+    def _call_rule(self, window: _Window, memory: dict[str, Any]) -> NDArray[Any]:
+        part = {t.name: slice(t.at, t.at + t.size) for t in self._list_tensors(window.model)}
+        if window.seed is not None:
+            seed_everything(window.seed)
+        updates = Updates(window.delta, part, self._run, window.updates)
+        return self._check_result(self._rule(window.model, updates, memory), window.model)
+
+    def _write_result(self, model: NDArray[Any], result: NDArray[Any]) -> None:
+        model[:] = result
+        tensors = self._list_tensors(model)
         begins = [*(t.at for t in tensors[1:]), len(model)]
         for tensor, begin in zip(tensors, begins, strict=True):
             model[tensor.at + tensor.size : begin] = 0
-        return after
 
     def _check_result(self, answer: Any, model: NDArray[Any]) -> NDArray[Any]:
         name = _describe_rule(self._rule)
@@ -159,6 +235,14 @@ class Combiner:
                 f"the model is {model.dtype} of shape {model.shape}"
             )
         return result
+
+
+def _decode_state(kept: bytearray) -> dict[str, Any]:
+    return state.decode(bytearray(kept)) if kept else {}  # a copy, since a rule may write into it
+
+
+def _encode_state(memory: dict[str, Any]) -> bytes:
+    return state.encode(memory, "state") if memory else b""
 
 
 def _describe_rule(rule: Rule) -> str:

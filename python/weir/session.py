@@ -16,11 +16,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from weir import semantics
 from weir.layout import Layout
 from weir.notices import UnsupportedError, take_warning
 from weir.rules import Combiner, Rule
-from weir.seeds import seed_everything
-from weir.trainer import Round, Run, Trainer
+from weir.trainer import REPORTS_HAVE_SIX_FIELDS, Round, Run, Trainer
 from weir.wire import Wire
 from weir.worker import Worker
 
@@ -61,6 +61,7 @@ class Session:
         self._sized_later = False
         self._rule = combine
         self._run: Run
+        self._rules: int
         self._combiner: Combiner
         self._layout: Layout
         self._vectors: list[NDArray[Any]]
@@ -70,6 +71,13 @@ class Session:
 
     def run(self) -> None:
         """Serves requests until weir sends `stop`."""
+        token = REPORTS_HAVE_SIX_FIELDS.set(False)
+        try:
+            self._serve_requests()
+        finally:  # the process may go on to other runs
+            REPORTS_HAVE_SIX_FIELDS.reset(token)
+
+    def _serve_requests(self) -> None:
         greet(self._wire)
         answers = {
             "welcome": self._welcome,
@@ -106,7 +114,8 @@ class Session:
             kind=message["kind"],
             hosted=message.get("hosted") or range(message["clients"]),
         )
-        self._run = run
+        self._run, self._rules = run, semantics.read_rules(message)
+        REPORTS_HAVE_SIX_FIELDS.set(self._rules in semantics.VALUES_OF_020)
         if "model" in message:  # this process only combines updates
             if self._rule is None:
                 raise RuntimeError(
@@ -123,7 +132,7 @@ class Session:
             )
         private = message.get("privacy") == "sample"
         self._worker = Worker(
-            self._trainer, run, read_rules(message), message.get("start"), private=private
+            self._trainer, run, self._rules, message.get("start"), private=private
         )
         self._layout = self._worker.model.layout
         sizes = _describe_sizes(self._trainer, run)
@@ -144,7 +153,9 @@ class Session:
         if self._worker is not None:
             self._slots = [self._worker.model.slot(v) for v in self._vectors]
         if self._rule is not None:
-            self._combiner = Combiner(self._rule, self._memory, self._layout, self._run)
+            self._combiner = Combiner(
+                self._rule, self._memory, self._layout, self._run, self._rules
+            )
         self._cancel = cancels(self._memory, message)
 
     def _start(self, message: dict[str, Any], _: bytearray) -> None:
@@ -209,7 +220,6 @@ class Session:
         if self._rule is None:
             raise RuntimeError("aggregate.kind is program: give weir.simulate combine=rule")
         slot = message["slot"]
-        seed_everything(self._run.seed + message["version"])
         after = self._combiner.combine(self._vectors[slot], message, state)
         self._wire.send(after, op="combined", slot=slot)
 
@@ -268,16 +278,6 @@ def greet(wire: Wire) -> None:
         personal=True,
         statistics=True,
     )
-
-
-def read_rules(welcome: Mapping[str, Any]) -> int:
-    """Returns the run's semantics version. A weir that does not send one has at most 3.
-
-    Args:
-        welcome: The `welcome` message from weir.
-
-    """
-    return int(welcome.get("rules", 3))
 
 
 def directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:

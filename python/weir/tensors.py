@@ -24,6 +24,11 @@ class Place(NamedTuple):
         """Whether the tensor belongs into the state dict."""
         return self.key not in getattr(self.owner, "_non_persistent_buffers_set", ())
 
+    @property
+    def table(self) -> dict[str, Any]:
+        """The module's parameters or buffers, by key."""
+        return self.owner._parameters if self.is_parameter else self.owner._buffers
+
     def put(self, tensor: torch.Tensor) -> None:
         """Replaces the tensor in its module.
 
@@ -31,7 +36,7 @@ class Place(NamedTuple):
             tensor: The new tensor.
 
         """
-        (self.owner._parameters if self.is_parameter else self.owner._buffers)[self.key] = tensor
+        self.table[self.key] = tensor
 
 
 class Index:

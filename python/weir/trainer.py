@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
@@ -88,8 +89,8 @@ class WorkingClient(Client):
     __hash__ = int.__hash__
 
 
-class ValidatingClient(WorkingClient):
-    """The client passed to `validate`. For compatibility, client 0 is falsy like an integer."""
+class IntegerClient(WorkingClient):
+    """The client passed to `validate`, and to `work` in runs of 0.2.0. Client 0 is falsy."""
 
     __bool__ = int.__bool__
 
@@ -181,8 +182,12 @@ class Report(_ReportFields):
             **more: Additional metrics as keywords, which are merged into `metrics`.
 
         """
-        report = tuple.__new__(cls, (loss, samples, steps, rms))
-        report.ess, report.metrics = ess, {**metrics, **more} if metrics else more
+        merged = {**metrics, **more} if metrics else more
+        if cls is _SixFieldReport or (cls is Report and REPORTS_HAVE_SIX_FIELDS.get()):
+            report = tuple.__new__(_SixFieldReport, (loss, samples, steps, rms, ess, merged))
+        else:
+            report = tuple.__new__(cls, (loss, samples, steps, rms))
+        report.ess, report.metrics = ess, merged
         return report
 
     # Compatibility with 0.2.0, where `ess` and `metrics` were the fifth and sixth tuple elements.
@@ -209,7 +214,7 @@ class Report(_ReportFields):
         if isinstance(other, Report):
             return self._asdict() == other._asdict()
         if isinstance(other, tuple) and len(other) == len(self.__match_args__):
-            return (*self, self.ess, self.metrics) == other
+            return tuple(self._asdict().values()) == other
         return tuple.__eq__(self, other)
 
     def __ne__(self, other: object) -> bool:
@@ -220,6 +225,16 @@ class Report(_ReportFields):
     def __repr__(self) -> str:
         fields = ", ".join(f"{name}={value!r}" for name, value in self._asdict().items())
         return f"{type(self).__name__}({fields})"
+
+
+class _SixFieldReport(Report):
+    """A report in a run that 0.2.0 began, in which it unpacks into all six fields."""
+
+    _fields = Report.__match_args__  # type: ignore[assignment]
+
+
+REPORTS_HAVE_SIX_FIELDS = ContextVar("REPORTS_HAVE_SIX_FIELDS", default=False)
+"""Set while a process serves a run that 0.2.0 began. The user's code creates reports too."""
 
 
 class Trainer:

@@ -5,13 +5,12 @@ from __future__ import annotations
 import inspect
 from typing import Any
 
-from weir import state
+from weir import semantics, state
 from weir.arrays import ArrayModel
-from weir.layout import RULES_V4
 from weir.noise import NoiseGuard
 from weir.private import PrivacyGuard
 from weir.seeds import queue_cuda_seed, seed_everything
-from weir.trainer import Report, Round, Run, Trainer, ValidatingClient, WorkingClient
+from weir.trainer import IntegerClient, Report, Round, Run, Trainer, WorkingClient
 
 
 class Worker:
@@ -21,7 +20,7 @@ class Worker:
         self,
         trainer: Trainer,
         run: Run,
-        rules: int = RULES_V4,
+        rules: int = semantics.NEWEST,
         stored: Any = None,
         *,
         private: bool = False,
@@ -39,16 +38,17 @@ class Worker:
         self.start_use: dict[str, Any] = {}
         self.run = run
         self._trainer = trainer
+        self._client_type = IntegerClient if rules in semantics.VALUES_OF_020 else WorkingClient
         self._noise = NoiseGuard(run.kind)
         self._evaluate_takes_version = "version" in inspect.signature(trainer.evaluate).parameters
         self._validate_takes_version = "version" in inspect.signature(trainer.validate).parameters
         seed_everything(run.seed)
-        if rules >= RULES_V4:
+        if rules in semantics.SEEDED_CUDA:
             queue_cuda_seed(run.seed)
         trainer.setup(run)
         self.privacy = PrivacyGuard(trainer, run.kind) if private else None
         if trainer.model is None:
-            self.model: Any = ArrayModel(trainer)
+            self.model: Any = ArrayModel(trainer, rules)
         else:
             from weir.modules import TorchModel  # imports torch
 
@@ -64,7 +64,7 @@ class Worker:
             kept: The client's encoded state; empty if it has none.
 
         """
-        client = WorkingClient(round.client, state.decode(kept) if kept else {})
+        client = self._client_type(round.client, state.decode(kept) if kept else {})
         seed_everything(round.seed)
         self._noise.begin_round()
         if self.privacy is None:
@@ -106,7 +106,7 @@ class Worker:
         seed_everything(self.run.seed)
         more = {"version": version} if self._validate_takes_version else {}
         own = state.decode(kept) if kept else {}
-        answer = self.model.validate(slot, ValidatingClient(client, own), **more)
+        answer = self.model.validate(slot, IntegerClient(client, own), **more)
         if not isinstance(answer, tuple) or len(answer) != 2:
             raise TypeError("validate returned no pair: return the metrics and the samples")
         metrics, samples = answer

@@ -26,6 +26,8 @@ class StrategyRule:
     that another process can take over after a crash.
     """
 
+    with_statistics = True  # a strategy gets the whole model, once for each round
+
     def __init__(self) -> None:
         self._version = -1  # the version that the strategy's attributes belong to
 

@@ -1,0 +1,55 @@
+"""The table from a run's semantics version to its behaviours.
+
+A run keeps the behaviours of the release that began it. Each name holds the versions that have the
+behaviour, so code asks `rules in semantics.TRACKED_TENSORS`. internal/semantics is the table of
+the program weir.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+_RELEASE_020, _RELEASE_030, _RELEASE_040 = 3, 4, 5
+NEWEST = _RELEASE_040
+
+
+def _since(first: int) -> range:
+    return range(first, 256)  # a semantics version is one byte
+
+
+TRAIN_MODE = _since(_RELEASE_020)
+"""Rounds put the model into train mode, whatever mode `setup` left."""
+VALIDATION_BUFFERS = _since(_RELEASE_020)
+"""`validate` gets the client's own buffers."""
+
+VALUES_OF_020 = range(_RELEASE_020, _RELEASE_030)
+"""Client 0 is false in `work`, and a report is a tuple of six fields."""
+
+TRACKED_TENSORS = _since(_RELEASE_030)
+"""Tensors are tracked by name, constant buffers are not sent, and wrappers are removed."""
+MARKED_STATISTICS = _since(_RELEASE_030)
+"""The attribute `statistics` marks tensors, and Keras's moving statistics are averaged."""
+SEEDED_CUDA = _since(_RELEASE_030)
+"""CUDA has a seed before `setup`."""
+WIDE_LOSSES = _since(_RELEASE_030)
+"""A script's losses add up in double precision."""
+SCHEDULED_SCRIPTS = _since(_RELEASE_030)
+"""A script that calls `weir.join` follows `local.schedule`."""
+RANKS = _since(_RELEASE_030)
+"""Several ranks can be one client."""
+
+RESTORED_TENSORS = _since(_RELEASE_040)
+"""A frozen tensor that changes gets its initial values back, and does not end the run."""
+SEPARATE_STATISTICS = _since(_RELEASE_040)
+"""An aggregation function computes the parameters without seeing the statistics."""
+
+
+def read_rules(welcome: Mapping[str, Any]) -> int:
+    """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.
+
+    Args:
+        welcome: The `welcome` message from weir.
+
+    """
+    return int(welcome.get("rules", _RELEASE_020))
