@@ -91,6 +91,8 @@ func generateData() map[string]string {
 		"two-labels.csv": generateTable("survived,a,b,class", func(r sampleRow) string {
 			return f("%d,%.3f,%.3f,%d", r.class, r.a, r.b, 1+r.i%3)
 		}),
+		"class-codes.csv":    generateTable("a,b,class", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
+		"days.csv":           generateTable("a,b,days", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
 		"numbered-names.csv": generateTable("0,1,2", plain),
 		"unlabelled.csv": generateTable("a,b,label", func(r sampleRow) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][4]string{{"no", "no", "no", ""}, {"yes", "yes", "yes", "yes"}}[r.class][r.i%4])
@@ -115,6 +117,10 @@ func generateData() map[string]string {
 
 		"data/a9a/a9a":   strings.Repeat("+1 3:1 11:1\n-1 5:1 123:1\n-1 3:1 7:1\n", 100),
 		"data/a9a/a9a.t": strings.Repeat("+1 3:1 11:1\n-1 5:1 123:1\n", 20),
+	}
+	for _, name := range strings.Fields("stress/oslo_stress_test stress/bern_stress_test departments/sales departments/dev departments/ops " +
+		"splits/train splits/dev") {
+		files[name+".csv"] = generateTable("a,b,label", func(r sampleRow) string { r.b += float64(len(name)); return plain(r) })
 	}
 	var play strings.Builder // a speaker with a thousand characters can be a client
 	for speaker := range 100 {

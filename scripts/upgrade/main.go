@@ -16,12 +16,14 @@
 //	example  the same for the tests of its examples
 //	new      today's build starts a run of a config that the release accepted
 //	join     today's worker, then today's node, take over in a cluster that the release started
-//	resume   the release starts a run and today's build finishes it, with the release's digest
+//	resume   the release starts a run and today's build finishes it, with the release's digest;
+//	         also a team's service with its sites, and a site's privacy budget
 //	roll     a running cluster is upgraded process by process, and downgraded again
 package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -30,13 +32,15 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/alecthomas/kong"
 )
 
 type options struct {
-	Full    bool   `help:"Also run the slow checks."`
+	Full    bool   `help:"Also run the slow checks, and all checks of the older releases."`
+	Seed    uint64 `default:"1" help:"Seed of the short form's sample of the older releases' checks."`
 	Run     string `placeholder:"REGEXP" help:"Run only the checks whose names match, slow ones too."`
 	List    bool   `help:"Print the names of the checks instead of running them."`
 	Times   int    `default:"1" help:"How often each check runs."`
@@ -103,6 +107,15 @@ func checkUpgrades(ctx context.Context, o options) error {
 	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
 }
 
+// sampleDivisor is the share of an older release's checks that the short form runs, as 1 in this many.
+const sampleDivisor = 8
+
+// isSampled decides by the name, so a new check does not change the sample of the others.
+func isSampled(name string, seed uint64) bool {
+	sum := sha256.Sum256(fmt.Append(nil, seed, name))
+	return sum[0]%sampleDivisor == 0
+}
+
 // findTempDir prefers a folder in memory: a node syncs every log entry, and would wait for a disk.
 func findTempDir() string {
 	const memory, minFree = "/dev/shm", 4 << 30
@@ -149,6 +162,7 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		}
 		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
+			c.slow = c.slow || len(r.laterVersions) > 0 && !strings.Contains(c.name, "/api/") && !isSampled(c.name, o.Seed)
 			if c.needsPython && python == "" {
 				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
 			}

@@ -64,7 +64,9 @@ func (r *runner) runAll(ctx context.Context, checks []check) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if r.skipped > 0 {
+	if r.skipped > 0 && os.Getenv("CI") == "true" {
+		return fmt.Errorf("%d checks cannot run: %w", r.skipped, errNoPython)
+	} else if r.skipped > 0 {
 		fmt.Fprintf(r.out, "left out: %d checks: %v\n", r.skipped, errNoPython)
 	}
 	fmt.Fprintf(r.out, "%d checks passed, %d failed, in %v\n", r.passed, r.failed, time.Since(began).Round(time.Second))

@@ -162,9 +162,7 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 
 // compareNewRun starts a run with today's build. It must have the settings, files and result of the
 // newest release's run. Earlier releases, which that one may contradict, only require that it runs.
-func (p *releasePair) compareNewRun(
-	ctx context.Context, dir string, c runCase, ref *referenceSimulation,
-) (differences []difference, err error) {
+func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, ref *referenceSimulation) ([]difference, error) {
 	if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
 		return nil, err
 	}
@@ -173,43 +171,7 @@ func (p *releasePair) compareNewRun(
 	if err != nil || len(p.laterVersions) > 0 {
 		return refusalDifference(err), nil
 	}
-	differences, err = compareRuns(ref.dir, run, ref.result, got)
-	if err != nil || !slices.ContainsFunc(differences, mayFollowFromDefaults) {
-		return differences, err
-	}
-	return p.compareUnderSameDefaults(ctx, dir, c, ref.dir, run)
-}
-
-// mayFollowFromDefaults reports whether a default that has changed since the newest release can
-// explain a difference.
-func mayFollowFromDefaults(d difference) bool {
-	return d.item == "result" || d.item == "selection.kind" || d.item == "aggregate.fresh"
-}
-
-// compareUnderSameDefaults repeats a case with both builds, and sets the keys whose defaults have
-// changed since the newest release. A set norm bound also holds in today's simulations. A constant
-// step replaces the adaptive one, and the defaults that come with it. Everything else must still be
-// equal. OldRun and newRun are the folders of the runs without these settings.
-func (p *releasePair) compareUnderSameDefaults(ctx context.Context, dir string, c runCase, oldRun, newRun string) ([]difference, error) {
-	before, errBefore := describeRun(oldRun)
-	after, errAfter := describeRun(newRun)
-	if err := errors.Join(errBefore, errAfter); err != nil {
-		return nil, err
-	}
-	c.overrides = slices.Clone(c.overrides)
-	if bound := before["aggregate.max_norm"]; bound != "" && bound == after["aggregate.max_norm"] {
-		c.overrides = append(c.overrides, "aggregate.max_norm="+bound)
-	}
-	if before["aggregate.step"] == "auto" && after["aggregate.step"] == "auto" {
-		c.overrides = append(c.overrides, "aggregate.step=0.25")
-	}
-	oldRun, newRun = filepath.Join(dir, "same-defaults-release"), filepath.Join(dir, "same-defaults")
-	want, errBefore := p.simulate(ctx, p.old, c, oldRun)
-	got, errAfter := p.simulate(ctx, p.current, c, newRun)
-	if err := errors.Join(errBefore, errAfter); err != nil {
-		return nil, err
-	}
-	return compareRuns(oldRun, newRun, want, got)
+	return compareRuns(ref.dir, run, ref.result, got)
 }
 
 // compareRuns lists the differences between the release's run in oldRun and today's in run.
@@ -223,10 +185,18 @@ func compareRuns(oldRun, run string, want, got result) (differences []difference
 		if now, found := after[name]; !found {
 			differences = append(differences, difference{item: name, detail: "is missing in the run's folder"})
 		} else if now != before[name] {
-			differences = append(differences, difference{item: name, detail: fmt.Sprintf("was %s, is %s", before[name], now)})
+			differences = append(differences, difference{item: describeChange(name, before[name], now), detail: "has changed"})
 		}
 	}
 	return differences, errors.Join(errBefore, errAfter)
+}
+
+// changeSeparator stands between the two values in the item of a changed setting.
+const changeSeparator = "->"
+
+// describeChange returns the item of a changed value, so that allowed.txt can accept only that change.
+func describeChange(name, before, now string) string {
+	return strings.ReplaceAll(name+":"+before+changeSeparator+now, " ", "_")
 }
 
 // describeRun returns what programs rely on in a run's folder: the settings with their values, the

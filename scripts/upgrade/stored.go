@@ -12,7 +12,8 @@ import (
 	"weir/internal/json"
 )
 
-// resumeChecks resume the release's sweeps, killed simulations, cluster runs and services.
+// resumeChecks resume the release's sweeps, killed simulations, cluster runs, services and privacy
+// accounts.
 func (p *releasePair) resumeChecks() []check {
 	checks := []check{
 		{name: "resume/sweep", run: withoutAllowList(p.resumeSweep)},
@@ -20,7 +21,11 @@ func (p *releasePair) resumeChecks() []check {
 		{name: "resume/up", needsPython: true, run: withoutAllowList(p.resumeCluster)},
 	}
 	if _, err := os.Stat(filepath.Join(p.old.sourceDir, "service")); err == nil {
-		checks = append(checks, check{name: "resume/service", needsPython: true, run: withoutAllowList(p.resumeService)})
+		checks = append(checks, check{name: "resume/service", needsPython: true, run: withoutAllowList(p.resumeService)},
+			check{name: "resume/team", needsPython: true, run: withoutAllowList(p.upgradeTeam)})
+	}
+	if _, err := os.Stat(filepath.Join(p.old.sourceDir, "privacy", "budget")); err == nil {
+		checks = append(checks, check{name: "resume/budget", needsPython: true, run: withoutAllowList(p.upgradeBudget)})
 	}
 	return checks
 }

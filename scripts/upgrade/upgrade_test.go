@@ -58,7 +58,7 @@ func TestReleasesStayListed(t *testing.T) {
 }
 
 func TestAllowedDifferences(t *testing.T) {
-	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n", "0.2.0")
+	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n  0.2.0/new/* seed:1->2\n", "0.2.0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,6 +71,7 @@ func TestAllowedDifferences(t *testing.T) {
 		{"0.1.0/script/run", []difference{{item: "7"}, {item: "9", skipped: true}, {item: "11", skipped: true}}, nil},
 		{"0.1.0/script/run", []difference{{item: "7"}, {item: "8", detail: "x"}, {item: "9"}}, []string{"8: x"}},
 		{"0.1.0/script/run", []difference{{item: "7"}}, []string{"9: no longer differs: remove it from allowed.txt"}},
+		{"0.2.0/new/table", []difference{{item: "seed:1->2"}, {item: "seed:1->3", detail: "x"}}, []string{"seed:1->3: x"}},
 		{"0.2.0/script/run", []difference{{item: "7", detail: "x"}}, []string{"7: x"}},
 	} {
 		if got := allowed.findFailures(c.check, c.differences); !slices.Equal(got, c.want) {
@@ -87,6 +88,7 @@ func TestAllowedDifferences(t *testing.T) {
 		"wording:\n  0.1.0/script/run 7":                "and the reason",
 		"changelog: it says so\n  0.1.0/script/run 7":   "want wording:",
 		"superseded: a\n  0.2.0/script/run 7":           "no release has superseded",
+		"corrected: a\n  0.2.0/new/* result":            "name each config",
 		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
 	} {
 		if _, err := parseAllowed(text, "0.2.0"); !strings.Contains(fmt.Sprint(err), want) {
@@ -132,5 +134,23 @@ func TestGoAPIFollowsSignatures(t *testing.T) {
 		if got := strings.Join(items, " "); err != nil || got != c.want {
 			t.Errorf("%q to %q: got %q, %v, want %q", c.old, c.new, got, err, c.want)
 		}
+	}
+}
+
+func TestSampleFollowsItsSeed(t *testing.T) {
+	sample := func(seed uint64) (names []string) {
+		for i := range 1000 {
+			if name := fmt.Sprint("0.1.0/new/", i); isSampled(name, seed) {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	first := sample(1)
+	if want := 1000 / sampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
+		t.Errorf("%d of 1000 checks, want about %d", len(first), want)
+	}
+	if !slices.Equal(first, sample(1)) || slices.Equal(first, sample(2)) {
+		t.Error("the sample does not follow from the seed")
 	}
 }

@@ -31,6 +31,7 @@ class Means(weir.Trainer):
         self.points = np.random.default_rng(seed).normal(size=(run.clients, 8))
         self.dtype = run.args.get("dtype", "float32")
         self.noise = run.args.get("noise", 0.1)
+        self.uses_values = run.args.get("values", False)
         self.blocks = run.clients if run.args.get("blocks") else 0
 
     def start(self) -> Model:
@@ -45,6 +46,8 @@ class Means(weir.Trainer):
         error = self.points[client.id] - model["x"] + self.noise * round.rng.normal(size=8)
         if self.blocks:
             error *= np.arange(8) % self.blocks == client.id
+        if self.uses_values:  # they differ between releases, and a run keeps those of its own
+            error += bool(client) + len(weir.Report(1.0, 1))
         client.state["momentum"] = 0.5 * client.state.get("momentum", 0) + error
         report = weir.Report(loss=float(error @ error), samples=self.samples(client.id), steps=1)
         return {"x": model["x"] + 0.1 * client.state["momentum"]}, report

@@ -1,5 +1,6 @@
 """A torch trainer with BatchNorm statistics, constant buffers and a frozen layer."""
 
+import copy
 import sys
 
 import torch
@@ -40,6 +41,8 @@ class Points(weir.Trainer):
     def setup(self, run: weir.Run) -> None:
         self.x, self.y = make_data()
         self.model = Network()
+        if "target" in sys.argv:
+            self.model.target = copy.deepcopy(self.model.last).requires_grad_(False)
 
     def samples(self, client: int) -> int:
         return 16
@@ -47,6 +50,8 @@ class Points(weir.Trainer):
     def work(self, client: weir.Client, round: weir.Round) -> weir.Report:
         own = slice(16 * client.id, 16 * client.id + 16)
         loss = cross_entropy(self.model(self.x[own]), self.y[own])
+        if "target" in sys.argv:
+            self.model.target.load_state_dict(self.model.last.state_dict())
         self.model.zero_grad()
         loss.backward()
         with torch.no_grad():
