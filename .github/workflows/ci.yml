@@ -4,12 +4,15 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * 6" # .ci/run --full
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -20,7 +23,9 @@ jobs:
     container:
       image: golang:1.26-bookworm
       options: --privileged --shm-size 6g
-    timeout-minutes: 90
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 90 }}
+    env:
+      FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -30,5 +35,12 @@ jobs:
           apt-get update -qq
           apt-get install -y -qq python3-venv npm
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Run all checks
+      - name: Run the checks of each change
+        if: env.FULL != 'true'
         run: .ci/run --install
+      - name: Run all checks, on real data
+        if: env.FULL == 'true'
+        run: |
+          export WEIR_DATA="$RUNNER_TEMP/data"
+          for name in fashion-mnist mnist a9a w8a shakespeare; do go run ./cmd/weir data get "$name"; done
+          .ci/run --install --full
