@@ -54,12 +54,18 @@ func TestBoundOfSimulationsIsStored(t *testing.T) {
 			t.Fatal(err)
 		}
 		shared = append(shared, cfg.Shared())
-		for _, text := range [][]byte{cfg.YAML(), cfg.Written()} {
+		if text := cfg.WrittenForSimulation(); bytes.Contains(text, []byte("max_norm: 12x")) != want {
+			t.Errorf("%s: a simulation records a bound that it does not use:\n%s", set, text)
+		}
+		for _, text := range [][]byte{cfg.YAML(), cfg.Written(), cfg.WrittenForSimulation()} {
 			path := filepath.Join(t.TempDir(), "config.yaml")
 			if err := os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			loaded, err := Load(path, nil)
+			if loaded.Aggregate.MaxNorm != cfg.Aggregate.MaxNorm {
+				t.Errorf("%s: a cluster gets another bound from\n%s", set, text)
+			}
 			if err != nil || loaded.BoundsSimulation() != want || !loaded.UnderRules(ledger.RulesV3).BoundsSimulation() {
 				t.Errorf("%s: error %v, or the wrong bound after loading\n%s", set, err, text)
 			}
@@ -67,5 +73,14 @@ func TestBoundOfSimulationsIsStored(t *testing.T) {
 	}
 	if !bytes.Equal(shared[0], shared[1]) {
 		t.Errorf("the settings of a cluster differ:\n%s\n%s", shared[0], shared[1])
+	}
+}
+
+func TestOneWorkerMayEvaluateForSitesWithOwnData(t *testing.T) {
+	for set, want := range map[string]string{"seed=1": "clients", "evaluate.by=worker": "worker"} {
+		cfg, err := New("problem.kind=program", "problem.command=[x]", "clients.own_data=true", set)
+		if err != nil || cfg.Evaluate.By != want {
+			t.Errorf("%s: evaluate.by is %s, want %s; error %v", set, cfg.Evaluate.By, want, err)
+		}
 	}
 }

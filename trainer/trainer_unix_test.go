@@ -253,6 +253,22 @@ func TestCancel(t *testing.T) {
 	}
 }
 
+// Rounds that are cancelled at any moment, also before they are sent, leave the process running.
+func TestCancellingKeepsTheProcess(t *testing.T) {
+	p := must(t, Config{Processes: 1}, "plain")
+	for i := range 300 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%30)*time.Microsecond)
+		_, err := p.Work(ctx, problem.Round{Client: 1}, make([]float32, 5), make([]float32, 5))
+		cancel()
+		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+	}
+	if _, delta, err := work(t, p, 0); err != nil || delta[0] != 1 {
+		t.Error(delta, err)
+	}
+}
+
 // A program that looks at the cancelled byte of its slot is free at once.
 func TestCancelledRoundStops(t *testing.T) {
 	p := must(t, Config{Processes: 1}, "heeds")

@@ -28,7 +28,7 @@ class Host:
         memory: int,
         clients: int = 3,
         args: dict[str, Any] | None = None,
-        rules: int = 4,
+        rules: int = 5,
     ):
         self.reader, self.connection = connection.makefile("rb"), connection
         self.state = b""  # of the last answer

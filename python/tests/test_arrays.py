@@ -183,3 +183,28 @@ def test_float64_that_float32_cannot_carry_is_named(serve, start, warns):
     host.slots[0][:] = start
     host.work(client=0)
     assert ("b is float64" in host.receive("done").get("warning", "")) == warns
+
+
+@pytest.mark.parametrize("rules, warns", [(3, False), (5, True)])
+def test_a_trainers_own_attribute_statistics_marks_nothing(serve, rules, warns):
+    host = serve(type("Own", (Normalised,), {"statistics": ["mean", "std"]})(), rules=rules)
+    assert {t["role"] for t in host.model["tensors"]} == {"param"}
+    host.work(client=0)
+    said = host.model.get("warning", "") + host.receive("done").get("warning", "")
+    assert ("'mean' matches no tensor" in said) == warns
+
+
+@pytest.mark.parametrize("rules, expected", [(0, (True, 4)), (3, (False, 6)), (5, (True, 4))])
+def test_a_continued_run_gets_the_values_of_its_release(serve, rules, expected):
+    seen = []
+
+    class Reads(Mean):
+        def work(self, client, model, round):
+            report = weir.Report(1.0, 1, ess=2.0)
+            seen.append((bool(client), len(report), client == 0, report.ess))
+            return model, report
+
+    host = serve(Reads(), rules=rules)
+    host.work(client=0)
+    host.receive("done")
+    assert seen == [(*expected, True, 2.0)] and len(weir.Report(1.0, 1)) == 4

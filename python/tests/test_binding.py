@@ -10,7 +10,7 @@ torch = pytest.importorskip("torch")
 from torch import nn
 
 import weir
-from weir import notices
+from weir import notices, semantics
 from weir.notices import UnsupportedError
 from weir.testing import assert_pure
 from weir.worker import Worker
@@ -80,7 +80,7 @@ class Habits(weir.Trainer):
 class Process:
     """A trainer whose rounds alternate between two slots, as weir's do."""
 
-    def __init__(self, rules=4, **habits):
+    def __init__(self, rules=semantics.NEWEST, **habits):
         self.trainer = type("Trainer", (Habits,), habits)()
         self.worker = Worker(self.trainer, weir.Run(3, 1, {}, {}), rules)
         self.layout = self.worker.model.layout
@@ -208,6 +208,9 @@ def test_changes_that_would_not_be_saved_are_named(habit):
     change, says = REFUSED[habit]
     process = Process(before=late(change)).work(4)
     with pytest.raises(UnsupportedError, match=says):
+        process.work().evaluate()
+    process = Process(rules=4, before=late(change)).work(4)
+    with pytest.raises(UnsupportedError, match=says):
         process.work()  # the fifth check is not a thorough one
     with pytest.raises(AssertionError, match=says):
         assert_pure(type(process.trainer))
@@ -225,16 +228,87 @@ def test_a_write_that_the_sample_misses_is_found_later():
     def prepare(self):
         self.model.table = nn.Parameter(torch.zeros(10_000), requires_grad=False)
 
-    process = Process(prepare=prepare, before=late(lambda m: m.table.data[1].add_(1)))
+    habits = {"prepare": prepare, "before": late(lambda m: m.table.data[1].add_(1))}
     with pytest.raises(UnsupportedError, match="table has changed"):
-        process.work(8)
+        Process(rules=4, **habits).work(8)
+    notices._pending.clear()
+    Process(**habits).work(8)
+    assert notices.take_warning().startswith("table is frozen, but has changed")
 
 
 def test_the_run_ends_and_not_the_round(serve):
-    host = serve(type("T", (Habits,), {"before": lambda s, *_: s.model[1].bias.add_(1)})())
+    host = serve(
+        type("T", (Habits,), {"before": lambda s, *_: s.model[1].bias.add_(1).requires_grad_()})()
+    )
     host.work(client=0)
     answer = host.receive("failed")
     assert answer["slot"] == -1 and answer["error"].startswith("1.bias has changed")
+
+
+def add_target(self):
+    self.model[0].target = copy.deepcopy(self.model[2]).requires_grad_(False)
+
+
+def refresh(self, *_):
+    self.model[0].target.load_state_dict(self.model[2].state_dict())
+
+
+def average_through_data(self, *_):
+    self.model[0].target.weight.data.lerp_(self.model[2].weight.data, 0.5)
+
+
+def alias(self, *_):
+    self.model[0].target.weight.data = self.model[2].weight.data
+
+
+def add_embedding(self):
+    self.model[0].table = nn.Embedding(3, 4, max_norm=0.1).requires_grad_(False)
+
+
+DERIVED = {
+    "target network": {"prepare": add_target, "after": refresh},
+    "moving average": {"prepare": add_target, "after": average_through_data},
+    "shared storage": {"prepare": add_target, "after": alias},
+    "embedding": {
+        "prepare": add_embedding,
+        "after": lambda s, *_: s.model[0].table(torch.arange(3)),
+    },
+    "anchor": {"before": lambda s, *_: s.model.register_buffer("w", s.model[2].bias.data.clone())},
+}
+
+
+@pytest.mark.parametrize("habit", DERIVED)
+def test_tensors_that_a_round_derives_are_no_loss(habit):
+    notices._pending.clear()
+    process, plain = Process(**DERIVED[habit]), Process()
+    for _ in range(5):
+        assert process.work().evaluate() == plain.work().evaluate()
+    assert np.array_equal(process.x, plain.x)
+    assert "neither synchronised nor saved" in notices.take_warning()
+    assert not notices.take_warning()
+    with pytest.raises(UnsupportedError):
+        Process(rules=4, **DERIVED[habit]).work(2).evaluate()
+
+
+@pytest.mark.parametrize("change", [refresh, average_through_data])
+def test_a_round_does_not_see_the_target_network_of_another(change):
+    def check(self, *_):
+        assert self.model[0].target.weight.equal(network()[2].weight)
+
+    Process(prepare=add_target, before=check, after=change).work(6)
+    notices._pending.clear()
+
+
+def test_a_teacher_may_live_in_the_clients_state():
+    def teach(self, client, round):
+        if "teacher" in client.state:
+            self.model[0].target.load_state_dict(client.state["teacher"])
+        average_through_data(self)
+        client.state["teacher"] = copy.deepcopy(self.model[0].target.state_dict())
+
+    assert (
+        Process(prepare=add_target, after=teach).work(4).evaluate() == Process().work(4).evaluate()
+    )
 
 
 def test_frozen_parameters_may_be_statistics():

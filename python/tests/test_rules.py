@@ -6,12 +6,13 @@ import numpy as np
 import pytest
 
 import weir
+from weir import semantics
 from weir.layout import Layout
 from weir.rules import Combiner
 from weir.running import _memory
 
 
-def combine(rule, kept=b"", statistics=False):
+def combine(rule, kept=b"", statistics=False, rules=semantics.NEWEST):
     """Calls a rule on two updates of a model with 5 trained numbers, a gap and a statistic."""
     layout = Layout([("a", (2, 2), "param"), ("b", (1,), "param"), ("m", (3,), "mean")], "float64")
     memory, at, dim = _memory(), 4096, layout.dim if statistics else layout.tensors[2].at
@@ -30,7 +31,7 @@ def combine(rule, kept=b"", statistics=False):
         updates["dim"] = dim
     run = weir.Run(clients=9, seed=1, args={}, local={})
     vector = np.ones(layout.dim)
-    combiner = Combiner(rule, memory, layout, run)
+    combiner = Combiner(rule, memory, layout, run, rules)
     try:
         after = combiner.combine(vector, {"updates": updates, "version": 3}, bytearray(kept))
     finally:
@@ -96,3 +97,36 @@ def test_a_rule_that_knows_only_the_parameters(capsys):
 def test_mistakes(rule, message):
     with pytest.raises((TypeError, ValueError), match=message):
         combine(rule)
+
+
+def clip(model, updates, state):
+    state["calls"] = state.get("calls", 0) + 1
+    norms = np.linalg.norm(updates.delta, axis=1)
+    return model + state["calls"] * (updates.weight / norms) @ updates.delta
+
+
+def test_statistics_do_not_change_what_a_rule_does_to_the_parameters():
+    def compute_expected(delta, calls):
+        return 1 + calls * (np.array([0.25, 0.75]) / np.linalg.norm(delta, axis=1)) @ delta
+
+    state = b""
+    for calls in 1, 2:
+        vector, delta, state = combine(clip, state, statistics=True)
+        np.testing.assert_allclose(vector[:4], compute_expected(delta[:, :16], calls)[:4])
+        np.testing.assert_allclose(vector[16:], compute_expected(delta, calls)[16:])
+    vector, delta, _ = combine(clip, statistics=True, rules=4)
+    np.testing.assert_allclose(vector[:4], compute_expected(delta, 1)[:4])
+
+
+@pytest.mark.parametrize(("wanted", "lengths"), [(None, [16, 19]), (True, [19]), (False, [16])])
+def test_a_rule_may_state_whether_it_takes_statistics(wanted, lengths, capsys):
+    seen = []
+
+    def rule(model, updates, state):
+        seen.append(len(model))
+        print("called")
+        return model
+
+    rule.with_statistics = wanted
+    combine(rule, statistics=True)
+    assert seen == lengths and capsys.readouterr().out == "called\n"

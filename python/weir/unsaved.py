@@ -71,7 +71,7 @@ class UnsavedState:
             evaluate: Computes the metrics.
             on_any_rank: Returns whether a condition holds on any rank of the job. All ranks must
                 evaluate equally often.
-            personal: The tensors that the evaluation may depend on, since a client's state has them.
+            personal: The tensors in a client's state, which the evaluation may depend on.
 
         """
 
@@ -81,7 +81,8 @@ class UnsavedState:
             return evaluate()
 
         initial = {b: values for b, values in self._initial.items() if b.name not in personal}
-        trained = {bound: bound.tensor.detach().clone() for bound in initial}
+        present = {bound: bound.tensor.detach().clone() for bound in self._initial}
+        trained = {bound: present[bound] for bound in initial}
         changed = [b.name for b, t in trained.items() if not t.equal(initial[b].to(t))]
         added = {name: place for name, place in self.added.items() if name not in personal}
         result = attempt(initial)
@@ -100,7 +101,7 @@ class UnsavedState:
                 differing := differing - _find_differences(result, attempt(initial))
             ):
                 raise UnsupportedError(self._explain_loss(changed, added, min(differing)))
-        _write(trained)
+        _write(present)
         return result
 
     def _explain_loss(self, changed: list[str], added: Collection[str], metric: str) -> str:

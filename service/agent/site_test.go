@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,5 +15,19 @@ func TestEnvironmentValuesStayText(t *testing.T) {
 	}
 	if _, err := parseSiteConfig(t.TempDir(), []byte("env: {GPUS: [0, 1]}")); err == nil || !strings.Contains(err.Error(), "single value") {
 		t.Errorf("a list as a value: %v", err)
+	}
+}
+
+func TestASiteHasOneOrSeveralDataFolders(t *testing.T) {
+	dir, disk := t.TempDir(), t.TempDir()
+	for text, want := range map[string][]string{
+		"runs: 1":                        {filepath.Join(dir, "data")},
+		"datasets: tables":               {filepath.Join(dir, "tables")},
+		"datasets: [data, " + disk + "]": {filepath.Join(dir, "data"), disk},
+	} {
+		s, err := parseSiteConfig(dir, []byte(text))
+		if err != nil || !slices.Equal(s.Datasets, want) || !slices.Equal(s.workerPolicy(0).OtherData, want[1:]) {
+			t.Errorf("%s: got %q, %v; want %q", text, s.Datasets, err, want)
+		}
 	}
 }

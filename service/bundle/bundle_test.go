@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"archive/tar"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -96,6 +97,26 @@ func TestAForeignConfigIsConfined(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestALinkMustLeadToADataFolder(t *testing.T) {
+	dir, data, disk := t.TempDir(), t.TempDir(), t.TempDir()
+	write(t, filepath.Join(disk, "a.csv"), "")
+	if err := os.Symlink(disk, filepath.Join(data, "large")); err != nil {
+		t.Skip(err)
+	}
+	write(t, filepath.Join(dir, "config.yaml"), "problem: {dataset: 'csv:"+data+"/large/a.csv'}")
+	cfg, err := LoadConfig(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = CheckPathsConfined(cfg, data)
+	if text := fmt.Sprint(err); !strings.Contains(text, "is a link") || !strings.Contains(text, "datasets in site.yaml") || strings.Contains(text, disk) {
+		t.Errorf("the message must name the link and the next step, and not the target: %v", err)
+	}
+	if err := CheckPathsConfined(cfg, data, disk); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -45,6 +45,10 @@ func TestWhatTravelsToSites(t *testing.T) {
 			}
 			continue
 		}
+		if withheld := b.ListWithheldEnvFiles(); slices.Contains(withheld, ".env") == strings.HasPrefix(c.travels, ".env") ||
+			slices.Contains(withheld, "ignored.safetensors") {
+			t.Errorf("%s: the warning names %q", c.set, withheld)
+		}
 		var names []string
 		for _, f := range b.Files {
 			names = append(names, f.Name)

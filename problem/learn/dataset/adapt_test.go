@@ -50,3 +50,35 @@ func TestAdaptAppliesTheModelsPreprocessing(t *testing.T) {
 		}
 	}
 }
+
+func TestAModelWithOtherNamesIsMatchedByPosition(t *testing.T) {
+	set, err := openTable(t, "a,b,label\n1.5,7,no\n2.5,3,yes\n0.5,4,no\n", Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	scaled := func(classes []string, columns ...string) problem.Preprocessing {
+		ones := slices.Repeat([]float64{1}, len(columns))
+		return problem.Preprocessing{Classes: classes, Columns: columns, Mean: ones, Scale: ones}
+	}
+	own, foreign := []string{"no", "yes"}, []string{"cat", "dog"}
+	for _, c := range []struct {
+		model     problem.Preprocessing
+		warnings  int
+		isRefused bool
+	}{
+		{model: scaled(own, "b", "a")},
+		{model: scaled(foreign, "a", "b"), warnings: 1},
+		{model: scaled(foreign, "x", "y"), warnings: 2},
+		{model: scaled(own, "x", "y", "z"), isRefused: true},
+		{model: scaled([]string{"cat", "dog", "owl"}, "a", "b"), isRefused: true},
+	} {
+		model, warnings := set.DropForeignNames(c.model)
+		got, _, err := set.Adapt(model)
+		if len(warnings) != c.warnings || (err != nil) != c.isRefused {
+			t.Errorf("%+v: warnings %q, error %v", c.model, warnings, err)
+		}
+		if c.warnings == 2 && (!slices.Equal(sample(got, 1), sample(set, 1)) || got.Train.Label(1) != set.Train.Label(1)) {
+			t.Errorf("%+v changed the table's own reading", c.model)
+		}
+	}
+}

@@ -130,3 +130,33 @@ func TestForeignFormatsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+// A name that all tables share, or that is one department among others, marks no held-out data.
+func TestHeldOutNamesMustSetTablesApart(t *testing.T) {
+	for names, trainedIn030 := range map[string]int{"oslo_stress_test bern_stress_test": 0, "sales dev ops hr": 3} {
+		files := map[string]string{}
+		for n, name := range strings.Fields(names) {
+			files[name+".csv"] = makeTable("a,label", 4, func(i int) string { return fmt.Sprintf("%d.5,%d", 10*n+i, i%2) })
+		}
+		name := "csv:" + writeTables(t, files)
+		if set, err := Open(name, Options{}); err != nil || set.Train.Len() != 4*len(files) || set.Test != nil {
+			t.Errorf("%s: %v, %v", names, set, err)
+		}
+		if set, err := Open(name, Options{HoldsOutByWord: true}); (err != nil) != (trainedIn030 == 0) || err == nil && set.Train.Len() != 4*trainedIn030 {
+			t.Errorf("%s as in 0.3.0: %v, %v", names, set, err)
+		}
+	}
+}
+
+func TestAColumnNamedForClassesHoldsClasses(t *testing.T) {
+	for column, wantClasses := range map[string]bool{"class": true, "Species": true, "class_id": true, "label": true, "days": false, "target": false} {
+		table := makeTable("a,"+column, 240, func(i int) string { return fmt.Sprintf("%d.5,%d", i, i%(33+i%5)) })
+		name := "csv:" + writeTables(t, map[string]string{"t.csv": table})
+		if set, err := Open(name, Options{Label: column}); err != nil || set.IsRegression() == wantClasses {
+			t.Errorf("%s: the wrong task, or %v", column, err)
+		}
+		if set, err := Open(name, Options{Label: column, IgnoresClassNames: true}); err != nil || !set.IsRegression() {
+			t.Errorf("%s as in 0.3.0: no regression, or %v", column, err)
+		}
+	}
+}

@@ -47,7 +47,7 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 	full := filepath.Join(folders[max(i, 0)], path)
 	format := detectTableFormat(full)
 	for _, file := range Name(cmp.Or(format, "csv") + ":" + full).Files() {
-		if err := CheckWithin(folders, file); err != nil {
+		if err := CheckWithin(folders, file); err != nil && (file == full || exists(file)) {
 			return nil, err
 		}
 	}

@@ -149,6 +149,12 @@ func TestAnOwnTableStaysInItsFolder(t *testing.T) {
 		if _, err := ReadOwn(name, Options{Folder: dir}); !strings.Contains(fmt.Sprint(err), "leads out of") {
 			t.Errorf("%s, with the link %s: got %v", name, link, err)
 		}
+		if _, err := ReadOwn(name, Options{Folder: dir, OtherFolders: []string{filepath.Dir(outside)}}); err != nil && link != "b.csv.gz" {
+			t.Errorf("%s, with the link %s to another data folder: %v", name, link, err)
+		}
+	}
+	if _, err := ReadOwn("rows.csv", Options{Folder: t.TempDir(), OtherFolders: []string{filepath.Dir(outside)}}); err != nil {
+		t.Errorf("a table in the second data folder: %v", err)
 	}
 	for _, name := range []Name{"own:", "own:../rows.csv", "own:/etc/rows.csv", "own:a.csv, csv:/etc/rows.csv"} {
 		if name.Check() == nil {

@@ -23,6 +23,7 @@ const (
 
 const (
 	minRowsPerClass = 10 // below this mean class size, many numeric labels are taken for measurements
+	minRowsPerLabel = 5  // the same for consecutive numbers in a column with a name such as label
 	numStrata       = 10 // partitions treat this many quantile ranges of a regression target as classes
 )
 
@@ -93,7 +94,8 @@ func (f *dataFrame) isNamedAsClasses(values []float64) bool {
 		return false
 	}
 	name := l.Names[f.labelColumn]
-	return classNamePattern.MatchString(name) || codeNamePattern.MatchString(name) && areConsecutiveIntegers(values)
+	return classNamePattern.MatchString(name) ||
+		codeNamePattern.MatchString(name) && areConsecutiveIntegers(values) && totalRows(f.train) >= minRowsPerLabel*len(values)
 }
 
 // areConsecutiveIntegers reports whether sorted values count 0, 1, 2 or 1, 2, 3 without a gap.
