@@ -162,7 +162,8 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		}
 		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
-			c.slow = c.slow || len(r.laterVersions) > 0 && !strings.Contains(c.name, "/api/") && !isSampled(c.name, o.Seed)
+			isEssential := strings.Contains(c.name, "/api/") || strings.Contains(c.name, "/"+nearbyCasePrefix)
+			c.slow = c.slow || len(r.laterVersions) > 0 && !isEssential && !isSampled(c.name, o.Seed)
 			if c.needsPython && python == "" {
 				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
 			}

@@ -70,6 +70,10 @@ func (p *releasePair) simulate(ctx context.Context, b build, c runCase, out stri
 	return readResult(out)
 }
 
+// nearbyCasePrefix marks a correct config that resembles one whose result a release has changed. Its
+// own result must be the same under every release.
+const nearbyCasePrefix = "nearby-"
+
 // caseChecks returns the checks of each config.
 func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 	for _, c := range cases {
@@ -85,6 +89,10 @@ func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 			continue
 		}
 		ref := &referenceSimulation{}
+		if strings.HasPrefix(c.name, nearbyCasePrefix) {
+			add("new", false, func(ctx context.Context, dir string) ([]difference, error) { return p.compareNewRun(ctx, dir, c, ref) })
+			continue
+		}
 		withReference := func(run func(context.Context, string, runCase, *referenceSimulation) error) checkFunc {
 			return withoutAllowList(func(ctx context.Context, dir string) error {
 				if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
@@ -168,10 +176,13 @@ func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, 
 	}
 	run := filepath.Join(dir, "run")
 	got, err := p.simulate(ctx, p.current, c, run)
-	if err != nil || len(p.laterVersions) > 0 {
-		return refusalDifference(err), nil
+	switch {
+	case err == nil && len(p.laterVersions) == 0:
+		return compareRuns(ref.dir, run, ref.result, got)
+	case err == nil && strings.HasPrefix(c.name, nearbyCasePrefix):
+		return nil, requireResult(run, ref.result)
 	}
-	return compareRuns(ref.dir, run, ref.result, got)
+	return refusalDifference(err), nil
 }
 
 // compareRuns lists the differences between the release's run in oldRun and today's in run.

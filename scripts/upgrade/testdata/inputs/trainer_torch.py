@@ -14,11 +14,12 @@ class Network(torch.nn.Module):
 
     def __init__(self) -> None:
         super().__init__()
-        self.register_buffer("scale", torch.linspace(0.3, 1.7, 4))
+        has_statistics = "plain" not in sys.argv
+        self.register_buffer("scale", torch.linspace(0.3, 1.7, 4), persistent=has_statistics)
         self.register_buffer("order", torch.tensor([2, 0, 3, 1]))
         self.frozen = torch.nn.Linear(4, 4).requires_grad_(False)
         self.first = torch.nn.Linear(4, 8)
-        self.norm = torch.nn.BatchNorm1d(8)
+        self.norm = torch.nn.BatchNorm1d(8) if has_statistics else torch.nn.LayerNorm(8)
         self.last = torch.nn.Linear(8, 2)
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
