@@ -13,6 +13,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/agreement"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
 	"weir/problem/learn/dataset"
@@ -80,6 +81,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	defer end()
 	printWarnings(term, r.cfg)
 	printWarnings(term, r.cluster.Layout)
+	if warning := agreement.Check(r.cfg); warning != nil {
+		fmt.Fprintf(term.Err, "weir: warning: %v\n", warning)
+	}
 	p := newProgressDisplay(term.Err, r.cfg, c.Quiet)
 	p.printPolicy(r.cfg)
 	if !r.cluster.Finished {

@@ -39,6 +39,9 @@ import (
 type Client[T vec.Float] struct {
 	Codec    *compress.Codec[T]
 	Pipeline int // local.pipeline: how many updates may be pending while the client trains
+	// Paced starts a pipelined round only after the round before it was assigned, and from that
+	// assignment's base or a later version. See IsPaced.
+	Paced bool
 	// Debts returns every late or oversized update to the residual, as runs with ledger.FirstRules
 	// do.
 	Debts bool
@@ -116,7 +119,7 @@ func (c *Client[T]) Begin() (seq uint64, ok bool) {
 		return 0, false
 	case c.Awaited && c.Seq > newest:
 		c.Working = c.Seq
-	case c.Pipeline > 0 && c.Seq > 0:
+	case c.Pipeline > 0 && c.Seq > 0 && (!c.Paced || newest <= c.Seq):
 		c.Working = max(c.Seq, newest) + 1
 	}
 	return c.Working, c.Working > 0

@@ -53,6 +53,9 @@ func (c Config) Warnings() []error {
 		warn("local.pipeline", "rounds start one version behind, which trains poorly with Nesterov momentum %s (%s)",
 			formatNumber(n.Momentum), instead)
 	}
+	if c.Local.Pipeline > 0 && c.Selection.Directed() {
+		warn("selection.weights.diversity", "has no effect in a simulation with local.pipeline 1 (try selection.weights.diversity=0)")
+	}
 	if c.Aggregate.Clips() && c.Staleness.Rule != (staleness.Constant{}) {
 		warn("staleness.kind", "a discount gives fast attackers more weight under aggregate.combine clip (try staleness.kind=constant)")
 	}

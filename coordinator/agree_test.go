@@ -3,13 +3,18 @@ package coordinator
 import (
 	"context"
 	"encoding/csv"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"weir/config"
+	"weir/internal/agreement"
 	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
@@ -31,7 +36,7 @@ evaluate: {every: 3}
 var ofMachines = []string{"wall", "bytes_down", "started", "finished"}
 
 // decisions are a record's rows without what is measured by machines.
-func decisions(t *testing.T, text string) string {
+func decisions(t *testing.T, text string, ignored ...string) string {
 	t.Helper()
 	rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if err != nil {
@@ -40,7 +45,7 @@ func decisions(t *testing.T, text string) string {
 	var b strings.Builder
 	for _, row := range rows {
 		for i, name := range rows[0] {
-			if !slices.Contains(ofMachines, name) {
+			if !slices.Contains(ofMachines, name) && !slices.Contains(ignored, name) {
 				fmt.Fprintf(&b, "%s ", row[i])
 			}
 		}
@@ -70,41 +75,88 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedbuff, size: 2}", "compress={kind: topk, density: 0.1, values: int8, feedback: ec}"},
 		{"aggregate={kind: fedfix, window: 1s}", "compress={kind: topk, density: 0.05, values: fp32, feedback: econtrol}"},
 		{"aggregate={kind: fedbuff, size: 2}", "stop={versions: 60, target: {metric: test_accuracy, value: 0.6}}"},
+		{"aggregate={kind: co2}", "clients.concurrency=6"},
+		{"aggregate={kind: co2}", "clients.concurrency=6", "local.start=predicted", "clients.durations=[1, 1, 0.5, 0.5, 2, 2]"},
+		{"aggregate={kind: fedfix, window: 1s}", "clients.concurrency=6", "local.pipeline=1"},
+		{"aggregate={kind: fedasync}", "clients.concurrency=6", "local.pipeline=1", "clients.durations=[1, 1, 0.5, 0.5, 2, 2]"},
 	} {
 		for _, crash := range []bool{true, false} {
 			if !suite.ShouldRun(t, crash && i%2 == 0) { // a crash does all that a quiet run does
 				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {
-				cfg := loadConfig(t, exact, sets...)
-				dir := t.TempDir() + "/sim"
-				rec, err := record.Create(dir, cfg.YAML())
-				if err != nil {
-					t.Fatal(err)
-				}
-				result, err := simulate.Run(context.Background(), cfg, simulate.Options{Rows: rec})
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := rec.Close(); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, cfg, 3)
-					l.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})
-					if crash {
-						for _, id := range l.ids { // each leads sometime: whoever leads now is among them
-							time.Sleep(700 * time.Millisecond)
-							l.kill(id)
-							time.Sleep(300 * time.Millisecond)
-							l.startNode(id)
-						}
-					}
-					l.end()
-					agree(t, l, dir, result.Summary)
-				})
+				requireAgreement(t, loadConfig(t, exact, sets...), 3, crash)
 			})
 		}
+	}
+}
+
+// requireAgreement runs a config in the simulator and on a cluster, whose nodes may crash in turn.
+func requireAgreement(t *testing.T, cfg config.Config, nodes int, crash bool) {
+	t.Helper()
+	dir := t.TempDir() + "/sim"
+	rec, err := record.Create(dir, cfg.YAML())
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := simulate.Run(context.Background(), cfg, simulate.Options{Rows: rec})
+	if err = errors.Join(err, rec.Close()); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, cfg, nodes)
+		l.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})
+		if crash {
+			for _, id := range l.ids { // each leads sometime: whoever leads now is among them
+				time.Sleep(700 * time.Millisecond)
+				l.kill(id)
+				time.Sleep(300 * time.Millisecond)
+				l.startNode(id)
+			}
+		}
+		l.end()
+		agree(t, l, dir, result.Summary)
+	})
+}
+
+// Every kind and switch of the schema gives a cluster the simulator's model, unless weir warns
+// that it cannot.
+func TestEveryKindAgrees(t *testing.T) { requireAllCellsAgree(t, false) }
+
+func TestEveryPairOfKindsAgrees(t *testing.T) {
+	if os.Getenv("WEIR_PAIRS") == "" {
+		t.Skip("takes a minute: set WEIR_PAIRS=1")
+	}
+	requireAllCellsAgree(t, true)
+}
+
+func requireAllCellsAgree(t *testing.T, pairwise bool) {
+	t.Helper()
+	base := []string{
+		"problem={model: {kind: logistic}, partition: {kind: dirichlet, alpha: 0.5}}", "stop.versions=12", "evaluate.every=100",
+		"clients={count: 6, durations: [0.3, 0.5, 0.7, 1, 1.3, 2.9]}",
+	}
+	g, untested := newCellGenerator(base...)
+	if want := []string{"local.overlap", "aggregate.weights=block"}; !slices.Equal(untested, want) {
+		t.Errorf("no valid config has %q, want only %q: extend prerequisites", untested, want)
+	}
+	for i, c := range g.generate(t, pairwise) {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			t.Parallel()
+			cfg, err := config.New(append(slices.Clone(base), c.sets()...)...)
+			if err == nil && cfg.Selection.Directed() && agreement.Check(cfg) != nil { // as the warning advises
+				c["selection.weights.diversity"] = "0"
+				cfg, err = config.New(append(slices.Clone(base), c.sets()...)...)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if warning := agreement.Check(cfg); warning != nil {
+				t.Skip(warning)
+			}
+			t.Log(c.sets())
+			requireAgreement(t, cfg, 1, false)
+		})
 	}
 }
 
@@ -115,6 +167,10 @@ func TestSimulatorAndClusterAgree_Long(t *testing.T) {
 
 func agree(t *testing.T, l *lab, dir string, sim record.Summary) {
 	t.Helper()
+	var ignored []string
+	if l.cfg.Local.Pipeline > 0 { // a cluster has the ledger's times, and the simulator the client's
+		ignored = []string{"assigned", "arrived"}
+	}
 	for _, id := range l.ids {
 		got := l.summary(id)
 		if got.ModelDigest != sim.ModelDigest || got.Versions != sim.Versions || got.StoppedBy != sim.StoppedBy ||
@@ -124,7 +180,7 @@ func agree(t *testing.T, l *lab, dir string, sim record.Summary) {
 				sim.Versions, sim.ModelDigest, sim.StoppedBy, sim.Updates)
 		}
 		for _, file := range []string{"updates.csv", "versions.csv"} {
-			cluster, simulated := decisions(t, l.file(id, file)), decisions(t, read(t, dir+"/"+file))
+			cluster, simulated := decisions(t, l.file(id, file), ignored...), decisions(t, read(t, dir+"/"+file), ignored...)
 			if cluster != simulated {
 				a, b := strings.Split(cluster, "\n"), strings.Split(simulated, "\n")
 				for i := range min(len(a), len(b)) {
@@ -139,4 +195,18 @@ func agree(t *testing.T, l *lab, dir string, sim record.Summary) {
 			}
 		}
 	}
+}
+
+// Without clients.durations too, a fast client of CO2 waits for the download of the version that its
+// commit made.
+func TestCO2IsOneVersionBehindOnACluster(t *testing.T) {
+	cfg := loadConfig(t, small, "aggregate={kind: co2}", "clients.concurrency=6", "stop.versions=12")
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, cfg, 1)
+		l.begin(map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}})
+		l.end()
+		if s := l.summary("node-1").Staleness; s.Max != 1 {
+			t.Errorf("the staleness is %+v, want at most 1", s)
+		}
+	})
 }

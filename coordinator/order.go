@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"weir/aggregate"
+	"weir/client"
 	"weir/ledger"
 	"weir/replica"
 )
@@ -12,8 +13,8 @@ import (
 // update counts as arriving when its round has lasted the configured duration, regardless of when
 // its messages arrive. The leader proposes arrivals and ticks in that order and with those
 // timestamps. It waits for the next update in this order even if later updates are complete, and
-// does not advance time until every working client has its base model. A cluster therefore makes
-// the same decisions as the simulator.
+// does not advance time until every working client has its base model, and with a pipeline
+// that of its next round. A cluster therefore makes the same decisions as the simulator.
 
 // hasFixedDurations reports whether clients.durations fixes the duration of each round.
 func (n *node[T]) hasFixedDurations() bool { return len(n.cfg.Run.Clients.Durations) > 0 }
@@ -68,15 +69,25 @@ func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		return nil, false, 0
 	}
 	at, first := int64(aggregate.Never), uint32(0)
+	isPaced := client.IsPaced(s.Ledger.Rules(), l.n.cfg.Run.Aggregate.Policy, l.n.cfg.Run.Local.Pipeline, true)
 	for i := range uint32(len(s.Clients)) {
 		k := s.Ledger.Standing(i)
 		if !k.Awaited {
 			continue
 		}
-		if l.lastDownloadRoundByClient[i] < k.Seq {
+		newestRound, arrives := k.Seq, s.Clients[i].Assigned+s.Fleet.Compute(i, k.Seq)
+		if isPaced {
+			if u := l.earlyUpdates[clientRound{i, k.Seq}]; u == nil || u.report.Void == 0 { // a failing client may start no further round
+				newestRound++
+			}
+			if k.Seq > 1 { // the round began when the client's last update reached the ledger
+				arrives = max(s.Clients[i].Assigned, s.Clients[i].Arrived+s.Fleet.Compute(i, k.Seq))
+			}
+		}
+		if l.lastDownloadRoundByClient[i] < newestRound {
 			return nil, false, 0
 		}
-		if arrives := s.Clients[i].Assigned + s.Fleet.Compute(i, k.Seq); arrives < at {
+		if arrives < at {
 			at, first = arrives, i
 		}
 	}

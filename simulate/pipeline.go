@@ -34,7 +34,11 @@ type pipeline[T vec.Float] struct {
 }
 
 func (r *run[T]) newClient(id uint32) client.Client[T] {
-	return client.Client[T]{Codec: r.codec, Pipeline: r.config.Local.Pipeline, Memory: r.feedbackMemories.Take(id)}
+	depth := r.config.Local.Pipeline
+	return client.Client[T]{
+		Codec: r.codec, Pipeline: depth, Memory: r.feedbackMemories.Take(id),
+		Paced: client.IsPaced(r.replica.Ledger.Rules(), r.config.Aggregate.Policy, depth, len(r.config.Clients.Durations) > 0),
+	}
 }
 
 func (r *run[T]) startsFromPrediction() bool { return r.config.Local.Start == "predicted" }
@@ -44,7 +48,11 @@ func (r *run[T]) startsFromPrediction() bool { return r.config.Local.Start == "p
 func (r *run[T]) awaitRound(a ledger.Assignment) {
 	p := r.pipelines[a.Client]
 	p.Learn(protocol.Note{Seq: a.Seq, Base: a.Base, Awaited: true})
-	r.events.push(event{r.now, eventRoundAwaited, a.Client})
+	kind := uint8(eventRoundAwaited)
+	if p.Paced { // as on a cluster, an update that has waited ranks with those that arrive now
+		kind = eventUpdateArrived
+	}
+	r.events.push(event{r.now, kind, a.Client})
 	if p.downloadingVersion != nil {
 		p.nextAssignment = &a
 		return
@@ -67,6 +75,8 @@ func (r *run[T]) startDownload(a ledger.Assignment) {
 	r.replica.Journal.Communicated(took)
 	if p.currentVersion == nil {
 		p.idleSince, p.blockedUntil = r.now, r.now+took
+	} else if p.Paced && p.activeRound == nil {
+		p.blockedUntil = p.idleSince + r.networkWaitTime(p) + took
 	}
 	r.events.push(event{r.now + took, eventDownloadDone, a.Client})
 }
@@ -91,7 +101,7 @@ func (r *run[T]) finishDownload(id uint32) {
 // startPipelinedRound starts the client's next round if it holds a version and its pipeline has space.
 func (r *run[T]) startPipelinedRound(id uint32) {
 	p := r.pipelines[id]
-	if p.currentVersion == nil {
+	if p.currentVersion == nil || p.Paced && p.currentVersion.Number < p.MinBase(p.Newest()+1) {
 		return
 	}
 	seq, ok := p.Begin()
@@ -156,14 +166,23 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	if first := p.outbox[0]; first.seq == p.Over+1 && !first.updateRecalled { // only this upload blocks the client
 		p.blockedUntil = first.arrivalTime
 	}
+	if p.Paced && p.downloadingVersion != nil && len(p.Pending) <= p.Pipeline { // until the download ends
+		p.blockedUntil = aggregate.Never
+	}
 	r.startPipelinedRound(id)
 	return nil
 }
 
-// receivePipelinedUpdate records that the oldest update in transit has reached the coordinator.
+// receivePipelinedUpdate records that the oldest update in transit has reached the coordinator, if
+// it has, and submits the awaited update.
 func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
+	if p.Paced {
+		if r.startPipelinedRound(id); i < 0 || p.outbox[i].arrivalTime > r.now {
+			return r.deliverAwaitedUpdate(id)
+		}
+	}
 	f := p.outbox[i]
 	f.hasArrived = true
 	if f.updateRecalled {

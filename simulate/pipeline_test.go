@@ -10,6 +10,7 @@ import (
 
 	"weir/config"
 	_ "weir/internal/suite/seeded"
+	"weir/ledger"
 )
 
 // The worked example of docs/algorithms.md#co2. Version v is the paper's x_{v+1}: it has the
@@ -74,6 +75,30 @@ func TestCO2sSchedule(t *testing.T) {
 	}
 }
 
+// A fast client does not start from an older version while the right one downloads. The model is
+// therefore that of the paper's lockstep, which TestWorkedCO2 has by hand, at any speeds and links.
+func TestCO2IsOneVersionBehindAtAnySpeeds(t *testing.T) {
+	lockstep := simulated(t, "co2.yaml", "stop.versions=12").Summary.Theta
+	for _, fleet := range []string{"sigma: 2}, link: {latency: 1ms}", "sigma: 2}, link: {latency: 3s}", "sigma: 0.1}, link: {latency: 3s}"} {
+		r := &rows{}
+		cfg := load(t, "co2.yaml", "stop.versions=12", "clients={count: 2, speed: {kind: lognormal, "+fleet+"}")
+		result, err := Run(context.Background(), cfg, Options{Rows: r})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, u := range r.updates {
+			if u.Base != max(2, u.Seq)-2 {
+				t.Fatalf("%s: round %d of client %d starts from version %d", fleet, u.Seq, u.Client, u.Base)
+			}
+		}
+		for j, x := range result.Summary.Theta {
+			if math.Abs(x-lockstep[j]) > 1e-9 {
+				t.Errorf("%s: ends at %v, and in lockstep at %v", fleet, result.Summary.Theta, lockstep)
+			}
+		}
+	}
+}
+
 // SlowMo (Wang et al. 2020) is CO2 without the delay, the penalty and the clip: u = beta u + (x -
 // mean of the local models), x -= alpha u.
 func TestSlowMoIsASpecialCase(t *testing.T) {
@@ -98,7 +123,7 @@ func TestSlowMoIsASpecialCase(t *testing.T) {
 // What a pipeline does, client by client, whatever the speeds and the links: rounds follow one
 // another in order and never overlap; at most 1 + pipeline are begun and not settled; a client that
 // could compute does; the ledger gets every round once and in order; and the base is the newest
-// version that was there.
+// version that was there. Under a synchronous policy, a client also waits for its base to download.
 func TestPipelineKeepsItsPromises(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		kind := rapid.SampledFrom([]string{"co2", "fedavg", "fedfix", "fedbuff", "fedasync"}).Draw(t, "kind")
@@ -118,6 +143,10 @@ func TestPipelineKeepsItsPromises(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		isPaced := kind == "co2" || kind == "fedavg"
+		if isPaced && rapid.Bool().Draw(t, "as in 0.3.0") {
+			cfg, isPaced = cfg.UnderRules(ledger.RulesV4), false
+		}
 		r := &rows{}
 		result, err := Run(context.Background(), cfg, Options{Rows: r})
 		if err != nil {
@@ -128,6 +157,7 @@ func TestPipelineKeepsItsPromises(t *testing.T) {
 			published[v.Version] = v.Time
 		}
 		finished, settled, next, base := map[int][]float64{}, map[int][]float64{}, map[int]uint64{}, map[int]uint64{}
+		firstStart, downloaded := map[int]float64{}, map[int]float64{}
 		for _, u := range r.updates {
 			c := u.Client
 			if next[c]++; u.Seq != next[c] {
@@ -136,11 +166,20 @@ func TestPipelineKeepsItsPromises(t *testing.T) {
 			if u.Base < base[c] || published[u.Base] > u.Started {
 				t.Fatalf("client %d, round %d: began from version %d at %v, after version %d", c, u.Seq, u.Base, u.Started, base[c])
 			}
-			base[c] = u.Base
+			if base[c] = u.Base; u.Seq == 1 {
+				firstStart[c] = u.Started
+			}
 			if n := len(finished[c]); n > 0 {
 				could := finished[c][n-1]
 				if n > 1 {
 					could = max(could, settled[c][n-2])
+				}
+				if isPaced && u.Base != u.Seq-2 {
+					t.Fatalf("client %d, round %d: began from version %d", c, u.Seq, u.Base)
+				}
+				if isPaced && n > 1 { // downloads follow one another, and each takes as long as the first
+					downloaded[c] = max(downloaded[c], published[u.Base]) + firstStart[c]
+					could = max(could, downloaded[c])
 				}
 				if math.Abs(u.Started-could) > 1e-9 {
 					t.Fatalf("client %d, round %d: began at %v, could have at %v", c, u.Seq, u.Started, could)
@@ -203,11 +242,16 @@ func TestSlowLinkSetsThePace(t *testing.T) {
 		"aggregate.kind=co2", "outer={kind: co2}", "clients.count=4", "clients.concurrency=4", "clients.dropout=0",
 		"clients.speed={kind: fixed, median: 10ms}", "aggregate.weights=share", "stop.versions=50",
 	}
-	result, err := Run(context.Background(), load(t, "small.yaml", sets...), Options{Rows: r})
+	result, err := Run(context.Background(), load(t, "small.yaml", sets...).UnderRules(ledger.RulesV4), Options{Rows: r})
 	if err != nil {
 		t.Fatal(err)
 	}
 	u := r.updates[0]
+	// A paced client needs two versions for a download, a round and an upload, which took u.Arrived.
+	paced := simulated(t, "small.yaml", sets...).Summary
+	if per := paced.VirtualSeconds / 50; math.Abs(per/(u.Arrived/2)-1) > .05 || paced.Time.BlockedOnNetwork < .5 {
+		t.Errorf("paced: %v s a version, a cycle takes %v; time shares %+v", per, u.Arrived, paced.Time)
+	}
 	sending := float64(u.BytesUp) * 8 / 1e6
 	if per := result.Summary.VirtualSeconds / 50; per < sending || per > 1.2*sending {
 		t.Errorf("%v s a version, sending takes %v", per, sending)

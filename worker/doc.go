@@ -15,7 +15,8 @@
 // worker publishes the same bytes. A round whose file was not written never happened. Files are not
 // fsynced, since that can take longer than a round; a checksum detects a file that a power cut has
 // corrupted. Package client decides which round is next, and applies the outcomes of updates.
-// Pipelined clients start from the newest version that the worker has.
+// Pipelined clients start from the newest version that the worker has, unless they are paced
+// (client.IsPaced).
 //
 // Outcomes are not written when they arrive, but with the client's next update or when the worker
 // exits. After a crash the ledger repeats them: it remembers the last two outcomes of every client,

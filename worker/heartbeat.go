@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/client"
 	"weir/config"
 	"weir/internal/build"
 	"weir/internal/semantics"
@@ -210,10 +211,11 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.Log.Warn("a second process tried to join under this worker's name, and was refused",
 			zap.String("process", protocol.Place(g.answer.Rival)))
 	}
+	rules := w.Run.Ledger()
 	for _, c := range w.clients {
 		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
+		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
-	rules := w.Run.Ledger()
 	w.emaCoefficient = rules.Uptake()
 	w.pool.firstInFull.Store(rules.SendsFirstInFull())
 	w.pool.sendsAbsoluteStatistics.Store(rules.Rules.AveragesValues())

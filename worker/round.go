@@ -32,10 +32,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		if !ok {
 			return
 		}
-		c.round = &activeRound[T]{startedAt: now}
-		if seq == c.Seq { // any base will do for a round that is not assigned yet
-			c.round.minBaseVersion = c.Base
-		}
+		c.round = &activeRound[T]{startedAt: now, minBaseVersion: c.MinBase(seq)}
 	}
 	r := c.round
 	switch {
@@ -108,12 +105,12 @@ func (c *hostedClient[T]) recordSpeed(t *roundJob[T]) {
 }
 
 // acquireBaseModel takes the newest version as a round's base if it is new enough, and otherwise
-// starts a download. With a pipeline any version will do, since newer ones download in the
-// background.
+// starts a download. With a pipeline that is not paced any version will do, since newer ones
+// download in the background.
 func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool {
 	newest := w.models.newest
 	pipelined := w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion
-	if newest == nil || newest.Number < r.minBaseVersion && !pipelined {
+	if newest == nil || newest.Number < r.minBaseVersion && (c.Paced || !pipelined) {
 		if !c.inModelQueue {
 			c.inModelQueue = true
 			w.awaitingModel = append(w.awaitingModel, c)
