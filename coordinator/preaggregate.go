@@ -13,9 +13,9 @@ import (
 )
 
 // The leader pre-aggregates dense updates (ledger.Fold) and replicates only their sum. It buffers
-// updates only while that is unobservable, that is, while they trigger no assignment and no new
-// version, and it proposes them before any other entry that affects the ledger. The log therefore
-// has the same commands and timestamps as without pre-aggregation.
+// updates only while that is unobservable, that is, while they trigger no assignment, no new
+// version and no new deadline, and it proposes them before any other entry that affects the ledger.
+// The log therefore has the same commands and timestamps as without pre-aggregation.
 //
 // The leader decides on buffered updates speculatively, on a copy of the state taken once all
 // proposals are applied. Updates that arrive earlier are queued with their timestamps.
@@ -91,7 +91,7 @@ func (l *leader[T]) preAggregate(ctx context.Context) (time.Duration, error) {
 		if d.Commit != nil || d.Stopped != "" || len(f.summedUpdates) == maxUpdatesPerSum {
 			return time.Hour, l.proposeSum(ctx)
 		}
-		mustFlush = mustFlush || len(d.Assign) > 0 || len(d.Cancel) > 0
+		mustFlush = mustFlush || len(d.Assign) > 0 || len(d.Cancel) > 0 || f.sum.MovesDeadline()
 	}
 	if wait := time.Until(f.flushDeadline); wait > 0 && !mustFlush {
 		return wait, nil

@@ -19,6 +19,37 @@ import (
 	"weir/record"
 )
 
+// Pre-aggregation changes no decision and delays none, however a window closes. A recorded log turns
+// it off.
+func TestPreAggregationDelaysNoVersion(t *testing.T) {
+	for _, policy := range []string{
+		"{kind: fedavg}", "{kind: fedavg, quorum: 0.8}", "{kind: fedavg, quorum: 0.5, grace: 150ms}", "{kind: fedavg, deadline: 800ms}",
+		"{kind: fedbuff, size: 4}", "{kind: fedfix, window: 700ms}",
+	} {
+		cfg := loadConfig(t, `
+problem: {kind: none, dim: 5000}
+clients: {count: 8, concurrency: 0, speed: {kind: lognormal, median: 300ms, sigma: 1}, link: {latency: 2ms}}
+stop: {versions: 10}`, "aggregate="+policy)
+		var summaries [2]record.Summary
+		for i := range summaries {
+			synctest.Test(t, func(t *testing.T) {
+				l, counts := newLab(t, cfg, 1), newCounters()
+				l.tune = func(c *Config) { c.RecordFrames, c.counters = i == 0, counts }
+				l.begin(map[string][]uint32{"worker-1": {0, 1, 2, 3}, "worker-2": {4, 5, 6, 7}})
+				l.end()
+				if summaries[i] = l.summary("node-1"); (counts.preAggregatedUpdates.Load() == 0) != (i == 0) {
+					t.Errorf("%s: run %d has pre-aggregated %d updates", policy, i, counts.preAggregatedUpdates.Load())
+				}
+			})
+		}
+		plain, summed := summaries[0], summaries[1]
+		if summed.Updates != plain.Updates || math.Abs(summed.VirtualSeconds/plain.VirtualSeconds-1) > .02 {
+			t.Errorf("%s: %+v in %.2f s, and without pre-aggregation %+v in %.2f s", policy,
+				summed.Updates, summed.VirtualSeconds, plain.Updates, plain.VirtualSeconds)
+		}
+	}
+}
+
 // While the log has sums in place of updates, leaders and workers are killed and cut off. In the
 // end the model is the sum of the rounds that the record lists, each once, and no client has
 // skipped a round. WEIR_SEEDS sets the number of histories.

@@ -92,6 +92,9 @@ func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	return Trace{c.Norm, c.StatisticsNorm, frames[0].Epoch, frames[0].Step}, d
 }
 
+// Due returns the window's deadline after the pre-aggregated updates.
+func (f *Fold[T]) Due() int64 { return f.ledger.Due() }
+
 // Sum returns the window's sum including all pre-aggregated updates. It is valid until the next
 // Fork.
 func (f *Fold[T]) Sum() []T { return f.model.sum.materialise() }

@@ -89,6 +89,7 @@ func decodeFolded(b []byte) (f Folded, err error) {
 type Folder[T vec.Float] struct {
 	preAggregator *ledger.Fold[T]
 	entry         Folded
+	dueAtFork     int64
 }
 
 // Folds reports whether the run's updates can be pre-aggregated now.
@@ -100,7 +101,11 @@ func (s *State[T]) Folds() bool { return s.Problem != nil && s.Ledger.Started() 
 func (s *State[T]) Fork(f *Folder[T]) {
 	f.preAggregator = s.machine.Fork(f.preAggregator)
 	f.entry = Folded{Mark: f.preAggregator.Mark, Time: s.Time}
+	f.dueAtFork = s.Ledger.Due()
 }
+
+// MovesDeadline reports whether the batch changes when the window closes, as a quorum does.
+func (f *Folder[T]) MovesDeadline() bool { return f.preAggregator.Due() != f.dueAtFork }
 
 // Add pre-aggregates an update; see ledger.Fold.Add. If it returns a decision, the frames are no
 // longer needed.
