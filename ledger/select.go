@@ -1,8 +1,10 @@
 package ledger
 
 import (
+	"math"
 	"slices"
 
+	"weir/internal/semantics"
 	"weir/internal/wire"
 	"weir/selection"
 )
@@ -35,6 +37,9 @@ func (l *Ledger) updateClientStats(c Command, f inFlightRound) {
 	}
 	k := &l.clientStats[c.Client]
 	k.Loss, k.RMS, k.Cosine = c.Loss, c.RMS, c.Cosine
+	if c.RMS == 0 && !math.IsNaN(c.Loss) && semantics.Has(l.Rules(), semantics.LossForUnknownRMS) { // 0 means unknown
+		k.RMS = math.Abs(c.Loss)
+	}
 	if took := c.Time - f.assignTime; took > 0 {
 		k.Duration = float64(took) / 1e9
 	}
