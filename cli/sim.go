@@ -15,6 +15,7 @@ import (
 	"weir/internal/dirlock"
 	"weir/internal/supervise"
 	"weir/problem"
+	"weir/problem/program"
 	"weir/record"
 	"weir/report"
 	"weir/simulate"
@@ -201,7 +202,7 @@ func (c *simCmd) openRun() (*folderRun, error) {
 	if c.Config == "" {
 		return nil, console.Usagef("which config? Try: weir sim quickstart")
 	}
-	cfg, err := loadConfig(c.Config, c.Set)
+	cfg, err := c.loadNewConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -210,6 +211,19 @@ func (c *simCmd) openRun() (*folderRun, error) {
 		return nil, err
 	}
 	return beginRun(cfg, folder)
+}
+
+// loadNewConfig loads the config of a new run. A trainer that has started weir is that run's problem.
+func (c *simCmd) loadNewConfig() (config.Config, error) {
+	isProgram := func(cfg config.Config) bool { _, is := cfg.Problem.Config.(program.Config); return is }
+	cfg, err := loadConfig(c.Config, c.Set)
+	if _, unreadable := config.ReadFile(c.Config); len(c.Attach) == 0 || unreadable != nil || err == nil && isProgram(cfg) {
+		return cfg, err
+	}
+	if cfg, err = config.LoadOver([]string{"problem.kind=program"}, c.Config, c.Set); err == nil && !isProgram(cfg) {
+		err = cfg.Fault("problem.kind", "would not train the trainer that weir.simulate was given: remove the section problem")
+	}
+	return cfg, err
 }
 
 // beginRun creates the record of a new run in its folder.

@@ -364,6 +364,10 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweepSpec, runs []*reco
 		}
 	}
 	if !c.Quiet && !c.JSON {
+		if a, b := findRunsWithOneModel(runs); a != nil {
+			fmt.Fprintf(term.Err, "weir: %s and %s end with the same model, bit for bit: their settings differ in nothing that training uses\n",
+				filepath.Base(a.Dir), filepath.Base(b.Dir))
+		}
 		fmt.Fprintf(term.Err, "%s shows more: open it in a browser\n", page)
 	}
 	return nil
@@ -483,4 +487,17 @@ func (p *sweepProgress) printNotice(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.display.printNotice(err.Error())
+}
+
+// findRunsWithOneModel returns the first two runs of one seed that have trained the same model, or nil.
+func findRunsWithOneModel(runs []*record.Loaded) (a, b *record.Loaded) {
+	byModel := map[string]*record.Loaded{}
+	for _, run := range runs {
+		key := fmt.Sprint(run.Summary.Seed, " ", run.Summary.ModelDigest)
+		if first := byModel[key]; first != nil && run.Summary.ModelDigest != "" && run.Summary.Versions > 0 {
+			return first, run
+		}
+		byModel[key] = run
+	}
+	return nil, nil
 }

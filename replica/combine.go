@@ -4,6 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
 
 	"weir/internal/wire"
 	"weir/ledger"
@@ -52,7 +56,39 @@ func (r *Run[T]) Window() problem.Window[T] {
 func (r *Run[T]) Combined(next []T, state []byte) *ledger.Decision {
 	now := r.Ledger.Draft().Time
 	r.Combining = Combining{State: state}
-	return r.tallyDecision(now, r.machine.Combine(next))
+	trained := r.Model.Trained()
+	proposesStatistics := len(next) > trained && !slices.Equal(next[trained:], r.Model.Statistics())
+	d := r.tallyDecision(now, r.machine.Combine(next))
+	if proposesStatistics && d.Commit != nil {
+		r.warnOfClampedBuffer(next)
+	}
+	return d
+}
+
+// normalisationPattern matches the statistics that the clamp exists for.
+var normalisationPattern = regexp.MustCompile(`(running|moving)_(mean|var|variance)$`)
+
+// warnOfClampedBuffer names the first buffer whose value is not the one that the aggregation program
+// returned, such as a control variate.
+func (r *Run[T]) warnOfClampedBuffer(returned []T) {
+	const subject, roundingError = "the aggregation function's result for ", 1e-4
+	if !r.Ledger.Rules().AveragesValues() ||
+		slices.ContainsFunc(r.Journal.Warnings, func(w string) bool { return strings.HasPrefix(w, subject) }) {
+		return
+	}
+	stored := r.Model.Exact()
+	for _, t := range r.Problem.Tensors {
+		if t.Role != problem.Mean || normalisationPattern.MatchString(t.Name) {
+			continue
+		}
+		for i := t.At; i < t.At+t.Size(); i++ {
+			if a, b := float64(returned[i]), float64(stored[i]); math.Abs(a-b) > roundingError*max(1, math.Abs(a)) {
+				r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf("%s%s was clamped to the range of the clients' values, "+
+					"from %.4g to %.4g: to keep it, make the tensor a parameter", subject, t.Name, a, b))
+				return
+			}
+		}
+	}
 }
 
 // On a cluster the leader runs the aggregation program and appends its result to the log. Entries

@@ -186,6 +186,10 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 		if !(a.ESS >= 0) || a.ESS > 0 && a.Samples == 0 {
 			return newProtocolError("reports an effective sample size of %g for %d samples", a.ESS, a.Samples)
 		}
+		if r.Steps > 0 && a.Steps > r.Steps && !p.run.MustOverlap {
+			p.warnOnce("steps", "local.steps_by_speed: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
+				"take round.steps steps, or remove the key", r.Client, r.Steps, a.Steps)
+		}
 		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state}
 		if p.SizedLater {
 			if report.Size = a.Own; a.Own < 1 {

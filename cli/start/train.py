@@ -23,7 +23,7 @@ class Points(weir.Trainer):
     def work(self, client, round):  # self.model holds the version to start from
         optimizer = torch.optim.SGD(self.model.parameters(), lr=round.local["lr"])
         losses = []
-        for batch in weir.batches(self.parts[client.id], 32, round.rng):
+        for batch in round.batches(self.parts[client.id]):  # follows local.batch and local.epochs
             loss = cross_entropy(self.model(self.x[batch]), self.y[batch])
             optimizer.zero_grad()
             loss.backward()

@@ -12,7 +12,9 @@ torch = pytest.importorskip("torch")
 from joins_habits import train
 
 import weir
+from weir import notices
 from weir.losses import Losses
+from weir.optimizers import Schedule
 from weir.running import binary
 
 SCRIPT = Path(__file__).parent / "trainers/joins_habits.py"
@@ -79,6 +81,30 @@ def test_habits(tmp_path, habit, steps, halves):
     expected = train(Alone(4 * steps, halves), habit).float().state_dict()
     for name, tensor in record.state_dict().items():
         torch.testing.assert_close(tensor, expected[name], rtol=1e-3, atol=1e-4)
+
+
+@pytest.mark.parametrize(
+    "rate, has_scheduler, applies, expected",
+    [
+        (0.08, True, None, 0.04),  # the script only prints the scheduled rate
+        (0.05, True, None, 0.05),  # its scheduler takes that rate
+        (0.01, False, None, 0.01),  # it derives its rate from that one
+        (0.08, False, True, 0.04),
+        (0.1, True, False, 0.1),
+    ],
+)
+def test_the_schedule_applies_once(rate, has_scheduler, applies, expected):
+    optimizer = torch.optim.SGD([torch.zeros(1, requires_grad=True)], lr=0.1)
+    if has_scheduler:
+        torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.8)
+    schedule = Schedule({"lr": 0.1}, applies)
+    schedule.note_rates(optimizer)
+    schedule.begin_round(0.05)
+    assert schedule.local["lr"] == 0.05
+    optimizer.param_groups[0]["lr"] = rate
+    schedule.apply(optimizer)
+    notices._pending.clear()
+    assert optimizer.param_groups[0]["lr"] == pytest.approx(expected)
 
 
 def test_a_layer_unfrozen_later_ends_the_run(tmp_path):

@@ -228,3 +228,55 @@ def test_a_metric_may_be_better_in_neither_direction(config, tmp_path):
     Sized.metrics = {"loss": "lower"}
     with pytest.raises(ValueError, match='must be "up", "down" or "neither"'):
         weir.simulate(Sized, config, out=tmp_path / "typo")
+
+
+class Pair(weir.Trainer):
+    """Clients 0 and 1 have a hundred times the others' loss. Every round takes 20 steps."""
+
+    statistics = ["variate"]
+
+    def start(self):
+        return {"x": np.zeros(2), "variate": np.zeros(1)}
+
+    def work(self, client, model, round):
+        trained = {name: values + 1 for name, values in model.items()}
+        return trained, weir.Report(10.0 if client < 2 else 0.1, 100, steps=20)
+
+    def evaluate(self, model):
+        return {"loss": 1 / (1 + model["x"][0])}
+
+
+@pytest.fixture
+def simulate_pair(tmp_path):
+    path = tmp_path / "pair.yaml"
+    path.write_text("clients: {count: 10, concurrency: 2}\naggregate: {kind: fedavg}\n")
+    return lambda more, **options: weir.simulate(
+        Pair, path, set={"stop.versions": np.int64(60), **more}, out=tmp_path / "run", **options
+    )
+
+
+def test_the_trainer_is_the_problem(simulate_pair):
+    with pytest.raises(RuntimeError, match=r"problem\.kind.*remove the section problem"):
+        simulate_pair({"problem.kind": "learn"})
+    assert simulate_pair({}).model()["x"][0] == pytest.approx(60)
+
+
+def test_selection_follows_the_loss_without_rms(simulate_pair):
+    clients = simulate_pair({"selection.kind": "heteroselect"}).updates()["client"]
+    assert np.mean(clients < 2) > 0.4  # their share of all clients is 0.2
+
+
+def test_ignored_steps_are_named(simulate_pair, capsys):
+    simulate_pair({"local.steps_by_speed": 20})
+    assert "local.steps_by_speed: client" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("factor, warns", [(0.2, True), (1, False)])
+def test_a_clamped_buffer_is_named(simulate_pair, factor, warns):
+    def rule(model, updates, state):
+        step = updates.delta.mean(axis=0)
+        step[updates.part["variate"]] *= factor
+        return model + step
+
+    warnings = simulate_pair({}, combine=rule).summary.get("warnings")
+    assert ("result for variate was clamped" in str(warnings)) == warns

@@ -67,3 +67,23 @@ def test_trainers_name_files_and_key_caches_by_the_client():
     process.work(0, process.work(0).state)
     process.worker.validate(process.slot, 0)
     assert seen == {0: [("0", True), ("0", True), ("0", False)]}
+
+
+@pytest.mark.parametrize(
+    "epochs, steps, batch, sizes",
+    [
+        (1, 0, 4, [4, 4, 2]),
+        (1.5, 0, 4, [4, 4, 2, 4, 1]),
+        (0, 4, 4, [4, 4, 2, 4]),
+        (2, 0, 0, [10, 10]),
+    ],
+)
+def test_a_rounds_batches_follow_the_config(epochs, steps, batch, sizes):
+    def make_round():
+        return weir.Round(0, 1, 0, 7, epochs, {"batch": batch}, steps)
+
+    got = list(make_round().batches(np.arange(10, 20)))
+    assert [len(b) for b in got] == sizes
+    first_epoch = weir.batches(np.arange(10, 20), batch or 10, make_round().rng)
+    assert np.array_equal(np.concatenate(got)[:10], np.concatenate(list(first_epoch)))
+    assert not list(make_round().batches(0))

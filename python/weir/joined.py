@@ -134,6 +134,7 @@ class Joined:
         metrics: Mapping[str, Literal["up", "down", "neither"]] | None = None,
         statistics: Sequence[str] = (),
         keep: Sequence[Any] | None = None,
+        apply_schedule: bool | None = None,
     ) -> None:
         """Loads the global model into a torch model, now and after every `every` steps.
 
@@ -169,6 +170,8 @@ class Joined:
                 as a scheduler, a GradScaler and a `weir.Cycle`. They are saved with every update,
                 and so are the optimisers, even if the list is empty. The script must then call
                 `step` after each iteration.
+            apply_schedule: Whether weir multiplies the learning rates by `local.schedule`. By
+                default it does, unless the script sets them from `run.local["lr"]`.
 
         """
         import torch
@@ -218,7 +221,7 @@ class Joined:
             **own,
             **self._module.start_use,
         )
-        self._schedule = Schedule(self.local)
+        self._schedule = Schedule(self.local, apply_schedule, self._rules)
         self.local = self._schedule.local
         self._optimizers = Optimizers(self._module, self._schedule, self._after_iteration)
         self._optimizers.attach(optimizers[0])

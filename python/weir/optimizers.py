@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -12,8 +13,9 @@ from torch.optim.optimizer import (
     register_optimizer_step_pre_hook,
 )
 
+from weir import semantics
 from weir.binding import Module
-from weir.notices import UnsupportedError
+from weir.notices import UnsupportedError, warn
 
 _MAX_WAIT_STEPS = 100  # steps to wait for an iteration's last optimiser, which may be discarded
 _MAX_FOREIGN_STEPS = 1000  # consecutive steps on a copy of the model before the run fails
@@ -175,13 +177,20 @@ class Schedule:
     Between steps the rates are the script's own, so its schedulers work as they do without weir.
     """
 
-    def __init__(self, local: Mapping[str, Any]) -> None:
+    def __init__(
+        self, local: Mapping[str, Any], applies: bool | None = None, rules: int = semantics.NEWEST
+    ) -> None:
         """Creates the schedule.
 
         Args:
             local: The config's `local` section.
+            applies: Whether weir scales the rates; None if the script has not said.
+            rules: The run's semantics version.
 
         """
+        self._applies = applies
+        self._knows_schedulers = rules in semantics.SCHEDULERS_KEEP_SCHEDULE
+        self._warned = False
         self.local = Settings(local)
         """The config's `local` section, with this round's learning rate as `lr`."""
         self.factor = 1.0
@@ -222,9 +231,30 @@ class Schedule:
             rate = group.get("lr")
             if rate is None or id(group) in self._unscaled:
                 continue
-            if not (self.local.lr_was_read and rate != self._first_rates.get((id(optimizer), i))):
+            if self._must_scale(group, self._first_rates.get((id(optimizer), i))):
                 self._unscaled[id(group)] = group, rate
                 group["lr"] = rate * self.factor
+
+    def _must_scale(self, group: dict[str, Any], first_rate: Any) -> bool:
+        if self._applies is not None:
+            return self._applies
+        rate = group["lr"]
+        if not self.local.lr_was_read or rate == first_rate:
+            return True
+        scheduled = [dict.get(self.local, "lr"), self.factor * (first_rate or 0)]
+        if not self._knows_schedulers or any(
+            math.isclose(rate, s, rel_tol=1e-6) for s in scheduled
+        ):
+            return False
+        has_scheduler = "initial_lr" in group  # every torch scheduler sets it
+        if not self._warned:
+            self._warned = True
+            warn(
+                'local.schedule: the script reads run.local["lr"] and changes its rate, so '
+                f"weir {'also applies' if has_scheduler else 'does not apply'} the schedule: "
+                "state it with run.attach(..., apply_schedule=True) or False"
+            )
+        return has_scheduler
 
     def undo(self) -> None:
         """Restores the optimisers' own learning rates."""

@@ -98,7 +98,7 @@ def simulate(
 
     Args:
         trainer: A `Trainer` subclass, or an instance of one.
-        config: Path of the YAML config.
+        config: Path of the YAML config. It needs no section `problem`.
         set: Config overrides by key, such as `{"stop.versions": 10}`.
         out: The run folder; by default runs/NAME-N.
         data: The folder of data sets.
@@ -113,9 +113,11 @@ def simulate(
     """
     if os.name != "posix":
         raise RuntimeError("trainers need Linux or macOS: on Windows, run this program in WSL")
+    if isinstance(config, Mapping):
+        raise TypeError("config is the path of a YAML file: pass further keys as set={key: value}")
     command = [binary(), "sim", os.fspath(config), "--quiet"]
     for key, value in (set or {}).items():
-        command.append(f"--set={key}={json.dumps(value)}")  # JSON is YAML
+        command.append(f"--set={key}={json.dumps(value, default=_to_plain)}")  # JSON is YAML
     if combine is not None:
         command += ["--set=aggregate.combine=program", "--set=aggregate.command=[]"]
     command += [f"--out={os.fspath(out)}"] if out is not None else []
@@ -155,6 +157,15 @@ def simulate(
     if not folder:
         raise RuntimeError(error_output or f"weir ended with status {host.returncode}")
     return read(folder)
+
+
+def _to_plain(value: Any) -> Any:
+    """Converts the value of a config key that JSON does not know, such as a NumPy number."""
+    if isinstance(value, os.PathLike):
+        return os.fspath(value)
+    if hasattr(value, "tolist"):
+        return value.tolist()
+    raise TypeError(f"set has a {type(value).__name__}: pass numbers, texts, lists and dicts")
 
 
 def _memory() -> int:

@@ -41,6 +41,8 @@ RANKS = _since(_RELEASE_030)
 
 RESTORED_TENSORS = _since(_RELEASE_040)
 """A frozen tensor that changes gets its initial values back, and does not end the run."""
+SCHEDULERS_KEEP_SCHEDULE = _since(_RELEASE_040)
+"""`local.schedule` applies to a script with its own scheduler, even if it reads the rate."""
 SEPARATE_STATISTICS = _since(_RELEASE_040)
 """An aggregation function computes the parameters without seeing the statistics."""
 

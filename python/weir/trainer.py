@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import chain, islice, repeat
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
@@ -131,6 +132,30 @@ class Round:
         """A generator seeded for this round."""
         return np.random.default_rng(self.seed)
 
+    def batches(
+        self, indices: NDArray[np.integer[Any]] | int
+    ) -> Iterator[NDArray[np.integer[Any]]]:
+        """Yields this round's shuffled mini-batches: `steps` of them, or those of `epochs` epochs.
+
+        The batch size is `local.batch`.
+
+        Args:
+            indices: The client's sample indices. An integer n stands for 0 to n-1.
+
+        """
+        count = int(indices) if isinstance(indices, int | np.integer) else len(indices)
+        size = self.local.get("batch") or count
+        epochs = (batches(indices, size, self.rng) for _ in repeat(None)) if count else ()
+        endless = chain.from_iterable(epochs)
+        if self.steps:
+            yield from islice(endless, self.steps)
+            return
+        remaining = max(1, round(self.epochs * count)) if count else 0
+        while remaining:
+            batch = next(endless)[:remaining]
+            remaining -= len(batch)
+            yield batch
+
 
 class _ReportFields(NamedTuple):
     loss: float | None
@@ -140,7 +165,7 @@ class _ReportFields(NamedTuple):
     steps: int = 0
     """Steps of the optimiser."""
     rms: float = 0.0
-    """Root mean square of the samples' losses; 0 if unknown. Oort's selection uses it."""
+    """Root mean square of the samples' losses, for client selection; with 0, `loss` is used."""
 
 
 class Report(_ReportFields):
@@ -176,7 +201,7 @@ class Report(_ReportFields):
             loss: Mean training loss; None if it was not measured.
             samples: Number of samples processed; a sample counts again in each epoch.
             steps: Number of optimiser steps.
-            rms: Root mean square of the per-sample losses, for Oort selection; 0 if unknown.
+            rms: Root mean square of the per-sample losses, for selection; with 0, `loss` is used.
             ess: Effective sample size, for `staleness.kind: ess`; 0 if samples have equal weight.
             metrics: Additional metrics by name.
             **more: Additional metrics as keywords, which are merged into `metrics`.
