@@ -79,7 +79,9 @@ func TestCO2sSchedule(t *testing.T) {
 // therefore that of the paper's lockstep, which TestWorkedCO2 has by hand, at any speeds and links.
 func TestCO2IsOneVersionBehindAtAnySpeeds(t *testing.T) {
 	lockstep := simulated(t, "co2.yaml", "stop.versions=12").Summary.Theta
-	for _, fleet := range []string{"sigma: 2}, link: {latency: 1ms}", "sigma: 2}, link: {latency: 3s}", "sigma: 0.1}, link: {latency: 3s}"} {
+	for _, fleet := range []string{
+		"sigma: 2}, link: {latency: 1ms}", "sigma: 2}, link: {latency: 3s}", "sigma: 0.1}, link: {latency: 3s}",
+	} {
 		r := &rows{}
 		cfg := load(t, "co2.yaml", "stop.versions=12", "clients={count: 2, speed: {kind: lognormal, "+fleet+"}")
 		result, err := Run(context.Background(), cfg, Options{Rows: r})

@@ -89,7 +89,7 @@ def test_ranks_must_attach_with_the_same_options(monkeypatch):
 def test_a_rank_repeats_an_evaluation_that_another_rank_needs():
     """Its own counters have not changed, but an evaluation has collective operations."""
     loads = []
-    counters = Module(make_model(), "mean", "float32").counters
+    counters = Module(make_model(), "mean", "float32").unsaved
     assert counters.measure(lambda: loads.append(1), lambda: {"a": 1}, lambda _: True) == {"a": 1}
     assert len(loads) == 3
 

@@ -82,6 +82,7 @@ class Module:
         reset = self._select("reset")
         self._generators = [b for b in reset if b.name.endswith("/seed_generator_state")]
         self.unsaved = UnsavedState([b for b in reset if self._is_counter(b)])
+        self.counters = self.unsaved  # its name in 0.3.0
         self.frozen = FrozenTensors(
             Constants(self._select("constant") if self.follows else [], resets=resets),
             self.unsaved,

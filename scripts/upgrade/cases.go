@@ -26,6 +26,7 @@ type runCase struct {
 	needsPython            bool
 	emulate                bool // rounds are short enough to run with --emulate
 	isSweep                bool
+	isNewOnly              bool // it is neither resumed nor run on a cluster
 }
 
 // args returns the flags with which a command reads the case.
@@ -70,7 +71,7 @@ func (p *releasePair) handWrittenCases() (cases []runCase, err error) {
 		c := runCase{
 			name: strings.TrimSuffix(file.Name, ".yaml"), configPath: filepath.Join(p.inputsDir, file.Name),
 			needsPython: strings.Contains(text, "[python,"), slow: strings.Contains(text, "# slow\n"),
-			skipClusterInShortMode: strings.Contains(text, "_torch.py"), emulate: true,
+			skipClusterInShortMode: strings.Contains(text, "_torch.py"), emulate: true, isNewOnly: strings.HasPrefix(file.Name, nearbyCasePrefix),
 		}
 		if err := os.WriteFile(c.configPath, file.Data, 0o666); err != nil {
 			return nil, err
@@ -120,8 +121,12 @@ func (p *releasePair) shippedCases() (cases []runCase, err error) {
 				return nil, err
 			}
 			if slowExamplePattern.MatchString(file) {
-				c.overrides = append(c.overrides, "problem.command=[python, trainer_numpy.py]",
-					"problem.folder="+p.inputsDir, "problem.dtype=float32")
+				command := "[python, trainer_numpy.py]"
+				if local, _ := sections["local"].(map[string]any); local["overlap"] != nil {
+					// Only a script can overlap, and without keep it loses its local steps at a restart.
+					command, c.slow, c.isNewOnly = "[python, trainer_torch.py, plain, join]", true, true
+				}
+				c.overrides = append(c.overrides, "problem.command="+command, "problem.folder="+p.inputsDir, "problem.dtype=float32")
 			}
 			cases = append(cases, c)
 		}

@@ -90,7 +90,7 @@ func (c *cluster) start(ctx context.Context, b build, name string) error {
 	}
 	args = append(args, "--config", cmp.Or(c.runCase.configPathWithoutStop, c.runCase.configPath),
 		"--cluster", "cluster.yaml", "--id", name, "--dir", name)
-	args = append(args, c.runCase.args("stop.versions=1000000")...)
+	args = append(args, c.runCase.args("stop.versions=100000")...)
 	p, err := b.commandInDir(c.dir).start(ctx, name+".log", b.binary(), args...)
 	if err == nil {
 		c.processes[name] = p

@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/rogpeppe/go-internal/txtar"
+	"github.com/xuri/excelize/v2"
 )
 
 var (
@@ -122,6 +124,7 @@ func generateData() map[string]string {
 		"splits/train splits/dev") {
 		files[name+".csv"] = generateTable("a,b,label", func(r sampleRow) string { r.b += float64(len(name)); return plain(r) })
 	}
+	files["plain.xlsx"] = generateWorkbook("patients", files["plain.csv"])
 	var play strings.Builder // a speaker with a thousand characters can be a client
 	for speaker := range 100 {
 		fmt.Fprintf(&play, "LORD %c%c:\n%s\n", 'A'+speaker/10, 'A'+speaker%10, strings.Repeat("Now is the winter of our discontent,\n", 32))
@@ -149,4 +152,19 @@ func generateImages(n int) (images, labels string) {
 		pixels, classes = append(pixels, image...), append(classes, byte(i%10))
 	}
 	return string(pixels), string(classes)
+}
+
+// generateWorkbook returns an Excel workbook whose only sheet has a table's cells, as text.
+func generateWorkbook(sheet, table string) string {
+	book := excelize.NewFile()
+	err := book.SetSheetName("Sheet1", sheet)
+	for i, line := range strings.Fields(table) {
+		cells := strings.Split(line, ",")
+		err = errors.Join(err, book.SetSheetRow(sheet, fmt.Sprint("A", i+1), &cells))
+	}
+	var file strings.Builder
+	if err = errors.Join(err, book.Write(&file)); err != nil {
+		panic(err) // the workbook is in memory
+	}
+	return file.String()
 }

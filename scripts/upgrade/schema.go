@@ -26,6 +26,10 @@ var prerequisiteSettings = map[string]settings{
 	"problem.kind=program":           {"problem.command": "[python, trainer_numpy.py]", "problem.processes": "1"},
 	"problem.label":                  {"problem.label": "label"},
 	"problem.clients":                {"problem.clients": "client", "problem.dataset": "csv:clients.csv"},
+	"problem.exclude":                {"problem.exclude": "[b]"},
+	"problem.sheet":                  {"problem.dataset": "xlsx:plain.xlsx"},
+	"clients.own_data=true":          {"problem.kind": "program", "problem.command": "[python, trainer_numpy.py]"},
+	"compress.memory=per-client":     {"compress.feedback": "ef21"},
 	"problem.missing=drop":           {"problem.dataset": "csv:unlabelled.csv"},
 	"problem.missing=mean":           {"problem.dataset": "csv:missing.csv"},
 	"problem.categories=columns":     {"problem.dataset": "csv:words.csv"},
@@ -58,7 +62,7 @@ var prerequisiteSettings = map[string]settings{
 }
 
 // placeholderConfigKeys are keys that the release adds to the examples of their neighbours.
-var placeholderConfigKeys = []string{"problem.start", "problem.label", "problem.clients", "checkpoint.best"}
+var placeholderConfigKeys = []string{"problem.start", "problem.label", "problem.clients", "problem.sheet", "problem.exclude", "checkpoint.best"}
 
 // schemaCases returns a config for each kind and switch of the release's schema, and one for each
 // other key.
@@ -115,6 +119,9 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 				name: name, configPath: filepath.Join(p.inputsDir, fmt.Sprintf("schema-%d.yaml", len(cases))),
 				skipClusterInShortMode: !isChoice || needsPython, skipResumeInShortMode: !isChoice, needsPython: needsPython, emulate: true,
 			}
+			if strings.Contains(text, "trainer_private.py") && key.Name != "privacy.kind" { // each process imports torch
+				c.slow, c.isNewOnly = true, true
+			}
 			if err := os.WriteFile(c.configPath, []byte(text), 0o666); err != nil {
 				return nil, err
 			}
@@ -137,6 +144,9 @@ func completeExample(example settings, key string) settings {
 		for _, needed := range []string{name, name + "=" + s[name]} {
 			maps.Copy(s, prerequisiteSettings[needed])
 		}
+	}
+	if s["privacy.kind"] == "sample" {
+		s["problem.kind"], s["problem.command"], s["problem.processes"] = "program", "[python, trainer_private.py]", "1"
 	}
 	if kind := s["problem.kind"]; (kind == "" || kind == "learn") && s["problem.dataset"] == "" {
 		s["problem.dataset"] = "csv:plain.csv"

@@ -89,7 +89,7 @@ func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 			continue
 		}
 		ref := &referenceSimulation{}
-		if strings.HasPrefix(c.name, nearbyCasePrefix) {
+		if c.isNewOnly {
 			add("new", false, func(ctx context.Context, dir string) ([]difference, error) { return p.compareNewRun(ctx, dir, c, ref) })
 			continue
 		}

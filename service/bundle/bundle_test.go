@@ -112,7 +112,8 @@ func TestALinkMustLeadToADataFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = CheckPathsConfined(cfg, data)
-	if text := fmt.Sprint(err); !strings.Contains(text, "is a link") || !strings.Contains(text, "datasets in site.yaml") || strings.Contains(text, disk) {
+	text := fmt.Sprint(err)
+	if !strings.Contains(text, "is a link") || !strings.Contains(text, "datasets in site.yaml") || strings.Contains(text, disk) {
 		t.Errorf("the message must name the link and the next step, and not the target: %v", err)
 	}
 	if err := CheckPathsConfined(cfg, data, disk); err != nil {

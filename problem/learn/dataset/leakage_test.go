@@ -142,14 +142,16 @@ func TestHeldOutNamesMustSetTablesApart(t *testing.T) {
 		if set, err := Open(name, Options{}); err != nil || set.Train.Len() != 4*len(files) || set.Test != nil {
 			t.Errorf("%s: %v, %v", names, set, err)
 		}
-		if set, err := Open(name, Options{HoldsOutByWord: true}); (err != nil) != (trainedIn030 == 0) || err == nil && set.Train.Len() != 4*trainedIn030 {
+		set, err := Open(name, Options{HoldsOutByWord: true})
+		if (err != nil) != (trainedIn030 == 0) || err == nil && set.Train.Len() != 4*trainedIn030 {
 			t.Errorf("%s as in 0.3.0: %v, %v", names, set, err)
 		}
 	}
 }
 
 func TestAColumnNamedForClassesHoldsClasses(t *testing.T) {
-	for column, wantClasses := range map[string]bool{"class": true, "Species": true, "class_id": true, "label": true, "days": false, "target": false} {
+	for i, column := range []string{"days", "target", "class", "Species", "class_id", "label"} {
+		wantClasses := i >= 2
 		table := makeTable("a,"+column, 240, func(i int) string { return fmt.Sprintf("%d.5,%d", i, i%(33+i%5)) })
 		name := "csv:" + writeTables(t, map[string]string{"t.csv": table})
 		if set, err := Open(name, Options{Label: column}); err != nil || set.IsRegression() == wantClasses {

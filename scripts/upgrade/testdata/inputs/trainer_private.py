@@ -20,5 +20,8 @@ class Line(weir.Trainer):
     def compute_losses(self, batch: list[torch.Tensor]) -> torch.Tensor:
         return (self.model(batch[0])[:, 0] - batch[1]).square()
 
+    def evaluate(self) -> dict[str, float]:
+        return {"loss": (self.model(torch.ones(2)) - 2).square().item()}
+
 
 weir.serve(Line)
