@@ -84,24 +84,26 @@ def test_habits(tmp_path, habit, steps, halves):
 
 
 @pytest.mark.parametrize(
-    "rate, has_scheduler, applies, expected",
+    "rate, reads_first, has_scheduler, applies, expected",
     [
-        (0.08, True, None, 0.04),  # the script only prints the scheduled rate
-        (0.05, True, None, 0.05),  # its scheduler takes that rate
-        (0.01, False, None, 0.01),  # it derives its rate from that one
-        (0.08, False, True, 0.04),
-        (0.1, True, False, 0.1),
+        (0.08, False, True, None, 0.04),  # the script only prints the scheduled rate
+        (0.05, False, True, None, 0.05),  # its scheduler has taken that rate
+        (0.01, True, True, None, 0.01),  # it derives its rate from that one
+        (0.01, True, False, None, 0.01),
+        (0.08, True, False, True, 0.04),
+        (0.1, False, True, False, 0.1),
     ],
 )
-def test_the_schedule_applies_once(rate, has_scheduler, applies, expected):
+def test_the_schedule_applies_once(rate, reads_first, has_scheduler, applies, expected):
     optimizer = torch.optim.SGD([torch.zeros(1, requires_grad=True)], lr=0.1)
     if has_scheduler:
         torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.8)
     schedule = Schedule({"lr": 0.1}, applies)
     schedule.note_rates(optimizer)
     schedule.begin_round(0.05)
-    assert schedule.local["lr"] == 0.05
+    assert not reads_first or schedule.local["lr"] == 0.05
     optimizer.param_groups[0]["lr"] = rate
+    assert schedule.local["lr"] == 0.05
     schedule.apply(optimizer)
     notices._pending.clear()
     assert optimizer.param_groups[0]["lr"] == pytest.approx(expected)

@@ -154,7 +154,7 @@ class FrozenTensors:
 
 def _is_trained(tensor: torch.Tensor) -> bool:
     """Returns whether a tensor takes gradients and was written to. A fresh deep copy was not."""
-    return tensor.is_leaf and tensor.requires_grad and tensor._version > 0
+    return bool(tensor.is_leaf and tensor.requires_grad and tensor._version > 0)
 
 
 def _explain_change(bound: Bound, index: Index) -> str:

@@ -155,10 +155,17 @@ class Settings(dict[str, Any]):
     """The section `local` of the config, which notes whether the script has read `lr`."""
 
     lr_was_read = False
+    on_read: Callable[[], None] | None = None
 
     def __getitem__(self, key: str) -> Any:
-        self.lr_was_read |= key == "lr"
+        if key == "lr":
+            self.lr_was_read = True
+            if self.on_read is not None:
+                self.on_read()
         return super().__getitem__(key)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)  # a saved copy must not hold the optimiser
 
     def get(self, key: str, default: Any = None) -> Any:
         """Returns a setting, or the default.
@@ -169,6 +176,40 @@ class Settings(dict[str, Any]):
 
         """
         return self[key] if key in self else default
+
+
+class _RateReads:
+    """Tells a script that only reads the scheduled rate from one that derives its own from it.
+
+    A rate that was set before the read cannot depend on it.
+    """
+
+    def __init__(self) -> None:
+        self.optimizer: Any = None
+        self._rates_at_read: dict[tuple[int, int], float] = {}  # at the first read since a step
+        self._derived_rates: dict[tuple[int, int], float] = {}
+        self._derived_in_round: set[tuple[int, int]] = set()
+
+    def record_read(self) -> None:
+        for i, group in enumerate(self.optimizer.param_groups if self.optimizer else ()):
+            self._rates_at_read.setdefault((id(self.optimizer), i), float(group.get("lr") or 0))
+
+    def may_have_set(self, key: tuple[int, int], rate: float) -> bool:
+        if key[0] != id(self.optimizer) or key in self._derived_in_round:
+            return True
+        return rate == self._derived_rates.get(key) or rate != self._rates_at_read.get(key, rate)
+
+    def record_derived(self, key: tuple[int, int], rate: Any) -> None:
+        self._derived_rates[key] = float(rate)
+        self._derived_in_round.add(key)
+
+    def end_step(self, optimizer: Any) -> None:
+        if optimizer is self.optimizer:
+            self._rates_at_read.clear()
+
+    def begin_round(self) -> None:
+        self._rates_at_read.clear()
+        self._derived_in_round.clear()
 
 
 class Schedule:
@@ -194,6 +235,8 @@ class Schedule:
         self.local = Settings(local)
         """The config's `local` section, with this round's learning rate as `lr`."""
         self.factor = 1.0
+        self._reads = _RateReads()
+        self.local.on_read = self._reads.record_read
         self._base_lr = local.get("lr")
         self._first_rates: dict[tuple[int, int], Any] = {}
         self._unscaled: dict[int, tuple[dict[str, Any], Any]] = {}
@@ -208,6 +251,7 @@ class Schedule:
         if lr is not None and self._base_lr:
             self.local["lr"], self.factor = lr, lr / self._base_lr
             self.local.lr_was_read = False
+            self._reads.begin_round()
 
     def note_rates(self, optimizer: Any) -> None:
         """Remembers the rates with which an optimiser was attached.
@@ -216,6 +260,7 @@ class Schedule:
             optimizer: The torch optimiser.
 
         """
+        self._reads.optimizer = optimizer
         # Groups are known by their index, since load_state_dict replaces them.
         groups = enumerate(optimizer.param_groups)
         self._first_rates = {(id(optimizer), i): group.get("lr") for i, group in groups}
@@ -231,30 +276,32 @@ class Schedule:
             rate = group.get("lr")
             if rate is None or id(group) in self._unscaled:
                 continue
-            if self._must_scale(group, self._first_rates.get((id(optimizer), i))):
+            if self._must_scale((id(optimizer), i), group):
                 self._unscaled[id(group)] = group, rate
                 group["lr"] = rate * self.factor
+        self._reads.end_step(optimizer)
 
-    def _must_scale(self, group: dict[str, Any], first_rate: Any) -> bool:
+    def _must_scale(self, key: tuple[int, int], group: dict[str, Any]) -> bool:
         if self._applies is not None:
             return self._applies
-        rate = group["lr"]
+        rate, first_rate = group["lr"], self._first_rates.get(key)
         if not self.local.lr_was_read or rate == first_rate:
             return True
-        scheduled = [dict.get(self.local, "lr"), self.factor * (first_rate or 0)]
-        if not self._knows_schedulers or any(
-            math.isclose(rate, s, rel_tol=1e-6) for s in scheduled
-        ):
+        if not self._knows_schedulers:
             return False
+        scheduled = [dict.get(self.local, "lr", 0.0), self.factor * (first_rate or 0)]
+        is_scheduled = any(math.isclose(rate, s, rel_tol=1e-6) for s in scheduled)
         has_scheduler = "initial_lr" in group  # every torch scheduler sets it
-        if not self._warned:
+        if has_scheduler and not is_scheduled and not self._reads.may_have_set(key, float(rate)):
+            return True
+        self._reads.record_derived(key, rate)
+        if has_scheduler and not is_scheduled and not self._warned:
             self._warned = True
             warn(
-                'local.schedule: the script reads run.local["lr"] and changes its rate, so '
-                f"weir {'also applies' if has_scheduler else 'does not apply'} the schedule: "
-                "state it with run.attach(..., apply_schedule=True) or False"
+                'local.schedule: the script changes its rate after reading run.local["lr"], so '
+                "weir does not apply the schedule: state it with attach(apply_schedule=...)"
             )
-        return has_scheduler
+        return False
 
     def undo(self) -> None:
         """Restores the optimisers' own learning rates."""

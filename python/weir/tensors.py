@@ -27,7 +27,8 @@ class Place(NamedTuple):
     @property
     def table(self) -> dict[str, Any]:
         """The module's parameters or buffers, by key."""
-        return self.owner._parameters if self.is_parameter else self.owner._buffers
+        table: dict[str, Any] = self.owner._parameters if self.is_parameter else self.owner._buffers
+        return table
 
     def put(self, tensor: torch.Tensor) -> None:
         """Replaces the tensor in its module.

@@ -208,6 +208,7 @@ class Report(_ReportFields):
 
         """
         merged = {**metrics, **more} if metrics else more
+        report: Report
         if cls is _SixFieldReport or (cls is Report and REPORTS_HAVE_SIX_FIELDS.get()):
             report = tuple.__new__(_SixFieldReport, (loss, samples, steps, rms, ess, merged))
         else:
