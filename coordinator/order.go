@@ -93,7 +93,7 @@ func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 	}
 	due := s.Ledger.Due()
 	switch {
-	case at == aggregate.Never && due == aggregate.Never:
+	case at == aggregate.Never && !s.Ledger.CanAdvanceByTime(): // without clients, empty windows would never end
 		return nil, false, 0
 	case due < at:
 		return nil, true, max(due, s.Time)
