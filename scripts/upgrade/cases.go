@@ -87,6 +87,11 @@ var slowExamplePattern = regexp.MustCompile(`^examples/(cifar10|classp|fashion-m
 
 var stopSectionPattern = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
 
+func (c *runCase) writeConfigWithoutStop(text []byte) error {
+	c.configPathWithoutStop = strings.TrimSuffix(c.configPath, ".yaml") + "-endless.yml"
+	return os.WriteFile(c.configPathWithoutStop, stopSectionPattern.ReplaceAll(text, nil), 0o666)
+}
+
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.
 func (p *releasePair) shippedCases() (cases []runCase, err error) {
 	inputs := os.DirFS(p.inputsDir)
@@ -116,8 +121,7 @@ func (p *releasePair) shippedCases() (cases []runCase, err error) {
 			if file == "configs/experiments/selection.yaml" { // its tables need the whole length
 				c.overrides = []string{"problem.model={kind: logistic}"}
 			}
-			c.configPathWithoutStop = strings.TrimSuffix(c.configPath, ".yaml") + "-endless.yml"
-			if err := os.WriteFile(c.configPathWithoutStop, stopSectionPattern.ReplaceAll(text, nil), 0o666); err != nil {
+			if err := c.writeConfigWithoutStop(text); err != nil {
 				return nil, err
 			}
 			if slowExamplePattern.MatchString(file) {

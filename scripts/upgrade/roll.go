@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -24,7 +25,16 @@ func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref
 	if err := c.startAll(ctx, p.old); err != nil {
 		return fmt.Errorf("the release fails on this case: %w", err)
 	}
-	for _, name := range []string{"worker-1", "node-1"} {
+	order := []string{"worker-1", "node-1"}
+	// With clients.durations and fedfix, a node of 0.1.0 answers nobody once its last worker has left.
+	config, err := os.ReadFile(rc.configPath)
+	if err != nil {
+		return err
+	}
+	if p.version == "0.1.0" && bytes.Contains(config, []byte("durations:")) && bytes.Contains(config, []byte("fedfix")) {
+		slices.Reverse(order)
+	}
+	for _, name := range order {
 		if err := c.restartWithBuild(ctx, p.current, name); err != nil {
 			return fmt.Errorf("after the upgrade of %s: %w", name, err)
 		}

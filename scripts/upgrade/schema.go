@@ -125,6 +125,11 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 			if err := os.WriteFile(c.configPath, []byte(text), 0o666); err != nil {
 				return nil, err
 			}
+			if key.Name == "stop.time" { // on a busy machine it would pass before the first upgrade
+				if err := c.writeConfigWithoutStop([]byte(text)); err != nil {
+					return nil, err
+				}
+			}
 			cases = append(cases, c)
 		}
 	}
