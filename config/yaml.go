@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"weir/internal/semantics"
 	"weir/kind"
 )
 
@@ -38,7 +39,8 @@ func (c Config) Written() []byte {
 // WrittenForSimulation is Written with the norm bound that a simulation uses. Its mark keeps the
 // bound's default for a cluster that is started from the file.
 func (c Config) WrittenForSimulation() []byte {
-	if c.BoundsSimulation() {
+	// The runs of one sweep must have equal settings, whichever release adds them.
+	if c.BoundsSimulation() || !semantics.Has(c.Rules(), semantics.RecordedNormBound) {
 		return c.Written()
 	}
 	const key = "\n  max_norm: "
