@@ -15,6 +15,7 @@ import (
 // slowTestsPattern are the release's tests that the short form leaves out: those that start large
 // frameworks again and again, or train for long.
 var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
+	`pytest/(binding|consortium|flower|join_habits|keep|kept|noise|overlap|pretrained|private|ranks|start)|` +
 	`example/(actors|cifar10|classp|fashion|graph|halpern|languages|lora|operators|personal|spirals))$`)
 
 // releaseTestChecks run the release's own tests against today's build.

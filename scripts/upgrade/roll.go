@@ -26,12 +26,12 @@ func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref
 		return fmt.Errorf("the release fails on this case: %w", err)
 	}
 	order := []string{"worker-1", "node-1"}
-	// With clients.durations and fedfix, a node of 0.1.0 answers nobody once its last worker has left.
+	// With clients.durations and fedfix, a node before 0.4.0 may answer nobody once its last worker has left.
 	config, err := os.ReadFile(rc.configPath)
 	if err != nil {
 		return err
 	}
-	if p.version == "0.1.0" && bytes.Contains(config, []byte("durations:")) && bytes.Contains(config, []byte("fedfix")) {
+	if !slices.Contains(p.earlierVersions, "0.3.0") && bytes.Contains(config, []byte("durations:")) && bytes.Contains(config, []byte("fedfix")) {
 		slices.Reverse(order)
 	}
 	for _, name := range order {
