@@ -71,7 +71,8 @@ func (p *releasePair) handWrittenCases() (cases []runCase, err error) {
 		c := runCase{
 			name: strings.TrimSuffix(file.Name, ".yaml"), configPath: filepath.Join(p.inputsDir, file.Name),
 			needsPython: strings.Contains(text, "[python,"), slow: strings.Contains(text, "# slow\n"),
-			skipClusterInShortMode: strings.Contains(text, "_torch.py"), emulate: true, isNewOnly: strings.HasPrefix(file.Name, nearbyCasePrefix),
+			skipClusterInShortMode: strings.Contains(text, "_torch.py"), emulate: true,
+			isNewOnly: strings.HasPrefix(file.Name, nearbyCasePrefix),
 		}
 		if err := os.WriteFile(c.configPath, file.Data, 0o666); err != nil {
 			return nil, err

@@ -31,7 +31,8 @@ func (p *releasePair) checkJoin(ctx context.Context, dir string, rc runCase, ref
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(p.earlierVersions, "0.3.0") && bytes.Contains(config, []byte("durations:")) && bytes.Contains(config, []byte("fedfix")) {
+	if !slices.Contains(p.earlierVersions, "0.3.0") &&
+		bytes.Contains(config, []byte("durations:")) && bytes.Contains(config, []byte("fedfix")) {
 		slices.Reverse(order)
 	}
 	for _, name := range order {
