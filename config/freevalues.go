@@ -1,7 +1,6 @@
 package config
 
 import (
-	"math"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -64,21 +63,4 @@ func parseScalarPreferringInts(text string) any {
 		return n
 	}
 	return parseScalarWithLargeInts(text)
-}
-
-// parseScalarFirstRelease converts an unquoted scalar as release 0.1.0 did.
-func parseScalarFirstRelease(text string) any {
-	if parseScalar(text) == nil {
-		return nil
-	}
-	if v, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return v
-	}
-	if v, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(v) && !math.IsInf(v, 0) {
-		return v
-	}
-	if text == "true" || text == "false" {
-		return text == "true"
-	}
-	return text
 }

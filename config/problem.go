@@ -15,6 +15,7 @@ import (
 	"weir/problem/program"
 	_ "weir/problem/quadratic" // registers its kind
 	_ "weir/problem/waterfill" // registers its kind
+	"weir/staleness"
 )
 
 // Problems register themselves in the order in which Go initialises their packages, which any new
@@ -92,7 +93,33 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	if c.Local.Schedule.Changes() {
 		r.Schedule = c.Local.Schedule.Factor
 	}
+	if semantics.Has(c.Rules(), semantics.UnreadKeyWarnings) {
+		r.ChangedLocalKeys = c.changedLocalKeys()
+		_, r.NeedsESS = c.Staleness.Rule.(staleness.ESS)
+	}
 	return r
+}
+
+// changedLocalKeys lists the keys that a trainer must read for the run to be what the user has asked
+// for. It compares values, because a worker's config may state every default.
+func (c Config) changedLocalKeys() (keys []string) {
+	l, defaults := c.Local, Default().Local
+	add := func(key string, isChanged bool) {
+		if isChanged {
+			keys = append(keys, "local."+key)
+		}
+	}
+	add("lr", l.LR != defaults.LR)
+	add("schedule", l.Schedule.Changes())
+	if c.Privacy.Enabled() { // privacy has defaults and a plan of its own for the amount of work
+		return keys
+	}
+	add("batch", l.Batch != defaults.Batch)
+	add("epochs", l.Epochs != defaults.Epochs && l.Epochs > 0)
+	add("steps", l.Steps > 0)
+	add("steps_by_speed", l.StepsBySpeed > 0)
+	add("budget", l.Budget > 0)
+	return keys
 }
 
 // addLocationToError adds to a *kind.Fault the location where its key was set. Other errors pass

@@ -81,13 +81,6 @@ func (c Config) WithDefaultsOf(rules ledger.Rules) (Config, error) {
 	return next, next.Validate()
 }
 
-// addV3Defaults adds the defaults that release 0.2.0 derived differently. C is s, resolved.
-func (s settings) addV3Defaults(c *Config) {
-	if c.hasCompressedRounds(s) && c.allowsUpdateMemory(s) { // under every outer optimiser
-		s.setIfMissing("aggregate.memory", "mean")
-	}
-}
-
 // policyKeys lists the keys that disabled the default policy in release 0.1.0, if any was set.
 var policyKeys = []string{
 	"aggregate.kind", "aggregate.window", "aggregate.weights", "aggregate.weight_cap", "staleness.kind",

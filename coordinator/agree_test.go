@@ -16,6 +16,7 @@ import (
 	"weir/config"
 	"weir/internal/agreement"
 	"weir/internal/suite"
+	"weir/internal/suite/cells"
 	"weir/record"
 	"weir/simulate"
 )
@@ -136,17 +137,17 @@ func requireAllCellsAgree(t *testing.T, pairwise bool) {
 		"problem={model: {kind: logistic}, partition: {kind: dirichlet, alpha: 0.5}}", "stop.versions=12", "evaluate.every=100",
 		"clients={count: 6, durations: [0.3, 0.5, 0.7, 1, 1.3, 2.9]}",
 	}
-	g, untested := newCellGenerator(base...)
+	g, untested := cells.NewGenerator(base...)
 	if want := []string{"local.overlap", "aggregate.weights=block"}; !slices.Equal(untested, want) {
 		t.Errorf("no valid config has %q, want only %q: extend prerequisites", untested, want)
 	}
-	for i, c := range g.generate(t, pairwise) {
+	for i, c := range g.Generate(t, pairwise) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
-			cfg, err := config.New(append(slices.Clone(base), c.sets()...)...)
+			cfg, err := config.New(append(slices.Clone(base), c.Sets()...)...)
 			if err == nil && cfg.Selection.Directed() && agreement.Check(cfg) != nil { // as the warning advises
 				c["selection.weights.diversity"] = "0"
-				cfg, err = config.New(append(slices.Clone(base), c.sets()...)...)
+				cfg, err = config.New(append(slices.Clone(base), c.Sets()...)...)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -154,7 +155,7 @@ func requireAllCellsAgree(t *testing.T, pairwise bool) {
 			if warning := agreement.Check(cfg); warning != nil {
 				t.Skip(warning)
 			}
-			t.Log(c.sets())
+			t.Log(c.Sets())
 			requireAgreement(t, cfg, 1, false)
 		})
 	}

@@ -95,9 +95,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	}
 	if e.Version != nil {
 		n.versionsSinceSnapshot++
-		if model := n.state.Model; !n.spills.Load() {
-			n.recentModelDeltas.add(e.Version.Version, model.Frames(n.recentModelDeltas.takeSpareBuffer()))
-		} else if err := n.deltaFiles.add(n.cfg.Dir, e.Version.Version, model.Delta(), model.Dense()); err != nil {
+		if err := n.versions.addDelta(n.state.Model, e.Version.Version); err != nil {
 			return err
 		}
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
@@ -110,7 +108,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.parametersOf); err != nil {
+	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.versions); err != nil {
 		return err
 	}
 	if e.Finished {

@@ -42,9 +42,9 @@ func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T]) error
 }
 
 // saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says
-// whether the run keeps its best model, and parametersOf reads a retained version.
+// whether the run keeps its best model, and versions reads a retained version.
 func (k *modelCheckpointer[T]) saveCheckpoints(
-	rec *record.Run, s *replica.State[T], e *replica.Effect, keepBest bool, parametersOf func(*ledger.Version[T]) ([]T, error),
+	rec *record.Run, s *replica.State[T], e *replica.Effect, keepBest bool, versions versionStore[T],
 ) error {
 	if rec == nil {
 		return nil
@@ -71,7 +71,7 @@ func (k *modelCheckpointer[T]) saveCheckpoints(
 		if i >= 0 {
 			x := held[i].X
 			if x == nil { // the version is in a file
-				x, err = parametersOf(held[i])
+				x, err = versions.readParameters(held[i])
 			}
 			if err == nil {
 				err = rec.Keep(s.Saved(x), best)

@@ -56,25 +56,6 @@ func (s *cachedDownload) readRange(buf []byte, offset, count int) []byte {
 	return b
 }
 
-// findPart splits the download into parts at frame boundaries, and returns the range of part k and
-// the number of parts. Workers of the first release download in such parts.
-func (s *cachedDownload) findPart(k int) (offset, count, parts int) {
-	if s.frameEnds == nil {
-		s.frameEnds = appendFrameEnds(nil, s.frames)
-	}
-	begin := 0
-	for i, end := range s.frameEnds {
-		if i+1 < len(s.frameEnds) && s.frameEnds[i+1]-begin <= maxDownloadPartBytes {
-			continue
-		}
-		if parts == k {
-			offset, count = begin, end-begin
-		}
-		begin, parts = end, parts+1
-	}
-	return offset, count, max(parts, 1)
-}
-
 // downloadProgress tracks one worker's progress through a download.
 type downloadProgress struct {
 	sentBytes   int       // bytes sent to the worker so far

@@ -145,28 +145,6 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 }
 
-// checkOversizedLocked raises an alarm for a client whose updates keep exceeding the norm bound,
-// and eventually excludes the client from the run.
-func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
-	x, forgiven := l.oversizedUpdates.recordDecision(client, why)
-	if forgiven {
-		l.n.alarms.SetOversizedAlarm(client, "", 0, false)
-	}
-	host := l.clientHosts.get(client)
-	if x == nil || host == nil || x.penaltyScore < oversizeAlarmScore || x.excludedProcess != "" {
-		return
-	}
-	// Never exclude a majority: if many clients exceed the bound, the bound itself may be wrong.
-	exclude := x.penaltyScore >= oversizeExclusionScore && 2*l.oversizedUpdates.excludedCount() < l.n.state.Ledger.Clients()-2
-	l.n.alarms.SetOversizedAlarm(client, host.name, x.refusedUpdates, exclude)
-	if exclude {
-		x.excludedProcess = host.process
-		l.departedClients = append(l.departedClients, clientLastSeen{client, l.n.state.Ledger.Mark()})
-		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
-			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", x.refusedUpdates))
-	}
-}
-
 // notifyMemoryResetLocked notifies all clients if the newest version reset the update memory. Their
 // rounds in progress still count.
 func (l *leader[T]) notifyMemoryResetLocked() {

@@ -9,8 +9,7 @@ import (
 )
 
 // recordExhaustedClientsLocked notes which of a worker's clients have used their privacy budgets,
-// and schedules a stop if no client is left that could train. A client that is merely absent may
-// return, so the run waits for it.
+// and schedules a stop if no client is left that could train.
 func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) {
 	if _, isSample := l.n.cfg.Run.Privacy.Sample(); !isSample {
 		return
@@ -35,15 +34,5 @@ func (l *leader[T]) canAnyClientTrain(state *ledger.Ledger) bool {
 			isExhausted[id] = true
 		}
 	}
-	// A present client that has no round is in a window that is not full, or it rests. Unless a deadline
-	// commits the window, the client waits for other clients.
-	canAdvance := !state.Started() || state.Sealed() || state.CanAdvanceByTime()
-	for id := range uint32(state.Clients()) {
-		standing, isRetired := state.Standing(id), state.Samples(id) == 0
-		mayReturn := !standing.Present && !isExhausted[id] && !isRetired && !l.failures.Aside(id)
-		if standing.Awaited || standing.Present && canAdvance || mayReturn {
-			return true
-		}
-	}
-	return false
+	return l.failures.CanAnyTrain(state, func(id uint32) bool { return isExhausted[id] })
 }

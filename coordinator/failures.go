@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/client"
+	"weir/internal/roster"
 	"weir/ledger"
 	"weir/replica"
 )
@@ -15,11 +15,12 @@ import (
 // error.
 const nonFiniteReason = "its loss or update was NaN or infinite"
 
-// failureTracker tracks consecutive failed rounds of each client on the leader.
+// failureTracker applies the roster's decisions on the leader.
 type failureTracker struct {
-	client.Failures
-	stopReason   string // why the run must stop; empty if it can continue
-	stopProposed bool   // the Stop command has been proposed
+	roster.Roster
+	excludedProcesses map[uint32]string // by client that was excluded for oversized updates: its worker process
+	stopReason        string            // why the run must stop; empty if it can continue
+	stopProposed      bool              // the Stop command has been proposed
 }
 
 // recordRoundResult records whether a client's round failed, and schedules a stop if all clients

@@ -164,7 +164,7 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 // appendFrame appends a verified frame to its update. Out-of-order frames are dropped, and the
 // cumulative acknowledgement tells the client where to resume (go-back-N).
 func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame, m protocol.Frame, size int) {
-	if u := in.spooledUpdates[f.Client]; u.isWaitingForLog() && u.process == host.process && u.seq == f.Seq {
+	if u := in.spooledUpdates[f.Client]; u != nil && u.buffer.isWaitingForLog() && u.process == host.process && u.seq == f.Seq {
 		// The log is slower than the worker's retransmission timeout, but nothing was lost.
 		in.l.n.chargeSender(host.name, frameTokenCost(size))
 		in.acknowledgeFrames(host, f, u)
@@ -180,9 +180,9 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 			return
 		}
 	}
-	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != u.frameCount() {
+	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != u.buffer.frameCount() {
 		in.l.n.chargeSender(host.name, frameTokenCost(size))
-		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > u.frameCount() {
+		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > u.buffer.frameCount() {
 			in.acknowledgeFrames(host, f, u)
 			return
 		}
@@ -196,19 +196,19 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 		u.receivedBytes += size
 		u.lastFrameTime = time.Now()
-		if err := u.appendFrame(m.Bytes); err != nil {
+		if err := u.buffer.appendFrame(m.Bytes); err != nil {
 			in.l.n.failOnSpillError(err)
 			in.dropPartialUpdate(f.Client)
 			return
 		}
 	}
-	if f.Fragments > 1 && (u.frameCount()%(protocol.MaxInFlight/4) == 0 || u.frameCount() == int(f.Fragments)) {
+	if f.Fragments > 1 && (u.buffer.frameCount()%(protocol.MaxInFlight/4) == 0 || u.buffer.frameCount() == int(f.Fragments)) {
 		in.acknowledgeFrames(host, f, u)
 	}
-	if u.frameCount() == int(f.Fragments) {
+	if u.buffer.frameCount() == int(f.Fragments) {
 		delete(in.partialUpdates, f.Client) // the leader loop releases the update's quota
-		if u.spool != nil {
-			in.spooledUpdates[f.Client] = &update{process: u.process, seq: u.seq, spool: u.spool}
+		if u.buffer.isWaitingForLog() {
+			in.spooledUpdates[f.Client] = &update{process: u.process, seq: u.seq, buffer: u.buffer}
 		}
 		in.sendToLeaderLoop(u)
 	}
@@ -237,9 +237,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 		reservedBytes: reserve, fromV3Worker: host.isV3Worker.Load(),
 	}
 	var err error
-	if f.Fragments == 1 || !in.l.n.spills.Load() {
-		u.frames = make([][]byte, 0, f.Fragments)
-	} else if u.spool, err = newSpool(in.l.n.cfg.Dir); err != nil {
+	if u.buffer, err = in.l.n.newUpdateBuffer(int(f.Fragments)); err != nil {
 		in.l.n.failOnSpillError(err)
 		in.l.bufferQuota.release(u)
 		return nil
@@ -275,7 +273,7 @@ func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.
 	n.mu.Unlock()
 	note.AckSeq = f.Seq
 	if u != nil && u.seq == f.Seq {
-		note.Received = uint32(u.frameCount())
+		note.Received = uint32(u.buffer.frameCount())
 	}
 	in.l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
 }

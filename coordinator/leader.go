@@ -47,7 +47,6 @@ type leader[T vec.Float] struct {
 	assignmentLatencyNanos    map[uint32]int64           // nanoseconds from proposing to applying each client's newest assignment
 	earlyUpdates              map[clientRound]*update    // complete updates that arrived before their assignment or out of order
 	preAggregator             preAggregator[T]
-	oversizedUpdates          oversizeTracker
 	failures                  failureTracker
 	clientsToNotify           map[uint32]bool                   // clients whose worker needs a notification
 	memoryEpoch               uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
@@ -137,7 +136,7 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		proposedRoundByClient:     map[uint32]uint64{},
 		assignmentLatencyNanos:    map[uint32]int64{},
 		earlyUpdates:              map[clientRound]*update{},
-		oversizedUpdates:          oversizeTracker{},
+		failures:                  failureTracker{excludedProcesses: map[uint32]string{}},
 		clientsToNotify:           map[uint32]bool{},
 		clockOffsets:              map[workerProcessKey]*clockOffset{},
 		updates:                   make(chan *update, 64),

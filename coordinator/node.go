@@ -80,14 +80,12 @@ type node[T vec.Float] struct {
 	restartErr       atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
 	startupStep      atomic.Value                 // a string that describes the current startup step
 	spills           atomic.Bool                  // the node keeps large buffers in files (spill.go); never reset
-	spilledVersions  spilledVersions[T]
 
 	mu                    sync.Mutex // guards the fields below
 	state                 *replica.State[T]
 	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
 	signedVersionCache    versionProof
-	recentModelDeltas     deltaRing  // deltas that lead to the newest versions
-	deltaFiles            deltaFiles // replaces recentModelDeltas if the node spills
+	versions              versionStore[T] // set once, when the problem is known
 	vectorReaders         vectorReaders
 	hasPlannedResources   bool
 	snapshotRequested     bool // a snapshot has been requested, and raft has not taken it yet
@@ -226,10 +224,10 @@ func (n *node[T]) sizeForModelLocked() {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
-	n.recentModelDeltas.reset(n.state.Model.Dense(), n.state.Ledger.Version()+1)
-	if n.deltaFiles = (deltaFiles{newestVersion: n.state.Ledger.Version()}); n.spills.Load() {
-		n.state.Model.StoreHeldVersions(n)
+	if n.versions == nil {
+		n.versions = n.newVersionStore()
 	}
+	n.versions.reset(n.state.Model, n.state.Ledger.Version())
 	if l := n.leader.Load(); l != nil {
 		l.bufferQuota.resize(n.state.Model.Dense())
 	}

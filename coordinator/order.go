@@ -44,10 +44,8 @@ func (l *leader[T]) proposeInOrder(ctx context.Context) error {
 // proposeUpdateAndWait proposes an update with the given timestamp, and waits until it is applied.
 func (l *leader[T]) proposeUpdateAndWait(ctx context.Context, u *update, now int64) error {
 	defer l.bufferQuota.release(u)
-	if u.spool != nil {
-		if err := l.proposeSpooledFrames(ctx, u, ctx.Err); err != nil {
-			return err
-		}
+	if err := l.proposeEarlyFrames(ctx, u, ctx.Err); err != nil {
+		return err
 	}
 	all := u.logEntries(now)
 	last := len(all) - 1

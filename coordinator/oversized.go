@@ -1,76 +1,43 @@
 package coordinator
 
 import (
+	"go.uber.org/zap"
+
+	"weir/internal/roster"
 	"weir/ledger"
-	"weir/protocol"
 )
 
-// A client whose updates often exceed aggregate.max_norm also harms the run with the updates that
-// stay just below the bound. The leader first raises an alarm for such a client, and then excludes
-// it.
-
-// oversizeTracker tracks the clients whose updates were refused for exceeding the norm bound.
-type oversizeTracker map[uint32]*oversizeRecord
-
-type oversizeRecord struct {
-	refusedUpdates  int
-	penaltyScore    int
-	excludedProcess string // the worker process at the time of exclusion; a new process readmits the client
-}
-
-// An oversized update adds penaltyPerOversizedUpdate to the client's score, and any other update
-// subtracts 1. A client is thus excluded after twenty oversized updates in a row, or later if
-// merely more than a quarter are oversized. The threshold is high because error feedback carries a
-// refused update over, so one bad update can inflate the next dozen.
-const (
-	penaltyPerOversizedUpdate = 3
-	oversizeAlarmScore        = 3 * penaltyPerOversizedUpdate
-	oversizeExclusionScore    = 20 * penaltyPerOversizedUpdate
-)
-
-// recordDecision scores the ledger's decision on a client's update. It returns the client's record
-// if the update was oversized, and reports whether the client's score has just returned to zero.
-func (o oversizeTracker) recordDecision(client uint32, why ledger.Reason) (x *oversizeRecord, forgiven bool) {
-	x = o[client]
-	if why == ledger.TooLarge {
-		if x == nil {
-			x = &oversizeRecord{}
-			o[client] = x
-		}
-		x.refusedUpdates++
-		x.penaltyScore += penaltyPerOversizedUpdate
-		return x, false
+// checkOversizedLocked raises an alarm for a client whose updates keep exceeding the norm bound,
+// and removes the client once the roster excludes it.
+func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
+	host := l.clientHosts.get(client)
+	if host == nil && why == ledger.TooLarge { // there is no process to exclude
+		return
 	}
-	if x == nil || x.excludedProcess != "" {
-		return nil, false
+	change := l.failures.RecordDecision(client, why, l.n.state.Ledger.Clients())
+	switch refused := l.failures.Oversized[client].Refused; change {
+	case roster.Unchanged:
+	case roster.Forgiven:
+		l.n.alarms.SetOversizedAlarm(client, "", 0, false)
+	case roster.Suspected:
+		l.n.alarms.SetOversizedAlarm(client, host.name, refused, false)
+	case roster.Excluded:
+		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
+		l.failures.excludedProcesses[client] = host.process
+		l.departedClients = append(l.departedClients, clientLastSeen{client, l.n.state.Ledger.Mark()})
+		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
+			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}
-	if x.penaltyScore--; x.penaltyScore <= 0 {
-		delete(o, client)
-		return nil, true
-	}
-	return nil, false
-}
-
-// excludedCount returns the number of excluded clients.
-func (o oversizeTracker) excludedCount() (n int) {
-	for _, x := range o {
-		if x.excludedProcess != "" {
-			n++
-		}
-	}
-	return n
 }
 
 // tryReadmit reports whether a client may rejoin the run. An excluded client may rejoin only from a
 // new worker process, which also clears its record.
-func (o oversizeTracker) tryReadmit(m protocol.Member, process string) (admitted, forgiven bool) {
-	x := o[m.Client]
-	if x == nil || x.excludedProcess == "" {
-		return true, false
+func (f *failureTracker) tryReadmit(client uint32, process string) (admitted, forgiven bool) {
+	excluded, isExcluded := f.excludedProcesses[client]
+	if !isExcluded || excluded == process {
+		return !isExcluded, false
 	}
-	if x.excludedProcess == process {
-		return false, false
-	}
-	delete(o, m.Client)
+	delete(f.excludedProcesses, client)
+	f.Readmit(client)
 	return true, true
 }

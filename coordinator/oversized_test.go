@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"weir/ledger"
-	"weir/protocol"
 )
 
 // A client whose updates are too large again and again is named and then left out, until its worker
@@ -34,10 +33,10 @@ func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the client is excluded") || len(l.departedClients) != 1 {
 		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.departedClients))
 	}
-	if admitted, _ := l.oversizedUpdates.tryReadmit(protocol.Member{}, "first"); admitted {
+	if admitted, _ := l.failures.tryReadmit(0, "first"); admitted {
 		t.Error("it comes back with the same process")
 	}
-	if admitted, forgiven := l.oversizedUpdates.tryReadmit(protocol.Member{}, "second"); !admitted || !forgiven {
+	if admitted, forgiven := l.failures.tryReadmit(0, "second"); !admitted || !forgiven {
 		t.Error("it does not come back with another process")
 	}
 }

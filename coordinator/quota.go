@@ -43,10 +43,12 @@ func (r *bufferQuota) reserve(worker string, bytes int) bool {
 	return true
 }
 
-// release releases the quota that an update has reserved, and deletes its spool. Calling it again
+// release releases the quota that an update has reserved, and closes its buffer. Calling it again
 // has no effect.
 func (r *bufferQuota) release(u *update) {
-	u.spool.close()
+	if u.buffer != nil {
+		u.buffer.close()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reservedBytes -= u.reservedBytes

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"weir/compress"
 	"weir/ledger"
@@ -77,7 +76,7 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	defer n.downloads.pauseIdleSourcesLocked()
 	o := protocol.Offer{Node: n.cfg.Node, Behind: true}
 	n.mu.Lock()
-	version, dense, hasProblem := uint64(0), n.state.Model.Dense(), n.state.Problem != nil
+	version, dense, hasProblem := uint64(0), n.state.Model.Dense(), n.state.Problem != nil && n.versions != nil
 	if hasProblem {
 		version = n.state.Model.Newest().Number
 	}
@@ -150,32 +149,7 @@ func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense 
 	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
-	if n.spills.Load() {
-		return n.spooledDeltaDownloadLocked(p, dense)
-	}
-	setPinned := func(pinned bool) (deltas [][]byte, ok bool) { // prevents the reuse of evicted buffers
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.recentModelDeltas.hasUnlockedReaders = pinned
-		return n.recentModelDeltas.deltasBetween(want.Have-1, version)
-	}
-	deltas, ok := setPinned(true)
-	defer setPinned(false)
-	size := 0
-	for _, s := range deltas {
-		size += len(s)
-	}
-	if !ok || size > dense {
-		return nil
-	}
-	if size <= min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes) {
-		return newCachedDownload(p, slices.Concat(deltas...))
-	}
-	frames := n.downloads.evictAndAllocateLocked(size, dense)
-	for _, s := range deltas {
-		frames = append(frames, s...)
-	}
-	return n.downloads.addLocked(p, frames)
+	return n.versions.openDeltas(p, min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes), dense)
 }
 
 // fullModelDownloadLocked returns the encoded full model of a version that is cached, is the
@@ -186,21 +160,13 @@ func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 	if s := n.downloads.findLocked(p); s != nil {
 		return s
 	}
-	if n.spills.Load() {
-		return n.encodeVersionLocked(version)
-	}
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	v := n.findVersionLocked(version)
-	if v == nil || n.spills.Load() { // the node may have learnt the model's size just now
+	versions := n.versions
+	n.mu.Unlock()
+	if versions == nil {
 		return nil
 	}
-	dense := n.state.Model.Dense()
-	frames, err := compress.AppendWhole(n.downloads.evictAndAllocateLocked(dense, dense), v.Number, v.X)
-	if err != nil { // the model is not finite, so the run is about to stop
-		return nil
-	}
-	return n.downloads.addLocked(p, frames)
+	return versions.openModel(version)
 }
 
 // findVersionLocked returns a version that is the newest or is being evaluated, and otherwise nil.

@@ -4,20 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"weir/compress"
-	"weir/ledger"
-	"weir/vec"
 )
 
 // With a large model a node keeps only the replicated state and the update that it is applying in
 // memory, and spills everything else to temporary files:
 //
-//   - updates while they arrive and wait for the log (spooledupdates.go),
-//   - versions that are still downloaded or evaluated after a commit has replaced them,
+//   - updates while they arrive and wait for the log (updatebuffer.go),
+//   - versions that are still downloaded or evaluated after a commit has replaced them (fileversions.go),
 //   - the deltas of compressed versions (spilleddownloads.go).
 //
 // The node also makes no copy for a snapshot or a digest: applying the log waits until they are
@@ -96,91 +93,6 @@ func (s *spool) close() {
 	if s != nil && !s.closed.Swap(true) {
 		_ = s.file.Close() // the content is no longer needed
 	}
-}
-
-// spilledVersions holds the files of the versions that a commit has replaced while they were held.
-type spilledVersions[T vec.Float] struct {
-	mu    sync.RWMutex // lock order: after node.mu
-	files map[*ledger.Version[T]]*os.File
-}
-
-// SaveVersion implements ledger.VersionStore. The caller holds node.mu.
-func (n *node[T]) SaveVersion(v *ledger.Version[T]) bool {
-	if n.vectorReaders.count > 0 {
-		return false
-	}
-	f, err := createSpillFile(n.cfg.Dir)
-	if err != nil {
-		n.failOnSpillError(err)
-		return false
-	}
-	if err := vec.Write(f, v.X); err != nil {
-		n.failOnSpillError(errors.Join(err, f.Close()))
-		return false
-	}
-	s := &n.spilledVersions
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.files == nil {
-		s.files = map[*ledger.Version[T]]*os.File{}
-	}
-	s.files[v] = f
-	return true
-}
-
-// DeleteVersion implements ledger.VersionStore.
-func (n *node[T]) DeleteVersion(v *ledger.Version[T]) {
-	s := &n.spilledVersions
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if f := s.files[v]; f != nil {
-		_ = f.Close() // the content is no longer needed
-		delete(s.files, v)
-	}
-}
-
-// has reports whether a held version is in a file.
-func (s *spilledVersions[T]) has(v *ledger.Version[T]) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.files[v] != nil
-}
-
-// readBytes fills dst with the little-endian parameters of a held version, from a byte offset on.
-func (s *spilledVersions[T]) readBytes(v *ledger.Version[T], dst []byte, offset int) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if f := s.files[v]; f != nil {
-		_, err := f.ReadAt(dst, int64(offset))
-		return err
-	}
-	width := vec.Size[T]()
-	copy(dst, vec.Bytes(v.X[offset/width : (offset+len(dst)+width-1)/width])[offset%width:])
-	return nil
-}
-
-// readValues fills dst with the parameters of a held version, from coordinate lo on.
-func (s *spilledVersions[T]) readValues(v *ledger.Version[T], dst []T, lo int) error {
-	var chunk [32 << 10]byte
-	for width := vec.Size[T](); len(dst) > 0; {
-		count := min(len(dst), len(chunk)/width)
-		if err := s.readBytes(v, chunk[:count*width], lo*width); err != nil {
-			return err
-		}
-		vec.Read(dst[:count], chunk[:count*width])
-		dst, lo = dst[count:], lo+count
-	}
-	return nil
-}
-
-// parametersOf returns the parameters of a held version, which do not change while it is held. A
-// node that spills returns a copy, because a commit may reuse the version's vector.
-func (n *node[T]) parametersOf(v *ledger.Version[T]) ([]T, error) {
-	if !n.spills.Load() {
-		return v.X, nil
-	}
-	x := make([]T, n.statusView.Load().problem.Dim)
-	return x, n.spilledVersions.readValues(v, x, 0)
 }
 
 // vectorReaders counts the background jobs that read the model's vectors without node.mu: a

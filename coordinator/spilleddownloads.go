@@ -30,6 +30,7 @@ var errVersionReplaced = errors.New("the node no longer has this version")
 // download it, so that a later commit need not write the version to a file.
 type versionEncoder[T vec.Float] struct {
 	n         *node[T]
+	store     *fileVersions[T]
 	number    uint64
 	model     *ledger.Model[T]   // the model that version belongs to
 	version   *ledger.Version[T] // nil while the version is not held
@@ -42,11 +43,9 @@ type versionEncoder[T vec.Float] struct {
 	framePlusOne int    // 1 + the index of that frame; 0 if there is none
 }
 
-// encodeVersionLocked adds the download of a full model to the cache. It returns nil if the node
-// lacks the version, or if the version is not finite. The caller must hold n.downloads.mu, and must
-// not hold n.mu.
-func (n *node[T]) encodeVersionLocked(number uint64) *cachedDownload {
-	e := &versionEncoder[T]{n: n, number: number}
+func (s *fileVersions[T]) openModel(number uint64) *cachedDownload {
+	n := s.n
+	e := &versionEncoder[T]{n: n, store: s, number: number}
 	if e.holdVersion() != nil {
 		return nil
 	}
@@ -91,7 +90,7 @@ func (e *versionEncoder[T]) encodeFrame(i int) error {
 	}
 	lo, hi := e.codec.Bounds(i)
 	e.values, e.framePlusOne = slices.Grow(e.values[:0], hi-lo)[:hi-lo], 0
-	err := e.n.spilledVersions.readValues(e.version, e.values, lo)
+	err := e.store.readValues(e.version, e.values, lo)
 	if err == nil {
 		e.frame, err = e.codec.AppendWholeFrame(e.frame[:0], e.number, i, e.values)
 	}
@@ -129,12 +128,12 @@ func (e *versionEncoder[T]) readFromFrame(dst []byte, i, offset int) error {
 	if offset < compress.HeaderSize {
 		dst, offset = dst[copy(dst, e.headers[i][offset:]):], compress.HeaderSize
 	}
-	return e.n.spilledVersions.readBytes(e.version, dst, lo*vec.Size[T]()+offset-compress.HeaderSize)
+	return e.store.readBytes(e.version, dst, lo*vec.Size[T]()+offset-compress.HeaderSize)
 }
 
 // pause keeps a version that is already in a file, in case a worker has lost its last piece.
 func (e *versionEncoder[T]) pause() {
-	if e.version != nil && !e.n.spilledVersions.has(e.version) {
+	if e.version != nil && !e.store.has(e.version) {
 		e.close()
 	}
 }
@@ -214,19 +213,18 @@ func (d *deltaFiles) deltasBetween(held, to uint64) (deltas spooledDeltas, ok bo
 	return slices.Clone(d.deltas[held-oldestBase : to-oldestBase]), true
 }
 
-// spooledDeltaDownloadLocked adds the download of the deltas in p to the cache. It returns nil if
-// they are no longer available. The caller must hold n.downloads.mu, and must not hold n.mu.
-func (n *node[T]) spooledDeltaDownloadLocked(p protocol.Part, modelBytes int) *cachedDownload {
+func (s *fileVersions[T]) openDeltas(p protocol.Part, _, modelBytes int) *cachedDownload {
+	n := s.n
 	n.mu.Lock()
-	deltas, ok := n.deltaFiles.deltasBetween(p.Have-1, p.Version)
+	deltas, ok := s.deltas.deltasBetween(p.Have-1, p.Version)
 	n.mu.Unlock()
 	if !ok {
 		return nil
 	}
 	var frameEnds []int
-	for _, s := range deltas {
+	for _, d := range deltas {
 		start := frameStart(frameEnds, len(frameEnds))
-		for _, end := range s.frameEnds {
+		for _, end := range d.frameEnds {
 			frameEnds = append(frameEnds, start+end)
 		}
 	}

@@ -340,7 +340,7 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 				break
 			}
 			var metrics problem.Metrics
-			x, err := n.parametersOf(v)
+			x, err := n.versions.readParameters(v)
 			if err == nil {
 				metrics, err = problem.Evaluate(ctx, n.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
 			}

@@ -3,10 +3,11 @@ package coordinator
 import (
 	"time"
 
+	"weir/client"
+	"weir/compress"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
-	"weir/selection"
 )
 
 // update is a client's update as the leader receives it. An invalid update has a fault and no
@@ -18,9 +19,9 @@ type update struct {
 	seq             uint64
 	baseVersion     uint64
 	report          protocol.Report
-	frames          [][]byte // the frames that are in memory
-	spool           *spool   // holds the frames if the node spills; otherwise nil
-	proposedFrames  int      // frames of the spool that precede frames, and are already proposed
+	buffer          updateBuffer // holds the frames until the update is proposed; nil if it is invalid
+	frames          [][]byte     // the frames that are proposed with the admission
+	proposedFrames  int          // frames that precede them, and are already proposed
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
 	fromV3Worker    bool   // see ledger.Command.FromV3Worker
@@ -33,19 +34,9 @@ type update struct {
 // admissionEntry returns the log entry that asks the ledger to admit the update, without the
 // frames.
 func (u *update) admissionEntry(now int64) *replica.Admission {
-	cosine := selection.Unknown()
-	if u.report.Cosine != nil {
-		cosine = *u.report.Cosine
-	}
-	return &replica.Admission{
-		Command: ledger.Command{
-			Kind: ledger.Admit, Time: now, Client: u.client, Seq: u.seq, Base: u.baseVersion, Samples: uint64(u.report.Samples),
-			Loss: u.report.TrainLoss(), RMS: u.report.RMS, Cosine: cosine, Norm: u.report.Norm,
-			Fault: u.rejectionReason, Why: u.trainerError,
-			Value: u.report.Effective(), Size: uint64(u.report.Size), FromV3Worker: u.fromV3Worker,
-		},
-		Report: u.report,
-	}
+	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report)
+	c.Fault, c.Why, c.FromV3Worker = u.rejectionReason, u.trainerError, u.fromV3Worker
+	return &replica.Admission{Command: c, Report: u.report}
 }
 
 // logEntries returns the update as log entries: its frames, with the admission in the last entry.

@@ -76,10 +76,8 @@ const minUpdateSpacing = int64(time.Microsecond)
 // timestampAndPropose timestamps an update and proposes it. A spooled update arrives when its
 // frames have been proposed.
 func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
-	if u.spool != nil {
-		if err := l.proposeSpooledFramesAndServe(ctx, u); err != nil {
-			return err
-		}
+	if err := l.proposeEarlyFramesAndServe(ctx, u); err != nil {
+		return err
 	}
 	l.lastUpdateTimestamp = max(l.nextTimestamp(), l.lastUpdateTimestamp+minUpdateSpacing)
 	l.lastTimestamp = l.lastUpdateTimestamp

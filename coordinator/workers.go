@@ -201,7 +201,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		case h.Leaving:
 			delete(l.joiningClients, m.Client)
 		case !state.Ledger.Standing(m.Client).Present:
-			admitted, forgiven := l.oversizedUpdates.tryReadmit(m, h.Process)
+			admitted, forgiven := l.failures.tryReadmit(m.Client, h.Process)
 			if admitted {
 				l.joiningClients[m.Client] = m
 			}

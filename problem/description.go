@@ -262,14 +262,6 @@ func (d *Description) Digest() string {
 	return shared.hashJSON() + d.Content
 }
 
-// FirstDigest returns the legacy digest of commit a58a892, which also covers the data summary.
-func (d *Description) FirstDigest() string {
-	legacy := *d
-	legacy.Unweighted, legacy.Private, legacy.Content = false, false, ""
-	legacy.Saved, legacy.HFConfig, legacy.Warnings = nil, "", nil
-	return legacy.hashJSON()
-}
-
 func (d *Description) hashJSON() string {
 	text, err := json.Marshal(d)
 	if err != nil {

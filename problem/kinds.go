@@ -74,6 +74,10 @@ type Run struct {
 	MustValidate bool
 	// PrivateSGD is the plan that every round must follow with privacy.kind: sample; otherwise nil.
 	PrivateSGD *PrivateSGD
+	// ChangedLocalKeys lists the keys of the section local that differ from their defaults.
+	ChangedLocalKeys []string
+	// NeedsESS is true if the staleness rule depends on the effective sample size of a round.
+	NeedsESS bool
 	Machine
 }
 

@@ -102,7 +102,7 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 	c := &checkpoint[T]{
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
 		Now: r.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.events, Tally: r.counters, Journal: r.replica.Journal,
-		Failures: r.failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.modelDirection,
+		Failures: r.roster.Failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.modelDirection,
 		Measured: r.clientStatesAtEvaluation, Validated: r.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
@@ -280,18 +280,18 @@ func (r *run[T]) restoreMemory(client uint32, b []byte) error {
 // saveFlight returns a flight's stored form. If the flight is unfinished, it also adds its base.
 func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
 	s := savedFlight[T]{
-		Client: f.client, Seq: f.seq, Base: f.baseVersion.Number, Round: f.round, Assigned: f.assignTime, Started: f.startTime,
+		Client: f.client, Seq: f.seq, Base: f.Base.Number, Round: f.Round, Assigned: f.assignTime, Started: f.startTime,
 		Finished: f.finishTime, Arrives: f.arrivalTime, Drops: f.dropoutTime, Downloaded: f.downloadedBytes,
 		Done: isDone, Here: f.hasArrived,
-		Void: f.updateRecalled, Density: f.density, Fault: f.failureReason,
+		Void: f.updateRecalled, Density: f.Density, Fault: f.failureReason,
 	}
 	if isDone {
-		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.compressionStats, f.directionCosine
+		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.measures.Stats, f.measures.Cosine
 	} else {
 		s.Start = f.startParams
-		c.bases[f.baseVersion.Number] = f.baseVersion.X
-		if f.direction != nil {
-			c.Toward[f.baseVersion.Number] = f.direction
+		c.bases[f.Base.Number] = f.Base.X
+		if f.Direction != nil {
+			c.Toward[f.Base.Number] = f.Direction
 		}
 	}
 	return s
@@ -321,11 +321,11 @@ func (r *run[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*flight[
 		return nil, fmt.Errorf("reading the checkpoint: the saved round of client %d does not match the client count or model size", s.Client)
 	}
 	f := &flight[T]{
-		client: s.Client, seq: s.Seq, baseVersion: r.replica.Model.Hold(base), round: s.Round, assignTime: s.Assigned, startTime: s.Started,
+		Plan:   client.Plan[T]{Round: s.Round, Base: r.replica.Model.Hold(base), Direction: from.directions[s.Base], Density: s.Density},
+		client: s.Client, seq: s.Seq, assignTime: s.Assigned, startTime: s.Started,
 		finishTime: s.Finished, arrivalTime: s.Arrives, dropoutTime: s.Drops, downloadedBytes: s.Downloaded,
 		hasArrived: s.Here, updateRecalled: s.Void, startParams: s.Start,
-		report: s.Report, compressionStats: s.Stats, density: s.Density, directionCosine: s.Cosine, failureReason: s.Fault,
-		direction: from.directions[s.Base],
+		report: s.Report, measures: client.Measures{Stats: s.Stats, Cosine: s.Cosine}, failureReason: s.Fault,
 	}
 	if !s.Done {
 		return f, nil
@@ -402,7 +402,7 @@ func (r *run[T]) restore(fromScratch bool) error {
 	}
 	r.checkpoints.checkpointExists = true
 	r.now, r.priorWallTime, r.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
-	r.replica.Journal, r.failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
+	r.replica.Journal, r.roster.Failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
 	r.replica.Aim() // the resumed config may have a different target
 	r.modelDirection = c.Newest
 	if c.Validated {

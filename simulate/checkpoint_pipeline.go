@@ -13,6 +13,7 @@ import (
 // savedPipeline is the stored state of a pipelined client. Unfinished rounds are recomputed.
 type savedPipeline[T vec.Float] struct {
 	Begun, Settled, Awaited uint64
+	Assigned, AssignedBase  uint64           // the newest assignment, which paced clients wait for
 	Busy                    []savedFlight[T] // at most one element
 	Out                     []savedFlight[T]
 	Unseen                  []savedProgress[T]
@@ -46,7 +47,7 @@ func (c *checkpoint[T]) savePipelines(r *run[T]) {
 	}
 	for i, p := range r.pipelines {
 		s := savedPipeline[T]{
-			Begun: p.Newest(), Settled: p.Over,
+			Begun: p.Newest(), Settled: p.Over, Assigned: p.Seq, AssignedBase: p.Base,
 			Held: keep(p.currentVersion), Before: keep(p.previousVersion), Fetching: keep(p.downloadingVersion),
 			Downloaded: p.downloadedBytes, Free: p.idleSince, Network: p.blockedUntil, Link: p.uplinkFreeTime,
 		}
@@ -118,6 +119,9 @@ func (r *run[T]) restorePipelines(c *checkpoint[T], from baseVersions[T]) error 
 // already in the open aggregation window.
 func (p *pipeline[T]) restoreClient(s savedPipeline[T]) {
 	p.Over, p.Seq, p.Awaited = s.Settled, cmp.Or(s.Awaited, s.Settled), s.Awaited > 0
+	if p.Paced {
+		p.Seq, p.Base = s.Assigned, s.AssignedBase
+	}
 	for seq := s.Settled + 1; seq+uint64(len(s.Busy)) <= s.Begun; seq++ {
 		u := &client.Update{Seq: seq}
 		for _, f := range p.outbox {

@@ -83,13 +83,22 @@ func TestNothingIsLost(t *testing.T) {
 		"{kind: sign, feedback: econtrol, eta: 0.05, memory: per-client, budget: 300B}",
 	} {
 		for _, policy := range policies {
-			t.Run(rule+" "+policy[0], func(t *testing.T) { conserves(t, append(policy, "compress="+rule)) })
+			t.Run(rule+" "+policy[0], func(t *testing.T) {
+				sets := slices.Concat(policy, []string{"compress=" + rule})
+				if policy[0] == "aggregate={kind: co2, weights: share}" {
+					conservesUnder(t, ledger.RulesV4, sets)
+					sets = append(sets, "clients.link.up=100bit") // a paced client has two updates pending only on a slow link
+				}
+				conserves(t, sets)
+			})
 		}
 	}
 }
 
-func conserves(t *testing.T, sets []string) *arrivals {
-	cfg := load(t, "lossy.yaml", append(sets, "aggregate.max_norm=0")...)
+func conserves(t *testing.T, sets []string) *arrivals { return conservesUnder(t, ledger.NewestRules, sets) }
+
+func conservesUnder(t *testing.T, rules ledger.Rules, sets []string) *arrivals {
+	cfg := load(t, "lossy.yaml", append(sets, "aggregate.max_norm=0")...).UnderRules(rules)
 	quadratic, err := cfg.OpenProblem(context.Background(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)

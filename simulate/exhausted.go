@@ -1,30 +1,32 @@
 package simulate
 
 import (
-	"slices"
-
+	"weir/internal/roster"
 	"weir/ledger"
 	"weir/replica"
 )
 
-// isBeyondBudget reports whether a round comes after the last one that privacy.rounds pays for. As on
-// a cluster, such a round never begins, and its client leaves.
 func (r *run[T]) isBeyondBudget(a ledger.Assignment) bool {
 	s, isSample := r.config.Privacy.Sample()
-	return isSample && a.Seq > uint64(s.Rounds)
+	return isSample && roster.IsBeyondBudget(a.Seq, s.Rounds)
 }
 
-// hasExhaustedClient reports whether any client has been assigned a round beyond its budget.
+// isExhausted reports whether a client has been assigned a round beyond its budget.
+func (r *run[T]) isExhausted(id uint32) bool {
+	return r.isBeyondBudget(ledger.Assignment{Seq: r.replica.Ledger.Standing(id).Seq})
+}
+
+// hasExhaustedClient reports whether any client is exhausted.
 func (r *run[T]) hasExhaustedClient() bool {
 	for id := range uint32(len(r.flights)) {
-		if r.isBeyondBudget(ledger.Assignment{Seq: r.replica.Ledger.Standing(id).Seq}) {
+		if r.isExhausted(id) {
 			return true
 		}
 	}
 	return false
 }
 
-// removeExhaustedClient lets a client without budget leave, and stops the run if it was the last.
+// removeExhaustedClient lets a client without budget leave, and stops the run if no other can train.
 func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if !r.replica.Ledger.Standing(client).Present {
 		return nil
@@ -32,12 +34,7 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if err := r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: client}); err != nil {
 		return err
 	}
-	for id := range uint32(len(r.flights)) {
-		if r.replica.Ledger.Standing(id).Present {
-			return nil
-		}
-	}
-	if r.replica.Ledger.Stopped() != "" || slices.ContainsFunc(r.events, func(e event) bool { return e.Kind == eventReconnect }) {
+	if r.replica.Ledger.Stopped() != "" || r.roster.CanAnyTrain(r.replica.Ledger, r.isExhausted) {
 		return nil
 	}
 	return r.applyAndExecute(ledger.Command{Kind: ledger.Stop, Time: r.now, Why: replica.StoppedByBudget})

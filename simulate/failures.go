@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weir/client"
+	"weir/internal/roster"
 	"weir/ledger"
 )
 
@@ -27,17 +28,26 @@ func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
 		return fmt.Errorf("the last %d updates were refused as too large, and no other is on its way; "+
 			"if they are sound, raise aggregate.max_norm (0 is no bound)", r.refusals.count)
 	}
-	r.failures.Note(f.client, f.failureReason != "")
+	r.recordSize(f.client, d.Reason)
+	r.roster.Note(f.client, f.failureReason != "")
 	switch {
 	case f.failureReason == "":
 		return nil
-	case r.opt.Warn != nil && f.failureReason != nonFiniteFailureMessage && r.failures.Total == 1:
+	case r.opt.Warn != nil && f.failureReason != nonFiniteFailureMessage && r.roster.Total == 1:
 		r.opt.Warn(fmt.Errorf("client %d failed in round %d: %w", f.client, f.seq, f.err))
 	}
-	if !r.failures.Hopeless(len(r.flights)) {
+	if !r.roster.Hopeless(len(r.flights)) {
 		return nil
 	}
 	return r.roundError(f)
+}
+
+// recordSize warns of a client that a cluster would exclude for its oversized updates.
+func (r *run[T]) recordSize(id uint32, why ledger.Reason) {
+	if r.roster.RecordDecision(id, why, len(r.flights)) == roster.Excluded && r.opt.Warn != nil {
+		r.opt.Warn(fmt.Errorf("a cluster would now exclude client %d, since %d of its updates have exceeded aggregate.max_norm; "+
+			"the simulation keeps it", id, r.roster.Oversized[id].Refused))
+	}
 }
 
 // refusalStreak counts the updates refused as too large since the last admitted update.
@@ -74,9 +84,9 @@ func (r *run[T]) roundError(f *flight[T]) error {
 	return fmt.Errorf("client %d, round %d: %w", f.client, f.seq, f.err)
 }
 
-// excludeIfFailing removes a client from the run if it has failed too often.
-func (r *run[T]) excludeIfFailing(id uint32) error {
-	if !r.failures.Aside(id) || !r.replica.Ledger.Standing(id).Present {
+// removeIfExcluded removes a client from the run if the roster has excluded it.
+func (r *run[T]) removeIfExcluded(id uint32) error {
+	if !r.roster.IsExcluded(id) || !r.replica.Ledger.Standing(id).Present {
 		return nil
 	}
 	if r.flights[id] != nil {
@@ -90,7 +100,7 @@ func (r *run[T]) stalledError() error {
 	if r.replica.Ledger.ClientsNeededForSeparation() > 0 {
 		return fmt.Errorf("clients that failed were set aside, and the run is %s", r.replica.Stall())
 	}
-	if len(r.failures.Row) == 0 {
+	if len(r.roster.Row) == 0 {
 		return errors.New("the simulation has stalled: no client is training and no deadline is pending")
 	}
 	return errors.New("every client has failed, and was set aside")

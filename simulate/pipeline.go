@@ -110,17 +110,14 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 	}
 	r.replica.Journal.Spent(0, r.networkWaitTime(p))
 	f := &flight[T]{
-		client: id, seq: seq, baseVersion: r.replica.Model.Hold(p.currentVersion), rawUpdate: make([]T, r.replica.Problem.Dim),
-		round:      r.newRound(id, seq, p.currentVersion.Number),
+		Plan:   r.newPlan(id, seq, p.currentVersion),
+		client: id, seq: seq, rawUpdate: make([]T, r.replica.Problem.Dim),
 		assignTime: p.idleSince, startTime: r.now, finishTime: r.now + r.fleet.Compute(id, seq),
 		dropoutTime: aggregate.Never, downloadedBytes: p.downloadedBytes,
 	}
 	if r.startsFromPrediction() {
 		f.startParams = make([]T, len(f.rawUpdate))
-		p.Prediction(r.config.Outer.Optimiser, p.currentVersion, p.previousVersion)(f.startParams)
-		if r.replica.Ledger.Rules().AveragesValues() { // a predicted variance could be negative
-			copy(r.codec.Statistics(f.startParams), r.codec.Statistics(p.currentVersion.X))
-		}
+		p.PredictStart(r.roundRules, r.config.Outer.Optimiser, p.currentVersion, p.previousVersion)(f.startParams)
 	}
 	p.activeRound, p.downloadedBytes = f, 0
 	r.events.push(event{f.finishTime, eventTrainingDone, id})
@@ -139,11 +136,13 @@ func (r *run[T]) networkWaitTime(p *pipeline[T]) int64 {
 func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	f := p.activeRound
+	r.pool.wait(f)
+	r.clearPipelineFeedbackIfReset(id)
+	f.feedbackMemory = p.Memory
+	r.pool.eventLoopWorkspace.validate(f, f.rawUpdate)
 	if err := r.collectResult(f); err != nil {
 		return err
 	}
-	r.clearPipelineFeedbackIfReset(id)
-	f.feedbackMemory = p.Memory
 	if f.failureReason == "" && r.startsFromPrediction() {
 		p.Remember(f.seq, slices.Clone(f.rawUpdate)) // encoding may modify the vector
 	}
@@ -189,7 +188,7 @@ func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 		if !r.replica.Journal.HidesSizes {
 			r.replica.Journal.BytesUp += uint64(f.update.Size())
 		}
-		r.replica.Model.Release(f.baseVersion)
+		r.replica.Model.Release(f.Base)
 		p.outbox = slices.Delete(p.outbox, i, i+1)
 	}
 	return r.deliverAwaitedUpdate(id)
@@ -218,17 +217,17 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	if len(p.Pending) == 0 { // the client has dropped any later updates together with this one
 		r.recallUpdates(p)
 	}
-	r.replica.Model.Release(f.baseVersion)
+	r.replica.Model.Release(f.Base)
 	if err != nil {
 		return err
 	}
-	if d.Verdict != ledger.Admitted && !r.failures.Aside(id) {
+	if d.Verdict != ledger.Admitted && !r.roster.IsExcluded(id) {
 		r.startPipelinedRound(id)
 	}
 	if err := r.executeDecision(d); err != nil {
 		return err
 	}
-	return r.excludeIfFailing(id)
+	return r.removeIfExcluded(id)
 }
 
 // recallUpdates invalidates all of a client's updates that are in transit or waiting at the
@@ -237,7 +236,7 @@ func (r *run[T]) recallUpdates(p *pipeline[T]) {
 	p.outbox = slices.DeleteFunc(p.outbox, func(f *flight[T]) bool {
 		f.updateRecalled = true
 		if f.hasArrived {
-			r.replica.Model.Release(f.baseVersion)
+			r.replica.Model.Release(f.Base)
 		}
 		return f.hasArrived
 	})

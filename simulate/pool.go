@@ -5,23 +5,18 @@ import (
 	"slices"
 	"sync"
 
+	"weir/client"
 	"weir/compress"
-	"weir/ledger"
 	"weir/problem"
-	"weir/selection"
 	"weir/vec"
 )
 
 // flight is one client's round from assignment to arrival.
 type flight[T vec.Float] struct {
+	client.Plan[T]
 	client         uint32
 	seq            uint64
-	baseVersion    *ledger.Version[T]
-	round          problem.Round
 	feedbackMemory *compress.Memory[T] // the client's error feedback state; nil if it needs none
-
-	direction selection.Direction[T] // the model's direction of movement at baseVersion; nil if no cosine is needed
-	density   float64                // sparsification density chosen by the ledger; 0 uses the config's
 
 	assignTime, startTime, finishTime int64
 	dropoutTime                       int64 // time of the client's dropout, or aggregate.Never
@@ -29,20 +24,19 @@ type flight[T vec.Float] struct {
 	downloadedBytes int // bytes downloaded to obtain the base version
 
 	// These fields are for pipelined clients.
-	rawUpdate, startParams     []T   // the unencoded update; the starting parameters, or nil to start from baseVersion
+	rawUpdate, startParams     []T   // the unencoded update; the starting parameters, or nil to start from Base
 	arrivalTime                int64 // time of arrival at the coordinator
 	hasArrived, updateRecalled bool  // the update has reached the coordinator; it was recalled and is discarded
 
-	state            flightState         // guarded by the pool
-	cancel           context.CancelFunc  // cancels training while it runs
-	rollbackMemory   *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
-	update           compress.Update
-	delta            []T // pooled buffer for the update, held during training or while update aliases it
-	report           problem.Report
-	compressionStats compress.Stats
-	directionCosine  float64
-	err              error
-	failureReason    string // why the round failed; empty on success
+	state          flightState         // guarded by the pool
+	cancel         context.CancelFunc  // cancels training while it runs
+	rollbackMemory *compress.Memory[T] // the memory before the update was encoded, if the round may be cancelled
+	update         compress.Update
+	delta          []T // pooled buffer for the update, held during training or while update aliases it
+	report         problem.Report
+	measures       client.Measures
+	err            error
+	failureReason  string // why the round failed; empty on success
 }
 
 type flightState uint8
@@ -63,46 +57,44 @@ func (f *flight[T]) before(o *flight[T]) bool {
 
 // workspace holds the training and encoding buffers of one pool goroutine.
 type workspace[T vec.Float] struct {
-	operator problem.Operator[T]
-	encoder  *compress.Encoder[T]
-	rules    ledger.Rules
-}
-
-func newWorkspace[T vec.Float](p problem.Problem[T], c *compress.Codec[T], rules ledger.Config) *workspace[T] {
-	b := &workspace[T]{operator: p.Operator(), encoder: c.NewEncoder(), rules: rules.Rules}
-	b.encoder.Uptake, b.encoder.FirstInFull = rules.Uptake(), rules.SendsFirstInFull()
-	return b
+	operator  problem.Operator[T]
+	encoder   *compress.Encoder[T]
+	rules     client.Rules
+	validates bool // semantics.ValidatedSimulations
 }
 
 // train runs a flight's local training and returns the unencoded update.
 func (b *workspace[T]) train(ctx context.Context, f *flight[T]) (delta []T) {
-	from, delta := f.baseVersion.X, f.delta
+	from, delta := f.Base.X, f.delta
 	if f.startParams != nil {
 		from = f.startParams
 	}
 	if f.rawUpdate != nil {
 		delta = f.rawUpdate
 	}
-	f.report, f.err = b.operator.Work(ctx, f.round, from, delta)
+	f.report, f.err = b.operator.Work(ctx, f.Round, from, delta)
 	return delta
 }
 
 // encodeUnlessPipelined encodes the update of a successful round. Pipelined clients encode later,
 // on the event loop.
 func (b *workspace[T]) encodeUnlessPipelined(f *flight[T], delta []T) {
-	if f.err == nil && f.rawUpdate == nil {
+	if f.rawUpdate != nil {
+		return
+	}
+	if b.validate(f, delta); f.err == nil {
 		b.encode(f, delta)
 	}
 }
 
-func (b *workspace[T]) encode(f *flight[T], delta []T) {
-	f.directionCosine = f.direction.Cosine(delta)
-	b.encoder.Density = f.density
-	if b.rules.AveragesValues() {
-		b.encoder.Base = f.baseVersion.X
+func (b *workspace[T]) validate(f *flight[T], delta []T) {
+	if f.err == nil && b.validates {
+		f.err = client.Validate(&f.report, f.feedbackMemory, delta)
 	}
-	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.baseVersion.Number}
-	f.compressionStats, f.err = b.encoder.Make(&f.update, id, f.feedbackMemory, delta)
+}
+
+func (b *workspace[T]) encode(f *flight[T], delta []T) {
+	f.measures, f.err = f.EncodeInPlace(b.rules, b.encoder, &f.update, f.feedbackMemory, delta)
 }
 
 // pool is a worker pool that trains several flights in parallel, earliest virtual finish time first.
@@ -136,13 +128,11 @@ type parallelJob struct {
 
 // newPool returns a pool that trains the given number of rounds in parallel. It starts one goroutine
 // fewer than that, because the caller also runs tasks. The goroutines stop on close.
-func newPool[T vec.Float](
-	ctx context.Context, p problem.Problem[T], c *compress.Codec[T], rules ledger.Config, rounds int, cancels bool,
-) *pool[T] {
-	w := &pool[T]{ctx: ctx, eventLoopWorkspace: newWorkspace(p, c, rules), roundsCancellable: cancels, dim: c.Dim()}
+func newPool[T vec.Float](ctx context.Context, newWorkspace func() *workspace[T], dim, rounds int, cancels bool) *pool[T] {
+	w := &pool[T]{ctx: ctx, eventLoopWorkspace: newWorkspace(), roundsCancellable: cancels, dim: dim}
 	w.stateChanged = sync.NewCond(&w.mu)
 	for range rounds - 1 {
-		w.goroutines.Go(func() { w.runWorker(newWorkspace(p, c, rules)) })
+		w.goroutines.Go(func() { w.runWorker(newWorkspace()) })
 	}
 	return w
 }

@@ -21,7 +21,7 @@ func (r *run[T]) retainCheckpointStates() {
 			if f == nil {
 				continue
 			}
-			retain(client, f.round.State)
+			retain(client, f.Round.State)
 			if r.pool.isDone(f) {
 				retain(client, f.report.State)
 			}

@@ -2,9 +2,8 @@ package simulate
 
 import (
 	"weir/aggregate"
-	"weir/fleet"
+	"weir/client"
 	"weir/ledger"
-	"weir/problem"
 	"weir/protocol"
 )
 
@@ -20,11 +19,11 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 	}
 	model := r.replica.Model
 	*f = flight[T]{
-		client: a.Client, seq: a.Seq, baseVersion: model.Hold(model.Newest()), update: f.update, assignTime: r.now,
-		round: r.newRound(a.Client, a.Seq, model.Newest().Number), density: a.Choice.Density,
+		Plan:   r.newPlan(a.Client, a.Seq, model.Newest()),
+		client: a.Client, seq: a.Seq, update: f.update, assignTime: r.now,
 		feedbackMemory: r.feedbackMemories.Take(a.Client),
 	}
-	r.flights[a.Client] = f
+	r.flights[a.Client], f.Density = f, a.Choice.Density
 	r.clearFeedbackIfMemoryReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
 	if after := r.fleet.Ask(a.Client, a.Seq); after > 0 {
@@ -41,11 +40,11 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 // sendModel sends a client the newest version, which becomes the base of its round.
 func (r *run[T]) sendModel(f *flight[T]) {
 	model := r.replica.Model
-	last := f.baseVersion
-	f.baseVersion, f.direction = model.Hold(model.Newest()), r.modelDirection
+	last := f.Base
+	f.Base, f.Direction = model.Hold(model.Newest()), r.modelDirection
 	model.Release(last)
-	f.round.Version = f.baseVersion.Number
-	f.downloadedBytes = r.recordDownload(f.client, f.baseVersion.Number)
+	f.Round.Version = f.Base.Number
+	f.downloadedBytes = r.recordDownload(f.client, f.Base.Number)
 	r.replica.Journal.Downloaded(f.downloadedBytes)
 	f.startTime = r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes))
 	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
@@ -68,16 +67,15 @@ func (r *run[T]) recordDownload(client uint32, base uint64) int {
 	return int(min(uint64(dense), r.counters.Published[base]-r.counters.Published[held-1]))
 }
 
-// newRound returns the parameters of a client's next round, which starts from the given version.
-func (r *run[T]) newRound(client uint32, seq, version uint64) problem.Round {
-	next := problem.Round{
-		Client: int(client), Number: seq, Version: version,
-		Seed: fleet.Round(r.config.Seed, client, seq), Epochs: r.fleet.Epochs(client), Steps: r.fleet.Steps(client),
-	}
+// newPlan returns a client's next round, which holds its base.
+func (r *run[T]) newPlan(id uint32, seq uint64, base *ledger.Version[T]) client.Plan[T] {
+	var state []byte
 	if r.clientStates != nil {
-		next.State = r.clientStates[client]
+		state = r.clientStates[id]
 	}
-	return next
+	round := r.roundRules.NewRound(id, seq, base.Number, state)
+	round.Epochs, round.Steps = r.fleet.Epochs(id), r.fleet.Steps(id)
+	return client.Plan[T]{Round: round, Base: r.replica.Model.Hold(base)}
 }
 
 // dropoutTime returns the time at which the client drops out of this round, or aggregate.Never.

@@ -16,6 +16,8 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/roster"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -34,6 +36,7 @@ type run[T vec.Float] struct {
 	fleet              *fleet.Fleet
 	expectedCycleTimes []int64 // expected cycle time per client, assuming uncompressed transfers
 	codec              *compress.Codec[T]
+	roundRules         client.Rules
 	isOrdinaryClient   func(client uint32) bool // problem.Description.Ordinary
 	replica            *replica.Run[T]
 	mirrors            *spill.Store[*compress.Mirror[T]] // server-side copies of feedback state; nil if there are none per client
@@ -56,7 +59,7 @@ type run[T vec.Float] struct {
 
 	pipelines []*pipeline[T] // per-client pipelines, which replace flights; empty without local.pipeline
 
-	failures client.Failures
+	roster   roster.Roster
 	refusals refusalStreak
 
 	counters      tally
@@ -149,6 +152,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 		return nil, err
 	}
 	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
+	r.roster.KeepsOversized = true
 	if cfg.Selection.Directed() {
 		r.previousParams = slices.Clone(m.Model.Newest().X)
 	}
@@ -168,7 +172,11 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	if cfg.Privacy.Enabled() {
 		p = privateProblem[T]{p}
 	}
-	r.pool = newPool(ctx, p, r.codec, rules, cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
+	r.roundRules = client.NewRules(rules, cfg.Seed)
+	newWorkspace := func() *workspace[T] {
+		return &workspace[T]{p.Operator(), r.codec.NewEncoder(), r.roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations)}
+	}
+	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
 	return r, nil
 }
 
@@ -291,7 +299,7 @@ func (r *run[T]) applyAndExecute(c ledger.Command) error {
 }
 
 func (r *run[T]) handleEvent(e event) error {
-	if r.pipelines != nil && r.failures.Aside(e.Client) {
+	if r.pipelines != nil && r.roster.IsExcluded(e.Client) {
 		return nil // the client is excluded, so its pipelined work is discarded
 	}
 	switch e.Kind {
@@ -359,13 +367,12 @@ func (r *run[T]) handleEvent(e event) error {
 // collectResult waits for a round's training and validates the result. A failed round has no update.
 func (r *run[T]) collectResult(f *flight[T]) error {
 	r.pool.wait(f)
-	var failure *problem.Failure
-	switch {
+	switch failure, isVoid := client.IsVoid(f.err); {
 	case f.failureReason != "": // an earlier call already found the failure
 		return nil
-	case errors.As(f.err, &failure):
+	case failure != nil:
 		f.failureReason = failure.What
-	case errors.Is(f.err, compress.ErrNotFinite), f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)):
+	case isVoid, f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)): // 0.3.0 checked only the loss, and only here
 		f.failureReason = nonFiniteFailureMessage
 	case errors.Is(f.err, context.Canceled):
 		return context.Canceled
@@ -420,17 +427,14 @@ func (r *run[T]) handleArrival(f *flight[T]) error {
 	if err := r.executeDecision(d); err != nil {
 		return err
 	}
-	return r.excludeIfFailing(id)
+	return r.removeIfExcluded(id)
 }
 
 // admit submits an update to the state machine and records its arrival in the journal.
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
-	c := ledger.Command{
-		Kind: ledger.Admit, Time: r.now, Client: f.client, Seq: f.seq, Base: f.baseVersion.Number,
-		Samples: uint64(f.report.Samples), Loss: f.report.TrainLoss(), RMS: f.report.RMS, Cosine: f.directionCosine,
-		Norm:  f.compressionStats.Norm,
-		Value: f.report.Effective(), Size: uint64(f.report.Size),
-	}
+	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
+	f.measures.AddTo(&report)
+	c := client.NewAdmission(r.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report)
 	if f.failureReason != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0
 		if f.failureReason != nonFiniteFailureMessage {
@@ -442,10 +446,6 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 		return nil, err
 	}
 	r.replica.Reported(&c, d, &f.report)
-	report := protocol.Report{
-		Report: f.report, Contraction: f.compressionStats.Contraction, ErrorNorm: f.compressionStats.ErrorNorm,
-		Eta: f.compressionStats.Eta, Downloaded: f.downloadedBytes,
-	}
 	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
 	if r.config.Local.Overlap > 0 { // the round may have begun before its assignment
 		at.Assigned = min(at.Assigned, at.Started)
@@ -468,7 +468,7 @@ func (r *run[T]) releaseFlight(f *flight[T]) {
 	if f.feedbackMemory != nil {
 		r.feedbackMemories.Set(f.client, f.feedbackMemory)
 	}
-	r.replica.Model.Release(f.baseVersion)
+	r.replica.Model.Release(f.Base)
 	r.pool.releaseBuffer(f)
 	r.flights[f.client] = nil
 	r.freeFlights = append(r.freeFlights, f)
@@ -540,7 +540,7 @@ func (r *run[T]) cancelRound(client uint32) {
 		f.feedbackMemory = f.rollbackMemory
 	}
 	if r.clientStates != nil {
-		r.setClientState(client, f.round.State)
+		r.setClientState(client, f.Round.State)
 	}
 	r.recordAbortedTime(f)
 	r.releaseFlight(f)

@@ -34,6 +34,10 @@ type RunInfo struct {
 	OwnData      bool `json:"-"`
 	MustValidate bool `json:"-"`
 
+	// ChangedLocalKeys and NeedsESS are those of problem.Run.
+	ChangedLocalKeys []string `json:"changed,omitempty"`
+	NeedsESS         bool     `json:"-"`
+
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
 
@@ -189,6 +193,10 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 		if r.Steps > 0 && a.Steps > r.Steps && !p.run.MustOverlap {
 			p.warnOnce("steps", "local.steps_by_speed: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
 				"take round.steps steps, or remove the key", r.Client, r.Steps, a.Steps)
+		}
+		if p.run.NeedsESS && a.ESS == 0 && a.Samples > 0 {
+			p.warnOnce("ess", "staleness.kind: ess: client %d reports no effective sample size, so its update is not discounted: "+
+				"report ess, or choose another kind", r.Client)
 		}
 		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state}
 		if p.SizedLater {

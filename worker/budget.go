@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/roster"
 	"weir/privacy"
 	"weir/privacy/budget"
 )
@@ -64,7 +65,7 @@ func (p *roundPayer) pay(ctx context.Context, client uint32, round uint64) error
 	if p == nil {
 		return nil
 	}
-	if round > uint64(p.plan.Rounds) { // the round's number also counts rounds in a folder that was lost or left
+	if roster.IsBeyondBudget(round, p.plan.Rounds) { // the round's number also counts rounds in a folder that was lost or left
 		return fmt.Errorf("privacy.rounds is %d: %w", p.plan.Rounds, budget.ErrExhausted)
 	}
 	own := budget.Budget{File: filepath.Join(p.dir, fmt.Sprintf("client-%d.budget", client)), Epsilon: p.plan.Epsilon, Delta: p.plan.Delta}

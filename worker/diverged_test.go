@@ -81,8 +81,8 @@ func TestAnUpdateThatOverflowsIsVoid(t *testing.T) {
 	err = p.encodeAndSave(t.Context(), codec.NewEncoder(), round,
 		encodeInput[float32]{state: savedClient[float32]{Client: client.Client[float32]{Memory: codec.NewMemory(0)}}},
 		[]float32{0, 1e20, 0})
-	if err != nil || !round.resultInvalid || round.update.Report.Void != 7 {
-		t.Errorf("void: %v, error: %v", round.resultInvalid, err)
+	if err != nil || round.voidReason == nil || round.update.Report.Void != 7 {
+		t.Errorf("void: %v, error: %v", round.voidReason, err)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestWhatDoesNotOverflowIsEncoded(t *testing.T) {
 			}
 			memory, encoder := codec.NewMemory(0), codec.NewEncoder()
 			delta := slices.Repeat([]float32{1e17}, 20)
-			for round := uint64(1); round < 300 && !wouldOverflow(memory, delta); round++ {
+			for round := uint64(1); round < 300 && client.Validate(&problem.Report{}, memory, delta) == nil; round++ {
 				if _, _, err := encoder.Encode(nil, compress.ID{Seq: round}, memory, delta); err != nil {
 					t.Errorf("%s, growing by %v: %v", name, growth, err)
 					break

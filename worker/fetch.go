@@ -139,12 +139,6 @@ func (l *downloadLink) recordPiece(size int, t time.Duration) {
 	}
 }
 
-// downloadProgress is the total number of bytes that a link had received at a point in time.
-type downloadProgress struct {
-	at    time.Time
-	bytes int64
-}
-
 // warnOfSlowDownload warns once a client has waited long for a model, and logs when the wait ends.
 func (w *worker[T]) warnOfSlowDownload(now time.Time) {
 	for len(w.awaitingModel) > 0 && !w.awaitingModel[0].isAwaitingModel() {
@@ -162,7 +156,7 @@ func (w *worker[T]) warnOfSlowDownload(now time.Time) {
 }
 
 func (w *worker[T]) describeSlowDownload(c *hostedClient[T], now time.Time) string {
-	rate := float64(w.reader.link.totalBytes.Load()-w.downloadStart.bytes) / now.Sub(w.downloadStart.at).Seconds()
+	rate := w.downloader.bytesPerSecond(now)
 	return fmt.Sprintf("client %d has waited %v for a model: the download runs at %.2g Mbit/s, and a model is %.2g MB", c.id,
-		now.Sub(c.round.startedAt).Round(time.Second), rate*8/1e6, float64(w.reader.fullModelBytes)/1e6)
+		now.Sub(c.round.startedAt).Round(time.Second), rate*8/1e6, float64(w.downloader.reader.fullModelBytes)/1e6)
 }

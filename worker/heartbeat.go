@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -211,14 +210,10 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.Log.Warn("a second process tried to join under this worker's name, and was refused",
 			zap.String("process", protocol.Place(g.answer.Rival)))
 	}
-	rules := w.Run.Ledger()
 	for _, c := range w.clients {
 		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
 		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
-	w.emaCoefficient = rules.Uptake()
-	w.pool.firstInFull.Store(rules.SendsFirstInFull())
-	w.pool.sendsAbsoluteStatistics.Store(rules.Rules.AveragesValues())
 	w.runFastestStepNanos = g.answer.Step
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
@@ -238,17 +233,6 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating // the responses carried every client's final outcomes
 	return nil
-}
-
-// adoptLegacyDigest switches to the problem digest of a leader of the first release, which refuses
-// the worker's digest although the problem is the same. It reports whether the digest changed.
-func (w *worker[T]) adoptLegacyDigest(s *protocol.Sync) bool {
-	if s.Problem == nil || !strings.HasPrefix(w.description.Digest(), s.Problem.Digest()) {
-		return false
-	}
-	before := w.problemDigest
-	w.problemDigest = s.Problem.FirstDigest()
-	return w.problemDigest != before
 }
 
 // declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the

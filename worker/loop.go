@@ -34,11 +34,9 @@ type worker[T vec.Float] struct {
 	problem                    problem.Problem[T]
 	description                *problem.Description // what the run may know of the problem
 	codec                      *compress.Codec[T]
-	reader                     *modelReader[T]
 	fleet                      *fleet.Fleet
 	expectedCycleNanosByClient []int64 // expected cycle time by client; 0 is unknown
 	runFastestStepNanos        float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
-	emaCoefficient             float64 // compress.Encoder.Uptake under the run's semantics version
 	requiresExactBaseVersion   bool    // with clients.durations, a round starts from exactly its assigned base version
 
 	folder             folderInfo
@@ -48,18 +46,18 @@ type worker[T vec.Float] struct {
 	lastLeaderContact  time.Time          // when the last message from the run's leader arrived
 	nameTakenSince     time.Time          // when this leader first said that another process has the worker's name; or zero
 
-	clients              []*hostedClient[T] // sorted by ID
-	clientsByID          map[uint32]*hostedClient[T]
-	sendQueue            []*hostedClient[T] // clients with a frame to publish, served in order
-	wakeups              wakeupHeap[T]      // see wakeClientAt
-	awaitingModel        []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
-	models               modelCache[T]
-	neededVersionPlusOne uint64        // 1 + the lowest version that satisfies all clients, or 0
-	lastLeaderHeartbeat  protocol.Beat // the leader's latest heartbeat
-	missingClientCount   int           // number of clients that the run waits for before it starts
-	joinedAt             time.Time     // zero until the leader admits the worker
-	finished             bool          // the run has stopped, and all outcomes are known or no longer awaited
-	warnedSlowMachine    bool          // the warning that this machine is slower than the emulated one was logged
+	clients             []*hostedClient[T] // sorted by ID
+	clientsByID         map[uint32]*hostedClient[T]
+	sendQueue           []*hostedClient[T] // clients with a frame to publish, served in order
+	wakeups             wakeupHeap[T]      // see wakeClientAt
+	awaitingModel       []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
+	models              modelCache[T]
+	downloader          downloader[T]
+	lastLeaderHeartbeat protocol.Beat // the leader's latest heartbeat
+	missingClientCount  int           // number of clients that the run waits for before it starts
+	joinedAt            time.Time     // zero until the leader admits the worker
+	finished            bool          // the run has stopped, and all outcomes are known or no longer awaited
+	warnedSlowMachine   bool          // the warning that this machine is slower than the emulated one was logged
 
 	currentTask  protocol.Task // the latest task from the leader
 	taskResults  chan taskResult[T]
@@ -69,40 +67,34 @@ type worker[T vec.Float] struct {
 	takesTurns   bool               // see hasTwoVectors
 	stateStore   *stateStore
 
-	pool                trainingPool[T]
-	inbox               chan any // protocol.Beat, protocol.Notes
-	outgoing            chan outgoingFrame
-	frameCopied         chan struct{} // the publisher no longer needs the bytes of the frame from outgoing
-	heartbeatResults    chan *heartbeatExchange
-	cancelHeartbeat     context.CancelFunc // cancels the heartbeat in flight; nil if there is none
-	downloadResults     chan *download[T]
-	downloading         bool
-	interruptedDownload *download[T]     // the download that the next attempt continues, or nil
-	downloadStart       downloadProgress // the link's progress when the current download began
-	warnedSlowDownload  bool             // the warning that a client waits long for a model was logged
+	pool               trainingPool[T]
+	inbox              chan any // protocol.Beat, protocol.Notes
+	outgoing           chan outgoingFrame
+	frameCopied        chan struct{} // the publisher no longer needs the bytes of the frame from outgoing
+	heartbeatResults   chan *heartbeatExchange
+	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
+	warnedSlowDownload bool               // the warning that a client waits long for a model was logged
 
-	timer                                 *time.Timer
-	timerDeadline                         time.Time // when timer fires; zero when nothing is due
-	nextHeartbeatAt                       time.Time
-	heartbeatBackoff                      backoff
-	nextHeartbeatClientID                 uint32            // ID of the first client in the next heartbeat
-	urgentHeartbeatsLeft                  int               // heartbeats still to be sent without a pause
-	heartbeatRTT                          time.Duration     // exponential moving average (EMA) of a heartbeat's round-trip time
-	clockSample                           protocol.Exchange // timestamps of the last heartbeat, for clock synchronisation
-	unansweredSince                       time.Time         // when heartbeats began to go unanswered; zero otherwise
-	heartbeatFailSince, downloadFailSince time.Time         // when heartbeats and downloads began to fail on Conn's current server; or zero
-	avgAckDelay                           time.Duration     // EMA of the time from writing frames to their acknowledgement
-	writingFrame                          atomic.Bool       // a frame is being written to the connection
-	lastWriteUnixNanos                    atomic.Int64      // when the last write ended
-	lastSender                            *hostedClient[T]  // the client whose frame was passed to the publisher last
-	warnedNoLeader                        bool              // the warning about unanswered heartbeats was logged
-	nextDownloadAt                        time.Time
-	downloadBackoff                       backoff
-	outcomeDeadline                       time.Time          // when the worker stops waiting for the last outcomes of a stopped run
-	drainDeadline                         time.Time          // when a draining worker exits at the latest; zero unless it is draining
-	drainingClients                       []*hostedClient[T] // the clients whose rounds the drain still waits for
-	failures                              client.Failures
-	reportsOwnDatasetSizes                bool // protocol.Hello.OwnSizes
+	timer                  *time.Timer
+	timerDeadline          time.Time // when timer fires; zero when nothing is due
+	nextHeartbeatAt        time.Time
+	heartbeatBackoff       backoff
+	nextHeartbeatClientID  uint32             // ID of the first client in the next heartbeat
+	urgentHeartbeatsLeft   int                // heartbeats still to be sent without a pause
+	heartbeatRTT           time.Duration      // exponential moving average (EMA) of a heartbeat's round-trip time
+	clockSample            protocol.Exchange  // timestamps of the last heartbeat, for clock synchronisation
+	unansweredSince        time.Time          // when heartbeats began to go unanswered; zero otherwise
+	heartbeatFailSince     time.Time          // when heartbeats began to fail on Conn's current server; or zero
+	avgAckDelay            time.Duration      // EMA of the time from writing frames to their acknowledgement
+	writingFrame           atomic.Bool        // a frame is being written to the connection
+	lastWriteUnixNanos     atomic.Int64       // when the last write ended
+	lastSender             *hostedClient[T]   // the client whose frame was passed to the publisher last
+	warnedNoLeader         bool               // the warning about unanswered heartbeats was logged
+	outcomeDeadline        time.Time          // when the worker stops waiting for the last outcomes of a stopped run
+	drainDeadline          time.Time          // when a draining worker exits at the latest; zero unless it is draining
+	drainingClients        []*hostedClient[T] // the clients whose rounds the drain still waits for
+	failures               client.Failures
+	reportsOwnDatasetSizes bool // protocol.Hello.OwnSizes
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
 	cancel     context.CancelFunc
@@ -150,7 +142,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w := &worker[T]{
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
 		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
-		problem: p, description: d, codec: codec, reader: reader,
+		problem: p, description: d, codec: codec,
 		requiresExactBaseVersion: len(cfg.Run.Clients.Durations) > 0,
 		fleet:                    cfg.Run.Fleet(d),
 		clientsByID:              make(map[uint32]*hostedClient[T], n),
@@ -159,14 +151,15 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 			trackDirection: cfg.Run.Selection.Directed(),
 		},
 		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame), heartbeatResults: make(chan *heartbeatExchange, 1),
-		downloadResults:  make(chan *download[T], 1),
-		heartbeatBackoff: backoff{random: random}, downloadBackoff: backoff{random: random},
+		downloader:       downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
+		heartbeatBackoff: backoff{random: random},
 	}
 	w.taskResults, w.frameCopied = make(chan taskResult[T], 1), make(chan struct{})
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
-		codec: codec, dir: cfg.Dir, configYAML: w.configYAML, keepUndoState: cfg.Run.Staleness.Cutoff > 0,
-		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
+		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.configYAML,
+		keepUndoState: cfg.Run.Staleness.Cutoff > 0,
+		log:           cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
@@ -305,7 +298,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			err = w.handleMessage(m)
 		case g := <-w.heartbeatResults:
 			err = w.handleHeartbeatResult(g)
-		case d := <-w.downloadResults:
+		case d := <-w.downloader.results:
 			err = w.handleDownloadResult(d)
 		case t := <-w.pool.results:
 			err = w.handleJobResult(t)
@@ -406,13 +399,11 @@ const minOutageDuration = 3 * time.Second
 // timeouts have grown meanwhile, to as much as ten seconds, and the whole run may be waiting.
 func (w *worker[T]) retryAfterOutage() {
 	now := w.now()
-	if now.Sub(laterTime(w.lastLeaderContact, w.reader.link.lastResponseTime())) < minOutageDuration {
+	if now.Sub(laterTime(w.lastLeaderContact, w.downloader.reader.link.lastResponseTime())) < minOutageDuration {
 		return
 	}
-	w.reader.link.expireRequests()
-	w.downloadBackoff.reset()
-	// The connected server works, so no failover is needed.
-	w.nextDownloadAt, w.downloadFailSince, w.heartbeatFailSince = time.Time{}, time.Time{}, time.Time{}
+	w.downloader.retryNow()
+	w.heartbeatFailSince = time.Time{} // the connected server works, so no failover is needed
 	if w.cancelHeartbeat != nil {
 		w.cancelHeartbeat()
 	}

@@ -90,7 +90,7 @@ func hasTwoVectors(run *config.Config, modelBytes int64, clients int) bool {
 
 // mustRoundWait reports whether a round must wait for its turn; see hasTwoVectors.
 func (w *worker[T]) mustRoundWait() bool {
-	return w.takesTurns && (w.downloading || w.interruptedDownload != nil || w.isEvaluatingOtherVersion())
+	return w.takesTurns && (w.downloader.holdsVector() || w.isEvaluatingOtherVersion())
 }
 
 // isEvaluatingOtherVersion reports whether an evaluation holds a version besides the newest.
@@ -109,7 +109,7 @@ func (w *worker[T]) mustEvaluationWait() bool {
 			return true
 		}
 	}
-	return w.downloading || w.interruptedDownload != nil
+	return w.downloader.holdsVector()
 }
 
 // resumeWaitingRound starts the round that has waited for its turn, if there is one.

@@ -3,9 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,14 +19,12 @@ import (
 // roundJob is one round in the pool. The pool owns it until it is done, except while it waits for
 // its encodeInput.
 type roundJob[T vec.Float] struct {
-	client         uint32
-	seq            uint64
-	base           *modelVersion[T]
-	ctx            context.Context // done when the round ends or is cancelled
-	round          problem.Round
-	density        float64             // sparsification density chosen by the ledger; 0 uses the config
-	emaCoefficient float64             // EMA coefficient of the update memory, under the run's semantics version
-	encodeInput    chan encodeInput[T] // receives one value after training; closed if the result is not wanted
+	client      uint32
+	seq         uint64
+	base        *modelVersion[T]
+	ctx         context.Context // done when the round ends or is cancelled
+	plan        client.Plan[T]
+	encodeInput chan encodeInput[T] // receives one value after training; closed if the result is not wanted
 
 	predict  func(start []T)  // nil for a round that starts from its base
 	previous *modelVersion[T] // the earlier version that predict needs, or nil
@@ -36,9 +32,8 @@ type roundJob[T vec.Float] struct {
 
 	report           problem.Report
 	stateBeforeRound *client.Before[T]
-	resultInvalid    bool             // the round failed, or its loss or update is not finite or too large to encode
-	failure          *problem.Failure // why the round failed, or nil
-	startedAt        time.Time        // when a core started the round
+	voidReason       error     // why the round is void (client.IsVoid), or nil
+	startedAt        time.Time // when a core started the round
 	trainingTime     time.Duration
 	update           *client.Update // nil until the update is on disk
 	err              error
@@ -53,6 +48,7 @@ type encodeInput[T vec.Float] struct {
 // trainingPool runs rounds of local training, one per core, and encodes and saves their updates.
 type trainingPool[T vec.Float] struct {
 	codec         *compress.Codec[T]
+	rules         client.Rules
 	dir           string
 	configYAML    string // the run's config
 	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
@@ -62,9 +58,6 @@ type trainingPool[T vec.Float] struct {
 	clientSamples []int // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
-
-	sendsAbsoluteStatistics atomic.Bool // the run's semantics version sends statistics as values, not as deltas
-	firstInFull             atomic.Bool // compress.Encoder.FirstInFull under the run's semantics version
 
 	vectors           *vectorPool[T]
 	spareFrameBuffers chan []byte // see takeFrameBuffer
@@ -91,13 +84,10 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
-			if p.sendsAbsoluteStatistics.Load() { // a predicted variance could be negative
-				copy(p.codec.Statistics(start), p.codec.Statistics(x))
-			}
 			x = start
 		}
 		if t.err = p.payer.pay(t.ctx, t.client, t.seq); t.err == nil {
-			t.report, t.err = operator.Work(t.ctx, t.round, x, delta)
+			t.report, t.err = operator.Work(t.ctx, t.plan.Round, x, delta)
 		}
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil {
@@ -106,10 +96,9 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		if t.predict != nil {
 			t.delta = slices.Clone(delta)
 		}
-		if errors.As(t.err, &t.failure) {
-			t.report, t.err = problem.Report{}, nil
+		if failure, _ := client.IsVoid(t.err); failure != nil {
+			t.report, t.err, t.voidReason = problem.Report{}, nil, failure
 		}
-		t.resultInvalid = t.failure != nil || t.err == nil && !allFinite(t.report.Loss, t.report.RMS)
 		if t.err == nil && p.shouldCrash(afterTraining, t.client) {
 			t.err = errSimulatedCrash
 		}
@@ -133,32 +122,13 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 	}
 }
 
-// allFinite reports whether no value is NaN or infinite.
-func allFinite(values ...float64) bool {
-	for _, v := range values {
-		if v-v != 0 {
-			return false
-		}
-	}
-	return true
-}
-
-// wouldOverflow reports whether an update is too large to encode: the squares of its values, or of
-// the client's resulting feedback memory, are infinite in the run's float type. The factor leaves
-// headroom for what the encoding itself adds.
-func wouldOverflow[T vec.Float](m *compress.Memory[T], delta []T) bool {
-	norm := 0.0
-	for _, x := range [][]T{delta, m.Owed(), m.Estimate()} {
-		norm += math.Sqrt(vec.Norm2(x))
-	}
-	return !allFinite(float64(T(4 * norm * norm)))
-}
-
 // encodeAndSave encodes the update and writes the client's state file.
 func (p *trainingPool[T]) encodeAndSave(
 	ctx context.Context, encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) error {
-	t.resultInvalid = t.resultInvalid || wouldOverflow(input.state.Memory, delta)
+	if t.voidReason == nil {
+		t.voidReason = client.Validate(&t.report, input.state.Memory, delta)
+	}
 	if p.keepUndoState {
 		t.stateBeforeRound = &client.Before[T]{Memory: input.state.Memory.Clone(), State: input.state.State}
 	}
@@ -170,7 +140,7 @@ func (p *trainingPool[T]) encodeAndSave(
 		return errSimulatedCrash
 	}
 	input.state.Made(update)
-	if !t.resultInvalid {
+	if t.voidReason == nil {
 		input.state.State = t.report.State
 	}
 	if err := p.saveWithRetry(ctx, t.client, &input.state); err != nil {
@@ -188,27 +158,19 @@ func (p *trainingPool[T]) encodeUpdate(
 	encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) (*client.Update, error) {
 	u := &client.Update{Seq: t.seq, Base: t.base.Number, Report: input.report}
-	if t.resultInvalid {
+	if failure, isVoid := client.IsVoid(t.voidReason); isVoid {
 		u.Report.Void = t.seq
-		if t.failure != nil {
-			u.Report.Failure = p.policy.describeFailure(t.failure)
+		if failure != nil {
+			u.Report.Failure = p.policy.describeFailure(failure)
 		}
 		return u, nil
 	}
-	encoder.Density, encoder.Uptake, encoder.FirstInFull = t.density, t.emaCoefficient, p.firstInFull.Load()
-	if p.sendsAbsoluteStatistics.Load() {
-		encoder.Base = t.base.X
-	}
-	id := compress.ID{Client: t.client, Seq: t.seq, Base: t.base.Number}
-	frames, stats, err := encoder.Encode(p.takeFrameBuffer(), id, input.state.Memory, delta)
+	frames, measures, err := t.plan.Encode(p.rules, encoder, p.takeFrameBuffer(), input.state.Memory, delta)
 	if err != nil {
 		return nil, err
 	}
 	u.Frames, u.Report.Report = frames, t.report
-	if cosine := t.base.direction.Cosine(delta); !math.IsNaN(cosine) {
-		u.Report.Cosine = &cosine
-	}
-	u.Report.Norm, u.Report.Contraction, u.Report.ErrorNorm, u.Report.Eta = stats.Norm, stats.Contraction, stats.ErrorNorm, stats.Eta
+	measures.AddTo(&u.Report)
 	return u, nil
 }
 

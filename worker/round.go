@@ -9,12 +9,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/client"
 	"weir/fleet"
 	"weir/ledger"
 	"weir/privacy/budget"
-	"weir/problem"
 	"weir/protocol"
-	"weir/transport"
 )
 
 // startRound starts a client's next round if possible, and queues it once its base is available.
@@ -47,16 +46,15 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		w.expediteHeartbeat() // the whole run waits until this client has its base
 	}
 	t := &roundJob[T]{
-		client: c.id, seq: c.Working, base: r.base, emaCoefficient: w.emaCoefficient, encodeInput: make(chan encodeInput[T], 1),
-		round: problem.Round{
-			Client: int(c.id), Number: c.Working, Version: r.base.Number,
-			Seed: fleet.Round(w.Run.Seed, c.id, c.Working), State: c.State,
+		client: c.id, seq: c.Working, base: r.base, encodeInput: make(chan encodeInput[T], 1),
+		plan: client.Plan[T]{
+			Round: w.pool.rules.NewRound(c.id, c.Working, r.base.Number, c.State), Base: &r.base.Version, Direction: r.base.direction,
 		},
 	}
-	t.round.Epochs, t.round.Steps = w.computeWorkload(c)
+	t.plan.Round.Epochs, t.plan.Round.Steps = w.computeWorkload(c)
 	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {
-		t.density = c.Density
+		t.plan.Density = c.Density
 	}
 	if w.models.keepPrevious {
 		w.preparePrediction(c, t)
@@ -71,7 +69,7 @@ func (w *worker[T]) preparePrediction(c *hostedClient[T], t *roundJob[T]) {
 		t.previous = w.models.retain(v)
 		before = &v.Version
 	}
-	t.predict = c.Prediction(w.Run.Outer.Optimiser, &t.base.Version, before)
+	t.predict = c.PredictStart(w.pool.rules, w.Run.Outer.Optimiser, &t.base.Version, before)
 }
 
 // computeWorkload returns the work of a client's next round where that depends on the client's
@@ -97,9 +95,9 @@ func (w *worker[T]) computeWorkload(c *hostedClient[T]) (epochs float64, steps i
 func (c *hostedClient[T]) recordSpeed(t *roundJob[T]) {
 	took := float64(max(1, t.trainingTime))
 	switch {
-	case t.round.Epochs > 0:
-		c.nanosPerEpochOrStep = took / t.round.Epochs
-	case t.round.Steps > 0 && t.report.Steps > 0:
+	case t.plan.Round.Epochs > 0:
+		c.nanosPerEpochOrStep = took / t.plan.Round.Epochs
+	case t.plan.Round.Steps > 0 && t.report.Steps > 0:
 		c.nanosPerEpochOrStep = took / float64(t.report.Steps)
 	}
 }
@@ -219,18 +217,18 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 		}
 		return fmt.Errorf("client %d, round %d: %w", c.id, t.seq, t.err)
 	}
-	w.failures.Note(c.id, t.resultInvalid)
-	c.lastFailure = t.failure
-	if t.failure != nil {
-		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(t.failure))
+	failure, isVoid := client.IsVoid(t.voidReason)
+	w.failures.Note(c.id, isVoid)
+	if c.lastFailure = failure; failure != nil {
+		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(failure))
 	}
-	if !t.resultInvalid && t.predict != nil {
+	if !isVoid && t.predict != nil {
 		c.Remember(t.seq, t.delta)
 	}
 	w.Log.Debug("made", zap.Uint32("client", c.id), zap.Uint64("round", t.seq), zap.Uint64("base", t.base.Number),
 		zap.Int("bytes", len(t.update.Frames)))
 	c.Made(t.update)
-	if !t.resultInvalid {
+	if !isVoid {
 		c.State = t.report.State
 	}
 	c.lastBaseVersionPlusOne = t.base.Number + 1
@@ -254,98 +252,4 @@ func (w *worker[T]) extendRoundForEmulation(c *hostedClient[T], until time.Time)
 		w.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
 	}
 	c.emulatedTrainingEnd = until
-}
-
-// requireVersion requests a download of this version or a newer one.
-func (w *worker[T]) requireVersion(number uint64) {
-	w.neededVersionPlusOne = max(w.neededVersionPlusOne, number+1)
-	w.startDownloadIfNeeded()
-}
-
-// prefetchVersion downloads a published version for pipelined clients. Other clients request only
-// the version that they need.
-func (w *worker[T]) prefetchVersion(version uint64) {
-	if w.Run.Local.Pipeline > 0 {
-		w.requireVersion(version)
-	}
-}
-
-// startDownloadIfNeeded starts a download if one is needed and none is running.
-func (w *worker[T]) startDownloadIfNeeded() {
-	newest := w.models.newest
-	if w.downloading || newest != nil && newest.Number+1 >= w.neededVersionPlusOne || w.neededVersionPlusOne == 0 {
-		return
-	}
-	if w.takesTurns && w.isEvaluatingOtherVersion() { // handleTaskResult calls again
-		return
-	}
-	if w.now().Before(w.nextDownloadAt) {
-		w.wakeLoopAt(w.nextDownloadAt)
-		return
-	}
-	w.downloading = true
-	w.downloadStart = downloadProgress{w.now(), w.reader.link.totalBytes.Load()}
-	w.releaseInitialModel()
-	d := w.interruptedDownload
-	if d == nil {
-		d = &download[T]{target: w.models.allocate()}
-	}
-	w.interruptedDownload, d.request.AtLeast = nil, w.neededVersionPlusOne-1
-	if newest != nil { // only this download replaces the newest version, so all attempts have the same base
-		d.base, d.request.Have = w.models.retain(newest), newest.Number+1
-	}
-	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
-	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
-		pace = func(bytes int) time.Duration {
-			return time.Duration(w.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
-		}
-	}
-	subjects := w.subjects
-	w.goroutines.Go(func() {
-		w.reader.fetchVersion(w.ctx, w.Conn, subjects, d, pace)
-		w.downloadResults <- d // never blocks: the buffer holds the only download
-	})
-}
-
-// handleDownloadResult handles a finished download, and resumes the clients that waited for it.
-func (w *worker[T]) handleDownloadResult(d *download[T]) error {
-	w.downloading = false
-	if d.base != nil {
-		w.models.release(d.base)
-	}
-	if d.err != nil || d.nodeBehind {
-		w.interruptedDownload = d
-		wait := max(d.retryAfter, nodeBehindRetryDelay)
-		if d.err != nil {
-			wait = w.downloadBackoff.next()
-		}
-		w.nextDownloadAt = w.now().Add(wait)
-		switch {
-		case errors.Is(d.err, transport.ErrClosed):
-			return d.err
-		case errors.Is(d.err, errInvalidOffer):
-			w.Log.Warn("model download failed; retrying", zap.Error(d.err))
-		case d.err != nil:
-			w.Log.Debug("model download failed; retrying", zap.Error(d.err))
-		}
-		if d.retryAfter == 0 && !errors.Is(d.err, errModelVersionEvicted) {
-			w.failOverIfStalled(w.Conn, &w.downloadFailSince)
-		}
-		w.startDownloadIfNeeded()
-		return nil
-	}
-	w.downloadBackoff.reset()
-	w.downloadFailSince = time.Time{}
-	w.models.add(d)
-	w.startTask(w.currentTask)
-	waiting := w.awaitingModel
-	w.awaitingModel = nil
-	for _, c := range waiting {
-		c.inModelQueue = false
-		if err := w.advanceClient(c); err != nil {
-			return err
-		}
-	}
-	w.startDownloadIfNeeded()
-	return w.resumeWaitingRound()
 }

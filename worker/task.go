@@ -137,7 +137,7 @@ func (a *taskRunner[T]) describeProblem(ctx context.Context, m *initialModel[T])
 
 // releaseInitialModel recycles the initial model's vector once the run has that model.
 func (w *worker[T]) releaseInitialModel() {
-	runHasModel := w.models.newest != nil || w.neededVersionPlusOne > 0 && w.Run.Local.Pipeline == 0 // a pipeline prefetches version 0
+	runHasModel := w.models.newest != nil || w.downloader.neededPlusOne > 0 && w.Run.Local.Pipeline == 0 // a pipeline prefetches version 0
 	if runHasModel && w.initialModel != nil && !w.runningTask.Describe {
 		w.models.vectors.put(w.initialModel.x)
 		w.initialModel = nil
@@ -191,7 +191,7 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 
 // downloadVersion downloads the version to evaluate into x. Only the leader is sure to keep it.
 func (a *taskRunner[T]) downloadVersion(ctx context.Context, x []T) error {
-	reader, leader, version := a.w.reader, a.leaderHeartbeatAtStart, a.result.Task.Evaluate-1
+	reader, leader, version := a.w.downloader.reader, a.leaderHeartbeatAtStart, a.result.Task.Evaluate-1
 	from := downloadSource{
 		conn: a.w.Conn, subject: a.subjects.FetchFrom(leader.Node), part: protocol.Part{Whole: true, Version: version},
 		hasPieces: leader.Parts, // release 0.2.0 introduced both

@@ -9,7 +9,7 @@ import (
 // applyEgressRules decides what a successful round may send. It returns a failure for an update
 // that the site's limits block.
 func (p *trainingPool[T]) applyEgressRules(t *roundJob[T], delta []T) error {
-	distinct := p.maxDistinctSamples(t.round.Client, &t.report)
+	distinct := p.maxDistinctSamples(t.plan.Round.Client, &t.report)
 	if !p.privacy.Enabled() {
 		return checkEgressLimits(&p.policy, distinct, delta)
 	}

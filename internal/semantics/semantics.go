@@ -92,4 +92,9 @@ const (
 	PacedPipelines Behaviour = Release040
 	// LossForUnknownRMS selects clients by their mean loss if they report no root mean square.
 	LossForUnknownRMS Behaviour = Release040
+	// ValidatedSimulations keeps a simulated round that is not finite out of the feedback memory, as
+	// workers always did.
+	ValidatedSimulations Behaviour = Release040
+	// UnreadKeyWarnings tells a trainer which keys of the section local differ from their defaults.
+	UnreadKeyWarnings Behaviour = Release040
 )

@@ -96,7 +96,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
-	run.PrivateSGD = r.PrivateSGD
+	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
 		run.Args = c.Args
 	}

@@ -1,4 +1,6 @@
-package coordinator
+// Package cells generates configs from the schema, so that a new kind or key is tested without being
+// listed. The agreement test of package coordinator uses it, and so does the effect test beside it.
+package cells
 
 import (
 	"maps"
@@ -6,24 +8,46 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"weir/config"
 	"weir/kind"
 )
 
-// This file generates configs from the schema, so that a new kind or switch is tested without being listed.
-
 // algorithmKeyPattern matches the keys that decide how a run trains.
 var algorithmKeyPattern = regexp.MustCompile(`^(local|compress|aggregate|staleness|outer|selection)\.|^clients\.concurrency$`)
+
+// describeAlgorithmKeys leaves out the keys of aggregation programs, which cli's tests cover.
+func describeAlgorithmKeys() []kind.Described {
+	return slices.DeleteFunc(slices.Clone(config.Describe()), func(d kind.Described) bool {
+		return !algorithmKeyPattern.MatchString(d.Name) || slices.Equal(d.Kinds, []string{"program"}) && d.Chooser != "problem.kind"
+	})
+}
+
+// listChoices returns the values of a kind, an option or a switch.
+func listChoices(d *kind.Described) []string {
+	switch {
+	case d.List() != nil:
+		return slices.DeleteFunc(slices.Clone(d.List().Names()), func(name string) bool { return name == "program" })
+	case d.Type.Kind() == reflect.Bool:
+		return []string{"true"}
+	}
+	return d.Options
+}
+
+func isNumber(d *kind.Described) bool {
+	return d.Default.CanInt() || d.Default.CanUint() || d.Default.CanFloat()
+}
 
 // level is one value of a key.
 type level struct{ key, value string }
 
-// cell holds the values of a config, by key.
-type cell map[string]string
+// Cell holds the values of a config, by key.
+type Cell map[string]string
 
-func (c cell) sets() (sets []string) {
+// Sets returns the cell as arguments of --set.
+func (c Cell) Sets() (sets []string) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		sets = append(sets, key+"="+c[key])
 	}
@@ -31,7 +55,7 @@ func (c cell) sets() (sets []string) {
 }
 
 // with returns the union of two cells, or nil if they contradict each other.
-func (c cell) with(other cell) cell {
+func (c Cell) with(other Cell) Cell {
 	union := maps.Clone(c)
 	for key, value := range other {
 		if own, has := c[key]; has && own != value {
@@ -42,15 +66,15 @@ func (c cell) with(other cell) cell {
 	return union
 }
 
-// cellGenerator builds valid configs on top of a base.
-type cellGenerator struct {
+// Generator builds valid configs on top of a base.
+type Generator struct {
 	base   []string
 	levels []level
-	needs  map[level]cell // a smallest valid cell that has the level
+	needs  map[level]Cell // a smallest valid cell that has the level
 }
 
 // prerequisites are what some levels need besides the kind that has their key.
-var prerequisites = []cell{
+var prerequisites = []Cell{
 	{},
 	{"clients.concurrency": "4"},
 	{"aggregate.kind": "fedavg"},
@@ -63,28 +87,19 @@ var prerequisites = []cell{
 	{"outer.schedule.versions": "20"},
 }
 
-// newCellGenerator finds the levels: every kind, option and switch, and a value for each number that
+// NewGenerator finds the levels: every kind, option and switch, and a value for each number that
 // is off by default. It also returns the keys and choices that no config on this base accepts.
-func newCellGenerator(base ...string) (g *cellGenerator, untested []string) {
-	g = &cellGenerator{base: base, needs: map[level]cell{}}
-	for _, d := range config.Describe() {
-		if !algorithmKeyPattern.MatchString(d.Name) || slices.Equal(d.Kinds, []string{"program"}) && d.Chooser != "problem.kind" {
-			continue
-		}
-		choices := d.Options
-		switch {
-		case d.List() != nil:
-			choices = d.List().Names()
-		case d.Type.Kind() == reflect.Bool:
-			choices = []string{"true"}
-		case len(choices) == 0 && (d.Default.CanInt() || d.Default.CanUint() || d.Default.CanFloat()) && d.Default.IsZero() ||
-			d.Name == "clients.concurrency":
+func NewGenerator(base ...string) (g *Generator, untested []string) {
+	g = &Generator{base: base, needs: map[level]Cell{}}
+	for _, d := range describeAlgorithmKeys() {
+		choices := listChoices(&d)
+		if len(choices) == 0 && isNumber(&d) && d.Default.IsZero() || d.Name == "clients.concurrency" {
 			if !slices.ContainsFunc([]string{"4", "0.5", "1", "1s"}, func(value string) bool { return g.addLevel(&d, value) }) {
 				untested = append(untested, d.Name)
 			}
 		}
 		for _, choice := range choices {
-			if choice != "program" && !g.addLevel(&d, choice) { // cli's tests have the aggregation programs
+			if !g.addLevel(&d, choice) {
 				untested = append(untested, d.Name+"="+choice)
 			}
 		}
@@ -92,12 +107,12 @@ func newCellGenerator(base ...string) (g *cellGenerator, untested []string) {
 	return g, untested
 }
 
-func (g *cellGenerator) addLevel(d *kind.Described, value string) bool {
+func (g *Generator) addLevel(d *kind.Described, value string) bool {
 	l := level{d.Name, value}
 	if g.needs[l] != nil {
 		return true
 	}
-	own := cell{d.Name: value}
+	own := Cell{d.Name: value}
 	if d.Chooser != "" && !slices.Contains(d.Kinds, "learn") {
 		own[d.Chooser] = d.Kinds[0]
 	}
@@ -108,7 +123,7 @@ func (g *cellGenerator) addLevel(d *kind.Described, value string) bool {
 }
 
 // complete returns a valid cell that contains c, or nil.
-func (g *cellGenerator) complete(c cell) cell {
+func (g *Generator) complete(c Cell) Cell {
 	if c == nil {
 		return nil
 	}
@@ -120,19 +135,19 @@ func (g *cellGenerator) complete(c cell) cell {
 	return nil
 }
 
-func (g *cellGenerator) isValid(c cell) bool {
+func (g *Generator) isValid(c Cell) bool {
 	if c == nil {
 		return false
 	}
-	_, err := config.New(append(slices.Clone(g.base), c.sets()...)...)
+	_, err := config.New(append(slices.Clone(g.base), c.Sets()...)...)
 	return err == nil
 }
 
-// generate returns cells in which every level occurs, or every pair of levels that weir accepts.
-func (g *cellGenerator) generate(t *testing.T, pairwise bool) (cells []cell) {
+// Generate returns cells in which every level occurs, or every pair of levels that weir accepts.
+func (g *Generator) Generate(t *testing.T, pairwise bool) (cells []Cell) {
 	t.Helper()
 	random, covered, refused := rand.New(rand.NewPCG(1, 2)), map[[2]level]bool{}, 0
-	addsPairs := func(c cell, l level) bool {
+	addsPairs := func(c Cell, l level) bool {
 		for key, value := range c {
 			if other := (level{key, value}); g.needs[other] != nil && key != l.key && !covered[[2]level{l, other}] {
 				return pairwise || !covered[[2]level{l, l}]
@@ -164,5 +179,15 @@ func (g *cellGenerator) generate(t *testing.T, pairwise bool) (cells []cell) {
 		}
 	}
 	t.Logf("%d cells for %d levels; %d pairs are refused", len(cells), len(g.levels), refused)
+	return cells
+}
+
+// Levels returns a smallest valid cell for each level of the keys with a prefix.
+func (g *Generator) Levels(prefix string) (cells []Cell) {
+	for _, l := range g.levels {
+		if strings.HasPrefix(l.key, prefix) {
+			cells = append(cells, g.needs[l])
+		}
+	}
 	return cells
 }

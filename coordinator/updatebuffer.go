@@ -1,0 +1,121 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"weir/protocol"
+	"weir/replica"
+)
+
+// updateBuffer holds the frames of an update from their arrival until they are proposed.
+type updateBuffer interface {
+	frameCount() int
+	// appendFrame adds a verified frame.
+	appendFrame(frame []byte) error
+	// takeFrames ends a complete update. It passes to propose the frames that must enter the log at the
+	// log's own pace, and returns the others, which are proposed with the admission.
+	takeFrames(propose func(frame []byte) error) ([][]byte, error)
+	// isWaitingForLog reports whether the frames may wait for longer than a worker waits for an answer.
+	// Any goroutine may call it.
+	isWaitingForLog() bool
+	// close frees what the buffer holds. It may be called twice.
+	close()
+}
+
+// newUpdateBuffer returns the buffer for an update with the given number of frames.
+func (n *node[T]) newUpdateBuffer(frames int) (updateBuffer, error) {
+	if frames == 1 || !n.spills.Load() {
+		return &memoryBuffer{make([][]byte, 0, frames)}, nil
+	}
+	s, err := newSpool(n.cfg.Dir)
+	return fileBuffer{s, n.failOnSpillError}, err
+}
+
+// memoryBuffer is the updateBuffer of a node that does not spill.
+type memoryBuffer struct{ frames [][]byte }
+
+func (b *memoryBuffer) frameCount() int     { return len(b.frames) }
+func (*memoryBuffer) isWaitingForLog() bool { return false }
+func (*memoryBuffer) close()                {}
+
+func (b *memoryBuffer) appendFrame(frame []byte) error {
+	b.frames = append(b.frames, frame)
+	return nil
+}
+
+func (b *memoryBuffer) takeFrames(func([]byte) error) ([][]byte, error) {
+	frames := b.frames
+	b.frames = nil
+	return frames, nil
+}
+
+// fileBuffer is the updateBuffer of a node that spills (spill.go).
+type fileBuffer struct {
+	*spool
+	onReadError func(error)
+}
+
+func (b fileBuffer) frameCount() int                { return len(b.frameEnds) }
+func (b fileBuffer) appendFrame(frame []byte) error { return b.appendFrames(frame) }
+func (b fileBuffer) isWaitingForLog() bool          { return !b.closed.Load() }
+
+func (b fileBuffer) takeFrames(propose func([]byte) error) ([][]byte, error) {
+	for i := 0; ; i++ {
+		frame, err := b.readFrame(i)
+		if err != nil {
+			b.onReadError(err)
+			return nil, err
+		}
+		if i == b.frameCount()-1 {
+			return [][]byte{frame}, nil
+		}
+		if err := propose(frame); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// maxEarlyFramesInFlight leaves space in the proposal pipeline for other entries.
+const maxEarlyFramesInFlight = maxBatchesInFlight / 2
+
+// proposeEarlyFrames empties an update's buffer, and leaves in u.frames what the admission needs. It
+// calls beforeFrame before each frame that it proposes.
+func (l *leader[T]) proposeEarlyFrames(ctx context.Context, u *update, beforeFrame func() error) (err error) {
+	if u.buffer == nil {
+		return nil
+	}
+	u.frames, err = u.buffer.takeFrames(func(frame []byte) error {
+		if err := beforeFrame(); err != nil {
+			return err
+		}
+		u.proposedFrames++
+		return l.proposer.add(ctx, replica.Frame{Client: u.client, Seq: u.seq, Bytes: frame})
+	})
+	return err
+}
+
+// proposeEarlyFramesAndServe is proposeEarlyFrames for an update that has no timestamp yet. Writing
+// gigabytes to the log takes longer than a worker waits for its leader, so the loop keeps answering
+// workers meanwhile. It proposes no other update, whose frames would discard these.
+func (l *leader[T]) proposeEarlyFramesAndServe(ctx context.Context, u *update) error {
+	var heartbeat <-chan time.Time
+	return l.proposeEarlyFrames(ctx, u, func() error {
+		if heartbeat == nil {
+			heartbeat = time.Tick(protocol.BeatEvery)
+		}
+		for l.proposer.batchesInFlight.Load() >= maxEarlyFramesInFlight {
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case call := <-l.eventLoopCalls:
+				call()
+			case <-heartbeat:
+				l.sendHeartbeatIfDue()
+			case <-l.wake:
+				l.notifyWorkers()
+			}
+		}
+		return nil
+	})
+}
