@@ -10,6 +10,14 @@ from types import TracebackType
 from typing import Any, Literal
 
 from weir import semantics
+from weir.connection import (
+    Connection,
+    Handler,
+    check_round_metrics,
+    dispatch,
+    explain_error,
+    stated_size,
+)
 from weir.launch import (
     MEMORY,
     Launch,
@@ -20,23 +28,15 @@ from weir.launch import (
     report_failure,
     report_refusal,
 )
-from weir.losses import Losses, NarrowLosses
+from weir.losses import Losses
 from weir.noise import NoiseGuard
-from weir.notices import UnsupportedError, take_warning, warn
+from weir.notices import UnsupportedError, warn
 from weir.ranks import Group, Ranks, is_communication_error
+from weir.release020 import NarrowLosses
 from weir.running import start_process
 from weir.seeds import seed_everything
-from weir.session import (
-    cancels,
-    complain,
-    directions,
-    explain_error,
-    greet,
-    number,
-    slots,
-    stated_size,
-)
-from weir.session import measured as metrics
+from weir.trainer import Report
+from weir.unread import UnreadKeys
 from weir.watchdog import Watchdog
 from weir.wire import Wire
 
@@ -89,8 +89,7 @@ class Joined:
             launch: How this process was started.
 
         """
-        self._wire = wire
-        self._memory = memory
+        self._connection = Connection(wire, memory)
         self._launch = launch or Launch()
         self._ranks = Ranks()
         self._pid = os.getpid()
@@ -105,8 +104,6 @@ class Joined:
         self._watchdog = Watchdog(lambda: self.over) if self._launch.has_launcher else None
         sys.excepthook = self._report_exception
         atexit.register(self._report_early_exit)
-        if wire is not None:
-            greet(wire)
         message = read_welcome() if wire is None else wire.receive()[0]
         if message["op"] == "stop":
             self.over = True
@@ -117,11 +114,13 @@ class Joined:
         self.clients = message["clients"]
         self.seed = int(message["seed"])
         self.args = message.get("args") or {}
-        self.local = message.get("local") or {}
+        self.local = self._local = message.get("local") or {}
         self._rules = semantics.read_rules(message)
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
         self._reset_losses()
+        self._unread = UnreadKeys(message.get("changed") or ())
+        self._unread.watch(self, is_round=True)
 
     def attach(
         self,
@@ -184,12 +183,12 @@ class Joined:
             self._attach_again(model, optimizers, evaluate, keep)
             return
         self._fixed_steps = every
-        self._steps_per_round = every or self.local.get("steps") or 0
+        self._steps_per_round = every or self._local.get("steps") or 0
         if samples is not None and not callable(samples) and samples < 1:
             raise ValueError(f"samples is {samples}: a client needs data to train on")
         if self._steps_per_round < 1:
             raise ValueError("the round length is not set: set local.steps in the config, or every")
-        if every and self.local.get("overlap"):
+        if every and self._local.get("overlap"):
             raise UnsupportedError("local.overlap needs the round length of the config: omit every")
         self._join_ranks(model)
         self._ranks.require_equal(
@@ -209,19 +208,22 @@ class Joined:
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": self._weight}
         if callable(samples):
             own = {"sized_later": True}
-        if self.local.get("overlap"):
+        if self._local.get("overlap"):
             self._prepare_overlap()
-        self._send(
-            op="describe",
-            **self._module.layout.describe(),
-            metrics=directions(self._metrics),
+        if not every:
+            self._unread.mark_used("round.steps")
+        if apply_schedule is not False:
+            self._unread.mark_used("round.lr")
+        self._connection.send_description(
+            self._module.layout,
+            self._metrics,
             samples=1,
             validates=True,
             overlaps=True,
             **own,
             **self._module.start_use,
         )
-        self._schedule = Schedule(self.local, apply_schedule, self._rules)
+        self._schedule = Schedule(self._local, apply_schedule, self._rules)
         self.local = self._schedule.local
         self._optimizers = Optimizers(self._module, self._schedule, self._after_iteration)
         self._optimizers.attach(optimizers[0])
@@ -250,6 +252,24 @@ class Joined:
 
         """
         self._losses.add(loss, samples)
+
+    def report(
+        self, *, rms: float | None = None, ess: float | None = None, **metrics: float | None
+    ) -> None:
+        """Adds to this round's report what `Report` has besides the loss. The last value counts.
+
+        Call it before the optimiser's step, like `log`. Of several ranks, rank 0 reports.
+
+        Args:
+            rms: Root mean square of the samples' losses, for client selection.
+            ess: Effective sample size of the round, for `staleness.kind: ess`.
+            **metrics: Metrics of the round, which become columns of updates.csv.
+
+        """
+        check_round_metrics(metrics, "the script")
+        old = self._report
+        rms, ess = old.rms if rms is None else rms, old.ess if ess is None else ess
+        self._report = Report(None, 0, 0, rms, ess, {**old.metrics, **metrics})
 
     def _attach_again(
         self, model: Any, optimizers: list[Any], evaluate: Any, keep: Sequence[Any] | None
@@ -291,7 +311,7 @@ class Joined:
             refuse(
                 "ranks that are spawned or forked after weir.join are not supported: use torchrun"
             )
-        if distributed.get_rank() != 0 and self._wire is not None:
+        if distributed.get_rank() != 0 and self._connection.wire is not None:
             raise UnsupportedError(
                 f"rank {distributed.get_rank()} of the process group is the launcher's rank 0: "
                 "give init_process_group the launcher's ranks"
@@ -318,7 +338,7 @@ class Joined:
     def _prepare_overlap(self) -> None:
         from weir.overlap import Overlap
 
-        self._overlap = Overlap(self._ranks, self._module, self.local)
+        self._overlap = Overlap(self._ranks, self._module, self._local)
         if self._kept is not None:
             self._kept.add(self._overlap)
 
@@ -328,15 +348,6 @@ class Joined:
 
         return unwrap(model) if self._rules in semantics.TRACKED_TENSORS else bare(model)
 
-    def _send(self, state: bytes = b"", **message: Any) -> None:
-        if self._wire is not None:
-            self._wire.send(state, **message)
-
-    def _receive(self) -> tuple[dict[str, Any], bytearray]:
-        """Returns weir's next message on every rank."""
-        received = ({}, bytearray()) if self._wire is None else self._wire.receive()
-        return self._ranks.broadcast(received)
-
     def _detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""
         loss = loss.detach()
@@ -345,6 +356,7 @@ class Joined:
 
     def _reset_losses(self) -> None:
         self._losses = Losses() if self._rules in semantics.WIDE_LOSSES else NarrowLosses()
+        self._report = Report(None, 0)
 
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
@@ -398,8 +410,7 @@ class Joined:
         self._module.verify()
         self._module.store(self._slots[self._slot])
         loss, samples = self._ranks.average_loss(*self._losses.summarize())
-        # Omit a loss that was not measured: 0 would look like a perfect loss.
-        more: dict[str, Any] = {} if loss is None else {"loss": number(loss)}
+        more: dict[str, Any] = {}
         if self._count_samples:
             more["own"] = self._weight = stated_size(self._count_samples())
         if self._overlap is not None and not self._is_cancelled():
@@ -407,10 +418,10 @@ class Joined:
         state = b"" if self._kept is None else self._save_kept()
         if self._overlap is not None:
             more["seconds"] = self._overlap.measure_round()
-        if warning := take_warning():
-            more["warning"] = warning
-        steps = self._optimizers.steps
-        self._send(state, op="done", slot=self._slot, rms=0, samples=samples, steps=steps, **more)
+        if not self._is_cancelled_here():
+            self._unread.end_round()
+        report = self._report._replace(loss=loss, samples=samples, steps=self._optimizers.steps)
+        self._connection.send_report(self._slot, report, state, **more)
 
     def _save_kept(self) -> bytes:
         if others := self._optimizers.find_others(self._kept.objects):
@@ -429,41 +440,46 @@ class Joined:
 
     def _is_cancelled(self) -> bool:
         """Whether weir no longer wants this round: the next one begins at once."""
-        cancel = self._cancel[self._slot]
-        return self._ranks.broadcast(cancel is not None and bool(cancel[0]))
+        return self._ranks.broadcast(self._is_cancelled_here())
+
+    def _is_cancelled_here(self) -> bool:
+        flag = self._connection.cancel_flag(self._slot)
+        return flag is not None and bool(flag[0])
 
     def _wait_for_round(self) -> None:
         """Serves weir's requests until this client gets its next round or the run finishes."""
+        connection = self._connection
+        handlers: dict[str, Handler] = {
+            "memory": self._map_memory,
+            "start": self._send_initial_model,
+            "evaluate": lambda m, _: connection.send_evaluation(
+                m["slot"], self._measure(m["slot"])[0]
+            ),
+            "validate": lambda m, _: connection.send_validation(
+                m["slot"], *self._measure(m["slot"])
+            ),
+            "work": self._begin_round,
+        }
         while True:
-            message, state = self._receive()
-            op, slot = message["op"], message.get("slot", 0)
-            if op == "stop":
+            message, state = self._ranks.broadcast(connection.receive())
+            if message["op"] == "stop":
                 self.over = True
                 return
-            if op == "memory":
-                self._map_memory(message)
-            elif op == "start":
-                self._module.start(self._slots[slot])
-                self._send(op="started", slot=slot)
-            elif op == "evaluate":
-                self._send(op="measured", slot=slot, metrics=self._measure(slot)[0])
-            elif op == "validate":
-                measured, samples = self._measure(slot)
-                self._send(op="validated", slot=slot, metrics=measured, samples=samples)
-            elif op == "work":
-                self._begin_round(message, state)
+            if message["op"] not in handlers:  # the error answers this request
+                self._slot = message.get("slot", 0)
+            dispatch(handlers, message, state)
+            if message["op"] == "work":
                 return
-            else:
-                self._slot = slot
-                raise ValueError(f"weir sent {op!r}: this package is older than the program weir")
 
-    def _map_memory(self, message: dict[str, Any]) -> None:
-        if self._wire is None:
-            self._slots: list[Any] = [[] for _ in message["slots"]]
-            self._cancel: list[Any] = [None for _ in message["slots"]]
-        else:
-            self._slots = slots(self._memory, message, self._module)
-            self._cancel = cancels(self._memory, message)
+    def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
+        self._slots: list[Any] = [[] for _ in message["slots"]]
+        if self._connection.wire is not None:
+            vectors = self._connection.map_memory(message, self._module.layout)
+            self._slots = [self._module.slot(vector) for vector in vectors]
+
+    def _send_initial_model(self, message: dict[str, Any], _: bytearray) -> None:
+        self._module.start(self._slots[message["slot"]])
+        self._connection.send_start(message["slot"])
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
         self._slot, self._work = message["slot"], message
@@ -471,7 +487,7 @@ class Joined:
         is_restored = False
         if self._kept is not None:
             is_restored = self._kept.restore(state, message.get("retain") or [])
-        elif self._round == 0 and self._wire is not None:
+        elif self._round == 0 and self._connection.wire is not None:
             self._warn_if_restarted(message["round"])
         self._round = message["round"]
         self._steps_per_round = self._fixed_steps or message.get("steps") or self._steps_per_round
@@ -542,7 +558,7 @@ class Joined:
             )
         values = {k: None if v is None else float(v) for k, v in measured.items()}
         values, samples = self._ranks.average_metrics(values, samples)
-        return metrics(values), self._weight if samples is None else samples
+        return values, self._weight if samples is None else samples
 
     def _report_exception(
         self, kind: type[BaseException], error: BaseException, stack: TracebackType | None
@@ -565,11 +581,12 @@ class Joined:
         A job's round does not count as failed, but is repeated by a new job: a rank cannot always
         tell its own error from the effect of another rank's death.
         """
-        if self._wire is not None and self._launch.count == self._ranks.count == 1:
+        is_alone = self._launch.count == self._ranks.count == 1
+        if self._connection.wire is not None and is_alone:
             # During the overlap no request is open that could fail. A new process does the round.
             is_requested = not self._is_overlapping() or self._is_repeating_overlap
             if is_requested or isinstance(error, UnsupportedError):
-                complain(self._wire, error, self._slot)
+                self._connection.send_error(self._slot, error)
         elif isinstance(error, UnsupportedError):
             report_refusal(str(error))
         elif not is_communication_error(error):

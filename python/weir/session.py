@@ -2,25 +2,20 @@
 
 from __future__ import annotations
 
-import json
-import math
-import mmap
-import os
-import platform
 import sys
 import traceback
 from collections.abc import Callable, Mapping
-from types import TracebackType
 from typing import Any
 
-import numpy as np
 from numpy.typing import NDArray
 
 from weir import semantics
+from weir.connection import Connection, Handler, dispatch, stated_size
 from weir.layout import Layout
-from weir.notices import UnsupportedError, take_warning
+from weir.notices import UnsupportedError
 from weir.rules import Combiner, Rule
 from weir.trainer import REPORTS_HAVE_SIX_FIELDS, Round, Run, Trainer
+from weir.unread import UnreadKeys
 from weir.wire import Wire
 from weir.worker import Worker
 
@@ -54,8 +49,7 @@ class Session:
         """
         self._raises = raises
         self._trainer = trainer
-        self._wire = wire
-        self._memory = memory
+        self._connection = Connection(wire, memory)
         self._on_evaluation = measured
         self._rounds = 0
         self._sized_later = False
@@ -67,7 +61,8 @@ class Session:
         self._vectors: list[NDArray[Any]]
         self._worker: Any = None  # None in a process that only aggregates
         self._slots: list[Any]
-        self._cancel: list[Any]
+        self._local: Mapping[str, Any]
+        self._unread: UnreadKeys
 
     def run(self) -> None:
         """Serves requests until weir sends `stop`."""
@@ -78,8 +73,7 @@ class Session:
             REPORTS_HAVE_SIX_FIELDS.reset(token)
 
     def _serve_requests(self) -> None:
-        greet(self._wire)
-        answers = {
+        handlers: dict[str, Handler] = {
             "welcome": self._welcome,
             "memory": self._map_memory,
             "start": self._start,
@@ -89,17 +83,13 @@ class Session:
             "combine": self._combine,
         }
         while True:
-            message, state = self._wire.receive()
+            message, state = self._connection.receive()
             if message["op"] == "stop":
                 return
             try:
-                if message["op"] not in answers:
-                    raise ValueError(
-                        f"weir sent {message['op']!r}: this package is older than the program weir"
-                    )
-                answers[message["op"]](message, state)
+                dispatch(handlers, message, state)
             except (Exception, SystemExit) as error:  # a library may call sys.exit on a bad file
-                complain(self._wire, error, message.get("slot", 0))
+                self._connection.send_error(message.get("slot", 0), error)
                 fatal = isinstance(error, UnsupportedError) or message["op"] not in _RECOVERABLE_OPS
                 if self._raises or fatal or _is_cuda_initialized():
                     raise
@@ -123,7 +113,7 @@ class Session:
                     "or name another one in aggregate.command"
                 )
             self._layout = Layout.of(message["model"])
-            self._wire.send(op="describe", **self._layout.describe(), unweighted=True)
+            self._connection.send_description(self._layout, None, unweighted=True)
             return
         if self._trainer is None:
             raise RuntimeError(
@@ -131,6 +121,8 @@ class Session:
                 "and a trainer in problem.command"
             )
         private = message.get("privacy") == "sample"
+        self._local, self._unread = run.local, UnreadKeys(message.get("changed") or ())
+        self._unread.watch(run, is_round=False)
         self._worker = Worker(
             self._trainer, run, self._rules, message.get("start"), private=private
         )
@@ -138,10 +130,9 @@ class Session:
         sizes = _describe_sizes(self._trainer, run)
         self._sized_later = "sized_later" in sizes
         privacy: dict[str, Any] = {"privacy": "sample"} if private else {}
-        self._wire.send(
-            op="describe",
-            **self._layout.describe(),
-            metrics=directions(self._trainer.metrics),
+        self._connection.send_description(
+            self._layout,
+            self._trainer.metrics,
             validates=type(self._trainer).validate is not Trainer.validate,
             **sizes,
             **self._worker.start_use,
@@ -149,22 +140,21 @@ class Session:
         )
 
     def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
-        self._vectors = vectors(self._memory, message, self._layout)
+        self._vectors = self._connection.map_memory(message, self._layout)
         if self._worker is not None:
             self._slots = [self._worker.model.slot(v) for v in self._vectors]
         if self._rule is not None:
             self._combiner = Combiner(
-                self._rule, self._memory, self._layout, self._run, self._rules
+                self._rule, self._connection.memory, self._layout, self._run, self._rules
             )
-        self._cancel = cancels(self._memory, message)
 
     def _start(self, message: dict[str, Any], _: bytearray) -> None:
         slot = message["slot"]
         self._worker.model.start(self._slots[slot])
-        self._wire.send(op="started", slot=slot)
+        self._connection.send_start(slot)
 
     def _work(self, message: dict[str, Any], state: bytearray) -> None:
-        slot, local = message["slot"], self._worker.run.local
+        slot, local = message["slot"], self._local
         if "lr" in message:  # by local.schedule
             local = {**local, "lr": message["lr"]}
         round = Round(
@@ -175,32 +165,25 @@ class Session:
             epochs=message["epochs"] or local.get("epochs", 0),
             local=local,
             steps=message.get("steps") or local.get("steps", 0),
-            cancel=self._cancel[slot],
+            cancel=self._connection.cancel_flag(slot),
             privacy=message.get("privacy"),
         )
         self._rounds += 1
+        self._unread.watch(round, is_round=True)
         report, state_after = self._worker.work(self._slots[slot], round, state)
-        more = f'"ess":{_json_number(report.ess)},' if report.ess else ""
+        if not round.cancelled:
+            self._unread.end_round()
+        fields = {}
         if self._sized_later and self._trainer is not None:
-            more += f'"own":{stated_size(self._trainer.samples(round.client))},'
+            fields["own"] = stated_size(self._trainer.samples(round.client))
         if guard := self._worker.privacy:
-            more += f'"noisy_steps":{guard.noisy_steps},"items":{guard.items},'
-        if report.metrics:
-            more += f'"metrics":{json.dumps(measured(report.metrics))},'
-        if warning := take_warning():
-            more += f'"warning":{json.dumps(warning)},'
-        # This is the only frequent message, so it is formatted by hand: json takes twice as long.
-        loss = "" if report.loss is None else f'"loss":{_json_number(report.loss)},'
-        self._wire.write(
-            f'{{"op":"done","slot":{slot},{loss}"rms":{_json_number(report.rms)},'
-            f'"samples":{int(report.samples)},"steps":{int(report.steps)},{more}"state":{len(state_after)}}}',
-            state_after,
-        )
+            fields |= {"noisy_steps": int(guard.noisy_steps), "items": int(guard.items)}
+        self._connection.send_report(slot, report, state_after, **fields)
 
     def _evaluate(self, message: dict[str, Any], _: bytearray) -> None:
         slot = message["slot"]
         metrics = self._worker.evaluate(self._slots[slot], message.get("version", 0))
-        self._wire.send(op="measured", slot=slot, metrics=measured(metrics))
+        self._connection.send_evaluation(slot, metrics)
         if self._on_evaluation:
             self._on_evaluation(self._rounds, {k: v for k, v in metrics.items() if v is not None})
 
@@ -209,23 +192,17 @@ class Session:
         metrics, samples = self._worker.validate(
             self._slots[slot], message["client"], state, message.get("version", 0)
         )
-        self._wire.send(
-            op="validated",
-            slot=slot,
-            metrics=measured(metrics),
-            samples=samples,
-        )
+        self._connection.send_validation(slot, metrics, samples)
 
     def _combine(self, message: dict[str, Any], state: bytearray) -> None:
         if self._rule is None:
             raise RuntimeError("aggregate.kind is program: give weir.simulate combine=rule")
         slot = message["slot"]
         after = self._combiner.combine(self._vectors[slot], message, state)
-        self._wire.send(after, op="combined", slot=slot)
+        self._connection.send_aggregate(slot, after)
 
 
 _RECOVERABLE_OPS = {"work", "evaluate", "validate"}
-_NO_SLOT = -1  # a failure that answers no request ends the run
 
 
 def _describe_sizes(trainer: Trainer, run: Run) -> dict[str, Any]:
@@ -240,162 +217,7 @@ def _describe_sizes(trainer: Trainer, run: Run) -> dict[str, Any]:
     return {"samples": samples[0] if len(set(samples)) == 1 else samples}
 
 
-def stated_size(samples: int | None) -> int:
-    """Checks the size that a client states after a round.
-
-    Args:
-        samples: What the user's `samples` returned.
-
-    """
-    if samples is None or samples < 1:
-        raise ValueError(f"samples is {samples} after a round: return the client's size by then")
-    return int(samples)
-
-
 def _is_cuda_initialized() -> bool:
     """Returns whether an error may have left a GPU unusable, so that only a new process helps."""
     torch = sys.modules.get("torch")
     return torch is not None and torch.cuda.is_initialized()
-
-
-def greet(wire: Wire) -> None:
-    """Sends the `hello` message that opens the protocol.
-
-    Args:
-        wire: The connection to weir.
-
-    """
-    libraries = {
-        n: str(sys.modules[n].__version__) for n in ("numpy", "torch", "jax") if n in sys.modules
-    }
-    language = f"Python {platform.python_version()}"
-    wire.send(
-        op="hello",
-        protocol=1,
-        language=language,
-        libraries=libraries,
-        vectors="shared",
-        personal=True,
-        statistics=True,
-    )
-
-
-def directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Returns the field `metrics` of the message `describe`.
-
-    Args:
-        metrics: For each metric, which direction is better: `up`, `down` or `neither`.
-
-    """
-    for name, better in metrics.items():
-        if better not in ("up", "down", "neither"):
-            raise ValueError(
-                f'the metric {name} is better {better!r}: must be "up", "down" or "neither"'
-            )
-    return [
-        {"name": name, "larger": better == "up"}
-        | ({"neutral": True} if better == "neither" else {})
-        for name, better in metrics.items()
-    ]
-
-
-def vectors(memory: int, message: dict[str, Any], layout: Layout) -> list[NDArray[Any]]:
-    """Returns the vector in each slot of the shared memory.
-
-    Args:
-        memory: File descriptor of the shared memory.
-        message: The `memory` message from weir.
-        layout: The layout of the model vector.
-
-    """
-    shared = mmap.mmap(memory, message["bytes"])
-    return [np.frombuffer(shared, layout.dtype, layout.dim, at) for at in message["slots"]]
-
-
-def slots(memory: int, message: dict[str, Any], model: Any) -> list[Any]:
-    """Returns the model's tensors in each slot of the shared memory.
-
-    Args:
-        memory: File descriptor of the shared memory.
-        message: The `memory` message from weir.
-        model: The model adapter, which has `layout` and `slot`.
-
-    """
-    return [model.slot(v) for v in vectors(memory, message, model.layout)]
-
-
-def cancels(memory: int, message: dict[str, Any]) -> list[Any]:
-    """Returns each slot's cancellation flag: a byte that becomes nonzero on cancellation.
-
-    Args:
-        memory: File descriptor of the shared memory.
-        message: The `memory` message from weir.
-
-    """
-    shared = np.frombuffer(mmap.mmap(memory, message["bytes"]), np.uint8)
-    offsets = message.get("cancel") or [None] * len(message["slots"])
-    return [None if at is None else shared[at : at + 1] for at in offsets]
-
-
-def complain(wire: Wire, error: BaseException, slot: int) -> None:
-    """Reports a trainer error to weir, which decides whether the run continues.
-
-    Args:
-        wire: The connection to weir.
-        error: The exception.
-        slot: Index of the slot of the failed request.
-
-    """
-    if isinstance(error, UnsupportedError):
-        wire.send(op="failed", slot=_NO_SLOT, error=str(error))
-        return
-    what, details = explain_error(error)
-    wire.send(op="failed", slot=slot, error=what, traceback=details)
-
-
-def explain_error(error: BaseException) -> tuple[str, str]:
-    """Returns an error with its place in the user's code, and its traceback.
-
-    Args:
-        error: The exception.
-
-    """
-    what = "".join(traceback.format_exception_only(error)).strip()
-    stack = error.__traceback__  # skip this package's frames, up to the call of the trainer
-    while stack and stack.tb_frame.f_code.co_filename.startswith(os.path.dirname(__file__)):
-        stack = stack.tb_next
-    details = "".join(traceback.format_exception(type(error), error, stack))
-    return _user_code_location(stack) + what, details
-
-
-def _user_code_location(stack: TracebackType | None) -> str:
-    """Returns the innermost line that is the user's own, not a library's: `train.py:15: `."""
-    for frame in reversed(traceback.extract_tb(stack)):
-        path = frame.filename
-        if os.path.isfile(path) and not path.startswith((sys.prefix, sys.base_prefix)):
-            return f"{os.path.basename(path)}:{frame.lineno}: "
-    return ""
-
-
-def _json_number(value: float) -> str:
-    return repr(float(value)) if math.isfinite(value) else "null"
-
-
-def measured(metrics: Mapping[str, float | None]) -> dict[str, float | None]:
-    """Converts metrics for JSON, omitting those that were not measured (None).
-
-    Args:
-        metrics: The values by name.
-
-    """
-    return {name: number(value) for name, value in metrics.items() if value is not None}
-
-
-def number(value: float) -> float | None:
-    """Converts a number for JSON. NaN and infinities become None, and weir handles them.
-
-    Args:
-        value: The number.
-
-    """
-    return float(value) if math.isfinite(value) else None

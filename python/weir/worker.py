@@ -7,6 +7,7 @@ from typing import Any
 
 from weir import semantics, state
 from weir.arrays import ArrayModel
+from weir.connection import check_round_metrics
 from weir.noise import NoiseGuard
 from weir.private import PrivacyGuard
 from weir.seeds import queue_cuda_seed, seed_everything
@@ -74,9 +75,7 @@ class Worker:
         self._noise.check_round()
         if not isinstance(report, Report):
             raise TypeError(f"work returned {report!r}: return weir.Report(loss=..., samples=...)")
-        for name, value in report.metrics.items():
-            if value is not None and not hasattr(value, "__float__"):
-                raise TypeError(f"work reports {name}={value!r}: a metric is a number, or None")
+        check_round_metrics(report.metrics, "work")
         return report, state.encode(client.state) if client.state else b""
 
     def evaluate(self, slot: Any, version: int = 0) -> dict[str, float | None]:

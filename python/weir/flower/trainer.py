@@ -122,11 +122,13 @@ class AppTrainer(Trainer):
         reply = self._call("train", number, client, instructions[client.id])
         self._sizes[client.id] = max(1, reply.examples)
         metrics = {name: value for name, value in reply.metrics.items() if math.isfinite(value)}
+        rms, ess = metrics.pop("weir_rms", 0.0), metrics.pop("weir_ess", 0.0)
         if len(metrics) > _MAX_REPORTED_METRICS:
             warn_once(f"metrics: only the first {_MAX_REPORTED_METRICS} of a reply are recorded")
             metrics = dict(list(metrics.items())[:_MAX_REPORTED_METRICS])
         losses = [n for n in ("train_loss", "loss", *metrics) if n in metrics and "loss" in n]
-        report = Report(metrics[losses[0]] if losses else None, reply.examples, metrics=metrics)
+        loss = metrics[losses[0]] if losses else None
+        report = Report(loss, reply.examples, rms=rms, ess=ess, metrics=metrics)
         return self.model_format.to_weir(reply.arrays or {}, "a client's reply"), report
 
     def evaluate(self, model: Arrays, version: int) -> dict[str, float | None]:
