@@ -32,6 +32,10 @@ var contexts = slices.Concat([]Cell{
 	{},
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2"},
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2", "selection.kind": "heteroselect"},
+	{ // only the value decides
+		"aggregate.kind": "fedavg", "clients.concurrency": "2", "selection.kind": "heteroselect", "selection.temperature": "0.01",
+		"selection.weights.diversity": "0", "selection.weights.fairness": "0", "selection.weights.staleness": "0",
+	},
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2", "selection.kind": "heteroselect", "compress.kind": "topk"},
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2", "compress.kind": "topk", "selection.adapt_density": "true"},
 	{"aggregate.kind": "fedbuff", "aggregate.size": "2"},
@@ -147,7 +151,7 @@ func (w *way) findEffect(c effectCell) string {
 	effect := "refused"
 	for change := range c.changes {
 		from, to := w.run(change.from), w.run(change.to)
-		switch isNamed := strings.Contains(to.printed, c.key); {
+		switch isNamed := strings.Contains(to.printed, strings.Replace(c.key, "schedule.kind", "schedule", 1)); {
 		case from.digest != "" && to.digest != "" && from.digest != to.digest:
 			return "changes the model"
 		case isNamed && to.digest == "":
