@@ -152,6 +152,8 @@ func newSpillingNode(t *testing.T, x []float32) *node[float32] {
 	return n
 }
 
+func countVersionFiles(n *node[float32]) int { return len(n.versions.(*fileVersions[float32]).files) }
+
 // commitChange commits a version that differs from the last in every parameter.
 func commitChange(t *testing.T, m *ledger.Model[float32]) {
 	t.Helper()
@@ -192,8 +194,8 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 	for range 2 {
 		commitChange(t, n.state.Model)
 	}
-	if &n.state.Model.Newest().X[0] != &vector[0] || len(n.versions.(*fileVersions[float32]).files) != 1 {
-		t.Errorf("the commits took a new vector, or wrote %d files instead of 1", len(n.versions.(*fileVersions[float32]).files))
+	if &n.state.Model.Newest().X[0] != &vector[0] || countVersionFiles(n) != 1 {
+		t.Errorf("the commits took a new vector, or wrote %d files instead of 1", countVersionFiles(n))
 	}
 	for k := 1; k < offer.Parts; k++ {
 		part, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Part: k}))
@@ -209,7 +211,7 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 			t.Fatalf("%d bytes from %d differ from the whole encoding", most, from)
 		}
 	}
-	if n.downloads.clear(); len(n.versions.(*fileVersions[float32]).files) != 0 {
+	if n.downloads.clear(); countVersionFiles(n) != 0 {
 		t.Error("the version's file outlives its download")
 	}
 }
@@ -226,8 +228,8 @@ func TestFinishedDownloadHoldsNoVersion(t *testing.T) {
 		piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 100_001}))
 		got = append(got, piece...)
 	}
-	if commitChange(t, n.state.Model); !bytes.Equal(got, want) || len(n.versions.(*fileVersions[float32]).files) > 0 {
-		t.Errorf("%d of %d bytes arrived, and %d versions are in files", len(got), len(want), len(n.versions.(*fileVersions[float32]).files))
+	if commitChange(t, n.state.Model); !bytes.Equal(got, want) || countVersionFiles(n) > 0 {
+		t.Errorf("%d of %d bytes arrived, and %d versions are in files", len(got), len(want), countVersionFiles(n))
 	}
 	if piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Most: 100})); len(piece) > 0 {
 		t.Error("the node serves a version that it has overwritten")

@@ -18,7 +18,7 @@ func forEachStorage(t *testing.T, x []float32, test func(t *testing.T, n *node[f
 	t.Helper()
 	for name, spills := range map[string]bool{"memory": false, "files": true} {
 		t.Run(name, func(t *testing.T) {
-			n := newTestNode(t, loadConfig(t, severalFrames, fmt.Sprint("problem.dim=", len(x)), "compress.down={kind: topk, density: 0.1}"))
+			n := newTestNode(t, loadConfig(t, severalFrames, fmt.Sprint("problem.dim=", len(x)), "compress.down={kind: topk}"))
 			n.cfg.Dir, n.cfg.alwaysSpill = t.TempDir(), spills
 			applyEntries(t, n, withRandomIdentity(n.state.Identity()), &replica.Problem{Dim: len(x), Samples: []int{1, 1, 1}})
 			model, err := compress.EncodeWhole(0, x)

@@ -95,7 +95,9 @@ func TestNothingIsLost(t *testing.T) {
 	}
 }
 
-func conserves(t *testing.T, sets []string) *arrivals { return conservesUnder(t, ledger.NewestRules, sets) }
+func conserves(t *testing.T, sets []string) *arrivals {
+	return conservesUnder(t, ledger.NewestRules, sets)
+}
 
 func conservesUnder(t *testing.T, rules ledger.Rules, sets []string) *arrivals {
 	cfg := load(t, "lossy.yaml", append(sets, "aggregate.max_norm=0")...).UnderRules(rules)

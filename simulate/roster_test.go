@@ -34,7 +34,8 @@ func (o spoiledWork) Work(ctx context.Context, r problem.Round, x, delta []float
 
 func runSpoiled(t *testing.T, spoil func(problem.Round, []float32), sets ...string) (refused uint64, warnings string) {
 	t.Helper()
-	cfg, err := config.New(append([]string{"problem.model.kind=logistic", "clients={count: 6, concurrency: 6}", "stop.versions=40"}, sets...)...)
+	base := []string{"problem.model.kind=logistic", "clients={count: 6, concurrency: 6}", "stop.versions=40"}
+	cfg, err := config.New(append(base, sets...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -182,7 +182,8 @@ func requireEffects(t *testing.T, w *way, problemSet string, keys *regexp.Regexp
 			if effect == "" {
 				t.Errorf("%s changes no model, and weir does not name it", c.name)
 			}
-			if effect == "refused" && problemSet == builtIn && !slices.Contains([]string{"local.overlap", "aggregate.weights=block"}, c.name) {
+			needsProgram := c.name == "local.overlap" || c.name == "aggregate.weights=block"
+			if effect == "refused" && problemSet == builtIn && !needsProgram {
 				t.Errorf("no valid config has %s: extend contexts", c.name)
 			}
 			mu.Lock()

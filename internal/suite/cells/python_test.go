@@ -52,7 +52,9 @@ func newHost(t *testing.T) *host {
 	}
 	t.Cleanup(func() {
 		input.Close()
-		server.Wait()
+		if err := server.Wait(); err != nil {
+			t.Error(err)
+		}
 	})
 	if line, err := bufio.NewReader(output).ReadString('\n'); line != "ready\n" {
 		t.Fatalf("the fork server says %q: %v", line, err)
