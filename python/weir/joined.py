@@ -95,6 +95,7 @@ class Joined:
         self._pid = os.getpid()
         self._slot = 0
         self._round = 0
+        self._report: Report  # what the script adds to this round's report
         self._module: Any = None
         self._kept: Any = None
         self._overlap: Any = None
