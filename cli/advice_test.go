@@ -181,6 +181,7 @@ var hints = []hint{
 		},
 		says: "aggregate.memory=mean avoids its large weight", less: finalLoss,
 	},
+	{sets: []string{"local.pipeline=1", "selection.kind=heteroselect"}, says: "try selection.weights.diversity=0", less: warnings},
 }
 
 var advisedSet = regexp.MustCompile(`\b[a-z]+\.[a-z_]+=[\w.]+`)

@@ -37,15 +37,15 @@ class Fashion(weir.Trainer):
         return len(self.parts[client])
 
     def work(self, client, round):
-        indices, losses = self.parts[client.id], []
+        batches, losses = list(round.batches(self.parts[client.id])), []
         optimizer = torch.optim.SGD(self.model.parameters(), lr=round.local["lr"])
-        for batch in weir.batches(indices, round.local["batch"], round.rng):
+        for batch in batches:
             loss = cross_entropy(self.model(self.x[batch]), self.y[batch])
             optimizer.zero_grad()
             loss.backward()
             optimizer.step()
             losses.append(loss.item())
-        return weir.Report(sum(losses) / len(losses), samples=len(indices), steps=len(losses))
+        return weir.Report(sum(losses) / len(losses), sum(map(len, batches)), len(losses))
 
     def evaluate(self):
         out = self.model(self.test_x)
