@@ -4,6 +4,7 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -314,6 +315,8 @@ var (
 	lacksHosts  = lacking(append(strings.Fields(alone), "ip", "link")...)
 	lacksTorch  = lacking("python", "-c", "import weir, torch")
 	lacksPython = lacking("python", "-c", "import weir, torch, jax, flwr")
+	// The example's own tests fill this cache from WEIR_DATA.
+	lacksCIFAR = lacking("python", "-c", "import runpy; assert runpy.run_path('../examples/cifar10/data.py')['CACHE'].exists()")
 )
 
 func lacking(command ...string) func() error {
@@ -335,6 +338,8 @@ func runPage(t *testing.T, page, script, data string) {
 		lacks = lacksHosts()
 	case page == "docs/consortium.md", page == "docs/privacy.md":
 		lacks = lacksTorch()
+	case page == "examples/cifar10/README.md":
+		lacks = errors.Join(lacksPython(), lacksCIFAR())
 	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"), slices.Contains(pythonPages, page):
 		lacks = lacksPython()
 	}
