@@ -184,7 +184,7 @@ var hints = []hint{
 	{sets: []string{"local.pipeline=1", "selection.kind=heteroselect"}, says: "try selection.weights.diversity=0", less: warnings},
 }
 
-var advisedSet = regexp.MustCompile(`\b[a-z]+\.[a-z_]+=[\w.]+`)
+var advisedSet = regexp.MustCompile(`\b[a-z]+(?:\.[a-z_]+)+=[\w.]+`)
 
 // Whoever follows advice gets a run with a tenth less of the trouble, at least. Alarms of a cluster
 // are followed in the simulator.
