@@ -25,8 +25,10 @@ type downloader[T vec.Float] struct {
 	failingSince time.Time // when attempts began to fail on the connection's current server; or zero
 }
 
-// require asks for this version or a newer one.
-func (l *downloader[T]) require(version uint64) { l.neededPlusOne = max(l.neededPlusOne, version+1) }
+// requireVersion asks for this version or a newer one.
+func (l *downloader[T]) requireVersion(version uint64) {
+	l.neededPlusOne = max(l.neededPlusOne, version+1)
+}
 
 // needsAttempt reports whether a worker with this newest version, which may be nil, must download.
 func (l *downloader[T]) needsAttempt(newest *modelVersion[T]) bool {

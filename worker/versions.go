@@ -13,7 +13,7 @@ import (
 
 // requireVersion requests a download of this version or a newer one.
 func (w *worker[T]) requireVersion(number uint64) {
-	w.downloader.require(number)
+	w.downloader.requireVersion(number)
 	w.startDownloadIfNeeded()
 }
 
