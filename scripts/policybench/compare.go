@@ -71,9 +71,77 @@ func leadOverBestBaseline(scores map[string]policyScore, policy string, baseline
 	return scores[policy].meanAccuracy - best, scores[policy].trialCount > 0
 }
 
-// printComparison prints how each policy compares with the best of the baselines. It returns the
-// percentage of environments in which the policy named own is more than 5 points worse.
-func (r results) printComparison(title string, baselines []string, own string) (lost float64) {
+// collectLeads returns a policy's lead over the best other baseline in each environment.
+func (r results) collectLeads(policy string, baselines []string) (leads []float64) {
+	for _, scores := range r.scores {
+		if lead, known := leadOverBestBaseline(scores, policy, baselines); known {
+			leads = append(leads, lead)
+		}
+	}
+	return leads
+}
+
+func printScratchComparison(lines []Line) {
+	summarise(lines).printComparison("plain", untunedBaselines)
+	summarise(lines).printComparison("plain or tuned", allBaselines)
+}
+
+// printWarmComparison prints each policy's mean lead after 3, 5 and 10 rounds.
+func printWarmComparison(lines []Line) {
+	unequal := slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
+		return l.Clients == 1 || l.Speed == "kind: fixed" || l.Speed == "kind: uniform, spread: 0.03"
+	})
+	printLeadsByRound("the better of fedavg and fedbuff", lines, []string{"fedavg", "fedbuff"})
+	printLeadsByRound("fedavg, with unequal speeds", unequal, []string{"fedavg"})
+}
+
+func printLeadsByRound(title string, lines []Line, baselines []string) {
+	fmt.Printf("Accuracy points relative to %s: mean (worst)\n", title)
+	fmt.Printf("%-16s %5s %15s %15s %15s\n", "policy", "envs", "3 rounds", "5 rounds", "10 rounds")
+	for _, name := range summarise(lines).policies {
+		var leads []float64
+		row := ""
+		for _, rounds := range []int{3, 5, warmRounds} {
+			scored := slices.Clone(lines)
+			for i, l := range scored {
+				scored[i].Mean = l.Curve[rounds*accuracyCurvePoints/warmRounds]
+			}
+			if leads = summarise(scored).collectLeads(name, baselines); len(leads) > 0 {
+				row += fmt.Sprintf(" %+7.2f (%5.1f)", mean(leads), slices.Min(leads))
+			}
+		}
+		if len(leads) > 0 && !slices.Equal(baselines, []string{name}) {
+			fmt.Printf("%-16s %5d%s\n", name, len(leads), row)
+		}
+	}
+}
+
+// printDropComparison prints by how much each run's largest drop exceeds that of FedAvg.
+func printDropComparison(lines []Line) {
+	fedavg := map[trial]Line{}
+	for _, l := range lines {
+		if l.Policy == "fedavg" {
+			fedavg[trial{envID: l.ID, repetition: l.Draw}] = l
+		}
+	}
+	fmt.Println("Largest drop below the best accuracy so far, minus that of fedavg, in points")
+	fmt.Printf("%-16s %5s %6s %6s %8s %9s\n", "policy", "runs", "mean", "worst", "over 10", "accuracy")
+	for _, name := range summarise(lines).policies {
+		var excess, leads []float64
+		for _, l := range lines {
+			if other, known := fedavg[trial{envID: l.ID, repetition: l.Draw}]; known && l.Policy == name {
+				excess, leads = append(excess, 100*(l.MaxDrop-other.MaxDrop)), append(leads, 100*(l.Mean-other.Mean))
+			}
+		}
+		if len(excess) > 0 && name != "fedavg" {
+			fmt.Printf("%-16s %5d %+6.2f %6.1f %7.1f%% %+9.2f\n", name, len(excess), mean(excess), slices.Max(excess),
+				100-percentBelow(excess, 10), mean(leads))
+		}
+	}
+}
+
+// printComparison prints how each policy compares with the best of the baselines.
+func (r results) printComparison(title string, baselines []string) {
 	fmt.Printf("Accuracy points relative to the best other %s baseline\n", title)
 	fmt.Printf("%-16s %5s %6s %9s %9s %6s %9s %9s %8s\n",
 		"policy", "envs", "mean", "within 1", "behind 5", "worst", "falls 10", "diverged", "refused")
@@ -92,11 +160,14 @@ func (r results) printComparison(title string, baselines []string, own string) (
 		}
 		fmt.Printf("%-16s %5d %+6.2f %8.1f%% %8.1f%% %6.1f %8.1f%% %9d %8d\n", name, len(gaps), sum/float64(len(gaps)),
 			100-percentBelow(gaps, -1), percentBelow(gaps, -5), slices.Min(gaps), percentBelow(falls, -10), diverged, tooLarge)
-		if name == own {
-			lost = percentBelow(gaps, -5)
-		}
 	}
-	return lost
+}
+
+func mean(values []float64) (sum float64) {
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
 }
 
 func percentBelow(values []float64, limit float64) (percent float64) {

@@ -31,11 +31,12 @@ func (t sampleTable) Len() int                { return len(t.labels) }
 func (t sampleTable) Label(i int) int         { return t.labels[i] }
 func (t sampleTable) Read(x []float32, i int) { copy(x, t.features[i][:]) }
 
-// generateSamples returns Train training samples followed by testSamples test samples, with
-// features of mean 0 and variance 1. Dir holds the public data sets.
+// generateSamples returns Train training samples, Pretrain pretraining samples and testSamples test
+// samples, with features of mean 0 and variance 1. Dir holds the public data sets.
 func (e Env) generateSamples(dir string) sampleTable {
 	r := rand.New(rand.NewPCG(uint64(e.ID), 7))
-	t := sampleTable{make([][numFeatures]float32, e.Train+testSamples), make([]int, e.Train+testSamples)}
+	count := e.Train + e.Pretrain + testSamples
+	t := sampleTable{make([][numFeatures]float32, count), make([]int, count)}
 	if e.Data == "mixture" || e.Data == "ratings" { // ratings use only the labels, for the clients' sizes
 		e.sampleGaussianMixture(t, r)
 	} else {
@@ -52,6 +53,9 @@ func (e Env) generateSamples(dir string) sampleTable {
 		for k, v := range t.features[i] {
 			t.features[i][k] = float32((float64(v) - mean) / math.Sqrt(squares-mean*mean))
 		}
+	}
+	if e.Start == shiftedInputs {
+		e.shiftPretrainingInputs(t, r)
 	}
 	return t
 }

@@ -22,6 +22,12 @@ type Env struct {
 	Adam         bool    `json:",omitzero"` // clients train with Adam instead of SGD
 	Normalised   bool    `json:",omitzero"` // the model begins with a BatchNorm layer
 	Drift, Small bool    `json:",omitzero"` // all data changes during the run; the run has few clients, samples and rounds
+
+	Suite       string  `json:",omitzero"` // empty for the suite scratch
+	Rounds      int     `json:",omitzero"` // run length in cycle times of the slowest client, instead of Horizon; every version is evaluated
+	Pretrain    int     `json:",omitzero"` // number of further samples, on which the initial model is trained
+	Start       string  `json:",omitzero"` // how the pretrained model differs from the one that the sites need
+	WeightDecay float64 `json:",omitzero"` // makes Adam AdamW
 }
 
 // medianClientCycleSeconds is the median cycle time. It equals the lease, so a lost client blocks
@@ -96,12 +102,18 @@ func (e Env) newConfig(policy []string, draw int, sizes []int) config.Config {
 	sets := []string{
 		fmt.Sprintf("clients={count: %d, concurrency: %d, speed: {%s}}", e.Clients, e.Active, speed),
 		fmt.Sprintf("local={lr: %g, batch: %d, %s}", e.LR, e.Batch, work),
-		fmt.Sprintf("stop.time=%gs", e.durationSeconds()), fmt.Sprintf("evaluate.every=%gs", e.durationSeconds()/accuracyCurvePoints),
 		"checkpoint.every=0s",
 		fmt.Sprint("seed=", 100*e.ID+draw),
 	}
+	if t := e.durationSeconds(); t > 0 {
+		sets = append(sets, fmt.Sprintf("stop.time=%gs", t), fmt.Sprintf("evaluate.every=%gs", t/accuracyCurvePoints))
+	}
 	if e.Compress != "" {
 		sets = append(sets, "compress="+e.Compress)
+	}
+	if e.Rounds > 0 {
+		const margin = 1.001 // the last version is complete before the run stops
+		sets = append(sets, fmt.Sprintf("stop.time=%gs", margin*float64(e.Rounds)*e.slowestCycleSeconds(sets, sizes)), "evaluate.every=1")
 	}
 	cfg := must(config.New(append(sets, policy...)...))
 	if e.Presence != "" {
@@ -115,6 +127,15 @@ func (e Env) newConfig(policy []string, draw int, sizes []int) config.Config {
 		cfg.Clients.Machines = machines
 	}
 	return cfg
+}
+
+// slowestCycleSeconds returns the longest cycle time of the clients that the config overrides describe.
+func (e Env) slowestCycleSeconds(sets []string, sizes []int) (slowest float64) {
+	speeds := must(config.New(sets...)).Fleet(describeSizes(sizes))
+	for i := range e.Clients {
+		slowest = max(slowest, float64(speeds.Compute(uint32(i), 1))/1e9)
+	}
+	return slowest
 }
 
 // outages returns the intervals in which a client is offline, in seconds.

@@ -8,13 +8,17 @@
 //
 //	go run ./scripts/policybench -data DIR -envs 0-99 -draws 2 -out runs.jsonl -policies default-new
 //
-// Tune on environments below 5000; docs/results.md reports those from 5000 on. With -most 5 the
+// -suite chooses the environments: scratch has every kind of client and data, warm fine-tunes
+// pretrained models at 1 to 10 sites, and equal has equally fast clients with long rounds.
+//
+// Tune on environments below 7600; docs/results.md reports those from 7600 on. With -most 5 the
 // command fails if the default trails by more than 5 accuracy points in more than 5% of the
 // environments. If -data lacks fashion-mnist and mnist, generated data replaces them.
 package main
 
 import (
 	"bufio"
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -55,21 +59,30 @@ func main() {
 	data := flag.String("data", "data", "folder that contains the fashion-mnist and mnist data sets")
 	envs := flag.String("envs", "0-99", "range of environment ids, as FIRST-LAST")
 	out := flag.String("out", "runs.jsonl", "JSON Lines file to which results are appended")
-	policies := flag.String("policies", "default,"+strings.Join(allBaselines, ","),
-		"policies to run: default, a baseline, an aggregate.kind, or NAME:KEY=VALUE")
+	suiteName := flag.String("suite", "scratch", "family of environments: scratch, warm or equal")
+	policies := flag.String("policies", "",
+		"policies to run: default, a baseline, an aggregate.kind, or NAME:KEY=VALUE (default: default and the suite's baselines)")
 	draws := flag.Int("draws", 1, "number of trials per environment and policy")
 	maxLostPercent := flag.Float64("most", 100, "maximum percentage of environments in which the first policy may trail by over 5 points")
 	flag.Parse()
+	chosen, known := suites[*suiteName]
+	if !known {
+		fmt.Fprintf(os.Stderr, "-suite %s: must be scratch, warm or equal\n", *suiteName)
+		os.Exit(2)
+	}
+	readSuiteLines := func() []Line {
+		return slices.DeleteFunc(readResultLines(*out), func(l Line) bool { return cmp.Or(l.Suite, "scratch") != *suiteName })
+	}
 	w := must(os.OpenFile(*out, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
 	done := map[trial]bool{}
-	for _, l := range readResultLines(*out) {
+	for _, l := range readSuiteLines() {
 		done[trial{l.ID, l.Draw, l.Policy}] = true
 	}
 	var from, to int
 	must(fmt.Sscanf(*envs, "%d-%d", &from, &to))
-	entries := strings.Split(*policies, ",")
+	entries := strings.Split(cmp.Or(*policies, "default,"+strings.Join(chosen.baselines, ",")), ",")
 	for id := from; id <= to; id++ {
-		e := generateEnv(id)
+		e := chosen.generate(id)
 		if _, err := os.Stat(filepath.Join(*data, e.Data)); err != nil && e.Data != "ratings" {
 			e.Data = "mixture"
 		}
@@ -89,10 +102,9 @@ func main() {
 	}
 	must(0, w.Close())
 	own, _, _ := strings.Cut(entries[0], ":")
-	results := summarise(readResultLines(*out))
-	lost := results.printComparison("plain", untunedBaselines, own)
-	results.printComparison("plain or tuned", allBaselines, own)
-	if lost > *maxLostPercent {
+	lines := readSuiteLines()
+	chosen.print(lines)
+	if lost := percentBelow(summarise(lines).collectLeads(own, untunedBaselines), -5); lost > *maxLostPercent {
 		fmt.Printf("lost by more than 5 points: %.0f%% of the environments, allowed %g%%\n", lost, *maxLostPercent)
 		os.Exit(1)
 	}

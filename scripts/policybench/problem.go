@@ -24,6 +24,7 @@ type learningTask struct {
 	split       *partition.Partition
 	newModel    func() model
 	evaluator   model
+	initial     []float32 // the parameters of version 0
 
 	// driftVersion is the first version of the run in progress that sees the changed data.
 	driftVersion uint64
@@ -56,6 +57,11 @@ func newLearningTask(e Env, dir string) *learningTask {
 	for _, tensor := range t.description.Tensors {
 		t.description.Dim += tensor.Size()
 	}
+	t.initial = make([]float32, t.description.Dim)
+	t.evaluator.initParams(t.initial, rand.New(rand.NewPCG(uint64(e.ID), 10)))
+	if e.Pretrain > 0 {
+		t.pretrain(t.initial)
+	}
 	return t
 }
 
@@ -69,7 +75,7 @@ func (t *learningTask) Open(context.Context, problem.Run) (any, error) { return 
 func (t *learningTask) Describe() *problem.Description                 { return t.description }
 
 func (t *learningTask) Start(x []float32) error {
-	t.evaluator.initParams(x, rand.New(rand.NewPCG(uint64(t.env.ID), 10)))
+	copy(x, t.initial)
 	return nil
 }
 
@@ -85,7 +91,7 @@ func (t *learningTask) Operator() problem.Operator[float32] {
 	}
 }
 
-// trainer runs the clients' rounds, with SGD or Adam.
+// trainer runs the clients' rounds, with SGD, Adam or AdamW.
 type trainer struct {
 	task                              *learningTask
 	model                             model
@@ -134,6 +140,9 @@ func (o *trainer) stepAdam(w []float32, rate float64, step int) {
 	if step == 1 {
 		clear(o.adamFirstMoment)
 		clear(o.adamSecondMoment)
+	}
+	if decay := o.task.env.WeightDecay; decay > 0 {
+		vec.Scale(w[:len(o.gradient)], float32(1-rate*decay))
 	}
 	corrected := float32(rate * math.Sqrt(1-math.Pow(beta2, float64(step))) / (1 - math.Pow(beta1, float64(step))))
 	for i, g := range o.gradient {

@@ -19,6 +19,7 @@ type accuracyRecorder struct {
 	accuracy        [accuracyCurvePoints + 1]float64
 	filledPoints    int
 	tooLarge        int
+	best, maxDrop   float64
 }
 
 func (c *accuracyRecorder) fillAccuracyCurve(until int, value float64) {
@@ -38,6 +39,8 @@ func (c *accuracyRecorder) Update(u record.UpdateRow) error {
 
 func (c *accuracyRecorder) Version(v record.VersionRow) error {
 	if value, measured := v.Metrics.Get("test_accuracy"); measured {
+		c.best = max(c.best, value)
+		c.maxDrop = max(c.maxDrop, c.best-value)
 		// k is the first sample at or after this version.
 		k := min(accuracyCurvePoints, int(math.Ceil(v.Time/c.durationSeconds*accuracyCurvePoints-1e-9)))
 		if c.filledPoints > 0 {
@@ -55,6 +58,7 @@ type Line struct {
 	Policy   string
 	Draw     int     // trial index: different random seeds, same data
 	Mean     float64 // mean accuracy over the second half of the run
+	MaxDrop  float64 // largest drop of an evaluation below the best accuracy so far
 	Diverged bool
 	TooLarge int // updates that the norm bound refused
 	Versions uint64
@@ -69,13 +73,13 @@ func (t *learningTask) run(name string, policy []string, draw int) Line {
 	e := t.env
 	cfg := e.newConfig(policy, draw, t.description.Samples)
 	cfg.Problem.Config, t.drifted = t, false
-	c := &accuracyRecorder{durationSeconds: e.durationSeconds()}
+	c := &accuracyRecorder{durationSeconds: float64(cfg.Stop.Time) / 1e9}
 	r, err := simulate.Run(context.Background(), cfg, simulate.Options{Rows: c, Progress: func(p simulate.Progress) {
 		if e.Drift && !t.drifted && p.Row.Time >= driftStartFraction*c.durationSeconds {
 			t.drifted, t.driftVersion = true, p.Row.Version
 		}
 	}})
-	l := Line{Env: e, Policy: name, Draw: draw, Versions: r.Summary.Versions, TooLarge: c.tooLarge}
+	l := Line{Env: e, Policy: name, Draw: draw, Versions: r.Summary.Versions, TooLarge: c.tooLarge, MaxDrop: c.maxDrop}
 	if d := (*simulate.DivergedError)(nil); errors.As(err, &d) {
 		l.Diverged = true
 		c.fillAccuracyCurve(len(c.accuracy), 1./numClasses)
