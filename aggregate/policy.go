@@ -25,7 +25,7 @@ type Policy interface {
 }
 
 // Policies is the table of all aggregation policies.
-var Policies = kind.NewTable("aggregation policy", fedAvgKind, fedAsyncKind, fedBuffKind, fedFixKind, co2Kind, programKind)
+var Policies = kind.NewTable("aggregation policy", fedAvgKind, fedAsyncKind, fedBuffKind, fedFixKind, co2Kind, programKind, adaptiveKind)
 
 // InRounds marks a synchronous Policy, whose clients are selected together when a window opens.
 // Under other policies a client is selected whenever a concurrency slot is free.

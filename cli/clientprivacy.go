@@ -26,7 +26,7 @@ func checkPrivateResume(dir string, cfg config.Config) error {
 	}
 	by, err := record.StoppedBy(dir)
 	switch {
-	case err != nil || !local.IsStopCondition(by) || !pathExists(dir, record.ReportFile): // the record may not be collected yet
+	case err != nil || !config.IsStopCondition(by) || !pathExists(dir, record.ReportFile): // the record may not be collected yet
 		return err
 	case by == "versions":
 		return console.Usagef("--resume %s: the run is over: it has made all %d versions that its noise was planned for", dir, cfg.Stop.Versions)

@@ -16,7 +16,6 @@ import (
 
 	"weir/aggregate"
 	"weir/cli/console"
-	"weir/cli/local"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
@@ -158,10 +157,12 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	}
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
-	case by == "diverged" || by == replica.StoppedByBudget || record.OnCluster(dir) && by != "" && !local.IsStopCondition(by):
+	case by == "diverged" || by == replica.StoppedByBudget || record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
+	case stop.Rounds > 0 && uint64(stop.Rounds)*uint64(s.Clients) <= s.Updates.Committed:
+		next = fmt.Sprintf("go on to a later one, such as --set stop.rounds=%d", 2*max(stop.Rounds, int(s.Updates.Committed)/max(1, s.Clients)))
 	case stop.Time > 0 && stop.Time.Seconds() <= s.VirtualSeconds:
 		next = fmt.Sprintf("go on to a later time, such as --set stop.time=%v", 2*stop.Time)
 	case !changed:
@@ -323,8 +324,11 @@ func (j *folderRun) suggestNextCommand() string {
 			return "weir report " + shellQuote(dir) + " " + shellQuote(j.dir)
 		}
 	}
-	own, other := aggregate.Policies.NameOf(j.cfg.Aggregate.Policy), "fedavg"
-	if own == other {
+	own, other := aggregate.Policies.NameOf(j.cfg.Aggregate.Policy), "adaptive"
+	switch {
+	case own != "fedavg":
+		other = "fedavg"
+	case !j.cfg.Accepts("aggregate.kind=adaptive"):
 		other = "fedfix"
 	}
 	if !j.cfg.Accepts("aggregate.kind=" + other) { // another setting requires the current policy

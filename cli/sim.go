@@ -257,7 +257,7 @@ func (c *simCmd) reopenRun() (*folderRun, error) {
 func checkResumeOverrides(sets []string) error {
 	for _, set := range sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience", set)
+			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience, or stop.rounds", set)
 		}
 	}
 	return nil

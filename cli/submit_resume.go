@@ -107,6 +107,10 @@ func remainingStopConditions(stop config.Stop, saved service.SavedModel) (sets [
 		rest := max(0, stop.Versions-int(saved.Version))
 		sets, isExhausted = append(sets, fmt.Sprint("stop.versions=", rest)), rest == 0
 	}
+	if stop.Rounds > 0 {
+		rest := max(0, stop.Rounds-saved.Rounds)
+		sets, isExhausted = append(sets, fmt.Sprint("stop.rounds=", rest)), isExhausted || rest == 0
+	}
 	if stop.Time > 0 {
 		rest := max(0, time.Duration(stop.Time)-time.Duration(saved.Seconds*float64(time.Second))).Round(time.Millisecond)
 		sets, isExhausted = append(sets, fmt.Sprint("stop.time=", rest)), isExhausted || rest == 0

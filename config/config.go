@@ -80,6 +80,7 @@ type Stop struct {
 	Time     Duration `yaml:"time" doc:"time limit of the run, in virtual time in a simulation; 0 is no limit"`
 	Target   Target   `yaml:"target" doc:"target metric: the run ends when the mean of the last five evaluations reaches it, or for a game a single residual"`
 	Patience int      `yaml:"patience" range:"[0,1000000000]" doc:"early stopping: the run ends after this many evaluations without improvement in the checkpoint.best metric, or else in the first metric; 0 disables it"`
+	Rounds   int      `yaml:"rounds" before:"0" range:"[0,1000000000]" doc:"rounds per client, on average: the run ends after this many times clients.count updates, which is the same amount of training under every policy; 0 is no limit"`
 }
 
 // Target ends a run when the mean of the last five evaluations of a metric reaches a value.

@@ -88,7 +88,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		},
 		{
 			"unknown kind", "aggregate: {kind: fedfx}", nil,
-			`x.yaml:1: aggregate.kind: "fedfx": must be one of fedavg, fedasync, fedbuff, fedfix, co2, program (did you mean fedfix?)`,
+			`x.yaml:1: aggregate.kind: "fedfx": must be one of fedavg, fedasync, fedbuff, fedfix, co2, program, adaptive (did you mean fedfix?)`,
 		},
 		{
 			"a norm below the median", "aggregate: {max_norm: 0.5x}", nil,
@@ -171,7 +171,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{
 			"by --set", "aggregate: {kind: fedavg}",
 			[]string{"aggregate.size=3"},
-			`--set aggregate.size=3: needs aggregate.kind fedbuff, not fedavg`,
+			`--set aggregate.size=3: needs aggregate.kind fedbuff or adaptive, not fedavg`,
 		},
 		{
 			"by --set, below a section", "problem: {kind: none}",
@@ -181,10 +181,10 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{
 			"of neither the file's kind nor the new one", "aggregate: {kind: fedavg, size: 3}",
 			[]string{"aggregate.kind=fedfix"},
-			`x.yaml:1: aggregate.size: "3": needs aggregate.kind fedbuff, not fedfix`,
+			`x.yaml:1: aggregate.size: "3": needs aggregate.kind fedbuff or adaptive, not fedfix`,
 		},
 
-		{"no end", "stop: {versions: 0}", nil, `x.yaml:1: stop: no stopping condition: set stop.versions, stop.time or stop.target`},
+		{"no end", "stop: {versions: 0}", nil, `x.yaml:1: stop: no stopping condition: set stop.versions, stop.rounds, stop.time or stop.target`},
 		{"fault of another package", "outer: {kind: sgd, lr: 0}", nil, `x.yaml:1: outer.lr: "0": must be above 0`},
 		{
 			"selection", "selection: {kind: hetroselect}", nil,

@@ -172,7 +172,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 		i := slices.IndexFunc(allKeys(), func(k kind.Described) bool { return k.Name == key })
 		d.addImpliedSettings(fmt.Sprint(key, "=", min(allKeys()[i].Default.Int(), maximum)))
 	})
-	if c.Stop.Time > 0 {
+	if c.Stop.Time > 0 || c.Stop.Rounds > 0 {
 		d.addImpliedSettings("stop.versions=0")
 	}
 	return d.implied
@@ -206,7 +206,7 @@ func (c *Config) deriveMemoryDefaults(d impliedDefaults) {
 	if !c.hasUpdateMemory() {
 		return
 	}
-	d.addImpliedSettings(fmt.Sprint("aggregate.size=", max(1, c.InFlight()/4))) // measured in docs/results.md
+	d.addImpliedSettings(fmt.Sprint("aggregate.size=", aggregate.AdaptiveSize(c.InFlight())))
 	d.addImpliedSettings("aggregate.weights=share")
 	d.addImpliedSettings("staleness.kind=constant")
 	if !c.Compress.Lossless() {

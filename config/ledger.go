@@ -21,7 +21,7 @@ func (c Config) Ledger() ledger.Config {
 		Selection:   c.Selection,
 		Density:     c.Compress.Density(),
 		Schedule:    c.Outer.Schedule,
-		Stop:        ledger.Bounds{Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time)},
+		Stop:        ledger.Bounds{Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates()},
 	}
 	_, l.ClientPrivacy = c.Privacy.Client()
 	if t := c.Stop.Target; t.Metric != "" {

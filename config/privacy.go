@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 
 	"weir/aggregate"
@@ -21,7 +22,7 @@ func (c *Config) derivePrivacyDefaults(d impliedDefaults) {
 	if s, is := c.Privacy.Sample(); is {
 		d.addImpliedSettings("aggregate.kind=fedavg")
 		if !d.explicit.has("privacy.rounds") {
-			d.addImpliedSettings(fmt.Sprint("privacy.rounds=", c.Stop.Versions))
+			d.addImpliedSettings(fmt.Sprint("privacy.rounds=", cmp.Or(c.Stop.Versions, c.Stop.Rounds)))
 		} else if aggregate.Rounds(c.Aggregate.Policy) {
 			d.addImpliedSettings(fmt.Sprint("stop.versions=", s.Rounds))
 		}

@@ -28,8 +28,8 @@ clients:
 
 local: {lr: 0.1, batch: 8, epochs: 2}                  # one round of training on a client's own data
 
-# Without an aggregate section, every few updates make a version, together with the mean of all clients' last updates,
-# which the server remembers. aggregate.kind chooses a published policy: fedavg, fedasync, fedbuff, fedfix or co2.
+# The default policy is adaptive: every few updates make a version, together with the mean of all clients' last updates,
+# which the server remembers. aggregate.kind also offers published policies: fedavg, fedasync, fedbuff, fedfix and co2.
 
 stop: {time: 40s}          # virtual time in a simulation
 evaluate: {every: 1s}      # or a number of versions

@@ -19,3 +19,11 @@ func StopOf(resolved []byte) (Stop, error) {
 func DifferencesExceptStop(run, own []byte) []string {
 	return slices.DeleteFunc(Differences(run, own), func(line string) bool { return strings.HasPrefix(line, "stop.") })
 }
+
+// MaxUpdates returns the number of committed updates at which stop.rounds ends the run, or 0.
+func (c Config) MaxUpdates() uint64 { return uint64(c.Stop.Rounds) * uint64(c.Clients.Count) }
+
+// IsStopCondition reports whether a run's stop reason is the name of a key in the section stop.
+func IsStopCondition(reason string) bool {
+	return slices.Contains([]string{"versions", "rounds", "time", "target", "patience"}, reason)
+}

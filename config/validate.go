@@ -239,6 +239,9 @@ func (c Config) policyKind() string { return aggregate.Policies.NameOf(c.Aggrega
 
 // Policy describes the aggregation policy and its update memory, for a run's first line of output.
 func (c Config) Policy() string {
+	if c.Ledger().IsAdaptive() {
+		return "adaptive"
+	}
 	if c.hasUpdateMemory() {
 		return c.policyKind() + " with aggregate.memory " + aggregate.Memories.NameOf(c.Aggregate.Memory)
 	}
@@ -269,6 +272,13 @@ func (c *validator) checkCompression() {
 
 // checkUpdateMemory checks the settings that an update memory requires.
 func (c *validator) checkUpdateMemory() {
+	cause := "aggregate.memory mean"
+	if _, isNamed := c.Aggregate.Policy.(aggregate.Adaptive); isNamed {
+		cause = "aggregate.kind adaptive"
+		c.require(c.hasUpdateMemory(), "aggregate.memory", "must be mean with %s; aggregate.kind fedbuff has no update memory", cause)
+		c.require(!c.hasUpdateMemory() || c.hasAdaptiveMemory(), "aggregate.step",
+			"must be auto with %s; aggregate.kind fedbuff with aggregate.memory mean takes a constant step", cause)
+	}
 	if !c.hasUpdateMemory() {
 		c.require(!c.Compress.Mean(), "compress.memory", "must be per-client without aggregate.memory mean")
 		return
@@ -279,19 +289,19 @@ func (c *validator) checkUpdateMemory() {
 	c.require(
 		usesServerEstimate(c.Compress.Feedback),
 		"compress.feedback",
-		"must be %s with aggregate.memory mean: clients send differences from the server's estimate",
-		kind.Or(compress.Feedbacks.Such(usesServerEstimate)),
+		"must be %s with %s: clients send differences from the server's estimate",
+		kind.Or(compress.Feedbacks.Such(usesServerEstimate)), cause,
 	)
-	c.require(c.Compress.Mean() || !usesServerEstimate(c.Compress.Feedback), "compress.memory", "must be mean with aggregate.memory mean")
+	c.require(c.Compress.Mean() || !usesServerEstimate(c.Compress.Feedback), "compress.memory", "must be mean with %s", cause)
 	c.require(
 		c.Aggregate.Weights == aggregate.Share{},
 		"aggregate.weights",
-		"must be share with aggregate.memory mean: clients are weighted by their data, regardless of speed",
+		"must be share with %s: clients are weighted by their data, regardless of speed", cause,
 	)
 	c.require(
 		c.Staleness.Rule == staleness.Constant{},
 		"staleness.kind",
-		"must be constant with aggregate.memory mean: the update memory already accounts for stale updates",
+		"must be constant with %s: the update memory already accounts for stale updates", cause,
 	)
 }
 
@@ -339,7 +349,8 @@ func (c *validator) checkAggregation() {
 
 func (c *validator) checkStopConditions() {
 	s := c.Stop
-	c.require(s.Versions > 0 || s.Time > 0 || s.Target.Metric != "", "stop", "no stopping condition: set stop.versions, stop.time or stop.target")
+	c.require(s.Versions > 0 || s.Rounds > 0 || s.Time > 0 || s.Target.Metric != "", "stop",
+		"no stopping condition: set stop.versions, stop.rounds, stop.time or stop.target")
 	c.checkTarget()
 	if best := c.Checkpoint.Best; best != "" {
 		c.checkMetric("checkpoint.best", best)

@@ -49,8 +49,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	}
 	norm := c.Norm
 	if reason == None {
-		l.changeMemoryTerm(c.Client, func(t *memoryTerm) { t.hasV3Worker = c.FromV3Worker })
-		norm = l.normForBound(c.Client, norm)
+		norm = l.normForBound(c.Client, norm*l.memory.RecordSender(c.Client, c.FromV3Worker))
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
 	isFirst := k.normHistory.Newest == 0
@@ -63,16 +62,15 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	if reason != None {
 		k.refusedUpdates++
 		l.refuseUpdate(d, reason)
-		l.markClientAbsent(c.Client)
+		l.memory.MarkAbsent(c.Client)
 		l.markIdle(c.Client, k)
 		return
 	}
 	l.resizeClient(c)
 	k.lastDecodedSeq = c.Seq
-	l.markUpdateReceived(c.Client)
 	l.updateClientStats(c, round)
 	d.Staleness = l.version - c.Base
-	d.FromSlowClient = l.classifyClient(c.Client, d.Staleness)
+	d.FromSlowClient = l.memory.RecordDecoded(c.Client, d.Staleness)
 	scaling := l.observeNorms(&c)
 	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
 		d.Verdict, d.Reason = Late, TooOld
@@ -80,8 +78,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 			d.Reason = RoundOver
 		}
 		l.verdictCounts.Late++
-		l.changeMemoryTerm(c.Client, func(t *memoryTerm) { t.lateUpdates++ })
-		l.addUpdateToMemoryTerm(c.Client, 0)
+		l.memory.AddLateUpdate(c.Client)
 		l.markIdle(c.Client, k)
 		return
 	}
@@ -103,9 +100,6 @@ func (l *Ledger) clientsOwnBlocks() bool {
 // normForBound returns the norm that aggregate.max_norm judges. From RulesV4 on, a bound relative to
 // the median allows for the client's amount of data.
 func (l *Ledger) normForBound(id uint32, norm float64) float64 {
-	if l.config.limitsReuse() { // a bound means the same under every EMA coefficient
-		norm *= adaptiveStepV3.Uptake / l.clientUptake(id)
-	}
 	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) || !l.config.Aggregate.MaxNorm.Medians {
 		return norm
 	}
@@ -122,7 +116,7 @@ func (l *Ledger) allowsForOvershoot() bool {
 // forming, and returns the clients whose update is too large. Otherwise a wrong update that was
 // admitted for lack of a median would move the model until its sender's next update.
 func (l *Ledger) recheckFirstUpdateNorms() (oversized []uint32) {
-	if len(l.clientMemoryTerms.byClient) == 0 || !l.updateNorms.IsMedianForming() {
+	if !l.memory.TracksTerms() || !l.updateNorms.IsMedianForming() {
 		return nil
 	}
 	for i := range l.clients {

@@ -44,7 +44,7 @@ func (l *Ledger) cancelStaleRounds(d *Decision) {
 			l.activeClientCount--
 		}
 		choice := l.endRound(k).Choice
-		l.markClientAbsent(b.client)
+		l.memory.MarkAbsent(b.client)
 		l.markIdle(b.client, k)
 		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.baseVersion, Choice: choice})
 	}

@@ -47,18 +47,14 @@ func (l *Ledger) registerClient(c Command) {
 		l.totalSamples += c.Samples
 		l.populationChanged, l.dominantClientKnown = true, false
 		l.initClientStats(c)
-		if l.config.tracksMemoryTerms() {
-			l.clientMemoryTerms.byClient = append(l.clientMemoryTerms.byClient, memoryTerm{})
-		}
+		l.memory.AddClient()
 		if l.config.separates() {
 			l.separation.lastVersions = append(l.separation.lastVersions, 0)
 		}
 	}
 	k := &l.clients[c.Client]
 	if k.sampleCount == 0 { // a retired client is registering again
-		l.resizeMemoryTerm(c.Client, c.Samples)
-		l.totalSamples += c.Samples
-		l.dominantClientKnown = false
+		l.setSampleCount(c.Client, c.Samples)
 	}
 	switch k.phase {
 	case absent:
@@ -86,9 +82,7 @@ func (l *Ledger) markIdle(id uint32, k *clientState) {
 // client may register again.
 func (l *Ledger) retireClient(c Command) {
 	if l.Known(c.Client) && !l.clients[c.Client].isPresent() {
-		l.totalSamples -= l.clients[c.Client].sampleCount
-		l.resizeMemoryTerm(c.Client, 0)
-		l.dominantClientKnown = false
+		l.setSampleCount(c.Client, 0)
 	}
 }
 
@@ -101,7 +95,7 @@ func (l *Ledger) disconnectClient(c Command) {
 		return
 	}
 	k.endPresence(l.lastSeenWindow(c))
-	l.markClientAbsent(c.Client)
+	l.memory.MarkAbsent(c.Client)
 	switch k.phase {
 	case awaitingCommit: // the update was delivered, so it stays in the window
 		k.phase = absentWithUpdate

@@ -57,6 +57,7 @@ type Bounds struct {
 	Versions uint64
 	Time     int64 // nanoseconds
 	Target   *Target
+	Updates  uint64 // committed updates
 }
 
 // Target is a stop condition on a metric. It is reached when the mean of the last Mean evaluations

@@ -72,7 +72,7 @@ func (m *Machine[T]) Fork(f *Fold[T]) *Fold[T] {
 
 // Add decides on an update whose frames are already verified, and adds it to the sum. The decision
 // is nil if the update is not admitted with a non-zero weight, arrives after its window's
-// deadline, or is needed individually (slow.go); the sum is then unchanged. After a nil decision or a
+// deadline, or comes from a slow client; the sum is then unchanged. After a nil decision or a
 // commit, Add must not be called again before the next Fork.
 func (f *Fold[T]) Add(c Command, update ...[]byte) (Trace, *Decision) {
 	c.Verified = true

@@ -6,6 +6,7 @@ import (
 
 	"weir/aggregate"
 	"weir/internal/semantics"
+	"weir/internal/updatememory"
 	"weir/selection"
 	"weir/staleness"
 )
@@ -27,7 +28,7 @@ type Ledger struct {
 	version        uint64
 	windowCount    uint64 // number of elapsed windows; a synchronous round counts when it closes
 	windowOpenTime int64
-	graceDeadline  int64 // when the open window's grace period ends; aggregate.Never until the quorum is reached
+	graceDeadline  int64 // when the open window's grace period ends; aggregate.Never until it has started
 	commitPeriod   int64 // nanoseconds between commits of a timed policy; 0 until the median cycle time is known
 	// nextPeriodEstimateWindow is the windowCount at which commitPeriod is estimated again. It is 0
 	// if the period is configured, or derived from declared cycle times.
@@ -42,7 +43,7 @@ type Ledger struct {
 	roundClients        []uint32 // clients selected for the open synchronous round
 	activeClientCount   int      // concurrency slots in use; in a synchronous round, the clients still awaited
 	populationChanged   bool     // the client population has changed since the last Weigher.Reset
-	dominantClient      int      // the client whose data outweighs all others, or -1; see dominantClientOvershoot
+	dominantClient      int      // the client whose data outweighs all others, or -1; see memoryView.DominantClient
 	dominantClientKnown bool     // dominantClient is up to date
 
 	clientStats         []selection.Client // selection statistics, indexed by client; empty unless the rule is selection.Informed
@@ -65,10 +66,8 @@ type Ledger struct {
 	medianNorms         medianNorms
 	verdictCounts       Counts
 	stalenessHistogram  staleness.Histogram // staleness of the admitted updates
-	stepScale           aggregate.Stride    // adaptive step size state; used if Config.hasAdaptiveStep
-	needsCosine         bool                // see Compares
-	clientMemoryTerms   memoryTerms         // the clients' terms in the update memory
-	modelPath           *staleness.Path     // distance that the model has moved; nil unless the staleness rule needs it
+	memory              *updatememory.Account
+	modelPath           *staleness.Path // distance that the model has moved; nil unless the staleness rule needs it
 
 	decision     Decision
 	lastCommit   Commit
@@ -88,6 +87,7 @@ func New(c Config) (*Ledger, error) {
 		config: c, aggregator: c.Aggregate.Aggregator(), selector: c.Selection.Rule.New(), rngSource: source, rng: rand.New(source),
 		clients: make([]clientState, 0, c.Clients), idleClients: make([]uint32, 0, c.Clients),
 	}
+	l.memory = updatememory.New(c.memorySettings(), (*memoryView)(l))
 	if c.Staleness.UsesGap() {
 		l.modelPath = &staleness.Path{}
 	}
@@ -146,7 +146,7 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount) {
+	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount) && !l.extendFullWindow(c.Time) {
 		if l.trySealWindow(sealedWhenFull, c.Time) {
 			return
 		}

@@ -110,7 +110,7 @@ func (m *Machine[T]) commit(d *Decision) {
 			u.emaCoefficient, u.Fresh = d.Commit.Uptake, d.Commit.Fresh
 			u.fastFraction, u.fastSampleCount = d.Commit.FastFraction, d.Commit.FastSamples
 			if u.resetPending = u.resetPending || len(d.Commit.Forgotten) > 0; u.resetPending {
-				m.Ledger.clearMemoryTerms()
+				m.Ledger.memory.Reset()
 			}
 		}
 		if noise := m.Model.noise; noise != nil {
@@ -127,20 +127,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 	if m.Ledger.Measures() {
 		m.Ledger.Moved(m.Model.lastStepNorm)
 	}
-	switch u := m.Model.updateMemory; {
-	case m.Ledger.config.limitsReuse():
-		if !m.Ledger.favoursFastClients() {
-			u.slowEstimateSum = nil
-		}
-		m.Ledger.clientMemoryTerms.fastCosine = u.measureFastCosine(m.Model.sampledParamIndices)
-		m.Ledger.clientMemoryTerms.displacement = u.measureDisplacement(m.Model.Exact(), m.Model.sampledParamIndices)
-		if u.addToPeriod(m.Model.sampledGradient); m.Ledger.Compares() {
-			cosine, norm := u.finishPeriod()
-			m.Ledger.adaptStepScale(cosine, m.Ledger.recordPeriodNorm(norm))
-		}
-	case m.Ledger.Compares():
-		m.Ledger.Turned(u.recordSubsampleAndCosine(m.Model.sampledParamIndices))
-	}
+	m.Ledger.memory.Observe((*memoryProbe[T])(m.Model))
 	if m.Model.diverged {
 		m.Ledger.stop(d, "diverged")
 	}

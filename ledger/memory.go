@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"weir/aggregate"
+	"weir/compress"
 	"weir/vec"
 )
 
@@ -11,7 +12,7 @@ import (
 type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
 	weightedEstimateSum []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
-	slowEstimateSum     []T     // the slow clients' part of that sum, including the open window; nil if there is none (slow.go)
+	slowEstimateSum     []T     // the slow clients' part of that sum, including the open window; nil if there is none
 	windowSampleCount   float64 // total sample count of the clients in the open window
 	emaCoefficient      float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
 	tileBuffer          [tileLen]T
@@ -19,7 +20,7 @@ type updateMemory[T vec.Float] struct {
 	// subsamples are the vectors that adapt the step scale, newest first: the summed pseudo-gradients of
 	// two periods, or before RulesV4 two values of weightedEstimateSum.
 	subsamples [2][]T
-	// initialSample holds the sampled parameters of version 0; see measureDisplacement.
+	// initialSample holds the sampled parameters of version 0; only runs of release 0.3.0 use them.
 	initialSample []T
 
 	fastFraction, fastSampleCount float64 // Commit.FastFraction and Commit.FastSamples
@@ -88,5 +89,25 @@ func (m *Model[T]) finishMemoryWindow() {
 			m.feedbackCursors[i].Epoch, m.feedbackCursors[i].Step = m.feedbackCursors[i].Epoch+1, 0
 		}
 		u.resetPending = false
+	}
+}
+
+// resetSubsamples zeroes the stored subsamples, for a model with the given number of trainable
+// parameters.
+func (u *updateMemory[T]) resetSubsamples(trained int) {
+	n := min(trained, maxSampledParams)
+	u.subsamples = [2][]T{make([]T, n), make([]T, n)}
+}
+
+// addToSlowPart adds a slow client's difference to the slow clients' part of the update memory.
+func (m *Model[T]) addToSlowPart(frames []compress.Frame, samples float64) {
+	m.copyOnWrite()
+	u := m.updateMemory
+	if u.slowEstimateSum == nil {
+		u.slowEstimateSum = make([]T, m.codec.Dim())
+	}
+	differences, _ := m.splitFrames(frames)
+	for _, f := range differences {
+		m.codec.Add(u.slowEstimateSum, T(samples), f)
 	}
 }

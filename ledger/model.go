@@ -134,7 +134,7 @@ func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scra
 	if _, ok := cfg.Aggregate.Memory.(aggregate.MeanMemory); ok {
 		state++
 	}
-	if cfg.limitsReuse() {
+	if cfg.memorySettings().SeparatesSlowClients() {
 		state++ // the slow clients' part of the update memory
 	}
 	if cfg.Aggregate.UsesProgram() { // a snapshot shares the updates

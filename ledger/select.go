@@ -64,6 +64,8 @@ func (l *Ledger) selectionInput(now int64) selection.Situation {
 		s.Progress = float64(l.version+1) / float64(bound)
 	} else if bound := l.config.Stop.Time; bound > 0 {
 		s.Progress = float64(now) / float64(bound)
+	} else if bound := l.config.Stop.Updates; bound > 0 {
+		s.Progress = float64(l.verdictCounts.Committed) / float64(bound)
 	}
 	return s
 }

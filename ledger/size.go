@@ -14,12 +14,12 @@ func (l *Ledger) resizeClient(c Command) {
 		return
 	}
 	if l.verdictCounts.Admitted+l.verdictCounts.Late > 0 {
-		l.setSampleCount(c.Client, c.Size)
+		l.setStatedSize(c.Client, c.Size)
 		return
 	}
 	for i := range l.clients {
 		if l.clients[i].sampleCount > 0 { // a retired client has no share
-			l.setSampleCount(uint32(i), c.Size)
+			l.setStatedSize(uint32(i), c.Size)
 		}
 	}
 }
@@ -27,8 +27,12 @@ func (l *Ledger) resizeClient(c Command) {
 func (l *Ledger) setSampleCount(client uint32, n uint64) {
 	k := &l.clients[client]
 	l.totalSamples += n - k.sampleCount
-	l.resizeMemoryTerm(client, n)
-	l.dominantClientKnown = false
+	l.memory.ResizeClient(client, n)
+	k.sampleCount, l.dominantClientKnown = n, false
+}
+
+func (l *Ledger) setStatedSize(client uint32, n uint64) {
+	l.setSampleCount(client, n)
 	if l.config.Selection.Informed() {
 		l.clientStats[client].Samples = float64(n)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"weir/aggregate"
 	"weir/internal/semantics"
+	"weir/internal/updatememory"
 	"weir/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.SizedLater {
 		w.putUints(l.windowTotalSamples)
 	}
-	if l.quorum > 0 {
+	if l.quorum > 0 || l.config.groupsArrivals() {
 		w.putUints(uint64(l.graceDeadline))
 	}
 	if l.discountsLearningRate() {
@@ -86,12 +87,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.config.Staleness.Cutoff > 0 {
 		l.appendCancellableRounds(&w)
 	}
-	if l.config.hasAdaptiveStep() {
-		w.putUints(math.Float64bits(l.stepScale.Steps), uint64(l.stepScale.Updates), math.Float64bits(l.stepScale.Lag))
-	}
-	if l.config.tracksMemoryTerms() {
-		l.appendMemoryTerms(&w)
-	}
+	w = l.memory.AppendSnapshot(w)
 	l.appendSeparation(&w)
 	l.appendMedianNorms(&w)
 	if semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) && l.config.Aggregate.MaxNorm.Medians {
@@ -170,7 +166,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if l.config.SizedLater {
 		l.windowTotalSamples = r.Uint64()
 	}
-	if l.quorum > 0 {
+	if l.quorum > 0 || l.config.groupsArrivals() {
 		l.graceDeadline = int64(r.Uint64())
 	}
 	l.undiscountedWeight = 0
@@ -186,12 +182,8 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			}
 		}
 	}
-	if l.config.hasAdaptiveStep() {
-		l.stepScale = aggregate.Stride{Steps: r.Float(), Updates: int(r.Uint64()), Lag: r.Float()}
-	}
-	if l.clientMemoryTerms = (memoryTerms{}); l.config.tracksMemoryTerms() {
-		l.restoreMemoryTerms(&r)
-	}
+	l.memory = updatememory.New(l.config.memorySettings(), (*memoryView)(l))
+	l.memory.Restore(&r)
 	l.restoreSeparation(&r)
 	l.restoreMedianNorms(&r)
 	for i := range l.clients {

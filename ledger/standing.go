@@ -103,7 +103,9 @@ func (l *Ledger) Shares() (achieved, target []float64) {
 	target = make([]float64, len(l.clients))
 	total := 0.0
 	for i := range l.clients {
-		achieved[i] = l.totalAppliedWeight(uint32(i))
+		if achieved[i] = l.clients[i].committedWeight; l.memory.TracksTerms() {
+			achieved[i] = l.memory.AppliedWeight(uint32(i))
+		}
 		total += achieved[i]
 	}
 	for i := range l.clients {

@@ -130,9 +130,7 @@ func (l *Ledger) tick(d *Decision, now int64) {
 // commitWindow commits the open window and opens the next.
 func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.version++
-	l.needsCosine = false
 	l.lastCommit = l.buildCommit(now)
-	l.recordMemoryStep(&l.lastCommit)
 	l.rotateRestingClients()
 	for _, e := range l.windowUpdates {
 		k := &l.clients[e.Client]
@@ -166,13 +164,16 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	if bound := l.config.Stop.Versions; bound > 0 && l.version >= bound {
 		l.stop(d, "versions")
 	}
+	if bound := l.config.Stop.Updates; bound > 0 && l.verdictCounts.Committed >= bound {
+		l.stop(d, "rounds")
+	}
 }
 
 // buildCommit returns the Commit for the open window, numbered with the current l.version.
 func (l *Ledger) buildCommit(now int64) Commit {
 	scale, fastFraction := l.weigher.Scale(l.weightNormaliser), 0.0
-	if memory, ok := l.config.Aggregate.Memory.(aggregate.MeanMemory); ok {
-		scale, fastFraction = l.nextStepSize(memory)
+	if _, ok := l.config.Aggregate.Memory.(aggregate.MeanMemory); ok {
+		scale, fastFraction = l.memory.NextStep()
 		scale = float64(aggregate.Gain(l.policy) * scale)
 	}
 	var w staleness.Window
@@ -180,38 +181,14 @@ func (l *Ledger) buildCommit(now int64) Commit {
 		w.Add(e.Weight, e.Staleness)
 	}
 	discount := l.learningRateDiscount(w)
+	scale, rate := scale/discount, l.config.Staleness.Rate(w)*discount
+	weights := l.memory.RecordCommit(scale, rate, fastFraction, now)
 	return Commit{
-		Version: l.version, Time: now, Scale: scale / discount, Rate: l.config.Staleness.Rate(w) * discount, Updates: l.windowUpdates,
-		InFlight: len(l.inFlightRounds) - len(l.freeInFlightIndices), FastFraction: fastFraction,
+		Version: l.version, Time: now, Scale: scale, Rate: rate, Updates: l.windowUpdates,
+		InFlight: len(l.inFlightRounds) - len(l.freeInFlightIndices), Forgotten: weights.Forgotten,
+		MemorySamples: weights.MemorySamples, Uptake: weights.Uptake, Fresh: weights.Fresh,
+		FastFraction: fastFraction, FastSamples: weights.FastSamples,
 	}
-}
-
-// dominantClientOvershoot returns how many times the model would apply the dominant client's last
-// update, at step size 1, before that client's next update arrives. It returns 0 if no client is
-// dominant: docs/algorithms.md#update-memory.
-func (l *Ledger) dominantClientOvershoot() float64 {
-	if !l.dominantClientKnown {
-		l.findDominantClient()
-	}
-	if l.dominantClient < 0 || l.lacksMemoryTerm(uint32(l.dominantClient)) {
-		return 0
-	}
-	part, windows := l.participationCounts(l.dominantClient)
-	return float64(l.clients[l.dominantClient].sampleCount) / float64(l.totalSamples) * (windows / max(1, part))
-}
-
-// findDominantClient looks for a client whose squared sample count exceeds the sum of all other
-// clients' squared sample counts.
-func (l *Ledger) findDominantClient() {
-	squares := 0.0
-	for i := range l.clients {
-		n := float64(l.clients[i].sampleCount)
-		squares += float64(n * n)
-	}
-	l.dominantClient, l.dominantClientKnown = slices.IndexFunc(l.clients, func(k clientState) bool {
-		n := float64(k.sampleCount)
-		return float64(2*n*n) > squares
-	}), true
 }
 
 // Due returns the time at which the ledger needs its next Tick command, or aggregate.Never.

@@ -15,6 +15,9 @@ type Series struct {
 	Recent  [50]float64 // ring buffer of the latest evaluations; the n-th is at n%50
 	// LastPartial is the value of N after the latest partial evaluation; 0 if there was none.
 	LastPartial int
+	// Initial is the value at version 0. Checkpoints of release 0.3.0 and partial evaluations have none.
+	Initial    float64 `json:",omitzero"`
+	HasInitial bool    `json:",omitzero"`
 }
 
 // Add records the value v that the metric had at a version.
@@ -28,7 +31,9 @@ func (s *Series) Add(version uint64, v float64) {
 	} else {
 		s.Since++
 	}
-	s.First = s.First || s.N == 0 && version == 0
+	if s.N == 0 && version == 0 {
+		s.First, s.Initial, s.HasInitial = true, v, true
+	}
 	s.Recent[s.N%len(s.Recent)] = v
 	s.N++
 }
@@ -42,6 +47,7 @@ func (s *Series) AddEvaluation(version uint64, v float64, isPartial bool) {
 	}
 	if s.Add(version, v); isPartial {
 		s.Best, s.BestAt, s.Since, s.LastPartial = best, bestAt, since, s.N
+		s.HasInitial = s.HasInitial && version > 0
 	}
 }
 

@@ -164,7 +164,17 @@ func (r *Run[T]) Best() (record.Kept, bool) {
 }
 
 // Done returns the run's progress as a fraction from 0 to 1.
-func (r *Run[T]) Done(now int64) float64 { return Done(&r.config.Stop, r.Ledger.Version(), now) }
+func (r *Run[T]) Done(now int64) float64 {
+	return max(Done(&r.config.Stop, r.Ledger.Version(), now), RoundsDone(&r.config, r.Ledger.Counts().Committed))
+}
+
+// RoundsDone returns a run's progress towards stop.rounds after the given number of committed updates.
+func RoundsDone(c *config.Config, committed uint64) float64 {
+	if c.Stop.Rounds == 0 {
+		return 0
+	}
+	return min(1, float64(committed)/float64(c.MaxUpdates()))
+}
 
 // Done returns a run's progress towards its nearest stop condition, as a fraction from 0 to 1. It
 // is 0 if neither stop.versions nor stop.time is set. now is in nanoseconds.

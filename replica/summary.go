@@ -9,6 +9,7 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
+	"weir/config"
 	"weir/config/advice"
 	"weir/internal/semantics"
 	"weir/protocol"
@@ -100,6 +101,9 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	}
 	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
 	all = append(all, partialEvaluationsWarning(&j.Coverage))
+	if s.Error == "" && config.IsStopCondition(s.StoppedBy) {
+		all = append(all, r.missingClientsWarning(committed, shares))
+	}
 	if s.Error == "" && j.Latest != nil && j.AtFinish.lacksFinalMetrics() {
 		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
 	}
@@ -107,6 +111,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, cmp.Or(
 			r.unfinishedWarmUpWarning(),
 			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config),
+			r.worseThanInitialWarning(s),
 		))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })

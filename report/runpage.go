@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/config"
 	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
@@ -261,9 +262,11 @@ func (l loadedRun) keyStatistics() []labelledValue {
 
 // describeStopReason returns a note on why the run stopped.
 func (l loadedRun) describeStopReason() string {
-	switch by := l.Summary.StoppedBy; by {
-	case "versions", "time", "target", "patience":
+	by := l.Summary.StoppedBy
+	if config.IsStopCondition(by) {
 		return "ended by stop." + by
+	}
+	switch by {
 	case "":
 		return ""
 	case "killed": // or still in progress

@@ -45,8 +45,9 @@ const DiskFullReason = "its disk is full"
 // SavedModel describes the newest model of a run that a server has on disk.
 type SavedModel struct {
 	Version uint64  `json:"version"`
-	Seconds float64 `json:"seconds"`      // the run's own time at that version
-	Sim     bool    `json:"sim,omitzero"` // the run is a simulation
+	Seconds float64 `json:"seconds"`         // the run's own time at that version
+	Sim     bool    `json:"sim,omitzero"`    // the run is a simulation
+	Rounds  int     `json:"rounds,omitzero"` // completed rounds per client, as stop.rounds counts them
 }
 
 // View is the part of the service state that one member may see: its desired state.

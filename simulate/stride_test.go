@@ -10,75 +10,126 @@ import (
 	"strings"
 	"testing"
 
+	"weir/ledger"
 	"weir/record"
 )
 
-// referenceRun is the default policy of docs/algorithms.md#step-size, written out for a scalar model
-// and a buffer of one update. All clients are active, and reach their optimum in each round.
+// workedCase is a scalar model whose clients are all active, and reach their optimum in each round.
+type workedCase struct {
+	start             float64
+	optima, durations []float64
+	samples           []int
+}
+
+var workedCases = map[string]workedCase{
+	"two clients":      {0, []float64{6, 0}, []float64{1, 1}, []int{1, 1}},
+	"a slow client":    {0, []float64{6, 1, 3}, []float64{3.71, 1, 1.33}, []int{5, 2, 1}},
+	"four clients":     {0, []float64{6, 1, 3, 2}, []float64{3.71, 1, 1.33, 1.57}, []int{4, 2, 1, 1}}, // their averages start at 0
+	"pretrained model": {10, []float64{16, 11, 13}, []float64{1.21, 1, 1.33}, []int{1, 1, 1}},
+}
+
+func (c workedCase) shares() (shares []float64) {
+	total := 0
+	for _, n := range c.samples {
+		total += n
+	}
+	for _, n := range c.samples {
+		shares = append(shares, float64(n)/float64(total))
+	}
+	return shares
+}
+
+func (c workedCase) settings(t *testing.T) []string {
+	t.Helper()
+	var optima [][]float64
+	for _, v := range c.optima {
+		optima = append(optima, []float64{v})
+	}
+	game, err := json.Marshal(map[string]any{
+		"A": slices.Repeat([][][]int{{{1}}}, len(optima)), "c": optima, "theta0": []float64{c.start}, "samples": c.samples,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{
+		"problem.file=" + writeGame(t, string(game)), "local.lr=1", strings.ReplaceAll(fmt.Sprint("clients.durations=", c.durations), " ", ","),
+	}
+}
+
+// checkVersions compares the simulator with a reference, which returns the version that a client's update makes.
+func (c workedCase) checkVersions(t *testing.T, rules ledger.Rules, commit func(client int) float64) {
+	t.Helper()
+	arrivals := slices.Clone(c.durations)
+	for v := 1; v <= 40; v++ {
+		i := slices.Index(arrivals, slices.Min(arrivals))
+		arrivals[i] += c.durations[i]
+		cfg := load(t, "worked.yaml", append(c.settings(t), "aggregate={kind: fedasync, alpha: 1, memory: mean, weights: share, max_norm: 0}",
+			fmt.Sprint("stop.versions=", v))...)
+		result, err := Run(t.Context(), cfg.UnderRules(rules), Options{})
+		if want := commit(i); err != nil || math.Abs(result.Summary.Theta[0]-want) > 1e-9 {
+			t.Fatalf("version %d is %.15f, want %.15f: %v", v, result.Summary.Theta, want, err)
+		}
+	}
+}
+
+// referenceRun is the rule of docs/algorithms.md#step-size, written out for a workedCase and one update a version.
 type referenceRun struct {
 	optima, shares        []float64
-	start, displacement   float64
 	base, h, turns, reuse []float64
 	baseVersion           []int
 	isSlow                map[int]bool // has an entry for each client that has sent an update
 	x, k, spent, lag      float64
-	stepSum, maxGradient  float64
 	periods               [2]float64 // summed steps of the current and the previous period
 	version, inPeriod     int
 }
 
-func newReferenceRun(optima, shares []float64) *referenceRun {
-	zeros := func() []float64 { return make([]float64, len(optima)) }
+func newReferenceRun(c workedCase) *referenceRun {
+	n := len(c.optima)
 	return &referenceRun{
-		optima: optima, shares: shares, base: zeros(), h: zeros(), turns: zeros(), reuse: zeros(),
-		baseVersion: make([]int, len(optima)), isSlow: map[int]bool{}, displacement: 1, k: 2 * math.Pow(float64(len(optima)), .25),
+		optima: c.optima, shares: c.shares(), x: c.start, base: slices.Repeat([]float64{c.start}, n),
+		h: make([]float64, n), turns: make([]float64, n), reuse: make([]float64, n),
+		baseVersion: make([]int, n), isSlow: map[int]bool{}, k: math.Pow(float64(n), .25),
 	}
 }
 
-// sumMemory returns the update memory, the fast clients' part of it, and their data share.
-func (r *referenceRun) sumMemory() (all, fast, fastShare float64) {
+// sumMemory returns the update memory, the fast clients' part of it, and the data shares of both.
+func (r *referenceRun) sumMemory() (all, fast, heardShare, fastShare float64) {
 	for c, isSlow := range r.isSlow {
-		if all += r.shares[c] * r.h[c]; !isSlow {
+		if all, heardShare = all+r.shares[c]*r.h[c], heardShare+r.shares[c]; !isSlow {
 			fast, fastShare = fast+r.shares[c]*r.h[c], fastShare+r.shares[c]
 		}
 	}
-	return all, fast, fastShare
+	return all, fast, heardShare, fastShare
 }
 
 // nextStepSizes returns s and s' for an update of client i.
 func (r *referenceRun) nextStepSizes(i int) (s, further float64) {
 	n := float64(len(r.optima))
-	var slowSum, fastSum, fastReuse, knownShare float64
+	sums := map[bool]float64{} // of r_i, by isSlow
 	for c, isSlow := range r.isSlow {
-		if knownShare += r.shares[c]; r.turns[c] > 0 {
-			own := r.shares[c] * float64(r.version+1) / r.turns[c]
-			if isSlow {
-				slowSum += own
-			} else {
-				fastSum, fastReuse = fastSum+own, math.Hypot(fastReuse, own/6)
-			}
+		if r.turns[c] > 0 {
+			sums[isSlow] += r.shares[c] * float64(r.version+1) / r.turns[c]
 		}
 	}
-	scaled := r.k * math.Exp(-.75*r.displacement) * math.Sqrt(min(1, n*r.shares[i])) / n
-	limit := func(reuse float64) float64 { return min(1.6, 1/math.Hypot(1/scaled, reuse/1.2)) }
-	s = limit(math.Hypot(slowSum, fastReuse))
-	all, fast, fastShare := r.sumMemory()
-	if fastShare > 0 && fastShare < knownShare-1e-9 {
-		lost := max(0, limit(fastReuse*knownShare/fastShare)-s)
-		if further = lost * max(0, 1-r.spent/100); all*fast < 0 { // the cosine of scalars is 1 or -1
-			further, r.spent = 0, r.spent+3*lost
+	unlimited := r.k * math.Sqrt(min(1, n*r.shares[i])) / n
+	s = min(unlimited, 1.2/sums[true])
+	all, fast, _, fastShare := r.sumMemory()
+	if fastShare > 0 {
+		if further = (unlimited - s) * max(0, 1-r.spent/100); all*fast < 0 { // the cosine of scalars is 1 or -1
+			further, r.spent = 0, r.spent+3*(unlimited-s)
 		}
 	}
-	r.spent, r.lag = r.spent+s, max(0, fastSum/max(1e-9, fastShare)/n-1)
+	r.spent, r.lag = r.spent+s, max(0, sums[false]/max(1e-9, fastShare)/n-1)
 	return s, further
 }
 
 // commit makes a version of client i's update.
-func (r *referenceRun) commit(i int) {
-	n, u, freshWeight := len(r.optima), .3, 1.
+func (r *referenceRun) commit(i int) float64 {
+	n, uptake, freshWeight := len(r.optima), .3, 1.
 	if n <= 3 {
-		u, freshWeight = .6, .75
+		uptake, freshWeight = .6, .75
 	}
+	u := uptake
 	if r.turns[i] == 0 {
 		r.isSlow[i] = r.shares[i]*max(1, float64(r.version-r.baseVersion[i])/float64(n)) > .67
 		if n <= 3 {
@@ -88,90 +139,40 @@ func (r *referenceRun) commit(i int) {
 	r.inPeriod++
 	endsPeriod := float64(r.inPeriod) >= float64(n)*(1+r.lag)
 	s, further := r.nextStepSizes(i)
-	q, fresh := u*(r.base[i]-r.optima[i]-r.h[i]), freshWeight*(s+further)
-	if r.isSlow[i] { // the tests have at most one slow client
-		fresh = max(fresh, min(.6, r.reuse[i]))
+	w := min(1, (s+further)*max(freshWeight, r.shares[i]))
+	if w += (s + further - w) * r.shares[i] * uptake; r.isSlow[i] { // the cases have at most one slow client
+		w = max(w, min(.6, r.reuse[i]))
 	}
-	memory, _, _ := r.sumMemory()
-	r.h[i] += q
-	heard := 0.
-	for c := range r.isSlow {
-		heard += r.shares[c]
-	}
-	if r.version < n {
+	q := u * (r.base[i] - r.optima[i] - r.h[i])
+	memory, _, heard, _ := r.sumMemory()
+	if r.h[i] += q; r.version < n {
 		heard = 1
 	}
-	step := fresh*q/u + s*memory/math.Sqrt(heard)
-	if _, fast, fastShare := r.sumMemory(); further > 0 {
+	step := w*q/u + s*memory/math.Sqrt(heard)
+	if _, fast, _, fastShare := r.sumMemory(); further > 0 {
 		step += further * fast / fastShare
 	}
 	for c := range r.isSlow {
 		r.reuse[c] += s * r.shares[c] / math.Sqrt(heard)
 	}
 	r.x, r.periods[0], r.version = r.x-step, r.periods[0]+float64(float32(step)), r.version+1 // steps are sampled in float32
-	r.displacement = min(1, math.Abs((r.x-r.start)/r.x))
 	r.base[i], r.baseVersion[i], r.turns[i], r.reuse[i] = r.x, r.version, r.turns[i]+1, 0
-	if r.stepSum += s + further; endsPeriod {
-		gradient := math.Abs(r.periods[0]) / r.stepSum
-		r.stepSum, r.maxGradient = 0, max(r.maxGradient, gradient)
+	if endsPeriod {
 		if r.periods[1] != 0 {
-			target := 50 * math.Pow(float64(n), .25) * math.Exp(5*(math.Copysign(1, r.periods[0]*r.periods[1])-1))
-			target *= math.Sqrt(max(.05, gradient/r.maxGradient)) * math.Exp(-1.5*r.displacement)
-			r.k = min(17, max(1.2/(1+r.lag), r.k*math.Pow(target/r.k, .09)))
+			r.k = min(5, max(.7/(1+r.lag), r.k*math.Pow(1.5, math.Copysign(1, r.periods[0]*r.periods[1])-.65)))
 		}
 		r.periods, r.inPeriod = [2]float64{0, r.periods[0]}, 0
 	}
+	return r.x
 }
 
-// checkVersions compares the simulator with a reference run whose clients have the given round times.
-func (r *referenceRun) checkVersions(t *testing.T, durations []float64, sets []string) {
-	t.Helper()
-	arrivals := slices.Clone(durations)
-	for v := 1; v <= 40; v++ {
-		i := slices.Index(arrivals, slices.Min(arrivals))
-		arrivals[i] += durations[i]
-		r.commit(i)
-		theta := simulated(t, "worked.yaml", append(sets, fmt.Sprint("stop.versions=", v))...).Summary.Theta[0]
-		if math.Abs(theta-r.x) > 1e-9 {
-			t.Fatalf("version %d is %.15f, want %.15f", v, theta, r.x)
-		}
-		t.Logf("version %d: %.3f", v, r.x)
+func TestWorkedStepSizes(t *testing.T) {
+	for name, c := range workedCases {
+		t.Run(name, func(t *testing.T) { c.checkVersions(t, ledger.NewestRules, newReferenceRun(c).commit) })
 	}
 }
 
 const bufferOfOne = "aggregate={kind: fedbuff, size: 1, memory: mean, weights: share, max_norm: 0}"
-
-func TestWorkedStride(t *testing.T) {
-	newReferenceRun([]float64{6, 0}, []float64{.5, .5}).checkVersions(t, []float64{1, 1}, equalClients(t, 2, bufferOfOne))
-}
-
-func TestWorkedSlowClient(t *testing.T) {
-	sets := []string{
-		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]]], "c": [[6], [1], [3]], "theta0": [0], "samples": [5, 2, 1]}`),
-		"local.lr=1", "clients.durations=[3.71, 1, 1.33]", bufferOfOne,
-	}
-	newReferenceRun([]float64{6, 1, 3}, []float64{5. / 8, 2. / 8, 1. / 8}).checkVersions(t, []float64{3.71, 1, 1.33}, sets)
-}
-
-// With four clients, the moving averages start at 0.
-func TestWorkedFourClients(t *testing.T) {
-	sets := []string{
-		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[6], [1], [3], [2]], "theta0": [0], "samples": [4, 2, 1, 1]}`),
-		"local.lr=1", "clients.durations=[3.71, 1, 1.33, 1.57]", bufferOfOne,
-	}
-	newReferenceRun([]float64{6, 1, 3, 2}, []float64{.5, .25, .125, .125}).checkVersions(t, []float64{3.71, 1, 1.33, 1.57}, sets)
-}
-
-// A model that starts near its optimum, as a pretrained one does, has a displacement far below 1.
-func TestWorkedPretrainedModel(t *testing.T) {
-	sets := []string{
-		"problem.file=" + writeGame(t, `{"A": [[[1]], [[1]], [[1]]], "c": [[16], [11], [13]], "theta0": [10], "samples": [1, 1, 1]}`),
-		"local.lr=1", "clients.durations=[1.21, 1, 1.33]", bufferOfOne,
-	}
-	r := newReferenceRun([]float64{16, 11, 13}, []float64{1. / 3, 1. / 3, 1. / 3})
-	r.start, r.x, r.base = 10, 10, []float64{10, 10, 10}
-	r.checkVersions(t, []float64{1.21, 1, 1.33}, sets)
-}
 
 // Small local steps need many rounds. While a hospital with most of the data finishes five, the others
 // must get the model near the optimum if they agree with it, and must not keep it away if they do not.
@@ -197,6 +198,23 @@ func TestTinyFastClientDoesNotSetThePace(t *testing.T) {
 		"stop={versions: 0, time: 4000s}").Summary.Theta[0]
 	if !(math.Abs(theta-1) < .05) {
 		t.Errorf("the model is %.3f, want 1", theta)
+	}
+}
+
+// The same with thirty slow clients, none of which holds enough data to count as slow.
+func TestTinyFastClientsDoNotOutpaceMany(t *testing.T) {
+	for _, slowdown := range []float64{30, 100, 300} {
+		c := workedCase{optima: slices.Repeat([]float64{1}, 42), samples: append(slices.Repeat([]int{100}, 30), slices.Repeat([]int{10}, 12)...)}
+		for i, samples := range c.samples {
+			if c.durations = append(c.durations, 1+float64(i)/50); samples == 100 {
+				c.durations[i] *= slowdown
+			}
+		}
+		cfg := load(t, "worked.yaml", append(c.settings(t), "clients.concurrency=0", "evaluate.every=1000000", adaptive,
+			fmt.Sprintf("stop={versions: 0, time: %gs}", 60*slowdown))...)
+		if result, err := Run(t.Context(), cfg, Options{}); err != nil || !(math.Abs(result.Summary.Theta[0]-1) < .1) {
+			t.Errorf("%g times slower: the model is %.3f, want 1: %v", slowdown, result.Summary.Theta, err)
+		}
 	}
 }
 

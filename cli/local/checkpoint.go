@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/record"
 )
@@ -30,15 +31,10 @@ func (c *Cluster) processFolders() (folders []string) {
 	return folders
 }
 
-// IsStopCondition reports whether stoppedBy names a key of the config's stop section.
-func IsStopCondition(stoppedBy string) bool {
-	return stoppedBy == "versions" || stoppedBy == "time" || stoppedBy == "target" || stoppedBy == "patience"
-}
-
 // saveCheckpoint keeps the state that the run needs to resume with later stop conditions, unless it
 // is secret or exceeds MaxKeptCheckpointBytes.
 func (c *Cluster) saveCheckpoint() error {
-	if by, err := record.StoppedBy(c.Dir); err != nil || !IsStopCondition(by) {
+	if by, err := record.StoppedBy(c.Dir); err != nil || !config.IsStopCondition(by) {
 		return err
 	}
 	checkpoint := filepath.Join(c.Dir, CheckpointFolder)

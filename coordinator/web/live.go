@@ -71,8 +71,7 @@ func (s *Status) summaryLines() []string {
 
 // describeStopReason describes a stop reason.
 func describeStopReason(stopped string) string {
-	switch stopped {
-	case "versions", "time", "target":
+	if config.IsStopCondition(stopped) {
 		return "ended by stop." + stopped
 	}
 	return stopped

@@ -50,7 +50,8 @@ const (
 const (
 	// StatisticsAsValues averages statistics, such as BatchNorm's, as values and not as differences.
 	StatisticsAsValues Behaviour = Release030
-	// LimitedReuse is the step size rule of ledger/stepsize.go, with its EMA coefficients and defaults.
+	// LimitedReuse limits the step size by the reuse of slow clients' updates, and has new EMA coefficients
+	// and defaults.
 	LimitedReuse Behaviour = Release030
 	// MemoryTerms tracks each client's term in the update memory, to measure the bias and to forget
 	// clients that stay away.
@@ -95,6 +96,9 @@ const (
 	// ValidatedSimulations keeps a simulated round that is not finite out of the feedback memory, as
 	// workers always did.
 	ValidatedSimulations Behaviour = Release040
+	// CautiousSteps is the step size rule that starts near FedAvg's step, and lets updates that arrive
+	// together form one version.
+	CautiousSteps Behaviour = Release040
 	// UnreadKeyWarnings tells a trainer which keys of the section local differ from their defaults.
 	UnreadKeyWarnings Behaviour = Release040
 )

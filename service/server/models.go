@@ -129,7 +129,10 @@ func (s *server) handleSaveModel(c *apiCall) (any, error) {
 	if dir == "" {
 		return nil, errNoModel
 	}
-	return service.SavedModel{Version: summary.Versions, Seconds: summary.VirtualSeconds, Sim: summary.Kind == "sim"}, nil
+	return service.SavedModel{
+		Version: summary.Versions, Seconds: summary.VirtualSeconds, Sim: summary.Kind == "sim",
+		Rounds: int(summary.Updates.Committed) / max(1, summary.Clients),
+	}, nil
 }
 
 var errNoModel = httpError{http.StatusNotFound, errors.New("no server has a model of this run")}
