@@ -250,7 +250,8 @@ func (a arguments) config() Config {
 	policies := map[string]aggregate.Policy{
 		"fedavg": rounds, "co2": aggregate.CO2{FedAvg: rounds}, "program": aggregate.Program{FedAvg: rounds},
 		"fedasync": aggregate.FedAsync{Alpha: 1}, "fedbuff": aggregate.FedBuff{Size: int(a.number("size"))},
-		"fedfix": aggregate.FedFix{Window: aggregate.Window(a.duration("window"))},
+		"fedfix":   aggregate.FedFix{Window: aggregate.Window(a.duration("window"))},
+		"adaptive": aggregate.Adaptive{FedBuff: aggregate.FedBuff{Size: int(a.number("size"))}},
 	}
 	c := Config{
 		Rules:       Rules(a.number("rules")),
