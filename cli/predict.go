@@ -38,7 +38,7 @@ evaluations, so the minimum time is the time of the earlier one.
 Examples:
 
   weir calibrate runs/quickstart-1
-  weir predict measured.yaml configs/quickstart.yaml --over aggregate.kind=fedavg,fedbuff,fedfix
+  weir predict measured.yaml configs/quickstart.yaml --over aggregate.kind=adaptive,fedavg,fedbuff
   weir predict measured.yaml mine.yaml other.yaml --target test_accuracy=0.85
   weir predict measured.yaml runs/quickstart-1/config.yaml --what-if`
 }

@@ -50,7 +50,7 @@ are unchanged.
 
 Examples:
 
-  weir sweep configs/quickstart.yaml --over aggregate.kind=fedavg,fedbuff
+  weir sweep configs/quickstart.yaml --over aggregate.kind=adaptive,fedavg,fedbuff
   weir sweep mine.yaml --over "aggregate.size=3,10 outer.lr=0.1,0.3" --seeds 5
   weir sweep configs/experiments/asynchrony-10.yaml --data datasets
 

@@ -39,7 +39,7 @@ held out from the training data, so the test data stays unseen. A full run lasts
 
 Examples:
 
-  weir tune configs/quickstart.yaml --over 'aggregate.kind=fedavg,fedbuff,fedfix local.lr=0.03,0.1,0.3'
+  weir tune configs/quickstart.yaml --over 'aggregate.kind=adaptive,fedavg,fedbuff local.lr=0.03,0.1,0.3'
   weir tune mine.yaml --machines measured.yaml --over 'local.epochs=1,2,4' --target test_accuracy=0.85 -o fast.yaml`
 }
 

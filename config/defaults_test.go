@@ -84,3 +84,12 @@ func TestOneWorkerMayEvaluateForSitesWithOwnData(t *testing.T) {
 		}
 	}
 }
+
+func TestFlowerAppsKeepTheirBufferSize(t *testing.T) {
+	for sets, want := range map[string]bool{"problem.args.weir.versions_per_round=4": true, "problem.args.weir=4": false} {
+		c, err := New("problem={kind: program, command: [python]}", sets)
+		if err != nil || c.Ledger().FixedWindows != want {
+			t.Errorf("%s: FixedWindows is not %t: %v", sets, want, err)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
+	"weir/problem/program"
 )
 
 // Ledger returns the ledger's part of the config.
@@ -24,6 +25,10 @@ func (c Config) Ledger() ledger.Config {
 		Stop:        ledger.Bounds{Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates()},
 	}
 	_, l.ClientPrivacy = c.Privacy.Client()
+	if p, isProgram := c.Problem.Config.(program.Config); isProgram { // weir flower derives an app's round from the version
+		settings, _ := p.Args["weir"].(map[string]any)
+		_, l.FixedWindows = settings["versions_per_round"]
+	}
 	if t := c.Stop.Target; t.Metric != "" {
 		l.Stop.Target = &ledger.Target{Value: t.Value, Smaller: !problem.LargerIsBetter(t.Metric), Mean: problem.TargetMean(t.Metric)}
 	}

@@ -48,6 +48,9 @@ type Config struct {
 	Schedule    schedule.Config // learning rate schedule of the server optimiser
 	Stop        Bounds
 
+	// FixedWindows makes every window close at its buffer size, for a program that counts rounds by versions.
+	FixedWindows bool
+
 	ClientPrivacy bool // updates are clipped and versions get noise; see Model.Noise
 }
 

@@ -24,7 +24,8 @@ func (c Config) IsAdaptive() bool {
 // groupsArrivals reports whether a full window may have a grace period. A client that waits for its
 // turn would start from the old version meanwhile, and sparse updates need frequent versions.
 func (c *Config) groupsArrivals() bool {
-	return c.Concurrency >= c.Clients && semantics.Has(c.Rules, semantics.CautiousSteps) && c.IsAdaptive() && !c.memorySettings().Sparse
+	return c.Concurrency >= c.Clients && !c.FixedWindows && semantics.Has(c.Rules, semantics.CautiousSteps) &&
+		c.IsAdaptive() && !c.memorySettings().Sparse
 }
 
 // extendFullWindow reports whether a full window stays open at time now. It starts the grace period
