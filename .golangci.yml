@@ -38,6 +38,7 @@ linters:
             - "**/vec/*.go"
             - "**/portable/*.go"
             - "**/internal/json/*.go"
+            - "**/internal/classify/*.go"
             - "**/internal/semantics/*.go"
             - "**/internal/updatememory/*.go"
             - "**/internal/wire/*.go"

@@ -36,15 +36,17 @@ const (
 
 // commands lists the subcommands of weir, each in its own file, grouped as in --help.
 type commands struct {
-	Init   initCmd   `cmd:"" group:"runs" help:"Write a starter config, and a PyTorch trainer to edit."`
-	Sim    simCmd    `cmd:"" group:"runs" help:"Simulate a run on a virtual clock."`
-	Sweep  sweepCmd  `cmd:"" group:"runs" help:"Compare configs, or values of a key, over several seeds."`
-	Report reportCmd `cmd:"" group:"runs" help:"Make a report of one run, or compare several."`
-	Runs   runsCmd   `cmd:"" group:"runs" help:"List the runs in a folder, and how to resume unfinished ones."`
-	Trace  traceCmd  `cmd:"" group:"runs" help:"Write a timeline of every round for Perfetto or OpenTelemetry."`
-	Config configCmd `cmd:"" group:"runs" help:"List and explain every key of a config."`
-	Data   dataCmd   `cmd:"" group:"runs" help:"List, check and download data sets."`
-	Check  checkCmd  `cmd:"" group:"runs" help:"Check that a trainer's rounds are reproducible."`
+	Init     initCmd     `cmd:"" group:"runs" help:"Write a starter config, and a PyTorch trainer to edit."`
+	Sim      simCmd      `cmd:"" group:"runs" help:"Simulate a run on a virtual clock."`
+	Sweep    sweepCmd    `cmd:"" group:"runs" help:"Compare configs, or values of a key, over several seeds."`
+	Report   reportCmd   `cmd:"" group:"runs" help:"Make a report of one run, or compare several."`
+	Evaluate evaluateCmd `cmd:"" group:"runs" help:"Measure a trained model, on this machine or at every site."`
+	Apply    applyCmd    `cmd:"" group:"runs" help:"Apply a built-in model to the rows of a table."`
+	Runs     runsCmd     `cmd:"" group:"runs" help:"List the runs in a folder, and how to resume unfinished ones."`
+	Trace    traceCmd    `cmd:"" group:"runs" help:"Write a timeline of every round for Perfetto or OpenTelemetry."`
+	Config   configCmd   `cmd:"" group:"runs" help:"List and explain every key of a config."`
+	Data     dataCmd     `cmd:"" group:"runs" help:"List, check and download data sets."`
+	Check    checkCmd    `cmd:"" group:"runs" help:"Check that a trainer's rounds are reproducible."`
 
 	Up     upCmd     `cmd:"" group:"cluster" help:"Run a whole cluster on this machine."`
 	Status statusCmd `cmd:"" group:"cluster" help:"Show the state of a running cluster, and its stragglers."`

@@ -246,6 +246,9 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 			name, console.FormatNumber(m.Best), m.AtBestVersion, console.FormatNumber(m.Final),
 			formatLast10Count(m), console.FormatNumber(m.Last10Mean))
 	}
+	if line := formatClassMetrics(&s); line != "" {
+		fmt.Fprintf(out, "  %-19s %s\n", "final model", line)
+	}
 	for _, name := range s.Measures {
 		if m := s.Metrics[name]; m.Neutral {
 			fmt.Fprintf(out, "  %-19s final %s\n", name, console.FormatNumber(m.Final))

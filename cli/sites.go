@@ -3,8 +3,11 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
 	"regexp"
+	"strings"
 
+	"weir/cli/console"
 	"weir/record"
 	"weir/report"
 )
@@ -23,4 +26,16 @@ func printSites(out io.Writer, s *record.Summary) error {
 		row[0] = "  " + replaceUnprintable(row[0])
 	}
 	return printColumns(out, rows)
+}
+
+// formatClassMetrics lists the final values of a built-in classifier's further metrics.
+func formatClassMetrics(s *record.Summary) string {
+	var parts []string
+	for _, name := range report.ClassMetrics(s) {
+		if v := s.Metrics[name].Final; !math.IsNaN(v) {
+			_, quantity, _ := strings.Cut(name, "_")
+			parts = append(parts, quantity+" "+console.FormatNumber(v))
+		}
+	}
+	return strings.Join(parts, ", ")
 }

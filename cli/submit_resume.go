@@ -40,22 +40,7 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	if !serviceAddressPattern.MatchString(c.Config) {
 		return console.Usagef("--resume %s: must be the address of a finished run, such as team:17", c.Config)
 	}
-	f, err := findServiceRun(ctx, c.Config)
-	if err != nil {
-		return err
-	}
-	name := f.link.Membership().Service
-	switch {
-	case !f.State.IsFinished():
-		return console.Usagef("--resume %s: the run is still %s", f.address(), f.State)
-	case c.To != "" && strings.TrimSuffix(c.To, ":") != name:
-		return console.Usagef("--to %s: a run is resumed in its own service, %s; remove the flag", c.To, name)
-	}
-	if c.resumeSource.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
-		return refusalAsUsageError(err)
-	}
-	c.To, c.Config = name, filepath.Join(c.resumeSource.bundleFolder, record.ConfigFile)
-	cfg, err := config.Load(c.Config, nil)
+	f, cfg, err := c.openFinishedRun(ctx, c.Config, tempDir)
 	if err != nil {
 		return err
 	}
@@ -86,15 +71,44 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	if err := f.downloadModel(ctx, c.resumeSource.modelPath); err != nil {
 		return refusalAsUsageError(err)
 	}
-	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, c.resumeSource.bundleFolder) {
-		fmt.Fprintf(term.Err, "weir: warning: the model of %s replaces problem.start; frozen layers are no longer read from %s\n",
-			f.address(), replaceUnprintable(filepath.Base(string(cfg.Problem.Start))))
-	}
+	warnOfReplacedStart(term, cfg, f.address(), c.resumeSource.bundleFolder)
 	if !c.Quiet {
 		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.address())
 	}
 	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumeSource.modelPath)}, c.Set)
 	return nil
+}
+
+// openFinishedRun points the submission at the service, the config and the files of a finished run, which it
+// downloads into tempDir.
+func (c *submitCmd) openFinishedRun(ctx context.Context, address, tempDir string) (f *serviceRun, cfg config.Config, err error) {
+	if f, err = findServiceRun(ctx, address); err != nil {
+		return nil, cfg, err
+	}
+	name, prefix := f.link.Membership().Service, ""
+	if c.Resume {
+		prefix = "--resume "
+	}
+	switch {
+	case !f.State.IsFinished():
+		return nil, cfg, console.Usagef("%s%s: the run is still %s", prefix, f.address(), f.State)
+	case c.To != "" && strings.TrimSuffix(c.To, ":") != name:
+		return nil, cfg, console.Usagef("--to %s: a run is resumed or evaluated in its own service, %s; remove the flag", c.To, name)
+	}
+	if c.resumeSource.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
+		return nil, cfg, refusalAsUsageError(err)
+	}
+	c.To, c.Config = name, filepath.Join(c.resumeSource.bundleFolder, record.ConfigFile)
+	cfg, err = config.Load(c.Config, nil)
+	return f, cfg, err
+}
+
+// warnOfReplacedStart warns if a run's model takes the place of the file that the run started from.
+func warnOfReplacedStart(term console.Terminal, cfg config.Config, run, bundleFolder string) {
+	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, bundleFolder) {
+		fmt.Fprintf(term.Err, "weir: warning: the model of %s replaces problem.start; frozen layers are no longer read from %s\n",
+			run, replaceUnprintable(filepath.Base(string(cfg.Problem.Start))))
+	}
 }
 
 // remainingStopConditions returns the overrides that subtract a saved model's progress from a run's

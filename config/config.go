@@ -94,6 +94,7 @@ type Evaluate struct {
 	Every Interval `yaml:"every" doc:"evaluation interval: a number of versions, or a time such as 10s"`
 	By    string   `yaml:"by" options:"worker,node,clients" doc:"evaluator: a worker; the leader node, which then needs the data; or all clients, each on its held-out data (federated evaluation)"`
 	Split string   `yaml:"split" options:"test,validation" doc:"evaluation split; validation holds out a sixth of the training data from the clients"`
+	Only  bool     `yaml:"only" before:"false" doc:"evaluation only: the run evaluates its initial model, such as problem.start, and trains nothing; weir evaluate sets it"`
 }
 
 // Checkpoint configures which models a run saves besides the final one, and how often a simulation

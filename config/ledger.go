@@ -22,7 +22,9 @@ func (c Config) Ledger() ledger.Config {
 		Selection:   c.Selection,
 		Density:     c.Compress.Density(),
 		Schedule:    c.Outer.Schedule,
-		Stop:        ledger.Bounds{Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates()},
+		Stop: ledger.Bounds{
+			Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates(), AtStart: c.Evaluate.Only,
+		},
 	}
 	_, l.ClientPrivacy = c.Privacy.Client()
 	if p, isProgram := c.Problem.Config.(program.Config); isProgram { // weir flower derives an app's round from the version

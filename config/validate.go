@@ -351,6 +351,7 @@ func (c *validator) checkStopConditions() {
 	s := c.Stop
 	c.require(s.Versions > 0 || s.Rounds > 0 || s.Time > 0 || s.Target.Metric != "", "stop",
 		"no stopping condition: set stop.versions, stop.rounds, stop.time or stop.target")
+	c.require(!c.Evaluate.Only || c.Privacy.AllowsEvaluation(), "evaluate.only", "must be false: this run's privacy settings allow no evaluation")
 	c.checkTarget()
 	if best := c.Checkpoint.Best; best != "" {
 		c.checkMetric("checkpoint.best", best)

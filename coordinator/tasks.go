@@ -14,6 +14,7 @@ import (
 
 	"weir/compress"
 	"weir/config"
+	"weir/internal/classify"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -249,37 +250,36 @@ func (t *taskState[T]) isPartial(run *config.Config) bool {
 func (l *leader[T]) mergeEvaluationResults(ctx context.Context) error {
 	t := &l.tasks
 	var sum problem.Weighted
-	perClient := replica.ByClients{Version: t.Evaluate - 1}
+	var perClient []problem.Own
+	isComplete := true // every worker has listed its clients
 	for _, w := range slices.SortedFunc(maps.Keys(t.assignees), func(a, b *workerSession) int { return cmp.Compare(a.name, b.name) }) {
 		r := t.assignees[w]
 		if r == nil {
 			return nil
 		}
 		if l.n.cfg.Run.Evaluate.By != "clients" { // a central evaluation has a single assignee
-			return l.finishEvaluationTask(ctx, r.Metrics)
+			return l.finishEvaluationTask(ctx, r.Metrics, r.Counts, nil)
 		}
 		for i, samples := range r.Samples {
 			sum.Add(r.Metrics[i:i+1], samples)
 		}
-		perClient.All = append(perClient.All, r.Clients...)
+		perClient, isComplete = append(perClient, r.Clients...), isComplete && (len(r.Clients) > 0 || len(r.Samples) == 0)
 	}
 	if len(t.assignees) == 0 {
 		return nil
 	}
-	// Nodes of the first release reject per-client metrics, so runs that it started omit them.
-	if genesis := l.n.statusView.Load().genesis; len(perClient.All) > 0 && semantics.Has(genesis.Rules, semantics.MetricsByClient) {
-		slices.SortFunc(perClient.All, func(a, b problem.Own) int { return cmp.Compare(a.Client, b.Client) })
-		if err := l.proposeOrEndTerm(ctx, perClient); err != nil {
-			return err
-		}
+	slices.SortFunc(perClient, func(a, b problem.Own) int { return cmp.Compare(a.Client, b.Client) })
+	var counts *classify.Counts
+	if isComplete {
+		counts = problem.PoolCounts(perClient)
 	}
-	return l.finishEvaluationTask(ctx, sum.Mean())
+	return l.finishEvaluationTask(ctx, sum.Mean(), counts, perClient)
 }
 
-// finishEvaluationTask clears the evaluation task and proposes its metrics.
-func (l *leader[T]) finishEvaluationTask(ctx context.Context, m problem.Metrics) error {
+// finishEvaluationTask clears the evaluation task and proposes its results.
+func (l *leader[T]) finishEvaluationTask(ctx context.Context, m problem.Metrics, counts *classify.Counts, clients []problem.Own) error {
 	l.tasks.Task, l.tasks.assignees = protocol.Task{}, nil
-	return l.proposeEvaluation(ctx, m)
+	return l.proposeEvaluation(ctx, m, counts, clients)
 }
 
 // proposeProblem validates and proposes a worker's problem description. An invalid description
@@ -340,9 +340,10 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 				break
 			}
 			var metrics problem.Metrics
+			var counts *classify.Counts
 			x, err := n.versions.readParameters(v)
 			if err == nil {
-				metrics, err = problem.Evaluate(ctx, n.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
+				metrics, counts, err = problem.EvaluateWithCounts(ctx, n.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
 			}
 			if err != nil {
 				l.endTerm(fmt.Errorf("evaluating version %d: %w", v.Number, err))
@@ -351,7 +352,7 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 			done := make(chan struct{})
 			l.runOnLoop(ctx, func() {
 				defer close(done)
-				l.proposeEvaluation(ctx, metrics) //nolint:errcheck // an error ends the term
+				l.proposeEvaluation(ctx, metrics, counts, nil) //nolint:errcheck // an error ends the term
 			})
 			select {
 			case <-done:
@@ -362,9 +363,22 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 	}
 }
 
-// proposeEvaluation proposes the metrics of the version that is being evaluated.
-func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metrics) error {
-	n, e := l.n, &l.n.evalQueue
+// proposeEvaluation proposes the results of the version that is being evaluated. counts and clients may be nil.
+func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metrics, counts *classify.Counts, clients []problem.Own) error {
+	n, e, rules := l.n, &l.n.evalQueue, l.n.statusView.Load().genesis.Rules
+	var version uint64
+	l.withLockedState(func(*replica.State[T]) { version = e.current.Number })
+	metrics, classification := replica.Classify(rules, version, metrics, counts, clients)
+	if len(clients) > 0 && semantics.Has(rules, semantics.MetricsByClient) { // nodes of the first release reject the entry
+		if err := l.proposeOrEndTerm(ctx, replica.ByClients{Version: version, All: clients}); err != nil {
+			return err
+		}
+	}
+	if classification != nil {
+		if err := l.proposeOrEndTerm(ctx, classification); err != nil {
+			return err
+		}
+	}
 	m := replica.Evaluation{Metrics: metrics, Time: l.nextTimestamp()}
 	l.withLockedState(func(s *replica.State[T]) {
 		if n.hasFixedDurations() {

@@ -61,6 +61,7 @@ type Bounds struct {
 	Time     int64 // nanoseconds
 	Target   *Target
 	Updates  uint64 // committed updates
+	AtStart  bool   // the run stops before its first round
 }
 
 // Target is a stop condition on a metric. It is reached when the mean of the last Mean evaluations

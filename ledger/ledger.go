@@ -74,6 +74,9 @@ type Ledger struct {
 	spareUpdates []Update // the last commit's Updates, whose array is reused two windows later
 }
 
+// StoppedAfterEvaluation is the stop reason of a run with Bounds.AtStart.
+const StoppedAfterEvaluation = "evaluation"
+
 // Counts counts updates by verdict.
 type Counts struct{ Admitted, Committed, Late, Duplicate, Refused uint64 }
 
@@ -120,7 +123,9 @@ func (l *Ledger) Apply(c Command) *Decision {
 	case Register:
 		l.registerClient(c)
 	case Start:
-		l.start(c.Time)
+		if l.start(c.Time); l.config.Stop.AtStart {
+			l.stop(d, StoppedAfterEvaluation)
+		}
 	case Admit:
 		l.admitUpdate(d, c)
 	case Leave:

@@ -56,7 +56,9 @@ type Measure struct {
 	Range  string // interval of valid values, such as (0,1]; empty means non-negative
 	// Neutral is true if neither direction is better, as for a norm, so there is no best value.
 	Neutral bool `json:",omitzero"`
-	Proof   bool // a convergence certificate, such as a residual: 0 is best, and a run is judged by its final value
+	// Secondary is true for a metric that is shown only on request, and never as a headline.
+	Secondary bool `json:",omitzero"`
+	Proof     bool // a convergence certificate, such as a residual: 0 is best, and a run is judged by its final value
 }
 
 // Settled is the convergence tolerance for metrics with Proof set, unless the run's target gives
@@ -89,7 +91,7 @@ func Headlines() (names []string) {
 	for _, larger := range []bool{true, false} {
 		for _, c := range Kinds.All() {
 			for _, m := range c.Measures() {
-				if m.Larger == larger && m.Name != "" && !slices.Contains(names, m.Name) {
+				if m.Larger == larger && m.Name != "" && !m.Secondary && !slices.Contains(names, m.Name) {
 					names = append(names, m.Name)
 				}
 			}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"weir/internal/classify"
 )
 
 // ByClient is a Problem that supports federated evaluation, on each client's own held-out data.
@@ -46,6 +48,7 @@ type Own struct {
 	Client  int
 	Samples int // number of samples evaluated; 0 if the client has no held-out data
 	Metrics Metrics
+	Counts  *classify.Counts `json:",omitzero"` // of a built-in classifier; otherwise nil
 }
 
 // Validate evaluates x on the held-out data of the given clients. p must implement ByClient.
@@ -55,15 +58,18 @@ func Validate[T Float](ctx context.Context, p Problem[T], clients []Validation, 
 		return nil, fmt.Errorf("problem %T does not support evaluation on the clients' held-out data", p)
 	}
 	personal, _ := p.(Personal[T])
+	classifier, _ := p.(countedByClient[T])
 	all, errs := make([]Own, len(clients)), make([]error, len(clients))
 	each(len(clients), func(i int) {
 		v, own := clients[i], &all[i]
-		own.Client = v.Client
-		if personal != nil {
+		if classifier != nil {
+			*own, errs[i] = classifier.EvaluateClientWithCounts(ctx, x)
+		} else if personal != nil {
 			own.Metrics, own.Samples, errs[i] = personal.Validate(ctx, v, x)
 		} else {
 			own.Metrics, own.Samples, errs[i] = byClient.EvaluateClient(ctx, v.Client, x)
 		}
+		own.Client = v.Client
 	})
 	for _, err := range errs {
 		if err != nil {

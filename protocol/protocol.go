@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"weir/compress"
+	"weir/internal/classify"
 	"weir/internal/json"
 	"weir/internal/wire"
 	"weir/ledger"
@@ -161,6 +162,7 @@ type Result struct {
 	Metrics problem.Metrics      `json:",omitempty"`
 	Samples []int                `json:",omitempty"` // sample count for each metric, if the clients evaluate
 	Clients []problem.Own        `json:",omitempty"` // per-client metrics, if the clients evaluate; omitted if too large for a message
+	Counts  *classify.Counts     `json:",omitzero"`  // of a built-in classifier, unless the clients evaluate
 	Failure string               `json:",omitzero"`  // why the evaluation failed, in one line; Metrics is then empty
 	Resume  bool                 `json:",omitzero"`  // with Problem: keep the frames that the log has for this problem
 	Frames  []byte               `json:"-"`          // complete frames of the initial model
@@ -186,6 +188,10 @@ func DecodeResult(b []byte) (r Result, err error) {
 	r.Frames = in.Rest
 	if err == nil && len(r.Samples) > 0 && (len(r.Samples) != len(r.Metrics) || slices.Min(r.Samples) < 1) {
 		err = fmt.Errorf("%w: %d metrics need one positive sample count each, got %v", ErrMessage, len(r.Metrics), r.Samples)
+	}
+	isInvalid := func(own problem.Own) bool { return own.Counts != nil && own.Counts.Check() != nil }
+	if err == nil && (isInvalid(problem.Own{Counts: r.Counts}) || slices.ContainsFunc(r.Clients, isInvalid)) {
+		err = fmt.Errorf("%w: %w", ErrMessage, classify.ErrInvalid)
 	}
 	return r, err
 }

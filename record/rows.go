@@ -3,6 +3,7 @@ package record
 import (
 	"slices"
 
+	"weir/internal/classify"
 	"weir/privacy"
 	"weir/problem"
 )
@@ -98,10 +99,11 @@ type Summary struct {
 	BestModel      *Kept              `json:"best_model,omitempty"` // set if checkpoint.best is configured
 	Privacy        *privacy.Statement `json:"privacy,omitempty"`    // nil without differential privacy
 	Metrics        map[string]Metric  `json:"metrics"`
-	ByClient       map[string]Spread  `json:"by_client,omitempty"` // per-client statistics of the last evaluation (evaluate.by: clients)
-	Measures       []string           `json:"measures,omitempty"`  // metrics that a trainer declares, the most important first
-	Sites          []Site             `json:"sites,omitempty"`     // results by site, on a cluster with clients.own_data
-	Refusals       string             `json:"refusals,omitempty"`  // the sites that refused the run, and why; added by weir fetch
+	Classification *classify.Report   `json:"classification,omitempty"` // the last evaluation of a built-in classifier
+	ByClient       map[string]Spread  `json:"by_client,omitempty"`      // per-client statistics of the last evaluation (evaluate.by: clients)
+	Measures       []string           `json:"measures,omitempty"`       // metrics that a trainer declares, the most important first
+	Sites          []Site             `json:"sites,omitempty"`          // results by site, on a cluster with clients.own_data
+	Refusals       string             `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
 	TimeToTarget   *TimeToTarget      `json:"time_to_target,omitempty"`
 	Updates        UpdateCounts       `json:"updates"`
 	Samples        uint64             `json:"samples"` // training samples processed for committed updates; repeats count

@@ -36,6 +36,7 @@ type Site struct {
 	// Both are absent if the site missed that evaluation, or has no held-out data.
 	Metrics      map[string]float64 `json:"metrics,omitempty"`
 	MetricWeight int                `json:"metric_weight,omitzero"`
+	Confusion    [][]int            `json:"confusion,omitempty"` // of a built-in classifier, as in Summary.Classification
 }
 
 // SitesHeadline says how many sites have a share in the model, and names those that do not or that

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weir/internal/atomicfile"
+	"weir/internal/safetensors"
 )
 
 // Each client's state is a file such as 7.state. The states of the final model are in clients/, and
@@ -64,7 +65,14 @@ func KeepStates(dir string, version uint64, states States) error {
 
 // ReadKeptStates reads the states saved by KeepStates, or fails with fs.ErrNotExist (wrapped).
 func ReadKeptStates(dir string, version uint64) (States, error) {
-	folder := checkpointStatesFolder(dir, version)
+	states, err := readStates(checkpointStatesFolder(dir, version))
+	if err != nil {
+		return nil, fmt.Errorf("reading the client states of version %d: %w", version, err)
+	}
+	return states, nil
+}
+
+func readStates(folder string) (States, error) {
 	files, err := os.ReadDir(folder)
 	states := States{}
 	for _, f := range files {
@@ -73,10 +81,36 @@ func ReadKeptStates(dir string, version uint64) (States, error) {
 			states[uint32(client)], err = os.ReadFile(filepath.Join(folder, f.Name()))
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the client states of version %d: %w", version, err)
+	return states, err
+}
+
+// ReadModelStates returns the version of a model file, and the client states that a run has saved with
+// it. A file that is in no run's folder has version 0 and no states.
+func ReadModelStates(path string) (version uint64, states States, err error) {
+	dir := filepath.Dir(path)
+	isFinal := filepath.Base(dir) != modelsFolder
+	if !isFinal {
+		dir = filepath.Dir(dir)
 	}
-	return states, nil
+	summary, found, _ := ReadSummary(dir)
+	if !found || isFinal && filepath.Base(path) != ResultFiles[0] {
+		return 0, nil, nil
+	}
+	if version = summary.Versions; !isFinal {
+		model, err := safetensors.Open(path)
+		if err != nil {
+			return 0, nil, err
+		}
+		version, _ = strconv.ParseUint(model.Metadata["version"], 10, 64) // 0 for a file that weir did not write
+	}
+	states, err = readStates(checkpointStatesFolder(dir, version))
+	if version == summary.Versions && (isFinal || errors.Is(err, os.ErrNotExist)) {
+		states, err = readStates(filepath.Join(dir, clientStatesFolder))
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return version, nil, nil
+	}
+	return version, states, err
 }
 
 // VersionsWithStates lists the versions whose states are saved in dir, in no particular order.

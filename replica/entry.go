@@ -21,25 +21,26 @@ type Kind byte
 
 // The entry types. Each comment names the Go type that encodes the entry.
 const (
-	GenesisEntry    Kind = iota + 1 // Genesis
-	CommandEntry                    // Command
-	FrameEntry                      // Frame
-	AdmissionEntry                  // Admission
-	EvaluationEntry                 // Evaluation
-	DigestEntry                     // Digest
-	FinishEntry                     // Finish
-	HolderEntry                     // Holder
-	RescueEntry                     // Rescue
-	ProblemEntry                    // Problem
-	StartEntry                      // Start
-	ClockEntry                      // Clock
-	ClientsEntry                    // ByClients
-	CombinedEntry                   // Combined
-	FoldedEntry                     // Folded
-	ResumeEntry                     // Resume
-	NoiseKeyEntry                   // NoiseKey
-	NoisePlanEntry                  // NoisePlan
-	maxEntryKind    = NoisePlanEntry
+	GenesisEntry        Kind = iota + 1 // Genesis
+	CommandEntry                        // Command
+	FrameEntry                          // Frame
+	AdmissionEntry                      // Admission
+	EvaluationEntry                     // Evaluation
+	DigestEntry                         // Digest
+	FinishEntry                         // Finish
+	HolderEntry                         // Holder
+	RescueEntry                         // Rescue
+	ProblemEntry                        // Problem
+	StartEntry                          // Start
+	ClockEntry                          // Clock
+	ClientsEntry                        // ByClients
+	CombinedEntry                       // Combined
+	FoldedEntry                         // Folded
+	ResumeEntry                         // Resume
+	NoiseKeyEntry                       // NoiseKey
+	NoisePlanEntry                      // NoisePlan
+	ClassificationEntry                 // Classification
+	maxEntryKind        = ClassificationEntry
 )
 
 // The format numbers of the raft log and the recorded log. Every change to the encoding or the

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/classify"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -64,6 +65,8 @@ type Journal struct {
 	Attendance []Attendance             // per client; kept only with own data
 	Private    bool                     // the run has differential privacy: nothing that clients measure is recorded
 	HidesSizes bool                     // updates are secret (client-level privacy), and so are their sizes and norms
+
+	Classification *classify.Report // of the newest evaluation that had the counts of a classifier
 
 	rows Rows
 }

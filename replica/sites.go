@@ -139,6 +139,9 @@ func (s *State[T]) fillSiteSummary(site *record.Site, shares []float64) {
 			site.MetricWeight += own.Samples
 			sum.Add(own.Metrics, own.Samples)
 		}
+		if c := j.latestClassification(); c != nil { // a site with a table has one client
+			site.Confusion = c.ByClient[client]
+		}
 	}
 	for _, m := range sum.Mean() {
 		if site.Metrics == nil {

@@ -160,6 +160,13 @@ func (s *State[T]) dispatchEntry(e *Effect, entry Logged, b []byte, onEffect fun
 			return err
 		}
 		return s.Validated(c.Version, c.All)
+	case ClassificationEntry:
+		c := new(Classification)
+		err := protocol.Decode(b, c)
+		if err == nil {
+			s.Classified(c)
+		}
+		return err
 	case DigestEntry:
 		e.Digest = new(Digest)
 		return protocol.Decode(b, e.Digest)

@@ -46,6 +46,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	s.Clipping = r.summariseClipping()
+	r.summariseClassification(&s)
 	noise, _ := r.Model.NoisePlan() // none without client-level privacy
 	s.Privacy = r.config.PrivacyStatement(e.Kind == "cluster", noise)
 	if r.Problem != nil {
@@ -100,7 +101,9 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateUpdatesWarningFormat(r.config)))
 	}
 	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
-	all = append(all, partialEvaluationsWarning(&j.Coverage))
+	if all = append(all, partialEvaluationsWarning(&j.Coverage)); r.config.HasOwnTables() {
+		all = append(all, withheldCountsWarning(j.Coverage.Latest))
+	}
 	if s.Error == "" && config.IsStopCondition(s.StoppedBy) {
 		all = append(all, r.missingClientsWarning(committed, shares))
 	}
@@ -112,7 +115,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 			r.unfinishedWarmUpWarning(),
 			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config),
 			r.worseThanInitialWarning(s),
-		))
+		), r.solePredictionWarning(s))
 	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }

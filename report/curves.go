@@ -107,7 +107,7 @@ func learningSection(l loadedRun, target *Target) section {
 		ID: "learning", Title: "Learning curves",
 		Note: "The bold line is a moving median of five evaluations; the faint line shows the individual evaluations.",
 	}
-	metrics := l.metricNames()
+	metrics := l.withoutClassMetrics(l.metricNames(), target)
 	if main := l.mainMetric(); main != "" {
 		metrics = append([]string{main}, removeName(metrics, main)...)
 	}
@@ -407,7 +407,7 @@ func interpolate(c chart.Series, x float64) float64 {
 func allMetrics(runs []loadedRun) []string {
 	var names []string
 	for _, l := range runs {
-		for _, n := range l.metricNames() {
+		for _, n := range l.withoutClassMetrics(l.metricNames(), nil) {
 			names = append(removeName(names, n), n)
 		}
 	}

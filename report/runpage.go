@@ -47,7 +47,7 @@ func (l loadedRun) resultSections(target *Target) []section {
 	if l.isWaterFillingGame() {
 		return gameRunSections(l, target)
 	}
-	return []section{sitesSection(l), learningSection(l, target), biasSection(l)}
+	return []section{sitesSection(l), learningSection(l, target), classificationSection(l), biasSection(l)}
 }
 
 // isWaterFillingGame reports whether the run solves a water-filling game. Its clients own separate

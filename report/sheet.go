@@ -20,7 +20,7 @@ func (c Comparison) SpreadsheetRows() ([][]string, error) {
 			if !slices.Contains(names, name) {
 				names = append(names, name)
 			}
-			cells[i][name] = escapeFormula(cell)
+			cells[i][name] = EscapeFormula(cell)
 		})
 		if err != nil {
 			return nil, err
@@ -37,8 +37,8 @@ func (c Comparison) SpreadsheetRows() ([][]string, error) {
 	return rows, nil
 }
 
-// escapeFormula quotes text that a spreadsheet would evaluate as a formula (CSV injection).
-func escapeFormula(cell string) string {
+// EscapeFormula quotes text that a spreadsheet would evaluate as a formula (CSV injection).
+func EscapeFormula(cell string) string {
 	if _, err := strconv.ParseFloat(cell, 64); err != nil && cell != "" && strings.ContainsAny(cell[:1], "=+-@\t\r") {
 		return "'" + cell
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"weir/record"
 	"weir/report/chart"
@@ -21,6 +22,11 @@ func SiteTable(s *record.Summary) [][]string {
 		return chart.Count(uint64(n))
 	}
 	metrics := s.Headlines()
+	for _, name := range ClassMetrics(s) { // the others are in sites.csv, and would not fit a terminal
+		if strings.HasSuffix(name, "_roc_auc") || strings.HasSuffix(name, "_f1") {
+			metrics = append(metrics, name)
+		}
+	}
 	rows := [][]string{append([]string{"site", "rows", "weight", "updates", "absences", "metric weight"}, metrics...)}
 	for _, site := range s.Sites {
 		absences := strconv.Itoa(site.Absences)
@@ -60,7 +66,8 @@ func sitesSection(l loadedRun) section {
 	return section{
 		ID: "sites", Title: "Sites",
 		Note: "A site's weight is its share of the model over the whole run. Its metrics are from the last evaluation, on its own data. " +
-			"The run's metrics are their mean, by metric weight: the rows evaluated, or the training rows if a trainer does not say.",
+			"The run's metrics are their mean, by metric weight: the rows evaluated, or the training rows if a trainer does not say. " +
+			"A built-in classifier's ROC AUC, F1 and the like come from the sum of the sites' counts.",
 		Panels: []panel{{Title: l.Summary.SitesHeadline(), Grid: grid, Wide: true}},
 	}
 }

@@ -561,7 +561,10 @@ func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 	model := r.replica.Model
 	defer model.Release(model.Hold(v))
 	if r.config.Evaluate.By != "clients" {
-		return problem.Evaluate(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
+		metrics, counts, err := problem.EvaluateWithCounts(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
+		metrics, classification := replica.Classify(r.replica.Ledger.Rules(), v.Number, metrics, counts, nil)
+		r.replica.Classified(classification)
+		return metrics, err
 	}
 	clients := make([]problem.Validation, len(r.flights))
 	for i := range clients {

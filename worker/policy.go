@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 
+	"weir/internal/classify"
 	"weir/internal/json"
 	"weir/problem"
 	"weir/protocol"
@@ -76,4 +77,12 @@ func (r *SitePolicy) describeFailure(f *problem.Failure) string {
 		return protocol.UndisclosedFailure
 	}
 	return f.What
+}
+
+// discloseCounts returns the part of a classifier's counts, which may be nil, that the site lets leave.
+func (r *SitePolicy) discloseCounts(c *classify.Counts) *classify.Counts {
+	if r.Samples <= 1 {
+		return c
+	}
+	return c.Disclose(r.Samples)
 }

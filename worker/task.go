@@ -166,6 +166,9 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 	if a.w.Run.Evaluate.By == "clients" {
 		var all []problem.Own
 		all, err = problem.Validate(ctx, a.w.problem, a.prepareValidations(a.result.Task.Evaluate-1), x, each)
+		for i := range all {
+			all[i].Counts = a.w.Rules.discloseCounts(all[i].Counts)
+		}
 		sum := problem.SumOf(all)
 		a.result.Metrics, a.result.Samples = sum.Mean(), sum.Weights()
 		if a.result.Clients = all; len(protocol.Encode(all)) > protocol.MaxMessage/2 {
@@ -173,7 +176,8 @@ func (a *taskRunner[T]) evaluate(ctx context.Context, base *modelVersion[T]) err
 			a.w.Log.Warn("this worker has too many clients to record per-client metrics; spread them over more workers")
 		}
 	} else {
-		a.result.Metrics, err = problem.Evaluate(ctx, a.w.problem, a.result.Task.Evaluate-1, x, each)
+		a.result.Metrics, a.result.Counts, err = problem.EvaluateWithCounts(ctx, a.w.problem, a.result.Task.Evaluate-1, x, each)
+		a.result.Counts = a.w.Rules.discloseCounts(a.result.Counts)
 	}
 	var failure *problem.Failure
 	switch {

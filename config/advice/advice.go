@@ -18,6 +18,7 @@ import (
 	"weir/config"
 	"weir/kind"
 	"weir/outer"
+	"weir/problem/learn"
 	"weir/problem/program"
 )
 
@@ -96,6 +97,14 @@ func HearLate(c config.Config) string {
 // Remember suggests an update memory, with which late updates still count in later versions.
 func Remember(c config.Config) string {
 	return suggestOverrideIfValid(c, "aggregate.memory=mean", "remembers every client's last update")
+}
+
+// BalanceClasses suggests class weights for a classifier that ignores the rare classes.
+func BalanceClasses(c config.Config) string {
+	if l, learns := c.Problem.Config.(learn.Config); !learns || l.ClassWeights == "balanced" {
+		return ""
+	}
+	return suggestOverrideIfValid(c, "problem.class_weights=balanced", "gives a rare class as much weight as a frequent one")
 }
 
 // Fresher suggests a lower concurrency, which reduces staleness.

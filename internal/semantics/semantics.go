@@ -99,6 +99,10 @@ const (
 	// CautiousSteps is the step size rule that starts near FedAvg's step, and lets updates that arrive
 	// together form one version.
 	CautiousSteps Behaviour = Release040
+	// ClassMetrics derives ROC AUC, F1 and the like from the counts of a built-in classifier.
+	ClassMetrics Behaviour = Release040
+	// DeclaredTypes reads a table's float16 and categorical columns, partition folders and merged cells.
+	DeclaredTypes Behaviour = Release040
 	// UnreadKeyWarnings tells a trainer which keys of the section local differ from their defaults.
 	UnreadKeyWarnings Behaviour = Release040
 )

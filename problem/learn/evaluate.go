@@ -6,6 +6,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"weir/internal/classify"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
@@ -36,8 +37,18 @@ func (p *Problem) getEvaluator() *evaluator {
 // grad_norm: the norm of the gradient of sum_i p_i f_i over all training data of the clients.
 // For regression, the loss is half the mean squared error of the standardised target, and R² and
 // RMSE replace the accuracy.
-func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (problem.Metrics, error) {
+func (p *Problem) Evaluate(ctx context.Context, x []float32, each problem.Each) (problem.Metrics, error) {
+	metrics, _, err := p.EvaluateWithCounts(ctx, x, each)
+	return metrics, err
+}
+
+// EvaluateWithCounts is Evaluate with the counts of a classifier, or nil.
+func (p *Problem) EvaluateWithCounts(_ context.Context, x []float32, each problem.Each) (problem.Metrics, *classify.Counts, error) {
 	test := p.evaluatedSamples()
+	var counter *classify.Counter
+	if p.hasCounts() {
+		counter = classify.NewCounter(p.dataSet.Classes, test.Len())
+	}
 	chunk := p.network.MaxBatchSize()
 	scores := make([]evalTotals, (test.Len()+chunk-1)/chunk)
 	var gradients [][]float64
@@ -49,6 +60,9 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 		defer p.evaluators.Put(e)
 		if part < len(scores) {
 			scores[part] = e.evaluateRange(x, test, part*chunk, min((part+1)*chunk, test.Len()))
+			for i := 0; counter != nil && i < min(chunk, test.Len()-part*chunk); i++ {
+				counter.Record(part*chunk+i, int(e.pass.Y[i]), e.pass.Scores(i), network.Exp)
+			}
 			return
 		}
 		part -= len(scores)
@@ -70,7 +84,10 @@ func (p *Problem) Evaluate(_ context.Context, x []float32, each problem.Each) (p
 	if p.isConvex {
 		metrics = append(metrics, problem.Metric{Name: "grad_norm", Value: p.gradientNorm(x, gradients)})
 	}
-	return metrics, nil
+	if counter == nil {
+		return metrics, nil, nil
+	}
+	return metrics, counter.Counts(p.evaluationSplit), nil
 }
 
 // evalTotals holds the summed loss and the number of correct predictions over some samples.

@@ -115,6 +115,7 @@ func (c Config) readerOptions(r *problem.Run) dataset.Options {
 		Label: c.Label, Missing: c.Missing, Categories: c.Categories, Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
 		FirstReader: lacks(semantics.CleanedTables), Unchecked: lacks(semantics.CheckedTables),
 		IgnoresClassNames: lacks(semantics.NamedClassColumns), HoldsOutByWord: lacks(semantics.HeldOutNeedsContrast),
+		IgnoresDeclaredTypes: lacks(semantics.DeclaredTypes),
 	}
 }
 

@@ -5,14 +5,19 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/classify"
 	"weir/kind"
 	"weir/problem"
 	"weir/problem/learn/dataset"
 )
 
 // Measures implements problem.Config.
-func (Config) Measures() []problem.Measure {
-	return []problem.Measure{
+func (Config) Measures() []problem.Measure { return measures }
+
+var measures = listMeasures()
+
+func listMeasures() []problem.Measure {
+	all := []problem.Measure{
 		{Name: "test_accuracy", Larger: true, Range: "(0,1]"},
 		{Name: "validation_accuracy", Larger: true, Range: "(0,1]"},
 		{Name: "train_accuracy", Larger: true, Range: "(0,1]"},
@@ -25,13 +30,19 @@ func (Config) Measures() []problem.Measure {
 		{Name: "loss", Range: "(0,)"}, // a cross-entropy is never 0
 		{Name: "grad_norm"},
 	}
+	for _, split := range classify.Splits {
+		for _, quantity := range classify.Quantities {
+			all = append(all, problem.Measure{Name: split + "_" + quantity, Larger: true, Range: "(0,1]", Secondary: true})
+		}
+	}
+	return all
 }
 
 // CutSplit divides the name of a metric such as test_accuracy into the split that it is measured on
 // and the quantity. found is false for any other metric, such as loss.
 func CutSplit(metric string) (split, quantity string, found bool) {
 	split, quantity, _ = strings.Cut(metric, "_")
-	return split, quantity, slices.Contains([]string{"test", "validation", "train"}, split)
+	return split, quantity, slices.Contains(classify.Splits, split)
 }
 
 // chooseEvaluationSplit decides which samples are evaluated, and rejects config keys that name
@@ -63,13 +74,16 @@ func (p *Problem) evaluatedSamples() dataset.Samples {
 // checkMetric rejects a config key that names a metric of another split or task.
 func (p *Problem) checkMetric(key, metric string) error {
 	split, quantity, found := CutSplit(metric)
+	isOfClasses := quantity == "accuracy" || classify.IsMetric(metric)
 	switch {
 	case !found:
 		return nil
-	case p.dataSet.IsRegression() && quantity == "accuracy":
+	case p.dataSet.IsRegression() && isOfClasses:
 		return problem.Fault(key, "%s is read for regression: must be %s", p.dataSet.Name, kind.Or([]string{p.metric, p.evaluationSplit + "_rmse"}))
-	case !p.dataSet.IsRegression() && quantity != "accuracy":
+	case !p.dataSet.IsRegression() && !isOfClasses:
 		return problem.Fault(key, "%s is read as classes: must be %s, or set problem.task: regression", p.dataSet.Name, p.metric)
+	case classify.IsMetric(metric) && !p.measuresClassMetric(quantity):
+		return problem.Fault(key, "is not measured for the %d classes of %s: must be %s", p.dataSet.Classes, p.dataSet.Name, p.metric)
 	case split == p.evaluationSplit:
 		return nil
 	case p.dataSet.Test == nil:
@@ -77,4 +91,15 @@ func (p *Problem) checkMetric(key, metric string) error {
 			"%s has no test part: must be train_%s, or validation_%[2]s with evaluate.split: validation", p.dataSet.Name, quantity)
 	}
 	return problem.Fault(key, "must be %s_%s, the only %[2]s that this run measures on %s", p.evaluationSplit, quantity, p.dataSet.Name)
+}
+
+// hasCounts reports whether an evaluation yields counts. The next symbol of a text is no class to report on.
+func (p *Problem) hasCounts() bool {
+	return !p.dataSet.IsRegression() && p.dataSet.Symbols == 0 && p.dataSet.Classes <= classify.MaxClasses
+}
+
+// measuresClassMetric reports whether the counts give one of classify.Quantities.
+func (p *Problem) measuresClassMetric(quantity string) bool {
+	needsScores := quantity == "roc_auc" || quantity == "average_precision"
+	return p.hasCounts() && (!needsScores || p.dataSet.Classes <= classify.MaxScoredClasses)
 }

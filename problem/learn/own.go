@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/internal/classify"
 	"weir/kind"
 	"weir/problem"
 	"weir/problem/learn/dataset"
@@ -85,6 +86,11 @@ func (p *siteProblem) chooseEvaluationData(r *problem.Run, schema *problem.Schem
 		p.evaluationSplit, p.dataSet.Test, p.unknownTestRows = "train", p.dataSet.Train, 0
 	}
 	measured := []string{p.evaluationSplit + "_accuracy", "loss"}
+	for _, quantity := range classify.Quantities {
+		if p.measuresClassMetric(quantity) {
+			measured = append(measured, p.evaluationSplit+"_"+quantity)
+		}
+	}
 	if schema.Target != nil {
 		measured = []string{p.evaluationSplit + "_r2", p.evaluationSplit + "_rmse", "loss"}
 		// R² is relative to the variance of all sites' training rows, so that its mean over the sites
@@ -152,15 +158,26 @@ func (o siteOperator) Work(ctx context.Context, r problem.Round, x, delta []floa
 // EvaluateClient implements problem.ByClient. A row with an unknown label counts as a wrong
 // prediction, and is not part of the loss.
 func (p *siteProblem) EvaluateClient(ctx context.Context, _ int, x []float32) (problem.Metrics, int, error) {
+	own, err := p.EvaluateClientWithCounts(ctx, x)
+	return own.Metrics, own.Samples, err
+}
+
+// EvaluateClientWithCounts is EvaluateClient with the counts of a classifier, which leave out the rows
+// with an unknown label.
+func (p *siteProblem) EvaluateClientWithCounts(ctx context.Context, x []float32) (problem.Own, error) {
 	if p.dataSet.Test == nil {
-		return problem.Metrics{{Name: p.metric}}, p.unknownTestRows, nil
+		own := problem.Own{Metrics: problem.Metrics{{Name: p.metric}}, Samples: p.unknownTestRows}
+		if p.hasCounts() {
+			own.Counts = classify.NewCounter(p.dataSet.Classes, 0).Counts(p.evaluationSplit)
+		}
+		return own, nil
 	}
 	known := p.dataSet.Test.Len()
-	metrics, err := p.Evaluate(ctx, x, problem.Sequential)
+	metrics, counts, err := p.EvaluateWithCounts(ctx, x, problem.Sequential)
 	for i := range metrics {
 		if metrics[i].Name == p.metric && p.unknownTestRows > 0 {
 			metrics[i].Value *= float64(known) / float64(known+p.unknownTestRows)
 		}
 	}
-	return metrics, known + p.unknownTestRows, err
+	return problem.Own{Metrics: metrics, Samples: known + p.unknownTestRows, Counts: counts}, err
 }

@@ -134,6 +134,33 @@ class Record:
         header, _ = _parse_header((self.folder / "model.safetensors").read_bytes())
         return dict(json.loads(header["__metadata__"].get("preprocessing", "{}")))
 
+    def predict(
+        self,
+        table: Any,
+        which: int | Literal["final", "best"] = "final",
+        *,
+        missing: Literal["refuse", "drop", "mean"] | None = None,
+    ) -> dict[str, NDArray[Any]]:
+        """Applies a built-in model to a table, as `weir apply` does.
+
+        Args:
+            table: The path of a table, or a pandas or polars DataFrame. It needs no labels.
+            which: `"final"`, `"best"`, or a version number.
+            missing: What to do with missing values; by default the run's `problem.missing`.
+
+        Returns:
+            `prediction`, with a class name or a number for each row. A classifier also gives
+            `classes`, and `probabilities` by row and class. A row that `missing="drop"` leaves
+            out has `None` or NaN.
+
+        Raises:
+            ValueError: If the table lacks a column of the model, or has an invalid value.
+
+        """
+        from weir.predictions import apply_model
+
+        return apply_model(self._model_path(which), table, missing)
+
     def to_pandas(self, table: Table = "versions") -> Any:
         """Returns a table as a pandas DataFrame.
 

@@ -61,7 +61,11 @@ func (c CSV) Read(path string, opt Options) (*Set, error) {
 
 // readDataFrame reads the training tables that path resolves to, and their test tables.
 func readDataFrame(path string, files []string, opt Options) (f *dataFrame, err error) {
-	f = &dataFrame{Options: opt}
+	f = &dataFrame{Options: opt, root: path}
+	files, testPartitions, unusedPartitions := f.separateHeldOutPartitions(files)
+	if unusedPartitions != nil {
+		f.notes = append(f.notes, "left out as held-out data: "+joinTruncated(unusedPartitions))
+	}
 	var tests map[string]string
 	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
@@ -96,6 +100,13 @@ func readDataFrame(path string, files []string, opt Options) (f *dataFrame, err 
 				f.test = append(f.test, p)
 			}
 		}
+	}
+	for _, file := range testPartitions {
+		p, err := f.readTable(file)
+		if err != nil {
+			return nil, err
+		}
+		f.test = append(f.test, p)
 	}
 	return f, nil
 }

@@ -23,15 +23,17 @@ const (
 // dataFrame builds a data set from one or more tables. The first table sets the columns' roles.
 type dataFrame struct {
 	Options
-	train, test  []*tableFile
-	firstLayout  *table.Layout
-	labelColumn  int // column indices refer to the first table
-	clientColumn int // -1 if there is none
-	isExcluded   []bool
-	isRegression bool
-	features     []featureColumn
-	numFeatures  int      // features of a sample
-	notes        []string // notes for the user on what was guessed or dropped
+	root             string   // the path that names the tables
+	partitionColumns []string // the columns that come from the names of folders
+	train, test      []*tableFile
+	firstLayout      *table.Layout
+	labelColumn      int // column indices refer to the first table
+	clientColumn     int // -1 if there is none
+	isExcluded       []bool
+	isRegression     bool
+	features         []featureColumn
+	numFeatures      int      // features of a sample
+	notes            []string // notes for the user on what was guessed or dropped
 }
 
 // tableFile is one table of a dataFrame.
@@ -208,6 +210,8 @@ func (f *dataFrame) collectCategories(c *featureColumn) (dropReason string, err 
 	case text && len(c.categories) == 1 && missing == 0 && rows > 2:
 		c.constantCategory = c.categories[0]
 		return "always " + c.constantCategory, nil
+	case text && f.Categories != Columns && slices.Contains(f.partitionColumns, name):
+		return "names of folders", nil
 	case text && f.Categories == Drop:
 		return "words", nil
 	case text && f.Categories == Columns && (many || len(c.categories) > max(maxLabelsAlwaysClasses, rows/20)):
@@ -339,6 +343,9 @@ func (f *dataFrame) groupRowsByClient() []Owner {
 	sample := int32(0)
 	for _, p := range f.train {
 		file := strings.TrimSuffix(filepath.Base(p.path), filepath.Ext(p.path))
+		if _, values := partitionOf(p.path, f.root); values != nil && !f.IgnoresDeclaredTypes { // the files of all partitions have one name
+			file = strings.Join(values, "/")
+		}
 		p.forEachRow(func(row []float64) {
 			name := file
 			if f.clientColumn >= 0 {

@@ -48,6 +48,11 @@ func (c CSV) resolveTablePaths(path string) ([]string, error) {
 	if len(found) > 0 {
 		return found, nil
 	}
+	if isFolder && c.fileFormat == "parquet" {
+		if found := findPartitionFiles(path); found != nil {
+			return found, nil
+		}
+	}
 	if train := filepath.Join(path, "train"); isFolder && c.fileFormat != "" && isDir(train) {
 		return c.resolveTablePaths(train)
 	}

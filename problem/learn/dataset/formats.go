@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/capacity"
+	"weir/internal/words"
 	"weir/kind"
 	"weir/problem/learn/dataset/records"
 	"weir/problem/learn/dataset/table"
@@ -58,6 +60,9 @@ func DetectTableFormat(path string) string { return cmp.Or(detectTableFormat(pat
 func detectTableFormat(path string) string {
 	if _, err := (CSV{}).resolveTablePaths(path); err != nil && isDir(path) {
 		format, _ := inspectFolder(path)
+		if format == "" && findPartitionFiles(path) != nil {
+			return "parquet"
+		}
 		return format
 	}
 	return detectFileFormat(path)
@@ -105,6 +110,11 @@ func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, 
 		if info.Size() > maxBinaryFileBytes {
 			return nil, fmt.Errorf("is larger than %d GB: load it in a trainer (weir init)", maxBinaryFileBytes>>30)
 		}
+		if isParquet {
+			if err := checkParquetSize(stored, info.Size()); err != nil {
+				return nil, err
+			}
+		}
 		content, err := os.ReadFile(stored)
 		if err != nil {
 			return nil, err
@@ -123,6 +133,28 @@ func (f *dataFrame) openRecords(path string, text table.Source) (*records.File, 
 		return records.OpenJSON(text, info.Size())
 	}
 	return nil, nil
+}
+
+// checkParquetSize refuses a Parquet file that is too large, from its footer alone.
+func checkParquetSize(path string, size int64) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	rows, columns, err := records.CountParquetCells(file, size)
+	const bytesPerCell, advice = 8, "keep fewer rows or columns, or load it in a trainer (weir init)"
+	cells, machine := float64(rows)*float64(columns), capacity.Measure("")
+	switch {
+	case err != nil:
+		return err
+	case cells > table.MaxCells:
+		return fmt.Errorf("the table is too large: %d rows of %d columns are more than %d values: %s", rows, columns, table.MaxCells, advice)
+	case machine.Memory > 0 && cells*bytesPerCell > float64(machine.Memory+machine.Swap):
+		return fmt.Errorf("the table is too large: %d rows of %d columns need over %s of memory, and there are %s: %s",
+			rows, columns, words.Bytes(uint64(cells*bytesPerCell)), words.Bytes(uint64(machine.Memory)), advice)
+	}
+	return nil
 }
 
 var zipMagic = []byte("PK\x03\x04")
@@ -164,6 +196,14 @@ func (f *dataFrame) parseTable(path string, text table.Source, textColumns func(
 		return nil, errors.New("is not a workbook: remove problem.sheet")
 	case file == nil:
 		return table.Read(text, textColumns)
+	}
+	if !f.IgnoresDeclaredTypes {
+		if err := file.UseDeclaredTypes(f.Categories == Columns); err != nil {
+			return nil, err
+		}
+	}
+	if f.addPartitionColumns(file, path); f.Categories == Columns {
+		file.Categorical = append(file.Categorical, f.partitionColumns...)
 	}
 	return file.Read(textColumns)
 }

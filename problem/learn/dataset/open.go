@@ -126,6 +126,9 @@ type Options struct {
 	// HoldsOutByWord takes every table whose name ends in a word such as test or dev for held-out
 	// data, whatever the other tables are named, as in 0.3.0.
 	HoldsOutByWord bool
+	// IgnoresDeclaredTypes reads cells by their looks alone, and without partition folders or merged
+	// cells, as in 0.3.0.
+	IgnoresDeclaredTypes bool
 }
 
 // hasTableOptions reports whether any table option differs from its default.

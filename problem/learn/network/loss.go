@@ -105,3 +105,6 @@ func exp(x float32) float32 {
 	series := 1 + r*(1+r*(1./2+r*(1./6+r*(1./24+r*(1./120+r*(1./720+r*(1./5040)))))))
 	return series * math.Float32frombits((math.Float32bits(t)-math.Float32bits(shift)+127)<<23)
 }
+
+// Exp returns e^x for x <= 0, as the loss computes it.
+func Exp(x float32) float32 { return exp(x) }

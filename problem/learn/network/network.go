@@ -187,6 +187,11 @@ func (p *Pass) Forward(w []float32, n int) (loss float64, correct int) {
 	return loss, correct
 }
 
+// Scores returns the outputs of the last Forward for one of its samples. They are valid until the next.
+func (p *Pass) Scores(sample int) []float32 {
+	return p.batches[len(p.batches)-1].out[sample*p.network.Outputs:][:p.network.Outputs]
+}
+
 // Backward must follow Forward with the same w. It replaces into by beta*into + alpha*g, where g is
 // the gradient of the batch's summed loss. into may alias w: then alpha = -lr/n is a step of
 // gradient descent, and beta applies weight decay.

@@ -41,8 +41,8 @@ const pandasIndexPrefix = "__index_level_"
 // comes first, and without a name it is not data.
 func OpenParquet(content []byte) (_ *File, err error) {
 	defer recoverCorruptFilePanic("Parquet", &err)
-	if err := checkParquetFooter(content); err != nil {
-		return nil, corruptFileError("Parquet", err)
+	if _, err := readParquetFooter(bytes.NewReader(content), int64(len(content))); err != nil {
+		return nil, err
 	}
 	p := new(parquetFile)
 	p.File, err = parquet.OpenFile(bytes.NewReader(content), int64(len(content)),
@@ -66,7 +66,14 @@ func OpenParquet(content []byte) (_ *File, err error) {
 		return nil, err
 	}
 	names, err := p.assignColumns()
-	return &File{Names: names, Rows: func(visit func(int, []string) error) error { return p.scanCells(len(names), visit) }}, err
+	f := &File{Names: names, Rows: func(visit func(int, []string) error) error { return p.scanCells(len(names), visit) }}
+	f.useDeclaredTypes = func(findsCategories bool) (err error) {
+		if p.useFloat16(); findsCategories {
+			f.Categorical, err = p.findCategoricalColumns(columns)
+		}
+		return err
+	}
+	return f, err
 }
 
 func findLeafColumns(c *parquet.Column) (leaves []*parquet.Column) {
@@ -210,11 +217,13 @@ func newValueFormatter(t parquet.Type) func(parquet.Value) string {
 			return func(v parquet.Value) string { return strconv.FormatUint(v.Uint64(), 10) }
 		}
 	case *format.Float16Type:
-		return func(v parquet.Value) string {
-			return formatFloat(safetensors.Float16ToFloat64(uint16(v.ByteArray()[0])|uint16(v.ByteArray()[1])<<8), 32)
-		}
+		return formatFloat16
 	}
 	return formatPhysicalValue
+}
+
+func formatFloat16(v parquet.Value) string {
+	return formatFloat(safetensors.Float16ToFloat64(uint16(v.ByteArray()[0])|uint16(v.ByteArray()[1])<<8), 32)
 }
 
 func newTimeFormatter(unit format.TimeUnit, layout string) func(parquet.Value) string {

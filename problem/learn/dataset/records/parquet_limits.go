@@ -31,20 +31,48 @@ const (
 
 var errLengthMismatch = errors.New("a length does not match the data")
 
-// checkParquetFooter verifies the lengths in the file's metadata.
-func checkParquetFooter(content []byte) error {
-	end := len(content) - 8
-	if end < 4 || !bytes.HasSuffix(content, []byte("PAR1")) {
-		return errors.New("it is incomplete or encrypted")
+// maxFooterBytes is far more than the metadata of a table within the other limits takes.
+const maxFooterBytes = 1 << 28
+
+// CountParquetCells returns the rows and the leaf columns that the footer of a Parquet file declares.
+func CountParquetCells(file io.ReaderAt, size int64) (rows int64, columns int, err error) {
+	defer recoverCorruptFilePanic("Parquet", &err)
+	meta, err := readParquetFooter(file, size)
+	if err != nil || len(meta.RowGroups) == 0 {
+		return 0, 0, err
 	}
-	size := int64(binary.LittleEndian.Uint32(content[end:]))
-	if size > int64(end) {
-		return errLengthMismatch
+	return meta.NumRows, len(meta.RowGroups[0].Columns), nil
+}
+
+// readParquetFooter returns the file's metadata, whose lengths it has verified.
+func readParquetFooter(file io.ReaderAt, fileSize int64) (*format.FileMetaData, error) {
+	var tail [8]byte
+	end := fileSize - int64(len(tail))
+	if _, err := file.ReadAt(tail[:], end); err != nil || end < 4 || string(tail[4:]) != "PAR1" {
+		return nil, corruptFileError("Parquet", "it is incomplete or encrypted")
 	}
-	var meta format.FileMetaData
-	if _, err := decodeThrift(content[end-int(size):end], &meta); err != nil {
-		return err
+	size := int64(binary.LittleEndian.Uint32(tail[:]))
+	if size > min(end, maxFooterBytes) {
+		return nil, corruptFileError("Parquet", errLengthMismatch)
 	}
+	footer, meta := make([]byte, size), new(format.FileMetaData)
+	_, err := file.ReadAt(footer, end-size)
+	if err == nil {
+		_, err = decodeThrift(footer, meta)
+	}
+	if missing := (*thrift.MissingField)(nil); errors.As(err, &missing) { // the library requires fields that the format does not
+		return nil, unsupportedError{"metadata without a value"}
+	}
+	if err == nil {
+		err = checkParquetSchema(meta)
+	}
+	if err != nil {
+		return nil, corruptFileError("Parquet", err)
+	}
+	return meta, nil
+}
+
+func checkParquetSchema(meta *format.FileMetaData) error {
 	groups, children := 0, 0
 	for _, e := range meta.Schema {
 		if e.NumChildren.V != 0 {
@@ -111,10 +139,10 @@ func skipThrift(r thrift.Reader, t thrift.Type, depth int) (err error) {
 }
 
 // unsupportedError names a feature of a valid Parquet file that cannot be read within the budget.
-type unsupportedError struct{ feature fmt.Stringer }
+type unsupportedError struct{ feature any }
 
 func (e unsupportedError) Error() string {
-	return fmt.Sprintf("uses Parquet's %s, which is not supported: rewrite it in Python: pandas.read_parquet(FILE).to_parquet(NEW)", e.feature)
+	return fmt.Sprintf("uses Parquet's %v, which is not supported: rewrite it in Python: pandas.read_parquet(FILE).to_parquet(NEW)", e.feature)
 }
 
 // pageChecker verifies the pages of a file.
@@ -247,6 +275,9 @@ func (c *pageChecker) checkPage(h *format.PageHeader, page []byte, column *parqu
 func (c *pageChecker) decompress(codec format.CompressionCodec, page []byte, size int) (content []byte, err error) {
 	if codec == format.Uncompressed {
 		return page, nil
+	}
+	if codec == format.Snappy && len(page) == 0 && size == 0 { // valid for a page of nulls, but not to the library
+		return nil, unsupportedError{"compressed page without values"}
 	}
 	if cap(c.buffer) < size {
 		c.buffer = make([]byte, size)

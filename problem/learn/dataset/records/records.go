@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"weir/problem/learn/dataset/table"
@@ -22,6 +23,10 @@ import (
 type File struct {
 	Names []string // column names; nil for a spreadsheet, whose header is among its rows
 	Rows  table.RowSource
+	// Categorical names the columns that are text whatever their cells look like; see UseDeclaredTypes.
+	Categorical []string
+
+	useDeclaredTypes func(findsCategories bool) error
 }
 
 // Read interprets the file's cells: see table.Read.
@@ -29,7 +34,15 @@ func (f *File) Read(textColumns func(*table.Layout) ([]int, error)) (*table.Tabl
 	if f.Names == nil {
 		return table.ReadSheet(f.Rows, textColumns)
 	}
-	return table.ReadRecords(f.Names, f.Rows, textColumns)
+	return table.ReadRecords(f.Names, f.Rows, func(l *table.Layout) ([]int, error) {
+		texts, err := textColumns(l)
+		for i, name := range f.Names {
+			if slices.Contains(f.Categorical, name) {
+				texts = append(texts, i)
+			}
+		}
+		return texts, err
+	})
 }
 
 const (

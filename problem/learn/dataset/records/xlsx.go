@@ -30,7 +30,8 @@ const (
 func OpenWorkbook(content []byte, sheet string) (_ *File, err error) {
 	defer recoverCorruptFilePanic("xlsx", &err)
 	limit := min(maxUnzipBytes, max(minUnzipBytes, maxUnzipRatio*int64(len(content))))
-	if err := checkArchive(content, limit); err != nil {
+	merged, err := checkArchive(content, limit)
+	if err != nil {
 		return nil, err
 	}
 	// With equal limits, excelize creates no temporary files, so the workbook needs no closing.
@@ -44,55 +45,68 @@ func OpenWorkbook(content []byte, sheet string) (_ *File, err error) {
 	if sheet, err = w.chooseSheet(sheet); err != nil {
 		return nil, err
 	}
-	return &File{Rows: func(visit func(int, []string) error) error { return w.scanSheet(sheet, visit) }}, nil
+	var ranges []mergedRange
+	return &File{
+		Rows: func(visit func(int, []string) error) error { return w.scanSheet(sheet, ranges, visit) },
+		useDeclaredTypes: func(bool) error {
+			ranges = merged[w.findSheetPart(sheet)]
+			return nil
+		},
+	}, nil
 }
 
 // checkArchive verifies the size of a workbook, and the checksums and syntax of its parts. excelize
-// would end a sheet at a syntax error without reporting it.
-func checkArchive(content []byte, limit int64) error {
+// would end a sheet at a syntax error without reporting it. checkArchive returns the merged cells, by
+// the lower-case name of their part.
+func checkArchive(content []byte, limit int64) (map[string][]mergedRange, error) {
 	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
 	if err != nil {
-		return corruptFileError("xlsx", err)
+		return nil, corruptFileError("xlsx", err)
 	}
-	remaining := uint64(limit)
+	remaining, merged := uint64(limit), map[string][]mergedRange{}
 	for _, part := range archive.File {
 		if part.UncompressedSize64 > remaining { // package zip stops reading at the declared size
-			return errExcessiveExpansion
+			return nil, errExcessiveExpansion
 		}
 		remaining -= part.UncompressedSize64
 	}
 	for _, part := range archive.File {
 		if name := strings.ToLower(part.Name); strings.HasSuffix(name, ".xml") && strings.HasPrefix(name, "xl") {
-			if err := checkXML(part); err != nil {
-				return corruptFileError("xlsx", fmt.Errorf("%s: %w", part.Name, err))
+			if merged[name], err = checkXML(part); err != nil {
+				return nil, corruptFileError("xlsx", fmt.Errorf("%s: %w", part.Name, err))
 			}
 		}
 	}
-	return nil
+	return merged, nil
 }
 
-func checkXML(part *zip.File) error {
+func checkXML(part *zip.File) (merged []mergedRange, err error) {
 	r, err := part.Open()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer r.Close() //nolint:errcheck // nothing was written
 	d := xml.NewDecoder(r)
 	for depth := 0; depth <= maxXMLDepth; {
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
-			return nil
+			return merged, nil
 		} else if err != nil {
-			return err
+			return nil, err
 		}
-		switch token.(type) {
+		switch element := token.(type) {
 		case xml.StartElement:
-			depth++
+			if depth++; element.Name.Local != "mergeCell" {
+				break
+			}
+			if cells, spansRows := parseMergedRange(element); spansRows {
+				merged = append(merged, cells)
+			}
 		case xml.EndElement:
 			depth--
 		}
 	}
-	return errors.New("is nested too deeply")
+	return nil, errors.New("is nested too deeply")
 }
 
 // Number formats by their id in ECMA-376, part 1, section 18.8.30.
@@ -160,7 +174,7 @@ func (w workbook) chooseSheet(wanted string) (string, error) {
 		if visible, err := w.GetSheetVisible(name); err != nil || !visible {
 			continue
 		}
-		if err := w.scanSheet(name, func(int, []string) error { return hasData }); errors.Is(err, hasData) {
+		if err := w.scanSheet(name, nil, func(int, []string) error { return hasData }); errors.Is(err, hasData) {
 			filled = append(filled, name)
 		} else if err != nil {
 			return "", err
@@ -178,13 +192,13 @@ func (w workbook) chooseSheet(wanted string) (string, error) {
 }
 
 // scanSheet calls visit with each row that has cells.
-func (w workbook) scanSheet(name string, visit func(int, []string) error) (err error) {
+func (w workbook) scanSheet(name string, merged []mergedRange, visit func(int, []string) error) (err error) {
 	defer recoverCorruptFilePanic("xlsx", &err)
 	rows, err := w.Rows(name)
 	if err != nil {
 		return corruptFileError("xlsx", err)
 	}
-	remaining, width := newCellBudget(w.size), 0
+	remaining, width, fillMerged := newCellBudget(w.size), 0, newMergedCellFiller(merged)
 	for line := 1; rows.Next(); line++ {
 		cells, err := rows.Columns()
 		switch {
@@ -195,6 +209,7 @@ func (w workbook) scanSheet(name string, visit func(int, []string) error) (err e
 		case len(cells) == 0:
 			continue
 		}
+		cells = fillMerged(line, cells)
 		width = max(width, len(cells)) // shorter rows are padded
 		if err := remaining.deductRowCells(cells, width); err != nil {
 			return err

@@ -8,10 +8,12 @@ import (
 )
 
 const (
-	maxTableCells  = 1 << 30 // limit on the cells of a table
 	valuesPerBlock = 1 << 16 // values are stored in blocks of whole rows, so that growing the table copies nothing
 	maxFooterLines = 20      // limit on the totals and remarks below the table
 )
+
+// MaxCells limits the cells of a table.
+const MaxCells = 1 << 30
 
 // Source calls read with the text of a file, from its beginning.
 type Source func(read func(io.Reader) error) error
@@ -245,8 +247,8 @@ func (r *reader) addRow(l line, cells []string) error {
 	if len(cells) != t.numColumns && (len(cells) < t.numColumns || !isEmpty(cells[t.numColumns:])) {
 		return fmt.Errorf("line %d: has %d columns: must be %d, as in most lines", l.number, len(cells), t.numColumns)
 	}
-	if (t.Rows+1)*t.numColumns > maxTableCells {
-		return fmt.Errorf("the table is too large: it has more than %d values", maxTableCells)
+	if (t.Rows+1)*t.numColumns > MaxCells {
+		return fmt.Errorf("the table is too large: it has more than %d values", MaxCells)
 	}
 	if t.Rows%t.rowsPerBlock == 0 {
 		t.valueBlocks = append(t.valueBlocks, make([]float64, t.rowsPerBlock*t.numColumns))

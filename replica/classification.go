@@ -1,0 +1,126 @@
+package replica
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+
+	"weir/config/advice"
+	"weir/internal/classify"
+	"weir/internal/semantics"
+	"weir/problem"
+	"weir/protocol"
+	"weir/record"
+)
+
+// Classification is a log entry with a classifier's confusion matrix and ROC curves. The version's
+// Evaluation entry follows it.
+type Classification classify.Report
+
+// Append implements Entry.
+func (c *Classification) Append(dst []byte) []byte {
+	return append(append(dst, byte(ClassificationEntry)), protocol.Encode(c)...)
+}
+
+// maxClientConfusionCells bounds the clients' own confusion matrices in an entry.
+const maxClientConfusionCells = 1 << 16
+
+// Classify derives a version's class metrics from counts, which may be nil, in a run with the given
+// semantics version. It returns the metrics with those added, and the entry to record, or nil. It also
+// adds each client's class metrics to clients.
+func Classify[Version ~uint8 | ~int](rules Version, version uint64, metrics problem.Metrics, counts *classify.Counts,
+	clients []problem.Own,
+) (problem.Metrics, *Classification) {
+	if !semantics.Has(rules, semantics.ClassMetrics) {
+		return metrics, nil
+	}
+	byClient := map[int][][]int{}
+	for i := range clients {
+		if own := &clients[i]; own.Counts != nil {
+			own.Metrics, byClient[own.Client] = own.Metrics.WithCounts(own.Counts), own.Counts.Confusion
+		}
+	}
+	if counts == nil {
+		return metrics, nil
+	}
+	report := counts.Report(version)
+	if classes := len(counts.Confusion); len(byClient) > 0 && len(byClient)*classes*classes <= maxClientConfusionCells {
+		report.ByClient = byClient
+	}
+	return metrics.WithCounts(counts), (*Classification)(report)
+}
+
+// Classified records the result of Classify, which may be nil.
+func (r *Run[T]) Classified(c *Classification) { r.Journal.Classification = (*classify.Report)(c) }
+
+// latestClassification returns the report of the newest evaluation, or nil if that has none.
+func (j *Journal) latestClassification() *classify.Report {
+	if c := j.Classification; c != nil && c.Version+1 == j.Evaluated {
+		return c
+	}
+	return nil
+}
+
+// summariseClassification completes a summary of a built-in classifier.
+func (r *Run[T]) summariseClassification(s *record.Summary) {
+	if r.Journal.Classification == nil {
+		return
+	}
+	for name, m := range s.Metrics {
+		if _, isDefined := r.Journal.Latest.Get(name); !isDefined && classify.IsMetric(name) {
+			m.Final = math.NaN() // and not the value of an earlier model
+			s.Metrics[name] = m
+		}
+	}
+	if c := r.Journal.latestClassification(); c != nil {
+		s.Classification = &classify.Report{Version: c.Version, Confusion: c.Confusion, ROC: c.ROC}
+		if r.Problem != nil && r.Problem.Preprocessing != nil {
+			s.Classification.Classes = r.Problem.Preprocessing.Classes
+		}
+	}
+}
+
+// solePredictionWarning returns a warning if the final model predicts one class for every sample.
+func (r *Run[T]) solePredictionWarning(s *record.Summary) string {
+	if s.Classification == nil || s.Versions == 0 {
+		return ""
+	}
+	warning := DescribeSolePrediction(s.Classification)
+	if warning == "" {
+		return ""
+	}
+	return warning + advice.After("; ", advice.BalanceClasses(r.config))
+}
+
+// DescribeSolePrediction says that a classifier predicts one class for every sample, or returns "".
+func DescribeSolePrediction(c *classify.Report) string {
+	class, isSole := c.SolePrediction()
+	if !isSole {
+		return ""
+	}
+	name := strconv.Itoa(class)
+	if class < len(c.Classes) {
+		name = problem.Brief(c.Classes[class])
+	}
+	return fmt.Sprintf("the model predicts the class %s for every sample, so its accuracy is only the share of that class", name)
+}
+
+// withheldCountsWarning returns a warning if only some sites have sent the counts of a classifier.
+func withheldCountsWarning(latest []problem.Own) string {
+	var without []uint32
+	hasCounts := false
+	for _, own := range latest {
+		isCounted := false
+		for _, m := range own.Metrics {
+			isCounted = isCounted || classify.IsMetric(m.Name)
+		}
+		if hasCounts = hasCounts || isCounted; !isCounted && own.Samples > 0 {
+			without = append(without, uint32(own.Client))
+		}
+	}
+	if !hasCounts || without == nil {
+		return ""
+	}
+	return fmt.Sprintf("ROC AUC, F1 and the like are not pooled, because %s sent no counts: "+
+		"a site needs this release of weir, and as many held-out rows as its leaves.samples", listClients(without))
+}
