@@ -118,7 +118,7 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 	{"consortium", `weir audit`, `on oslo $0 >audit; grep network audit`},
 	{"consortium", `weir report team:.*`, `await_run team:3; await_run team:4; await_run team:5; on ada $0`},
 	{"consortium", `weir .*`, `on ada $0`},
-	// Importing Opacus takes most of this page's time, so only the site starts the trainer.
+	// Importing PyTorch takes most of this page's time, so only the site starts the trainer.
 	{"privacy", `weir check .*`, `$0 --set 'problem.command=[false]' >plan || grep 'noise multiplier 1.167' plan`},
 	{
 		"privacy", `weir allow --budget`, `source "$$REPOSITORY/cli/testdata/consortium.sh"

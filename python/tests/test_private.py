@@ -14,7 +14,7 @@ from weir.notices import UnsupportedError
 from weir.running import binary
 from weir.worker import Worker
 
-pytest.importorskip("opacus")
+pytest.importorskip("torch")
 
 import torch
 from private_trainers import Memoriser, ZeroGradients
@@ -67,7 +67,7 @@ class Process:
 
 
 def clip_one_by_one(process, items, clip):
-    """Returns the sum of the items' clipped gradients at the initial model, without Opacus."""
+    """Returns the sum of the items' clipped gradients at the initial model."""
     process.worker.model.start(process.slot)
     total = 0
     for x, y in items:
@@ -103,17 +103,20 @@ def test_an_item_whose_gradient_is_not_finite_counts_as_zero(value):
 
 @pytest.mark.parametrize("kind", ["sim", "cluster"])
 def test_batches_are_poisson_samples(kind):
-    batches = []
+    batches = {}
 
     class Recording(Small):
         def losses(self, batch):
-            batches.append(batch[2])
-            return super().losses(batch)
+            batches.setdefault(self.model[2].bias._version, []).append(int(batch[2]))  # by step
+            return self.model[2].bias
 
     process = Process(Recording(), kind)
     process.trainer.data = TensorDataset(*make_items(1000), torch.arange(1000))
     process.update(rate=0.1, steps=200)
-    sizes, uses = np.array([len(b) for b in batches]), np.bincount(torch.cat(batches))
+    sizes, uses = (
+        np.array([len(b) for b in batches.values()]),
+        np.bincount(np.concatenate([*batches.values()])),
+    )
     # All are binomial. The limits are more than six standard errors wide.
     assert abs(sizes.mean() - 100) < 5
     assert 40 < sizes.var() < 170
@@ -143,13 +146,18 @@ def test_only_a_simulation_repeats_batches_and_augmentations(kind, repeats):
 
     class Augmenting(Small):
         def losses(self, batch):
-            draws.append((batch[2].tolist(), random.random(), np.random.rand(), torch.rand(2)))
+            draws[-1].append(
+                (int(batch[2]), random.random(), np.random.rand(), float(torch.rand(1)))
+            )
             return super().losses(batch)
 
     process = Process(Augmenting(), kind)
     process.trainer.data = TensorDataset(*make_items(200), torch.arange(200))
-    process.update(rate=0.5), process.update(rate=0.5)
-    assert [np.array_equal(a, b) for a, b in zip(*draws, strict=True)] == [repeats] * 4
+    for _ in range(2):
+        draws.append([])
+        process.update(rate=0.5)
+    first, second = (np.array(items[:40]).T for items in draws)
+    assert [np.array_equal(a, b) for a, b in zip(first, second, strict=True)] == [repeats] * 4
 
 
 class Ignores(Small):
@@ -187,6 +195,11 @@ class AveragesLosses(Small):
         return super().losses(batch).mean()
 
 
+class ReturnsANumber(Small):
+    def losses(self, batch):
+        return super().losses(batch).item()
+
+
 class SplitsItems(Small):
     def losses(self, batch):
         rows = batch[0].repeat_interleave(2, 0)
@@ -195,7 +208,13 @@ class SplitsItems(Small):
 
 class BypassesALayer(Small):
     def losses(self, batch):
-        return (batch[0] @ self.model[0].weight.T).sum(1)
+        return self.model[2](batch[0] @ self.model[0].weight.T + self.model[0].bias).sum(1)
+
+
+@pytest.mark.parametrize("trainer", [AveragesLosses, SplitsItems, BypassesALayer])
+def test_any_form_of_an_items_loss_is_clipped_whole(trainer):
+    process, items = Process(trainer()), zip(*make_items(), strict=True)
+    assert torch.allclose(process.update(), clip_one_by_one(process, items, 0.5) / 9, atol=1e-6)
 
 
 class HasBatchNorm(Small):
@@ -232,9 +251,7 @@ class HasArrays(weir.Trainer):
         (ChangesBefore, "0.bias was changed before"),
         (ChangesAfter, "0.bias was changed after"),
         (KeepsState, "client.state"),
-        (AveragesLosses, "one loss for each item"),
-        (SplitsItems, "0.weight has no gradient for each item"),
-        (BypassesALayer, "0.weight has no gradient for each item"),
+        (ReturnsANumber, "must return a tensor"),
         (HasBatchNorm, "1 is a BatchNorm1d"),
         (RenormalisesUsedRows, "weight changes in the forward pass"),
         (HasHalfPrecision, "bfloat16"),
@@ -279,7 +296,6 @@ def test_a_failed_round_leaves_nothing_to_the_next():
     process = Process(FailsOnce())
     with pytest.raises(OSError, match="scan"):
         process.update()
-    assert not hasattr(process.trainer.model[0], "activations")
     assert torch.equal(process.update(), Process(Small()).update())
 
 

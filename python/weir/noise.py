@@ -36,7 +36,7 @@ class NoiseGuard:
         """Replaces the round's seed in torch. Call it after the generators were seeded."""
         self._has_public_seed = self._is_cluster and "opacus" not in sys.modules
         if self._is_cluster and not self._has_public_seed:
-            _randomize_torch()
+            randomize_torch()
 
     def check_round(self) -> None:
         """Refuses the result of a round whose noise may have followed from its seed."""
@@ -47,7 +47,7 @@ class NoiseGuard:
             )
 
 
-def _randomize_torch() -> None:
+def randomize_torch() -> None:
     """Fills torch's generators from the operating system."""
     torch = sys.modules["torch"]
     seed = int.from_bytes(os.urandom(8), "little") >> 1

@@ -1,19 +1,18 @@
 """Record-level differential privacy: DP-SGD as weir has planned it (`privacy.kind: sample`).
 
-Opacus computes each item's gradient. Its optimiser and its data loader are not used: they draw
-from torch's generators, and they pass a gradient that is not finite on to the model, which would
-reveal the item. The loop is here, not in the trainer, so that no step can be added or left without
-noise. torch and Opacus are imported only when a run needs them.
+Each item is collated and differentiated alone, so that no item can change another's gradient,
+whatever the model. A batch would not do: padding alone makes a gradient depend on the longest item.
+The loop is here, not in the trainer, so that no step can be added or left without noise. torch is
+imported only when a run needs it.
 """
 
 from __future__ import annotations
 
+import math
 import os
 import random
-import warnings
 import zlib
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +20,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from weir.noise import randomize_torch
 from weir.notices import UnsupportedError
 from weir.trainer import Client, Report, Round, Trainer
 
@@ -52,23 +52,21 @@ def train_private(
     """Trains a torch model for one round with DP-SGD, in a run with `privacy.kind: sample`.
 
     Call it once in `Trainer.work`, and return its result. The config decides the number of steps,
-    the sampling rate, the clipping norm and the noise. It needs Opacus: install `weir[privacy]`.
+    the sampling rate, the clipping norm and the noise.
 
-    The guarantee needs each item's loss to depend on no other item. weir refuses BatchNorm, but it
-    cannot see mixup, contrastive losses, or inputs that were standardised with the site's own mean.
+    Each item is a batch of its own. Its loss must not depend on other items in another way: weir
+    cannot see inputs that were standardised with the site's own mean, or a `losses` that remembers.
 
     Args:
-        model: The trainer's `self.model`. The first dimension of every trained layer's input must
-            be the items.
+        model: The trainer's `self.model`.
         optimizer: A torch optimiser of the model's parameters. It sees only noisy gradients.
         dataset: The client's data, with `len` and indexing. An item is the unit that is protected.
             The number of items is not protected.
         round: The `Round` that `work` was given.
-        losses: Takes a batch, and returns a tensor with one loss for each item, as
-            `cross_entropy(..., reduction="none")` does.
+        losses: Takes a batch of one item, and returns a tensor with its loss. Several values,
+            such as one for each row of a patient, are added up.
         collate: Makes a batch of a list of items. The default is that of torch's `DataLoader`.
-        chunk: The most items whose gradients are in memory at once. A larger batch is computed in
-            parts.
+        chunk: Has no effect.
 
     Returns:
         The round's report. Its loss stays at the site.
@@ -77,27 +75,28 @@ def train_private(
     guard = _active_guard.get()
     if guard is None:
         raise UnsupportedError(f"weir.train_private needs {_KIND} in the config, and Trainer.work")
-    if len(dataset) < 1 or chunk < 1:
-        raise ValueError(f"{len(dataset)} items in chunks of {chunk}: both must be at least 1")
+    if len(dataset) < 1:
+        raise ValueError("the data set has no items: must have at least 1")
     plan, random_bytes = guard.begin_training(model, round)
     parameters = _find_trained_parameters(model, optimizer)
     loss_sum, loss_count, steps = 0.0, 0, 0
-    with _item_gradients(model):
-        while steps < plan.steps and not round.cancelled:
-            drawn = np.flatnonzero(draw_uniform(random_bytes, len(dataset)) < plan.rate)
-            sums = {name: p.new_zeros(p.shape) for name, p in parameters.items()}
-            for at in range(0, len(drawn), chunk):
-                indices = drawn[at : at + chunk].tolist()
-                batch = _load(dataset, indices, collate)
-                values = _backpropagate(model, losses, batch, len(indices))
-                _add_clipped(sums, _take_gradients(parameters, len(indices)), plan.clip)
-                finite = values[values.isfinite()]
-                loss_sum, loss_count = loss_sum + float(finite.sum()), loss_count + len(finite)
-            for name, parameter in parameters.items():
-                noisy = _add_noise(sums.pop(name), plan.noise_multiplier * plan.clip, random_bytes)
-                parameter.grad = (noisy / (plan.rate * len(dataset))).to(parameter)
-            optimizer.step()
-            steps += 1
+    while steps < plan.steps and not round.cancelled:
+        drawn = np.flatnonzero(draw_uniform(random_bytes, len(dataset)) < plan.rate)
+        sums, before = [p.new_zeros(p.shape) for p in parameters], _list_versions(model)
+        for index in drawn.tolist():
+            loss = _sum_losses(losses(_load(dataset, index, collate)))
+            _add_clipped_gradient(sums, loss, parameters, plan.clip)
+            if math.isfinite(value := loss.item()):
+                loss_sum, loss_count = loss_sum + value, loss_count + 1
+        for name, version in _list_versions(model).items():
+            if before.get(name) != version:
+                raise UnsupportedError(f"{name} changes in the forward pass, which {_KIND} forbids")
+        for parameter, total in zip(parameters, sums, strict=True):
+            noisy = _add_noise(total, plan.noise_multiplier * plan.clip, random_bytes)
+            parameter.grad = (noisy / (plan.rate * len(dataset))).to(parameter)
+        optimizer.step()
+        steps += 1
+    model.zero_grad()
     guard.end_training(steps, len(dataset))
     return Report(loss_sum / loss_count if loss_count else None, loss_count, steps)
 
@@ -122,8 +121,8 @@ def _add_noise(total: Any, deviation: float, random_bytes: RandomBytes) -> Any:
     return total.cpu().double() + deviation * torch.special.ndtri(uniform)
 
 
-def _find_trained_parameters(model: Any, optimizer: Any) -> dict[str, Any]:
-    """Returns the parameters that the optimiser steps, by name."""
+def _find_trained_parameters(model: Any, optimizer: Any) -> list[Any]:
+    """Returns the parameters that the optimiser steps, each once."""
     names = {id(p): name for name, p in model.named_parameters()}
     trained = [p for group in optimizer.param_groups for p in group["params"] if p.requires_grad]
     if not trained or any(id(p) not in names for p in trained):
@@ -134,51 +133,22 @@ def _find_trained_parameters(model: Any, optimizer: Any) -> dict[str, Any]:
                 f"{names[id(p)]} is {p.dtype}, whose rounding would exceed the clipping norm: "
                 f"train float32 parameters with {_KIND}"
             )
-    return {names[id(p)]: p for p in trained}
+    return list({id(p): p for p in trained}.values())
 
 
-@contextmanager
-def _item_gradients(model: Any) -> Iterator[None]:
-    """Makes a backward pass leave each item's gradient in the parameters' `grad_sample`."""
-    from opacus import GradSampleModule
-
-    own_attributes = {module: set(vars(module)) for module in model.modules()}
-    wrapper = GradSampleModule(model, loss_reduction="sum", strict=False)
-    try:
-        with warnings.catch_warnings():
-            warnings.filterwarnings("ignore", "Full backward hook is firing")  # for any first layer
-            yield
-    finally:
-        wrapper.to_standard_module()
-        model.zero_grad()
-        for module in model.modules():  # a round that failed must leave no items to the next one
-            for name in {"activations", "max_batch_len"} - own_attributes.get(module, set()):
-                vars(module).pop(name, None)
-
-
-def _load(dataset: Any, indices: list[int], collate: Callable[[list[Any]], Any] | None) -> Any:
+def _load(dataset: Any, index: int, collate: Callable[[list[Any]], Any] | None) -> Any:
+    """Returns a batch of one item."""
     from torch.utils.data import TensorDataset, default_collate
 
     if collate is None and type(dataset) is TensorDataset:  # the same batch, much faster
-        return [tensor[indices] for tensor in dataset.tensors]
-    return (collate or default_collate)([dataset[i] for i in indices])
+        return [tensor[index : index + 1].clone() for tensor in dataset.tensors]
+    return (collate or default_collate)([dataset[index]])
 
 
-def _backpropagate(model: Any, losses: Callable[[Any], Any], batch: Any, items: int) -> Any:
-    """Computes the gradients of a batch, and returns its losses."""
-    before = _list_versions(model)
-    for parameter in model.parameters():
-        parameter.grad = parameter.grad_sample = None
-    values = losses(batch)
-    if tuple(getattr(values, "shape", ())) != (items,):
-        raise UnsupportedError(
-            'losses must return a tensor with one loss for each item: use reduction="none"'
-        )
-    values.sum().backward()
-    for name, version in _list_versions(model).items():
-        if before.get(name) != version:
-            raise UnsupportedError(f"{name} changes in the forward pass, which {_KIND} forbids")
-    return values.detach()
+def _sum_losses(values: Any) -> Any:
+    if not hasattr(values, "requires_grad"):
+        raise UnsupportedError(f"losses must return a tensor, not {type(values).__name__}")
+    return values.sum()
 
 
 def _list_tensors(model: Any) -> list[tuple[str, Any]]:
@@ -190,36 +160,21 @@ def _list_versions(model: Any) -> dict[str, tuple[int, int]]:
     return {name: (id(t), t._version) for name, t in _list_tensors(model)}
 
 
-def _take_gradients(parameters: Mapping[str, Any], items: int) -> dict[str, Any]:
-    """Returns the gradients with a row for each item. Parameters that no item used are left out."""
-    rows = {}
-    for name, p in parameters.items():
-        gradients = p.grad_sample
-        if gradients is None and p.grad is None:
-            continue
-        if tuple(getattr(gradients, "shape", ())) != (items, *p.shape):
-            raise UnsupportedError(
-                f"{name} has no gradient for each item: use it only by calling its layer, on "
-                "inputs whose first dimension is the items"
-            )
-        rows[name] = gradients.to(p.dtype).reshape(items, p.numel())
-    return rows
-
-
-def _add_clipped(sums: Mapping[str, Any], rows: Mapping[str, Any], clip: float) -> None:
-    """Adds each item's gradient, scaled to a norm of at most `clip`, or zero if it has no norm."""
+def _add_clipped_gradient(
+    sums: Sequence[Any], loss: Any, parameters: Sequence[Any], clip: float
+) -> None:
+    """Adds an item's gradient, scaled to a norm of at most `clip`, or zero if it has no norm."""
     import torch
 
-    if not rows:
-        return
-    device = next(iter(rows.values())).device
-    # torch's `norm` loses digits on long rows, and its `sum` does not.
-    norms = torch.stack([g.square().sum(1).to(device) for g in rows.values()]).sum(0).sqrt()
-    factors = torch.where(norms.isfinite(), (clip / norms).clamp(max=1.0), 0.0)
-    for name, gradients in rows.items():
-        # This is no matrix product, which a GPU may compute with fewer digits.
-        clipped = gradients.mul_(factors.to(gradients)[:, None]).nan_to_num_(0.0, 0.0, 0.0)
-        sums[name].add_(clipped.sum(0).reshape(sums[name].shape))
+    gradients = torch.autograd.grad(loss, parameters, allow_unused=True)
+    used = [
+        (total, g.to_dense()) for total, g in zip(sums, gradients, strict=True) if g is not None
+    ]
+    # torch's `norm` loses digits on long tensors, and its `sum` does not.
+    norm = math.sqrt(math.fsum(g.square().sum().item() for _, g in used))
+    if math.isfinite(norm):
+        for total, gradient in used:
+            total.add_(gradient, alpha=clip / max(norm, clip))
 
 
 class PrivacyGuard:
@@ -295,7 +250,8 @@ class PrivacyGuard:
         self._plan = Plan(**(round.privacy or {}))
         self._has_begun, self.noisy_steps, self.items = False, 0, 0
         self._checksums = _compute_checksums(self._trainer.model)
-        if not self._is_simulation:  # NoiseGuard has done this for torch
+        if not self._is_simulation:
+            randomize_torch()
             random.seed(os.urandom(32))
             np.random.seed(np.frombuffer(os.urandom(32), np.uint32))
         token = _active_guard.set(self)
@@ -336,10 +292,6 @@ def _check_trainer(trainer: Trainer) -> None:
     is_distributed = distributed.is_available() and distributed.is_initialized()
     if is_distributed and distributed.get_world_size() > 1:
         raise UnsupportedError(f"{_KIND} does not support several ranks: train in one process")
-    try:
-        import opacus  # noqa: F401 - before any round, so that NoiseGuard hides torch's seed
-    except ImportError as error:
-        raise UnsupportedError(f"{_KIND} needs Opacus: pip install opacus ({error})") from error
     _check_layers(trainer.model)
 
 
