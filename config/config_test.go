@@ -42,7 +42,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 			"key of another section", "clients: {window: 3s}", nil,
 			`x.yaml:1: clients.window: unknown key here (did you mean aggregate.window?)`,
 		},
-		{"nothing is near", "evaluate: {banana: 1}", nil, `x.yaml:1: evaluate.banana: unknown key; evaluate has by, every, split`},
+		{"nothing is near", "evaluate: {banana: 1}", nil, `x.yaml:1: evaluate.banana: unknown key; evaluate has by, every, only, split`},
 		{"wrong type", "clients:\n  count: ten", nil, `x.yaml:2: clients.count: "ten": must be a whole number`},
 		{"fraction for a count", "clients: {count: 1.5}", nil, `x.yaml:1: clients.count: "1.5": must be a whole number`},
 		{"quoted number", "clients: {count: '5'}", nil, `x.yaml:1: clients.count: "5": must be written without quotes`},

@@ -33,6 +33,13 @@ func (r *Run[T]) worseThanInitialWarning(s *record.Summary) string {
 		advice.After("; ", advice.Steady(r.config)))
 }
 
+// Among more than maxCrossSiloClients clients, a short run nearly always misses a few slow ones. They
+// are worth a warning from minMissingShare of the data on.
+const (
+	maxCrossSiloClients = 10
+	minMissingShare     = 0.1
+)
+
 // missingClientsWarning returns a warning that names the clients of which no update has arrived, in a
 // run that lets all clients train at once. committed and shares are indexed by client.
 func (r *Run[T]) missingClientsWarning(committed []uint64, shares []float64) string {
@@ -52,7 +59,7 @@ func (r *Run[T]) missingClientsWarning(committed []uint64, shares []float64) str
 			missing, share = append(missing, id), share+shares[i]
 		}
 	}
-	if len(missing) == 0 {
+	if len(missing) == 0 || !c.Clients.OwnData && len(committed) > maxCrossSiloClients && share < minMissingShare {
 		return ""
 	}
 	next := "train for longer"

@@ -109,6 +109,8 @@ type Comparison struct {
 
 // ComparedRun holds the statistics by which a run is compared.
 type ComparedRun struct {
+	classMetrics []string // see ClassMetrics
+
 	Dir            string                   `json:"dir"`
 	Label          string                   `json:"label"` // its pool's label, plus the seed if the pool has several runs
 	Name           string                   `json:"name"`
@@ -197,7 +199,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
 			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
-			Waits: times[i].timeShares, Little: times[i].littlesLaw,
+			Waits: times[i].timeShares, Little: times[i].littlesLaw, classMetrics: ClassMetrics(&s),
 		}
 		if s.Unsettled() {
 			c.Runs[i].Unsettled = describeFinalResidual(&s)

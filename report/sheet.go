@@ -10,13 +10,17 @@ import (
 
 // SpreadsheetRows returns the compared runs as a table for spreadsheets: a header row, then a row
 // for each run. The columns are the flattened fields of the JSON output, such as metrics.loss.best;
-// lists are omitted.
+// lists are omitted, and so are a built-in classifier's further metrics, except for the one compared.
 func (c Comparison) SpreadsheetRows() ([][]string, error) {
 	var names []string
 	cells := make([]map[string]string, len(c.Runs))
 	for i, r := range c.Runs {
 		cells[i] = map[string]string{}
 		err := json.Flatten(r, func(name, cell string) {
+			metric, _, _ := strings.Cut(strings.TrimPrefix(name, "metrics."), ".")
+			if slices.Contains(r.classMetrics, metric) && metric != c.Metric && (c.Target == nil || metric != c.Target.Metric) {
+				return
+			}
 			if !slices.Contains(names, name) {
 				names = append(names, name)
 			}
