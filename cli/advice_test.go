@@ -182,6 +182,10 @@ var hints = []hint{
 		says: "aggregate.memory=mean avoids its large weight", less: finalLoss,
 	},
 	{sets: []string{"local.pipeline=1", "selection.kind=heteroselect"}, says: "try selection.weights.diversity=0", less: warnings},
+	{
+		sets: []string{"problem.dataset=csv:testdata/rare-class.csv"}, says: "problem.class_weights=balanced gives a rare class",
+		less: func(r told) float64 { return 1 - r.Metrics["train_recall"].Final },
+	},
 }
 
 var advisedSet = regexp.MustCompile(`\b[a-z]+(?:\.[a-z_]+)+=[\w.]+`)

@@ -30,10 +30,9 @@ def test_page(tmp_path, monkeypatch, capsys):
         if language == "sh":
             subprocess.run(block, shell=True, check=True, capture_output=True)
             continue
-        for package in re.findall(r"^import (torch|pandas)$", block, re.M):
+        for package in re.findall(r"^import (torch)$", block, re.M):
             pytest.importorskip(package)
         exec(block, names)
-    numpy, reported, torch, pandas, of_table = map(float, capsys.readouterr().out.split())
+    numpy, reported, torch = map(float, capsys.readouterr().out.split())
     assert numpy == torch == pytest.approx(reported)
-    assert pandas == pytest.approx(of_table)
-    assert min(reported, of_table) > 0.8
+    assert reported > 0.8

@@ -119,7 +119,8 @@ func (p *releasePair) shippedCases() (cases []runCase, err error) {
 				isSweep:                sections["runs"] != nil,
 				skipClusterInShortMode: true,
 			}
-			if file == "configs/experiments/selection.yaml" { // its tables need the whole length
+			c.slow = strings.HasPrefix(file, "examples/hospitals/") // its private steps take a minute
+			if file == "configs/experiments/selection.yaml" {       // its tables need the whole length
 				c.overrides = []string{"problem.model={kind: logistic}"}
 			}
 			if err := c.writeConfigWithoutStop(text); err != nil {

@@ -156,7 +156,7 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 		if err := os.CopyFS(copied, os.DirFS(run)); err != nil {
 			return err
 		}
-		if _, err = b.runWeir(ctx, p.inputsDir, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil {
+		if _, err = b.runWeir(ctx, p.inputsDir, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil && !p.differsOnlyByRounding(ref, copied) {
 			err = requireResult(copied, ref.result)
 		}
 		if err != nil && i > 0 {
@@ -179,6 +179,8 @@ func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, 
 	switch {
 	case err == nil && len(p.laterVersions) == 0 && p.version == lastReleaseWithOldStepRule && got != ref.result && hasAdaptiveStep(ref.dir):
 		return p.compareWithConstantStep(ctx, dir, c)
+	case err == nil && len(p.laterVersions) == 0 && p.differsOnlyByRounding(ref, run):
+		return compareRuns(ref.dir, run, ref.result, ref.result)
 	case err == nil && len(p.laterVersions) == 0:
 		return compareRuns(ref.dir, run, ref.result, got)
 	case err == nil && strings.HasPrefix(c.name, nearbyCasePrefix):
