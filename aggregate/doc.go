@@ -7,7 +7,7 @@
 // Three choices define a run's aggregation:
 //
 //   - The policy decides when the window closes. Each policy has a file: fedavg, fedasync, fedbuff,
-//     fedfix, co2.
+//     fedfix, co2, adaptive.
 //   - The weighting computes the weight d_i (weighting.go, weights.go). Only unbiased weights
 //     optimise the true objective when clients differ in speed; TotalVariation measures the bias of
 //     the other weightings.

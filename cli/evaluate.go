@@ -72,7 +72,8 @@ func (c *evaluateCmd) evaluate(ctx context.Context, term console.Terminal) (*eva
 	case len(c.Sites) > 0:
 		return nil, console.Usagef("--sites: needs a service: add --to, such as --to team:")
 	}
-	if s, found, _ := record.ReadSummary(c.Model); found && s.StoppedBy == ledger.StoppedAfterEvaluation && c.Table == "" && len(c.Set) == 0 {
+	s, _, _ := record.ReadSummary(c.Model) // a model file has none
+	if s.StoppedBy == ledger.StoppedAfterEvaluation && c.Table == "" && len(c.Set) == 0 {
 		return evaluationOfSummary(&s), nil
 	}
 	m, err := c.locate(c.Model)

@@ -65,7 +65,8 @@ func (e *evaluation) setTotal(own problem.Own) *evaluation {
 	ofSites := e.metricNames
 	e.metricNames = nil
 	e.evaluatedData = e.describe("", own)
-	e.metricNames = append(e.metricNames, slices.DeleteFunc(ofSites, func(name string) bool { return slices.Contains(e.metricNames, name) })...)
+	ofSites = slices.DeleteFunc(ofSites, func(name string) bool { return slices.Contains(e.metricNames, name) })
+	e.metricNames = append(e.metricNames, ofSites...)
 	return e
 }
 

@@ -61,7 +61,9 @@ func (c *evaluateCmd) evaluateInService(ctx context.Context, term console.Termin
 }
 
 // prepareFinishedRun points the submission at the files of a finished run, and returns the path of its model.
-func (c *evaluateCmd) prepareFinishedRun(ctx context.Context, term console.Terminal, submission *submitCmd, tempDir string) (string, error) {
+func (c *evaluateCmd) prepareFinishedRun(ctx context.Context, term console.Terminal, submission *submitCmd,
+	tempDir string,
+) (string, error) {
 	if c.Config != "" {
 		return "", console.Usagef("--config: %s has its own config; change keys with --set, or weir fetch its model first", c.Model)
 	}

@@ -19,6 +19,7 @@ import (
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
+	"weir/ledger"
 	"weir/problem/waterfill"
 	"weir/record"
 	"weir/replica"
@@ -157,12 +158,14 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	}
 	changed := slices.ContainsFunc(sets, func(set string) bool { return strings.HasPrefix(set, "stop."+by) })
 	switch {
+	case by == ledger.StoppedAfterEvaluation:
+		next = "to train, start a new run without evaluate.only"
 	case by == "diverged" || by == replica.StoppedByBudget || record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
 	case stop.Rounds > 0 && uint64(stop.Rounds)*uint64(s.Clients) <= s.Updates.Committed:
-		next = fmt.Sprintf("go on to a later one, such as --set stop.rounds=%d", 2*max(stop.Rounds, int(s.Updates.Committed)/max(1, s.Clients)))
+		next = fmt.Sprintf("go on for longer, such as --set stop.rounds=%d", 2*int(s.Updates.Committed)/max(1, s.Clients))
 	case stop.Time > 0 && stop.Time.Seconds() <= s.VirtualSeconds:
 		next = fmt.Sprintf("go on to a later time, such as --set stop.time=%v", 2*stop.Time)
 	case !changed:

@@ -62,7 +62,8 @@ func (n *node[T]) runStatus() web.Status {
 	v := n.statusView.Load()
 	s, now := v.run, v.runTime()
 	s.Run, s.Node, s.Leader = n.cfg.Run.Name, n.cfg.Node, n.quorum.Status().Leader
-	s.Time, s.Done = float64(now)/1e9, max(replica.Done(&n.cfg.Run.Stop, s.Version, now), replica.RoundsDone(&n.cfg.Run, s.Updates.Committed))
+	s.Time = float64(now) / 1e9
+	s.Done = max(replica.Done(&n.cfg.Run.Stop, s.Version, now), replica.RoundsDone(&n.cfg.Run, s.Updates.Committed))
 	s.Metrics = map[string]float64{}
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value

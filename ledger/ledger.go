@@ -151,7 +151,8 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	if d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount) && !l.extendFullWindow(c.Time) {
+	isFull := d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount)
+	if isFull && !l.extendFullWindow(c.Time) {
 		if l.trySealWindow(sealedWhenFull, c.Time) {
 			return
 		}

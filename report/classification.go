@@ -29,7 +29,8 @@ func ClassMetrics(s *record.Summary) (names []string) {
 // those that the run's config or the target names. They would triple the charts of a page.
 func (l loadedRun) withoutClassMetrics(names []string, target *Target) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
-		isChosen := name == l.Setting("checkpoint.best") || name == l.Setting("stop.target.metric") || target != nil && name == target.Metric
+		isChosen := name == l.Setting("checkpoint.best") || name == l.Setting("stop.target.metric") ||
+			target != nil && name == target.Metric
 		return classify.IsMetric(name) && l.Setting("problem.kind") == "learn" && !isChosen
 	})
 }

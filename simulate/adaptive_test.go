@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+const quickstartConfig = "../../configs/quickstart.yaml"
+
 const adaptive = "aggregate={kind: adaptive, weights: share, max_norm: 0}"
 
 // randomCase has 1 to 10 clients of unequal sizes, whose speeds differ by the given spread.
@@ -76,7 +78,8 @@ func TestAdaptiveIsTheDefault(t *testing.T) {
 	for _, clients := range []string{"{count: 5, concurrency: 5, speed: {kind: fixed}}", "{count: 40, concurrency: 9}"} {
 		for _, compress := range []string{"identity", "topk"} {
 			sets := []string{"clients=" + clients, "compress.kind=" + compress, "stop={versions: 12}"}
-			unnamed, named := simulated(t, "../../configs/quickstart.yaml", sets...), simulated(t, "../../configs/quickstart.yaml", append(sets, "aggregate.kind=adaptive")...)
+			unnamed := simulated(t, quickstartConfig, sets...)
+			named := simulated(t, quickstartConfig, append(sets, "aggregate.kind=adaptive")...)
 			if unnamed.Summary.ModelDigest != named.Summary.ModelDigest {
 				t.Errorf("%s: aggregate.kind adaptive gives another model than the default", sets)
 			}
@@ -86,7 +89,7 @@ func TestAdaptiveIsTheDefault(t *testing.T) {
 
 func TestRoundsAreTheSameTrainingUnderEveryPolicy(t *testing.T) {
 	for _, policy := range []string{"adaptive", "fedavg", "fedbuff", "fedasync", "fedfix"} {
-		s := simulated(t, "../../configs/quickstart.yaml", "clients={count: 6, concurrency: 6}", "aggregate.kind="+policy, "stop={rounds: 4}").Summary
+		s := simulated(t, quickstartConfig, "clients={count: 6, concurrency: 6}", "aggregate.kind="+policy, "stop={rounds: 4}").Summary
 		if s.StoppedBy != "rounds" || s.Updates.Committed < 24 || s.Updates.Committed >= 24+6 {
 			t.Errorf("%s: stopped by %s after %d updates, want 24 and less than a window more", policy, s.StoppedBy, s.Updates.Committed)
 		}
@@ -95,7 +98,7 @@ func TestRoundsAreTheSameTrainingUnderEveryPolicy(t *testing.T) {
 
 func TestClientsWithoutAnUpdateAreNamed(t *testing.T) {
 	for durations, want := range map[string]string{"[1, 1.4, 2, 100]": "the model has no update of client 3, with ", "[1, 1.4, 2, 3]": ""} {
-		s := simulated(t, "../../configs/quickstart.yaml", "clients={count: 4, concurrency: 4, durations: "+durations+"}", "stop={rounds: 3}").Summary
+		s := simulated(t, quickstartConfig, "clients={count: 4, concurrency: 4, durations: "+durations+"}", "stop={rounds: 3}").Summary
 		if got := fmt.Sprint(s.Warnings); strings.Contains(got, "has no update") != (want != "") || !strings.Contains(got, want) {
 			t.Errorf("%s: warnings %s, want %q", durations, got, want)
 		}

@@ -52,7 +52,8 @@ func (c workedCase) settings(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	return []string{
-		"problem.file=" + writeGame(t, string(game)), "local.lr=1", strings.ReplaceAll(fmt.Sprint("clients.durations=", c.durations), " ", ","),
+		"problem.file=" + writeGame(t, string(game)), "local.lr=1",
+		strings.ReplaceAll(fmt.Sprint("clients.durations=", c.durations), " ", ","),
 	}
 }
 
@@ -204,7 +205,8 @@ func TestTinyFastClientDoesNotSetThePace(t *testing.T) {
 // The same with thirty slow clients, none of which holds enough data to count as slow.
 func TestTinyFastClientsDoNotOutpaceMany(t *testing.T) {
 	for _, slowdown := range []float64{30, 100, 300} {
-		c := workedCase{optima: slices.Repeat([]float64{1}, 42), samples: append(slices.Repeat([]int{100}, 30), slices.Repeat([]int{10}, 12)...)}
+		c := workedCase{optima: slices.Repeat([]float64{1}, 42)}
+		c.samples = append(slices.Repeat([]int{100}, 30), slices.Repeat([]int{10}, 12)...)
 		for i, samples := range c.samples {
 			if c.durations = append(c.durations, 1+float64(i)/50); samples == 100 {
 				c.durations[i] *= slowdown

@@ -37,7 +37,8 @@ func (r *equalRun) Participation(uint32) (participated, windows float64) {
 // cosine with those of the period before, and returns its step size.
 func newPeriods(clients int) func(cosine float64) float64 {
 	run := &equalRun{clients: clients}
-	a := New(Settings{SemanticsVersion: semantics.Newest, Memory: aggregate.MeanMemory{Fresh: 1}, Clients: clients, Concurrency: clients}, run)
+	s := Settings{SemanticsVersion: semantics.Newest, Memory: aggregate.MeanMemory{Fresh: 1}, Clients: clients, Concurrency: clients}
+	a := New(s, run)
 	for range clients {
 		a.AddClient()
 	}

@@ -177,7 +177,8 @@ func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, 
 	run := filepath.Join(dir, "run")
 	got, err := p.simulate(ctx, p.current, c, run)
 	switch {
-	case err == nil && len(p.laterVersions) == 0 && p.version == lastReleaseWithOldStepRule && got != ref.result && hasAdaptiveStep(ref.dir):
+	case err == nil && len(p.laterVersions) == 0 && p.version == lastReleaseWithOldStepRule &&
+		got != ref.result && hasAdaptiveStep(ref.dir):
 		return p.compareWithConstantStep(ctx, dir, c)
 	case err == nil && len(p.laterVersions) == 0 && p.differsOnlyByRounding(ref, run):
 		return compareRuns(ref.dir, run, ref.result, ref.result)

@@ -42,7 +42,8 @@ func ReadRows(path string, model *problem.Preprocessing, keep []string, opt Opti
 		return err
 	}
 	var err error
-	r.table, err = (&dataFrame{Options: Options{Sheet: opt.Sheet}}).parseTable(path, source, func(l *table.Layout) (texts []int, err error) {
+	frame := &dataFrame{Options: Options{Sheet: opt.Sheet}, root: path}
+	r.table, err = frame.parseTable(path, source, func(l *table.Layout) (texts []int, err error) {
 		if inputs, err = findModelInputs(l.Names, model); err == nil {
 			texts, err = r.findKeptColumns(l.Names, keep, inputs)
 		}
@@ -165,7 +166,8 @@ func (r *Rows) checkColumn(in modelInput, inputs []modelInput, missing string) e
 		return fmt.Errorf("line %d, column %s: %q: missing value; add --set problem.missing=mean to impute the training mean, or =drop",
 			c.Gap.Line, c.Name, c.Gap.Text)
 	}
-	unknown := slices.DeleteFunc(slices.Clone(c.Words), func(word string) bool { return slices.Contains(inputs, modelInput{in.column, word}) })
+	isKnown := func(word string) bool { return slices.Contains(inputs, modelInput{in.column, word}) }
+	unknown := slices.DeleteFunc(slices.Clone(c.Words), isKnown)
 	if len(unknown) > 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("column %s has categories that the model does not know: %s", c.Name, joinTruncated(unknown)))
 	}
@@ -213,7 +215,9 @@ func FindClass(classes []string, label string) int { return findClass(classes, l
 // standardised targets. It may have no rows.
 func NewTableSet(model *problem.Preprocessing, inputs [][]float32, classes []uint16, targets []float32) *Set {
 	samples := &denseSamples{values: slices.Concat(inputs...), numFeatures: len(model.Columns), labels: classes, targets: targets}
-	set := &Set{Unit: "rows", Features: len(model.Columns), Classes: len(model.Classes), Train: samples, Test: samples, Preprocessing: *model}
+	set := &Set{
+		Unit: "rows", Features: len(model.Columns), Classes: len(model.Classes), Train: samples, Test: samples, Preprocessing: *model,
+	}
 	if model.Target != nil {
 		set.Classes = numStrata
 	}

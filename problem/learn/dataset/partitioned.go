@@ -16,6 +16,8 @@ import (
 
 var partitionFolderPattern = regexp.MustCompile(`^([^=]+)=(.*)$`)
 
+const separator = string(filepath.Separator)
+
 // nullPartition is the value of the folder for missing values.
 const nullPartition = "__HIVE_DEFAULT_PARTITION__"
 
@@ -25,7 +27,7 @@ const maxPartitionEntries = 1 << 17
 // findPartitionFiles returns the Parquet files in the partition folders below a folder.
 func findPartitionFiles(folder string) (files []string) {
 	remaining := maxPartitionEntries
-	filepath.WalkDir(folder+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error { //nolint:errcheck // no file is found
+	_ = filepath.WalkDir(folder+separator, func(path string, entry fs.DirEntry, err error) error { // the function returns no error
 		switch isRoot := remaining == maxPartitionEntries; {
 		case err != nil || remaining == 0: // a part of the files would be a wrong table
 			files = nil
@@ -47,7 +49,7 @@ func partitionOf(file, root string) (columns, values []string) {
 	if !hasExtensionOf("parquet", file) || tableListSeparator.MatchString(root) {
 		return nil, nil
 	}
-	for dir := filepath.Dir(file); !strings.HasPrefix(filepath.Clean(root)+string(filepath.Separator), dir+string(filepath.Separator)); dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(file); !strings.HasPrefix(filepath.Clean(root)+separator, dir+separator); dir = filepath.Dir(dir) {
 		match := partitionFolderPattern.FindStringSubmatch(filepath.Base(dir))
 		if match == nil {
 			break
