@@ -111,7 +111,7 @@ var hints = []hint{
 		follow: []string{"staleness.max=200"}, less: lateUpdates,
 	},
 	{
-		sets: []string{straggler, "staleness.cutoff=8"}, alarm: advice.HearLate, says: "a larger staleness.cutoff",
+		sets: []string{straggler, "staleness.cutoff=4"}, alarm: advice.HearLate, says: "a larger staleness.cutoff",
 		follow: []string{"staleness.cutoff=80"}, less: lateUpdates,
 	},
 	{

@@ -156,7 +156,8 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 		if err := os.CopyFS(copied, os.DirFS(run)); err != nil {
 			return err
 		}
-		if _, err = b.runWeir(ctx, p.inputsDir, "sim", "--resume", copied, "--quiet", "--data", "data"); err == nil && !p.differsOnlyByRounding(ref, copied) {
+		_, err = b.runWeir(ctx, p.inputsDir, "sim", "--resume", copied, "--quiet", "--data", "data")
+		if err == nil && !p.differsOnlyByRounding(ref, copied) {
 			err = requireResult(copied, ref.result)
 		}
 		if err != nil && i > 0 {
