@@ -151,12 +151,14 @@ func (w *way) findEffect(c effectCell) string {
 	effect := "refused"
 	for change := range c.changes {
 		from, to := w.run(change.from), w.run(change.to)
-		switch isNamed := strings.Contains(to.printed, strings.Replace(c.key, "schedule.kind", "schedule", 1)); {
+		name := strings.Replace(c.key, "schedule.kind", "schedule", 1)
+		_, isToDefault := change.from[c.key] // a default is never named, so the alternative must be
+		switch isNamed := strings.Contains(to.printed, name); {
 		case from.digest != "" && to.digest != "" && from.digest != to.digest:
 			return "changes the model"
 		case isNamed && to.digest == "":
 			return "refused"
-		case isNamed:
+		case isNamed || isToDefault && from.digest != "" && strings.Contains(from.printed, name):
 			return "warning"
 		}
 		effect = ""
