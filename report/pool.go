@@ -188,7 +188,7 @@ func labelsFromKeys(runs []loadedRun, keys []string) []string {
 			switch {
 			case key == "name":
 				parts = append(parts, l.Summary.Name)
-			case key == "aggregate.kind" && l.Setting("aggregate.memory") == "mean":
+			case key == "aggregate.kind" && l.Setting("aggregate.memory") == "mean" && value != "adaptive":
 				parts = append(parts, value+" with memory") // otherwise two policies would share a label
 			case key == runKindKey && l.Summary.Kind == "sim":
 				parts = append(parts, "simulated")
