@@ -56,7 +56,7 @@ var forms = []form{
 	{"README", `weir up configs/pipeline\.yaml`, `$0 --set stop.versions=10`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
 	{"", `(\./weir bench trainer) .*`, `$1 --no-torch --n 1000000`},
-	{"results", `(go run \./scripts/policybench .*)-envs 7600-\d+(.*)`, `$1-envs 7600-7600$2`},
+	{"results", `(go run \./scripts/policybench .*)-envs 7600-\d+(.*)`, `$1-envs 7600-7600$2 -out "$$PWD/runs.jsonl"`},
 	{"", `weir sweep configs/experiments/selection\.yaml .*`, `$0 --seeds 1 --set 'problem.model={kind: logistic}'`},
 	{"", `weir sweep configs/experiments/.*`, `$0 --seeds 1 --set stop.versions=2`},
 	{"python", `weir (sim|up) train\.yaml`, `$0 --set stop.versions=2`},

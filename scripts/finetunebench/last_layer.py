@@ -1,4 +1,4 @@
-"""A trainer that fine-tunes the last layer of a BERT model on inputs that compare.py has prepared."""
+"""A trainer that fine-tunes the last layer of a BERT model, on the inputs from finetune.py."""
 
 import torch
 from torch import Tensor, nn

@@ -1,6 +1,6 @@
 """Compares weir's default policy with FedAvg and FedBuff in fine-tuning MiniLM on Reuters news.
 
-    python scripts/finetunebench/compare.py OUT
+    python scripts/finetunebench/finetune.py OUT
 
 The lower layers are frozen, so their outputs are computed once. The news are those of
 examples/lora. The command prints the test accuracy after 3 and 5 rounds of the slowest site.
