@@ -40,7 +40,7 @@ func (c *applyCmd) Run(term console.Terminal) error {
 	if c.Out != "" && pathExists(c.Out, "") {
 		return console.Usagef("--out %s: exists already: choose another name, or remove the file", c.Out)
 	}
-	m, err := c.locate(c.Model)
+	m, err := c.locateModel(c.Model)
 	if err != nil {
 		return err
 	}

@@ -50,17 +50,17 @@ Examples:
 
 // Run evaluates the model, and prints the results.
 func (c *evaluateCmd) Run(ctx context.Context, term console.Terminal) error {
-	result, err := c.evaluate(ctx, term)
+	result, err := c.evaluateModel(ctx, term)
 	if err != nil {
 		return err
 	}
 	if len(result.Metrics) == 0 {
 		return fmt.Errorf("%s: nothing was measured: a trainer needs evaluate or validate, and held-out data", c.Model)
 	}
-	return result.print(term, c.JSON)
+	return result.printResults(term, c.JSON)
 }
 
-func (c *evaluateCmd) evaluate(ctx context.Context, term console.Terminal) (*evaluation, error) {
+func (c *evaluateCmd) evaluateModel(ctx context.Context, term console.Terminal) (*evaluation, error) {
 	isAddress := serviceAddressPattern.MatchString(c.Model) && !pathExists(c.Model, "")
 	switch inService := isAddress || c.To != ""; {
 	case inService && c.Table != "":
@@ -76,7 +76,7 @@ func (c *evaluateCmd) evaluate(ctx context.Context, term console.Terminal) (*eva
 	if s.StoppedBy == ledger.StoppedAfterEvaluation && c.Table == "" && len(c.Set) == 0 {
 		return evaluationOfSummary(&s), nil
 	}
-	m, err := c.locate(c.Model)
+	m, err := c.locateModel(c.Model)
 	switch {
 	case err != nil:
 		return nil, err

@@ -42,7 +42,7 @@ func (e *evaluation) addMetric(to *evaluatedData, name string, value float64) {
 	}
 }
 
-func (e *evaluation) describe(name string, own problem.Own) evaluatedData {
+func (e *evaluation) convertResults(name string, own problem.Own) evaluatedData {
 	data := evaluatedData{Name: name, Rows: own.Samples, Metrics: map[string]float64{}}
 	for _, m := range own.Metrics.WithCounts(own.Counts) {
 		e.addMetric(&data, m.Name, m.Value)
@@ -57,20 +57,20 @@ func (e *evaluation) addSite(name string, own problem.Own) {
 	if own.Samples == 0 {
 		own = problem.Own{}
 	}
-	e.Sites = append(e.Sites, e.describe(name, own))
+	e.Sites = append(e.Sites, e.convertResults(name, own))
 }
 
 // setTotal sets the results of all data, whose metrics come first in the table.
 func (e *evaluation) setTotal(own problem.Own) *evaluation {
 	ofSites := e.metricNames
 	e.metricNames = nil
-	e.evaluatedData = e.describe("", own)
+	e.evaluatedData = e.convertResults("", own)
 	ofSites = slices.DeleteFunc(ofSites, func(name string) bool { return slices.Contains(e.metricNames, name) })
 	e.metricNames = append(e.metricNames, ofSites...)
 	return e
 }
 
-func (e *evaluation) print(term console.Terminal, asJSON bool) error {
+func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 	var classification *classify.Report
 	if e.Confusion != nil {
 		e.Classes, classification = e.classes, &classify.Report{Classes: e.classes, Confusion: e.Confusion}

@@ -28,7 +28,7 @@ func (c *evaluateCmd) evaluateInService(ctx context.Context, term console.Termin
 		model, err = c.prepareFinishedRun(ctx, term, submission, tempDir)
 	} else {
 		var m trainedModel
-		m, err = c.locate(c.Model)
+		m, err = c.locateModel(c.Model)
 		model, submission.Config = m.path, m.configPath
 		warnOfReplacedStart(term, m.cfg, c.Model, filepath.Dir(m.configPath))
 	}

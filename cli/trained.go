@@ -24,8 +24,8 @@ type trainedModel struct {
 	cfg              config.Config
 }
 
-// locate returns the model that source names: a run's folder, or a model file.
-func (f *trainedFlags) locate(source string) (m trainedModel, err error) {
+// locateModel returns the model that source names: a run's folder, or a model file.
+func (f *trainedFlags) locateModel(source string) (m trainedModel, err error) {
 	info, err := os.Stat(source)
 	if err != nil {
 		return m, console.Usagef("%s: no such run folder or model file", source)

@@ -29,7 +29,7 @@ func (m *memoryProbe[T]) MeasureFastCosine() float64 {
 	if u.slowEstimateSum == nil {
 		return 0
 	}
-	all, fast := m.sample(u.tileBuffer[:], u.weightedEstimateSum), m.sample(u.tileBuffer[maxSampledParams:], u.slowEstimateSum)
+	all, fast := m.copySample(u.tileBuffer[:], u.weightedEstimateSum), m.copySample(u.tileBuffer[maxSampledParams:], u.slowEstimateSum)
 	vec.Sub(fast, all, fast)
 	if cosine := cosineSimilarity(all, fast); isFinite(cosine) {
 		return cosine
@@ -41,7 +41,7 @@ func (m *memoryProbe[T]) DropSlowPart() { m.updateMemory.slowEstimateSum = nil }
 
 func (m *memoryProbe[T]) MeasureDisplacement() float64 {
 	u := m.updateMemory
-	current := m.sample(u.tileBuffer[:], (*Model[T])(m).Exact())
+	current := m.copySample(u.tileBuffer[:], (*Model[T])(m).Exact())
 	change := u.tileBuffer[maxSampledParams:][:len(current)]
 	vec.Sub(change, current, u.initialSample)
 	if ratio := math.Sqrt(vec.Norm2(change) / vec.Norm2(current)); ratio < 1 {
@@ -52,13 +52,13 @@ func (m *memoryProbe[T]) MeasureDisplacement() float64 {
 
 func (m *memoryProbe[T]) CompareMemory() float64 {
 	u := m.updateMemory
-	now, before := m.sample(make([]T, len(m.sampledParamIndices)), u.weightedEstimateSum), u.subsamples[1]
+	now, before := m.copySample(make([]T, len(m.sampledParamIndices)), u.weightedEstimateSum), u.subsamples[1]
 	u.subsamples = [2][]T{now, u.subsamples[0]}
 	return cosineSimilarity(now, before)
 }
 
-// sample copies the sampled coordinates of v to the start of buffer, and returns them.
-func (m *memoryProbe[T]) sample(buffer, v []T) []T {
+// copySample copies the sampled coordinates of v to the start of buffer, and returns them.
+func (m *memoryProbe[T]) copySample(buffer, v []T) []T {
 	for k, i := range m.sampledParamIndices {
 		buffer[k] = v[i]
 	}

@@ -13,8 +13,8 @@ const (
 	numBins = 2 * logOddsBinsPerSign
 )
 
-// quantise returns the bin of v's magnitude, from 0 to bins-1.
-func quantise(v float32, bits, minExponent, bins int) int {
+// findBin returns the bin of v's magnitude, from 0 to bins-1.
+func findBin(v float32, bits, minExponent, bins int) int {
 	const mantissaBits, exponentBias = 23, 127
 	bin := int(math.Float32bits(v)&math.MaxInt32>>(mantissaBits-bits)) - (exponentBias+minExponent)<<bits
 	return min(bins-1, max(0, bin))
@@ -56,7 +56,7 @@ func (c *Counter) Record(sample, label int, scores []float32, exp func(float32) 
 	c.labels[sample], c.predicted[sample] = uint8(label), uint8(best)
 	bins := c.bins[sample*c.scored:][:c.scored]
 	if c.classes == 2 {
-		bin := quantise(scores[0], logOddsBits, minLogOddsExponent, logOddsBinsPerSign)
+		bin := findBin(scores[0], logOddsBits, minLogOddsExponent, logOddsBinsPerSign)
 		if best == 0 {
 			bin = -1 - bin
 		}
@@ -75,7 +75,7 @@ func (c *Counter) Record(sample, label int, scores []float32, exp func(float32) 
 		if k != best {
 			rest += 1 - weights[k]
 		}
-		bins[k] = uint16(quantise(weights[k]/rest, oddsBits, minOddsExponent, oddsBins))
+		bins[k] = uint16(findBin(weights[k]/rest, oddsBits, minOddsExponent, oddsBins))
 	}
 }
 

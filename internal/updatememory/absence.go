@@ -57,7 +57,7 @@ func (a *Account) findLongAbsentClients() (overdue []uint32) {
 		}
 		reuses := a.countReuses(id)
 		if !a.run.IsPresent(id) {
-			absent, absentShare, absentReuses = append(absent, id), absentShare+a.share(id), absentReuses+reuses
+			absent, absentShare, absentReuses = append(absent, id), absentShare+a.dataShare(id), absentReuses+reuses
 		}
 		if reuses > maxAbsentUpdateReuses &&
 			a.progress.Version+1-t.absentSinceVersion > toleratedAbsenceMultiplier*a.terms.longestAbsenceVersions {

@@ -21,15 +21,17 @@ type Settings struct {
 // version includes all active clients, and no update is stale.
 func (s Settings) HasAdaptiveStep() bool {
 	memory, mean := s.Memory.(aggregate.MeanMemory)
-	return mean && memory.Step == 0 && !s.Synchronous && s.has(semantics.AdaptiveStep)
+	return mean && memory.Step == 0 && !s.Synchronous && s.hasBehaviour(semantics.AdaptiveStep)
 }
 
 // SeparatesSlowClients reports whether the model keeps the slow clients' part of H in a second vector.
 func (s Settings) SeparatesSlowClients() bool {
-	return s.HasAdaptiveStep() && s.has(semantics.LimitedReuse)
+	return s.HasAdaptiveStep() && s.hasBehaviour(semantics.LimitedReuse)
 }
 
-func (s Settings) has(b semantics.Behaviour) bool { return semantics.Has(s.SemanticsVersion, b) }
+func (s Settings) hasBehaviour(b semantics.Behaviour) bool {
+	return semantics.Has(s.SemanticsVersion, b)
+}
 
 // Run is what an Account reads of the ledger.
 type Run interface {
@@ -82,10 +84,10 @@ type stepRule interface {
 	nextStep(a *Account) (step, fastStep float64)
 	// freshWeight returns the weight of the window's differences, relative to the step size.
 	freshWeight(a *Account, step float64) float64
-	// observe measures the model after a commit.
-	observe(a *Account, m Model)
-	// adapt changes the step scale after a period with the given cosine similarity.
-	adapt(a *Account, cosine float64)
+	// observeModel measures the model after a commit.
+	observeModel(a *Account, m Model)
+	// adaptScale changes the step scale after a period with the given cosine similarity.
+	adaptScale(a *Account, cosine float64)
 }
 
 // Account is the scalar state of an update memory. A run without one has an Account too, which
@@ -110,13 +112,13 @@ type Account struct {
 // New returns the account of a run without clients.
 func New(s Settings, run Run) *Account {
 	memory, mean := s.Memory.(aggregate.MeanMemory)
-	a := &Account{settings: s, memory: memory, run: run, terms: terms{isTracked: mean && s.has(semantics.MemoryTerms)}}
+	a := &Account{settings: s, memory: memory, run: run, terms: terms{isTracked: mean && s.hasBehaviour(semantics.MemoryTerms)}}
 	switch {
 	case !s.HasAdaptiveStep():
 		a.rule = constantScale{}
-	case s.has(semantics.CautiousSteps):
+	case s.hasBehaviour(semantics.CautiousSteps):
 		a.rule = adaptiveScale{}
-	case s.has(semantics.LimitedReuse):
+	case s.hasBehaviour(semantics.LimitedReuse):
 		a.rule = release030Scale{}
 	default:
 		a.rule = release020Scale{}
@@ -155,8 +157,8 @@ func (a *Account) RecordCommit(scale, rate, fastFraction float64, now int64) Wei
 	}
 	var windowSamples, excessUptake float64
 	for _, id := range a.window {
-		windowSamples += a.samples(id)
-		excessUptake += float64(a.samples(id) * (a.clientUptake(id) - w.Uptake))
+		windowSamples += a.sampleCount(id)
+		excessUptake += float64(a.sampleCount(id) * (a.clientUptake(id) - w.Uptake))
 	}
 	windowSamples = max(1, windowSamples)
 	w.Uptake += excessUptake / windowSamples
@@ -164,7 +166,7 @@ func (a *Account) RecordCommit(scale, rate, fastFraction float64, now int64) Wei
 	a.terms.cumulativeWeight += float64(step*(1-fastFraction)) / w.MemorySamples
 	a.terms.cumulativeFastWeight += float64(step*fastFraction) / max(1, w.FastSamples)
 	for _, id := range a.window {
-		a.addUpdate(id, float64(step*w.Fresh*a.samples(id))/float64(w.Uptake*windowSamples))
+		a.addUpdate(id, float64(step*w.Fresh*a.sampleCount(id))/float64(w.Uptake*windowSamples))
 	}
 	if a.crossesMultipleOf(a.progress.Clients) { // one scan per n updates costs O(1) per update
 		a.markHungClientsAbsent(now)
@@ -174,14 +176,14 @@ func (a *Account) RecordCommit(scale, rate, fastFraction float64, now int64) Wei
 }
 
 // Observe adapts the step size to the model that the newest commit has produced.
-func (a *Account) Observe(m Model) { a.rule.observe(a, m) }
+func (a *Account) Observe(m Model) { a.rule.observeModel(a, m) }
 
 // EndsPeriod reports whether the step scale adapts after the newest commit.
 func (a *Account) EndsPeriod() bool { return a.endsPeriod }
 
 // Adapt does the work of Observe for a caller that has measured the period's cosine similarity itself.
 // It ignores NaN.
-func (a *Account) Adapt(cosine float64) { a.rule.adapt(a, cosine) }
+func (a *Account) Adapt(cosine float64) { a.rule.adaptScale(a, cosine) }
 
 // memoryDivisor returns Weights.MemorySamples. A client without a term would only shorten the others'
 // steps, so it does not count while it is away. With an adaptive step size it counts in part while it is
@@ -206,12 +208,12 @@ func (a *Account) crossesMultipleOf(n int) bool {
 // activeClients returns m, the number of clients that may train at the same time.
 func (a *Account) activeClients() int { return min(a.settings.Concurrency, a.progress.Clients) }
 
-func (a *Account) samples(id uint32) float64 { return float64(a.run.Samples(id)) }
+func (a *Account) sampleCount(id uint32) float64 { return float64(a.run.Samples(id)) }
 
-// share returns a client's fraction p_i of all samples.
-func (a *Account) share(id uint32) float64 {
+// dataShare returns a client's fraction p_i of all samples.
+func (a *Account) dataShare(id uint32) float64 {
 	if a.progress.TotalSamples == 0 {
 		return 0
 	}
-	return a.samples(id) / float64(a.progress.TotalSamples)
+	return a.sampleCount(id) / float64(a.progress.TotalSamples)
 }

@@ -20,13 +20,13 @@ func (release020Scale) nextStep(a *Account) (step, fastStep float64) {
 	return release020Params.Step(&a.scale, len(a.window), active, a.measureDominantReuse()), 0
 }
 
-func (r release020Scale) observe(a *Account, m Model) {
+func (r release020Scale) observeModel(a *Account, m Model) {
 	if a.endsPeriod {
-		r.adapt(a, m.CompareMemory())
+		r.adaptScale(a, m.CompareMemory())
 	}
 }
 
-func (release020Scale) adapt(a *Account, cosine float64) {
+func (release020Scale) adaptScale(a *Account, cosine float64) {
 	release020Params.Turn(&a.scale, cosine, a.activeClients())
 }
 
@@ -39,7 +39,7 @@ func (a *Account) measureRelease020Lag() float64 {
 	age := 0.0
 	for id := range uint32(p.Clients) {
 		participated, windows := a.run.Participation(id)
-		age += a.samples(id) * (float64(meanUpdates*windows) + 1) / (participated + 1)
+		age += a.sampleCount(id) * (float64(meanUpdates*windows) + 1) / (participated + 1)
 	}
 	return max(0, age/float64(max(1, p.TotalSamples))-1)
 }

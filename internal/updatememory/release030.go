@@ -83,7 +83,7 @@ func (release030Scale) freshWeight(a *Account, step float64) float64 {
 	return a.raiseForSlowClients(a.memory.Fresh, step)
 }
 
-func (r release030Scale) observe(a *Account, m Model) {
+func (r release030Scale) observeModel(a *Account, m Model) {
 	a.observeSlowPart(m)
 	a.release030.displacement = m.MeasureDisplacement()
 	if m.AddStepToPeriod(); a.endsPeriod {
@@ -92,7 +92,7 @@ func (r release030Scale) observe(a *Account, m Model) {
 	}
 }
 
-func (r release030Scale) adapt(a *Account, cosine float64) { r.approachTarget(a, cosine, 1) }
+func (r release030Scale) adaptScale(a *Account, cosine float64) { r.approachTarget(a, cosine, 1) }
 
 func (release030Scale) approachTarget(a *Account, cosine, gradientRatio float64) {
 	if math.IsNaN(cosine) {

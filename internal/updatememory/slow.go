@@ -57,7 +57,7 @@ func (a *Account) RecordDecoded(id uint32, staleness uint64) (isInSlowPart bool)
 		a.progress = a.run.Progress()
 		updatesPerVersion := float64(a.progress.Committed) / float64(max(1, a.progress.Version))
 		rounds := float64(float64(staleness)*updatesPerVersion) / float64(a.activeClients())
-		if t.speed = fastClient; a.share(id)*max(1, rounds) > slowClientThreshold {
+		if t.speed = fastClient; a.dataShare(id)*max(1, rounds) > slowClientThreshold {
 			t.speed = slowClient
 		}
 	})
@@ -79,7 +79,7 @@ func (a *Account) measureReuse() {
 			continue
 		}
 		participated, windows := a.run.Participation(id)
-		reuse := float64(a.share(id)*windows*versionsPerWindow) / max(1, participated+float64(t.lateUpdates))
+		reuse := float64(a.dataShare(id)*windows*versionsPerWindow) / max(1, participated+float64(t.lateUpdates))
 		if t.speed == slowClient {
 			slowSum += reuse
 		} else {
@@ -114,7 +114,7 @@ func (a *Account) nextFastStep(step, lost float64) float64 {
 func (a *Account) raiseForSlowClients(weight, step float64) float64 {
 	for _, id := range a.window {
 		if a.terms.byClient[id].speed == slowClient {
-			share := float64(maxSlowFreshWeight*a.samples(id)) / float64(max(1, a.terms.slowSamples))
+			share := float64(maxSlowFreshWeight*a.sampleCount(id)) / float64(max(1, a.terms.slowSamples))
 			weight = max(weight, min(share, a.countReuses(id))/step)
 		}
 	}

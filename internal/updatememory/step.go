@@ -41,24 +41,24 @@ func (adaptiveScale) freshWeight(a *Account, step float64) float64 {
 	}
 	share := 0.0
 	for _, id := range a.window {
-		share += a.share(id)
+		share += a.dataShare(id)
 	}
 	weight := min(1, float64(step*max(a.memory.Fresh, share)))
 	weight += float64(max(0, step-weight) * share * a.settings.Uptake())
 	return a.raiseForSlowClients(weight/step, step)
 }
 
-func (r adaptiveScale) observe(a *Account, m Model) {
+func (r adaptiveScale) observeModel(a *Account, m Model) {
 	a.observeSlowPart(m)
 	if m.AddStepToPeriod(); a.endsPeriod {
 		cosine, _ := m.FinishPeriod()
-		r.adapt(a, cosine)
+		r.adaptScale(a, cosine)
 	}
 }
 
-// adapt uses the cosine similarity of the last two periods' steps. It is near 1 while the model makes
+// adaptScale uses the cosine similarity of the last two periods' steps. It is near 1 while the model makes
 // steady progress, and negative if the model oscillates or only follows noise.
-func (adaptiveScale) adapt(a *Account, cosine float64) {
+func (adaptiveScale) adaptScale(a *Account, cosine float64) {
 	if !math.IsNaN(cosine) {
 		scale := float64(a.scale.Steps * portable.Pow(stepScaleGrowth, cosine-targetCosine))
 		a.scale.Steps = min(maxStepScale, max(minStepScale/(1+a.scale.Lag), scale))
@@ -75,7 +75,7 @@ func (a *Account) advancePeriod(scale float64) (step float64) {
 	}
 	updates := 0.0
 	for _, id := range a.window { // a client with less data than the mean renews less of H
-		updates += math.Sqrt(min(1, float64(a.share(id)*float64(clients))))
+		updates += math.Sqrt(min(1, float64(a.dataShare(id)*float64(clients))))
 	}
 	present := max(1, min(active, a.progress.Training+len(a.window))) // absent clients cause no staleness
 	return float64(scale*updates) / float64(present)
@@ -89,8 +89,8 @@ func (constantScale) nextStep(a *Account) (step, fastStep float64) {
 }
 
 func (constantScale) freshWeight(a *Account, _ float64) float64 { return a.memory.Fresh }
-func (constantScale) observe(*Account, Model)                   {}
-func (constantScale) adapt(*Account, float64)                   {}
+func (constantScale) observeModel(*Account, Model)              {}
+func (constantScale) adaptScale(*Account, float64)              {}
 
 // measureDominantReuse returns how many times the model would apply the dominant client's last update,
 // at step size 1, before that client's next update arrives. It returns 0 if no client is dominant.
@@ -100,5 +100,5 @@ func (a *Account) measureDominantReuse() float64 {
 		return 0
 	}
 	participated, windows := a.run.Participation(id)
-	return a.samples(id) / float64(a.progress.TotalSamples) * (windows / max(1, participated))
+	return a.sampleCount(id) / float64(a.progress.TotalSamples) * (windows / max(1, participated))
 }

@@ -136,7 +136,7 @@ func (a *Account) countReuses(id uint32) float64 {
 		return 0
 	}
 	t := &a.terms.byClient[id]
-	return float64(a.samples(id) * (a.terms.sampleWeight(t) - t.sampleWeightAtLastChange))
+	return float64(a.sampleCount(id) * (a.terms.sampleWeight(t) - t.sampleWeightAtLastChange))
 }
 
 // lacksTerm reports whether the run tracks terms, and H holds no update of the client.

@@ -55,7 +55,7 @@ func ReadRows(path string, model *problem.Preprocessing, keep []string, opt Opti
 		return texts, err
 	})
 	if err == nil {
-		err = r.encode(inputs, model, opt.Missing)
+		err = r.encodeInputs(inputs, model, opt.Missing)
 	}
 	if err != nil && !strings.Contains(err.Error(), path) {
 		err = fmt.Errorf("%s: %w", path, err)
@@ -124,8 +124,8 @@ func guessSourceColumn(model *problem.Preprocessing, input int) string {
 	return name
 }
 
-// encode fills in the inputs and the kept cells.
-func (r *Rows) encode(inputs []modelInput, model *problem.Preprocessing, missing string) error {
+// encodeInputs fills in the inputs and the kept cells.
+func (r *Rows) encodeInputs(inputs []modelInput, model *problem.Preprocessing, missing string) error {
 	t := r.table
 	if t.Rows > maxDenseValues/len(inputs) {
 		return fmt.Errorf("the table is too large: %d rows of %d features", t.Rows, len(inputs))
