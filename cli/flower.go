@@ -6,46 +6,70 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"weir/aggregate"
 	"weir/cli/console"
 	"weir/config"
 	"weir/internal/json"
+	"weir/internal/words"
 	"weir/problem/program"
 )
 
-// A Flower app is an ordinary trainer, python -m weir.flower. This file only finds the app, builds
-// its config from what the Python package reports, and calls the package again after the run.
+// A Flower app is an ordinary trainer, python -m weir.flower. This file only finds the app, and builds
+// its config from what the Python package reports. flower_server.go has the ServerApp's process.
 
 const (
-	flowerConfigFile   = "weir.yaml" // the user's settings, beside pyproject.toml
+	flowerConfigFile   = "weir.yaml" // the user's settings, in the app's folder
 	flowerPythonModule = "weir.flower"
-
-	// flowerPlanTimeout allows for an app that downloads its model and data when it starts.
-	flowerPlanTimeout = time.Hour
 )
 
-// findFlowerAppFolder returns the folder of the Flower app that path names: the folder itself, or
-// its weir.yaml.
+// flowerServerCall matches a script that starts Flower without declaring an app.
+var flowerServerCall = regexp.MustCompile(`(?m)^[^#\n]*\b(start_simulation|run_simulation|start_server)\(`)
+
+// findFlowerAppFolder returns the folder of the Flower project that path names: the folder itself, its
+// weir.yaml, or the script that starts its server.
 func findFlowerAppFolder(path string) (dir string, found bool) {
+	if strings.HasSuffix(path, ".py") {
+		return filepath.Dir(path), startsFlowerServer(path)
+	}
 	if dir = path; filepath.Base(path) == flowerConfigFile {
 		dir = filepath.Dir(path)
 	}
-	text, err := config.ReadFile(filepath.Join(dir, "pyproject.toml"))
-	return dir, err == nil && bytes.Contains(text, []byte("[tool.flwr"))
+	if text, _ := config.ReadFile(path); dir != path && bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(flowerPythonModule)) {
+		return dir, false // the config of a trainer, beside the scripts that it was ported from
+	}
+	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py")
+}
+
+// isFlowerProject reports whether a folder itself holds a Flower project, and not only a subfolder of it.
+func isFlowerProject(dir string) bool {
+	text, _ := config.ReadFile(filepath.Join(dir, "pyproject.toml")) // the file may not exist
+	return bytes.Contains(text, []byte("[tool.flwr")) || hasFlowerScript(dir, "*.py")
+}
+
+func hasFlowerScript(dir, pattern string) bool {
+	names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
+	return slices.ContainsFunc(names, func(name string) bool { return startsFlowerServer(filepath.Join(dir, name)) })
+}
+
+func startsFlowerServer(script string) bool {
+	text, err := config.ReadFile(script)
+	return err == nil && bytes.Contains(text, []byte("flwr")) && flowerServerCall.Match(text)
 }
 
 // loadConfig is config.Load, which also accepts a Flower app.
 func loadConfig(path string, sets []string) (config.Config, error) {
-	if dir, found := findFlowerAppFolder(path); found {
-		cfg, _, err := loadFlowerAppConfig(dir, sets)
+	if _, found := findFlowerAppFolder(path); found {
+		cfg, _, err := loadFlowerAppConfig(path, sets, true)
 		return cfg, err
 	}
 	return config.Load(path, sets)
@@ -62,11 +86,20 @@ type flowerAppPlan struct {
 	ClientsEvaluate bool     `json:"clients_evaluate"`
 	Metrics         json.Raw `json:"metrics"`
 	RunConfig       json.Raw `json:"run_config"`
+
+	Address        string   `json:"address"` // the socket of the live ServerApp; empty if there is none
+	Selects        bool     `json:"selects"` // the app's own code chooses the clients that train
+	ClientsSource  string   `json:"clients_source"`
+	ClientCommands []string `json:"client_commands"` // the scripts that call start_client
+	GPUsPerClient  float64  `json:"gpus_per_client"`
+	GPUs           []string `json:"gpus"`
+	Notes          []string `json:"notes"` // what the app asks for, and weir does not do
 }
 
 // loadFlowerAppConfig returns the config of a Flower app: what the app means in Flower, then its
-// weir.yaml, then sets.
-func loadFlowerAppConfig(dir string, sets []string) (config.Config, *flowerAppPlan, error) {
+// weir.yaml, then sets. With isLive, the config is for a run on this machine.
+func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Config, _ *flowerAppPlan, _ error) {
+	dir, _ := findFlowerAppFolder(app)
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return config.Config{}, nil, err
@@ -75,6 +108,9 @@ func loadFlowerAppConfig(dir string, sets []string) (config.Config, *flowerAppPl
 	base := []string{
 		fmt.Sprintf("name=%q", filepath.Base(abs)), "problem.kind=program",
 		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), flowerPythonModule),
+	}
+	if strings.HasSuffix(app, ".py") {
+		base = append(base, fmt.Sprintf("problem.args.weir.server=[%q]", filepath.Base(app)))
 	}
 	// These are the user's settings alone. Any error in them occurs again in the final config.
 	user, userErr := config.LoadOver(base, path, sets)
@@ -86,20 +122,16 @@ func loadFlowerAppConfig(dir string, sets []string) (config.Config, *flowerAppPl
 	if slices.ContainsFunc([]string{"clients.count", "clients.durations", "clients.file"}, user.IsSet) {
 		clients = user.Clients.Count
 	}
-	plan, err := queryFlowerAppPlan(abs, trainer, clients)
+	plan, server, err := queryFlowerAppPlan(abs, trainer, flowerPlanRequest{trainer.Args, clients, user.Seed, isLive})
 	if err != nil {
 		return user, nil, console.Usagef("%s: %v", dir, err)
 	}
+	defer func() { parkFlowerServer(server, cfg) }()
 	base = append(base, plan.settings(user)...)
-	cfg, err := config.LoadOver(base, path, sets)
-	if err != nil {
+	if cfg, err = config.LoadOver(base, path, sets); err != nil {
 		return cfg, plan, err
 	}
-	// A round of Flower becomes as many versions as hold the same number of updates.
-	versions := 1
-	if size := aggregate.Quota(cfg.Aggregate.Policy); size > 0 {
-		versions = max(1, (cfg.InFlight()+size/2)/size)
-	}
+	versions := countVersionsPerRound(cfg)
 	base = append(base, fmt.Sprint("evaluate.every=", versions), fmt.Sprint("problem.args.weir.versions_per_round=", versions))
 	if !user.IsSet("stop.time") {
 		base = append(base, fmt.Sprint("stop.versions=", plan.Rounds*versions))
@@ -114,9 +146,7 @@ func (p *flowerAppPlan) settings(user config.Config) []string {
 	if !user.IsSet("clients.file") {
 		sets = append(sets, fmt.Sprint("clients.count=", p.Clients))
 	}
-	if !user.Selection.ChoosesAll() && user.Local.Pipeline == 0 {
-		sets = append(sets, fmt.Sprint("clients.concurrency=", p.Sampled))
-	}
+	sets = append(sets, p.processSettings(user)...)
 	if p.Float64 {
 		sets = append(sets, "problem.dtype=float64")
 	}
@@ -135,43 +165,63 @@ func (p *flowerAppPlan) settings(user config.Config) []string {
 			sets = append(sets, "aggregate.kind=fedavg")
 		}
 	}
-	if inRounds && user.Compress.Lossless() && !user.IsSet("aggregate.memory") {
+	isExact := inRounds && user.Compress.Lossless() && !user.IsSet("aggregate.memory")
+	if sampled := p.Sampled; !user.Selection.ChoosesAll() && user.Local.Pipeline == 0 {
+		if p.Selects && isExact && !user.IsSet("selection.kind") { // the clients that the app leaves out skip their rounds
+			sampled = p.Clients
+		}
+		sets = append(sets, fmt.Sprint("clients.concurrency=", sampled))
+	}
+	if isExact {
 		return append(sets, "aggregate.weights=samples", "aggregate.max_norm=0")
 	}
 	return append(sets, "problem.args.weir.exact=false")
 }
 
-// flowerPlanCache holds the plans by request, since a sweep loads the same app many times.
-var flowerPlanCache sync.Map
+// processSettings returns the config keys for the trainer processes.
+func (p *flowerAppPlan) processSettings(user config.Config) (sets []string) {
+	if p.Address != "" {
+		sets = append(sets, "problem.args.weir.live=true")
+	}
+	if len(p.ClientCommands) > 0 && !user.IsSet("problem.processes") { // such a script keeps its client's model in memory
+		sets = append(sets, "problem.isolate=true")
+	}
+	if devices := p.divideGPUs(); len(devices) > 0 && !user.IsSet("problem.devices") {
+		list, _ := json.Marshal(devices) //nolint:errcheck // texts always encode
+		sets = append(sets, "problem.devices="+string(list))
+	}
+	return sets
+}
 
-// queryFlowerAppPlan asks the Python package what an app needs. It takes as long as importing the
-// app.
-func queryFlowerAppPlan(dir string, trainer program.Config, clients int) (*flowerAppPlan, error) {
-	request, err := json.Marshal(map[string]any{"args": trainer.Args, "clients": clients})
-	if err != nil {
-		return nil, fmt.Errorf("problem.args: %w", err)
+// divideGPUs returns the devices of each trainer process, as Flower's simulation divides them.
+func (p *flowerAppPlan) divideGPUs() (devices []string) {
+	if p.GPUsPerClient <= 0 {
+		return nil
 	}
-	key := fmt.Sprint(dir, trainer.Command, string(request))
-	if known, ok := flowerPlanCache.Load(key); ok {
-		return known.(*flowerAppPlan), nil //nolint:errcheck // the map holds only plans
+	each := int(math.Ceil(p.GPUsPerClient))
+	for range min(max(1, int(1/p.GPUsPerClient+1e-9)), p.Clients) {
+		for first := 0; first+each <= len(p.GPUs) && len(devices) < p.Clients; first += each {
+			devices = append(devices, strings.Join(p.GPUs[first:first+each], ","))
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), flowerPlanTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, trainer.Command[0], slices.Concat(trainer.Command[1:], []string{"plan"})...)
-	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(request)
-	answer, err := cmd.Output()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
-		return nil, explainPlanFailure(string(exit.Stderr), trainer.Command[0])
+	return devices
+}
+
+// describe returns the lines that tell the user how weir has understood the app.
+func (p *flowerAppPlan) describe() []string {
+	lines := []string{fmt.Sprintf("Flower: %s, %s, %s (%s)", p.Strategy, words.Count(p.Rounds, "round"), words.Count(p.Clients, "client"),
+		p.ClientsSource)}
+	if len(p.ClientCommands) > 0 {
+		lines = append(lines, "Flower: the clients run "+words.ShortList(p.ClientCommands)+" (problem.args.weir.client)")
 	}
-	plan := &flowerAppPlan{}
-	if err == nil {
-		err = json.Unmarshal(answer, plan)
+	if p.GPUsPerClient > 0 {
+		lines = append(lines, fmt.Sprintf("Flower: with num-gpus %g, %s have room for %s at a time", p.GPUsPerClient,
+			words.Count(len(p.GPUs), "GPU"), words.Count(len(p.divideGPUs()), "client")))
 	}
-	if err != nil {
-		return nil, fmt.Errorf("a Flower app needs Python with the packages weir and flwr: %w", err)
+	for _, note := range p.Notes {
+		lines = append(lines, "warning: "+note)
 	}
-	flowerPlanCache.Store(key, plan)
-	return plan, nil
+	return lines
 }
 
 // explainPlanFailure returns the package's reason for refusing an app, or else the app's traceback.
@@ -204,6 +254,11 @@ func (j *folderRun) runFlowerPostTraining(ctx context.Context, term console.Term
 	if err != nil {
 		return err
 	}
+	if isLive, err := j.flowerServer.finish(ctx, dir, term.Err); err != nil {
+		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s", err, shellQuote(j.dir))
+	} else if isLive {
+		return nil
+	}
 	cmd := exec.CommandContext(ctx, trainer.Command[0], slices.Concat(trainer.Command[1:], []string{"finish", dir})...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(trainer.Folder), term.Err, term.Err
 	if err := cmd.Run(); err != nil {
@@ -227,27 +282,40 @@ func (j *folderRun) suggestFlowerNextCommand() string {
 		"      %[1]s --set compress.kind=topk    # compressed updates", j.rerunCommand, asynchronous)
 }
 
+// loadConfigForSites is loadConfig for a service, whose sites cannot reach a live ServerApp.
+func loadConfigForSites(path string, sets []string) (config.Config, error) {
+	if _, found := findFlowerAppFolder(path); found {
+		cfg, _, err := loadFlowerAppConfig(path, sets, false)
+		return cfg, err
+	}
+	return config.Load(path, sets)
+}
+
 // prepareAppForSites adapts the config of a Flower app to a service, if path names an app. It refuses, by the
 // strategy's name, an aggregation that the servers would have to run in Python.
-func prepareAppForSites(path string, sets []string, cfg *config.Config) error {
+func prepareAppForSites(term console.Terminal, path string, sets []string, cfg *config.Config) error {
 	dir, found := findFlowerAppFolder(path)
 	if !found {
 		return nil
 	}
 	if cfg.Combines() {
-		_, plan, err := loadFlowerAppConfig(dir, sets)
+		_, plan, err := loadFlowerAppConfig(path, sets, false)
 		if err != nil {
 			return err
 		}
 		return console.Usagef("%s: %s aggregates in Python, and the servers of a service run no user programs: use weir up, or "+
 			"replace it with --set aggregate.combine=sum and an outer.kind", dir, plan.Strategy)
 	}
+	flowerCopiesWarning.Do(func() { fmt.Fprintf(term.Err, "weir: %s\n", describeFlowerCopies("on a service")) })
 	if trainer, _ := cfg.Problem.Config.(program.Config); trainer.Command[0] == strings.Trim(localPythonCommand(), `"`) {
 		trainer.Command = slices.Concat([]string{"python3"}, trainer.Command[1:]) // this machine's path means nothing at a site
 		cfg.Problem.Config = trainer
 	}
 	return nil
 }
+
+// flowerCopiesWarning is given once, also for a grid of runs.
+var flowerCopiesWarning sync.Once
 
 // localPythonCommand returns, as a YAML value, the interpreter that belongs to this executable.
 func localPythonCommand() string {
@@ -262,7 +330,7 @@ func writeFlowerStarterConfig(term console.Terminal, dir string) error {
 	if _, err := os.Lstat(path); err == nil {
 		return console.Usagef("%s is there already, and stays as it is", path)
 	}
-	_, plan, err := loadFlowerAppConfig(dir, nil)
+	_, plan, err := loadFlowerAppConfig(dir, nil, true)
 	if err != nil {
 		return err
 	}

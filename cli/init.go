@@ -40,7 +40,7 @@ Example:
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
-	if dir, found := findFlowerAppFolder(c.Dir); found {
+	if dir, found := findFlowerAppFolder(c.Dir); found && isFlowerProject(dir) {
 		return writeFlowerStarterConfig(term, dir)
 	}
 	in := func(name string) string { return filepath.Join(c.Dir, name) }

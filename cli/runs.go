@@ -22,7 +22,6 @@ import (
 	"weir/ledger"
 	"weir/problem/waterfill"
 	"weir/record"
-	"weir/replica"
 	"weir/report"
 )
 
@@ -35,7 +34,8 @@ type folderRun struct {
 	folderLock   *dirlock.Folder // this process's lock on dir
 	runRecord    *record.Run
 	resumed      bool
-	inSweep      bool // the run is part of a sweep
+	inSweep      bool          // the run is part of a sweep
+	flowerServer *flowerServer // the live ServerApp of a Flower app, or nil
 }
 
 // loadFinishedRun returns the folderRun for the record of a finished run.
@@ -160,7 +160,8 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	switch {
 	case by == ledger.StoppedAfterEvaluation:
 		next = "to train, start a new run without evaluate.only"
-	case by == "diverged" || by == replica.StoppedByBudget || record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
+	case by == "diverged" || by == ledger.StoppedByBudget || by == ledger.StoppedByScripts ||
+		record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)

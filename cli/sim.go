@@ -64,6 +64,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	printWarnings(term, j.cfg)
 	p := newProgressDisplay(term.Err, j.cfg, c.Quiet)
 	p.printPolicy(j.cfg)
+	defer func() { j.flowerServer.close() }()
 	live := newLiveReportPage(j.runRecord, p)
 	loaded, result, err := j.simulate(ctx, simulate.Options{
 		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.printLine},
@@ -104,15 +105,31 @@ func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.dir, "trainers"), opt.Warn
 	opt.Rows, opt.Sync, opt.Keep = j.runRecord, j.runRecord.Sync, j.runRecord.Keep
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
+	var loaded *record.Loaded
+	var finish error
+	app := flowerRun{isResumed: j.resumed, isSimulated: true, print: opt.Machine.Print}
+	if opt.Warn != nil && !j.inSweep {
+		app.notify = func(line string) { opt.Warn(errors.New(line)) }
+	}
+	if j.flowerServer, finish = openFlowerServer(j.cfg, app); finish != nil {
+		return nil, simulate.Result{}, j.discardUnstartedRun(finish)
+	}
+	if opt.Machine.Env = j.flowerServer.environment(); j.inSweep { // a sweep skips the code after training
+		defer j.flowerServer.close()
+	}
+	opt.Export = filepath.Join(j.dir, record.ExportFolder)
+	opt.Ended = func(result simulate.Result, _ error) {
+		states := writeClientStates(j.dir, result.States) // must precede the summary, which marks the folder as complete
+		loaded, finish = report.Finish(j.runRecord, result.Summary, result.Model)
+		finish = cmp.Or(finish, states)
+	}
 	result, err := simulate.Run(ctx, j.cfg, opt)
 	if result.Summary.Kind == "" { // the run did not start or resume
 		return nil, result, j.discardUnstartedRun(err)
 	}
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
-	states := writeClientStates(j.dir, result.States) // must precede the summary, which marks the folder as complete
-	loaded, finish := report.Finish(j.runRecord, result.Summary, result.Model)
-	finish = cmp.Or(finish, states)
+	finish = cmp.Or(finish, record.CopyModelCompanions(j.dir))
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
 		if !failed {
 			err = finish

@@ -143,6 +143,11 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.Sim {
 		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
 	}
+	if _, isApp := findFlowerAppFolder(c.Config); isApp {
+		if *cfg, err = loadConfigForSites(c.Config, c.Set); err != nil {
+			return b, err
+		}
+	}
 	var members []service.MemberStatus
 	if err := l.Call(ctx, "/members", nil, &members); err != nil {
 		return b, refusalAsUsageError(err)
@@ -156,14 +161,14 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	}
 	if own := service.CountOwnDataSites(seats); own == len(seats) && own != cfg.Clients.Count {
 		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
-		if *cfg, err = loadConfig(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
+		if *cfg, err = loadConfigForSites(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
 	}
 	if err := c.loadConfigForSiteData(cfg, seats, members); err != nil {
 		return b, err
 	}
-	if err := prepareAppForSites(c.Config, c.Set, cfg); err != nil {
+	if err := prepareAppForSites(term, c.Config, c.Set, cfg); err != nil {
 		return b, err
 	}
 	if err := bundle.CheckRemoteConfig(cfg); err != nil {

@@ -91,7 +91,11 @@ type sweepRunSpec struct {
 func readSweep(path string) (sweepSpec, error) {
 	if dir, found := findFlowerAppFolder(path); found {
 		dir, err := filepath.Abs(dir)
-		return sweepSpec{Title: filepath.Base(dir), Seeds: 3, Target: math.NaN(), Runs: []sweepRunSpec{{Config: dir}}}, err
+		app := dir
+		if strings.HasSuffix(path, ".py") {
+			app = filepath.Join(dir, filepath.Base(path))
+		}
+		return sweepSpec{Title: filepath.Base(dir), Seeds: 3, Target: math.NaN(), Runs: []sweepRunSpec{{Config: app}}}, err
 	}
 	text, err := config.ReadFile(path)
 	if err != nil {

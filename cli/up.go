@@ -86,6 +86,14 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	p := newProgressDisplay(term.Err, r.cfg, c.Quiet)
 	p.printPolicy(r.cfg)
+	server, err := openFlowerServer(r.cfg, flowerRun{isResumed: c.Resume != "", print: p.printLine, notify: p.printNotice})
+	defer server.close()
+	if err != nil {
+		return err
+	}
+	if server != nil { // the nodes and workers inherit it
+		os.Setenv(flowerServerVariable, server.plan.Address) //nolint:errcheck // the name is valid
+	}
 	if !r.cluster.Finished {
 		err = r.cluster.Run(ctx, r.newObserver(p))
 	}
@@ -102,7 +110,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	j := &folderRun{
-		cfg: r.cfg, dir: r.dir, dataFlag: c.formatDataFlag(),
+		cfg: r.cfg, dir: r.dir, dataFlag: c.formatDataFlag(), flowerServer: server,
 		rerunCommand: formatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
 	}
 	if c.Resume != "" { // the stored config already includes the overrides

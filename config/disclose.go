@@ -19,7 +19,7 @@ func (c Config) Disclose(d *problem.Description) *problem.Description {
 		Samples: slices.Repeat([]int{1}, d.Clients()),
 	}
 	if c.Privacy.AllowsEvaluation() {
-		public.Measures = d.Measures
+		public.Measures, public.OpenMetrics = d.Measures, d.OpenMetrics
 	}
 	// Record-level privacy publishes the sizes that a trainer declares at its start. A size that comes
 	// with a round's report might count the items drawn, which are secret.

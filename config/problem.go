@@ -178,6 +178,9 @@ func (c Config) Fits(d *problem.Description) error {
 		return c.Fault("clients.count", "must be %d, the number of clients that the problem has data for", n)
 	}
 	for _, k := range []Setting{{"stop.target.metric", c.Stop.Target.Metric}, {"checkpoint.best", c.Checkpoint.Best}} {
+		if d.OpenMetrics { // the run's summary says if the metric was never reported
+			break
+		}
 		measured := slices.ContainsFunc(d.Measures, func(m problem.Measure) bool { return m.Name == k.Value })
 		if k.Value != "" && len(d.Measures) > 0 && !measured {
 			return c.Fault(k.Key, "%q: must be %s, which the trainer measures", k.Value, d.MeasureNames())

@@ -21,6 +21,9 @@ type failureTracker struct {
 	excludedProcesses map[uint32]string // by client that was excluded for oversized updates: its worker process
 	stopReason        string            // why the run must stop; empty if it can continue
 	stopProposed      bool              // the Stop command has been proposed
+
+	hasExhaustedClients bool   // a worker has reported any
+	flushedVersion      uint64 // the version for which the newest Flush command was proposed
 }
 
 // recordRoundResult records whether a client's round failed, and schedules a stop if all clients

@@ -20,6 +20,7 @@ type workerSession struct {
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
 	exhaustedClients          []uint32      // from Hello.Exhausted
+	lacksFinalModel           bool          // from Hello.LacksFinalModel
 	problemDigest             string        // from Hello.Problem
 	fastestStepNanos          float64       // from Hello.Step
 	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown

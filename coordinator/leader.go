@@ -72,6 +72,7 @@ type leader[T vec.Float] struct {
 	// These fields are shared with other goroutines.
 	clientHosts        clientHosts  // written only by the leader loop
 	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
+	finalDownloads     finalDownloads
 	proposer           *batchProposer
 	bufferQuota        *bufferQuota
 }
@@ -307,6 +308,7 @@ func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error 
 // runLoopIteration runs one iteration of the leader's work: it notifies workers of decisions and
 // proposes all entries that are ready. It returns the delay until the next iteration is due.
 func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error) {
+	l.updateFinalDownloads()
 	l.notifyWorkers()
 	var sealed bool
 	l.withLockedState(func(s *replica.State[T]) { sealed = s.Waits() })
@@ -326,6 +328,9 @@ func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error)
 		return 0, err
 	}
 	if err := l.stopIfAllClientsFail(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.resolveExhaustion(ctx); err != nil {
 		return 0, err
 	}
 	if err := l.proposeFinishIfDone(ctx); err != nil {
@@ -379,7 +384,8 @@ func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 	var evaluated, canFinish bool
 	l.withLockedState(func(s *replica.State[T]) {
 		evaluated = s.Problem == nil || l.n.evalQueue.isEvaluatedLocked(s.Model.Newest().Number)
-		canFinish = s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator())
+		canFinish = s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator()) &&
+			!l.finalDownloads.arePending.Load()
 	})
 	if canFinish && !evaluated {
 		l.n.log.Warn("skipping the final evaluation: no workers are left")

@@ -55,6 +55,9 @@ func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
 		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
 		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
 	}
+	if l := n.leader.Load(); l != nil && b.Stopped != "" && l.finalDownloads.arePending.Load() {
+		b.Evaluating = true
+	}
 	if best, ok := n.state.Best(); ok {
 		b.Best = best.Version + 1
 	}

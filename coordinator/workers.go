@@ -184,6 +184,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
 	w.nanosSinceJoin.Store(h.Joined)
+	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
+		s.Frozen = state.Problem.FrozenDigest
+	}
 	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader

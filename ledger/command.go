@@ -22,11 +22,18 @@ const (
 	Measure
 	Stop
 	Retire
+	Flush // commits the open window as version Command.Seq, although it is not full
+)
+
+// The stop reasons of a run in which no client can train any more.
+const (
+	StoppedByBudget  = "budget"   // the clients have used their privacy budgets
+	StoppedByScripts = "finished" // their programs have reached their last steps
 )
 
 var kindNames = [...]string{
 	Register: "register", Start: "start", Admit: "admit", Leave: "leave", Tick: "tick", Measure: "measure",
-	Stop: "stop", Retire: "retire",
+	Stop: "stop", Retire: "retire", Flush: "flush",
 }
 
 func (k Kind) String() string {
@@ -126,7 +133,7 @@ func DecodeCommand(b []byte) (Command, []byte, error) {
 	if r.Failed {
 		return Command{}, nil, fmt.Errorf("%w: truncated after %d bytes", ErrCommand, len(b))
 	}
-	if c.Kind < Register || c.Kind > Retire || c.Fault > lastReason {
+	if c.Kind < Register || c.Kind > Flush || c.Fault > lastReason {
 		return Command{}, nil, fmt.Errorf("%w: unknown command type or refusal reason (type %v, reason %v)", ErrCommand, c.Kind, c.Fault)
 	}
 	return c, r.Rest, nil

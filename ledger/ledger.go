@@ -134,6 +134,8 @@ func (l *Ledger) Apply(c Command) *Decision {
 		l.retireClient(c)
 	case Tick:
 		l.tick(d, c.Time)
+	case Flush:
+		l.flushWindow(d, c)
 	case Measure:
 		l.checkStopTarget(d, c.Value)
 	case Stop:

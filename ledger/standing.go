@@ -71,6 +71,11 @@ func (l *Ledger) CanAdvanceByTime() bool {
 	return l.Due() != aggregate.Never && (len(l.windowUpdates) > 0 || l.config.Stop.Time > 0)
 }
 
+// WillCommitByTime reports whether the open window has updates, and a deadline that commits them.
+func (l *Ledger) WillCommitByTime() bool {
+	return len(l.windowUpdates) > 0 && l.windowDeadline() != aggregate.Never
+}
+
 // Clients returns the number of clients that ever registered.
 func (l *Ledger) Clients() int { return len(l.clients) }
 

@@ -127,6 +127,14 @@ func (l *Ledger) tick(d *Decision, now int64) {
 	}
 }
 
+// flushWindow commits a window that the remaining clients cannot fill.
+func (l *Ledger) flushWindow(d *Decision, c Command) {
+	if c.Seq == l.version+1 && len(l.windowUpdates) > 0 && !l.trySealWindow(sealedWhenFull, c.Time) {
+		l.windowCount++
+		l.commitWindow(d, c.Time)
+	}
+}
+
 // commitWindow commits the open window and opens the next.
 func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.version++

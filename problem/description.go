@@ -3,6 +3,7 @@ package problem
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -22,6 +23,8 @@ type Description struct {
 	// Saved maps a tensor to its names in the model file, if these differ from its own name. Names
 	// after the first are aliases of the same tensor, as with tied weights.
 	Saved map[string][]string `json:",omitzero"`
+	// Order lists the tensors in the model's own order, if statistics had to move to the end of the vector.
+	Order []string `json:",omitzero"`
 	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
 	HFConfig string `json:",omitzero"`
 	Samples  []int  // sample count per client; the client's weight p_i is Samples[i] over the sum
@@ -47,6 +50,14 @@ type Description struct {
 	StartDigest  string   `json:",omitzero"`
 	StartLoaded  []string `json:"-"` // tensors in the problem.start file that the trainer loaded itself
 	StartMissing []string `json:"-"` // frozen tensors of the trainer that the file lacks
+
+	// OpenMetrics is true if evaluations may also return metrics that Measures lacks. Measures may
+	// then differ between machines.
+	OpenMetrics bool `json:",omitzero"`
+	// FrozenDigest identifies the model's frozen parameters, or is empty. A difference is only warned of.
+	FrozenDigest string `json:",omitzero"`
+	// WantsFinalModel is true if the problem's programs get the run's result: see Finish.
+	WantsFinalModel bool `json:"-"`
 
 	Warnings []string `json:",omitzero"` // for the run's summary
 }
@@ -254,8 +265,12 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings = "", "", nil
-	shared.Unweighted = false               // equal weights are the same problem, whether declared or assumed
-	shared.Saved, shared.HFConfig = nil, "" // the form of the model file does not affect training
+	shared.Unweighted = false                                  // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.Order, shared.HFConfig = nil, nil, "" // the form of the model file does not affect training
+	shared.FrozenDigest, shared.OpenMetrics = "", false
+	if d.OpenMetrics {
+		shared.Measures = nil
+	}
 	if d.Private {
 		shared.Samples = nil
 	}
@@ -269,6 +284,15 @@ func (d *Description) hashJSON() string {
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])
+}
+
+// CompareFrozen returns a warning if d's frozen parameters differ from those with the given digest.
+func (d *Description) CompareFrozen(digest string) error {
+	if d.FrozenDigest == "" || digest == "" || d.FrozenDigest == digest {
+		return nil
+	}
+	return errors.New("warning: frozen parameters differ between the trainers, which therefore train different models: " +
+		"load them from the same file everywhere, or build them from the run's seed")
 }
 
 // Difference explains how d differs from the run's description. It returns "" if they match.
@@ -301,7 +325,8 @@ func (d *Description) Difference(run *Description) string {
 	if !reflect.DeepEqual(d.Preprocessing, run.Preprocessing) {
 		return "the local data differs from the run's in feature statistics, columns or class labels"
 	}
-	if d.SizedLater != run.SizedLater || !private && !slices.Equal(d.Samples, run.Samples) || !slices.Equal(d.Measures, run.Measures) {
+	if d.SizedLater != run.SizedLater || !private && !slices.Equal(d.Samples, run.Samples) ||
+		!(d.OpenMetrics && run.OpenMetrics) && !slices.Equal(d.Measures, run.Measures) {
 		return "the local clients or declared metrics differ from the run's"
 	}
 	return ""

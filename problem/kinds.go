@@ -109,6 +109,8 @@ type Machine struct {
 	Processes int
 	// Devices overrides the configured GPUs of the trainers on this machine, unless nil.
 	Devices []string
+	// Env holds variables, as NAME=VALUE, that trainers get in addition to those of this process.
+	Env []string
 	// Wrap is a command prefix for every trainer on this machine, such as a sandbox.
 	Wrap []string
 	// Attached holds the file descriptors of a socket and of shared memory, if a trainer started

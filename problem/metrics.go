@@ -112,17 +112,14 @@ func LargerIsBetter(metric string) bool {
 
 // LargerIsBetter reports whether a metric of the problem is to be maximised.
 func (d *Description) LargerIsBetter(metric string) bool {
-	if d != nil {
-		for _, m := range d.Measures {
-			if m.Name == metric {
-				return m.Larger
-			}
-		}
+	if m, isKnown := d.findMeasure(metric); isKnown {
+		return m.Larger
 	}
 	return LargerIsBetter(metric)
 }
 
 // IsNeutral reports whether a metric of the problem is better in neither direction.
 func (d *Description) IsNeutral(metric string) bool {
-	return d != nil && slices.ContainsFunc(d.Measures, func(m Measure) bool { return m.Name == metric && m.Neutral })
+	m, _ := d.findMeasure(metric)
+	return m.Neutral
 }

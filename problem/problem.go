@@ -93,6 +93,9 @@ type Report struct {
 	// it was requested (Local.Overlap); otherwise 0.
 	TrainingTime int64 `json:"-"`
 
+	// IsLast is true if the client's program has no steps left after this round.
+	IsLast bool `json:"-"`
+
 	// Unmeasured is true if the trainer reported no loss; Loss is then 0.
 	Unmeasured bool `json:",omitzero"`
 }

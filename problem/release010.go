@@ -7,5 +7,6 @@ func (d *Description) FirstDigest() string {
 	legacy := *d
 	legacy.Unweighted, legacy.Private, legacy.Content = false, false, ""
 	legacy.Saved, legacy.HFConfig, legacy.Warnings = nil, "", nil
+	legacy.FrozenDigest, legacy.Order = "", nil
 	return legacy.hashJSON()
 }

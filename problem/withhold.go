@@ -11,7 +11,7 @@ const maxPrivateNorm2 = 1e30
 // update that is not finite by zeros, because a failed round would change the schedule, and reports
 // whether it did.
 func Withhold[T Float](r *Report, delta []T) (zeroed bool) {
-	*r = Report{Unmeasured: true, State: r.State, TrainingTime: r.TrainingTime}
+	*r = Report{Unmeasured: true, State: r.State, TrainingTime: r.TrainingTime, IsLast: r.IsLast}
 	if zeroed = !(vec.Norm2(delta) <= maxPrivateNorm2); zeroed {
 		clear(delta)
 	}

@@ -55,8 +55,8 @@ type Beat struct {
 	Node    string
 	Term    uint64
 	Stopped string // why the run ended, or empty
-	// Evaluating is set while a worker evaluates the final model of a stopped run. The other
-	// workers stay connected in case that worker fails.
+	// Evaluating is set while a worker evaluates or downloads the final model of a stopped run. The
+	// other workers stay connected in case that worker fails.
 	Evaluating bool `json:",omitzero"`
 	// Listening is set while a new run checks whether another run of its name uses the same NATS.
 	// Only nodes use it.
@@ -92,8 +92,11 @@ type Hello struct {
 	Clock    Exchange `json:",omitzero"` // clock sample from the previous heartbeat and its reply
 	OwnSizes bool     `json:",omitzero"` // the clients have their own data, whose sizes the run's problem does not know
 	Leaving  bool     // the worker is shutting down: the leader must not wait for its clients
-	// Exhausted lists the clients in [From, Until) that have left because their privacy budget is used up.
+	// Exhausted lists the clients in [From, Until) that have left because their privacy budget is used up,
+	// or because their scripts have reached their last steps.
 	Exhausted []uint32 `json:",omitzero"`
+	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.
+	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
 	Table *problem.TableSummary `json:",omitzero"`
 }
@@ -141,6 +144,8 @@ type Sync struct {
 	Task    Task  `json:",omitzero"`
 	Clients []Note
 	Rules   ledger.Rules `json:",omitzero"` // the semantics version that the worker must follow
+	// Frozen is the FrozenDigest of the run's problem.
+	Frozen string `json:",omitzero"`
 	// Schema answers Hello.Table; it is nil until the sites have agreed.
 	Schema *problem.Schema `json:",omitzero"`
 }

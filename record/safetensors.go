@@ -30,6 +30,7 @@ type Model struct {
 	X64     []float64        // the parameters of a float64 model
 
 	Saved         map[string][]string    // names under which tensors are saved; see problem.Description
+	Order         []string               // see problem.Description
 	HFConfig      string                 // see problem.Description
 	Preprocessing *problem.Preprocessing // nil if the inputs need no preprocessing
 
@@ -74,6 +75,13 @@ func (m *Model) save(path string, write func(string, func(io.Writer) error) erro
 	maps.Copy(metadata, extra)
 	if m.HFConfig != "" {
 		metadata[modelConfigKey] = m.HFConfig
+	}
+	if len(m.Order) > 0 {
+		text, err := json.Marshal(m.Order)
+		if err != nil {
+			return err
+		}
+		metadata["order"] = string(text)
 	}
 	if m.Preprocessing != nil {
 		text, err := json.Marshal(m.Preprocessing)

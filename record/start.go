@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ func loadTensors[T vec.Float](d *problem.Description, x []T, m *safetensors.Mode
 	}
 	remaining := maps.Clone(m.Tensors)
 	for _, t := range wanted {
-		names := d.SavedAs(t.Name)
+		names := addLibraryNames(d.SavedAs(t.Name))
 		i := slices.IndexFunc(names, func(name string) bool { return m.Tensors[name].File != "" })
 		if i < 0 {
 			return nil, missingTensorError(names[0], m)
@@ -81,6 +82,19 @@ func loadTensors[T vec.Float](d *problem.Description, x []T, m *safetensors.Mode
 		delete(remaining, name)
 	}
 	return slices.Sorted(maps.Keys(remaining)), nil
+}
+
+// What a library's save_pretrained removes from a tensor's name: the name of PEFT's only adapter, and
+// the place of the transformer within a model of sentence-transformers.
+var namePartsOfLibraries = regexp.MustCompile(`\.modules_to_save\.default|\.default\b|^0\.(auto_)?model\.`)
+
+// addLibraryNames returns a tensor's names, followed by those in a file that its library has written.
+func addLibraryNames(names []string) []string {
+	all := slices.Clone(names)
+	for _, name := range names {
+		all = append(all, namePartsOfLibraries.ReplaceAllString(name, ""))
+	}
+	return all
 }
 
 // missingTensorError returns the error for a model file that lacks one of the problem's tensors.

@@ -198,7 +198,7 @@ func (r *Run[T]) Saved(x []T) record.Model {
 	var m record.Model
 	if r.Problem != nil {
 		m.Tensors, m.Saved, m.Preprocessing = r.Problem.Tensors, r.Problem.Saved, r.Problem.Preprocessing
-		m.HFConfig = r.Problem.HFConfig
+		m.HFConfig, m.Order = r.Problem.HFConfig, r.Problem.Order
 	}
 	switch x := any(x).(type) {
 	case []float32:

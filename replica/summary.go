@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -117,17 +118,28 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 			r.worseThanInitialWarning(s),
 		), r.solePredictionWarning(s))
 	}
+	all = append(all, r.unknownMetricWarning())
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
 // declaredMetrics returns the names of the metrics that the problem declares.
 func (r *Run[T]) declaredMetrics() (names []string) {
-	if r.Problem != nil {
-		for _, m := range r.Problem.Measures {
-			names = append(names, m.Name)
+	if r.Problem == nil {
+		return nil
+	}
+	return r.Problem.RankMetrics(slices.Collect(maps.Keys(r.Journal.Metrics)))
+}
+
+// unknownMetricWarning returns a warning if the config names a metric that a problem with open metrics
+// never reported, or "".
+func (r *Run[T]) unknownMetricWarning() string {
+	for _, name := range []string{r.config.Stop.Target.Metric, r.config.Checkpoint.Best} {
+		if r.Problem != nil && r.Problem.OpenMetrics && name != "" && r.Journal.Metrics[name] == nil {
+			return fmt.Sprintf("the config names the metric %s, which no evaluation reported: the run has %s", name,
+				cmp.Or(strings.Join(r.declaredMetrics(), ", "), "none"))
 		}
 	}
-	return names
+	return ""
 }
 
 func compareClocksByMachine(a, b protocol.Clock) int {

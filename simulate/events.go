@@ -10,7 +10,7 @@ const (
 	eventUpdateArrived         // the update reaches the coordinator
 	eventModelRequested        // the coordinator sends a client the newest version
 	eventRoundAwaited          // the ledger asks a pipelined client for its next round
-	eventBudgetUsed            // a client was assigned a round that its privacy budget does not cover
+	eventExhausted             // a client was assigned a round beyond its last
 )
 
 type event struct {

@@ -3,30 +3,50 @@ package simulate
 import (
 	"weir/internal/roster"
 	"weir/ledger"
-	"weir/replica"
 )
 
-func (r *run[T]) isBeyondBudget(a ledger.Assignment) bool {
+// A client is exhausted if it has used its privacy budget, or if its script has reached its last step.
+
+// isBeyondLastRound reports whether an assigned round never begins, because its client is exhausted.
+func (r *run[T]) isBeyondLastRound(a ledger.Assignment) bool {
+	if last, isFinished := r.counters.LastRounds[a.Client]; isFinished {
+		return a.Seq > last
+	}
 	s, isSample := r.config.Privacy.Sample()
 	return isSample && roster.IsBeyondBudget(a.Seq, s.Rounds)
 }
 
-// isExhausted reports whether a client has been assigned a round beyond its budget.
+// isExhausted reports whether a client has been assigned a round beyond its last.
 func (r *run[T]) isExhausted(id uint32) bool {
-	return r.isBeyondBudget(ledger.Assignment{Seq: r.replica.Ledger.Standing(id).Seq})
+	return r.isBeyondLastRound(ledger.Assignment{Client: id, Seq: r.replica.Ledger.Standing(id).Seq})
 }
 
-// hasExhaustedClient reports whether any client is exhausted.
-func (r *run[T]) hasExhaustedClient() bool {
-	for id := range uint32(len(r.flights)) {
-		if r.isExhausted(id) {
-			return true
-		}
+// recordLastRound notes the last round of a client's script.
+func (t *tally) recordLastRound(client uint32, seq uint64) {
+	if t.LastRounds == nil { // gob does not restore an empty map
+		t.LastRounds = map[uint32]uint64{}
 	}
-	return false
+	t.LastRounds[client] = seq
 }
 
-// removeExhaustedClient lets a client without budget leave, and stops the run if no other can train.
+// dropEmptyRound ends a round for which the client's script had no step left.
+func (r *run[T]) dropEmptyRound(id uint32) error {
+	var f *flight[T]
+	if r.pipelines == nil {
+		f = r.flights[id]
+		r.releaseFlight(f)
+	} else {
+		p := r.pipelines[id]
+		f, p.activeRound, p.Working = p.activeRound, nil, 0
+		r.replica.Model.Release(f.Base)
+	}
+	if r.counters.recordLastRound(id, f.seq-1); !r.isExhausted(id) { // an earlier update is still on its way
+		return nil
+	}
+	return r.removeExhaustedClient(id)
+}
+
+// removeExhaustedClient lets an exhausted client leave.
 func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if !r.replica.Ledger.Standing(client).Present {
 		return nil
@@ -34,8 +54,16 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if err := r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: client}); err != nil {
 		return err
 	}
-	if r.replica.Ledger.Stopped() != "" || r.roster.CanAnyTrain(r.replica.Ledger, r.isExhausted) {
-		return nil
+	_, err := r.resolveExhaustion()
+	return err
+}
+
+// resolveExhaustion carries out what the roster decides for a run that cannot go on without its
+// exhausted clients, and reports whether there was anything to do.
+func (r *run[T]) resolveExhaustion() (bool, error) {
+	c, isNeeded := r.roster.ResolveExhaustion(r.replica.Ledger, r.isExhausted, r.config.Privacy)
+	if c.Time = r.now; !isNeeded {
+		return false, nil
 	}
-	return r.applyAndExecute(ledger.Command{Kind: ledger.Stop, Time: r.now, Why: replica.StoppedByBudget})
+	return true, r.applyAndExecute(c)
 }

@@ -104,6 +104,9 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 	if p.currentVersion == nil || p.Paced && p.currentVersion.Number < p.MinBase(p.Newest()+1) {
 		return
 	}
+	if last, isFinished := r.counters.LastRounds[id]; isFinished && p.Newest() >= last {
+		return
+	}
 	seq, ok := p.Begin()
 	if !ok {
 		return

@@ -242,6 +242,13 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		}
 		r.counters.Events++
 		var err error
+		if len(r.events) == 0 {
+			if isResolved, err := r.resolveExhaustion(); err != nil {
+				return err
+			} else if isResolved {
+				continue
+			}
+		}
 		isStalled := len(r.events) == 0 && !r.replica.Ledger.CanAdvanceByTime()
 		switch due := r.replica.Ledger.Due(); {
 		case len(r.events) > 0 && r.events[0].Time <= due:
@@ -250,9 +257,9 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 			if err = r.handleEvent(e); errors.Is(err, context.Canceled) { // requeue the event for a resumed run
 				r.events.push(e)
 				r.counters.Events--
+			} else if errors.Is(err, problem.ErrClientFinished) {
+				err = r.dropEmptyRound(e.Client)
 			}
-		case isStalled && r.hasExhaustedClient(): // the others are too few for a version
-			err = r.applyAndExecute(ledger.Command{Kind: ledger.Stop, Time: r.now, Why: replica.StoppedByBudget})
 		case isStalled:
 			err = r.stalledError()
 		default:
@@ -325,7 +332,7 @@ func (r *run[T]) handleEvent(e event) error {
 		}
 		r.events.push(event{r.fleet.Through(e.Client, r.now, r.now+max(1, int64(away))), eventReconnect, e.Client})
 		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
-	case eventBudgetUsed:
+	case eventExhausted:
 		return r.removeExhaustedClient(e.Client)
 	case eventReconnect:
 		return r.applyAndExecute(r.registerCommand(e.Client))
@@ -383,6 +390,9 @@ func (r *run[T]) collectResult(f *flight[T]) error {
 		f.update.Copy(nil)
 		f.report = problem.Report{Unmeasured: true}
 		return nil
+	}
+	if f.report.IsLast {
+		r.counters.recordLastRound(f.client, f.seq)
 	}
 	if f.report.State != nil || r.clientStates != nil {
 		return r.storeClientState(f.client, f.report.State)
@@ -498,14 +508,14 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		}
 	}
 	for _, a := range d.Cancel {
-		if !r.isBeyondBudget(a) {
+		if !r.isBeyondLastRound(a) {
 			r.cancelRound(a.Client)
 		}
 	}
 	for _, a := range d.Assign {
 		switch {
-		case r.isBeyondBudget(a):
-			r.events.push(event{r.now, eventBudgetUsed, a.Client})
+		case r.isBeyondLastRound(a):
+			r.events.push(event{r.now, eventExhausted, a.Client})
 		case r.pipelines != nil:
 			r.awaitRound(a)
 		default:

@@ -37,7 +37,12 @@ type Options struct {
 	// seeds, but share the problem, its data and the initial model.
 	Draw uint64
 	Sync func() error // flushes recorded rows to disk before a checkpoint refers to them; may be nil
-	Warn func(error)  // receives non-fatal errors, such as a failed checkpoint or spill write; may be nil
+	// Ended receives what Run is going to return, before the trainers get the final model and end, which
+	// may take minutes. It may be nil, and is not called for a run that did not start.
+	Ended func(Result, error)
+	// Export is the folder in which a trainer saves the final model in its library's format; may be empty.
+	Export string
+	Warn   func(error) // receives non-fatal errors, such as a failed checkpoint or spill write; may be nil
 
 	resumeFrom          *checkpointReader                                     // the open checkpoint, if Resume is set
 	tamperUpdate        func(client uint32, seq uint64, update []byte) []byte // test hook: replaces an update in transit
@@ -114,5 +119,15 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		cfg.Seed = fleet.Redraw(cfg.Seed, opt.Draw)
 	}
 	result, err := runProblem(ctx, cfg, opt, p)
+	if opt.Ended != nil && result.Summary.Kind != "" {
+		opt.Ended(result, err)
+	}
+	if err == nil {
+		x, isFloat32 := any(result.Model.X32).([]T)
+		if !isFloat32 {
+			x = any(result.Model.X64).([]T)
+		}
+		problem.Finish(ctx, p, problem.Ending[T]{Version: result.Summary.Versions, X: x, Export: opt.Export})
+	}
 	return result, errors.Join(err, problem.Close(p))
 }

@@ -13,7 +13,8 @@ type tally struct {
 	Events    uint64   // number of events handled, including ticks
 	Published []uint64 // per version: cumulative size in bytes of all published frames
 
-	TrainingEnds map[uint32]int64 // with local.overlap, by client: when its last round's training ends
+	LastRounds   map[uint32]uint64 // by client whose script has ended: its last round
+	TrainingEnds map[uint32]int64  // with local.overlap, by client: when its last round's training ends
 }
 
 func (t *tally) recordTrainingEnd(client uint32, at int64) {

@@ -22,6 +22,9 @@ type Config struct {
 	Print     func(string)  // receives each line that the program prints, in addition to the log; may be nil
 	Warn      func(error)   // receives warnings, such as of rounds that seem to hang; may be nil
 
+	// ExitTimeout is how long a program may run after it has the final model; 0 is DefaultExitTimeout.
+	ExitTimeout time.Duration
+
 	// Isolate gives each client its own process, and overrides Processes. The process starts with
 	// the client's first round, or at once if it must report the size of the client's data.
 	Isolate bool
@@ -64,7 +67,15 @@ func (c *Config) environment(number int) []string {
 		env = append(env, fmt.Sprint(name, "=", c.threadCount()))
 	}
 	if n := len(c.Devices); n > 0 {
-		env = append(env, visibleDevicesVar+"="+c.Devices[number%n])
+		env = append(env, visibleDevicesVar+"="+c.Devices[c.positionOf(number)%n])
 	}
 	return append(env, c.Env...)
+}
+
+// positionOf returns the index of a process among those on this machine.
+func (c *Config) positionOf(number int) int {
+	if i := slices.Index(c.Hosted, uint32(number)); c.Isolate && i >= 0 {
+		return i
+	}
+	return number
 }

@@ -21,6 +21,7 @@ type modelDescription struct {
 	Dim     int                 `json:"dim"`
 	Tensors []tensor            `json:"tensors"`
 	Saved   map[string][]string `json:"saved"` // each tensor's names in the saved model file
+	Order   []string            `json:"order"` // see problem.Description
 	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
 	HFConfig string       `json:"hf_config"`
 	Samples  sampleCounts `json:"samples"`
@@ -35,6 +36,10 @@ type modelDescription struct {
 	Unweighted bool          `json:"unweighted"`
 	Metrics    []metricSpec  `json:"metrics"`
 	Start      warmStartInfo `json:"start"`
+	// OpenMetrics, Frozen and Finishes are OpenMetrics, FrozenDigest and WantsFinalModel of problem.Description.
+	OpenMetrics bool   `json:"open_metrics"`
+	Frozen      string `json:"frozen"`
+	Finishes    bool   `json:"finishes"`
 	// Privacy repeats that field of welcome if the program will follow the privacy plan.
 	Privacy string `json:"privacy"`
 }
@@ -114,8 +119,9 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	if len(d.Tensors) == 0 {
 		return nil, errors.New("it has no tensors")
 	}
-	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, HFConfig: d.HFConfig}
+	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, Order: d.Order, HFConfig: d.HFConfig}
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
+	p.OpenMetrics, p.FrozenDigest, p.WantsFinalModel = d.OpenMetrics, problem.Brief(d.Frozen), d.Finishes
 	switch {
 	case d.Own < 0:
 		return nil, fmt.Errorf("own is %d: the number of samples must be at least 1", d.Own)

@@ -1,8 +1,10 @@
 package trainer
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,6 +55,36 @@ func (c *Config) resolveDevices() error {
 	}
 	c.Devices = resolved
 	return nil
+}
+
+// launchers are the words by which a command is known to start several ranks.
+var launchers = []string{"torchrun", "torch.distributed.run", "torch.distributed.launch", "accelerate", "srun", "mpirun", "mpiexec"}
+
+// DivideDevices returns the value of CUDA_VISIBLE_DEVICES for each of a machine's jobs, and the number of
+// devices that none gets. Only a launcher gets several, since a plain script that saw them might
+// multiply its batch size, as Hugging Face's Trainer does.
+func DivideDevices(devices, command []string, jobs int) (shares []string, unused int) {
+	hasRanks := slices.ContainsFunc(command, func(word string) bool { return slices.Contains(launchers, filepath.Base(word)) })
+	n, each := len(devices), 1
+	if hasRanks {
+		each = max(1, n/jobs) // equal shares, since every job has the same command
+	}
+	for job := range jobs {
+		first := job * each % n
+		shares = append(shares, strings.Join(devices[first:first+each], ","))
+	}
+	return shares, max(0, n-jobs*each)
+}
+
+// divideDevices gives each isolated client its share of the devices.
+func (c *Config) divideDevices(clients int) {
+	if !c.Isolate || len(c.Devices) == 0 {
+		return
+	}
+	var unused int
+	if c.Devices, unused = DivideDevices(c.Devices, c.Command, cmp.Or(len(c.Hosted), clients)); unused > 0 && c.Warn != nil {
+		c.Warn(fmt.Errorf(`problem.devices: no client gets %d of the GPUs: to give a script several, list them as one entry, such as "0,1"`, unused))
+	}
 }
 
 // gpuMemoryDefaults makes JAX and TensorFlow allocate GPU memory on demand. By default the first

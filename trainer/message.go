@@ -42,18 +42,20 @@ type describeMessage struct {
 
 // response is a program's answer to a request. Op determines which fields are set.
 type response struct {
-	Op      string             `json:"op"`
-	Slot    int                `json:"slot"`
-	Loss    float64            `json:"loss"` // unmeasuredLoss if the message has no loss
-	RMS     float64            `json:"rms"`
-	Samples int                `json:"samples"`
-	Steps   int                `json:"steps"`
-	Own     int                `json:"own"` // the client's size, if the description has sized_later
-	ESS     float64            `json:"ess"`
-	Seconds float64            `json:"seconds"` // training time, with local.overlap
-	State   int64              `json:"state"`   // length of the client state that follows the message
-	Metrics map[string]float64 `json:"metrics"`
-	Warning string             `json:"warning"` // a warning to show to the user
+	Op       string             `json:"op"`
+	Slot     int                `json:"slot"`
+	Loss     float64            `json:"loss"` // unmeasuredLoss if the message has no loss
+	RMS      float64            `json:"rms"`
+	Samples  int                `json:"samples"`
+	Steps    int                `json:"steps"`
+	Own      int                `json:"own"` // the client's size, if the description has sized_later
+	ESS      float64            `json:"ess"`
+	Seconds  float64            `json:"seconds"` // training time, with local.overlap
+	Last     bool               `json:"last"`    // the program has no steps left for this client
+	State    int64              `json:"state"`   // length of the client state that follows the message
+	Metrics  map[string]float64 `json:"metrics"`
+	Warning  string             `json:"warning"`  // a warning to show to the user
+	Warnings []string           `json:"warnings"` // the same, in the last response of a program
 	reportedError
 
 	// With privacy.kind: sample, the steps that followed the plan, and the size of the data set.
@@ -91,7 +93,7 @@ type memoryMessage struct {
 	Cancel []int `json:"cancel,omitempty"`
 }
 
-// request is a message about a slot: start, work, evaluate, validate or combine.
+// request is a message about a slot: start, work, evaluate, validate, combine or finish.
 type request struct {
 	Op      string       `json:"op"`
 	Slot    int          `json:"slot"`
@@ -104,11 +106,12 @@ type request struct {
 	LR      float64      `json:"lr,omitzero"`
 	State   int          `json:"state"` // length of the client state that follows the message
 	Updates *updateBatch `json:"updates,omitempty"`
+	Export  string       `json:"export,omitempty"` // see problem.Ending
 	Retain  []string     `json:"retain,omitempty"` // see keptFiles.retained
 
 	Privacy *problem.PrivateSGD `json:"privacy,omitempty"`
 
-	isForClient bool // an evaluate request that stands in for the validate of Client
+	isForClient bool // only the process of Client may answer an evaluate or a finish
 }
 
 // describeWork names the requested work, for messages.
@@ -134,7 +137,7 @@ type stopMessage struct {
 
 // responseOps maps the op of each request to the op of its response.
 var responseOps = map[string]string{
-	"start": "started", "work": "done", "evaluate": "measured", "validate": "validated", "combine": "combined",
+	"start": "started", "work": "done", "evaluate": "measured", "validate": "validated", "combine": "combined", "finish": "finished",
 }
 
 // readMessage reads one length-prefixed JSON message into v.

@@ -29,6 +29,8 @@ type pool struct {
 	firstReportedDatasetSizes sync.Map    // by client: the size that its first report stated
 	usesEvaluateForValidation atomic.Bool // the program has no validate, so evaluate measures a client's own data
 
+	hasOpenMetrics atomic.Bool // a process evaluates, although it may declare no metric
+
 	mu                   sync.Mutex
 	stateChanged         *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
 	sessions             []*session // one for each running process
@@ -201,7 +203,9 @@ func (p *pool) beginRequest(s *session, slot *slot, op string) (median time.Dura
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	slot.pendingOp, slot.requestSeq, slot.startedAt = op, s.requestsSent, time.Now()
-	slot.watchdog = s.startWatchdog(p.config.Timeout*time.Duration(s.busySlots), "has not answered for")
+	if op != "finish" { // Config.ExitTimeout limits that
+		slot.watchdog = s.startWatchdog(p.config.Timeout*time.Duration(s.busySlots), "has not answered for")
+	}
 	s.requestsSent++
 	return p.medianRoundTime
 }

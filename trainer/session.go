@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -45,6 +46,8 @@ type session struct {
 	slotCount                int // the number of slots that have memory
 
 	wantsStatistics bool // the updates to aggregate include statistics
+
+	hasFinalModel atomic.Bool // the process is not restarted after its exit
 
 	writer          messageWriter
 	activeSlotUsers sync.WaitGroup // the callers that may be using the slots
@@ -103,6 +106,8 @@ func (s *session) readMessages() {
 	}
 	if programErr := new(Error); errors.As(err, &programErr) {
 		s.setKillReason(programErr)
+	} else if s.hasFinalModel.Load() && s.cmd != nil { // Finish limits the wait
+		<-s.exited
 	} else if s.cmd != nil {
 		select {
 		case <-s.exited:
@@ -236,9 +241,15 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}
+	if err := p.CompareFrozen(s.pool.description.FrozenDigest); err != nil {
+		s.pool.warnOnce("frozen", "%w", err)
+	}
 	validates := s.pool.run.MustValidate
 	if d.Validates != nil {
 		validates = *d.Validates
+	}
+	if p.OpenMetrics && validates {
+		s.pool.hasOpenMetrics.Store(true)
 	}
 	s.pool.usesEvaluateForValidation.Store(s.pool.run.OwnData && !validates)
 	if err := s.pool.recordClientSamples(s.number, d.Own); err != nil {
@@ -331,8 +342,10 @@ func (s *session) dispatchResponses(in *bufio.Reader) error {
 				return err
 			}
 		}
-		if a.Warning != "" {
-			s.pool.relayWarning(a.Warning)
+		for _, warning := range append(a.Warnings, a.Warning) {
+			if warning != "" {
+				s.pool.relayWarning(warning)
+			}
 		}
 		s.pool.deliverResponse(s, a)
 	}
@@ -407,7 +420,7 @@ func (s *session) call(
 	_ = s.writer.writeAndRelease(ctx, s.conn, message, vector, state)
 	if r.Op == "work" && median > 0 {
 		defer stopTimer(s.pool.startSlowRoundWarning(r.Client, max(minSlowRoundTime, slowRoundMedianMultiplier*median)))
-	} else if r.Op != "start" {
+	} else if r.Op != "start" && r.Op != "finish" {
 		defer stopTimer(s.startSlowRequestWarning(r.describeWork(), slot))
 	}
 	select {

@@ -20,6 +20,9 @@ func (p *pool) superviseProcess(number int) {
 	defer runtime.UnlockOSThread()
 	for failures := 0; ; {
 		s, exitErr := p.runProcess(number)
+		if s != nil && s.hasFinalModel.Load() {
+			return
+		}
 		if s != nil && s.ready {
 			failures = 0
 		} else {

@@ -3,6 +3,7 @@ package trainer
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"runtime"
 	"slices"
@@ -65,6 +66,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	if err := c.resolveDevices(); err != nil {
 		return nil, err
 	}
+	c.divideDevices(r.Clients)
 	if c.Isolate {
 		c.Processes = r.Clients
 	}
@@ -181,6 +183,9 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	}
 	p.addPrivacyPlan(&m)
 	err := p.callWithRetry(ctx, m, r.State, fillWith(x), func(slot []byte, a *response) error {
+		if a.Last && a.Steps == 0 {
+			return problem.ErrClientFinished
+		}
 		if err := p.acceptPrivateResponse(a); err != nil {
 			return err
 		}
@@ -198,7 +203,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			p.warnOnce("ess", "staleness.kind: ess: client %d reports no effective sample size, so its update is not discounted: "+
 				"report ess, or choose another kind", r.Client)
 		}
-		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state}
+		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state, IsLast: a.Last}
 		if p.SizedLater {
 			if report.Size = a.Own; a.Own < 1 {
 				return newProtocolError("reports the size %d for client %d after a round: must be at least 1", a.Own, r.Client)
@@ -280,7 +285,7 @@ func (p *Pool[T]) Validate(ctx context.Context, v problem.Validation, x []T) (pr
 }
 
 func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x []T) (metrics problem.Metrics, samples int, err error) {
-	if len(p.Measures) == 0 {
+	if len(p.Measures) == 0 && !p.hasOpenMetrics.Load() {
 		return nil, 0, nil
 	}
 	err = p.callWithRetry(ctx, r, state, fillWith(x), func(_ []byte, a *response) error {
@@ -293,6 +298,9 @@ func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x
 	return metrics, samples, p.toFailure(err)
 }
 
+// maxOpenMetrics limits the metrics of an evaluation that need not be declared.
+const maxOpenMetrics = 256
+
 // orderMetrics returns the measured metrics in the order of the description. It omits a metric that
 // the data cannot provide: one that is missing, or NaN although the loss is finite. NaN values of a
 // diverged model, whose loss is not finite, are kept.
@@ -300,15 +308,19 @@ func (p *Pool[T]) orderMetrics(values map[string]float64) (problem.Metrics, erro
 	loss, lossIsFinite := values["loss"]
 	lossIsFinite = lossIsFinite && !math.IsNaN(loss) && !math.IsInf(loss, 0)
 	metrics, missing := problem.Metrics{}, []string{}
-	for _, m := range p.Measures {
-		v, has := values[m.Name]
-		if !has {
-			missing = append(missing, m.Name)
-		} else if !lossIsFinite || !math.IsNaN(v) {
-			metrics = append(metrics, problem.Metric{Name: m.Name, Value: v})
+	for _, name := range p.RankMetrics(slices.Collect(maps.Keys(values))) {
+		v, has := values[name]
+		switch {
+		case !has:
+			missing = append(missing, name)
+		case !problem.MetricName.MatchString(name) || len(metrics) == maxOpenMetrics && p.OpenMetrics:
+			p.warnOnce("metrics", "the metric %q is not recorded: a run has at most %d, named with letters, digits and _",
+				problem.Brief(name), maxOpenMetrics)
+		case !lossIsFinite || !math.IsNaN(v):
+			metrics = append(metrics, problem.Metric{Name: name, Value: v})
 		}
 	}
-	if others := len(values) - len(p.Measures) + len(missing); others > 0 && len(missing) > 0 {
+	if others := len(values) - len(p.Measures) + len(missing); others > 0 && len(missing) > 0 && !p.OpenMetrics {
 		return nil, newProtocolError("did not report its declared metric %s, but reported an undeclared one", missing[0])
 	}
 	return metrics, nil

@@ -19,7 +19,7 @@ type hostedClient[T vec.Float] struct {
 	syncedWithLeader      bool   // a Sync has reported the client's state
 	seqAtHeartbeat        uint64 // the value of Seq when the last heartbeat was sent
 	hasLeft               bool   // the client has left the run because the worker is draining, or isExhausted
-	isExhausted           bool   // the privacy budget pays for no further round
+	isExhausted           bool   // the privacy budget pays for no further round, or the script has ended
 
 	round                  *activeRound[T]
 	isEncodingUpdate       bool      // the pool owns the feedback memory

@@ -122,7 +122,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		Newest: w.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
 		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.reportsOwnDatasetSizes,
 		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
-		Rules: ledger.NewestRules,
+		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(),
 	}
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.configDigest, build.Version()
@@ -215,6 +215,9 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
 	w.runFastestStepNanos = g.answer.Step
+	if err := w.description.CompareFrozen(g.answer.Frozen); err != nil {
+		w.frozenWarning.Do(func() { w.trainerLog.Warn(err.Error()) })
+	}
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
 		if err := w.handleClientNote(n, &g.sentAt); err != nil {
@@ -231,7 +234,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.missingClientCount = missing
 		w.Log.Info("waiting for the clients of other workers", zap.Int("missing", missing))
 	}
-	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating // the responses carried every client's final outcomes
+	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating && !w.lacksFinalModel() // the responses carried every client's final outcomes
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -57,7 +59,8 @@ type worker[T vec.Float] struct {
 	missingClientCount  int           // number of clients that the run waits for before it starts
 	joinedAt            time.Time     // zero until the leader admits the worker
 	finished            bool          // the run has stopped, and all outcomes are known or no longer awaited
-	warnedSlowMachine   bool          // the warning that this machine is slower than the emulated one was logged
+	frozenWarning       sync.Once
+	warnedSlowMachine   bool // the warning that this machine is slower than the emulated one was logged
 
 	currentTask  protocol.Task // the latest task from the leader
 	taskResults  chan taskResult[T]
@@ -158,8 +161,8 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
 		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.configYAML,
-		keepUndoState: cfg.Run.Staleness.Cutoff > 0,
-		log:           cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
+		keepUndoState: cfg.Run.Staleness.Cutoff > 0, hasScripts: local.WantsFinalModel,
+		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
@@ -195,6 +198,7 @@ func (w *worker[T]) restoreClients() error {
 	if w.folder, err = registerProcess(w.Dir, cmp.Or(w.processID, newProcessID())); err != nil {
 		return err
 	}
+	os.Remove(filepath.Join(w.Dir, endingFile)) //nolint:errcheck // only a killed worker leaves it
 	if w.folder.Run != "" {
 		w.subjects = w.Subjects.WithRun(w.folder.Run)
 	}
@@ -242,7 +246,9 @@ func (w *worker[T]) run(ctx context.Context) error {
 		return err
 	}
 	w.leaveRun()
-	return errors.Join(err, w.saveClients())
+	err = errors.Join(err, w.saveClients())
+	w.finishTrainers(ctx)
+	return err
 }
 
 // subscribe subscribes to the leader's messages.
@@ -483,6 +489,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		w.expediteHeartbeat()
 	}
 	w.prefetchVersion(b.Version)
+	w.requestFinalModel()
 }
 
 // handleClientNote handles the leader's notification about a client. If the note is part of a

@@ -52,6 +52,7 @@ type trainingPool[T vec.Float] struct {
 	dir           string
 	configYAML    string // the run's config
 	keepUndoState bool   // rounds may be cancelled, so keep the client's previous state
+	hasScripts    bool   // clients may finish before the run does
 	policy        SitePolicy
 	privacy       privacy.Config
 	payer         *roundPayer
@@ -86,9 +87,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 			t.predict(start)
 			x = start
 		}
-		if t.err = p.payer.pay(t.ctx, t.client, t.seq); t.err == nil {
-			t.report, t.err = operator.Work(t.ctx, t.plan.Round, x, delta)
-		}
+		t.report, t.err = p.runRound(t, operator, x, delta)
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil {
 			t.err = p.applyEgressRules(t, delta)

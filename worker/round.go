@@ -13,6 +13,7 @@ import (
 	"weir/fleet"
 	"weir/ledger"
 	"weir/privacy/budget"
+	"weir/problem"
 	"weir/protocol"
 )
 
@@ -138,8 +139,8 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 // handleJobResult handles a job that the pool has finished training or encoding.
 func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
-	if errors.Is(t.err, budget.ErrExhausted) {
-		return w.dropUnpaidRound(c, t)
+	if errors.Is(t.err, budget.ErrExhausted) || errors.Is(t.err, problem.ErrClientFinished) {
+		return w.dropRoundOfExhaustedClient(c, t)
 	}
 	if c.Cancelled() && !c.isEncodingUpdate && !errors.Is(t.err, errSimulatedCrash) {
 		return w.discardRound(c, t)
@@ -230,6 +231,9 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.Made(t.update)
 	if !isVoid {
 		c.State = t.report.State
+	}
+	if t.report.IsLast {
+		w.markFinished(c)
 	}
 	c.lastBaseVersionPlusOne = t.base.Number + 1
 	c.hasUnsavedState = false

@@ -69,6 +69,9 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 		w.startDownloadIfNeeded()
 		return nil
 	}
+	if w.lastLeaderHeartbeat.Stopped != "" && w.wantsFinalModel() {
+		w.expediteHeartbeat() // the nodes wait for this download
+	}
 	w.startTask(w.currentTask)
 	waiting := w.awaitingModel
 	w.awaitingModel = nil

@@ -18,6 +18,7 @@ import (
 	"weir/internal/json"
 	"weir/internal/supervise"
 	"weir/record"
+	"weir/worker"
 )
 
 // Options describe a run on a local cluster.
@@ -103,6 +104,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 		dir := filepath.Join(c.Dir, "workers", w.ID)
 		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--emulate", "--drain", "0s"}, shared...)
 		args = append(args, trainerFlags(&c.Config, i, len(c.Layout.Workers))...)
+		args = append(args, scriptDeviceFlags(&c.Config, w.Clients)...)
 		group.Go(func() error { return c.supervisor.Run(workers, w.ID, workerNiceness, args...) })
 	}
 	watching, stopWatching := context.WithCancel(ctx)
@@ -114,9 +116,22 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 		defer stopWatching()
 		defer stopWorkers()
 		defer stopNodes()
-		return c.waitForNodes(ended, o.Notice)
+		err := c.waitForNodes(ended, o.Notice)
+		if err == nil {
+			c.waitForScripts(ctx)
+		}
+		return err
 	})
 	return group.Wait()
+}
+
+// waitForScripts waits for the workers whose scripts run the code after their loops.
+func (c *Cluster) waitForScripts(ctx context.Context) {
+	for _, w := range c.Layout.Workers {
+		for ctx.Err() == nil && worker.IsEnding(filepath.Join(c.Dir, "workers", w.ID)) && c.supervisor.PIDs()[w.ID] != 0 {
+			time.Sleep(statusPollInterval / 10)
+		}
+	}
 }
 
 // nodeExit is the final result of a node's process, after any restarts.

@@ -38,8 +38,11 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 		}
 	}
 	for _, w := range c.Layout.Workers {
+		if err := record.MoveExport(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+			return nil, err
+		}
 		if c.Config.Privacy.Enabled() { // the states are not protected, so they stay with their workers
-			break
+			continue
 		}
 		if err := record.MoveStates(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
 			return nil, err

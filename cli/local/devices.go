@@ -7,6 +7,7 @@ import (
 
 	"weir/config"
 	"weir/problem/program"
+	"weir/trainer"
 )
 
 // DefaultWorkerCount returns the number of workers that weir up starts without --workers.
@@ -39,12 +40,26 @@ func trainerFlags(cfg *config.Config, worker, workers int) (flags []string) {
 		first = worker * total / workers
 		flags = []string{"--processes", strconv.Itoa((worker+1)*total/workers - first)}
 	}
-	if len(p.Devices) == 0 || p.Isolate { // with isolation, the client's number selects the device
+	if len(p.Devices) == 0 || p.Isolate { // see scriptDeviceFlags
 		return flags
 	}
 	first %= len(p.Devices)
 	for _, device := range slices.Concat(p.Devices[first:], p.Devices[:first]) {
 		flags = append(flags, "--device="+device)
+	}
+	return flags
+}
+
+// scriptDeviceFlags returns the flags that give each isolated client of a worker its share of this
+// machine's GPUs.
+func scriptDeviceFlags(cfg *config.Config, clients config.ClientIDs) (flags []string) {
+	p, is := cfg.Problem.Config.(program.Config)
+	if !is || !p.Isolate || len(p.Devices) == 0 {
+		return nil
+	}
+	shares, _ := trainer.DivideDevices(p.Devices, p.Command, cfg.Clients.Count)
+	for client := range clients.All() {
+		flags = append(flags, "--device="+shares[client])
 	}
 	return flags
 }

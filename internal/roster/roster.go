@@ -1,12 +1,14 @@
 // Package roster decides which clients stay in a run, and whether the run can continue with them.
 // A client leaves if its rounds keep failing, if its updates keep exceeding aggregate.max_norm, or if
-// it has used its privacy budget. The package is pure: a simulation and a cluster's leader tell it
+// it is exhausted: it has used its privacy budget, or its script has ended. The package is pure:
+// a simulation and a cluster's leader tell it
 // what happened, and carry out what it decides.
 package roster
 
 import (
 	"weir/client"
 	"weir/ledger"
+	"weir/privacy"
 )
 
 // Roster holds the clients' recent offences. The zero value has none.
@@ -96,12 +98,34 @@ func (r *Roster) IsExcluded(id uint32) bool {
 // a round never begins, and its client leaves.
 func IsBeyondBudget(round uint64, paidRounds int) bool { return round > uint64(paidRounds) }
 
+// ResolveExhaustion returns the command that a run needs because of its exhausted clients, if it needs
+// one. A window that the others cannot fill is committed as it is, unless that would weaken privacy.
+// The run stops once no version can follow.
+func (r *Roster) ResolveExhaustion(state *ledger.Ledger, isExhausted func(id uint32) bool, p privacy.Config) (c ledger.Command, isNeeded bool) {
+	if state.Stopped() != "" || state.Sealed() || r.CanAnyTrain(state, isExhausted) {
+		return c, false
+	}
+	hasExhausted := false
+	for id := range uint32(state.Clients()) {
+		hasExhausted = hasExhausted || isExhausted(id)
+	}
+	switch _, isSample := p.Sample(); {
+	case !hasExhausted:
+		return c, false
+	case isSample:
+		return ledger.Command{Kind: ledger.Stop, Why: ledger.StoppedByBudget}, true
+	case state.Gathered() > 0 && !p.Enabled():
+		return ledger.Command{Kind: ledger.Flush, Seq: state.Version() + 1}, true
+	}
+	return ledger.Command{Kind: ledger.Stop, Why: ledger.StoppedByScripts}, true
+}
+
 // CanAnyTrain reports whether a run from which exhausted clients have left can go on. A client that
 // is merely absent may return, so the run waits for it.
 func (r *Roster) CanAnyTrain(state *ledger.Ledger, isExhausted func(id uint32) bool) bool {
 	// A present client that has no round is in a window that is not full, or it rests. Unless a deadline
 	// commits the window, the client waits for other clients.
-	canAdvance := !state.Started() || state.Sealed() || state.CanAdvanceByTime()
+	canAdvance := !state.Started() || state.Sealed() || state.WillCommitByTime()
 	for id := range uint32(state.Clients()) {
 		standing, isRetired := state.Standing(id), state.Samples(id) == 0
 		mayReturn := !standing.Present && !isExhausted(id) && !isRetired && !r.IsExcluded(id)

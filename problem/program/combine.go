@@ -39,7 +39,7 @@ func OpenCombiner[T vec.Float](
 	run.Model = trainer.ModelOf[T](p.Describe())
 	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: 1, Threads: 1, Retries: 1,
-		Timeout: time.Duration(c.Timeout), Print: r.Print, Warn: r.Warn, Env: trainerEnv(),
+		Timeout: time.Duration(c.Timeout), Print: r.Print, Warn: r.Warn, Env: append(trainerEnv(), r.Env...),
 	}
 	if r.Logs != "" {
 		trainerConfig.Logs = filepath.Join(r.Logs, "combine")

@@ -27,18 +27,20 @@ type Config struct {
 
 	Blocks bool `yaml:"blocks" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
 
-	Processes int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
-	Threads   int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes"`
-	Isolate   bool          `yaml:"isolate" doc:"process isolation: each client runs all its rounds in its own process; for scripts that call weir.join"`
-	Devices   []string      `yaml:"devices" doc:"GPUs, named as in CUDA_VISIBLE_DEVICES; assigned to the processes round-robin"`
-	Timeout   kind.Duration `yaml:"timeout" doc:"timeout of a round or evaluation, after which the process is considered hung and is replaced; 0 is no limit"`
-	Retries   int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung"`
+	Processes   int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
+	Threads     int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes"`
+	Isolate     bool          `yaml:"isolate" doc:"process isolation: each client runs all its rounds in its own process; for scripts that call weir.join"`
+	Devices     []string      `yaml:"devices" doc:"GPUs, named as in CUDA_VISIBLE_DEVICES; assigned to the processes round-robin, or divided among jobs of several ranks"`
+	Timeout     kind.Duration `yaml:"timeout" doc:"timeout of a round or evaluation, after which the process is considered hung and is replaced; 0 is no limit"`
+	ExitTimeout kind.Duration `yaml:"exit_timeout" before:"10m" doc:"timeout for the code after a script's loop, such as a test pass or saving the model; a script that takes longer is terminated"`
+	Retries     int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
-		Name: "program", Doc: "external trainer, written in any language", Default: Config{Folder: ".", DType: "float32", Retries: 3},
-		Uses: slices.Concat(problem.StepKeys, []string{"local.overlap"}),
+		Name: "program", Doc: "external trainer, written in any language",
+		Default: Config{Folder: ".", DType: "float32", Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
+		Uses:    slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }
 
@@ -108,7 +110,8 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
 		Timeout: time.Duration(c.Timeout), Retries: c.Retries, Logs: r.Logs, Print: r.Print, Warn: r.Warn,
-		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: trainerEnv(),
+		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: append(trainerEnv(), r.Env...),
+		ExitTimeout: time.Duration(c.ExitTimeout),
 	}
 	if trainerConfig.Threads == 0 && c.Processes == 0 && len(c.Devices) == 0 {
 		trainerConfig.Threads = 1 // results may depend on the thread count, so it must be equal in simulations and on all machines

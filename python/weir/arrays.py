@@ -50,6 +50,8 @@ class ArrayModel:
             ],
             trainer.dtype,
         )
+        if order != list(self._initial):
+            self.layout.order = list(self._initial)
 
     def slot(self, vector: NDArray[Any]) -> dict[str, NDArray[Any]]:
         """Returns the model's arrays as views of a vector in shared memory.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 import torch
@@ -91,6 +91,10 @@ class Module:
         )
         self.frozen.copy_initial_values(self.index)
 
+    def describe(self) -> dict[str, Any]:
+        """Returns the fields of the `describe` message that concern the unsynchronised tensors."""
+        return self.start_use | ({"frozen": self.frozen.digest} if self.frozen.digest else {})
+
     def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
         """Returns the model's tensors as views of a vector in shared memory.
 
@@ -127,6 +131,16 @@ class Module:
         self._save_initial_model()
         for bound, view in zip(self.travelling, slot, strict=True):
             self._write(bound, view)
+
+    def hold(self, slot: list[torch.Tensor]) -> Callable[[], None]:
+        """Loads the model from a slot that stays as it is, and returns a function that does so again.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
+        self.load(slot)
+        return lambda: self.load(slot)
 
     def move(self, slot: list[torch.Tensor]) -> None:
         """Makes the module train directly in the slot's memory, until the next `load` or `move`.

@@ -164,6 +164,15 @@ class Connection:
         """
         self._send(state, op="combined", slot=slot)
 
+    def send_finished(self, slot: int) -> None:
+        """Answers `finish`, and passes on the warnings that weir has not shown.
+
+        Args:
+            slot: Index of the slot.
+
+        """
+        self._send(op="finished", slot=slot, warnings=list(iter(take_warning, "")))
+
     def send_error(self, slot: int, error: BaseException) -> None:
         """Reports an error to weir, which decides whether the run continues.
 

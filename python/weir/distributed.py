@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -59,6 +60,23 @@ class DistributedModule(Module):
                     dist.broadcast(values, 0, self._ranks.group)
             local.copy_(values)
         self._loaded_samples = self._sample_replicas()
+
+    def hold(self, slot: list[torch.Tensor]) -> Callable[[], None]:
+        """Loads the model, and returns a function with which a rank does so again on its own.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+
+        """
+        self.load(slot)
+        shards = [tensor.to("cpu", copy=True) for tensor in self.local_tensors()]
+
+        def restore() -> None:
+            reshard(self.index.model)
+            for tensor, shard in zip(self.local_tensors(), shards, strict=True):
+                tensor.copy_(shard)
+
+        return restore
 
     def store(self, slot: list[torch.Tensor]) -> None:
         """Writes the trained model into rank 0's slot, which holds its starting point.

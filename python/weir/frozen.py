@@ -7,6 +7,7 @@ has gradients, or if the metrics depend on it.
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from typing import Any
 
@@ -14,6 +15,7 @@ import torch
 
 from weir.constants import Constants, is_in_state
 from weir.notices import UnsupportedError, warn
+from weir.parallel import to_local
 from weir.roles import is_quantised
 from weir.tensors import Bound, Index, Place
 from weir.unsaved import UnsavedState, explain_addition
@@ -46,6 +48,8 @@ class FrozenTensors:
         self._warned = False
         self.changed: dict[Bound, torch.Tensor] = {}
         """The initial values of the tensors that have changed."""
+        self.digest = ""
+        """Identifies the frozen parameters, which all clients should share; empty without any."""
         self.personal: set[str] = set()
         """The names of changed or added tensors that the trainer keeps in `client.state`."""
 
@@ -62,6 +66,8 @@ class FrozenTensors:
         # A saved buffer is frozen only because it cannot be averaged, so its changes are training.
         candidates = [b for b, p in places.items() if p.is_parameter or not p.is_saved]
         duplicates = self._constants.find_duplicates([b.own for b in self._trained])
+        shared = [b for b, p in places.items() if p.is_parameter and b not in duplicates]
+        self.digest = _digest_samples(shared)
         spare = _MAX_SPECULATIVE_COPY_BYTES
         for bound in sorted(candidates, key=lambda b: b.own.nbytes):
             if bound in duplicates or getattr(places[bound].owner, "max_norm", None) is not None:
@@ -150,6 +156,17 @@ class FrozenTensors:
         if not self._warned:
             self._warned = True
             warn(text)
+
+
+def _digest_samples(tensors: list[Bound]) -> str:
+    """Hashes the first values of tensors, which rank 0's shard has too, in the coarsest precision."""
+    digest = hashlib.sha256()
+    for bound in tensors:
+        values = to_local(bound.own)
+        if type(values) is torch.Tensor and values.is_floating_point() and not values.is_meta:
+            row = values[(0,) * (values.ndim - 1)] if values.numel() else values
+            digest.update(str(row.reshape(-1)[:16].to("cpu", torch.bfloat16).tolist()).encode())
+    return digest.hexdigest()[:16] if tensors else ""
 
 
 def _is_trained(tensor: torch.Tensor) -> bool:

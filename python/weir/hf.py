@@ -2,38 +2,47 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
+import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
+from weir import semantics
+from weir.callbacks import add_default_evaluation, should_finish
 from weir.cycle import Cycle
 from weir.joined import Joined, size
-from weir.notices import UnsupportedError
+from weir.notices import UnsupportedError, warn
 from weir.parallel import DEEPSPEED, SUPPORTED
 
 
 class Callback(transformers.TrainerCallback):
     """Exchanges the model of a `transformers.Trainer` with weir every few steps.
 
-    By default a client's weight is the size of its training set. The trainer must be configured for
-    more steps than the run needs.
+    By default a client's weight is the size of its training set, and the global model is evaluated on
+    the trainer's `eval_dataset`, with its `compute_metrics`. Training ends with the run or at the
+    trainer's last step. Either way `train` returns with the final global model.
 
     With `keep=[]`, which is the default under torchrun, accelerate and srun, the optimiser, the
     scheduler, the GradScaler, the step and the data position survive restarts.
     """
 
-    def __init__(self, run: Joined, **options: Any) -> None:
+    def __init__(self, run: Joined, *, finish: bool | None = None, **options: Any) -> None:
         """Creates the callback.
 
         Args:
             run: The result of `weir.join()`.
+            finish: Whether the end of `train` ends this client's part, as `Joined.finish` does. By
+                default it does, unless the script reads `run.over`. To train in stages, pass False.
             **options: Keyword arguments for `Joined.attach`.
 
         """
         self._run = run
+        self._finishes = finish
         self._options = options
         self._trainer: Any = None
         self._progress: _Progress | None = None
@@ -81,6 +90,16 @@ class Callback(transformers.TrainerCallback):
                 *([scaler] if scaler else []),
                 *keep,
             ]
+        options.setdefault("tokenizer", getattr(trainer, "processing_class", None))
+        if evaluate := options.get("evaluate"):
+            options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
+        has_data = trainer.eval_dataset is not None
+        add_default_evaluation(self._run, options, partial(_validate, trainer) if has_data else None)
+        if self._run._has_open_metrics and has_data and "metrics" not in options:
+            options["metrics"] = _declare_main_metric(args, trainer.eval_dataset)
+        self._run._exportable = model if hasattr(model, "save_pretrained") else None
+        if self._run._rules in semantics.WHOLE_TRAINING_STATE:
+            model = _add_loss_modules(model, getattr(trainer, "loss", None))
         self._run.attach(model, inner, **options)
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:
@@ -134,7 +153,85 @@ class Callback(transformers.TrainerCallback):
         if self._progress is not None:
             self._progress.end_step(control)
         self._run.step()
-        control.should_training_stop |= self._run.over
+        if control.should_training_stop and should_finish(self._run, self._finishes):
+            self._run._finish_training()  # before the trainer's last evaluation and checkpoint
+        control.should_training_stop |= self._run._ending.is_over
+
+    def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """Leaves the final global model in the trainer.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            **_: Further arguments, which are ignored.
+
+        """
+        if not (self._run._ending.is_over or should_finish(self._run, self._finishes)):
+            return
+        if args.load_best_model_at_end and state.best_model_checkpoint:
+            warn(
+                "load_best_model_at_end is not applied, since the trainer's checkpoints hold this "
+                "client's own model: it ends with the final global one. Set checkpoint.best instead"
+            )
+        self._run.finish()
+
+
+def _validate(trainer: transformers.Trainer) -> tuple[dict[str, Any], int]:
+    """Evaluates without `Trainer.evaluate`, whose logs and callbacks, such as early stopping, count."""
+    names = list(trainer.eval_dataset) if isinstance(trainer.eval_dataset, dict) else [None]
+    metrics, samples = {}, 0
+    for name in names:
+        output = trainer.evaluation_loop(
+            trainer.get_eval_dataloader(name),
+            description="Evaluation",
+            prediction_loss_only=True if trainer.compute_metrics is None else None,
+            metric_key_prefix="eval",
+        )
+        for key, value in output.metrics.items():
+            if not key.endswith("_time"):
+                metrics[(f"{name}_" if name else "") + key.removeprefix("eval_")] = value
+        samples += output.num_samples or 0
+    return metrics, samples
+
+
+def _declare_main_metric(args: Any, data: Any) -> dict[str, str]:
+    if args.metric_for_best_model:
+        name = re.sub(r"[^A-Za-z0-9_]", "_", args.metric_for_best_model.removeprefix("eval_"))
+        return {name: "up" if args.greater_is_better else "down"}
+    return {} if isinstance(data, dict) else {"loss": "down"}
+
+
+def _select_metrics(measured: Any, declared: Mapping[str, str] | None) -> Any:
+    """Accepts the result of `trainer.evaluate()`, whose names have a prefix, and which has more."""
+    names = declared or ["loss"]
+    if not isinstance(measured, Mapping) or "eval_runtime" not in measured:
+        return measured
+    return {name: measured.get(name, measured.get(f"eval_{name}")) for name in names}
+
+
+def _add_loss_modules(model: torch.nn.Module, loss: Any) -> torch.nn.Module:
+    """Returns the model together with what its loss trains, as sentence-transformers' losses do."""
+    if not isinstance(loss, torch.nn.Module):
+        loss = torch.nn.ModuleDict(loss if isinstance(loss, dict) else {})
+    known = {id(p) for p in model.parameters()}
+    if all(id(p) in known or not p.requires_grad for p in loss.parameters()):
+        return model
+
+    def select_own(module: torch.nn.Module) -> torch.nn.Module:
+        if not any(id(p) in known for p in module.parameters()):
+            return module
+        own = torch.nn.Module()
+        own._parameters.update({n: p for n, p in module._parameters.items() if id(p) not in known})
+        for name, child in module.named_children():
+            if any(id(p) not in known for p in child.parameters()):
+                own.add_module(name, select_own(child))
+        return own
+
+    together = torch.nn.Module()  # the model's tensors keep their names
+    together._parameters.update(model._parameters)
+    together._modules.update(model._modules, loss=select_own(loss))
+    return together
 
 
 class _Progress:

@@ -18,6 +18,7 @@ from weir.connection import (
     explain_error,
     stated_size,
 )
+from weir.ending import Ending, ExitStatus
 from weir.launch import (
     MEMORY,
     Launch,
@@ -75,8 +76,6 @@ class Joined:
     """`problem.args` of the config."""
     local: Mapping[str, Any]
     """The config's `local` section: `steps`, `lr` (the current scheduled learning rate), ..."""
-    over: bool = False
-    """Whether the run has finished. The script then has a few seconds to exit."""
 
     def __init__(
         self, wire: Wire | None, memory: int = MEMORY, launch: Launch | None = None
@@ -102,12 +101,16 @@ class Joined:
         self._work: dict[str, Any] = {}  # the message that began the round
         self._is_repeating_overlap = False  # that message waits for the overlapped steps
         self._steps_at_last_call: int | None = None  # of `step`
-        self._watchdog = Watchdog(lambda: self.over) if self._launch.has_launcher else None
+        self._ending = ending = Ending()
+        self._exit_status = ExitStatus()
+        self._has_failed = self._has_finished = self._has_open_metrics = False
+        self._exportable: Any = None
+        self._watchdog = Watchdog(lambda: ending.is_over) if self._launch.has_launcher else None
         sys.excepthook = self._report_exception
-        atexit.register(self._report_early_exit)
+        atexit.register(self._end_script)
         message = read_welcome() if wire is None else wire.receive()[0]
         if message["op"] == "stop":
-            self.over = True
+            ending.is_over = True
             sys.exit()
         if "client" not in message:
             raise RuntimeError("set problem.isolate: true, so that each client has a process")
@@ -123,6 +126,22 @@ class Joined:
         self._unread = UnreadKeys(message.get("changed") or ())
         self._unread.watch(self, is_round=True)
 
+    @property
+    def over(self) -> bool:
+        """Whether the run has finished. The model then holds the final global model.
+
+        Steps that the script takes before it reads this are undone. weir waits for the rest of the
+        script, for at most `problem.exit_timeout`.
+        """
+        self._ending.is_watched = True
+        if self._ending.is_over:
+            self._ending.release()
+        return self._ending.is_over
+
+    @over.setter
+    def over(self, is_over: bool) -> None:
+        self._ending.is_over = is_over
+
     def attach(
         self,
         model: Any,
@@ -135,6 +154,7 @@ class Joined:
         statistics: Sequence[str] = (),
         keep: Sequence[Any] | None = None,
         apply_schedule: bool | None = None,
+        tokenizer: Any = None,
     ) -> None:
         """Loads the global model into a torch model, now and after every `every` steps.
 
@@ -172,6 +192,8 @@ class Joined:
                 `step` after each iteration.
             apply_schedule: Whether weir multiplies the learning rates by `local.schedule`. By
                 default it does, unless the script sets them from `run.local["lr"]`.
+            tokenizer: A tokenizer or processor, to be exported with a model that has
+                `save_pretrained`.
 
         """
         import torch
@@ -196,10 +218,11 @@ class Joined:
             every=every, evaluate=bool(evaluate), keep=keep is not None, samples=callable(samples)
         )
         samples = samples if callable(samples) else self._ranks.broadcast(samples)
-        self._model, self._evaluate = model, evaluate
+        self._model, self._evaluate, self._tokenizer = model, evaluate, tokenizer
         self._count_samples = samples if callable(samples) else None
         self._weight = 1 if callable(samples) else samples or 1
-        self._metrics = (metrics or {"loss": "down"}) if evaluate else {}
+        default = {} if self._has_open_metrics else {"loss": "down"}
+        self._metrics = (metrics or default) if evaluate else {}
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
         self._module = self._bind_module(model, "float64" if double else "float32", statistics)
         if keep is not None:
@@ -219,16 +242,29 @@ class Joined:
             self._module.layout,
             self._metrics,
             samples=1,
-            validates=True,
+            validates=bool(evaluate) or not self._has_open_metrics,
             overlaps=True,
+            finishes=True,
+            **({"open_metrics": True} if self._has_open_metrics else {}),
             **own,
-            **self._module.start_use,
+            **self._module.describe(),
         )
         self._schedule = Schedule(self._local, apply_schedule, self._rules)
         self.local = self._schedule.local
         self._optimizers = Optimizers(self._module, self._schedule, self._after_iteration)
         self._optimizers.attach(optimizers[0])
+        self._optimizers.warn_of_outside_parameters(optimizers)
         self._wait_for_round()
+
+    def finish(self) -> None:
+        """Ends this client's training, and blocks until the model holds the final global model.
+
+        Call it on every rank, after a loop that has a length of its own, and before the model is
+        tested or saved. It sends the steps since the last round. The run ends when all clients have
+        finished, or at its stop condition.
+        """
+        self._finish_training()
+        self._ending.release()
 
     def step(self) -> None:
         """Ends an iteration of a script that has passed `keep` to `attach`.
@@ -272,9 +308,29 @@ class Joined:
         rms, ess = old.rms if rms is None else rms, old.ess if ess is None else ess
         self._report = Report(None, 0, 0, rms, ess, {**old.metrics, **metrics})
 
+    def _finish_training(self) -> None:
+        if self._module is None:
+            raise UnsupportedError("finish was called before attach")
+        if not self._ending.is_over and self._is_overlapping():
+            self._end_overlap()
+        if self._ending.is_over:
+            self._ending.restore()
+            return
+        self._has_finished = True
+        if self._optimizers.steps:
+            self._end_round()
+        else:
+            self._connection.send_report(self._slot, Report(None, 0), b"", last=True)
+        self._wait_for_round()
+
     def _attach_again(
         self, model: Any, optimizers: list[Any], evaluate: Any, keep: Sequence[Any] | None
     ) -> None:
+        if self._has_finished:
+            warn(
+                "finish: the script trains again after its part has ended, so this training is only "
+                "local. To train in stages, give the callback finish=False, and call run.finish()"
+            )
         self._module.continue_in(self._unwrap(model))
         self._model = model
         if evaluate and self._evaluate:
@@ -361,7 +417,9 @@ class Joined:
 
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
-        if self._kept is None:
+        if self._ending.is_over:
+            self._ending.undo_step()
+        elif self._kept is None:
             self._exchange_if_due()
         elif (
             self._steps_at_last_call is None
@@ -372,7 +430,7 @@ class Joined:
             )
 
     def _exchange_if_due(self) -> None:
-        if self.over:
+        if self._ending.is_over:
             return
         if self._is_overlapping():
             if self._optimizers.steps >= self._overlap.steps or self._is_cancelled():
@@ -396,6 +454,7 @@ class Joined:
     def _end_overlap(self) -> None:
         self._noise.check_round()
         self._rebind_tensors()
+        self._find_held_weights()
         self._overlap.end()
         if self._is_repeating_overlap:
             self._is_repeating_overlap = False
@@ -410,8 +469,9 @@ class Joined:
         self._rebind_tensors()
         self._module.verify()
         self._module.store(self._slots[self._slot])
+        self._find_held_weights()
         loss, samples = self._ranks.average_loss(*self._losses.summarize())
-        more: dict[str, Any] = {}
+        more: dict[str, Any] = {"last": True} if self._has_finished else {}
         if self._count_samples:
             more["own"] = self._weight = stated_size(self._count_samples())
         if self._overlap is not None and not self._is_cancelled():
@@ -423,6 +483,10 @@ class Joined:
             self._unread.end_round()
         report = self._report._replace(loss=loss, samples=samples, steps=self._optimizers.steps)
         self._connection.send_report(self._slot, report, state, **more)
+
+    def _find_held_weights(self) -> None:
+        if self._rules in semantics.WHOLE_TRAINING_STATE:
+            self._optimizers.held_weights.end_round(self._optimizers.list_active())
 
     def _save_kept(self) -> bytes:
         if others := self._optimizers.find_others(self._kept.objects):
@@ -459,18 +523,32 @@ class Joined:
             "validate": lambda m, _: connection.send_validation(
                 m["slot"], *self._measure(m["slot"])
             ),
-            "work": self._begin_round,
+            "work": self._decline_round if self._has_finished else self._begin_round,
+            "finish": self._load_final_model,
         }
         while True:
             message, state = self._ranks.broadcast(connection.receive())
             if message["op"] == "stop":
-                self.over = True
+                self._ending.is_over = True
                 return
             if message["op"] not in handlers:  # the error answers this request
                 self._slot = message.get("slot", 0)
             dispatch(handlers, message, state)
-            if message["op"] == "work":
+            if self._ending.is_over or (message["op"] == "work" and not self._has_finished):
                 return
+
+    def _decline_round(self, message: dict[str, Any], _: bytearray) -> None:
+        self._connection.send_report(message["slot"], Report(None, 0), b"", last=True)
+
+    def _load_final_model(self, message: dict[str, Any], _: bytearray) -> None:
+        from weir.pretrained import export_model, find_exportable
+
+        self._slot = message["slot"]
+        self._ending.hold(self._slot, self._module.hold(self._slots[self._slot]))
+        self._optimizers.held_weights.begin_round()
+        model = self._exportable or find_exportable(self._module.index.model)
+        if message.get("export") and model is not None:
+            export_model(model, self._tokenizer, message["export"], self._ranks.rank)
 
     def _map_memory(self, message: dict[str, Any], _: bytearray) -> None:
         self._slots: list[Any] = [[] for _ in message["slots"]]
@@ -514,6 +592,7 @@ class Joined:
         """Begins the round, or its rest after the overlap, from the version in the module."""
         if self._overlap is None or not self._overlap.carry_over():
             self._reset_round()
+        self._optimizers.held_weights.begin_round()
         self._seed_steps(int(self._work["seed"]), self._work.get("lr"))
 
     def _seed_steps(self, seed: int, lr: float | None) -> None:
@@ -531,8 +610,11 @@ class Joined:
         """Returns the metrics of the model in a slot and their weight; keeps train/eval modes."""
         import torch
 
+        if self._evaluate is None:  # another client has data to evaluate on
+            return {}, 0
+
         def evaluate() -> Any:
-            assert self._evaluate is not None  # weir only evaluates if metrics were declared
+            assert self._evaluate is not None
             measured = self._evaluate()
             self._rebind_tensors()
             return measured
@@ -553,7 +635,9 @@ class Joined:
         samples = None
         if isinstance(measured, tuple) and len(measured) == 2:
             measured, samples = measured[0], int(measured[1])
-        if not isinstance(measured, Mapping) or measured.keys() != self._metrics.keys():
+        if not isinstance(measured, Mapping) or not (
+            measured.keys() == self._metrics.keys() or self._has_open_metrics
+        ):
             raise ValueError(
                 f"evaluate returned {measured}: return a dict with {list(self._metrics)}"
             )
@@ -566,15 +650,37 @@ class Joined:
     ) -> None:
         """Runs when an exception ends the script."""
         self._report_error(error)
-        self.over = True  # for _report_early_exit
+        self._has_failed = True
         sys.__excepthook__(kind, error, stack)
 
-    def _report_early_exit(self) -> None:
+    def _end_script(self) -> None:
         """Runs at the end of the script."""
-        if not self.over:
-            self._report_error(
-                RuntimeError("the script has ended before the run: train until run.over")
+        if os.getpid() != self._pid:
+            return
+        if not (self._ending.is_over or self._has_failed):
+            self._finish_at_exit()
+        if self._ending.slot is not None:
+            self._ranks.wait_at_exit(self._has_failed)
+            if not self._has_failed:
+                self._connection.send_finished(self._ending.slot)
+
+    def _finish_at_exit(self) -> None:
+        """Ends the part of a script that has not called `finish`. It stays to evaluate."""
+        try:
+            if self._module is None or self._rules not in semantics.FINISHING_SCRIPTS:
+                raise RuntimeError("the script has ended before the run: train until run.over")
+            if not self._exit_status.is_success():
+                raise RuntimeError("the script has exited before the run: call run.finish() first")
+            if isinstance(self._ranks, Group) and find_process_group() is None:
+                raise UnsupportedError("finish: call run.finish() before destroy_process_group")
+            warn(
+                "finish: a script has ended before the run, so a model that it has saved or tested "
+                "is its own, and not the global one: call run.finish() after the training loop"
             )
+            self._finish_training()
+        except Exception as error:
+            self._report_error(error)
+            self._has_failed = True
 
     def _report_error(self, error: BaseException) -> None:
         """Tells weir why this process exits.

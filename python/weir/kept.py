@@ -71,7 +71,8 @@ class Kept:
             if not isinstance(keep, list | tuple):
                 raise UnsupportedError(f"keep is a {type(keep).__name__}: must be a list")
             self._others = [_require_state(item) for item in keep]
-        self.objects = optimizers + [x for x in self._others if not any(x is o for o in optimizers)]
+        others = [x for x in self._others if not any(x is o for o in optimizers)]
+        self.objects = optimizers + others
 
     def add(self, item: Any) -> None:
         """Keeps an object of this package too.
@@ -145,7 +146,7 @@ class Kept:
         content = {
             "ranks": self._ranks.count,
             "types": [type(x).__name__ for x in objects],
-            "states": _map_leaves([x.state_dict() for x in objects], _to_shard),
+            "states": _map_leaves([_read_state(x) for x in objects], _to_shard),
             "buffers": _map_leaves(self._module.unsynchronised_state(), _to_shard),
         }
         torch.save(content, file)
@@ -188,7 +189,9 @@ class Kept:
             )
         content = _map_leaves(content, self._from_shard)
         for item, saved in zip(objects, content["states"], strict=True):
-            item.load_state_dict(saved)
+            _find_shard(item).load_state_dict(saved)
+            if _find_shard(item) is not item:  # it passes its own settings on at every step
+                item._sync_param_groups(item.optim.param_groups, item.param_groups)
         for name, buffer in self._module.unsynchronised_state().items():
             if name in content["buffers"]:
                 buffer.copy_(content["buffers"][name])
@@ -317,3 +320,14 @@ def _sync_folders(*folders: Path) -> None:
                 os.fsync(descriptor)
             finally:
                 os.close(descriptor)
+
+
+def _find_shard(item: Any) -> Any:
+    """Returns this rank's part of a ZeroRedundancyOptimizer, which has no state of its own."""
+    return item.optim if type(item).__name__ == "ZeroRedundancyOptimizer" else item
+
+
+def _read_state(item: Any) -> Any:
+    if (shard := _find_shard(item)) is not item:  # a scheduler has changed the outer settings
+        item._sync_param_groups(item.param_groups, shard.param_groups)
+    return shard.state_dict()

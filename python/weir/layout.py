@@ -48,6 +48,8 @@ class Layout:
 
         """
         self._saved = saved or {}
+        self.order: list[str] = []
+        """The tensors' names in the model's own order, if the vector has another."""
         self._hf_config = hf_config
         self.dtype = np.dtype(dtype).newbyteorder("<")
         self.tensors: list[Tensor] = []
@@ -76,7 +78,7 @@ class Layout:
 
         """
         layout = cls.__new__(cls)
-        layout._saved, layout._hf_config = {}, ""
+        layout._saved, layout._hf_config, layout.order = {}, "", []
         layout.dtype = np.dtype(f"<f{model['float'] // 8}")
         layout.tensors = [
             Tensor(t["name"], tuple(t["shape"]), t["role"], t["at"]) for t in model["tensors"]
@@ -91,6 +93,7 @@ class Layout:
             "dim": self.dim,
             "tensors": [t._asdict() for t in self.tensors],
             "saved": self._saved,
+            **({"order": self.order} if self.order else {}),
             **({"hf_config": self._hf_config} if self._hf_config else {}),
         }
 

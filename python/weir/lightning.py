@@ -3,37 +3,44 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 import lightning
 import torch
 
+from weir.callbacks import add_default_evaluation, should_finish
 from weir.cycle import Cycle
 from weir.joined import Joined, size
 from weir.notices import UnsupportedError
 from weir.parallel import DEEPSPEED
+from weir.validation import count_samples, find_validation_data, replace_method, run_validation
 
 
 class Callback(lightning.Callback):
     """Exchanges the model of a `lightning.Trainer` with weir every few steps.
 
-    By default a client's weight is the size of its training set. The trainer must be configured for
-    more steps than the run needs.
+    By default a client's weight is the size of its training set, and the global model is evaluated by
+    the module's `validation_step`, on the validation data of `fit`. Training ends with the run or at
+    the trainer's last step. Either way `fit` returns with the final global model.
 
     With `keep=[]`, which is the default with several devices or a launcher, the optimisers, the
     schedulers, the GradScaler, the step and the data position survive restarts.
     """
 
-    def __init__(self, run: Joined, **options: Any) -> None:
+    def __init__(self, run: Joined, *, finish: bool | None = None, **options: Any) -> None:
         """Creates the callback.
 
         Args:
             run: The result of `weir.join()`.
+            finish: Whether the end of `fit` ends this client's part, as `Joined.finish` does. By
+                default it does, unless the script reads `run.over`. To train in stages, pass False.
             **options: Keyword arguments for `Joined.attach`.
 
         """
         self._run = run
+        self._finishes = finish
         self._options = options
         self._samples = 1
 
@@ -53,6 +60,11 @@ class Callback(lightning.Callback):
         if (keep := options.get("keep", self._run._default_keep)) is not None:
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
+        loaders = find_validation_data(trainer)
+        if evaluate := options.get("evaluate"):
+            options["evaluate"] = partial(_evaluate_within_fit, trainer, evaluate)
+        validate = None if loaders is None else partial(run_validation, trainer, loaders)
+        add_default_evaluation(self._run, options, validate)
         self._run.attach(pl_module, trainer.optimizers, **options)
 
     def on_train_batch_start(
@@ -67,7 +79,7 @@ class Callback(lightning.Callback):
             batch_idx: The index of the batch.
 
         """
-        self._samples = _batch_size(batch) or 1
+        self._samples = count_samples(batch) or 1
 
     def on_before_backward(self, trainer: Any, pl_module: Any, loss: Any) -> None:
         """Records the training loss, without gradient accumulation and loss scaling.
@@ -96,7 +108,39 @@ class Callback(lightning.Callback):
 
         """
         self._run.step()
-        trainer.should_stop |= self._run.over
+        is_last_epoch = trainer.current_epoch + 1 == trainer.max_epochs
+        is_last_step = trainer.global_step == trainer.max_steps
+        if (is_last_step or (is_last_epoch and trainer.is_last_batch)) and should_finish(
+            self._run, self._finishes
+        ):
+            self._run._finish_training()  # before the trainer's last validation and checkpoint
+        trainer.should_stop |= self._run._ending.is_over
+
+    def on_train_end(self, trainer: Any, pl_module: Any) -> None:
+        """Leaves the final global model in the module.
+
+        Args:
+            trainer: The Lightning trainer.
+            pl_module: The LightningModule being trained.
+
+        """
+        if self._run._ending.is_over or should_finish(self._run, self._finishes):
+            self._run.finish()
+
+
+def _evaluate_within_fit(trainer: Any, evaluate: Callable[[], Any]) -> Any:
+    """Calls a script's `evaluate`. Lightning's own `validate` would tear down the running `fit`."""
+
+    def validate(model: Any = None, dataloaders: Any = None, *_: Any, **options: Any) -> Any:
+        if (datamodule := options.get("datamodule")) is not None:
+            dataloaders = datamodule
+        if isinstance(dataloaders, lightning.LightningDataModule):
+            dataloaders = dataloaders.val_dataloader()
+        loaders = find_validation_data(trainer) if dataloaders is None else dataloaders
+        return [run_validation(trainer, loaders)[0]]
+
+    with replace_method(trainer, "validate", validate):
+        return evaluate()
 
 
 class _Progress:
@@ -165,13 +209,3 @@ class _Progress:
 def _set_counters(tracker: Any, started: int, completed: int) -> None:
     tracker.ready = tracker.started = started
     tracker.processed = tracker.completed = completed
-
-
-def _batch_size(batch: Any) -> int:
-    """Returns the length of a batch's first tensor, 0 if it has none."""
-    if isinstance(batch, torch.Tensor):
-        return len(batch) if batch.ndim else 1
-    parts = batch.values() if isinstance(batch, dict) else batch
-    if isinstance(parts, str) or not hasattr(parts, "__iter__"):
-        return 0
-    return next((n for n in map(_batch_size, parts) if n), 0)

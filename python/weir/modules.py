@@ -13,6 +13,7 @@ from weir import semantics
 from weir.arrays import read_statistics
 from weir.binding import Module, Values
 from weir.notices import warn
+from weir.pretrained import export_model, find_exportable
 from weir.seeds import seed_everything
 from weir.start import Stored
 from weir.tensors import Index, bare
@@ -66,7 +67,9 @@ class TorchModel:
         self._training = {path: training[m] for path, m in self._module.index.modules}
         self._cache_modules(self._module.index)
         self.layout = self._module.layout
-        self.start_use = self._module.start_use
+        self.description = self._module.describe()
+        if find_exportable(module) is not None:
+            self.description["finishes"] = True
         self.slot = self._module.slot
         self.start = self._module.start
 
@@ -131,6 +134,19 @@ class TorchModel:
         answer = self._measure(slot, buffers, validate, self._module.frozen.personal)
         self._module.verify(client.state)
         return answer
+
+    def export(self, slot: list[torch.Tensor], folder: str) -> None:
+        """Has the model's library save the model in the slot.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            folder: Where the files go.
+
+        """
+        self._module.load(slot)
+        self._module.restore({})
+        tokenizer = getattr(self._trainer, "tokenizer", None)
+        export_model(find_exportable(self._module.index.model), tokenizer, folder)
 
     def _drop_loss(self, report: Report, slot: list[torch.Tensor]) -> Report:
         """Returns the report without its loss if the model is sound, so that the update counts.

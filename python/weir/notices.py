@@ -15,6 +15,10 @@ class UnsupportedError(RuntimeError):
     """
 
 
+class ClientFinishedError(Exception):
+    """Raised in a round for a client that has nothing left to train. The client leaves the run."""
+
+
 def warn(text: str) -> None:
     """Writes a warning into the trainer's log, and has weir show it after this round.
 

@@ -15,6 +15,7 @@ from torch.optim.optimizer import (
 
 from weir import semantics
 from weir.binding import Module
+from weir.masters import HeldWeights
 from weir.notices import UnsupportedError, warn
 
 _MAX_WAIT_STEPS = 100  # steps to wait for an iteration's last optimiser, which may be discarded
@@ -45,6 +46,9 @@ class Optimizers:
         self._schedule = schedule
         self._stepped = stepped
         self._hook: Any = None
+        self._is_in_step = False  # of the attached optimiser, which may step inner ones
+        self.held_weights = HeldWeights()
+        """The weights that the optimisers hold themselves."""
         if module.follows:
             register_optimizer_step_pre_hook(self._before_step)
             register_optimizer_step_post_hook(self._after_other_step)
@@ -60,6 +64,7 @@ class Optimizers:
             self._hook.remove()
         self._hook = optimizer.register_step_post_hook(self._after_step)
         self._attached = self._last_optimizer = optimizer
+        self._is_in_step = False
         self._seen: weakref.WeakSet[Any] = weakref.WeakSet()
         held = {id(p) for p in _parameters(optimizer)}
         trained = [b for b in self._module.travelling if b.tensor.requires_grad]
@@ -73,6 +78,25 @@ class Optimizers:
         self._foreign_steps = 0
         self._schedule.note_rates(optimizer)
 
+    def warn_of_outside_parameters(self, optimizers: list[Any]) -> None:
+        """Names the parameters that are trained, but are not in the attached model.
+
+        Args:
+            optimizers: The torch optimisers.
+
+        """
+        trained = (p for optimizer in optimizers for p in _parameters(optimizer) if p.requires_grad)
+        if shapes := [tuple(p.shape) for p in trained if id(p) not in self._module.index.paths]:
+            warn(
+                f"attach: the optimiser trains {len(shapes)} parameters outside the model, such as "
+                f"one of the shape {shapes[0]}. They are neither averaged nor saved: to share them, "
+                "attach a module that holds them too"
+            )
+
+    def list_active(self) -> list[Any]:
+        """Returns the attached optimiser, and the others that have trained a part of the model."""
+        return [self._attached, *self.find_others([self._attached])]
+
     def find_others(self, known: list[Any]) -> list[Any]:
         """Returns the optimisers that have trained a part of the model, except for some.
 
@@ -83,13 +107,18 @@ class Optimizers:
         return [o for o in self._seen if not any(o is other for other in known)]
 
     def _before_step(self, optimizer: Any, *_: Any) -> None:
+        if optimizer is self._attached:
+            self._is_in_step = True
+        elif self._is_in_step and self._schedule.has_scaled(optimizer):
+            return
         if self._schedule.factor != 1 and (
             optimizer is self._attached or self._trains_model(optimizer)
         ):
             self._schedule.apply(optimizer)
 
     def _after_step(self, *_: Any) -> None:
-        self.steps += 1
+        self.steps, self._is_in_step = self.steps + 1, False
+        self.held_weights.record_step(self._attached)
         if not self._module.follows:
             self._stepped()
             return
@@ -98,7 +127,7 @@ class Optimizers:
         self._maybe_end_iteration(self._attached)
 
     def _after_other_step(self, optimizer: Any, *_: Any) -> None:
-        if optimizer is self._attached:
+        if optimizer is self._attached or self._is_in_step:
             return
         self._schedule.undo()
         if not self._trains_model(optimizer):
@@ -302,6 +331,16 @@ class Schedule:
                 "weir does not apply the schedule: state it with attach(apply_schedule=...)"
             )
         return False
+
+    def has_scaled(self, inner: Any) -> bool:
+        """Returns whether an optimiser has taken over the scaled rates of the one that steps it.
+
+        Args:
+            inner: The torch optimiser.
+
+        """
+        scaled = [group["lr"] for group, _ in self._unscaled.values()]
+        return all(group.get("lr") in scaled for group in inner.param_groups)
 
     def undo(self) -> None:
         """Restores the optimisers' own learning rates."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import math
 import sys
@@ -43,6 +44,14 @@ class Ranks:
         """
         return [value]
 
+    def wait_at_exit(self, has_failed: bool) -> None:
+        """Keeps rank 0, on which the others depend, running until all scripts have ended.
+
+        Args:
+            has_failed: Whether this rank's script has ended with an error.
+
+        """
+
     def require_equal(self, **options: object) -> None:
         """Refuses ranks that attach with different options: they would wait for each other forever.
 
@@ -82,7 +91,7 @@ class Ranks:
         parts = self.gather((metrics, samples))
         mean = {
             name: _weighted_mean(
-                (x, 1 if n is None else n) for m, n in parts if (x := m[name]) is not None
+                (x, 1 if n is None else n) for m, n in parts if (x := m.get(name)) is not None
             )
             for name in metrics
         }
@@ -113,6 +122,18 @@ class Group(Ranks):
         """The key-value store through which the ranks have found each other."""
         self._wait_for_all()
         self.group = dist.new_group(backend="gloo", timeout=_VERSION_TIMEOUT)
+
+    def wait_at_exit(self, has_failed: bool) -> None:
+        """Keeps rank 0, on which the others depend, running until all scripts have ended.
+
+        Args:
+            has_failed: Whether this rank's script has ended with an error.
+
+        """
+        with contextlib.suppress(RuntimeError):  # the store has died with another rank
+            self.store.add("weir/ended", 1)  # the script may have destroyed the process group
+            while self.rank == 0 and not has_failed and self.store.add("weir/ended", 0) < self.count:
+                time.sleep(0.02)
 
     def _wait_for_all(self) -> None:
         began, has_noticed = time.monotonic(), False

@@ -48,7 +48,7 @@ class Record:
         return _read_columns(self.folder / "clients.csv")
 
     def model(self, which: int | Literal["final", "best"] = "final") -> dict[str, NDArray[Any]]:
-        """Returns a saved model as a dict of arrays, by tensor name.
+        """Returns a saved model as a dict of arrays, by tensor name and in the model's order.
 
         The config's `checkpoint` section chooses which models a run saves besides the final one.
         Tied weights appear under all their names.
@@ -59,7 +59,11 @@ class Record:
         """
         data = self._model_path(which).read_bytes()
         tensors, begin = _parse_header(data)
-        tied = json.loads(tensors.pop("__metadata__", {}).get("tied", "{}"))
+        metadata = tensors.pop("__metadata__", {})
+        tied = json.loads(metadata.get("tied", "{}"))
+        stored = sorted(tensors, key=lambda name: tensors[name]["data_offsets"])
+        order = [*json.loads(metadata.get("order", "[]")), *stored]
+        tensors = {name: tensors[name] for name in order if name in tensors}
         tensors |= {again: tensors[name] for again, name in tied.items()}
         return {
             name: np.frombuffer(

@@ -30,9 +30,13 @@ def assign_roles(
 
     """
     model = index.model
-    saved = model.state_dict(keep_vars=True).keys()
+    state = model.state_dict(keep_vars=True)
     averaged: Role = "local" if buffers == "local" else "mean"
     named = dict(model.named_parameters()) | dict(model.named_buffers())
+    saved = set(state)
+    if rules in semantics.WHOLE_TRAINING_STATE:  # a wrapper may remove its own name from the keys
+        stored = {id(tensor) for tensor in state.values()}
+        saved |= {name for name, tensor in named.items() if id(tensor) in stored}
     marks = rules in semantics.MARKED_STATISTICS
     marked = match_statistics(statistics, named) if marks else set()
 

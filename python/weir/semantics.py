@@ -45,6 +45,12 @@ SCHEDULERS_KEEP_SCHEDULE = _since(_RELEASE_040)
 """`local.schedule` applies to a script with its own scheduler, even if it reads the rate."""
 SEPARATE_STATISTICS = _since(_RELEASE_040)
 """An aggregation function computes the parameters without seeing the statistics."""
+FINISHING_SCRIPTS = _since(_RELEASE_040)
+"""A script that reaches its own end has finished its part, and is not started again."""
+CALLBACKS_EVALUATE = _since(_RELEASE_040)
+"""The callbacks evaluate with their trainers' validation data by default."""
+WHOLE_TRAINING_STATE = _since(_RELEASE_040)
+"""Master weights, the modules of a loss and the buffers of wrapped modules follow the model."""
 
 
 def read_rules(welcome: Mapping[str, Any]) -> int:

@@ -12,9 +12,9 @@ from numpy.typing import NDArray
 from weir import semantics
 from weir.connection import Connection, Handler, dispatch, stated_size
 from weir.layout import Layout
-from weir.notices import UnsupportedError
+from weir.notices import ClientFinishedError, UnsupportedError
 from weir.rules import Combiner, Rule
-from weir.trainer import REPORTS_HAVE_SIX_FIELDS, Round, Run, Trainer
+from weir.trainer import REPORTS_HAVE_SIX_FIELDS, Report, Round, Run, Trainer
 from weir.unread import UnreadKeys
 from weir.wire import Wire
 from weir.worker import Worker
@@ -81,6 +81,7 @@ class Session:
             "evaluate": self._evaluate,
             "validate": self._validate,
             "combine": self._combine,
+            "finish": self._finish,
         }
         while True:
             message, state = self._connection.receive()
@@ -135,7 +136,7 @@ class Session:
             self._trainer.metrics,
             validates=type(self._trainer).validate is not Trainer.validate,
             **sizes,
-            **self._worker.start_use,
+            **self._worker.description,
             **privacy,
         )
 
@@ -170,7 +171,11 @@ class Session:
         )
         self._rounds += 1
         self._unread.watch(round, is_round=True)
-        report, state_after = self._worker.work(self._slots[slot], round, state)
+        try:
+            report, state_after = self._worker.work(self._slots[slot], round, state)
+        except ClientFinishedError:
+            self._connection.send_report(slot, Report(None, 0), b"", last=True)
+            return
         if not round.cancelled:
             self._unread.end_round()
         fields = {}
@@ -193,6 +198,10 @@ class Session:
             self._slots[slot], message["client"], state, message.get("version", 0)
         )
         self._connection.send_validation(slot, metrics, samples)
+
+    def _finish(self, message: dict[str, Any], _: bytearray) -> None:
+        self._worker.finish(self._slots[message["slot"]], message.get("export"))
+        self._connection.send_finished(message["slot"])
 
     def _combine(self, message: dict[str, Any], state: bytearray) -> None:
         if self._rule is None:

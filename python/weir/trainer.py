@@ -290,7 +290,13 @@ class Trainer:
     dtype: Literal["float32", "float64"] = "float32"
     """Precision in which the model is exchanged with weir."""
     model: Any = None
-    """The torch module, set in `setup`."""
+    """The torch module, set in `setup`. If it has `save_pretrained`, the run exports the final model
+    with that method, together with an attribute `tokenizer` of the trainer."""
+    _has_ending = False  # `_end` runs code of the user's after the run
+    _has_open_metrics = False  # evaluations may return metrics that `metrics` lacks
+
+    def _end(self) -> None:
+        """Runs after a run that has a result."""
 
     def setup(self, run: Run) -> None:
         """Loads the data and builds the model. weir calls it once per process.

@@ -36,7 +36,8 @@ class Worker:
             private: Whether every round must follow a privacy plan.
 
         """
-        self.start_use: dict[str, Any] = {}
+        self.description: dict[str, Any] = {}
+        """Further fields of the `describe` message."""
         self.run = run
         self._trainer = trainer
         self._client_type = IntegerClient if rules in semantics.VALUES_OF_020 else WorkingClient
@@ -48,13 +49,17 @@ class Worker:
             queue_cuda_seed(run.seed)
         trainer.setup(run)
         self.privacy = PrivacyGuard(trainer, run.kind) if private else None
+        if trainer._has_open_metrics:
+            self.description["open_metrics"] = True
+        if trainer._has_ending:
+            self.description["finishes"] = True
         if trainer.model is None:
             self.model: Any = ArrayModel(trainer, rules)
         else:
             from weir.modules import TorchModel  # imports torch
 
             self.model = TorchModel(trainer, run.seed, rules, stored)
-            self.start_use = self.model.start_use
+            self.description = self.model.description
 
     def work(self, slot: Any, round: Round, kept: bytearray) -> tuple[Report, bytes]:
         """Trains the model in the slot, and returns the report and the new encoded state.
@@ -111,9 +116,24 @@ class Worker:
         metrics, samples = answer
         return self._check_metrics(metrics, "validate"), int(samples)
 
+    def finish(self, slot: Any, folder: str | None) -> None:
+        """Ends a run with the final model in the slot.
+
+        Args:
+            slot: The model's tensors in one slot of shared memory.
+            folder: Where a model with `save_pretrained` is exported, or None.
+
+        """
+        if self._trainer._has_ending:
+            self._trainer._end()
+        elif folder:
+            self.model.export(slot, folder)
+
     def _check_metrics(self, metrics: Any, method: str) -> dict[str, float | None]:
         expected = self._trainer.metrics
-        if not isinstance(metrics, dict) or metrics.keys() != expected.keys():
+        if not isinstance(metrics, dict) or not (
+            metrics.keys() == expected.keys() or self._trainer._has_open_metrics
+        ):
             raise ValueError(
                 f"{method} returned {metrics}: return a dict with the metrics {list(expected)}"
             )

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ import (
 	"weir/service"
 	"weir/service/keeper"
 	"weir/service/member"
+	"weir/worker"
 )
 
 // Config has the inputs of an agent.
@@ -150,7 +152,12 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		}
 		a.logRunStatusChange(&r, o, answer)
 	}
-	a.supervisor.StopOthers(wanted)
+	kept := maps.Clone(wanted)
+	for run := range a.runStates { // a worker outlives its run while its scripts save their results
+		dir := filepath.Join(keeper.RunFolder(a.Dir, run), member.StateFolder)
+		kept[run] = kept[run] || a.supervisor.HasProcess(run) && worker.IsEnding(dir) && a.supervisor.Process(run).Alive
+	}
+	a.supervisor.StopOthers(kept)
 	a.logUploader.setRuns(wanted, private, a.site.Logs)
 	for run, o := range a.runStates {
 		if !wanted[run] && !a.supervisor.HasProcess(run) {

@@ -1,12 +1,17 @@
-"""Runs a Flower app as a weir trainer: docs/flower.md.
+"""Runs a Flower project as a weir trainer: docs/flower.md.
 
-`weir sim APP` starts `python -m weir.flower` in the app's folder, in these roles:
+`weir sim APP` starts `python -m weir.flower` in the project's folder. The first process runs the
+ServerApp until it starts its strategy (capture.py), and derives the run's config (plan.py).
 
-    plan     derives the run's config from the ServerApp (plan.py)
-    trainer  passes the strategy's messages to the ClientApp (trainer.py)
+On one machine that process stays, and is the run's only ServerApp (server.py). Its own loop runs
+(loop.py) in step with weir's versions (rounds.py), and the trainers and the rule ask it (live.py).
+
+Sites on other machines cannot reach it, and a resumed run has lost it. Each process then holds a copy:
+
+    trainer  passes the copy's messages (schedule.py) to the ClientApp (trainer.py)
     rule     aggregates with the strategy's own code, unless it is plain FedAvg (rule.py)
     finish   gives the result to the ServerApp's code after training (finish.py)
 
-Each process runs the ServerApp until it starts its strategy, and holds it there (capture.py). weir
-then runs the rounds. strategies.py hides the differences between Flower's two APIs.
+strategies.py hides the differences between Flower's two APIs, and project.py those between an app
+and a project of scripts (scripts.py).
 """

@@ -8,8 +8,10 @@ import re
 import sys
 from importlib import metadata
 
-import weir
+from weir.launch import open_channels
 from weir.notices import UnsupportedError
+from weir.running import TRAINER, start_process
+from weir.session import Session
 
 _OLDEST_VERSION = (1, 22)
 _USAGE = """usage: python -m weir.flower finish RUN_FOLDER
@@ -32,10 +34,27 @@ def _print_plan() -> None:
     """Answers the JSON request on standard input. The app's own output goes to standard error."""
     with os.fdopen(os.dup(1), "w") as answer:
         os.dup2(2, 1)
-        from weir.flower.plan import make_plan
+        from weir.flower.plan import make_live_plan, make_plan
+        from weir.flower.project import Project
+        from weir.flower.server import LiveServer
 
         request = json.load(sys.stdin)
-        json.dump(make_plan(request["args"] or {}, request["clients"]), answer)
+        project = Project(request["args"] or {}, request["clients"], int(request.get("seed", 1)))
+        server = LiveServer(project) if request.get("live") else None
+        plan = make_plan(project) if server is None else make_live_plan(project, server)
+        print(json.dumps(plan), file=answer)
+    if server is not None:
+        server.serve()
+
+
+def _serve_weir() -> None:
+    from weir.flower.link import TURN, yield_turn
+    from weir.flower.live import LiveRule, LiveTrainer
+
+    wire, memory = open_channels(start_process(TRAINER))
+    wire.receive = yield_turn()(wire.receive)  # type: ignore[method-assign]
+    TURN.acquire()
+    Session(LiveTrainer(), wire, memory, combine=LiveRule()).run()
 
 
 def main(words: list[str]) -> None:
@@ -54,10 +73,7 @@ def main(words: list[str]) -> None:
 
         finish_app(os.path.abspath(words[1]))
     elif not words and "WEIR_TRAINER" in os.environ:
-        from weir.flower.rule import StrategyRule
-        from weir.flower.trainer import AppTrainer
-
-        weir.serve(AppTrainer, combine=StrategyRule())
+        _serve_weir()
     else:
         sys.exit(_USAGE)
 

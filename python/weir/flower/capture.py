@@ -6,36 +6,57 @@ too, but would run its `finally` blocks and close what its evaluation function n
 
 from __future__ import annotations
 
-import contextlib
 import inspect
 import logging
 import queue
 import sys
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
+import flwr.server
+import flwr.server.server
+import flwr.simulation
+from flwr.app import Message
+from flwr.common.logger import update_console_handler
 from flwr.server import Server, SimpleClientManager
+from flwr.server.compat.grid_client_proxy import compat
 from flwr.server.server import init_defaults
 from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import Grid, ServerApp
 from flwr.serverapp.strategy import Strategy
 
-from weir.flower.project import FIRST_NODE, RUN_ID, SERVER_NODE, Project
-from weir.flower.strategies import LegacyStrategy, MessageStrategy, ServerStrategy
+from weir.flower.project import (
+    FIRST_NODE,
+    RUN_ID,
+    Project,
+    refuse_missing_module,
+    set_task_identity,
+)
+from weir.flower.scripts import run_script, wrap_client_fn
+from weir.flower.strategies import (
+    LegacyStrategy,
+    Loop,
+    MessageStrategy,
+    ServerStrategy,
+    Task,
+    read_legacy_replies,
+)
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
 
 _DEFAULT_CLIENTS = 2  # as in Flower's simulation
+_DEFAULT_SOURCE = "the default, since Flower's settings have no num-supernodes: set clients.count"
 _DEFAULT_TIMEOUT = 3600  # seconds; the default of Strategy.start
 _MAX_POLLS = 3  # code that waits for more nodes asks for them about once a second
-_START_SIGNATURE = inspect.signature(Strategy.start)
+_FLOWERS_START, _FLOWERS_FIT = Strategy.start, Server.fit
 
 
 class NodeGrid(Grid):
-    """A grid that lists the run's clients, and refuses messages: weir runs the rounds."""
+    """A grid that lists the run's clients. Only a live ServerApp's loop can send messages."""
 
     def __init__(self, project: Project) -> None:
         """Creates the grid.
@@ -46,6 +67,7 @@ class NodeGrid(Grid):
         """
         self._project = project
         self._polls, self._asked_at = 0, 0.0
+        self.deliver: Callable[[Iterable[Any]], list[Any]] | None = None
 
     @property
     def run(self) -> Any:
@@ -54,8 +76,8 @@ class NodeGrid(Grid):
 
     def get_node_ids(self) -> list[int]:
         """Returns the node ID of every client."""
-        clients = self._project.clients = self._project.clients or _DEFAULT_CLIENTS
-        now = time.monotonic()
+        self._project.suggest_clients(_DEFAULT_CLIENTS, _DEFAULT_SOURCE)
+        clients, now = self._project.clients, time.monotonic()
         caller = sys._getframe(1).f_code
         is_waiting = "sleep" in caller.co_names and now - self._asked_at > 0.5
         self._polls, self._asked_at = self._polls + is_waiting, now
@@ -65,8 +87,20 @@ class NodeGrid(Grid):
             )
         return list(range(FIRST_NODE, FIRST_NODE + clients))
 
-    def send_and_receive(self, messages: Iterable[Any] = (), *_: Any, **__: Any) -> NoReturn:
-        """Refuses messages that the ServerApp sends without a strategy.
+    def send_and_receive(self, messages: Iterable[Any] = (), *_: Any, **__: Any) -> list[Any]:
+        """Returns the replies to messages, or refuses those that are sent without a strategy.
+
+        Args:
+            messages: The messages.
+
+        """
+        if self.deliver is None:
+            self.push_messages(messages)
+        self._polls = 0
+        return self.deliver(messages)
+
+    def push_messages(self, messages: Iterable[Any] = (), *_: Any, **__: Any) -> NoReturn:
+        """Refuses messages.
 
         Args:
             messages: The messages.
@@ -82,10 +116,8 @@ class NodeGrid(Grid):
             "loop) is not supported: weir runs the rounds of a Strategy. Run this app with Flower"
         )
 
-    push_messages = send_and_receive
-
     def _refuse(self, *_: Any, **__: Any) -> NoReturn:
-        self.send_and_receive()
+        self.push_messages()
 
     create_message = pull_messages = set_run = _refuse
 
@@ -94,57 +126,78 @@ class HeldServerApp:
     """A ServerApp that waits for the result of its strategy. A process can hold only one."""
 
     strategy: ServerStrategy
+    loop: Loop
     notes: list[str]
     """What the app asks for and weir does not do."""
 
-    def __init__(self, project: Project) -> None:
+    def __init__(self, project: Project, *, is_live: bool = False) -> None:
         """Runs the ServerApp until it starts its strategy.
 
         Args:
             project: The app.
+            is_live: Whether its loop is going to run. That of a copy does not.
 
         """
         self.notes = []
-        self._project = project
+        self._project, self._is_live, self._grid = project, is_live, NodeGrid(project)
         self._events: queue.Queue[ServerStrategy | BaseException | None] = queue.Queue()
-        self._results: queue.Queue[Any] = queue.Queue()
-        _set_task_identity()
-        app = project.load("serverapp")
+        self._results: queue.Queue[Callable[[], Any]] = queue.Queue()
+        self._is_in_loop = False
+        set_task_identity()
         self._intercept_strategies()
-        seed_everything(project.seed)
-        threading.Thread(target=self._run, args=(app,), daemon=True).start()
+        self._intercept_scripts()
+        threading.Thread(target=self._run, daemon=True).start()
         strategy = self._next_event()
         if strategy is None:
             raise UnsupportedError("the ServerApp ended without starting a strategy")
-        logging.getLogger("flwr").setLevel(logging.WARNING)  # its log describes rounds of its own
+        # Flower's log describes the rounds, as weir does. A live app may also write it to a file.
+        update_console_handler(logging.WARNING)
+        if not is_live:
+            logging.getLogger("flwr").setLevel(logging.WARNING)
         self.strategy = strategy
         needed = strategy.min_clients()
-        project.clients = project.clients or max(_DEFAULT_CLIENTS, needed)
+        if needed > _DEFAULT_CLIENTS or (needed and project.scripts):
+            project.suggest_clients(needed, f"the minimum of {strategy.name}")
+        project.suggest_clients(_DEFAULT_CLIENTS, _DEFAULT_SOURCE)
         if project.clients < needed:
             raise UnsupportedError(
                 f"clients.count is {project.clients}: {strategy.name} waits for {needed} clients"
             )
 
-    def release(self, result: Any) -> None:
+    def release(self, run: Callable[[], Any]) -> None:
         """Returns from the strategy, and waits for the ServerApp to end.
 
         Args:
-            result: What the strategy returns to the ServerApp.
+            run: Runs on the ServerApp's thread, and returns what the strategy returns to it.
 
         """
-        logging.getLogger("flwr").setLevel(logging.INFO)
-        self._results.put(result)
+        self._results.put(run)
         if self._next_event() is not None:
             raise UnsupportedError(
                 "the ServerApp starts a second strategy: weir ran only the first"
             )
 
-    def _run(self, app: Any) -> None:
+    def _run(self) -> None:
+        project = self._project
         try:
-            app(NodeGrid(self._project), self._project.server_context())
+            if project.scripts is None:
+                self._run_app(project.load("serverapp"))
+            else:
+                project.import_libraries()
+                run_script(project.scripts.server, project.seed)
             self._events.put(None)
+        except ModuleNotFoundError as error:
+            self._events.put(refuse_missing_module("server", error))
+        except SystemExit as status:
+            hint = "give its arguments in problem.args.weir.server"
+            failure = UnsupportedError(f"the server has exited with {status.code!r}: {hint}")
+            self._events.put(failure if status.code else None)
         except BaseException as error:
             self._events.put(error)
+
+    def _run_app(self, app: Any) -> None:
+        seed_everything(self._project.seed)
+        app(self._grid, self._project.server_context())
 
     def _next_event(self) -> ServerStrategy | None:
         event = self._events.get()
@@ -152,68 +205,185 @@ class HeldServerApp:
             raise event
         return event
 
-    def _hold(self, strategy: ServerStrategy, timeout: float | None) -> Any:
+    def _hold(self, strategy: ServerStrategy, loop: Loop, timeout: float | None) -> Any:
         if timeout not in (None, _DEFAULT_TIMEOUT):
             self.notes.append(f"timeout={timeout} is not applied: set aggregate.deadline instead")
-        if not getattr(strategy.strategy, "accept_failures", True):
+        accepts_failures = getattr(strategy.strategy, "accept_failures", True)
+        if not accepts_failures and (strategy.is_weighted_mean() or not self._is_live):
             self.notes.append("accept_failures=False is not applied: a round skips failed clients")
+        self.loop = loop
         self._events.put(strategy)
-        return self._results.get()
+        run, self._is_in_loop = self._results.get(), True
+        try:
+            return run()
+        finally:
+            self._is_in_loop = False
+            logging.getLogger("flwr").setLevel(logging.INFO)
+            update_console_handler(logging.INFO)
 
     def _intercept_strategies(self) -> None:
         """Replaces the functions with which Flower runs rounds."""
 
-        def start(*args: Any, **kwargs: Any) -> Any:
-            name = type(args[0]).__name__
-            if type(args[0]).start is start and _find_own_loop(type(args[0])):
-                self.notes.append(
-                    f"{name}.start is not run: weir runs the rounds, with the other methods of "
-                    f"{name}. Whatever else start does, such as logging or saving, is left out"
-                )
-            try:
-                call = _START_SIGNATURE.bind(*args, **kwargs)
-            except TypeError as error:
-                raise UnsupportedError(f"{name}.start differs from Flower's: {error}") from None
-            call.apply_defaults()
-            strategy = MessageStrategy(call.arguments, lambda: NodeGrid(self._project))
-            return self._hold(strategy, call.arguments["timeout"])
+        def intercept_own_loop(subclass: type, **_: Any) -> None:
+            own = vars(subclass).get("start")
+            if own and "start" not in inspect.unwrap(own).__code__.co_names:  # no super().start
+                subclass.start = lambda *a, **k: self._start(own, a, k)  # type: ignore[attr-defined]
 
-        def fit(server: Any, num_rounds: int, timeout: float | None) -> Any:
-            strategy = LegacyStrategy(server.strategy, num_rounds, self._project)
-            history, seconds, server.parameters = self._hold(strategy, timeout)
-            return history, seconds
-
-        Strategy.start, Server.fit, DefaultWorkflow.__call__ = start, fit, _refuse_workflow
         subclasses = Strategy.__subclasses__()
         for subclass in subclasses:
             subclasses += subclass.__subclasses__()
-            own = vars(subclass).get("start")
-            if own and "start" not in inspect.unwrap(own).__code__.co_names:  # no super().start
-                subclass.start = start
-        setattr(sys.modules[ServerApp.__module__], "start_grid", _start_server)  # noqa: B010
+            intercept_own_loop(subclass)
+        Strategy.__init_subclass__ = classmethod(intercept_own_loop)
+        Strategy.start = lambda *args, **named: self._start(_FLOWERS_START, args, named)
+        Server.fit = lambda server, *args, **named: self._fit(_FLOWERS_FIT, server, *args, **named)
+        DefaultWorkflow.__call__ = _refuse_workflow
+        flwr.server.server.fit_clients = partial(self._call_proxies, "train")
+        flwr.server.server.evaluate_clients = partial(self._call_proxies, "evaluate")
+        setattr(sys.modules[ServerApp.__module__], "start_grid", self._start_server)  # noqa: B010
+
+    def _intercept_scripts(self) -> None:
+        """Replaces the functions with which a script starts Flower."""
+        project = self._project
+
+        def start_simulation(*, client_fn: Any, num_clients: int = 0, **options: Any) -> Any:
+            count = num_clients or len(options.get("clients_ids") or ())
+            project.suggest_clients(count, "num_clients of start_simulation")
+            project.gpus_per_client = (options.get("client_resources") or {}).get("num_gpus", 0)
+            project.set_client_app(wrap_client_fn(client_fn))
+            return self._start_server(**options)
+
+        def run_simulation(
+            server_app: Any, client_app: Any, num_supernodes: int, *_: Any, **options: Any
+        ) -> None:
+            project.suggest_clients(num_supernodes, "num_supernodes of run_simulation")
+            resources = (options.get("backend_config") or {}).get("client_resources") or {}
+            project.gpus_per_client = resources.get("num_gpus", 0)
+            project.set_client_app(client_app)
+            self._run_app(server_app)
+
+        def start_server(*_: Any, **options: Any) -> Any:
+            if project.scripts and len(commands := project.scripts.list_clients()) > 1:
+                project.suggest_clients(len(commands), "one for each client script")
+            return self._start_server(**options)
+
+        flwr.server.start_server = start_server
+        flwr.simulation.start_simulation = start_simulation
+        flwr.simulation.run_simulation = run_simulation
+
+    def _start(self, start: Any, args: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        """Takes the place of `Strategy.start`, or of a strategy's own loop."""
+        if self._is_in_loop:
+            return start(*args, **named)
+        name = type(args[0]).__name__
+        call = inspect.signature(start).bind(*args, **named)
+        call.apply_defaults()
+        given = call.arguments
+        if missing := {"initial_arrays", "num_rounds"} - given.keys():
+            raise UnsupportedError(f"{name}.start differs from Flower's: it lacks {min(missing)}")
+        if start is not _FLOWERS_START and not self._is_live:
+            self.notes.append(
+                f"{name}.start is not run: weir runs the rounds, with the other methods of "
+                f"{name}. Whatever else start does, such as logging or saving, is left out"
+            )
+        optional = dict.fromkeys(("train_config", "evaluate_config", "evaluate_fn", "timeout"))
+        values = optional | given | {"self": args[0]}
+        strategy = MessageStrategy(values, lambda: NodeGrid(self._project))
+
+        def run(live: Any, model: Any, rounds: int) -> Any:
+            self._grid.deliver = live.deliver
+            given.update(initial_arrays=model, num_rounds=rounds)
+            if given.get("evaluate_fn"):
+                given["evaluate_fn"] = self._wrap_evaluation(live, given["evaluate_fn"])
+            return start(*call.args, **call.kwargs)
+
+        loop = Loop(run, start is _FLOWERS_START, strategy.has_own_selection())
+        return self._hold(strategy, loop, values["timeout"])
+
+    def _fit(self, fit: Any, server: Any, num_rounds: int, timeout: float | None = None) -> Any:
+        """Takes the place of `Server.fit`, or of a server's own loop."""
+        if self._is_in_loop:
+            return fit(server, num_rounds, timeout)
+        strategy = LegacyStrategy(server.strategy, num_rounds, self._project)
+        manager = server.client_manager()
+
+        def run(live: Any, model: Any, rounds: int) -> Any:
+            self._grid.deliver = partial(_refuse_direct_training, live.deliver)
+            self._deliver = live.deliver
+            for client in range(self._project.clients):
+                manager.register(strategy.make_proxy(client, self._grid))
+            manager.wait_for = lambda *_, **__: True  # no other client will ever connect
+            server._get_initial_parameters = lambda *_, **__: model
+            server.strategy.evaluate = self._wrap_evaluation(live, server.strategy.evaluate)
+            result = fit(server, rounds, timeout)
+            return *(result if isinstance(result, tuple) else (result, 0.0)), server.parameters
+
+        own = _find_own_methods(server)
+        selects = strategy.has_own_selection() or any(name.endswith(".sample") for name in own)
+        loop = Loop(run, fit is _FLOWERS_FIT and not own, selects)
+        history, seconds, server.parameters = self._hold(strategy, loop, timeout)
+        return history, seconds
+
+    def _wrap_evaluation(self, live: Any, evaluate: Callable[..., Any]) -> Callable[..., Any]:
+        if not self._project.settings["central_evaluation"]:
+            return lambda *_, **__: None
+        return partial(live.evaluate_centrally, evaluate)
+
+    def _start_server(self, **options: Any) -> Any:
+        """Starts the `Server` of an app or a script. A subclass may wrap `fit` to save results."""
+        names = ("server", "config", "strategy", "client_manager")
+        server, config = init_defaults(**{name: options.get(name) for name in names})
+        if isinstance(config, dict):  # as before Flower 1.0
+            config = flwr.server.ServerConfig(**config)
+        fit = type(server).fit
+        has_own_loop = fit is not Server.fit and "fit" not in fit.__code__.co_names
+        own = _find_own_methods(server) + [f"{type(server).__name__}.fit"] * has_own_loop
+        if own and not self._is_live:
+            raise UnsupportedError(
+                f"{own[0]} needs a live ServerApp, which only weir sim and weir up have. Move the "
+                "code into a strategy"
+            )
+        if has_own_loop:
+            return self._fit(fit, server, config.num_rounds, config.round_timeout)[0]
+        return server.fit(num_rounds=config.num_rounds, timeout=config.round_timeout)[0]
+
+    def _call_proxies(
+        self, task: Task, client_instructions: list[Any], *_: Any, **options: Any
+    ) -> Any:
+        """Takes the place of Flower's thread pool, so that a round's messages are sent together."""
+        convert = (
+            compat.fitins_to_recorddict if task == "train" else compat.evaluateins_to_recorddict
+        )
+        contents = {id(ins): ins for _, ins in client_instructions}
+        contents = {key: convert(ins, True) for key, ins in contents.items()}
+        group = str(options.get("group_id") or "")
+        messages = [
+            Message(contents[id(ins)], proxy.node_id, task, group_id=group)
+            for proxy, ins in client_instructions
+        ]
+        proxies = {proxy.node_id: proxy for proxy, _ in client_instructions}
+        return read_legacy_replies(task, self._deliver(messages), proxies)
 
 
-def _find_own_loop(strategy_class: type) -> bool:
-    """Returns whether a class of the app defines `start`."""
-    return any("start" in vars(c) for c in strategy_class.__mro__ if c is not Strategy)
+def _find_own_methods(server: Any) -> list[str]:
+    """Returns the methods with which an app changes how Flower's `Server` runs a round."""
+    return [
+        f"{own.__name__}.{method}"
+        for base, own, methods in (
+            (Server, type(server), ("fit_round", "evaluate_round")),
+            (SimpleClientManager, type(server.client_manager()), ("sample",)),
+        )
+        for method in methods
+        if getattr(own, method) is not getattr(base, method)
+    ]
 
 
-def _start_server(*, grid: Any, **components: Any) -> Any:
-    """Starts the `Server` of an app with `server_fn`. A subclass may wrap `fit` to save results."""
-    server, config = init_defaults(**components)
-    for base, own, methods in (
-        (Server, type(server), ("fit_round", "evaluate_round")),
-        (SimpleClientManager, type(server.client_manager()), ("sample",)),
-    ):
-        for method in methods:
-            if getattr(own, method) is not getattr(base, method):
-                raise UnsupportedError(
-                    f"{own.__name__}.{method} is not supported: weir selects the clients and runs "
-                    "the rounds. Move the code into a strategy, or run this app with Flower"
-                )
-    if type(server).fit is not Server.fit and "fit" not in type(server).fit.__code__.co_names:
-        grid.send_and_receive()  # a loop of its own
-    return server.fit(num_rounds=config.num_rounds, timeout=config.round_timeout)[0]
+def _refuse_direct_training(deliver: Callable[[Any], list[Any]], messages: Any) -> list[Any]:
+    if any(message.metadata.message_type == "train" for message in messages):
+        raise UnsupportedError(
+            "ClientProxy.fit is not supported: weir trains a round's clients together. Call "
+            "fit_clients of flwr.server.server"
+        )
+    return deliver(messages)
 
 
 def _refuse_workflow(workflow: Any, *_: Any, **__: Any) -> NoReturn:
@@ -224,11 +394,3 @@ def _refuse_workflow(workflow: Any, *_: Any, **__: Any) -> NoReturn:
             "Run this app with Flower"
         )
     raise UnsupportedError("workflows are not supported: start the strategy with server_fn")
-
-
-def _set_task_identity() -> None:
-    """Lets a strategy create messages. Older versions of Flower need no identity."""
-    with contextlib.suppress(ImportError):
-        from flwr.supercore.task_identity import TaskIdentity
-
-        TaskIdentity.task_id, TaskIdentity.run_id, TaskIdentity.node_id = 1, RUN_ID, SERVER_NODE

@@ -12,11 +12,11 @@ from typing import Any
 import yaml  # a dependency of Flower
 
 from weir.flower.capture import HeldServerApp
+from weir.flower.metrics import CENTRAL_PREFIX, CLIENT_PREFIX
 from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.schedule import Schedule, refuse_feedback
 from weir.flower.strategies import Reply, RoundMetrics
-from weir.flower.trainer import CENTRAL_PREFIX, CLIENT_PREFIX
 from weir.notices import warn
 from weir.record import Record, read
 
@@ -62,7 +62,7 @@ def finish_app(folder: str) -> None:
         result = strategy.make_result(model, central, seconds)
     if schedule.configure(strategy.fork(), "train", 1, model).get(0) != before:
         refuse_feedback(strategy)  # its aggregate_evaluate would have changed the training
-    server.release(result)
+    server.release(lambda: result)
 
 
 def _read_rounds(record: Record, project: Project) -> dict[int, RoundMetrics]:

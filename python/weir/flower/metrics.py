@@ -13,6 +13,13 @@ from flwr.app import MetricRecord
 
 from weir.notices import warn
 
+CLIENT_PREFIX, CENTRAL_PREFIX = "client_", "central_"
+RESERVED_COLUMNS = frozenset(
+    "version time wall updates weight staleness_mean staleness_max window_loss bytes_up bytes_down "
+    "contraction error_norm samples step_cosine outer_rate in_flight client site".split()
+)
+"""The columns that versions.csv and clients.csv have besides the metrics."""
+
 _MAX_NAME_LENGTH = 56  # weir allows 64 characters, and prefixes are added
 _LOWER_IS_BETTER = re.compile(r"loss|err|mse|mae|perplex|nll|wer$", re.IGNORECASE)
 _HIGHER_IS_BETTER = re.compile(r"acc|auc|f1|precision|recall|iou|dice|score|r2", re.IGNORECASE)
@@ -39,20 +46,21 @@ def column_name(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9_]", "_", name)[:_MAX_NAME_LENGTH] or "_"
 
 
-def to_columns(metrics: Mapping[str, Any]) -> dict[str, float]:
+def to_columns(metrics: Mapping[str, Any], *, warns: bool = False) -> dict[str, float]:
     """Returns the numeric metrics by column. A list becomes a column for each element.
 
     Args:
         metrics: The metrics in Flower.
+        warns: Whether to name the other metrics, because the strategy gets only the columns.
 
     """
     columns = {}
     for name, value in metrics.items():
         for suffix, item in enumerate(value) if isinstance(value, list) else [(None, value)]:
             column = column_name(name) + ("" if suffix is None else f"__{suffix}")
-            if isinstance(item, Real) or hasattr(item, "__float__"):
+            if isinstance(item, Real) or (hasattr(item, "__float__") and not getattr(item, "ndim", 0)):
                 columns[column] = float(item)
-            elif item is not None:
+            elif item is not None and warns:
                 warn_once(
                     f"{name} is not a number: it is neither recorded nor given to the strategy"
                 )

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from weir.flower.strategies import Arrays
 from weir.notices import UnsupportedError
@@ -23,7 +25,7 @@ class Model:
             initial: The ServerApp's initial arrays.
 
         """
-        self._initial = initial
+        self.initial = initial
         for name, array in initial.items():
             if array.dtype.kind not in "fiub":
                 raise UnsupportedError(
@@ -42,8 +44,8 @@ class Model:
 
     def find_statistics(self) -> list[str]:
         """Returns the names of normalisation statistics and of counters."""
-        found = {name for name in self._initial if _STATISTICS.search(name)}
-        names, arrays = list(self._initial), list(self._initial.values())
+        found = {name for name in self.initial if _STATISTICS.search(name)}
+        names, arrays = list(self.initial), list(self.initial.values())
         if all(name.isdigit() for name in names):
             # Without names, BatchNorm shows as four vectors of one length. In PyTorch a counter
             # follows them; in Keras they are known only by their initial values.
@@ -64,20 +66,47 @@ class Model:
             source: Who made them, for error messages.
 
         """
-        if arrays.keys() != self._initial.keys():
-            odd = sorted(arrays.keys() ^ self._initial.keys())
+        if arrays.keys() != self.initial.keys():
+            odd = sorted(arrays.keys() ^ self.initial.keys())
             raise UnsupportedError(
                 f"{source} and the initial model differ in the arrays {', '.join(odd[:4])}: weir "
                 "needs the same arrays in every round"
             )
         for name, array in arrays.items():
-            if array.shape != self._initial[name].shape:
+            if array.shape != self.initial[name].shape:
                 raise UnsupportedError(
                     f"{source} has the array {name} with the shape {array.shape}: must be "
-                    f"{self._initial[name].shape}, as in the initial model"
+                    f"{self.initial[name].shape}, as in the initial model"
                 )
         dtype = np.float64 if self.is_float64 else np.float32
         return arrays | {name: arrays[name].astype(dtype) for name in self._integers}
+
+    def unflatten(self, vector: NDArray[Any], part: dict[str, slice]) -> Arrays:
+        """Returns a copy of weir's vector as the app's arrays.
+
+        Args:
+            vector: The model.
+            part: Each array's slice of it.
+
+        """
+        arrays = {n: vector[part[n]].reshape(a.shape).copy() for n, a in self.initial.items()}
+        return self.to_flower(arrays)
+
+    def flatten(
+        self, arrays: Arrays, vector: NDArray[Any], part: dict[str, slice], source: str
+    ) -> NDArray[Any]:
+        """Writes arrays of the app into a vector, and returns it.
+
+        Args:
+            arrays: The arrays.
+            vector: Where they go.
+            part: Each array's slice of it.
+            source: Who made them, for error messages.
+
+        """
+        for name, array in self.to_weir(arrays, source).items():
+            vector[part[name]] = array.reshape(-1)
+        return vector
 
     def to_flower(self, model: Arrays) -> Arrays:
         """Returns weir's model in the order and with the types of the app's initial arrays.
@@ -87,7 +116,7 @@ class Model:
 
         """
         arrays = {}
-        for name, initial in self._initial.items():
+        for name, initial in self.initial.items():
             arrays[name] = model[name].astype(initial.dtype, copy=False)
             if name in self._integers and not np.array_equal(arrays[name], model[name]):
                 arrays[name] = model[name].astype(np.float64)  # Flower's mean of integers

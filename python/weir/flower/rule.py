@@ -14,7 +14,7 @@ from weir.flower.capture import HeldServerApp
 from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.schedule import Schedule, refuse_feedback
-from weir.flower.strategies import Arrays, Reply
+from weir.flower.strategies import Arrays, Reply, ServerStrategy
 from weir.rules import Updates
 from weir.seeds import seed_everything
 
@@ -44,7 +44,7 @@ class StrategyRule:
         if self._version < 0:
             self._open(Project(run.args, run.clients, run.seed))
         strategy = self._strategy
-        model = self._unflatten(vector, updates)
+        model = self._format.unflatten(vector, updates.part)
         if self._version != version:
             self._restore(state, model)
         seed_everything(run.seed + version)
@@ -57,14 +57,14 @@ class StrategyRule:
         sent = self._schedule.configure(strategy, "train", round, model)
         if sent.get(client) != self._schedule.instructions("train", round, model).get(client):
             refuse_feedback(strategy)
+        received = (self._format.unflatten(vector + d, updates.part) for d in updates.delta)
         replies = [
-            Reply(int(c), report.samples, report.metrics, self._unflatten(vector + delta, updates))
-            for c, report, delta in zip(updates.client, updates.report, updates.delta, strict=True)
+            Reply(int(c), report.samples, report.metrics, arrays)
+            for c, report, arrays in zip(updates.client, updates.report, received, strict=True)
         ]
         model = strategy.aggregate(round, replies) or model
-        result = np.zeros_like(vector)
-        for name, array in self._format.to_weir(model, f"{strategy.name}'s result").items():
-            result[updates.part[name]] = array.reshape(-1)
+        source = f"{strategy.name}'s result"
+        result = self._format.flatten(model, np.zeros_like(vector), updates.part, source)
         self._schedule.configure(strategy, "evaluate", round, model)
         self._version = state["version"] = round
         state["attributes"] = _encode(strategy)
@@ -75,25 +75,21 @@ class StrategyRule:
         self._format = Model(self._strategy.initial)
         self._schedule = Schedule(self._strategy, project.seed)
 
-    def _unflatten(self, vector: NDArray[Any], updates: Updates) -> Arrays:
-        shapes = {name: array.shape for name, array in self._strategy.initial.items()}
-        return self._format.to_flower(
-            {
-                name: vector[updates.part[name]].reshape(shape).copy()
-                for name, shape in shapes.items()
-            }
-        )
-
     def _restore(self, state: dict[str, Any], model: Arrays) -> None:
         if "attributes" in state:
             _decode(state["attributes"], self._strategy)
-            return
-        # The run may start from another model than the one that this process has built.
-        for layer in self._strategy.layers():
-            if getattr(layer, "current_weights", None) is not None:
-                layer.current_weights = list(model.values())
-            if getattr(layer, "initial_parameters", None) is not None:
-                layer.initial_parameters = ndarrays_to_parameters(list(model.values()))
+        else:  # the run may start from another model than the one that this process has built
+            self._strategy.restart_from(model)
+
+
+def encode_strategy(strategy: ServerStrategy) -> Any:
+    """Returns a strategy's attributes in a form that a rule's state can hold.
+
+    Args:
+        strategy: The strategy.
+
+    """
+    return _encode(strategy)
 
 
 _MAX_DEPTH = 8  # objects may refer to each other

@@ -73,7 +73,7 @@ class Schedule:
         random.seed(f"{self._seed} {task} {round}")
         np.random.seed(random.getrandbits(32))
         try:
-            with _sampling_all_for_training(strategy):
+            with sampling_all_for_training(strategy):
                 return strategy.configure(task, round, model)
         finally:
             random.setstate(states[0])
@@ -93,8 +93,13 @@ class Schedule:
 
 
 @contextmanager
-def _sampling_all_for_training(strategy: ServerStrategy) -> Iterator[None]:
-    """Makes the strategy write a message for every client, since weir selects those that train."""
+def sampling_all_for_training(strategy: ServerStrategy) -> Iterator[None]:
+    """Makes the strategy write a message for every client, since weir selects those that train.
+
+    Args:
+        strategy: The strategy.
+
+    """
     fractions = [
         (layer, name, getattr(layer, name))
         for layer in strategy.layers()
@@ -118,8 +123,8 @@ def refuse_selection(strategy: ServerStrategy) -> None:
 
     """
     raise UnsupportedError(
-        f"{strategy.name} selects clients by a rule of its own, which is not supported: give it a "
-        "fixed fraction_train or fraction_fit, and choose a rule with selection.kind"
+        f"{strategy.name} selects clients by a rule of its own, which needs a live ServerApp: "
+        "give it a fixed fraction_train or fraction_fit, and choose a rule with selection.kind"
     )
 
 
@@ -131,6 +136,6 @@ def refuse_feedback(strategy: ServerStrategy) -> None:
 
     """
     raise UnsupportedError(
-        f"{strategy.name} sends clients values that depend on earlier results, which is not "
-        "supported: weir's server sends only the model. Run this app with Flower"
+        f"{strategy.name} sends clients values that depend on earlier results, which needs a live "
+        "ServerApp: start a new run with weir sim or weir up, without privacy"
     )

@@ -1,4 +1,4 @@
-"""The trainer, which passes the strategy's messages to the ClientApp."""
+"""The trainer that passes the messages of its own copy of the ServerApp to the ClientApp."""
 
 from __future__ import annotations
 
@@ -7,34 +7,36 @@ import math
 from typing import Any
 
 import numpy as np
-from flwr.app import RecordDict
-from flwr.common.serde import recorddict_from_proto, recorddict_to_proto
-from flwr.proto.recorddict_pb2 import RecordDict as ProtoRecordDict
 
 from weir.flower.capture import HeldServerApp
-from weir.flower.metrics import rank_directions, warn_once
+from weir.flower.metrics import (
+    CENTRAL_PREFIX,
+    CLIENT_PREFIX,
+    RESERVED_COLUMNS,
+    rank_directions,
+    warn_once,
+)
 from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.schedule import Schedule, refuse_feedback, refuse_selection
 from weir.flower.strategies import Arrays, Reply, Task
 from weir.notices import UnsupportedError
+from weir.seeds import seed_everything
 from weir.trainer import Client, Report, Round, Run, Trainer
-
-CLIENT_PREFIX, CENTRAL_PREFIX = "client_", "central_"
 
 _MAX_REPORTED_METRICS = 32
 _STATE_KEY = "flower"  # context.state, in Flower's own encoding
-# The columns that versions.csv and clients.csv have besides the metrics.
-_RESERVED_COLUMNS = frozenset(
-    "version time wall updates weight staleness_mean staleness_max window_loss bytes_up bytes_down "
-    "contraction error_norm samples step_cosine outer_rate in_flight client site".split()
-)
 
 
 class AppTrainer(Trainer):
     """Trains and evaluates with the Flower app in the working directory."""
 
+    def __init__(self) -> None:
+        self._sizes: dict[int, int] = {}
+        self._is_on_cluster = False
+
     def setup(self, run: Run) -> None:
+        self._is_on_cluster = run.kind == "cluster"
         self.open(Project(run.args, run.clients, run.seed, run.hosted[0]))
         settings, strategy = self._project.settings, self.server.strategy
         if settings["rounds"] not in (None, strategy.rounds):
@@ -46,11 +48,25 @@ class AppTrainer(Trainer):
             warn_once(note)
         self._columns = settings["metrics"] or self.find_metrics()
         self.metrics = rank_directions([*self._columns["central"], *self._columns["clients"]])
+        self.prepare(self._project, strategy.is_weighted_mean())
+
+    def prepare(self, project: Project, is_weighted_mean: bool) -> None:
+        """Sets what does not depend on where the ServerApp runs.
+
+        Args:
+            project: The app.
+            is_weighted_mean: Whether its strategy aggregates as FedAvg does.
+
+        """
+        self._project, self._has_open_metrics = project, project.settings["live"]
+        self._has_ending = project.has_client_scripts()
         self.dtype = "float64" if self.model_format.is_float64 else "float32"
         # Flower's other strategies treat statistics like parameters, and weir would not.
-        if strategy.is_weighted_mean() or not settings["exact"]:
+        if is_weighted_mean or not project.settings["exact"]:
             self.statistics = self.model_format.find_statistics()
-        self._has_secret_noise = run.kind == "cluster" and any(
+        if not project.has_client_scripts():
+            project.open_client(0)  # the import comes before any round's seed
+        self._has_secret_noise = self._is_on_cluster and any(
             type(mod).__name__ == "LocalDpMod" for mod in gc.get_objects()
         )
 
@@ -65,8 +81,6 @@ class AppTrainer(Trainer):
         self.server = HeldServerApp(project)
         self.model_format = Model(self.server.strategy.initial)
         self.schedule = Schedule(self.server.strategy, project.seed)
-        self._sizes: dict[int, int] = {}
-        project.client_app  # noqa: B018 - import it before any round is seeded
 
     def find_metrics(self) -> dict[str, dict[str, str]]:
         """Evaluates the initial model, since Flower's metrics are known only from their values.
@@ -78,8 +92,8 @@ class AppTrainer(Trainer):
         strategy = self.server.strategy
         central = self._evaluate_centrally(0, strategy.initial)
         central = central or self._evaluate_centrally(strategy.rounds, strategy.initial)
-        columns = {CENTRAL_PREFIX * (n in _RESERVED_COLUMNS) + n: n for n in central}
-        taken = _RESERVED_COLUMNS | columns.keys()
+        columns = {CENTRAL_PREFIX * (n in RESERVED_COLUMNS) + n: n for n in central}
+        taken = RESERVED_COLUMNS | columns.keys()
         return {
             "central": columns,
             "clients": {CLIENT_PREFIX * (n in taken) + n: n for n in self._find_client_metrics()},
@@ -87,7 +101,7 @@ class AppTrainer(Trainer):
 
     def _find_client_metrics(self) -> list[str]:
         strategy = self.server.strategy
-        handlers = self._project.client_app._registered_funcs
+        handlers = self._project.open_client(self._project.local_client)._registered_funcs
         if handlers and not any(name.startswith("evaluate.") for name in handlers):
             return []
         sampled = self.schedule.instructions("evaluate", 1, strategy.initial)
@@ -105,7 +119,7 @@ class AppTrainer(Trainer):
             return list(self._call("evaluate", round, client, instruction).metrics)
 
     def start(self) -> Arrays:
-        return self.model_format.to_weir(self.server.strategy.initial, "the ServerApp")
+        return self.model_format.to_weir(self.model_format.initial, "the ServerApp")
 
     def samples(self, client: int) -> int | None:
         return self._sizes.get(int(client))
@@ -117,10 +131,27 @@ class AppTrainer(Trainer):
         )
         if client.id not in instructions:
             refuse_selection(self.server.strategy)
-        if self._has_secret_noise:  # the mod draws from numpy, and the run's seed is public
-            np.random.seed()
+        if self._project.has_client_scripts():
+            self._project.open_client(client.id)
+            seed_everything(round.seed)
+        self.reseed_secret_noise()
         reply = self._call("train", number, client, instructions[client.id])
-        self._sizes[client.id] = max(1, reply.examples)
+        trained = self.model_format.to_weir(reply.arrays or {}, "a client's reply")
+        return trained, self.make_report(reply)
+
+    def reseed_secret_noise(self) -> None:
+        """Gives LocalDpMod, which draws from numpy, another seed than the run's public one."""
+        if self._has_secret_noise:
+            np.random.seed()
+
+    def make_report(self, reply: Reply) -> Report:
+        """Returns the report of a round, and notes the client's size.
+
+        Args:
+            reply: The client's reply.
+
+        """
+        self._sizes[reply.client] = max(1, reply.examples)
         metrics = {name: value for name, value in reply.metrics.items() if math.isfinite(value)}
         rms, ess = metrics.pop("weir_rms", 0.0), metrics.pop("weir_ess", 0.0)
         if len(metrics) > _MAX_REPORTED_METRICS:
@@ -128,8 +159,7 @@ class AppTrainer(Trainer):
             metrics = dict(list(metrics.items())[:_MAX_REPORTED_METRICS])
         losses = [n for n in ("train_loss", "loss", *metrics) if n in metrics and "loss" in n]
         loss = metrics[losses[0]] if losses else None
-        report = Report(loss, reply.examples, rms=rms, ess=ess, metrics=metrics)
-        return self.model_format.to_weir(reply.arrays or {}, "a client's reply"), report
+        return Report(loss, reply.examples, rms=rms, ess=ess, metrics=metrics)
 
     def evaluate(self, model: Arrays, version: int) -> dict[str, float | None]:
         round = self._project.server_round(version)
@@ -158,17 +188,15 @@ class AppTrainer(Trainer):
         return metrics | self._to_record("clients", reply.metrics, round), reply.examples
 
     def _call(self, task: Task, round: int, client: Client, instruction: Any) -> Reply:
-        strategy, state = self.server.strategy, RecordDict()
-        if _STATE_KEY in client.state:
-            state = recorddict_from_proto(
-                ProtoRecordDict.FromString(bytes(client.state[_STATE_KEY]))
-            )
+        strategy = self.server.strategy
         message = strategy.make_message(task, round, client.id, instruction)
-        content, state = self._project.call_client(client.id, message, state)
-        if state or client.state:
-            encoded = recorddict_to_proto(state).SerializeToString(deterministic=True)
-            client.state[_STATE_KEY] = np.frombuffer(encoded, np.uint8)
-        return strategy.read_reply(task, client.id, content)
+        content, state = self._project.call_client(client.id, message, read_state(client))
+        write_state(client, state)
+        return strategy.reader._replace(warns=True).read_reply(task, client.id, content)
+
+    def _end(self) -> None:
+        if self._project.scripts is not None:
+            self._project.scripts.release_clients()
 
     def _evaluate_centrally(self, round: int, model: Arrays) -> dict[str, float]:
         if not self._project.settings["central_evaluation"]:
@@ -188,3 +216,25 @@ class AppTrainer(Trainer):
                 f"{name} is only in the trainer's log: the first evaluation lacked this metric"
             )
         return {column: values.get(name) for column, name in columns.items()}
+
+
+def read_state(client: Client) -> bytes:
+    """Returns a client's encoded `context.state`.
+
+    Args:
+        client: The client.
+
+    """
+    return bytes(client.state.get(_STATE_KEY, b""))
+
+
+def write_state(client: Client, state: bytes) -> None:
+    """Stores a client's encoded `context.state`.
+
+    Args:
+        client: The client.
+        state: The state.
+
+    """
+    if state or client.state:
+        client.state[_STATE_KEY] = np.frombuffer(state, np.uint8)

@@ -1,0 +1,303 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/aggregate"
+	"weir/config"
+	"weir/internal/json"
+	"weir/problem/program"
+)
+
+// The process that tells weir what a Flower app needs stays alive, and is the run's only ServerApp:
+// python/weir/flower/server.py.
+
+const (
+	flowerServerVariable = "WEIR_FLOWER_SERVER" // tells trainers the ServerApp's socket
+
+	// flowerPlanTimeout allows for an app that downloads its model and data when it starts.
+	flowerPlanTimeout = time.Hour
+	// maxFlowerRounds is the length of the ServerApp's loop in a run without stop.versions.
+	maxFlowerRounds = 100_000
+	// maxHeldOutputLines limits what is kept of an app's output until its run starts.
+	maxHeldOutputLines = 1000
+)
+
+type flowerPlanRequest struct {
+	Args    map[string]any `json:"args"`
+	Clients int            `json:"clients"` // 0 if the user has not set clients.count
+	Seed    uint64         `json:"seed,string"`
+	IsLive  bool           `json:"live"`
+}
+
+// flowerServer is the process of a live ServerApp. The methods of a nil server do nothing.
+type flowerServer struct {
+	plan     *flowerAppPlan
+	cmd      *exec.Cmd
+	commands *os.File
+	exited   chan struct{}
+	exitErr  error // valid once exited is closed
+
+	mu        sync.Mutex
+	print     func(line string) // nil until the run starts
+	heldLines []string
+}
+
+// flowerPlanCache holds the plans by request, since a sweep loads the same app many times.
+var flowerPlanCache sync.Map
+
+// queryFlowerAppPlan asks the Python package what an app needs. It takes as long as importing the app.
+// The server is nil unless it has stayed alive.
+func queryFlowerAppPlan(dir string, trainer program.Config, r flowerPlanRequest) (*flowerAppPlan, *flowerServer, error) {
+	key := fmt.Sprint(dir, trainer.Command, r.Args, r.Clients, r.IsLive)
+	if known, ok := flowerPlanCache.Load(key); ok {
+		return known.(*flowerAppPlan), nil, nil //nolint:errcheck // the map holds only plans
+	}
+	s, err := startFlowerServer(dir, trainer, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	if flowerPlanCache.Store(key, s.plan); s.plan.Address == "" {
+		s.close()
+		return s.plan, nil, nil
+	}
+	return s.plan, s, nil
+}
+
+// startFlowerServer runs an app until it starts its strategy.
+func startFlowerServer(dir string, trainer program.Config, r flowerPlanRequest) (*flowerServer, error) {
+	request, err := json.Marshal(r)
+	if err != nil {
+		return nil, fmt.Errorf("problem.args: %w", err)
+	}
+	s := &flowerServer{plan: &flowerAppPlan{}, exited: make(chan struct{})}
+	s.cmd = exec.Command(trainer.Command[0], slices.Concat(trainer.Command[1:], []string{"plan"})...)
+	s.cmd.Dir, s.cmd.Stdin, s.cmd.Env = dir, bytes.NewReader(request), append(os.Environ(), "PYTHONUNBUFFERED=1")
+	for _, name := range []string{"OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS"} { // results may depend on them
+		s.cmd.Env = append(s.cmd.Env, fmt.Sprint(name, "=", max(1, trainer.Threads)))
+	}
+	answer, err := s.startProcess()
+	if err != nil {
+		return nil, fmt.Errorf("a Flower app needs Python with the packages weir and flwr: %w", err)
+	}
+	defer answer.Close()
+	defer time.AfterFunc(flowerPlanTimeout, func() { _ = s.cmd.Process.Kill() }).Stop()
+	line, _ := bufio.NewReader(answer).ReadBytes('\n') // the package of 0.3.0 writes no line break
+	if json.Unmarshal(line, s.plan) != nil {
+		s.close()
+		return nil, explainPlanFailure(strings.Join(s.heldLines, "\n"), trainer.Command[0])
+	}
+	return s, nil
+}
+
+// startProcess starts s.cmd, and returns its standard output.
+func (s *flowerServer) startProcess() (*os.File, error) {
+	commands, ours, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer commands.Close()
+	answer, stdout, err := os.Pipe()
+	if err != nil {
+		return nil, errors.Join(err, ours.Close())
+	}
+	defer stdout.Close()
+	output, stderr := io.Pipe()
+	s.commands, s.cmd.ExtraFiles, s.cmd.Stdout, s.cmd.Stderr = ours, []*os.File{commands}, stdout, stderr
+	s.cmd.WaitDelay = time.Second // a child of the app may hold its output open
+	if err := s.cmd.Start(); err != nil {
+		return nil, errors.Join(err, ours.Close(), answer.Close())
+	}
+	go func() {
+		if s.exitErr = s.cmd.Wait(); errors.Is(s.exitErr, exec.ErrWaitDelay) {
+			s.exitErr = nil
+		}
+		stderr.Close()
+	}()
+	go func() {
+		defer close(s.exited)
+		for lines := bufio.NewReaderSize(output, 64<<10); ; {
+			line, _, err := lines.ReadLine()
+			if err != nil {
+				return
+			}
+			s.forwardLine(string(line))
+		}
+	}()
+	return answer, nil
+}
+
+func (s *flowerServer) forwardLine(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.print != nil {
+		s.print(line)
+	} else {
+		s.heldLines = append(s.heldLines[max(0, len(s.heldLines)+1-maxHeldOutputLines):], line)
+	}
+}
+
+// printTo passes the app's output, including what was held, to a function.
+func (s *flowerServer) printTo(print func(line string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, line := range s.heldLines {
+		print(line)
+	}
+	s.print, s.heldLines = print, nil
+}
+
+// parkedFlowerServer is the server of the config that was loaded last, which a run of it takes over.
+var parkedFlowerServer struct {
+	sync.Mutex
+	server *flowerServer
+	digest string
+}
+
+// parkFlowerServer keeps a server, which may be nil, for a run of cfg.
+func parkFlowerServer(s *flowerServer, cfg config.Config) {
+	if s == nil || !isFlowerApp(cfg) {
+		s.close()
+		return
+	}
+	p := &parkedFlowerServer
+	p.Lock()
+	defer p.Unlock()
+	p.server.close()
+	p.server, p.digest = s, cfg.Digest()
+}
+
+// takeFlowerServer returns the parked server if it belongs to cfg, and otherwise closes it.
+func takeFlowerServer(cfg config.Config) (s *flowerServer) {
+	p := &parkedFlowerServer
+	p.Lock()
+	defer p.Unlock()
+	if s, p.server = p.server, nil; s != nil && p.digest != cfg.Digest() {
+		s.close()
+		return nil
+	}
+	return s
+}
+
+// describeFlowerCopies returns the warning for a run that cannot have a live ServerApp.
+func describeFlowerCopies(when string) string {
+	return "warning: " + when + ", every process has its own copy of the ServerApp. What its evaluation and metric functions " +
+		"remember, such as a history or the best model, is lost; its result is rebuilt from the run's record (docs/flower.md)"
+}
+
+// flowerRun says how a run of a Flower app starts.
+type flowerRun struct {
+	isResumed, isSimulated bool
+	print                  func(line string) // receives the app's output; may be nil
+	notify                 func(line string) // receives weir's own lines; may be nil
+}
+
+// openFlowerServer starts the rounds of the live ServerApp, and returns nil if the run has none.
+func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err error) {
+	trainer, _ := cfg.Problem.Config.(program.Config)
+	own, _ := trainer.Args["weir"].(map[string]any)
+	if !isFlowerApp(cfg) || own["live"] != true {
+		return nil, nil //nolint:nilnil // the run needs none
+	}
+	for _, callback := range []*func(string){&r.print, &r.notify} {
+		if *callback == nil {
+			*callback = func(string) {}
+		}
+	}
+	versions := countVersionsPerRound(cfg)
+	if when := explainFlowerCopies(cfg, versions, r.isResumed); when != "" {
+		takeFlowerServer(cfg).close()
+		r.notify(describeFlowerCopies(when))
+		return nil, nil //nolint:nilnil // the run cannot have one
+	}
+	if s = takeFlowerServer(cfg); s == nil {
+		request := flowerPlanRequest{trainer.Args, cfg.Clients.Count, cfg.Seed, true}
+		if s, err = startFlowerServer(string(trainer.Folder), trainer, request); err != nil {
+			return nil, err
+		}
+	}
+	for _, line := range s.plan.describe() {
+		r.notify(line)
+	}
+	s.printTo(r.print)
+	rounds := (cfg.Stop.Versions + versions - 1) / versions
+	if rounds == 0 {
+		rounds = maxFlowerRounds
+	}
+	return s, s.send(map[string]any{
+		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false, "combines": cfg.Combines(),
+		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.isSimulated,
+	})
+}
+
+// countVersionsPerRound returns how many versions hold as many updates as a round of Flower.
+func countVersionsPerRound(cfg config.Config) int {
+	if size := aggregate.Quota(cfg.Aggregate.Policy); size > 0 {
+		return max(1, (cfg.InFlight()+size/2)/size)
+	}
+	return 1
+}
+
+// explainFlowerCopies returns when a run cannot have a live ServerApp, or "" if this one can.
+func explainFlowerCopies(cfg config.Config, versionsPerRound int, isResumed bool) string {
+	switch {
+	case isResumed:
+		return "in a resumed run"
+	case cfg.Privacy.Enabled(): // it would get the clients' replies without noise
+		return "with privacy.kind"
+	case cfg.Evaluate.Only || max(1, cfg.Evaluate.Every.Versions)%versionsPerRound != 0:
+		return "with evaluations within the app's rounds (evaluate.every)"
+	}
+	return ""
+}
+
+func (s *flowerServer) send(command any) error {
+	line, err := json.Marshal(command)
+	if err == nil {
+		_, err = s.commands.Write(append(line, '\n'))
+	}
+	return err
+}
+
+// environment returns the variables with which trainers find the server.
+func (s *flowerServer) environment() []string {
+	if s == nil {
+		return nil
+	}
+	return []string{flowerServerVariable + "=" + s.plan.Address}
+}
+
+// finish lets the ServerApp run its code after training, and reports whether it was alive to do so.
+func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer) (wasAlive bool, err error) {
+	if s == nil {
+		return false, nil
+	}
+	s.printTo(func(line string) { fmt.Fprintln(out, line) })
+	if s.send(map[string]string{"folder": runDir}) != nil {
+		return false, nil
+	}
+	defer context.AfterFunc(ctx, func() { _ = s.cmd.Process.Kill() })()
+	<-s.exited
+	return true, s.exitErr
+}
+
+// close ends the process.
+func (s *flowerServer) close() {
+	if s == nil {
+		return
+	}
+	s.commands.Close()
+	defer time.AfterFunc(time.Second, func() { _ = s.cmd.Process.Kill() }).Stop()
+	<-s.exited
+}

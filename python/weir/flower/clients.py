@@ -1,0 +1,182 @@
+"""Passes the live ServerApp's messages to ClientApps, without copying the model for each."""
+
+from __future__ import annotations
+
+import pickle
+import random
+import threading
+import traceback
+from collections import deque
+from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.connection import Connection
+from typing import Any, NamedTuple
+
+import numpy as np
+from flwr.app import ArrayRecord, Message, RecordDict
+
+from weir.connection import explain_error
+from weir.flower.project import FIRST_NODE, Project
+from weir.flower.rounds import Result
+from weir.notices import UnsupportedError
+from weir.seeds import seed_everything
+
+
+class Instruction(NamedTuple):
+    """A message to a client, without the global model, which its receiver has."""
+
+    message_type: str
+    group: str
+    content: bytes
+    model_records: dict[str, list[str]]
+    """The records that hold the model, with their names for its arrays."""
+
+    def to_message(self, client: int, model: list[Any]) -> Any:
+        """Returns the message.
+
+        Args:
+            client: Index of its receiver.
+            model: The global model, as Flower's arrays.
+
+        """
+        content = pickle.loads(self.content)
+        for name, keys in self.model_records.items():
+            content[name] = ArrayRecord(dict(zip(keys, model, strict=True)))
+        return Message(content, FIRST_NODE + client, self.message_type, group_id=self.group)
+
+
+def to_instructions(messages: list[Any], model: list[Any]) -> dict[int, Instruction]:
+    """Returns messages by client.
+
+    Args:
+        messages: Flower's messages.
+        model: The arrays to leave out. They are recognised by their identity.
+
+    """
+    instructions: dict[int, Instruction] = {}
+    encoded: dict[int, tuple[bytes, dict[str, list[str]]]] = {}  # clients often share one content
+    for message in messages:
+        about, content = message.metadata, message.content
+        if id(content) not in encoded:
+            records = {
+                name: list(record)
+                for name, record in content.array_records.items()
+                if model and [id(a.data) for a in record.values()] == [id(a.data) for a in model]
+            }
+            rest = {n: ArrayRecord() if n in records else r for n, r in content.items()}
+            encoded[id(content)] = pickle.dumps(RecordDict(rest)), records
+        client = about.dst_node_id - FIRST_NODE
+        if client in instructions:
+            raise UnsupportedError("the ServerApp sends a client several messages at once")
+        instructions[client] = Instruction(about.message_type, about.group_id, *encoded[id(content)])
+    return instructions
+
+
+def run_instruction(project: Project, client: int, message: Any, state: bytes) -> Result:
+    """Has a ClientApp answer a message outside a round of training. An error is a reply too.
+
+    Args:
+        project: The app.
+        client: Index of the client.
+        message: Flower's message.
+        state: The client's encoded `context.state`.
+
+    """
+    try:
+        project.open_client(client)
+        seed_everything(project.seed)
+        content, state = project.call_client(client, message, state)
+        return Result(content, state=state)
+    except Exception as error:
+        if "function registered" not in str(error):  # the app has no evaluation, as is common
+            traceback.print_exception(error)
+        return Result(None, explain_error(error)[0], state)
+
+
+class _Process:
+    """A trainer process that runs instructions between weir's requests."""
+
+    def __init__(self, connection: Connection, client: int | None) -> None:
+        self.connection, self.client = connection, client
+        self.model: list[Any] | None = None  # the model that it has
+
+
+class Clients:
+    """The clients' states, and the processes that can evaluate."""
+
+    def __init__(self, project: Project, keeps_changes: bool) -> None:
+        """Starts without a process.
+
+        Args:
+            project: The app.
+            keeps_changes: Whether training continues from the state that an evaluation leaves.
+
+        """
+        self._project, self._keeps_changes = project, keeps_changes
+        self._processes: list[_Process] = []
+        self._registration = threading.Lock()
+        self._lock = threading.Lock()  # a ServerApp may call clients from several threads
+        self.states: dict[int, bytes] = {}
+        self.changed_states: dict[int, bytes] = {}
+        """The states that evaluations have left since the clients' last counted rounds."""
+        self.has_lost_changes = False
+
+    def add_process(self, connection: Connection, client: int | None) -> None:
+        """Adds a trainer process.
+
+        Args:
+            connection: The connection on which it takes instructions.
+            client: Its only client, or None if it runs any.
+
+        """
+        with self._registration:  # the acknowledgement precedes every instruction
+            connection.send(None)
+            self._processes.append(_Process(connection, client))
+
+    def call_all(self, messages: list[Any], model: list[Any]) -> list[tuple[int, Result]]:
+        """Returns the replies to messages by client. Those that no trainer takes are run here.
+
+        Args:
+            messages: Flower's messages.
+            model: The global model, as Flower's arrays.
+
+        """
+        instructions, results = to_instructions(messages, model), dict[int, Result]()
+        shared = deque(sorted(instructions))
+
+        def run_in(process: _Process) -> None:
+            own = shared if process.client is None else deque({process.client} & {*instructions})
+            try:
+                while own:
+                    client = own.popleft()
+                    new = None if process.model is model else model
+                    process.model = model
+                    process.connection.send((client, instructions[client], new, self._state(client)))
+                    results[client] = process.connection.recv()
+            except IndexError:  # another process has taken the last one
+                pass
+            except (EOFError, OSError):
+                self._processes.remove(process)
+
+        with self._lock:
+            with self._registration:
+                processes = list(self._processes)
+            with ThreadPoolExecutor(max(1, len(processes))) as threads:
+                list(threads.map(run_in, processes))
+            for client in sorted(instructions.keys() - results.keys()):
+                generators = random.getstate(), np.random.get_state()
+                message = instructions[client].to_message(client, model)
+                results[client] = run_instruction(self._project, client, message, self._state(client))
+                random.setstate(generators[0])  # the strategy samples from them
+                np.random.set_state(generators[1])
+            for client, result in results.items():
+                self._keep_state(client, result.state)
+        return sorted(results.items(), key=lambda pair: pair[0])
+
+    def _state(self, client: int) -> bytes:
+        return self.states.get(client, b"")
+
+    def _keep_state(self, client: int, state: bytes) -> None:
+        if state != self._state(client):
+            self.has_lost_changes |= not self._keeps_changes
+            if self._keeps_changes:
+                self.states[client] = self.changed_states[client] = state

@@ -1,0 +1,112 @@
+package trainer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"weir/internal/words"
+	"weir/problem"
+)
+
+// DefaultExitTimeout allows for a test pass, and for saving a large model to a network file system.
+const DefaultExitTimeout = 10 * time.Minute
+
+// Finish gives the final model to the program, which may export it. With isolated clients every
+// process gets it, and Finish waits while the scripts run the code after their loops.
+func (p *Pool[T]) Finish(ctx context.Context, e problem.Ending[T]) {
+	limit := cmp.Or(p.config.ExitTimeout, DefaultExitTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was still running after %v: raise problem.exit_timeout", limit))
+	defer cancel()
+	r := request{Op: "finish", Version: e.Version, isForClient: p.config.Isolate}
+	if e.Export != "" {
+		r.Export, _ = filepath.Abs(e.Export) // the program has another working directory
+	}
+	defer stopTimer(time.AfterFunc(processExitGracePeriod, func() { p.announceWait(limit) }))
+	var processes sync.WaitGroup
+	for _, number := range p.listFinishingProcesses() {
+		own := r
+		own.Client, r.Export = number, ""
+		processes.Go(func() {
+			if err := p.finishProcess(ctx, own, fillWith(e.X)); err != nil && p.config.Warn != nil {
+				p.config.Warn(p.explainFailedEnding(ctx, number, err))
+			}
+		})
+	}
+	processes.Wait()
+}
+
+// listFinishingProcesses returns the processes that get the final model.
+func (p *pool) listFinishingProcesses() (numbers []int) {
+	if !p.config.Isolate {
+		return []int{0}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for number, isStarted := range p.isProcessSupervised {
+		if isStarted {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+// finishProcess sends the request finish. A script answers at its last line, and then exits.
+func (p *pool) finishProcess(ctx context.Context, r request, fill func([]byte)) error {
+	s, slot, err := p.acquireSlot(ctx, &r)
+	if err != nil {
+		return err
+	}
+	s.hasFinalModel.Store(true)
+	err = s.call(ctx, slot, r, nil, fill, func([]byte, *response) error { return nil })
+	s.activeSlotUsers.Done()
+	if !p.config.Isolate {
+		return err
+	}
+	_ = s.send(ctx, stopMessage{"stop", "the run is over"}) // a script has exited, or is about to
+	select {
+	case <-s.ended:
+	case <-ctx.Done():
+		s.terminate(0)
+		return ctx.Err()
+	}
+	if reported := (*Error)(nil); errors.As(err, &reported) && reported != s.exitErr {
+		return err
+	}
+	if s.exitStatus != 0 || s.killed {
+		return s.exitErr
+	}
+	return nil
+}
+
+func (p *pool) explainFailedEnding(ctx context.Context, client int, err error) error {
+	who := "the trainer"
+	if p.config.Isolate {
+		who = fmt.Sprint("the script of client ", client)
+	}
+	if errors.Is(err, ctx.Err()) {
+		return fmt.Errorf("warning: terminated %s, so the files that it writes may be incomplete: %w", who, context.Cause(ctx))
+	}
+	return fmt.Errorf("warning: %s has failed after the run, so the files that it writes may be incomplete: %w", who, err)
+}
+
+// announceWait tells the user why the run has not ended yet.
+func (p *pool) announceWait(limit time.Duration) {
+	what := "the trainer to export the model"
+	if p.config.Isolate {
+		var clients []string
+		p.mu.Lock()
+		for _, s := range slices.SortedFunc(slices.Values(p.sessions), func(a, b *session) int { return a.number - b.number }) {
+			clients = append(clients, strconv.Itoa(s.number))
+		}
+		p.mu.Unlock()
+		what = "the scripts of these clients to end: " + words.ShortList(clients)
+	}
+	p.warnOnce("finish", "the run is over; waiting at most %v (problem.exit_timeout) for %s", limit, what)
+}

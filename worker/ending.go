@@ -1,0 +1,95 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"weir/problem"
+	"weir/record"
+	"weir/replica"
+)
+
+// A script may reach its last step before the run ends, and it has code after its loop. So a worker
+// remembers which scripts have finished, downloads the final model while the nodes wait for that, and
+// then outlives the nodes until its scripts have ended.
+
+// endingFile exists in the folder of a worker from the end of the run until its scripts have ended.
+const endingFile = "ending"
+
+// IsEnding reports whether the worker with this folder should be left to exit by itself. It does so
+// within problem.exit_timeout.
+func IsEnding(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, endingFile))
+	return err == nil
+}
+
+func finishedClientPath(dir string, client uint32) string {
+	return filepath.Join(dir, fmt.Sprintf("client-%d.finished", client))
+}
+
+// markFinished makes a client leave the run for good, also after a restart of the worker.
+func (w *worker[T]) markFinished(c *hostedClient[T]) {
+	w.Log.Info("a client's script has reached its last step", zap.Uint32("client", c.id))
+	if err := os.WriteFile(finishedClientPath(w.Dir, c.id), nil, 0o666); err != nil {
+		w.Log.Warn("a restarted worker would train this client again", zap.Uint32("client", c.id), zap.Error(err))
+	}
+}
+
+// runRound trains a round, unless the client's script has finished.
+func (p *trainingPool[T]) runRound(t *roundJob[T], operator problem.Operator[T], x, delta []T) (problem.Report, error) {
+	if p.hasScripts {
+		if _, err := os.Stat(finishedClientPath(p.dir, t.client)); err == nil {
+			return problem.Report{}, problem.ErrClientFinished
+		}
+	}
+	if err := p.payer.pay(t.ctx, t.client, t.seq); err != nil {
+		return problem.Report{}, err
+	}
+	return operator.Work(t.ctx, t.plan.Round, x, delta)
+}
+
+// wantsFinalModel reports whether the trainers get the run's result, as far as that is known.
+func (w *worker[T]) wantsFinalModel() bool {
+	return w.problem.Describe().WantsFinalModel && replica.HasResult(w.lastLeaderHeartbeat.Stopped)
+}
+
+// lacksFinalModel reports whether the nodes must keep running for this worker after the run stops.
+func (w *worker[T]) lacksFinalModel() bool {
+	b, newest := &w.lastLeaderHeartbeat, w.models.newest
+	return w.wantsFinalModel() && (b.Stopped == "" || newest == nil || newest.Number < b.Version)
+}
+
+// requestFinalModel starts the download of a stopped run's model, if the trainers want it.
+func (w *worker[T]) requestFinalModel() {
+	if w.lastLeaderHeartbeat.Stopped == "" || !w.wantsFinalModel() {
+		return
+	}
+	if !IsEnding(w.Dir) {
+		_ = os.WriteFile(filepath.Join(w.Dir, endingFile), nil, 0o666) // without it, a supervisor terminates the scripts, which is logged
+	}
+	if w.lacksFinalModel() && !w.mustEvaluationWait() {
+		w.requireVersion(w.lastLeaderHeartbeat.Version)
+	}
+}
+
+// finishTrainers gives the final model to the trainers, and waits for them.
+func (w *worker[T]) finishTrainers(ctx context.Context) {
+	defer os.Remove(filepath.Join(w.Dir, endingFile)) //nolint:errcheck // the file may not exist
+	if !w.finished || !w.wantsFinalModel() {
+		return
+	}
+	if w.lacksFinalModel() {
+		w.trainerLog.Warn("warning: the nodes have exited before this worker had the final model, so its scripts end with their own")
+		return
+	}
+	e := problem.Ending[T]{Version: w.models.newest.Number, X: w.models.newest.X}
+	if w.Run.Clients.OwnData || slices.Contains(w.Clients, 0) { // one copy for each site, or else for the run
+		e.Export = filepath.Join(w.Dir, record.ExportFolder)
+	}
+	problem.Finish(ctx, w.problem, e)
+}
