@@ -6,6 +6,7 @@ too, but would run its `finally` blocks and close what its evaluation function n
 
 from __future__ import annotations
 
+import importlib
 import inspect
 import logging
 import queue
@@ -14,12 +15,11 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from functools import partial
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
 import flwr.server
 import flwr.server.server
-import flwr.simulation
 from flwr.app import Message
 from flwr.common.logger import update_console_handler
 from flwr.server import Server, SimpleClientManager
@@ -267,8 +267,10 @@ class HeldServerApp:
             return self._start_server(**options)
 
         flwr.server.start_server = start_server
-        flwr.simulation.start_simulation = start_simulation
-        flwr.simulation.run_simulation = run_simulation
+        if project.scripts is not None:
+            simulation = _import_simulation()
+            simulation.start_simulation = start_simulation
+            simulation.run_simulation = run_simulation
 
     def _start(self, start: Any, args: tuple[Any, ...], named: dict[str, Any]) -> Any:
         """Takes the place of `Strategy.start`, or of a strategy's own loop."""
@@ -362,6 +364,15 @@ class HeldServerApp:
         ]
         proxies = {proxy.node_id: proxy for proxy, _ in client_instructions}
         return read_legacy_replies(task, self._deliver(messages), proxies)
+
+
+def _import_simulation() -> Any:
+    """Returns `flwr.simulation`, or an empty module if what its engine needs is not installed."""
+    try:
+        return importlib.import_module("flwr.simulation")
+    except ImportError:
+        flwr.simulation = sys.modules["flwr.simulation"] = ModuleType("flwr.simulation")
+        return flwr.simulation
 
 
 def _find_own_methods(server: Any) -> list[str]:
