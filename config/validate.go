@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/problem/program"
 	"weir/aggregate"
 	"weir/compress"
 	"weir/kind"
@@ -349,7 +350,8 @@ func (c *validator) checkAggregation() {
 
 func (c *validator) checkStopConditions() {
 	s := c.Stop
-	c.require(s.Versions > 0 || s.Rounds > 0 || s.Time > 0 || s.Target.Metric != "", "stop",
+	scripts, _ := c.Problem.Config.(program.Config) // a script may have a length of its own
+	c.require(s.Versions > 0 || s.Rounds > 0 || s.Time > 0 || s.Target.Metric != "" || scripts.Isolate, "stop",
 		"no stopping condition: set stop.versions, stop.rounds, stop.time or stop.target")
 	c.require(!c.Evaluate.Only || c.Privacy.AllowsEvaluation(), "evaluate.only", "must be false: this run's privacy settings allow no evaluation")
 	c.checkTarget()

@@ -85,6 +85,30 @@ def read_tensors(cell: Cell, path: Path) -> data.Arrays:
     return {n.removeprefix(prefix): a for n, a in safetensors.numpy.load_file(path).items()}
 
 
+def read_site_file(folder: Path, client: int) -> dict[str, Any]:
+    """Returns the state dict that a client's script has saved, in any library's format."""
+    import safetensors.torch
+    import torch
+
+    if (path := folder / f"site-{client}" / "model.safetensors").exists():
+        return safetensors.torch.load_file(path)
+    if (path := folder / f"site-{client}.ckpt").exists():
+        state = torch.load(path)["state_dict"]
+        return {name.removeprefix("network."): tensor for name, tensor in state.items()}
+    return dict(torch.load(folder / f"site-{client}.pt"))
+
+
+def compare_site_files(cell: Cell, folder: Path, expected: data.Arrays) -> Iterator[str]:
+    """Yields the tensors in which a script's own file differs from the final model."""
+    for client in range(len(data.SIZES)):
+        learner: Any = make_learner(cell.model, cell.habit)
+        learner.model.load_state_dict(read_site_file(folder, client))
+        own = learner.get()
+        for name, wanted in expected.items():
+            if not np.array_equal(own[name], wanted):
+                yield f"the file of client {client} has another {name} than the final model"
+
+
 def judge(cell: Cell, folder: Path) -> Iterator[str]:
     """Yields what is wrong with a finished run."""
     summary = json.loads((folder / "summary.json").read_text())
@@ -104,7 +128,10 @@ def judge(cell: Cell, folder: Path) -> Iterator[str]:
         path = folder / "network.safetensors"
         safetensors.numpy.save_file(saved, path)
     learner.load(str(path))
-    final = learner.get() | saved  # the file has more digits than a model in bfloat16
+    loaded = learner.get()
+    if cell.api != "trainer":
+        yield from compare_site_files(cell, folder.parent, {name: loaded[name] for name in saved})
+    final = loaded | saved  # the file has more digits than a model in bfloat16
     loss, reported = learner.measure(), summary["metrics"]["loss"]["final"]
     print(f"loss: initial {initial:.4g}, saved {loss:.4g}", file=sys.stderr)
     if reported is None or not math.isclose(loss, reported, rel_tol=LOSS_TOLERANCE):

@@ -54,3 +54,22 @@ func TestJAXDoesNotPreallocateUnlessAsked(t *testing.T) {
 		}
 	}
 }
+
+func TestDevicesAreDividedAmongLaunchers(t *testing.T) {
+	for _, c := range []struct {
+		devices, command string
+		jobs, unused     int
+		want             string
+	}{
+		{"0 1 2 3", "torchrun t.py", 2, 0, "0,1 2,3"},
+		{"0 1 2 3 4", "/bin/accelerate launch t.py", 2, 1, "0,1 2,3"},
+		{"0,1 2,3", "torchrun t.py", 2, 0, "0,1 2,3"},
+		{"0 1", "torchrun t.py", 3, 0, "0 1 0"},
+		{"0 1 2 3", "python t.py", 2, 2, "0 1"},
+	} {
+		shares, unused := DivideDevices(strings.Fields(c.devices), strings.Fields(c.command), c.jobs)
+		if got := strings.Join(shares, " "); got != c.want || unused != c.unused {
+			t.Errorf("%+v: got %q, and %d unused", c, got, unused)
+		}
+	}
+}

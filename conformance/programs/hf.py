@@ -32,7 +32,7 @@ class OrderedTrainer(transformers.Trainer):
 
 
 def main() -> None:
-    """Trains until the run is over."""
+    """Trains until the run is over, and saves the model."""
     run = weir.join()
     learner = TorchLearner(run.args["model"], run.args["habit"])
     (optimizer,) = learner.make_optimizers()
@@ -47,7 +47,7 @@ def main() -> None:
         disable_tqdm=True,
         use_cpu=True,
     )
-    OrderedTrainer(
+    trainer = OrderedTrainer(
         learner.model,
         arguments,
         train_dataset=[{"x": a, "y": b} for a, b in zip(x, y, strict=True)],
@@ -56,7 +56,12 @@ def main() -> None:
             Habit(learner, optimizer),
             weir.hf.Callback(run, evaluate=lambda: {"loss": learner.measure()}),
         ],
-    ).train()
+    )
+    trainer.train()
+    if learner.name == "transformer":  # save_model refuses the tied weights of a plain module
+        torch.save(learner.model.state_dict(), f"site-{run.client}.pt")
+    else:
+        trainer.save_model(f"site-{run.client}")
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ from conformance.models.with_torch import StepCounter, TorchLearner
 
 
 def main() -> None:
-    """Trains until the run is over."""
+    """Trains until the run is over, and saves the model."""
     run = weir.join()
     learner = TorchLearner(run.args["model"], run.args["habit"])
     samples = learner.client_data(run.client)
@@ -38,6 +38,7 @@ def main() -> None:
             run.log(learner.backward(batch, optimizers[0], scaler), data.BATCH_SIZE)
             scaler.step(optimizers[0])
             scaler.update()
+    torch.save(learner.model.state_dict(), f"site-{run.client}.pt")
 
 
 if __name__ == "__main__":

@@ -40,14 +40,14 @@ class Module(lightning.LightningModule):
 
 
 def main() -> None:
-    """Trains until the run is over."""
+    """Trains until the run is over, and saves the model."""
     run = weir.join()
     learner = TorchLearner(run.args["model"], run.args["habit"])
     samples = torch.utils.data.TensorDataset(
         *map(torch.from_numpy, learner.client_data(run.client))
     )
     scaler = learner.make_scaler()
-    lightning.Trainer(
+    trainer = lightning.Trainer(
         max_epochs=-1,
         accelerator="cpu",
         # On a CPU, precision="16-mixed" would become bfloat16, without a scaler.
@@ -57,7 +57,9 @@ def main() -> None:
         enable_progress_bar=False,
         enable_model_summary=False,
         callbacks=[weir.lightning.Callback(run, evaluate=lambda: {"loss": learner.measure()})],
-    ).fit(Module(learner), torch.utils.data.DataLoader(samples, data.BATCH_SIZE))
+    )
+    trainer.fit(Module(learner), torch.utils.data.DataLoader(samples, data.BATCH_SIZE))
+    trainer.save_checkpoint(f"site-{run.client}.ckpt")
 
 
 if __name__ == "__main__":

@@ -33,6 +33,7 @@ type Trainer struct {
 	Validate func(client int, x []float32) (metrics Message, samples int)
 	// Combine is the aggregation function: it updates the model x from a window's changes.
 	Combine func(m Message, state []byte, x []float32, changes [][]float32) (next []byte)
+	Finish  func(m Message, x []float32) // receives the final model, if Describe has finishes
 
 	Welcome Message // the first message that weir sent
 
@@ -127,6 +128,9 @@ func (p *Trainer) handleRequest(m Message) {
 		state := p.readFull(make([]byte, int(m["state"].(float64))))
 		next := p.Combine(m, state, x, p.mapUpdates(m["updates"].(Message)))
 		p.Send(Message{"op": "combined", "slot": slot, "state": len(next)}, next)
+	case "finish":
+		p.Finish(m, x)
+		p.Send(Message{"op": "finished", "slot": slot})
 	case "validate":
 		metrics, samples := p.Validate(int(m["client"].(float64)), x)
 		p.Send(Message{"op": "validated", "slot": slot, "metrics": metrics, "samples": samples})

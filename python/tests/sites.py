@@ -35,7 +35,9 @@ def weir_binary():
 
 
 def script(kind):
-    return shlex.quote(str(SCRIPTS / f"ranks_{'loop' if kind in ('ddp', 'fsdp') else kind}.py"))
+    return shlex.quote(
+        str(SCRIPTS / f"ranks_{'loop' if kind in ('ddp', 'fsdp', 'zero') else kind}.py")
+    )
 
 
 def write_config(folder, commands, versions=4, retries=3, **args):
@@ -114,6 +116,8 @@ def check_run(folder, ranks, versions=4, record="run"):
         own = updates["client"] == client
         assert set(updates["samples"][own]) == {STEPS * task.BATCH}
         assert updates["loss"][own][versions - 1] == pytest.approx(losses[client], 1e-5)
+        for saved in folder.glob(f"saved-{client}-*"):
+            assert all(map(torch.equal, torch.load(saved), found.values())), saved.name
         # A step that a crash has interrupted is taken again. Its last attempt counts.
         logs = [(folder / f"batches-{client}-{rank}").read_text() for rank in range(count)]
         lines = [[list(map(int, line.split())) for line in log.splitlines()] for log in logs]

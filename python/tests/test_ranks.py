@@ -67,6 +67,25 @@ def test_simulation(tmp_path, kind, other_sites, crash):
     check_run(tmp_path, [2] + other_sites * [1])
 
 
+@pytest.mark.parametrize(
+    "kind, args",
+    [
+        ("ddp", {"second_device": True}),
+        ("fsdp", {"second_device": True, "length": 4 * STEPS}),
+        ("zero", {"crash": 7}),
+    ],
+)
+def test_every_rank_saves_the_final_model(tmp_path, kind, args):
+    """On the second device, collectives refuse CPU tensors, as NCCL's do."""
+    write_config(
+        tmp_path, [two_ranks(kind)], versions=9 if "length" in args else 4, kind=kind, **args
+    )
+    ended = run_weir(tmp_path, *SIM)
+    assert ended.returncode == 0, ended.stderr
+    assert len(list(tmp_path.glob("saved-*"))) == 2
+    check_run(tmp_path, [2])
+
+
 @full
 @pytest.mark.parametrize("kind", KINDS)
 def test_cluster(tmp_path, kind):

@@ -133,7 +133,7 @@ class Module:
             self._write(bound, view)
 
     def hold(self, slot: list[torch.Tensor]) -> Callable[[], None]:
-        """Loads the model from a slot that stays as it is, and returns a function that does so again.
+        """Loads the model from a slot that stays as it is, and returns a function to do so again.
 
         Args:
             slot: The model's tensors in one slot of shared memory.

@@ -10,12 +10,15 @@ from typing import Any
 from weir import semantics
 from weir.joined import Joined
 from weir.notices import warn
+from weir.stages import will_train_again
 
 Validation = Callable[[], tuple[Mapping[str, Any], int]]
 """Runs a library's validation, and returns its metrics and the number of samples."""
 
 
-def add_default_evaluation(run: Joined, options: dict[str, Any], validate: Validation | None) -> None:
+def add_default_evaluation(
+    run: Joined, options: dict[str, Any], validate: Validation | None
+) -> None:
     """Makes a library's own validation the evaluation of the run, unless the options name another.
 
     Args:
@@ -38,7 +41,7 @@ def add_default_evaluation(run: Joined, options: dict[str, Any], validate: Valid
         except Exception as error:  # the script has not asked for it, so it must not end the run
             has_failed = True
             traceback.print_exception(error)
-            warn(f"evaluate: the trainer's validation fails between rounds ({error!r}): pass evaluate")
+            warn(f"evaluate: the trainer's validation has failed ({error!r}): pass evaluate")
             return {}, 0
         numbers = {
             re.sub(r"[^A-Za-z0-9_]", "_", name)[:64]: float(value)
@@ -61,4 +64,5 @@ def should_finish(run: Joined, finishes: bool | None) -> bool:
     """
     if finishes is not None:
         return finishes
-    return run._rules in semantics.FINISHING_SCRIPTS and not run._ending.is_watched
+    is_open = run._rules not in semantics.FINISHING_SCRIPTS or run._ending.is_watched
+    return not (is_open or will_train_again())

@@ -16,8 +16,8 @@ _MAX_UNDONE_SECONDS = 30.0  # a loop without an end must not wait for problem.ex
 class Ending:
     """Whether the run is over, and whether the script knows.
 
-    A script may step on until it looks at `run.over`, for example to the end of an epoch. These steps
-    are undone. Later steps are the script's own, such as local fine-tuning.
+    A script may step on until it looks at `run.over`, for example to the end of an epoch. These
+    steps are undone. Later steps are the script's own, such as local fine-tuning.
     """
 
     def __init__(self) -> None:
@@ -66,7 +66,7 @@ class Ending:
 
 
 class ExitStatus:
-    """Tells an exit handler whether the script has ended without an error, which Python does not."""
+    """Tells an exit handler whether the script has succeeded, which Python does not."""
 
     def __init__(self) -> None:
         self._outermost = sys._getframe()

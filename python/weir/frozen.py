@@ -159,7 +159,7 @@ class FrozenTensors:
 
 
 def _digest_samples(tensors: list[Bound]) -> str:
-    """Hashes the first values of tensors, which rank 0's shard has too, in the coarsest precision."""
+    """Hashes the first values of tensors, which rank 0's shard has too, as bfloat16."""
     digest = hashlib.sha256()
     for bound in tensors:
         values = to_local(bound.own)

@@ -23,9 +23,9 @@ from weir.parallel import DEEPSPEED, SUPPORTED
 class Callback(transformers.TrainerCallback):
     """Exchanges the model of a `transformers.Trainer` with weir every few steps.
 
-    By default a client's weight is the size of its training set, and the global model is evaluated on
-    the trainer's `eval_dataset`, with its `compute_metrics`. Training ends with the run or at the
-    trainer's last step. Either way `train` returns with the final global model.
+    By default a client's weight is the size of its training set, and the global model is evaluated
+    on the trainer's `eval_dataset`, with its `compute_metrics`. Training ends with the run or at
+    the trainer's last step. Either way `train` returns with the final global model.
 
     With `keep=[]`, which is the default under torchrun, accelerate and srun, the optimiser, the
     scheduler, the GradScaler, the step and the data position survive restarts.
@@ -37,7 +37,7 @@ class Callback(transformers.TrainerCallback):
         Args:
             run: The result of `weir.join()`.
             finish: Whether the end of `train` ends this client's part, as `Joined.finish` does. By
-                default it does, unless the script reads `run.over`. To train in stages, pass False.
+                default it does, unless the script reads `run.over`, or visibly trains again.
             **options: Keyword arguments for `Joined.attach`.
 
         """
@@ -94,7 +94,9 @@ class Callback(transformers.TrainerCallback):
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
-        add_default_evaluation(self._run, options, partial(_validate, trainer) if has_data else None)
+        add_default_evaluation(
+            self._run, options, partial(_validate, trainer) if has_data else None
+        )
         if self._run._has_open_metrics and has_data and "metrics" not in options:
             options["metrics"] = _declare_main_metric(args, trainer.eval_dataset)
         self._run._exportable = model if hasattr(model, "save_pretrained") else None
@@ -178,7 +180,7 @@ class Callback(transformers.TrainerCallback):
 
 
 def _validate(trainer: transformers.Trainer) -> tuple[dict[str, Any], int]:
-    """Evaluates without `Trainer.evaluate`, whose logs and callbacks, such as early stopping, count."""
+    """Evaluates without `Trainer.evaluate`, which would log, and advance early stopping."""
     names = list(trainer.eval_dataset) if isinstance(trainer.eval_dataset, dict) else [None]
     metrics, samples = {}, 0
     for name in names:

@@ -328,7 +328,7 @@ class Joined:
     ) -> None:
         if self._has_finished:
             warn(
-                "finish: the script trains again after its part has ended, so this training is only "
+                "finish: the script trains again after its part has ended, so this training is "
                 "local. To train in stages, give the callback finish=False, and call run.finish()"
             )
         self._module.continue_in(self._unwrap(model))

@@ -21,9 +21,9 @@ from weir.validation import count_samples, find_validation_data, replace_method,
 class Callback(lightning.Callback):
     """Exchanges the model of a `lightning.Trainer` with weir every few steps.
 
-    By default a client's weight is the size of its training set, and the global model is evaluated by
-    the module's `validation_step`, on the validation data of `fit`. Training ends with the run or at
-    the trainer's last step. Either way `fit` returns with the final global model.
+    By default a client's weight is the size of its training set, and the global model is evaluated
+    by the module's `validation_step`, on the validation data of `fit`. Training ends with the run
+    or at the trainer's last step. Either way `fit` returns with the final global model.
 
     With `keep=[]`, which is the default with several devices or a launcher, the optimisers, the
     schedulers, the GradScaler, the step and the data position survive restarts.
@@ -35,7 +35,7 @@ class Callback(lightning.Callback):
         Args:
             run: The result of `weir.join()`.
             finish: Whether the end of `fit` ends this client's part, as `Joined.finish` does. By
-                default it does, unless the script reads `run.over`. To train in stages, pass False.
+                default it does, unless the script reads `run.over`, or visibly trains again.
             **options: Keyword arguments for `Joined.attach`.
 
         """

@@ -93,7 +93,7 @@ class HeldWeights:
         return flat[:: flat.numel() // _SAMPLE_SIZE | 1].to(torch.float32, copy=True)
 
     def _warn_of_near_copies(self, optimizer: Any, parameters: list[torch.Tensor]) -> None:
-        """Names state such as Lookahead's slow weights. Only its algorithm knows how it must move."""
+        """Names state such as Lookahead's slow weights, which only its algorithm could move."""
         largest = max(parameters, key=torch.numel)
         weights, state = to_local(largest), optimizer.state.get(largest)
         for key, value in state.items() if isinstance(state, dict) and weights.numel() > 15 else ():
@@ -102,7 +102,7 @@ class HeldWeights:
                 if distance < _MAX_NEAR_DISTANCE * weights.norm():
                     warn(
                         f"optimizer {type(optimizer).__name__} keeps weights in its state {key!r}, "
-                        "which do not follow the global model, and may pull a client back to its own"
+                        "which do not follow the global model, and may pull a client back"
                     )
 
 

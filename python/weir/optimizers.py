@@ -89,8 +89,8 @@ class Optimizers:
         if shapes := [tuple(p.shape) for p in trained if id(p) not in self._module.index.paths]:
             warn(
                 f"attach: the optimiser trains {len(shapes)} parameters outside the model, such as "
-                f"one of the shape {shapes[0]}. They are neither averaged nor saved: to share them, "
-                "attach a module that holds them too"
+                f"one of the shape {shapes[0]}. They are neither averaged nor saved: to share "
+                "them, attach a module that holds them too"
             )
 
     def list_active(self) -> list[Any]:

@@ -132,7 +132,9 @@ class Group(Ranks):
         """
         with contextlib.suppress(RuntimeError):  # the store has died with another rank
             self.store.add("weir/ended", 1)  # the script may have destroyed the process group
-            while self.rank == 0 and not has_failed and self.store.add("weir/ended", 0) < self.count:
+            while (
+                self.rank == 0 and not has_failed and self.store.add("weir/ended", 0) < self.count
+            ):
                 time.sleep(0.02)
 
     def _wait_for_all(self) -> None:

@@ -290,8 +290,8 @@ class Trainer:
     dtype: Literal["float32", "float64"] = "float32"
     """Precision in which the model is exchanged with weir."""
     model: Any = None
-    """The torch module, set in `setup`. If it has `save_pretrained`, the run exports the final model
-    with that method, together with an attribute `tokenizer` of the trainer."""
+    """The torch module, set in `setup`. If it has `save_pretrained`, the run exports the final
+    model with that method, together with an attribute `tokenizer` of the trainer."""
     _has_ending = False  # `_end` runs code of the user's after the run
     _has_open_metrics = False  # evaluations may return metrics that `metrics` lacks
 

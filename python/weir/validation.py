@@ -21,7 +21,9 @@ def find_validation_data(trainer: Any) -> Any:
 
     """
     source = trainer.fit_loop.epoch_loop.val_loop._data_source
-    validates = trainer.limit_val_batches and is_overridden("validation_step", trainer.lightning_module)
+    validates = trainer.limit_val_batches and is_overridden(
+        "validation_step", trainer.lightning_module
+    )
     return source.dataloader() if validates and source.is_defined() else None
 
 
@@ -59,7 +61,7 @@ def run_validation(trainer: Any, loaders: Any) -> tuple[dict[str, float], int]:
 
 
 class _Log:
-    """Takes the place of `LightningModule.log`, so that the trainer's own metrics stay as they are."""
+    """Replaces `LightningModule.log`, so that the trainer's own metrics stay as they are."""
 
     def __init__(self) -> None:
         self.suffix, self.batch_size = "", 1

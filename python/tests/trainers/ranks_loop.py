@@ -1,9 +1,10 @@
-"""A script with its own loop, for any number of ranks. `problem.args.kind` is ddp or fsdp."""
+"""A script with its own loop, for any number of ranks. `problem.args.kind` is ddp, fsdp or zero."""
 
 import os
 import time
 
 import ranks_task as task
+import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
@@ -14,17 +15,23 @@ if "SLURM_PROCID" in os.environ and "RANK" not in os.environ:
     os.environ |= {"RANK": os.environ["SLURM_PROCID"], "WORLD_SIZE": os.environ["SLURM_NTASKS"]}
 rank, ranks = int(os.environ.get("RANK", 0)), int(os.environ.get("WORLD_SIZE", 1))
 is_sharded = ranks > 1 and run.args["kind"] == "fsdp"
-model = task.make_model()
+device, backend = "cpu", "gloo"
+if run.args.get("second_device"):
+    import second_device
+
+    device, backend = second_device.NAME, second_device.BACKEND
+model = task.make_model().to(device)
 if ranks > 1:
-    dist.init_process_group("gloo")
+    dist.init_process_group(backend)
     if is_sharded:
         from torch.distributed.fsdp import fully_shard
 
-        fully_shard(model[0])
-        fully_shard(model)
-    elif run.args["kind"] == "ddp":
+        mesh = dist.init_device_mesh(device, (ranks,))
+        fully_shard(model[0], mesh=mesh)
+        fully_shard(model, mesh=mesh)
+    elif run.args["kind"] in ("ddp", "zero"):
         model = DistributedDataParallel(model)
-optimizer, scheduler = task.make_optimizer(model.parameters())
+optimizer, scheduler = task.make_optimizer(model.parameters(), run.args["kind"] == "zero")
 batches = weir.Cycle(task.make_loader(run.client, rank, ranks))
 run.attach(model, optimizer, evaluate=lambda: task.evaluate(model), keep=[scheduler, batches])
 while not run.over:
@@ -42,5 +49,9 @@ while not run.over:
     optimizer.step()
     scheduler.step()
     run.step()
+    if scheduler.last_epoch == run.args.get("length"):
+        run.finish()
+state = {name: x.full_tensor() if is_sharded else x for name, x in model.state_dict().items()}
+torch.save([x.cpu() for x in state.values()], f"saved-{run.client}-{rank}")
 if ranks > 1:
     dist.destroy_process_group()

@@ -22,11 +22,17 @@ def make_data(client):
 
 
 def compute_loss(model, batch):
-    return (model(batch["x"])[:, 0] - batch["y"]).square().mean()
+    device = next(model.parameters()).device
+    return (model(batch["x"].to(device))[:, 0] - batch["y"].to(device)).square().mean()
 
 
-def make_optimizer(parameters):
-    optimizer = torch.optim.AdamW(parameters, 0.01)
+def make_optimizer(parameters, is_sharded=False):
+    if is_sharded:
+        from torch.distributed.optim import ZeroRedundancyOptimizer
+
+        optimizer = ZeroRedundancyOptimizer(parameters, torch.optim.AdamW, lr=0.01)
+    else:
+        optimizer = torch.optim.AdamW(parameters, 0.01)
     return optimizer, torch.optim.lr_scheduler.LambdaLR(optimizer, lambda step: 0.95**step)
 
 

@@ -1,0 +1,140 @@
+"""The files that a script writes after its loop hold the run's final model, at every site."""
+
+import json
+import sys
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import SCRIPTS, run_weir
+
+import weir
+from weir.stages import is_repeated
+
+
+def train(folder, script="ends.py", *changes, command="sim", **args):
+    config = {
+        "problem": {
+            "kind": "program",
+            "command": [sys.executable, str(SCRIPTS / script)],
+            "isolate": True,
+            "args": args,
+        },
+        "clients": {"count": 2, "concurrency": 2, "durations": [1, 1.7]},
+        "local": {"steps": 4},
+        "stop": {"versions": 5 if script == "ends.py" and "lengths" not in args else 0},
+    }
+    folder.mkdir(exist_ok=True)
+    (folder / "run.yaml").write_text(json.dumps(config))
+    flags = [f"--set={change}" for change in changes] + ["--coordinators=1"] * (command == "up")
+    ended = run_weir(folder, command, "run.yaml", "--out=run", *flags)
+    assert ended.returncode == 0, ended.stderr
+    return weir.read(folder / "run"), ended.stderr
+
+
+def require_final_model(folder, record, clients=(0, 1)):
+    for client in clients:
+        own = torch.load(folder / f"site-{client}.pt")
+        for name, tensor in record.state_dict().items():
+            assert torch.equal(own[name], tensor), f"client {client}: {name}"
+
+
+@pytest.mark.parametrize(
+    "command, change", [("sim", "local.overlap=2"), ("up", "local.pipeline=1")]
+)
+def test_steps_after_the_run_are_undone(tmp_path, command, change):
+    record, _ = train(tmp_path, "ends.py", change, "aggregate.kind=fedavg", command=command)
+    require_final_model(tmp_path, record)
+
+
+@pytest.mark.parametrize("command", ["sim", "up"])
+def test_scripts_keep_their_own_length(tmp_path, command):
+    record, _ = train(tmp_path, command=command, lengths=[8, 18])
+    require_final_model(tmp_path, record)
+    updates = record.updates()
+    assert [updates["steps"][updates["client"] == c].sum() for c in (0, 1)] == [8, 18]
+    assert record.summary["stopped_by"] == "finished"
+
+
+def test_a_script_without_finish_is_warned_and_not_restarted(tmp_path):
+    record, said = train(tmp_path, kind="forgets", lengths=[6, 9])
+    assert "call run.finish() after the training loop" in said
+    assert record.updates()["steps"].sum() == 15
+
+
+def test_a_terminated_script_is_named(tmp_path):
+    record, said = train(tmp_path, "ends.py", "problem.exit_timeout=8s", kind="stalls")
+    assert "terminated the script of client 1" in said and "raise problem.exit_timeout" in said
+    require_final_model(tmp_path, record, [0])
+
+
+def test_master_weights_and_wrappers_change_nothing(tmp_path):
+    models = []
+    for kind in "plain", "master", "wrapped":
+        record, said = train(tmp_path / kind, "ends.py", "aggregate.kind=fedavg", kind=kind)
+        assert "overwritten" not in said and "frozen parameters" not in said
+        models.append(record.state_dict())
+    torch.testing.assert_close(models[1], models[0])
+    torch.testing.assert_close(models[2], models[0])
+
+
+def test_state_that_is_not_shared_is_named(tmp_path):
+    _, said = train(tmp_path, "ends.py", "aggregate.kind=fedavg", "local.steps=20", kind="faulty")
+    assert "frozen parameters differ between the trainers" in said
+    assert "trains 1 parameters outside the model" in said
+    assert "HiddenSGD has overwritten the global model" in said
+
+
+@pytest.mark.parametrize("lora", [False, True])
+def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
+    peft, transformers = pytest.importorskip("peft"), pytest.importorskip("transformers")
+    from ends_hf import WORDS, make_base, make_texts
+
+    record, _ = train(tmp_path, "ends_hf.py", lora=lora)
+    assert record.updates()["steps"].sum() == 2 * (3 + 7)
+    texts = torch.utils.data.default_collate(make_texts(4))
+    losses = record.versions()["loss"]
+    assert losses[-1] < losses[0]
+    for name in ["site-0", "site-1", "checkpoints-1/checkpoint-14", "run/export"] + ["run"] * (
+        not lora
+    ):
+        if lora:
+            model = peft.PeftModel.from_pretrained(make_base(), tmp_path / name)
+        else:
+            model = transformers.AutoModelForCausalLM.from_pretrained(tmp_path / name)
+            assert model.generation_config.max_new_tokens == 7
+        assert model.eval()(**texts).loss.item() == pytest.approx(losses[-1], rel=1e-6), name
+        tokenizer = transformers.AutoTokenizer.from_pretrained(tmp_path / name)
+        assert WORDS.items() <= tokenizer.get_vocab().items()
+
+
+def test_lightning_validates_and_saves_the_final_model(tmp_path):
+    pytest.importorskip("lightning")
+    from ends_lightning import VALIDATION, Regression
+
+    record, _ = train(tmp_path, "ends_lightning.py")
+    assert record.updates()["steps"].sum() == 2 * (5 + 9)
+    for client in range(2):
+        model = Regression.load_from_checkpoint(tmp_path / f"site-{client}/last.ckpt")
+        error = model.compute_errors(VALIDATION).abs().mean().item()
+        assert error == pytest.approx(record.versions()["val_mae"][-1], rel=1e-5)
+
+
+@pytest.mark.parametrize(
+    "source, line, expected",
+    [
+        ("t.train()\nt.save_model()", 1, False),
+        ("t.train()\nt.train()", 1, True),
+        ("t.train()\nt.train()", 2, False),
+        ("t.train()\nTrainer(model).train()", 1, True),
+        ("print(t.train())\nmodel.train()\nprint()", 1, False),
+        ("for stage in stages:\n    t.train()", 2, True),
+        ("if resume:\n    t.train(path)\nelse:\n    t.train()", 2, False),
+        ("def f():\n    t.train()\nt.train()", 2, False),
+        ("stage(1)\nif more:\n    stage(2)", 1, True),
+        ("", 1, False),
+    ],
+)
+def test_a_script_may_train_in_stages(source, line, expected):
+    assert is_repeated(source, line, {"train", "stage"}) == expected
