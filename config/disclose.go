@@ -14,7 +14,7 @@ func (c Config) Disclose(d *problem.Description) *problem.Description {
 		return d
 	}
 	public := &problem.Description{
-		Dim: d.Dim, Tensors: d.Tensors, Saved: d.Saved, Rounds: d.Rounds,
+		Dim: d.Dim, Tensors: d.Tensors, Saved: d.Saved, Order: d.Order, Rounds: d.Rounds,
 		StartDigest: d.StartDigest, StartLoaded: d.StartLoaded, StartMissing: d.StartMissing,
 		Samples: slices.Repeat([]int{1}, d.Clients()),
 	}

@@ -166,14 +166,14 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 	full := problem.Description{
 		Data: "9 rows", Dim: 1, Tensors: []problem.Tensor{{}}, Saved: map[string][]string{}, Samples: []int{9, 0}, Private: true,
 		Schema: &problem.Schema{}, Measures: []problem.Measure{{}}, Optimum: []float64{1}, Preprocessing: &problem.Preprocessing{},
-		HFConfig: `{"id2label": {}}`,
-		Content:  "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
+		HFConfig: `{"id2label": {}}`, Order: []string{""}, OpenMetrics: true, FrozenDigest: "digest", WantsFinalModel: true,
+		Content: "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
 	}
-	model := []string{"Dim", "Tensors", "Saved", "Rounds", "StartDigest", "StartLoaded", "StartMissing"}
+	model := []string{"Dim", "Tensors", "Saved", "Order", "Rounds", "StartDigest", "StartLoaded", "StartMissing"}
 	for _, c := range []struct {
 		kind, sets string
 		alsoPublic []string
-	}{{"client", "", nil}, {"client", "privacy.test=public", []string{"Measures"}}, {"sample", "", []string{"Samples", "Private"}}} {
+	}{{"client", "", nil}, {"client", "privacy.test=public", []string{"Measures", "OpenMetrics"}}, {"sample", "", []string{"Samples", "Private"}}} {
 		cfg, err := newPrivate(c.kind, c.sets)
 		if err != nil {
 			t.Fatal(err)

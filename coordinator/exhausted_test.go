@@ -3,6 +3,8 @@ package coordinator
 import (
 	"testing"
 
+	"weir/privacy"
+	"weir/internal/roster"
 	"weir/ledger"
 )
 
@@ -23,13 +25,17 @@ func TestADeadlineDoesNotProlongARunWithoutBudget(t *testing.T) {
 			round = state.Apply(ledger.Command{Kind: ledger.Admit, Client: round.Client, Seq: round.Seq, Base: round.Base}).Assign[0]
 		}
 		state.Apply(ledger.Command{Kind: ledger.Leave, Client: round.Client})
-		l := &leader[float32]{workers: map[string]*workerSession{}}
-		if !l.canAnyClientTrain(state) {
+		var r roster.Roster
+		private := privacy.Config{Kind: privacy.Sample{}}
+		if _, stops := r.ResolveExhaustion(state, func(uint32) bool { return false }, private); stops {
 			t.Errorf("%s: the run does not wait for a client that is merely absent", stop)
 		}
-		l.workers["worker"] = &workerSession{exhaustedClients: []uint32{round.Client}}
-		if got := l.canAnyClientTrain(state); got != want || state.Version() != 2 {
-			t.Errorf("%s: at version %d, canAnyClientTrain is %v", stop, state.Version(), got)
+		isExhausted := func(id uint32) bool { return id == round.Client }
+		if _, stops := r.ResolveExhaustion(state, isExhausted, private); stops == want || state.Version() != 2 {
+			t.Errorf("%s: at version %d, the run stops: %v", stop, state.Version(), stops)
+		}
+		if c, _ := r.ResolveExhaustion(state, isExhausted, privacy.Config{}); c.Why != ledger.StoppedByScripts {
+			t.Errorf("%s: a finished script waits for %+v", stop, c)
 		}
 	}
 }

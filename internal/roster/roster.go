@@ -1,8 +1,7 @@
 // Package roster decides which clients stay in a run, and whether the run can continue with them.
 // A client leaves if its rounds keep failing, if its updates keep exceeding aggregate.max_norm, or if
 // it is exhausted: it has used its privacy budget, or its script has ended. The package is pure:
-// a simulation and a cluster's leader tell it
-// what happened, and carry out what it decides.
+// a simulation and a cluster's leader tell it what happened, and carry out what it decides.
 package roster
 
 import (
@@ -102,14 +101,17 @@ func IsBeyondBudget(round uint64, paidRounds int) bool { return round > uint64(p
 // one. A window that the others cannot fill is committed as it is, unless that would weaken privacy.
 // The run stops once no version can follow.
 func (r *Roster) ResolveExhaustion(state *ledger.Ledger, isExhausted func(id uint32) bool, p privacy.Config) (c ledger.Command, isNeeded bool) {
-	if state.Stopped() != "" || state.Sealed() || r.CanAnyTrain(state, isExhausted) {
+	_, isSample := p.Sample()
+	// Finished scripts wait for the end of the run, so it does not idle until stop.time.
+	hasDeadline := state.WillCommitByTime() || isSample && state.CanAdvanceByTime()
+	if state.Stopped() != "" || state.Sealed() || r.canAnyTrain(state, isExhausted, hasDeadline) {
 		return c, false
 	}
 	hasExhausted := false
 	for id := range uint32(state.Clients()) {
 		hasExhausted = hasExhausted || isExhausted(id)
 	}
-	switch _, isSample := p.Sample(); {
+	switch {
 	case !hasExhausted:
 		return c, false
 	case isSample:
@@ -120,12 +122,12 @@ func (r *Roster) ResolveExhaustion(state *ledger.Ledger, isExhausted func(id uin
 	return ledger.Command{Kind: ledger.Stop, Why: ledger.StoppedByScripts}, true
 }
 
-// CanAnyTrain reports whether a run from which exhausted clients have left can go on. A client that
+// canAnyTrain reports whether a run from which exhausted clients have left can go on. A client that
 // is merely absent may return, so the run waits for it.
-func (r *Roster) CanAnyTrain(state *ledger.Ledger, isExhausted func(id uint32) bool) bool {
+func (r *Roster) canAnyTrain(state *ledger.Ledger, isExhausted func(id uint32) bool, hasDeadline bool) bool {
 	// A present client that has no round is in a window that is not full, or it rests. Unless a deadline
 	// commits the window, the client waits for other clients.
-	canAdvance := !state.Started() || state.Sealed() || state.WillCommitByTime()
+	canAdvance := !state.Started() || hasDeadline
 	for id := range uint32(state.Clients()) {
 		standing, isRetired := state.Standing(id), state.Samples(id) == 0
 		mayReturn := !standing.Present && !isExhausted(id) && !isRetired && !r.IsExcluded(id)
