@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"weir/problem/program"
 	"weir/aggregate"
 	"weir/compress"
 	"weir/kind"
 	"weir/outer"
 	"weir/problem"
+	"weir/problem/program"
 	"weir/staleness"
 )
 

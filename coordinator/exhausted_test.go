@@ -3,9 +3,9 @@ package coordinator
 import (
 	"testing"
 
-	"weir/privacy"
 	"weir/internal/roster"
 	"weir/ledger"
+	"weir/privacy"
 )
 
 // Two clients take turns. When the first has no budget left, the second rests for ever. Only

@@ -117,7 +117,10 @@ def check_run(folder, ranks, versions=4, record="run"):
         assert set(updates["samples"][own]) == {STEPS * task.BATCH}
         assert updates["loss"][own][versions - 1] == pytest.approx(losses[client], 1e-5)
         for saved in folder.glob(f"saved-{client}-*"):
-            assert all(map(torch.equal, torch.load(saved), found.values())), saved.name
+            is_sharded, shards = torch.load(saved)
+            for shard, whole in zip(shards, found.values(), strict=True):
+                first = int(saved.name[-1]) * -(-len(whole) // count)
+                assert torch.equal(shard, whole[first:][: len(shard)] if is_sharded else whole)
         # A step that a crash has interrupted is taken again. Its last attempt counts.
         logs = [(folder / f"batches-{client}-{rank}").read_text() for rank in range(count)]
         lines = [[list(map(int, line.split())) for line in log.splitlines()] for log in logs]

@@ -76,7 +76,9 @@ def test_master_weights_and_wrappers_change_nothing(tmp_path):
         assert "overwritten" not in said and "frozen parameters" not in said
         models.append(record.state_dict())
     torch.testing.assert_close(models[1], models[0])
-    torch.testing.assert_close(models[2], models[0])
+    assert models[2].keys() == models[0].keys()
+    for name in models[0]:  # recomputing a layer updates its statistics twice
+        assert "running" in name or torch.equal(models[2][name], models[0][name])
 
 
 def test_state_that_is_not_shared_is_named(tmp_path):
@@ -93,7 +95,7 @@ def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
 
     record, _ = train(tmp_path, "ends_hf.py", lora=lora)
     assert record.updates()["steps"].sum() == 2 * (3 + 7)
-    texts = torch.utils.data.default_collate(make_texts(4))
+    arguments = transformers.TrainingArguments(tmp_path / "oracle", report_to=[], use_cpu=True)
     losses = record.versions()["loss"]
     assert losses[-1] < losses[0]
     for name in ["site-0", "site-1", "checkpoints-1/checkpoint-14", "run/export"] + ["run"] * (
@@ -104,7 +106,8 @@ def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
         else:
             model = transformers.AutoModelForCausalLM.from_pretrained(tmp_path / name)
             assert model.generation_config.max_new_tokens == 7
-        assert model.eval()(**texts).loss.item() == pytest.approx(losses[-1], rel=1e-6), name
+        measured = transformers.Trainer(model, arguments).evaluate(make_texts(4))
+        assert measured["eval_loss"] == pytest.approx(losses[-1], rel=1e-6), name
         tokenizer = transformers.AutoTokenizer.from_pretrained(tmp_path / name)
         assert WORDS.items() <= tokenizer.get_vocab().items()
 

@@ -50,7 +50,7 @@ x = torch.randn(8, 3, generator=torch.Generator().manual_seed(run.client)) + run
 
 
 def compute_loss():
-    return (outside * model(x) - 10 * run.client + 5).square().mean()
+    return (outside * model(x) - (2 * run.client - 1) * x[:, :2]).square().mean()
 
 
 run.attach(model, optimizer, evaluate=lambda: {"loss": compute_loss()})

@@ -51,7 +51,7 @@ while not run.over:
     run.step()
     if scheduler.last_epoch == run.args.get("length"):
         run.finish()
-state = {name: x.full_tensor() if is_sharded else x for name, x in model.state_dict().items()}
-torch.save([x.cpu() for x in state.values()], f"saved-{run.client}-{rank}")
+shards = [(x.to_local() if is_sharded else x).cpu() for x in model.state_dict().values()]
+torch.save((is_sharded, shards), f"saved-{run.client}-{rank}")
 if ranks > 1:
     dist.destroy_process_group()
