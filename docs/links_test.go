@@ -13,6 +13,7 @@ import (
 
 var (
 	heading  = regexp.MustCompile(`(?m)^#{1,6} (.+)$`)
+	declared = regexp.MustCompile(`<a id="([\w-]+)"></a>`)
 	link     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	citation = regexp.MustCompile(`docs/[\w-]+\.(?:md|svg)(?:#[\w-]+)?`)
 	source   = regexp.MustCompile("`([a-z/]+/\\w+\\.go)`")
@@ -41,13 +42,13 @@ func TestLinks(t *testing.T) {
 			return err
 		}
 		if entry.IsDir() {
-			if name := entry.Name(); name == ".git" || name == "runs" || name == "shared" {
+			if name := entry.Name(); name == ".git" || name == "runs" || name == "shared" || name == "dist" {
 				return filepath.SkipDir
 			}
 			return nil
 		}
 		switch filepath.Ext(path) {
-		case ".md", ".go", ".yaml", "":
+		case ".md", ".go", ".yaml", ".yml", ".py", ".txt", "":
 		default:
 			return nil
 		}
@@ -82,7 +83,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// anchors are those that GitHub makes of a page's headings.
+// anchors are those that GitHub makes of a page's headings, and those that the page declares.
 func anchors(t *testing.T, file string) map[string]bool {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -90,6 +91,9 @@ func anchors(t *testing.T, file string) map[string]bool {
 		t.Fatal(err)
 	}
 	all := map[string]bool{}
+	for _, m := range declared.FindAllStringSubmatch(string(text), -1) {
+		all[m[1]] = true
+	}
 	for _, m := range heading.FindAllStringSubmatch(string(text), -1) {
 		all[strings.Map(func(r rune) rune {
 			switch {
