@@ -9,7 +9,9 @@ import (
 	"weir/cli/console"
 )
 
-type manCmd struct{}
+type manCmd struct {
+	Markdown bool `help:"Print the command reference as Markdown."`
+}
 
 func (manCmd) Help() string {
 	return `The page contains the help of every command. Examples:
@@ -22,7 +24,11 @@ func (manCmd) Help() string {
 const manWidth = 72
 
 // Run prints the help of all commands as a manual page.
-func (manCmd) Run(parsed *kong.Context, term console.Terminal) error {
+func (c manCmd) Run(parsed *kong.Context, term console.Terminal) error {
+	if c.Markdown {
+		fmt.Fprint(term.Out, formatCommandReference(parsed.Model))
+		return nil
+	}
 	var help strings.Builder
 	parsed.Stdout = &help
 	if err := kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: manWidth}).Apply(parsed.Kong); err != nil {

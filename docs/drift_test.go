@@ -92,7 +92,7 @@ func TestCommandsAreListed(t *testing.T) {
 		t.Fatalf("%d commands: there are more", len(commands))
 	}
 	for path, text := range manual(t) {
-		if path == filepath.Join("..", "CHANGELOG.md") {
+		if path == filepath.Join("..", "CHANGELOG.md") || path == "commands.md" { // the latter names every command
 			continue
 		}
 		for _, m := range regexp.MustCompile("(?m)(?:`|^)weir ([a-z]+)\\b").FindAllStringSubmatch(text, -1) {

@@ -8,6 +8,8 @@ import (
 
 //go:generate sh -c "go run weir/cmd/weir config schema > ../../configs/weir.schema.json"
 //go:generate sh -c "go run weir/cmd/weir config list --markdown > ../../docs/config.md"
+//go:generate sh -c "go run weir/cmd/weir man --markdown > ../../docs/commands.md"
+//go:generate sh -c "go run ./refusals > ../../docs/refused.md"
 
 const pageIntro = `# Configuration
 
