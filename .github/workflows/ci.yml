@@ -44,3 +44,9 @@ jobs:
           export WEIR_DATA="$RUNNER_TEMP/data"
           for name in fashion-mnist mnist a9a w8a shakespeare; do go run ./cmd/weir data get "$name"; done
           .ci/run --install --full
+      - name: Keep the manual's site
+        uses: actions/upload-artifact@v4
+        with:
+          name: site
+          path: dist/site
+          retention-days: 14
