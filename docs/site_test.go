@@ -117,7 +117,7 @@ func TestSiteInABrowser(t *testing.T) {
 	if err != nil || first != "/docs/resume.html" {
 		t.Errorf("the first result for resume is %q: %v", first, err)
 	}
-	waitFor(t, b, `document.getAnimations().length == 0`)
+	waitFor(t, b, `document.querySelector(".md-search__inner").offsetWidth > 600`)
 	b.MeasurePage(t, "site-search")
 
 	visit("/docs/algorithms.html#overlap") // a warning of release 0.3.0 cites it

@@ -14,7 +14,7 @@ import (
 
 // featureKeyPattern matches the keys that choose how a run trains, as opposed to its data, its
 // machines and its length.
-var featureKeyPattern = regexp.MustCompile(`^(local|compress|aggregate|staleness|outer|selection|privacy|secure)\b|` +
+var featureKeyPattern = regexp.MustCompile(`^(local|compress|aggregate|staleness|outer|selection|privacy)\.|` +
 	`^(clients\.(concurrency|dropout|own_data)|evaluate\.(by|only)|problem\.blocks)$`)
 
 // feature is one value of a key: a kind, an option, a switch, or a number that is off by default.
@@ -61,7 +61,8 @@ var prerequisites = []struct {
 	errorText string
 	settings  draft
 }{
-	{"problem.kind", draft{"problem.kind": "program", "problem.command": "[python, train.py]"}},
+	{"problem.kind", trainerSettings},
+	{"needs a trainer", trainerSettings},
 	{"problem.blocks", draft{"problem.blocks": "true"}},
 	{"aggregate.kind", draft{"aggregate.kind": "fedavg"}},
 	{"aggregate.kind", draft{"aggregate.kind": "fedbuff"}},
@@ -72,6 +73,8 @@ var prerequisites = []struct {
 	{"outer.schedule.versions", draft{"outer.schedule.versions": "20"}},
 	{"privacy", draft{"privacy.test": "public"}},
 }
+
+var trainerSettings = draft{"problem.kind": "program", "problem.command": "[python, train.py]"}
 
 // numberValues has the values of the numbers that are on by default, or that bound another number.
 var numberValues = map[string]string{"clients.concurrency": "4", "local.epochs": "2", "local.steps": "10", "local.steps_by_speed": "10"}
@@ -106,11 +109,14 @@ type usage struct {
 // findUsages lists the features of the schema, so that a new kind or key needs no entry here.
 func findUsages() (usages []usage) {
 	for _, d := range config.Describe() {
-		isParameter := d.Chooser != "" && d.Type.Kind() != reflect.Bool // such as the density of topk
-		isBuiltInOnly := slices.ContainsFunc(config.Uses(), func(u config.Use) bool {
-			return u.Key == d.Name && u.By == "problem.kind" && !slices.Contains(u.For, "program")
+		isForOneKind := slices.ContainsFunc(config.Uses(), func(u config.Use) bool {
+			if u.By == "problem.kind" { // such as local.momentum, which only built-in models have
+				return u.Key == d.Name && !slices.Contains(u.For, "program")
+			}
+			isParameter := u.Key == d.Name && d.Type.Kind() != reflect.Bool // such as the density of topk
+			return isParameter || strings.HasPrefix(d.Name, u.Key+".")
 		})
-		if featureKeyPattern.MatchString(d.Name) && !isParameter && !isBuiltInOnly {
+		if featureKeyPattern.MatchString(d.Name) && !isForOneKind {
 			usages = append(usages, listUsages(&d)...)
 		}
 	}
