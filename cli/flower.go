@@ -44,8 +44,11 @@ func findFlowerAppFolder(path string) (dir string, found bool) {
 	if dir = path; filepath.Base(path) == flowerConfigFile {
 		dir = filepath.Dir(path)
 	}
-	if text, _ := config.ReadFile(path); dir != path && bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(flowerPythonModule)) {
-		return dir, false // the config of a trainer, beside the scripts that it was ported from
+	if dir != path { // any other path may be the standard input, which can be read only once
+		text, _ := config.ReadFile(path)
+		if bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(flowerPythonModule)) {
+			return dir, false // the config of a trainer, beside the scripts that it was ported from
+		}
 	}
 	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py")
 }
