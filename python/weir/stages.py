@@ -45,11 +45,12 @@ def is_repeated(source: str, line: int, running: set[str]) -> bool:
 
     """
     try:
-        node: ast.AST | None = ast.parse(source)
+        statement: ast.AST = ast.parse(source)
     except (SyntaxError, ValueError):
         return False
     later: list[ast.AST] = []
-    statement, is_in_loop = node, False
+    node: ast.AST | None = statement
+    is_in_loop = False
     while node is not None:
         if isinstance(node, _SCOPES):
             later, is_in_loop = [], False
