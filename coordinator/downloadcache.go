@@ -60,6 +60,7 @@ func (s *cachedDownload) readRange(buf []byte, offset, count int) []byte {
 type downloadProgress struct {
 	sentBytes   int       // bytes sent to the worker so far
 	lastRequest time.Time // time of the worker's last request
+	isDone      bool      // the worker has the other bytes from other nodes
 }
 
 func newCachedDownload(p protocol.Part, frames []byte) *cachedDownload {
@@ -164,7 +165,7 @@ func (k *downloadCache) clear() {
 
 // isOver reports whether a download of size bytes has finished or stalled.
 func (r *downloadProgress) isOver(size int, now time.Time) bool {
-	return r.sentBytes >= size || now.Sub(r.lastRequest) > protocol.Stalled
+	return r.isDone || r.sentBytes >= size || now.Sub(r.lastRequest) > protocol.Stalled
 }
 
 func (s *cachedDownload) hasActiveReader(now time.Time) bool {
@@ -184,7 +185,7 @@ func (s *cachedDownload) pruneReaders(now time.Time) bool {
 
 // startDownload records that a worker starts or restarts downloading s.
 func (s *cachedDownload) startDownload(worker string, bytes int) {
-	s.readers[worker] = &downloadProgress{bytes, time.Now()}
+	s.readers[worker] = &downloadProgress{sentBytes: bytes, lastRequest: time.Now()}
 }
 
 // continueDownload records that a worker was sent more bytes of s, and returns their token cost.
@@ -196,9 +197,18 @@ func (s *cachedDownload) continueDownload(worker string, bytes int) (cost float6
 		s.startDownload(worker, bytes)
 		return 0
 	}
-	r.sentBytes, r.lastRequest = r.sentBytes+bytes, now
+	r.sentBytes, r.lastRequest, r.isDone = r.sentBytes+bytes, now, false
 	if r.sentBytes <= 2*s.size() {
 		return 0
 	}
 	return uselessMessageCost + float64(bytes)/uselessBytesPerToken
+}
+
+// finishDownload records that a worker needs no more of s, which may be nil, and returns the token cost.
+func (s *cachedDownload) finishDownload(worker string) (cost float64) {
+	if s == nil || s.readers[worker] == nil || s.readers[worker].isDone {
+		return uselessMessageCost
+	}
+	s.readers[worker].isDone = true
+	return 0
 }

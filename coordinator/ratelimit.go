@@ -49,7 +49,7 @@ type tokenBucket struct {
 	lastChargeTime time.Time // time of the last charge
 	bannedUntil    time.Time // zero if the worker was never banned
 
-	downloadVersion  uint64    // the version that the worker downloaded last
+	downloadVersion  uint64    // the newest version that the worker has downloaded
 	downloadedBytes  int       // bytes downloaded of that version
 	nextDownloadTime time.Time // earliest start of another download of that version
 }
@@ -116,7 +116,7 @@ func (b *rateLimiter) throttleDownload(worker string, version uint64, bytes, mod
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	k, now := b.bucketLocked(worker), time.Now()
-	if k.downloadVersion != version {
+	if k.downloadVersion < version { // a stripe may name an older version, which earns no new allowance
 		k.downloadVersion, k.downloadedBytes = version, 0
 	}
 	if k.downloadedBytes+bytes > 2*modelBytes && now.Before(k.nextDownloadTime) {

@@ -13,11 +13,11 @@ import (
 // Every node, including followers, serves model downloads, because all nodes compute identical
 // models from the log. A worker sends a protocol.Want to any node and receives an offer: the deltas
 // since the version it has, or the full model if that is smaller. The worker then fetches the
-// remainder from the same node, in parts sized for its bandwidth.
+// remainder in parts sized for its bandwidth: from the same node, and as stripes from the others.
 
 const maxDownloadPartBytes = compress.MaxFrame // every frame fits into one part
 
-// serveDownloads answers download requests (protocol.Want and protocol.Part) until ctx is done.
+// serveDownloads answers download requests (protocol.Want and protocol.NodeRequest) until ctx is done.
 func (n *node[T]) serveDownloads(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -34,6 +34,10 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 	} {
 		subscription, err := n.subscribeRateLimited(s.subject, s.group, func(m transport.Message) {
 			answer, cost := s.answer(m.Sender(), m.Data)
+			if answer != nil && len(answer) == 0 && m.Reply == "" { // protocol.NodeRequest.Done
+				n.chargeSender(m.Sender(), cost)
+				return
+			}
 			if answer == nil || m.Reply == "" {
 				n.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
 				return
@@ -68,7 +72,14 @@ func (n *node[T]) modelBytes() int {
 // worker's rate limit.
 func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var want protocol.Want
-	if protocol.Decode(b, &want) != nil || want.Most < 0 {
+	if protocol.Decode(b, &want) != nil {
+		return nil, 0
+	}
+	return n.offerDownload(worker, want)
+}
+
+func (n *node[T]) offerDownload(worker string, want protocol.Want) (answer []byte, cost float64) {
+	if want.Most < 0 {
 		return nil, 0
 	}
 	n.downloads.mu.Lock()
@@ -108,19 +119,36 @@ func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte,
 	return protocol.AppendOffer(nil, o, first), 0
 }
 
-// handlePartRequest answers a protocol.Part, and returns the token cost for the worker's rate
+// handlePartRequest answers a protocol.NodeRequest, and returns the token cost for the worker's rate
 // limit. The answer is empty if the download has been evicted, and nil if the request is malformed.
 // It is valid until the next call.
 func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cost float64) {
-	var want protocol.Part
-	if protocol.Decode(b, &want) != nil || want.Part < 0 || want.From < 0 || want.Most < 0 {
+	var r protocol.NodeRequest
+	if protocol.Decode(b, &r) != nil {
+		return nil, 0
+	}
+	want := r.Part
+	switch {
+	case r.Want != nil:
+		return n.offerDownload(worker, *r.Want)
+	case r.Stripe != nil:
+		want = r.Stripe.Part
+	case r.Done != nil:
+		want = *r.Done
+	}
+	if want.Part < 0 || want.From < 0 || want.Most < 0 {
 		return nil, 0
 	}
 	n.downloads.mu.Lock()
 	defer n.downloads.mu.Unlock()
 	defer n.downloads.pauseIdleSourcesLocked()
 	s := n.downloads.findLocked(want)
-	if s == nil && want.Whole {
+	switch {
+	case r.Stripe != nil:
+		s = n.openStripeLocked(worker, r.Stripe, s)
+	case r.Done != nil:
+		return []byte{}, s.finishDownload(worker)
+	case s == nil && want.Whole:
 		s = n.fullModelDownloadLocked(want.Version)
 	}
 	if s == nil {
@@ -136,6 +164,33 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	}
 	n.downloads.partBuffer = bytes
 	return bytes, s.continueDownload(worker, len(bytes))
+}
+
+// openStripeLocked returns the download that a stripe is part of, or nil if this node lacks it, encodes
+// it differently, or throttles the worker. The argument cached is its cache entry, or nil. The caller
+// must hold n.downloads.mu, and must not hold n.mu.
+func (n *node[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *cachedDownload) *cachedDownload {
+	if cached == nil || cached.readers[worker] == nil { // the first stripe counts like a protocol.Want
+		n.mu.Lock()
+		dense, versions := n.state.Model.Dense(), n.versions
+		hasVersion := n.state.Problem != nil && versions != nil && n.state.Model.Newest().Number >= p.Version
+		n.mu.Unlock()
+		if !hasVersion || p.Bytes <= 0 || p.Bytes > dense || n.rateLimiter.throttleDownload(worker, p.Version, p.Bytes, dense) > 0 {
+			return nil
+		}
+		switch {
+		case cached != nil:
+		case p.Whole:
+			cached = versions.openModel(p.Version)
+		case p.Have > 0:
+			cached = versions.openDeltas(protocol.Part{Have: p.Have, Version: p.Version}, 0, dense)
+		}
+	}
+	if cached != nil && cached.size() != p.Bytes {
+		n.chargeSender(worker, float64(cached.size())/frameBytesPerToken) // the throttle has counted the wrong size
+		return nil
+	}
+	return cached
 }
 
 // deltaDownloadLocked returns the delta from the worker's version to the given version, or nil if

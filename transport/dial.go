@@ -45,9 +45,9 @@ const failedDialsBeforeLogging = 8
 
 // Dial connects to the cluster's NATS. It retries until ctx ends or the credentials are refused;
 // ctx is checked between attempts. A connection that is lost later is restored automatically;
-// messages published meanwhile may be lost.
+// messages published meanwhile may be lost. The result is a Router.
 func Dial(ctx context.Context, cfg DialConfig) (Conn, error) {
-	c := &natsConn{log: cfg.Log.With(zap.String("connection", cfg.Name))}
+	c := &natsConn{log: cfg.Log.With(zap.String("connection", cfg.Name)), direct: newDirectConns(cfg)}
 	netDialer := newDialer(cfg.Cluster)
 	options, err := cfg.options(c, netDialer)
 	if err != nil {
@@ -66,6 +66,7 @@ func Dial(ctx context.Context, cfg DialConfig) (Conn, error) {
 				c.nats.Close()
 				return nil, err
 			}
+			c.direct.setHomeServer(c.nats.ConnectedServerName())
 			return c, nil
 		}
 		err = fmt.Errorf("transport: %s at %s: %w", cfg.Name, urls, err)
@@ -213,6 +214,7 @@ func backoffDelay(attempt int) time.Duration {
 // natsConn is a connection to a NATS server.
 type natsConn struct {
 	nats            *nats.Conn
+	direct          *directConns // nil if this is itself a direct connection
 	log             *zap.Logger
 	handlers        sync.WaitGroup
 	lastAuthWarning time.Time // only onError uses it, which nats.go calls from one goroutine
@@ -222,12 +224,14 @@ type natsConn struct {
 }
 
 func (c *natsConn) onDisconnect(_ *nats.Conn, err error) {
+	c.direct.setHomeServer("")
 	if err != nil { // nil means that this process closed the connection
 		c.log.Info("disconnected", zap.Error(err))
 	}
 }
 
 func (c *natsConn) onReconnect(n *nats.Conn) {
+	c.direct.setHomeServer(n.ConnectedServerName())
 	c.log.Info("connected again", zap.String("server", n.ConnectedServerName()))
 	if err := c.checkMaxPayload(); err != nil {
 		c.log.Error("messages above the server's max_payload are lost until it is raised", zap.Error(err))
@@ -347,6 +351,7 @@ func (c *natsConn) Close() error {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
+	c.direct.close()
 	c.nats.Close()
 	c.handlers.Wait()
 	return nil

@@ -16,7 +16,7 @@
 //	ID.hello.WORKER                   worker -> leader    Hello; the answer is a Sync
 //	ID.fetch.WORKER                   worker -> any node  Want; the answer is an Offer
 //	ID.result.WORKER                  worker -> leader    Result of a Task; the answer is a Reply
-//	ID.part.NODE.WORKER               worker -> a node    Part; the answer is the part's bytes
+//	ID.part.NODE.WORKER               worker -> a node    NodeRequest; the answer is bytes, or an Offer
 //	ID.control.OPERATOR               operator -> leader  Control; the answer is a Reply
 //
 // A subject addressed to nodes ends with the sender's name, and nodes reply only to that sender's
@@ -59,12 +59,18 @@
 // An update is sent frame by frame with a sliding window: at most MaxInFlight frames ahead of the
 // leader's acknowledgement. Unacknowledged frames are resent after ResendAfter without a reply
 // (longer on a slow link), or when the leader changes. The update stays in the client's outbox
-// until the ledger has decided on it.
+// until the ledger has decided on it. While the leader holds a complete update, it repeats the
+// acknowledgement, so that the worker does not resend.
 //
 // # Connections
 //
 // A worker has one connection for updates and one for everything else, to avoid head-of-line
 // blocking: on a slow link a single frame takes half a minute.
+//
+// Either connection goes to the nearest server, and the routes between the servers relay its
+// messages. A relayed transfer crosses two nodes' links, so each connection is also a Router: it opens
+// direct connections on demand. Updates go directly to the leader, and the pieces of a download come
+// directly from all nodes. The routes remain the fallback for a node that the worker cannot reach.
 //
 // Both sides use a Conn. Dial connects to a NATS server, StartServer embeds a server in a
 // coordinator node, and package transporttest has an in-memory network for tests.

@@ -17,6 +17,8 @@ type download[T vec.Float] struct {
 	target  *modelVersion[T]
 	request protocol.Want
 	decoder *versionDecoder[T] // the progress of an interrupted attempt; nil if there is none
+	// sawInvalidBytes keeps further attempts to one node, in case the nodes encode the version differently.
+	sawInvalidBytes bool
 
 	// The result of the latest attempt.
 	bytes      int
@@ -43,11 +45,12 @@ func (r *modelReader[T]) fetchVersion(
 }
 
 func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport.Conn, s transport.Subjects, d *download[T]) error {
-	offer, first, err := r.requestDownloadOffer(ctx, conn, s, d.request)
+	answer, err := r.link.requestOffer(ctx, conn, s, d.request)
 	if err != nil {
 		return err
 	}
-	from := downloadSource{conn: conn, subject: s.FetchFrom(offer.Node), hasPieces: true}
+	offer, first := answer.Offer, answer.firstBytes
+	from := downloadSource{conn: transport.ConnTo(conn, offer.Node), subject: s.FetchFrom(offer.Node), hasPieces: true}
 	if d.canResumeAt(offer) {
 		if err := d.downloadRest(ctx, &r.link, from); d.decoder != nil {
 			return err
@@ -67,6 +70,9 @@ func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport
 	}
 	if d.decoder, from.hasPieces = decoder, offer.Pieces; len(first) > 0 {
 		from.part.Part = 1
+	}
+	if answer.isDirect && !d.sawInvalidBytes {
+		from.stripes = &stripedDownload{picker: &r.link.picker, router: conn, subjects: s, offer: offer, senders: map[string]bool{}}
 	}
 	return d.downloadRest(ctx, &r.link, from)
 }
@@ -93,38 +99,25 @@ func (d *download[T]) downloadRest(ctx context.Context, link *downloadLink, from
 	from.part.Have, from.part.Version, from.part.Whole = d.request.Have, decoder.offer.Version, decoder.offer.Whole
 	from.part.From = decoder.decodedBytes + len(decoder.undecoded)
 	err := link.downloadBytes(ctx, from, decoder.offer.Bytes, decoder)
+	from.stripes.releaseNodes(from.part)
 	if err == nil && decoder.decodedBytes != decoder.offer.Bytes {
 		err = fmt.Errorf("%w: received %d bytes, but %d were announced", errInvalidOffer, decoder.decodedBytes, decoder.offer.Bytes)
 	}
 	decoder.undecoded = decoder.undecoded[:0] // no frame consists of two nodes' bytes
+	d.sawInvalidBytes = d.sawInvalidBytes || errors.Is(err, errInvalidOffer)
 	if errors.Is(err, errInvalidOffer) || errors.Is(err, errModelVersionEvicted) {
 		d.decoder = nil
 	}
 	return err
 }
 
-// requestDownloadOffer asks any node for a version, and returns its offer and the first bytes.
-func (r *modelReader[T]) requestDownloadOffer(
-	ctx context.Context, conn transport.Conn, s transport.Subjects, w protocol.Want,
-) (protocol.Offer, []byte, error) {
-	w.Most = r.link.pieceSize()
-	began := time.Now()
-	answer, err := r.link.request(ctx, conn, s.Fetch(), protocol.Encode(w), r.link.requestTimeout())
-	if err != nil {
-		r.link.recordFailure(err, time.Since(began))
-		return protocol.Offer{}, nil, err
-	}
-	offer, first, err := protocol.DecodeOffer(answer)
-	r.link.recordPiece(len(first), time.Since(began))
-	return offer, first, err
-}
-
 // downloadSource identifies the node and the version to download.
 type downloadSource struct {
 	conn      transport.Conn
 	subject   string
-	part      protocol.Part // the first part that is missing
-	hasPieces bool          // the node serves byte ranges
+	part      protocol.Part    // the first part that is missing
+	hasPieces bool             // the node serves byte ranges
+	stripes   *stripedDownload // nil if all bytes come from this node
 }
 
 // downloadBytes passes a download to sink until sink is complete. The download ends at the offset
@@ -144,13 +137,14 @@ func (l *downloadLink) downloadBytes(ctx context.Context, from downloadSource, e
 // pieceResult is the outcome of one range request.
 type pieceResult struct {
 	protocol.Part
-	bytes []byte
-	took  time.Duration
-	err   error
+	request pieceRequest
+	bytes   []byte
+	took    time.Duration
+	err     error
 }
 
 // downloadPieces downloads with concurrent range requests. Pieces that time out are requested again
-// as long as the download makes progress.
+// as long as the download makes progress, and so are stripes that another node has not sent.
 func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	results, inFlight := make(chan pieceResult, protocol.MaxInFlight), 0
@@ -161,20 +155,20 @@ func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, 
 	}()
 	request := func(p protocol.Part) {
 		inFlight++
-		timeout := l.requestTimeout()
+		r, timeout := from.newPieceRequest(p), l.requestTimeout()
 		go func() { // ends with ctx
 			began := time.Now()
-			b, err := l.request(ctx, from.conn, from.subject, protocol.Encode(p), timeout)
-			results <- pieceResult{p, b, time.Since(began), err}
+			b, err := l.request(ctx, r.conn, r.subject, r.data, timeout)
+			results <- pieceResult{p, r, b, time.Since(began), err}
 		}()
 	}
 	next, order, lastProgress := from.part, pieceOrder{next: from.part.From, sink: sink}, time.Now()
-	var timedOut []protocol.Part
+	var missing []protocol.Part
 	for order.next < end && !sink.isComplete() {
 		switch hasRoom := !l.isWindowFull(inFlight); {
-		case len(timedOut) > 0 && (hasRoom || inFlight < piecesPerWindow): // repeating a large window would overflow the node's buffer
-			request(timedOut[0])
-			timedOut = timedOut[1:]
+		case len(missing) > 0 && (hasRoom || inFlight < piecesPerWindow): // repeating a large window would overflow the node's buffer
+			request(missing[0])
+			missing = missing[1:]
 			continue
 		case hasRoom && next.From < min(end, order.next+2*maxWindowBytes): // the limit bounds the pieces that wait for a lost one
 			next.Most = min(l.pieceSize(), end-next.From)
@@ -184,10 +178,13 @@ func (l *downloadLink) downloadPieces(ctx context.Context, from downloadSource, 
 		}
 		a := <-results
 		inFlight--
+		from.stripes.recordResult(&a)
 		switch {
 		case errors.Is(a.err, context.DeadlineExceeded) && ctx.Err() == nil && time.Since(lastProgress) < protocol.Stalled:
 			l.recordFailure(a.err, a.took)
-			timedOut = append(timedOut, a.Part)
+			missing = append(missing, a.Part)
+		case a.request.isStripe && len(a.bytes) == 0 && ctx.Err() == nil && time.Since(lastProgress) < protocol.Stalled:
+			missing = append(missing, a.Part)
 		case a.err != nil:
 			return a.err
 		default:

@@ -45,6 +45,7 @@ type downloadLink struct {
 	avgPieceTime     time.Duration // exponential moving average (EMA) of the time per piece
 	minPieceTime     time.Duration // the link's round-trip time at most; 0 before the first piece
 	totalBytes       atomic.Int64
+	picker           nodePicker
 
 	mu             sync.Mutex
 	lastResponseAt time.Time          // when the last response arrived

@@ -193,7 +193,7 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				from := downloadSource{conn, subjects.WithSender("w").FetchFrom("node"), protocol.Part{From: 10}, true}
+				from := downloadSource{conn: conn, subject: subjects.WithSender("w").FetchFrom("node"), part: protocol.Part{From: 10}, hasPieces: true}
 				got := &byteSink{slices.Clone(model[:10]), size}
 				err = new(downloadLink).downloadBytes(t.Context(), from, size, got)
 				switch {

@@ -7,19 +7,23 @@ import (
 	"go.uber.org/zap"
 
 	"weir/protocol"
+	"weir/transport"
 )
 
 // outgoingFrame is a frame to publish.
 type outgoingFrame struct {
-	client  uint32
-	subject string
-	frame   protocol.Frame
+	client      uint32
+	subject     string
+	frame       protocol.Frame
+	leader      string
+	opensWindow bool // no other frame of the client is in flight
 }
 
 // publishFrames publishes the event loop's frames until ctx is done. A frame that fails is resent
 // like a lost frame.
 func (w *worker[T]) publishFrames(ctx context.Context) {
 	var b []byte
+	link := uplink{bulk: w.Bulk, connByClient: map[uint32]transport.Conn{}}
 	for {
 		select {
 		case <-ctx.Done():
@@ -28,7 +32,7 @@ func (w *worker[T]) publishFrames(ctx context.Context) {
 			b = protocol.AppendFrame(b[:0], m.frame)
 			w.frameCopied <- struct{}{} // the update's buffer may be recycled from now on
 			w.writingFrame.Store(true)
-			if err := w.Bulk.Publish(m.subject, b); err != nil {
+			if err := link.chooseConn(&m).Publish(m.subject, b); err != nil {
 				w.Log.Debug("cannot publish a frame", zap.Uint32("client", m.client), zap.Error(err))
 			}
 			w.lastWriteUnixNanos.Store(w.now().UnixNano())
@@ -107,7 +111,7 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 		} else {
 			c.sentFrames = c.ackedFrames
 			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
-				w.Bulk.SwitchServer()
+				transport.ConnTo(w.Bulk, w.lastLeaderHeartbeat.Node).SwitchServer()
 			}
 		}
 	}
@@ -133,7 +137,10 @@ func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 					f.Report = f.Report.Disclosed()
 				}
 			}
-			return outgoingFrame{client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f}, w.outgoing
+			return outgoingFrame{
+				client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f,
+				leader: w.lastLeaderHeartbeat.Node, opensWindow: c.sentFrames == c.ackedFrames,
+			}, w.outgoing
 		}
 		w.sendQueue[0].inSendQueue = false
 		w.sendQueue = w.sendQueue[1:]
@@ -167,6 +174,9 @@ func (w *worker[T]) recordFrameSent() error {
 // requestedAt is when the heartbeat was sent; for a pushed notification it is zero.
 func (w *worker[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt time.Time) {
 	now := w.now()
+	if n.AckSeq == c.Seq && n.AckSeq <= c.deliveredSeq && int(n.Received) >= w.codec.Fragments() {
+		c.ackedAt = now // the leader still holds the update
+	}
 	if c.outgoingUpdate == nil || n.AckSeq != c.outgoingUpdate.Seq {
 		return
 	}

@@ -1,0 +1,164 @@
+package transport_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"go.uber.org/zap"
+
+	"weir/config"
+	. "weir/transport"
+)
+
+// startAnsweringNodes starts a cluster in which every node answers "ask.NODE" with the request.
+func startAnsweringNodes(t *testing.T, c config.Cluster) (servers []*Server) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		servers = append(servers, startAnsweringNode(t, c, n.ID))
+	}
+	return servers
+}
+
+func startAnsweringNode(t *testing.T, c config.Cluster, id string) *Server {
+	t.Helper()
+	s := start(t, ServerConfig{Cluster: c, Node: id, Log: zap.NewNop()})
+	conn := dial(t, DialConfig{Cluster: c, Name: id, Server: s, Log: zap.NewNop()})
+	if _, err := conn.Subscribe("ask."+id, "", func(m Message) { conn.Publish(m.Reply, m.Data) }); err != nil { //nolint:errcheck // the asker sees it
+		t.Fatal(err)
+	}
+	return s
+}
+
+// awaitAnswer asks a node over the connection that choose returns until the node answers.
+func awaitAnswer(t *testing.T, choose func(node string) Conn, node string, data []byte) Conn {
+	t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if conn := choose(node); conn != nil {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			answer, _ := conn.Request(ctx, "ask."+node, data) //nolint:errcheck // the loop retries
+			if cancel(); slices.Equal(answer, data) {
+				return conn
+			}
+		}
+	}
+	t.Fatalf("%s does not answer", node)
+	return nil
+}
+
+func countRelayedBytes(t *testing.T, servers []*Server) (bytes int64) {
+	t.Helper()
+	for _, s := range servers {
+		routes, err := s.NATS().Routez(&server.RoutezOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range routes.Routes {
+			bytes += r.OutBytes
+		}
+	}
+	return bytes
+}
+
+// Direct connections bypass the routes, take one connection at each node, and return after a restart.
+func TestDirectConnsBypassTheRoutes(t *testing.T) {
+	c := onLoopback(t, 3)
+	servers := startAnsweringNodes(t, c)
+	worker, data := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router), make([]byte, 100_000)
+	for _, node := range worker.Nodes() {
+		awaitAnswer(t, worker.DirectConn, node, data)
+	}
+	if relayed := countRelayedBytes(t, servers); len(worker.Nodes()) != 3 || relayed > 0 {
+		t.Errorf("the routes have carried %d bytes for %v", relayed, worker.Nodes())
+	}
+	for i, s := range servers {
+		open, err := s.NATS().Connz(&server.ConnzOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := len(slices.DeleteFunc(open.Conns, func(c *server.ConnInfo) bool { return c.Name != "worker-1" })); n != 1 {
+			t.Errorf("the worker has %d connections to node %d", n, i+1)
+		}
+	}
+	other := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.ID != NATS(worker).ConnectedServerName() })
+	id := c.Nodes[other].ID
+	lost := worker.DirectConn(id)
+	servers[other].Close()
+	if _, err := lost.Request(t.Context(), "ask."+id, data); !errors.Is(err, ErrNoResponders) {
+		t.Errorf("a request to a stopped node: %v", err)
+	}
+	startAnsweringNode(t, c, id)
+	if awaitAnswer(t, worker.DirectConn, id, data) == lost {
+		t.Error("a lost connection came back")
+	}
+}
+
+// A worker that reaches one node gets the other nodes' answers over the routes.
+func TestRoutesReplaceMissingDirectConns(t *testing.T) {
+	c := onLoopback(t, 3)
+	servers := startAnsweringNodes(t, c)
+	seen := c
+	seen.Nodes = slices.Clone(c.Nodes)
+	seen.Nodes[1].NATS, seen.Nodes[2].NATS = c.Nodes[1].HTTP, c.Nodes[0].NATS // a closed port, and one forwarded to node-1
+	worker := dial(t, DialConfig{Cluster: seen, Name: "worker-1", Log: zap.NewNop()}).(Router)
+	for range 20 {
+		for _, node := range worker.Nodes() {
+			if awaitAnswer(t, func(node string) Conn { return ConnTo(worker, node) }, node, []byte("hi")) != Conn(worker) {
+				t.Fatalf("the worker has a direct connection to %s", node)
+			}
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	if countRelayedBytes(t, servers) == 0 {
+		t.Error("the routes have carried nothing")
+	}
+}
+
+func TestOwnNATSHasNoDirectConns(t *testing.T) {
+	c := onLoopback(t, 3)
+	startAnsweringNode(t, c, "node-1")
+	c.NATS.URL = c.Nodes[0].NATSURL()
+	worker := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router)
+	if len(worker.Nodes()) > 0 || worker.DirectConn("node-1") != nil {
+		t.Errorf("direct connections to %v", worker.Nodes())
+	}
+}
+
+// A write to a leader that has gone silent ends when the worker turns to the next leader.
+func TestCloseOtherConnsInterruptsAWrite(t *testing.T) {
+	c := onLoopback(t, 2)
+	startAnsweringNode(t, c, "node-1")
+	worker := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router)
+	listener, err := net.Listen("tcp", c.Nodes[1].NATSURL()[len("nats://"):])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() { // completes the handshake, and reads no more
+		if conn, err := listener.Accept(); err == nil {
+			defer conn.Close()
+			conn.Write([]byte(`INFO {"server_name":"node-2","max_payload":1048576}` + "\r\nPONG\r\n")) //nolint:errcheck // the dial fails
+			<-t.Context().Done()
+		}
+	}()
+	var silent Conn
+	for deadline := time.Now().Add(patience); silent == nil; time.Sleep(5 * time.Millisecond) {
+		if silent = worker.DirectConn("node-2"); time.Now().After(deadline) {
+			t.Fatal("no direct connection")
+		}
+	}
+	began := time.Now()
+	time.AfterFunc(200*time.Millisecond, func() { worker.CloseOtherConns("node-1") })
+	for range 100 {
+		if err := silent.Publish("update", make([]byte, 256<<10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if took := time.Since(began); took < 200*time.Millisecond || took > 4*time.Second {
+		t.Errorf("the writes took %v", took)
+	}
+}
