@@ -16,8 +16,7 @@ import (
 )
 
 // A node spills (spill.go) if the model is large, or if the machine lacks the memory to do without.
-// Smaller models stay in memory, where dense updates can be pre-aggregated and snapshots do not
-// stop the run. See docs/benchmarks.md#memory.
+// Smaller models stay in memory, where snapshots do not stop the run. See docs/benchmarks.md#memory.
 const (
 	maxInMemoryModelBytes = 128 << 20
 	minSpilledModelBytes  = 8 << 20 // below this size, spilling saves less than the program itself takes
@@ -190,6 +189,7 @@ type resourcePlan struct {
 	capacity.Need
 	machine capacity.Machine
 	spills  bool
+	sums    bool // the node has the memory to pre-aggregate updates
 }
 
 // planResources decides whether the node spills. It returns an error if the machine is too small
@@ -208,7 +208,21 @@ func (c *Config) planResources(dim int) (p resourcePlan, err error) {
 	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run, dim)
 	p.spills = model > maxInMemoryModelBytes || lacksMemory || c.alwaysSpill
 	p.Need = estimateNeed(c.Run, dim, p.spills)
+	if p.sums = !p.spills; p.spills && len(c.Members) > 1 { // alone, a node would save only writes to its own disk
+		extra := spilledSumBytes(c.Run, dim)
+		if p.sums = extra <= spillSlackBytes/4 || p.Memory.Max+extra <= limit; p.sums {
+			p.Memory.Max += extra
+		}
+	}
 	return p, p.machine.Check(p.Need)
+}
+
+// spilledSumBytes returns the memory that pre-aggregation adds to maxBytesWithSpilling: the leader's
+// copy of the window's sum, and a dense sum in place of the update that is being applied.
+func spilledSumBytes(run config.Config, dim int) int64 {
+	model := vectorBytes(run, dim)
+	extra := model + max(0, model-encodedBytes(run, run.Compress, dim))
+	return extra + extra*spillGarbagePercent/100
 }
 
 // planResourcesLocked checks the machine, says what the run needs, and configures the node for a
@@ -224,6 +238,7 @@ func (n *node[T]) planResourcesLocked(dim int) error {
 	plan.machine.Announce(n.log.With(zap.Bool("spills", plan.spills)), plan.Need)
 	n.hasPlannedResources = true
 	n.spills.Store(plan.spills)
+	n.hasMemoryForSums = plan.sums
 	if n.cfg.OwnProcess {
 		plan.configureGC(n.cfg.Run, dim)
 	}

@@ -2,9 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"time"
 
-	"weir/protocol"
 	"weir/replica"
 )
 
@@ -13,6 +11,8 @@ type updateBuffer interface {
 	frameCount() int
 	// appendFrame adds a verified frame.
 	appendFrame(frame []byte) error
+	// readFrames returns all frames, and keeps them.
+	readFrames() ([][]byte, error)
 	// takeFrames ends a complete update. It passes to propose the frames that must enter the log at the
 	// log's own pace, and returns the others, which are proposed with the admission.
 	takeFrames(propose func(frame []byte) error) ([][]byte, error)
@@ -44,6 +44,8 @@ func (b *memoryBuffer) appendFrame(frame []byte) error {
 	return nil
 }
 
+func (b *memoryBuffer) readFrames() ([][]byte, error) { return b.frames, nil }
+
 func (b *memoryBuffer) takeFrames(func([]byte) error) ([][]byte, error) {
 	frames := b.frames
 	b.frames = nil
@@ -59,6 +61,17 @@ type fileBuffer struct {
 func (b fileBuffer) frameCount() int                { return len(b.frameEnds) }
 func (b fileBuffer) appendFrame(frame []byte) error { return b.appendFrames(frame) }
 func (b fileBuffer) isWaitingForLog() bool          { return !b.closed.Load() }
+
+func (b fileBuffer) readFrames() (frames [][]byte, err error) {
+	frames = make([][]byte, b.frameCount())
+	for i := range frames {
+		if frames[i], err = b.readFrame(i); err != nil {
+			b.onReadError(err)
+			return nil, err
+		}
+	}
+	return frames, nil
+}
 
 func (b fileBuffer) takeFrames(propose func([]byte) error) ([][]byte, error) {
 	for i := 0; ; i++ {
@@ -76,9 +89,6 @@ func (b fileBuffer) takeFrames(propose func([]byte) error) ([][]byte, error) {
 	}
 }
 
-// maxEarlyFramesInFlight leaves space in the proposal pipeline for other entries.
-const maxEarlyFramesInFlight = maxBatchesInFlight / 2
-
 // proposeEarlyFrames empties an update's buffer, and leaves in u.frames what the admission needs. It
 // calls beforeFrame before each frame that it proposes.
 func (l *leader[T]) proposeEarlyFrames(ctx context.Context, u *update, beforeFrame func() error) (err error) {
@@ -93,29 +103,4 @@ func (l *leader[T]) proposeEarlyFrames(ctx context.Context, u *update, beforeFra
 		return l.proposer.add(ctx, replica.Frame{Client: u.client, Seq: u.seq, Bytes: frame})
 	})
 	return err
-}
-
-// proposeEarlyFramesAndServe is proposeEarlyFrames for an update that has no timestamp yet. Writing
-// gigabytes to the log takes longer than a worker waits for its leader, so the loop keeps answering
-// workers meanwhile. It proposes no other update, whose frames would discard these.
-func (l *leader[T]) proposeEarlyFramesAndServe(ctx context.Context, u *update) error {
-	var heartbeat <-chan time.Time
-	return l.proposeEarlyFrames(ctx, u, func() error {
-		if heartbeat == nil {
-			heartbeat = time.Tick(protocol.BeatEvery)
-		}
-		for l.proposer.batchesInFlight.Load() >= maxEarlyFramesInFlight {
-			select {
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			case call := <-l.eventLoopCalls:
-				call()
-			case <-heartbeat:
-				l.sendHeartbeatIfDue()
-			case <-l.wake:
-				l.notifyWorkers()
-			}
-		}
-		return nil
-	})
 }

@@ -73,20 +73,31 @@ func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
 // shows their order.
 const minUpdateSpacing = int64(time.Microsecond)
 
-// timestampAndPropose timestamps an update and proposes it. A spooled update arrives when its
-// frames have been proposed.
+// timestampAndPropose timestamps an update, and proposes it or queues it for pre-aggregation. A spooled
+// update that is not pre-aggregated arrives when its frames have been proposed.
 func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
-	if err := l.proposeEarlyFramesAndServe(ctx, u); err != nil {
-		return err
+	shouldQueue := l.shouldPreAggregate(u)
+	if !shouldQueue {
+		if err := l.flushAndServe(ctx); err != nil { // no sum may come between the update's frames
+			return err
+		}
+		if err := l.proposeEarlyFrames(ctx, u, func() error { return l.serveUntilLogHasRoom(ctx) }); err != nil {
+			return err
+		}
 	}
-	l.lastUpdateTimestamp = max(l.nextTimestamp(), l.lastUpdateTimestamp+minUpdateSpacing)
-	l.lastTimestamp = l.lastUpdateTimestamp
-	return l.proposeUpdate(ctx, u, l.lastUpdateTimestamp)
+	now := max(l.nextTimestamp(), l.lastUpdateTimestamp+minUpdateSpacing)
+	l.lastTimestamp, l.lastUpdateTimestamp = now, now
+	if l.recordArrival(u, now); !shouldQueue {
+		return l.flushAndPropose(ctx, u.logEntries(now)...)
+	}
+	queued := *u // the copy takes over the buffer and the quota, which the caller would otherwise release
+	u.buffer, u.reservedBytes = nil, 0
+	l.preAggregator.queuedUpdates = append(l.preAggregator.queuedUpdates, timestampedUpdate{&queued, now})
+	return nil
 }
 
-// proposeUpdate proposes an update with its frames in consecutive entries, or queues it for
-// pre-aggregation.
-func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) error {
+// recordArrival marks an update as proposed, and completes its report.
+func (l *leader[T]) recordArrival(u *update, now int64) {
 	l.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = l.assignmentLatencyNanos[u.client]
 	if u.rejectionReason == ledger.None && !l.n.hasFixedDurations() {
@@ -98,13 +109,6 @@ func (l *leader[T]) proposeUpdate(ctx context.Context, u *update, now int64) err
 	}
 	u.report.Computed += u.report.Queued // the record counts time queued on the worker as compute time
 	u.report.Queued = 0
-	if l.n.spills.Load() || !l.shouldPreAggregate(u) { // a pre-aggregated sum takes two more vectors
-		return l.flushAndPropose(ctx, u.logEntries(now)...)
-	}
-	queued := *u // the copy takes over the quota, which the caller would otherwise release
-	u.reservedBytes = 0
-	l.preAggregator.queuedUpdates = append(l.preAggregator.queuedUpdates, timestampedUpdate{&queued, now})
-	return nil
 }
 
 // estimateTransferTime estimates the network time of an update that arrives now: the time since its

@@ -9,7 +9,7 @@ import (
 	"weir/vec"
 )
 
-// This file implements pre-aggregation ("folding") of dense updates. If the log held every update,
+// This file implements pre-aggregation ("folding") of updates. If the log held every update,
 // every node would write, verify and add all of them, although only their sum matters. Instead the
 // leader decides on the updates speculatively, using a copy of the ledger, and adds them to a copy
 // of the window's sum. The log receives only that sum and each update's metadata. The additions and

@@ -123,22 +123,37 @@ func (f *Folder[T]) Add(a Admission, frames [][]byte) *ledger.Decision {
 
 // Entries returns the log entries of the pre-aggregated batch. It fails if the sum is not finite.
 func (f *Folder[T]) Entries() (all []Entry, err error) {
-	sum, last := f.preAggregator.Sum(), f.entry
-	codec, err := compress.NewWhole[T](len(sum))
+	err = f.ForEachEntry(func(e Entry) error {
+		all = append(all, e)
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
+	return all, nil
+}
+
+// ForEachEntry encodes the entries one by one, so that the first is in the log before the last is
+// encoded. It stops at the first error; the log ignores frames without their final entry.
+func (f *Folder[T]) ForEachEntry(do func(Entry) error) error {
+	sum, last := f.preAggregator.Sum(), f.entry
+	codec, err := compress.NewWhole[T](len(sum))
+	if err != nil {
+		return err
+	}
 	for i := range codec.Fragments() { // small buffers reuse the memory of the updates' frames, and one large buffer would not
 		if i > 0 {
-			all = append(all, Frame{Client: preAggregatedSumClientID, Seq: last.Mark, Bytes: last.Frame})
+			if err := do(Frame{Client: preAggregatedSumClientID, Seq: last.Mark, Bytes: last.Frame}); err != nil {
+				return err
+			}
 		}
 		lo, hi := codec.Bounds(i)
 		if last.Frame, err = codec.AppendWholeFrame(nil, 0, i, sum[lo:hi]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	last.Before = uint32(len(all))
-	return append(all, &last), nil
+	last.Before = uint32(codec.Fragments() - 1)
+	return do(&last)
 }
 
 // applyPreAggregated applies a Folded entry, and calls onEffect for each of its updates. The
