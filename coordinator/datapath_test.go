@@ -171,8 +171,8 @@ func TestLogHoldsTheSmallerOfUpdatesAndSum(t *testing.T) {
 		"six int8":         {6, "{kind: quant}", false, true},
 		"int8, spilling":   {6, "{kind: quant}", true, true},
 		"little top-k":     {6, "{kind: topk, density: 0.03}", false, false},
-		"much top-k":       {8, "{kind: topk, density: 0.15}", false, true},
-		"top-k, no memory": {8, "{kind: topk, density: 0.15, feedback: ec}", true, true},
+		"much top-k":       {8, "{kind: topk, density: 0.2, values: fp32}", false, true},
+		"top-k, no memory": {8, "{kind: topk, density: 0.2, values: fp32, feedback: ec}", true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := loadConfig(t, `

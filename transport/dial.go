@@ -49,6 +49,7 @@ const failedDialsBeforeLogging = 8
 func Dial(ctx context.Context, cfg DialConfig) (Conn, error) {
 	c := &natsConn{log: cfg.Log.With(zap.String("connection", cfg.Name)), direct: newDirectConns(cfg)}
 	netDialer := newDialer(cfg.Cluster)
+	c.dialer = netDialer
 	options, err := cfg.options(c, netDialer)
 	if err != nil {
 		return nil, err
@@ -215,6 +216,7 @@ func backoffDelay(attempt int) time.Duration {
 type natsConn struct {
 	nats            *nats.Conn
 	direct          *directConns // nil if this is itself a direct connection
+	dialer          *dialer
 	log             *zap.Logger
 	handlers        sync.WaitGroup
 	lastAuthWarning time.Time // only onError uses it, which nats.go calls from one goroutine
@@ -336,6 +338,15 @@ func (c *natsConn) SwitchServer() {
 		c.log.Debug("switching to another server failed", zap.Error(err))
 	}
 }
+
+// IsTransmitting reports whether conn has published bytes that have not reached its server yet. They
+// are not lost, however long a shared link takes for them, so sending them again would only add load.
+func IsTransmitting(conn Conn) bool {
+	c, ok := conn.(interface{ isTransmitting() bool })
+	return ok && c.isTransmitting()
+}
+
+func (c *natsConn) isTransmitting() bool { return c.dialer.hasUnackedBytes() }
 
 // tryStartHandler registers a handler for Close to wait for. It returns false if c is closed.
 func (c *natsConn) tryStartHandler() bool {

@@ -152,8 +152,8 @@ func (d *directConns) maintainConn(s *directState) {
 // dialNode makes one attempt to connect to a node's server. The socket closes with ctx, and the
 // connection calls disconnect when it is lost.
 func (d *directConns) dialNode(ctx context.Context, node config.Node, disconnect context.CancelFunc) (*directConn, error) {
-	c := &directConn{natsConn: &natsConn{log: zap.NewNop()}, disconnect: disconnect}
 	netDialer := newDialer(d.cfg.Cluster)
+	c := &directConn{natsConn: &natsConn{dialer: netDialer, log: zap.NewNop()}, disconnect: disconnect}
 	options, err := d.cfg.options(c.natsConn, netDialer)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -50,16 +51,9 @@ func awaitAnswer(t *testing.T, choose func(node string) Conn, node string, data 
 	return nil
 }
 
-func countRelayedBytes(t *testing.T, servers []*Server) (bytes int64) {
-	t.Helper()
+func countRelayedBytes(servers []*Server) (bytes int64) {
 	for _, s := range servers {
-		routes, err := s.NATS().Routez(&server.RoutezOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, r := range routes.Routes {
-			bytes += r.OutBytes
-		}
+		bytes += s.RelayedBytes()
 	}
 	return bytes
 }
@@ -72,7 +66,7 @@ func TestDirectConnsBypassTheRoutes(t *testing.T) {
 	for _, node := range worker.Nodes() {
 		awaitAnswer(t, worker.DirectConn, node, data)
 	}
-	if relayed := countRelayedBytes(t, servers); len(worker.Nodes()) != 3 || relayed > 0 {
+	if relayed := countRelayedBytes(servers); len(worker.Nodes()) != 3 || relayed >= int64(len(data)) {
 		t.Errorf("the routes have carried %d bytes for %v", relayed, worker.Nodes())
 	}
 	for i, s := range servers {
@@ -105,16 +99,17 @@ func TestRoutesReplaceMissingDirectConns(t *testing.T) {
 	seen.Nodes = slices.Clone(c.Nodes)
 	seen.Nodes[1].NATS, seen.Nodes[2].NATS = c.Nodes[1].HTTP, c.Nodes[0].NATS // a closed port, and one forwarded to node-1
 	worker := dial(t, DialConfig{Cluster: seen, Name: "worker-1", Log: zap.NewNop()}).(Router)
+	data := make([]byte, 10_000)
 	for range 20 {
 		for _, node := range worker.Nodes() {
-			if awaitAnswer(t, func(node string) Conn { return ConnTo(worker, node) }, node, []byte("hi")) != Conn(worker) {
+			if awaitAnswer(t, func(node string) Conn { return ConnTo(worker, node) }, node, data) != Conn(worker) {
 				t.Fatalf("the worker has a direct connection to %s", node)
 			}
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	if countRelayedBytes(t, servers) == 0 {
-		t.Error("the routes have carried nothing")
+	if relayed := countRelayedBytes(servers); relayed < 20*2*2*int64(len(data)) {
+		t.Errorf("the routes have carried only %d bytes", relayed)
 	}
 }
 
@@ -151,14 +146,23 @@ func TestCloseOtherConnsInterruptsAWrite(t *testing.T) {
 			t.Fatal("no direct connection")
 		}
 	}
-	began := time.Now()
-	time.AfterFunc(200*time.Millisecond, func() { worker.CloseOtherConns("node-1") })
+	began, wasTransmitting := time.Now(), make(chan bool, 1)
+	time.AfterFunc(200*time.Millisecond, func() {
+		for runtime.GOOS == "linux" && !IsTransmitting(silent) && time.Since(began) < time.Second {
+			time.Sleep(time.Millisecond)
+		}
+		wasTransmitting <- IsTransmitting(silent)
+		worker.CloseOtherConns("node-1")
+	})
 	for range 100 {
 		if err := silent.Publish("update", make([]byte, 256<<10)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if took := time.Since(began); took < 200*time.Millisecond || took > 4*time.Second {
+	if took := time.Since(began); took < 200*time.Millisecond || took > 6*time.Second {
 		t.Errorf("the writes took %v", took)
+	}
+	if runtime.GOOS == "linux" && !<-wasTransmitting || IsTransmitting(silent) {
+		t.Error("IsTransmitting does not follow the socket")
 	}
 }

@@ -103,6 +103,18 @@ func (s *Server) Close() error {
 	return nil
 }
 
+// RelayedBytes returns the size of the messages that the server has sent over its current routes.
+func (s *Server) RelayedBytes() (bytes int64) {
+	routes, err := s.nats.Routez(&server.RoutezOptions{})
+	if err != nil {
+		return 0
+	}
+	for _, r := range routes.Routes {
+		bytes += r.OutBytes
+	}
+	return bytes
+}
+
 // ReloadUsers applies the current list of users, and closes the connections of removed or banned
 // users.
 func (s *Server) ReloadUsers() error {

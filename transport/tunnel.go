@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"strings"
+	"sync/atomic"
 
 	"weir/config"
 	"weir/internal/proxy"
@@ -24,6 +25,7 @@ const TunnelProtocol = "weir-nats"
 // dialer connects to NATS servers, through their tunnels if they have any.
 type dialer struct {
 	tunnelURLs map[string]string // by the host:port of the NATS server
+	newestConn atomic.Pointer[pacedConn]
 }
 
 func newDialer(c config.Cluster) *dialer {
@@ -43,10 +45,25 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 	return d.dial(ctx, address)
 }
 
+// dialSocket opens a paced connection, and remembers it for hasUnackedBytes.
+func (d *dialer) dialSocket(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := dialPaced(ctx, network, address)
+	if paced, ok := conn.(*pacedConn); ok {
+		d.newestConn.Store(paced)
+	}
+	return conn, err
+}
+
+// hasUnackedBytes reports whether the newest connection has written bytes that its peer has not received.
+func (d *dialer) hasUnackedBytes() bool {
+	conn := d.newestConn.Load()
+	return conn != nil && conn.unackedBytes() > 0
+}
+
 func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	tunnelURL, hasTunnel := d.tunnelURLs[address]
 	if !hasTunnel {
-		return dialPaced(ctx, "tcp", address)
+		return d.dialSocket(ctx, "tcp", address)
 	}
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { conn = got.Conn }})
@@ -58,7 +75,7 @@ func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	r.Header.Set("Upgrade", TunnelProtocol)
 	// The outer TLS only serves to pass proxies. Node and worker authenticate inside the tunnel.
 	outer := http.Transport{
-		DialContext: dialPaced, TLSHandshakeTimeout: handshakeTimeout,
+		DialContext: d.dialSocket, TLSHandshakeTimeout: handshakeTimeout,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 	}
 	proxy.Configure(&outer)

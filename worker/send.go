@@ -106,12 +106,16 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 		return
 	}
 	if c.sentFrames > c.ackedFrames {
-		if c.resendAt = laterTime(c.resendAt, w.lastWriteTime(c).Add(w.resendTimeout(c))); now.Before(c.resendAt) {
+		c.resendAt = laterTime(c.resendAt, w.lastWriteTime(c).Add(w.resendTimeout(c)))
+		if !now.Before(c.resendAt) && c == w.lastSender && transport.IsTransmitting(w.leaderConn()) {
+			c.resendAt = now.Add(w.resendTimeout(c))
+		}
+		if now.Before(c.resendAt) {
 			w.wakeClientAt(c, c.resendAt)
 		} else {
 			c.sentFrames = c.ackedFrames
 			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
-				transport.ConnTo(w.Bulk, w.lastLeaderHeartbeat.Node).SwitchServer()
+				w.leaderConn().SwitchServer()
 			}
 		}
 	}

@@ -26,3 +26,8 @@ func (w *worker[T]) connectToLeader(node string) {
 		router.DirectConn(node)
 	}
 }
+
+// leaderConn returns the connection that the next update takes.
+func (w *worker[T]) leaderConn() transport.Conn {
+	return transport.ConnTo(w.Bulk, w.lastLeaderHeartbeat.Node)
+}
