@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/compress"
 	"weir/protocol"
 	"weir/transport"
 	"weir/transport/transporttest"
@@ -246,4 +247,30 @@ func (c *delayedConn) Publish(subject string, data []byte) error {
 		c.once.Do(func() { time.Sleep(c.delay) })
 	}
 	return c.Conn.Publish(subject, data)
+}
+
+// A node that keeps a large model in memory serves it without an encoded copy, also after commits.
+func TestLargeVersionIsServedFromItsVector(t *testing.T) {
+	x := make([]float32, minSpilledModelBytes/4)
+	for i := range x[:len(x)/2] { // dense frames, and frames of zeros
+		x[i] = float32(i + 1)
+	}
+	n := newSpillingNode(t, x)
+	n.spills.Store(false)
+	n.versions = n.newVersionStore()
+	n.state.Model.StoreHeldVersions(nil)
+	want, err := compress.EncodeWhole(0, x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []byte
+	for i := range 1 + len(want)/200_001 {
+		piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 200_001}))
+		if got = append(got, piece...); i < 2 {
+			commitChange(t, n.state.Model)
+		}
+	}
+	if !bytes.Equal(got, want) || n.downloads.entries[0].frames != nil {
+		t.Errorf("%d of %d bytes arrived; the node has a copy of %d", len(got), len(want), len(n.downloads.entries[0].frames))
+	}
 }

@@ -83,8 +83,7 @@ func (s *fileVersions[T]) readBytes(v *ledger.Version[T], dst []byte, offset int
 		_, err := f.ReadAt(dst, int64(offset))
 		return err
 	}
-	width := vec.Size[T]()
-	copy(dst, vec.Bytes(v.X[offset/width : (offset+len(dst)+width-1)/width])[offset%width:])
+	copyParameterBytes(dst, v.X, offset)
 	return nil
 }
 

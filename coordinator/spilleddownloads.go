@@ -11,7 +11,8 @@ import (
 )
 
 // A node that spills (spill.go) keeps no encoded download in memory. It encodes each piece of a
-// full model from the version itself, and reads deltas from files.
+// full model from the version itself, and reads deltas from files. Other nodes serve large models
+// in the same way (heldversions.go).
 
 // downloadSource produces the bytes of a download on request. The caller of its methods must hold
 // downloadCache.mu, and must not hold node.mu.
@@ -26,11 +27,28 @@ type downloadSource interface {
 
 var errVersionReplaced = errors.New("the node no longer has this version")
 
-// versionEncoder is the downloadSource of a full model. It holds its version only while workers
-// download it, so that a later commit need not write the version to a file.
+// versionReader reads the parameters of held versions.
+type versionReader[T vec.Float] interface {
+	// readBytes fills dst with the little-endian parameters from a byte offset on.
+	readBytes(v *ledger.Version[T], dst []byte, offset int) error
+	// viewValues returns the parameters lo to hi, for which it may use *buffer.
+	viewValues(v *ledger.Version[T], lo, hi int, buffer *[]T) ([]T, error)
+	// isFreeToHold reports whether holding v any longer costs no further work.
+	isFreeToHold(v *ledger.Version[T]) bool
+}
+
+func (s *fileVersions[T]) viewValues(v *ledger.Version[T], lo, hi int, buffer *[]T) ([]T, error) {
+	*buffer = slices.Grow((*buffer)[:0], hi-lo)[:hi-lo]
+	return *buffer, s.readValues(v, *buffer, lo)
+}
+
+func (s *fileVersions[T]) isFreeToHold(v *ledger.Version[T]) bool { return s.has(v) }
+
+// versionEncoder is the downloadSource of a full model. On a node that spills, it holds its version
+// only while workers download it, so that a later commit need not write the version to a file.
 type versionEncoder[T vec.Float] struct {
 	n         *node[T]
-	store     *fileVersions[T]
+	store     versionReader[T]
 	number    uint64
 	model     *ledger.Model[T]   // the model that version belongs to
 	version   *ledger.Version[T] // nil while the version is not held
@@ -43,9 +61,11 @@ type versionEncoder[T vec.Float] struct {
 	framePlusOne int    // 1 + the index of that frame; 0 if there is none
 }
 
-func (s *fileVersions[T]) openModel(number uint64) *cachedDownload {
-	n := s.n
-	e := &versionEncoder[T]{n: n, store: s, number: number}
+func (s *fileVersions[T]) openModel(number uint64) *cachedDownload { return s.n.openEncoder(s, number) }
+
+// openEncoder is a versionStore's openModel without an encoded copy of the model.
+func (n *node[T]) openEncoder(store versionReader[T], number uint64) *cachedDownload {
+	e := &versionEncoder[T]{n: n, store: store, number: number}
 	if e.holdVersion() != nil {
 		return nil
 	}
@@ -89,10 +109,10 @@ func (e *versionEncoder[T]) encodeFrame(i int) error {
 		return nil
 	}
 	lo, hi := e.codec.Bounds(i)
-	e.values, e.framePlusOne = slices.Grow(e.values[:0], hi-lo)[:hi-lo], 0
-	err := e.store.readValues(e.version, e.values, lo)
+	e.framePlusOne = 0
+	values, err := e.store.viewValues(e.version, lo, hi, &e.values)
 	if err == nil {
-		e.frame, err = e.codec.AppendWholeFrame(e.frame[:0], e.number, i, e.values)
+		e.frame, err = e.codec.AppendWholeFrame(e.frame[:0], e.number, i, values)
 	}
 	if err == nil {
 		e.framePlusOne = i + 1
@@ -133,7 +153,7 @@ func (e *versionEncoder[T]) readFromFrame(dst []byte, i, offset int) error {
 
 // pause keeps a version that is already in a file, in case a worker has lost its last piece.
 func (e *versionEncoder[T]) pause() {
-	if e.version != nil && !e.store.has(e.version) {
+	if e.version != nil && !e.store.isFreeToHold(e.version) {
 		e.close()
 	}
 }

@@ -34,6 +34,9 @@ func (n *node[T]) newVersionStore() versionStore[T] {
 	if n.spills.Load() {
 		return &fileVersions[T]{n: n}
 	}
+	if n.servesFromVectors() {
+		return &heldVersions[T]{memoryVersions[T]{n: n}}
+	}
 	return &memoryVersions[T]{n: n}
 }
 

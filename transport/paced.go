@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"time"
@@ -13,9 +14,10 @@ import (
 const (
 	targetQueueDelay            = 750 * time.Millisecond // longer than most round trips, even by satellite
 	minWindowBytes              = 4 << 10
-	initialWindowBytes          = 8 << 10 // fits into a router's buffer, however slow the link
-	slowStartLimitBytes         = 1 << 20 // a fast link doubles its window up to this size
-	maxChunkBytes               = 16 << 10
+	initialWindowBytes          = 8 << 10  // fits into a router's buffer, however slow the link
+	slowStartLimitBytes         = 1 << 20  // a fast link doubles its window up to this size
+	maxChunkBytes               = 16 << 10 // unless the window holds more than chunksPerLargeWindow of them
+	chunksPerLargeWindow        = 8
 	writeStallTimeout           = 8 * time.Second
 	minThroughputSampleDuration = 250 * time.Millisecond // a rate sample needs this much time and minThroughputSampleBytes
 	minThroughputSampleBytes    = 16 << 10
@@ -52,7 +54,10 @@ func (c *pacedConn) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		wrote := 0
 		if err = c.Conn.SetWriteDeadline(time.Now().Add(writeStallTimeout)); err == nil {
-			wrote, err = c.Conn.Write(b[n:min(n+min(maxChunkBytes, c.windowBytes/2), len(b))])
+			wrote, err = c.Conn.Write(b[n:min(n+c.chunkSize(), len(b))])
+		}
+		if wrote >= maxChunkBytes && errors.Is(err, os.ErrDeadlineExceeded) { // a large chunk on a link that has slowed down
+			c.windowBytes, err = initialWindowBytes, nil
 		}
 		n, c.sampleBytes = n+wrote, c.sampleBytes+wrote
 		if err == nil {
@@ -64,6 +69,12 @@ func (c *pacedConn) Write(b []byte) (n int, err error) {
 	}
 	c.lastWriteTime = time.Now()
 	return n, err
+}
+
+// chunkSize returns the size of the next write. On a fast link, small writes cost more CPU time than
+// the bytes that they carry.
+func (c *pacedConn) chunkSize() int {
+	return max(min(maxChunkBytes, c.windowBytes/2), min(c.windowBytes, slowStartLimitBytes)/chunksPerLargeWindow)
 }
 
 // waitForWindow waits until the unacknowledged bytes fit into the window, and adapts the window.

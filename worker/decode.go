@@ -43,8 +43,11 @@ func (d *versionDecoder[T]) isComplete() bool { return d.nextVersion-1 == d.offe
 // write decodes the frames that b completes. After an error, which wraps errInvalidOffer, the
 // decoder and its vector are unusable.
 func (d *versionDecoder[T]) write(b []byte) error {
-	d.undecoded = append(d.undecoded, b...)
-	rest := d.undecoded
+	rest := b // on a fast link a piece is exactly one frame, which then needs no copy
+	if len(d.undecoded) > 0 {
+		d.undecoded = append(d.undecoded, b...)
+		rest = d.undecoded
+	}
 	for size := compress.SizeOf(rest); size > 0 && !d.isComplete(); size = compress.SizeOf(rest) {
 		if err := d.decodeFrame(rest[:size]); err != nil {
 			return fmt.Errorf("%w: version %d: %w", errInvalidOffer, d.nextVersion, err)
@@ -59,7 +62,7 @@ func (d *versionDecoder[T]) write(b []byte) error {
 		return fmt.Errorf("%w: extra bytes after the last frame", errInvalidOffer)
 	case len(rest) >= compress.MaxFrame:
 		return fmt.Errorf("%w: %w", errInvalidOffer, compress.ErrSize)
-	case len(rest) < len(d.undecoded):
+	case len(rest) != len(d.undecoded):
 		d.undecoded = append(d.undecoded[:0], rest...)
 	}
 	return nil
