@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"weir/protocol"
@@ -28,6 +29,13 @@ type pieceRequest struct {
 	isStripe bool          // the node is not the one that has made the offer
 }
 
+// encodeNodeRequest encodes a request that nodes of earlier releases do not know. They read it as a
+// request for a version that nobody has, which all of them answer with no bytes.
+func encodeNodeRequest(r protocol.NodeRequest) []byte {
+	r.Part = protocol.Part{Whole: true, Version: math.MaxUint64}
+	return protocol.Encode(r)
+}
+
 // newPieceRequest chooses the node for a piece.
 func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	r := pieceRequest{conn: from.conn, subject: from.subject, data: protocol.Encode(p)}
@@ -40,7 +48,7 @@ func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	}
 	if r.conn, r.isStripe = r.node.conn, r.node.name != s.offer.Node; r.isStripe {
 		r.subject = s.subjects.FetchFrom(r.node.name)
-		r.data = protocol.Encode(protocol.NodeRequest{Stripe: &protocol.Stripe{Part: p, Bytes: s.offer.Bytes}})
+		r.data = encodeNodeRequest(protocol.NodeRequest{Stripe: &protocol.Stripe{Part: p, Bytes: s.offer.Bytes}})
 	}
 	return r
 }
@@ -73,7 +81,7 @@ func (s *stripedDownload) releaseNodes(p protocol.Part) {
 		return
 	}
 	s.senders[s.offer.Node] = true
-	done := protocol.Encode(protocol.NodeRequest{Done: &p})
+	done := encodeNodeRequest(protocol.NodeRequest{Done: &p})
 	for node := range s.senders {
 		transport.ConnTo(s.router, node).Publish(s.subjects.FetchFrom(node), done) //nolint:errcheck // see above
 	}
@@ -88,7 +96,7 @@ func (l *downloadLink) requestOffer(
 	var answer []byte
 	began, node := time.Now(), l.picker.pickNode(conn)
 	if node != nil {
-		answer, err = l.request(ctx, node.conn, s.FetchFrom(node.name), protocol.Encode(protocol.NodeRequest{Want: &w}), l.requestTimeout())
+		answer, err = l.request(ctx, node.conn, s.FetchFrom(node.name), encodeNodeRequest(protocol.NodeRequest{Want: &w}), l.requestTimeout())
 		switch o.isDirect = len(answer) > 0; {
 		case err != nil:
 			node.recordFailure(err)
