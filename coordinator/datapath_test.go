@@ -21,7 +21,7 @@ type trafficMeter struct {
 	mu             sync.Mutex
 	uploadedFrames map[string]int // by the connection's node; "" for the routes
 	servedBytes    map[string]int // by the connection's node; "" for the routes
-	oldNode        string         // this node seems to be of release 0.3.0
+	oldNode        string         // this node seems to be of an earlier release
 	brokenNode     string         // the direct connection to this node loses all answers
 }
 
@@ -54,7 +54,7 @@ func (c routedConn) Request(ctx context.Context, subject string, data []byte) ([
 	var r protocol.NodeRequest
 	isPart := strings.Contains(subject, ".part.") && protocol.Decode(data, &r) == nil
 	switch {
-	case isPart && c.node == c.meter.brokenNode:
+	case isPart && (c.node == c.meter.brokenNode || r.Part == protocol.Part{}): // release 0.1.0 does not answer an empty Part
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case isPart && c.node == c.meter.oldNode:
@@ -273,4 +273,46 @@ func TestLargeVersionIsServedFromItsVector(t *testing.T) {
 	if !bytes.Equal(got, want) || n.downloads.entries[0].frames != nil {
 		t.Errorf("%d of %d bytes arrived; the node has a copy of %d", len(got), len(want), len(n.downloads.entries[0].frames))
 	}
+}
+
+// A leader that writes a large sum to a slow log answers meanwhile, and logs the result after the sum.
+func TestStopDuringALargeSumFollowsIt(t *testing.T) {
+	const frames = maxFrameBatchesInFlight + 8
+	cfg := loadConfig(t, fmt.Sprintf(`
+problem: {kind: none, dim: %d}
+clients: {count: 2, concurrency: 0, speed: {kind: fixed, median: 2s}}
+aggregate: {kind: fedavg}
+stop: {versions: 5}`, frames*65_000))
+	synctest.Test(t, func(t *testing.T) {
+		l, counts := newLab(t, cfg, 2), newCounters()
+		l.tune = func(c *Config) {
+			c.RecordFrames, c.counters, c.alwaysSpill = false, counts, true
+			c.diskWriteHook = func() error {
+				time.Sleep(200 * time.Millisecond)
+				return nil
+			}
+		}
+		m := l.meterTraffic()
+		l.begin(map[string][]uint32{"worker-1": {0, 1}})
+		operator := l.net.Connect("operator")
+		defer operator.Close()
+		subject := l.subjects(operator).WithSender("operator").Control()
+		for uploaded, deadline := 0, time.Now().Add(time.Minute); uploaded < 2*frames && time.Now().Before(deadline); {
+			m.mu.Lock()
+			uploaded = 0
+			for _, n := range m.uploadedFrames {
+				uploaded += n
+			}
+			m.mu.Unlock()
+			time.Sleep(10 * time.Millisecond)
+		}
+		_, err := operator.Request(t.Context(), subject, protocol.Encode(protocol.Control{Name: cfg.Name, Stop: "enough"}))
+		if err != nil || counts.preAggregatedUpdates.Load() > 0 {
+			t.Errorf("the stop has missed the sum: %v", err)
+		}
+		l.end()
+		if s := l.summary("node-1"); s.Versions != 1 || s.Updates.Committed != 2 || counts.preAggregatedUpdates.Load() != 2 {
+			t.Errorf("%d versions from %+v, of which %d were summed", s.Versions, s.Updates, counts.preAggregatedUpdates.Load())
+		}
+	})
 }

@@ -26,6 +26,7 @@ type Router interface {
 	// that is lost stays lost: its requests fail with ErrNoResponders.
 	DirectConn(node string) Conn
 	// CloseOtherConns closes the direct connections to all other nodes, and interrupts their writes.
+	// The node itself is known to be up, so DirectConn tries it without delay.
 	CloseOtherConns(node string)
 }
 
@@ -37,7 +38,7 @@ const (
 )
 
 // directConns holds the direct connections of a natsConn. The natsConn itself serves as the direct
-// connection to the server that it is connected to, so a node's limit of connections is not used up.
+// connection to the server that it is connected to, which saves a connection.
 type directConns struct {
 	cfg   DialConfig
 	nodes []string // empty if the nodes have no servers of their own
@@ -87,11 +88,10 @@ func (c *natsConn) DirectConn(node string) Conn {
 	defer d.mu.Unlock()
 	switch s := d.byNode[node]; {
 	case s == nil || d.ctx.Err() != nil:
-	case node == d.homeServer:
-		d.disconnectLocked(s)
-		return c
-	case s.conn != nil:
+	case s.conn != nil: // even if c has since moved to this node: changing over would lose or reorder messages
 		return s.conn
+	case node == d.homeServer:
+		return c
 	case !s.isDialing && !time.Now().Before(s.redialAt):
 		s.isDialing = true
 		d.goroutines.Go(func() { d.maintainConn(s) })
@@ -99,22 +99,17 @@ func (c *natsConn) DirectConn(node string) Conn {
 	return nil
 }
 
-func (c *natsConn) CloseOtherConns(node string) { c.direct.closeAllExcept(node) }
-
-func (d *directConns) closeAllExcept(node string) {
+func (c *natsConn) CloseOtherConns(node string) {
+	d := c.direct
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name, s := range d.byNode {
-		if name != node {
-			d.disconnectLocked(s)
+		if name == node {
+			s.redialAt = time.Time{}
+		} else if s.conn != nil {
+			s.conn.disconnect()
+			s.conn = nil
 		}
-	}
-}
-
-func (d *directConns) disconnectLocked(s *directState) {
-	if s.conn != nil {
-		s.conn.disconnect()
-		s.conn = nil
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"weir/protocol"
 )
 
-// Limits for a worker or an operator at a node's NATS server. A worker has at most two connections to
-// it, and requests at most 4 MiB of a model at a time, for a round and for an evaluation.
+// Limits for a worker or an operator at a node's NATS server. A worker has two connections to it, four
+// after it has switched servers, and requests at most 4 MiB of a model at a time, for a round and for an evaluation.
 const (
 	maxSubscriptions   = 12 // per connection, since each subscription may get a copy of every reply
 	maxConnections     = 4  // per worker, which may have been started twice
