@@ -105,6 +105,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if d == nil {
 		return
 	}
+	l.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
 	if d.Stopped != "" {
 		l.mustAnnounceStop = true
 		l.n.log.Info("stopped", zap.String("why", d.Stopped), zap.Uint64("version", l.n.state.Ledger.Version()))

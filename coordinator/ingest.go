@@ -196,6 +196,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 		u.receivedBytes += size
 		u.lastFrameTime = time.Now()
+		in.l.preAggregator.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
 		if err := u.buffer.appendFrame(m.Bytes); err != nil {
 			in.l.n.failOnSpillError(err)
 			in.dropPartialUpdate(f.Client)

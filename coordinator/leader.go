@@ -363,7 +363,7 @@ func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Durat
 		return time.Duration(due - now), nil
 	}
 	l.lastTickedWindowDeadline = due
-	return time.Hour, l.proposeCommand(ctx, ledger.Command{Kind: ledger.Tick, Time: now})
+	return time.Hour, l.flushAndServe(ctx, replica.Command(ledger.Command{Kind: ledger.Tick, Time: now}))
 }
 
 // proposePendingEntries proposes the digests and clock offsets collected since the last call.

@@ -83,6 +83,7 @@ type node[T vec.Float] struct {
 
 	mu                    sync.Mutex // guards the fields below
 	state                 *replica.State[T]
+	hasMemoryForSums      bool     // see resourcePlan.sums
 	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
 	signedVersionCache    versionProof
 	versions              versionStore[T] // set once, when the problem is known

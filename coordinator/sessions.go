@@ -137,7 +137,8 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.lastCheckedClient = (l.lastCheckedClient + 1) % uint32(clients)
 		clientState := s.Ledger.Standing(l.lastCheckedClient)
 		host := l.clientHosts.get(l.lastCheckedClient)
-		if !clientState.Awaited || host == nil || s.Ledger.Stopped() != "" {
+		hasArrived := l.proposedRoundByClient[l.lastCheckedClient] == clientState.Seq
+		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" {
 			l.n.alarms.ClearHungAlarm(l.lastCheckedClient)
 			continue
 		}

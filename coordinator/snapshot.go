@@ -214,9 +214,7 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
 	}
-	if n.spills.Load() {
-		n.downloads.clear()
-	}
+	n.downloads.clear() // its entries may hold versions of the state that is replaced
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err = n.restoreStateLocked(&head, in)

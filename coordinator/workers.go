@@ -187,6 +187,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
 	}
+	w.heedsRepeatedAcks = h.Rules > ledger.RulesV4
 	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader

@@ -469,6 +469,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	}
 	if leaderChanged {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
+		w.connectToLeader(b.Node)
 		w.nameTakenSince = time.Time{}
 		if w.cancelUpload != nil {
 			w.cancelUpload() // the old leader will not respond
