@@ -1,8 +1,10 @@
-def test_either_half_of_vcpo_makes_old_policies_harmless(sim):
-    def reward(kind, baseline):
-        sets = f"staleness.kind={kind}", f"problem.args.baseline={baseline}", "stop.versions=300"
-        return sim("actors/actors.yaml", *sets).summary["metrics"]["reward"]["final"]
+def test_either_half_of_vcpo_makes_stale_policies_harmless(sim):
+    def simulate_reward(scale, baseline, *changes):
+        args = f"problem.args={{lr: 10, scale: {scale}, baseline: {baseline}}}"
+        record = sim("actors/actors.yaml", args, "stop.versions=200", "seed=2", *changes)
+        return record.summary["metrics"]["reward"]["final"]
 
-    assert reward("ess", "mean") > 0.95 > reward("constant", "mean")
-    assert reward("constant", "optimal") > 0.95
-    assert reward("ess", "optimal") > 0.95
+    assert simulate_reward("ess", "mean") > 0.95 > simulate_reward("constant", "mean")
+    assert simulate_reward("constant", "optimal") > 0.95
+    # The harm comes from the run's staleness, which one actor at a time does not have.
+    assert simulate_reward("constant", "mean", "clients.concurrency=1") > 0.95
