@@ -69,6 +69,7 @@ var forms = []form{
 	},
 	{"hugging-face", `python export\.py`, `test -s adapter/adapter_model.safetensors`},
 	{"examples", `weir (sim|up) .*/diloco.yaml`, `$0 --set stop.versions=1 --set local.steps=1`},
+	{"examples", `python examples/gymnasium/compare\.py.*`, `$0 --seeds 1 --methods adam-async`},
 	{"examples", `weir (sim|up) .*`, `$0 --set stop.versions=2`},
 	{"examples", `python examples/gpt-shakespeare/single\.py`, `sed -i 's/== 800/== 1/; s/2001/2/' examples/gpt-shakespeare/single.py; $0`},
 	{"", `.* ~/datasets`, `(HOME=$$PWD; $0)`},
@@ -317,6 +318,7 @@ var (
 	lacksHosts  = lacking(append(strings.Fields(alone), "ip", "link")...)
 	lacksTorch  = lacking("python", "-c", "import weir, torch")
 	lacksPython = lacking("python", "-c", "import weir, torch, jax, flwr")
+	lacksGym    = lacking("python", "-c", "import weir, gymnasium, mujoco")
 	// The example's own tests fill this cache from WEIR_DATA.
 	lacksCIFAR = lacking("python", "-c", "import runpy; assert runpy.run_path('../examples/cifar10/data.py')['CACHE'].exists()")
 )
@@ -340,6 +342,8 @@ func runPage(t *testing.T, page, script, data string) {
 		lacks = lacksHosts()
 	case page == "docs/consortium.md", page == "docs/privacy.md":
 		lacks = lacksTorch()
+	case page == "examples/gymnasium/README.md":
+		lacks = lacksGym()
 	case page == "examples/cifar10/README.md":
 		lacks = errors.Join(lacksPython(), lacksCIFAR())
 	case strings.HasPrefix(page, "examples/"), strings.HasPrefix(page, "python/"), slices.Contains(pythonPages, page):

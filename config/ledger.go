@@ -58,6 +58,7 @@ func (c Config) Fleet(d *problem.Description) *fleet.Fleet {
 			return p.Plan(c.localSettings(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})
 		}
 	}
+	w.Reported = c.reportedWorkload()
 	return fleet.New(c.Clients, c.Seed, w)
 }
 

@@ -148,13 +148,7 @@ func (c *validator) checkClients() {
 			k.Count,
 		)
 	}
-	planned := func(p problem.Config) bool { _, is := p.(problem.Planned); return is }
-	c.require(
-		k.Speed.Samples == 0 || planned(c.Problem.Config),
-		"clients.speed.samples",
-		"requires problem.kind %s, for which the number of samples per round is known",
-		kind.Or(problem.Kinds.Such(planned)),
-	)
+	c.checkWorkload()
 	if len(k.Durations) > 0 {
 		c.require(
 			len(k.Durations) == k.Count,

@@ -31,7 +31,7 @@ type Config struct {
 type Speed struct {
 	speed.Distribution `yaml:"kind" doc:"distribution of the clients' round durations"`
 
-	Samples int `yaml:"samples" range:"[0,)" doc:"reference workload: samples processed in the configured round time, so that more work takes longer; with 0, round time does not depend on the work"`
+	Samples int `yaml:"samples" range:"[0,)" doc:"reference workload: samples processed in the configured round time, so that more work takes longer, which for a trainer is the samples that it reports; with 0, round time does not depend on the work"`
 }
 
 // Link is the network between a client and the coordinator. Zero rates are unlimited.

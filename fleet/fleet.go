@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"weir/fleet/speed"
 	"weir/kind"
 )
 
@@ -47,6 +48,7 @@ type Fleet struct {
 	dropoutProbability float64
 	exactCycleTimes    bool             // computeTimes holds whole cycle times (clients.durations), so transfers take no time
 	measuredTimings    *measuredTimings // nil unless the timings come from clients.file
+	reportedWorkload   speed.Workload   // see Work.Reported
 }
 
 // Work describes the amount of local training in the clients' rounds.
@@ -60,6 +62,8 @@ type Work struct {
 	// or steps, or in a round as configured if both are 0. If Samples is nil, round durations do
 	// not depend on the amount of work.
 	Samples func(client int, epochs float64, steps int) int
+	// Reported, if positive, makes round durations follow the samples that a trainer reports: see ComputeReported.
+	Reported speed.Workload
 }
 
 // scaleToWorkload converts each client's time for samples(client) samples into its time for a round
@@ -95,6 +99,7 @@ func New(c Config, seed uint64, w Work) *Fleet {
 		f.measuredTimings.fillComputeTimes(rounds, w)
 	} else {
 		c.Speed.Draw(rounds, seed)
+		f.reportedWorkload = w.Reported
 		w.scaleToWorkload(rounds, func(int) int { return c.Speed.Samples })
 	}
 	for i, t := range rounds {
@@ -261,6 +266,9 @@ func toNanoseconds(seconds float64) int64 { return int64(math.Round(seconds * 1e
 // cycle time.
 func (f *Fleet) Cycles(down, up int) []int64 {
 	cycles := make([]int64, len(f.computeTimes))
+	if f.FollowsReports() {
+		return cycles
+	}
 	for i, t := range f.computeTimes {
 		if f.measuredTimings != nil {
 			cycles[i] = toNanoseconds(f.measuredTimings.machines[i].Cycle)

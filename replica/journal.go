@@ -103,6 +103,7 @@ type Open struct {
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
 	_, j.HidesSizes = c.Privacy.Client()
+	j.Steps.Warned = c.Combines() // an aggregation program chooses its own step, and has no outer.lr to lower
 	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
 	}

@@ -32,6 +32,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 			criticalPathSection(c.Runs[0]),
 			timelineSection(l),
 			stalenessSection(l, c.Runs[0].Little),
+			durationSection(l),
 			outerStepSection(l),
 			compressionSection(l),
 			costSection(l),

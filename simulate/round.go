@@ -51,6 +51,10 @@ func (r *run[T]) sendModel(f *flight[T]) {
 		f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
 	}
 	f.finishTime = f.startTime + r.fleet.Compute(f.client, f.seq)
+	if r.fleet.FollowsReports() {
+		r.trainAhead(f)
+		return
+	}
 	f.dropoutTime = max(r.now, min(f.dropoutTime, r.dropoutTime(f)))
 	r.scheduleTraining(f)
 }
@@ -96,7 +100,7 @@ func (r *run[T]) scheduleTraining(f *flight[T]) {
 	if r.config.Local.Overlap > 0 {
 		r.counters.recordTrainingEnd(f.client, f.finishTime)
 	}
-	if r.replica.Problem.Dim > 0 { // without a model, another core would gain nothing
+	if r.replica.Problem.Dim > 0 && !r.fleet.FollowsReports() { // without a model, another core would gain nothing
 		r.pool.submit(f)
 	}
 	kind := uint8(eventTrainingDone)

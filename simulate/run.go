@@ -176,7 +176,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	newWorkspace := func() *workspace[T] {
 		return &workspace[T]{p.Operator(), r.codec.NewEncoder(), r.roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations)}
 	}
-	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), cfg.Staleness.Cutoff > 0)
+	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), r.mayDiscardTrainedRounds())
 	return r, nil
 }
 
@@ -334,6 +334,8 @@ func (r *run[T]) handleEvent(e event) error {
 		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
 	case eventExhausted:
 		return r.removeExhaustedClient(e.Client)
+	case eventWorkReported:
+		return r.scheduleReportedEnd(r.flights[e.Client])
 	case eventReconnect:
 		return r.applyAndExecute(r.registerCommand(e.Client))
 	case eventModelRequested:

@@ -192,7 +192,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
 	}
 	if w.Emulate { // an emulated machine has a core for each client
-		report.Computed = max(report.Computed, w.fleet.Compute(c.id, t.seq))
+		report.Computed = max(report.Computed, w.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
 	}
 	if !w.Emulate {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
@@ -238,7 +238,8 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.lastBaseVersionPlusOne = t.base.Number + 1
 	c.hasUnsavedState = false
 	if w.Emulate {
-		w.extendRoundForEmulation(c, r.baseReadyAt.Add(time.Duration(w.fleet.Compute(c.id, t.seq))-w.emulatedOverlap(c, r, t.seq)))
+		computeTime := time.Duration(w.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
+		w.extendRoundForEmulation(c, r.baseReadyAt.Add(computeTime-w.emulatedOverlap(c, r, t.seq)))
 		if c.emulatedTrainingEnd.After(c.uplinkFreeAt) {
 			c.uplinkFreeAt = c.emulatedTrainingEnd
 		}
