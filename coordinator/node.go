@@ -183,7 +183,7 @@ func (n *node[T]) openStorage() (err error) {
 			}
 		}
 	}
-	s, err := n.newState(n.newJournalSink())
+	s, err := n.newState(&replaySink{journalSink: journalSink{n.runRecord, n.history}})
 	if err != nil {
 		return err
 	}
@@ -236,20 +236,6 @@ func (n *node[T]) sizeForModelLocked() {
 // newJournalSink returns the sink to which the journal writes its rows.
 func (n *node[T]) newJournalSink() replica.Rows { return journalSink{n.runRecord, n.history} }
 
-// openRecord opens the run record and truncates its rows, which raft restores from the snapshot and
-// the log.
-func (n *node[T]) openRecord() (*record.Run, error) {
-	dir := filepath.Join(n.cfg.Dir, "run")
-	if _, err := os.Stat(filepath.Join(dir, "config.yaml")); errors.Is(err, os.ErrNotExist) {
-		return record.Create(dir, n.cfg.Run.Written())
-	}
-	rec, err := record.Reopen(dir)
-	if err == nil {
-		err = rec.Rewind(0, 0)
-	}
-	return rec, err
-}
-
 // serve starts raft and the node's background goroutines, and blocks until the node must shut down.
 func (n *node[T]) serve(ctx context.Context) error {
 	var wg sync.WaitGroup
@@ -267,7 +253,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	}
 	start := func() error { return n.recoverPanic(func() error { return n.quorum.Start(n) }) }
 	if err := n.runStartupStep("is reading its snapshot", start); err != nil {
-		return err
+		return cmp.Or(shutdownError(ctx), err) // raft's own error does not say why the snapshot was refused
 	}
 	close(n.raftStarted)
 	select {
