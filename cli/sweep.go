@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
+	"weir/internal/words"
 	"weir/kind"
 	"weir/ledger"
 	"weir/problem"
@@ -35,9 +35,11 @@ type sweepCmd struct {
 	Over  []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: run every config with each of these values. Several keys give all combinations."`
 	Seeds int      `placeholder:"N" help:"Runs of each config, with seeds 1 to N (default: the file's, or 3)."`
 	Out   string   `placeholder:"DIR" help:"Folder for the sweep (default: runs/NAME, named after the file)."`
+	Shard string   `placeholder:"I/N" xor:"shard" help:"Simulate only part I of N of the runs, from 0/N. The same command without --shard then prints the table."`
+	Jobs  int      `short:"j" placeholder:"N" help:"Runs to simulate at the same time (default: one for each core, at most 4; with a trainer, 1)."`
 	dataFlag
 	Quiet bool `short:"q" help:"Print no progress."`
-	JSON  bool `name:"json" help:"Print the comparison as JSON."`
+	JSON  bool `name:"json" xor:"shard" help:"Print the comparison as JSON."`
 }
 
 func (sweepCmd) Help() string {
@@ -48,11 +50,14 @@ the table is Markdown; table.tex has it as LaTeX.
 The run folders are kept. The same command resumes an interrupted sweep, and skips every finished run whose config and data
 are unchanged.
 
+Machines that share the sweep's folder can divide the runs with --shard. scripts/slurm and scripts/kubernetes have recipes.
+
 Examples:
 
   weir sweep configs/quickstart.yaml --over aggregate.kind=adaptive,fedavg,fedbuff
   weir sweep mine.yaml --over "aggregate.size=3,10 outer.lr=0.1,0.3" --seeds 5
   weir sweep configs/experiments/asynchrony-10.yaml --data datasets
+  weir sweep mine.yaml --seeds 20 --shard 0/4 --jobs 2 --out /shared/mine
 
 To sweep over different configs, write a file such as this; only runs is required:
 
@@ -137,6 +142,13 @@ func (s sweepSpec) target() *report.Target {
 
 // Run runs the sweep and prints its table.
 func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
+	part, err := parseShard(c.Shard)
+	if err != nil {
+		return err
+	}
+	if c.Jobs < 0 {
+		return console.Usagef("--jobs %d: must be at least 1", c.Jobs)
+	}
 	s, err := readSweep(c.File)
 	if err != nil {
 		return err
@@ -153,20 +165,29 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 		name = s.Title
 	}
 	dir := cmp.Or(c.Out, filepath.Join(runsFolder, name))
-	folder, err := dirlock.Lock(dir)
+	lock := dirlock.Lock
+	if c.Shard != "" {
+		lock = dirlock.LockShared
+	}
+	folder, err := lock(dir)
 	if errors.Is(err, dirlock.ErrLocked) {
-		return console.Usagef("%v", err)
+		return console.Usagef("%v: wait until the sweep or its shards have ended", err)
 	} else if err != nil {
 		return err
 	}
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
 	ctx, end := folder.WithStopRequest(ctx)
 	defer end()
-	runs, err := c.simulateAll(ctx, term, configs, dir)
+	runs, err := c.simulateAll(ctx, term, configs, part.selectRuns(len(configs), s.Seeds), dir)
 	if errors.Is(err, context.Canceled) {
 		fmt.Fprintln(term.Err, "weir: interrupted; the same command continues the sweep")
 		return errAlreadyReported
 	} else if err != nil {
+		return err
+	}
+	if c.Shard != "" {
+		_, err := fmt.Fprintf(term.Out, "shard %s has finished its %d of %s in %s; after all shards, the same command without --shard prints the table\n",
+			c.Shard, len(runs), words.Count(len(configs), "run"), dir)
 		return err
 	}
 	return c.writeResults(term, s, runs, dir)
@@ -225,41 +246,47 @@ func (s sweepSpec) validateMetric(path string, sets []string) error {
 	return err
 }
 
-// maxParallelSimulations bounds the memory of a sweep. Each simulation already uses several cores.
+// maxParallelSimulations bounds the memory of a sweep without --jobs. Each simulation already uses several cores.
 const maxParallelSimulations = 4
 
-// simulateAll runs the configs in parallel, and reuses the results of earlier invocations.
-func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, configs []config.Config, dir string) ([]*record.Loaded, error) {
-	earlier, changed, rules, err := scanSweepFolder(dir, c.Data)
+// countJobs returns the number of runs to simulate at the same time.
+func (c *sweepCmd) countJobs(cfg config.Config) int {
+	if _, trains := cfg.Problem.Config.(program.Config); trains { // an external trainer may use all cores itself
+		return cmp.Or(c.Jobs, 1)
+	}
+	return cmp.Or(c.Jobs, min(runtime.GOMAXPROCS(0), maxParallelSimulations))
+}
+
+// simulateAll runs the configs with the given indices in parallel, and reuses the results of earlier
+// invocations. It returns a record for each index.
+func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, configs []config.Config, indices []int, dir string,
+) ([]*record.Loaded, error) {
+	folder, err := openSweepFolder(dir, c.Data)
 	if err != nil {
 		return nil, err
 	}
 	p := &sweepProgress{
-		display: newProgressDisplay(term.Err, config.Config{Name: dir}, c.Quiet), fractionsDone: make([]float64, len(configs)),
+		display:       newProgressDisplay(term.Err, config.Config{Name: dir}, c.Quiet),
+		fractionsDone: make([]float64, len(indices)), changedFiles: map[string]bool{},
 	}
 	defer p.display.clearLine()
-	runs := make([]*record.Loaded, len(configs))
+	runs := make([]*record.Loaded, len(indices))
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(min(runtime.GOMAXPROCS(0), maxParallelSimulations))
-	if _, trains := configs[0].Problem.Config.(program.Config); trains { // an external trainer may use all cores itself
-		group.SetLimit(1)
-	}
+	group.SetLimit(c.countJobs(configs[0]))
+	rules, numbers := folder.rules, numberRunsByName(configs)
 	if rules != ledger.NewestRules {
 		p.printNotice(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for the current ones, choose another --out",
 			dir, rules))
 	}
-	told := map[string]bool{}
-	for i, cfg := range configs {
+	for i, index := range indices {
+		cfg := configs[index]
 		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // this fails if that release did not support the config
 			cfg = kept
 		}
-		old := earlier[string(cfg.YAML())]
-		if file := changed[string(cfg.YAML())]; old == "" && file != "" && !told[file] {
-			told[file] = true
-			p.printNotice(fmt.Errorf("%s has changed: its runs begin again", file))
-		}
-		run, j, err := openSweepRun(cfg, dir, old)
+		// Runs are opened in order, because a run whose folder is taken gets the next free number.
+		run, j, release, err := c.openRun(running, folder, p, cfg, numbers[index])
 		group.Go(func() error {
+			defer release()
 			if j != nil {
 				j.dataFlag, j.inSweep = c.formatDataFlag(), true
 				run, err = p.simulate(running, j, c.Data, i)
@@ -279,62 +306,36 @@ func (c *sweepCmd) simulateAll(ctx context.Context, term console.Terminal, confi
 	return runs, cmp.Or(group.Wait(), ctx.Err())
 }
 
-// openSweepRun returns the record in existingDir if that run has finished. Otherwise it returns the
-// run to simulate: the unfinished run in existingDir, or a new run if existingDir is "".
-func openSweepRun(cfg config.Config, dir, existingDir string) (*record.Loaded, *folderRun, error) {
-	if existingDir == "" {
-		folder, err := createRunFolder("", dir, cfg.Name)
-		if err != nil {
-			return nil, nil, err
-		}
-		j, err := beginRun(cfg, folder)
-		return nil, j, err
+// numberRunsByName returns the position of each config among those of its name, from 1.
+func numberRunsByName(configs []config.Config) []int {
+	numbers, counts := make([]int, len(configs)), map[string]int{}
+	for i, cfg := range configs {
+		counts[cfg.Name]++
+		numbers[i] = counts[cfg.Name]
 	}
-	by, err := record.StoppedBy(existingDir)
-	if err != nil {
-		return nil, nil, err
-	}
-	if by == "" {
-		j, err := resumeRun(existingDir, nil)
-		return nil, j, err
-	}
-	run, err := record.Open(existingDir)
-	return run, nil, err
+	return numbers
 }
 
-// scanSweepFolder maps the configs of the finished and resumable runs in dir to their folders. For
-// a run whose data has changed, changed has the name of the changed file instead. rules is the
-// oldest semantics version of the runs found; the whole sweep follows it, to stay comparable.
-func scanSweepFolder(dir, dataDir string) (found, changed map[string]string, rules ledger.Rules, err error) {
-	folders, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, nil, 0, err
-	}
-	found, changed, rules = map[string]string{}, map[string]string{}, ledger.NewestRules
-	now := fileDigests{}
-	for _, f := range folders {
-		own := filepath.Join(dir, f.Name())
-		if err := followMovedFiles(own, dataDir, io.Discard); err != nil {
-			return nil, nil, 0, err
-		}
-		cfg, err := config.LoadRun(filepath.Join(own, record.ConfigFile), nil)
+// openRun returns the record of a finished run of cfg, or else the run to simulate. The caller must
+// call release after that run, and also after an error.
+func (c *sweepCmd) openRun(ctx context.Context, folder *sweepFolder, p *sweepProgress, cfg config.Config, number int,
+) (run *record.Loaded, j *folderRun, release func(), err error) {
+	release = func() {}
+	if c.Shard != "" { // a plain sweep has the whole folder to itself
+		claim, err := folder.claimRun(ctx, cfg, func() {
+			p.printNotice(fmt.Errorf("another process is simulating %s, seed %d: waiting for it", cfg.Name, cfg.Seed))
+		})
 		if err != nil {
-			continue // not a run, or written by an incompatible version of weir
+			return nil, nil, release, err
 		}
-		file, err := now.findChangedInputFile(own, cfg)
-		if err != nil {
-			return nil, nil, 0, err
-		}
-		if file != "" {
-			changed[string(cfg.YAML())] = filepath.Base(file)
-			continue
-		}
-		by, err := record.StoppedBy(own)
-		if _, saved := os.Stat(filepath.Join(own, checkpointFile)); err == nil && (by != "" || saved == nil) {
-			found[string(cfg.YAML())], rules = own, min(rules, cfg.Rules())
-		}
+		release = func() { claim.Remove() } //nolint:errcheck // the lock is also released when the process exits
 	}
-	return found, changed, rules, nil
+	existingDir, changedFile := folder.findRun(cfg)
+	if changedFile != "" {
+		p.reportChangedFile(changedFile)
+	}
+	run, j, err = folder.openRun(cfg, number, existingDir)
+	return run, j, release, err
 }
 
 // writeResults writes the report and the charts, and prints the tables.
@@ -451,7 +452,8 @@ func formatMarkdown(rows [][]string) string {
 type sweepProgress struct {
 	mu            sync.Mutex
 	display       *progressDisplay
-	fractionsDone []float64 // progress of each run, from 0 to 1
+	fractionsDone []float64       // progress of each run, from 0 to 1
+	changedFiles  map[string]bool // the input files whose change has been reported
 }
 
 func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
@@ -491,6 +493,16 @@ func (p *sweepProgress) printNotice(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.display.printNotice(err.Error())
+}
+
+// reportChangedFile says once why the runs that read a file are not reused.
+func (p *sweepProgress) reportChangedFile(file string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.changedFiles[file] {
+		p.changedFiles[file] = true
+		p.display.printNotice(file + " has changed: its runs begin again")
+	}
 }
 
 // findRunsWithOneModel returns the first two runs of one seed that have trained the same model, or nil.

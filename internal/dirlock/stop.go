@@ -42,7 +42,7 @@ func (f *Folder) WithStopRequest(ctx context.Context) (context.Context, context.
 // ErrNotLocked is returned for a folder that no process has locked.
 var ErrNotLocked = errors.New("no process is using this folder")
 
-// StopOwner asks the process that has locked dir to stop, and waits until the lock is released.
+// StopOwner asks the processes that have locked dir to stop, and waits until the lock is released.
 func StopOwner(ctx context.Context, dir string) error {
 	path := filepath.Join(dir, stopRequestFile)
 	if free, err := IsUnlocked(dir); err != nil {
@@ -53,12 +53,17 @@ func StopOwner(ctx context.Context, dir string) error {
 	if err := os.WriteFile(path, nil, 0o666); err != nil {
 		return err
 	}
-	asked := time.Now()
+	asked, isAcknowledged := time.Now(), false
 	for {
 		if free, err := IsUnlocked(dir); free || err != nil {
 			return err
 		}
-		if _, err := os.Stat(path); err == nil && time.Since(asked) > stopAckTimeout {
+		if _, err := os.Stat(path); err != nil && isShared(dir) { // each owner takes one request
+			isAcknowledged = true
+			if err := os.WriteFile(path, nil, 0o666); err != nil {
+				return err
+			}
+		} else if err == nil && !isAcknowledged && time.Since(asked) > stopAckTimeout {
 			return errors.Join(fmt.Errorf("%s: the process that uses this folder does not respond to the stop request", dir), os.Remove(path))
 		}
 		select {

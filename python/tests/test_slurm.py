@@ -1,4 +1,4 @@
-"""scripts/slurm/worker.sbatch under a real Slurm. CONTRIBUTING.md says how to set WEIR_SLURM."""
+"""The scripts in scripts/slurm under a real Slurm. CONTRIBUTING.md says how to set WEIR_SLURM."""
 
 import contextlib
 import os
@@ -26,6 +26,7 @@ pytestmark = pytest.mark.skipif(not os.environ.get("WEIR_SLURM"), reason="set WE
 
 HERE = Path(__file__).parent
 BATCH_SCRIPT = HERE.parents[1] / "scripts/slurm/worker.sbatch"
+SWEEP_SCRIPT = BATCH_SCRIPT.with_name("sweep.sbatch")
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]
 VERSIONS = 8
 SRUN = f"srun --kill-on-bad-exit {PYTHON} {script('fsdp')}"
@@ -111,3 +112,38 @@ def test_two_requeues_change_nothing(tmp_path):
     time_limit, preemption = ["scancel", "--batch", "--signal=USR1"], ["scontrol", "requeue"]
     requeued = train(tmp_path / "requeued", SRUN_TORCHRUN, [time_limit, preemption])
     assert requeued == train(tmp_path / "plain", SRUN, [])
+
+
+SWEEP = ["sweep.yaml", "--over=aggregate.kind=fedavg,fedbuff", "--seeds=3", "--jobs=1"]
+
+
+def test_a_requeued_array_gives_the_table_of_a_plain_sweep(tmp_path):
+    with Slurm(tmp_path) as slurm:
+        (tmp_path / "sweep.yaml").write_text(
+            "problem: {model: {kind: logistic}}\nclients: {count: 12}\nstop: {versions: 1500}\n"
+        )
+        submit = ["sbatch", "--parsable"]
+        sharded = [SWEEP_SCRIPT, *SWEEP, "--out=sharded"]
+        array = slurm.run(*submit, "--array=0-1", *sharded)
+        table = slurm.run(*submit, f"--dependency=afterok:{array}", "--output=table", *sharded, "-q")
+
+        def has(job, fact):
+            return fact in slurm.run("scontrol", "show", "job", job).split()
+
+        time_limit, preemption = ["scancel", "--batch", "--signal=USR1"], ["scontrol", "requeue"]
+        for task, requeue, first_run in [(0, time_limit, "sweep-1"), (1, preemption, "sweep-2")]:
+            rows = tmp_path / "sharded" / first_run / "versions.csv"
+            wait_for(lambda rows=rows: rows.exists() and rows.read_text().count("\n") > 1)
+            slurm.run(*requeue, f"{array}_{task}")
+        wait_for(lambda: has(table, "JobState=COMPLETED"))
+        for task in range(2):
+            assert has(f"{array}_{task}", "Restarts=1")
+            log = (tmp_path / f"slurm-{array}_{task}.out").read_text()
+            assert "interrupted" in log
+            assert f"shard {task}/2 has finished its 3 of 6 runs" in log
+        plain = slurm.run("weir", "sweep", *SWEEP, "--out=plain", "-q")
+    assert (tmp_path / "table").read_text().strip() == plain
+    for run in (tmp_path / "plain").glob("sweep-*"):
+        model = tmp_path / "sharded" / run.name / "model.safetensors"
+        assert model.read_bytes() == (run / "model.safetensors").read_bytes()
+    assert len(list((tmp_path / "sharded").glob("sweep-*"))) == 6  # every run was resumed

@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/internal/dirlock"
+	"weir/ledger"
+	"weir/record"
+)
+
+// sweepFolder is an index of the runs in a sweep's folder, where other shards may be at work.
+type sweepFolder struct {
+	dir, dataDir string
+
+	mu        sync.Mutex
+	digests   fileDigests
+	isIndexed map[string]bool     // by the run's folder
+	folders   map[string][]string // by the text of their config
+	changed   map[string]string   // by config: an input file that has changed since a run of it began
+	// rules is the oldest semantics version of the reusable runs; the whole sweep follows it, to stay comparable.
+	rules ledger.Rules
+}
+
+// openSweepFolder indexes the runs in dir.
+func openSweepFolder(dir, dataDir string) (*sweepFolder, error) {
+	f := &sweepFolder{
+		dir: dir, dataDir: dataDir, digests: fileDigests{}, rules: ledger.NewestRules,
+		isIndexed: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
+	}
+	return f, f.indexNewRuns()
+}
+
+// indexNewRuns reads the runs that have appeared since the last call.
+func (f *sweepFolder) indexNewRuns() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	entries, err := os.ReadDir(f.dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		run := filepath.Join(f.dir, e.Name())
+		if f.isIndexed[run] {
+			continue
+		}
+		if err := followMovedFiles(run, f.dataDir, io.Discard); err != nil {
+			return err
+		}
+		cfg, err := config.LoadRun(filepath.Join(run, record.ConfigFile), nil)
+		if err != nil {
+			continue // not a run yet, or written by an incompatible version of weir
+		}
+		file, err := f.digests.findChangedInputFile(run, cfg)
+		if err != nil {
+			return err
+		}
+		f.isIndexed[run] = true
+		text := string(cfg.YAML())
+		if file != "" {
+			f.changed[text] = filepath.Base(file)
+			continue
+		}
+		if f.folders[text] = append(f.folders[text], run); isReusable(run) {
+			f.rules = min(f.rules, cfg.Rules())
+		}
+	}
+	return nil
+}
+
+// isReusable reports whether the run in dir has finished, or can be resumed.
+func isReusable(dir string) bool {
+	by, err := record.StoppedBy(dir)
+	return err == nil && (by != "" || pathExists(dir, checkpointFile))
+}
+
+// findRun returns the folder of a reusable run of cfg. If there is none, changedFile may name the
+// input file whose change has made an earlier run useless.
+func (f *sweepFolder) findRun(cfg config.Config) (dir, changedFile string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	text := string(cfg.YAML())
+	for _, run := range f.folders[text] {
+		if isReusable(run) {
+			dir = run
+		}
+	}
+	if dir != "" {
+		return dir, ""
+	}
+	return "", f.changed[text]
+}
+
+const (
+	// claimsFolder has a lock for each config that a shard is simulating.
+	claimsFolder      = ".claims"
+	claimPollInterval = 250 * time.Millisecond
+)
+
+// claimRun locks a config against other shards, and then indexes the runs that they have begun. Two
+// shards want the same run if a scheduler restarts a job whose first process has not exited yet. The
+// second calls onWait, and waits for at most the duration of that run.
+func (f *sweepFolder) claimRun(ctx context.Context, cfg config.Config, onWait func()) (*dirlock.Folder, error) {
+	path := filepath.Join(f.dir, claimsFolder, fmt.Sprintf("%.16x", sha256.Sum256(cfg.YAML())))
+	for onWait = sync.OnceFunc(onWait); ; {
+		claim, err := dirlock.Lock(path)
+		if err == nil {
+			if err := f.indexNewRuns(); err != nil {
+				return nil, errors.Join(err, claim.Remove())
+			}
+		}
+		if !errors.Is(err, dirlock.ErrLocked) {
+			return claim, err
+		}
+		onWait()
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(claimPollInterval):
+		}
+	}
+}
+
+// openRun returns the record in existingDir if that run has finished. Otherwise it returns the run to
+// simulate: the unfinished run in existingDir, or a new run if existingDir is "". A new run gets the
+// folder NAME-number if that is free, so that folders do not depend on the order in which shards start.
+func (f *sweepFolder) openRun(cfg config.Config, number int, existingDir string) (*record.Loaded, *folderRun, error) {
+	if existingDir == "" {
+		out := filepath.Join(f.dir, fmt.Sprintf("%s-%d", cfg.Name, number))
+		if os.Mkdir(out, 0o777) != nil {
+			out = ""
+		}
+		folder, err := createRunFolder(out, f.dir, cfg.Name)
+		if err != nil {
+			return nil, nil, err
+		}
+		j, err := beginRun(cfg, folder)
+		return nil, j, err
+	}
+	by, err := record.StoppedBy(existingDir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if by == "" {
+		j, err := resumeRun(existingDir, nil)
+		return nil, j, err
+	}
+	run, err := record.Open(existingDir)
+	return run, nil, err
+}
