@@ -17,7 +17,7 @@ import (
 )
 
 type logsCmd struct {
-	Dir     string   `arg:"" name:"run" help:"Folder of a run started by weir up, or the address of a submitted run, such as team:17."`
+	Dir     string   `arg:"" name:"run" help:"Folder of a run of weir up or scripts/cluster collect, or the address of a submitted run, such as team:17."`
 	Members []string `arg:"" optional:"" name:"member" help:"Show only these nodes and workers, such as node-1 worker-2."`
 	Follow  bool     `short:"f" help:"Keep printing new lines until the run finishes."`
 

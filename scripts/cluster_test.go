@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"os/exec"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,11 +17,23 @@ workers:
   - {id: worker-2, clients: 2-3}
 `
 
+const tinyRun = "problem: {kind: none, dim: 10}\nclients: {count: 4}\nstop: {versions: 5}\n"
+
+// pathWithWeir returns a PATH with weir, and with an ssh and an scp for which machines are folders.
+func pathWithWeir(t *testing.T) string {
+	t.Helper()
+	bin, err := filepath.Abs("testdata/bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "PATH=" + bin + ":" + filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
+}
+
 // TestClusterDryRun expects every command that would run, as a person would read it. What the hosts
 // file says is one word on the machine, whatever is in it: the shell there must see no command in
 // it.
 func TestClusterDryRun(t *testing.T) {
-	b := newBash(t, "cluster", "WEIR=/opt/weir")
+	b := newBash(t, "cluster", "WEIR=/opt/weir", pathWithWeir(t))
 	hosts, err := os.ReadFile("testdata/hosts")
 	if err != nil {
 		t.Fatal(err)
@@ -28,8 +41,13 @@ func TestClusterDryRun(t *testing.T) {
 	b.write(t, "hosts", string(hosts))
 	b.write(t, "cluster.yaml", local)
 	b.write(t, "my config.yaml",
-		"name: x # as in readme.txt\nproblem: {kind: waterfill, file: game.json, partition: {kind: file, file: \"parts/a.json\"}}\n")
-	for _, name := range []string{"game.json", "parts/a.json", "readme.txt"} {
+		"name: x # as in readme.txt\nclients: {count: 4}\nstop: {versions: 1}\n"+
+			"problem: {kind: program, command: [python, train.py], args: {file: \"parts/a.json\"}}\n")
+	b.write(t, ".gitignore", "parts\n*.txt\n")
+	for _, name := range []string{
+		"train.py", "my lib/net.py", "parts/a.json", "parts/b.json", "readme.txt", ".env", "keys/authority/ca.key",
+		"old keys/worker-2/nats.seed", "old keys/worker-2/identity.json", "result/versions.csv", "result/model.safetensors",
+	} {
 		b.write(t, name, "")
 	}
 	for _, id := range []string{"node-1", "worker-1", "worker-2"} {
@@ -37,10 +55,11 @@ func TestClusterDryRun(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, args := range [][]string{
-		{"start", "--config", "my config.yaml"}, {"status"}, {"watch"}, {"stop"}, {"collect", "--out", "what came"},
+		{"start", "--config", "my config.yaml"}, {"status"}, {"wait"}, {"watch"}, {"stop"}, {"collect", "--out", "what came"},
 	} {
 		got.WriteString("# " + strings.Join(args, " ") + "\n")
-		got.WriteString(b.run(t, append([]string{"--dry-run"}, args...)...) + "\n")
+		out := b.run(t, append([]string{"--dry-run"}, args...)...)
+		got.WriteString(strings.NewReplacer(b.dir, "/project", binary(t), "weir").Replace(out) + "\n")
 	}
 	const golden = "testdata/cluster.txt"
 	if *update {
@@ -58,6 +77,9 @@ func TestClusterDryRun(t *testing.T) {
 	if strings.Contains(got.String(), "keys/worker-2 ada@h1") || strings.Contains(got.String(), "keys/node-1 h2") {
 		t.Error("a machine gets keys that are not its own")
 	}
+	if !strings.Contains(got.String(), "-chf - ./.gitignore ./hosts './my lib/net.py' ./parts/a.json ./train.py |") {
+		t.Error("the machines get other files than the program's and those that the config names")
+	}
 	if _, err := os.Stat(filepath.Join(b.dir, "what came")); err == nil {
 		t.Error("a dry run has made a folder")
 	}
@@ -66,10 +88,10 @@ func TestClusterDryRun(t *testing.T) {
 // TestClusterBuilds expects the binary built where none is given, and nothing left of it.
 func TestClusterBuilds(t *testing.T) {
 	temporary := t.TempDir()
-	b := newBash(t, "cluster", "WEIR=", "TMPDIR="+temporary)
+	b := newBash(t, "cluster", "WEIR=", "TMPDIR="+temporary, pathWithWeir(t))
 	b.write(t, "hosts", "coordinator node-1 h1\n")
 	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", "name: x\n")
+	b.write(t, "run.yaml", tinyRun)
 	if got := b.run(t, "--dry-run", "start", "--config", "run.yaml", "--insecure"); !strings.Contains(got,
 		"go build -trimpath -o "+temporary) {
 		t.Errorf("got\n%s", got)
@@ -95,6 +117,9 @@ func TestClusterRefuses(t *testing.T) {
 	b.refuse(t, "twice:2: node-1: duplicate id", "status", "--hosts", "twice")
 	b.refuse(t, "evil:1: -oProxyCommand=reboot: must be an ssh destination", "status", "--hosts", "evil")
 	b.refuse(t, "role:1: boss: must be coordinator or worker", "status", "--hosts", "role")
+	b.refuse(t, "--set needs KEY=VALUE", "start", "--set", "name")
+	b.refuse(t, "are options of start", "stop", "--resume")
+	b.refuse(t, "--run is an option of collect", "stop", "--run", "x")
 	b.refuse(t, "--dir a b: must be a path", "status", "--dir", "a b")
 	if help := b.run(t, "--help"); !strings.Contains(help, "Example: the file hosts") {
 		t.Error("--help shows no example")
@@ -155,17 +180,56 @@ func TestCluster_Long(t *testing.T) {
 
 // TestClusterStartFails expects a failure, with the reason, when the processes end at once.
 func TestClusterStartFails(t *testing.T) {
-	bin, err := filepath.Abs("testdata/bin")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := newBash(t, "cluster", "WEIR=weir", "MACHINES="+t.TempDir(), "PATH="+bin+":"+os.Getenv("PATH"))
+	b := newBash(t, "cluster", "WEIR=./weir", "MACHINES="+t.TempDir(), pathWithWeir(t))
 	b.write(t, "weir", "#!/bin/sh\necho address already in use\nexit 1\n")
 	b.write(t, "hosts", "coordinator node-1 h1\n")
 	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", "name: x\n")
-	out, err := b.command("start", "--config", "run.yaml", "--insecure").CombinedOutput()
-	if err == nil || !strings.HasSuffix(string(out), "node-1 does not run\naddress already in use\ncluster: see node-1 on h1\n") {
-		t.Errorf("%v\n%s", err, out)
+	b.write(t, "run.yaml", tinyRun)
+	const want = "node-1 does not run: it has failed with exit status 1\n    address already in use\ncluster: see node-1 on h1\n"
+	for _, args := range [][]string{{"start", "--config", "run.yaml", "--insecure"}, {"wait"}} {
+		if out, err := b.command(args...).CombinedOutput(); err == nil || !strings.HasSuffix(string(out), want) {
+			t.Errorf("%s: %v\n%s", args[0], err, out)
+		}
+	}
+}
+
+// TestClusterRunsTwice_Long begins in the folders of a release, which had one state folder for each process.
+func TestClusterRunsTwice_Long(t *testing.T) {
+	suite.Long(t)
+	machines := t.TempDir()
+	b := newBash(t, "cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t))
+	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1\nworker worker-2 h2\n")
+	b.write(t, "cluster.yaml", local)
+	b.write(t, "first.yaml", tinyRun)
+	bash{dir: machines}.write(t, "h1/weir/state/node-1/run/config.yaml", "name: first\n")
+	bash{dir: machines}.write(t, "h1/weir/node-1.log", "a line of the release\n")
+	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
+	start := []string{"start", "--config", "first.yaml", "--insecure"}
+	for _, name := range []string{"first", "second"} {
+		b.run(t, append(start, "--set", "name="+name)...)
+		if out := b.run(t, "wait"); strings.Count(out, "has finished") != 3 {
+			t.Errorf("wait says:\n%s", out)
+		}
+		if out := b.run(t, "collect"); !strings.Contains(out, "the run "+name+" has ended at version 5") {
+			t.Errorf("collect says:\n%s", out)
+		}
+	}
+	if out, err := b.command(start...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the run first has ended") {
+		t.Errorf("the first run starts again: %v\n%s", err, out)
+	}
+	if _, err := os.Stat(filepath.Join(machines, "h2/weir/state/worker-2")); err != nil {
+		t.Errorf("the release's run has not continued in its folders: %v", err)
+	}
+	if out, err := exec.Command(binary(t), "logs", filepath.Join(b.dir, "collected/earlier/first-1")).CombinedOutput(); err != nil ||
+		!strings.Contains(string(out), "a line of the release") {
+		t.Errorf("the logs of the first run: %v\n%s", err, out)
+	}
+
+	// A folder with the user's own files gets only what releases wrote there.
+	b.write(t, "mine/config.yaml", "mine")
+	b.run(t, "collect", "--out", "mine")
+	_, err := os.Stat(filepath.Join(b.dir, "mine/state/node-1/run/summary.json"))
+	if text, _ := os.ReadFile(filepath.Join(b.dir, "mine/config.yaml")); err != nil || string(text) != "mine" {
+		t.Errorf("the user's file is now %q; %v", text, err)
 	}
 }

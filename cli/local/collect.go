@@ -26,29 +26,7 @@ func IsRecorded(dir string) bool {
 // CollectResults moves the record of one node and the clients' states into the run's folder, cleans
 // up the processes' folders, and returns the record.
 func (c *Cluster) CollectResults() (*record.Loaded, error) {
-	if err := c.checkNodeModelsMatch(); err != nil {
-		return nil, err
-	}
-	if err := c.moveNodeRunRecord(); err != nil {
-		return nil, err
-	}
-	for _, other := range c.nodeRecordDirs() {
-		if err := record.Gather(other, c.Dir); err != nil {
-			return nil, err
-		}
-	}
-	for _, w := range c.Layout.Workers {
-		if err := record.MoveExport(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
-			return nil, err
-		}
-		if c.Config.Privacy.Enabled() { // the states are not protected, so they stay with their workers
-			continue
-		}
-		if err := record.MoveStates(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
-			return nil, err
-		}
-	}
-	if err := c.collectLogs(); err != nil {
+	if err := c.moveResults(); err != nil {
 		return nil, err
 	}
 	if err := c.saveCheckpoint(); err != nil {
@@ -59,11 +37,43 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 			return nil, err
 		}
 	}
-	loaded, err := record.Open(c.Dir)
+	return WriteReport(c.Dir)
+}
+
+// WriteReport writes the report of the run in dir, and returns its record.
+func WriteReport(dir string) (*record.Loaded, error) {
+	loaded, err := record.Open(dir)
 	if err != nil {
 		return nil, err
 	}
-	return loaded, report.WriteFile(filepath.Join(c.Dir, record.ReportFile), []*record.Loaded{loaded}, nil)
+	return loaded, report.WriteFile(filepath.Join(dir, record.ReportFile), []*record.Loaded{loaded}, nil)
+}
+
+// moveResults moves the results of a finished run from the folders of its processes into the run's.
+func (c *Cluster) moveResults() error {
+	if err := c.checkNodeModelsMatch(); err != nil {
+		return err
+	}
+	if err := c.moveNodeRunRecord(); err != nil {
+		return err
+	}
+	for _, other := range c.nodeRecordDirs() {
+		if err := record.Gather(other, c.Dir); err != nil {
+			return err
+		}
+	}
+	for _, w := range c.Layout.Workers {
+		if err := record.MoveExport(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+			return err
+		}
+		if c.Config.Privacy.Enabled() { // the states are not protected, so they stay with their workers
+			continue
+		}
+		if err := record.MoveStates(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+			return err
+		}
+	}
+	return c.collectLogs()
 }
 
 // hasSecretState reports whether the nodes' logs and snapshots would undo the run's privacy. They

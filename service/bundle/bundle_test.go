@@ -137,7 +137,15 @@ func TestLargeBundles(t *testing.T) {
 	if err := os.Truncate(large, 101e6); err != nil { // takes no space
 		t.Fatal(err)
 	}
-	_, err := selectFiles(dir, []string{"."})
+	cfg, err := config.New("problem.kind=program", "problem.command=[python, train.py]", "problem.folder="+dir, "stop.versions=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "run.yaml")
+	if got, err := ListFilesForSites(file, cfg, func(path string) bool { return path == large }); err != nil || len(got) != 1 {
+		t.Errorf("without the large file: %q, %v", got, err)
+	}
+	_, err = Pack(file, cfg)
 	if err == nil || !strings.Contains(err.Error(), "The largest are weights.bin (101 MB), train.py (7 B). List files in .gitignore") {
 		t.Error(err)
 	}

@@ -24,10 +24,35 @@ import (
 
 // Pack collects the files that a config needs: the folder of its program, or else the files that it
 // refers to in its own folder. Paths inside that folder are rewritten to point into the bundle.
-func Pack(file string, cfg config.Config) (b Bundle, err error) {
-	root, err := filepath.Abs(filepath.Dir(file))
+func Pack(file string, cfg config.Config) (Bundle, error) {
+	b, root, err := listContents(file, cfg)
 	if err != nil {
 		return b, err
+	}
+	return b, checkSizeLimits(root, b.Files)
+}
+
+// ListFilesForSites returns the absolute paths of the files that other machines get with a config,
+// except those for which isExcluded is true.
+func ListFilesForSites(file string, cfg config.Config, isExcluded func(path string) bool) (paths []string, err error) {
+	b, root, err := listContents(file, cfg)
+	if err != nil {
+		return nil, err
+	}
+	b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.Link || isExcluded(f.sourcePath) })
+	if err := cmp.Or(b.PrepareForSites(file), checkSizeLimits(root, b.Files)); err != nil {
+		return nil, err
+	}
+	for _, f := range b.Files {
+		paths = append(paths, f.sourcePath)
+	}
+	return paths, nil
+}
+
+// listContents returns the bundle of a config, of any size, and the folder that its files are in.
+func listContents(file string, cfg config.Config) (b Bundle, root string, err error) {
+	if root, err = filepath.Abs(filepath.Dir(file)); err != nil {
+		return b, "", err
 	}
 	var wanted []string // paths relative to root
 	includeIfInside := func(path string) (string, bool) {
@@ -60,7 +85,7 @@ func Pack(file string, cfg config.Config) (b Bundle, err error) {
 	})
 	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
 	b.Files, err = selectFiles(root, wanted)
-	return b, err
+	return b, root, err
 }
 
 // selectFiles lists the wanted paths under root: files that git does not ignore are copied, and all
@@ -103,8 +128,7 @@ func selectFiles(root string, wanted []string) ([]File, error) {
 			return nil, err
 		}
 	}
-	files := slices.SortedFunc(maps.Values(chosen), func(a, b File) int { return strings.Compare(a.Name, b.Name) })
-	return files, checkSizeLimits(root, files)
+	return slices.SortedFunc(maps.Values(chosen), func(a, b File) int { return strings.Compare(a.Name, b.Name) }), nil
 }
 
 // checkSizeLimits returns an error, naming the largest files, if the files exceed a bundle's
