@@ -89,9 +89,9 @@ func TestClusterDryRun(t *testing.T) {
 func TestClusterBuilds(t *testing.T) {
 	temporary := t.TempDir()
 	b := newBash(t, "cluster", "WEIR=", "TMPDIR="+temporary, pathWithWeir(t))
-	b.write(t, "hosts", "coordinator node-1 h1\n")
+	b.write(t, "hosts", "coordinator node-1 h1 --set clients.count=4\n") // the config alone does not match the cluster file
 	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", tinyRun)
+	b.write(t, "run.yaml", "name: x\n")
 	if got := b.run(t, "--dry-run", "start", "--config", "run.yaml", "--insecure"); !strings.Contains(got,
 		"go build -trimpath -o "+temporary) {
 		t.Errorf("got\n%s", got)

@@ -125,7 +125,9 @@ def test_a_requeued_array_gives_the_table_of_a_plain_sweep(tmp_path):
         submit = ["sbatch", "--parsable"]
         sharded = [SWEEP_SCRIPT, *SWEEP, "--out=sharded"]
         array = slurm.run(*submit, "--array=0-1", *sharded)
-        table = slurm.run(*submit, f"--dependency=afterok:{array}", "--output=table", *sharded, "-q")
+        table = slurm.run(
+            *submit, f"--dependency=afterok:{array}", "--output=table", *sharded, "-q"
+        )
 
         def has(job, fact):
             return fact in slurm.run("scontrol", "show", "job", job).split()
