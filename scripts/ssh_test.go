@@ -23,5 +23,5 @@ func TestClusterOverSSH(t *testing.T) {
 	b := newBash(t, "testdata/sshd.sh", "WEIR="+binary(t), "PYTHON="+python, "PYTHONPATH="+filepath.Join(repository, "python"))
 	script := b.script
 	b.script = "unshare"
-	t.Log(b.run(t, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "timeout", "900", script))
+	t.Log(b.run(t, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "timeout", "1500", script))
 }

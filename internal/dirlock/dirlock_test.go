@@ -1,10 +1,12 @@
 package dirlock
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestFolderIsTakenOnce(t *testing.T) {
@@ -64,5 +66,32 @@ func TestEnd(t *testing.T) {
 	defer next.Close()
 	if _, err := os.Stat(filepath.Join(dir, stopRequestFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the next process would end at once: %v", err)
+	}
+}
+
+func TestSharedOwnersExcludeLockAndAllStop(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, stopRequestFile), nil, 0o666); err != nil { // for an earlier owner
+		t.Fatal(err)
+	}
+	for range 3 {
+		f, err := LockShared(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(filepath.Join(dir, stopRequestFile)); err == nil {
+			t.Error("the owner would stop at once")
+		}
+		ctx, cancel := f.WithStopRequest(t.Context())
+		defer cancel()
+		context.AfterFunc(ctx, func() { f.Close() })
+	}
+	if _, err := Lock(dir); !errors.Is(err, ErrLocked) {
+		t.Errorf("a shared folder was locked: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if err := StopOwner(ctx, dir); err != nil {
+		t.Errorf("not all owners have stopped: %v", err)
 	}
 }

@@ -20,8 +20,8 @@ func LockShared(dir string) (*Folder, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(dir, stopRequestFile)); err == nil {
-		if _, err := IsUnlocked(dir); err != nil { // removes a request that was meant for previous owners
-			return nil, err
+		if f, err := Lock(dir); err == nil { // removes a request that was meant for previous owners
+			f.Close() //nolint:errcheck // nothing was written
 		}
 	}
 	f := &Folder{dir, flock.New(filepath.Join(dir, lockFile))}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weir/config"
 )
 
 // tarOf returns a bundle with the given entries after its order.
