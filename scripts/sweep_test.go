@@ -30,7 +30,8 @@ func TestSweepJobs(t *testing.T) {
 		t.Helper()
 		c := all["Job "+job].Spec.Template.Spec.Containers[0]
 		wantWritable(t, c, "/tmp", "/var/lib/weir")
-		here := strings.NewReplacer("/etc/weir", dir, "/var/lib/weir", filepath.Join(dir, volume), "$(JOB_COMPLETION_INDEX)", fmt.Sprint(index))
+		here := strings.NewReplacer("/etc/weir", dir, "/var/lib/weir", filepath.Join(dir, volume),
+			"$(JOB_COMPLETION_INDEX)", fmt.Sprint(index))
 		var args []string
 		for _, arg := range c.Args {
 			args = append(args, here.Replace(arg))
