@@ -100,7 +100,7 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 		`sed -i 's/^workers:/  - {id: node-4, host: 127.0.0.4}\n&/' cluster.yaml; $0; cp keys/node-2/users.json ada@127.0.0.2/weir/keys/node-2; cp keys/node-3/users.json ada@127.0.0.3/weir/keys/node-3`,
 	},
 	{"cluster", `weir nodes add .*`, `until $0; do sleep .1; done`},
-	{"cluster", `weir nodes rescue node-1 .*`, `scripts/cluster stop; weir nodes rescue node-2 --dir ada@127.0.0.2/weir/state/node-2`},
+	{"cluster", `weir nodes rescue node-1 .*`, `scripts/cluster stop; weir nodes rescue node-2 --dir ada@127.0.0.2/weir/runs/quickstart/node-2`},
 	// The functions of testdata/consortium.sh run each command on the machine that the page names.
 	{
 		"consortium", `weir serve --host srv1\S+`,
