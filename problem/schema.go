@@ -4,7 +4,7 @@ package problem
 // Each site sends a TableSummary, and all sites then encode their tables by the same Schema.
 
 // TableSummary is what a site discloses about its table. It has no value of any single row: only
-// names, and statistics over at least a minimum number of rows.
+// names, and statistics over at least a minimum number of rows or people.
 type TableSummary struct {
 	Label   string          // name of the label column
 	Classes []ClassCount    `json:",omitempty"`

@@ -23,6 +23,8 @@ type SitePolicy struct {
 	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
 
 	OtherData []string `json:"other_data,omitempty"` // the site's data folders after the first
+	Columns   []string `json:"columns,omitempty"`    // the only columns of the site's table that a run may use; empty for all
+	Person    string   `json:"person,omitempty"`     // the table's column that says whose row it is
 
 	Budget *SiteBudget `json:"budget,omitempty"` // the privacy budget that every round is charged to; nil if there is none
 }

@@ -73,7 +73,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	}
 	assignment, _ := r.AssignmentOf(a.siteName)
 	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
-	limitErr := a.site.checkLimits(o, countClients(assignment), time.Now())
+	limitErr := cmp.Or(a.site.checkLimits(o, countClients(assignment), time.Now()), a.checkBuildKnowsLimits(r, o), a.checkEvaluation(o))
 	if o.configErr == nil && limitErr == nil {
 		limitErr = a.checkBudget(ctx, v, r, o)
 	}
@@ -138,7 +138,8 @@ func (a *agent) checkConfig(r *service.Run, o *siteRunState) (err error) {
 	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
 	}
-	return bundle.CheckPathsConfined(o.cfg, append([]string{filepath.Join(dir, bundle.FilesFolder)}, a.site.Datasets...)...)
+	files := filepath.Join(dir, bundle.FilesFolder)
+	return cmp.Or(bundle.CheckPathsConfined(o.cfg, append([]string{files}, a.site.Datasets...)...), a.checkTableAccess(o, files))
 }
 
 // setReviewPending creates or removes the marker file by which weir allow finds pending reviews.

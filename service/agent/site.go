@@ -46,10 +46,14 @@ type EgressLimits struct {
 	Samples int     `yaml:"samples" range:"[0,1000000000]"`
 	Norm    float64 `yaml:"norm"`
 
+	// Columns and Person concern the tables that built-in models read. With Person, Samples counts people.
+	Columns []string `yaml:"columns" example:"[age, pressure, diagnosis]"` // the only columns that a run may use; empty for all
+	Person  string   `yaml:"person" example:"patient_id"`                  // the column that says whose row it is
+
 	// Epsilon and Delta are the privacy budget of one item over all runs. An Epsilon of 0 is no budget.
 	Epsilon     float64 `yaml:"epsilon" range:"[0,1000]"`
 	Delta       float64 `yaml:"delta" range:"(0,1)"`
-	Evaluations bool    `yaml:"evaluations"` // with a budget, privacy.test: public is accepted
+	Evaluations bool    `yaml:"evaluations"` // privacy.test: public is accepted
 }
 
 // defaultSiteYAML is the site.yaml that a new site gets. Its values are the defaults.
@@ -63,6 +67,7 @@ devices: []         # GPUs, divided among the concurrent runs
 env: {}             # environment variables for trainers, such as {CHEST: /srv/chest, PATH: /opt/torch/bin:/usr/bin}
 wrap: []            # sandbox: a prefix for every trainer's command, such as [weir-jail, /srv/chest, /opt/torch, --]
 leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum norm of an update; 0 is no limit
+# For tables, leaves: {columns: [age, diagnosis], person: patient_id} lists the usable columns, and makes samples count people.
 # A privacy budget across runs is leaves: {epsilon: 8, delta: 1e-5}. Then run weir allow --budget.
 limits: {processes: 0, devices: any, time: 0s}   # per run: trainer processes, GPUs (any | listed) and run time; 0 is no limit
 logs: errors        # which logs submitters may read: none | errors | all
@@ -107,8 +112,10 @@ func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 		return s, places.Fault(fmt.Sprintf("from[%d]", wrong), "must be NAME:KEY, as weir login printed it for that person")
 	case s.Programs == "any" && len(s.From) == 0:
 		return s, places.Fault("programs", "would run code signed by any member, including a server: list the trusted submitters under from")
-	case s.Leaves.Epsilon == 0 && (s.Leaves.Delta != defaultBudgetDelta || s.Leaves.Evaluations):
-		return s, places.Fault("leaves", "delta and evaluations belong to a privacy budget: set leaves.epsilon too")
+	case s.Leaves.Epsilon == 0 && s.Leaves.Delta != defaultBudgetDelta:
+		return s, places.Fault("leaves", "delta belongs to a privacy budget: set leaves.epsilon too")
+	case s.Data != "own" && s.Leaves.limitsColumns():
+		return s, places.Fault("leaves", "columns and person concern a site's own tables: set data: own, or remove them")
 	case len(s.Devices) > 0 && len(s.Devices) < s.Runs:
 		return s, places.Fault("runs", "must be at most %d, the number of devices: each run gets its own GPUs", len(s.Devices))
 	}
@@ -131,7 +138,7 @@ func (s *SiteConfig) capacityWeight() int {
 // workerPolicy returns the settings for the worker in one of the site's run slots, counted from 0.
 func (s *SiteConfig) workerPolicy(slot int) worker.SitePolicy {
 	r := worker.SitePolicy{Wrap: s.Wrap, Samples: s.Leaves.Samples, Norm: s.Leaves.Norm, Silent: s.Logs == "none"}
-	r.OtherData = s.Datasets[1:]
+	r.OtherData, r.Columns, r.Person = s.Datasets[1:], s.Leaves.Columns, s.Leaves.Person
 	if n, slot := len(s.Devices), slot%s.Runs; n > 0 {
 		r.Devices = s.Devices[slot*n/s.Runs : (slot+1)*n/s.Runs]
 	}

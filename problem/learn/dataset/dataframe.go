@@ -1,7 +1,6 @@
 package dataset
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -219,7 +218,10 @@ func (f *dataFrame) collectCategories(c *featureColumn) (dropReason string, err 
 	}
 	for _, p := range slices.Concat(f.train, f.test) {
 		if p.columnIndex[c.column] < 0 {
-			return "", fmt.Errorf("%s: has no column %s: must have the same columns as the training table", p.path, name)
+			return "", &disclosableError{
+				fmt.Errorf("%s: has no column %s: must have the same columns as the training table", p.path, name),
+				"its test table has no column " + name,
+			}
 		}
 		own := p.column(c.column)
 		if odd := own.Odd; odd.Line > 0 && (!own.Text || f.Categories != Columns) || own.Text != text {
@@ -228,7 +230,8 @@ func (f *dataFrame) collectCategories(c *featureColumn) (dropReason string, err 
 				why = "must be a number; set problem.categories: columns (one-hot encode text columns) or drop (ignore them); " +
 					"problem.label selects the label column, problem.clients the client column, problem.exclude columns to leave out"
 			}
-			return "", fmt.Errorf("%s: line %d, column %s: %.20q: %s", p.path, odd.Line, columnDisplayName(name, c.column), odd.Text, why)
+			err := newCellError(odd.Line, columnDisplayName(name, c.column), fmt.Sprintf("%.20q", odd.Text), why)
+			return "", fmt.Errorf("%s: %w", p.path, err)
 		}
 	}
 	return "", nil
@@ -263,8 +266,7 @@ func (f *dataFrame) dropIncompleteRows(p *tableFile) error {
 		if where == f.labelColumn {
 			what, advice = "label", "drop (skip such rows)"
 		}
-		return fmt.Errorf("line %d, column %s: %q: missing %s; set problem.missing: %s",
-			gap.Line, f.firstLayout.Names[where], gap.Text, what, advice)
+		return newCellError(gap.Line, f.firstLayout.Names[where], fmt.Sprintf("%q", gap.Text), "missing "+what+"; set problem.missing: "+advice)
 	}
 	if f.Missing == Mean {
 		needed = needed[:1]
@@ -282,7 +284,7 @@ func (f *dataFrame) dropIncompleteRows(p *tableFile) error {
 		f.notes = append(f.notes, fmt.Sprintf("left out %d of %d rows of %s, with missing values", dropped, p.Rows, filepath.Base(p.path)))
 	}
 	if dropped == p.Rows {
-		return errors.New("every row has a missing value, so none is left")
+		return newDisclosableError("every row has a missing value, so none is left")
 	}
 	return nil
 }

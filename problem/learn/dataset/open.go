@@ -104,7 +104,10 @@ type Options struct {
 	Seed    uint64 // synthetic: seed for generating the samples
 	Context int    // text: context length in symbols
 
-	OtherFolders []string // own table: a site's further data folders
+	OtherFolders  []string // own table: a site's further data folders
+	MinRows       int      // own table: the site's minimum of rows, or of people, behind anything that it discloses
+	UsableColumns []string // own table: the only columns that a run may use; empty for all
+	PersonColumn  string   // own table: the column that says whose row it is, which no run may use; empty if each row is a person
 
 	Label      string // table: name of the label column; empty to detect it
 	Clients    string // table: name of the client column; empty for the column named client

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -17,10 +15,6 @@ import (
 // siteTablePrefix marks the name of a table that each site has in its own data folder:
 // own:train.csv.
 const siteTablePrefix = "own:"
-
-// MinDisclosedRows is the minimum number of rows behind every class, category and statistic that a
-// site discloses.
-const MinDisclosedRows = 10
 
 // ErrNeedsSites is returned where own tables would be opened on a single machine.
 var ErrNeedsSites = errors.New("own: names a table at each site, so it needs weir submit to sites, or a weir worker at each; " +
@@ -36,10 +30,13 @@ type OwnTable struct {
 	columns map[string]int // the columns that can be inputs, by lower-case name
 	labels  *labelEncoding // nil for regression
 	targets []float64      // of the training rows, for regression
+
+	rule          disclosureRule
+	withholdsTest bool // the test table has too few people, and is not used
 }
 
 // ReadOwn reads the table at path within the first of the site's data folders that has it. No link may
-// lead out of those folders.
+// lead out of those folders. Its errors may leave the site: they quote no cell.
 func ReadOwn(path string, opt Options) (*OwnTable, error) {
 	path = strings.TrimSuffix(path, ".gz")
 	folders := append([]string{opt.Folder}, opt.OtherFolders...)
@@ -56,35 +53,65 @@ func ReadOwn(path string, opt Options) (*OwnTable, error) {
 		return nil, err
 	}
 	f, err := readDataFrame(full, files, opt)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w; put the table into the site's datasets folder, or into the --data folder of weir worker", err)
-	} else if err != nil {
-		return nil, err
-	}
-	if totalRows(f.train) == 0 {
-		return nil, fmt.Errorf("%s: has no rows", full)
+	if err != nil {
+		return nil, discloseError(path, err)
 	}
 	t := &OwnTable{frame: f, name: path, columns: map[string]int{}}
+	if err := t.prepareRows(); err != nil {
+		return nil, discloseError(path, err)
+	}
+	return t, nil
+}
+
+// prepareRows chooses the task, the columns and the rows, and reads the labels.
+func (t *OwnTable) prepareRows() (err error) {
+	f := t.frame
+	if totalRows(f.train) == 0 {
+		return newDisclosableError("has no rows")
+	}
+	t.rule.minPeople = max(MinDisclosedRows, f.MinRows)
+	if t.rule.personColumn, err = f.findPersonColumn(); err != nil {
+		return err
+	}
 	if err := f.chooseTask(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := t.selectColumns(); err != nil {
-		return nil, err
+		return err
 	}
 	for _, p := range slices.Concat(f.train, f.test) {
 		if err := f.dropIncompleteRows(p); err != nil {
-			return nil, fmt.Errorf("%s: %w", p.path, err)
+			return t.nameTestTable(p, err)
 		}
 	}
+	if t.rule.personColumn >= 0 { // the worker's own limits on updates and metrics count only rows
+		if !t.rule.permitsTables(f.train) {
+			return newDisclosableError("has fewer than %d people (leaves.samples)", t.rule.minPeople)
+		}
+		if len(f.test) > 0 && !t.rule.permitsTables(f.test) {
+			f.test, t.withholdsTest = nil, true
+		}
+	}
+	why := "must be classes; set problem.label to use another column, or problem.task: regression"
 	if f.isRegression {
+		why = "must be numbers; set problem.label to use another column, or problem.task: classification"
 		t.targets, err = f.readTargets(f.train)
 	} else {
-		t.labels, err = newLabelEncoding(f.train[0].path, t.countCategories(f.labelColumn), nil)
+		t.labels, err = newLabelEncoding(f.train[0].path, t.countLabels(), nil)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w (column %s; set problem.label to use another column)", err, f.firstLayout.Names[f.labelColumn])
+		return newDisclosableError("the labels in column %s %s", f.firstLayout.Names[f.labelColumn], why)
 	}
-	return t, nil
+	return nil
+}
+
+// nameTestTable tells an error in a test table from one in the table that the config names.
+func (t *OwnTable) nameTestTable(p *tableFile, err error) error {
+	var disclosable *disclosableError
+	if slices.Contains(t.frame.test, p) && errors.As(err, &disclosable) {
+		disclosable.disclosed = "its test table: " + disclosable.disclosed
+	}
+	return err
 }
 
 // selectColumns finds the columns that can be inputs. A column that is constant or empty at this
@@ -103,86 +130,18 @@ func (t *OwnTable) selectColumns() error {
 			continue
 		}
 		if _, twice := t.columns[strings.ToLower(c.Name)]; twice {
-			return fmt.Errorf("%s: has several columns named %q: sites match their columns by name", f.train[0].path, c.Name)
+			return newDisclosableError("has several columns named %q: sites match their columns by name", c.Name)
 		}
 		t.columns[strings.ToLower(c.Name)] = i
 	}
 	return nil
 }
 
-// forEachValue calls visit with a column's values in the training rows, except missing ones.
-func (t *OwnTable) forEachValue(column int, visit func(p *tableFile, v float64)) {
-	for _, p := range t.frame.train {
-		p.forEachRow(func(row []float64) {
-			if v := row[p.columnIndex[column]]; !math.IsNaN(v) {
-				visit(p, v)
-			}
-		})
-	}
-}
-
-// countCategories counts the training rows by their value in a text column.
-func (t *OwnTable) countCategories(column int) labelCounts {
-	counts := labelCounts{}
-	t.forEachValue(column, func(p *tableFile, v float64) { counts[p.column(column).Words[int(v)]]++ })
+// countLabels counts the training rows by their label.
+func (t *OwnTable) countLabels() labelCounts {
+	counts, column := labelCounts{}, t.frame.labelColumn
+	t.forEachValue(column, func(p *tableFile, _ []float64, v float64) { counts[p.column(column).Words[int(v)]]++ })
 	return counts
-}
-
-// countClasses counts the training rows by class, with variant spellings merged.
-func (t *OwnTable) countClasses() labelCounts {
-	counts := labelCounts{}
-	if t.labels == nil {
-		return counts
-	}
-	for label, n := range t.countCategories(t.frame.labelColumn) {
-		counts[t.labels.names[t.labels.classIndex[label]]] += n
-	}
-	return counts
-}
-
-// Summarise returns what the site discloses. A table with fewer than minRows rows discloses only
-// the names of its columns.
-func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
-	f, classes := t.frame, t.countClasses()
-	rows, minCount := len(t.targets), MinDisclosedRows
-	for _, n := range classes {
-		rows += n
-	}
-	if rows < minRows {
-		minCount = math.MaxInt
-	}
-	s := &problem.TableSummary{
-		Label: f.firstLayout.Names[f.labelColumn], Classes: frequentCategories(classes, minCount), HasTest: totalRows(f.test) > 0,
-	}
-	if f.isRegression {
-		s.Target = summariseTargets(s.Label, t.targets, minCount)
-	}
-	for _, i := range slices.Sorted(maps.Values(t.columns)) {
-		c := problem.ColumnSummary{Name: f.firstLayout.Names[i], Text: f.train[0].column(i).Text}
-		t.forEachValue(i, func(*tableFile, float64) { c.Rows++ })
-		switch {
-		case c.Rows < minCount:
-			c.Rows = 0
-		case c.Text:
-			c.Categories = frequentCategories(t.countCategories(i), minCount)
-		default:
-			t.forEachValue(i, func(_ *tableFile, v float64) { c.Mean += v })
-			c.Mean /= float64(c.Rows)
-			t.forEachValue(i, func(_ *tableFile, v float64) { c.Squares += float64((v - c.Mean) * (v - c.Mean)) })
-		}
-		s.Columns = append(s.Columns, c)
-	}
-	return s
-}
-
-// frequentCategories lists the words that occur at least minCount times, sorted.
-func frequentCategories(counts labelCounts, minCount int) (all []problem.ClassCount) {
-	for _, word := range slices.Sorted(maps.Keys(counts)) {
-		if counts[word] >= minCount {
-			all = append(all, problem.ClassCount{Name: word, Rows: counts[word]})
-		}
-	}
-	return all
 }
 
 // Encode converts the table by the run's schema. Rows whose label is not a class of the schema are
@@ -191,7 +150,10 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 	f := t.frame
 	set = &Set{
 		Name: t.name, Unit: "rows", Column: schema.Label, Features: len(schema.Inputs), Classes: len(schema.Classes),
-		Preprocessing: schema.Preprocessing(), Notes: slices.Clone(f.notes),
+		Preprocessing: schema.Preprocessing(), Notes: t.listDisclosedNotes(),
+	}
+	if t.withholdsTest {
+		set.Notes = append(set.Notes, fmt.Sprintf("left out the test table, which has fewer than %d people (leaves.samples)", t.rule.minPeople))
 	}
 	if schema.Target != nil {
 		set.Classes = numStrata // unused: a site's rows are not partitioned
@@ -207,7 +169,7 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 	test, unknownTestRows := t.encodeRows(f.test, schema, set.Preprocessing.Classes)
 	if schema.Target != nil {
 		if err := errors.Join(f.setTargets(train, f.train, schema.Target), f.setTargets(test, f.test, schema.Target)); err != nil {
-			return nil, 0, err
+			return nil, 0, fmt.Errorf("%s: the labels in column %s must be numbers, as at the other sites", t.name, schema.Label)
 		}
 	}
 	if train.Len() == 0 {
@@ -215,8 +177,8 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 			joinTruncated(set.Preprocessing.Classes))
 	}
 	if set.Train = train; unknown > 0 {
-		set.Notes = append(set.Notes, fmt.Sprintf("left out %d rows, because no site had %d rows of their class when the run began",
-			unknown, MinDisclosedRows))
+		set.Notes = append(set.Notes, fmt.Sprintf("left out %s, because no site had enough rows of their class when the run began",
+			t.rule.formatRows(unknown)))
 	}
 	if test.Len() > 0 {
 		set.Test = test
@@ -249,7 +211,7 @@ func (t *OwnTable) checkSchema(schema *problem.Schema, classes []string) error {
 		return fmt.Errorf("its labels look like measurements, but the run's are classes: %s", joinTruncated(classes))
 	}
 	var unknown []string
-	for _, class := range frequentCategories(t.countClasses(), MinDisclosedRows) {
+	for _, class := range t.listFrequentClasses(t.rule) {
 		if findClass(classes, class.Name) < 0 {
 			unknown = append(unknown, class.Name)
 		}

@@ -1,7 +1,6 @@
 package dataset
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -25,7 +24,7 @@ func (f *dataFrame) findLabelAndClientColumns(l *table.Layout) (label, client in
 		return 0, -1, nil // the file is empty
 	}
 	if len(l.Names) == 1 && len(l.First) > 0 {
-		return 0, 0, errors.New("has one column: must have several, separated by commas, semicolons, tabs or spaces")
+		return 0, 0, newDisclosableError("has one column: must have several, separated by commas, semicolons, tabs or spaces")
 	}
 	if client, err = f.findConfiguredColumn(l, "problem.clients", f.Clients); err != nil {
 		return 0, 0, err
@@ -43,7 +42,7 @@ func (f *dataFrame) findLabelAndClientColumns(l *table.Layout) (label, client in
 		// In tables of passengers, pupils and animals, "class" is often a feature and not the
 		// label.
 		if other := slices.IndexFunc(l.Names, isTargetColumnName); name == "class" && other >= 0 {
-			return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: %s or %s", l.Names[other], l.Names[i])
+			return 0, 0, newDisclosableError("cannot detect the label column; set problem.label: %s or %s", l.Names[other], l.Names[i])
 		}
 		return i, client, nil
 	}
@@ -63,13 +62,15 @@ func (f *dataFrame) findLabelAndClientColumns(l *table.Layout) (label, client in
 		if !f.Unchecked || !hasFractions(l, label) { // 0.2.0 had no regression
 			others = append(others, l.Names[label])
 		}
-		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: %s", kind.Or(others))
+		return 0, 0, newDisclosableError("cannot detect the label column; set problem.label: %s", kind.Or(others))
 	}
 	n, rows := len(distinctValues(l, label)), len(l.First)
 	if isLikelyContinuous(l, label) && rows <= 2*maxLabelsAlwaysClasses && n > max(maxClassCodes, rows/2) {
 		// Longer tables with this many values are read for regression, by chooseTask.
-		return 0, 0, fmt.Errorf("cannot detect the label column; set problem.label: the last column, %s, has %d distinct numbers in %d rows",
-			l.Names[label], n, rows)
+		const undetected = "cannot detect the label column; set problem.label"
+		return 0, 0, &disclosableError{
+			fmt.Errorf("%s: the last column, %s, has %d distinct numbers in %d rows", undetected, l.Names[label], n, rows), undetected,
+		}
 	}
 	return label, client, nil
 }
@@ -116,7 +117,7 @@ func (f *dataFrame) findConfiguredColumn(l *table.Layout, key, name string) (int
 	}
 	i, err := findColumnIndex(l.Names, name)
 	if err == nil && i < 0 {
-		err = fmt.Errorf("has no column %q, which %s names: has %s", name, key, joinTruncated(l.Names))
+		err = newDisclosableError("has no column %q, which %s names: has %s", name, key, joinTruncated(l.Names))
 	}
 	return i, err
 }

@@ -89,7 +89,7 @@ func poolTargetStatistics(sites []SiteTable) (*problem.Target, error) {
 	}
 	pooled, err := poolColumnStatistics(parts)
 	if err != nil || len(pooled) != 1 || pooled[0].Scale == 0 {
-		return nil, fmt.Errorf("the target %s is constant, or no site has %d rows of it", sites[0].Label, MinDisclosedRows)
+		return nil, fmt.Errorf("the target %s is constant, or no site has %d rows of it, or its leaves.samples", sites[0].Label, MinDisclosedRows)
 	}
 	return &problem.Target{Column: sites[0].Label, Mean: pooled[0].Mean, Scale: pooled[0].Scale}, nil
 }
@@ -147,8 +147,8 @@ func mergeSiteClasses(sites []SiteTable) ([]problem.ClassCount, error) {
 		}
 	}
 	if len(byKey) < 2 || len(byKey) > maxClasses {
-		return nil, fmt.Errorf("the column %s has %d classes with at least %d rows at some site: must be 2 to %d", sites[0].Label,
-			len(byKey), MinDisclosedRows, maxClasses)
+		return nil, fmt.Errorf("the column %s has %d classes with at least %d rows at some site, or its leaves.samples: must be 2 to %d",
+			sites[0].Label, len(byKey), MinDisclosedRows, maxClasses)
 	}
 	numbers, _ := parseNumericLabels(names)
 	return slices.SortedFunc(maps.Values(byKey), func(a, b problem.ClassCount) int {
@@ -230,7 +230,8 @@ func mergeSiteInputColumns(s *problem.Schema, sites []SiteTable) error {
 		s.Warnings = append(s.Warnings, "left out the columns that not all sites can use: "+joinTruncated(incomplete))
 	}
 	if sparse != nil {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("left out the columns of which no site has %d values or rows of one category: %s",
+		s.Warnings = append(s.Warnings, fmt.Sprintf(
+			"left out the columns of which no site has %d values or rows of one category, or its leaves.samples: %s",
 			MinDisclosedRows, joinTruncated(sparse)))
 	}
 	switch n := len(s.Inputs); {
