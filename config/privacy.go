@@ -21,6 +21,7 @@ func (c *Config) derivePrivacyDefaults(d impliedDefaults) {
 	}
 	if s, is := c.Privacy.Sample(); is {
 		d.addImpliedSettings("aggregate.kind=fedavg")
+		d.addImpliedSettings("aggregate.weights=share") // a small client's update has the most noise
 		if !d.explicit.has("privacy.rounds") {
 			d.addImpliedSettings(fmt.Sprint("privacy.rounds=", cmp.Or(c.Stop.Versions, c.Stop.Rounds)))
 		} else if aggregate.Rounds(c.Aggregate.Policy) {

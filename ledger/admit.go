@@ -103,6 +103,9 @@ func (l *Ledger) normForBound(id uint32, norm float64) float64 {
 	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) || !l.config.Aggregate.MaxNorm.Medians {
 		return norm
 	}
+	if l.allowsForSampleNoise() { // all clients take the same steps, and the small ones have the large norms
+		return l.updateNorms.DiscountNoise(norm, l.Samples(id), float64(l.totalSamples)/float64(len(l.clients)))
+	}
 	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
 }
 

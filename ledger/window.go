@@ -184,6 +184,7 @@ func (l *Ledger) buildCommit(now int64) Commit {
 		scale, fastFraction = l.memory.NextStep()
 		scale = float64(aggregate.Gain(l.policy) * scale)
 	}
+	scale = l.limitScaleToShares(scale)
 	var w staleness.Window
 	for _, e := range l.windowUpdates {
 		w.Add(e.Weight, e.Staleness)
