@@ -93,27 +93,51 @@ type SamplePlan struct {
 	NoiseMultiplier float64 // z: the noise on a step's sum of gradients has the standard deviation z·C
 }
 
-// PlanSample returns the plan with the least noise for which all rounds stay within the budget.
+// PlanSample returns the plan with the least noise for which all rounds stay within the budget, at
+// the order that suits the budget: BestOrder.
 func PlanSample(s SampleSettings) (SamplePlan, error) {
 	isPositive := min(s.Epsilon, s.Delta, s.Clip, s.Rate) > 0 && min(s.Steps, s.Rounds) > 0
 	if !isPositive || math.IsInf(max(s.Epsilon, s.Clip), 0) || s.Delta >= 1 || s.Rate > 1 {
 		return SamplePlan{}, fmt.Errorf("cannot plan DP-SGD for %+v: all must be positive, delta below 1, and the rate at most 1", s)
 	}
-	p := SamplePlan{SampleSettings: s, Order: BestOrder(s.Epsilon, s.Delta)}
-	perStep := Allowance(s.Epsilon, s.Delta, p.Order) * (1 - roundingMargin) / (float64(s.Rounds) * float64(s.Steps))
-	tooLow, enough := minNoiseMultiplier, maxNoiseMultiplier
-	if StepCost(s.Rate, enough, p.Order) > perStep {
+	p, isFeasible := s.planAtOrder(BestOrder(s.Epsilon, s.Delta))
+	if !isFeasible {
 		return SamplePlan{}, fmt.Errorf("no amount of noise reaches epsilon %g at delta %g with this accountant: raise epsilon", s.Epsilon, s.Delta)
 	}
+	return p, nil
+}
+
+// PlanSampleAtBestOrder is PlanSample at the order that needs the least noise. At a low sampling rate
+// a step's cost grows much faster than the order, so that order is below BestOrder. The settings are
+// known before anything is spent, so the order is still fixed in advance.
+func PlanSampleAtBestOrder(s SampleSettings) (SamplePlan, error) {
+	best, err := PlanSample(s)
+	for _, direction := range []int{-1, 1} { // the noise has one minimum over the orders
+		for order := best.Order + direction; err == nil && order >= MinOrder && order <= MaxOrder; order += direction {
+			p, isFeasible := s.planAtOrder(order)
+			if !isFeasible || p.NoiseMultiplier >= best.NoiseMultiplier {
+				break
+			}
+			best = p
+		}
+	}
+	return best, err
+}
+
+func (s SampleSettings) planAtOrder(order int) (p SamplePlan, isFeasible bool) {
+	perStep := Allowance(s.Epsilon, s.Delta, order) * (1 - roundingMargin) / (float64(s.Rounds) * float64(s.Steps))
+	tooLow, enough := minNoiseMultiplier, maxNoiseMultiplier
+	if StepCost(s.Rate, enough, order) > perStep {
+		return p, false
+	}
 	for range 50 {
-		if z := math.Sqrt(tooLow * enough); StepCost(s.Rate, z, p.Order) <= perStep {
+		if z := math.Sqrt(tooLow * enough); StepCost(s.Rate, z, order) <= perStep {
 			enough = z
 		} else {
 			tooLow = z
 		}
 	}
-	p.NoiseMultiplier = enough
-	return p, nil
+	return SamplePlan{SampleSettings: s, Order: order, NoiseMultiplier: enough}, true
 }
 
 // RoundCost returns the cost of one round at an order, which need not be the plan's own.

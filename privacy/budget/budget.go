@@ -129,6 +129,27 @@ func (b Budget) Read(ctx context.Context) (a Account, err error) {
 	return a, err
 }
 
+// ReadFor is Read for the run with the given plan. An account without charges takes the plan's order
+// if it cannot pay for the run at its own. Nothing has been spent then, so the order is still fixed in
+// advance.
+func (b Budget) ReadFor(ctx context.Context, plan *privacy.SamplePlan) (Account, error) {
+	a, err := b.Read(ctx)
+	if err == nil && plan != nil {
+		b.adoptOrder(&a, plan)
+	}
+	return a, err
+}
+
+// adoptOrder changes the order of a as ReadFor describes, and reports whether it did.
+func (b Budget) adoptOrder(a *Account, plan *privacy.SamplePlan) bool {
+	rounds, allowance := float64(plan.Rounds), privacy.Allowance(b.Epsilon, b.Delta, plan.Order)
+	if len(a.Runs) > 0 || a.CanAfford(rounds*plan.RoundCost(a.Order)) || !(rounds*plan.RoundCost(plan.Order) <= allowance) {
+		return false
+	}
+	a.Order, a.Allowance = plan.Order, allowance
+	return true
+}
+
 // Charge pays for one round of a plan. The round may begin only if Charge returns nil.
 func (b Budget) Charge(ctx context.Context, plan *privacy.SamplePlan, payer Payer) error {
 	return b.withFile(ctx, os.O_RDWR|os.O_APPEND, func(f *os.File) error {
@@ -136,11 +157,15 @@ func (b Budget) Charge(ctx context.Context, plan *privacy.SamplePlan, payer Paye
 		if err != nil {
 			return err
 		}
-		cost := plan.RoundCost(a.Order)
-		if !a.CanAfford(cost) {
+		hasNewOrder := b.adoptOrder(&a, plan)
+		c := charge{now(), payer, plan.RoundCost(a.Order)}
+		if !a.CanAfford(c.Cost) {
 			return fmt.Errorf("%s: %w", b.File, ErrExhausted)
 		}
-		line, err := encodeLine(a.checksum, charge{now(), payer, cost})
+		if hasNewOrder {
+			return b.rewrite(a.Order, c)
+		}
+		line, err := encodeLine(a.checksum, c)
 		if err != nil {
 			return err
 		}
@@ -149,6 +174,19 @@ func (b Budget) Charge(ctx context.Context, plan *privacy.SamplePlan, payer Paye
 		}
 		return f.Sync()
 	})
+}
+
+// rewrite replaces an account without charges by one with another order and its first charge.
+func (b Budget) rewrite(order int, first charge) error {
+	head, err := encodeLine(0, header{formatVersion, now(), order, b.Epsilon, b.Delta})
+	if err != nil {
+		return err
+	}
+	line, err := encodeLine(crc32.ChecksumIEEE(head[checksumBytes:len(head)-1]), first)
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteBytes(b.File, append(head, line...))
 }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

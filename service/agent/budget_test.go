@@ -49,9 +49,9 @@ func payRounds(t *testing.T, a *agent, r *service.Run, o *siteRunState, rounds i
 	}
 }
 
-func TestASiteBudgetOfEpsilon8Admits17RunsOfEpsilon2(t *testing.T) {
+func TestASiteBudgetOfEpsilon8Admits15RunsOfEpsilon2(t *testing.T) {
 	a, r, o := newBudgetedSite(t, "{epsilon: 8, delta: 1e-5}", hospitalPrivacy+"}")
-	for o.Run = 1; o.Run <= 17; o.Run++ {
+	for o.Run = 1; o.Run <= 15; o.Run++ {
 		if got := a.decideRunStatus(t.Context(), new(service.View), r, o); got.Say != service.StatusReady {
 			t.Fatalf("run %d: %+v", o.Run, got)
 		}
@@ -59,7 +59,7 @@ func TestASiteBudgetOfEpsilon8Admits17RunsOfEpsilon2(t *testing.T) {
 	}
 	got := a.decideRunStatus(t.Context(), new(service.View), r, o)
 	if got.Say != service.StatusRefused || !strings.Contains(got.Why, "is left") {
-		t.Errorf("run 18: %+v", got)
+		t.Errorf("run 16: %+v", got)
 	}
 }
 
