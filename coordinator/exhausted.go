@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"weir/keys"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -14,7 +15,7 @@ import (
 func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) {
 	w.exhaustedClients = slices.DeleteFunc(w.exhaustedClients, h.Covers)
 	for _, id := range h.Exhausted {
-		if keys := l.n.cfg.Keys; h.Covers(id) && (keys == nil || keys.Users.HostsClient(h.Worker, id)) && s.Ledger.Known(id) {
+		if folder := l.n.cfg.Keys; h.Covers(id) && (folder == nil || folder.Users.HostsClient(h.Worker, id)) && s.Ledger.Known(id) {
 			w.exhaustedClients = append(w.exhaustedClients, id)
 		}
 	}
@@ -24,10 +25,11 @@ func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerS
 }
 
 // resolveExhaustion proposes what the roster decides for a run that cannot go on without its
-// exhausted clients.
+// exhausted or revoked clients.
 func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
 	f := &l.failures
-	if !f.hasExhaustedClients || f.stopProposed {
+	_, isSample := l.n.cfg.Run.Privacy.Sample()
+	if !f.hasExhaustedClients && !isSample || f.stopProposed {
 		return nil
 	}
 	isExhausted := map[uint32]bool{}
@@ -39,11 +41,23 @@ func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
 	var c ledger.Command
 	var isNeeded bool
 	l.withLockedState(func(s *replica.State[T]) {
-		c, isNeeded = f.ResolveExhaustion(s.Ledger, func(id uint32) bool { return isExhausted[id] }, l.n.cfg.Run.Privacy)
+		cannotReturn := func(id uint32) bool {
+			// A client without a key and without a round may be at a site that has yet to join. The run
+			// waits for it only until a first client is exhausted.
+			return isExhausted[id] || (f.hasExhaustedClients || s.Ledger.Standing(id).Seq > 0) && l.isRevoked(id)
+		}
+		c, isNeeded = f.ResolveExhaustion(s.Ledger, cannotReturn, l.n.cfg.Run.Privacy)
 	})
 	if !isNeeded || c.Kind == ledger.Flush && c.Seq == f.flushedVersion {
 		return nil
 	}
 	f.stopProposed, f.flushedVersion, c.Time = c.Kind == ledger.Stop, c.Seq, l.nextTimestamp()
 	return l.proposeCommand(ctx, c)
+}
+
+// isRevoked reports whether no worker may host a client. A service withdraws the key of a site that
+// has left it, or that refuses the run, as after its limits.time.
+func (l *leader[T]) isRevoked(id uint32) bool {
+	folder := l.n.cfg.Keys
+	return folder != nil && !slices.ContainsFunc(folder.Users.All(), func(u keys.User) bool { return u.Role == keys.Worker && u.Clients.Has(id) })
 }

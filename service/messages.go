@@ -37,6 +37,7 @@ type Answer struct {
 	Long  bool     `json:"long,omitzero"`   // if finished: the grace period for the other nodes to finish has passed
 
 	Metric Metric `json:"metric,omitzero"` // if finished: the run's main metric
+	Spent  bool   `json:"spent,omitzero"`  // if ready: the site has used all rounds of the run's privacy budget
 }
 
 // DiskFullReason is the Why of a machine whose disk is full.

@@ -101,7 +101,7 @@ func (w *world) settle() {
 //	server NAME | own NAME | shared NAME CORES     a machine joins
 //	runs NAME N | builds NAME B... | off NAME | on NAME | revoke NAME
 //	submit NAME CLIENTS LEAST [SITE...] | stop RUN
-//	RUN ready|retries|reviewing|paused|no MACHINE...   sites answer
+//	RUN ready|spent|retries|reviewing|paused|no MACHINE...   sites answer
 //	RUN done|long|stopped|no MACHINE...            servers answer
 //	wait SECONDS | leader                          a new leader has heard nobody yet
 func (w *world) do(line string) error {
@@ -147,6 +147,8 @@ func (w *world) do(line string) error {
 			switch f[1] {
 			case "ready":
 				a.Why = ""
+			case "spent":
+				a.Say, a.Why, a.Spent = StatusReady, "", true
 			case "retries":
 				a.Say = StatusReady
 			case "done", "long":

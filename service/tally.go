@@ -14,6 +14,7 @@ type siteTally struct {
 	readySites, reviewingSites, unansweredSites, offlineSites []string
 	refusingSites, pausedSites, diskFullSites                 []string
 	retryingSites                                             []string // ready sites whose worker has failed and is being restarted
+	spentSites                                                []string // ready sites that have used the run's privacy budget
 	refusalReason, retryReason                                string   // from the first refusing and the first retrying site
 	totalSites                                                int
 }
@@ -35,6 +36,9 @@ func (p *planner) tallySites(r *Run) (t siteTally) {
 		switch a.Say {
 		case StatusReady:
 			t.readySites = append(t.readySites, s.Site)
+			if a.Spent {
+				t.spentSites = append(t.spentSites, s.Site)
+			}
 			if a.Why == DiskFullReason {
 				t.diskFullSites = append(t.diskFullSites, s.Site)
 			} else if a.Why != "" && s.Key != "" {
@@ -72,6 +76,7 @@ func (t *siteTally) String() string {
 	addGroup(t.unansweredSites, "is downloading the files", "are downloading the files")
 	addGroup(t.pausedSites, "has an invalid site.yaml", "have an invalid site.yaml")
 	addGroup(t.diskFullSites, "has a full disk", "have full disks")
+	addGroup(t.spentSites, "has used its privacy budget", "have used their privacy budgets")
 	addGroup(t.offlineSites, "is offline", "are offline")
 	addGroup(t.retryingSites, "is restarting its worker ("+t.retryReason+")",
 		"are restarting their workers (first reason: "+t.retryReason+")")

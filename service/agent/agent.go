@@ -147,10 +147,11 @@ func (a *agent) reconcile(ctx context.Context, v *service.View) service.Report {
 		} else if r.State.IsActive() {
 			o.lastExcludedAt = time.Now()
 		}
+		a.logRunStatusChange(&r, o, answer)
 		if answer.Say != "" {
+			answer.Spent = answer.Say == service.StatusReady && a.hasSpentRunBudget(ctx, &r, o)
 			report.Answers[r.Number] = answer
 		}
-		a.logRunStatusChange(&r, o, answer)
 	}
 	kept := maps.Clone(wanted)
 	for run := range a.runStates { // a worker outlives its run while its scripts save their results

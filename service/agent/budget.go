@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"weir/config"
 	"weir/privacy/budget"
 	"weir/service"
+	"weir/service/keeper"
+	"weir/service/member"
 	"weir/worker"
 )
 
@@ -17,6 +21,9 @@ import (
 const budgetFile = "privacy.budget"
 
 const defaultBudgetDelta = 1e-5
+
+// runAccountTimeout keeps a worker that holds its account's lock from delaying the site's report.
+const runAccountTimeout = 200 * time.Millisecond
 
 // privacyBudget returns the budget of the site in dir, and whether it has one.
 func (s *SiteConfig) privacyBudget(dir string) (budget.Budget, bool) {
@@ -59,7 +66,8 @@ func (a *agent) checkBudget(ctx context.Context, v *service.View, r *service.Run
 	if err := b.CheckRun(&o.cfg); err != nil || b == nil {
 		return err
 	}
-	account, err := b.Read(context.WithoutCancel(ctx)) // a refusal at shutdown would stop the workers
+	plan, _ := o.cfg.SamplePlan()                               //nolint:errcheck // without a plan, the worker begins no round
+	account, err := b.ReadFor(context.WithoutCancel(ctx), plan) // a refusal at shutdown would stop the workers
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return errors.New("this site's privacy budget has no account: its administrator must restore it, or open one with weir allow --budget")
@@ -92,4 +100,18 @@ func (a *agent) estimateRemainingCost(account *budget.Account, r *service.Run, o
 	assignment, _ := r.AssignmentOf(a.siteName)
 	rounds := float64(max(1, countClients(assignment))) * float64(plan.Rounds)
 	return max(0, rounds*plan.RoundCost(account.Order)-account.SpentBy(o.nameInAccount()))
+}
+
+// hasSpentRunBudget reports whether all of the site's clients have paid for their last round of a run.
+func (a *agent) hasSpentRunBudget(ctx context.Context, r *service.Run, o *siteRunState) bool {
+	s, isSample := o.cfg.Privacy.Sample()
+	assignment, _ := r.AssignmentOf(a.siteName)
+	if !isSample || o.Started == 0 || validateAssignment(assignment, r, o.cfg.Clients.Count, false) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, runAccountTimeout)
+	defer cancel()
+	dir := filepath.Join(keeper.RunFolder(a.Dir, r.Number), member.StateFolder)
+	clients := assignment.ClientIDs()
+	return len(clients) > 0 && !slices.ContainsFunc(clients, func(id uint32) bool { return worker.CountPaidRounds(ctx, dir, id) < s.Rounds })
 }
