@@ -41,20 +41,24 @@ func (c Config) fitsPrivacy(d *problem.Description) error {
 	if !semantics.Has(c.Rules(), semantics.PrivacyAndClipping) {
 		return c.Fault("privacy.kind", "is not available in a run that weir 0.2.0 or earlier began: upgrade all machines, and start a new run")
 	}
-	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 {
-		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: replace BatchNorm by GroupNorm or LayerNorm",
-			d.Tensors[i].Name)
+	// With sample, the trainer and the worker both refuse a round that changes a buffer. With client,
+	// the nodes would add noise to it.
+	_, isSample := c.Privacy.Sample()
+	keepsBuffers := isSample && semantics.Has(c.Rules(), semantics.ConstantPrivateBuffers)
+	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 && !keepsBuffers {
+		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: replace BatchNorm by GroupNorm or LayerNorm, "+
+			"and register a constant with persistent=False", d.Tensors[i].Name)
 	}
-	if _, is := c.Privacy.Sample(); !is || d.Unweighted || d.SizedLater {
+	if !isSample || d.Unweighted || d.SizedLater {
 		return nil
 	}
-	items := 0.0
+	items := 0.0 // each client has its own guarantee
 	for _, n := range d.Samples {
-		items += float64(n)
+		items = max(items, float64(n))
 	}
 	if g.Delta*items >= 1 {
-		return c.Fault("privacy.delta", "must be below %.3g with privacy.kind sample and %.0f items: a larger delta would permit publishing an item",
-			1/items, items)
+		return c.Fault("privacy.delta", "must be below %.3g with privacy.kind sample and %.0f items at a client: "+
+			"a larger delta would permit publishing an item", 1/items, items)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 
 	"weir/kind"
 	"weir/ledger"
+	"weir/privacy"
 	"weir/problem"
 )
 
@@ -107,12 +109,15 @@ func TestRefusalsOfPrivateProblems(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	small := &problem.Description{Samples: []int{50_000, 49_999}}
+	clientLevel := cfg
+	clientLevel.Privacy.Kind = privacy.Client{}
+	small := &problem.Description{Samples: []int{99_999, 99_999}}
 	statistics := &problem.Description{Samples: []int{1, 1}, Tensors: []problem.Tensor{{Name: "bn.mean", Role: problem.Mean}}}
 	for want, err := range map[string]error{
-		"":                      cfg.Fits(small),
-		"must be below 1e-05":   cfg.Fits(&problem.Description{Samples: []int{50_000, 50_000}}),
-		"the model's bn.mean":   cfg.Fits(statistics),
+		"":                      errors.Join(cfg.Fits(small), cfg.Fits(statistics)),
+		"must be below 1e-05":   cfg.Fits(&problem.Description{Samples: []int{1, 100_000}}),
+		"the model's bn.mean":   cfg.UnderRules(ledger.RulesV4).Fits(statistics),
+		"persistent=False":      clientLevel.Fits(statistics),
 		"weir 0.2.0 or earlier": cfg.UnderRules(ledger.RulesV3).Fits(small),
 	} {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

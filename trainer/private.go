@@ -56,8 +56,8 @@ func (p *pool) acceptPrivateResponse(a *response) error {
 	case plan.Delta*float64(a.Items) >= 1:
 		return newProtocolError("trains on %d items, so privacy.delta must be below %.3g: the update is withheld", a.Items, 1/float64(a.Items))
 	}
-	// The true sizes of the batches are secret, and one item may have made the loss infinite.
-	a.Steps, a.Samples, a.ESS = plan.Steps, int(math.Ceil(float64(plan.Steps)*plan.Rate*float64(a.Items))), 0
+	// The batches are secret, so an update stands for all items. One item may have made the loss infinite.
+	a.Steps, a.Samples, a.ESS = plan.Steps, a.Items, 0
 	if a.RMS, a.Metrics = 0, nil; math.IsNaN(a.Loss) || math.IsInf(a.Loss, 0) {
 		a.Loss = unmeasuredLoss
 	}

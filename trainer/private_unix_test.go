@@ -87,7 +87,7 @@ func TestAnUpdateThatDoesNotFollowThePrivacyPlanIsWithheld(t *testing.T) {
 			}
 		case err != nil || !slices.Equal(delta, []float32{1.5, 2, 0.25, 0, 0}):
 			t.Errorf("%v: the update is %v: %v", c.change, delta, err)
-		case math.IsNaN(report.Loss+report.RMS) || report.Samples != 2500:
+		case math.IsNaN(report.Loss+report.RMS) || report.Samples != 1000:
 			t.Errorf("%v: secret values are in the report: %+v", c.change, report)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -13,6 +14,7 @@ import (
 	"weir/internal/roster"
 	"weir/privacy"
 	"weir/privacy/budget"
+	"weir/problem"
 )
 
 // With privacy.kind: sample the worker pays for each round before it begins: from the client's
@@ -46,9 +48,13 @@ type roundPayer struct {
 	run  string
 	dir  string      // the worker's folder, with an account for each client
 	site *SiteBudget // may be nil
+
+	// itemsByClient has the sizes of the data sets, by client: as the trainer has declared them, or
+	// else as a round has reported them.
+	itemsByClient sync.Map
 }
 
-func newRoundPayer(cfg *Config) (*roundPayer, error) {
+func newRoundPayer(cfg *Config, local *problem.Description) (*roundPayer, error) {
 	plan, err := cfg.Run.SamplePlan()
 	if plan == nil {
 		return nil, err
@@ -57,18 +63,47 @@ func newRoundPayer(cfg *Config) (*roundPayer, error) {
 	if p.site != nil {
 		p.run = p.site.Run
 	}
+	for _, id := range cfg.Clients {
+		if !local.Unweighted && !local.SizedLater {
+			p.itemsByClient.Store(id, local.Samples[id])
+		}
+	}
 	return p, nil
+}
+
+func clientAccountPath(dir string, client uint32) string {
+	return filepath.Join(dir, fmt.Sprintf("client-%d.budget", client))
+}
+
+// CountPaidRounds returns the rounds for which a client has paid in a worker's folder, or 0 if its
+// account cannot be read.
+func CountPaidRounds(ctx context.Context, dir string, client uint32) (rounds int) {
+	a, _ := budget.Budget{File: clientAccountPath(dir, client)}.Read(ctx) //nolint:errcheck // a is then empty
+	for _, run := range a.Runs {
+		rounds += run.Rounds
+	}
+	return rounds
+}
+
+// payForRound pays for a round, unless the site's limits are certain to block its update.
+func (p *trainingPool[T]) payForRound(t *roundJob[T]) error {
+	if p.payer == nil {
+		return nil
+	}
+	if items, isKnown := p.payer.itemsByClient.Load(t.client); isKnown {
+		if err := checkEgressLimits[T](&p.policy, items.(int), nil); err != nil {
+			return err
+		}
+	}
+	return p.payer.pay(t.ctx, t.client, t.seq)
 }
 
 // pay returns nil once a round is paid for on disk, and budget.ErrExhausted if it cannot be.
 func (p *roundPayer) pay(ctx context.Context, client uint32, round uint64) error {
-	if p == nil {
-		return nil
-	}
 	if roster.IsBeyondBudget(round, p.plan.Rounds) { // the round's number also counts rounds in a folder that was lost or left
 		return fmt.Errorf("privacy.rounds is %d: %w", p.plan.Rounds, budget.ErrExhausted)
 	}
-	own := budget.Budget{File: filepath.Join(p.dir, fmt.Sprintf("client-%d.budget", client)), Epsilon: p.plan.Epsilon, Delta: p.plan.Delta}
+	own := budget.Budget{File: clientAccountPath(p.dir, client), Epsilon: p.plan.Epsilon, Delta: p.plan.Delta}
 	payer := budget.Payer{Run: p.run, Client: client, Round: round}
 	if _, err := own.Create(ctx); err != nil {
 		return err
@@ -83,7 +118,7 @@ func (p *roundPayer) pay(ctx context.Context, client uint32, round uint64) error
 
 // chargeSite charges the site's budget, unless the client's own budget is going to refuse the round.
 func (p *roundPayer) chargeSite(ctx context.Context, own budget.Budget, payer budget.Payer) error {
-	a, err := own.Read(ctx)
+	a, err := own.ReadFor(ctx, p.plan)
 	if err != nil {
 		return err
 	}

@@ -101,8 +101,15 @@ func TestChargesAreNeverFewerThanRoundsBegun(t *testing.T) {
 
 func TestNoRoundBeginsBeyondTheSiteBudget(t *testing.T) {
 	inRun(t, withRounds(4, 0), func(t *testing.T, r *testCluster) {
-		site := newSiteBudget(t, 2)
-		site.Epsilon = 1.5 // at the account's order this allows 0.58, and a round costs 0.27
+		site := newSiteBudget(t, 8)
+		run := testConfig(t, withRounds(4, 0))
+		plan, _ := run.SamplePlan()
+		chargeErr := site.Charge(t.Context(), plan, budget.Payer{Run: "earlier"})
+		a, err := site.Read(t.Context())
+		if errors.Join(chargeErr, err) != nil {
+			t.Fatal(chargeErr, err)
+		}
+		site.Epsilon -= a.Allowance - 3.5*a.Spent // two and a half more rounds
 		var begun atomic.Int64
 		r.toy.begins = func(problem.Round) { begun.Add(1) }
 		withSite := func(c *Config) { c.Rules.Budget = site }

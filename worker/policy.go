@@ -76,7 +76,7 @@ func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) erro
 // describeFailure returns the text of a failure that the site discloses to the run.
 func (r *SitePolicy) describeFailure(f *problem.Failure) string {
 	if r.Silent && !errors.Is(f, errEgressLimitExceeded) {
-		return protocol.UndisclosedFailure
+		return protocol.DiscloseFailure(f.What)
 	}
 	return f.What
 }

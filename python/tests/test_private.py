@@ -2,6 +2,7 @@
 
 import math
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -259,8 +260,13 @@ class HasArrays(weir.Trainer):
     ],
 )
 def test_a_trainer_that_would_void_the_guarantee_is_refused(trainer, reason):
-    with pytest.raises(UnsupportedError, match=reason):
+    with pytest.raises(UnsupportedError, match=reason) as refusal:
         Process(trainer()).update()
+    # A site discloses these reasons by their phrases.
+    table = Path(__file__).parents[2] / "protocol" / "disclose.go"
+    if table.exists():
+        phrases = re.findall(r'(?m)^\t\{"([^"]+)", "', table.read_text())
+        assert any(phrase in str(refusal.value) for phrase in phrases)
 
 
 def test_several_ranks_are_refused(monkeypatch):
@@ -283,20 +289,59 @@ def test_a_trainer_can_serve_a_second_run():
 
 
 def test_a_failed_round_leaves_nothing_to_the_next():
-    class FailsOnce(Small):
-        has_failed = False
+    class Unreadable(Small):
+        is_broken = True
 
         def losses(self, batch):
             losses = super().losses(batch)
-            if not self.has_failed:
-                self.has_failed = True
+            if self.is_broken:
                 raise OSError("a scan cannot be read")
             return losses
 
-    process = Process(FailsOnce())
+    process = Process(Unreadable())
     with pytest.raises(OSError, match="scan"):
         process.update()
+    process.trainer.is_broken = False
     assert torch.equal(process.update(), Process(Small()).update())
+
+
+@pytest.mark.parametrize(("kind", "blank"), [("sim", 1), ("cluster", 1), ("cluster", 9)])
+def test_an_item_that_raises_an_error_counts_as_zero(kind, blank, capsys):
+    process, (x, y) = Process(Small(), kind), make_items()
+    y[:blank] = 4711  # no such class
+    process.trainer.data = TensorDataset(x, y)
+    update, others = process.update(), zip(x[blank:], y[blank:], strict=True)
+    assert (update - clip_one_by_one(process, others, 0.5) / 9).abs().max() < 1e-6
+    assert "item 0 raised IndexError" in capsys.readouterr().err
+
+
+class HasFrozenStatistics(Small):
+    def setup(self, run):
+        super().setup(run)
+        self.model[1] = nn.BatchNorm1d(5).eval()
+        self.model[1].running_mean += 0.25
+        self.model.register_buffer("centre", torch.tensor([0.5, 0.25, 0.1, 0.7]))
+
+    def losses(self, batch):
+        return super().losses((batch[0] - self.model.centre, batch[1]))
+
+
+def test_constant_buffers_and_frozen_statistics_stay_as_they_are():
+    process = Process(HasFrozenStatistics())
+    update, items = process.update(), zip(*make_items(), strict=True)
+    trained, buffers = update.split([len(update) - 14, 14])
+    assert torch.allclose(trained, clip_one_by_one(process, items, 0.5) / 9, atol=1e-6)
+    assert not buffers.any()
+
+
+def test_statistics_that_thaw_in_a_round_are_refused():
+    class Thaws(HasFrozenStatistics):
+        def losses(self, batch):
+            self.model.train()
+            return super().losses(batch)
+
+    with pytest.raises(UnsupportedError, match="1 is a BatchNorm1d"):
+        Process(Thaws()).update()
 
 
 @pytest.fixture
@@ -321,8 +366,8 @@ privacy: {kind: sample, epsilon: 2, delta: 1e-5, clip: 0.5, rate: 0.02, rounds: 
 local: {steps: 10, lr: 0.3}
 stop: {versions: 1}
 """
-# lr·z·C·√steps/(q·n), with the z that dp-accounting gives for this budget.
-DEVIATION = 0.3 * 1.1671927 * 0.5 * math.sqrt(10) / (0.02 * ZeroGradients.items)
+# lr·z·C·√steps/(q·n), with the z for which Opacus's Rényi accountant gives this ε.
+DEVIATION = 0.3 * 1.1189027 * 0.5 * math.sqrt(10) / (0.02 * ZeroGradients.items)
 
 
 def test_an_update_has_the_deviation_that_epsilon_needs(config, tmp_path):

@@ -12,7 +12,7 @@ import math
 import os
 import random
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -21,7 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir.noise import randomize_torch
-from weir.notices import UnsupportedError
+from weir.notices import UnsupportedError, warn
 from weir.trainer import Client, Report, Round, Trainer
 
 RandomBytes = Callable[[int], bytes]
@@ -37,6 +37,29 @@ class Plan:
     clip: float
     rate: float
     steps: int
+
+
+class _FailedItems:
+    """The items of a round whose loading, loss or gradient has raised an error."""
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._first: tuple[int, Exception] | None = None
+
+    def add(self, index: int, error: Exception) -> None:
+        self._count += 1
+        self._first = self._first or (index, error)
+
+    def report(self, *, is_fatal: bool) -> None:
+        if self._first is None:
+            return
+        index, error = self._first
+        if is_fatal:
+            raise error
+        warn(
+            f"item {index} raised {type(error).__name__}: {error}; it counts as zero "
+            f"(errors in this round: {self._count})"
+        )
 
 
 def train_private(
@@ -56,6 +79,8 @@ def train_private(
 
     Each item is a batch of its own. Its loss must not depend on other items in another way: weir
     cannot see inputs that were standardised with the site's own mean, or a `losses` that remembers.
+    An item that raises an error counts as zero, with a warning at the site, because a failed round
+    would reveal that item. A simulation raises the error if no item of the round has a loss.
 
     Args:
         model: The trainer's `self.model`.
@@ -80,14 +105,22 @@ def train_private(
     plan, random_bytes = guard.begin_training(model, round)
     parameters = _find_trained_parameters(model, optimizer)
     loss_sum, loss_count, steps = 0.0, 0, 0
+    failed = _FailedItems()
     while steps < plan.steps and not round.cancelled:
         drawn = np.flatnonzero(draw_uniform(random_bytes, len(dataset)) < plan.rate)
         sums, before = [p.new_zeros(p.shape) for p in parameters], _list_versions(model)
         for index in drawn.tolist():
-            loss = _sum_losses(losses(_load(dataset, index, collate)))
-            _add_clipped_gradient(sums, loss, parameters, plan.clip)
+            try:
+                loss = _sum_losses(losses(_load(dataset, index, collate)))
+                _add_clipped_gradient(sums, loss, parameters, plan.clip)
+            except UnsupportedError:
+                raise
+            except Exception as error:
+                failed.add(index, error)
+                continue
             if math.isfinite(value := loss.item()):
                 loss_sum, loss_count = loss_sum + value, loss_count + 1
+        _check_layers(model)  # `losses` may have ended a frozen layer's eval mode
         for name, version in _list_versions(model).items():
             if before.get(name) != version:
                 raise UnsupportedError(f"{name} changes in the forward pass, which {_KIND} forbids")
@@ -97,6 +130,7 @@ def train_private(
         optimizer.step()
         steps += 1
     model.zero_grad()
+    failed.report(is_fatal=guard.is_simulation and loss_count == 0)
     guard.end_training(steps, len(dataset))
     return Report(loss_sum / loss_count if loss_count else None, loss_count, steps)
 
@@ -195,7 +229,7 @@ class PrivacyGuard:
         """
         _check_trainer(trainer)
         self._trainer = trainer
-        self._is_simulation = kind == "sim"
+        self.is_simulation = kind == "sim"
         self._has_begun = False
         self._unguarded_work = trainer.work
 
@@ -231,7 +265,7 @@ class PrivacyGuard:
         _check_layers(model)
         self._check_unchanged("before")
         self._has_begun = True
-        if self._is_simulation:
+        if self.is_simulation:
             return self._plan, np.random.default_rng([round.seed, 1]).bytes
         return self._plan, os.urandom
 
@@ -250,7 +284,7 @@ class PrivacyGuard:
         self._plan = Plan(**(round.privacy or {}))
         self._has_begun, self.noisy_steps, self.items = False, 0, 0
         self._checksums = _compute_checksums(self._trainer.model)
-        if not self._is_simulation:
+        if not self.is_simulation:
             randomize_torch()
             random.seed(os.urandom(32))
             np.random.seed(np.frombuffer(os.urandom(32), np.uint32))
@@ -292,18 +326,30 @@ def _check_trainer(trainer: Trainer) -> None:
     is_distributed = distributed.is_available() and distributed.is_initialized()
     if is_distributed and distributed.get_world_size() > 1:
         raise UnsupportedError(f"{_KIND} does not support several ranks: train in one process")
-    _check_layers(trainer.model)
+    from weir.modules import modes
+
+    _check_layers(trainer.model, dict(modes(trainer.model)))
 
 
-def _check_layers(model: Any) -> None:
-    """Refuses layers through which one item changes the gradients of others."""
+def _check_layers(model: Any, is_training: Mapping[Any, bool] | None = None) -> None:
+    """Refuses layers with statistics of the data, unless eval mode has frozen them.
+
+    Args:
+        model: The torch module.
+        is_training: The mode that each layer will have in a round; by default its present mode.
+
+    """
     from torch.nn.modules.batchnorm import _BatchNorm
 
     for name, layer in model.named_modules():
-        if isinstance(layer, _BatchNorm) or getattr(layer, "track_running_stats", False):
+        if not isinstance(layer, _BatchNorm) and not getattr(layer, "track_running_stats", False):
+            continue
+        trains = layer.training if is_training is None else is_training[layer]
+        if trains or getattr(layer, "running_mean", None) is None:
             raise UnsupportedError(
                 f"{name or 'the model'} is a {type(layer).__name__}, whose statistics mix the "
-                f"items of a batch: use GroupNorm or LayerNorm with {_KIND}"
+                f"items of a batch: use GroupNorm or LayerNorm with {_KIND}, or freeze "
+                "pretrained statistics with the layer's eval() in setup"
             )
 
 

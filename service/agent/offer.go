@@ -14,6 +14,7 @@ import (
 	"weir/config"
 	"weir/internal/supervise"
 	"weir/keys"
+	"weir/protocol"
 	"weir/service"
 	"weir/service/bundle"
 	"weir/service/keeper"
@@ -93,7 +94,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	case pending:
 		return service.Answer{Say: service.StatusReviewing}
 	case o.workerErr != nil && a.logLevel(o) == "none":
-		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
+		return refuse(errors.New(discloseWorkerError(o.workerErr, "its worker failed; the site does not disclose the reason")))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
 	case a.siteConfigInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
@@ -101,11 +102,17 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
 	case o.restartCause != nil && a.logLevel(o) == "none":
-		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: "the site does not disclose the reason"}
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: discloseWorkerError(o.restartCause, "the site does not disclose the reason")}
 	case o.restartCause != nil:
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: o.restartCause.Error()}
 	}
 	return service.Answer{Say: service.StatusReady, Key: o.workerKey}
+}
+
+// discloseWorkerError returns the fixed text for one of weir's own errors, and otherwise the argument withheld.
+func discloseWorkerError(err error, withheld string) string {
+	reason, _ := protocol.FindFixedReason(err.Error())
+	return cmp.Or(reason, withheld)
 }
 
 // logLevel returns which logs of a run its submitter may read. Logs and errors carry no noise, so a

@@ -1,0 +1,72 @@
+//go:build unix
+
+package cli
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/internal/faketrainer"
+)
+
+func init() {
+	programs["slowly-private"] = (&faketrainer.Trainer{
+		Dim: 1, Describe: faketrainer.Message{"privacy": "sample", "samples": 200},
+		Work: func(m faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
+			for m["client"] == 1.0 && m["round"] == 2.0 { // until its site leaves
+				time.Sleep(time.Second)
+			}
+			x[0]--
+			return faketrainer.Message{"noisy_steps": m["privacy"].(faketrainer.Message)["steps"], "items": 200}, nil
+		},
+	}).Serve
+}
+
+const privateSitesConfig = `problem: {kind: program, command: [slowly-private]}
+privacy: {kind: sample, rate: 0.02, rounds: 3}
+aggregate: {kind: fedasync}
+clients: {minimum: 1}
+stop: {versions: 100}`
+
+// A round's batches have 40 of a site's 200 items, which leaves.samples must not be compared with.
+func TestAPrivateRunDoesNotWaitForARevokedSite(t *testing.T) {
+	t.Parallel()
+	m := newTeam(t).found(1)
+	m.join("{from: [ADA], programs: any, leaves: {samples: 50}}", "a", "b")
+	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet")
+	m.shows(run, "a has used its privacy budget")
+	m.must("srv1", "members", "--revoke", "b")
+	m.shows(run, "versions, stopped by budget")
+}
+
+func TestThePrivateRunsOwnerLearnsWeirsOwnReasons(t *testing.T) {
+	t.Parallel()
+	m := newTeam(t).found(1)
+	m.join("{from: [ADA], programs: any, leaves: {samples: 201}}", "a")
+	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet")
+	m.shows(run, "fewer samples than its minimum (leaves.samples)")
+	folders := os.DirFS(filepath.Join(m.dir, "a"))
+	if states, accounts := countFiles(folders, "client-0.state"), countFiles(folders, "client-0.budget"); states == 0 || accounts > 0 {
+		t.Errorf("%d states, %d accounts", states, accounts)
+	}
+	run = m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "problem.command=[leaky]")
+	if line := m.shows(run, "use a weir.Trainer"); strings.Contains(line, "does not disclose") {
+		t.Error(line)
+	}
+}
+
+func countFiles(folder fs.FS, name string) (n int) {
+	fs.WalkDir(folder, ".", func(_ string, d fs.DirEntry, err error) error { //nolint:errcheck // it returns none
+		if err == nil && d.Name() == name {
+			n++
+		}
+		return nil
+	})
+	return n
+}
