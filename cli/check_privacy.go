@@ -56,6 +56,9 @@ func printPrivacyPlan(out io.Writer, cfg config.Config) (err error) {
 	}
 	rows := append([][]string{{"guarantee", s.Guarantee()}, {"plan", plan}}, threatModels[s.Kind]...)
 	rows = append(rows, []string{"evaluation", evaluation}, []string{"protects", protects})
+	if s.Protects {
+		rows = append(rows, []string{"assumes", s.Conditions})
+	}
 	if isClientLevel && s.Separation == 1 {
 		rows = append(rows, []string{"hint", "a larger aggregate.separation needs less noise; lower clients.concurrency to allow it"})
 	}

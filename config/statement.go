@@ -1,6 +1,8 @@
 package config
 
 import (
+	"strings"
+
 	"weir/privacy"
 	"weir/problem/program"
 )
@@ -22,7 +24,19 @@ func (c Config) PrivacyStatement(onCluster bool, noise privacy.NoisePlan) *priva
 	case !isProgram:
 		s.WhyNot = "every worker of a built-in model holds all clients' data"
 	default:
-		s.Protects = true
+		s.Protects, s.Conditions = true, c.listPrivacyConditions()
 	}
 	return s
+}
+
+// listPrivacyConditions returns what the guarantee needs of the trainer, and weir cannot check.
+func (c Config) listPrivacyConditions() string {
+	conditions := []string{"no two clients train on the same data", "the initial model does not depend on the clients' data"}
+	if _, isSample := c.Privacy.Sample(); isSample {
+		conditions = append(conditions, "an item's loss depends on no other item")
+	}
+	if c.Privacy.AllowsEvaluation() {
+		conditions = append(conditions, "the evaluation reads only public data")
+	}
+	return strings.Join(conditions, "; ")
 }

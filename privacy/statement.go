@@ -13,6 +13,8 @@ type Statement struct {
 	Protects bool    `json:"protects"`
 	WhyNot   string  `json:"why_not,omitempty"`
 	Clip     float64 `json:"clip"`
+	// Conditions lists what weir cannot check, and Protects assumes. It is empty in records of 0.3.0.
+	Conditions string `json:"conditions,omitempty"`
 
 	// The fields of SamplePlan, for record-level privacy.
 	NoiseMultiplier float64 `json:"noise_multiplier,omitzero"`
@@ -68,5 +70,9 @@ func (s *Statement) Verdict() string {
 	if !s.Protects {
 		return "this run protects nothing: " + s.WhyNot
 	}
-	return "this run protects it, except for the schedule: who took part and when"
+	verdict := "this run protects it, except for the schedule: who took part and when"
+	if s.Conditions != "" {
+		verdict += ". weir assumes, and cannot check, that " + s.Conditions
+	}
+	return verdict
 }
