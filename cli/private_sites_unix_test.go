@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,7 +39,7 @@ func TestAPrivateRunDoesNotWaitForARevokedSite(t *testing.T) {
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, leaves: {samples: 50}}", "a", "b")
 	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
-	run := m.must("ada", "submit", "own/run.yaml", "--quiet")
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=2")
 	m.shows(run, "a has used its privacy budget")
 	m.must("srv1", "members", "--revoke", "b")
 	m.shows(run, "versions, stopped by budget")
@@ -49,13 +50,13 @@ func TestThePrivateRunsOwnerLearnsWeirsOwnReasons(t *testing.T) {
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, leaves: {samples: 201}}", "a")
 	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
-	run := m.must("ada", "submit", "own/run.yaml", "--quiet")
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=1")
 	m.shows(run, "fewer samples than its minimum (leaves.samples)")
 	folders := os.DirFS(filepath.Join(m.dir, "a"))
 	if states, accounts := countFiles(folders, "client-0.state"), countFiles(folders, "client-0.budget"); states == 0 || accounts > 0 {
 		t.Errorf("%d states, %d accounts", states, accounts)
 	}
-	run = m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "problem.command=[leaky]")
+	run = m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=1", "--set", "problem.command=[leaky]")
 	if line := m.shows(run, "use a weir.Trainer"); strings.Contains(line, "does not disclose") {
 		t.Error(line)
 	}
@@ -69,4 +70,25 @@ func countFiles(folder fs.FS, name string) (n int) {
 		return nil
 	})
 	return n
+}
+
+// Every patient has twelve visits, and so enough rows for a category.
+func TestASitesLimitsOnItsTableReachItsWorker(t *testing.T) {
+	t.Parallel()
+	m := newTeam(t).found(1)
+	m.join("{from: [ADA], logs: all, leaves: {person: patient, columns: [surname, ward, label]}}", "a")
+	table := "patient,surname,ward,insurer,label\n"
+	for i := range 20 * 12 {
+		table += fmt.Sprintf("SECRETid%d,SECRET%[1]d,ward%d,SECRETinsurer%[3]d,%[3]d\n", i/12, i%3, i%2)
+	}
+	write(t, filepath.Join(m.dir, "a", siteFolder, "data", "train.csv"), table)
+	write(t, filepath.Join(m.dir, "own", "run.yaml"),
+		"problem: {dataset: 'own:train.csv', categories: columns}\nclients: {count: 1}\nstop: {versions: 2}")
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet")
+	m.shows(run, " done ")
+	seen := map[string]string{"fetch": m.must("ada", "fetch", run, "--out", fetchedFolder(run))}
+	m.addStoredFiles(seen, run)
+	if places := findText(seen, "SECRET"); places != nil || findText(seen, "ward_ward2") == nil {
+		t.Errorf("the wards are in %v, and single patients' cells in %v", findText(seen, "ward_ward2"), places)
+	}
 }
