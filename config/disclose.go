@@ -46,8 +46,8 @@ func (c Config) fitsPrivacy(d *problem.Description) error {
 	_, isSample := c.Privacy.Sample()
 	keepsBuffers := isSample && semantics.Has(c.Rules(), semantics.ConstantPrivateBuffers)
 	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 && !keepsBuffers {
-		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: replace BatchNorm by GroupNorm or LayerNorm, "+
-			"and register a constant with persistent=False", d.Tensors[i].Name)
+		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: "+
+			"replace BatchNorm by GroupNorm or LayerNorm, and register a constant with persistent=False", d.Tensors[i].Name)
 	}
 	if !isSample || d.Unweighted || d.SizedLater {
 		return nil

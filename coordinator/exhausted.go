@@ -59,5 +59,6 @@ func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
 // has left it, or that refuses the run, as after its limits.time.
 func (l *leader[T]) isRevoked(id uint32) bool {
 	folder := l.n.cfg.Keys
-	return folder != nil && !slices.ContainsFunc(folder.Users.All(), func(u keys.User) bool { return u.Role == keys.Worker && u.Clients.Has(id) })
+	hostsClient := func(u keys.User) bool { return u.Role == keys.Worker && u.Clients.Has(id) }
+	return folder != nil && !slices.ContainsFunc(folder.Users.All(), hostsClient)
 }

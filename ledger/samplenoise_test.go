@@ -95,7 +95,8 @@ func TestTheNormBoundAllowsForPlannedNoiseOnly(t *testing.T) {
 			"a liar":         {func(client uint32, n float64) float64 { return math.Pow(1e4, float64(client/2)) * 1000 / n }, true},
 		} {
 			l, rounds := startPrivateLedger(t, ledger.NewestRules, sizes)
-			playRounds(l, rounds, func(a *ledger.Command) { a.Norm = c.norm(a.Client, float64(sizes[a.Client])) }, func(*ledger.Decision) {})
+			setNorm := func(a *ledger.Command) { a.Norm = c.norm(a.Client, float64(sizes[a.Client])) }
+			playRounds(l, rounds, setNorm, func(*ledger.Decision) {})
 			if n := l.Counts().Refused; n > 0 != c.isRefused {
 				t.Errorf("%v, %s: %d updates refused", sizes, name, n)
 			}

@@ -32,7 +32,8 @@ func TestALowSamplingRateGetsALowerOrder(t *testing.T) {
 		s.Rate = rate
 		fixed, _ := PlanSample(s)
 		planned, _ := PlanSampleAtBestOrder(s)
-		t.Logf("rate %g: z %.7f at order %d, %.7f at order %d", rate, fixed.NoiseMultiplier, fixed.Order, planned.NoiseMultiplier, planned.Order)
+		t.Logf("rate %g: z %.7f at order %d, %.7f at order %d", rate,
+			fixed.NoiseMultiplier, fixed.Order, planned.NoiseMultiplier, planned.Order)
 		if planned.Order >= fixed.Order || planned.NoiseMultiplier >= fixed.NoiseMultiplier {
 			t.Errorf("rate %g: %+v is no better than %+v", rate, planned, fixed)
 		}

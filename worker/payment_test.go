@@ -21,7 +21,9 @@ func newPayingPool(t *testing.T, d *problem.Description, minSamples int) *traini
 	if err := errors.Join(err, payerErr); err != nil {
 		t.Fatal(err)
 	}
-	return &trainingPool[float32]{privacy: cfg.Run.Privacy, policy: SitePolicy{Samples: minSamples}, payer: payer, codec: codec, log: zap.NewNop()}
+	return &trainingPool[float32]{
+		privacy: cfg.Run.Privacy, policy: SitePolicy{Samples: minSamples}, payer: payer, codec: codec, log: zap.NewNop(),
+	}
 }
 
 func TestAClientDoesNotPayForUpdatesThatCannotLeave(t *testing.T) {

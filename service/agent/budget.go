@@ -113,5 +113,6 @@ func (a *agent) hasSpentRunBudget(ctx context.Context, r *service.Run, o *siteRu
 	defer cancel()
 	dir := filepath.Join(keeper.RunFolder(a.Dir, r.Number), member.StateFolder)
 	clients := assignment.ClientIDs()
-	return len(clients) > 0 && !slices.ContainsFunc(clients, func(id uint32) bool { return worker.CountPaidRounds(ctx, dir, id) < s.Rounds })
+	hasRoundsLeft := func(id uint32) bool { return worker.CountPaidRounds(ctx, dir, id) < s.Rounds }
+	return len(clients) > 0 && !slices.ContainsFunc(clients, hasRoundsLeft)
 }

@@ -102,7 +102,8 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
 	case o.restartCause != nil && a.logLevel(o) == "none":
-		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: discloseWorkerError(o.restartCause, "the site does not disclose the reason")}
+		why := discloseWorkerError(o.restartCause, "the site does not disclose the reason")
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: why}
 	case o.restartCause != nil:
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: o.restartCause.Error()}
 	}

@@ -266,7 +266,8 @@ func (f *dataFrame) dropIncompleteRows(p *tableFile) error {
 		if where == f.labelColumn {
 			what, advice = "label", "drop (skip such rows)"
 		}
-		return newCellError(gap.Line, f.firstLayout.Names[where], fmt.Sprintf("%q", gap.Text), "missing "+what+"; set problem.missing: "+advice)
+		why := fmt.Sprintf("missing %s; set problem.missing: %s", what, advice)
+		return newCellError(gap.Line, f.firstLayout.Names[where], fmt.Sprintf("%q", gap.Text), why)
 	}
 	if f.Missing == Mean {
 		needed = needed[:1]

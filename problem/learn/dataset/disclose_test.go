@@ -71,7 +71,10 @@ func TestASiteDisclosesOnlyWhatEnoughPeopleShare(t *testing.T) {
 		"one's target":    {opt: Options{PersonColumn: "patient", Label: "dose", Task: Regression}, has: `"Target":` + noDoses},
 		"names as labels": {opt: Options{PersonColumn: "patient", Label: "surname"}, has: "has 0 classes"},
 		"few people":      {opt: Options{PersonColumn: "patient", MinRows: 61}, has: "fewer than 61 people", lacks: "Rows"},
-		"few test people": {opt: Options{PersonColumn: "patient"}, test: visits[:strings.Index(visits, "SECRETid3")], has: "left out the test", lacks: "HasTest"},
+		"few test people": {
+			opt: Options{PersonColumn: "patient"}, test: visits[:strings.Index(visits, "SECRETid3")],
+			has: "left out the test", lacks: "HasTest",
+		},
 		"no such person":  {opt: Options{PersonColumn: "case"}, has: "leaves.person", lacks: "Rows"},
 		"person as label": {opt: Options{PersonColumn: "patient", Label: "patient"}, has: "has no column"},
 		"listed":          {opt: Options{UsableColumns: []string{"AGE", "label"}, MinRows: 13}, has: `"age"`, lacks: "surname"},
@@ -95,16 +98,28 @@ func TestErrorsAndNotesOfAnOwnTableQuoteNoCell(t *testing.T) {
 		opt              Options
 		train, test, has string
 	}{
-		"text column":    {train: "name,label\n" + siteRows(40, "x4711%d,%s", "no", "yes"), has: "line 2, column name: must be a number"},
-		"odd number":     {train: head + rows + "x4711,no\n" + rows, has: "line 42, column dose"},
-		"in the test":    {train: head + rows, test: head + rows + ",no\n" + rows, has: "its test table: line 42, column dose: missing"},
-		"separators":     {train: "dose;label\n" + siteRows(40, "%d,5;%s", "no", "yes") + "4711.5;no\n1,5;no\n", has: "train.csv: line "},
-		"target":         {opt: Options{Task: Regression}, train: head + numbers + "1,x4711\n" + numbers, has: "must be numbers"},
-		"test target":    {opt: Options{Task: Regression}, train: head + numbers, test: head + numbers + "1,x4711\n", has: "must be numbers"},
-		"footer":         {train: head + rows + "\nseen by x4711\n", has: "weir data show"},
-		"spellings":      {opt: Options{Categories: Columns}, train: "w," + head + siteRows(40, "a,%d,%s", "no", "yes") + "x4711,1,no\nX4711,1,no\n", has: "weir data show"},
-		"constant":       {opt: Options{Categories: Drop}, train: "w," + head + siteRows(40, "x4711,%d,%s", "no", "yes"), has: "left out the columns w"},
-		"a missing cell": {opt: Options{Missing: Drop}, train: head + rows + ",no\n" + rows, has: "left out some rows with missing values"},
+		"text column": {train: "name,label\n" + siteRows(40, "x4711%d,%s", "no", "yes"), has: "line 2, column name: must be a number"},
+		"odd number":  {train: head + rows + "x4711,no\n" + rows, has: "line 42, column dose"},
+		"in the test": {train: head + rows, test: head + rows + ",no\n" + rows, has: "its test table: line 42, column dose: missing"},
+		"separators":  {train: "dose;label\n" + siteRows(40, "%d,5;%s", "no", "yes") + "4711.5;no\n1,5;no\n", has: "train.csv: line "},
+		"target":      {opt: Options{Task: Regression}, train: head + numbers + "1,x4711\n" + numbers, has: "must be numbers"},
+		"test target": {
+			opt: Options{Task: Regression}, train: head + numbers, test: head + numbers + "1,x4711\n",
+			has: "must be numbers",
+		},
+		"footer": {train: head + rows + "\nseen by x4711\n", has: "weir data show"},
+		"spellings": {
+			opt: Options{Categories: Columns}, train: "w," + head + siteRows(40, "a,%d,%s", "no", "yes") + "x4711,1,no\nX4711,1,no\n",
+			has: "weir data show",
+		},
+		"constant": {
+			opt: Options{Categories: Drop}, train: "w," + head + siteRows(40, "x4711,%d,%s", "no", "yes"),
+			has: "left out the columns w",
+		},
+		"a missing cell": {
+			opt: Options{Missing: Drop}, train: head + rows + ",no\n" + rows,
+			has: "left out some rows with missing values",
+		},
 	} {
 		if got := collectDisclosures(t, c.opt, c.train, c.test); strings.Contains(got, secret) || !strings.Contains(got, c.has) {
 			t.Errorf("%s: want %q: %s", name, c.has, got)

@@ -74,8 +74,8 @@ func (f *dataFrame) chooseTask() error {
 			return f.isExcluded[slices.Index(l.Names, name)]
 		})
 		if others = others[:min(len(others), maxSuggestedColumns)]; len(others) > 0 {
-			return fmt.Errorf("%s: %w", f.train[0].path,
-				newDisclosableError("cannot detect the label column; set problem.label: %s", kind.Or(append(others, l.Names[f.labelColumn]))))
+			return fmt.Errorf("%s: %w", f.train[0].path, newDisclosableError("cannot detect the label column; set problem.label: %s",
+				kind.Or(append(others, l.Names[f.labelColumn]))))
 		}
 	}
 	return nil

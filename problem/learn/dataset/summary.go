@@ -15,7 +15,9 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 	f, rule := t.frame, t.rule
 	rule.minPeople = max(rule.minPeople, minRows)
 	hasMinimum := minRows > 0 || f.MinRows > 0 || rule.personColumn >= 0
-	s := &problem.TableSummary{Label: f.firstLayout.Names[f.labelColumn], Classes: t.listFrequentClasses(rule), HasTest: totalRows(f.test) > 0}
+	s := &problem.TableSummary{
+		Label: f.firstLayout.Names[f.labelColumn], Classes: t.listFrequentClasses(rule), HasTest: totalRows(f.test) > 0,
+	}
 	if f.isRegression {
 		minTargets := math.MaxInt
 		if rule.permitsTables(f.train) && !(hasMinimum && t.hasRareExceptions(t.targets, f.labelColumn)) {
