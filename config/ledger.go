@@ -27,6 +27,7 @@ func (c Config) Ledger() ledger.Config {
 		},
 	}
 	_, l.ClientPrivacy = c.Privacy.Client()
+	_, l.SamplePrivacy = c.Privacy.Sample()
 	if p, isProgram := c.Problem.Config.(program.Config); isProgram { // weir flower derives an app's round from the version
 		settings, _ := p.Args["weir"].(map[string]any)
 		_, l.FixedWindows = settings["versions_per_round"]

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"weir/internal/semantics"
 	"weir/privacy"
 	"weir/problem"
 )
@@ -11,7 +12,11 @@ func (c Config) SamplePlan() (*privacy.SamplePlan, error) {
 	if !isSample {
 		return nil, nil //nolint:nilnil // the run has no such plan
 	}
-	plan, err := privacy.PlanSample(privacy.SampleSettings{
+	planSample := privacy.PlanSample
+	if semantics.Has(c.Rules(), semantics.PlannedOrder) {
+		planSample = privacy.PlanSampleAtBestOrder
+	}
+	plan, err := planSample(privacy.SampleSettings{
 		Epsilon: s.Epsilon, Delta: s.Delta, Clip: s.Clip, Rate: s.Rate, Steps: c.Local.Steps, Rounds: s.Rounds,
 	})
 	if err != nil {

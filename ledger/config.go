@@ -52,6 +52,7 @@ type Config struct {
 	FixedWindows bool
 
 	ClientPrivacy bool // updates are clipped and versions get noise; see Model.Noise
+	SamplePrivacy bool // updates have the noise of DP-SGD, which weights and the norm bound allow for
 }
 
 // Bounds holds the stop conditions of a run, which stops at the first one it reaches. A zero field

@@ -121,6 +121,9 @@ type Machine struct {
 	AgreeSchema func(context.Context, *TableSummary) (*Schema, error)
 	// MinRows is the size below which a table's summary discloses no statistics.
 	MinRows int
+	// UsableColumns and PersonColumn are the site's limits on its table: see dataset.Options.
+	UsableColumns []string
+	PersonColumn  string
 }
 
 // Local holds the hyperparameters of a client's local training.

@@ -14,10 +14,11 @@ func TestEveryFieldOfAReportIsClassified(t *testing.T) {
 		"Waited": leaves, "Queued": leaves, "Computed": leaves, "Logged": leaves, "Blocked": leaves, "Downloaded": leaves,
 		"Returned": leaves, "Void": leaves,
 		"Loss": stays, "RMS": stays, "Steps": stays, "Samples": stays, "State": stays, "Size": stays, "ESS": stays, "Metrics": stays,
-		"TrainingTime": stays, "Norm": stays, "Cosine": stays, "Contraction": stays, "ErrorNorm": stays, "Eta": stays,
+		"IsLast": stays, "TrainingTime": stays, "Norm": stays, "Cosine": stays, "Contraction": stays, "ErrorNorm": stays, "Eta": stays,
 		"Unmeasured": replaced, "Failure": replaced,
 	}
 	full := Report{Report: problem.Report{State: []byte{1}, Metrics: problem.Metrics{{Name: "a"}}}, Cosine: new(0.5), Failure: "row 7"}
+	full.IsLast = true
 	fields := reflect.VisibleFields(reflect.TypeFor[Report]())
 	for _, f := range fields {
 		switch v := reflect.ValueOf(&full).Elem().FieldByIndex(f.Index); {

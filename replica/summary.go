@@ -118,7 +118,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 			r.worseThanInitialWarning(s),
 		), r.solePredictionWarning(s))
 	}
-	all = append(all, r.unknownMetricWarning())
+	all = append(all, r.unknownMetricWarning(), r.unusedRoundsWarning(committed))
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 

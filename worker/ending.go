@@ -47,7 +47,7 @@ func (p *trainingPool[T]) runRound(t *roundJob[T], operator problem.Operator[T],
 			return problem.Report{}, problem.ErrClientFinished
 		}
 	}
-	if err := p.payer.pay(t.ctx, t.client, t.seq); err != nil {
+	if err := p.payForRound(t); err != nil {
 		return problem.Report{}, err
 	}
 	return operator.Work(t.ctx, t.plan.Round, x, delta)

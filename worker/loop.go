@@ -166,7 +166,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
-	if w.pool.payer, err = newRoundPayer(&cfg); err != nil {
+	if w.pool.payer, err = newRoundPayer(&cfg, local); err != nil {
 		return nil, err
 	}
 	if !local.Unweighted {

@@ -23,6 +23,8 @@ type SitePolicy struct {
 	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
 
 	OtherData []string `json:"other_data,omitempty"` // the site's data folders after the first
+	Columns   []string `json:"columns,omitempty"`    // the only columns of the site's table that a run may use; empty for all
+	Person    string   `json:"person,omitempty"`     // the table's column that says whose row it is
 
 	Budget *SiteBudget `json:"budget,omitempty"` // the privacy budget that every round is charged to; nil if there is none
 }
@@ -74,7 +76,7 @@ func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) erro
 // describeFailure returns the text of a failure that the site discloses to the run.
 func (r *SitePolicy) describeFailure(f *problem.Failure) string {
 	if r.Silent && !errors.Is(f, errEgressLimitExceeded) {
-		return protocol.UndisclosedFailure
+		return protocol.DiscloseFailure(f.What)
 	}
 	return f.What
 }

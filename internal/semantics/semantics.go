@@ -99,6 +99,12 @@ const (
 	// CautiousSteps is the step size rule that starts near FedAvg's step, and lets updates that arrive
 	// together form one version.
 	CautiousSteps Behaviour = Release040
+	// NoiseAwareAggregation makes weights and the norm bound allow for the noise of record-level privacy.
+	NoiseAwareAggregation Behaviour = Release040
+	// PlannedOrder accounts record-level privacy at the Rényi order that needs the least noise.
+	PlannedOrder Behaviour = Release040
+	// ConstantPrivateBuffers admits buffers that never change to a run with record-level privacy.
+	ConstantPrivateBuffers Behaviour = Release040
 	// ClassMetrics derives ROC AUC, F1 and the like from the counts of a built-in classifier.
 	ClassMetrics Behaviour = Release040
 	// DeclaredTypes reads a table's float16 and categorical columns, partition folders and merged cells.

@@ -36,7 +36,9 @@ func (c Config) openSiteProblem(ctx context.Context, r problem.Run) (any, error)
 		return nil, problem.Fault("clients.count", "must be the number of sites: a worker with its own table hosts exactly one client")
 	}
 	path, _ := c.Dataset.Own()
-	table, err := dataset.ReadOwn(path, c.readerOptions(&r))
+	options := c.readerOptions(&r)
+	options.MinRows, options.UsableColumns, options.PersonColumn = r.MinRows, r.UsableColumns, r.PersonColumn
+	table, err := dataset.ReadOwn(path, options)
 	if err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"weir/config"
 	"weir/internal/supervise"
 	"weir/keys"
+	"weir/protocol"
 	"weir/service"
 	"weir/service/bundle"
 	"weir/service/keeper"
@@ -73,7 +74,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	}
 	assignment, _ := r.AssignmentOf(a.siteName)
 	trusted := a.site.isTrusted(o.Key) && (a.site.Programs == "any" || len(o.Code.Command) == 0)
-	limitErr := a.site.checkLimits(o, countClients(assignment), time.Now())
+	limitErr := cmp.Or(a.site.checkLimits(o, countClients(assignment), time.Now()), a.checkBuildKnowsLimits(r, o), a.checkEvaluation(o))
 	if o.configErr == nil && limitErr == nil {
 		limitErr = a.checkBudget(ctx, v, r, o)
 	}
@@ -93,7 +94,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	case pending:
 		return service.Answer{Say: service.StatusReviewing}
 	case o.workerErr != nil && a.logLevel(o) == "none":
-		return refuse(errors.New("its worker failed; the site does not disclose the reason"))
+		return refuse(errors.New(discloseWorkerError(o.workerErr, "its worker failed; the site does not disclose the reason")))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
 	case a.siteConfigInvalid && assignment.Key != o.workerKey: // the intended settings may be stricter than the last valid ones
@@ -101,11 +102,18 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
 	case o.restartCause != nil && a.logLevel(o) == "none":
-		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: "the site does not disclose the reason"}
+		why := discloseWorkerError(o.restartCause, "the site does not disclose the reason")
+		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: why}
 	case o.restartCause != nil:
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: o.restartCause.Error()}
 	}
 	return service.Answer{Say: service.StatusReady, Key: o.workerKey}
+}
+
+// discloseWorkerError returns the fixed text for one of weir's own errors, and otherwise the argument withheld.
+func discloseWorkerError(err error, withheld string) string {
+	reason, _ := protocol.FindFixedReason(err.Error())
+	return cmp.Or(reason, withheld)
 }
 
 // logLevel returns which logs of a run its submitter may read. Logs and errors carry no noise, so a
@@ -138,7 +146,8 @@ func (a *agent) checkConfig(r *service.Run, o *siteRunState) (err error) {
 	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
 	}
-	return bundle.CheckPathsConfined(o.cfg, append([]string{filepath.Join(dir, bundle.FilesFolder)}, a.site.Datasets...)...)
+	files := filepath.Join(dir, bundle.FilesFolder)
+	return cmp.Or(bundle.CheckPathsConfined(o.cfg, append([]string{files}, a.site.Datasets...)...), a.checkTableAccess(o, files))
 }
 
 // setReviewPending creates or removes the marker file by which weir allow finds pending reviews.
