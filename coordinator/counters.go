@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"weir/coordinator/linkmeter"
 	"weir/coordinator/web"
 	"weir/ledger"
 )
@@ -16,6 +17,7 @@ type counters struct {
 	verdicts             map[web.Verdict]uint64 // verdicts of the entries that this node has applied
 	preAggregatedUpdates atomic.Uint64          // updates that this node proposed only as part of a pre-aggregated sum
 	clockJumps           atomic.Uint64          // jumps of the wall clock
+	link                 linkmeter.Meter        // traffic of this node's machine
 }
 
 func newCounters() *counters {

@@ -50,6 +50,7 @@ func (l *leader[T]) processEventsLocked() *replica.State[T] {
 			protocol.Exchange{Time: l.toRunTimeLocked(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
 	}
 	l.pendingEvents = pendingEvents{}
+	l.observeMachinesLocked(false)
 	return l.n.state
 }
 
@@ -107,6 +108,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	if d.Stopped != "" {
 		l.mustAnnounceStop = true
+		l.observeMachinesLocked(true)
 		l.n.log.Info("stopped", zap.String("why", d.Stopped), zap.Uint64("version", l.n.state.Ledger.Version()))
 	}
 	if e.Kind == replica.AdmissionEntry {
@@ -139,6 +141,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
+		l.observeHostLocked(a.Client)
 		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.leaseClock.read())
 		l.assignmentLatencyNanos[a.Client] = latency
 		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)

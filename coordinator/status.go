@@ -99,6 +99,7 @@ func (n *node[T]) nodeStatus() web.NodeStatus {
 	q, s := n.quorum.Status(), n.statusView.Load().node
 	s.ID, s.Role, s.PID, s.Build = n.cfg.Node, roleName(&q), os.Getpid(), build.Version()
 	s.Term, s.Applied, s.Sync, s.Election = q.Term, q.Applied, milliseconds(q.Sync), milliseconds(q.Election)
+	s.Load = n.measureOwnLoad()
 	for _, m := range n.cfg.Members {
 		if m.ID == s.ID {
 			s.Raft, s.HTTP = m.Raft, n.cfg.memberURL(m)
@@ -204,7 +205,7 @@ func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
 		return nil
 	}
 	n.mu.Lock()
-	holders := maps.Clone(n.state.Holders)
+	holders, totals := maps.Clone(n.state.Holders), slices.Clone(n.state.Journal.Machines.Workers)
 	n.mu.Unlock()
 	indexByName := map[string]int{}
 	for client := range uint32(n.cfg.Run.Clients.Count) {
@@ -223,7 +224,13 @@ func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		if _, listed := indexByName[name]; !listed {
+			indexByName[name] = len(all)
 			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: true})
+		}
+	}
+	for _, w := range totals {
+		if i, listed := indexByName[w.Name]; listed {
+			all[i].Totals = w
 		}
 	}
 	return all

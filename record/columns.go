@@ -3,6 +3,7 @@ package record
 import (
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unique"
@@ -10,25 +11,27 @@ import (
 
 // column maps a CSV column to a struct field tagged `csv:"NAME"`, or to an element of an array
 // field tagged `csv:"NAME NAME ..."`. With the tag option omitnan, NaN means a missing value and is
-// written as an empty cell.
+// written as an empty cell. A file need not have a column with the option optional.
 type column struct {
 	name                   string
 	fieldIndex, arrayIndex int
 	omitNaN                bool
+	isOptional             bool
 	isWithheld             bool // the cell is always written empty; see markWithheldColumns
 }
 
 var (
 	versionColumns = csvColumnsOf[VersionRow]()
-	updateColumns  = csvColumnsOf[UpdateRow]()
+	updateColumns  = slices.DeleteFunc(csvColumnsOf[UpdateRow](), func(c column) bool { return c.isOptional })
 )
 
 func csvColumnsOf[R any]() []column {
 	var all []column
 	for i, t := 0, reflect.TypeFor[R](); i < t.NumField(); i++ {
 		tag, omitNaN := strings.CutSuffix(t.Field(i).Tag.Get("csv"), ",omitnan")
+		tag, isOptional := strings.CutSuffix(tag, ",optional")
 		for item, name := range strings.Fields(tag) {
-			all = append(all, column{name: name, fieldIndex: i, arrayIndex: item, omitNaN: omitNaN})
+			all = append(all, column{name: name, fieldIndex: i, arrayIndex: item, omitNaN: omitNaN, isOptional: isOptional})
 		}
 	}
 	return all

@@ -134,9 +134,11 @@ func openRun(dir string, config []byte) (*Run, error) {
 	if r.updatesTable, err = openTable(filepath.Join(dir, updatesFile), columnNames(updateColumns)); err != nil {
 		return nil, errors.Join(err, r.versionsTable.close())
 	}
-	isRoundMetric := func(column string) bool { return strings.HasPrefix(column, roundMetricPrefix) }
+	isKnown := func(column string) bool {
+		return strings.HasPrefix(column, roundMetricPrefix) || column == workerColumn
+	}
 	extraColumns := r.updatesTable.columns[r.updatesTable.numFixedColumns:]
-	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isRoundMetric); len(unknown) > 0 {
+	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isKnown); len(unknown) > 0 {
 		err := fmt.Errorf("%s line 1: unknown column %q: resume the run with the newer weir release that started it",
 			r.updatesTable.path, unknown[0])
 		return nil, errors.Join(err, r.Close())
@@ -213,6 +215,9 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 		metrics = *u.Reported
 	}
 	var added []string
+	if u.Worker != "" && !slices.Contains(t.columns, workerColumn) {
+		added = append(added, workerColumn)
+	}
 	for _, m := range metrics {
 		if name := roundMetricPrefix + m.Name; !slices.Contains(t.columns, name) && !slices.Contains(added, name) {
 			added = append(added, name)
@@ -226,7 +231,9 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 	line := appendRow(t.lineBuf[:0], r.updateColumns[:t.numFixedColumns], u)
 	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
-		if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {
+		if name == workerColumn {
+			line = appendCSVCell(line, u.Worker)
+		} else if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {
 			line = appendFloat(line, v)
 		}
 	}

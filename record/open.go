@@ -144,7 +144,8 @@ func (l *Loaded) readVersions(t *summaryBuilder) error {
 }
 
 func (l *Loaded) readUpdates(t *summaryBuilder) error {
-	err := forEachCSVRow(l.csvDir, updatesFile, updateColumns, KeptUpdates, func(u UpdateRow) { l.Updates = append(l.Updates, u) })
+	err := forEachCSVRow(l.csvDir, updatesFile, csvColumnsOf[UpdateRow](), KeptUpdates,
+		func(u UpdateRow) { l.Updates = append(l.Updates, u) })
 	if err != nil {
 		return err
 	}

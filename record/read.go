@@ -76,7 +76,7 @@ func readRows[R any](from io.Reader, columns []column, maxRows int, each func(R)
 	rowValue := reflect.ValueOf(&row).Elem()
 	for _, c := range columns {
 		switch {
-		case slices.Contains(header, c.name):
+		case slices.Contains(header, c.name), c.isOptional:
 		case c.omitNaN: // the file comes from an earlier build without this column
 			c.fieldValue(rowValue).SetFloat(math.NaN())
 		default:

@@ -2,6 +2,7 @@ package record
 
 import (
 	"slices"
+	"strings"
 
 	"weir/internal/classify"
 	"weir/privacy"
@@ -72,6 +73,7 @@ type UpdateRow struct {
 	Components  [5]float64 `csv:"score_value score_diversity score_fairness score_staleness score_speed,omitnan"`
 	Density     float64    `csv:"density"`             // fraction of the update that the client was told to send; 0 means the configured one
 	LogSeconds  float64    `csv:"log_seconds,omitnan"` // time the assignment spent in the raft log; 0 in a simulation
+	Worker      string     `csv:"worker,optional"`     // the worker that hosted the client; "" if the record does not say
 
 	// Reported holds the metrics that the trainer reported for the round, one column each, or nil.
 	// It is a pointer so that rows stay comparable. Reading a run folder does not fill it in.
@@ -117,8 +119,11 @@ type Summary struct {
 	Theta          []float64          `json:"theta,omitempty"`
 	XStarDistance  *float64           `json:"x_star_distance,omitempty"`
 	Extra          map[string]float64 `json:"extra,omitempty"`
-	Clocks         []Clock            `json:"clocks,omitempty"` // wall clocks of a cluster's machines, sorted by name and time
-	Build          string             `json:"build,omitempty"`  // version of the weir binary that wrote the record
+	Clocks         []Clock            `json:"clocks,omitempty"`  // wall clocks of a cluster's machines, sorted by name and time
+	Workers        []Worker           `json:"workers,omitempty"` // a cluster's workers, sorted by name
+	Nodes          []Node             `json:"nodes,omitempty"`   // a cluster's nodes, sorted by name
+	Events         []Event            `json:"events,omitempty"`  // in chronological order
+	Build          string             `json:"build,omitempty"`   // version of the weir binary that wrote the record
 }
 
 // Unfinished is a client's round that was still in progress when the run ended.
@@ -145,6 +150,11 @@ type Metric struct {
 // metric's name, because earlier builds did not record the direction.
 func (s *Summary) LargerIsBetter(metric string) bool {
 	return s.Metrics[metric].Larger || problem.LargerIsBetter(metric)
+}
+
+// DescribeStop says what stopped the run. An operator's reason may begin with "by" itself.
+func (s *Summary) DescribeStop() string {
+	return "stopped by " + strings.TrimPrefix(s.StoppedBy, "by ")
 }
 
 // Headlines returns the names of the run's headline metrics, the most important first.

@@ -40,7 +40,8 @@ const (
 	NoiseKeyEntry                       // NoiseKey
 	NoisePlanEntry                      // NoisePlan
 	ClassificationEntry                 // Classification
-	maxEntryKind        = ClassificationEntry
+	ObservationEntry                    // Observation
+	maxEntryKind        = ObservationEntry
 )
 
 // The format numbers of the raft log and the recorded log. Every change to the encoding or the

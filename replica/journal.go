@@ -68,6 +68,9 @@ type Journal struct {
 
 	Classification *classify.Report // of the newest evaluation that had the counts of a classifier
 
+	Machines   Machines // empty in a simulation
+	HasOverlap bool     // clients train during their transfers, which therefore have no times
+
 	rows Rows
 }
 
@@ -102,6 +105,7 @@ type Open struct {
 // NewJournal returns the journal of a run. With nil rows it keeps only what the summary needs.
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
+	j.HasOverlap = c.Local.TrainsDuringTransfers()
 	_, j.HidesSizes = c.Privacy.Client()
 	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
@@ -154,11 +158,12 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	if c.Fault == ledger.NotFinite {
 		j.recordFailure(c.Client, c.Why)
 	}
+	worker := j.Machines.addRound(c.Client, at, report, bytes, !j.HasOverlap)
 	if j.rows == nil {
 		return nil
 	}
 	row := record.UpdateRow{
-		Client: int(c.Client), Seq: c.Seq, Base: c.Base,
+		Client: int(c.Client), Worker: worker, Seq: c.Seq, Base: c.Base,
 		Assigned: toSeconds(at.Assigned), Started: toSeconds(at.Started), Finished: toSeconds(at.Finished), Arrived: toSeconds(at.Arrived),
 		Verdict: d.Verdict.String(), Reason: d.Reason.String(), Staleness: int(d.Staleness),
 		Loss: c.Loss, Norm: c.Norm, Samples: int(c.Samples), Steps: report.Steps, BytesUp: bytes, BytesDown: report.Downloaded,

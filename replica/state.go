@@ -179,6 +179,8 @@ func (s *State[T]) dispatchEntry(e *Effect, entry Logged, b []byte, onEffect fun
 			s.Journal.recordClockEstimate(&c)
 		}
 		return err
+	case ObservationEntry:
+		return s.applyObservation(b)
 	case RescueEntry:
 		if s.Genesis != nil {
 			g := *s.Genesis // copy: a snapshot in progress may reference the old value

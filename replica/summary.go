@@ -46,6 +46,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), compareClocksByMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
+	j.Machines.addToSummary(&s)
 	s.Clipping = r.summariseClipping()
 	r.summariseClassification(&s)
 	noise, _ := r.Model.NoisePlan() // none without client-level privacy

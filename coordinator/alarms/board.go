@@ -15,6 +15,7 @@ import (
 	"weir/config"
 	"weir/config/advice"
 	"weir/coordinator/web"
+	"weir/record"
 
 	"go.uber.org/zap"
 )
@@ -29,6 +30,7 @@ type Board struct {
 
 	mu                sync.Mutex          // guards the fields below
 	active            map[alarmKey]string // text of each active alarm
+	pendingEvents     []record.Event
 	diskLatency       slowdownDetector
 	staleness         slowdownDetector
 	clients           map[uint32]*clientStats
@@ -78,6 +80,7 @@ func (a *Board) ResetLeaderState() {
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.active, func(s alarmKey, _ string) bool { return !slices.Contains(web.NodeAlarmKinds, s.kind) })
 	a.clients, a.staleness, a.assignmentCount = map[uint32]*clientStats{}, slowdownDetector{}, 0
+	a.pendingEvents = nil
 	a.longestRound, a.lastCommitTime, a.blockingClients, a.lowAccuracyStreak = 0, 0, map[uint32]string{}, 0
 }
 
@@ -86,10 +89,13 @@ func (a *Board) setAlarmLocked(key alarmKey, active bool, format string, args ..
 	text, known := a.active[key]
 	switch {
 	case active && !known:
-		a.active[key] = normaliseSpaces(fmt.Sprintf(format, args...))
+		text = normaliseSpaces(fmt.Sprintf(format, args...))
+		a.addEventLocked(record.AlarmRaised, key, text)
+		a.active[key] = text
 		a.log.Warn(a.active[key], zap.String("alarm", key.kind))
 	case !active && known:
 		delete(a.active, key)
+		a.addEventLocked(record.AlarmCleared, key, text)
 		a.log.Info("resolved: "+text, zap.String("alarm", key.kind))
 	}
 }
@@ -97,19 +103,17 @@ func (a *Board) setAlarmLocked(key alarmKey, active bool, format string, args ..
 // normaliseSpaces replaces the non-breaking spaces between numbers and units with ordinary spaces.
 func normaliseSpaces(text string) string { return strings.ReplaceAll(text, "\u00a0", " ") }
 
-// List returns the active alarms, sorted by kind and client. A long list is truncated.
+// List returns the active alarms, sorted by kind and client, with one for the clients of a worker. A
+// long list is truncated.
 func (a *Board) List() []web.Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := slices.SortedFunc(maps.Keys(a.active), func(x, y alarmKey) int {
 		return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.client, y.client))
 	})
-	var shown []web.Alarm
-	for _, s := range all[:min(len(all), maxListedAlarms)] {
-		shown = append(shown, web.Alarm{Kind: s.kind, Text: a.active[s]})
-	}
-	if more := len(all) - len(shown); more > 0 {
-		shown = append(shown, web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
+	shown := a.groupByWorkerLocked(all)
+	if more := len(shown) - maxListedAlarms; more > 0 {
+		shown = append(shown[:maxListedAlarms], web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
 	}
 	return shown
 }

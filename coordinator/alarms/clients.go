@@ -18,9 +18,10 @@ const (
 	certificateExpiryWarning = 30 * 24 * time.Hour   // how long before expiry the alarm is raised
 )
 
-// clientStats holds the leader's statistics for one client, in 224 bytes.
+// clientStats holds the leader's statistics for one client, in 240 bytes.
 type clientStats struct {
 	roundStats
+	worker                      string // the client's worker in its newest round
 	computeTime, transferTime   slowdownDetector
 	assignmentCountWhenSelected uint64 // Board.assignmentCount when the client was last assigned or unavailable
 	lateUpdateScore             int8   // rises with each late update, like slowdownDetector.slowSampleScore
@@ -49,7 +50,7 @@ func (a *Board) RecordRoundTimes(client uint32, worker string, seq uint64, r *pr
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, steps := a.clientStatsLocked(client), float64(max(1, r.Steps)) // normalise per step, since rounds may differ in length
-	a.localSteps = int(steps)
+	a.localSteps, w.worker = int(steps), worker
 	work := max(time.Duration(r.Computed), minMeasuredDuration).Seconds() / steps
 	if w.computeTime.addSample(seq, work) {
 		a.setAlarmLocked(alarmKey{web.SlowClient, client}, w.computeTime.isSlow, "client %d takes %s: check the machine of %s%s", client,

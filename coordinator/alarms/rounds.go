@@ -120,6 +120,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}
+	a.clients[o.Client].worker = o.Worker
 	limit, elapsed := r.overdueThreshold(o.Last, a.longestRound), now-r.assignedAt
 	if limit == 0 || elapsed < limit {
 		a.setAlarmLocked(key, false, "")

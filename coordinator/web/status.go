@@ -64,8 +64,9 @@ func (s *Status) HasLoss() bool {
 
 // Alarm describes a problem in a run, and what to do about it.
 type Alarm struct {
-	Kind string `json:"kind"`
-	Text string `json:"text"`
+	Kind   string `json:"kind"`
+	Text   string `json:"text"`
+	Worker string `json:"worker,omitempty"` // set if the alarm stands for all of one worker's clients that have it
 }
 
 // The kinds of alarms, documented in docs/cluster.md#alarms.
@@ -107,6 +108,8 @@ type NodeStatus struct {
 
 	Sync     float64 `json:"disk_sync_ms"`        // 99th percentile of recent disk sync latencies
 	Election float64 `json:"election_timeout_ms"` // how long a candidate waits for votes
+
+	Load record.Node `json:"load,omitzero"` // of the node's disk and link
 }
 
 // SecondsSinceContact returns the seconds since a follower last heard from the leader, or since an unreachable
@@ -122,6 +125,8 @@ type WorkerStatus struct {
 	Gone    bool     `json:"gone"`           // the worker disconnected without leaving the run
 	Joined  float64  `json:"joined_seconds"` // time since the worker joined the run
 	Clients []uint32 `json:"clients"`
+
+	Totals record.Worker `json:"totals,omitzero"` // of the worker's rounds since the run began
 }
 
 // ClientStatus is the state of one client.
