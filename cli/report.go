@@ -78,6 +78,11 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		return csv.NewWriter(term.Out).WriteAll(rows)
 	}
+	if one != nil {
+		if err := printMachines(term.Out, comparison.Runs[0], &one.Summary); err != nil {
+			return err
+		}
+	}
 	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.DescribeFailure() == "" || r.Unsettled != "") {
 		if j, err := loadFinishedRun(one); err == nil { // this fails for a config that an earlier build wrote
 			return j.printSummary(term, one, false, false)
@@ -87,6 +92,42 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	_, err = fmt.Fprintf(term.Out, "%s shows more: open it in a browser\n", page)
+	return err
+}
+
+// maxPrintedIncidents limits the alarms and events in a printed report. The page has more.
+const maxPrintedIncidents = 5
+
+// printMachines prints what slowed a cluster's run down, its incidents, and its workers and nodes.
+func printMachines(out io.Writer, r report.ComparedRun, s *record.Summary) error {
+	if len(r.Workers) == 0 {
+		return nil
+	}
+	lines, incidents := r.DescribeCauses(), report.Incidents(s.Events)
+	for _, e := range incidents[:min(len(incidents), maxPrintedIncidents)] {
+		lines = append(lines, "! after "+console.FormatSeconds(e.Time)+", "+e.Describe())
+	}
+	if more := len(incidents) - maxPrintedIncidents; more > 0 {
+		lines = append(lines, fmt.Sprintf("! and %d more, in summary.json", more))
+	}
+	for _, line := range toPlainText(lines) {
+		fmt.Fprintln(out, replaceUnprintable(line))
+	}
+	for _, rows := range [][][]string{r.WorkerTable(), report.NodeTable(s.Nodes)} {
+		if rows == nil {
+			continue
+		}
+		for i := range rows {
+			rows[i] = toPlainText(rows[i])
+		}
+		for i := range rows[0] {
+			rows[0][i] = strings.ToUpper(rows[0][i])
+		}
+		if err := printColumns(out, rows); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintln(out)
 	return err
 }
 

@@ -311,20 +311,38 @@ func nodeRows(s web.Status) [][]string {
 		}
 		rows = append(rows, []string{n.ID, n.Role, version, digest, contact, disk, shortCommitHash(n.Build), pid, n.HTTP})
 	}
+	if slices.ContainsFunc(s.Nodes, func(n web.NodeStatus) bool { return n.Load.Out.Peak > 0 }) {
+		at := slices.Index(rows[0], "DISK") + 1
+		rows[0] = slices.Insert(rows[0], at, "LINK")
+		for i, n := range s.Nodes {
+			rows[i+1] = slices.Insert(rows[i+1], at, plainTextReplacer.Replace(n.DescribeLink()))
+		}
+	}
 	return rows
 }
 
 func workerRows(s web.Status) [][]string {
-	rows := [][]string{{"WORKER", "PROCESS", "JOINED", "CLIENTS"}}
+	rows := [][]string{{"WORKER", "PROCESS", "JOINED", "CLIENTS", "ROUNDS", "COMPUTE", "TRANSFERS", "THROUGHPUT"}}
 	for _, w := range s.Workers {
+		row := []string{w.ID, w.Process, console.FormatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()}
 		if w.Gone {
-			rows = append(rows, []string{w.ID, w.Process, "gone", "-"})
-			continue
+			row[2], row[3] = "gone", "-"
 		}
-		rows = append(rows, []string{w.ID, w.Process, console.FormatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()})
+		rows = append(rows, append(row, toPlainText(w.FormatRounds())...))
 	}
 	return rows
 }
+
+// toPlainText replaces the non-breaking spaces and the dashes of a page's cells, for a terminal.
+func toPlainText(cells []string) []string {
+	plain := make([]string, len(cells))
+	for i, cell := range cells {
+		plain[i] = plainTextReplacer.Replace(cell)
+	}
+	return plain
+}
+
+var plainTextReplacer = strings.NewReplacer("\u00a0", " ", "–", "-")
 
 // shortCommitHash returns a build's short commit hash, with a + if the tree was modified. A build
 // without a commit is shown by its version.

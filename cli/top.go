@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -149,6 +150,7 @@ func (s *topScreen) renderLines() []string {
 		nodes[i] = slices.Insert(row[:last:last], 1, row[last])
 	}
 	lines = append(append(lines, formatColumns(nodes)...), "")
+	lines = append(lines, renderWorkers(at, (s.height-len(lines))/3)...)
 	s.visibleClients = max(0, s.height-len(lines)-2)
 	first, all := min(s.scrollOffset, max(0, len(at.Clients)-s.visibleClients)), len(at.Clients)
 	at.Clients = at.Clients[first:min(first+s.visibleClients, all)]
@@ -161,6 +163,28 @@ func (s *topScreen) renderLines() []string {
 		}
 	}
 	return lines
+}
+
+// renderWorkers returns the table of workers in at most maxLines lines, the slowest workers first if
+// not all fit.
+func renderWorkers(status web.Status, maxLines int) []string {
+	maxWorkers := maxLines - 2 // the header and an empty line
+	if len(status.Workers) == 0 || maxWorkers < 1 {
+		return nil
+	}
+	if len(status.Workers) > maxWorkers {
+		meanRound := func(w web.WorkerStatus) float64 {
+			return (w.Totals.ComputeSeconds + w.Totals.TransferSeconds) / float64(max(1, w.Totals.Rounds))
+		}
+		status.Workers = slices.SortedStableFunc(slices.Values(status.Workers), func(a, b web.WorkerStatus) int {
+			return cmp.Compare(meanRound(b), meanRound(a))
+		})[:maxWorkers]
+	}
+	rows := workerRows(status)
+	for i, row := range rows { // moves the process back, since the last columns may be cut off
+		rows[i] = slices.Concat(row[:1], row[2:], row[1:2])
+	}
+	return append(formatColumns(rows), "")
 }
 
 // renderProgressBar draws a progress bar for the finished fraction done.

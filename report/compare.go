@@ -110,6 +110,7 @@ type Comparison struct {
 // ComparedRun holds the statistics by which a run is compared.
 type ComparedRun struct {
 	classMetrics []string // see ClassMetrics
+	hasNodeLoads bool     // the record has the nodes' disk latencies
 
 	Dir            string                   `json:"dir"`
 	Label          string                   `json:"label"` // its pool's label, plus the seed if the pool has several runs
@@ -136,6 +137,8 @@ type ComparedRun struct {
 	Privacy        *privacy.Statement       `json:"privacy,omitempty"`
 	Waits          *causes.Shares           `json:"waits,omitempty"`
 	Little         *causes.LittlesLaw       `json:"little,omitempty"`
+	Workers        []causes.WorkerShare     `json:"workers,omitempty"`
+	Findings       []causes.Finding         `json:"causes,omitempty"`
 	// TimeToTarget is when the moving average of the metric reached the target; nil if it never
 	// did. Speedup is the baseline's time divided by this run's, and BytesSaved is the same ratio
 	// of uploaded bytes. The baseline is the first pool's run with the same seed, or otherwise its
@@ -200,6 +203,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
 			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
 			Waits: times[i].timeShares, Little: times[i].littlesLaw, classMetrics: ClassMetrics(&s),
+			Workers: times[i].workers, Findings: times[i].findings, hasNodeLoads: len(s.Nodes) > 0,
 		}
 		if s.Unsettled() {
 			c.Runs[i].Unsettled = describeFinalResidual(&s)

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -86,13 +87,21 @@ func (r ComparedRun) DescribeBottleneck() string {
 	if r.Waits == nil {
 		return ""
 	}
+	if len(r.Findings) > 0 {
+		f := r.Findings[0]
+		return fmt.Sprintf("%s of the time for %s; %s", chart.Percent(f.Share), nameFinding(f), r.adviseOnFinding(f))
+	}
 	c := r.Waits.Culprit
 	what, next := "", ""
 	switch {
 	case c.Phase == causes.Upload.String():
 		what, next = "uploads", r.adviceForConfig(r.adviseOnUploads)
+	case c.Phase == causes.Download.String() && r.Kind == "cluster" && r.BytesDown/max(1, r.Sent) > packetPayloadBytes:
+		what, next = "downloads", cmp.Or(r.adviceForConfig(advice.DownloadLess), r.adviceForConfig(advice.WorkMore))
 	case c.Phase == causes.Download.String():
 		what, next = "downloads", r.adviceForConfig(advice.WorkMore)
+	case c.Phase == causes.Log.String() && r.hasNodeLoads:
+		what, next = "the coordinator's raft log", "the disks do not explain it: check the nodes' CPU load and the latency between them"
 	case c.Phase == causes.Log.String():
 		what, next = "the coordinator's raft log", "weir status shows the nodes' disk latency"
 	case c.Phase == causes.Leader.String():

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"weir/record"
 	"weir/report/chart"
@@ -16,6 +17,11 @@ type xAxis struct {
 	name    string
 	axis    chart.Axis
 	valueOf func(record.VersionRow) float64
+}
+
+// shortName returns time, bytes or versions.
+func (x xAxis) shortName() string {
+	return strings.TrimSuffix(strings.TrimPrefix(x.name, "virtual "), " up")
 }
 
 func timeAxis(kind string) xAxis {
@@ -101,7 +107,7 @@ func (l loadedRun) hasProgressAlong(x xAxis) bool {
 	return len(l.Versions) > 1 && x.valueOf(l.Versions[len(l.Versions)-1]) > 0
 }
 
-// learningSection shows the learning curve of every metric against time, bytes and versions.
+// learningSection shows the learning curve of every metric, against time, bytes or versions.
 func learningSection(l loadedRun, target *Target) section {
 	s := section{
 		ID: "learning", Title: "Learning curves",
@@ -111,16 +117,20 @@ func learningSection(l loadedRun, target *Target) section {
 	if main := l.mainMetric(); main != "" {
 		metrics = append([]string{main}, removeName(metrics, main)...)
 	}
-	for _, row := range [][]xAxis{{timeAxis(l.Summary.Kind), bytesAxis}, {versionsAxis}} {
-		for i, metric := range metrics {
-			for _, x := range row {
-				if l.hasProgressAlong(x) {
-					s.Panels = append(s.Panels, l.metricPanel(metric, x, i, target))
-				}
-			}
+	axes := slices.DeleteFunc([]xAxis{timeAxis(l.Summary.Kind), bytesAxis, versionsAxis}, func(x xAxis) bool { return !l.hasProgressAlong(x) })
+	for i, metric := range metrics {
+		p := newAxisPanel(capitalise(metricLabel(metric)), axes, func(x xAxis) chart.LineChart { return l.metricChart(metric, x, i, target) })
+		if l.showsTrainLoss(metric) {
+			p.Legend = []legendEntry{{"evaluated", "line", i}, {"training loss of the updates, on the clients' own data", "line", 7}}
 		}
+		s.Panels = append(s.Panels, p)
 	}
 	return s
+}
+
+// showsTrainLoss reports whether a metric's chart has the training loss too. A private run withholds it.
+func (l loadedRun) showsTrainLoss(metric string) bool {
+	return metric == "loss" && l.Summary.Privacy == nil
 }
 
 func removeName(names []string, name string) []string {
@@ -133,8 +143,8 @@ func removeName(names []string, name string) []string {
 	return rest
 }
 
-// metricPanel returns the chart of one metric of one run.
-func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target) panel {
+// metricChart returns the chart of one metric of one run.
+func (l loadedRun) metricChart(metric string, x xAxis, color int, target *Target) chart.LineChart {
 	title := capitalise(metricLabel(metric)) + " against " + x.name
 	raw, smoothed := l.metricCurve(metric, x)
 	raw.Name, raw.Color, raw.Faint = "evaluation", color, true
@@ -150,13 +160,10 @@ func (l loadedRun) metricPanel(metric string, x xAxis, color int, target *Target
 	if target != nil && target.Metric == metric {
 		c.Rule = target.targetReferenceLine(&l.Summary)
 	}
-	p := panel{Title: title}
-	if metric == "loss" && l.Summary.Privacy == nil { // a private run withholds the training loss
+	if l.showsTrainLoss(metric) {
 		c.Series = append(c.Series, l.trainLossCurve(x))
-		p.Legend = []legendEntry{{"evaluated", "line", color}, {"training loss of the updates, on the clients' own data", "line", 7}}
 	}
-	p.Chart = c.SVG()
-	return p
+	return c
 }
 
 // targetReferenceLine returns the horizontal line that marks the target in a run's chart.
@@ -293,13 +300,9 @@ func overlaidCurvesSection(runs []loadedRun, c Comparison) section {
 	if slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Summary.Privacy.HidesUpdates() }) {
 		costs = costs[:1]
 	}
-	for _, row := range [][]xAxis{costs, {versionsAxis}} {
-		for _, metric := range allMetrics(runs) {
-			for _, x := range row {
-				lines := overlayChart(runs, c, metric, x, banded)
-				s.Panels = append(s.Panels, panel{Title: lines.Label, Chart: lines.SVG()})
-			}
-		}
+	for _, metric := range allMetrics(runs) {
+		s.Panels = append(s.Panels, newAxisPanel(capitalise(metricLabel(metric)), append(costs, versionsAxis),
+			func(x xAxis) chart.LineChart { return overlayChart(runs, c, metric, x, banded) }))
 	}
 	if metric := runs[0].mainMetric(); metric != "" && !c.allWaterFillingGames {
 		lines := cropToSecondHalf(overlayChart(runs, c, metric, timeAxis(runs[0].Summary.Kind), banded))

@@ -2,6 +2,7 @@ package report
 
 import (
 	"io"
+	"slices"
 
 	"weir/record"
 )
@@ -9,16 +10,18 @@ import (
 // LivePage is the page of a run in progress: the charts of the report, with the state of the
 // cluster. Its script updates the page every second from the output of WriteMain.
 type LivePage struct {
-	Kicker  string
-	Title   string
-	Alert   *Alert // a warning shown above everything else; may be nil
-	Lede    []string
-	Figures []KeyStatistic
-	History *record.History
-	Summary record.Summary // the run so far; only Name, Kind, Metrics and Staleness are used
-	Tables  []Table
-	Source  string
-	Over    bool // the run has finished, so the values are final
+	Kicker   string
+	Title    string
+	Alert    *Alert // a warning shown above everything else; may be nil
+	Alarms   []Alert
+	Lede     []string
+	Figures  []KeyStatistic
+	History  *record.History
+	Summary  record.Summary // the run so far; only Name, Kind, Metrics and Staleness are used
+	Machines []Table        // shown before the charts
+	Tables   []Table        // shown after the charts
+	Source   string
+	Over     bool // the run has finished, so the values are final
 }
 
 // Alert is a warning on a page: a title and an explanation.
@@ -48,6 +51,7 @@ type Pager struct {
 type Cell struct {
 	Text string
 	Bar  int
+	Link string // if set, the text links to this address; not in a row's first cell
 }
 
 // Write writes the whole page.
@@ -64,12 +68,15 @@ func (l LivePage) buildPage() page {
 	sections := []section{learningSection(loaded, nil), stalenessSection(loaded, nil)}
 	sections[0].Title = "Learning curves"
 	sections[1].Title = "Staleness"
+	for i, t := range l.Machines {
+		sections = slices.Insert(sections, i, t.toSection())
+	}
 	for _, t := range l.Tables {
 		sections = append(sections, t.toSection())
 	}
 	p := page{
 		Kicker: l.Kicker, Title: l.Title, Alert: (*alert)(l.Alert), Lede: l.Lede, Sections: nonEmptySections(sections...), Source: l.Source,
-		Live: true, Over: l.Over,
+		Alarms: l.Alarms, Live: true, Over: l.Over,
 	}
 	for _, f := range l.Figures {
 		p.Figures = append(p.Figures, labelledValue(f))
@@ -83,6 +90,9 @@ func (t Table) toSection() section {
 		cells := make([]cell, len(row))
 		for i, c := range row {
 			cells[i] = cell{Text: c.Text, Bar: c.Bar}
+			if c.Link != "" {
+				cells[i].Text, cells[i].Links = "", []link{{c.Text, c.Link}}
+			}
 		}
 		g.Rows = append(g.Rows, cells)
 	}

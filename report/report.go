@@ -29,7 +29,8 @@ type page struct {
 	Hashes   cspHashes // hashes of Style and Script; the page allows no other script or style
 	Kicker   string
 	Title    string
-	Alert    *alert // a warning shown above everything else; may be nil
+	Alert    *alert  // a warning shown above everything else; may be nil
+	Alarms   []Alert // shown like Alert
 	Lede     []string
 	Figures  []labelledValue
 	Sections []section
@@ -61,9 +62,27 @@ type panel struct {
 	Wide        bool
 	Legend      []legendEntry
 	Chart       template.HTML
+	Views       []axisView // the same chart along several x axes, of which the page shows one
 	Rows        []labelledValue
 	Grid        *htmlTable
 	Code        string
+}
+
+// axisView is a chart along one x axis. Axis is time, bytes or versions, as in style.css.
+type axisView struct {
+	Axis  string
+	Chart template.HTML
+}
+
+// newAxisPanel returns a panel that lets the reader choose among the axes. The first is the default.
+func newAxisPanel(title string, axes []xAxis, draw func(xAxis) chart.LineChart) panel {
+	p := panel{Title: title}
+	for _, x := range axes {
+		if svg := draw(x).SVG(); svg != "" {
+			p.Views = append(p.Views, axisView{x.shortName(), svg})
+		}
+	}
+	return p
 }
 
 // legendEntry explains one colour of a chart. Kind is the CSS class that shapes the swatch, such as
@@ -137,7 +156,7 @@ func Write(w io.Writer, runs []*record.Loaded, target *Target) error {
 
 // write renders the page, with its scripts and style sheets inlined.
 func (p page) write(w io.Writer) error {
-	scripts := []string{"hover.js"}
+	scripts := []string{"hover.js", "axis.js"}
 	if p.Live {
 		scripts = append(scripts, "follow.js")
 	}
@@ -223,7 +242,7 @@ func Finish(r *record.Run, s record.Summary, m record.Model) (*record.Loaded, er
 func (s *section) dropEmptyPanels() bool {
 	kept := s.Panels[:0]
 	for _, p := range s.Panels {
-		if p.Chart != "" || p.Rows != nil || p.Grid != nil || p.Code != "" {
+		if p.Chart != "" || p.Views != nil || p.Rows != nil || p.Grid != nil || p.Code != "" {
 			kept = append(kept, p)
 		}
 	}

@@ -24,10 +24,10 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Kicker:  fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
 		Title:   s.Name,
 		Alert:   l.statusAlert(),
-		Lede:    append(l.withSitesHeadline(l.summarySentences(c)), describeData([]loadedRun{l})...),
+		Lede:    slices.Concat(c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)), describeData([]loadedRun{l})),
 		Figures: l.keyStatistics(),
 		Sections: nonEmptySections(append(
-			l.resultSections(c.Target),
+			append([]section{eventsSection(l), machinesSection(l, c.Runs[0])}, l.resultSections(c.Target)...),
 			selectionSection(l),
 			criticalPathSection(c.Runs[0]),
 			timelineSection(l),
@@ -245,7 +245,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 			labelledValue{"Updates per second", chart.Number(math.Round(float64(s.Updates.Sent) / math.Max(s.WallSeconds, 1e-9))), "wall-clock time"},
 		)
 	}
-	took := labelledValue{"Time", chart.Time(s.WallSeconds), "stopped by " + s.StoppedBy}
+	took := labelledValue{"Time", chart.Time(s.WallSeconds), s.DescribeStop()}
 	if s.Kind == "sim" {
 		took = labelledValue{"Virtual time", chart.Time(s.VirtualSeconds), chart.Time(s.WallSeconds) + " to simulate"}
 	}
@@ -272,7 +272,7 @@ func (l loadedRun) describeStopReason() string {
 	case "killed": // or still in progress
 		return "so far"
 	default:
-		return "ended by: " + by
+		return "ended by: " + strings.TrimPrefix(by, "by ")
 	}
 }
 

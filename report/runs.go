@@ -21,11 +21,15 @@ type RunSet struct {
 type criticalPathAnalysis struct {
 	timeShares *causes.Shares
 	littlesLaw *causes.LittlesLaw
+	workers    []causes.WorkerShare
+	findings   []causes.Finding
 }
 
 func analyseCriticalPath(l *record.Loaded) criticalPathAnalysis {
 	c := causes.Analyse(l)
-	return criticalPathAnalysis{c.Shares(), c.LittlesLaw()}
+	shares := c.Shares()
+	workers, findings := c.Diagnose(shares)
+	return criticalPathAnalysis{shares, c.LittlesLaw(), workers, findings}
 }
 
 // Limits on the evaluations kept in memory. Up to a hundred runs keep all that record.Loaded has.
@@ -66,6 +70,7 @@ func trimForComparison(l *record.Loaded, maxEvaluations int, interned map[string
 	short.Config, short.Updates, short.Commits, short.Reasons = nil, nil, nil, nil
 	short.Summary.Bias.Share, short.Summary.Bias.Target = nil, nil
 	short.Summary.Cycles, short.Summary.Unfinished, short.Summary.Theta, short.Summary.Clipping = nil, nil, nil, nil
+	short.Summary.Workers, short.Summary.Events = nil, nil
 	short.Settings = make([]config.Setting, len(l.Settings))
 	for i, s := range l.Settings {
 		short.Settings[i] = config.Setting{Key: intern(s.Key), Value: intern(s.Value)}

@@ -55,20 +55,12 @@ func sitesSection(l loadedRun) section {
 	if rows == nil {
 		return section{}
 	}
-	grid := &htmlTable{Head: rows[0]}
-	for _, row := range rows[1:] {
-		var cells []cell
-		for _, text := range row {
-			cells = append(cells, cell{Text: text})
-		}
-		grid.Rows = append(grid.Rows, cells)
-	}
 	return section{
 		ID: "sites", Title: "Sites",
 		Note: "A site's weight is its share of the model over the whole run. Its metrics are from the last evaluation, on its own data. " +
 			"The run's metrics are their mean, by metric weight: the rows evaluated, or the training rows if a trainer does not say. " +
 			"A built-in classifier's ROC AUC, F1 and the like come from the sum of the sites' counts.",
-		Panels: []panel{{Title: l.Summary.SitesHeadline(), Grid: grid, Wide: true}},
+		Panels: []panel{{Title: l.Summary.SitesHeadline(), Grid: newTextTable(rows), Wide: true}},
 	}
 }
 

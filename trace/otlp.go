@@ -143,6 +143,9 @@ func (s *spanExporter) addRound(r roundRow) {
 	}
 	s.addSpan(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3], func(b []byte) []byte {
 		b = appendAttribute(b, "weir.client", r.Client)
+		if r.Worker != "" {
+			b = appendBytes(b, fieldSpanAttribute, encodeKeyValue("weir.worker", r.Worker))
+		}
 		b = appendAttribute(b, "weir.round", int(r.Seq))
 		b = appendAttribute(b, "weir.staleness", r.Staleness)
 		b = appendAttribute(b, "weir.weight", r.Weight)

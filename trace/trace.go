@@ -35,6 +35,7 @@ type roundRow struct {
 	Steps     float64 `csv:"steps,omitnan"`    // NaN if withheld
 	BytesUp   float64 `csv:"bytes_up,omitnan"` // NaN if withheld
 	BytesDown int     `csv:"bytes_down"`
+	Worker    string  `csv:"worker,optional"`
 }
 
 // perfettoWriter writes one run as a Perfetto trace. It needs 16 bytes of memory per update, and a
@@ -45,7 +46,7 @@ type perfettoWriter struct {
 	numTracks        uint64            // number of tracks declared, which is also the last track ID
 	workerTracks     map[string]uint64 // track ID by worker name
 	metricTracks     map[string]uint64 // track ID by metric name
-	clientTracks     map[int][]clientTrack
+	clientTracks     map[hostedClient][]clientTrack
 	versions         []versionEvent
 	numFlows         uint64 // number of flows created, which is also the last flow ID
 	latestEventNanos int64  // time of the latest event, in nanoseconds
@@ -57,6 +58,12 @@ type versionEvent struct {
 	outgoingFlowIDs, incomingFlowIDs []uint64 // flows of the updates based on this version, and included in it
 }
 
+// hostedClient is a client on one worker. A client that moves has tracks under both workers.
+type hostedClient struct {
+	worker string
+	client int
+}
+
 // clientTrack is one of a client's tracks. Pipelined rounds overlap, but slices on one track must
 // not.
 type clientTrack struct {
@@ -64,11 +71,12 @@ type clientTrack struct {
 	busyUntilNanos int64
 }
 
-// Write writes the Perfetto trace of a run. Clients are grouped by worker; workers may be nil.
+// Write writes the Perfetto trace of a run. Clients are grouped by worker. The argument workers,
+// which may be nil, gives the workers that the record does not name.
 func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
 	w := &perfettoWriter{
 		perfettoEncoder: perfettoEncoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers,
-		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientTracks: map[int][]clientTrack{},
+		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientTracks: map[hostedClient][]clientTrack{},
 	}
 	coordinator := w.declareTrack(0, 0, "coordinator", false)
 	versions := w.declareTrack(coordinator, 0, "versions", false)
@@ -103,7 +111,23 @@ func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
 		// from the version's own slice, they would chain up to the end of the run.
 		w.writeEvent(eventInstant, bases, v.commitTime, name, v.outgoingFlowIDs)
 	}
+	w.writeMachineEvents(coordinator, run.Summary.Events)
 	return w.out.Flush()
+}
+
+// writeMachineEvents marks each event on a track of its worker, or else of the coordinator.
+func (w *perfettoWriter) writeMachineEvents(coordinator uint64, events []record.Event) {
+	tracksByParent := map[uint64]uint64{}
+	for _, e := range events {
+		parent := coordinator
+		if track := w.workerTracks[e.Machine]; track != 0 && e.Kind != record.LeaderElected {
+			parent = track
+		}
+		if tracksByParent[parent] == 0 {
+			tracksByParent[parent] = w.declareTrack(parent, 0, "events", false)
+		}
+		w.writeEvent(eventInstant, tracksByParent[parent], nanoseconds(e.Time), e.Describe(), nil)
+	}
 }
 
 // declareTrack allocates a track ID and writes the track's descriptor.
@@ -125,7 +149,7 @@ func (w *perfettoWriter) writeRound(r roundRow) {
 		name += " (in no version)"
 	}
 	at := w.computePhaseBoundaries(r)
-	track := w.reserveClientTrack(r.Client, at[0], at[3])
+	track := w.reserveClientTrack(hostedClient{w.findWorker(r), r.Client}, at[0], at[3])
 	w.writeEvent(eventSliceBegin, track, at[0], name, w.addUpdateFlowArrow(r),
 		annotation{"base", float64(r.Base)}, annotation{"staleness", float64(r.Staleness)}, annotation{"weight", r.Weight},
 		annotation{"loss", r.Loss}, annotation{"steps", r.Steps},
@@ -179,7 +203,7 @@ func (r roundRow) orderedTimes(earliest int64) (at [4]int64) {
 
 // reserveClientTrack reserves a track of the client for an interval, and declares a new track if
 // none is free.
-func (w *perfettoWriter) reserveClientTrack(client int, from, until int64) uint64 {
+func (w *perfettoWriter) reserveClientTrack(client hostedClient, from, until int64) uint64 {
 	lanes := w.clientTracks[client]
 	for i := range lanes {
 		if lanes[i].busyUntilNanos <= from {
@@ -187,20 +211,26 @@ func (w *perfettoWriter) reserveClientTrack(client int, from, until int64) uint6
 			return lanes[i].trackID
 		}
 	}
-	track := w.declareTrack(w.ensureWorkerTrack(client), client, fmt.Sprintf("client %d", client), false)
+	track := w.declareTrack(w.ensureWorkerTrack(client.worker), client.client, fmt.Sprintf("client %d", client.client), false)
 	w.clientTracks[client] = append(lanes, clientTrack{track, until})
 	return track
 }
 
-// ensureWorkerTrack returns the track of the client's worker, or a shared track if the worker is
-// unknown. It declares the track on first use.
-func (w *perfettoWriter) ensureWorkerTrack(client int) uint64 {
-	name := "clients"
+// findWorker returns the name of a round's worker, or a shared name if the worker is unknown.
+func (w *perfettoWriter) findWorker(r roundRow) string {
+	if r.Worker != "" {
+		return r.Worker
+	}
 	for _, worker := range w.workers {
-		if worker.Clients.Has(uint32(client)) {
-			name = worker.ID
+		if worker.Clients.Has(uint32(r.Client)) {
+			return worker.ID
 		}
 	}
+	return "clients"
+}
+
+// ensureWorkerTrack returns a worker's track, which it declares on first use.
+func (w *perfettoWriter) ensureWorkerTrack(name string) uint64 {
 	if w.workerTracks[name] == 0 {
 		w.workerTracks[name] = w.declareTrack(0, 0, name, false)
 	}

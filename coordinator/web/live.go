@@ -20,11 +20,12 @@ func buildLivePage(n Node, r *http.Request) report.LivePage {
 	page := report.LivePage{
 		Kicker: s.pageCaption(), Title: s.Run, Lede: s.summaryLines(), Figures: s.headlineMetrics(&summary),
 		History: history, Summary: summary,
-		Tables: []report.Table{nodeTable(&s), workerTable(&s), clientTable(&s, parseClientQuery(r.URL.Query()))},
-		Source: "reported by " + s.Node + ", refreshed every second", Over: s.Stopped != "",
+		Machines: []report.Table{workerTable(&s), nodeTable(&s)},
+		Tables:   []report.Table{clientTable(&s, parseClientQuery(r.URL.Query()))},
+		Source:   "reported by " + s.Node + ", refreshed every second", Over: s.Stopped != "",
 	}
 	for _, a := range s.Alarms {
-		page.Lede = append(page.Lede, "Alarm: "+a.Text+".")
+		page.Alarms = append(page.Alarms, report.Alert{Title: "Alarm:", Text: a.Text + "."})
 	}
 	if s.Leader == "" && s.Stopped == "" {
 		page.Alert = &report.Alert{Title: "No leader.", Text: s.explainNoLeader()}
@@ -152,10 +153,13 @@ func nodeTable(s *Status) report.Table {
 	t := report.Table{
 		ID: "nodes", Title: "Nodes",
 		Note: "Every node holds the log, the ledger and the model. Nodes at the same version have the same digest.",
-		Head: []string{"", "role", "version", "digest", "last contact", "process", "URL"},
+		Head: []string{"", "role", "version", "digest", "last contact", "disk", "link", "process", "URL"},
 	}
 	for _, n := range s.Nodes {
-		version, pid, digest, contact := "–", "–", "–", "–"
+		version, pid, digest, contact, disk := "–", "–", "–", "–", "–"
+		if n.Sync > 0 {
+			disk = chart.Time(n.Sync / 1e3)
+		}
 		if n.PID > 0 { // the node has reported at least once
 			version, pid = chart.Count(n.Version), fmt.Sprint(n.PID)
 		}
@@ -165,24 +169,60 @@ func nodeTable(s *Status) report.Table {
 		if ago, ok := n.SecondsSinceContact(); ok {
 			contact = chart.Time(ago) + " ago"
 		}
-		t.Rows = append(t.Rows, textCells(n.ID, n.Role, version, digest, contact, pid, n.HTTP))
+		t.Rows = append(t.Rows, textCells(n.ID, n.Role, version, digest, contact, disk, n.DescribeLink(), pid, n.HTTP))
 	}
 	return t
 }
 
 func workerTable(s *Status) report.Table {
 	t := report.Table{
-		ID: "workers", Title: "Workers", Note: "A worker marked as gone disconnected without leaving the run.",
-		Head: []string{"", "process", "joined", "clients"},
+		ID: "workers", Title: "Workers",
+		Note: "Times are means of a round. A worker marked as gone disconnected without leaving the run.",
+		Head: []string{"", "process", "joined", "clients", "rounds", "compute", "transfers", "throughput"},
+	}
+	longest := 0.0
+	for _, w := range s.Workers {
+		longest = max(longest, max(w.Totals.ComputeSeconds, w.Totals.TransferSeconds)/float64(max(1, w.Totals.Rounds)))
 	}
 	for _, w := range s.Workers {
 		joined := chart.Time(w.Joined) + " ago"
 		if w.Gone {
 			joined = "gone"
 		}
-		t.Rows = append(t.Rows, textCells(w.ID, w.Process, joined, config.NewClientIDs(w.Clients).String()))
+		row := textCells(append([]string{w.ID, w.Process, joined, config.NewClientIDs(w.Clients).String()}, w.FormatRounds()...)...)
+		if scale := longest * float64(w.Totals.Rounds); scale > 0 {
+			row[5].Bar, row[6].Bar = int(100*w.Totals.ComputeSeconds/scale), int(100*w.Totals.TransferSeconds/scale)
+		}
+		t.Rows = append(t.Rows, row)
 	}
 	return t
+}
+
+// FormatRounds returns the worker's number of rounds, the mean compute and transfer time of a round,
+// and the mean rate of a client's transfers.
+func (w *WorkerStatus) FormatRounds() []string {
+	t := w.Totals
+	cells := []string{chart.Count(t.Rounds), "–", "–", "–"}
+	if t.Rounds > 0 {
+		cells[1] = chart.Time(t.ComputeSeconds / float64(t.Rounds))
+	}
+	if t.TransferSeconds > 0 {
+		cells[2], cells[3] = chart.Time(t.TransferSeconds/float64(t.Rounds)), report.FormatRate(8*float64(t.BytesUp+t.BytesDown)/t.TransferSeconds)
+	}
+	return cells
+}
+
+// DescribeLink returns the peak rate of the node's link in its busier direction, and how much of the
+// time the link was at that rate.
+func (n *NodeStatus) DescribeLink() string {
+	t := n.Load.Out
+	if n.Load.In.Bytes > t.Bytes {
+		t = n.Load.In
+	}
+	if t.Peak == 0 {
+		return "–"
+	}
+	return report.FormatRate(t.Peak) + " for " + chart.Percent(t.AtPeak)
 }
 
 type clientColumn struct{ header, sortKey string }

@@ -1,0 +1,209 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"weir/config"
+	"weir/config/advice"
+	"weir/record"
+	"weir/report/causes"
+	"weir/report/chart"
+)
+
+// This file shows a cluster's machines: which of them slowed the run down, their figures, and events.
+
+// maxTableWorkers is the number of workers shown: those with the largest shares of the critical path.
+const maxTableWorkers = 20
+
+// DescribeCauses returns a sentence for each cause of a slow cluster, with the setting that would
+// help. The first sentence has the most costly cause.
+func (r ComparedRun) DescribeCauses() (sentences []string) {
+	for _, f := range r.Findings {
+		sentences = append(sentences, describeFinding(f)+advice.After("; ", r.adviseOnFinding(f))+".")
+	}
+	if text := r.DescribeBottleneck(); sentences == nil && text != "" && r.Kind == "cluster" {
+		return []string{"The run waited " + text + "."}
+	}
+	return sentences
+}
+
+func describeFinding(f causes.Finding) string {
+	waited := ", and the run waited " + chart.Percent(f.Share) + " of the time for it"
+	comparison := fmt.Sprintf("%s, against %s on the median", chart.Time(f.Seconds), chart.Time(f.PeerSeconds))
+	switch {
+	case f.Resource == causes.WorkerCompute:
+		return fmt.Sprintf("Worker %s computes slowly (a round takes %s worker)%s", f.Machine, comparison, waited)
+	case f.Resource == causes.WorkerLink && f.Machine != "":
+		return fmt.Sprintf("The link of worker %s is slow (a round's transfers take %s worker)%s", f.Machine, comparison, waited)
+	case f.Resource == causes.WorkerLink:
+		return fmt.Sprintf("Each worker's own link is full at about %s%s", FormatRate(f.Rate), waited)
+	case f.Resource == causes.NodeLink:
+		return fmt.Sprintf("The link of node %s is full at %s%s", f.Machine, FormatRate(f.Rate), waited)
+	case f.Resource == causes.AnyLink:
+		return fmt.Sprintf("The network is full at %s (the limit of node %s's link, or of all workers' links together)%s",
+			FormatRate(f.Rate), f.Machine, waited)
+	case f.PeerSeconds > 0:
+		return fmt.Sprintf("The disk of node %s is slow (a write takes %s node)%s", f.Machine, comparison, waited)
+	case f.Machine != "":
+		return fmt.Sprintf("The disk of node %s takes %s for a write%s", f.Machine, chart.Time(f.Seconds), waited)
+	}
+	return fmt.Sprintf("Each node's disk takes about %s for a write%s", chart.Time(f.Seconds), waited)
+}
+
+// nameFinding names what the run waited for, to follow "of the time for".
+func nameFinding(f causes.Finding) string {
+	switch f.Resource {
+	case causes.WorkerCompute:
+		return "the work of " + f.Machine
+	case causes.WorkerLink:
+		return "the link of " + cmp.Or(f.Machine, "each worker")
+	case causes.NodeLink:
+		return "the link of " + f.Machine
+	case causes.NodeDisk:
+		return "the disk of " + cmp.Or(f.Machine, "each node")
+	default:
+		return "the network"
+	}
+}
+
+// adviseOnFinding returns the setting that would help or, if there is none, what to change on the machine.
+func (r ComparedRun) adviseOnFinding(f causes.Finding) string {
+	switch f.Resource {
+	case causes.WorkerCompute:
+		w := r.Workers[slices.IndexFunc(r.Workers, func(w causes.WorkerShare) bool { return w.Name == f.Machine })]
+		return cmp.Or(r.adviceForConfig(func(c config.Config) string { return advice.SpareWorker(c, w.Clients, r.meanLocalSteps(c)) }),
+			"give it fewer clients in the cluster file, or a faster machine")
+	case causes.NodeDisk:
+		return cmp.Or(r.adviceForConfig(advice.WorkMore), "put the node's --dir on a faster disk")
+	default:
+		return cmp.Or(r.adviceForConfig(r.adviseOnTraffic), "only a faster link helps")
+	}
+}
+
+// adviseOnTraffic advises compression in the direction with more bytes. Uncompressed updates come
+// first, because the nodes replicate them.
+func (r ComparedRun) adviseOnTraffic(cfg config.Config) string {
+	if r.BytesDown > 2*r.BytesUp {
+		return cmp.Or(advice.DownloadLess(cfg), advice.WorkMore(cfg))
+	}
+	return cmp.Or(r.adviseOnUploads(cfg), advice.WorkMore(cfg))
+}
+
+// FormatRate formats bits per second, or returns a dash for 0, which means unknown.
+func FormatRate(bitsPerSecond float64) string {
+	if bitsPerSecond == 0 {
+		return missingValueText
+	}
+	units := []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s"}
+	for ; bitsPerSecond >= 1000 && len(units) > 1; units = units[1:] {
+		bitsPerSecond /= 1000
+	}
+	return chart.Number(bitsPerSecond) + " " + units[0]
+}
+
+// WorkerTable returns a header and a row for each worker, those that the run waited for longest
+// first. It returns nil if the record has no workers.
+func (r ComparedRun) WorkerTable() [][]string {
+	if len(r.Workers) == 0 {
+		return nil
+	}
+	workers := slices.SortedStableFunc(slices.Values(r.Workers), func(a, b causes.WorkerShare) int {
+		return cmp.Compare(b.Phases.ClientTime(), a.Phases.ClientTime())
+	})
+	rows := [][]string{{"worker", "clients", "rounds", "compute", "transfers", "up", "down", "waited for"}}
+	for _, w := range workers[:min(len(workers), maxTableWorkers)] {
+		transfers := missingValueText
+		if w.Transfer != nil {
+			transfers = chart.Time(*w.Transfer)
+		}
+		rows = append(rows, []string{
+			w.Name, strconv.Itoa(w.Clients), chart.Count(uint64(w.Rounds)), chart.Time(w.Compute), transfers,
+			FormatRate(w.UpRate), FormatRate(w.DownRate), chart.Percent(w.Phases.ClientTime()),
+		})
+	}
+	return rows
+}
+
+// NodeTable returns a header and a row for each node, or nil without nodes.
+func NodeTable(nodes []record.Node) [][]string {
+	if len(nodes) == 0 {
+		return nil
+	}
+	rows := [][]string{{"node", "disk write", "received", "sent", "peak in", "peak out"}}
+	for _, n := range nodes {
+		row := append([]string{n.Name}, slices.Repeat([]string{missingValueText}, len(rows[0])-1)...)
+		if n.SyncSeconds > 0 {
+			row[1] = chart.Time(n.SyncSeconds)
+		}
+		for i, t := range []record.Traffic{n.In, n.Out} {
+			if t.Peak > 0 {
+				row[2+i], row[4+i] = chart.Size(float64(t.Bytes)), FormatRate(t.Peak)+" for "+chart.Percent(t.AtPeak)
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// Incidents returns the events that an operator should know of: alarms, lost workers, and every
+// election but the first.
+func Incidents(events []record.Event) (all []record.Event) {
+	for i, e := range events {
+		if e.Kind == record.AlarmRaised || e.Kind == record.WorkerLost || e.Kind == record.LeaderElected && i > 0 {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// eventsSection lists the events of a run that had more than its first election.
+func eventsSection(l loadedRun) section {
+	if len(l.Summary.Events) < 2 {
+		return section{}
+	}
+	const maxShownEvents = 50
+	s := section{ID: "events", Title: "Alarms and events", Panels: []panel{{Wide: true}}}
+	events := l.Summary.Events
+	if len(events) > maxShownEvents {
+		s.Note, events = fmt.Sprintf("The last %d events; summary.json has more.", maxShownEvents), events[len(events)-maxShownEvents:]
+	}
+	for _, e := range events {
+		s.Panels[0].Rows = append(s.Panels[0].Rows, labelledValue{chart.Time(e.Time), e.Kind, cmp.Or(e.Text, e.Machine)})
+	}
+	return s
+}
+
+// machinesSection shows the workers and nodes of a cluster.
+func machinesSection(l loadedRun, r ComparedRun) section {
+	workers := panel{
+		Title: "Workers", Wide: true, Grid: newTextTable(r.WorkerTable()),
+		Note: "Times are medians of a round. Rates count the time in which a worker was transferring. " +
+			"The last column is the worker's share of the critical path.",
+	}
+	if len(r.Workers) > maxTableWorkers {
+		workers.Title = fmt.Sprintf("The %d of %d workers that the run waited for longest", maxTableWorkers, len(r.Workers))
+	}
+	return section{ID: "machines", Title: "Machines", Panels: []panel{workers, {
+		Title: "Nodes", Wide: true, Grid: newTextTable(NodeTable(l.Summary.Nodes)),
+		Note: "Traffic is that of the machine's network interface. A link that stays at its peak for much of the time is full.",
+	}}}
+}
+
+// newTextTable returns the table of a header and its rows, or nil without a header.
+func newTextTable(rows [][]string) *htmlTable {
+	if rows == nil {
+		return nil
+	}
+	grid := &htmlTable{Head: rows[0]}
+	for _, row := range rows[1:] {
+		cells := make([]cell, len(row))
+		for i, text := range row {
+			cells[i].Text = text
+		}
+		grid.Rows = append(grid.Rows, cells)
+	}
+	return grid
+}
