@@ -39,6 +39,8 @@ func (s *server) routes() []route {
 	people, machines := append(servers, service.RoleSubmitter), append(sites, service.RoleServer)
 	return []route{
 		{"GET /healthz", false, nil, func(*apiCall) (any, error) { return "up", nil }},
+		{"GET /{$}", false, nil, s.handleOverview},
+		{"GET /page", true, people, s.handleOverviewURL},
 		{"GET /servers", false, nil, s.handleListServers},
 		{"POST /members", true, nil, s.handleJoin},
 		{"GET /members", true, people, s.handleListMembers},

@@ -109,11 +109,18 @@ func (s *server) handlePageURL(c *apiCall) (any, error) {
 // checkAccessToken returns the member that a token was issued to, and whether it is valid for a
 // run.
 func (s *server) checkAccessToken(state *service.State, run, token string, now time.Time) (m service.Member, valid bool) {
-	name, rest, _ := strings.Cut(token, ".")
-	expiry, _, _ := strings.Cut(rest, ".")
-	until, _ := strconv.ParseInt(expiry, 10, 64) //nolint:errcheck // an invalid time counts as expired
+	name, _, _ := strings.Cut(token, ".")
+	until := parseTokenExpiry(token)
 	m, _ = state.Member(name)
 	return m, until >= now.Unix() && subtle.ConstantTimeCompare([]byte(token), []byte(s.makeAccessToken(run, m, until))) == 1
+}
+
+// parseTokenExpiry returns the Unix time until which an access token claims to be valid.
+func parseTokenExpiry(token string) int64 {
+	_, rest, _ := strings.Cut(token, ".")
+	expiry, _, _ := strings.Cut(rest, ".")
+	until, _ := strconv.ParseInt(expiry, 10, 64) //nolint:errcheck // an invalid time counts as expired
+	return until
 }
 
 func (s *server) handlePage(c *apiCall) (any, error) {
