@@ -90,7 +90,16 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 		return err
 	}
 	warn := func(format string, args ...any) { fmt.Fprintf(term.Err, "weir: warning: "+format+"\n", args...) }
-	if !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
+	if nodes := found.Machines.Nodes; nodes.Link > 0 {
+		fmt.Fprintf(term.Out, "all transfers share the links of %s, at %v each\n", words.Count(nodes.Count, "node"), nodes.Link)
+	}
+	for _, w := range found.Machines.Workers {
+		fmt.Fprintf(term.Out, "the clients of %s share its link: %s up, %s down\n", replaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
+	}
+	if found.IsNodeLinkAssumed {
+		warn("the workers' own links may have been the limit instead of the nodes': a run with aggregate.kind=fedasync tells them apart")
+	}
+	if !found.Machines.HasSharedLinks() && !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
 		warn("predictions ignore the size of updates, since those of %s do not show the bandwidth: add a run with another compress.kind",
 			formatSizeRange(found.Up))
 	}

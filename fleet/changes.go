@@ -11,8 +11,8 @@ type Change struct {
 	Machines *Machines
 }
 
-// Changes returns what-if scenarios that each remove one possible bottleneck: slow clients, network
-// delay, the coordinator's log, or outages. Scenarios that change nothing are omitted.
+// Changes returns what-if scenarios that each remove one possible bottleneck: a slow worker, slow
+// clients, network delay, the coordinator's log, or outages. Scenarios that change nothing are omitted.
 func (m *Machines) Changes() []Change {
 	work := make([]float64, len(m.Clients))
 	for i := range work {
@@ -20,6 +20,8 @@ func (m *Machines) Changes() []Change {
 	}
 	median := slices.Sorted(slices.Values(work))[(len(work)-1)/2]
 	slowest := slices.Index(work, slices.Max(work))
+	withoutLinks := m.hypotheticalChange("links without delay", func(_ int, c *Machine) { c.removeLinkDelay() })
+	withoutLinks.Machines.Nodes, withoutLinks.Machines.Workers = NodeLinks{}, nil
 	all := []Change{
 		m.hypotheticalChange(fmt.Sprintf("client %d at median speed", slowest), func(i int, c *Machine) {
 			if i == slowest {
@@ -31,12 +33,7 @@ func (m *Machines) Changes() []Change {
 				c.editRoundTimes(func(t *Times) { t[computeTimeIndex] *= median / work[i] })
 			}
 		}),
-		m.hypotheticalChange("links without delay", func(_ int, c *Machine) {
-			c.Up, c.Down = 0, 0
-			c.editRoundTimes(func(t *Times) {
-				t[delayBeforeIndex], t[requestDelayIndex], t[delayAfterIndex] = t[logDelayIndex], t[logDelayIndex], 0
-			})
-		}),
+		withoutLinks,
 		m.hypotheticalChange("log without delay", func(_ int, c *Machine) {
 			c.editRoundTimes(func(t *Times) {
 				t[delayBeforeIndex], t[requestDelayIndex], t[logDelayIndex] =
@@ -46,7 +43,7 @@ func (m *Machines) Changes() []Change {
 		m.hypotheticalChange("no outages", func(_ int, c *Machine) { c.Outages = nil }),
 	}
 	seen := map[string]bool{m.Digest(): true}
-	return slices.DeleteFunc(all, func(c Change) bool {
+	return slices.DeleteFunc(append(m.workerChanges(), all...), func(c Change) bool {
 		digest := c.Machines.Digest()
 		same := seen[digest]
 		seen[digest] = true
@@ -57,7 +54,7 @@ func (m *Machines) Changes() []Change {
 // hypotheticalChange returns a copy of the machines with edit applied to each. Declared cycle times
 // change by as much as the typical round does.
 func (m *Machines) hypotheticalChange(name string, edit func(i int, c *Machine)) Change {
-	changed := &Machines{Seed: m.Seed, Clients: slices.Clone(m.Clients)}
+	changed := &Machines{Seed: m.Seed, Clients: slices.Clone(m.Clients), Nodes: m.Nodes, Workers: m.Workers}
 	for i := range changed.Clients {
 		c := &changed.Clients[i]
 		c.Rounds = slices.Clone(c.Rounds)

@@ -15,11 +15,15 @@ type Machines struct {
 	// another seed it resamples them.
 	Seed    uint64    `yaml:"seed"`
 	Clients []Machine `yaml:"machines"` // indexed by client
+
+	Nodes   NodeLinks    `yaml:"nodes"`
+	Workers []WorkerLink `yaml:"workers"` // only workers whose link is known
 }
 
 // Machine holds the measured timings of one client's machine and link. A rate of 0 means that
 // transfer time does not depend on size.
 type Machine struct {
+	Worker  string  `yaml:"worker"`  // name of the client's worker; "" if unknown
 	Cycle   float64 `yaml:"cycle"`   // declared cycle time (assignment to arrival) in seconds; 0 if the ledger measures it
 	Samples int     `yaml:"samples"` // samples processed per round, counting repeats; 0 if unknown
 	Up      Rate    `yaml:"up"`      // upload bandwidth
@@ -70,6 +74,9 @@ func (m *Machines) Check() error {
 			f.Key = fmt.Sprintf("machines[%d].%s", i, f.Key)
 			return f
 		}
+	}
+	if f := m.validateLinks(); f != nil {
+		return f
 	}
 	return nil
 }

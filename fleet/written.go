@@ -31,12 +31,25 @@ func (m *Machines) Digest() string {
 }
 
 func (m *Machines) appendHeader(b []byte) []byte {
-	return fmt.Appendf(b, "seed: %d\nmachines:\n", m.Seed)
+	b = fmt.Appendf(b, "seed: %d\n", m.Seed)
+	if m.Nodes != (NodeLinks{}) {
+		b = fmt.Appendf(b, "nodes: {count: %d, link: %v}\n", m.Nodes.Count, m.Nodes.Link)
+	}
+	if len(m.Workers) > 0 {
+		b = append(b, "workers:\n"...)
+	}
+	for _, w := range m.Workers {
+		b = fmt.Appendf(b, "- {name: %+q, up: %v, down: %v}\n", w.Name, w.Up, w.Down)
+	}
+	return append(b, "machines:\n"...)
 }
 
 // appendLine appends the machine as one line of YAML, omitting keys whose value is 0.
 func (m *Machine) appendLine(b []byte) []byte {
 	b = append(b, "- {"...)
+	if m.Worker != "" {
+		b = fmt.Appendf(b, "worker: %+q, ", m.Worker)
+	}
 	if m.Cycle != 0 {
 		b = append(appendNumber(append(b, "cycle: "...), m.Cycle), ", "...)
 	}
@@ -109,7 +122,7 @@ func ParseWritten(text []byte) (*Machines, bool) {
 		return nil, false
 	}
 	seed, err := strconv.ParseUint(string(c.readUntil("\n")), 10, 64)
-	if m.Seed = seed; err != nil || !c.consume("\nmachines:\n") {
+	if m.Seed = seed; err != nil || !c.consume("\n") || !c.parseLinks(m) || !c.consume("machines:\n") {
 		return nil, false
 	}
 	m.Clients = make([]Machine, 0, bytes.Count(c.input, []byte("\n")))
@@ -152,6 +165,37 @@ func (c *parser) readUntil(delimiters string) []byte {
 	return taken
 }
 
+// parseLinks parses the optional keys nodes and workers.
+func (c *parser) parseLinks(m *Machines) bool {
+	parseRate := func(key string, r *Rate) bool { return c.consume(key) && r.UnmarshalText(c.readUntil(",}\n")) == nil }
+	if c.consume("nodes: {count: ") {
+		var err error
+		if m.Nodes.Count, err = strconv.Atoi(string(c.readUntil(",}\n"))); err != nil || !parseRate(", link: ", &m.Nodes.Link) || !c.consume("}\n") {
+			return false
+		}
+	}
+	if !c.consume("workers:\n") {
+		return true
+	}
+	for c.consume("- {name: ") {
+		var w WorkerLink
+		if !c.parseName(&w.Name) || !parseRate(", up: ", &w.Up) || !parseRate(", down: ", &w.Down) || !c.consume("}\n") {
+			return false
+		}
+		m.Workers = append(m.Workers, w)
+	}
+	return len(m.Workers) > 0
+}
+
+// parseName parses a quoted name of printable ASCII characters. Escapes are left to the YAML parser.
+func (c *parser) parseName(name *string) bool {
+	if !c.consume(`"`) {
+		return false
+	}
+	*name = string(c.readUntil("\"\\\n"))
+	return !strings.ContainsFunc(*name, func(r rune) bool { return r < ' ' || r > '~' }) && c.consume(`"`)
+}
+
 // parseMachine parses one client's line. The keys must be in the order that appendLine writes.
 func (c *parser) parseMachine(m *Machine) bool {
 	if !c.consume("- {") {
@@ -167,6 +211,9 @@ func (c *parser) parseMachine(m *Machine) bool {
 		if ok && c.consume(key) {
 			ok = r.UnmarshalText(c.readUntil(",}\n")) == nil && c.consume(", ")
 		}
+	}
+	if c.consume("worker: ") {
+		ok = c.parseName(&m.Worker) && c.consume(", ")
 	}
 	if number("cycle: ", &m.Cycle); m.Cycle != 0 {
 		ok = ok && c.consume(", ")

@@ -58,6 +58,7 @@ func FuzzWritten(f *testing.F) {
 	for _, line := range bytes.SplitAfter(text, []byte("\n"))[2:] {
 		f.Add(append([]byte("seed: 1\nmachines:\n"), line...))
 	}
+	f.Add([]byte(machinesWithLinks))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, ok := ParseWritten(text)
 		if !ok {

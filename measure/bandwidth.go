@@ -24,9 +24,10 @@ func estimateBandwidths(
 ) SizeRange {
 	var all []transferSlope
 	sizes := SizeRange{Least: -1}
-	bound := func(rounds []roundTiming, perByte float64) float64 { // no transfer can be faster than its link
+	// No large transfer can be faster than its link. A small one can, within the burst of a rate limiter.
+	bound := func(rounds []roundTiming, perByte float64) float64 {
 		for _, r := range rounds {
-			if bytes, took := transfer(r); bytes > 0 {
+			if bytes, took := transfer(r); bytes > 0 && 2*bytes >= sizes.Most {
 				perByte = min(perByte, float64(took)/float64(bytes))
 			}
 		}

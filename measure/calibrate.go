@@ -21,6 +21,8 @@ type Calibration struct {
 	Rounds   int   // number of recorded rounds that the estimate is based on
 	Unseen   []int // clients that finished no round; their machines are guessed
 	Up, Down SizeRange
+	// IsNodeLinkAssumed means that the record fits full links of the workers as well as Machines.Nodes.
+	IsNodeLinkAssumed bool
 }
 
 // SizeRange are the smallest and the largest size of a transfer in bytes.
@@ -34,6 +36,7 @@ type roundTiming struct {
 	raftDelayNanos                                  int64 // the part of preComputeNanos that the assignment spent in the raft log
 	assignedAtNanos, arrivedAtNanos                 int64 // nanoseconds since the run began
 	samples, bytesDown, bytesUp                     int
+	crossedFullLink                                 bool
 }
 
 // clientHistory holds a client's completed rounds, in order, and its estimated bandwidths.
@@ -42,12 +45,14 @@ type clientHistory struct {
 	unfinishedRoundNumber    uint64  // the round in progress when the last run ended; 0 if none
 	unfinishedRoundSeconds   float64 // how long that round had been running by then
 	downlinkRate, uplinkRate fleet.Rate
+	worker                   string // in the newest round
 }
 
 // Calibrate estimates the clients' machines from runs that all used the same machines.
 func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 	first := runs[0]
 	histories := make([]clientHistory, first.Summary.Clients)
+	c := &Calibration{Machines: &fleet.Machines{Seed: first.Summary.Seed, Clients: make([]fleet.Machine, len(histories))}}
 	for _, run := range runs {
 		if n := run.Summary.Clients; n != len(histories) {
 			return nil, fmt.Errorf("%s has %d clients, but %s has %d: all runs must use the same machines", first.Dir,
@@ -61,11 +66,12 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 			return nil, fmt.Errorf("%s: slow rounds were cancelled and cannot be timed: use a run without staleness.cutoff",
 				run.Dir)
 		}
-		if err := addRunRounds(histories, run); err != nil {
+		links := findFullLinks(run)
+		c.addLinks(links)
+		if err := addRunRounds(histories, run, links); err != nil {
 			return nil, err
 		}
 	}
-	c := &Calibration{Machines: &fleet.Machines{Seed: first.Summary.Seed, Clients: make([]fleet.Machine, len(histories))}}
 	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.preComputeNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.downlinkRate })
 	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.postComputeNanos },
@@ -76,12 +82,14 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 			c.Unseen = append(c.Unseen, i)
 			continue
 		}
+		histories[i].removeSharedLinkTime(c.Machines)
 		c.Machines.Clients[i] = histories[i].buildTimingModel()
 	}
 	if c.Rounds == 0 {
 		return nil, fmt.Errorf("%s: no client has finished a round", first.Dir)
 	}
 	c.imputeMissingMachines(runs)
+	c.dropUnusedLinks()
 	for i, cycle := range first.Summary.Cycles {
 		c.Machines.Clients[i].Cycle = cycle
 	}
@@ -89,7 +97,7 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 }
 
 // addRunRounds adds the rounds of a run to the histories of its clients.
-func addRunRounds(histories []clientHistory, run *record.Loaded) error {
+func addRunRounds(histories []clientHistory, run *record.Loaded, links fullLinks) error {
 	byClient := make([][]roundTiming, len(histories))
 	maxPerClient := max(1, maxCalibrationRounds/len(histories))
 	var versionTimes []float64 // commit time of each version, in seconds
@@ -104,8 +112,10 @@ func addRunRounds(histories []clientHistory, run *record.Loaded) error {
 		if u.Verdict == "duplicate" || u.Client >= len(byClient) || len(byClient[u.Client]) == maxPerClient {
 			return
 		}
+		histories[u.Client].worker = cmp.Or(u.Worker, histories[u.Client].worker)
 		byClient[u.Client] = append(byClient[u.Client], roundTiming{
-			roundNumber: u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
+			crossedFullLink: links.limitsWorker(u.Worker),
+			roundNumber:     u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
 			preComputeNanos: nanosBetween(u.Assigned, u.Started), computeNanos: max(1, nanosBetween(u.Started, u.Finished)),
 			postComputeNanos: nanosBetween(u.Finished, u.Arrived),
 			baseChoiceNanos:  estimateBaseModelDelay(&u, versionTimes), raftDelayNanos: raftLogNanos(&u),
@@ -177,7 +187,7 @@ func (h *clientHistory) buildTimingModel() fleet.Machine {
 		samples[i] = r.samples
 	}
 	slices.Sort(samples)
-	m := fleet.Machine{Samples: samples[len(samples)/2], Up: h.uplinkRate, Down: h.downlinkRate}
+	m := fleet.Machine{Worker: h.worker, Samples: samples[len(samples)/2], Up: h.uplinkRate, Down: h.downlinkRate}
 	last := h.rounds[len(h.rounds)-1].roundNumber
 	if h.unfinishedRoundNumber > last {
 		last, m.Unfinished = h.unfinishedRoundNumber-1, h.unfinishedRoundSeconds

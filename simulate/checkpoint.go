@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/aggregate"
 	"weir/client"
 	"weir/compress"
 	"weir/config"
@@ -434,7 +435,8 @@ func (r *run[T]) restoreFlights(c *checkpoint[T]) error {
 		}
 		f.feedbackMemory = r.feedbackMemories.Take(s.Client)
 		r.flights[s.Client] = f
-		if !s.Done && s.Finished > 0 && s.Drops >= s.Finished && r.replica.Problem.Dim > 0 {
+		hasBase := s.Finished > 0 && s.Finished != aggregate.Never // otherwise its download queues the training
+		if !s.Done && hasBase && s.Drops >= s.Finished && r.replica.Problem.Dim > 0 {
 			r.pool.submit(f)
 		}
 	}

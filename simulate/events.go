@@ -11,6 +11,7 @@ const (
 	eventModelRequested        // the coordinator sends a client the newest version
 	eventRoundAwaited          // the ledger asks a pipelined client for its next round
 	eventExhausted             // a client was assigned a round beyond its last
+	eventTransferDone          // a transfer over shared links ends
 )
 
 type event struct {

@@ -26,7 +26,7 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 	r.flights[a.Client], f.Density = f, a.Choice.Density
 	r.clearFeedbackIfMemoryReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
-	if after := r.fleet.Ask(a.Client, a.Seq); after > 0 {
+	if after := r.fleet.Ask(a.Client, a.Seq) + r.replicationDelay(); after > 0 {
 		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)
 		if f.dropoutTime < at {
 			at, kind = f.dropoutTime, eventDropout
@@ -44,9 +44,18 @@ func (r *run[T]) sendModel(f *flight[T]) {
 	f.Base, f.Direction = model.Hold(model.Newest()), r.modelDirection
 	model.Release(last)
 	f.Round.Version = f.Base.Number
+	if r.network != nil {
+		r.awaitSharedDownload(f)
+		return
+	}
 	f.downloadedBytes = r.recordDownload(f.client, f.Base.Number)
 	r.replica.Journal.Downloaded(f.downloadedBytes)
-	f.startTime = r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes))
+	r.startTraining(f, r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes)))
+}
+
+// startTraining schedules the training of a round whose base arrives at the given time.
+func (r *run[T]) startTraining(f *flight[T], baseArrivalTime int64) {
+	f.startTime = baseArrivalTime
 	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
 		f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
 	}

@@ -34,7 +34,8 @@ type run[T vec.Float] struct {
 	opt                Options
 	problem            problem.Problem[T]
 	fleet              *fleet.Fleet
-	expectedCycleTimes []int64 // expected cycle time per client, assuming uncompressed transfers
+	network            *fleet.Network // nil without shared links
+	expectedCycleTimes []int64        // expected cycle time per client, assuming uncompressed transfers
 	codec              *compress.Codec[T]
 	roundRules         client.Rules
 	isOrdinaryClient   func(client uint32) bool // problem.Description.Ordinary
@@ -153,6 +154,9 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
 	r.roster.KeepsOversized = true
+	if r.network = r.fleet.NewNetwork(cfg.Clients.Machines); r.network != nil && cfg.Local.Pipeline > 0 {
+		return nil, cfg.Fault("local.pipeline", "cannot be simulated on the shared links (nodes, workers) of clients.file: set it to 0")
+	}
 	if cfg.Selection.Directed() {
 		r.previousParams = slices.Clone(m.Model.Newest().X)
 	}
@@ -339,6 +343,9 @@ func (r *run[T]) handleEvent(e event) error {
 	case eventModelRequested:
 		r.sendModel(r.flights[e.Client])
 		return nil
+	case eventTransferDone:
+		r.finishTransfer()
+		return nil
 	case eventDownloadDone:
 		r.finishDownload(e.Client)
 		return nil
@@ -354,11 +361,11 @@ func (r *run[T]) handleEvent(e event) error {
 		if err := r.collectResult(f); err != nil {
 			return err
 		}
-		at, kind := r.fleet.Through(f.client, r.now, r.now+r.fleet.Up(f.client, f.seq, f.update.Size())), uint8(eventUpdateArrived)
-		if f.dropoutTime < at {
-			at, kind = f.dropoutTime, eventDropout
+		if r.network != nil {
+			r.startTransfer(fleet.Flow{Client: f.client, IsUpload: true, Bits: 8 * float64(f.update.Size())})
+		} else {
+			r.scheduleArrival(f, f.update.Size())
 		}
-		r.events.push(event{at, kind, e.Client})
 		return nil
 	default:
 		if r.pipelines != nil {
@@ -369,6 +376,15 @@ func (r *run[T]) handleEvent(e event) error {
 		}
 		return r.handleArrival(r.flights[e.Client])
 	}
+}
+
+// scheduleArrival schedules the end of an upload that has the given bytes left, or an earlier dropout.
+func (r *run[T]) scheduleArrival(f *flight[T], bytes int) {
+	at, kind := r.fleet.Through(f.client, r.now, r.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
+	if f.dropoutTime < at {
+		at, kind = max(r.now, f.dropoutTime), eventDropout
+	}
+	r.events.push(event{at, kind, f.client})
 }
 
 // collectResult waits for a round's training and validates the result. A failed round has no update.
@@ -493,6 +509,9 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 			return err
 		}
 	}
+	if r.network != nil {
+		r.replicateUpdates(d)
+	}
 	c := d.Commit
 	if c != nil {
 		n := len(r.counters.Published)
@@ -544,7 +563,11 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 // cancelRound cancels a client's round and rolls the client's state back to before the round.
 func (r *run[T]) cancelRound(client uint32) {
 	f := r.flights[client]
-	r.events.remove(slices.IndexFunc(r.events, func(e event) bool { return e.Client == client })) // a client has at most one event
+	if i := slices.IndexFunc(r.events, func(e event) bool { return e.Client == client }); i >= 0 { // a client has at most one event
+		r.events.remove(i)
+	} else {
+		r.cancelTransfer(client)
+	}
 	r.pool.cancelFlight(f)
 	if f.rollbackMemory != nil {
 		f.feedbackMemory = f.rollbackMemory
