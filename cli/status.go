@@ -322,13 +322,20 @@ func nodeRows(s web.Status) [][]string {
 }
 
 func workerRows(s web.Status) [][]string {
-	rows := [][]string{{"WORKER", "PROCESS", "JOINED", "CLIENTS", "ROUNDS", "COMPUTE", "TRANSFERS", "THROUGHPUT"}}
+	rows := [][]string{{"WORKER", "PROCESS", "JOINED", "CLIENTS"}}
+	hasRounds := slices.ContainsFunc(s.Workers, func(w web.WorkerStatus) bool { return w.Totals.Rounds > 0 })
+	if hasRounds {
+		rows[0] = append(rows[0], "ROUNDS", "COMPUTE", "TRANSFERS", "THROUGHPUT")
+	}
 	for _, w := range s.Workers {
 		row := []string{w.ID, w.Process, console.FormatSeconds(w.Joined) + " ago", config.NewClientIDs(w.Clients).String()}
 		if w.Gone {
 			row[2], row[3] = "gone", "-"
 		}
-		rows = append(rows, append(row, toPlainText(w.FormatRounds())...))
+		if hasRounds {
+			row = append(row, toPlainText(w.FormatRounds())...)
+		}
+		rows = append(rows, row)
 	}
 	return rows
 }
