@@ -97,7 +97,7 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 		fmt.Fprintf(term.Out, "the clients of %s share its link: %s up, %s down\n", replaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
 	}
 	if found.IsNodeLinkAssumed {
-		warn("the workers' own links may have been the limit instead of the nodes': a run with aggregate.kind=fedasync tells them apart")
+		warn("the workers' own links may have been the limit instead of the nodes': a run with aggregate.kind=fedasync may tell them apart")
 	}
 	if !found.Machines.HasSharedLinks() && !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
 		warn("predictions ignore the size of updates, since those of %s do not show the bandwidth: add a run with another compress.kind",

@@ -35,8 +35,8 @@ func TestRecordKnowsMachinesAndEvents(t *testing.T) {
 			t.Fatalf("no updates: %v", err)
 		}
 		for _, u := range run.Updates {
-			if !slices.Contains(hosted[u.Worker], uint32(u.Client)) {
-				t.Fatalf("round %d of client %d has the worker %q", u.Seq, u.Client, u.Worker)
+			if !slices.Contains(hosted[run.Summary.WorkerName(u.Worker)], uint32(u.Client)) {
+				t.Fatalf("round %d of client %d has the worker %d", u.Seq, u.Client, u.Worker)
 			}
 		}
 		var got []string

@@ -112,9 +112,9 @@ func addRunRounds(histories []clientHistory, run *record.Loaded, links fullLinks
 		if u.Verdict == "duplicate" || u.Client >= len(byClient) || len(byClient[u.Client]) == maxPerClient {
 			return
 		}
-		histories[u.Client].worker = cmp.Or(u.Worker, histories[u.Client].worker)
+		histories[u.Client].worker = cmp.Or(run.Summary.WorkerName(u.Worker), histories[u.Client].worker)
 		byClient[u.Client] = append(byClient[u.Client], roundTiming{
-			crossedFullLink: links.limitsWorker(u.Worker),
+			crossedFullLink: links.limitsWorker(run.Summary.WorkerName(u.Worker)),
 			roundNumber:     u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
 			preComputeNanos: nanosBetween(u.Assigned, u.Started), computeNanos: max(1, nanosBetween(u.Started, u.Finished)),
 			postComputeNanos: nanosBetween(u.Finished, u.Arrived),

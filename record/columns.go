@@ -83,7 +83,7 @@ func appendRow[R any](b []byte, columns []column, row *R) []byte {
 // parseCell stores cell in the column's field of row. For an invalid cell it returns what was
 // expected, such as "a number".
 func (c *column) parseCell(row reflect.Value, cell string) (want string) {
-	if cell == "" && !c.omitNaN && canBeWithheld(c.name) {
+	if cell == "" && !c.omitNaN && (c.isOptional || canBeWithheld(c.name)) {
 		c.fieldValue(row).SetZero()
 		return ""
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -215,7 +216,7 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 		metrics = *u.Reported
 	}
 	var added []string
-	if u.Worker != "" && !slices.Contains(t.columns, workerColumn) {
+	if u.Worker != 0 && !slices.Contains(t.columns, workerColumn) {
 		added = append(added, workerColumn)
 	}
 	for _, m := range metrics {
@@ -231,9 +232,9 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 	line := appendRow(t.lineBuf[:0], r.updateColumns[:t.numFixedColumns], u)
 	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
-		if name == workerColumn {
-			line = appendCSVCell(line, u.Worker)
-		} else if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {
+		if name == workerColumn && u.Worker != 0 {
+			line = strconv.AppendInt(line, int64(u.Worker), 10)
+		} else if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has && name != workerColumn {
 			line = appendFloat(line, v)
 		}
 	}

@@ -1,8 +1,17 @@
 package record
 
-// workerColumn is the column of updates.csv with each update's worker. It is added when the first
-// update with a worker arrives, so simulations and the runs of earlier releases do not have it.
+// workerColumn is the column of updates.csv with the number of each update's worker. It is added when
+// the first such update arrives, so simulations and the runs of earlier releases do not have it. It
+// holds no names, because the Python packages of earlier releases parse unknown columns as numbers.
 const workerColumn = "worker"
+
+// WorkerName returns the name of the worker with a number, or "" if the summary has no such worker.
+func (s *Summary) WorkerName(number int) string {
+	if number < 1 || number > len(s.Workers) {
+		return ""
+	}
+	return s.Workers[number-1].Name
+}
 
 // Worker holds the totals of the rounds that one worker of a cluster has sent.
 type Worker struct {

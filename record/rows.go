@@ -73,7 +73,7 @@ type UpdateRow struct {
 	Components  [5]float64 `csv:"score_value score_diversity score_fairness score_staleness score_speed,omitnan"`
 	Density     float64    `csv:"density"`             // fraction of the update that the client was told to send; 0 means the configured one
 	LogSeconds  float64    `csv:"log_seconds,omitnan"` // time the assignment spent in the raft log; 0 in a simulation
-	Worker      string     `csv:"worker,optional"`     // the worker that hosted the client; "" if the record does not say
+	Worker      int        `csv:"worker,optional"`     // 1 + the index of the client's worker in Summary.Workers; 0 if unknown
 
 	// Reported holds the metrics that the trainer reported for the round, one column each, or nil.
 	// It is a pointer so that rows stay comparable. Reading a run folder does not fill it in.
@@ -120,7 +120,7 @@ type Summary struct {
 	XStarDistance  *float64           `json:"x_star_distance,omitempty"`
 	Extra          map[string]float64 `json:"extra,omitempty"`
 	Clocks         []Clock            `json:"clocks,omitempty"`  // wall clocks of a cluster's machines, sorted by name and time
-	Workers        []Worker           `json:"workers,omitempty"` // a cluster's workers, sorted by name
+	Workers        []Worker           `json:"workers,omitempty"` // a cluster's workers; see UpdateRow.Worker
 	Nodes          []Node             `json:"nodes,omitempty"`   // a cluster's nodes, sorted by name
 	Events         []Event            `json:"events,omitempty"`  // in chronological order
 	Build          string             `json:"build,omitempty"`   // version of the weir binary that wrote the record

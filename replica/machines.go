@@ -80,11 +80,11 @@ func (m *Machines) placeClients(worker string, clients []uint32, numClients int)
 	}
 }
 
-// addRound adds a round to the totals of its client's worker, and returns the worker's name, or ""
+// addRound adds a round to the totals of its client's worker, and returns the worker's number, or 0
 // if the worker is unknown.
-func (m *Machines) addRound(client uint32, at Times, report *protocol.Report, bytesUp int, hasTimedTransfers bool) string {
+func (m *Machines) addRound(client uint32, at Times, report *protocol.Report, bytesUp int, hasTimedTransfers bool) int {
 	if int(client) >= len(m.HostByClient) || m.HostByClient[client] == 0 {
-		return ""
+		return 0
 	}
 	w := &m.Workers[m.HostByClient[client]-1]
 	w.Rounds++
@@ -94,12 +94,11 @@ func (m *Machines) addRound(client uint32, at Times, report *protocol.Report, by
 	}
 	w.BytesUp += uint64(bytesUp)
 	w.BytesDown += uint64(report.Downloaded)
-	return w.Name
+	return int(m.HostByClient[client])
 }
 
-// addToSummary copies the machines into a summary, sorted by name.
+// addToSummary copies the machines into a summary.
 func (m *Machines) addToSummary(s *record.Summary) {
 	s.Workers, s.Nodes, s.Events = slices.Clone(m.Workers), slices.Clone(m.Nodes), slices.Clone(m.Events)
-	slices.SortFunc(s.Workers, func(a, b record.Worker) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Nodes, func(a, b record.Node) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -2,7 +2,6 @@ package report
 
 import (
 	"bytes"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,12 +15,12 @@ import (
 func TestThePageBeginsWithCauseAndMachines(t *testing.T) {
 	l, err := record.Open(sample{policy: "fedavg", versions: 40}.folder(t))
 	must(t, err)
-	l.Summary.Kind = "cluster"
+	l.Summary.Kind, l.Summary.Workers = "cluster", []record.Worker{{Name: "w0"}, {Name: "w1"}, {Name: "w2"}}
 	l.Summary.Events = []record.Event{{Kind: record.LeaderElected, Machine: "node-1"}, {Time: 3, Kind: record.WorkerLost, Machine: "w2"}}
 	for i := range l.Updates {
 		u := &l.Updates[i]
-		u.Worker, u.Samples, u.Started, u.Finished = fmt.Sprint("w", u.Client%3), 1, u.Assigned, u.Assigned+1
-		if u.Worker == "w1" {
+		u.Worker, u.Samples, u.Started, u.Finished = 1+u.Client%3, 1, u.Assigned, u.Assigned+1
+		if u.Worker == 2 {
 			u.Finished += 9
 		}
 		u.Arrived = u.Finished

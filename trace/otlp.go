@@ -73,6 +73,7 @@ type spanExporter struct {
 	url               string
 	runName           string // part of every trace and span ID
 	startTime         time.Time
+	summary           *record.Summary
 	versionStartTimes map[uint64]int64 // start of the earliest round of each version, in nanoseconds
 	batch             []byte           // encoded spans that have not been sent yet
 	sentSpans         int              // number of spans sent successfully
@@ -96,7 +97,7 @@ func Send(ctx context.Context, endpoint string, run *record.Loaded) (spans int, 
 	}
 	s := &spanExporter{
 		ctx: ctx, url: to.JoinPath("v1", "traces").String(), runName: run.Summary.Name, startTime: start,
-		versionStartTimes: map[uint64]int64{},
+		versionStartTimes: map[uint64]int64{}, summary: &run.Summary,
 	}
 	if err := record.EachUpdate(run, s.addRound); err != nil {
 		return 0, err
@@ -143,8 +144,8 @@ func (s *spanExporter) addRound(r roundRow) {
 	}
 	s.addSpan(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3], func(b []byte) []byte {
 		b = appendAttribute(b, "weir.client", r.Client)
-		if r.Worker != "" {
-			b = appendBytes(b, fieldSpanAttribute, encodeKeyValue("weir.worker", r.Worker))
+		if worker := s.summary.WorkerName(r.Worker); worker != "" {
+			b = appendBytes(b, fieldSpanAttribute, encodeKeyValue("weir.worker", worker))
 		}
 		b = appendAttribute(b, "weir.round", int(r.Seq))
 		b = appendAttribute(b, "weir.staleness", r.Staleness)

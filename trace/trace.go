@@ -35,7 +35,7 @@ type roundRow struct {
 	Steps     float64 `csv:"steps,omitnan"`    // NaN if withheld
 	BytesUp   float64 `csv:"bytes_up,omitnan"` // NaN if withheld
 	BytesDown int     `csv:"bytes_down"`
-	Worker    string  `csv:"worker,optional"`
+	Worker    int     `csv:"worker,optional"`
 }
 
 // perfettoWriter writes one run as a Perfetto trace. It needs 16 bytes of memory per update, and a
@@ -43,6 +43,7 @@ type roundRow struct {
 type perfettoWriter struct {
 	perfettoEncoder
 	workers          []config.Worker
+	summary          *record.Summary
 	numTracks        uint64            // number of tracks declared, which is also the last track ID
 	workerTracks     map[string]uint64 // track ID by worker name
 	metricTracks     map[string]uint64 // track ID by metric name
@@ -75,7 +76,7 @@ type clientTrack struct {
 // which may be nil, gives the workers that the record does not name.
 func Write(out io.Writer, run *record.Loaded, workers []config.Worker) error {
 	w := &perfettoWriter{
-		perfettoEncoder: perfettoEncoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers,
+		perfettoEncoder: perfettoEncoder{out: bufio.NewWriterSize(out, 1<<16)}, workers: workers, summary: &run.Summary,
 		workerTracks: map[string]uint64{}, metricTracks: map[string]uint64{}, clientTracks: map[hostedClient][]clientTrack{},
 	}
 	coordinator := w.declareTrack(0, 0, "coordinator", false)
@@ -218,8 +219,8 @@ func (w *perfettoWriter) reserveClientTrack(client hostedClient, from, until int
 
 // findWorker returns the name of a round's worker, or a shared name if the worker is unknown.
 func (w *perfettoWriter) findWorker(r roundRow) string {
-	if r.Worker != "" {
-		return r.Worker
+	if name := w.summary.WorkerName(r.Worker); name != "" {
+		return name
 	}
 	for _, worker := range w.workers {
 		if worker.Clients.Has(uint32(r.Client)) {

@@ -69,12 +69,13 @@ type Analysis struct {
 	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline, local.overlap)
 	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 	nodes               []record.Node
+	nameWorker          func(number int) string
 }
 
 // Analyse prepares a loaded run for analysis.
 func Analyse(l *record.Loaded) *Analysis {
 	r := &Analysis{committedVersions: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
-	r.pipelined, r.nodes = l.TrainsDuringTransfers(), l.Summary.Nodes
+	r.pipelined, r.nodes, r.nameWorker = l.TrainsDuringTransfers(), l.Summary.Nodes, l.Summary.WorkerName
 	if n := len(r.committedVersions); n > 0 && len(r.updates) == record.KeptUpdates {
 		r.committedVersions = r.committedVersions[:n-1]
 	}

@@ -2,7 +2,6 @@ package causes
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"weir/record"
@@ -35,18 +34,15 @@ type Finding struct {
 
 // Thresholds of the diagnosis: docs/record.md#causes.
 const (
-	minComputeRatio      = 2    // a slow worker's compute time, divided by the median worker's
-	minTransferRatio     = 3    // the same for transfers, which vary more
-	minDiskRatio         = 3    // the same for a node's writes
-	minExcessPerRound    = 0.5  // a slow worker's extra time, as a fraction of the median worker's round
-	minExcessSeconds     = 0.05 // smaller differences are within the noise of an operating system's scheduler
-	minRoundsPerWorker   = 3
-	minNetworkShare      = 0.5 // of the critical path, for a link that all workers wait for
-	minDiskShare         = 0.3 // of the critical path
-	minPlateauShare      = 0.5 // time for which a full link is at its peak, summed over both directions
-	maxWritesPerCommit   = 4   // an entry waits for the previous write and its own, on the leader and on a follower
-	maxReportedFindings  = 5
-	minTransfersForModel = 12
+	minComputeRatio     = 2    // a slow worker's compute time, divided by the median worker's
+	minTransferRatio    = 3    // the same for transfers, which vary more
+	minDiskRatio        = 3    // the same for a node's writes
+	minExcessPerRound   = 0.5  // a slow worker's extra time, as a fraction of the median worker's round
+	minExcessSeconds    = 0.05 // smaller differences are within the noise of an operating system's scheduler
+	minRoundsPerWorker  = 3
+	minDiskShare        = 0.3 // of the critical path
+	maxWritesPerCommit  = 4   // an entry waits for the previous write and its own, on the leader and on a follower
+	maxReportedFindings = 5
 )
 
 // Diagnose returns a cluster's workers, sorted by name, and the machines that slow its run down, the
@@ -74,8 +70,10 @@ func (r *Analysis) findSlowMachines(workers []WorkerShare, shares *Shares) []Fin
 		slowLinks = findSlowWorkers(workers, WorkerLink, false)
 	}
 	disk, diskSeconds := r.findSlowDisk(rounds, shares)
-	all = append(all, disk...)
 	link := r.findFullLink(rounds, workers, shares, diskSeconds)
+	if len(link) == 0 || maxWritesPerCommit*diskSeconds >= quantileOf(rounds, logSeconds, 0.5) {
+		all = append(all, disk...)
+	}
 	if len(link) > 0 && (link[0].Resource == NodeLink || len(slowLinks) == 0) {
 		all = append(all, link...) // a full link is shared unevenly, so a slow worker's link proves nothing
 	} else {
@@ -146,8 +144,9 @@ func (w *WorkerShare) limitingRate() float64 {
 	return w.DownRate
 }
 
-// findSlowDisk returns a finding if the run waits for the raft log, and writes explain that wait.
-// It also returns the duration of the write that a commit needs: the leader's, or a majority's.
+// findSlowDisk returns a finding if the run waits for the raft log, and writes explain at least half
+// of that wait. It also returns the duration of the write that a commit needs: the leader's, or a
+// majority's.
 func (r *Analysis) findSlowDisk(rounds []*record.UpdateRow, shares *Shares) (found []Finding, seconds float64) {
 	if len(r.nodes) == 0 {
 		return nil, 0
@@ -160,7 +159,7 @@ func (r *Analysis) findSlowDisk(rounds []*record.UpdateRow, shares *Shares) (fou
 		}
 	}
 	seconds = limiting.SyncSeconds
-	if shares.Phases[Log] < minDiskShare || maxWritesPerCommit*seconds < quantileOf(rounds, logSeconds, 0.5) {
+	if shares.Phases[Log] < minDiskShare || maxWritesPerCommit*seconds < quantileOf(rounds, logSeconds, 0.5)/2 {
 		return nil, seconds
 	}
 	f := Finding{Resource: NodeDisk, Share: shares.Phases[Log], Seconds: seconds}
@@ -170,120 +169,4 @@ func (r *Analysis) findSlowDisk(rounds []*record.UpdateRow, shares *Shares) (fou
 		f.Machine, f.PeerSeconds = limiting.Name, median
 	}
 	return []Finding{f}, seconds
-}
-
-// findFullLink returns a finding if the run waits for the network and a node's traffic has a
-// plateau. The plateau may be the capacity of the node's link, or the sum of the workers' links.
-func (r *Analysis) findFullLink(rounds []*record.UpdateRow, workers []WorkerShare, shares *Shares, diskSeconds float64) []Finding {
-	if len(r.nodes) == 0 {
-		return nil
-	}
-	peak := func(n record.Node) float64 { return max(n.In.Peak, n.Out.Peak) }
-	plateau := func(n record.Node) (share float64) {
-		for _, t := range []record.Traffic{n.In, n.Out} {
-			if t.Peak >= peak(n)/4 { // less is the acknowledgements of the other direction
-				share += t.AtPeak
-			}
-		}
-		return share
-	}
-	busiest := slices.MaxFunc(r.nodes, func(a, b record.Node) int {
-		return cmp.Compare(max(a.In.Bytes, a.Out.Bytes), max(b.In.Bytes, b.Out.Bytes))
-	})
-	log := quantileOf(rounds, logSeconds, 0.5)
-	replication := max(0, log-maxWritesPerCommit*diskSeconds)
-	share := shares.Phases[Download] + shares.Phases[Upload]
-	if len(r.nodes) > 1 && replication > 0 {
-		share += shares.Phases[Log]
-	}
-	bits := 8 * quantileOf(rounds, func(u *record.UpdateRow) float64 { return float64(max(u.BytesUp, u.BytesDown)) }, 0.5)
-	if share < minNetworkShare || plateau(busiest) < minPlateauShare || bits < minBitsPerTransfer {
-		return nil
-	}
-	f := Finding{Resource: AnyLink, Machine: busiest.Name, Share: share, Rate: peak(busiest)}
-	// Replication crosses no worker's link, so only a node's link can hold it to the plateau's rate.
-	switch sharing := compareSharingModels(rounds, shares); {
-	case len(r.nodes) > 1 && replication >= bits/f.Rate/2, sharing > 0:
-		f.Resource = NodeLink
-	case sharing < 0:
-		rates := make([]float64, len(workers))
-		for i := range workers {
-			rates[i] = workers[i].limitingRate()
-		}
-		f.Resource, f.Machine, f.Rate = WorkerLink, "", quantile(rates, 0.5)
-	}
-	return []Finding{f}
-}
-
-// minBitsPerTransfer is TCP's initial window. Smaller transfers take one round trip at any bandwidth.
-const minBitsPerTransfer = 10 * 1460 * 8
-
-// compareSharingModels returns 1 if the workers' transfers share one link, -1 if each has its own,
-// and 0 if the record cannot tell. On a private link a transfer's rate is constant. On a shared link
-// its rate, times the number of workers that transfer meanwhile, is constant. A model wins if its
-// constant has less than half of the other's spread.
-func compareSharingModels(rounds []*record.UpdateRow, shares *Shares) int {
-	phase := Upload
-	if shares.Phases[Download] > shares.Phases[Upload] {
-		phase = Download
-	}
-	byWorker := map[string][]*record.UpdateRow{}
-	for _, u := range rounds {
-		byWorker[u.Worker] = append(byWorker[u.Worker], u)
-	}
-	var bursts []transfer
-	for _, own := range byWorker {
-		bursts = append(bursts, mergeOverlapping(listTransfers(own, phase))...)
-	}
-	if len(bursts) < minTransfersForModel {
-		return 0
-	}
-	busy := integrateConcurrency(bursts)
-	var private, shared []float64
-	for _, t := range bursts {
-		seconds := t.to - t.from
-		private = append(private, math.Log(t.bits/seconds))
-		shared = append(shared, math.Log(t.bits/seconds*(busy[t.to]-busy[t.from])/seconds))
-	}
-	const minSpread = 0.05 // of a logarithm; rates that differ by less are equal
-	spread := func(v []float64) float64 { return max(minSpread, quantile(v, 0.9)-quantile(v, 0.1)) }
-	switch {
-	case 2*spread(shared) < spread(private):
-		return 1
-	case 2*spread(private) < spread(shared):
-		return -1
-	}
-	return 0
-}
-
-// mergeOverlapping joins transfers that overlap. They must be in the order of their starts.
-func mergeOverlapping(all []transfer) (merged []transfer) {
-	for _, t := range all {
-		if last := len(merged) - 1; last >= 0 && t.from < merged[last].to {
-			merged[last].to, merged[last].bits = max(merged[last].to, t.to), merged[last].bits+t.bits
-		} else {
-			merged = append(merged, t)
-		}
-	}
-	return merged
-}
-
-// integrateConcurrency maps each start and end of a transfer to the integral, up to that time, of
-// the number of transfers in progress.
-func integrateConcurrency(all []transfer) map[float64]float64 {
-	changes := map[float64]float64{}
-	var times []float64
-	for _, t := range all {
-		changes[t.from]++
-		changes[t.to]--
-		times = append(times, t.from, t.to)
-	}
-	slices.Sort(times)
-	integral := map[float64]float64{}
-	var active, sum, last float64
-	for _, at := range slices.Compact(times) {
-		sum += active * (at - last)
-		integral[at], active, last = sum, active+changes[at], at
-	}
-	return integral
 }

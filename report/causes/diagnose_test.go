@@ -18,6 +18,7 @@ type plantedRound struct {
 // transfer has 200 kB. edit changes a healthy round.
 func diagnoseRounds(nodes []record.Node, edit func(client, round int, r *plantedRound)) (found []string) {
 	l := &record.Loaded{Commits: []record.VersionRow{{}}, Summary: record.Summary{Nodes: nodes}}
+	l.Summary.Workers = []record.Worker{{Name: "w0"}, {Name: "w1"}, {Name: "w2"}, {Name: "w3"}}
 	for round := range 12 {
 		now := l.Commits[round].Time
 		var rows []record.UpdateRow
@@ -26,7 +27,7 @@ func diagnoseRounds(nodes []record.Node, edit func(client, round int, r *planted
 			edit(client, round, &r)
 			started := now + r.log + r.download
 			rows = append(rows, record.UpdateRow{
-				Client: client, Worker: fmt.Sprint("w", client/2), Base: uint64(round), Version: uint64(round + 1), Verdict: "admitted",
+				Client: client, Worker: 1 + client/2, Base: uint64(round), Version: uint64(round + 1), Verdict: "admitted",
 				Assigned: now, Started: started, Finished: started + r.compute, Arrived: started + r.compute + r.upload,
 				LogSeconds: r.log, Samples: r.samples, BytesUp: 200_000, BytesDown: 200_000,
 			})
@@ -75,6 +76,7 @@ func TestDiagnosisNamesMachineAndResource(t *testing.T) {
 		{"distant nodes", healthy, onClients(0, 7, func(r *plantedRound) { r.log = 0.6 }), nil},
 		{"slow replication", plateau, onClients(0, 7, func(r *plantedRound) { r.log, r.upload = 0.4, 1.6 }), []string{"node link:b"}},
 		{"transfers in lockstep", plateau, onClients(0, 7, func(r *plantedRound) { r.upload = 1.6 }), []string{"link:b"}},
+		{"every worker at its ceiling", healthy, onClients(0, 7, func(r *plantedRound) { r.upload = 1.6 }), []string{"worker link:"}},
 		{"rate falls with concurrency", plateau, func(client, round int, r *plantedRound) {
 			if r.download, r.upload = 0.01, 8; round%2 == 0 { // the workers take turns in every second round
 				r.download, r.upload = 0.01+2*float64(client/2), 2

@@ -30,11 +30,12 @@ type WorkerShare struct {
 func (r *Analysis) groupByWorker() []WorkerShare {
 	byName := map[string]*WorkerShare{}
 	for i := range r.updates {
-		if u := &r.updates[i]; u.Worker != "" && u.Verdict != ledger.Duplicate.String() {
-			if byName[u.Worker] == nil {
-				byName[u.Worker] = &WorkerShare{Name: u.Worker}
+		u := &r.updates[i]
+		if name := r.nameWorker(u.Worker); name != "" && u.Verdict != ledger.Duplicate.String() {
+			if byName[name] == nil {
+				byName[name] = &WorkerShare{Name: name}
 			}
-			byName[u.Worker].rounds = append(byName[u.Worker].rounds, u)
+			byName[name].rounds = append(byName[name].rounds, u)
 		}
 	}
 	if len(byName) == 0 {
@@ -44,7 +45,7 @@ func (r *Analysis) groupByWorker() []WorkerShare {
 	r.WalkCriticalPath(func(u *record.UpdateRow, weight float64) {
 		t := r.phaseDurations(u)
 		seconds += weight * t.Sum()
-		if w := byName[u.Worker]; w != nil {
+		if w := byName[r.nameWorker(u.Worker)]; w != nil {
 			w.Phases.Add(t, weight)
 		}
 	})
