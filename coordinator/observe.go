@@ -23,8 +23,8 @@ const (
 	maxClientsPerObservation = 10_000
 )
 
-// observer holds what a leader has logged about the machines in its term.
-type observer struct {
+// machineObserver holds what a leader has logged about the machines in its term.
+type machineObserver struct {
 	hostByClient    map[uint32]string
 	sessions        map[string]*workerSession // the workers at the last check; nil before the first
 	lastCheck       time.Duration             // by the lease clock
