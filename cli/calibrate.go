@@ -94,7 +94,8 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 		fmt.Fprintf(term.Out, "all transfers share the links of %s, at %v each\n", words.Count(nodes.Count, "node"), nodes.Link)
 	}
 	for _, w := range found.Machines.Workers {
-		fmt.Fprintf(term.Out, "the clients of %s share its link: %s up, %s down\n", replaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
+		fmt.Fprintf(term.Out, "the clients of %s share its link: %s up, %s down\n",
+			replaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
 	}
 	if found.IsNodeLinkAssumed {
 		warn("the workers' own links may have been the limit instead of the nodes': a run with aggregate.kind=fedasync may tell them apart")

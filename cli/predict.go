@@ -60,7 +60,8 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	if m := all[0].Config.Clients.Machines; m.Nodes.Link == 0 && all[0].Config.Clients.Count > len(m.Clients) && m.Clients[0].Worker != "" {
-		fmt.Fprintf(term.Err, "weir: warning: %s has no bandwidth for the nodes' links, which %d clients may fill: add nodes: {count: N, link: RATE}\n",
+		fmt.Fprintf(term.Err,
+			"weir: warning: %s has no bandwidth for the nodes' links, which %d clients may fill: add nodes: {count: N, link: RATE}\n",
 			c.Machines, all[0].Config.Clients.Count)
 	}
 	progress := newProgressDisplay(term.Err, all[0].Config, c.Quiet)

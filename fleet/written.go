@@ -170,7 +170,8 @@ func (c *parser) parseLinks(m *Machines) bool {
 	parseRate := func(key string, r *Rate) bool { return c.consume(key) && r.UnmarshalText(c.readUntil(",}\n")) == nil }
 	if c.consume("nodes: {count: ") {
 		var err error
-		if m.Nodes.Count, err = strconv.Atoi(string(c.readUntil(",}\n"))); err != nil || !parseRate(", link: ", &m.Nodes.Link) || !c.consume("}\n") {
+		m.Nodes.Count, err = strconv.Atoi(string(c.readUntil(",}\n")))
+		if err != nil || !parseRate(", link: ", &m.Nodes.Link) || !c.consume("}\n") {
 			return false
 		}
 	}

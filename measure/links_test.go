@@ -10,7 +10,8 @@ import (
 func TestBandwidthIsBoundedByLargeTransfers(t *testing.T) {
 	h := make([]clientHistory, 1)
 	for range 10 {
-		h[0].rounds = append(h[0].rounds, roundTiming{bytesUp: 6000, postComputeNanos: 1e6}, roundTiming{bytesUp: 200_000, postComputeNanos: 777e6})
+		h[0].rounds = append(h[0].rounds, roundTiming{bytesUp: 6000, postComputeNanos: 1e6},
+			roundTiming{bytesUp: 200_000, postComputeNanos: 777e6})
 	}
 	estimateBandwidths(h, func(r roundTiming) (int, int64) { return r.bytesUp, r.postComputeNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.uplinkRate })

@@ -87,7 +87,7 @@ func (r ComparedRun) DescribeBottleneck() string {
 	if r.Waits == nil {
 		return ""
 	}
-	if len(r.Findings) > 0 {
+	if len(r.Findings) > 0 && r.Findings[0].Share >= minWaitedShare {
 		f := r.Findings[0]
 		return fmt.Sprintf("%s of the time for %s; %s", chart.Percent(f.Share), nameFinding(f), r.adviseOnFinding(f))
 	}

@@ -18,6 +18,9 @@ import (
 // maxTableWorkers is the number of workers shown: those with the largest shares of the critical path.
 const maxTableWorkers = 20
 
+// minWaitedShare is the share of the critical path below which a slow machine is no bottleneck.
+const minWaitedShare = 0.05
+
 // DescribeCauses returns a sentence for each cause of a slow cluster, with the setting that would
 // help. The first sentence has the most costly cause.
 func (r ComparedRun) DescribeCauses() (sentences []string) {
@@ -32,6 +35,9 @@ func (r ComparedRun) DescribeCauses() (sentences []string) {
 
 func describeFinding(f causes.Finding) string {
 	waited := ", and the run waited " + chart.Percent(f.Share) + " of the time for it"
+	if f.Share < minWaitedShare {
+		waited = ", although the run hardly waited for it"
+	}
 	comparison := fmt.Sprintf("%s, against %s on the median", chart.Time(f.Seconds), chart.Time(f.PeerSeconds))
 	switch {
 	case f.Resource == causes.WorkerCompute:

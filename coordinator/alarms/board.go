@@ -113,7 +113,8 @@ func (a *Board) List() []web.Alarm {
 	})
 	shown := a.groupByWorkerLocked(all)
 	if more := len(shown) - maxListedAlarms; more > 0 {
-		shown = append(shown[:maxListedAlarms], web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
+		shown = append(shown[:maxListedAlarms],
+			web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})
 	}
 	return shown
 }

@@ -207,7 +207,8 @@ func (w *WorkerStatus) FormatRounds() []string {
 		cells[1] = chart.Time(t.ComputeSeconds / float64(t.Rounds))
 	}
 	if t.TransferSeconds > 0 {
-		cells[2], cells[3] = chart.Time(t.TransferSeconds/float64(t.Rounds)), report.FormatRate(8*float64(t.BytesUp+t.BytesDown)/t.TransferSeconds)
+		cells[2] = chart.Time(t.TransferSeconds / float64(t.Rounds))
+		cells[3] = report.FormatRate(8 * float64(t.BytesUp+t.BytesDown) / t.TransferSeconds)
 	}
 	return cells
 }

@@ -71,7 +71,7 @@ func (r *Analysis) findSlowMachines(workers []WorkerShare, shares *Shares) []Fin
 	}
 	disk, diskSeconds := r.findSlowDisk(rounds, shares)
 	link := r.findFullLink(rounds, workers, shares, diskSeconds)
-	if len(link) == 0 || maxWritesPerCommit*diskSeconds >= quantileOf(rounds, logSeconds, 0.5) {
+	if len(link) == 0 || maxWritesPerCommit*diskSeconds >= medianLogSeconds(rounds) {
 		all = append(all, disk...)
 	}
 	if len(link) > 0 && (link[0].Resource == NodeLink || len(slowLinks) == 0) {
@@ -159,7 +159,7 @@ func (r *Analysis) findSlowDisk(rounds []*record.UpdateRow, shares *Shares) (fou
 		}
 	}
 	seconds = limiting.SyncSeconds
-	if shares.Phases[Log] < minDiskShare || maxWritesPerCommit*seconds < quantileOf(rounds, logSeconds, 0.5)/2 {
+	if shares.Phases[Log] < minDiskShare || maxWritesPerCommit*seconds < medianLogSeconds(rounds)/2 {
 		return nil, seconds
 	}
 	f := Finding{Resource: NodeDisk, Share: shares.Phases[Log], Seconds: seconds}

@@ -75,6 +75,11 @@ func TestDiagnosisNamesMachineAndResource(t *testing.T) {
 		{"slow disk", nodes(0.3, 0.1), onClients(0, 7, func(r *plantedRound) { r.log = 0.6 }), []string{"node disk:b"}},
 		{"distant nodes", healthy, onClients(0, 7, func(r *plantedRound) { r.log = 0.6 }), nil},
 		{"slow replication", plateau, onClients(0, 7, func(r *plantedRound) { r.log, r.upload = 0.4, 1.6 }), []string{"node link:b"}},
+		{"most rounds without a log time", plateau, func(_, round int, r *plantedRound) {
+			if r.log, r.upload = 0, 1.6; round > 7 {
+				r.log = 6
+			}
+		}, []string{"node link:b"}},
 		{"transfers in lockstep", plateau, onClients(0, 7, func(r *plantedRound) { r.upload = 1.6 }), []string{"link:b"}},
 		{"every worker at its ceiling", healthy, onClients(0, 7, func(r *plantedRound) { r.upload = 1.6 }), []string{"worker link:"}},
 		{"rate falls with concurrency", plateau, func(client, round int, r *plantedRound) {

@@ -36,7 +36,7 @@ func (r *Analysis) findFullLink(rounds []*record.UpdateRow, workers []WorkerShar
 	}
 	replication := 0.0 // the time in the log that the disks do not explain
 	if len(r.nodes) > 1 {
-		replication = quantileOf(rounds, logSeconds, 0.5) - maxWritesPerCommit*diskSeconds
+		replication = medianLogSeconds(rounds) - maxWritesPerCommit*diskSeconds
 	}
 	if replication > 0 {
 		f.Share += shares.Phases[Log]
