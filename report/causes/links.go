@@ -30,10 +30,8 @@ func (r *Analysis) findFullLink(rounds []*record.UpdateRow, workers []WorkerShar
 	busiest := slices.MaxFunc(r.nodes, func(a, b record.Node) int {
 		return cmp.Compare(max(a.In.Bytes, a.Out.Bytes), max(b.In.Bytes, b.Out.Bytes))
 	})
-	f := Finding{
-		Resource: AnyLink, Machine: busiest.Name, Share: shares.Phases[Download] + shares.Phases[Upload],
-		Rate: max(busiest.In.Peak, busiest.Out.Peak),
-	}
+	transfers := shares.Phases[Download] + shares.Phases[Upload]
+	f := Finding{Resource: AnyLink, Machine: busiest.Name, Share: transfers, Rate: max(busiest.In.Peak, busiest.Out.Peak)}
 	replication := 0.0 // the time in the log that the disks do not explain
 	if len(r.nodes) > 1 {
 		replication = medianLogSeconds(rounds) - maxWritesPerCommit*diskSeconds
@@ -52,8 +50,8 @@ func (r *Analysis) findFullLink(rounds []*record.UpdateRow, workers []WorkerShar
 	case isFull && (replication >= bits/f.Rate/2 || headroom >= minSharingHeadroom):
 		f.Resource = NodeLink
 	case isFull:
-	case headroom > 0 && headroom <= maxCeilingHeadroom:
-		f.Resource, f.Machine, f.Rate, f.Share = WorkerLink, "", rate, shares.Phases[Download]+shares.Phases[Upload]
+	case transfers >= minNetworkShare && headroom > 0 && headroom <= maxCeilingHeadroom:
+		f.Resource, f.Machine, f.Rate, f.Share = WorkerLink, "", rate, transfers
 	default:
 		return nil
 	}
