@@ -94,6 +94,16 @@ var hints = []hint{
 	{sets: []string{"clients.link={latency: 5s, up: 1Mbit}"}, says: "local.steps=8 does more work", less: transfers},
 	{sets: []string{slowDown, "local.epochs=2"}, says: "local.epochs=4 does more work", less: transfers},
 	{sets: []string{slowDown, "local.budget=1s"}, says: "local.budget=2s does more work", less: transfers},
+	{sets: []string{slowDown}, alarm: advice.DownloadLess, says: "compress.down.kind=topk shortens", less: timeAVersion},
+	{
+		sets: []string{"clients.link.down=2kbit", "compress.down={kind: topk, density: 0.2}"}, alarm: advice.DownloadLess,
+		says: "compress.down.density=0.05 shortens", less: timeAVersion,
+	},
+	{
+		sets:  []string{"clients.count=4", "clients.concurrency=4", "clients.durations=[1, 1, 9, 9]", inRounds},
+		alarm: func(c config.Config) string { return advice.SpareWorker(c, 2, 0) }, says: "aggregate.quorum=0.5 closes rounds without its",
+		less: timeAVersion,
+	},
 	{sets: []string{straggler, inRounds}, says: "aggregate.quorum=0.8 closes rounds", less: timeAVersion},
 	{
 		sets: []string{"clients.count=4", "clients.concurrency=4", "clients.durations=[1, 1, 9, 9]", inRounds, "aggregate.quorum=0.75"},

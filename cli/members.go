@@ -69,6 +69,7 @@ type membersCmd struct {
 	Service string `name:"to" placeholder:"SERVICE:" help:"The service, such as team:, if you are logged in to several."`
 	Revoke  string `placeholder:"NAME" help:"Revoke a member or an invitation. Works only on a server."`
 	JSON    bool   `name:"json" help:"Print the list as JSON."`
+	Page    bool   `help:"Print an address at which your browser shows the service's runs and sites, for twelve hours."`
 }
 
 func (membersCmd) Help() string {
@@ -85,6 +86,14 @@ Examples:
 func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 	l, err := connectToService(c.Service)
 	if err != nil {
+		return err
+	}
+	if c.Page && c.Revoke == "" {
+		var address string
+		if err := l.Call(ctx, "/page", nil, &address); err != nil {
+			return refusalAsUsageError(err)
+		}
+		_, err = fmt.Fprintln(term.Out, replaceUnprintable(address))
 		return err
 	}
 	if c.Revoke != "" {

@@ -231,7 +231,7 @@ func (j *folderRun) printSummary(term console.Terminal, l *record.Loaded, quiet,
 	if s.Kind == "sim" {
 		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
 	}
-	fmt.Fprintf(out, "%s: %s in %s, stopped by %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.StoppedBy)
+	fmt.Fprintf(out, "%s: %s in %s, %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.DescribeStop())
 	if err := printSites(out, &s); err != nil {
 		return err
 	}

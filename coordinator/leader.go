@@ -48,6 +48,7 @@ type leader[T vec.Float] struct {
 	earlyUpdates              map[clientRound]*update    // complete updates that arrived before their assignment or out of order
 	preAggregator             preAggregator[T]
 	failures                  failureTracker
+	observer                  machineObserver
 	clientsToNotify           map[uint32]bool                   // clients whose worker needs a notification
 	memoryEpoch               uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop          bool                              // the run has stopped, and a heartbeat must announce that
@@ -166,6 +167,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		wg.Go(func() { l.runAggregationProgram(ctx) })
 	}
 	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
+	wg.Go(func() { l.pollNodeLoads(ctx) })
 	n.mu.Lock()
 	n.leader.Store(l)
 	s := n.state

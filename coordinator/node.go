@@ -273,6 +273,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.watchLeadership(inner) })
 	wg.Go(func() { n.watchClockJumps(inner) })
 	wg.Go(func() { n.watchNodes(inner) })
+	wg.Go(func() { n.runLinkMeter(inner) })
 	wg.Go(func() {
 		if err := n.quorum.MaintainMembership(inner); err != nil {
 			n.cancelWithError(err)

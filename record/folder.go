@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -134,9 +135,11 @@ func openRun(dir string, config []byte) (*Run, error) {
 	if r.updatesTable, err = openTable(filepath.Join(dir, updatesFile), columnNames(updateColumns)); err != nil {
 		return nil, errors.Join(err, r.versionsTable.close())
 	}
-	isRoundMetric := func(column string) bool { return strings.HasPrefix(column, roundMetricPrefix) }
+	isKnown := func(column string) bool {
+		return strings.HasPrefix(column, roundMetricPrefix) || column == workerColumn
+	}
 	extraColumns := r.updatesTable.columns[r.updatesTable.numFixedColumns:]
-	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isRoundMetric); len(unknown) > 0 {
+	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isKnown); len(unknown) > 0 {
 		err := fmt.Errorf("%s line 1: unknown column %q: resume the run with the newer weir release that started it",
 			r.updatesTable.path, unknown[0])
 		return nil, errors.Join(err, r.Close())
@@ -213,6 +216,9 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 		metrics = *u.Reported
 	}
 	var added []string
+	if u.Worker != 0 && !slices.Contains(t.columns, workerColumn) {
+		added = append(added, workerColumn)
+	}
 	for _, m := range metrics {
 		if name := roundMetricPrefix + m.Name; !slices.Contains(t.columns, name) && !slices.Contains(added, name) {
 			added = append(added, name)
@@ -226,7 +232,9 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 	line := appendRow(t.lineBuf[:0], r.updateColumns[:t.numFixedColumns], u)
 	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
-		if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has {
+		if name == workerColumn && u.Worker != 0 {
+			line = strconv.AppendInt(line, int64(u.Worker), 10)
+		} else if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has && name != workerColumn {
 			line = appendFloat(line, v)
 		}
 	}

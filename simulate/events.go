@@ -12,6 +12,7 @@ const (
 	eventRoundAwaited          // the ledger asks a pipelined client for its next round
 	eventExhausted             // a client was assigned a round beyond its last
 	eventWorkReported          // a round's duration can be read from its trainer's report
+	eventTransferDone          // a transfer over shared links ends
 )
 
 type event struct {

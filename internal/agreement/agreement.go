@@ -9,6 +9,10 @@ import (
 
 // Check returns a warning if a cluster's run with clients.durations may differ from its simulation.
 func Check(c config.Config) error {
+	if c.Clients.Machines.HasSharedLinks() {
+		return c.Fault("clients.file",
+			"a cluster does not emulate the file's shared links (nodes, workers), so it may be faster than the simulation")
+	}
 	if len(c.Clients.Durations) == 0 {
 		return nil
 	}

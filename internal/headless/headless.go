@@ -168,6 +168,8 @@ const measureScript = `(() => {
 	const style = getComputedStyle(document.body);
 	const l = {Overflow: document.documentElement.scrollWidth - window.innerWidth, Paper: style.backgroundColor, Ink: style.color,
 		Charts: 0, Empty: [], Outside: [], Covered: [], Text: document.body.innerText};
+	const views = document.querySelectorAll(".view"); // also measure the charts along the axes that are not chosen
+	views.forEach(v => v.style.display = "block");
 	for (const svg of document.querySelectorAll("svg.chart")) {
 		l.Charts++;
 		const name = svg.getAttribute("aria-label"), box = svg.getBoundingClientRect();
@@ -181,6 +183,7 @@ const measureScript = `(() => {
 				if (overlap(ticks[i].getBoundingClientRect(), ticks[j].getBoundingClientRect()))
 					l.Covered.push(name + ": " + ticks[i].textContent + " and " + ticks[j].textContent);
 	}
+	views.forEach(v => v.removeAttribute("style"));
 	return l;
 })()`
 

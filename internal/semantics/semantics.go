@@ -107,6 +107,8 @@ const (
 	ConstantPrivateBuffers Behaviour = Release040
 	// ClassMetrics derives ROC AUC, F1 and the like from the counts of a built-in classifier.
 	ClassMetrics Behaviour = Release040
+	// RecordedMachines: a cluster's log has the clients' workers, the nodes' load and events, for the record.
+	RecordedMachines Behaviour = Release040
 	// DeclaredTypes reads a table's float16 and categorical columns, partition folders and merged cells.
 	DeclaredTypes Behaviour = Release040
 	// UnreadKeyWarnings tells a trainer which keys of the section local differ from their defaults.
