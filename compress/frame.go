@@ -44,6 +44,8 @@ const (
 
 	KindValues        Kind = 6 // absolute values of all statistics
 	KindChangedValues Kind = 7 // absolute values of the statistics that the round changed, and their indices
+
+	KindMasked Kind = 8 // a masked word for each coordinate; see masked.go
 )
 
 func (k Kind) String() string {
@@ -52,7 +54,7 @@ func (k Kind) String() string {
 	}
 	if names := [...]string{
 		KindDense: "dense", KindSparse: "sparse", KindRandom: "random", KindSign: "sign",
-		KindQuant: "quant", KindValues: "values", KindChangedValues: "changed values",
+		KindQuant: "quant", KindValues: "values", KindChangedValues: "changed values", KindMasked: "masked",
 	}; int(k) < len(names) && k > 0 {
 		return names[k]
 	}

@@ -93,6 +93,9 @@ func (m *Memory[T]) recordSentUpdate(t feedbackTraits) {
 // the estimate that the server's mean includes, and the next update replaces the returned ones.
 // Under rule forget the updates are dropped.
 func (c *Codec[T]) Return(m *Memory[T], updates ...[]byte) error {
+	if hasMaskedUpdate(updates) { // its sender cannot read it, and it is never sent in another form
+		return nil
+	}
 	if err := c.checkConsecutive(m, updates); err != nil {
 		return fmt.Errorf("return update: %w", err)
 	}
