@@ -36,6 +36,10 @@ func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateRe
 
 // handleFrame validates one frame message and adds it to its update.
 func (in *updateReceiver[T]) handleFrame(m transport.Message) {
+	if in.l.groups != nil {
+		in.handleMaskedFrame(m)
+		return
+	}
 	n := in.l.n
 	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
 	n.mu.Lock()

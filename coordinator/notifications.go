@@ -14,7 +14,9 @@ func (l *leader[T]) notifyWorkers() {
 	var newest protocol.Newest
 	l.withLockedState(func(s *replica.State[T]) {
 		for client := range l.clientsToNotify {
-			if host := l.clientHosts.get(client); host != nil {
+			if l.groups != nil {
+				l.appendGroupNotesLocked(s, client, notes)
+			} else if host := l.clientHosts.get(client); host != nil {
 				notes[host] = append(notes[host], s.Note(client))
 			}
 		}
@@ -32,10 +34,11 @@ func (l *leader[T]) notifyWorkers() {
 	}
 }
 
-// sendClientState sends a client's state to its worker. Any goroutine may call it.
+// sendClientState sends a client's state to its worker. Any goroutine may call it. The members
+// of a group get their state from handleMaskedMessage instead.
 func (l *leader[T]) sendClientState(client uint32) {
 	host := l.clientHosts.get(client)
-	if host == nil {
+	if host == nil || l.groups != nil {
 		return
 	}
 	l.n.mu.Lock()

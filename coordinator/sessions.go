@@ -146,8 +146,12 @@ func (l *leader[T]) checkOverdueRounds() {
 			age, last = time.Duration(max(0, runTime-clientState.Assigned)), time.Duration(clientState.Cycle)
 		}
 		l.n.alarms.RecordRoundStart(l.lastCheckedClient, clientState.Seq, now-age)
+		worker := host.name
+		if l.groups != nil {
+			worker = l.describeAwaitedMembers(l.lastCheckedClient)
+		}
 		l.n.alarms.CheckOpenRound(alarms.OpenRound{
-			Client: l.lastCheckedClient, Worker: host.name, Last: last,
+			Client: l.lastCheckedClient, Worker: worker, Last: last,
 			Works:   l.lastDownloadRoundByClient[l.lastCheckedClient] >= clientState.Seq,
 			Waiting: s.Ledger.Gathered(),
 		}, now)

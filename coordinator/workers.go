@@ -39,7 +39,9 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			n.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
-		if !n.hasFixedDurations() { // with fixed durations, workers send an extra heartbeat every round
+		// With fixed durations or offers, workers send an extra heartbeat every round. An offer is
+		// charged later, unless it is new.
+		if !n.hasFixedDurations() && !(n.cfg.Run.Aggregate.Secure && h.HasOffer()) {
 			n.chargeSender(m.Sender(), heartbeatTokenCost)
 		}
 		if n.hasLostCommits(h.Newest) {
@@ -54,7 +56,7 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: "its problem is not the run's", Problem: p})
 			return
 		}
-		if why := n.rejectionReason(h); why != "" {
+		if why := cmp.Or(n.rejectionReason(h), n.groupRejectionReason(h)); why != "" {
 			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: why})
 			return
 		}
@@ -201,6 +203,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		l.clientHosts.set(m.Client, w)
 		l.lastDownloadRoundByClient[m.Client] = m.Held
 		switch {
+		case l.groups != nil: // registerGroups registers the client's group
+			continue
 		case h.Leaving:
 			delete(l.joiningClients, m.Client)
 		case !state.Ledger.Standing(m.Client).Present:
@@ -214,7 +218,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
-	l.recordExhaustedClientsLocked(state, w, h)
+	if l.recordExhaustedClientsLocked(state, w, h); l.groups != nil {
+		s.Clients = l.renewGroupMemberLocked(state, w, h)
+	}
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
@@ -290,6 +296,9 @@ func (n *node[T]) rejectionReason(h *protocol.Hello) string {
 func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 	if s.Ledger.Started() {
 		return 0
+	}
+	if l.groups != nil {
+		return l.countMissingGroupMembers()
 	}
 	clients := &l.n.cfg.Run.Clients
 	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.joiningClients)
@@ -388,6 +397,9 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	if err := l.registerReturnedClients(ctx); err != nil {
 		return err
 	}
+	if l.groups != nil {
+		return l.registerGroups(ctx)
+	}
 	if len(l.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
 		return nil
 	}
@@ -424,17 +436,23 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Start, Time: now})
 }
 
-// planRegistrationLocked updates the count of missing clients, and returns the clients to register
-// in id order. Those marked as absent have not joined in time for the start. The result ok is false
-// while the run must still wait.
-func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protocol.Member, absent map[uint32]bool, ok bool) {
+// isReadyToRegisterLocked updates the count of missing clients, and reports whether the run need
+// not wait any longer.
+func (l *leader[T]) isReadyToRegisterLocked(s *replica.State[T]) bool {
 	n := l.n
-	missing, nameIsUnique, problemAgreed := l.countMissingClientsLocked(s), n.nameIsUnique, s.Problem != nil
+	missing, problemAgreed := l.countMissingClientsLocked(s), s.Problem != nil
 	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
 		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
 	l.missingClientCount.Store(int64(cmp.Or(min(missing, l.schemaAgreement.missingSummaries), missing)))
-	if missing > 0 || !nameIsUnique || !problemAgreed {
+	return missing == 0 && n.nameIsUnique && problemAgreed
+}
+
+// planRegistrationLocked returns the clients to register in id order. Those marked as absent have
+// not joined in time for the start. The result ok is false while the run must still wait.
+func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protocol.Member, absent map[uint32]bool, ok bool) {
+	n := l.n
+	if !l.isReadyToRegisterLocked(s) {
 		return nil, nil, false
 	}
 	absent = map[uint32]bool{}

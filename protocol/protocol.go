@@ -14,6 +14,7 @@ import (
 	"weir/compress"
 	"weir/internal/classify"
 	"weir/internal/json"
+	"weir/internal/mask"
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
@@ -99,6 +100,8 @@ type Hello struct {
 	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
 	Table *problem.TableSummary `json:",omitzero"`
+	// Group is set in a run with secure aggregation.
+	Group *GroupMember `json:",omitzero"`
 }
 
 // Covers reports whether a client is in the range of IDs that this heartbeat describes.
@@ -229,6 +232,9 @@ type Note struct {
 	// Epoch is the client's error-feedback epoch on the server. A client that has lost its feedback
 	// memory starts a higher epoch, and so does the server when it resets its update memory.
 	Epoch uint32 `json:",omitzero"`
+	// Offers lists the offers of all members of the client's group for round Seq, once all have
+	// arrived. With secure aggregation a round starts from exactly Base.
+	Offers []mask.Offer `json:",omitempty"`
 }
 
 // Outcome reports what happened to an update. An admitted update has two outcomes: one when it is

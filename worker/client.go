@@ -21,6 +21,8 @@ type hostedClient[T vec.Float] struct {
 	hasLeft               bool   // the client has left the run because the worker is draining, or isExhausted
 	isExhausted           bool   // the privacy budget pays for no further round, or the script has ended
 
+	group groupRound[T] // used only with secure aggregation
+
 	round                  *activeRound[T]
 	isEncodingUpdate       bool      // the pool owns the feedback memory
 	emulatedTrainingEnd    time.Time // with emulation: when the last round's training ends

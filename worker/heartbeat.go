@@ -122,7 +122,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		Newest: w.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
 		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.reportsOwnDatasetSizes,
 		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
-		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(),
+		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
 	}
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.configDigest, build.Version()

@@ -32,6 +32,9 @@ func (w *worker[T]) applyClientNotification(c *hostedClient[T], n protocol.Note,
 			c.resendAt = resendAt
 		}
 	}
+	if w.pool.group != nil {
+		w.learnGroupRound(c, n, sync)
+	}
 	if sync {
 		c.syncedWithLeader = true
 		c.Sync(n)
@@ -47,13 +50,16 @@ func (w *worker[T]) reconcileSavedState(c *hostedClient[T], n protocol.Note) {
 	if c.Memory == nil {
 		why = "the client has no saved state"
 	}
-	if c.Recognise(n) {
+	if c.Recognise(n) && w.pool.group == nil { // the ledger has the checksum of the group's update, and there is no feedback to lose
 		w.Log.Warn(why+"; starting with an empty feedback memory", zap.Uint32("client", c.id), zap.Uint32("epoch", c.Memory.Epoch()))
 	}
 }
 
 // applyOutcomes applies the final outcomes of a client's updates, and cancels obsolete rounds.
 func (w *worker[T]) applyOutcomes(c *hostedClient[T]) error {
+	if err := w.advanceOffer(c); err != nil {
+		return err
+	}
 	if r := c.round; r != nil && !r.inPool && c.Abandon() {
 		if r.base != nil {
 			w.models.release(r.base)
@@ -100,6 +106,8 @@ func (w *worker[T]) logOutcome(c *hostedClient[T], s *client.Settled) {
 		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, s.Update.Seq), zap.Error(w.nonFiniteError()))
 	case o.Cancelled():
 		log.Debug("cancelled")
+	case w.pool.group != nil && o.Reason == ledger.None:
+		log.Info("the group's round is void; discarding the masked update")
 	default:
 		log.Warn("refused", zap.Stringer("reason", o.Reason), zap.Bool("void", o.Reason == ledger.None))
 	}

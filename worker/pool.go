@@ -30,6 +30,8 @@ type roundJob[T vec.Float] struct {
 	previous *modelVersion[T] // the earlier version that predict needs, or nil
 	delta    []T              // a copy of the round's delta, for later predictions
 
+	masked maskedRound[T] // used only with secure aggregation
+
 	report           problem.Report
 	stateBeforeRound *client.Before[T]
 	voidReason       error     // why the round is void (client.IsVoid), or nil
@@ -56,7 +58,9 @@ type trainingPool[T vec.Float] struct {
 	policy        SitePolicy
 	privacy       privacy.Config
 	payer         *roundPayer
-	clientSamples []int // each client's number of samples; nil if the problem does not state them
+	group         *groupMember // nil without secure aggregation
+	sizedLater    bool         // clients state their sizes with their reports
+	clientSamples []int        // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
 
@@ -89,7 +93,9 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		}
 		t.report, t.err = p.runRound(t, operator, x, delta)
 		t.trainingTime = time.Since(t.startedAt)
-		if t.err == nil {
+		if t.err == nil && p.group != nil {
+			t.err = p.prepareOffer(t, delta)
+		} else if t.err == nil {
 			t.err = p.applyEgressRules(t, delta)
 		}
 		if t.predict != nil {
@@ -125,7 +131,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 func (p *trainingPool[T]) encodeAndSave(
 	ctx context.Context, encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) error {
-	if t.voidReason == nil {
+	if t.voidReason == nil && p.group == nil { // prepareOffer has validated an update that is masked
 		t.voidReason = client.Validate(&t.report, input.state.Memory, delta)
 	}
 	if p.keepUndoState {
@@ -156,6 +162,9 @@ func (p *trainingPool[T]) encodeAndSave(
 func (p *trainingPool[T]) encodeUpdate(
 	encoder *compress.Encoder[T], t *roundJob[T], input encodeInput[T], delta []T,
 ) (*client.Update, error) {
+	if p.group != nil {
+		return p.maskUpdate(t, &input.report), nil
+	}
 	u := &client.Update{Seq: t.seq, Base: t.base.Number, Report: input.report}
 	if failure, isVoid := client.IsVoid(t.voidReason); isVoid {
 		u.Report.Void = t.seq

@@ -57,6 +57,9 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	if c.Working == c.Seq {
 		t.plan.Density = c.Density
 	}
+	if w.pool.group != nil {
+		t.masked.run = w.hashRunDefinition()
+	}
 	if w.models.keepPrevious {
 		w.preparePrediction(c, t)
 	}
@@ -107,14 +110,13 @@ func (c *hostedClient[T]) recordSpeed(t *roundJob[T]) {
 // starts a download. With a pipeline that is not paced any version will do, since newer ones
 // download in the background.
 func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool {
+	if w.pool.group != nil {
+		return w.acquireGroupBase(c, r)
+	}
 	newest := w.models.newest
 	pipelined := w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion
 	if newest == nil || newest.Number < r.minBaseVersion && (c.Paced || !pipelined) {
-		if !c.inModelQueue {
-			c.inModelQueue = true
-			w.awaitingModel = append(w.awaitingModel, c)
-		}
-		w.requireVersion(r.minBaseVersion)
+		w.awaitVersion(c, r.minBaseVersion)
 		return false
 	}
 	if w.mustRoundWait() {
@@ -136,6 +138,15 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 	return true
 }
 
+// awaitVersion advances c again once the worker has this version or a newer one.
+func (w *worker[T]) awaitVersion(c *hostedClient[T], version uint64) {
+	if !c.inModelQueue {
+		c.inModelQueue = true
+		w.awaitingModel = append(w.awaitingModel, c)
+	}
+	w.requireVersion(version)
+}
+
 // handleJobResult handles a job that the pool has finished training or encoding.
 func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	c := w.clientsByID[t.client]
@@ -147,7 +158,9 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	}
 	if t.err == nil && !c.isEncodingUpdate {
 		w.countOverlap(c, t)
-		c.recordSpeed(t)
+		if c.recordSpeed(t); t.masked.pending != nil {
+			return w.beginOffer(c, t)
+		}
 		w.requestEncoding(c, t)
 		return nil
 	}

@@ -178,7 +178,11 @@ func parseState[T vec.Float](codec *compress.Codec[T], b []byte, configYAML stri
 			return nil, err
 		}
 		if u.Frames = r.readBytes(int(r.framesLength())); u.Report.Void == 0 {
-			if _, err := codec.Check(u.Frames); err != nil {
+			check := codec.Check
+			if compress.IsMasked(u.Frames) {
+				check = codec.CheckMasked
+			}
+			if _, err := check(u.Frames); err != nil {
 				return nil, err
 			}
 		}

@@ -1,0 +1,308 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"weir/internal/words"
+	"weir/ledger"
+	"weir/protocol"
+	"weir/replica"
+	"weir/vec"
+)
+
+// With secure aggregation the ledger sees each group as one client: the member with the lowest
+// client ID, which stands for the group and has the samples of all members. The ledger has the other
+// members as retired clients. The group's client is present while all members are connected, and
+// every member is notified of that client's rounds and outcomes.
+//
+// The members state their groups in every heartbeat, so each leader finds the same groups, and checks
+// them against those with which the log began. grouprounds.go handles a group's rounds.
+
+// groupTable holds the groups of a run. It is nil without secure aggregation. Only the leader loop
+// uses it, except for heldBases.
+type groupTable[T vec.Float] struct {
+	members  map[uint32]*groupMember
+	byClient map[uint32]*group[T] // the complete groups, by the client ID of each member
+	groups   []*group[T]          // the same groups, ordered by client
+
+	heldBases map[uint32]*ledger.Version[T] // by group's client: the base of its open round; guarded by node.mu
+}
+
+// groupMember is what a worker has stated about its client.
+type groupMember struct {
+	worker  string
+	pinned  string // identifies the group: the joined GroupMember.Members
+	size    int    // the number of members that it has pinned
+	index   int
+	samples uint64
+}
+
+// group is a complete group.
+type group[T vec.Float] struct {
+	client     uint32   // the client that stands for the group in the ledger
+	members    []uint32 // by index in the pinned group
+	round      *groupRound[T]
+	voidReason string // why the open round cannot finish, until the group has left the ledger; or empty
+
+	missingCount int // disconnected members at the last check
+}
+
+func (n *node[T]) newGroupTable() *groupTable[T] {
+	if !n.cfg.Run.Aggregate.Secure {
+		return nil
+	}
+	return &groupTable[T]{members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{}}
+}
+
+// groupRejectionReason is the part of rejectionReason that concerns secure aggregation.
+func (n *node[T]) groupRejectionReason(h *protocol.Hello) string {
+	g := h.Group
+	switch {
+	case !n.cfg.Run.Aggregate.Secure && g != nil:
+		return "its site has a group, but the run lacks aggregate.secure"
+	case !n.cfg.Run.Aggregate.Secure || h.Table != nil:
+		return ""
+	case g == nil:
+		return "aggregate.secure needs a group in its site.yaml"
+	case !g.IsWellFormed() || int64(g.Client) >= int64(n.cfg.Run.Clients.Count) || len(h.Clients) > 1 ||
+		len(h.Clients) == 1 && h.Clients[0].Client != g.Client || n.cfg.Keys != nil && !n.cfg.Keys.Users.HostsClient(h.Worker, g.Client):
+		return "its group is malformed, or it does not host exactly one client"
+	}
+	return ""
+}
+
+// renewGroupMemberLocked records the group and the offer in a heartbeat, and returns the
+// notification for the worker's client. There is none until this leader knows the whole group.
+func (l *leader[T]) renewGroupMemberLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) []protocol.Note {
+	t, id := l.groups, h.Group.Client
+	m := groupMember{worker: h.Worker, pinned: strings.Join(h.Group.Members, " "), size: len(h.Group.Members), index: h.Group.Index}
+	old := t.members[id]
+	if len(h.Clients) > 0 {
+		m.samples = h.Clients[0].Samples
+	}
+	if t.members[id] = &m; old == nil || old.pinned != m.pinned || old.index != m.index {
+		l.findGroupsLocked(s)
+	}
+	g := t.byClient[id]
+	if h.HasOffer() && (g == nil || !l.addOfferLocked(s, g, m.index, h.Group.Offer)) {
+		l.n.chargeSender(h.Worker, heartbeatTokenCost)
+	}
+	if g == nil {
+		return nil
+	}
+	if len(h.Exhausted) > 0 && !slices.Contains(w.exhaustedClients, g.client) { // a group cannot continue without a member
+		w.exhaustedClients = append(w.exhaustedClients, g.client)
+		l.failures.hasExhaustedClients = true
+	}
+	return []protocol.Note{l.newGroupNoteLocked(s, g, m.index)}
+}
+
+// findGroupsLocked rebuilds the complete groups after a member's statement has changed. It fails the
+// run once all members have spoken and their groups are not those that the config describes.
+func (l *leader[T]) findGroupsLocked(s *replica.State[T]) {
+	t, run := l.groups, &l.n.cfg.Run
+	clientsByPin := map[string][]uint32{}
+	ids := slices.Sorted(maps.Keys(t.members))
+	for _, id := range ids {
+		clientsByPin[t.members[id].pinned] = append(clientsByPin[t.members[id].pinned], id)
+	}
+	before, previous := t.groups, t.byClient
+	t.groups, t.byClient = nil, map[uint32]*group[T]{}
+	var fault string
+	for _, id := range ids {
+		clients := clientsByPin[t.members[id].pinned]
+		if clients[0] != id {
+			continue
+		}
+		g := &group[T]{client: id, members: slices.Clone(clients)}
+		slices.SortFunc(g.members, func(a, b uint32) int { return t.members[a].index - t.members[b].index })
+		if !t.hasEveryIndex(g.members) {
+			fault = fmt.Sprintf("the group of %s has %d members, and %d of the run's sites have that group: "+
+				"submit to whole groups, and compare group in their site.yaml", t.listWorkers(clients), t.members[id].size, len(clients))
+			continue
+		}
+		if s.Ledger.Started() && slices.ContainsFunc(clients, func(member uint32) bool { return s.FindContributor(member) != id }) {
+			fault = fmt.Sprintf("the group of %s has changed during the run: submit a new run", t.listWorkers(clients))
+			continue
+		}
+		if old := previous[id]; old != nil && slices.Equal(old.members, g.members) {
+			g = old
+		}
+		t.groups = append(t.groups, g)
+		for _, member := range g.members {
+			t.byClient[member] = g
+		}
+	}
+	for _, g := range before {
+		if t.byClient[g.client] != g {
+			l.closeGroupRoundLocked(s, g)
+		}
+	}
+	if n := len(t.groups); fault == "" && n != run.Aggregate.Groups {
+		fault = fmt.Sprintf("aggregate.groups is %d, but the sites form %s: set aggregate.groups=%d", run.Aggregate.Groups, words.Count(n, "group"), n)
+	}
+	if fault != "" && len(t.members) == run.Clients.Count && !l.failures.stopProposed {
+		l.failures.stopReason = replica.Failure(fault)
+	}
+}
+
+// hasEveryIndex reports whether clients, sorted by index, are all members of their pinned group.
+func (t *groupTable[T]) hasEveryIndex(clients []uint32) bool {
+	for i, id := range clients {
+		if m := t.members[id]; m.index != i || m.size != len(clients) {
+			return false
+		}
+	}
+	return true
+}
+
+// listWorkers names the workers of clients, for messages.
+func (t *groupTable[T]) listWorkers(clients []uint32) string {
+	var names []string
+	for _, id := range clients {
+		names = append(names, t.members[id].worker)
+	}
+	slices.Sort(names)
+	return words.ShortList(names)
+}
+
+// findDisconnectedMembers returns the members of g that no worker hosts.
+func (l *leader[T]) findDisconnectedMembers(g *group[T]) []uint32 {
+	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return l.clientHosts.get(id) != nil })
+}
+
+// countMissingGroupMembers is countMissingClientsLocked with secure aggregation.
+func (l *leader[T]) countMissingGroupMembers() int {
+	missing := l.n.cfg.Run.Clients.Count
+	for id := range l.groups.members {
+		if l.clientHosts.get(id) != nil {
+			missing--
+		}
+	}
+	return missing
+}
+
+// registerGroups is registerClients with secure aggregation. It proposes the commands that make the
+// ledger's clients match the groups. It acts only when all proposals are applied, so it repeats none.
+func (l *leader[T]) registerGroups(ctx context.Context) error {
+	if !l.proposer.isIdle() {
+		return nil
+	}
+	var commands []ledger.Command
+	l.withLockedState(func(s *replica.State[T]) {
+		switch {
+		case s.Ledger.Stopped() != "" || l.failures.stopReason != "":
+		case s.Ledger.Started():
+			commands = l.planGroupPresenceLocked(s)
+		default:
+			commands = l.planGroupStartLocked(s)
+		}
+	})
+	if len(commands) == 0 {
+		return nil
+	}
+	now := l.nextTimestamp()
+	for _, c := range commands {
+		c.Time = now
+		if err := l.proposeCommand(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planGroupStartLocked returns the commands that start the run, or none while it must wait.
+func (l *leader[T]) planGroupStartLocked(s *replica.State[T]) (commands []ledger.Command) {
+	t, count := l.groups, l.n.cfg.Run.Clients.Count
+	if !l.isReadyToRegisterLocked(s) || len(t.byClient) != count {
+		return nil
+	}
+	for id := range uint32(count) {
+		if g := t.byClient[id]; g.client == id {
+			commands = append(commands, t.newRegistration(g))
+			l.n.log.Info("a group's updates are masked; only their sum is visible", zap.String("sites", t.listWorkers(g.members)),
+				zap.Uint32("as client", id))
+			continue
+		}
+		commands = append(commands, // the ledger numbers its clients without gaps
+			ledger.Command{Kind: ledger.Register, Client: id, Samples: 1},
+			ledger.Command{Kind: ledger.Leave, Client: id},
+			replica.NewMemberRetirement(id, replica.GroupMember{Group: t.byClient[id].client, Samples: t.members[id].samples}))
+	}
+	l.startProposed = true
+	l.n.log.Info("starting", zap.Int("clients", count), zap.Int("groups", len(t.groups)))
+	return append(commands, ledger.Command{Kind: ledger.Start})
+}
+
+func (t *groupTable[T]) newRegistration(g *group[T]) ledger.Command {
+	c := ledger.Command{Kind: ledger.Register, Client: g.client}
+	for _, id := range g.members {
+		c.Samples += t.members[id].samples
+	}
+	return c
+}
+
+// planGroupPresenceLocked returns the commands by which groups leave and return. Leaving voids a
+// group's round, so a complete group whose round cannot finish leaves too, and returns next time.
+func (l *leader[T]) planGroupPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
+	t := l.groups
+	l.missingClientCount.Store(0)
+	for id := range uint32(s.Ledger.Clients()) {
+		if g := t.byClient[id]; l.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
+			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: id}) // a member has not reached this leader
+		}
+	}
+	for _, g := range t.groups {
+		standing, missing := s.Ledger.Standing(g.client), l.findDisconnectedMembers(g)
+		l.syncGroupRoundLocked(s, g)
+		if len(missing) > g.missingCount {
+			l.n.log.Warn("a group waits for all its members", zap.String("group", t.listWorkers(g.members)),
+				zap.String("missing", t.listWorkers(missing)))
+		}
+		switch g.missingCount = len(missing); {
+		case standing.Present && len(missing) > 0:
+			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: g.client})
+		case standing.Present && g.voidReason != "":
+			l.n.log.Warn("a group's round is void; its members train again", zap.String("group", t.listWorkers(g.members)),
+				zap.Uint64("round", standing.Seq), zap.String("why", g.voidReason))
+			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: g.client})
+		case !standing.Present && len(missing) == 0 && l.readmitGroup(g):
+			commands = append(commands, t.newRegistration(g))
+		}
+	}
+	return commands
+}
+
+// readmitGroup reports whether a complete group may return. One that was excluded for oversized
+// updates needs a restart of the worker that hosts its client.
+func (l *leader[T]) readmitGroup(g *group[T]) bool {
+	admitted, forgiven := l.failures.tryReadmit(g.client, l.clientHosts.get(g.client).process)
+	if forgiven {
+		l.n.alarms.SetOversizedAlarm(g.client, "", 0, false)
+	}
+	return admitted
+}
+
+// stopIfAllGroupsFail schedules a stop once the rounds of every group keep failing. c is the
+// admission of the newest failed round.
+func (l *leader[T]) stopIfAllGroupsFail(c *ledger.Command) {
+	failing := 0
+	for id := range l.failures.Row {
+		if l.failures.Aside(id) {
+			failing++
+		}
+	}
+	if failing < l.n.cfg.Run.Aggregate.Groups || l.failures.stopProposed {
+		return
+	}
+	l.failures.stopReason = "diverged"
+	if c.Why != "" {
+		l.failures.stopReason = replica.Failure(fmt.Sprintf("every group fails; round %d: %s", c.Seq, c.Why))
+	}
+}
