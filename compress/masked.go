@@ -83,12 +83,14 @@ func (c *Codec[T]) CheckMasked(update []byte) (Header, error) {
 			first = f
 		}
 		if int(f.Fragment) != i || f.ID != first.ID || f.List != first.List {
-			return Header{}, fmt.Errorf("check masked update %d of client %d: %w: frame %d is not its own", first.Seq, first.Client, ErrLayout, i)
+			return Header{}, fmt.Errorf("check masked update %d of client %d: %w: frame %d is not its own",
+				first.Seq, first.Client, ErrLayout, i)
 		}
 		update = rest
 	}
 	if len(update) > 0 {
-		return Header{}, fmt.Errorf("check masked update %d of client %d: %w: bytes after its last frame", first.Seq, first.Client, ErrLayout)
+		return Header{}, fmt.Errorf("check masked update %d of client %d: %w: bytes after its last frame",
+			first.Seq, first.Client, ErrLayout)
 	}
 	return first.Header, nil
 }
