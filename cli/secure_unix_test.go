@@ -59,20 +59,17 @@ func TestSecureAggregationOnAService_Long(t *testing.T) {
 		"aggregate: {secure: true, groups: 2}\nstaleness: {kind: constant}\nstop: {versions: %d}\n", versions))
 	write(t, filepath.Join(m.dir, "masked", "run.sh"), "exec countdown\n")
 	submit := func(args ...string) string {
-		return m.must("ada", append([]string{"submit", "masked/run.yaml", "--quiet"}, args...)...)
+		out := m.must("ada", append([]string{"submit", "masked/run.yaml", "--quiet"}, args...)...)
+		return out[strings.LastIndexByte(out, '\n')+1:]
 	}
 	m.refuses("aggregate.secure", "ada", "sim", "masked/run.yaml")
 	m.refuses("aggregate.secure", "ada", "up", "masked/run.yaml")
-	run := submit()
-	m.shows(run, "aggregate.secure needs a group in site.yaml")
-	m.must("ada", "stop", run)
+	m.shows(submit(), "aggregate.secure needs a group in site.yaml")
 
 	m.pinGroup("a", "c", "e")
 	m.pinGroup("b", "d", "f")
-	run = submit("--set", "aggregate={secure: false, groups: 1}")
-	m.shows(run, "this site sends only masked updates")
-	m.must("ada", "stop", run)
-	m.shows(submit("--set", "aggregate.groups=1", "--sites", "a,b,c"), "submit to whole groups")
+	m.shows(submit("--set", "aggregate={secure: false, groups: 1}"), "this site sends only masked updates")
+	m.shows(submit("--set", "aggregate.groups=1", "--sites", "a,b,c"), "the group of ")
 
 	f := &faultTrial{team: m, link: m.link("ada/logins/team")}
 	_, f.number, _ = strings.Cut(submit(), "team:")
@@ -92,7 +89,8 @@ func TestSecureAggregationOnAService_Long(t *testing.T) {
 	r, dir := f.awaitEnd(), filepath.Join(m.dir, "fetched")
 	m.must("ada", "fetch", "team:"+f.number, "--out", dir)
 	s, _, err := record.ReadSummary(dir)
-	if err != nil || r.State != service.Done || readCountdown(t, dir) != versions || s.Updates.Refused > 0 {
+	if err != nil || r.State != service.Done || readCountdown(t, dir) != versions || s.Updates.Refused > 0 ||
+		strings.Contains(r.Result, "without") {
 		t.Fatalf("%s (%s), %+v: %v", r.State, r.Result, s.Updates, err)
 	}
 	t.Logf("%s\n%s", r.Result, m.must("ada", "report", dir))

@@ -24,7 +24,8 @@ func (c Config) CheckRunsWithoutSites() error {
 	if !c.Aggregate.Secure {
 		return nil
 	}
-	return c.Fault("aggregate.secure", "needs a service whose sites have a group in site.yaml: use weir submit, or remove the key to run unmasked")
+	return c.Fault("aggregate.secure",
+		"needs a service whose sites have a group in site.yaml: use weir submit, or remove the key to run unmasked")
 }
 
 // deriveSecureDefaults adds the defaults of a run with secure aggregation.
@@ -61,7 +62,8 @@ func (c *validator) checkSecure() {
 		fmt.Sprintf("needs at least %d sites", mask.MinMembers*groups), fmt.Sprintf("a group has at least %d", mask.MinMembers))
 	_, isClientLevel := c.Privacy.Client()
 	c.requireForSecure(!isClientLevel, "privacy.kind", "must not be client", "the nodes would have to clip each site's update")
-	c.requireForSecure(!c.hasOwnedBlocks(), "problem.kind", "must be a problem without owned blocks", "a sum does not hide a site's own block")
+	c.requireForSecure(!c.hasOwnedBlocks(), "problem.kind", "must be a problem without owned blocks",
+		"a sum does not hide a site's own block")
 	c.checkSecureAggregation()
 	c.checkSecureSchedule()
 	c.requireForSecure(c.Compress.Lossless(), "compress.kind", "must be identity", "masks are dense; compress.down is available")
@@ -81,10 +83,11 @@ func (c *validator) checkSecureAggregation() {
 	isSum := a.Combine == nil || a.Combine == aggregate.Sum{}
 	c.requireForSecure(isSum, "aggregate.combine", "must be sum", "the servers have only the sums of groups")
 	if buffered.Size == 1 {
-		c.requireForSecure(a.Weights == aggregate.Identical{}, "aggregate.weights", "must be identical", "each version has one group's update")
+		c.requireForSecure(a.Weights == aggregate.Identical{}, "aggregate.weights", "must be identical",
+			"each version has one group's update")
 	}
-	c.requireForSecure(a.Weights == aggregate.Share{} || a.Weights == aggregate.Identical{}, "aggregate.weights", "must be share or identical",
-		"the servers learn nothing about a site's round")
+	c.requireForSecure(a.Weights == aggregate.Share{} || a.Weights == aggregate.Identical{}, "aggregate.weights",
+		"must be share or identical", "the servers learn nothing about a site's round")
 	c.requireForSecure(a.Separation <= 1, "aggregate.separation", "must be 0", "it is not implemented for groups")
 	_, isESS := c.Staleness.Rule.(staleness.ESS)
 	c.requireForSecure(!isESS, "staleness.kind", "must not be ess", "it reads the sites' reports")
@@ -99,6 +102,8 @@ func (c *validator) checkSecureSchedule() {
 	c.requireForSecure(c.Clients.Minimum == 0 || c.Clients.Minimum == c.Clients.Count, "clients.minimum", "must be unset",
 		"the run starts when all groups are complete")
 	c.requireForSecure(len(c.Clients.Durations) == 0, "clients.durations", "must be unset", "no simulation has groups")
+	c.requireForSecure(c.Local.StepsBySpeed == 0, "local.steps_by_speed", "must be replaced by local.steps",
+		"the leader could give the other members so few steps that one update dominates the sum")
 	const sameBase = "a group's members start each round from the same version"
 	c.requireForSecure(c.Local.Pipeline == 0, "local.pipeline", "must be 0", sameBase)
 	c.requireForSecure(c.Local.Overlap == 0, "local.overlap", "must be 0", sameBase)

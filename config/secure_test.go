@@ -20,7 +20,8 @@ func loadSecure(t *testing.T, sets ...string) (Config, error) {
 
 func TestSecureDefaults(t *testing.T) {
 	for set, want := range map[string]aggregate.Policy{
-		"aggregate.groups=1": aggregate.FedAvg{}, "aggregate.groups=2": aggregate.FedBuff{Size: 1}, "aggregate.groups=4": aggregate.FedBuff{Size: 2},
+		"aggregate.groups=1": aggregate.FedAvg{}, "aggregate.groups=2": aggregate.FedBuff{Size: 1},
+		"aggregate.groups=4":     aggregate.FedBuff{Size: 2},
 		"aggregate.kind=fedbuff": aggregate.FedBuff{Size: 1}, "compress.down.kind=quant": aggregate.FedAvg{},
 	} {
 		if c, err := loadSecure(t, set); err != nil || c.Aggregate.Policy != want || c.hasUpdateMemory() {
@@ -35,7 +36,7 @@ func TestSecureDefaults(t *testing.T) {
 // Whatever would need a single site's update, or would split a group, is refused with both keys.
 func TestSecureRefusals(t *testing.T) {
 	for _, set := range []string{
-		"compress.kind=topk", "compress.feedback=ec", "aggregate.memory=mean", "local.pipeline=1",
+		"compress.kind=topk", "compress.feedback=ec", "aggregate.memory=mean", "local.pipeline=1", "local.steps_by_speed=5",
 		"selection.kind=oort", "staleness.kind=ess", "staleness.cutoff=2", "aggregate.weights=samples", "privacy.kind=client",
 		"clients.minimum=3", "clients.concurrency=3", "clients.count=2", "aggregate.groups=0", "aggregate.combine=clip",
 		"aggregate.combine=program", "aggregate.kind=fedfix", "aggregate.separation=2",

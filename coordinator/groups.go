@@ -145,7 +145,8 @@ func (l *leader[T]) findGroupsLocked(s *replica.State[T]) {
 		}
 	}
 	if n := len(t.groups); fault == "" && n != run.Aggregate.Groups {
-		fault = fmt.Sprintf("aggregate.groups is %d, but the sites form %s: set aggregate.groups=%d", run.Aggregate.Groups, words.Count(n, "group"), n)
+		fault = fmt.Sprintf("aggregate.groups is %d, but the sites form %s: set aggregate.groups=%d",
+			run.Aggregate.Groups, words.Count(n, "group"), n)
 	}
 	if fault != "" && len(t.members) == run.Clients.Count && !l.failures.stopProposed {
 		l.failures.stopReason = replica.Failure(fault)

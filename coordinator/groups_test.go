@@ -35,10 +35,11 @@ import (
 // wards is a problem whose updates a test can predict. Client i has 100 (i+1) samples, and moves the
 // model halfway to its own target. The last two values are statistics: a variance and a constant.
 type wards struct {
-	Dim    int  `yaml:"ward_dim" doc:"values"`
-	Canary bool `yaml:"canary" doc:"clients 0 and 1 add canary vectors that cancel in the weighted mean"`
-	Noisy  bool `yaml:"noisy" doc:"a repeated round gives another update, as with privacy noise"`
-	Broken int  `yaml:"broken" doc:"1 + the client whose updates are out of range"`
+	Dim      int  `yaml:"ward_dim" doc:"values"`
+	Canary   bool `yaml:"canary" doc:"clients 0 and 1 add canary vectors that cancel in the weighted mean"`
+	Noisy    bool `yaml:"noisy" doc:"a repeated round gives another update, as with privacy noise"`
+	Broken   int  `yaml:"broken" doc:"1 + the client whose updates are out of range"`
+	Diverged bool `yaml:"diverged" doc:"the loss of client 1 is NaN"`
 }
 
 const (
@@ -97,6 +98,9 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	}
 	if p.Broken == r.Client+1 {
 		delta[0] = 1e8
+	}
+	if p.Diverged && r.Client == 1 {
+		return problem.Report{Loss: math.NaN(), Steps: 1, Samples: 1}, nil
 	}
 	return problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}, nil
 }
@@ -229,8 +233,11 @@ func TestGroupsEqualFedAvg(t *testing.T) {
 		groups [][]uint32
 		faults transporttest.Faults
 	}{
-		"one group":  {loadConfig(t, oneGroup), [][]uint32{{0, 1, 2}}, transporttest.Faults{}},
-		"two groups": {loadConfig(t, twoGroups, "aggregate.kind=fedavg", "stop={rounds: 5, versions: 0}"), [][]uint32{{0, 3, 5}, {1, 2, 4}}, transporttest.Faults{}},
+		"one group": {loadConfig(t, oneGroup), [][]uint32{{0, 1, 2}}, transporttest.Faults{}},
+		"two groups": {
+			loadConfig(t, twoGroups, "aggregate.kind=fedavg", "stop={rounds: 5, versions: 0}"), [][]uint32{{0, 3, 5}, {1, 2, 4}},
+			transporttest.Faults{},
+		},
 		"bad network": {
 			loadConfig(t, oneGroup, "problem.ward_dim=140000"), [][]uint32{{0, 1, 2}},
 			transporttest.Faults{Latency: time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.03, Duplicate: 0.2},
@@ -247,6 +254,9 @@ func TestGroupsEqualFedAvg(t *testing.T) {
 				l.checkFedAvg(c.cfg.Clients.Count, 5)
 				if s := l.summary(l.ids[0]); s.Updates.Committed != uint64(5*len(c.groups)) || s.Updates.Refused > 0 {
 					t.Errorf("%+v", s.Updates)
+				}
+				if b := l.summary(l.ids[0]).Bias; b.TotalVariation > 1e-9 || math.Abs(b.Share[2]-3*b.Share[0]) > 1e-9 || b.Share[0] == 0 {
+					t.Errorf("the record does not have the sites' shares: %+v", b)
 				}
 				for _, f := range l.frames {
 					if !compress.IsMasked(f.Bytes) || f.Report != nil && (f.Report.Loss != 0 || f.Report.Norm != 0) {
@@ -285,7 +295,8 @@ func findCanary(b []byte) bool {
 // unmasked. The sites' own folders have only masked updates too.
 func TestCanariesStayAtTheirSites(t *testing.T) {
 	for _, secure := range []bool{true, false} {
-		cfg := loadConfig(t, oneGroup, "problem.canary=true", "aggregate.kind=fedavg", "aggregate.max_norm=0", fmt.Sprint("aggregate.secure=", secure))
+		cfg := loadConfig(t, oneGroup, "problem.canary=true", "aggregate.kind=fedavg", "aggregate.max_norm=0",
+			fmt.Sprint("aggregate.secure=", secure))
 		synctest.Test(t, func(t *testing.T) {
 			l := newGroupLab(t, cfg, 3, []uint32{0, 1, 2})
 			if !secure {
@@ -390,9 +401,15 @@ func TestAGroupWaitsForItsMember_Long(t *testing.T) {
 // A member on a slow link trains from its group's base, although the other group has made newer
 // versions since: no round is void.
 func TestMembersTrainFromOneBase(t *testing.T) {
-	cfg := loadConfig(t, twoGroups)
+	checkOneBase(t, false)
+	checkOneBase(t, true)
+}
+
+func checkOneBase(t *testing.T, spills bool) {
+	cfg := loadConfig(t, twoGroups, "compress.down.kind=quant", "problem.ward_dim=2000", "stop.versions=24")
 	synctest.Test(t, func(t *testing.T) {
-		l := newGroupLab(t, cfg, 3, []uint32{0, 1, 2}, []uint32{3, 4, 5})
+		l := newGroupLab(t, cfg, 1, []uint32{0, 1, 2}, []uint32{3, 4, 5})
+		l.tune = func(c *Config) { c.alwaysSpill = spills }
 		l.wire = func(name string, c transport.Conn) transport.Conn {
 			if name == siteName(4) {
 				c = slowDownloads{c}
@@ -429,15 +446,17 @@ func TestGroupsThatCannotWorkEndTheRun(t *testing.T) {
 		cfg    config.Config
 		groups [][]uint32
 	}{
-		"has 4 members, and 3 of the run's sites have that group":             {loadConfig(t, oneGroup), [][]uint32{{0, 1, 2, 3}}},
-		"set aggregate.groups=2":                                              {loadConfig(t, twoGroups, "aggregate.groups=1"), [][]uint32{{0, 1, 2}, {3, 4, 5}}},
-		"site-1: secure aggregation refused the round: a value of the update": {loadConfig(t, oneGroup, "problem.broken=2"), [][]uint32{{0, 1, 2}}},
+		"has 4 members, and 3 of the run's sites": {loadConfig(t, oneGroup), [][]uint32{{0, 1, 2, 3}}},
+		"diverged":               {loadConfig(t, oneGroup, "problem.diverged=true"), [][]uint32{{0, 1, 2}}},
+		"set aggregate.groups=2": {loadConfig(t, twoGroups, "aggregate.groups=1"), [][]uint32{{0, 1, 2}, {3, 4, 5}}},
+		"site-1: secure aggregation refused the round": {loadConfig(t, oneGroup, "problem.broken=2"), [][]uint32{{0, 1, 2}}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newGroupLab(t, c.cfg, 1, c.groups...)
 			l.startAll()
 			l.end()
-			if s := l.summary(l.ids[0]); !strings.Contains(s.Error, want) || s.Versions > 0 || l.countGroupFrames(0, 1, 2, 3, 4, 5) > 0 {
+			s := l.summary(l.ids[0])
+			if !strings.Contains(s.StoppedBy+s.Error, want) || s.Versions > 0 || l.countGroupFrames(0, 1, 2, 3, 4, 5) > 0 {
 				t.Errorf("%d versions and the error %q, want none and %q", s.Versions, s.Error, want)
 			}
 		})

@@ -23,7 +23,7 @@ func NewMemberRetirement(client uint32, m GroupMember) ledger.Command {
 
 // recordGroupMember records the group that a command of NewMemberRetirement names.
 func (s *State[T]) recordGroupMember(c ledger.Command) {
-	if c.Kind != ledger.Retire || !s.config.Aggregate.Secure || c.Seq == 0 || c.Seq > uint64(len(s.Clients)) {
+	if c.Kind != ledger.Retire || !s.config.Aggregate.Secure || c.Seq == 0 || c.Seq > uint64(c.Client) || !s.Ledger.Known(c.Client) {
 		return
 	}
 	if s.Journal.GroupMembers == nil {
@@ -41,31 +41,55 @@ func (s *State[T]) FindContributor(client uint32) uint32 {
 	return client
 }
 
-// spreadGroupResults gives each site the updates and absences of its group, and its part of the
-// group's rows and weight. Sizes that sites state only with their rounds are not in the log, so such a
-// group's rows and weight stay with its first site.
+// spreadGroupShares divides each group's shares of the weight and of the data among its members, by
+// their sizes, and gives each member the group's number of updates. Sizes that sites state only with
+// their rounds are not in the log, so such a group's shares are divided equally.
+func (r *Run[T]) spreadGroupShares(achieved, target []float64, committed []uint64) {
+	members := r.Journal.GroupMembers
+	if len(members) == 0 {
+		return
+	}
+	others := map[uint32]int{} // by group: its members besides its client
+	for _, m := range members {
+		others[m.Group]++
+	}
+	for _, shares := range [][]float64{achieved, target} {
+		whole := slices.Clone(shares)
+		for client := range shares {
+			m, isMember := members[uint32(client)]
+			if !isMember {
+				continue
+			}
+			part := float64(m.Samples) / max(1, r.Ledger.Samples(m.Group))
+			if r.Problem.SizedLater {
+				part = 1 / float64(1+others[m.Group])
+			}
+			shares[client], committed[client] = float64(part*whole[m.Group]), committed[m.Group]
+			shares[m.Group] -= shares[client]
+		}
+	}
+}
+
+// spreadGroupResults gives each site the number, updates and absences of its group, and its own rows.
+// Rows that sites state only with their rounds stay with the group's first site.
 func (s *State[T]) spreadGroupResults(sites []record.Site) {
 	findSite := func(client uint32) *record.Site {
 		return &sites[slices.IndexFunc(sites, func(site record.Site) bool { return slices.Contains(site.Clients, int(client)) })]
 	}
-	whole := map[uint32]record.Site{}
+	groups := 0
 	for client := range uint32(len(s.Clients)) {
 		m, isMember := s.Journal.GroupMembers[client]
 		if !isMember {
 			continue
 		}
 		first, site := findSite(m.Group), findSite(client)
-		if _, seen := whole[m.Group]; !seen {
-			first.Group = len(whole) + 1
-			whole[m.Group] = *first
+		if first.Group == 0 {
+			groups++
+			first.Group = groups
 		}
 		site.Group, site.Updates, site.Absences, site.AwaySeconds = first.Group, first.Updates, first.Absences, first.AwaySeconds
-		if total := s.Ledger.Samples(m.Group); !s.Problem.SizedLater && total > 0 {
-			site.Weight = whole[m.Group].Weight * float64(m.Samples) / total
-			first.Weight -= site.Weight
-			if first.Rows > 0 {
-				site.Rows, first.Rows = int(m.Samples), first.Rows-int(m.Samples)
-			}
+		if !s.Problem.SizedLater && first.Rows > 0 {
+			site.Rows, first.Rows = int(m.Samples), first.Rows-int(m.Samples)
 		}
 	}
 }

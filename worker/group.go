@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
@@ -39,7 +40,7 @@ func (g *SiteGroup) CheckRun(run *config.Config) error {
 	case g == nil && run.Aggregate.Secure:
 		return errors.New("aggregate.secure needs a group in site.yaml, and this site has none")
 	case g != nil && !run.Aggregate.Secure:
-		return errors.New("this site sends only masked updates (group in site.yaml): set aggregate.secure=true")
+		return errors.New("this site sends only masked updates (group in site.yaml), so the run needs aggregate.secure: true")
 	}
 	return nil
 }
@@ -92,7 +93,8 @@ func (w *worker[T]) hashRunDefinition() [sha256.Size]byte {
 // prepareOffer applies the site's limits to a successful round, and draws the key of its update.
 func (p *trainingPool[T]) prepareOffer(t *roundJob[T], delta []T) error {
 	if err := client.Validate(&t.report, nil, delta); err != nil && !p.privacy.Enabled() { // a private run's loss decides nothing
-		return err
+		t.voidReason = err
+		return nil
 	}
 	if err := mask.CheckRange(delta); err != nil { // before applyEgressRules, which would send zeros in a private run
 		return wrapMaskError(err)
@@ -175,7 +177,9 @@ func (w *worker[T]) learnGroupRound(c *hostedClient[T], n protocol.Note, isSync 
 		}
 	}
 	g.seq, g.base = n.Seq, n.Base
-	if t := g.offering; t != nil && t.seq == n.Seq && len(n.Offers) > 0 {
+	// A list without the client's key is from before a restart. The leader voids the round when it gets that key.
+	isOwn := func(o mask.Offer) bool { return bytes.Equal(o.Key, g.offering.masked.pending.Offer.Key) }
+	if g.offering != nil && g.offering.seq == n.Seq && slices.ContainsFunc(n.Offers, isOwn) {
 		g.offers = n.Offers
 	}
 }

@@ -195,7 +195,8 @@ func TestInvalidListsAreRefused(t *testing.T) {
 		}, "an earlier offer"},
 	} {
 		all, offers := g.offerAll(t, []uint64{100, 100, 100}, [][]float32{update, update, update})
-		if _, err := all[0].Mask(c.change(slices.Clone(offers)), identifyByName); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
+		_, err := all[0].Mask(c.change(slices.Clone(offers)), identifyByName)
+		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := all[0].Mask(offers, identifyByName); err == nil {
