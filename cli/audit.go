@@ -41,6 +41,10 @@ func (c *auditCmd) Run(term console.Terminal) error {
 	}
 	rows := [][]string{{"TIME", "EVENT", "RUN", "NAME", "SIGNED BY", "CODE"}}
 	for _, e := range entries {
+		if e.Event == agent.GroupEvent {
+			rows = append(rows, []string{e.Time.Local().Format("2006-01-02 15:04:05"), e.Event, "", "", "", fmt.Sprint(e.Group)})
+			continue
+		}
 		rows = append(rows, []string{
 			e.Time.Local().Format("2006-01-02 15:04:05"), e.Event, fmt.Sprint(e.Run), e.Name, e.By + ":" + e.Key,
 			cmp.Or(e.Code, "built-in model"),

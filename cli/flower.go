@@ -168,7 +168,7 @@ func (p *flowerAppPlan) settings(user config.Config) []string {
 			sets = append(sets, "aggregate.kind=fedavg")
 		}
 	}
-	isExact := inRounds && user.Compress.Lossless() && !user.IsSet("aggregate.memory")
+	isExact := inRounds && user.Compress.Lossless() && !user.IsSet("aggregate.memory") && !user.Aggregate.Secure
 	if sampled := p.Sampled; !user.Selection.ChoosesAll() && user.Local.Pipeline == 0 {
 		if p.Selects && isExact && !user.IsSet("selection.kind") { // the clients that the app leaves out skip their rounds
 			sampled = p.Clients

@@ -244,7 +244,7 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 // countVersionsPerRound returns how many versions hold as many updates as a round of Flower.
 func countVersionsPerRound(cfg config.Config) int {
 	if size := aggregate.Quota(cfg.Aggregate.Policy); size > 0 {
-		return max(1, (cfg.InFlight()+size/2)/size)
+		return max(1, (min(cfg.InFlight(), cfg.CountContributors())+size/2)/size)
 	}
 	return 1
 }

@@ -11,6 +11,7 @@ import (
 	"weir/cli/console"
 	"weir/config"
 	"weir/internal/words"
+	"weir/keys"
 	"weir/service"
 	"weir/service/agent"
 	"weir/service/member"
@@ -67,6 +68,7 @@ func (c *joinCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: wrote %s: nothing runs here until you approve it with weir allow\n", filepath.Join(dir, agent.SiteFile))
 	}
 	card := a.Link.Membership()
+	fmt.Fprintf(term.Err, "weir: for a group, other sites know this one as %s:%s\n", card.Me.Name, keys.Fingerprint(a.Link.Key.Leaf))
 	a.Ready = func() { fmt.Fprintf(term.Err, "weir: %s is connected to %s\n", card.Me.Name, card.Service) }
 	return agent.Run(ctx, a)
 }

@@ -123,6 +123,9 @@ func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) 
 	if len(c.Sites) > 0 {
 		return b, console.Usagef("--sites: the local queue has no sites; remove the flag, or choose a service with --to")
 	}
+	if err := cfg.CheckRunsWithoutSites(); err != nil && !c.DryRun {
+		return b, err
+	}
 	if cfg.HasOwnTables() && !c.DryRun {
 		return b, cfg.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
 	}

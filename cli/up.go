@@ -160,6 +160,9 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 	if r.cfg, err = loadConfig(path, c.Set); err != nil {
 		return nil, err
 	}
+	if err := r.cfg.CheckRunsWithoutSites(); err != nil {
+		return nil, err
+	}
 	if r.cfg.HasOwnTables() {
 		return nil, r.cfg.Fault("problem.dataset", "%w", dataset.ErrNeedsSites)
 	}

@@ -140,6 +140,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 		c.deriveBlockDefaults(d)
 	}
 	c.derivePrivacyDefaults(d)
+	c.deriveSecureDefaults(d)
 	c.deriveOwnDataDefaults(d)
 	if l, learns := c.Problem.Config.(learn.Config); learns && strings.HasPrefix(string(l.Dataset), "leaf:") {
 		d.addImpliedSettings("problem.partition.kind=natural") // LEAF's users are the clients

@@ -21,7 +21,7 @@ func DifferencesExceptStop(run, own []byte) []string {
 }
 
 // MaxUpdates returns the number of committed updates at which stop.rounds ends the run, or 0.
-func (c Config) MaxUpdates() uint64 { return uint64(c.Stop.Rounds) * uint64(c.Clients.Count) }
+func (c Config) MaxUpdates() uint64 { return uint64(c.Stop.Rounds) * uint64(c.CountContributors()) }
 
 // IsStopCondition reports whether a run's stop reason is the name of a key in the section stop.
 func IsStopCondition(reason string) bool {

@@ -49,6 +49,7 @@ type leader[T vec.Float] struct {
 	preAggregator             preAggregator[T]
 	failures                  failureTracker
 	observer                  machineObserver
+	groups                    *groupTable[T]                    // nil without secure aggregation
 	clientsToNotify           map[uint32]bool                   // clients whose worker needs a notification
 	memoryEpoch               uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop          bool                              // the run has stopped, and a heartbeat must announce that
@@ -139,6 +140,7 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		assignmentLatencyNanos:    map[uint32]int64{},
 		earlyUpdates:              map[clientRound]*update{},
 		failures:                  failureTracker{excludedProcesses: map[uint32]string{}},
+		groups:                    n.newGroupTable(),
 		clientsToNotify:           map[uint32]bool{},
 		clockOffsets:              map[workerProcessKey]*clockOffset{},
 		updates:                   make(chan *update, 64),
@@ -220,6 +222,7 @@ func (l *leader[T]) close() {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	l.n.leader.Store(nil)
+	l.releaseGroupBasesLocked()
 	l.n.alarms.ResetLeaderState()
 	l.n.evalQueue.resetLocked(l.n.state.Model)
 }

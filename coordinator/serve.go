@@ -226,7 +226,7 @@ func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 
 // findVersionLocked returns a version that is the newest or is being evaluated, and otherwise nil.
 func (n *node[T]) findVersionLocked(number uint64) *ledger.Version[T] {
-	for _, v := range []*ledger.Version[T]{n.evalQueue.current, n.state.Model.Newest()} {
+	for _, v := range []*ledger.Version[T]{n.evalQueue.current, n.state.Model.Newest(), n.findGroupBaseLocked(number)} {
 		if v != nil && v.Number == number && n.state.Problem != nil {
 			return v
 		}

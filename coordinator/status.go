@@ -155,7 +155,8 @@ func (n *node[T]) clientStatuses() []web.ClientStatus {
 
 // clientStatusLocked returns the status of one client.
 func (n *node[T]) clientStatusLocked(id uint32) web.ClientStatus {
-	clientState, k := n.state.Ledger.Standing(id), n.state.Clients[id]
+	contributor := n.state.FindContributor(id)
+	clientState, k := n.state.Ledger.Standing(contributor), n.state.Clients[contributor]
 	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
 	if clientState.Seq > 0 {
 		s.Staleness = n.state.Ledger.Version() - k.Base

@@ -81,7 +81,7 @@ func (l *leader[T]) updateWorkersReconnectedLocked(s *replica.State[T]) bool {
 	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
 		for i := range uint32(s.Ledger.Clients()) {
 			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
-			if host := l.clientHosts.get(i); s.Ledger.Standing(i).Present && (host == nil || len(host.clients) == 0) {
+			if host := l.clientHosts.get(i); s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
 				return false
 			}
 		}

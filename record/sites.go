@@ -37,6 +37,8 @@ type Site struct {
 	Metrics      map[string]float64 `json:"metrics,omitempty"`
 	MetricWeight int                `json:"metric_weight,omitzero"`
 	Confusion    [][]int            `json:"confusion,omitempty"` // of a built-in classifier, as in Summary.Classification
+
+	Group int `json:"group,omitzero"` // with secure aggregation: the number of the site's group, from 1
 }
 
 // SitesHeadline says how many sites have a share in the model, and names those that do not or that
@@ -56,6 +58,9 @@ func (s *Summary) SitesHeadline() string {
 	parts := []string{fmt.Sprintf("%d of %s", len(s.Sites)-len(absent), words.Count(len(s.Sites), "site"))}
 	if absent != nil {
 		parts[0] += ", without " + words.ShortList(absent)
+	}
+	if groups := describeGroups(s.Sites); groups != "" {
+		parts = append(parts, groups)
 	}
 	if s.Refusals != "" {
 		parts = append(parts, s.Refusals)

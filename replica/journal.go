@@ -63,8 +63,10 @@ type Journal struct {
 	AtFinish   *OpenRows                // nil until a Finish entry has been applied
 	Coverage   Coverage                 // kept only if sites with their own data evaluate
 	Attendance []Attendance             // per client; kept only with own data
-	Private    bool                     // the run has differential privacy: nothing that clients measure is recorded
-	HidesSizes bool                     // updates are secret (client-level privacy), and so are their sizes and norms
+
+	GroupMembers map[uint32]GroupMember // with secure aggregation: the clients that a group's client stands for
+	Private      bool                   // the run has differential privacy: nothing that clients measure is recorded
+	HidesSizes   bool                   // updates are secret (client-level privacy), and so are their sizes and norms
 
 	Classification *classify.Report // of the newest evaluation that had the counts of a classifier
 

@@ -107,6 +107,7 @@ func (s *State[T]) SummaryWithSites(workers []config.Worker) record.Summary {
 	for i := range summary.Sites {
 		s.fillSiteSummary(&summary.Sites[i], summary.Bias.Share)
 	}
+	s.spreadGroupResults(summary.Sites)
 	return summary
 }
 

@@ -208,6 +208,7 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	l, clients := r.Ledger, r.config.Clients.Count
 	achieved, target := l.Shares()
 	committed := l.Participation(nil)
+	r.spreadGroupShares(achieved, target, committed)
 	if r.config.Compress.Mean() && !semantics.Has(l.Rules(), semantics.MemoryTerms) {
 		achieved = sharesUnderUpdateMemory(committed, target)
 	}

@@ -93,6 +93,9 @@ var ErrNothingToResume = errors.New("there is no checkpoint")
 // The result is valid in all three cases. After a cancellation the checkpoint has everything that
 // is needed to continue.
 func Run(ctx context.Context, cfg config.Config, opt Options) (Result, error) {
+	if err := cfg.CheckRunsWithoutSites(); err != nil {
+		return Result{}, err
+	}
 	if cfg.Problem.Float64() {
 		return openAndRun[float64](ctx, cfg, opt)
 	}

@@ -95,7 +95,7 @@ func (c Config) Validate() error {
 	if c.Cores < 0 {
 		addError("cores: %d: must be positive, or 0 to use all cores", c.Cores)
 	}
-	return errors.Join(append(errs, c.Rules.Budget.CheckRun(&c.Run))...)
+	return errors.Join(append(errs, c.Rules.Budget.CheckRun(&c.Run), c.Rules.Group.CheckRun(&c.Run))...)
 }
 
 // RefusedError reports that the run has refused the worker. Retrying does not help.

@@ -121,7 +121,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		return nil, err
 	}
 	d := cfg.Run.Disclose(local)
-	cfg.Rules.Silent = cfg.Rules.Silent || cfg.Run.Privacy.Enabled()
+	cfg.Rules.Silent = cfg.Rules.Silent || cfg.Run.Privacy.Enabled() || cfg.Run.Aggregate.Secure
 	cfg.Run.Compress.Means = d.Means()
 	if cfg.Bulk == nil {
 		cfg.Bulk = cfg.Conn
@@ -161,12 +161,15 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
 		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.configYAML,
-		keepUndoState: cfg.Run.Staleness.Cutoff > 0, hasScripts: local.WantsFinalModel,
+		keepUndoState: cfg.Run.Staleness.Cutoff > 0, hasScripts: local.WantsFinalModel, sizedLater: d.SizedLater,
 		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		vectors: vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
 	if w.pool.payer, err = newRoundPayer(&cfg, local); err != nil {
+		return nil, err
+	}
+	if w.pool.group, err = loadGroupMember(&cfg); err != nil {
 		return nil, err
 	}
 	if !local.Unweighted {
@@ -385,6 +388,8 @@ func (w *worker[T]) handleMessage(m any) error {
 			w.handleLeaderHeartbeat(m)
 		}
 		return err
+	case baseDownload[T]:
+		return w.handleBaseDownload(m)
 	case protocol.Notes:
 		w.recordNewestVersion(m.Newest)
 		w.startTask(m.Task)

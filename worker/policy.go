@@ -27,6 +27,7 @@ type SitePolicy struct {
 	Person    string   `json:"person,omitempty"`     // the table's column that says whose row it is
 
 	Budget *SiteBudget `json:"budget,omitempty"` // the privacy budget that every round is charged to; nil if there is none
+	Group  *SiteGroup  `json:"group,omitempty"`  // the group for secure aggregation; nil if there is none
 }
 
 // ReadSitePolicy reads a site policy from a JSON file. An empty path gives the zero policy.

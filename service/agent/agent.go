@@ -109,6 +109,9 @@ func (a *agent) reloadSiteConfig() error {
 		return fmt.Errorf("%s is empty; remove it so that weir join writes a new one", filepath.Join(a.Dir, SiteFile))
 	}
 	site, err := parseSiteConfig(a.Dir, text)
+	if err == nil {
+		err = a.auditGroupChange(&site)
+	}
 	if err != nil {
 		return err
 	}
@@ -290,6 +293,7 @@ func validateAssignment(assignment service.SiteAssignment, r *service.Run, clien
 func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState, dir string) keeper.Job {
 	rules := a.site.workerPolicy(o.Place - 1)
 	rules.Budget = a.workerBudget(o)
+	rules.Group = a.site.workerGroup(r)
 	policy, _ := json.MarshalIndent(rules) //nolint:errcheck // plain values always encode
 	env := a.site.environment()
 	job := keeper.Job{
@@ -310,6 +314,7 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState,
 		job.Files[".env"] = fmt.Appendln(job.Files[".env"], "processes:", n)
 	}
 	a.Link.DeriveRunKeys(v, r, keys.Worker, member.KeysFolder, job.Files)
+	a.addMaskSigner(rules.Group, job.Files)
 	return job
 }
 

@@ -42,6 +42,8 @@ type AuditEntry struct {
 	Build    string   `json:"build,omitempty"`
 	Datasets string   `json:"datasets,omitempty"`
 	Wrap     []string `json:"wrap,omitempty"`
+
+	Group []string `json:"group,omitempty"` // for the event group: the site's new group
 }
 
 func (r *Review) newAuditEntry(event string) AuditEntry {

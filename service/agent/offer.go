@@ -146,6 +146,9 @@ func (a *agent) checkConfig(r *service.Run, o *siteRunState) (err error) {
 	if o.cfg, err = bundle.LoadConfig(dir); err != nil {
 		return err
 	}
+	if err := a.checkGroupRun(r, o); err != nil {
+		return err
+	}
 	files := filepath.Join(dir, bundle.FilesFolder)
 	return cmp.Or(bundle.CheckPathsConfined(o.cfg, append([]string{files}, a.site.Datasets...)...), a.checkTableAccess(o, files))
 }

@@ -33,6 +33,7 @@ type SiteConfig struct {
 	Leaves   EgressLimits   `yaml:"leaves"`
 	Limits   ResourceLimits `yaml:"limits"`
 	Logs     string         `yaml:"logs" options:"none,errors,all"`
+	Group    []string       `yaml:"group" example:"[bern:KEY, oslo:KEY, porto:KEY]"`
 }
 
 // folderList is one folder, or a list of folders.
@@ -71,6 +72,7 @@ leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum nor
 # A privacy budget across runs is leaves: {epsilon: 8, delta: 1e-5}. Then run weir allow --budget.
 limits: {processes: 0, devices: any, time: 0s}   # per run: trainer processes, GPUs (any | listed) and run time; 0 is no limit
 logs: errors        # which logs submitters may read: none | errors | all
+# Secure aggregation is group: [bern:KEY, oslo:KEY, porto:KEY], the same at each of these sites.
 `
 
 // WriteDefaultSite writes the default site.yaml into dir unless one exists, and reports whether it did.
@@ -106,6 +108,12 @@ func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
 		if !filepath.IsAbs(folder) {
 			s.Datasets[i] = filepath.Join(dir, folder)
 		}
+	}
+	if err := s.checkGroup(); err != nil {
+		return s, places.Fault("group", "%v", err)
+	}
+	if len(s.Group) > 0 { // a trainer's log may say what the masks hide
+		s.Logs = "none"
 	}
 	switch wrong := slices.IndexFunc(s.From, func(who string) bool { return !submitterPattern.MatchString(who) }); {
 	case wrong >= 0:
