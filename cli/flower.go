@@ -47,7 +47,7 @@ func findFlowerAppFolder(path string) (dir string, found bool) {
 	if text, _ := config.ReadFile(path); dir != path && bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(flowerPythonModule)) {
 		return dir, false // the config of a trainer, beside the scripts that it was ported from
 	}
-	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py")
+	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py") || hasFlowerScript(dir, "src/*/*.py")
 }
 
 // isFlowerProject reports whether a folder itself holds a Flower project, and not only a subfolder of it.

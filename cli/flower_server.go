@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +18,9 @@ import (
 	"weir/aggregate"
 	"weir/config"
 	"weir/internal/json"
+	"weir/outer"
 	"weir/problem/program"
+	"weir/schedule"
 )
 
 // The process that tells weir what a Flower app needs stays alive, and is the run's only ServerApp:
@@ -52,6 +55,7 @@ type flowerServer struct {
 	mu        sync.Mutex
 	print     func(line string) // nil until the run starts
 	heldLines []string
+	warn      func(line string) // reports that the process has died; nil unless the run needs it
 }
 
 // flowerPlanCache holds the plans by request, since a sweep loads the same app many times.
@@ -130,6 +134,7 @@ func (s *flowerServer) startProcess() (*os.File, error) {
 		for lines := bufio.NewReaderSize(output, 64<<10); ; {
 			line, _, err := lines.ReadLine()
 			if err != nil {
+				s.reportDeath()
 				return
 			}
 			s.forwardLine(string(line))
@@ -146,6 +151,20 @@ func (s *flowerServer) forwardLine(line string) {
 	} else {
 		s.heldLines = append(s.heldLines[max(0, len(s.heldLines)+1-maxHeldOutputLines):], line)
 	}
+}
+
+func (s *flowerServer) reportDeath() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.warn != nil {
+		s.warn(describeFlowerCopies("since the ServerApp's process has died"))
+	}
+}
+
+func (s *flowerServer) setDeathWarning(warn func(line string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.warn = warn
 }
 
 // printTo passes the app's output, including what was held, to a function.
@@ -231,12 +250,15 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 		r.notify(line)
 	}
 	s.printTo(r.print)
+	s.setDeathWarning(r.notify)
 	rounds := (cfg.Stop.Versions + versions - 1) / versions
 	if rounds == 0 {
 		rounds = maxFlowerRounds
 	}
+	// With a server optimiser, a version is not the strategy's result.
+	changesResult := cfg.Combines() && !reflect.DeepEqual(cfg.Outer, config.Outer{Optimiser: outer.Default, Schedule: schedule.Default})
 	return s, s.send(map[string]any{
-		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false, "combines": cfg.Combines(),
+		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false && !changesResult, "combines": cfg.Combines(),
 		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.isSimulated,
 	})
 }
@@ -283,6 +305,7 @@ func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer)
 	if s == nil {
 		return false, nil
 	}
+	s.setDeathWarning(nil)
 	s.printTo(func(line string) { fmt.Fprintln(out, line) })
 	if s.send(map[string]string{"folder": runDir}) != nil {
 		return false, nil
@@ -297,6 +320,7 @@ func (s *flowerServer) close() {
 	if s == nil {
 		return
 	}
+	s.setDeathWarning(nil)
 	s.commands.Close()
 	defer time.AfterFunc(time.Second, func() { _ = s.cmd.Process.Kill() }).Stop()
 	<-s.exited

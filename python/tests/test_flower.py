@@ -6,11 +6,15 @@ WEIR_FLOWER_ALL=1 compares every strategy in both APIs, and tries every refusal.
 import copy
 import json
 import os
+import re
 import runpy
 import shutil
+import signal
 import subprocess
 import sys
+import time
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,6 +24,7 @@ import pytest
 pytest.importorskip("flwr")
 
 from flwr.app import Context, RecordDict
+from flwr.server import Server, SimpleClientManager
 
 import weir
 from weir.flower.metrics import from_columns, rank_directions, to_columns
@@ -31,6 +36,7 @@ CLIENTS = 5
 STRATEGIES = (
     "FedAvg FedProx FedAvgM FedAdam FedYogi FedAdagrad FedMedian FedTrimmedAvg Krum".split()
 )
+WITH_COPIES = ["aggregate.kind=fedbuff", "aggregate.size=1", "evaluate.every=1"]
 full = pytest.mark.skipif(not os.environ.get("WEIR_FLOWER_ALL"), reason="needs WEIR_FLOWER_ALL=1")
 
 
@@ -84,13 +90,27 @@ def run_in_flower(prefix, strategy):
     return json.loads(Path("result.json").read_text())
 
 
-def assert_as_in_flower(app, prefix, strategy, metrics=("central", "clients", "train")):
-    ours, theirs = json.loads((app / "result.json").read_text()), run_in_flower(prefix, strategy)
-    for a, b in zip(ours["arrays"], theirs["arrays"], strict=True):
-        np.testing.assert_allclose(a, b, rtol=1e-5, atol=1e-6)
-    for name in metrics:
-        assert len(theirs["metrics"][name]) >= 3
-        np.testing.assert_allclose(ours["metrics"][name], theirs["metrics"][name], rtol=1e-5)
+def assert_close(ours, theirs):
+    if isinstance(theirs, dict):
+        assert list(ours) == list(theirs)
+        assert_close(list(ours.values()), list(theirs.values()))
+    elif isinstance(theirs, list):
+        for a, b in zip(ours, theirs, strict=True):
+            assert_close(a, b)
+    elif isinstance(theirs, str):
+        assert ours == theirs
+    else:
+        assert ours == pytest.approx(theirs, rel=1e-5, abs=1e-6)
+
+
+def read_files(folder):
+    return {path.name: json.loads(path.read_text()) for path in sorted(Path(folder).glob("*.json"))}
+
+
+def assert_as_in_flower(app, prefix, strategy):
+    """Compares all files that the app has written."""
+    assert len(run_in_flower(prefix, strategy)["metrics"]["train"]) >= 2
+    assert_close(read_files(app), read_files("."))
 
 
 @pytest.mark.parametrize(
@@ -104,17 +124,66 @@ def assert_as_in_flower(app, prefix, strategy, metrics=("central", "clients", "t
 def test_results_are_flowers(app, prefix, strategy):
     edit_project(app, "cases:", f"cases:{prefix}")
     done = simulate(f"problem.args.strategy={strategy}")
-    # Krum averages the metrics of only the replies that it selects.
-    metrics = ("central", "clients") + (("train",) if strategy != "Krum" else ())
-    assert_as_in_flower(app, prefix, strategy, metrics)
+    assert_as_in_flower(app, prefix, strategy)
     assert "# asynchronous" in done.stdout
     assert "round_train_loss" in weir.read("run").updates()
 
 
+@pytest.mark.parametrize("strategy", ["Feedback", "Choosy"])
+def test_messages_may_depend_on_results_and_skip_clients(app, strategy):
+    simulate(f"problem.args.strategy={strategy}")
+    assert_as_in_flower(app, "", strategy)
+
+
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+def test_history_and_best_model_are_flowers(app, command):
+    run_weir(
+        command, "app", "--out=run", sets=["problem.processes=1", "problem.args.strategy=Best"]
+    )
+    assert_as_in_flower(app, "", "Best")
+    assert list(read_files(app)) == ["best.json", "history.json", "result.json"]
+    recorded = weir.read("run").versions()["client_loss"][1:]
+    assert_close(recorded.tolist(), read_files(".")["history.json"])
+
+
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+def test_own_loop_stops_early(app, command):
+    sets = ["problem.processes=1", "problem.args.strategy=Patient"]
+    run_weir(command, "app", "--out=run", sets=sets)
+    assert_as_in_flower(app, "", "Patient")
+    summary = weir.read("run").summary
+    assert (summary["versions"], summary["stopped_by"]) == (2, "finished")
+
+
+@full
+def test_later_strategy_runs_outside_the_run(app):
+    assert "starts another strategy" in simulate("problem.args.strategy=Twice").stderr
+    assert_as_in_flower(app, "", "Twice")
+
+
 def test_state_of_clients_and_strategy_survives_crashes(app):
-    simulate("problem.args.strategy=Custom", "problem.args.crash=true")
+    done = simulate("problem.args.strategy=Custom", "problem.args.crash=true")
     assert (app / "client-crashed").exists() and (app / "server-crashed").exists()
-    assert_as_in_flower(app, "", "Custom", ("central", "clients"))
+    assert "the ServerApp's process has died" in done.stderr
+    ours, theirs = read_files(app)["result.json"], run_in_flower("", "Custom")
+    del ours["metrics"]["train"], theirs["metrics"]["train"]  # the record has all clients'
+    assert_close(ours, theirs)
+
+
+@full
+def test_resumed_run_warns_and_keeps_the_strategys_attributes(app):
+    (app / "hold").touch()
+    sets = ["--set=problem.processes=1", "--set=problem.args.strategy=FedAdam"]
+    with subprocess.Popen([binary(), "sim", "app", "--out=run", *sets]) as first:
+        while not (app / "held").exists():
+            assert first.poll() is None
+            time.sleep(0.05)
+        first.send_signal(signal.SIGINT)
+        time.sleep(0.5)
+        (app / "hold").unlink()
+    assert not read_files(app)
+    assert "in a resumed run, every process has its own" in run_weir("sim", "--resume=run").stderr
+    assert_as_in_flower(app, "", "FedAdam")
 
 
 @full
@@ -135,6 +204,43 @@ def test_init_writes_a_config_that_makes_the_app_asynchronous(app):
     assert len(json.loads((app / "result.json").read_text())["metrics"]["clients"]) == 3
 
 
+def test_strategy_aggregates_every_asynchronous_version(app):
+    sets = ["aggregate.kind=fedbuff", "aggregate.size=2", "clients.count=6"]
+    simulate("problem.args.strategy=FedAdam", *sets)
+    record, result = weir.read("run"), read_files(app)["result.json"]
+    assert record.summary["versions"] == 3 * 3 and record.updates()["staleness"].max() > 0
+    assert_close(result["arrays"], [array.tolist() for array in record.model().values()])
+    assert len(result["metrics"]["clients"]) == 3
+
+
+@full
+@pytest.mark.parametrize(
+    ("command", "change"),
+    [
+        ("up", "aggregate.memory=mean"),
+        ("sim", "compress.kind=topk"),
+        ("sim", "stop.versions=2"),
+        ("sim", "stop.versions=4"),
+    ],
+)
+def test_app_saves_the_runs_model(app, command, change):
+    edit_project(app, "cases:", "cases:legacy_")
+    run_weir(command, "app", "--out=run", sets=["problem.processes=1", change])
+    model = [array.tolist() for array in weir.read("run").model().values()]
+    assert_close(read_files(app)["result.json"]["arrays"], model)
+
+
+@full
+@pytest.mark.parametrize(
+    ("command", "change"), [("sim", "outer.lr=0.5"), ("up", "aggregate.kind=fedbuff")]
+)
+def test_app_saves_the_runs_model_if_weir_changes_the_strategys(app, command, change):
+    sets = ["problem.processes=1", "problem.args.strategy=FedAdam", change]
+    run_weir(command, "app", "--out=run", sets=sets)
+    model = [array.tolist() for array in weir.read("run").model().values()]
+    assert_close(read_files(app)["result.json"]["arrays"], model)
+
+
 @full
 def test_sweep_compares_policies(app):
     over = "--over=aggregate.kind=fedavg,fedbuff"
@@ -147,7 +253,6 @@ def test_sweep_compares_policies(app):
     [
         ("problem.args.strategy=secure", "secure aggregation (SecAggPlusWorkflow)"),
         ("problem.args.strategy=query", "queries (federated analytics"),
-        ("problem.args.strategy=Choosy", "Choosy selects clients by a rule of its own"),
         ("problem.args.lr=1", "problem.args.lr: unknown key; the app's run config has strategy"),
         pytest.param("problem.args.strategy=train", "vertical or split learning", marks=full),
         pytest.param("problem.args.strategy=FedXgbBagging", "tree models", marks=full),
@@ -159,10 +264,67 @@ def test_refused_before_the_run(app, change, reason):
     assert not Path("run").exists()
 
 
-def test_messages_that_depend_on_results_end_the_run(app):
-    error = simulate("problem.args.strategy=Feedback", status=1).stderr
-    assert "Feedback sends clients values that depend on earlier results" in error
+@pytest.mark.parametrize(
+    ("strategy", "reason"),
+    [
+        ("Feedback", "Feedback sends clients values that depend on earlier results"),
+        pytest.param("Choosy", "Choosy selects clients by a rule of its own", marks=full),
+    ],
+)
+def test_copies_refuse_what_needs_a_live_server_app(app, strategy, reason):
+    error = simulate(f"problem.args.strategy={strategy}", *WITH_COPIES, status=1).stderr
+    assert "every process has its own copy" in error and reason in error
     assert not (app / "result.json").exists()
+
+
+@pytest.fixture
+def scripts(app):
+    """Returns a project in the older style, and leaves Flower's result in the working directory."""
+    task = SimpleNamespace(**runpy.run_path(str(APP / "scripts" / "task.py")))
+    manager, models = SimpleClientManager(), []
+    for number in range(3):
+        client = task.Client(number).to_client()
+        names = ("get_parameters", "fit", "evaluate")
+        calls = {name: partial(lambda f, ins, **_: f(ins), getattr(client, name)) for name in names}
+        manager.register(SimpleNamespace(cid=str(number), **calls))
+    server = Server(client_manager=manager, strategy=task.make_strategy(models))
+    task.save(server.fit(3, None)[0], models)
+    return app / "scripts"
+
+
+def test_script_that_starts_a_simulation(scripts, monkeypatch):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "7")
+    done = run_weir("sim", str(scripts / "sim.py"), "--out=run")
+    assert_close(read_files(scripts), read_files("."))
+    assert "3 clients (num_clients of start_simulation)" in done.stderr
+    assert re.search(r"devices:\W+7\b", Path("run/config.yaml").read_text())
+    pooled = read_files(".")["result.json"]["metrics_distributed"]["median_error"]
+    assert_close(weir.read("run").versions()["median_error"][1:].tolist(), [v for _, v in pooled])
+
+
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+def test_scripts_that_start_a_server_and_clients(scripts, command):
+    (scripts / "sim.py").unlink()
+    run_weir(command, str(scripts))
+    assert_close(read_files(scripts), read_files("."))
+    assert len(list(scripts.glob("client-?.done"))) == 3
+
+
+@full
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ("seed=1", "several scripts start a Flower server (server.py, sim.py)"),
+        (
+            "problem.args.weir.server=[task.py]",
+            "task.py has ended without starting a Flower server",
+        ),
+        ("problem.args.weir={server: [server.py], client: [client.py]}", "give its arguments"),
+    ],
+)
+def test_scripts_are_refused_before_the_run(scripts, change, reason):
+    assert reason in run_weir("sim", str(scripts), "--out=run", sets=[change], status=2).stderr
+    assert not Path("run").exists()
 
 
 def test_statistics_are_recognised():

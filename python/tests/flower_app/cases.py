@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -43,6 +44,9 @@ def fit(arrays, lr, context):
     client = context.node_config["partition-id"]
     own = context.state.config_records.setdefault("own", ConfigRecord({"rounds": 0}))
     own["rounds"] += 1
+    while own["rounds"] == 3 and Path("hold").exists():
+        Path("held").touch()
+        time.sleep(0.05)
     if (client, own["rounds"]) == (1, 2):
         crash_once(context, "client-crashed")
     optimum = np.random.default_rng(client).normal(size=(2, 3)).astype(np.float32)
@@ -120,8 +124,52 @@ class Feedback(strategies.FedAvg):
 
 
 class Choosy(strategies.FedAvg):
-    def configure_train(self, *args):
-        return list(super().configure_train(*args))[:2]
+    def configure_train(self, server_round, *args):
+        messages = super().configure_train(server_round, *args)
+        return sorted(messages, key=lambda m: m.metadata.dst_node_id)[server_round:][:2]
+
+
+class Best(strategies.FedAvg):
+    """Keeps the best model in one method and saves it in another. Its loss is the maximum."""
+
+    def __init__(self, **options):
+        super().__init__(**options)
+        self.history = []
+
+    def aggregate_train(self, server_round, replies):
+        self.newest, metrics = super().aggregate_train(server_round, replies)
+        return self.newest, metrics
+
+    def aggregate_evaluate(self, server_round, replies):
+        self.history.append(max(reply.content["metrics"]["loss"] for reply in replies))
+        if self.history[-1] == min(self.history):
+            arrays = [array.tolist() for array in self.newest.to_numpy_ndarrays()]
+            Path("best.json").write_text(json.dumps([server_round, arrays]))
+        Path("history.json").write_text(json.dumps(self.history))
+        return MetricRecord({"loss": self.history[-1]})
+
+
+class Patient(strategies.FedAvg):
+    """Has its own loop, which stops early."""
+
+    def start(self, grid, initial_arrays, num_rounds, train_config, evaluate_fn):
+        result = strategies.Result(arrays=initial_arrays)
+        for n in range(1, num_rounds + 1):
+            messages = self.configure_train(n, result.arrays, train_config, grid)
+            result.arrays, metrics = self.aggregate_train(n, grid.send_and_receive(messages))
+            result.train_metrics_clientapp[n] = metrics
+            result.evaluate_metrics_serverapp[n] = evaluate_fn(n, result.arrays)
+            if n == 2:
+                break
+        return result
+
+
+class Twice(strategies.FedAvg):
+    """Trains in two phases."""
+
+    def start(self, grid, initial_arrays, *args, **named):
+        first = super().start(grid, initial_arrays, *args, **named)
+        return super().start(grid, first.arrays, *args, **named)
 
 
 OPTIONS = {

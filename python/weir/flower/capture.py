@@ -12,10 +12,9 @@ import logging
 import queue
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 from typing import Any, NoReturn
 
 import flwr.server
@@ -26,100 +25,27 @@ from flwr.server import Server, SimpleClientManager
 from flwr.server.compat.grid_client_proxy import compat
 from flwr.server.server import init_defaults
 from flwr.server.workflow import DefaultWorkflow
-from flwr.serverapp import Grid, ServerApp
+from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import Strategy
 
+from weir.flower.direct import DirectLoop
+from weir.flower.grid import DEFAULT_CLIENTS, DEFAULT_SOURCE, NodeGrid
+from weir.flower.legacy_api import LegacyStrategy, read_legacy_replies
+from weir.flower.message_api import MessageStrategy
+from weir.flower.metrics import warn_once
 from weir.flower.project import (
-    FIRST_NODE,
-    RUN_ID,
     Project,
     refuse_missing_module,
     set_task_identity,
 )
+from weir.flower.replies import Task
 from weir.flower.scripts import run_script, wrap_client_fn
-from weir.flower.strategies import (
-    LegacyStrategy,
-    Loop,
-    MessageStrategy,
-    ServerStrategy,
-    Task,
-    read_legacy_replies,
-)
+from weir.flower.strategies import Loop, ServerStrategy, replace_methods
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
 
-_DEFAULT_CLIENTS = 2  # as in Flower's simulation
-_DEFAULT_SOURCE = "the default, since Flower's settings have no num-supernodes: set clients.count"
 _DEFAULT_TIMEOUT = 3600  # seconds; the default of Strategy.start
-_MAX_POLLS = 3  # code that waits for more nodes asks for them about once a second
 _FLOWERS_START, _FLOWERS_FIT = Strategy.start, Server.fit
-
-
-class NodeGrid(Grid):
-    """A grid that lists the run's clients. Only a live ServerApp's loop can send messages."""
-
-    def __init__(self, project: Project) -> None:
-        """Creates the grid.
-
-        Args:
-            project: The app.
-
-        """
-        self._project = project
-        self._polls, self._asked_at = 0, 0.0
-        self.deliver: Callable[[Iterable[Any]], list[Any]] | None = None
-
-    @property
-    def run(self) -> Any:
-        """The run's ID."""
-        return SimpleNamespace(run_id=RUN_ID)
-
-    def get_node_ids(self) -> list[int]:
-        """Returns the node ID of every client."""
-        self._project.suggest_clients(_DEFAULT_CLIENTS, _DEFAULT_SOURCE)
-        clients, now = self._project.clients, time.monotonic()
-        caller = sys._getframe(1).f_code
-        is_waiting = "sleep" in caller.co_names and now - self._asked_at > 0.5
-        self._polls, self._asked_at = self._polls + is_waiting, now
-        if self._polls > _MAX_POLLS:
-            raise UnsupportedError(
-                f"the app waits for more than {clients} nodes: raise clients.count"
-            )
-        return list(range(FIRST_NODE, FIRST_NODE + clients))
-
-    def send_and_receive(self, messages: Iterable[Any] = (), *_: Any, **__: Any) -> list[Any]:
-        """Returns the replies to messages, or refuses those that are sent without a strategy.
-
-        Args:
-            messages: The messages.
-
-        """
-        if self.deliver is None:
-            self.push_messages(messages)
-        self._polls = 0
-        return self.deliver(messages)
-
-    def push_messages(self, messages: Iterable[Any] = (), *_: Any, **__: Any) -> NoReturn:
-        """Refuses messages.
-
-        Args:
-            messages: The messages.
-
-        """
-        if any(m.metadata.message_type.startswith("query") for m in messages):
-            raise UnsupportedError(
-                "queries (federated analytics, vertical learning) are not supported: weir trains "
-                "one shared model. Run this app with Flower"
-            )
-        raise UnsupportedError(
-            "a ServerApp that sends its own messages (vertical or split learning, a hand-written "
-            "loop) is not supported: weir runs the rounds of a Strategy. Run this app with Flower"
-        )
-
-    def _refuse(self, *_: Any, **__: Any) -> NoReturn:
-        self.push_messages()
-
-    create_message = pull_messages = set_run = _refuse
 
 
 class HeldServerApp:
@@ -142,23 +68,30 @@ class HeldServerApp:
         self._project, self._is_live, self._grid = project, is_live, NodeGrid(project)
         self._events: queue.Queue[ServerStrategy | BaseException | None] = queue.Queue()
         self._results: queue.Queue[Callable[[], Any]] = queue.Queue()
-        self._is_in_loop = False
+        self._is_in_loop = self._has_run_loop = False
+        self.client_states: dict[int, bytes] = {}
+        """The encoded `context.state` of a live app's clients."""
         set_task_identity()
         self._intercept_strategies()
         self._intercept_scripts()
         threading.Thread(target=self._run, daemon=True).start()
         strategy = self._next_event()
         if strategy is None:
-            raise UnsupportedError("the ServerApp ended without starting a strategy")
+            if project.scripts is None:
+                raise UnsupportedError("the ServerApp ended without starting a strategy")
+            raise UnsupportedError(
+                f"{project.scripts.server[0]} has ended without starting a Flower server: name the "
+                "script that you run with Flower, as in --set problem.args.weir.server=[main.py]"
+            )
         # Flower's log describes the rounds, as weir does. A live app may also write it to a file.
         update_console_handler(logging.WARNING)
         if not is_live:
             logging.getLogger("flwr").setLevel(logging.WARNING)
         self.strategy = strategy
         needed = strategy.min_clients()
-        if needed > _DEFAULT_CLIENTS or (needed and project.scripts):
+        if needed > DEFAULT_CLIENTS or (needed and project.scripts):
             project.suggest_clients(needed, f"the minimum of {strategy.name}")
-        project.suggest_clients(_DEFAULT_CLIENTS, _DEFAULT_SOURCE)
+        project.suggest_clients(DEFAULT_CLIENTS, DEFAULT_SOURCE)
         if project.clients < needed:
             raise UnsupportedError(
                 f"clients.count is {project.clients}: {strategy.name} waits for {needed} clients"
@@ -181,7 +114,9 @@ class HeldServerApp:
         project = self._project
         try:
             if project.scripts is None:
-                self._run_app(project.load("serverapp"))
+                app = project.load("serverapp")
+                seed_everything(project.seed)
+                app(self._grid, project.server_context())
             else:
                 project.import_libraries()
                 run_script(project.scripts.server, project.seed)
@@ -195,10 +130,6 @@ class HeldServerApp:
         except BaseException as error:
             self._events.put(error)
 
-    def _run_app(self, app: Any) -> None:
-        seed_everything(self._project.seed)
-        app(self._grid, self._project.server_context())
-
     def _next_event(self) -> ServerStrategy | None:
         event = self._events.get()
         if isinstance(event, BaseException):
@@ -206,20 +137,33 @@ class HeldServerApp:
         return event
 
     def _hold(self, strategy: ServerStrategy, loop: Loop, timeout: float | None) -> Any:
+        if self._has_run_loop and self._is_live and not self._project.has_client_scripts():
+            return self._run_later_strategy(strategy, loop)
         if timeout not in (None, _DEFAULT_TIMEOUT):
             self.notes.append(f"timeout={timeout} is not applied: set aggregate.deadline instead")
         accepts_failures = getattr(strategy.strategy, "accept_failures", True)
         if not accepts_failures and (strategy.is_weighted_mean() or not self._is_live):
             self.notes.append("accept_failures=False is not applied: a round skips failed clients")
-        self.loop = loop
+        self.loop, self._log_level = loop, logging.getLogger("flwr").level
         self._events.put(strategy)
         run, self._is_in_loop = self._results.get(), True
         try:
             return run()
         finally:
-            self._is_in_loop = False
-            logging.getLogger("flwr").setLevel(logging.INFO)
+            self._is_in_loop, self._has_run_loop = False, True
+            logging.getLogger("flwr").setLevel(self._log_level)
             update_console_handler(logging.INFO)
+
+    def _run_later_strategy(self, strategy: ServerStrategy, loop: Loop) -> Any:
+        warn_once(
+            "the app starts another strategy. weir's run and its settings cover only the first: "
+            "the others run as in Flower, in one process, and are not recorded"
+        )
+        direct, self._is_in_loop = DirectLoop(self._project, self.client_states), True
+        try:
+            return loop.run(direct, strategy.pack(strategy.initial), strategy.rounds)
+        finally:
+            self._is_in_loop = False
 
     def _intercept_strategies(self) -> None:
         """Replaces the functions with which Flower runs rounds."""
@@ -245,25 +189,34 @@ class HeldServerApp:
         """Replaces the functions with which a script starts Flower."""
         project = self._project
 
+        def begin_simulation(client_app: Any, clients: int, source: str, resources: Any) -> None:
+            if self._has_run_loop:  # a later simulation has clients of its own
+                project.clients, self.client_states = clients, {}
+            project.suggest_clients(clients, source)
+            project.gpus_per_client = (resources or {}).get("num_gpus", 0)
+            project.set_client_app(client_app)
+
         def start_simulation(*, client_fn: Any, num_clients: int = 0, **options: Any) -> Any:
             count = num_clients or len(options.get("clients_ids") or ())
-            project.suggest_clients(count, "num_clients of start_simulation")
-            project.gpus_per_client = (options.get("client_resources") or {}).get("num_gpus", 0)
-            project.set_client_app(wrap_client_fn(client_fn))
+            app, resources = wrap_client_fn(client_fn), options.get("client_resources")
+            begin_simulation(app, count, "num_clients of start_simulation", resources)
             return self._start_server(**options)
 
         def run_simulation(
             server_app: Any, client_app: Any, num_supernodes: int, *_: Any, **options: Any
         ) -> None:
-            project.suggest_clients(num_supernodes, "num_supernodes of run_simulation")
-            resources = (options.get("backend_config") or {}).get("client_resources") or {}
-            project.gpus_per_client = resources.get("num_gpus", 0)
-            project.set_client_app(client_app)
-            self._run_app(server_app)
+            resources = (options.get("backend_config") or {}).get("client_resources")
+            source = "num_supernodes of run_simulation"
+            begin_simulation(client_app, num_supernodes, source, resources)
+            server_app(self._grid, project.server_context())
 
         def start_server(*_: Any, **options: Any) -> Any:
-            if project.scripts and len(commands := project.scripts.list_clients()) > 1:
-                project.suggest_clients(len(commands), "one for each client script")
+            try:
+                if project.scripts and len(commands := project.scripts.list_clients()) > 1:
+                    project.suggest_clients(len(commands), "one for each client script")
+            except UnsupportedError as error:  # the script may have called this on another thread
+                self._events.put(error)
+                threading.Event().wait()
             return self._start_server(**options)
 
         flwr.server.start_server = start_server
@@ -315,8 +268,9 @@ class HeldServerApp:
                 manager.register(strategy.make_proxy(client, self._grid))
             manager.wait_for = lambda *_, **__: True  # no other client will ever connect
             server._get_initial_parameters = lambda *_, **__: model
-            server.strategy.evaluate = self._wrap_evaluation(live, server.strategy.evaluate)
-            result = fit(server, rounds, timeout)
+            evaluate = self._wrap_evaluation(live, server.strategy.evaluate)
+            with replace_methods(server.strategy, {"evaluate": evaluate}):
+                result = fit(server, rounds, timeout)
             return *(result if isinstance(result, tuple) else (result, 0.0)), server.parameters
 
         own = _find_own_methods(server)
@@ -334,8 +288,6 @@ class HeldServerApp:
         """Starts the `Server` of an app or a script. A subclass may wrap `fit` to save results."""
         names = ("server", "config", "strategy", "client_manager")
         server, config = init_defaults(**{name: options.get(name) for name in names})
-        if isinstance(config, dict):  # as before Flower 1.0
-            config = flwr.server.ServerConfig(**config)
         fit = type(server).fit
         has_own_loop = fit is not Server.fit and "fit" not in fit.__code__.co_names
         own = _find_own_methods(server) + [f"{type(server).__name__}.fit"] * has_own_loop

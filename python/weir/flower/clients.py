@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 import pickle
-import random
 import threading
 import traceback
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
-from multiprocessing.connection import Connection
 from typing import Any, NamedTuple
 
-import numpy as np
-from flwr.app import ArrayRecord, Message, RecordDict
+from flwr.app import ArrayRecord, Error, Message, RecordDict
 
 from weir.connection import explain_error
+from weir.flower.channel import Channel
 from weir.flower.project import FIRST_NODE, Project
 from weir.flower.rounds import Result
+from weir.flower.scripts import keep_process_state
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
+
+_CLIENT_APP_ERROR = 2  # Flower's code for an exception in a ClientApp
 
 
 class Instruction(NamedTuple):
@@ -67,11 +68,15 @@ def to_instructions(messages: list[Any], model: list[Any]) -> dict[int, Instruct
         client = about.dst_node_id - FIRST_NODE
         if client in instructions:
             raise UnsupportedError("the ServerApp sends a client several messages at once")
-        instructions[client] = Instruction(about.message_type, about.group_id, *encoded[id(content)])
+        instructions[client] = Instruction(
+            about.message_type, about.group_id, *encoded[id(content)]
+        )
     return instructions
 
 
-def run_instruction(project: Project, client: int, message: Any, state: bytes) -> Result:
+def run_instruction(
+    project: Project, client: int, message: Any, state: bytes, seed: int | None = None
+) -> Result:
     """Has a ClientApp answer a message outside a round of training. An error is a reply too.
 
     Args:
@@ -79,11 +84,13 @@ def run_instruction(project: Project, client: int, message: Any, state: bytes) -
         client: Index of the client.
         message: Flower's message.
         state: The client's encoded `context.state`.
+        seed: The seed for the random generators, or None to leave them.
 
     """
     try:
         project.open_client(client)
-        seed_everything(project.seed)
+        if seed is not None:
+            seed_everything(seed)
         content, state = project.call_client(client, message, state)
         return Result(content, state=state)
     except Exception as error:
@@ -92,10 +99,18 @@ def run_instruction(project: Project, client: int, message: Any, state: bytes) -
         return Result(None, explain_error(error)[0], state)
 
 
+def to_reply(client: int, result: Result, about: Any) -> Any:
+    """Returns a client's result as Flower's message, in reply to one with the metadata `about`."""
+    kind, group = (about.message_type, about.group_id) if about else ("train", "")
+    request = Message(RecordDict(), FIRST_NODE + client, kind, group_id=group)
+    content = Error(_CLIENT_APP_ERROR, result.error) if result.error else result.content
+    return Message(content, reply_to=request)
+
+
 class _Process:
     """A trainer process that runs instructions between weir's requests."""
 
-    def __init__(self, connection: Connection, client: int | None) -> None:
+    def __init__(self, connection: Channel, client: int | None) -> None:
         self.connection, self.client = connection, client
         self.model: list[Any] | None = None  # the model that it has
 
@@ -103,11 +118,12 @@ class _Process:
 class Clients:
     """The clients' states, and the processes that can evaluate."""
 
-    def __init__(self, project: Project, keeps_changes: bool) -> None:
+    def __init__(self, project: Project, states: dict[int, bytes], keeps_changes: bool) -> None:
         """Starts without a process.
 
         Args:
             project: The app.
+            states: Where the clients' encoded `context.state` is kept.
             keeps_changes: Whether training continues from the state that an evaluation leaves.
 
         """
@@ -115,12 +131,12 @@ class Clients:
         self._processes: list[_Process] = []
         self._registration = threading.Lock()
         self._lock = threading.Lock()  # a ServerApp may call clients from several threads
-        self.states: dict[int, bytes] = {}
+        self.states = states
         self.changed_states: dict[int, bytes] = {}
         """The states that evaluations have left since the clients' last counted rounds."""
         self.has_lost_changes = False
 
-    def add_process(self, connection: Connection, client: int | None) -> None:
+    def add_process(self, connection: Channel, client: int | None) -> None:
         """Adds a trainer process.
 
         Args:
@@ -150,12 +166,15 @@ class Clients:
                     client = own.popleft()
                     new = None if process.model is model else model
                     process.model = model
-                    process.connection.send((client, instructions[client], new, self._state(client)))
-                    results[client] = process.connection.recv()
+                    process.connection.send(
+                        (client, instructions[client], new, self._state(client))
+                    )
+                    results[client] = process.connection.receive()
             except IndexError:  # another process has taken the last one
                 pass
             except (EOFError, OSError):
-                self._processes.remove(process)
+                with self._registration:
+                    self._processes.remove(process)
 
         with self._lock:
             with self._registration:
@@ -163,11 +182,10 @@ class Clients:
             with ThreadPoolExecutor(max(1, len(processes))) as threads:
                 list(threads.map(run_in, processes))
             for client in sorted(instructions.keys() - results.keys()):
-                generators = random.getstate(), np.random.get_state()
                 message = instructions[client].to_message(client, model)
-                results[client] = run_instruction(self._project, client, message, self._state(client))
-                random.setstate(generators[0])  # the strategy samples from them
-                np.random.set_state(generators[1])
+                project, state = self._project, self._state(client)
+                with keep_process_state():
+                    results[client] = run_instruction(project, client, message, state, project.seed)
             for client, result in results.items():
                 self._keep_state(client, result.state)
         return sorted(results.items(), key=lambda pair: pair[0])

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from weir.flower.metrics import CENTRAL_PREFIX, CLIENT_PREFIX, RESERVED_COLUMNS, to_columns
-from weir.flower.strategies import Reply
+from weir.flower.replies import Reply
 
 _OWN_PREFIX = "own_"
 _MAX_KEPT_VERSIONS = 16
@@ -69,8 +69,9 @@ class Evaluations:
     def report(self, version: int, client: int | None) -> tuple[dict[str, float], int]:
         """Returns a client's metrics and their weight, or without a client those of the run.
 
-        weir takes the weighted mean over the clients. So where the app's value is not that mean, every
-        client reports the app's, and its own under another name. Client 0 adds the central metrics.
+        weir takes the weighted mean over the clients. So where the app's value is not that mean,
+        every client reports the app's, and its own under another name. Client 0 adds the central
+        metrics.
 
         Args:
             version: The version of the model.
@@ -98,6 +99,8 @@ class Evaluations:
         """Gives a name to the source that uses it first. The other gets a prefix."""
         named = {}
         for name, value in metrics.items():
-            is_own = name not in RESERVED_COLUMNS and self._prefixes.setdefault(name, prefix) == prefix
+            is_own = (
+                name not in RESERVED_COLUMNS and self._prefixes.setdefault(name, prefix) == prefix
+            )
             named[name if is_own else prefix + name] = value
         return named

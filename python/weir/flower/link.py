@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import os
-import pickle
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from multiprocessing.connection import Client, Connection
 from typing import Any, NamedTuple
 
-from weir.flower.metrics import warn_once
-from weir.flower.strategies import Arrays, ReplyReader
+from weir.flower.channel import Channel
+from weir.flower.replies import Arrays, ReplyReader
 
 _ADDRESS_VARIABLE = "WEIR_FLOWER_SERVER"
 
@@ -25,6 +23,7 @@ class ServerDescription(NamedTuple):
     initial: Arrays
     reader: ReplyReader
     is_weighted_mean: bool
+    is_exact: bool
     needs_arrays: bool
     client_app: bytes | None
     """The pickled ClientApp of a script that starts a simulation."""
@@ -41,7 +40,7 @@ class Link:
 
     def __init__(self) -> None:
         self._address = os.environ.get(_ADDRESS_VARIABLE)
-        self._connection: Connection | None = None
+        self._connection: Channel | None = None
 
     def ask(self, *request: Any, fetch: Callable[[], Arrays] | None = None) -> Any:
         """Returns the answer to a request, or raises `ServerLostError`.
@@ -54,19 +53,15 @@ class Link:
         if not self._address:
             raise ServerLostError
         try:
-            connection = self._connection = self._connection or Client(self._address, "AF_UNIX")
+            connection = self._connection = self._connection or Channel.connect_to(self._address)
             with yield_turn():
-                connection.send_bytes(pickle.dumps(request, pickle.HIGHEST_PROTOCOL))
-                kind, answer = connection.recv()
+                connection.send(request)
+                kind, answer = connection.receive()
                 if kind == "fetch" and fetch is not None:
-                    connection.send_bytes(pickle.dumps(fetch(), pickle.HIGHEST_PROTOCOL))
-                    kind, answer = connection.recv()
-        except (EOFError, OSError):
+                    connection.send(fetch())
+                    kind, answer = connection.receive()
+        except (EOFError, OSError):  # weir warns of it
             self._address = None
-            warn_once(
-                "the ServerApp's process has died. The run goes on with copies of it, which have the "
-                "strategy's saved attributes, but not what its evaluations have left"
-            )
             raise ServerLostError from None
         if kind == "error":
             raise answer
@@ -80,15 +75,15 @@ class Link:
             run: Returns the result for a client, an instruction, the model and the client's state.
 
         """
-        connection = Client(self._address or "", "AF_UNIX")
+        connection = Channel.connect_to(self._address or "")
         connection.send(("offer", client))
-        connection.recv()  # from now on the ServerApp counts on this process
+        connection.receive()  # from now on the ServerApp counts on this process
 
         def serve() -> None:
             model = None
             try:
                 while True:
-                    number, instruction, new, state = connection.recv()
+                    number, instruction, new, state = connection.receive()
                     model = new or model
                     with TURN:
                         result = run(number, instruction, model, state)

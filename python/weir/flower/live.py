@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import os
 import sys
 from typing import Any
@@ -16,9 +17,9 @@ from weir.flower.link import Link, ServerDescription, ServerLostError
 from weir.flower.metrics import warn_once
 from weir.flower.model import Model
 from weir.flower.project import Project
+from weir.flower.replies import Arrays
 from weir.flower.rounds import Result
 from weir.flower.rule import StrategyRule
-from weir.flower.strategies import Arrays
 from weir.flower.trainer import AppTrainer, read_state, write_state
 from weir.notices import UnsupportedError
 from weir.rules import Updates
@@ -32,6 +33,8 @@ class LiveTrainer(AppTrainer):
     def setup(self, run: Run) -> None:
         self._link, self._run, self._has_copy = Link(), run, False
         self._offered: set[int | None] = set()
+        self._content = b""  # of the last instruction
+        self._shared: tuple[int, list[Any]] = (-1, [])  # the last version, as Flower's arrays
         self._is_on_cluster = run.kind == "cluster"
         try:
             self._server: ServerDescription = self._link.ask("describe")
@@ -79,7 +82,7 @@ class LiveTrainer(AppTrainer):
     def _offer_process(self, client: int | None) -> None:
         def run(number: int, instruction: Instruction, model: list[Any], state: bytes) -> Result:
             message = instruction.to_message(number, model)
-            return run_instruction(self._project, number, message, state)
+            return run_instruction(self._project, number, message, state, self._project.seed)
 
         if client not in self._offered:
             self._offered.add(client)
@@ -94,6 +97,12 @@ class LiveTrainer(AppTrainer):
         metrics, samples = self._link.ask("metrics", version, client, fetch=fetch)
         return metrics, samples
 
+    def _share_model(self, arrays: Arrays, version: int) -> list[Any]:
+        """Returns a model as Flower's arrays. The clients of a round share their bytes."""
+        if self._shared[0] != version or not self._server.is_exact:
+            self._shared = version, [Array(array) for array in arrays.values()]
+        return [copy.copy(array) for array in self._shared[1]]
+
     def _train_for_server(
         self, client: Client, model: Arrays, round: Round
     ) -> tuple[Arrays, Report]:
@@ -106,7 +115,9 @@ class LiveTrainer(AppTrainer):
         if instruction is None:  # the strategy has not selected this client
             self._sizes.setdefault(client.id, 1)
             return model, Report(None, 0)
-        shared = [Array(array) for array in arrays.values()] if instruction.model_records else []
+        self._content = instruction.content or self._content
+        instruction = instruction._replace(content=self._content)
+        shared = self._share_model(arrays, round.version) if instruction.model_records else []
         try:
             self._project.open_client(client.id)
             seed_everything(round.seed)  # an evaluation may have used the generators meanwhile
@@ -149,26 +160,36 @@ class LiveRule(StrategyRule):
 
         """
         try:
-            self._model = format = self._model or Model(self._link.ask("describe").initial)
+            if self._model is None:
+                server: ServerDescription = self._link.ask("describe")
+                self._model, self._is_exact = Model(server.initial), server.is_exact
+            format = self._model
             version = state.get("version", 0)
             bases = (version - updates.staleness).tolist()
             counted, received = list(zip(updates.client.tolist(), bases, strict=True)), None
-            if not updates.run.args["weir"].get("exact", True):
-                received = [format.unflatten(vector + d, updates.part) for d in updates.delta]
+            if not self._is_exact:
+                received = [format.unflatten(vector, updates.part)]
+                received += [format.unflatten(vector + d, updates.part) for d in updates.delta]
             model, attributes = self._link.ask("combine", version + 1, counted, received)
         except ServerLostError:
             return super().__call__(vector, updates, state)
         state |= {"version": version + 1} | ({"attributes": attributes} if attributes else {})
         if model is None:
             return vector
-        model = _keep_matching(model, format.unflatten(vector, updates.part), "the strategy's result")
+        if not _has_same_shapes(model, format.initial):
+            current = format.unflatten(vector, updates.part)
+            model = _keep_matching(model, current, "the strategy's result")
         return format.flatten(model, np.zeros_like(vector), updates.part, "the strategy's result")
 
 
+def _has_same_shapes(arrays: Arrays, model: Arrays) -> bool:
+    return {n: a.shape for n, a in arrays.items()} == {n: a.shape for n, a in model.items()}
+
+
 def _keep_matching(arrays: Arrays, model: Arrays, source: str) -> Arrays:
-    """Returns the model with those of the arrays that it has. The ServerApp itself gets them all."""
+    """Returns the model with those of the arrays that it has. The ServerApp gets them all."""
     matching = {n: a for n, a in arrays.items() if n in model and a.shape == model[n].shape}
-    if not len(matching) == len(arrays) == len(model):
+    if not _has_same_shapes(arrays, model):
         warn_once(
             f"{source} has other arrays than the initial model. The app gets them unchanged, but "
             "weir's model file and byte counts cover only the initial model's"

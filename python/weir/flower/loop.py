@@ -5,44 +5,50 @@ from __future__ import annotations
 import contextlib
 import logging
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any
 
 import numpy as np
-from flwr.app import Array, ArrayRecord, Error, Message, RecordDict
+from flwr.app import Array, ArrayRecord
 
-from weir.flower.clients import Clients, to_instructions
+from weir.flower.capture import HeldServerApp
+from weir.flower.clients import Clients, to_instructions, to_reply
 from weir.flower.evaluations import Evaluations
 from weir.flower.metrics import warn_once
-from weir.flower.project import FIRST_NODE, Project
+from weir.flower.project import Project
+from weir.flower.replies import Arrays
 from weir.flower.rounds import Closing, Result, Rounds
 from weir.flower.schedule import sampling_all_for_training
-from weir.flower.strategies import Arrays, Loop, ServerStrategy
+from weir.flower.strategies import replace_methods
 from weir.notices import UnsupportedError
-
-_CLIENT_APP_ERROR = 2  # Flower's code for an exception in a ClientApp
 
 
 class LiveLoop:
     """Delivers the loop's messages, and wraps the strategy's methods to see their results."""
 
-    def __init__(self, project: Project, strategy: ServerStrategy, loop: Loop, rounds: Rounds):
+    def __init__(self, project: Project, app: HeldServerApp, rounds: Rounds) -> None:
         """Prepares the loop.
 
         Args:
             project: The app.
-            strategy: Its strategy.
-            loop: The loop that the app has called.
+            app: Its ServerApp, which has started its strategy.
             rounds: The state that the loop shares with the trainers.
 
         """
+        strategy, loop = app.strategy, app.loop
         self._strategy, self._loop, self._rounds = strategy, loop, rounds
         self._settings = settings = rounds.settings
-        self.clients, self.evaluations = Clients(project, settings.exact), Evaluations()
+        self.clients = Clients(project, app.client_states, settings.exact)
+        self.evaluations, self._client_count = Evaluations(), project.clients
+        samples_all = strategy.count_sampled(project.clients, "train") == project.clients
+        self._selects_clients = loop.selects_clients or samples_all
         self.aggregated: tuple[int, Arrays | None, Any] = (0, None, None)
         """The newest version that the strategy has computed, with the strategy's saved state."""
         self.save_state: Callable[[], Any] = lambda: None
         self._model: list[Any] = []  # the loop's global model, as Flower's arrays
         self._closing: Closing | None = None
+        self._replies: list[Any] = []  # of the last call of aggregate_version
+        self._metrics = strategy.no_metrics()  # likewise
         self._is_its_model = settings.exact and settings.combines  # weir's copy may be rounded
         self._reads_replies = not (loop.is_flowers and strategy.hides_replies())
         self.needs_arrays = self._is_its_model or (settings.exact and self._reads_replies)
@@ -56,13 +62,15 @@ class LiveLoop:
             strategy.restart_from(initial)
         model = self._set_model(strategy.pack(initial or strategy.initial))
         name = strategy.task_name
-        self._wrap(f"configure_{name}", self._configure_training)
-        self._wrap(f"aggregate_{name}", self._aggregate_training)
-        self._wrap("configure_evaluate", lambda f, *a, **k: [] if self._is_idle() else f(*a, **k))
-        self._wrap("aggregate_evaluate", self._aggregate_evaluation)
-        rounds = max(strategy.rounds, self._settings.rounds)
-        result = self._loop.run(self, model, rounds)
-        logging.getLogger("flwr").setLevel(logging.DEBUG)
+        wrappers: dict[str, Callable[..., Any]] = {
+            f"configure_{name}": self._configure_training,
+            f"aggregate_{name}": self._aggregate_training,
+            "configure_evaluate": lambda f, *a, **k: [] if self._is_idle() else f(*a, **k),
+            "aggregate_evaluate": self._aggregate_evaluation,
+        }
+        methods = {n: partial(w, getattr(strategy.strategy, n)) for n, w in wrappers.items()}
+        with replace_methods(strategy.strategy, methods):
+            result = self._loop.run(self, model, max(strategy.rounds, self._settings.rounds))
         self._rounds.end_loop()
         self._rounds.wait_for_end()
         return result
@@ -84,6 +92,8 @@ class LiveLoop:
         self._closing = closing = self._rounds.train(instructions)
         if closing is None:
             return []
+        if closing.model is not None and self._settings.combines:
+            return self._replies
         arrays = None
         if closing.model is not None and not self.needs_arrays:  # any mean of them is that model
             arrays = closing.model if self._reads_replies else {"0": np.zeros(1, np.float32)}
@@ -103,24 +113,24 @@ class LiveLoop:
             self.evaluations.add_central(self._rounds.version, _to_metrics(result))
         return result
 
-    def aggregate_between_rounds(self, version: int, results: list[tuple[int, Result]]) -> None:
-        """Has the strategy compute a version within an asynchronous round, while the loop waits.
+    def aggregate_version(
+        self, version: int, model: Arrays, results: list[tuple[int, Result]]
+    ) -> None:
+        """Has the strategy compute a version while the loop waits, in a run unlike Flower's.
+
+        weir may change the result, for example in statistics. The loop gets weir's version later.
 
         Args:
             version: The version to compute.
+            model: The version before it.
             results: Its replies, with their clients.
 
         """
         strategy = self._strategy
-        replies = self._to_replies(results, None, None)
-        model, _ = self._aggregate(version, *strategy.split_replies(replies))
-        self.aggregated = version, model and strategy.unpack(model), self.save_state()
-        if model:
-            strategy.remind_of_model(version + 1, model)
-
-    def _wrap(self, name: str, wrapper: Callable[..., Any]) -> None:
-        original = getattr(self._strategy.strategy, name)
-        vars(self._strategy.strategy)[name] = lambda *a, **k: wrapper(original, *a, **k)
+        strategy.remind_of_model(version, strategy.pack(model))
+        self._replies = self._to_replies(results, None, None)
+        new, self._metrics = self._aggregate(version, *strategy.split_replies(self._replies))
+        self.aggregated = version, strategy.unpack(new) if new else None, self.save_state()
 
     def _is_idle(self) -> bool:
         return self._rounds.is_idle
@@ -136,9 +146,16 @@ class LiveLoop:
             logging.getLogger("flwr").setLevel(logging.WARNING)
             return []
         settings = self._settings
-        selects = settings.exact and settings.trains_all and self._loop.selects_clients
+        selects = settings.exact and settings.trains_all and self._selects_clients
         with contextlib.nullcontext() if selects else sampling_all_for_training(self._strategy):
-            return list(configure(*args, **named) or [])
+            messages = list(configure(*args, **named) or [])
+        if len(messages) < self._client_count and not (settings.exact and settings.trains_all):
+            warn_once(
+                f"{self._strategy.name} leaves out clients that weir may draw, whose rounds then "
+                "change nothing. To follow the strategy, run it synchronously without compression, "
+                "with clients.concurrency equal to clients.count"
+            )
+        return messages
 
     def _aggregate_training(self, aggregate: Callable[..., Any], *args: Any, **named: Any) -> Any:
         strategy, closing = self._strategy, self._closing
@@ -146,10 +163,8 @@ class LiveLoop:
         if closing is None:  # an idle round, or one for which the strategy has selected nobody
             return nothing if self._is_idle() else aggregate(*args, **named)
         if closing.model is not None:
-            metrics = aggregate(*args, **named)[1] if closing.results else nothing[1]
+            metrics = aggregate(*args, **named)[1] if closing.results else self._metrics
             return self._set_model(strategy.pack(closing.model)), metrics
-        if args and not self._settings.exact:  # optimisers count their steps by it
-            args = (closing.version, *args[1:])
         model, metrics = aggregate(*args, **named)
         arrays = strategy.unpack(self._set_model(model)) if model else None
         with self._rounds.changed:
@@ -173,10 +188,10 @@ class LiveLoop:
             read = self._strategy.reader.read_reply
             replies = [read("evaluate", c, r.content) for c, r in results if not r.error]
             self.evaluations.add_replies(self._rounds.version, replies)
-        for client, result in results:
+        for _, result in results:
             if result.error and "function registered" not in result.error:
                 warn_once(f"a ClientApp has failed in {about.message_type}: {result.error}")
-        return [_to_reply(client, result, about) for client, result in results]
+        return [to_reply(client, result, about) for client, result in results]
 
     def _to_replies(
         self, results: list[tuple[int, Result]], about: Any, arrays: Arrays | None
@@ -187,18 +202,11 @@ class LiveLoop:
                 self.clients.changed_states.pop(client, None)
                 for name in list(result.content.array_records) if shared else ():
                     result.content[name] = ArrayRecord(shared)
-        return [_to_reply(client, result, about) for client, result in results]
-
-
-def _to_reply(client: int, result: Result, about: Any) -> Any:
-    kind, group = (about.message_type, about.group_id) if about else ("train", "")
-    request = Message(RecordDict(), FIRST_NODE + client, kind, group_id=group)
-    content = Error(_CLIENT_APP_ERROR, result.error) if result.error else result.content
-    return Message(content, reply_to=request)
+        return [to_reply(client, result, about) for client, result in results]
 
 
 def _to_metrics(result: Any) -> dict[str, Any]:
-    """Returns the metrics of an evaluation in either API. The older one has the loss beside them."""
+    """Returns the metrics of an evaluation in either API. In the older, the loss is apart."""
     if not isinstance(result, tuple | list):
         return dict(result)
     return {**(result[1] or {}), "loss": result[0]}

@@ -58,7 +58,9 @@ def to_columns(metrics: Mapping[str, Any], *, warns: bool = False) -> dict[str, 
     for name, value in metrics.items():
         for suffix, item in enumerate(value) if isinstance(value, list) else [(None, value)]:
             column = column_name(name) + ("" if suffix is None else f"__{suffix}")
-            if isinstance(item, Real) or (hasattr(item, "__float__") and not getattr(item, "ndim", 0)):
+            if isinstance(item, Real) or (
+                hasattr(item, "__float__") and not getattr(item, "ndim", 0)
+            ):
                 columns[column] = float(item)
             elif item is not None and warns:
                 warn_once(

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from weir.flower.strategies import Arrays
+from weir.flower.replies import Arrays
 from weir.notices import UnsupportedError
 
 _STATISTICS = re.compile(r"(running|moving)_(mean|var|variance)$|batch_stats")

@@ -64,8 +64,8 @@ class Project:
         own = overrides.pop("weir", {})
         if not isinstance(own, dict) or own.keys() - _SETTINGS.keys():
             raise UnsupportedError(
-                "problem.args.weir: unknown key; you can set node_config, central_evaluation, server "
-                "and client"
+                "problem.args.weir: unknown key; you can set node_config, central_evaluation, "
+                "server and client"
             )
         self.settings: dict[str, Any] = _SETTINGS | own
         toml = _read_toml("pyproject.toml")
@@ -105,7 +105,7 @@ class Project:
             self.clients, self.clients_source = count, source
 
     def import_libraries(self) -> None:
-        """Imports torch if the project uses it, so that a model built during an import is seeded."""
+        """Imports torch if the project uses it, so that a model built in an import is seeded."""
         if os.getcwd() not in sys.path:
             sys.path.insert(0, os.getcwd())
         if "torch" in self._libraries and importlib.util.find_spec("torch"):
@@ -140,7 +140,7 @@ class Project:
         self._client_app = app
 
     def pickle_client_app(self) -> bytes | None:
-        """Returns a script's ClientApp for the trainers, as Flower's simulation sends it to Ray's."""
+        """Returns a script's ClientApp for the trainers, as Flower sends it to Ray's actors."""
         if self.scripts is None or self._client_app is None:
             return None
         for name in ("cloudpickle", "ray.cloudpickle", "joblib.externals.cloudpickle"):
@@ -254,10 +254,12 @@ def _read_components(flower: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _find_simulation_options(flower: Mapping[str, Any]) -> tuple[dict[str, Any], str]:
-    """Returns the options of the default federation and their file. Flower moves them to its own."""
+    """Returns the options of the default federation and their file, which Flower may move."""
     federations, source = flower.get("federations"), "pyproject.toml"
     if not federations:
-        source = os.path.join(os.environ.get("FLWR_HOME") or os.path.expanduser("~/.flwr"), "config.toml")
+        source = os.path.join(
+            os.environ.get("FLWR_HOME") or os.path.expanduser("~/.flwr"), "config.toml"
+        )
         federations = _read_toml(source).get("superlink", {})
     return _flatten(federations.get(federations.get("default"), {}).get("options", {})), source
 

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from weir.flower.strategies import Arrays
+from weir.flower.replies import Arrays
 from weir.notices import ClientFinishedError, UnsupportedError
 
 _MAX_KEPT_ROUNDS = 256  # of instructions, for asynchronous clients that start from an old version
@@ -170,9 +170,9 @@ class Rounds:
             self.wait_until(lambda: self.is_waiting() or self._evaluated >= target)
             if self.version < target and not self._has_loop_ended:
                 model = fetch() if version or self.settings.has_start else None
-                taken = sorted(key for key in self._results if key[1] < version)
-                results = [(key[0], self._results.pop(key)) for key in taken]
-                self.close(target, version, model, [] if self.settings.combines else results)
+                done = sorted(key for key in self._results if key[1] < version)
+                taken = [] if self.settings.combines else done  # the rule takes its own
+                self.close(target, version, model, [(k[0], self._results.pop(k)) for k in taken])
             self.wait_until(lambda: self._evaluated >= target)
 
     def close(
@@ -226,10 +226,10 @@ class Rounds:
         return self._has_loop_ended
 
     def wait_until(self, holds: Callable[[], bool]) -> None:
-        """Waits for a condition or the loop's end, and passes on a failure. The caller holds `changed`.
+        """Waits for a condition or the loop's end, and passes on a failure.
 
         Args:
-            holds: The condition.
+            holds: The condition. The caller holds `changed`.
 
         """
         self.changed.wait_for(lambda: holds() or self._has_loop_ended)

@@ -13,8 +13,9 @@ from numpy.typing import NDArray
 from weir.flower.capture import HeldServerApp
 from weir.flower.model import Model
 from weir.flower.project import Project
+from weir.flower.replies import Arrays, Reply
 from weir.flower.schedule import Schedule, refuse_feedback
-from weir.flower.strategies import Arrays, Reply, ServerStrategy
+from weir.flower.strategies import ServerStrategy
 from weir.rules import Updates
 from weir.seeds import seed_everything
 
@@ -147,7 +148,8 @@ def _decode(encoded: tuple[str, Any], current: Any) -> Any:
         current.load_state_dict(_decode(content, None))
     elif kind == "object" and current is not None:
         for name, item in content.items():
-            vars(current)[name] = _decode(item, vars(current).get(name))
+            if item[0] != "code":  # such as the live loop's wrappers, which a copy lacks
+                vars(current)[name] = _decode(item, vars(current).get(name))
     elif kind != "code":
         print(
             "warning: the strategy's state is incomplete after a restart: an object that cannot be "

@@ -9,7 +9,8 @@ from typing import Any
 
 import numpy as np
 
-from weir.flower.strategies import Arrays, ServerStrategy, Task
+from weir.flower.replies import Arrays, Task
+from weir.flower.strategies import ServerStrategy
 from weir.notices import UnsupportedError
 
 _MAX_SNAPSHOTS = 8  # asynchronous clients start from slightly different rounds

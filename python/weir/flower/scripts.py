@@ -1,19 +1,23 @@
-"""Flower projects without an app: scripts that call `start_simulation`, or `start_server` and `start_client`."""
+"""Flower projects without an app: scripts that start a simulation, or a server and its clients."""
 
 from __future__ import annotations
 
 import inspect
 import os
 import queue
+import random
 import re
 import runpy
+import signal
 import sys
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import flwr.client
+import numpy as np
 from flwr.clientapp import ClientApp
 
 from weir.notices import UnsupportedError
@@ -25,7 +29,11 @@ _NUMBER_OPTION = re.compile(
     r"""add_argument\(\s*(?:["']-\w["'],\s*)?["']"""
     r"""(--(?:(?:partition|client|node)[-_]?(?:id|idx|index|number)|partition|client|c?id))["']"""
 )
+_NUMBER_ARGUMENT = re.compile(
+    r"""int\(sys\.argv\[1\]\)|add_argument\(\s*["'](?:(?:partition|client|node)_?|c)?id["']"""
+)
 _MAIN_NAMES = ("main.py", "sim.py", "simulation.py", "server.py", "client.py")
+_SET_SIGNAL_HANDLER = signal.signal
 
 
 class Scripts:
@@ -52,10 +60,15 @@ class Scripts:
         if len(found) > 1 and len({re.sub(r"\d+", "", name) for name in found}) == 1:
             return [[name] for name in sorted(found, key=lambda name: (len(name), name))]
         script = _choose("client", _CLIENT_CALL, self._folder)
+        if script == self.server[0]:
+            raise UnsupportedError(
+                f"{script} starts both server and clients, and weir needs a command for each: "
+                'set problem.args.weir.client, as in [client.py, --id, "{client}"]'
+            )
         text = Path(self._folder, script).read_text("utf-8", "replace")
         if option := _NUMBER_OPTION.search(text):
             return [[script, option[1], "{client}"]]
-        return [[script, "{client}"] if "int(sys.argv[1])" in text else [script]]
+        return [[script, "{client}"] if _NUMBER_ARGUMENT.search(text) else [script]]
 
     def open_client(self, client: int, seed: int) -> Any:
         """Returns the ClientApp of a client's script, which starts at the first call.
@@ -133,11 +146,36 @@ def run_script(command: list[str], seed: int) -> None:
     sys.argv = list(command)
     sys.path.insert(0, os.path.dirname(os.path.abspath(command[0])))
     seed_everything(seed)
+    signal.signal = _set_signal_handler
     try:
         runpy.run_path(os.path.abspath(command[0]), run_name="__main__")
     except SystemExit as status:
         if status.code not in (None, 0):
             raise
+
+
+def _set_signal_handler(number: Any, handler: Any, /) -> Any:
+    """Ignores a script's handlers: Python refuses them on its thread, and weir ends the run."""
+    if threading.current_thread() is threading.main_thread():
+        return _SET_SIGNAL_HANDLER(number, handler)
+    return signal.getsignal(number)
+
+
+@contextmanager
+def keep_process_state() -> Iterator[None]:
+    """Undoes what a client does to the ServerApp's process, in which it runs by exception."""
+    torch = sys.modules.get("torch")
+    generators = random.getstate(), np.random.get_state(), torch and torch.get_rng_state()
+    streams, folder = (sys.argv, sys.stdout, sys.stderr), os.getcwd()
+    try:
+        yield
+    finally:
+        sys.argv, sys.stdout, sys.stderr = streams
+        os.chdir(folder)
+        random.setstate(generators[0])
+        np.random.set_state(generators[1])
+        if torch:
+            torch.set_rng_state(generators[2])
 
 
 def wrap_client_fn(client_fn: Callable[[Any], Any]) -> Any:
@@ -173,7 +211,7 @@ def _read_command(role: str, words: Sequence[Any] | None) -> list[str]:
 
 def _find_scripts(pattern: re.Pattern[str], folder: str) -> list[str]:
     """Returns the scripts that match, in the folder or else in its subfolders."""
-    for names in ("*.py", "[!.]*/*.py"):
+    for names in ("*.py", "[!.]*/*.py", "src/*/*.py"):
         paths = [p for p in sorted(Path(folder).glob(names)) if p.is_file()]
         found = [p for p in paths if pattern.search(p.read_text("utf-8", "replace"))]
         if found:

@@ -9,28 +9,28 @@ from __future__ import annotations
 import atexit
 import json
 import os
-import pickle
 import shutil
 import signal
+import socket
 import sys
 import tempfile
 import threading
 from collections.abc import Callable
 from functools import partial
-from multiprocessing.connection import Connection, Listener
 from typing import Any
 
 from flwr.app import Array, ArrayRecord
 
 from weir.connection import explain_error
 from weir.flower.capture import HeldServerApp
+from weir.flower.channel import Channel
 from weir.flower.link import ServerDescription
 from weir.flower.loop import LiveLoop
 from weir.flower.model import Model
 from weir.flower.project import Project
+from weir.flower.replies import Arrays
 from weir.flower.rounds import Result, Rounds, Settings
 from weir.flower.rule import encode_strategy
-from weir.flower.strategies import Arrays
 from weir.notices import ClientFinishedError, UnsupportedError
 from weir.record import read
 
@@ -48,20 +48,22 @@ class LiveServer:
 
         """
         os.set_inheritable(_CONTROL, False)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # weir handles Ctrl-C
         self._project = project
         self.app = HeldServerApp(project, is_live=True)
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # from now on, weir handles Ctrl-C
         self._format = Model(self.app.strategy.initial)
         self._folder = tempfile.mkdtemp(prefix="weir-flower-")  # only this user can connect
         atexit.register(shutil.rmtree, self._folder, ignore_errors=True)
-        self._listener = Listener(os.path.join(self._folder, "socket"), "AF_UNIX", backlog=128)
-        self.address = self._listener.address
+        self.address = os.path.join(self._folder, "socket")
+        self._listener = socket.socket(socket.AF_UNIX)
+        self._listener.bind(self.address)
+        self._listener.listen(socket.SOMAXCONN)
 
     def serve(self) -> None:
         """Follows weir's commands until the ServerApp has ended."""
         commands = os.fdopen(_CONTROL)
         self._rounds = Rounds(Settings(**self._read_command(commands)))
-        self._loop = LiveLoop(self._project, self.app.strategy, self.app.loop, self._rounds)
+        self._loop = LiveLoop(self._project, self.app, self._rounds)
         self._loop.save_state = partial(encode_strategy, self.app.strategy)
         self._description = self._describe()
         self._error: BaseException | None = None
@@ -90,6 +92,7 @@ class LiveServer:
             strategy.initial,
             strategy.reader._replace(is_strict=not is_lenient),
             strategy.is_weighted_mean(),
+            settings.exact,
             self._loop.needs_arrays,
             self._project.pickle_client_app(),
             sys.path,
@@ -110,25 +113,35 @@ class LiveServer:
 
     def _accept_connections(self) -> None:
         while True:
-            connection = self._listener.accept()
+            connection = Channel(self._listener.accept()[0])
             threading.Thread(target=self._answer, args=(connection,), daemon=True).start()
 
-    def _answer(self, connection: Connection) -> None:
+    def _answer(self, connection: Channel) -> None:
         def fetch() -> Arrays:
             connection.send(("fetch", None))
-            model: Arrays = connection.recv()
+            model: Arrays = connection.receive()
             return model
+
+        sent = b""
+
+        def find_instruction(client: int, version: int) -> Any:
+            nonlocal sent
+            instruction = self._rounds.find_instruction(client, version, fetch)
+            if instruction is not None:  # clients often share a content, which may hold a model
+                is_known, sent = instruction.content is sent, instruction.content
+                instruction = instruction._replace(content=b"") if is_known else instruction
+            return instruction, self._loop.clients.changed_states.get(client)
 
         handlers: dict[str, Callable[..., Any]] = {
             "describe": lambda: self._description,
-            "instruction": partial(self._find_instruction, fetch),
+            "instruction": find_instruction,
             "result": self._add_result,
             "metrics": partial(self._report_metrics, fetch),
             "combine": self._combine,
         }
         try:
             while True:
-                name, *arguments = connection.recv()
+                name, *arguments = connection.receive()
                 if name == "offer":  # the trainer now answers on this connection
                     self._loop.clients.add_process(connection, *arguments)
                     return
@@ -141,13 +154,9 @@ class LiveServer:
                 except Exception as error:
                     what = f"the ServerApp has failed: {explain_error(error)[0]}"
                     answer = "error", UnsupportedError(what)
-                connection.send_bytes(pickle.dumps(answer, pickle.HIGHEST_PROTOCOL))
+                connection.send(answer)
         except (EOFError, OSError):  # the trainer has exited
             connection.close()
-
-    def _find_instruction(self, fetch: Callable[[], Arrays], client: int, version: int) -> Any:
-        instruction = self._rounds.find_instruction(client, version, fetch)
-        return instruction, self._loop.clients.changed_states.get(client)
 
     def _add_result(self, client: int, version: int, result: Result) -> None:
         if not result.error:
@@ -161,22 +170,33 @@ class LiveServer:
     def _combine(
         self, version: int, counted: list[tuple[int, int]], received: list[Arrays] | None
     ) -> tuple[Arrays | None, Any]:
-        """Returns the strategy's next model, or None for no change, and the strategy's state."""
+        """Returns the strategy's next model, or None for no change, and the strategy's state.
+
+        Args:
+            version: The version to compute.
+            counted: The client and the base version of each update.
+            received: Unless the run equals Flower's: weir's model, and then each update's.
+
+        """
         rounds, loop = self._rounds, self._loop
         with rounds.changed:
             if loop.aggregated[0] < version and rounds.version < version:  # a new leader asks again
+                if received is not None:
+                    each = rounds.settings.versions_per_round
+                    rounds.advance((version - 1) // each * each, version - 1, lambda: received[0])
                 results = rounds.take_results(counted)
                 if rounds.has_loop_ended():
                     return None, loop.aggregated[2]
-                if received is not None:  # what weir has decoded takes the place of what was sent
-                    _replace_arrays(results, counted, received)
-                if version % rounds.settings.versions_per_round:
-                    loop.aggregate_between_rounds(version, results)
-                else:
+                if received is None:
                     rounds.close(version, version, None, results)
+                else:  # what weir has decoded takes the place of what was sent
+                    _replace_arrays(results, counted, received[1:])
+                    loop.aggregate_version(version, received[0], results)
             rounds.wait_until(lambda: loop.aggregated[0] >= version or rounds.is_waiting())
             if loop.aggregated[0] < version and not rounds.has_loop_ended():
-                raise UnsupportedError("the ServerApp's loop does not call its strategy to aggregate")
+                raise UnsupportedError(
+                    "the ServerApp's loop does not call its strategy to aggregate"
+                )
             return loop.aggregated[1] if loop.aggregated[0] == version else None, loop.aggregated[2]
 
 

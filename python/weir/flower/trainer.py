@@ -18,8 +18,8 @@ from weir.flower.metrics import (
 )
 from weir.flower.model import Model
 from weir.flower.project import Project
+from weir.flower.replies import Arrays, Reply, Task
 from weir.flower.schedule import Schedule, refuse_feedback, refuse_selection
-from weir.flower.strategies import Arrays, Reply, Task
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
 from weir.trainer import Client, Report, Round, Run, Trainer
