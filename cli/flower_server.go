@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/compress"
 	"weir/config"
 	"weir/internal/json"
 	"weir/outer"
@@ -278,6 +279,10 @@ func explainFlowerCopies(cfg config.Config, versionsPerRound int, isResumed bool
 		return "in a resumed run"
 	case cfg.Privacy.Enabled(): // it would get the clients' replies without noise
 		return "with privacy.kind"
+	case cfg.Compress.Down.Compressor != compress.Identity{}: // it gets the versions from the trainers, whose models would differ
+		return "with compress.down"
+	case cfg.Local.Start == "predicted": // likewise
+		return "with local.start: predicted"
 	case cfg.Evaluate.Only || max(1, cfg.Evaluate.Every.Versions)%versionsPerRound != 0:
 		return "with evaluations within the app's rounds (evaluate.every)"
 	}

@@ -168,7 +168,7 @@ class HeldServerApp:
     def _intercept_strategies(self) -> None:
         """Replaces the functions with which Flower runs rounds."""
 
-        def intercept_own_loop(subclass: type, **_: Any) -> None:
+        def intercept_own_loop(subclass: type, /, **_: Any) -> None:
             own = vars(subclass).get("start")
             if own and "start" not in inspect.unwrap(own).__code__.co_names:  # no super().start
                 subclass.start = lambda *a, **k: self._start(own, a, k)  # type: ignore[attr-defined]

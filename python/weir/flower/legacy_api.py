@@ -171,7 +171,7 @@ def read_legacy_replies(
         proxies: The clients, by node ID.
 
     """
-    results, failures = [], list[Any]()
+    results, failures = list[Any](), list[Any]()
     for reply in replies:
         if reply.has_error():
             failures.append(RuntimeError(reply.error.reason))

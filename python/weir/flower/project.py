@@ -31,7 +31,7 @@ SERVER_NODE = 1
 FIRST_NODE = 2  # the node ID of client 0
 
 _TREE_LIBRARIES = {"xgboost", "catboost", "lightgbm"}
-_SETTINGS = {
+_SETTINGS: dict[str, Any] = {
     "node_config": {},
     "central_evaluation": True,
     "server": None,

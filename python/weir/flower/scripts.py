@@ -146,7 +146,7 @@ def run_script(command: list[str], seed: int) -> None:
     sys.argv = list(command)
     sys.path.insert(0, os.path.dirname(os.path.abspath(command[0])))
     seed_everything(seed)
-    signal.signal = _set_signal_handler
+    signal.signal = _set_signal_handler  # type: ignore[assignment]
     try:
         runpy.run_path(os.path.abspath(command[0]), run_name="__main__")
     except SystemExit as status:
