@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -19,9 +18,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/internal/json"
-	"weir/outer"
 	"weir/problem/program"
-	"weir/schedule"
 )
 
 // The process that tells weir what a Flower app needs stays alive, and is the run's only ServerApp:
@@ -256,10 +253,8 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 	if rounds == 0 {
 		rounds = maxFlowerRounds
 	}
-	// With a server optimiser, a version is not the strategy's result.
-	changesResult := cfg.Combines() && !reflect.DeepEqual(cfg.Outer, config.Outer{Optimiser: outer.Default, Schedule: schedule.Default})
 	return s, s.send(map[string]any{
-		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false && !changesResult, "combines": cfg.Combines(),
+		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false, "combines": cfg.Combines(),
 		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.isSimulated,
 	})
 }

@@ -231,12 +231,9 @@ def test_app_saves_the_runs_model(app, command, change):
 
 
 @full
-@pytest.mark.parametrize(
-    ("command", "change"), [("sim", "outer.lr=0.5"), ("up", "aggregate.kind=fedbuff")]
-)
-def test_app_saves_the_runs_model_if_weir_changes_the_strategys(app, command, change):
-    sets = ["problem.processes=1", "problem.args.strategy=FedAdam", change]
-    run_weir(command, "app", "--out=run", sets=sets)
+def test_asynchronous_strategy_saves_the_clusters_model(app):
+    sets = ["problem.processes=1", "problem.args.strategy=FedAdam", "aggregate.kind=fedbuff"]
+    run_weir("up", "app", "--out=run", sets=sets)
     model = [array.tolist() for array in weir.read("run").model().values()]
     assert_close(read_files(app)["result.json"]["arrays"], model)
 
