@@ -50,7 +50,7 @@ func findFlowerAppFolder(path string) (dir string, found bool) {
 			return dir, false // the config of a trainer, beside the scripts that it was ported from
 		}
 	}
-	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py")
+	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py") || hasFlowerScript(dir, "src/*/*.py")
 }
 
 // isFlowerProject reports whether a folder itself holds a Flower project, and not only a subfolder of it.

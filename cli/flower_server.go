@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/compress"
 	"weir/config"
 	"weir/internal/json"
 	"weir/problem/program"
@@ -52,6 +53,7 @@ type flowerServer struct {
 	mu        sync.Mutex
 	print     func(line string) // nil until the run starts
 	heldLines []string
+	warn      func(line string) // reports that the process has died; nil unless the run needs it
 }
 
 // flowerPlanCache holds the plans by request, since a sweep loads the same app many times.
@@ -130,6 +132,7 @@ func (s *flowerServer) startProcess() (*os.File, error) {
 		for lines := bufio.NewReaderSize(output, 64<<10); ; {
 			line, _, err := lines.ReadLine()
 			if err != nil {
+				s.reportDeath()
 				return
 			}
 			s.forwardLine(string(line))
@@ -146,6 +149,20 @@ func (s *flowerServer) forwardLine(line string) {
 	} else {
 		s.heldLines = append(s.heldLines[max(0, len(s.heldLines)+1-maxHeldOutputLines):], line)
 	}
+}
+
+func (s *flowerServer) reportDeath() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.warn != nil {
+		s.warn(describeFlowerCopies("since the ServerApp's process has died"))
+	}
+}
+
+func (s *flowerServer) setDeathWarning(warn func(line string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.warn = warn
 }
 
 // printTo passes the app's output, including what was held, to a function.
@@ -231,6 +248,7 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 		r.notify(line)
 	}
 	s.printTo(r.print)
+	s.setDeathWarning(r.notify)
 	rounds := (cfg.Stop.Versions + versions - 1) / versions
 	if rounds == 0 {
 		rounds = maxFlowerRounds
@@ -256,6 +274,10 @@ func explainFlowerCopies(cfg config.Config, versionsPerRound int, isResumed bool
 		return "in a resumed run"
 	case cfg.Privacy.Enabled(): // it would get the clients' replies without noise
 		return "with privacy.kind"
+	case cfg.Compress.Down.Compressor != compress.Identity{}: // it gets the versions from the trainers, whose models would differ
+		return "with compress.down"
+	case cfg.Local.Start == "predicted": // likewise
+		return "with local.start: predicted"
 	case cfg.Evaluate.Only || max(1, cfg.Evaluate.Every.Versions)%versionsPerRound != 0:
 		return "with evaluations within the app's rounds (evaluate.every)"
 	}
@@ -283,6 +305,7 @@ func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer)
 	if s == nil {
 		return false, nil
 	}
+	s.setDeathWarning(nil)
 	s.printTo(func(line string) { fmt.Fprintln(out, line) })
 	if s.send(map[string]string{"folder": runDir}) != nil {
 		return false, nil
@@ -297,6 +320,7 @@ func (s *flowerServer) close() {
 	if s == nil {
 		return
 	}
+	s.setDeathWarning(nil)
 	s.commands.Close()
 	defer time.AfterFunc(time.Second, func() { _ = s.cmd.Process.Kill() }).Stop()
 	<-s.exited
