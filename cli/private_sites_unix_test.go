@@ -18,6 +18,9 @@ func init() {
 	programs["slowly-private"] = (&faketrainer.Trainer{
 		Dim: 1, Describe: faketrainer.Message{"privacy": "sample", "samples": 200},
 		Work: func(m faketrainer.Message, _ []byte, x []float32) (faketrainer.Message, []byte) {
+			if len(os.Args) > 1 { // a site that has not yet joined would not be waited for
+				awaitBothClients(os.Args[1], m["client"])
+			}
 			for m["client"] == 1.0 && m["round"] == 2.0 { // until its site leaves
 				time.Sleep(time.Second)
 			}
@@ -25,6 +28,15 @@ func init() {
 			return faketrainer.Message{"noisy_steps": m["privacy"].(faketrainer.Message)["steps"], "items": 200}, nil
 		},
 	}).Serve
+}
+
+func awaitBothClients(dir string, client any) {
+	if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(client)), nil, 0o666); err != nil {
+		panic(err)
+	}
+	for files, _ := os.ReadDir(dir); len(files) < 2; files, _ = os.ReadDir(dir) {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 const privateSitesConfig = `problem: {kind: program, command: [slowly-private]}
@@ -39,7 +51,8 @@ func TestAPrivateRunDoesNotWaitForARevokedSite(t *testing.T) {
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, leaves: {samples: 50}}", "a", "b")
 	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
-	run := m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=2")
+	run := m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=2",
+		"--set", fmt.Sprintf("problem.command=[slowly-private, %q]", t.TempDir()))
 	m.shows(run, "a has used its privacy budget")
 	m.must("srv1", "members", "--revoke", "b")
 	m.shows(run, "versions, stopped by budget")

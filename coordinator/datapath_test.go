@@ -306,6 +306,7 @@ stop: {versions: 5}`, frames*65_000))
 			m.mu.Unlock()
 			time.Sleep(10 * time.Millisecond)
 		}
+		time.Sleep(500 * time.Millisecond) // the sum begins once the log has written its earlier entries
 		_, err := operator.Request(t.Context(), subject, protocol.Encode(protocol.Control{Name: cfg.Name, Stop: "enough"}))
 		if err != nil || counts.preAggregatedUpdates.Load() > 0 {
 			t.Errorf("the stop has missed the sum: %v", err)
