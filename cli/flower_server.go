@@ -253,7 +253,7 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 	if rounds == 0 {
 		rounds = maxFlowerRounds
 	}
-	return s, s.send(map[string]any{
+	return s, s.sendCommand(map[string]any{
 		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false, "combines": cfg.Combines(),
 		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.isSimulated,
 	})
@@ -284,7 +284,7 @@ func explainFlowerCopies(cfg config.Config, versionsPerRound int, isResumed bool
 	return ""
 }
 
-func (s *flowerServer) send(command any) error {
+func (s *flowerServer) sendCommand(command any) error {
 	line, err := json.Marshal(command)
 	if err == nil {
 		_, err = s.commands.Write(append(line, '\n'))
@@ -307,7 +307,7 @@ func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer)
 	}
 	s.setDeathWarning(nil)
 	s.printTo(func(line string) { fmt.Fprintln(out, line) })
-	if s.send(map[string]string{"folder": runDir}) != nil {
+	if s.sendCommand(map[string]string{"folder": runDir}) != nil {
 		return false, nil
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.cmd.Process.Kill() })()

@@ -103,7 +103,7 @@ func printMachines(out io.Writer, r report.ComparedRun, s *record.Summary) error
 	if len(r.Workers) == 0 {
 		return nil
 	}
-	lines, incidents := r.DescribeCauses(), report.Incidents(s.Events)
+	lines, incidents := r.DescribeCauses(), report.SelectIncidents(s.Events)
 	for _, e := range incidents[:min(len(incidents), maxPrintedIncidents)] {
 		lines = append(lines, "! after "+console.FormatSeconds(e.Time)+", "+e.Describe())
 	}

@@ -154,9 +154,9 @@ func NodeTable(nodes []record.Node) [][]string {
 	return rows
 }
 
-// Incidents returns the events that an operator should know of: alarms, lost workers, and every
+// SelectIncidents returns the events that an operator should know of: alarms, lost workers, and every
 // election but the first.
-func Incidents(events []record.Event) (all []record.Event) {
+func SelectIncidents(events []record.Event) (all []record.Event) {
 	for i, e := range events {
 		if e.Kind == record.AlarmRaised || e.Kind == record.WorkerLost || e.Kind == record.LeaderElected && i > 0 {
 			all = append(all, e)

@@ -163,7 +163,7 @@ func (b Budget) Charge(ctx context.Context, plan *privacy.SamplePlan, payer Paye
 			return fmt.Errorf("%s: %w", b.File, ErrExhausted)
 		}
 		if hasNewOrder {
-			return b.rewrite(a.Order, c)
+			return b.rewriteAccount(a.Order, c)
 		}
 		line, err := encodeLine(a.checksum, c)
 		if err != nil {
@@ -176,8 +176,8 @@ func (b Budget) Charge(ctx context.Context, plan *privacy.SamplePlan, payer Paye
 	})
 }
 
-// rewrite replaces an account without charges by one with another order and its first charge.
-func (b Budget) rewrite(order int, first charge) error {
+// rewriteAccount replaces an account without charges by one with another order and its first charge.
+func (b Budget) rewriteAccount(order int, first charge) error {
 	head, err := encodeLine(0, header{formatVersion, now(), order, b.Epsilon, b.Delta})
 	if err != nil {
 		return err

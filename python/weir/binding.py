@@ -132,7 +132,7 @@ class Module:
         for bound, view in zip(self.travelling, slot, strict=True):
             self._write(bound, view)
 
-    def hold(self, slot: list[torch.Tensor]) -> Callable[[], None]:
+    def hold_final_model(self, slot: list[torch.Tensor]) -> Callable[[], None]:
         """Loads the model from a slot that stays as it is, and returns a function to do so again.
 
         Args:

@@ -61,7 +61,7 @@ class DistributedModule(Module):
             local.copy_(values)
         self._loaded_samples = self._sample_replicas()
 
-    def hold(self, slot: list[torch.Tensor]) -> Callable[[], None]:
+    def hold_final_model(self, slot: list[torch.Tensor]) -> Callable[[], None]:
         """Loads the model, and returns a function with which a rank does so again on its own.
 
         Args:

@@ -30,7 +30,7 @@ class Ending:
         self._restore: Callable[[], None] | None = None
         self._first_undone_at: float | None = None
 
-    def hold(self, slot: int, restore: Callable[[], None]) -> None:
+    def hold_final_model(self, slot: int, restore: Callable[[], None]) -> None:
         """Ends the run with the final model in the module.
 
         Args:

@@ -95,7 +95,7 @@ class Callback(transformers.TrainerCallback):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
         add_default_evaluation(
-            self._run, options, partial(_validate, trainer) if has_data else None
+            self._run, options, partial(_run_validation, trainer) if has_data else None
         )
         if self._run._has_open_metrics and has_data and "metrics" not in options:
             options["metrics"] = _declare_main_metric(args, trainer.eval_dataset)
@@ -179,7 +179,7 @@ class Callback(transformers.TrainerCallback):
         self._run.finish()
 
 
-def _validate(trainer: transformers.Trainer) -> tuple[dict[str, Any], int]:
+def _run_validation(trainer: transformers.Trainer) -> tuple[dict[str, Any], int]:
     """Evaluates without `Trainer.evaluate`, which would log, and advance early stopping."""
     names = list(trainer.eval_dataset) if isinstance(trainer.eval_dataset, dict) else [None]
     metrics, samples = {}, 0

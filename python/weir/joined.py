@@ -544,7 +544,9 @@ class Joined:
         from weir.pretrained import export_model, find_exportable
 
         self._slot = message["slot"]
-        self._ending.hold(self._slot, self._module.hold(self._slots[self._slot]))
+        self._ending.hold_final_model(
+            self._slot, self._module.hold_final_model(self._slots[self._slot])
+        )
         self._optimizers.held_weights.begin_round()
         model = self._exportable or find_exportable(self._module.index.model)
         if message.get("export") and model is not None:

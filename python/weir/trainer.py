@@ -292,10 +292,10 @@ class Trainer:
     model: Any = None
     """The torch module, set in `setup`. If it has `save_pretrained`, the run exports the final
     model with that method, together with an attribute `tokenizer` of the trainer."""
-    _has_ending = False  # `_end` runs code of the user's after the run
+    _has_ending = False  # `_end_program` runs code of the user's after the run
     _has_open_metrics = False  # evaluations may return metrics that `metrics` lacks
 
-    def _end(self) -> None:
+    def _end_program(self) -> None:
         """Runs after a run that has a result."""
 
     def setup(self, run: Run) -> None:

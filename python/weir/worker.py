@@ -125,7 +125,7 @@ class Worker:
 
         """
         if self._trainer._has_ending:
-            self._trainer._end()
+            self._trainer._end_program()
         elif folder:
             self.model.export(slot, folder)
 

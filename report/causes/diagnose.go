@@ -90,7 +90,7 @@ func (w *WorkerShare) typicalOf(value func(*record.UpdateRow) float64) float64 {
 	for _, rounds := range groupByClient(w.rounds) {
 		medians = append(medians, quantileOf(rounds, value, 0.5))
 	}
-	return quantile(medians, 0.5)
+	return computeQuantile(medians, 0.5)
 }
 
 // findSlowWorkers compares each worker with the median worker. It does not depend on the critical

@@ -77,7 +77,7 @@ func chooseMeasuredPhase(rounds []*record.UpdateRow) (p Phase, bits float64) {
 		for _, t := range listTransfers(rounds, p) {
 			sizes = append(sizes, t.bits)
 		}
-		return quantile(sizes, 0.5)
+		return computeQuantile(sizes, 0.5)
 	}
 	up, down := medianBits(Upload), medianBits(Download)
 	if down > 2*up {
@@ -95,16 +95,16 @@ func measureRates(workers []WorkerShare, p Phase) (rate, headroom float64) {
 		for _, t := range mergeOverlapping(listTransfers(w.rounds, p)) {
 			rates = append(rates, t.bits/(t.to-t.from))
 		}
-		median := quantile(rates, 0.5)
+		median := computeQuantile(rates, 0.5)
 		for _, r := range rates {
 			relative = append(relative, r/median)
 		}
 		medians = append(medians, median)
 	}
 	if len(relative) >= max(minMeasuredBursts, minRoundsPerWorker*len(workers)) {
-		headroom = quantile(relative, 0.9)
+		headroom = computeQuantile(relative, 0.9)
 	}
-	return quantile(medians, 0.5), headroom
+	return computeQuantile(medians, 0.5), headroom
 }
 
 // mergeOverlapping joins transfers that overlap. They must be in the order of their starts.

@@ -99,11 +99,11 @@ func quantileOf(rounds []*record.UpdateRow, value func(*record.UpdateRow) float6
 	for i, u := range rounds {
 		values[i] = value(u)
 	}
-	return quantile(values, q)
+	return computeQuantile(values, q)
 }
 
-// quantile sorts values and returns their q-quantile, rounding the rank down, or 0 without values.
-func quantile(values []float64, q float64) float64 {
+// computeQuantile sorts values and returns their q-quantile, rounding the rank down, or 0 without values.
+func computeQuantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
 	}

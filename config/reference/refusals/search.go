@@ -26,8 +26,8 @@ type feature struct {
 // draft holds the values of a config, by key.
 type draft map[string]string
 
-// merge returns the union of drafts, or nil if they contradict each other.
-func merge(drafts ...draft) draft {
+// mergeDrafts returns the union of drafts, or nil if they contradict each other.
+func mergeDrafts(drafts ...draft) draft {
 	union := draft{}
 	for _, d := range drafts {
 		for key, value := range d {
@@ -82,16 +82,16 @@ var numberValues = map[string]string{"clients.concurrency": "4", "local.epochs":
 // maxPrerequisites bounds how many prerequisites are added to one config.
 const maxPrerequisites = 3
 
-// complete returns a valid config made of d and prerequisites, or else d's errors. Loading a config
+// addPrerequisites returns a valid config made of d and prerequisites, or else d's errors. Loading a config
 // takes milliseconds, so only the prerequisites that the errors name are tried.
-func (d draft) complete(depth int) (draft, error) {
+func (d draft) addPrerequisites(depth int) (draft, error) {
 	err := d.validate()
 	if err == nil {
 		return d, nil
 	}
 	for _, more := range prerequisites {
-		if union := merge(d, more.settings); depth < maxPrerequisites && len(union) > len(d) && strings.Contains(err.Error(), more.errorText) {
-			if valid, _ := union.complete(depth + 1); valid != nil {
+		if union := mergeDrafts(d, more.settings); depth < maxPrerequisites && len(union) > len(d) && strings.Contains(err.Error(), more.errorText) {
+			if valid, _ := union.addPrerequisites(depth + 1); valid != nil {
 				return valid, nil
 			}
 		}
@@ -152,7 +152,7 @@ func newUsage(d *kind.Described, f feature) usage {
 	if d.Chooser != "" && d.Chooser != "problem.kind" {
 		u.base[d.Chooser] = d.Kinds[0]
 	}
-	u.smallest, _ = u.base.complete(0)
+	u.smallest, _ = u.base.addPrerequisites(0)
 	return u
 }
 
@@ -185,21 +185,21 @@ func (r refusal) followsFrom(other refusal) bool {
 }
 
 func tryPair(a, b usage) (_ refusal, isRefused bool) {
-	base := merge(a.base, b.base)
+	base := mergeDrafts(a.base, b.base)
 	if base == nil || a.smallest == nil || b.smallest == nil { // nil for rivals, and for two values of one key
 		return refusal{}, false
 	}
 	together := draft{}
 	for _, part := range []draft{a.smallest, b.smallest} {
 		for key, value := range part {
-			if merge(base, draft{key: value}) != nil {
+			if mergeDrafts(base, draft{key: value}) != nil {
 				together[key] = value
 			}
 		}
 	}
-	valid, err := together.complete(0)
+	valid, err := together.addPrerequisites(0)
 	if valid == nil && len(together) > len(base) { // the prerequisites that were found first may be the wrong ones
-		valid, _ = base.complete(0)
+		valid, _ = base.addPrerequisites(0)
 	}
 	if valid != nil {
 		return refusal{}, false

@@ -185,7 +185,8 @@ func requireEffects(t *testing.T, w *way, problemSet string, keys *regexp.Regexp
 				t.Errorf("%s changes no model, and weir does not name it", c.name)
 			}
 			needsProgram := c.name == "local.overlap" || c.name == "aggregate.weights=block"
-			if effect == "refused" && problemSet == builtIn && !needsProgram {
+			needsService := c.name == "aggregate.secure=true" || c.name == "aggregate.groups"
+			if effect == "refused" && problemSet == builtIn && !needsProgram && !needsService {
 				t.Errorf("no valid config has %s: extend contexts", c.name)
 			}
 			mu.Lock()

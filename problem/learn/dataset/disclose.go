@@ -48,7 +48,7 @@ func (r disclosureRule) addRow(h *headcount, p *tableFile, row []float64) {
 	}
 }
 
-func (r disclosureRule) permits(h *headcount) bool {
+func (r disclosureRule) permitsDisclosure(h *headcount) bool {
 	if r.personColumn < 0 {
 		return h.rows >= r.minPeople
 	}
@@ -61,7 +61,7 @@ func (r disclosureRule) permitsTables(tables []*tableFile) bool {
 	for _, p := range tables {
 		p.forEachRow(func(row []float64) { r.addRow(&all, p, row) })
 	}
-	return r.permits(&all)
+	return r.permitsDisclosure(&all)
 }
 
 // formatRows returns a number of rows, or a bound if the number might describe too few people.

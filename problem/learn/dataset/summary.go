@@ -34,7 +34,7 @@ func (t *OwnTable) Summarise(minRows int) *problem.TableSummary {
 			values = append(values, v)
 		})
 		switch {
-		case !rule.permits(&present):
+		case !rule.permitsDisclosure(&present):
 		case c.Text:
 			c.Rows, c.Categories = present.rows, t.listFrequentWords(rule, i, func(word string) string { return word })
 		case !hasMinimum || !t.hasRareExceptions(values, i):
@@ -80,7 +80,7 @@ func (t *OwnTable) hasRareExceptions(values []float64, column int) bool {
 		}
 		next++
 	})
-	return exceptions.rows > 0 && !rule.permits(&exceptions)
+	return exceptions.rows > 0 && !rule.permitsDisclosure(&exceptions)
 }
 
 // listFrequentClasses is listFrequentWords for the labels, with variant spellings merged.
@@ -102,7 +102,7 @@ func (t *OwnTable) listFrequentWords(rule disclosureRule, column int, rename fun
 		rule.addRow(counts[word], p, row)
 	})
 	for _, word := range slices.Sorted(maps.Keys(counts)) {
-		if rule.permits(counts[word]) {
+		if rule.permitsDisclosure(counts[word]) {
 			all = append(all, problem.ClassCount{Name: word, Rows: counts[word].rows})
 		}
 	}

@@ -136,7 +136,7 @@ class HeldServerApp:
             raise event
         return event
 
-    def _hold(self, strategy: ServerStrategy, loop: Loop, timeout: float | None) -> Any:
+    def _hold_strategy(self, strategy: ServerStrategy, loop: Loop, timeout: float | None) -> Any:
         if self._has_run_loop and self._is_live and not self._project.has_client_scripts():
             return self._run_later_strategy(strategy, loop)
         if timeout not in (None, _DEFAULT_TIMEOUT):
@@ -252,7 +252,7 @@ class HeldServerApp:
             return start(*call.args, **call.kwargs)
 
         loop = Loop(run, start is _FLOWERS_START, strategy.has_own_selection())
-        return self._hold(strategy, loop, values["timeout"])
+        return self._hold_strategy(strategy, loop, values["timeout"])
 
     def _fit(self, fit: Any, server: Any, num_rounds: int, timeout: float | None = None) -> Any:
         """Takes the place of `Server.fit`, or of a server's own loop."""
@@ -276,7 +276,7 @@ class HeldServerApp:
         own = _find_own_methods(server)
         selects = strategy.has_own_selection() or any(name.endswith(".sample") for name in own)
         loop = Loop(run, fit is _FLOWERS_FIT and not own, selects)
-        history, seconds, server.parameters = self._hold(strategy, loop, timeout)
+        history, seconds, server.parameters = self._hold_strategy(strategy, loop, timeout)
         return history, seconds
 
     def _wrap_evaluation(self, live: Any, evaluate: Callable[..., Any]) -> Callable[..., Any]:

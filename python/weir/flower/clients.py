@@ -167,7 +167,7 @@ class Clients:
                     new = None if process.model is model else model
                     process.model = model
                     process.connection.send(
-                        (client, instructions[client], new, self._state(client))
+                        (client, instructions[client], new, self._find_state(client))
                     )
                     results[client] = process.connection.receive()
             except IndexError:  # another process has taken the last one
@@ -183,18 +183,18 @@ class Clients:
                 list(threads.map(run_in, processes))
             for client in sorted(instructions.keys() - results.keys()):
                 message = instructions[client].to_message(client, model)
-                project, state = self._project, self._state(client)
+                project, state = self._project, self._find_state(client)
                 with keep_process_state():
                     results[client] = run_instruction(project, client, message, state, project.seed)
             for client, result in results.items():
                 self._keep_state(client, result.state)
         return sorted(results.items(), key=lambda pair: pair[0])
 
-    def _state(self, client: int) -> bytes:
+    def _find_state(self, client: int) -> bytes:
         return self.states.get(client, b"")
 
     def _keep_state(self, client: int, state: bytes) -> None:
-        if state != self._state(client):
+        if state != self._find_state(client):
             self.has_lost_changes |= not self._keeps_changes
             if self._keeps_changes:
                 self.states[client] = self.changed_states[client] = state

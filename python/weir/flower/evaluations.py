@@ -37,7 +37,9 @@ class Evaluations:
             metrics: The metrics in Flower.
 
         """
-        self._find(version).central = self._name_columns(to_columns(metrics), CENTRAL_PREFIX)
+        self._find_evaluation(version).central = self._name_columns(
+            to_columns(metrics), CENTRAL_PREFIX
+        )
 
     def add_aggregated(self, version: int, metrics: Mapping[str, Any]) -> None:
         """Records what the strategy has made of the clients' metrics.
@@ -47,7 +49,9 @@ class Evaluations:
             metrics: The metrics in Flower.
 
         """
-        self._find(version).aggregated = self._name_columns(to_columns(metrics), CLIENT_PREFIX)
+        self._find_evaluation(version).aggregated = self._name_columns(
+            to_columns(metrics), CLIENT_PREFIX
+        )
 
     def add_replies(self, version: int, replies: list[Reply]) -> None:
         """Records the clients' metrics.
@@ -57,7 +61,7 @@ class Evaluations:
             replies: The clients' replies.
 
         """
-        e = self._find(version)
+        e = self._find_evaluation(version)
         for reply in filter(lambda r: r.examples > 0, replies):
             named = self._name_columns(reply.metrics, CLIENT_PREFIX)
             e.replies[reply.client] = reply._replace(metrics=named)
@@ -90,7 +94,7 @@ class Evaluations:
             metrics |= {n: v for n, v in e.aggregated.items() if n not in e.means} | e.central
         return metrics, reply.examples or int(bool(metrics))
 
-    def _find(self, version: int) -> _Evaluation:
+    def _find_evaluation(self, version: int) -> _Evaluation:
         if version not in self._by_version and len(self._by_version) == _MAX_KEPT_VERSIONS:
             del self._by_version[min(self._by_version)]
         return self._by_version.setdefault(version, _Evaluation())

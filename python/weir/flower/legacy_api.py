@@ -119,7 +119,10 @@ class LegacyStrategy(ServerStrategy):
 
     def aggregate(self, round: int, replies: list[Reply]) -> Arrays | None:
         results = [
-            (self.make_proxy(r.client), FitRes(_OK, to_parameters(r.arrays or {}), *_counted(r)))
+            (
+                self.make_proxy(r.client),
+                FitRes(_OK, to_parameters(r.arrays or {}), *_count_examples(r)),
+            )
             for r in replies
         ]
         parameters, _ = self.strategy.aggregate_fit(round, results, [])
@@ -135,7 +138,7 @@ class LegacyStrategy(ServerStrategy):
         aggregate_metrics = getattr(innermost, "fit_metrics_aggregation_fn", None)
         for round, (trained, evaluated, central) in rounds.items():
             if trained and aggregate_metrics:
-                metrics = aggregate_metrics([_counted(reply) for reply in trained])
+                metrics = aggregate_metrics([_count_examples(reply) for reply in trained])
                 history.add_metrics_distributed_fit(round, metrics)
             if central:
                 metrics = from_columns(central)
@@ -143,7 +146,10 @@ class LegacyStrategy(ServerStrategy):
                 history.add_metrics_centralized(round, metrics)
             if evaluated:
                 results = [
-                    (self.make_proxy(r.client), EvaluateRes(_OK, r.metrics["loss"], *_counted(r)))
+                    (
+                        self.make_proxy(r.client),
+                        EvaluateRes(_OK, r.metrics["loss"], *_count_examples(r)),
+                    )
                     for r in evaluated
                 ]
                 loss, metrics = self.strategy.aggregate_evaluate(round, results, [])
@@ -185,5 +191,5 @@ def read_legacy_replies(
     return results, failures
 
 
-def _counted(reply: Reply) -> tuple[int, dict[str, Any]]:
+def _count_examples(reply: Reply) -> tuple[int, dict[str, Any]]:
     return reply.examples, RecordedDict(from_columns(reply.metrics))

@@ -87,7 +87,7 @@ class MessageStrategy(ServerStrategy):
         return [replies]
 
     def aggregate(self, round: int, replies: list[Reply]) -> Arrays | None:
-        arrays, _ = self.strategy.aggregate_train(round, self._rebuild("train", replies))
+        arrays, _ = self.strategy.aggregate_train(round, self._rebuild_replies("train", replies))
         return None if arrays is None else from_record(arrays)
 
     def evaluate(self, round: int, model: Arrays) -> dict[str, float]:
@@ -99,12 +99,12 @@ class MessageStrategy(ServerStrategy):
         aggregate_metrics = getattr(self._innermost, "train_metrics_aggr_fn", None)
         for round, (trained, evaluated, central) in rounds.items():
             if aggregate_metrics and any(reply.examples for reply in trained):
-                contents = [message.content for message in self._rebuild("train", trained)]
+                contents = [message.content for message in self._rebuild_replies("train", trained)]
                 metrics = aggregate_metrics(contents, self._weight_key)
                 result.train_metrics_clientapp[round] = RecordedMetrics(dict(metrics))
             if evaluated:
                 metrics = self.strategy.aggregate_evaluate(
-                    round, self._rebuild("evaluate", evaluated)
+                    round, self._rebuild_replies("evaluate", evaluated)
                 )
                 if metrics is not None:
                     result.evaluate_metrics_clientapp[round] = RecordedMetrics(dict(metrics))
@@ -112,7 +112,7 @@ class MessageStrategy(ServerStrategy):
                 result.evaluate_metrics_serverapp[round] = RecordedMetrics(from_columns(central))
         return result
 
-    def _rebuild(self, task: Task, replies: list[Reply]) -> list[Any]:
+    def _rebuild_replies(self, task: Task, replies: list[Reply]) -> list[Any]:
         messages = []
         for reply in replies:
             metrics, config = RecordedMetrics({self._weight_key: reply.examples}), ConfigRecord()

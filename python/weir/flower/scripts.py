@@ -47,7 +47,7 @@ class Scripts:
             client: The same for a client. `{client}` becomes its number.
 
         """
-        self.server = _read_command("server", server) or [_choose("server", _SERVER_CALL)]
+        self.server = _read_command("server", server) or [_choose_script("server", _SERVER_CALL)]
         self._client = _read_command("client", client)
         self._held: dict[int, HeldClient] = {}
         self._folder = os.getcwd()  # a script may change it
@@ -59,7 +59,7 @@ class Scripts:
         found = _find_scripts(_CLIENT_CALL, self._folder)
         if len(found) > 1 and len({re.sub(r"\d+", "", name) for name in found}) == 1:
             return [[name] for name in sorted(found, key=lambda name: (len(name), name))]
-        script = _choose("client", _CLIENT_CALL, self._folder)
+        script = _choose_script("client", _CLIENT_CALL, self._folder)
         if script == self.server[0]:
             raise UnsupportedError(
                 f"{script} starts both server and clients, and weir needs a command for each: "
@@ -219,7 +219,7 @@ def _find_scripts(pattern: re.Pattern[str], folder: str) -> list[str]:
     return []
 
 
-def _choose(role: str, call: re.Pattern[str], folder: str = ".") -> str:
+def _choose_script(role: str, call: re.Pattern[str], folder: str = ".") -> str:
     found = _find_scripts(call, folder)
     usual = [name for name in found if os.path.basename(name) in _MAIN_NAMES]
     if len(found) == 1 or len(usual) == 1:

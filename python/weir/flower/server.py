@@ -114,9 +114,9 @@ class LiveServer:
     def _accept_connections(self) -> None:
         while True:
             connection = Channel(self._listener.accept()[0])
-            threading.Thread(target=self._answer, args=(connection,), daemon=True).start()
+            threading.Thread(target=self._answer_requests, args=(connection,), daemon=True).start()
 
-    def _answer(self, connection: Channel) -> None:
+    def _answer_requests(self, connection: Channel) -> None:
         def fetch() -> Arrays:
             connection.send(("fetch", None))
             model: Arrays = connection.receive()

@@ -194,7 +194,7 @@ class AppTrainer(Trainer):
         write_state(client, state)
         return strategy.reader._replace(warns=True).read_reply(task, client.id, content)
 
-    def _end(self) -> None:
+    def _end_program(self) -> None:
         if self._project.scripts is not None:
             self._project.scripts.release_clients()
 
