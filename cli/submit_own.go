@@ -36,7 +36,8 @@ func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.Si
 	if _, isProgram := cfg.Problem.Config.(program.Config); !isProgram || cfg.IsSet("clients.own_data") || hasOldMachine {
 		return nil
 	}
-	*cfg, err = loadConfigForSites(c.Config, slices.Concat(c.Set, []string{fmt.Sprint("clients.count=", len(seats)), "clients.own_data=true"}))
+	*cfg, err = loadConfigForSites(c.Config,
+		slices.Concat(c.Set, []string{fmt.Sprint("clients.count=", len(seats)), "clients.own_data=true"}))
 	return err
 }
 

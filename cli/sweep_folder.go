@@ -87,8 +87,8 @@ func isReusable(dir string) bool {
 func (f *sweepFolder) findRun(cfg config.Config) (dir, changedFile string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	text := string(cfg.YAML())
-	for _, run := range f.folders[text] {
+	text := cfg.YAML()
+	for _, run := range f.folders[string(text)] {
 		if isReusable(run) {
 			dir = run
 		}
@@ -96,7 +96,7 @@ func (f *sweepFolder) findRun(cfg config.Config) (dir, changedFile string) {
 	if dir != "" {
 		return dir, ""
 	}
-	return "", f.changed[text]
+	return "", f.changed[string(text)]
 }
 
 const (

@@ -178,7 +178,10 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 	for _, c := range []struct {
 		kind, sets string
 		alsoPublic []string
-	}{{"client", "", nil}, {"client", "privacy.test=public", []string{"Measures", "OpenMetrics"}}, {"sample", "", []string{"Samples", "Private"}}} {
+	}{
+		{"client", "", nil}, {"client", "privacy.test=public", []string{"Measures", "OpenMetrics"}},
+		{"sample", "", []string{"Samples", "Private"}},
+	} {
 		cfg, err := newPrivate(c.kind, c.sets)
 		if err != nil {
 			t.Fatal(err)

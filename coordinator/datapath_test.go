@@ -148,7 +148,8 @@ func TestStripesOfAVersion(t *testing.T) {
 	if got := ask("worker", protocol.NodeRequest{Stripe: &protocol.Stripe{Part: part, Bytes: offer.Bytes - 1}}); len(got) > 0 {
 		t.Error("the node serves a stripe of another encoding")
 	}
-	if got := ask("worker", protocol.NodeRequest{Stripe: &protocol.Stripe{Part: part, Bytes: offer.Bytes}}); !bytes.Equal(got, first[1000:]) {
+	got := ask("worker", protocol.NodeRequest{Stripe: &protocol.Stripe{Part: part, Bytes: offer.Bytes}})
+	if !bytes.Equal(got, first[1000:]) {
 		t.Errorf("the stripe of %d bytes differs from the offer's", len(got))
 	}
 	ask("worker", protocol.NodeRequest{Done: &part})

@@ -235,11 +235,13 @@ func TestGroupsEqualFedAvg(t *testing.T) {
 	}{
 		"one group": {loadConfig(t, oneGroup), [][]uint32{{0, 1, 2}}, transporttest.Faults{}},
 		"two groups": {
-			loadConfig(t, twoGroups, "aggregate.kind=fedavg", "stop={rounds: 5, versions: 0}"), [][]uint32{{0, 3, 5}, {1, 2, 4}},
+			loadConfig(t, twoGroups, "aggregate.kind=fedavg", "stop={rounds: 5, versions: 0}"),
+			[][]uint32{{0, 3, 5}, {1, 2, 4}},
 			transporttest.Faults{},
 		},
 		"bad network": {
-			loadConfig(t, oneGroup, "problem.ward_dim=140000"), [][]uint32{{0, 1, 2}},
+			loadConfig(t, oneGroup, "problem.ward_dim=140000"),
+			[][]uint32{{0, 1, 2}},
 			transporttest.Faults{Latency: time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.03, Duplicate: 0.2},
 		},
 	} {
@@ -484,7 +486,7 @@ func (l *groupLab) checkKeysAreUsedOnce() (repeated int) {
 		if len(f.Bytes) == 0 {
 			continue
 		}
-		masks := fmt.Sprint(f.Bytes[8:12], f.Bytes[32:36], f.Bytes[compress.HeaderSize:][:sha256.Size]) // client, fragment, list
+		masks := fmt.Sprintf("%x %x %x", f.Bytes[8:12], f.Bytes[32:36], f.Bytes[compress.HeaderSize:][:sha256.Size]) // client, fragment, list
 		before, seen := payloads[masks]
 		if payloads[masks] = sha256.Sum256(f.Bytes); seen && before != payloads[masks] {
 			l.t.Errorf("two payloads have the masks %s", masks)

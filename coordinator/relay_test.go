@@ -38,7 +38,8 @@ stop: {versions: 40}`, workers))
 	}
 	servers, conns, hosted := map[string]*transport.Server{}, map[string]transport.Conn{}, map[string][]uint32{}
 	connect := func(name string) transport.Conn {
-		conn, err := transport.Dial(t.Context(), transport.DialConfig{Cluster: cluster, Name: name, Server: servers[name], Log: zap.NewNop()})
+		conn, err := transport.Dial(t.Context(),
+			transport.DialConfig{Cluster: cluster, Name: name, Server: servers[name], Log: zap.NewNop()})
 		if err != nil {
 			t.Fatal(err)
 		}

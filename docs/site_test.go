@@ -123,7 +123,8 @@ func TestSiteInABrowser(t *testing.T) {
 	visit("/docs/algorithms.html#overlap") // a warning of release 0.3.0 cites it
 	waitFor(t, b, `location.href.endsWith("/docs/communication.html#overlap")`)
 
-	if outside := slices.DeleteFunc(b.RequestedURLs(), func(url string) bool { return strings.HasPrefix(url, server.URL) }); len(outside) > 0 {
+	outside := slices.DeleteFunc(b.RequestedURLs(), func(url string) bool { return strings.HasPrefix(url, server.URL) })
+	if len(outside) > 0 {
 		t.Errorf("the site loads from other hosts: %s", outside)
 	}
 	if logged := b.ConsoleErrors(); len(logged) > 0 {

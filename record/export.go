@@ -35,7 +35,8 @@ func CopyModelCompanions(dir string) (err error) {
 	files, _ := os.ReadDir(filepath.Join(dir, ExportFolder)) // most runs have no export
 	for _, f := range files {
 		name, to := f.Name(), filepath.Join(dir, f.Name())
-		if _, statErr := os.Lstat(to); statErr == nil || f.IsDir() || strings.Contains(name, ".safetensors") || strings.HasSuffix(name, ".bin") {
+		hasWeights := strings.Contains(name, ".safetensors") || strings.HasSuffix(name, ".bin")
+		if _, statErr := os.Lstat(to); statErr == nil || f.IsDir() || hasWeights {
 			continue
 		}
 		text, readErr := os.ReadFile(filepath.Join(dir, ExportFolder, name))

@@ -117,9 +117,13 @@ func learningSection(l loadedRun, target *Target) section {
 	if main := l.mainMetric(); main != "" {
 		metrics = append([]string{main}, removeName(metrics, main)...)
 	}
-	axes := slices.DeleteFunc([]xAxis{timeAxis(l.Summary.Kind), bytesAxis, versionsAxis}, func(x xAxis) bool { return !l.hasProgressAlong(x) })
+	axes := slices.DeleteFunc([]xAxis{timeAxis(l.Summary.Kind), bytesAxis, versionsAxis}, func(x xAxis) bool {
+		return !l.hasProgressAlong(x)
+	})
 	for i, metric := range metrics {
-		p := newAxisPanel(capitalise(metricLabel(metric)), axes, func(x xAxis) chart.LineChart { return l.metricChart(metric, x, i, target) })
+		p := newAxisPanel(capitalise(metricLabel(metric)), axes, func(x xAxis) chart.LineChart {
+			return l.metricChart(metric, x, i, target)
+		})
 		if l.showsTrainLoss(metric) {
 			p.Legend = []legendEntry{{"evaluated", "line", i}, {"training loss of the updates, on the clients' own data", "line", 7}}
 		}

@@ -107,7 +107,10 @@ func durationSection(l loadedRun) section {
 		ID: "durations", Title: "Training by round duration", Note: l.describeDurationCoverage(),
 		Panels: []panel{{
 			Title: "Rounds grouped by training time", Wide: true, Chart: bars.SVG(), Grid: table,
-			Legend: []legendEntry{{"work: share of all samples processed", "", 7}, {"training: share of the samples in committed updates", "", 0}},
+			Legend: []legendEntry{
+				{"work: share of all samples processed", "", 7},
+				{"training: share of the samples in committed updates", "", 0},
+			},
 		}},
 	}
 }

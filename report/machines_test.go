@@ -42,7 +42,8 @@ func TestAChartHasAChoiceOfAxis(t *testing.T) {
 	must(t, chromedp.Do(b.Ctx, chromedp.Navigate("file://"+filepath.Join(dir, record.ReportFile))))
 	for axis, want := range map[string]string{"bytes": "against bytes up", "versions": "against versions", "time": "time"} {
 		shown, err := chromedp.Run(b.Ctx, chromedp.Evaluate[[]string](`document.querySelector("button[value=`+axis+`]").click();
-			[...document.querySelector("#learning .panel").querySelectorAll("svg.chart")].filter(c => c.checkVisibility()).map(c => c.ariaLabel)`))
+			[...document.querySelector("#learning .panel").querySelectorAll("svg.chart")]
+				.filter(c => c.checkVisibility()).map(c => c.ariaLabel)`))
 		if must(t, err); len(shown) != 1 || !strings.HasSuffix(shown[0], want) {
 			t.Errorf("%s: the panel shows %q", axis, shown)
 		}

@@ -29,7 +29,8 @@ func startAnsweringNode(t *testing.T, c config.Cluster, id string) *Server {
 	t.Helper()
 	s := start(t, ServerConfig{Cluster: c, Node: id, Log: zap.NewNop()})
 	conn := dial(t, DialConfig{Cluster: c, Name: id, Server: s, Log: zap.NewNop()})
-	if _, err := conn.Subscribe("ask."+id, "", func(m Message) { conn.Publish(m.Reply, m.Data) }); err != nil { //nolint:errcheck // the asker sees it
+	echo := func(m Message) { conn.Publish(m.Reply, m.Data) } //nolint:errcheck // the asker sees it
+	if _, err := conn.Subscribe("ask."+id, "", echo); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -193,7 +193,9 @@ func TestPieces(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				from := downloadSource{conn: conn, subject: subjects.WithSender("w").FetchFrom("node"), part: protocol.Part{From: 10}, hasPieces: true}
+				from := downloadSource{
+					conn: conn, subject: subjects.WithSender("w").FetchFrom("node"), part: protocol.Part{From: 10}, hasPieces: true,
+				}
 				got := &byteSink{slices.Clone(model[:10]), size}
 				err = new(downloadLink).downloadBytes(t.Context(), from, size, got)
 				switch {

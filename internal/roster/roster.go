@@ -100,7 +100,9 @@ func IsBeyondBudget(round uint64, paidRounds int) bool { return round > uint64(p
 // ResolveExhaustion returns the command that a run needs because of its exhausted clients, if it needs
 // one. A window that the others cannot fill is committed as it is, unless that would weaken privacy.
 // The run stops once no version can follow.
-func (r *Roster) ResolveExhaustion(state *ledger.Ledger, isExhausted func(id uint32) bool, p privacy.Config) (c ledger.Command, isNeeded bool) {
+func (r *Roster) ResolveExhaustion(
+	state *ledger.Ledger, isExhausted func(id uint32) bool, p privacy.Config,
+) (c ledger.Command, isNeeded bool) {
 	_, isSample := p.Sample()
 	// Finished scripts wait for the end of the run, so it does not idle until stop.time.
 	hasDeadline := state.WillCommitByTime() || isSample && state.CanAdvanceByTime()

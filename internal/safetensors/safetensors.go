@@ -87,7 +87,8 @@ func resolveModelFile(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return path, nil //nolint:nilerr // opening the file will report the error
 	}
-	for _, name := range []string{"model.safetensors", "model.safetensors" + indexSuffix, "adapter_model.safetensors", "pytorch_model.bin"} {
+	names := []string{"model.safetensors", "model.safetensors" + indexSuffix, "adapter_model.safetensors", "pytorch_model.bin"}
+	for _, name := range names {
 		if _, err := os.Stat(filepath.Join(path, name)); err == nil {
 			return filepath.Join(path, name), nil
 		}

@@ -168,7 +168,7 @@ def test_crash_begins_the_loop_anew(sim, tmp_path):
     [
         # Only client 1 fails, and only once: its loop begins anew.
         ("problem.args={mishap: error}", "KeyError: 'no luck'", 0),
-        ("problem.args={mishap: end}", "a script has ended before the run", 0),
+        ("problem.args={mishap: end}", "the script has ended before the run", 0),
         ("problem.isolate=false", "set problem.isolate: true", 1),
     ],
 )

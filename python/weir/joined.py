@@ -676,8 +676,8 @@ class Joined:
             if isinstance(self._ranks, Group) and find_process_group() is None:
                 raise UnsupportedError("finish: call run.finish() before destroy_process_group")
             warn(
-                "finish: a script has ended before the run, so a model that it has saved or tested "
-                "is its own, and not the global one: call run.finish() after the training loop"
+                "finish: the script has ended before the run, so a model that it has saved or "
+                "tested is its own, not the global one: call run.finish() after the training loop"
             )
             self._finish_training()
         except Exception as error:

@@ -151,7 +151,9 @@ func (r *Analysis) findSlowDisk(rounds []*record.UpdateRow, shares *Shares) (fou
 	if len(r.nodes) == 0 {
 		return nil, 0
 	}
-	nodes := slices.SortedStableFunc(slices.Values(r.nodes), func(a, b record.Node) int { return cmp.Compare(a.SyncSeconds, b.SyncSeconds) })
+	nodes := slices.SortedStableFunc(slices.Values(r.nodes), func(a, b record.Node) int {
+		return cmp.Compare(a.SyncSeconds, b.SyncSeconds)
+	})
 	limiting := nodes[len(nodes)/2]
 	for _, n := range nodes {
 		if n.IsLeader && n.SyncSeconds > limiting.SyncSeconds {

@@ -45,7 +45,9 @@ func TestTheRootPageLinksOnlyToOwnRuns(t *testing.T) {
 	c := &apiCall{state: &service.State{Name: "team"}, caller: service.Member{Name: "ada", Role: service.RoleSubmitter}}
 	var runs []service.RunStatus
 	for i, by := range []string{"ada", "ben"} {
-		runs = append(runs, service.RunStatus{Run: service.Run{Number: uint64(i + 1), By: by, State: service.Running, Servers: []string{"srv1"}}})
+		runs = append(runs, service.RunStatus{
+			Run: service.Run{Number: uint64(i + 1), By: by, State: service.Running, Servers: []string{"srv1"}},
+		})
 	}
 	rows := s.buildRunTable(c, runs, 2000).Rows
 	if rows[0][6].Link != "" || !strings.HasPrefix(rows[1][6].Link, "/runs/1/page/ada.2000.") {

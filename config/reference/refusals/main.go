@@ -43,7 +43,9 @@ func groupRows(refusals []refusal) (rows []row) {
 		single[i].refused = append(single[i].refused, r.refused)
 	}
 	for _, s := range single {
-		i := slices.IndexFunc(rows, func(w row) bool { return slices.Equal(w.refused, s.refused) && w.key == s.key && w.reason == s.reason })
+		i := slices.IndexFunc(rows, func(w row) bool {
+			return slices.Equal(w.refused, s.refused) && w.key == s.key && w.reason == s.reason
+		})
 		if i < 0 {
 			rows = append(rows, s)
 		} else {

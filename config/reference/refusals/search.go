@@ -90,7 +90,8 @@ func (d draft) addPrerequisites(depth int) (draft, error) {
 		return d, nil
 	}
 	for _, more := range prerequisites {
-		if union := mergeDrafts(d, more.settings); depth < maxPrerequisites && len(union) > len(d) && strings.Contains(err.Error(), more.errorText) {
+		if union := mergeDrafts(d, more.settings); depth < maxPrerequisites && len(union) > len(d) &&
+			strings.Contains(err.Error(), more.errorText) {
 			if valid, _ := union.addPrerequisites(depth + 1); valid != nil {
 				return valid, nil
 			}
