@@ -62,12 +62,12 @@ var forms = []form{
 	{"python", `weir (sim|up) train\.yaml`, `$0 --set stop.versions=2`},
 	{"python", `python (tests/host\.py .*)`, `python "$$REPOSITORY"/python/$1`},
 	{"train-pytorch", `weir sim .*`, `$0 --set stop.versions=2 --set problem.processes=1`},
-	// Importing transformers takes most of this page's time, so one process trains and exports.
+	// Importing transformers takes most of this page's time, so one process trains and loads.
 	{
 		"hugging-face", `weir sim (\S+) --out (\S+)`,
-		`python -c 'import finetune, weir; weir.simulate(finetune.FineTune, "$1", out="$2", set={"stop.versions": 2}); import export'`,
+		`python -c 'import finetune, weir; weir.simulate(finetune.FineTune, "$1", out="$2", set={"stop.versions": 2}); import load'`,
 	},
-	{"hugging-face", `python export\.py`, `test -s adapter/adapter_model.safetensors`},
+	{"hugging-face", `python load\.py`, `test -s tuned/export/adapter_model.safetensors`},
 	{"examples", `weir (sim|up) .*/diloco.yaml`, `$0 --set stop.versions=1 --set local.steps=1`},
 	{"examples", `python examples/gymnasium/compare\.py.*`, `$0 --seeds 1 --methods adam-async`},
 	{"examples", `weir (sim|up) .*`, `$0 --set stop.versions=2`},

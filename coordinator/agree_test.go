@@ -138,8 +138,7 @@ func requireAllCellsAgree(t *testing.T, pairwise bool) {
 		"clients={count: 6, durations: [0.3, 0.5, 0.7, 1, 1.3, 2.9]}",
 	}
 	g, untested := cells.NewGenerator(base...)
-	// The simulator refuses secure aggregation, which the tests of groups compare with FedAvg.
-	if want := []string{"local.overlap", "aggregate.weights=block", "aggregate.secure=true"}; !slices.Equal(untested, want) {
+	if want := []string{"local.overlap", "aggregate.weights=block"}; !slices.Equal(untested, want) {
 		t.Errorf("no valid config has %q, want only %q: extend prerequisites", untested, want)
 	}
 	for i, c := range g.Generate(t, pairwise) {

@@ -79,6 +79,23 @@ func (f *Fleet) NewNetwork(m *Machines) *Network {
 	return n
 }
 
+// DivideLinks gives each client a fixed and equal share of the links that it shares, as if all
+// clients always transferred at once. It takes the place of the network.
+func (f *Fleet) DivideLinks(n *Network) {
+	clientCounts := map[uint32]Rate{}
+	for _, worker := range n.workerByClient {
+		clientCounts[worker]++
+	}
+	slower := func(a, b Rate) Rate { return min(cmp.Or(a, b), cmp.Or(b, a)) } // 0 is unlimited
+	machines := slices.Clone(n.machines)
+	for i, worker := range n.workerByClient {
+		m, link, nodeShare := &machines[i], n.linkByWorker[worker], n.nodes.Link/Rate(len(machines))
+		m.Up = slower(m.Up, slower(link.Up/clientCounts[worker], nodeShare))
+		m.Down = slower(m.Down, slower(link.Down, nodeShare*clientCounts[worker]*Rate(n.nodes.Count)))
+	}
+	f.measuredTimings.machines = machines
+}
+
 // WorkerOf returns the worker that hosts a client.
 func (n *Network) WorkerOf(client uint32) uint32 { return n.workerByClient[client] }
 

@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"weir/config"
@@ -81,9 +80,12 @@ func TestResumeOnSharedLinks(t *testing.T) {
 	}
 }
 
-func TestPipelineIsRefusedOnSharedLinks(t *testing.T) {
-	cfg := loadWithLinks(t, "nodes: {link: 8Mbit}", "aggregate.kind=fedbuff", "local.pipeline=1")
-	if _, err := Run(t.Context(), cfg, Options{}); err == nil || !strings.Contains(err.Error(), "shared links") {
-		t.Errorf("got %v", err)
+func TestPipelinedClientsDivideSharedLinks(t *testing.T) {
+	r, err := Run(t.Context(), loadWithLinks(t, "nodes: {link: 8Mbit}", "aggregate.kind=fedasync", "local.pipeline=1"), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := float64(r.Summary.Updates.Admitted) / r.Summary.VirtualSeconds; got > 10 || got < 5 {
+		t.Errorf("%.2f updates per second on a link that carries 10", got)
 	}
 }

@@ -155,7 +155,8 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
 	r.roster.KeepsOversized = true
 	if r.network = r.fleet.NewNetwork(cfg.Clients.Machines); r.network != nil && cfg.Local.Pipeline > 0 {
-		return nil, cfg.Fault("local.pipeline", "cannot be simulated on the shared links (nodes, workers) of clients.file: set it to 0")
+		r.fleet.DivideLinks(r.network) // a pipeline's transfers have their end from their start
+		r.network = nil
 	}
 	if cfg.Selection.Directed() {
 		r.previousParams = slices.Clone(m.Model.Newest().X)

@@ -18,10 +18,12 @@ import (
 // algorithmKeyPattern matches the keys that decide how a run trains.
 var algorithmKeyPattern = regexp.MustCompile(`^(local|compress|aggregate|staleness|outer|selection)\.|^clients\.concurrency$`)
 
-// describeAlgorithmKeys leaves out the keys of aggregation programs, which cli's tests cover.
+// describeAlgorithmKeys leaves out the keys of aggregation programs and of secure aggregation, which
+// need other processes. cli's tests cover them.
 func describeAlgorithmKeys() []kind.Described {
 	return slices.DeleteFunc(slices.Clone(config.Describe()), func(d kind.Described) bool {
-		return !algorithmKeyPattern.MatchString(d.Name) || slices.Equal(d.Kinds, []string{"program"}) && d.Chooser != "problem.kind"
+		return !algorithmKeyPattern.MatchString(d.Name) || d.Name == "aggregate.secure" || d.Name == "aggregate.groups" ||
+			slices.Equal(d.Kinds, []string{"program"}) && d.Chooser != "problem.kind"
 	})
 }
 

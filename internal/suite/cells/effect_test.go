@@ -185,8 +185,7 @@ func requireEffects(t *testing.T, w *way, problemSet string, keys *regexp.Regexp
 				t.Errorf("%s changes no model, and weir does not name it", c.name)
 			}
 			needsProgram := c.name == "local.overlap" || c.name == "aggregate.weights=block"
-			needsService := c.name == "aggregate.secure=true" || c.name == "aggregate.groups"
-			if effect == "refused" && problemSet == builtIn && !needsProgram && !needsService {
+			if effect == "refused" && problemSet == builtIn && !needsProgram {
 				t.Errorf("no valid config has %s: extend contexts", c.name)
 			}
 			mu.Lock()
