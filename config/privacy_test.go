@@ -179,7 +179,8 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 		kind, sets string
 		alsoPublic []string
 	}{
-		{"client", "", nil}, {"client", "privacy.test=public", []string{"Measures", "OpenMetrics"}},
+		{"client", "", nil},
+		{"client", "privacy.test=public", []string{"Measures", "OpenMetrics"}},
 		{"sample", "", []string{"Samples", "Private"}},
 	} {
 		cfg, err := newPrivate(c.kind, c.sets)

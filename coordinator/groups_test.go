@@ -486,7 +486,7 @@ func (l *groupLab) checkKeysAreUsedOnce() (repeated int) {
 		if len(f.Bytes) == 0 {
 			continue
 		}
-		masks := fmt.Sprintf("%x %x %x", f.Bytes[8:12], f.Bytes[32:36], f.Bytes[compress.HeaderSize:][:sha256.Size]) // client, fragment, list
+		masks := fmt.Sprintf("%x%x%x", f.Bytes[8:12], f.Bytes[32:36], f.Bytes[compress.HeaderSize:][:sha256.Size]) // client, fragment, list
 		before, seen := payloads[masks]
 		if payloads[masks] = sha256.Sum256(f.Bytes); seen && before != payloads[masks] {
 			l.t.Errorf("two payloads have the masks %s", masks)

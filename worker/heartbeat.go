@@ -234,7 +234,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.missingClientCount = missing
 		w.Log.Info("waiting for the clients of other workers", zap.Int("missing", missing))
 	}
-	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating && !w.lacksFinalModel() // the responses carried every client's final outcomes
+	// The responses carried every client's final outcomes.
+	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating && !w.lacksFinalModel()
 	return nil
 }
 

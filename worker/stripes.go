@@ -96,7 +96,8 @@ func (l *downloadLink) requestOffer(
 	var answer []byte
 	began, node := time.Now(), l.picker.pickNode(conn)
 	if node != nil {
-		answer, err = l.request(ctx, node.conn, s.FetchFrom(node.name), encodeNodeRequest(protocol.NodeRequest{Want: &w}), l.requestTimeout())
+		request := encodeNodeRequest(protocol.NodeRequest{Want: &w})
+		answer, err = l.request(ctx, node.conn, s.FetchFrom(node.name), request, l.requestTimeout())
 		switch o.isDirect = len(answer) > 0; {
 		case err != nil:
 			node.recordFailure(err)

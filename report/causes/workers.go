@@ -86,7 +86,8 @@ func logSeconds(u *record.UpdateRow) float64 {
 // medianLogSeconds returns the median time in the log. It omits the rounds for which that time was
 // not measured: the first ones, which can be the majority in a short run on full links.
 func medianLogSeconds(rounds []*record.UpdateRow) float64 {
-	return quantileOf(slices.DeleteFunc(slices.Clone(rounds), func(u *record.UpdateRow) bool { return logSeconds(u) == 0 }), logSeconds, 0.5)
+	logged := slices.DeleteFunc(slices.Clone(rounds), func(u *record.UpdateRow) bool { return logSeconds(u) == 0 })
+	return quantileOf(logged, logSeconds, 0.5)
 }
 
 func transferSeconds(u *record.UpdateRow) float64 {
