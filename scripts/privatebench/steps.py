@@ -1,6 +1,6 @@
 """Times a step of DP-SGD in `weir.train_private` and in Opacus, on the same models and batches.
 
-    python scripts/privatebench/compare.py [--steps N]
+    python scripts/privatebench/steps.py [--steps N]
 
 It needs the packages weir, torch and opacus. weir differentiates each item alone, and its noise
 comes from the operating system. Opacus differentiates a batch, and uses torch's generator.
