@@ -91,7 +91,7 @@ def read_site_file(folder: Path, client: int) -> dict[str, Any]:
     import torch
 
     if (path := folder / f"site-{client}" / "model.safetensors").exists():
-        return safetensors.torch.load_file(path)
+        return dict(safetensors.torch.load_file(path))
     if (path := folder / f"site-{client}.ckpt").exists():
         state = torch.load(path)["state_dict"]
         return {name.removeprefix("network."): tensor for name, tensor in state.items()}

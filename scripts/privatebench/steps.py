@@ -18,8 +18,8 @@ from typing import Any
 
 import numpy as np
 import torch
-from opacus import GradSampleModule
-from opacus.optimizers import DPOptimizer
+from opacus import GradSampleModule  # type: ignore[import-untyped]
+from opacus.optimizers import DPOptimizer  # type: ignore[import-untyped]
 from torch import nn
 from torch.nn.functional import cross_entropy
 from torch.utils.data import TensorDataset
