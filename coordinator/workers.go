@@ -160,12 +160,13 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	return l.proposer.add(ctx, replica.Holder{Worker: h.Worker})
 }
 
-// chooseWorkerRules returns the semantics version that a worker is told to follow. A worker of 0.3.0
-// refuses a number that it does not know, although its updates are valid in a later run, as those of
-// earlier releases are. It is told its own, so that a team's sites need not upgrade with their
-// servers. If it reads its data in another way, its problem differs from the run's, and it is refused.
+// chooseWorkerRules returns the semantics version that a worker is told to follow. From 0.3.0 on, a
+// worker refuses a number that it does not know, although its updates are valid in a later run, as
+// those of earlier releases are. It is told its own, so that a team's sites need not upgrade with
+// their servers. If it reads its data in another way, its problem differs from the run's, and it is
+// refused.
 func chooseWorkerRules(run ledger.Rules, h *protocol.Hello) ledger.Rules {
-	if h.Rules == ledger.RulesV4 {
+	if h.Rules >= ledger.RulesV4 {
 		return min(run, h.Rules)
 	}
 	return run

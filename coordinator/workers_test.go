@@ -11,6 +11,7 @@ import (
 func TestAWorkerIsToldASemanticsVersionThatItKnows(t *testing.T) {
 	for _, c := range []struct{ run, worker, want ledger.Rules }{
 		{ledger.NewestRules, ledger.RulesV4, ledger.RulesV4},
+		{ledger.NewestRules, ledger.RulesV5, ledger.RulesV5},
 		{ledger.RulesV3, ledger.RulesV4, ledger.RulesV3},
 		{ledger.NewestRules, ledger.NewestRules, ledger.NewestRules},
 		{ledger.RulesV4, ledger.NewestRules, ledger.RulesV4},

@@ -26,6 +26,8 @@ const (
 	RulesV3 Rules = semantics.Release020
 	// RulesV4 is the semantics version of release 0.3.0.
 	RulesV4 Rules = semantics.Release030
+	// RulesV5 is the semantics version of release 0.4.0.
+	RulesV5 Rules = semantics.Release040
 	// NewestRules is the semantics version of new runs.
 	NewestRules Rules = semantics.Newest
 )

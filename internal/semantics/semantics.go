@@ -11,9 +11,10 @@ const (
 	Release020 = 3
 	Release030 = 4
 	Release040 = 5
+	Release050 = 6
 
 	// Newest is the semantics version of new runs.
-	Newest = Release040
+	Newest = Release050
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.
@@ -80,7 +81,7 @@ const (
 	ZeroLearningRate Behaviour = Release030
 )
 
-// The behaviours that release 0.4.0 introduces.
+// The behaviours that release 0.4.0 introduced.
 const (
 	// NamedClassColumns reads whole numbers in a column with a name such as class as classes.
 	NamedClassColumns Behaviour = Release040
