@@ -81,6 +81,7 @@ type origin struct {
 	file             string
 	explicitSettings settings
 
+	fedBuffMeaning   fedBuffMeaning
 	fromFirstRelease bool // the file is a run's config.yaml written by release 0.1.0
 }
 

@@ -26,6 +26,7 @@ func (c Config) Ledger() ledger.Config {
 			Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates(), AtStart: c.Evaluate.Only,
 		},
 	}
+	l.StatesFedBuff = c.statesFedBuff()
 	_, l.ClientPrivacy = c.Privacy.Client()
 	_, l.SamplePrivacy = c.Privacy.Sample()
 	if p, isProgram := c.Problem.Config.(program.Config); isProgram { // weir flower derives an app's round from the version

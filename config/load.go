@@ -127,6 +127,7 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		c.Clients.Machines = machines
 	}
 	c.origin = &origin{file: path, explicitSettings: given, fromFirstRelease: stored && !semantics.Has(RulesOf(text), semantics.FloatArgs)}
+	c.origin.fedBuffMeaning = readFedBuffMeaning(text, marked || stored && filepath.Base(path) == storedConfigName)
 	c.convertFreeFormValues(parseScalar)
 	if faults := c.makePathsAbsolute(); len(faults) > 0 {
 		return c, joinErrors(faults)

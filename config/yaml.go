@@ -100,7 +100,7 @@ func (c Config) encodeYAML(chosen settings, shared bool) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("config: cannot encode as YAML: %v", err)) // unreachable: every leaf is a number, a string or a list
 	}
-	return b
+	return append([]byte(c.explainFedBuff(chosen == nil || chosen.has("aggregate.kind"))), b...)
 }
 
 // isEmptyValue reports whether v is a zero value that has no keyword of its own, such as median.

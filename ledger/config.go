@@ -52,6 +52,8 @@ type Config struct {
 
 	// FixedWindows makes every window close at its buffer size, for a program that counts rounds by versions.
 	FixedWindows bool
+	// StatesFedBuff says that the user has named the policy, so fedbuff does not stand for the adaptive one.
+	StatesFedBuff bool
 
 	ClientPrivacy bool // updates are clipped and versions get noise; see Model.Noise
 	SamplePrivacy bool // updates have the noise of DP-SGD, which weights and the norm bound allow for

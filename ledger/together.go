@@ -13,12 +13,17 @@ import (
 // gracePeriodsPerCycle divides the cycle time of the update that fills a window into its grace period.
 const gracePeriodsPerCycle = 10
 
-// IsAdaptive reports whether c describes the adaptive policy. A config without aggregate.kind spells it as
-// fedbuff with an update memory, because the workers of earlier releases must resolve it alike.
+// IsAdaptive reports whether c describes the adaptive policy.
 func (c Config) IsAdaptive() bool {
-	_, isNamed := c.Aggregate.Policy.(aggregate.Adaptive)
-	isSpelledOut := c.Aggregate.Policy == aggregate.FedBuff{Size: aggregate.AdaptiveSize(c.Concurrency)}
-	return (isNamed || isSpelledOut) && c.memorySettings().HasAdaptiveStep()
+	if _, isNamed := c.Aggregate.Policy.(aggregate.Adaptive); isNamed {
+		return c.memorySettings().HasAdaptiveStep()
+	}
+	return c.SpellsAdaptive() && !(c.StatesFedBuff && semantics.Has(c.Rules, semantics.StatedFedBuff))
+}
+
+// SpellsAdaptive reports whether c has the values to which a config without aggregate.kind resolves.
+func (c Config) SpellsAdaptive() bool {
+	return c.Aggregate.Policy == aggregate.FedBuff{Size: aggregate.AdaptiveSize(c.Concurrency)} && c.memorySettings().HasAdaptiveStep()
 }
 
 // groupsArrivals reports whether a full window may have a grace period. A client that waits for its

@@ -65,6 +65,7 @@ func TestOnlyUpdatesThatArriveTogetherAreAwaited(t *testing.T) {
 		{[]string{adaptive, "clients.durations=[1, 1.02, 1.05, 9]"}, 6, 2.2}, // each window waits for a tenth of a round
 		{[]string{adaptive, "clients.durations=[1, 3, 5, 9]"}, 2, 2},
 		{[]string{"aggregate={kind: fedbuff, size: 2, memory: mean, weights: share}", "clients.durations=[1, 1, 1, 1]"}, 4, 1},
+		{[]string{"aggregate={kind: fedbuff, size: 1, memory: mean, weights: share}", "clients.durations=[1, 1, 1, 1]"}, 2, 1},
 	} {
 		game := writeGame(t, `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[1], [1], [1], [1]], "theta0": [0]}`)
 		s := simulated(t, "worked.yaml", append(c.sets, "problem.file="+game, "stop.versions=2")...).Summary

@@ -115,3 +115,14 @@ const (
 	// UnreadKeyWarnings tells a trainer which keys of the section local differ from their defaults.
 	UnreadKeyWarnings Behaviour = Release040
 )
+
+// The behaviours that release 0.5.0 introduces.
+const (
+	// StatedFedBuff closes a window at aggregate.size if the config names fedbuff, whatever the size.
+	StatedFedBuff Behaviour = Release050
+	// CheckpointChecksum ends a simulation's checkpoint with a checksum.
+	CheckpointChecksum Behaviour = Release050
+	// CautiousTableGuesses reads a column as classes only by its whole name, asks what dev.csv is, and
+	// lets no folder that a pattern matches become an input unasked.
+	CautiousTableGuesses Behaviour = Release050
+)
