@@ -41,9 +41,14 @@ func (c *Codec[T]) newMaskedHeader(id ID, i int) Header {
 	}
 }
 
+// MaskedSize returns the number of bytes of a masked update.
+func (c *Codec[T]) MaskedSize() int {
+	return c.countMaskedFragments()*(HeaderSize+maskedListBytes) + c.dim*mask.WordBytes
+}
+
 // EncodeMasked returns the frames of a masked update of Dim values, and exhausts its stream.
 func (c *Codec[T]) EncodeMasked(id ID, s *mask.Stream[T]) []byte {
-	update := make([]byte, c.countMaskedFragments()*(HeaderSize+maskedListBytes)+c.dim*mask.WordBytes)
+	update := make([]byte, c.MaskedSize())
 	for i, rest := 0, update; len(rest) > 0; i++ {
 		h := c.newMaskedHeader(id, i)
 		frame := rest[:HeaderSize+h.Payload]

@@ -15,8 +15,12 @@ import (
 func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) {
 	w.exhaustedClients = slices.DeleteFunc(w.exhaustedClients, h.Covers)
 	for _, id := range h.Exhausted {
-		if folder := l.n.cfg.Keys; h.Covers(id) && (folder == nil || folder.Users.HostsClient(h.Worker, id)) && s.Ledger.Known(id) {
-			w.exhaustedClients = append(w.exhaustedClients, id)
+		if folder := l.n.cfg.Keys; !h.Covers(id) || folder != nil && !folder.Users.HostsClient(h.Worker, id) || !s.Ledger.Known(id) {
+			continue
+		}
+		w.exhaustedClients = append(w.exhaustedClients, id)
+		if s.Ledger.Standing(id).Present && l.clientHosts.get(id) == nil && !l.reconnectGracePeriodOver { // it told an earlier leader
+			l.departedClients = append(l.departedClients, clientLastSeen{id, l.windowCountAtTermStart, true})
 		}
 	}
 	slices.Sort(w.exhaustedClients)
@@ -44,7 +48,7 @@ func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
 		cannotReturn := func(id uint32) bool {
 			// A client without a key and without a round may be at a site that has yet to join. The run
 			// waits for it only until a first client is exhausted.
-			return isExhausted[id] || (f.hasExhaustedClients || s.Ledger.Standing(id).Seq > 0) && l.isRevoked(id)
+			return isExhausted[id] || s.Journal.Exhausted[id] || (f.hasExhaustedClients || s.Ledger.Standing(id).Seq > 0) && l.isRevoked(id)
 		}
 		c, isNeeded = f.ResolveExhaustion(s.Ledger, cannotReturn, l.n.cfg.Run.Privacy)
 	})

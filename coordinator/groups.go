@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/roster"
 	"weir/internal/words"
 	"weir/ledger"
 	"weir/protocol"
@@ -41,6 +42,8 @@ type groupMember struct {
 	size    int    // the number of members that it has pinned
 	index   int
 	samples uint64
+
+	isExhausted bool // the member trains no more, so its group cannot either
 }
 
 // group is a complete group.
@@ -83,7 +86,7 @@ func (l *leader[T]) renewGroupMemberLocked(s *replica.State[T], w *workerSession
 	t, id := l.groups, h.Group.Client
 	m := groupMember{worker: h.Worker, pinned: strings.Join(h.Group.Members, " "), size: len(h.Group.Members), index: h.Group.Index}
 	old := t.members[id]
-	if len(h.Clients) > 0 {
+	if m.isExhausted = len(h.Exhausted) > 0; len(h.Clients) > 0 {
 		m.samples = h.Clients[0].Samples
 	}
 	if t.members[id] = &m; old == nil || old.pinned != m.pinned || old.index != m.index {
@@ -262,6 +265,12 @@ func (l *leader[T]) planGroupPresenceLocked(s *replica.State[T]) (commands []led
 	for _, g := range t.groups {
 		standing, missing := s.Ledger.Standing(g.client), l.findDisconnectedMembers(g)
 		l.syncGroupRoundLocked(s, g)
+		if slices.ContainsFunc(g.members, t.isExhausted) {
+			if c, isDue := t.planDeparture(g, missing, l.n.cfg.Run.Privacy.Enabled()); isDue && standing.Present {
+				commands = append(commands, c)
+			}
+			continue
+		}
 		if len(missing) > g.missingCount {
 			l.n.log.Warn("a group waits for all its members", zap.String("group", t.listWorkers(g.members)),
 				zap.String("missing", t.listWorkers(missing)))
@@ -278,6 +287,33 @@ func (l *leader[T]) planGroupPresenceLocked(s *replica.State[T]) (commands []led
 		}
 	}
 	return commands
+}
+
+func (t *groupTable[T]) isExhausted(member uint32) bool { return t.members[member].isExhausted }
+
+// planDeparture returns the command by which a group with an exhausted member leaves. It is due once
+// it is known whether that cuts another member's script short: a member with steps left makes an
+// offer, and one without reports its end. A private run's members have equal budgets, and no scripts.
+func (t *groupTable[T]) planDeparture(g *group[T], missing []uint32, isPrivate bool) (c ledger.Command, isDue bool) {
+	c, isDue = roster.NewDeparture(g.client, 0), true
+	if isPrivate || g.round == nil || g.voidReason != "" {
+		return c, true
+	}
+	if g.round.fragments > 0 || g.round.hasAllOffers() { // the exhausted member has taken part in this round
+		return c, slices.ContainsFunc(missing, func(id uint32) bool { return !t.isExhausted(id) })
+	}
+	for i, id := range g.members {
+		switch {
+		case slices.Contains(missing, id):
+		case g.round.offers[i].Key != nil:
+			first := g.members[slices.IndexFunc(g.members, t.isExhausted)]
+			c.Why = ledger.LeftWithMember + t.members[first].worker
+			return c, true
+		default:
+			isDue = false
+		}
+	}
+	return c, isDue
 }
 
 // readmitGroup reports whether a complete group may return. One that was excluded for oversized

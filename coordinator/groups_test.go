@@ -40,6 +40,9 @@ type wards struct {
 	Noisy    bool `yaml:"noisy" doc:"a repeated round gives another update, as with privacy noise"`
 	Broken   int  `yaml:"broken" doc:"1 + the client whose updates are out of range"`
 	Diverged bool `yaml:"diverged" doc:"the loss of client 1 is NaN"`
+
+	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
+	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
 }
 
 const (
@@ -55,6 +58,8 @@ func (wards) Float64() bool                             { return false }
 func (wards) Measures() []problem.Measure               { return []problem.Measure{{Name: "variance"}} }
 func (p openWards) Operator() problem.Operator[float32] { return p }
 
+func (wards) HoldsOut() {}
+
 func (p wards) Open(_ context.Context, r problem.Run) (any, error) {
 	return openWards{p, r.Clients}, nil
 }
@@ -65,7 +70,7 @@ type openWards struct {
 }
 
 func (p openWards) Describe() *problem.Description {
-	return &problem.Description{Dim: p.Dim, Samples: []int{100, 200, 300, 400, 500, 600}[:p.clients], Tensors: []problem.Tensor{
+	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: []int{100, 200, 300, 400, 500, 600}[:p.clients], Tensors: []problem.Tensor{
 		{Name: "w", Shape: []int{p.Dim - 2}},
 		{Name: "statistics", Shape: []int{2}, At: p.Dim - 2, Role: problem.Mean},
 	}}
@@ -82,6 +87,9 @@ func wardTarget(client, i int) float64 { return 1 + math.Sin(float64((client+1)*
 func canaryValue(i int) float64 { return float64(rand.NewPCG(uint64(i), 7).Uint64()%2)*2 - 1 }
 
 func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
+	if p.Rounds > 0 && len(r.State) >= p.Rounds+r.Client*p.MoreRounds {
+		return problem.Report{}, problem.ErrClientFinished
+	}
 	select {
 	case <-ctx.Done():
 		return problem.Report{}, ctx.Err()
@@ -102,7 +110,17 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	if p.Diverged && r.Client == 1 {
 		return problem.Report{Loss: math.NaN(), Steps: 1, Samples: 1}, nil
 	}
-	return problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}, nil
+	report := problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
+	if p.Rounds > 0 { // only the scripts of odd clients know their last step
+		report.State = make([]byte, len(r.State)+1)
+		report.IsLast = r.Client%2 == 1 && len(report.State) == p.Rounds+r.Client*p.MoreRounds
+	}
+	return report, nil
+}
+
+func (p openWards) EvaluateClient(ctx context.Context, _ int, x []float32) (problem.Metrics, int, error) {
+	metrics, err := p.Evaluate(ctx, x, nil)
+	return metrics, 1, err
 }
 
 func (p openWards) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {

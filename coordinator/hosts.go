@@ -17,6 +17,7 @@ type workerSession struct {
 	lastHeartbeat             time.Duration // lease-clock time of the last heartbeat
 	windowCountAtHeartbeat    uint64        // the ledger's window count (Ledger.Mark) at the last heartbeat
 	wasUnresponsive           bool          // the previous process was unresponsive when this process took over
+	isRestored                bool          // the session is from the log, and this leader has had no heartbeat yet
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
 	exhaustedClients          []uint32      // from Hello.Exhausted
@@ -31,6 +32,10 @@ type workerSession struct {
 	lastRejectedProcess       string        // the last process rejected for claiming this session's name or clients
 	unreportedRejectedProcess string        // a rejected process that has not yet been reported to this worker
 }
+
+// hasClientData reports whether the worker can evaluate on a client's data. An exhausted client trains
+// no more, but still evaluates.
+func (w *workerSession) hasClientData() bool { return len(w.clients)+len(w.exhaustedClients) > 0 }
 
 // pendingJoin is a heartbeat whose reply is deferred until the log confirms the process as owner of
 // its name. All updates of the previous process precede that entry, so the reply carries their
@@ -65,6 +70,7 @@ func (c *leaseClock) read() time.Duration {
 type clientLastSeen struct {
 	client      uint32
 	windowCount uint64
+	isExhausted bool
 }
 
 // clientHosts maps each client id to the worker session that hosts the client.

@@ -406,10 +406,15 @@ func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 	return l.flushAndPropose(ctx, replica.Finish{})
 }
 
-// hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker is
-// connected although the term's first lease period has passed.
+// hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker that
+// could take the task is connected although the term's first lease period has passed.
 func (l *leader[T]) hasNoEvaluator() bool {
-	return l.n.problem == nil && len(l.workers) == 0 && l.leaseClock.now >= protocol.Lease
+	for _, w := range l.workers {
+		if l.n.cfg.Run.Evaluate.By != "clients" || w.hasClientData() || len(l.pendingJoins) > 0 {
+			return false
+		}
+	}
+	return l.n.problem == nil && l.leaseClock.now >= protocol.Lease
 }
 
 // wakeLoop wakes the leader loop without blocking.

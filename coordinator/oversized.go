@@ -24,7 +24,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	case roster.Excluded:
 		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
 		l.failures.excludedProcesses[client] = host.process
-		l.departedClients = append(l.departedClients, clientLastSeen{client, l.n.state.Ledger.Mark()})
+		l.departedClients = append(l.departedClients, clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
 		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
 			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}

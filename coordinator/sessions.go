@@ -29,8 +29,9 @@ func (l *leader[T]) isLeaseExpired(w *workerSession) bool {
 // restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a
 // term. Each session gets a fresh lease.
 func (l *leader[T]) restoreSessionsLocked(s *replica.State[T]) {
+	l.failures.hasExhaustedClients = len(s.Journal.Exhausted) > 0 // their workers may be gone for good
 	for _, name := range slices.Sorted(maps.Keys(s.Holders)) {
-		l.workers[name] = &workerSession{name: name, process: s.Holders[name], windowCountAtHeartbeat: l.windowCountAtTermStart}
+		l.workers[name] = &workerSession{name: name, process: s.Holders[name], windowCountAtHeartbeat: l.windowCountAtTermStart, isRestored: true}
 	}
 }
 
@@ -74,6 +75,7 @@ func (l *leader[T]) replaceSession(old, w *workerSession, clients []protocol.Mem
 	l.workers[w.name] = w
 	if old != nil {
 		w.windowCountAtHeartbeat, w.wasUnresponsive, w.clients = old.windowCountAtHeartbeat, l.isUnresponsive(old), old.clients
+		w.exhaustedClients, w.isRestored = old.exhaustedClients, old.isRestored
 	}
 	for _, client := range w.clients {
 		if l.clientHosts.get(client) == old {

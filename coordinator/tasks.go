@@ -73,12 +73,17 @@ func (l *leader[T]) selectTask() protocol.Task {
 	return protocol.Task{}
 }
 
-// updateWorkersReconnectedLocked records and reports whether the workers of all present clients
-// have reconnected to this leader, or a lease period has passed. Without this wait, an evaluation
-// after a restart or failover would cover only the first workers but be reported as covering all
-// clients.
+// updateWorkersReconnectedLocked records and reports whether the workers of all present or
+// exhausted clients have reconnected to this leader, or a lease period has passed. Without this wait,
+// an evaluation after a restart or failover would cover only the first workers but be reported as
+// covering all clients.
 func (l *leader[T]) updateWorkersReconnectedLocked(s *replica.State[T]) bool {
 	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
+		for _, w := range l.workers {
+			if w.isRestored && len(s.Journal.Exhausted) > 0 { // the log does not say which worker has those clients
+				return false
+			}
+		}
 		for i := range uint32(s.Ledger.Clients()) {
 			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
 			if host := l.clientHosts.get(i); s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
@@ -106,7 +111,7 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 		l.revokeTimedOutTask()
 	}
 	for _, w := range l.rankAvailableWorkers() {
-		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && len(w.clients) == 0 {
+		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && !w.hasClientData() {
 			continue
 		}
 		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgressTime = nil, nil, 0, l.leaseClock.read()

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/internal/build"
+	"weir/internal/roster"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -186,6 +187,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	returned := w.wasUnresponsive || l.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
+	w.isRestored = false
 	w.nanosSinceJoin.Store(h.Joined)
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
@@ -226,7 +228,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
-				l.returnedClients = append(l.returnedClients, clientLastSeen{client, w.windowCountAtHeartbeat})
+				l.returnedClients = append(l.returnedClients, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
 			}
 		}
 	}
@@ -260,7 +262,7 @@ func (l *leader[T]) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
 		if h.Covers(client) && !hosted[client] && l.clientHosts.get(client) == w {
 			l.clientHosts.set(client, nil)
 			delete(l.joiningClients, client)
-			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCountAtHeartbeat})
+			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCountAtHeartbeat, slices.Contains(h.Exhausted, client)})
 		}
 	}
 }
@@ -342,7 +344,11 @@ func (l *leader[T]) expireLeases(ctx context.Context) error {
 	var leave []clientLastSeen
 	l.withLockedState(func(s *replica.State[T]) { leave = l.removeExpiredSessionsLocked(s) })
 	for _, g := range leave {
-		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount}
+		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client}
+		if g.isExhausted {
+			c = roster.NewDeparture(c.Client, c.Time)
+		}
+		c.Seq = g.windowCount
 		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}
@@ -371,7 +377,7 @@ func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLas
 			if l.clientHosts.get(client) == w {
 				l.clientHosts.set(client, nil)
 				delete(l.joiningClients, client)
-				gone = append(gone, clientLastSeen{client, w.windowCountAtHeartbeat})
+				gone = append(gone, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
 			}
 		}
 	}
@@ -379,13 +385,14 @@ func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLas
 		l.reconnectGracePeriodOver = true
 		for i := range uint32(s.Ledger.Clients()) {
 			if l.clientHosts.get(i) == nil {
-				gone = append(gone, clientLastSeen{i, l.windowCountAtTermStart})
+				gone = append(gone, clientLastSeen{client: i, windowCount: l.windowCountAtTermStart})
 			}
 		}
 	}
 	leave := gone[:0]
 	for _, g := range gone {
-		if s.Ledger.Standing(g.client).Present && s.Ledger.Started() {
+		// planGroupPresenceLocked lets the group of an exhausted member leave.
+		if s.Ledger.Standing(g.client).Present && s.Ledger.Started() && !(g.isExhausted && l.groups != nil) {
 			leave = append(leave, g)
 		}
 	}

@@ -31,6 +31,14 @@ const (
 	StoppedByScripts = "finished" // their programs have reached their last steps
 )
 
+// The reasons of a Leave that is no absence. They affect only the record.
+const (
+	LeftExhausted = "exhausted" // the client has finished its script, or used its privacy budget
+	// LeftWithMember is followed by the name of a site whose script has ended its group's training,
+	// although another member had steps left.
+	LeftWithMember = "exhausted member "
+)
+
 var kindNames = [...]string{
 	Register: "register", Start: "start", Admit: "admit", Leave: "leave", Tick: "tick", Measure: "measure",
 	Stop: "stop", Retire: "retire", Flush: "flush",
@@ -60,7 +68,7 @@ type Command struct {
 	Norm    float64 // admit: L2 norm of the update as reported; Machine replaces it with the decoded norm
 	Fault   Reason  // admit: why the update's frames failed verification, or None
 	Value   float64 // measure: value of the stop.target metric; admit: effective sample size / samples, 0 if not reported
-	Why     string  // stop: the reason; admit: the error message of a failed round; at most 255 bytes
+	Why     string  // stop, leave: the reason; admit: the error message of a failed round; at most 255 bytes
 	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
 
 	// FromV3Worker marks an admit that a worker of release 0.2.0 sent to a run with later rules. Such a

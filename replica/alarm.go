@@ -166,9 +166,9 @@ const (
 	forgottenClientWarningPrefix = "the update memory forgot "
 )
 
-// forgottenClientsWarning returns a warning if the update memory has forgotten clients at commit c.
-func forgottenClientsWarning(c *ledger.Commit, earlier []string) string {
-	if len(c.Forgotten) == 0 {
+// forgottenClientsWarning returns a warning if the update memory has forgotten clients at a version.
+func forgottenClientsWarning(forgotten []uint32, version uint64, earlier []string) string {
+	if len(forgotten) == 0 {
 		return ""
 	}
 	count := 0
@@ -181,7 +181,7 @@ func forgottenClientsWarning(c *ledger.Commit, earlier []string) string {
 		return ""
 	}
 	return fmt.Sprintf(forgottenClientWarningPrefix+"%s at version %d, after a long time without an update: "+
-		"a client's data counts again when it returns", listClients(c.Forgotten), c.Version)
+		"a client's data counts again when it returns", listClients(forgotten), version)
 }
 
 // A loss has risen if both its final value and its recent mean exceed its best value

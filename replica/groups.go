@@ -41,6 +41,17 @@ func (s *State[T]) FindContributor(client uint32) uint32 {
 	return client
 }
 
+// countGroupMembers returns the size of the group that a client stands for.
+func (s *State[T]) countGroupMembers(client uint32) int {
+	n := 1
+	for _, m := range s.Journal.GroupMembers {
+		if m.Group == client {
+			n++
+		}
+	}
+	return n
+}
+
 // spreadGroupShares divides each group's shares of the weight and of the data among its members, by
 // their sizes, and gives each member the group's number of updates. Sizes that sites state only with
 // their rounds are not in the log, so such a group's shares are divided equally.

@@ -63,6 +63,7 @@ type Journal struct {
 	AtFinish   *OpenRows                // nil until a Finish entry has been applied
 	Coverage   Coverage                 // kept only if sites with their own data evaluate
 	Attendance []Attendance             // per client; kept only with own data
+	Exhausted  Departures
 
 	GroupMembers map[uint32]GroupMember // with secure aggregation: the clients that a group's client stands for
 	Private      bool                   // the run has differential privacy: nothing that clients measure is recorded
@@ -255,7 +256,8 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
-		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgottenClientsWarning(c, j.Warnings)} {
+		forgotten := forgottenClientsWarning(j.Exhausted.keepAbsent(c.Forgotten), c.Version, j.Warnings)
+		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgotten} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}

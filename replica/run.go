@@ -46,6 +46,7 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 // possibly split across several slices. The decision is valid until the next call; record it with
 // Journal.Arrived and Version.
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
+	r.Journal.recordDeparture(&c)
 	return r.tallyDecision(c.Time, r.machine.Apply(c, update...))
 }
 

@@ -70,7 +70,7 @@ func (s *State[T]) recordAttendance(c ledger.Command) {
 		s.Journal.Attendance = make([]Attendance, len(s.Clients))
 	}
 	a := &s.Journal.Attendance[c.Client]
-	switch absent := !s.Ledger.Standing(c.Client).Present; {
+	switch absent := !s.Ledger.Standing(c.Client).Present && !s.Journal.Exhausted[c.Client]; {
 	case absent && !a.Absent:
 		a.Absent, a.Since, a.Absences = true, c.Time, a.Absences+1
 	case !absent && a.Absent:

@@ -222,7 +222,7 @@ func (s *State[T]) adoptGenesis(g Genesis) error {
 		return fmt.Errorf("%w: the run uses training semantics version %d, which this build does not support (its newest is %d): use the build that started the run",
 			ErrOtherRun, g.Rules, ledger.NewestRules)
 	}
-	s.ledgerConfig.Rules = g.Rules
+	s.ledgerConfig.Rules, s.ledgerConfig.StatesFedBuff = g.Rules, config.StatesFedBuff(g.Config)
 	if err := s.adoptStopConditions(g.Config); err != nil {
 		return err
 	}
@@ -356,6 +356,9 @@ func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *
 	s.Journal.Returned += uint64(report.Returned)
 	if report.Downloaded > 0 {
 		s.Journal.Downloaded(report.Downloaded)
+	}
+	if s.config.Aggregate.Secure && size > 0 { // the log has only the sum of the members' uploads
+		size = s.countGroupMembers(c.Client) * s.Model.Codec().MaskedSize()
 	}
 	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.Local.TrainsDuringTransfers()), size)
 }

@@ -51,7 +51,7 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if !r.replica.Ledger.Standing(client).Present {
 		return nil
 	}
-	if err := r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: client}); err != nil {
+	if err := r.applyAndExecute(roster.NewDeparture(client, r.now)); err != nil {
 		return err
 	}
 	_, err := r.resolveExhaustion()

@@ -2,6 +2,9 @@
 // A client leaves if its rounds keep failing, if its updates keep exceeding aggregate.max_norm, or if
 // it is exhausted: it has used its privacy budget, or its script has ended. The package is pure:
 // a simulation and a cluster's leader tell it what happened, and carry out what it decides.
+//
+// The roster decides only who trains. A client evaluates for as long as its data can be reached,
+// also after it has left.
 package roster
 
 import (
@@ -96,6 +99,11 @@ func (r *Roster) IsExcluded(id uint32) bool {
 // IsBeyondBudget reports whether a round comes after the last one that privacy.rounds pays for. Such
 // a round never begins, and its client leaves.
 func IsBeyondBudget(round uint64, paidRounds int) bool { return round > uint64(paidRounds) }
+
+// NewDeparture returns the command by which an exhausted client leaves.
+func NewDeparture(id uint32, now int64) ledger.Command {
+	return ledger.Command{Kind: ledger.Leave, Time: now, Client: id, Why: ledger.LeftExhausted}
+}
 
 // ResolveExhaustion returns the command that a run needs because of its exhausted clients, if it needs
 // one. A window that the others cannot fill is committed as it is, unless that would weaken privacy.

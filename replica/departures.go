@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weir/ledger"
+)
+
+// Departures is the set of clients that have left because they have nothing more to train. Such a
+// client is not absent: nobody waits for it, and it still evaluates.
+type Departures map[uint32]bool
+
+// recordDeparture updates the departures after a command, and warns of a group that was cut short.
+func (j *Journal) recordDeparture(c *ledger.Command) {
+	if c.Kind == ledger.Register {
+		delete(j.Exhausted, c.Client)
+	}
+	if c.Kind != ledger.Leave || c.Why == "" || j.Exhausted[c.Client] {
+		return
+	}
+	if j.Exhausted == nil {
+		j.Exhausted = Departures{}
+	}
+	j.Exhausted[c.Client] = true
+	if site, isCutShort := strings.CutPrefix(c.Why, ledger.LeftWithMember); isCutShort {
+		warning := fmt.Sprintf("the script of %s ended first, which ended the training of its whole group: with aggregate.secure, "+
+			"give all scripts the same number of steps, such as max_steps, and not of epochs", site)
+		if !slices.Contains(j.Warnings, warning) {
+			j.Warnings = append(j.Warnings, warning)
+		}
+	}
+}
+
+// keepAbsent returns the clients that have not departed.
+func (d Departures) keepAbsent(clients []uint32) []uint32 {
+	if len(d) == 0 {
+		return clients
+	}
+	return slices.DeleteFunc(slices.Clone(clients), func(id uint32) bool { return d[id] })
+}
