@@ -16,6 +16,7 @@ import (
 	"weir/config"
 	"weir/internal/mask"
 	"weir/keys"
+	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
 	"weir/vec"
@@ -79,15 +80,17 @@ func (m *groupMember) identifySigner(credential []byte) (string, ed25519.PublicK
 // maskedRound is the part of a roundJob that secure aggregation adds.
 type maskedRound[T vec.Float] struct {
 	run     [sha256.Size]byte // mask.Context.Run
+	rules   ledger.Rules      // the run's semantics version
 	pending *mask.Pending[T]  // set by the pool after a successful round
 	offers  []mask.Offer      // set by the event loop before it requests the encoding
 }
 
 // hashRunDefinition returns mask.Context.Run. A worker takes defaults, the semantics version and a
 // table's schema from the leader. The digest covers these too: a leader that gave the other members
-// a learning rate of 0 would otherwise read one member's update from the sum.
+// a learning rate of 0 would otherwise read one member's update from the sum. A worker of 0.4.0 is told
+// its own semantics version in a later run, so later versions are covered by mask.Context.Orders.
 func (w *worker[T]) hashRunDefinition() [sha256.Size]byte {
-	return sha256.Sum256(fmt.Appendln(nil, w.pool.group.Bundle, w.configDigest, w.problemDigest, w.Run.Rules()))
+	return sha256.Sum256(fmt.Appendln(nil, w.pool.group.Bundle, w.configDigest, w.problemDigest, min(w.Run.Rules(), ledger.RulesV5)))
 }
 
 // prepareOffer applies the site's limits to a successful round, and draws the key of its update.
@@ -96,7 +99,7 @@ func (p *trainingPool[T]) prepareOffer(t *roundJob[T], delta []T) error {
 		t.voidReason = err
 		return nil
 	}
-	if err := mask.CheckRange(delta); err != nil { // before applyEgressRules, which would send zeros in a private run
+	if err := mask.CheckRange(delta, p.nameTensorAt); err != nil { // before applyEgressRules, which would send zeros in a private run
 		return wrapMaskError(err)
 	}
 	if err := p.applyEgressRules(t, delta); err != nil {
@@ -109,9 +112,20 @@ func (p *trainingPool[T]) prepareOffer(t *roundJob[T], delta []T) error {
 		size = p.clientSamples[t.client]
 	}
 	c := mask.Context{Run: t.masked.run, Base: mask.HashModel(t.base.X), Round: t.seq, Members: p.group.Members}
+	c.Orders = [...]uint64{t.base.Number, uint64(t.masked.rules)}
 	var err error
 	t.masked.pending, err = mask.NewPending(c, p.group.signer, uint64(size), delta)
 	return wrapMaskError(err)
+}
+
+// nameTensorAt names the tensor that holds a value of the model. A name discloses no data.
+func (p *trainingPool[T]) nameTensorAt(index int) string {
+	for _, t := range p.tensors {
+		if t.At <= index && index < t.At+t.Size() {
+			return t.Name
+		}
+	}
+	return fmt.Sprint("value ", index)
 }
 
 // wrapMaskError makes a refusal the failure of one round.

@@ -59,8 +59,9 @@ type trainingPool[T vec.Float] struct {
 	privacy       privacy.Config
 	payer         *roundPayer
 	group         *groupMember // nil without secure aggregation
-	sizedLater    bool         // clients state their sizes with their reports
-	clientSamples []int        // each client's number of samples; nil if the problem does not state them
+	tensors       []problem.Tensor
+	sizedLater    bool  // clients state their sizes with their reports
+	clientSamples []int // each client's number of samples; nil if the problem does not state them
 	log           *zap.Logger
 	shouldCrash   func(crashPoint, uint32) bool
 

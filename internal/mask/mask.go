@@ -30,10 +30,14 @@ const (
 // CheckRange returns an error if the update has a value that cannot be encoded. Such an update must
 // not be clipped or replaced by zeros: the first is a wrong result, and the second leaves the other
 // members with fewer to hide among.
-func CheckRange[T Float](update []T) error {
-	for _, v := range update {
-		if !(v < maxMagnitude && v > -maxMagnitude) {
-			return newRefusal("a value of the update is NaN, or its magnitude is %d or more", maxMagnitude)
+// describe names the part of the update that has an index.
+func CheckRange[T Float](update []T, describe func(index int) string) error {
+	for i, v := range update {
+		switch {
+		case v != v:
+			return newRefusal("the update of %s is NaN", describe(i))
+		case v >= maxMagnitude || v <= -maxMagnitude:
+			return newRefusal("%s changes by 2^26 or more, which masks cannot hold: scale the model's inputs to a deviation near 1", describe(i))
 		}
 	}
 	return nil
@@ -73,7 +77,7 @@ func NewPending[T Float](c Context, signer *Signer, size uint64, update []T) (*P
 	if size == 0 || size > maxSize {
 		return nil, newRefusal("a member must have between 1 and %d samples", uint64(maxSize))
 	}
-	if err := CheckRange(update); err != nil {
+	if err := CheckRange(update, func(int) string { return "a value" }); err != nil {
 		return nil, err
 	}
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -81,6 +85,7 @@ func NewPending[T Float](c Context, signer *Signer, size uint64, update []T) (*P
 		return nil, err
 	}
 	o := Offer{Size: size, Key: key.PublicKey().Bytes(), Credential: signer.Credential}
+	o.Key[publicKeyBytes-1] |= bindsOrdersBit
 	o.Signature = ed25519.Sign(signer.Key, c.hashOffer(index, &o))
 	return &Pending[T]{Offer: o, context: c, index: index, update: update, key: key}, nil
 }
@@ -104,7 +109,11 @@ func (p *Pending[T]) Mask(offers []Offer, identify Identify) (*Stream[T], error)
 		if i == p.index {
 			continue
 		}
-		keystream, err := deriveKeystream(key, offers[i].Key, &list, min(i, p.index), max(i, p.index))
+		var orders []uint64
+		if offers[i].bindsOrders() && p.Offer.bindsOrders() {
+			orders = p.context.Orders[:]
+		}
+		keystream, err := deriveKeystream(key, offers[i].Key, &list, min(i, p.index), max(i, p.index), orders...)
 		if err != nil {
 			return nil, newRefusal("the key of %s is invalid", p.context.Members[i])
 		}
@@ -119,7 +128,7 @@ func (p *Pending[T]) Mask(offers []Offer, identify Identify) (*Stream[T], error)
 
 // deriveKeystream returns the mask of the members low and high: AES-256-CTR under HKDF-SHA256 of
 // their shared secret. The key is used once, so the counter may start at 0.
-func deriveKeystream(own *ecdh.PrivateKey, peerKey []byte, list *List, low, high int) (cipher.Stream, error) {
+func deriveKeystream(own *ecdh.PrivateKey, peerKey []byte, list *List, low, high int, orders ...uint64) (cipher.Stream, error) {
 	peer, err := ecdh.X25519().NewPublicKey(peerKey)
 	if err != nil {
 		return nil, err
@@ -129,6 +138,9 @@ func deriveKeystream(own *ecdh.PrivateKey, peerKey []byte, list *List, low, high
 		return nil, err
 	}
 	info := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32([]byte("weir mask 1 "), uint32(low)), uint32(high))
+	for _, order := range orders {
+		info = binary.LittleEndian.AppendUint64(info, order)
+	}
 	key, err := hkdf.Key(sha256.New, secret, list.Hash[:], string(info), aesKeyBytes)
 	if err != nil {
 		return nil, err
