@@ -20,6 +20,7 @@ import (
 	"weir/client"
 	"weir/compress"
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
@@ -31,8 +32,8 @@ import (
 
 // A checkpoint file begins with a line that names its format. Gob encodings of the checkpoint
 // struct, each flight and each pipeline follow. The vectors come last: the base versions, the
-// length-prefixed feedback memories and client states, and the model snapshot up to the end of the
-// file. With this layout, writing and reading copy at most one vector at a time.
+// length-prefixed feedback memories and client states, and the model snapshot up to the checksum
+// (checksum.go). With this layout, writing and reading copy at most one vector at a time.
 
 // checkpointFormat is the format number for a run with ledger.FirstRules. Later semantics versions
 // (ledger.Rules) add their number to it, so that older builds reject the file. Every change to the
@@ -356,6 +357,11 @@ func openCheckpoint(path string) (*checkpointReader, error) {
 	}
 	in := bufio.NewReaderSize(file, 1<<16)
 	rules, err := readSemanticsVersion(in)
+	if err == nil && semantics.Has(rules, semantics.CheckpointChecksum) {
+		var content io.Reader
+		content, err = verifyChecksum(file, int64(len(fmt.Sprintf(checkpointHeaderFormat, checkpointFormat+int(rules)))))
+		in.Reset(content)
+	}
 	if err != nil {
 		file.Close() //nolint:errcheck // it was only read
 		return nil, fmt.Errorf("reading the checkpoint %s: %w", path, err)

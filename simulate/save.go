@@ -9,6 +9,7 @@ import (
 
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/internal/semantics"
 )
 
 // checkpointTimer decides when the next checkpoint is due.
@@ -76,7 +77,12 @@ func (r *run[T]) writeCheckpoint() error {
 			return fmt.Errorf("writing a checkpoint: %w", err)
 		}
 	}
-	if err := atomicfile.Write(r.opt.Checkpoint, func(out io.Writer) error { return r.encodeCheckpoint(out, release) }); err != nil {
+	encode := func(out io.Writer) error { return r.encodeCheckpoint(out, release) }
+	write := encode
+	if semantics.Has(r.replica.Ledger.Rules(), semantics.CheckpointChecksum) {
+		write = func(out io.Writer) error { return writeWithChecksum(out, encode) }
+	}
+	if err := atomicfile.Write(r.opt.Checkpoint, write); err != nil {
 		return fmt.Errorf("writing a checkpoint: %w", err)
 	}
 	r.checkpoints.checkpointExists = true

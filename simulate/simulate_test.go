@@ -18,6 +18,7 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/ledger"
 	"weir/record"
 )
 
@@ -302,8 +303,12 @@ func TestCheckpointThatCannotBeRead(t *testing.T) {
 
 // One that was cut short is refused, wherever it ends.
 func TestCheckpointThatIsCutShort(t *testing.T) {
+	checkTruncatedCheckpoints(t, load(t, "small.yaml"), errDamagedCheckpoint)
+	checkTruncatedCheckpoints(t, load(t, "small.yaml").UnderRules(ledger.RulesV5), errTruncatedCheckpoint) // without a checksum
+}
+
+func checkTruncatedCheckpoints(t *testing.T, cfg config.Config, want error) {
 	path := filepath.Join(t.TempDir(), "checkpoint.bin")
-	cfg := load(t, "small.yaml")
 	if saved, err := Run(t.Context(), cfg, Options{Checkpoint: path, eventsPerCheckpoint: 37}); err != nil || !saved.Saved {
 		t.Fatal(err, saved.Saved)
 	}
@@ -317,8 +322,30 @@ func TestCheckpointThatIsCutShort(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true})
-		if !errors.Is(err, errTruncatedCheckpoint) {
+		if !errors.Is(err, want) && !(length < len(checkpointHeaderFormat)-1 && errors.Is(err, errTruncatedCheckpoint)) {
 			t.Errorf("%d of %d bytes: %v", length, len(whole), err)
+		}
+	}
+}
+
+func TestCheckpointWithAWrongBit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "checkpoint.bin")
+	cfg := load(t, "small.yaml", "stop.versions=10")
+	if saved, err := Run(t.Context(), cfg, Options{Checkpoint: path, eventsPerCheckpoint: 37}); err != nil || !saved.Saved {
+		t.Fatal(err, saved.Saved)
+	}
+	whole, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range append(rand.New(rand.NewPCG(1, 2)).Perm(len(whole))[:50], len(checkpointHeaderFormat)-3, len(whole)-1) {
+		damaged := slices.Clone(whole)
+		damaged[at] ^= 1 << (at % 8)
+		if err := os.WriteFile(path, damaged, 0o666); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true}); !strings.Contains(fmt.Sprint(err), "reading the checkpoint") {
+			t.Errorf("byte %d of %d: %v", at, len(whole), err)
 		}
 	}
 }
