@@ -16,6 +16,8 @@ type nodesFilesCmd struct {
 	Config  string   `arg:"" help:"The config of the run, a YAML file."`
 	Set     []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key. May be repeated."`
 	Cluster string   `required:"" placeholder:"F" help:"The cluster file."`
+
+	SendTables bool `name:"send-tables" help:"List tables as files although the sites have their own data."`
 }
 
 // Run checks a config against its cluster file, and prints what scripts/cluster must know to start
@@ -45,8 +47,12 @@ func (c *nodesFilesCmd) Run(term console.Terminal) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "name %s\nfolder %s\nprivate %t\n", cfg.Name, transport.Token(cfg.Name), cfg.Privacy.Enabled())
 	for _, path := range paths {
+		key := "file"
+		if cfg.Clients.OwnData && !c.SendTables && isTableFile(path) {
+			key = "table"
+		}
 		if name, err := filepath.Rel(root, path); err == nil && filepath.IsLocal(name) && !strings.Contains(name, "\n") {
-			fmt.Fprintf(&out, "file %s\n", filepath.ToSlash(name))
+			fmt.Fprintf(&out, "%s %s\n", key, filepath.ToSlash(name))
 		}
 	}
 	_, err = fmt.Fprint(term.Out, out.String())

@@ -43,6 +43,10 @@ func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.Si
 
 var tableExtensions = []string{".csv", ".tsv", ".parquet", ".jsonl", ".xlsx", ".xls", ".feather"}
 
+func isTableFile(name string) bool {
+	return slices.Contains(tableExtensions, path.Ext(strings.TrimSuffix(strings.ToLower(name), ".gz")))
+}
+
 // checkDataFileUploadAllowed keeps tables from being copied to other organisations unasked. Sites
 // with shared data exist to train on the submitter's data, so a run on those alone needs no flag.
 func (c *submitCmd) checkDataFileUploadAllowed(cfg *config.Config, b *bundle.Bundle, seats []service.SiteAssignment) error {
@@ -51,7 +55,7 @@ func (c *submitCmd) checkDataFileUploadAllowed(cfg *config.Config, b *bundle.Bun
 	}
 	var tables []string
 	for _, f := range b.Files {
-		if slices.Contains(tableExtensions, path.Ext(strings.TrimSuffix(strings.ToLower(f.Name), ".gz"))) || isDataSetFile(cfg, f.Name) {
+		if isTableFile(f.Name) || isDataSetFile(cfg, f.Name) {
 			tables = append(tables, f.Name)
 		}
 	}

@@ -210,6 +210,9 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 		if out := b.run(t, "wait"); strings.Count(out, "has finished") != 3 {
 			t.Errorf("wait says:\n%s", out)
 		}
+		if out, err := b.command("status").CombinedOutput(); err == nil || strings.Count(string(out), "has finished") != 3 {
+			t.Errorf("a loop on status would never end: %v\n%s", err, out)
+		}
 		if out := b.run(t, "collect"); !strings.Contains(out, "the run "+name+" has ended at version 5") {
 			t.Errorf("collect says:\n%s", out)
 		}
@@ -232,4 +235,73 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 	if text, _ := os.ReadFile(filepath.Join(b.dir, "mine/config.yaml")); err != nil || string(text) != "mine" {
 		t.Errorf("the user's file is now %q; %v", text, err)
 	}
+}
+
+// newCopyingCluster returns a project whose processes fail at once, and the folder of its machine.
+func newCopyingCluster(t *testing.T, clients string) (project, machine bash, start func(...string) string) {
+	t.Helper()
+	machines := t.TempDir()
+	project = newBash(t, "cluster", "WEIR=./weir", "MACHINES="+machines, pathWithWeir(t))
+	project.write(t, "weir", "#!/bin/sh\nexit 1\n")
+	project.write(t, "hosts", "coordinator node-1 h1\n")
+	project.write(t, "cluster.yaml", local)
+	project.write(t, "run.yaml", "problem: {kind: program, command: [python, train.py]}\nclients: "+clients+"\n")
+	return project, bash{dir: filepath.Join(machines, "h1/weir")}, func(flags ...string) string {
+		out, _ := project.command(append([]string{"start", "--config", "run.yaml", "--insecure"}, flags...)...).CombinedOutput()
+		return string(out)
+	}
+}
+
+func (b bash) requireFiles(t *testing.T, want map[string]string) {
+	t.Helper()
+	for pattern, text := range want {
+		var got []byte
+		if found, _ := filepath.Glob(filepath.Join(b.dir, pattern)); found != nil {
+			got, _ = os.ReadFile(found[0])
+		}
+		if string(got) != text {
+			t.Errorf("%s is %q, want %q", pattern, got, text)
+		}
+	}
+}
+
+// start replaces what the config names and what it has written itself, and loses no other file.
+func TestClusterKeepsAMachinesOwnFiles(t *testing.T) {
+	t.Parallel()
+	project, machine, start := newCopyingCluster(t, "{count: 4, own_data: true}")
+	for _, name := range []string{"train.py", "my lib/net.py", "edited.py", "settings.py", "data/train.csv", "sample.csv"} {
+		project.write(t, name, "first")
+	}
+	for _, name := range []string{"train.py", "settings.py", "data/train.csv"} {
+		machine.write(t, name, "own")
+	}
+	out := start()
+	for _, want := range []string{"h1 keeps its own settings.py", "h1 had another train.py", "stay here (--send-tables copies them): data/train.csv sample.csv"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("start does not say %q:\n%s", want, out)
+		}
+	}
+	machine.requireFiles(t, map[string]string{"train.py": "first", ".replaced/*/train.py": "own", "sample.csv": ""})
+	machine.write(t, "edited.py", "own")
+	for _, name := range []string{"train.py", "my lib/net.py", "edited.py"} {
+		project.write(t, name, "second")
+	}
+	if out := start("--send-tables"); strings.Contains(out, "had another") {
+		t.Errorf("start does not know its own files:\n%s", out)
+	}
+	machine.requireFiles(t, map[string]string{
+		"train.py": "second", "my lib/net.py": "second", "sample.csv": "first", "edited.py": "own", "settings.py": "own", "data/train.csv": "own",
+	})
+}
+
+// Release 0.4.0 copied the whole project, and kept no list.
+func TestClusterUpdatesTheFilesOfRelease040(t *testing.T) {
+	t.Parallel()
+	project, machine, start := newCopyingCluster(t, "{count: 4}")
+	project.write(t, "train.py", "")
+	project.write(t, "net.py", "second")
+	machine.write(t, "net.py", "first")
+	machine.write(t, "node-1.run", "runs/run")
+	start()
+	machine.requireFiles(t, map[string]string{"net.py": "second", ".replaced/*/net.py": "first"})
 }
