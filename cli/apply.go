@@ -55,6 +55,7 @@ func (c *applyCmd) Run(term console.Terminal) error {
 	if i := slices.IndexFunc(rows.Kept, func(cells []string) bool { return cells == nil }); i >= 0 {
 		return console.Usagef("--keep %s: %s has no such column", c.Keep[i], c.Table)
 	}
+	rows.AlignWithFile()
 	printNotes(term, c.Table, rows.Notes)
 	output := predictionOutput{rows, c.Keep, trained.Preprocessing.Classes, trained.Predictor(x)}
 	write := output.writeCSV

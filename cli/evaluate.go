@@ -77,6 +77,12 @@ func (c *evaluateCmd) evaluateModel(ctx context.Context, term console.Terminal) 
 		return evaluationOfSummary(&s), nil
 	}
 	m, err := c.locateModel(c.Model)
+	if c.Config == "" && c.Table == "" && m.configPath != "" { // the run's own data may have moved with its project
+		if err := followMovedFiles(filepath.Dir(m.configPath), c.Data, term.Err); err != nil {
+			return nil, err
+		}
+		m, err = c.locateModel(c.Model)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -29,7 +29,7 @@ func (c *evaluateCmd) evaluateInService(ctx context.Context, term console.Termin
 	} else {
 		var m trainedModel
 		m, err = c.locateModel(c.Model)
-		model, submission.Config = m.path, m.configPath
+		model, submission.Config, submission.resumeSource.modelPath = m.path, m.configPath, m.path
 		warnOfReplacedStart(term, m.cfg, c.Model, filepath.Dir(m.configPath))
 	}
 	if err != nil {

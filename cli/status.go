@@ -268,7 +268,7 @@ func printColumns(out io.Writer, rows [][]string) (err error) {
 // cursor.
 func replaceUnprintable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
+		if !unicode.IsGraphic(r) { // unlike IsPrint, this admits the no-break space before a unit
 			return '?'
 		}
 		return r

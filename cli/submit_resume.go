@@ -29,7 +29,7 @@ type resumeSource struct {
 // pack bundles the config with its files, or with the files of the run that is being resumed.
 func (c *submitCmd) pack(cfg config.Config) (bundle.Bundle, error) {
 	if c.resumeSource.bundleFolder == "" {
-		return bundle.Pack(c.Config, cfg)
+		return bundle.PackWithModel(c.Config, cfg, c.resumeSource.modelPath)
 	}
 	return bundle.Repack(c.resumeSource.bundleFolder, cfg, c.resumeSource.modelPath)
 }

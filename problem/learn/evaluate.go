@@ -3,6 +3,7 @@ package learn
 import (
 	"context"
 	"math"
+	"sync/atomic"
 
 	"gonum.org/v1/gonum/floats"
 
@@ -81,6 +82,9 @@ func (p *Problem) EvaluateWithCounts(_ context.Context, x []float32, each proble
 	} else {
 		metrics = append(metrics, problem.Metric{Name: p.metric, Value: float64(sum.correct) / float64(test.Len())})
 	}
+	if p.addsTrainAccuracy {
+		metrics = append(metrics, problem.Metric{Name: trainAccuracy, Value: p.measureTrainAccuracy(x, each)})
+	}
 	if p.isConvex {
 		metrics = append(metrics, problem.Metric{Name: "grad_norm", Value: p.gradientNorm(x, gradients)})
 	}
@@ -88,6 +92,17 @@ func (p *Problem) EvaluateWithCounts(_ context.Context, x []float32, each proble
 		return metrics, nil, nil
 	}
 	return metrics, counter.Counts(p.evaluationSplit), nil
+}
+
+func (p *Problem) measureTrainAccuracy(x []float32, each problem.Each) float64 {
+	train, chunk := p.dataSet.Train, p.network.MaxBatchSize()
+	var correct atomic.Int64
+	each((train.Len()+chunk-1)/chunk, func(part int) {
+		e := p.getEvaluator()
+		defer p.evaluators.Put(e)
+		correct.Add(int64(e.evaluateRange(x, train, part*chunk, min((part+1)*chunk, train.Len())).correct))
+	})
+	return float64(correct.Load()) / float64(train.Len())
 }
 
 // evalTotals holds the summed loss and the number of correct predictions over some samples.

@@ -26,17 +26,18 @@ const (
 type Problem struct {
 	problem.Description
 
-	dataSet         *dataset.Set
-	network         *network.Network
-	partition       *partition.Partition
-	seed            uint64
-	localTraining   problem.Local
-	lrSchedule      problem.Schedule
-	l2              float64
-	isConvex        bool
-	evaluationSplit string // the evaluated samples: test, validation or train
-	metric          string // name of the accuracy metric, or of R² for regression
-	maxBatchSize    int    // maximum number of samples in one forward pass
+	dataSet           *dataset.Set
+	network           *network.Network
+	partition         *partition.Partition
+	seed              uint64
+	localTraining     problem.Local
+	lrSchedule        problem.Schedule
+	l2                float64
+	isConvex          bool
+	evaluationSplit   string // the evaluated samples: test, validation or train
+	metric            string // name of the accuracy metric, or of R² for regression
+	addsTrainAccuracy bool   // an evaluation also measures the training samples, because the config asks for that
+	maxBatchSize      int    // maximum number of samples in one forward pass
 
 	targetSumOfSquares float64 // regression: sum of the evaluated targets' squared deviations from their mean
 
@@ -104,6 +105,13 @@ func (c Config) Read(r problem.Run) (*dataset.Set, error) {
 	}
 	options := c.readerOptions(&r)
 	options.Seed, options.Context, options.Clients = r.Seed, context, c.Owners
+	if _, isNatural := c.Partition.Rule.(partition.Natural); isNatural {
+		options.FileOwners = r.Clients
+	}
+	if !options.GuessesFreely {
+		start, _, _ := readStartPreprocessing(&r) //nolint:errcheck // applyWarmStartPreprocessing reports it
+		options.StartColumns = start.Columns
+	}
 	return openCachedSet(string(c.Dataset), options, r.Shared)
 }
 
@@ -115,7 +123,7 @@ func (c Config) readerOptions(r *problem.Run) dataset.Options {
 		Label: c.Label, Missing: c.Missing, Categories: c.Categories, Task: c.Task, Exclude: c.Exclude, Sheet: c.Sheet,
 		FirstReader: lacks(semantics.CleanedTables), Unchecked: lacks(semantics.CheckedTables),
 		IgnoresClassNames: lacks(semantics.NamedClassColumns), HoldsOutByWord: lacks(semantics.HeldOutNeedsContrast),
-		IgnoresDeclaredTypes: lacks(semantics.DeclaredTypes),
+		IgnoresDeclaredTypes: lacks(semantics.DeclaredTypes), GuessesFreely: lacks(semantics.CautiousTableGuesses),
 	}
 }
 

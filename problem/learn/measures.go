@@ -14,13 +14,15 @@ import (
 // Measures implements problem.Config.
 func (Config) Measures() []problem.Measure { return measures }
 
+const trainAccuracy = "train_accuracy"
+
 var measures = listMeasures()
 
 func listMeasures() []problem.Measure {
 	all := []problem.Measure{
 		{Name: "test_accuracy", Larger: true, Range: "(0,1]"},
 		{Name: "validation_accuracy", Larger: true, Range: "(0,1]"},
-		{Name: "train_accuracy", Larger: true, Range: "(0,1]"},
+		{Name: trainAccuracy, Larger: true, Range: "(0,1]"},
 		{Name: "test_r2", Larger: true, Range: "(,1]"},
 		{Name: "validation_r2", Larger: true, Range: "(,1]"},
 		{Name: "train_r2", Larger: true, Range: "(,1]"},
@@ -60,6 +62,13 @@ func (p *Problem) chooseEvaluationSplit(r *problem.Run) error {
 	if p.dataSet.IsRegression() {
 		p.metric, p.targetSumOfSquares = p.evaluationSplit+"_r2", sumSquaredDeviations(p.evaluatedSamples())
 	}
+	// Release 0.2.0 paired only train.csv with its test table, so its configs name train_accuracy for others.
+	p.addsTrainAccuracy = p.evaluationSplit == "test" && !p.dataSet.IsRegression() && p.dataSet.HasGuessedTestTable &&
+		(r.Target == trainAccuracy || r.Best == trainAccuracy)
+	if p.addsTrainAccuracy {
+		p.Warnings = append(p.Warnings, "the config names train_accuracy, which is measured on the training rows; "+
+			"test_accuracy is that of the test table")
+	}
 	return errors.Join(p.checkMetric("stop.target.metric", r.Target), p.checkMetric("checkpoint.best", r.Best))
 }
 
@@ -84,7 +93,7 @@ func (p *Problem) checkMetric(key, metric string) error {
 		return problem.Fault(key, "%s is read as classes: must be %s, or set problem.task: regression", p.dataSet.Name, p.metric)
 	case classify.IsMetric(metric) && !p.measuresClassMetric(quantity):
 		return problem.Fault(key, "is not measured for the %d classes of %s: must be %s", p.dataSet.Classes, p.dataSet.Name, p.metric)
-	case split == p.evaluationSplit:
+	case split == p.evaluationSplit || metric == trainAccuracy && p.addsTrainAccuracy:
 		return nil
 	case p.dataSet.Test == nil:
 		return problem.Fault(key,

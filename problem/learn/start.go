@@ -12,17 +12,9 @@ import (
 
 // applyWarmStartPreprocessing applies the preprocessing saved in the problem.start model, if any.
 func (p *Problem) applyWarmStartPreprocessing(r *problem.Run) error {
-	m, err := safetensors.OpenOptional(r.Start, r.Cluster)
-	if err != nil {
-		return problem.Fault("problem.start", "%w", err)
-	}
-	text := []byte(m.Metadata["preprocessing"])
-	if len(text) == 0 {
-		return nil
-	}
-	var preprocessing problem.Preprocessing
-	if err := json.Unmarshal(text, &preprocessing); err != nil {
-		return problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
+	preprocessing, text, err := readStartPreprocessing(r)
+	if err != nil || len(text) == 0 {
+		return err
 	}
 	preprocessing, warnings := p.dataSet.DropForeignNames(preprocessing)
 	for _, warning := range warnings {
@@ -40,4 +32,20 @@ func (p *Problem) applyWarmStartPreprocessing(r *problem.Run) error {
 			words.Count(len(unused), "column"), set.Name, words.ShortList(unused)))
 	}
 	return nil
+}
+
+// readStartPreprocessing returns the preprocessing in the file problem.start and its text, which is
+// empty if there is none.
+func readStartPreprocessing(r *problem.Run) (preprocessing problem.Preprocessing, text []byte, err error) {
+	m, err := safetensors.OpenOptional(r.Start, r.Cluster)
+	if err != nil {
+		return preprocessing, nil, problem.Fault("problem.start", "%w", err)
+	}
+	if text = []byte(m.Metadata["preprocessing"]); len(text) == 0 {
+		return preprocessing, nil, nil
+	}
+	if err := json.Unmarshal(text, &preprocessing); err != nil {
+		return preprocessing, nil, problem.Fault("problem.start", "%s: the preprocessing in its metadata is invalid: %w", r.Start, err)
+	}
+	return preprocessing, text, nil
 }

@@ -24,10 +24,22 @@ import (
 
 // Pack collects the files that a config needs: the folder of its program, or else the files that it
 // refers to in its own folder. Paths inside that folder are rewritten to point into the bundle.
-func Pack(file string, cfg config.Config) (Bundle, error) {
-	b, root, err := listContents(file, cfg)
+func Pack(file string, cfg config.Config) (Bundle, error) { return PackWithModel(file, cfg, "") }
+
+// PackWithModel is Pack. If model is not empty, that file is added as the run's problem.start,
+// wherever it lies: models are usually in folders that are not sent.
+func PackWithModel(file string, cfg config.Config, model string) (Bundle, error) {
+	b, root, err := listContents(file, cfg, model)
 	if err != nil {
 		return b, err
+	}
+	if model != "" {
+		info, err := os.Stat(model)
+		if err != nil {
+			return b, err
+		}
+		b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.sourcePath == model || f.Name == resumeModelPath })
+		b.Files = append(b.Files, File{Name: resumeModelPath, Size: info.Size(), sourcePath: model})
 	}
 	return b, checkSizeLimits(root, b.Files)
 }
@@ -35,7 +47,7 @@ func Pack(file string, cfg config.Config) (Bundle, error) {
 // ListFilesForSites returns the absolute paths of the files that other machines get with a config,
 // except those for which isExcluded is true.
 func ListFilesForSites(file string, cfg config.Config, isExcluded func(path string) bool) (paths []string, err error) {
-	b, root, err := listContents(file, cfg)
+	b, root, err := listContents(file, cfg, "")
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +62,7 @@ func ListFilesForSites(file string, cfg config.Config, isExcluded func(path stri
 }
 
 // listContents returns the bundle of a config, of any size, and the folder that its files are in.
-func listContents(file string, cfg config.Config) (b Bundle, root string, err error) {
+func listContents(file string, cfg config.Config, model string) (b Bundle, root string, err error) {
 	if root, err = filepath.Abs(filepath.Dir(file)); err != nil {
 		return b, "", err
 	}
@@ -77,6 +89,9 @@ func listContents(file string, cfg config.Config) (b Bundle, root string, err er
 		}
 	}
 	rewritePaths(&cfg, func(key, path string) string {
+		if key == "problem.start" && path == model && model != "" {
+			return filepath.Join(FilesFolder, resumeModelPath)
+		}
 		if name, is := includeIfInside(path); is {
 			b.referencedFiles = append(b.referencedFiles, referencedFile{key, filepath.ToSlash(name)})
 			return filepath.Join(FilesFolder, name)

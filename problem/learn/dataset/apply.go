@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/words"
 	"weir/problem"
 	"weir/problem/learn/dataset/table"
 )
@@ -19,6 +20,7 @@ type Rows struct {
 	Notes     []string
 	keptIndex []int
 	table     *table.Table
+	meanRow   []float32 // the inputs of a row without any value; nil unless problem.missing imputes them
 }
 
 // modelInput says where a table has one input of a model.
@@ -46,6 +48,7 @@ func ReadRows(path string, model *problem.Preprocessing, keep []string, opt Opti
 	r.table, err = frame.parseTable(path, source, func(l *table.Layout) (texts []int, err error) {
 		if inputs, err = findModelInputs(l.Names, model); err == nil {
 			texts, err = r.findKeptColumns(l.Names, keep, inputs)
+			l.Verbatim = slices.DeleteFunc(slices.Clone(r.keptIndex), func(column int) bool { return column < 0 })
 		}
 		for _, in := range inputs {
 			if in.category != "" {
@@ -150,10 +153,32 @@ func (r *Rows) encodeInputs(inputs []modelInput, model *problem.Preprocessing, m
 			}
 		}
 	}
+	for j := 0; j < len(inputs) && missing == Mean; j++ {
+		in := problem.Input{Category: inputs[j].category, Mean: model.Mean[j], Scale: model.Scale[j]}
+		r.meanRow = append(r.meanRow, encodeValue(math.NaN(), &in, codes[j]))
+	}
 	for _, column := range r.keptIndex {
 		r.Kept = append(r.Kept, r.formatCells(column))
 	}
 	return nil
+}
+
+// AlignWithFile makes the rows those of the file, one for one: it restores the rows without any value,
+// which training skips, and the kept cells' own text. The table must have all kept columns.
+func (r *Rows) AlignWithFile() {
+	var inputs [][]float32
+	kept, emptyRows := make([][]string, len(r.Kept)), 0
+	for row := 0; row <= r.table.Rows; row++ {
+		n := r.table.EmptyRows[row]
+		inputs, emptyRows = append(inputs, slices.Repeat([][]float32{r.meanRow}, n)...), emptyRows+n
+		for k := range kept {
+			kept[k] = append(append(kept[k], make([]string, n)...), r.table.Cells[k][row:min(row+1, r.table.Rows)]...)
+		}
+		inputs = append(inputs, r.Inputs[row:min(row+1, r.table.Rows)]...)
+	}
+	if r.Inputs, r.Kept = inputs, kept; emptyRows > 0 && r.meanRow == nil {
+		r.Notes = append(r.Notes, fmt.Sprintf("no prediction for %s without any value", words.Count(emptyRows, "row")))
+	}
 }
 
 // checkColumn checks the cells of an input's column, and notes categories that the model does not know.

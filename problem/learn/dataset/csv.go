@@ -53,6 +53,9 @@ func (c CSV) Read(path string, opt Options) (*Set, error) {
 		return nil, err
 	}
 	set, err := f.buildSet()
+	if err == nil {
+		set.HasGuessedTestTable = len(f.test) > 0 && f.test[0].path != testFilePath(f.train[0].path)
+	}
 	if err == nil && len(f.train) > 1 {
 		set.Name = fmt.Sprintf("%s and %d more", filepath.Base(f.train[0].path), len(f.train)-1)
 	}
@@ -69,7 +72,7 @@ func readDataFrame(path string, files []string, opt Options) (f *dataFrame, err 
 	var tests map[string]string
 	if chosen := tableListSeparator.MatchString(path) || files[0] == path; !chosen && !opt.Unchecked {
 		var unused []string
-		if files, tests, unused, err = separateHeldOutFiles(files, opt.HoldsOutByWord); err != nil {
+		if files, tests, unused, err = opt.separateHeldOutFiles(files); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if unused != nil {

@@ -211,6 +211,8 @@ func (f *dataFrame) collectCategories(c *featureColumn) (dropReason string, err 
 		return "always " + c.constantCategory, nil
 	case text && f.Categories != Columns && slices.Contains(f.partitionColumns, name):
 		return "names of folders", nil
+	case f.isUnaskedPartitionColumn(name):
+		return "names of folders; to use them, name the table's folder in place of a pattern", nil
 	case text && f.Categories == Drop:
 		return "words", nil
 	case text && f.Categories == Columns && (many || len(c.categories) > max(maxLabelsAlwaysClasses, rows/20)):

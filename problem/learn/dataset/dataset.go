@@ -39,6 +39,8 @@ type Set struct {
 
 	Columns []Column // how each column is used, for a table
 	Notes   []string // notes for the user on what was guessed or dropped
+
+	HasGuessedTestTable bool // the name of the test table is not that of the training table with test for train
 }
 
 // Column says what a column of a table is used for.

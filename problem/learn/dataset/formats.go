@@ -205,5 +205,7 @@ func (f *dataFrame) parseTable(path string, text table.Source, textColumns func(
 	if f.addPartitionColumns(file, path); f.Categories == Columns {
 		file.Categorical = append(file.Categorical, f.partitionColumns...)
 	}
+	// A model that takes a column as a number was trained by a reader that did so.
+	file.Categorical = slices.DeleteFunc(file.Categorical, func(name string) bool { return slices.Contains(f.StartColumns, name) })
 	return file.Read(textColumns)
 }

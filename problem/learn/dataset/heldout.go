@@ -13,6 +13,7 @@ var (
 	heldOutWordPattern  = regexp.MustCompile(`(?i)^(test|testing|val|valid|validation|dev|eval|holdout|heldout)(set|data)?$`)
 	trainWordPattern    = regexp.MustCompile(`(?i)^train(ing)?(set|data)?$`)
 	fileNameWordPattern = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+|[0-9]+`)
+	numberPattern       = regexp.MustCompile(`[0-9]+`)
 	shardSuffixPattern  = regexp.MustCompile(`-of-[0-9]+$`) // as in train-00000-of-00004; the splits have different counts
 )
 
@@ -48,25 +49,42 @@ func isMarkedForTraining(file string) bool {
 }
 
 // areSetApart reports whether the names of the held tables set them apart from the other files. They
-// do not if every name has such a word, as in oslo_stress_test.csv, or if dev.csv is one of several
-// departments.
-func areSetApart(held, files []string) bool {
+// do not if every name has such a word, as in oslo_stress_test.csv. A lone dev.csv may be one of several
+// departments, so it is an error unless something else shows what it is.
+func (o *Options) areSetApart(held, files []string) (bool, error) {
 	if len(held) == len(files) {
-		return false
+		return false, nil
 	}
 	if len(held) != 1 || len(files) == 2 || slices.ContainsFunc(files, isMarkedForTraining) {
-		return true
+		return true, nil
 	}
-	word, others := extractSplitKeyword(held[0], heldOutWordPattern)
-	return word != "dev" || len(others) > 0
+	switch word, others := extractSplitKeyword(held[0], heldOutWordPattern); {
+	case word != "dev" || len(others) > 0:
+		return true, nil
+	case o.GuessesFreely || o.FileOwners == len(files):
+		return false, nil
+	case o.FileOwners == len(files)-1 || countNamesWithoutNumbers(files) == 2:
+		return true, nil
+	}
+	return false, newDisclosableError("dev%s may be held-out data or a department: rename it to validation%[1]s to leave it out, "+
+		"or to development%[1]s to train on it", filepath.Ext(held[0]))
+}
+
+// countNamesWithoutNumbers counts the files' names, of which part1.csv and part2.csv have the same.
+func countNamesWithoutNumbers(files []string) int {
+	names := map[string]bool{}
+	for _, file := range files {
+		names[numberPattern.ReplaceAllString(filepath.Base(file), "")] = true
+	}
+	return len(names)
 }
 
 // separateHeldOutFiles classifies the tables of a folder or a pattern by name. It returns the
 // training tables, the test table paired with each (if any), and the remaining held-out tables.
-func separateHeldOutFiles(files []string, byWord bool) (train []string, tests map[string]string, unused []string, err error) {
+func (o *Options) separateHeldOutFiles(files []string) (train []string, tests map[string]string, unused []string, err error) {
 	held := findHeldOutFiles(files)
-	if !byWord && !areSetApart(held, files) {
-		return files, nil, nil, nil
+	if isApart, err := o.areSetApart(held, files); !o.HoldsOutByWord && !isApart {
+		return files, nil, nil, err
 	}
 	if train = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return slices.Contains(held, file) }); len(train) == 0 {
 		return nil, nil, nil, errors.New("all table names indicate test or validation data: to train on them, list them as csv:A, csv:B")

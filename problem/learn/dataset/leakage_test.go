@@ -139,7 +139,7 @@ func TestHeldOutNamesMustSetTablesApart(t *testing.T) {
 			files[name+".csv"] = makeTable("a,label", 4, func(i int) string { return fmt.Sprintf("%d.5,%d", 10*n+i, i%2) })
 		}
 		name := "csv:" + writeTables(t, files)
-		if set, err := Open(name, Options{}); err != nil || set.Train.Len() != 4*len(files) || set.Test != nil {
+		if set, err := Open(name, Options{FileOwners: len(files)}); err != nil || set.Train.Len() != 4*len(files) || set.Test != nil {
 			t.Errorf("%s: %v, %v", names, set, err)
 		}
 		set, err := Open(name, Options{HoldsOutByWord: true})
@@ -159,6 +159,64 @@ func TestAColumnNamedForClassesHoldsClasses(t *testing.T) {
 		}
 		if set, err := Open(name, Options{Label: column, IgnoresClassNames: true}); err != nil || !set.IsRegression() {
 			t.Errorf("%s as in 0.3.0: no regression, or %v", column, err)
+		}
+	}
+}
+
+// Release 0.3.0 read all these labels for regression, and 0.4.0 as classes.
+func TestTheEndOfANameMakesNoClassesOfCounts(t *testing.T) {
+	codes, counts := func(i int) int { return i % (33 + i%5) }, func(i int) int { return 20 + i%(33+i%5) }
+	for _, c := range []struct {
+		column      string
+		label       func(int) int
+		testLabel   string
+		wantClasses bool
+	}{
+		{"n_species", counts, "", false},
+		{"n_species", codes, "", false},
+		{"missed_classes", codes, "", false},
+		{"minutes_in_class", counts, "", false},
+		{"class", counts, "99", false},
+		{"class", counts, "20", true},
+		{"product_category", codes, "", true},
+	} {
+		header := "a," + c.column
+		files := map[string]string{"train.csv": makeTable(header, 240, func(i int) string { return fmt.Sprintf("%d.5,%d", i, c.label(i)) })}
+		if c.testLabel != "" {
+			files["test.csv"] = header + "\n0.25," + c.testLabel + "\n"
+		}
+		name := "csv:" + writeTables(t, files)
+		if set, err := Open(name, Options{Label: c.column}); err != nil || set.IsRegression() == c.wantClasses {
+			t.Errorf("%s: the wrong task, or %v", c.column, err)
+		}
+		if set, err := Open(name, Options{Label: c.column, GuessesFreely: true}); err == nil && set.IsRegression() {
+			t.Errorf("%s: a run that 0.4.0 began changes its task", c.column)
+		}
+	}
+}
+
+func TestALoneDevTableIsHeldOutOrAsked(t *testing.T) {
+	for _, c := range []struct {
+		files  string
+		opt    Options
+		tables int // 0 if the run must ask
+	}{
+		{"part1.csv part2.csv dev.csv", Options{}, 2},
+		{"oslo.csv bern.csv dev.csv", Options{FileOwners: 2}, 2},
+		{"sales.csv ops.csv dev.csv", Options{FileOwners: 3}, 3},
+		{"sales.csv ops.csv dev.csv", Options{}, 0},
+		{"sales.csv ops.csv development.csv", Options{}, 3},
+		{"sales.csv ops.csv validation.csv", Options{}, 2},
+		{"sales.csv ops.csv dev.csv", Options{HoldsOutByWord: true, GuessesFreely: true}, 2},
+		{"part1.csv part2.csv dev.csv", Options{GuessesFreely: true}, 3},
+	} {
+		files := map[string]string{}
+		for n, name := range strings.Fields(c.files) {
+			files[name] = makeTable("a,label", 4, func(i int) string { return fmt.Sprintf("%d.5,%d", 10*n+i, i%2) })
+		}
+		set, err := Open("csv:"+writeTables(t, files), c.opt)
+		if c.tables == 0 && !strings.Contains(fmt.Sprint(err), "dev.csv may be") || c.tables > 0 && (err != nil || set.Train.Len() != 4*c.tables) {
+			t.Errorf("%s with %+v: %v, %v", c.files, c.opt, set, err)
 		}
 	}
 }

@@ -118,6 +118,9 @@ type Options struct {
 	Exclude []string // table: names of columns that are not features; * matches any text
 	Sheet   string   // workbook: name of the sheet; empty for the only one with data
 
+	StartColumns []string // table: the inputs of the model in problem.start, which decide how their columns are read
+	FileOwners   int      // table: the number of clients, if the partition gives each a table or a value of the client column
+
 	// FirstReader reads files as release 0.1.0 did, bugs included, for runs started by that
 	// release.
 	FirstReader bool
@@ -132,6 +135,9 @@ type Options struct {
 	// IgnoresDeclaredTypes reads cells by their looks alone, and without partition folders or merged
 	// cells, as in 0.3.0.
 	IgnoresDeclaredTypes bool
+	// GuessesFreely reads as 0.4.0 did: a label whose name merely ends in a word such as class holds
+	// classes, dev.csv beside several tables is training data, and every partition folder is a feature.
+	GuessesFreely bool
 }
 
 // hasTableOptions reports whether any table option differs from its default.

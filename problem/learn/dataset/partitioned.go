@@ -77,6 +77,14 @@ func (f *dataFrame) addPartitionColumns(file *records.File, path string) {
 	}
 }
 
+// isUnaskedPartitionColumn reports whether a column comes from folders that a pattern has matched.
+// A pattern names files, so their folders are inputs only for a start model that takes them.
+func (f *dataFrame) isUnaskedPartitionColumn(name string) bool {
+	isTaken := func(input string) bool { return input == name || strings.HasPrefix(input, name+"_") }
+	return !f.GuessesFreely && slices.Contains(f.partitionColumns, name) && strings.ContainsAny(f.root, "*?[") &&
+		!slices.ContainsFunc(f.StartColumns, isTaken)
+}
+
 // separateHeldOutPartitions divides the files of a table that is partitioned by its split, as in
 // split=train and split=test. Without a training partition, all files are training data.
 func (f *dataFrame) separateHeldOutPartitions(files []string) (train, test, unused []string) {

@@ -85,6 +85,8 @@ var (
 	classNamePattern = regexp.MustCompile(`(?i)(class|classes|category|species)([ _.-]?(id|idx|index|code|label|number|no))?$`)
 	// Tables of measurements use these names too.
 	codeNamePattern = regexp.MustCompile(`(?i)labels?([ _.-]?(id|idx|index|code))?$`)
+	// These names count things, whatever word they end in.
+	countNamePattern = regexp.MustCompile(`(?i)^(n|num|number|count|total)[ _.-]|.classes$`)
 )
 
 // isNamedAsClasses reports whether the label column's name says that its sorted values are classes.
@@ -93,9 +95,27 @@ func (f *dataFrame) isNamedAsClasses(values []float64) bool {
 	if f.IgnoresClassNames || !l.Named || len(values) > maxClassCount(totalRows(f.train)) {
 		return false
 	}
-	name := l.Names[f.labelColumn]
-	return classNamePattern.MatchString(name) ||
-		codeNamePattern.MatchString(name) && areConsecutiveIntegers(values) && totalRows(f.train) >= minRowsPerLabel*len(values)
+	name, areConsecutive := l.Names[f.labelColumn], areConsecutiveIntegers(values)
+	isCode := codeNamePattern.MatchString(name) && areConsecutive && totalRows(f.train) >= minRowsPerLabel*len(values)
+	at := classNamePattern.FindStringIndex(name)
+	if f.GuessesFreely {
+		return at != nil || isCode
+	}
+	// The end of a name is weak evidence, as n_species shows: the values must look like codes too.
+	isNamed := at != nil && (at[0] == 0 || areConsecutive) || isCode
+	return isNamed && !countNamePattern.MatchString(name) && !f.hasOtherTestLabels(values)
+}
+
+// hasOtherTestLabels reports whether a test row has a numeric label that is not among the sorted
+// values. That is usual for measurements, and an error for classes.
+func (f *dataFrame) hasOtherTestLabels(values []float64) bool {
+	return slices.ContainsFunc(f.test, func(p *tableFile) bool {
+		numbers, _, _ := p.ParseWords(p.columnIndex[f.labelColumn]) //nolint:errcheck // encodeClasses reports other labels
+		return slices.ContainsFunc(numbers, func(v float64) bool {
+			_, isKnown := slices.BinarySearch(values, v)
+			return !isKnown && !math.IsNaN(v)
+		})
+	})
 }
 
 // areConsecutiveIntegers reports whether sorted values count 0, 1, 2 or 1, 2, 3 without a gap.

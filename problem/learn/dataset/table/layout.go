@@ -18,6 +18,9 @@ type Layout struct {
 	Named bool       // the file has a header row
 	First [][]string // the first data rows
 
+	// Verbatim lists the columns whose cells go into Table.Cells. The caller of a reader may set it.
+	Verbatim []int
+
 	separator     byte
 	numColumns    int
 	firstDataLine int      // index of the first data row among the inspected lines

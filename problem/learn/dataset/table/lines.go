@@ -21,6 +21,8 @@ type line struct {
 	number int // number of the row's first line in the file, from 1
 
 	cells []string // the cells, if the file's format separates them; otherwise nil
+
+	emptyRowsBefore int // rows without any value between the previous row and this one
 }
 
 // lineReader splits text into rows.

@@ -28,7 +28,9 @@ func ReadRecords(names []string, source RowSource, textColumns func(*Layout) ([]
 			l.findNumericColumns(rows)
 			return r.initColumns(l)
 		}
-		return forEachRow(source, begin, func(l line) error { return r.addRow(l, l.cells) })
+		var err error
+		r.emptyRows, err = forEachRow(source, begin, func(l line) error { return r.addRow(l, l.cells) })
+		return err
 	})
 }
 
@@ -42,7 +44,7 @@ func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Tab
 		align := func(l line) line {
 			cells := make([]string, max(width, len(l.cells))-margin)
 			copy(cells, l.cells[margin:])
-			return line{text: strings.Join(cells, ","), number: l.number, cells: cells}
+			return line{text: strings.Join(cells, ","), number: l.number, cells: cells, emptyRowsBefore: l.emptyRowsBefore}
 		}
 		begin := func(head []line) error {
 			for _, l := range head {
@@ -59,7 +61,7 @@ func ReadSheet(source RowSource, textColumns func(*Layout) ([]int, error)) (*Tab
 			linesAbove = layout.firstDataLine
 			return r.initColumns(layout)
 		}
-		err := forEachRow(source, begin, func(l line) error {
+		_, err := forEachRow(source, begin, func(l line) error { // a sheet has no last row
 			if linesAbove > 0 {
 				linesAbove--
 				return nil
@@ -103,7 +105,8 @@ func countLeadingEmpty(cells []string) int {
 }
 
 // forEachRow calls begin with the first non-empty rows, and then add with every non-empty row.
-func forEachRow(source RowSource, begin func(head []line) error, add func(line) error) error {
+// It returns the number of empty rows after the last.
+func forEachRow(source RowSource, begin func(head []line) error, add func(line) error) (emptyRows int, err error) {
 	var head []line
 	size, hasBegun := 0, false
 	flush := func() error {
@@ -114,14 +117,17 @@ func forEachRow(source RowSource, begin func(head []line) error, add func(line) 
 		}
 		return err
 	}
-	err := source(func(number int, cells []string) error {
-		switch {
-		case isEmpty(cells):
+	err = source(func(number int, cells []string) error {
+		if isEmpty(cells) {
+			emptyRows++
 			return nil
-		case hasBegun:
-			return add(line{number: number, cells: cells})
 		}
-		head = append(head, line{number: number, cells: slices.Clone(cells)})
+		l := line{number: number, cells: cells, emptyRowsBefore: emptyRows}
+		if emptyRows = 0; hasBegun {
+			return add(l)
+		}
+		l.cells = slices.Clone(cells)
+		head = append(head, l)
 		for _, s := range cells {
 			size += len(s) + 1
 		}
@@ -130,8 +136,8 @@ func forEachRow(source RowSource, begin func(head []line) error, add func(line) 
 		}
 		return nil
 	})
-	if err != nil || hasBegun {
-		return err
+	if err == nil && !hasBegun {
+		err = flush()
 	}
-	return flush()
+	return emptyRows, err
 }

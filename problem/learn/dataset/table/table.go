@@ -25,6 +25,9 @@ type Table struct {
 	Rows    int
 	Notes   []string // notes for the user on skipped lines
 
+	Cells     [][]string  // the cells of the columns Verbatim as the file has them, by column and row
+	EmptyRows map[int]int // how many rows without any value the file has before a row, or after the last
+
 	valueBlocks   [][]float64
 	rowsPerBlock  int
 	notationHints notationHints // of all numeric columns
@@ -53,7 +56,9 @@ func rereadUntilTypesSettle(textColumns func(*Layout) ([]int, error), pass func(
 		if err := pass(&r); err != nil {
 			return nil, err
 		}
-		t, nextColumns = r.table, nil
+		if t, nextColumns = r.table, nil; len(r.possibleFooterRows) == 0 {
+			t.addEmptyRows(r.emptyRows)
+		}
 		for i := range t.Columns {
 			t.notationHints |= t.Columns[i].notationHints
 		}
@@ -82,6 +87,7 @@ type reader struct {
 
 	table              *Table
 	splitter           *cellSplitter
+	emptyRows          int    // rows without any value since the last other row
 	possibleFooterRows []line // rows held back: they are a footer unless a data row follows
 }
 
@@ -140,6 +146,7 @@ func (r *reader) initColumns(layout *Layout) error {
 	if err != nil {
 		return err
 	}
+	t.Cells = make([][]string, len(t.Verbatim))
 	if t.Columns = r.columns; t.Columns == nil {
 		t.Columns = t.inferColumnTypes()
 	}
@@ -190,9 +197,14 @@ func (r *reader) processLine(l line) error {
 	} else if err != nil {
 		return err
 	}
-	if first := Trim(cells[0]); first == "" && isEmpty(cells) || len(cells) != r.table.numColumns && strings.HasPrefix(first, "#") {
+	first := Trim(cells[0])
+	if first == "" && isEmpty(cells) || len(cells) != r.table.numColumns && strings.HasPrefix(first, "#") {
+		if len(cells) == r.table.numColumns {
+			r.emptyRows++
+		}
 		return nil
-	} else if r.mayBeFooter(cells, first) {
+	}
+	if l.emptyRowsBefore, r.emptyRows = l.emptyRowsBefore+r.emptyRows, 0; r.mayBeFooter(cells, first) {
 		if r.possibleFooterRows = append(r.possibleFooterRows, l); len(r.possibleFooterRows) <= maxFooterLines {
 			return nil
 		}
@@ -257,8 +269,23 @@ func (r *reader) addRow(l line, cells []string) error {
 	for i := range row {
 		row[i] = t.Columns[i].addCell(cells[i], l.number)
 	}
+	for k, i := range t.Verbatim {
+		t.Cells[k] = append(t.Cells[k], strings.Clone(cells[i]))
+	}
+	t.addEmptyRows(l.emptyRowsBefore)
 	t.Rows++
 	return nil
+}
+
+// addEmptyRows notes rows without any value before the next row.
+func (t *Table) addEmptyRows(n int) {
+	if n == 0 {
+		return
+	}
+	if t.EmptyRows == nil {
+		t.EmptyRows = map[int]int{}
+	}
+	t.EmptyRows[t.Rows] += n
 }
 
 // dropFooter discards the rows that are still held back, and adds a note for the user.
