@@ -4,7 +4,6 @@ import (
 	_ "embed" // for allowed.txt
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 )
@@ -14,6 +13,9 @@ var allowListText string
 
 // allowList has the items that may differ, by the name of their check.
 type allowList map[string][]string
+
+// lenientReleases may also differ in their wording, or because a later release contradicts them.
+var lenientReleases = []string{"0.1.0", "0.2.0", "0.3.0"}
 
 // parseAllowed reads the format that the head of allowed.txt describes.
 func parseAllowed(text, newest string) (allowList, error) {
@@ -36,8 +38,10 @@ func parseAllowed(text, newest string) (allowList, error) {
 			return nil, fail("no release has superseded " + newest)
 		case strings.Contains(words[0], "/api/") && category != "superseded":
 			return nil, fail("a name or signature of a release must stay: add the new one beside it")
-		case strings.HasSuffix(words[0], "/*") && slices.ContainsFunc(words[1:], isNoChangeOfValue):
-			return nil, fail("only a changed value, as KEY:OLD->NEW, can be allowed for a whole group: name each config")
+		case strings.Contains(words[0], "*"):
+			return nil, fail("no difference is allowed for a whole group: name each config")
+		case category != "corrected" && !slices.Contains(lenientReleases, strings.Split(words[0], "/")[0]):
+			return nil, fail("from release 0.4.0 on, only a corrected wrong result may differ")
 		default:
 			allowed[words[0]] = append(allowed[words[0]], words[1:]...)
 		}
@@ -45,15 +49,10 @@ func parseAllowed(text, newest string) (allowList, error) {
 	return allowed, nil
 }
 
-func isNoChangeOfValue(item string) bool { return !strings.Contains(item, changeSeparator) }
-
-// groupOf returns the name that stands for all checks of a check's release and group.
-func groupOf(check string) string { return path.Dir(check) + "/*" }
-
 // requireKnownChecks fails for an entry whose check does not exist.
 func (a allowList) requireKnownChecks(checks []check) error {
 	for _, name := range slices.Sorted(maps.Keys(a)) {
-		if !slices.ContainsFunc(checks, func(c check) bool { return c.name == name || groupOf(c.name) == name }) {
+		if !slices.ContainsFunc(checks, func(c check) bool { return c.name == name }) {
 			return fmt.Errorf("allowed.txt: there is no check %s: remove the entry", name)
 		}
 	}
@@ -64,7 +63,7 @@ func (a allowList) requireKnownChecks(checks []check) error {
 // that did not occur.
 func (a allowList) findFailures(check string, differences []difference) (failures []string) {
 	for _, d := range differences {
-		if !d.skipped && !slices.Contains(a[check], d.item) && !slices.Contains(a[groupOf(check)], d.item) {
+		if !d.skipped && !slices.Contains(a[check], d.item) {
 			failures = append(failures, d.item+": "+d.detail)
 		}
 	}

@@ -26,6 +26,9 @@ func (p *releasePair) releaseTestChecks() (checks []check) {
 	}
 	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path.Base(file), "test_"), ".py")
+		if name == "api_reference" { // it compares a page of the release's manual; the group api compares the signatures
+			continue
+		}
 		group := "pytest/"
 		if strings.HasPrefix(file, "examples/") {
 			group = "example/"

@@ -95,6 +95,8 @@ func generateData() map[string]string {
 		}),
 		"class-codes.csv":    generateTable("a,b,class", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
 		"days.csv":           generateTable("a,b,days", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
+		"counts.csv":         generateTable("a,b,n_species", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, 20+r.i%(33+r.i%5)) }),
+		"category-codes.csv": generateTable("a,b,product_category", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
 		"numbered-names.csv": generateTable("0,1,2", plain),
 		"unlabelled.csv": generateTable("a,b,label", func(r sampleRow) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][4]string{{"no", "no", "no", ""}, {"yes", "yes", "yes", "yes"}}[r.class][r.i%4])
@@ -121,7 +123,7 @@ func generateData() map[string]string {
 		"data/a9a/a9a.t": strings.Repeat("+1 3:1 11:1\n-1 5:1 123:1\n", 20),
 	}
 	for _, name := range strings.Fields("stress/oslo_stress_test stress/bern_stress_test departments/sales departments/dev departments/ops " +
-		"splits/train splits/dev") {
+		"splits/train splits/dev parts/part1 parts/part2 parts/dev") {
 		files[name+".csv"] = generateTable("a,b,label", func(r sampleRow) string { r.b += float64(len(name)); return plain(r) })
 	}
 	files["plain.xlsx"] = generateWorkbook("patients", files["plain.csv"])

@@ -178,42 +178,12 @@ func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, 
 	run := filepath.Join(dir, "run")
 	got, err := p.simulate(ctx, p.current, c, run)
 	switch {
-	case err == nil && len(p.laterVersions) == 0 && p.version == lastReleaseWithOldStepRule &&
-		got != ref.result && hasAdaptiveStep(ref.dir):
-		return p.compareWithConstantStep(ctx, dir, c)
-	case err == nil && len(p.laterVersions) == 0 && p.differsOnlyByRounding(ref, run):
-		return compareRuns(ref.dir, run, ref.result, ref.result)
 	case err == nil && len(p.laterVersions) == 0:
 		return compareRuns(ref.dir, run, ref.result, got)
 	case err == nil && strings.HasPrefix(c.name, nearbyCasePrefix):
 		return nil, requireResult(run, ref.result)
 	}
 	return refusalDifference(err), nil
-}
-
-// lastReleaseWithOldStepRule has another adaptive step size than today's build. No later release may.
-const lastReleaseWithOldStepRule = "0.3.0"
-
-// hasAdaptiveStep reports whether the run in a folder has an asynchronous policy with aggregate.step auto.
-func hasAdaptiveStep(run string) bool {
-	text, _ := os.ReadFile(filepath.Join(run, "config.yaml")) //nolint:errcheck // compareRuns reports it
-	settings, _ := flattenConfig(text)                        //nolint:errcheck // likewise
-	isAsynchronous := slices.Contains([]string{"fedbuff", "fedasync", "fedfix"}, settings["aggregate.kind"])
-	return isAsynchronous && settings["aggregate.step"] == "auto"
-}
-
-// compareWithConstantStep compares both builds' runs of a case with a constant step, so that a change
-// in anything but the step rule still shows.
-func (p *releasePair) compareWithConstantStep(ctx context.Context, dir string, c runCase) ([]difference, error) {
-	c.overrides = append(slices.Clone(c.overrides), "aggregate.step=0.25")
-	oldRun, run := filepath.Join(dir, "constant-old"), filepath.Join(dir, "constant")
-	want, oldErr := p.simulate(ctx, p.old, c, oldRun)
-	got, err := p.simulate(ctx, p.current, c, run)
-	if oldErr != nil || err != nil {
-		return nil, errors.Join(oldErr, err)
-	}
-	differences, err := compareRuns(oldRun, run, want, got)
-	return append(differences, difference{item: describeChange("step-rule", p.version, "adaptive"), detail: "has changed"}), err
 }
 
 // compareRuns lists the differences between the release's run in oldRun and today's in run.
@@ -233,12 +203,9 @@ func compareRuns(oldRun, run string, want, got result) (differences []difference
 	return differences, errors.Join(errBefore, errAfter)
 }
 
-// changeSeparator stands between the two values in the item of a changed setting.
-const changeSeparator = "->"
-
 // describeChange returns the item of a changed value, so that allowed.txt can accept only that change.
 func describeChange(name, before, now string) string {
-	return strings.ReplaceAll(name+":"+before+changeSeparator+now, " ", "_")
+	return strings.ReplaceAll(name+":"+before+"->"+now, " ", "_")
 }
 
 // describeRun returns what programs rely on in a run's folder: the settings with their values, the

@@ -58,7 +58,7 @@ func TestReleasesStayListed(t *testing.T) {
 }
 
 func TestAllowedDifferences(t *testing.T) {
-	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n  0.2.0/new/* seed:1->2\n", "0.2.0")
+	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n  0.2.0/new/table seed:1->2\n", "0.2.0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,6 +89,9 @@ func TestAllowedDifferences(t *testing.T) {
 		"changelog: it says so\n  0.1.0/script/run 7":   "want wording:",
 		"superseded: a\n  0.2.0/script/run 7":           "no release has superseded",
 		"corrected: a\n  0.2.0/new/* result":            "name each config",
+		"corrected: a\n  0.2.0/new/* seed:1->2":         "name each config",
+		"wording: a\n  0.4.0/script/run 7":              "only a corrected wrong result",
+		"superseded: a\n  0.4.0/new/table result":       "only a corrected wrong result",
 		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
 	} {
 		if _, err := parseAllowed(text, "0.2.0"); !strings.Contains(fmt.Sprint(err), want) {
