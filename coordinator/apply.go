@@ -47,11 +47,6 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	return nil
 }
 
-// applyBytesLocked applies one encoded entry. Any error is fatal for the node.
-func (n *node[T]) applyBytesLocked(entry []byte) error {
-	return n.applyEntryLocked(replica.Logged{Bytes: entry})
-}
-
 func (n *node[T]) applyEntryLocked(entry replica.Logged) error {
 	if n.logRecorder != nil {
 		if err := n.logRecorder.Append(n.state.Entries+1, entry); err != nil {

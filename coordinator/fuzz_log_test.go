@@ -180,3 +180,8 @@ func flip(t *testing.T, dir string, at uint32, change byte) {
 		t.Fatal(err)
 	}
 }
+
+// applyBytesLocked applies one encoded entry. Any error is fatal for the node.
+func (n *node[T]) applyBytesLocked(entry []byte) error {
+	return n.applyEntryLocked(replica.Logged{Bytes: entry})
+}

@@ -26,14 +26,6 @@ func readProblemFile(path string) (*problemFile, error) {
 	return &q, q.check()
 }
 
-func parseProblemFile(text []byte) (*problemFile, error) {
-	var q problemFile
-	if err := jsonfile.Decode(text, &q, exampleJSON); err != nil {
-		return nil, err
-	}
-	return &q, q.check()
-}
-
 // check returns an error if a shape or a value is invalid.
 func (q *problemFile) check() error {
 	n, d := len(q.A), len(q.Theta0)
