@@ -12,13 +12,11 @@ import (
 
 	"weir/compress"
 	"weir/config"
-	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
 	"weir/ledger"
 	"weir/problem"
 	"weir/problem/none"
 	"weir/protocol"
-	"weir/record"
 	"weir/replica"
 	"weir/transport"
 )
@@ -55,15 +53,7 @@ const (
 // newTestNode is a node without raft: its log is what it is given.
 func newTestNode(tb testing.TB, cfg config.Config) *node[float32] {
 	tb.Helper()
-	n := &node[float32]{
-		log: zap.NewNop(), subjects: transport.NewSubjects(cfg.Name),
-		counters: newCounters(), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}}, history: record.NewHistory(),
-		nameIsUnique: true,
-		runFinished:  make(chan struct{}), genesisApplied: make(chan struct{}), cancelWithError: func(error) {},
-		evalQueue: newEvaluationQueue[float32](),
-	}
-	n.cfg = Config{Node: "node-1", Run: cfg, Conn: &outbox{}, Log: n.log, Subjects: n.subjects}
-	n.alarms = alarms.New(&n.cfg.Run, n.log)
+	n := newStatelessNode(cfg)
 	s, err := replica.New[float32](cfg, n.newJournalSink())
 	if err != nil {
 		tb.Fatal(err)
@@ -73,6 +63,12 @@ func newTestNode(tb testing.TB, cfg config.Config) *node[float32] {
 		tb.Fatal(err)
 	}
 	return n
+}
+
+// newStatelessNode is a node that has only its components, and publishes to an outbox.
+func newStatelessNode(cfg config.Config) *node[float32] {
+	c := Config{Node: "node-1", Run: cfg, Conn: &outbox{}, Log: zap.NewNop(), Subjects: transport.NewSubjects(cfg.Name)}
+	return newNode[float32](c, nil, func(error) {})
 }
 
 // applyEntries gives a node entries as one of raft's, and returns that.
@@ -206,7 +202,7 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 // deliver hands a message over as the network does, and has the loop do all that it leads to.
 func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m transport.Message) {
 	t.Helper()
-	if _, err := l.n.subscribeRateLimited("", "", handle); err != nil {
+	if _, err := l.n.rateLimiter.subscribe("", "", handle); err != nil {
 		t.Fatal(err)
 	}
 	l.n.cfg.Conn.(*outbox).handle(m) //nolint:forcetypeassert // see newTestNode

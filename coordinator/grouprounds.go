@@ -179,12 +179,12 @@ func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
 	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
 	host := l.clientHosts.get(client)
 	if !validSubject || host == nil || host.process != process || transport.Token(host.name) != m.Sender() {
-		n.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
 		return
 	}
 	message, err := protocol.DecodeFrame(m.Data)
 	if err != nil || message.Report != nil && message.Report.Fault() != ledger.None {
-		n.rejectMessage(host.name, "malformed message", invalidMessageTokenCost)
+		n.rateLimiter.rejectMessage(host.name, "malformed message", invalidMessageTokenCost)
 		return
 	}
 	masked := &maskedMessage{host: host, client: client, report: message.Report, bytes: len(m.Data)}
@@ -194,7 +194,7 @@ func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
 		n.mu.Unlock()
 		var rest []byte
 		if masked.frame, rest, err = codec.ParseMasked(message.Bytes); err != nil || len(rest) > 0 || masked.frame.Client != client {
-			n.rejectMessage(host.name, frameErrorLabel(err), invalidMessageTokenCost)
+			n.rateLimiter.rejectMessage(host.name, frameErrorLabel(err), invalidMessageTokenCost)
 			return
 		}
 	}
@@ -210,7 +210,7 @@ func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
 func (l *leader[T]) handleMaskedMessage(ctx context.Context, m *maskedMessage) error {
 	g, f := l.groups.byClient[m.client], &m.frame
 	if g == nil || l.clientHosts.get(m.client) == nil || l.clientHosts.get(m.client).process != m.host.process {
-		l.n.rejectMessage(m.host.name, ledger.UnknownClient.String(), frameTokenCost(m.bytes))
+		l.n.rateLimiter.rejectMessage(m.host.name, ledger.UnknownClient.String(), frameTokenCost(m.bytes))
 		return nil
 	}
 	var r *groupRound[T]
@@ -222,7 +222,7 @@ func (l *leader[T]) handleMaskedMessage(ctx context.Context, m *maskedMessage) e
 	}
 	switch {
 	case r == nil || r.seq != seq || g.voidReason != "":
-		l.n.rejectMessage(m.host.name, ledger.NotAssigned.String(), frameTokenCost(m.bytes))
+		l.n.rateLimiter.rejectMessage(m.host.name, ledger.NotAssigned.String(), frameTokenCost(m.bytes))
 		if f.Fragment == 0 {
 			l.notifyGroupMember(g, index, m.host, 0, 0)
 		}
@@ -240,7 +240,7 @@ func (l *leader[T]) handleMaskedMessage(ctx context.Context, m *maskedMessage) e
 	if isNext {
 		r.addFrame(index, m, codec.Dim())
 	} else { // go-back-N: the acknowledgement says where to resume
-		l.n.chargeSender(m.host.name, frameTokenCost(m.bytes))
+		l.n.rateLimiter.chargeSender(m.host.name, frameTokenCost(m.bytes))
 	}
 	if count := r.frameCount[index]; !isNext || count%(protocol.MaxInFlight/4) == 0 || count == f.Fragments {
 		l.notifyGroupMember(g, index, m.host, r.seq, count)
@@ -283,7 +283,7 @@ func (l *leader[T]) newGroupUpdate(g *group[T]) *update {
 
 // failGroupRound makes a member's failed round a failed round of its group.
 func (l *leader[T]) failGroupRound(ctx context.Context, g *group[T], m *maskedMessage) error {
-	l.n.rejectMessage(m.host.name, "failed", invalidMessageTokenCost)
+	l.n.rateLimiter.rejectMessage(m.host.name, "failed", invalidMessageTokenCost)
 	if l.proposedRoundByClient[g.client] == g.round.seq { // several members have failed
 		return nil
 	}

@@ -94,7 +94,7 @@ func (l *leader[T]) renewGroupMemberLocked(s *replica.State[T], w *workerSession
 	}
 	g := t.byClient[id]
 	if h.HasOffer() && (g == nil || !l.addOfferLocked(s, g, m.index, h.Group.Offer)) {
-		l.n.chargeSender(h.Worker, heartbeatTokenCost)
+		l.n.rateLimiter.chargeSender(h.Worker, heartbeatTokenCost)
 	}
 	if g == nil {
 		return nil

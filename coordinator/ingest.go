@@ -51,11 +51,11 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	in.dropExpiredUpdates()
 	switch {
 	case !validSubject || !clientState.Present:
-		n.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameTokenCost(len(m.Data)))
 		return
 	case host == nil || host.process != process || transport.Token(host.name) != m.Sender():
 		// A worker's updates are rejected until the leader has accepted its heartbeat.
-		n.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
 		return
 	}
 	message, err := protocol.DecodeFrame(m.Data)
@@ -82,14 +82,14 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, frameErrorLabel(err))
 	case frame.Client != client:
 		// a forged frame must not end another client's round
-		n.rejectMessage(host.name, "another client's update", frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(host.name, "another client's update", frameTokenCost(len(m.Data)))
 	case frame.Seq < clientState.Seq || frame.Seq == clientState.Seq && !clientState.Awaited:
-		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 		if frame.Fragment == 0 {
 			in.l.sendClientState(client)
 		}
 	case frame.Seq > clientState.Seq+uint64(n.cfg.Run.Local.Pipeline):
-		n.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
+		n.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 	default:
 		in.appendFrame(host, &frame, message, len(m.Data))
 	}
@@ -117,7 +117,7 @@ func frameErrorLabel(err error) string {
 
 // rejectInvalidFrame charges the worker for an invalid frame, and fails the client's current round.
 func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, state ledger.Standing, why ledger.Reason, label string) {
-	in.l.n.rejectMessage(host.name, label, invalidMessageTokenCost)
+	in.l.n.rateLimiter.rejectMessage(host.name, label, invalidMessageTokenCost)
 	if state.Awaited {
 		in.dropPartialUpdate(id)
 		in.sendToLeaderLoop(&update{client: id, worker: host.name, process: host.process, seq: state.Seq, rejectionReason: why})
@@ -129,7 +129,7 @@ func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, 
 func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint32, clientState ledger.Standing, r *protocol.Report) {
 	switch {
 	case r.Void == clientState.Seq && clientState.Awaited && r.Failure != "":
-		in.l.n.rejectMessage(host.name, "failed", invalidMessageTokenCost)
+		in.l.n.rateLimiter.rejectMessage(host.name, "failed", invalidMessageTokenCost)
 		in.dropPartialUpdate(client)
 		in.sendToLeaderLoop(&update{
 			client: client, worker: host.name, process: host.process, seq: clientState.Seq,
@@ -170,7 +170,7 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame, m protocol.Frame, size int) {
 	if u := in.spooledUpdates[f.Client]; u != nil && u.buffer.isWaitingForLog() && u.process == host.process && u.seq == f.Seq {
 		// The log is slower than the worker's retransmission timeout, but nothing was lost.
-		in.l.n.chargeSender(host.name, frameTokenCost(size))
+		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 		in.acknowledgeFrames(host, f, u)
 		return
 	}
@@ -185,7 +185,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 	}
 	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != u.buffer.frameCount() {
-		in.l.n.chargeSender(host.name, frameTokenCost(size))
+		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > u.buffer.frameCount() {
 			in.acknowledgeFrames(host, f, u)
 			return
@@ -225,7 +225,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 // the worker's rate limit.
 func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame, report *protocol.Report, size int) *update {
 	if in.partialUpdates[f.Client] != nil || report == nil {
-		in.l.n.chargeSender(host.name, frameTokenCost(size))
+		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 	}
 	if report == nil {
 		return nil
@@ -266,7 +266,7 @@ func (in *updateReceiver[T]) warnIfFeedbackLost(host *workerSession, f *compress
 
 // rejectOverQuota drops an update because the buffer quota is exhausted. The worker will resend it.
 func (in *updateReceiver[T]) rejectOverQuota(host *workerSession, client uint32, size int) {
-	in.l.n.rejectMessage(host.name, "busy", frameTokenCost(size))
+	in.l.n.rateLimiter.rejectMessage(host.name, "busy", frameTokenCost(size))
 	in.dropPartialUpdate(client)
 }
 

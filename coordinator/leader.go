@@ -207,7 +207,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		{l.subjects.Result(), l.resultHandler(ctx)},
 		{l.subjects.Control(), l.controlHandler(ctx)},
 	} {
-		subscription, err := n.subscribeRateLimited(s.subject, "", s.handle)
+		subscription, err := n.rateLimiter.subscribe(s.subject, "", s.handle)
 		if err != nil {
 			return err
 		}

@@ -4,16 +4,14 @@ import (
 	"context"
 	"testing"
 
-	"go.uber.org/zap"
-
-	"weir/coordinator/alarms"
 	"weir/ledger"
 )
 
 // The clock of a run that is over stands still, also for later leaders.
 func TestTimeStopsWithTheRun(t *testing.T) {
 	cfg := loadConfig(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}")
-	n := &node[float32]{state: newOpenedState(t, cfg)}
+	n := newStatelessNode(cfg)
+	n.state = newOpenedState(t, cfg)
 	n.state.Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Start}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Stop, Time: 7, Why: "time"}, nil)
@@ -27,8 +25,8 @@ func TestTimeStopsWithTheRun(t *testing.T) {
 // ledger may have come to that round already, and the leader not.
 func TestEarlyUpdatesAreKeptByRound(t *testing.T) {
 	cfg := loadConfig(t, "problem: {kind: none, dim: 3}\nclients: {count: 1}\nlocal: {pipeline: 1}")
-	n := &node[float32]{state: newOpenedState(t, cfg)}
-	n.cfg.Run, n.alarms = cfg, alarms.New(&cfg, zap.NewNop())
+	n := newStatelessNode(cfg)
+	n.state = newOpenedState(t, cfg)
 	n.state.Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	n.state.Decide(ledger.Command{Kind: ledger.Start}, nil)
 	l := n.newLeader(1, nil)

@@ -70,7 +70,7 @@ type node[T vec.Float] struct {
 	runRecord       *record.Run      // the run record; nil if the node runs in memory
 	logRecorder     *replay.Recorder // nil unless frames are recorded
 	counters        *counters
-	rateLimiter     rateLimiter
+	rateLimiter     *rateLimiter
 	interimResultMu sync.Mutex // serialises SaveInterim; acquired before mu
 
 	peerStatusPoller *web.PeerPoller
@@ -110,19 +110,29 @@ type node[T vec.Float] struct {
 	digestJobs            chan digestJob[T]
 }
 
-func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
+// newNode returns a node with its components, but without a state or a log. cancel shuts it down.
+func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.CancelCauseFunc) *node[T] {
 	n := &node[T]{
-		cfg: cfg, configDigest: cfg.Run.Digest(), log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p,
-		counters: cmp.Or(cfg.counters, newCounters()), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}},
-		history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),
+		cfg: cfg, log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p, cancelWithError: cancel,
+		counters: cmp.Or(cfg.counters, newCounters()), history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),
 		raftStarted: make(chan struct{}), runFinished: make(chan struct{}), genesisApplied: make(chan struct{}), nameIsUnique: !cfg.Shared,
 		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
 	n.peerStatusPoller = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
+	n.rateLimiter = &rateLimiter{
+		cfg: &n.cfg, log: n.log, counters: n.counters, buckets: map[string]*tokenBucket{},
+		announceBan: func(worker string) { n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(worker)) },
+	}
+	return n
+}
+
+func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T]) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	n := newNode(cfg, p, cancel)
+	n.configDigest = cfg.Run.Digest()
 	defer n.peerStatusPoller.Close()
-	ctx, n.cancelWithError = context.WithCancelCause(ctx)
-	defer n.cancelWithError(nil)
 	exitErr := make(chan error, 1)
 	go func() {
 		stopHTTP := n.startHTTP(ctx)

@@ -32,18 +32,18 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 		{subjects.Fetch(), "nodes", n.handleDownloadRequest},
 		{subjects.FetchFrom(n.cfg.Node), "", n.handlePartRequest},
 	} {
-		subscription, err := n.subscribeRateLimited(s.subject, s.group, func(m transport.Message) {
+		subscription, err := n.rateLimiter.subscribe(s.subject, s.group, func(m transport.Message) {
 			answer, cost := s.answer(m.Sender(), m.Data)
 			if answer != nil && len(answer) == 0 && m.Reply == "" { // protocol.NodeRequest.Done
-				n.chargeSender(m.Sender(), cost)
+				n.rateLimiter.chargeSender(m.Sender(), cost)
 				return
 			}
 			if answer == nil || m.Reply == "" {
-				n.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
+				n.rateLimiter.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
 				return
 			}
 			n.publish(m.Reply, answer)
-			n.chargeSender(m.Sender(), cost)
+			n.rateLimiter.chargeSender(m.Sender(), cost)
 		})
 		if err != nil {
 			n.cancelWithError(err)
@@ -51,7 +51,7 @@ func (n *node[T]) serveDownloads(ctx context.Context) {
 		}
 		defer subscription.Close()
 	}
-	bans, err := n.cfg.Conn.Subscribe(subjects.Ban(), "", n.handleBan)
+	bans, err := n.cfg.Conn.Subscribe(subjects.Ban(), "", n.rateLimiter.handleBan)
 	if err != nil {
 		n.cancelWithError(err)
 		return
@@ -187,7 +187,7 @@ func (n *node[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *ca
 		}
 	}
 	if cached != nil && cached.size() != p.Bytes {
-		n.chargeSender(worker, float64(cached.size())/frameBytesPerToken) // the throttle has counted the wrong size
+		n.rateLimiter.chargeSender(worker, float64(cached.size())/frameBytesPerToken) // the throttle has counted the wrong size
 		return nil
 	}
 	return cached

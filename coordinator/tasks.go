@@ -171,14 +171,14 @@ func (l *leader[T]) resultHandler(ctx context.Context) func(transport.Message) {
 	return func(m transport.Message) {
 		r, err := protocol.DecodeResult(m.Data)
 		if err != nil {
-			n.rejectMessage(m.Sender(), "malformed result", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
+			n.rateLimiter.rejectMessage(m.Sender(), "malformed result", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
 		l.runOnLoop(ctx, func() {
 			var reply protocol.Reply
 			if err := l.handleResult(ctx, m.Sender(), &r, &reply); err != nil {
 				reply.Error = err.Error()
-				n.rejectMessage(m.Sender(), "result", invalidMessageTokenCost)
+				n.rateLimiter.rejectMessage(m.Sender(), "result", invalidMessageTokenCost)
 				level := zap.WarnLevel
 				// Harmless: the task was resent while its result was in flight, or a message was lost.
 				if errors.Is(err, errTaskNotAssigned) || errors.Is(err, errFrameOutOfOrder) {

@@ -24,14 +24,14 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	case host != nil && host.process != u.process: // the client has since moved to another process
 		return nil
 	case l.proposedRoundByClient[u.client] == u.seq:
-		n.chargeSender(u.worker, uselessMessageCost)
+		n.rateLimiter.chargeSender(u.worker, uselessMessageCost)
 		return nil // a resend of an update that is already proposed
 	case u.seq > clientState.Seq || n.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
 		old := l.earlyUpdates[clientRound{u.client, u.seq}]
 		l.earlyUpdates[clientRound{u.client, u.seq}], buffered = u, true
 		if old != nil {
 			l.bufferQuota.release(old)
-			n.chargeSender(u.worker, uselessMessageCost)
+			n.rateLimiter.chargeSender(u.worker, uselessMessageCost)
 		}
 		return nil
 	case !clientState.Awaited || u.seq != clientState.Seq:

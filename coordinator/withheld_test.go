@@ -6,10 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/zap"
-
 	"weir/compress"
-	"weir/coordinator/alarms"
 	"weir/ledger"
 	"weir/protocol"
 )
@@ -20,10 +17,8 @@ func newLeaderWithPartialUpdates(t *testing.T) (*leader[float32], *workerSession
 	t.Helper()
 	cfg := loadConfig(t, "problem: {kind: none, dim: 200000}\nclients: {count: 4}\nlocal: {pipeline: 1}")
 	s := newOpenedState(t, cfg)
-	n := &node[float32]{
-		cfg: Config{Run: cfg}, state: s, counters: newCounters(), rateLimiter: rateLimiter{buckets: map[string]*tokenBucket{}},
-		alarms: alarms.New(&cfg, zap.NewNop()),
-	}
+	n := newStatelessNode(cfg)
+	n.state = s
 	l := n.newLeader(1, nil)
 	mallory := &workerSession{name: "mallory", process: "first"}
 	for client := range uint32(cfg.Clients.Count) {

@@ -37,13 +37,13 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 		h := new(protocol.Hello)
 		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.isSentBy(m, h.Worker) ||
 			h.Process == "" || transport.Token(h.Process) != h.Process {
-			n.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
+			n.rateLimiter.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
 		// With fixed durations or offers, workers send an extra heartbeat every round. An offer is
 		// charged later, unless it is new.
 		if !n.hasFixedDurations() && !(n.cfg.Run.Aggregate.Secure && h.HasOffer()) {
-			n.chargeSender(m.Sender(), heartbeatTokenCost)
+			n.rateLimiter.chargeSender(m.Sender(), heartbeatTokenCost)
 		}
 		if n.hasLostCommits(h.Newest) {
 			n.failOnLostCommits(h.Worker, h.Version)

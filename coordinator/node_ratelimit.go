@@ -56,6 +56,11 @@ type tokenBucket struct {
 
 // rateLimiter holds a token bucket for each worker. It is safe for concurrent use.
 type rateLimiter struct {
+	cfg         *Config
+	log         *zap.Logger
+	counters    *counters
+	announceBan func(worker string) // tells the other nodes
+
 	mu      sync.Mutex
 	buckets map[string]*tokenBucket
 }
@@ -127,15 +132,15 @@ func (b *rateLimiter) throttleDownload(worker string, version uint64, bytes, mod
 	return 0
 }
 
-// subscribeRateLimited subscribes handle to a subject. It drops messages from banned workers, and
+// subscribe subscribes handle to a subject. It drops messages from banned workers, and
 // requests whose reply subject does not belong to the sender.
-func (n *node[T]) subscribeRateLimited(subject, group string, handle func(transport.Message)) (transport.Subscription, error) {
-	return n.cfg.Conn.Subscribe(subject, group, func(m transport.Message) {
+func (b *rateLimiter) subscribe(subject, group string, handle func(transport.Message)) (transport.Subscription, error) {
+	return b.cfg.Conn.Subscribe(subject, group, func(m transport.Message) {
 		switch sender := m.Sender(); {
-		case n.rateLimiter.isBanned(sender):
-			n.counters.countRejection("barred worker")
+		case b.isBanned(sender):
+			b.counters.countRejection("barred worker")
 		case !m.HasValidReply():
-			n.rejectMessage(sender, "answer to somebody else", invalidMessageTokenCost)
+			b.rejectMessage(sender, "answer to somebody else", invalidMessageTokenCost)
 		default:
 			handle(m)
 		}
@@ -143,32 +148,32 @@ func (n *node[T]) subscribeRateLimited(subject, group string, handle func(transp
 }
 
 // rejectMessage counts a rejected message and charges its sender.
-func (n *node[T]) rejectMessage(sender, reason string, cost float64) {
-	n.counters.countRejection(reason)
-	n.chargeSender(sender, cost)
+func (b *rateLimiter) rejectMessage(sender, reason string, cost float64) {
+	b.counters.countRejection(reason)
+	b.chargeSender(sender, cost)
 }
 
 // chargeSender takes cost tokens from the sender's bucket. If that exhausts the bucket, all nodes
 // ban the sender.
-func (n *node[T]) chargeSender(sender string, cost float64) {
-	if cost == 0 || !n.rateLimiter.charge(sender, cost) || !n.rateLimiter.ban(sender) {
+func (b *rateLimiter) chargeSender(sender string, cost float64) {
+	if cost == 0 || !b.charge(sender, cost) || !b.ban(sender) {
 		return
 	}
-	n.log.Warn("worker sent too many invalid or redundant messages; banning it temporarily", zap.String("worker", sender),
+	b.log.Warn("worker sent too many invalid or redundant messages; banning it temporarily", zap.String("worker", sender),
 		zap.Duration("for", protocol.BarredFor))
-	n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(sender))
-	n.disconnectWorker(sender)
+	b.announceBan(sender)
+	b.disconnectWorker(sender)
 }
 
 // handleBan applies a ban that another node has announced.
-func (n *node[T]) handleBan(m transport.Message) {
-	if worker := string(m.Data); n.rateLimiter.ban(worker) {
-		n.disconnectWorker(worker)
+func (b *rateLimiter) handleBan(m transport.Message) {
+	if worker := string(m.Data); b.ban(worker) {
+		b.disconnectWorker(worker)
 	}
 }
 
-func (n *node[T]) disconnectWorker(worker string) {
-	if n.cfg.Bar != nil {
-		n.cfg.Bar(worker, protocol.BarredFor)
+func (b *rateLimiter) disconnectWorker(worker string) {
+	if b.cfg.Bar != nil {
+		b.cfg.Bar(worker, protocol.BarredFor)
 	}
 }
