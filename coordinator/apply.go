@@ -19,7 +19,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
-	versionsBefore, timeBefore, framesBefore := n.versionsSinceSnapshot, n.state.Time, n.state.PartialFrames()
+	before := n.snapshots.readProgressLocked()
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
 			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
@@ -28,21 +28,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 			n.failFatallyLocked(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
 		}
 	}
-	n.bytesSinceSnapshot += int64(len(l.Extensions) + len(l.Data))
-	// A snapshot stops a node that spills, so it follows a commit: the workers are then busy with
-	// their next round, and the state holds no part of an update. If updates keep being refused, it
-	// follows any entry with a timestamp, which frames lack.
-	isGoodMoment := n.versionsSinceSnapshot > versionsBefore || n.state.Time > timeBefore && n.isSnapshotOverdueLocked()
-	if !n.spills.Load() { // any other node only waits until an update is complete, since a snapshot would copy its frames
-		isGoodMoment = n.state.PartialFrames() <= framesBefore
-	}
-	if n.isSnapshotDueLocked() && isGoodMoment {
-		select {
-		case n.snapshotRequests <- struct{}{}:
-			n.snapshotRequested = true
-		default:
-		}
-	}
+	n.snapshots.recordEntryLocked(len(l.Extensions)+len(l.Data), before, n.spills.Load())
 	n.publishStatusLocked()
 	return nil
 }
@@ -89,7 +75,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 		n.sizeForModelLocked()
 	}
 	if e.Version != nil {
-		n.versionsSinceSnapshot++
+		n.snapshots.versionsSinceSnapshot++
 		if err := n.versions.addDelta(n.state.Model, e.Version.Version); err != nil {
 			return err
 		}

@@ -81,33 +81,30 @@ type node[T vec.Float] struct {
 	startupStep      atomic.Value                 // a string that describes the current startup step
 	spills           atomic.Bool                  // the node keeps large buffers in files (spill.go); never reset
 
-	mu                    sync.Mutex // guards the fields below
-	state                 *replica.State[T]
-	hasMemoryForSums      bool     // see resourcePlan.sums
-	problemDigests        []string // digests of the run's problem, in the current format and that of the first release
-	signedVersionCache    versionProof
-	versions              versionStore[T] // set once, when the problem is known
-	vectorReaders         vectorReaders
-	hasPlannedResources   bool
-	snapshotRequested     bool // a snapshot has been requested, and raft has not taken it yet
-	history               *record.History
-	stateUpdatedAt        time.Time // local time that corresponds to the timestamp of the newest command
-	evalQueue             evaluationQueue[T]
-	checkpointer          modelCheckpointer[T]
-	nameIsUnique          bool  // no other run with this name uses the same NATS server
-	fatalErr              error // why the node can no longer apply the log; nil if it can
-	bytesSinceSnapshot    int64 // bytes applied since the last snapshot
-	versionsSinceSnapshot int64 // versions committed since the last snapshot
-	digestChecker         digestChecker
-	downloads             downloadCache
-	raftStarted           chan struct{}           // closed once raft has started
-	runFinished           chan struct{}           // closed once the run has finished
-	finishOnce            sync.Once               // closes done
-	genesisApplied        chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
-	cancelWithError       context.CancelCauseFunc // shuts the node down with an error
-	snapshotRequests      chan struct{}           // wakes the snapshot goroutine
-	noiseRequests         chan struct{}           // wakes the goroutine that draws noise ahead
-	digestJobs            chan digestJob[T]
+	mu                  sync.Mutex // guards the fields below
+	state               *replica.State[T]
+	hasMemoryForSums    bool     // see resourcePlan.sums
+	problemDigests      []string // digests of the run's problem, in the current format and that of the first release
+	signedVersionCache  versionProof
+	versions            versionStore[T] // set once, when the problem is known
+	vectorReaders       vectorReaders
+	hasPlannedResources bool
+	snapshots           *snapshotSchedule[T]
+	history             *record.History
+	stateUpdatedAt      time.Time // local time that corresponds to the timestamp of the newest command
+	evalQueue           evaluationQueue[T]
+	checkpointer        modelCheckpointer[T]
+	nameIsUnique        bool  // no other run with this name uses the same NATS server
+	fatalErr            error // why the node can no longer apply the log; nil if it can
+	digestChecker       digestChecker
+	downloads           downloadCache
+	raftStarted         chan struct{}           // closed once raft has started
+	runFinished         chan struct{}           // closed once the run has finished
+	finishOnce          sync.Once               // closes done
+	genesisApplied      chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
+	cancelWithError     context.CancelCauseFunc // shuts the node down with an error
+	noiseRequests       chan struct{}           // wakes the goroutine that draws noise ahead
+	digestJobs          chan digestJob[T]
 }
 
 // newNode returns a node with its components, but without a state or a log. cancel shuts it down.
@@ -116,7 +113,7 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		cfg: cfg, log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p, cancelWithError: cancel,
 		counters: cmp.Or(cfg.counters, newCounters()), history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),
 		raftStarted: make(chan struct{}), runFinished: make(chan struct{}), genesisApplied: make(chan struct{}), nameIsUnique: !cfg.Shared,
-		snapshotRequests: make(chan struct{}, 1), digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
+		digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
 	n.peerStatusPoller = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
@@ -124,6 +121,7 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		cfg: &n.cfg, log: n.log, counters: n.counters, buckets: map[string]*tokenBucket{},
 		announceBan: func(worker string) { n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(worker)) },
 	}
+	n.snapshots = &snapshotSchedule[T]{cfg: &n.cfg, log: n.log, mu: &n.mu, stateLocked: n.stateLocked, requests: make(chan struct{}, 1)}
 	return n
 }
 
@@ -212,6 +210,9 @@ func (n *node[T]) newState(rows replica.Rows) (*replica.State[T], error) {
 	return s, err
 }
 
+// stateLocked returns the replicated state. Components must not keep it: a snapshot replaces it.
+func (n *node[T]) stateLocked() *replica.State[T] { return n.state }
+
 func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg
 	return quorum.Config{
@@ -277,7 +278,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 		wg.Go(func() { n.watchNameCollisions(inner) })
 	}
 	wg.Go(func() { n.serveDownloads(inner) })
-	wg.Go(func() { n.runSnapshotLoop(inner) })
+	wg.Go(func() { n.snapshots.runLoop(inner, n.quorum.Snapshot) })
 	wg.Go(func() { n.runDigestLoop(inner) })
 	wg.Go(func() { n.runNoiseLoop(inner) })
 	wg.Go(func() { n.watchLeadership(inner) })

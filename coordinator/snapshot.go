@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
-	"go.uber.org/zap"
 
 	"weir/ledger"
 	"weir/record"
@@ -67,7 +65,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 		}
 	}
 	n.vectorReaders.count++
-	n.vectorReaders.snapshotTakenAt, n.snapshotRequested = time.Now(), false
+	n.vectorReaders.snapshotTakenAt = time.Now()
 	f.startWriting = func() {
 		n.mu.Lock()
 		n.vectorReaders.snapshotTakenAt = time.Time{}
@@ -80,7 +78,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 		s.Model.Thaw(model)
 		n.mu.Unlock()
 	}
-	n.bytesSinceSnapshot, n.versionsSinceSnapshot = 0, 0
+	n.snapshots.recordSnapshotLocked()
 	n.publishStatusLocked()
 	return f, nil
 }
@@ -291,62 +289,4 @@ func (n *node[T]) restoreStateLocked(head *replica.Snapshot, in io.Reader) error
 		err = errors.Join(err, n.finishRunLocked())
 	}
 	return err
-}
-
-// A snapshot is due when replaying the log since the last snapshot would take about a second.
-// Replay must be short, because a restarting node can win an election before it is ready to lead.
-// Replaying 128 MiB of updates takes about a second, as does rebuilding 768 versions of a million
-// parameters. The threshold is at least four times the model size, so writing snapshots costs a
-// fraction of writing the log.
-const (
-	snapshotThresholdBytes    = 128 << 20
-	snapshotThresholdInModels = 4
-	rebuildBytesPerLogByte    = 24 // model bytes that can be rebuilt in the time it takes to replay one log byte
-	logBytesPerNoiseDraw      = 27 // log bytes that can be replayed in the time it takes to draw one parameter's noise
-)
-
-// isSnapshotDueLocked reports whether enough log has accumulated for a new snapshot.
-func (n *node[T]) isSnapshotDueLocked() bool {
-	if n.state.Waits() {
-		return false
-	}
-	if n.cfg.snapshotAfterBytes > 0 {
-		return n.bytesSinceSnapshot > n.cfg.snapshotAfterBytes
-	}
-	dense := int64(n.state.Model.Dense())
-	threshold := max(snapshotThresholdBytes, snapshotThresholdInModels*dense)
-	replayBytes := n.bytesSinceSnapshot + n.versionsSinceSnapshot*dense/rebuildBytesPerLogByte
-	if n.state.Model.Noise() != nil {
-		replayBytes += n.versionsSinceSnapshot * int64(n.state.Dim()) * logBytesPerNoiseDraw
-	}
-	return replayBytes > threshold
-}
-
-// isSnapshotOverdueLocked reports whether the log has outgrown its threshold by more than the
-// updates of one version.
-func (n *node[T]) isSnapshotOverdueLocked() bool {
-	models := int64(snapshotThresholdInModels + n.cfg.Run.InFlight() + 1)
-	return n.bytesSinceSnapshot > snapshotThresholdBytes+models*int64(n.state.Model.Dense())
-}
-
-// runSnapshotLoop takes a snapshot whenever Apply requests one, until ctx is done.
-func (n *node[T]) runSnapshotLoop(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.snapshotRequests:
-		}
-		n.mu.Lock()
-		due := n.isSnapshotDueLocked()
-		n.mu.Unlock()
-		if due { // otherwise the request was made just before the previous snapshot started
-			if err := n.quorum.Snapshot(); err != nil {
-				n.log.Warn("cannot take a snapshot; the log will keep growing", zap.Error(err))
-			}
-		}
-		n.mu.Lock()
-		n.snapshotRequested = len(n.snapshotRequests) > 0
-		n.mu.Unlock()
-	}
 }

@@ -121,7 +121,7 @@ func (r *vectorReaders) mustWait() bool {
 func (n *node[T]) awaitVectorReadersLocked() {
 	// Raft takes a snapshot only between two entries. Without a pause, a backlog of frames would be
 	// applied first, and the snapshot would have to copy them.
-	for pause := n.snapshotRequested; n.spills.Load() && (pause || n.vectorReaders.mustWait()); pause = false {
+	for pause := n.snapshots.isRequested; n.spills.Load() && (pause || n.vectorReaders.mustWait()); pause = false {
 		n.mu.Unlock()
 		time.Sleep(vectorReaderPollInterval)
 		n.mu.Lock()

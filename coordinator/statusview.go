@@ -60,7 +60,7 @@ func (n *node[T]) publishStatusLocked() {
 		s.run.Data = p.Source()
 	}
 	s.node = web.NodeStatus{
-		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.bytesSinceSnapshot,
+		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.snapshots.bytesSinceSnapshot,
 		Finished: n.state.Finished,
 	}
 	if j.HidesSizes { // the log grows by the sizes of the updates

@@ -1,0 +1,37 @@
+package coordinator
+
+import (
+	"testing"
+
+	"weir/config"
+	"weir/replica"
+)
+
+// newTestState returns the accessor of a state that has its problem, as components take it.
+func newTestState(t *testing.T, cfg config.Config) func() *replica.State[float32] {
+	t.Helper()
+	s := newOpenedState(t, cfg)
+	return func() *replica.State[float32] { return s }
+}
+
+// A snapshot is requested once the log is long enough. A node that spills also waits for a commit.
+func TestSnapshotScheduleWaitsForTheLogAndTheMoment(t *testing.T) {
+	for _, spills := range []bool{false, true} {
+		cfg := loadConfig(t, fuzzedRun)
+		s := &snapshotSchedule[float32]{cfg: &Config{Run: cfg}, stateLocked: newTestState(t, cfg), requests: make(chan struct{}, 1)}
+		if s.recordEntryLocked(snapshotThresholdBytes, s.readProgressLocked(), spills); s.isRequested {
+			t.Errorf("spills %v: a snapshot is requested before the threshold is passed", spills)
+		}
+		if s.recordEntryLocked(1, s.readProgressLocked(), spills); s.isRequested == spills {
+			t.Errorf("spills %v: requested is %v without a commit", spills, s.isRequested)
+		}
+		before := s.readProgressLocked()
+		s.versionsSinceSnapshot++
+		if s.recordEntryLocked(1, before, spills); !s.isRequested || len(s.requests) != 1 {
+			t.Errorf("spills %v: no snapshot is requested after a commit", spills)
+		}
+		if s.recordSnapshotLocked(); s.isRequested || s.isDueLocked() {
+			t.Errorf("spills %v: another snapshot is due at once", spills)
+		}
+	}
+}
