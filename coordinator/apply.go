@@ -81,11 +81,11 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 		}
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
 			zap.Float64("loss", e.Version.TrainLoss))
-		n.scheduleDigestLocked(e.Version.Version)
+		n.digester.scheduleLocked(e.Version.Version, n.logRecorder != nil)
 	}
 	n.requestNoiseLocked(e)
 	if e.Digest != nil {
-		if err := n.digestChecker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
+		if err := n.digester.checker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
 			return err
 		}
 	}
@@ -107,6 +107,14 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 		l.queueEffectLocked(e)
 	}
 	return n.fatalErr
+}
+
+// forwardDigestLocked queues a digest of this node for the log, if the node is the leader.
+func (n *node[T]) forwardDigestLocked(x replica.Digest) {
+	if l := n.leader.Load(); l != nil {
+		l.pendingEvents.digests = append(l.pendingEvents.digests, x)
+		l.wakeLoop()
+	}
 }
 
 // finishRunLocked writes the final record and report, unless the run is about to be resumed.

@@ -19,7 +19,7 @@
 // rebuilds it from the log and from the workers' heartbeats (protocol.Hello).
 //
 // Every node applies the log (apply.go), serves model downloads (serve.go), takes copy-on-write
-// snapshots (snapshot.go), computes model digests (digest.go), and reports its status over HTTP:
+// snapshots (snapshot.go), computes model digests (node_digests.go), and reports its status over HTTP:
 // status.go collects the values, and package web renders them.
 //
 // # Memory

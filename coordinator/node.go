@@ -90,13 +90,13 @@ type node[T vec.Float] struct {
 	vectorReaders       vectorReaders
 	hasPlannedResources bool
 	snapshots           *snapshotSchedule[T]
+	digester            *digester[T]
 	history             *record.History
 	stateUpdatedAt      time.Time // local time that corresponds to the timestamp of the newest command
 	evalQueue           evaluationQueue[T]
 	checkpointer        modelCheckpointer[T]
 	nameIsUnique        bool  // no other run with this name uses the same NATS server
 	fatalErr            error // why the node can no longer apply the log; nil if it can
-	digestChecker       digestChecker
 	downloads           downloadCache
 	raftStarted         chan struct{}           // closed once raft has started
 	runFinished         chan struct{}           // closed once the run has finished
@@ -104,7 +104,6 @@ type node[T vec.Float] struct {
 	genesisApplied      chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
 	cancelWithError     context.CancelCauseFunc // shuts the node down with an error
 	noiseRequests       chan struct{}           // wakes the goroutine that draws noise ahead
-	digestJobs          chan digestJob[T]
 }
 
 // newNode returns a node with its components, but without a state or a log. cancel shuts it down.
@@ -113,7 +112,7 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		cfg: cfg, log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p, cancelWithError: cancel,
 		counters: cmp.Or(cfg.counters, newCounters()), history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),
 		raftStarted: make(chan struct{}), runFinished: make(chan struct{}), genesisApplied: make(chan struct{}), nameIsUnique: !cfg.Shared,
-		digestJobs: make(chan digestJob[T], 4), evalQueue: newEvaluationQueue[T](),
+		evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
 	n.peerStatusPoller = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
@@ -122,6 +121,10 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		announceBan: func(worker string) { n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(worker)) },
 	}
 	n.snapshots = &snapshotSchedule[T]{cfg: &n.cfg, log: n.log, mu: &n.mu, stateLocked: n.stateLocked, requests: make(chan struct{}, 1)}
+	n.digester = &digester[T]{
+		cfg: &n.cfg, mu: &n.mu, stateLocked: n.stateLocked, vectorReaders: &n.vectorReaders, listener: n,
+		jobs: make(chan digestJob[T], maxQueuedDigests),
+	}
 	return n
 }
 
@@ -279,7 +282,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	}
 	wg.Go(func() { n.serveDownloads(inner) })
 	wg.Go(func() { n.snapshots.runLoop(inner, n.quorum.Snapshot) })
-	wg.Go(func() { n.runDigestLoop(inner) })
+	wg.Go(func() { n.digester.runLoop(inner) })
 	wg.Go(func() { n.runNoiseLoop(inner) })
 	wg.Go(func() { n.watchLeadership(inner) })
 	wg.Go(func() { n.watchClockJumps(inner) })

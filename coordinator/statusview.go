@@ -44,7 +44,7 @@ func (s *statusView) matchesProblem(digest string) bool {
 
 // publishStatusLocked publishes a new statusView of the current state.
 func (n *node[T]) publishStatusLocked() {
-	l, j, digest := n.state.Ledger, n.state.Journal, n.digestChecker.newestLocal()
+	l, j, digest := n.state.Ledger, n.state.Journal, n.digester.checker.newestLocal()
 	s := &statusView{
 		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, problemDigests: n.problemDigests, started: l.Started(),
 		lastCommandRunNanos: n.state.Time, updatedAt: n.stateUpdatedAt, fatalErr: n.fatalErr,

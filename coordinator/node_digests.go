@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"weir/ledger"
 	"weir/replica"
@@ -75,55 +76,74 @@ func (d *digestChecker) newestLocal() replica.Digest {
 	return d.localDigests[len(d.localDigests)-1]
 }
 
-// scheduleDigestLocked hashes the newest version if a digest is due. When frames are recorded, it
+// digester hashes versions, and checks the results against the leader's. It is guarded by node.mu.
+type digester[T vec.Float] struct {
+	cfg           *Config
+	mu            *sync.Mutex // node.mu
+	stateLocked   func() *replica.State[T]
+	vectorReaders *vectorReaders
+	listener      digestListener
+
+	checker digestChecker
+	jobs    chan digestJob[T]
+}
+
+// digestListener receives a digester's results.
+type digestListener interface {
+	forwardDigestLocked(x replica.Digest)
+	failFatallyLocked(err error)
+	publishStatusLocked()
+}
+
+// maxQueuedDigests is the number of versions that may wait to be hashed.
+const maxQueuedDigests = 4
+
+// scheduleLocked hashes the newest version if a digest is due. When frames are recorded, it
 // hashes every version synchronously. Otherwise it queues the version for the background goroutine,
 // or skips it if the queue is full.
-func (n *node[T]) scheduleDigestLocked(version uint64) {
-	model := n.state.Model
+func (d *digester[T]) scheduleLocked(version uint64, recordsFrames bool) {
+	model := d.stateLocked().Model
 	switch {
-	case n.logRecorder != nil:
-		n.recordDigestLocked(replica.Digest{Version: version, Digest: model.Digest()})
-	case version%uint64(n.cfg.Run.Coordinator.CheckpointEvery) == 0:
+	case recordsFrames:
+		d.recordLocked(replica.Digest{Version: version, Digest: model.Digest()})
+	case version%uint64(d.cfg.Run.Coordinator.CheckpointEvery) == 0:
 		job := digestJob[T]{model.Hold(model.Newest())}
 		select {
-		case n.digestJobs <- job:
-			n.vectorReaders.count++
+		case d.jobs <- job:
+			d.vectorReaders.count++
 		default:
 			model.Release(job.version)
 		}
 	}
 }
 
-// runDigestLoop hashes queued versions until ctx is done.
-func (n *node[T]) runDigestLoop(ctx context.Context) {
+// runLoop hashes queued versions until ctx is done.
+func (d *digester[T]) runLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			n.mu.Lock()
-			n.vectorReaders.abandoned = true
-			n.mu.Unlock()
+			d.mu.Lock()
+			d.vectorReaders.abandoned = true
+			d.mu.Unlock()
 			return
-		case job := <-n.digestJobs:
+		case job := <-d.jobs:
 			x := replica.Digest{Version: job.version.Number, Digest: ledger.Digest(job.version.X)}
-			n.mu.Lock()
-			n.vectorReaders.count--
-			n.state.Model.Release(job.version)
-			n.recordDigestLocked(x)
-			n.publishStatusLocked()
-			n.mu.Unlock()
+			d.mu.Lock()
+			d.vectorReaders.count--
+			d.stateLocked().Model.Release(job.version)
+			d.recordLocked(x)
+			d.listener.publishStatusLocked()
+			d.mu.Unlock()
 		}
 	}
 }
 
-// recordDigestLocked checks a locally computed digest against the leader's. The leader also queues
-// it for the log.
-func (n *node[T]) recordDigestLocked(x replica.Digest) {
-	if err := n.digestChecker.addLocal(x); err != nil {
-		n.failFatallyLocked(err)
+// recordLocked checks a locally computed digest against the leader's. It forwards a
+// digest that does not differ.
+func (d *digester[T]) recordLocked(x replica.Digest) {
+	if err := d.checker.addLocal(x); err != nil {
+		d.listener.failFatallyLocked(err)
 		return
 	}
-	if l := n.leader.Load(); l != nil {
-		l.pendingEvents.digests = append(l.pendingEvents.digests, x)
-		l.wakeLoop()
-	}
+	d.listener.forwardDigestLocked(x)
 }
