@@ -28,7 +28,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 			n.failFatallyLocked(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
 		}
 	}
-	n.snapshots.recordEntryLocked(len(l.Extensions)+len(l.Data), before, n.spills.Load())
+	n.snapshots.recordEntryLocked(len(l.Extensions)+len(l.Data), before, n.spiller.isEnabled.Load())
 	n.publishStatusLocked()
 	return nil
 }
@@ -76,7 +76,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	}
 	if e.Version != nil {
 		n.snapshots.versionsSinceSnapshot++
-		if err := n.versions.addDelta(n.state.Model, e.Version.Version); err != nil {
+		if err := n.downloads.versions.addDelta(n.state.Model, e.Version.Version); err != nil {
 			return err
 		}
 		n.log.Debug("committed", zap.Uint64("version", e.Version.Version), zap.Int("updates", e.Version.Updates),
@@ -89,7 +89,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.versions); err != nil {
+	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.downloads.versions); err != nil {
 		return err
 	}
 	if e.Finished {

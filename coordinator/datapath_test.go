@@ -135,14 +135,14 @@ func TestStripesOfAVersion(t *testing.T) {
 		x[i] = float32(i + 1)
 	}
 	n := newSpillingNode(t, x)
-	answer, _ := n.handlePartRequest("other", protocol.Encode(protocol.NodeRequest{Want: &protocol.Want{Most: 2000}}))
+	answer, _ := n.downloads.handlePartRequest("other", protocol.Encode(protocol.NodeRequest{Want: &protocol.Want{Most: 2000}}))
 	offer, first, err := protocol.DecodeOffer(answer)
 	if err != nil {
 		t.Fatal(err)
 	}
 	part := protocol.Part{Whole: true, From: 1000, Most: 1000}
 	ask := func(worker string, r protocol.NodeRequest) []byte {
-		answer, _ := n.handlePartRequest(worker, protocol.Encode(r))
+		answer, _ := n.downloads.handlePartRequest(worker, protocol.Encode(r))
 		return answer
 	}
 	if got := ask("worker", protocol.NodeRequest{Stripe: &protocol.Stripe{Part: part, Bytes: offer.Bytes - 1}}); len(got) > 0 {
@@ -257,8 +257,8 @@ func TestLargeVersionIsServedFromItsVector(t *testing.T) {
 		x[i] = float32(i + 1)
 	}
 	n := newSpillingNode(t, x)
-	n.spills.Store(false)
-	n.versions = n.newVersionStore()
+	n.spiller.isEnabled.Store(false)
+	n.downloads.versions = n.downloads.newVersionStore()
 	n.state.Model.StoreHeldVersions(nil)
 	want, err := compress.EncodeWhole(0, x)
 	if err != nil {
@@ -266,13 +266,13 @@ func TestLargeVersionIsServedFromItsVector(t *testing.T) {
 	}
 	var got []byte
 	for i := range 1 + len(want)/200_001 {
-		piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 200_001}))
+		piece, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 200_001}))
 		if got = append(got, piece...); i < 2 {
 			commitChange(t, n.state.Model)
 		}
 	}
-	if !bytes.Equal(got, want) || n.downloads.entries[0].frames != nil {
-		t.Errorf("%d of %d bytes arrived; the node has a copy of %d", len(got), len(want), len(n.downloads.entries[0].frames))
+	if !bytes.Equal(got, want) || n.downloads.source.cache.entries[0].frames != nil {
+		t.Errorf("%d of %d bytes arrived; the node has a copy of %d", len(got), len(want), len(n.downloads.source.cache.entries[0].frames))
 	}
 }
 

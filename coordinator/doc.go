@@ -18,14 +18,14 @@
 // majority has stored it. The leader's knowledge of workers is not replicated: the next leader
 // rebuilds it from the log and from the workers' heartbeats (protocol.Hello).
 //
-// Every node applies the log (apply.go), serves model downloads (serve.go), takes copy-on-write
+// Every node applies the log (apply.go), serves model downloads (node_downloads.go), takes copy-on-write
 // snapshots (snapshot.go), computes model digests (node_digests.go), and reports its status over HTTP:
 // status.go collects the values, and package web renders them.
 //
 // # Memory
 //
 // A node checks its machine once the model's size is known (memory.go). With a large model it keeps
-// only its state and one update in memory, and everything else in temporary files (spill.go).
+// only its state and one update in memory, and everything else in temporary files (node_spill.go).
 //
 // # Concurrency
 //

@@ -359,10 +359,10 @@ func FuzzFetch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		clear(n.rateLimiter.buckets) // nobody has to wait
-		if part, _ := n.handlePartRequest("worker", data); len(part) > maxDownloadPartBytes {
+		if part, _ := n.downloads.handlePartRequest("worker", data); len(part) > maxDownloadPartBytes {
 			t.Errorf("a part of %d bytes", len(part))
 		}
-		answer, _ := n.handleDownloadRequest("worker", data)
+		answer, _ := n.downloads.handleDownloadRequest("worker", data)
 		if answer == nil {
 			return
 		}
@@ -380,7 +380,7 @@ func FuzzFetch(f *testing.F) {
 			if offer.Pieces {
 				p.From, p.Most = bytes, 1000
 			}
-			more, _ := n.handlePartRequest("worker", protocol.Encode(p))
+			more, _ := n.downloads.handlePartRequest("worker", protocol.Encode(p))
 			if len(more) == 0 {
 				break
 			}

@@ -202,7 +202,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		u.lastFrameTime = time.Now()
 		in.l.preAggregator.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
 		if err := u.buffer.appendFrame(m.Bytes); err != nil {
-			in.l.n.failOnSpillError(err)
+			in.l.n.spiller.fail(err)
 			in.dropPartialUpdate(f.Client)
 			return
 		}
@@ -242,8 +242,8 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 		reservedBytes: reserve, fromV3Worker: host.isV3Worker.Load(),
 	}
 	var err error
-	if u.buffer, err = in.l.n.newUpdateBuffer(int(f.Fragments)); err != nil {
-		in.l.n.failOnSpillError(err)
+	if u.buffer, err = in.l.n.spiller.newUpdateBuffer(int(f.Fragments)); err != nil {
+		in.l.n.spiller.fail(err)
 		in.l.bufferQuota.release(u)
 		return nil
 	}

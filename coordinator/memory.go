@@ -15,7 +15,7 @@ import (
 	"weir/outer"
 )
 
-// A node spills (spill.go) if the model is large, or if the machine lacks the memory to do without.
+// A node spills (node_spill.go) if the model is large, or if the machine lacks the memory to do without.
 // Smaller models stay in memory, where snapshots do not stop the run. See docs/benchmarks.md#memory.
 const (
 	maxInMemoryModelBytes = 128 << 20
@@ -237,7 +237,7 @@ func (n *node[T]) planResourcesLocked(dim int) error {
 	}
 	plan.machine.Announce(n.log.With(zap.Bool("spills", plan.spills)), plan.Need)
 	n.hasPlannedResources = true
-	n.spills.Store(plan.spills)
+	n.spiller.isEnabled.Store(plan.spills)
 	n.hasMemoryForSums = plan.sums
 	if n.cfg.OwnProcess {
 		plan.configureGC(n.cfg.Run, dim)

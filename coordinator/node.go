@@ -20,6 +20,7 @@ import (
 	"weir/coordinator/replay"
 	"weir/coordinator/web"
 	"weir/internal/dirlock"
+	"weir/ledger"
 	"weir/problem"
 	"weir/record"
 	"weir/replica"
@@ -71,6 +72,8 @@ type node[T vec.Float] struct {
 	logRecorder     *replay.Recorder // nil unless frames are recorded
 	counters        *counters
 	rateLimiter     *rateLimiter
+	spiller         *spiller
+	downloads       *downloadServer[T]
 	interimResultMu sync.Mutex // serialises SaveInterim; acquired before mu
 
 	peerStatusPoller *web.PeerPoller
@@ -79,14 +82,12 @@ type node[T vec.Float] struct {
 	statusView       atomic.Pointer[statusView]
 	restartErr       atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
 	startupStep      atomic.Value                 // a string that describes the current startup step
-	spills           atomic.Bool                  // the node keeps large buffers in files (spill.go); never reset
 
 	mu                  sync.Mutex // guards the fields below
 	state               *replica.State[T]
 	hasMemoryForSums    bool     // see resourcePlan.sums
 	problemDigests      []string // digests of the run's problem, in the current format and that of the first release
 	signedVersionCache  versionProof
-	versions            versionStore[T] // set once, when the problem is known
 	vectorReaders       vectorReaders
 	hasPlannedResources bool
 	snapshots           *snapshotSchedule[T]
@@ -95,9 +96,8 @@ type node[T vec.Float] struct {
 	stateUpdatedAt      time.Time // local time that corresponds to the timestamp of the newest command
 	evalQueue           evaluationQueue[T]
 	checkpointer        modelCheckpointer[T]
-	nameIsUnique        bool  // no other run with this name uses the same NATS server
-	fatalErr            error // why the node can no longer apply the log; nil if it can
-	downloads           downloadCache
+	nameIsUnique        bool                    // no other run with this name uses the same NATS server
+	fatalErr            error                   // why the node can no longer apply the log; nil if it can
 	raftStarted         chan struct{}           // closed once raft has started
 	runFinished         chan struct{}           // closed once the run has finished
 	finishOnce          sync.Once               // closes done
@@ -124,6 +124,14 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 	n.digester = &digester[T]{
 		cfg: &n.cfg, mu: &n.mu, stateLocked: n.stateLocked, vectorReaders: &n.vectorReaders, listener: n,
 		jobs: make(chan digestJob[T], maxQueuedDigests),
+	}
+	n.spiller = &spiller{cfg: &n.cfg, stopNode: cancel}
+	n.downloads = &downloadServer[T]{
+		cfg: &n.cfg, rateLimiter: n.rateLimiter, spiller: n.spiller, vectorReaders: &n.vectorReaders, publish: n.publish,
+		source: &versionSource[T]{
+			mu: &n.mu, stateLocked: n.stateLocked, findVersionLocked: n.findVersionLocked,
+			countParameters: func() int { return n.statusView.Load().problem.Dim },
+		},
 	}
 	return n
 }
@@ -239,10 +247,7 @@ func (n *node[T]) sizeForModelLocked() {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
-	if n.versions == nil {
-		n.versions = n.newVersionStore()
-	}
-	n.versions.reset(n.state.Model, n.state.Ledger.Version())
+	n.downloads.resetVersionsLocked(n.state)
 	if l := n.leader.Load(); l != nil {
 		l.bufferQuota.resize(n.state.Model.Dense())
 	}
@@ -309,6 +314,18 @@ func (n *node[T]) serve(ctx context.Context) error {
 	}
 	n.keepServingAfterRun(ctx)
 	return shutdownError(ctx)
+}
+
+// serveDownloads runs the download server, once the run has its id, until ctx is done.
+func (n *node[T]) serveDownloads(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-n.genesisApplied:
+	}
+	if err := n.downloads.serve(ctx, n.subjects.WithRun(n.runID())); err != nil {
+		n.cancelWithError(err)
+	}
 }
 
 // keepServingAfterRun keeps the node running until the other nodes have finished and written their
@@ -396,3 +413,21 @@ func (n *node[T]) runTimeLocked() int64 {
 
 // logFormats is the range of log formats that this build can read.
 var logFormats = raftlog.Formats{Oldest: replica.LogFormat, Newest: replica.NewestLogFormat}
+
+// modelBytes returns the size in bytes of an uncompressed model. The result is a small placeholder
+// until the problem is known.
+func (n *node[T]) modelBytes() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.state.Model.Dense()
+}
+
+// findVersionLocked returns a version that is the newest or is being evaluated, and otherwise nil.
+func (n *node[T]) findVersionLocked(number uint64) *ledger.Version[T] {
+	for _, v := range []*ledger.Version[T]{n.evalQueue.current, n.state.Model.Newest(), n.findGroupBaseLocked(number)} {
+		if v != nil && v.Number == number && n.state.Problem != nil {
+			return v
+		}
+	}
+	return nil
+}

@@ -89,7 +89,7 @@ func (l *leader[T]) shouldPreAggregate(u *update) bool {
 	}
 	batch := f.batchSizes.predictSize(window)
 	switch {
-	case 2*u.receivedBytes >= dense && window >= minPreAggregateUpdates && !n.spills.Load():
+	case 2*u.receivedBytes >= dense && window >= minPreAggregateUpdates && !n.spiller.isEnabled.Load():
 		batch = window
 	case u.buffer.frameCount() == 1 && !l.proposer.isIdle(): // waiting for the log would take longer than replicating u
 		return false

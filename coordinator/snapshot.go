@@ -212,7 +212,7 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("coordinator: reading a snapshot: %w", err)
 	}
-	n.downloads.clear() // its entries may hold versions of the state that is replaced
+	n.downloads.source.cache.clear() // its entries may hold versions of the state that is replaced
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err = n.restoreStateLocked(&head, in)
@@ -241,7 +241,7 @@ func (n *node[T]) restoreRecordLocked(present bool, in io.Reader) error {
 // makeRoomForSnapshotLocked checks that the machine can hold the snapshot's model. A node that
 // spills also drops its old state, because it has no memory for two.
 func (n *node[T]) makeRoomForSnapshotLocked(head *replica.Snapshot) error {
-	if n.spills.Load() {
+	if n.spiller.isEnabled.Load() {
 		empty, err := n.newState(n.newJournalSink())
 		if err != nil {
 			return err

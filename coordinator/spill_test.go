@@ -152,7 +152,9 @@ func newSpillingNode(t *testing.T, x []float32) *node[float32] {
 	return n
 }
 
-func countVersionFiles(n *node[float32]) int { return len(n.versions.(*fileVersions[float32]).files) }
+func countVersionFiles(n *node[float32]) int {
+	return len(n.downloads.versions.(*fileVersions[float32]).files)
+}
 
 // commitChange commits a version that differs from the last in every parameter.
 func commitChange(t *testing.T, m *ledger.Model[float32]) {
@@ -186,7 +188,7 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, _ := n.handleDownloadRequest("worker", protocol.Encode(protocol.Want{}))
+	answer, _ := n.downloads.handleDownloadRequest("worker", protocol.Encode(protocol.Want{}))
 	offer, got, err := protocol.DecodeOffer(answer)
 	if err != nil || offer.Bytes != len(want) {
 		t.Fatalf("%+v, %v; want %d bytes", offer, err, len(want))
@@ -198,7 +200,7 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 		t.Errorf("the commits took a new vector, or wrote %d files instead of 1", countVersionFiles(n))
 	}
 	for k := 1; k < offer.Parts; k++ {
-		part, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Part: k}))
+		part, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Part: k}))
 		got = append(got, part...)
 	}
 	if !bytes.Equal(got, want) {
@@ -206,12 +208,12 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 	}
 	for range 100 {
 		from, most := random.IntN(len(want)), 1+random.IntN(1<<random.IntN(19))
-		piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: from, Most: most}))
+		piece, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: from, Most: most}))
 		if !bytes.Equal(piece, want[from:min(len(want), from+most)]) {
 			t.Fatalf("%d bytes from %d differ from the whole encoding", most, from)
 		}
 	}
-	if n.downloads.clear(); countVersionFiles(n) != 0 {
+	if n.downloads.source.cache.clear(); countVersionFiles(n) != 0 {
 		t.Error("the version's file outlives its download")
 	}
 }
@@ -225,13 +227,13 @@ func TestFinishedDownloadHoldsNoVersion(t *testing.T) {
 	}
 	var got []byte
 	for range 1 + len(want)/100_001 {
-		piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 100_001}))
+		piece, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: len(got), Most: 100_001}))
 		got = append(got, piece...)
 	}
 	if commitChange(t, n.state.Model); !bytes.Equal(got, want) || countVersionFiles(n) > 0 {
 		t.Errorf("%d of %d bytes arrived, and %d versions are in files", len(got), len(want), countVersionFiles(n))
 	}
-	if piece, _ := n.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Most: 100})); len(piece) > 0 {
+	if piece, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Most: 100})); len(piece) > 0 {
 		t.Error("the node serves a version that it has overwritten")
 	}
 }

@@ -36,11 +36,11 @@ func forEachStorage(t *testing.T, x []float32, test func(t *testing.T, n *node[f
 func TestUpdateBufferReturnsItsFramesInOrder(t *testing.T) {
 	forEachStorage(t, slices.Repeat([]float32{2}, 200_000), func(t *testing.T, n *node[float32], update []byte) {
 		count := len(appendFrameEnds(nil, update))
-		b, err := n.newUpdateBuffer(count)
+		b, err := n.spiller.newUpdateBuffer(count)
 		for rest := update; err == nil && len(rest) > 0; rest = rest[compress.SizeOf(rest):] {
 			err = b.appendFrame(rest[:compress.SizeOf(rest)])
 		}
-		if err != nil || count < 3 || b.frameCount() != count || b.isWaitingForLog() != n.spills.Load() {
+		if err != nil || count < 3 || b.frameCount() != count || b.isWaitingForLog() != n.spiller.isEnabled.Load() {
 			t.Fatalf("%d of %d frames: %v", b.frameCount(), count, err)
 		}
 		var early [][]byte
@@ -61,7 +61,7 @@ func TestUpdateBufferReturnsItsFramesInOrder(t *testing.T) {
 func TestVersionStoreServesRecentVersions(t *testing.T) {
 	x := slices.Repeat([]float32{2}, 200_000)
 	forEachStorage(t, x, func(t *testing.T, n *node[float32], encoded []byte) {
-		store, model := n.versions, n.state.Model
+		store, model := n.downloads.versions, n.state.Model
 		read := func(d *cachedDownload) []byte {
 			if d == nil {
 				return nil

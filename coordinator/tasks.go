@@ -346,7 +346,7 @@ func (l *leader[T]) runEvaluationLoop(ctx context.Context) {
 			}
 			var metrics problem.Metrics
 			var counts *classify.Counts
-			x, err := n.versions.readParameters(v)
+			x, err := n.downloads.versions.readParameters(v)
 			if err == nil {
 				metrics, counts, err = problem.EvaluateWithCounts(ctx, n.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
 			}

@@ -24,12 +24,12 @@ type updateBuffer interface {
 }
 
 // newUpdateBuffer returns the buffer for an update with the given number of frames.
-func (n *node[T]) newUpdateBuffer(frames int) (updateBuffer, error) {
-	if frames == 1 || !n.spills.Load() {
+func (p *spiller) newUpdateBuffer(frames int) (updateBuffer, error) {
+	if frames == 1 || !p.isEnabled.Load() {
 		return &memoryBuffer{make([][]byte, 0, frames)}, nil
 	}
-	s, err := newSpool(n.cfg.Dir)
-	return fileBuffer{s, n.failOnSpillError}, err
+	s, err := newSpool(p.cfg.Dir)
+	return fileBuffer{s, p.fail}, err
 }
 
 // memoryBuffer is the updateBuffer of a node that does not spill.
@@ -52,7 +52,7 @@ func (b *memoryBuffer) takeFrames(func([]byte) error) ([][]byte, error) {
 	return frames, nil
 }
 
-// fileBuffer is the updateBuffer of a node that spills (spill.go).
+// fileBuffer is the updateBuffer of a node that spills (node_spill.go).
 type fileBuffer struct {
 	*spool
 	onReadError func(error)

@@ -2,7 +2,9 @@ package coordinator
 
 import (
 	"errors"
+	"os"
 	"slices"
+	"sync"
 
 	"weir/compress"
 	"weir/ledger"
@@ -10,9 +12,101 @@ import (
 	"weir/vec"
 )
 
-// A node that spills (spill.go) keeps no encoded download in memory. It encodes each piece of a
+// fileVersions is the versionStore of a node that spills (node_spill.go).
+type fileVersions[T vec.Float] struct {
+	source        *versionSource[T]
+	spiller       *spiller
+	vectorReaders *vectorReaders
+	deltas        deltaFiles // guarded by node.mu
+
+	mu    sync.RWMutex                    // lock order: after node.mu
+	files map[*ledger.Version[T]]*os.File // the versions that a commit has replaced while they were held
+}
+
+func (s *fileVersions[T]) reset(model *ledger.Model[T], newest uint64) {
+	s.deltas = deltaFiles{newestVersion: newest}
+	model.StoreHeldVersions(s)
+}
+
+func (s *fileVersions[T]) addDelta(model *ledger.Model[T], newest uint64) error {
+	return s.deltas.add(s.spiller.cfg.Dir, newest, model.Delta(), model.Dense())
+}
+
+// readParameters returns a copy, because a commit may reuse the version's vector.
+func (s *fileVersions[T]) readParameters(v *ledger.Version[T]) ([]T, error) {
+	x := make([]T, s.source.countParameters())
+	return x, s.readValues(v, x, 0)
+}
+
+// SaveVersion implements ledger.VersionStore. The caller holds node.mu.
+func (s *fileVersions[T]) SaveVersion(v *ledger.Version[T]) bool {
+	if s.vectorReaders.count > 0 {
+		return false
+	}
+	f, err := createSpillFile(s.spiller.cfg.Dir)
+	if err != nil {
+		s.spiller.fail(err)
+		return false
+	}
+	if err := vec.Write(f, v.X); err != nil {
+		s.spiller.fail(errors.Join(err, f.Close()))
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.files == nil {
+		s.files = map[*ledger.Version[T]]*os.File{}
+	}
+	s.files[v] = f
+	return true
+}
+
+// DeleteVersion implements ledger.VersionStore.
+func (s *fileVersions[T]) DeleteVersion(v *ledger.Version[T]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f := s.files[v]; f != nil {
+		_ = f.Close() // the content is no longer needed
+		delete(s.files, v)
+	}
+}
+
+// has reports whether a held version is in a file.
+func (s *fileVersions[T]) has(v *ledger.Version[T]) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.files[v] != nil
+}
+
+// readBytes fills dst with the little-endian parameters of a held version, from a byte offset on.
+func (s *fileVersions[T]) readBytes(v *ledger.Version[T], dst []byte, offset int) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.files[v]; f != nil {
+		_, err := f.ReadAt(dst, int64(offset))
+		return err
+	}
+	copyParameterBytes(dst, v.X, offset)
+	return nil
+}
+
+// readValues fills dst with the parameters of a held version, from coordinate lo on.
+func (s *fileVersions[T]) readValues(v *ledger.Version[T], dst []T, lo int) error {
+	var chunk [32 << 10]byte
+	for width := vec.Size[T](); len(dst) > 0; {
+		count := min(len(dst), len(chunk)/width)
+		if err := s.readBytes(v, chunk[:count*width], lo*width); err != nil {
+			return err
+		}
+		vec.Read(dst[:count], chunk[:count*width])
+		dst, lo = dst[count:], lo+count
+	}
+	return nil
+}
+
+// A node that spills (node_spill.go) keeps no encoded download in memory. It encodes each piece of a
 // full model from the version itself, and reads deltas from files. Other nodes serve large models
-// in the same way (heldversions.go).
+// in the same way (node_versionstore.go).
 
 // downloadSource produces the bytes of a download on request. The caller of its methods must hold
 // downloadCache.mu, and must not hold node.mu.
@@ -47,7 +141,7 @@ func (s *fileVersions[T]) isFreeToHold(v *ledger.Version[T]) bool { return s.has
 // versionEncoder is the downloadSource of a full model. On a node that spills, it holds its version
 // only while workers download it, so that a later commit need not write the version to a file.
 type versionEncoder[T vec.Float] struct {
-	n         *node[T]
+	source    *versionSource[T]
 	store     versionReader[T]
 	number    uint64
 	model     *ledger.Model[T]   // the model that version belongs to
@@ -61,11 +155,13 @@ type versionEncoder[T vec.Float] struct {
 	framePlusOne int    // 1 + the index of that frame; 0 if there is none
 }
 
-func (s *fileVersions[T]) openModel(number uint64) *cachedDownload { return s.n.openEncoder(s, number) }
+func (s *fileVersions[T]) openModel(number uint64) *cachedDownload {
+	return s.source.openEncoder(s, number)
+}
 
 // openEncoder is a versionStore's openModel without an encoded copy of the model.
-func (n *node[T]) openEncoder(store versionReader[T], number uint64) *cachedDownload {
-	e := &versionEncoder[T]{n: n, store: store, number: number}
+func (s *versionSource[T]) openEncoder(store versionReader[T], number uint64) *cachedDownload {
+	e := &versionEncoder[T]{source: s, store: store, number: number}
 	if e.holdVersion() != nil {
 		return nil
 	}
@@ -73,7 +169,7 @@ func (n *node[T]) openEncoder(store versionReader[T], number uint64) *cachedDown
 		e.close()
 		return nil
 	}
-	return n.downloads.addSourceLocked(protocol.Part{Version: number, Whole: true}, e, e.frameEnds, e.model.Dense())
+	return s.cache.addSourceLocked(protocol.Part{Version: number, Whole: true}, e, e.frameEnds, e.model.Dense())
 }
 
 // indexFrames encodes every frame once, to find its size and its header.
@@ -94,13 +190,14 @@ func (e *versionEncoder[T]) holdVersion() error {
 	if e.version != nil {
 		return nil
 	}
-	e.n.mu.Lock()
-	defer e.n.mu.Unlock()
-	v := e.n.findVersionLocked(e.number)
+	e.source.mu.Lock()
+	defer e.source.mu.Unlock()
+	v := e.source.findVersionLocked(e.number)
 	if v == nil {
 		return errVersionReplaced
 	}
-	e.model, e.version = e.n.state.Model, e.n.state.Model.Hold(v)
+	e.model = e.source.stateLocked().Model
+	e.version = e.model.Hold(v)
 	return nil
 }
 
@@ -160,8 +257,8 @@ func (e *versionEncoder[T]) pause() {
 
 func (e *versionEncoder[T]) close() {
 	if e.version != nil {
-		e.n.mu.Lock()
-		defer e.n.mu.Unlock()
+		e.source.mu.Lock()
+		defer e.source.mu.Unlock()
 		e.model.Release(e.version)
 		e.model, e.version = nil, nil
 	}
@@ -234,10 +331,9 @@ func (d *deltaFiles) deltasBetween(held, to uint64) (deltas spooledDeltas, ok bo
 }
 
 func (s *fileVersions[T]) openDeltas(p protocol.Part, _, modelBytes int) *cachedDownload {
-	n := s.n
-	n.mu.Lock()
+	s.source.mu.Lock()
 	deltas, ok := s.deltas.deltasBetween(p.Have-1, p.Version)
-	n.mu.Unlock()
+	s.source.mu.Unlock()
 	if !ok {
 		return nil
 	}
@@ -248,5 +344,5 @@ func (s *fileVersions[T]) openDeltas(p protocol.Part, _, modelBytes int) *cached
 			frameEnds = append(frameEnds, start+end)
 		}
 	}
-	return n.downloads.addSourceLocked(p, deltas, frameEnds, modelBytes)
+	return s.source.cache.addSourceLocked(p, deltas, frameEnds, modelBytes)
 }

@@ -5,9 +5,10 @@ import (
 	"context"
 
 	"weir/compress"
-	"weir/ledger"
 	"weir/protocol"
+	"weir/replica"
 	"weir/transport"
+	"weir/vec"
 )
 
 // Every node, including followers, serves model downloads, because all nodes compute identical
@@ -17,93 +18,99 @@ import (
 
 const maxDownloadPartBytes = compress.MaxFrame // every frame fits into one part
 
-// serveDownloads answers download requests (protocol.Want and protocol.NodeRequest) until ctx is done.
-func (n *node[T]) serveDownloads(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-		return
-	case <-n.genesisApplied:
+// downloadServer answers workers' requests for versions.
+type downloadServer[T vec.Float] struct {
+	cfg           *Config
+	rateLimiter   *rateLimiter
+	spiller       *spiller
+	vectorReaders *vectorReaders
+	publish       func(subject string, data []byte)
+
+	source   *versionSource[T]
+	versions versionStore[T] // set once, when the problem is known; guarded by node.mu
+}
+
+// resetVersionsLocked starts over with the newest version of a state that has its problem.
+func (d *downloadServer[T]) resetVersionsLocked(s *replica.State[T]) {
+	if d.versions == nil {
+		d.versions = d.newVersionStore()
 	}
-	subjects := n.subjects.WithRun(n.runID())
+	d.versions.reset(s.Model, s.Ledger.Version())
+}
+
+// serve answers download requests (protocol.Want and protocol.NodeRequest) until ctx is done.
+func (d *downloadServer[T]) serve(ctx context.Context, subjects transport.Subjects) error {
 	for _, s := range []struct {
 		subject, group string
 		answer         func(worker string, request []byte) (answer []byte, cost float64)
 	}{
-		{subjects.Fetch(), "nodes", n.handleDownloadRequest},
-		{subjects.FetchFrom(n.cfg.Node), "", n.handlePartRequest},
+		{subjects.Fetch(), "nodes", d.handleDownloadRequest},
+		{subjects.FetchFrom(d.cfg.Node), "", d.handlePartRequest},
 	} {
-		subscription, err := n.rateLimiter.subscribe(s.subject, s.group, func(m transport.Message) {
+		subscription, err := d.rateLimiter.subscribe(s.subject, s.group, func(m transport.Message) {
 			answer, cost := s.answer(m.Sender(), m.Data)
 			if answer != nil && len(answer) == 0 && m.Reply == "" { // protocol.NodeRequest.Done
-				n.rateLimiter.chargeSender(m.Sender(), cost)
+				d.rateLimiter.chargeSender(m.Sender(), cost)
 				return
 			}
 			if answer == nil || m.Reply == "" {
-				n.rateLimiter.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
+				d.rateLimiter.rejectMessage(m.Sender(), "malformed want", invalidMessageTokenCost)
 				return
 			}
-			n.publish(m.Reply, answer)
-			n.rateLimiter.chargeSender(m.Sender(), cost)
+			d.publish(m.Reply, answer)
+			d.rateLimiter.chargeSender(m.Sender(), cost)
 		})
 		if err != nil {
-			n.cancelWithError(err)
-			return
+			return err
 		}
 		defer subscription.Close()
 	}
-	bans, err := n.cfg.Conn.Subscribe(subjects.Ban(), "", n.rateLimiter.handleBan)
+	bans, err := d.cfg.Conn.Subscribe(subjects.Ban(), "", d.rateLimiter.handleBan)
 	if err != nil {
-		n.cancelWithError(err)
-		return
+		return err
 	}
 	defer bans.Close()
 	<-ctx.Done()
-}
-
-// modelBytes returns the size in bytes of an uncompressed model. The result is a small placeholder
-// until the problem is known.
-func (n *node[T]) modelBytes() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.state.Model.Dense()
+	return nil
 }
 
 // handleDownloadRequest answers a protocol.Want with an offer, and returns the token cost for the
 // worker's rate limit.
-func (n *node[T]) handleDownloadRequest(worker string, b []byte) (answer []byte, cost float64) {
+func (d *downloadServer[T]) handleDownloadRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var want protocol.Want
 	if protocol.Decode(b, &want) != nil {
 		return nil, 0
 	}
-	return n.offerDownload(worker, want)
+	return d.offerDownload(worker, want)
 }
 
-func (n *node[T]) offerDownload(worker string, want protocol.Want) (answer []byte, cost float64) {
+func (d *downloadServer[T]) offerDownload(worker string, want protocol.Want) (answer []byte, cost float64) {
 	if want.Most < 0 {
 		return nil, 0
 	}
-	n.downloads.mu.Lock()
-	defer n.downloads.mu.Unlock()
-	defer n.downloads.pauseIdleSourcesLocked()
-	o := protocol.Offer{Node: n.cfg.Node, Behind: true}
-	n.mu.Lock()
-	version, dense, hasProblem := uint64(0), n.state.Model.Dense(), n.state.Problem != nil && n.versions != nil
+	d.source.cache.mu.Lock()
+	defer d.source.cache.mu.Unlock()
+	defer d.source.cache.pauseIdleSourcesLocked()
+	o := protocol.Offer{Node: d.cfg.Node, Behind: true}
+	d.source.mu.Lock()
+	state := d.source.stateLocked()
+	version, dense, hasProblem := uint64(0), state.Model.Dense(), state.Problem != nil && d.versions != nil
 	if hasProblem {
-		version = n.state.Model.Newest().Number
+		version = state.Model.Newest().Number
 	}
-	n.mu.Unlock()
+	d.source.mu.Unlock()
 	if !hasProblem || version < want.AtLeast {
 		o.Version = version
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	s := n.deltaDownloadLocked(want, version, dense)
+	s := d.deltaDownloadLocked(want, version, dense)
 	if s == nil {
-		s = n.fullModelDownloadLocked(version)
+		s = d.fullModelDownloadLocked(version)
 	}
 	if s == nil { // another version was committed just now
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	if o.Wait = int64(n.rateLimiter.throttleDownload(worker, s.Version, s.size(), dense)); o.Wait > 0 {
+	if o.Wait = int64(d.rateLimiter.throttleDownload(worker, s.Version, s.size(), dense)); o.Wait > 0 {
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
 	count := min(want.Most, maxDownloadPartBytes)
@@ -122,7 +129,7 @@ func (n *node[T]) offerDownload(worker string, want protocol.Want) (answer []byt
 // handlePartRequest answers a protocol.NodeRequest, and returns the token cost for the worker's rate
 // limit. The answer is empty if the download has been evicted, and nil if the request is malformed.
 // It is valid until the next call.
-func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cost float64) {
+func (d *downloadServer[T]) handlePartRequest(worker string, b []byte) (answer []byte, cost float64) {
 	var r protocol.NodeRequest
 	if protocol.Decode(b, &r) != nil {
 		return nil, 0
@@ -130,7 +137,7 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	want := r.Part
 	switch {
 	case r.Want != nil:
-		return n.offerDownload(worker, *r.Want)
+		return d.offerDownload(worker, *r.Want)
 	case r.Stripe != nil:
 		want = r.Stripe.Part
 	case r.Done != nil:
@@ -139,17 +146,17 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	if want.Part < 0 || want.From < 0 || want.Most < 0 {
 		return nil, 0
 	}
-	n.downloads.mu.Lock()
-	defer n.downloads.mu.Unlock()
-	defer n.downloads.pauseIdleSourcesLocked()
-	s := n.downloads.findLocked(want)
+	d.source.cache.mu.Lock()
+	defer d.source.cache.mu.Unlock()
+	defer d.source.cache.pauseIdleSourcesLocked()
+	s := d.source.cache.findLocked(want)
 	switch {
 	case r.Stripe != nil:
-		s = n.openStripeLocked(worker, r.Stripe, s)
+		s = d.openStripeLocked(worker, r.Stripe, s)
 	case r.Done != nil:
 		return []byte{}, s.finishDownload(worker)
 	case s == nil && want.Whole:
-		s = n.fullModelDownloadLocked(want.Version)
+		s = d.fullModelDownloadLocked(want.Version)
 	}
 	if s == nil {
 		return []byte{}, uselessMessageCost
@@ -158,24 +165,25 @@ func (n *node[T]) handlePartRequest(worker string, b []byte) (answer []byte, cos
 	if want.Most == 0 {
 		offset, count, _ = s.findPart(want.Part)
 	}
-	bytes := s.readRange(n.downloads.partBuffer, offset, count)
+	bytes := s.readRange(d.source.cache.partBuffer, offset, count)
 	if len(bytes) == 0 {
 		return []byte{}, uselessMessageCost
 	}
-	n.downloads.partBuffer = bytes
+	d.source.cache.partBuffer = bytes
 	return bytes, s.continueDownload(worker, len(bytes))
 }
 
 // openStripeLocked returns the download that a stripe is part of, or nil if this node lacks it, encodes
 // it differently, or throttles the worker. The argument cached is its cache entry, or nil. The caller
-// must hold n.downloads.mu, and must not hold n.mu.
-func (n *node[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *cachedDownload) *cachedDownload {
+// must hold downloadCache.mu, and must not hold node.mu.
+func (d *downloadServer[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *cachedDownload) *cachedDownload {
 	if cached == nil || cached.readers[worker] == nil { // the first stripe counts like a protocol.Want
-		n.mu.Lock()
-		dense, versions := n.state.Model.Dense(), n.versions
-		hasVersion := n.state.Problem != nil && versions != nil && n.state.Model.Newest().Number >= p.Version
-		n.mu.Unlock()
-		if !hasVersion || p.Bytes <= 0 || p.Bytes > dense || n.rateLimiter.throttleDownload(worker, p.Version, p.Bytes, dense) > 0 {
+		d.source.mu.Lock()
+		state := d.source.stateLocked()
+		dense, versions := state.Model.Dense(), d.versions
+		hasVersion := state.Problem != nil && versions != nil && state.Model.Newest().Number >= p.Version
+		d.source.mu.Unlock()
+		if !hasVersion || p.Bytes <= 0 || p.Bytes > dense || d.rateLimiter.throttleDownload(worker, p.Version, p.Bytes, dense) > 0 {
 			return nil
 		}
 		switch {
@@ -187,7 +195,7 @@ func (n *node[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *ca
 		}
 	}
 	if cached != nil && cached.size() != p.Bytes {
-		n.rateLimiter.chargeSender(worker, float64(cached.size())/frameBytesPerToken) // the throttle has counted the wrong size
+		d.rateLimiter.chargeSender(worker, float64(cached.size())/frameBytesPerToken) // the throttle has counted the wrong size
 		return nil
 	}
 	return cached
@@ -195,41 +203,31 @@ func (n *node[T]) openStripeLocked(worker string, p *protocol.Stripe, cached *ca
 
 // deltaDownloadLocked returns the delta from the worker's version to the given version, or nil if
 // the delta is no longer available or is larger than the full model. The delta is cached unless it
-// fits into the first reply. The caller must hold n.downloads.mu, and must not hold n.mu.
-func (n *node[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense int) *cachedDownload {
+// fits into the first reply. The caller must hold downloadCache.mu, and must not hold node.mu.
+func (d *downloadServer[T]) deltaDownloadLocked(want protocol.Want, version uint64, dense int) *cachedDownload {
 	if want.Have == 0 {
 		return nil
 	}
 	p := protocol.Part{Have: want.Have, Version: version}
-	if s := n.downloads.findLocked(p); s != nil {
+	if s := d.source.cache.findLocked(p); s != nil {
 		return s
 	}
-	return n.versions.openDeltas(p, min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes), dense)
+	return d.versions.openDeltas(p, min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes), dense)
 }
 
 // fullModelDownloadLocked returns the encoded full model of a version that is cached, is the
-// newest, or is being evaluated; otherwise it returns nil. The caller must hold n.downloads.mu, and
-// must not hold n.mu.
-func (n *node[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
+// newest, or is being evaluated; otherwise it returns nil. The caller must hold downloadCache.mu, and
+// must not hold node.mu.
+func (d *downloadServer[T]) fullModelDownloadLocked(version uint64) *cachedDownload {
 	p := protocol.Part{Version: version, Whole: true}
-	if s := n.downloads.findLocked(p); s != nil {
+	if s := d.source.cache.findLocked(p); s != nil {
 		return s
 	}
-	n.mu.Lock()
-	versions := n.versions
-	n.mu.Unlock()
+	d.source.mu.Lock()
+	versions := d.versions
+	d.source.mu.Unlock()
 	if versions == nil {
 		return nil
 	}
 	return versions.openModel(version)
-}
-
-// findVersionLocked returns a version that is the newest or is being evaluated, and otherwise nil.
-func (n *node[T]) findVersionLocked(number uint64) *ledger.Version[T] {
-	for _, v := range []*ledger.Version[T]{n.evalQueue.current, n.state.Model.Newest(), n.findGroupBaseLocked(number)} {
-		if v != nil && v.Number == number && n.state.Problem != nil {
-			return v
-		}
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,8 +15,8 @@ import (
 // memory, and spills everything else to temporary files:
 //
 //   - updates while they arrive and wait for the log (updatebuffer.go),
-//   - versions that are still downloaded or evaluated after a commit has replaced them (fileversions.go),
-//   - the deltas of compressed versions (spilleddownloads.go).
+//   - versions that are still downloaded or evaluated after a commit has replaced them (node_fileversions.go),
+//   - the deltas of compressed versions (node_fileversions.go).
 //
 // The node also makes no copy for a snapshot or a digest: applying the log waits until they are
 // done. Its memory therefore does not grow with the number of workers. Spilling changes no result,
@@ -34,10 +35,17 @@ func createSpillFile(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// failOnSpillError shuts the node down, because a temporary file cannot be written or read.
-func (n *node[T]) failOnSpillError(err error) {
-	n.cancelWithError(fmt.Errorf("node %s: cannot use a temporary file: %w: make room in %s and restart the node; the other nodes continue",
-		n.cfg.Node, err, n.cfg.Dir))
+// spiller says whether the node keeps large buffers in files. It is safe for concurrent use.
+type spiller struct {
+	cfg       *Config
+	stopNode  context.CancelCauseFunc
+	isEnabled atomic.Bool // never reset
+}
+
+// fail shuts the node down, because a temporary file cannot be written or read.
+func (p *spiller) fail(err error) {
+	p.stopNode(fmt.Errorf("node %s: cannot use a temporary file: %w: make room in %s and restart the node; the other nodes continue",
+		p.cfg.Node, err, p.cfg.Dir))
 }
 
 // spool is a sequence of frames in a temporary file.
@@ -121,7 +129,7 @@ func (r *vectorReaders) mustWait() bool {
 func (n *node[T]) awaitVectorReadersLocked() {
 	// Raft takes a snapshot only between two entries. Without a pause, a backlog of frames would be
 	// applied first, and the snapshot would have to copy them.
-	for pause := n.snapshots.isRequested; n.spills.Load() && (pause || n.vectorReaders.mustWait()); pause = false {
+	for pause := n.snapshots.isRequested; n.spiller.isEnabled.Load() && (pause || n.vectorReaders.mustWait()); pause = false {
 		n.mu.Unlock()
 		time.Sleep(vectorReaderPollInterval)
 		n.mu.Lock()
