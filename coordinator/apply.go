@@ -117,6 +117,15 @@ func (n *node[T]) forwardDigestLocked(x replica.Digest) {
 	}
 }
 
+// forwardClockSamples passes the other nodes' clock readings to the leader loop, if there is one.
+func (n *node[T]) forwardClockSamples(samples []quorum.PeerReply) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if l := n.leader.Load(); l != nil {
+		l.pendingEvents.clockSamples = append(l.pendingEvents.clockSamples, samples...)
+	}
+}
+
 // finishRunLocked writes the final record and report, unless the run is about to be resumed.
 func (n *node[T]) finishRunLocked() error {
 	n.publishStatusLocked()

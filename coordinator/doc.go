@@ -20,7 +20,7 @@
 //
 // Every node applies the log (apply.go), serves model downloads (node_downloads.go), takes copy-on-write
 // snapshots (snapshot.go), computes model digests (node_digests.go), and reports its status over HTTP:
-// status.go collects the values, and package web renders them.
+// node_status.go collects the values, and package web renders them.
 //
 // # Memory
 //

@@ -8,9 +8,9 @@ import (
 	"weir/record"
 )
 
-// SaveInterim implements web.Node. It needs neither a quorum nor a worker, and training continues
-// while the model is written.
-func (n *node[T]) SaveInterim() error {
+// saveInterim saves the newest model of an unfinished run. It needs neither a quorum nor a worker,
+// and training continues while the model is written.
+func (n *node[T]) saveInterim() error {
 	if n.cfg.Dir == "" {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (n *node[T]) saveOrRemoveInterimResult() {
 	if isFinal {
 		err = record.RemoveInterim(n.cfg.Dir)
 	} else {
-		err = n.SaveInterim()
+		err = n.saveInterim()
 	}
 	if err != nil {
 		n.log.Warn("cannot update the interim model; the log still has every version", zap.Error(err))

@@ -59,7 +59,8 @@ func openProblemAndRun[T vec.Float](ctx context.Context, cfg Config) (err error)
 	return runNode(ctx, cfg, p)
 }
 
-// node is one member of the coordinator's raft cluster. It implements raft.FSM and web.Node.
+// node is one member of the coordinator's raft cluster. It implements raft.FSM, and connects
+// its components, which have the files node_*.go.
 type node[T vec.Float] struct {
 	cfg             Config
 	configDigest    string // digest of the run's configuration
@@ -74,14 +75,14 @@ type node[T vec.Float] struct {
 	rateLimiter     *rateLimiter
 	spiller         *spiller
 	downloads       *downloadServer[T]
-	interimResultMu sync.Mutex // serialises SaveInterim; acquired before mu
+	monitor         *nodeMonitor
+	status          *statusReporter[T]
+	interimResultMu sync.Mutex // serialises saveInterim; acquired before mu
 
-	peerStatusPoller *web.PeerPoller
-	alarms           *alarms.Board
-	leader           atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
-	statusView       atomic.Pointer[statusView]
-	restartErr       atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
-	startupStep      atomic.Value                 // a string that describes the current startup step
+	alarms     *alarms.Board
+	leader     atomic.Pointer[leader[T]] // nil unless this node is the leader; written with mu held
+	statusView atomic.Pointer[statusView]
+	restartErr atomic.Pointer[RestartError] // set once the node knows that it must restart with another config
 
 	mu                  sync.Mutex // guards the fields below
 	state               *replica.State[T]
@@ -115,7 +116,6 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		evalQueue: newEvaluationQueue[T](),
 	}
 	n.alarms = alarms.New(&n.cfg.Run, n.log)
-	n.peerStatusPoller = web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS())
 	n.rateLimiter = &rateLimiter{
 		cfg: &n.cfg, log: n.log, counters: n.counters, buckets: map[string]*tokenBucket{},
 		announceBan: func(worker string) { n.publish(n.subjects.WithRun(n.runID()).Ban(), []byte(worker)) },
@@ -133,6 +133,14 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 			countParameters: func() int { return n.statusView.Load().problem.Dim },
 		},
 	}
+	n.monitor = &nodeMonitor{
+		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, statusView: &n.statusView,
+		isLeader: func() bool { return n.leader.Load() != nil }, peers: web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS()),
+	}
+	n.status = &statusReporter[T]{
+		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, monitor: n.monitor, statusView: &n.statusView,
+		leader: &n.leader, saveInterim: n.saveInterim, raftStarted: n.raftStarted, mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
+	}
 	return n
 }
 
@@ -141,11 +149,11 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 	defer cancel(nil)
 	n := newNode(cfg, p, cancel)
 	n.configDigest = cfg.Run.Digest()
-	defer n.peerStatusPoller.Close()
+	defer n.monitor.peers.Close()
 	exitErr := make(chan error, 1)
 	go func() {
-		stopHTTP := n.startHTTP(ctx)
-		err := n.runStartupStep("is reading its log", n.openStorage)
+		stopHTTP := n.status.startHTTP(ctx)
+		err := n.status.runStartupStep("is reading its log", n.openStorage)
 		if err == nil {
 			err = n.serve(ctx)
 			n.saveOrRemoveInterimResult()
@@ -209,6 +217,7 @@ func (n *node[T]) openStorage() (err error) {
 	}
 	n.setStateLocked(s)
 	n.quorum, err = quorum.Open(n.quorumConfig())
+	n.monitor.quorum, n.status.quorum = n.quorum, n.quorum
 	return err
 }
 
@@ -262,7 +271,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	defer wg.Wait()
 	inner, stop := context.WithCancel(ctx)
 	defer stop()
-	n.startupStep.Store("is waiting for the other nodes to report the state of the run")
+	n.status.startupStep.Store("is waiting for the other nodes to report the state of the run")
 	if err := n.quorum.Prepare(ctx); ctx.Err() != nil { // cancelled while waiting for the other nodes
 		return shutdownError(ctx)
 	} else if err != nil {
@@ -272,7 +281,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 		n.logRecorder.Format = n.quorum.Format()
 	}
 	start := func() error { return n.recoverPanic(func() error { return n.quorum.Start(n) }) }
-	if err := n.runStartupStep("is reading its snapshot", start); err != nil {
+	if err := n.status.runStartupStep("is reading its snapshot", start); err != nil {
 		return cmp.Or(shutdownError(ctx), err) // raft's own error does not say why the snapshot was refused
 	}
 	close(n.raftStarted)
@@ -290,9 +299,9 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.digester.runLoop(inner) })
 	wg.Go(func() { n.runNoiseLoop(inner) })
 	wg.Go(func() { n.watchLeadership(inner) })
-	wg.Go(func() { n.watchClockJumps(inner) })
-	wg.Go(func() { n.watchNodes(inner) })
-	wg.Go(func() { n.runLinkMeter(inner) })
+	wg.Go(func() { n.monitor.watchClockJumps(inner) })
+	wg.Go(func() { n.monitor.watchNodes(inner, n.forwardClockSamples) })
+	wg.Go(func() { n.monitor.runLinkMeter(inner) })
 	wg.Go(func() {
 		if err := n.quorum.MaintainMembership(inner); err != nil {
 			n.cancelWithError(err)
@@ -346,7 +355,7 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 		}
 		members := n.quorum.Members()
 		if n.cfg.HTTP != nil {
-			for id, r := range n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(members)) {
+			for id, r := range n.monitor.pollPeers(ctx, members) {
 				finished[id] = finished[id] || r.Node.Finished
 			}
 		}

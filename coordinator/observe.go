@@ -3,12 +3,9 @@ package coordinator
 import (
 	"context"
 	"maps"
-	"net"
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/coordinator/linkmeter"
 	"weir/internal/semantics"
 	"weir/record"
 	"weir/replica"
@@ -72,7 +69,7 @@ func (l *leader[T]) observeMachinesLocked(isFinal bool) {
 		entry.Events[i].Time = float64(max(l.toRunTimeLocked(time.Now()), l.n.state.Time)/1e6) / 1e3
 	}
 	if isFinal && len(o.nodes) == 0 { // the run was too short to poll the other nodes
-		o.nodes = []record.Node{l.n.measureOwnLoad()}
+		o.nodes = []record.Node{l.n.monitor.measureOwnLoad()}
 	}
 	if len(o.nodes) > 0 && (isFinal || now >= o.nextNodeLogTime) {
 		entry.Nodes, o.nextNodeLogTime = o.nodes, now+min(now, maxNodeLoadLogInterval)
@@ -109,47 +106,6 @@ func (l *leader[T]) collectMembershipEvents() (events []record.Event) {
 	return events
 }
 
-// measureOwnLoad returns the load on this node's disk and link.
-func (n *node[T]) measureOwnLoad() record.Node {
-	load := record.Node{Name: n.cfg.Node, IsLeader: n.leader.Load() != nil}
-	if d := n.quorum.SyncStats(); d.Count > 0 {
-		load.SyncSeconds = d.Sum.Seconds() / float64(d.Count)
-	}
-	load.In, load.Out = n.counters.link.SummariseTraffic()
-	return load
-}
-
-// runLinkMeter samples this machine's traffic while the run is in progress, until ctx is done.
-func (n *node[T]) runLinkMeter(ctx context.Context) {
-	if _, hidesSizes := n.cfg.Run.Privacy.Client(); hidesSizes || !n.hasNetworkAddress() {
-		return
-	}
-	tick := time.NewTicker(linkmeter.SampleInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		var counters linkmeter.Counters
-		if v := n.statusView.Load(); v.started && v.run.Stopped == "" {
-			counters = linkmeter.ReadCounters()
-		}
-		n.counters.link.AddSample(time.Now(), counters)
-	}
-}
-
-// hasNetworkAddress reports whether other machines can reach this node.
-func (n *node[T]) hasNetworkAddress() bool {
-	for _, m := range n.cfg.Members {
-		if host, _, err := net.SplitHostPort(m.Raft); m.ID == n.cfg.Node && err == nil {
-			return !config.IsLoopback(host)
-		}
-	}
-	return false
-}
-
 // pollNodeLoads passes the load of all nodes that answer to the leader loop, until ctx is done.
 func (l *leader[T]) pollNodeLoads(ctx context.Context) {
 	n := l.n
@@ -162,13 +118,13 @@ func (l *leader[T]) pollNodeLoads(ctx context.Context) {
 		case <-tick.C:
 		}
 		var loads []record.Node
-		for id, r := range n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(n.quorum.Members())) {
+		for id, r := range n.monitor.pollPeers(ctx, n.quorum.Members()) {
 			if load := r.Node.Load; load.Name == id && id != n.cfg.Node { // earlier releases report no load
 				load.IsLeader = false
 				loads = append(loads, load)
 			}
 		}
-		loads = append(loads, n.measureOwnLoad())
+		loads = append(loads, n.monitor.measureOwnLoad())
 		l.runOnLoop(ctx, func() { l.observer.nodes = loads })
 	}
 }

@@ -8,11 +8,15 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
 	"weir/internal/build"
@@ -21,29 +25,52 @@ import (
 	"weir/protocol"
 	"weir/record"
 	"weir/replica"
+	"weir/vec"
 )
 
+// statusReporter implements web.Node. It is safe for concurrent use.
+type statusReporter[T vec.Float] struct {
+	cfg         *Config
+	log         *zap.Logger
+	counters    *counters
+	alarms      *alarms.Board
+	monitor     *nodeMonitor
+	statusView  *atomic.Pointer[statusView]
+	leader      *atomic.Pointer[leader[T]]
+	saveInterim func() error
+	raftStarted <-chan struct{}
+	quorum      *quorum.Server // set before raft starts
+	startupStep atomic.Value   // a string that describes the current startup step
+
+	mu          *sync.Mutex // node.mu, which guards the fields below
+	stateLocked func() *replica.State[T]
+	history     *record.History
+}
+
+// SaveInterim implements web.Node.
+func (p *statusReporter[T]) SaveInterim() error { return p.saveInterim() }
+
 // Status implements web.Node. It merges this node's state with the other nodes' reports.
-func (n *node[T]) Status(ctx context.Context) web.Status {
-	s := n.runStatus()
-	s.Clients = n.clientStatuses()
-	own := n.nodeStatus()
-	members := n.quorum.Members()
-	others := n.peerStatusPoller.Poll(ctx, n.cfg.webMembers(members))
+func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
+	s := p.runStatus()
+	s.Clients = p.clientStatuses()
+	own := p.nodeStatus()
+	members := p.quorum.Members()
+	others := p.monitor.pollPeers(ctx, members)
 	if leader := others.Leader(); leader != nil && (leader.Node.Term > own.Term || leader.Node.Term == own.Term && s.Leader == "") {
 		s.Leader = leader.Node.ID // this node is partitioned from the leader
 	}
-	s.Alarms, s.Workers = n.alarms.List(), n.workerStatuses()
+	s.Alarms, s.Workers = p.alarms.List(), p.workerStatuses()
 	for _, m := range members {
-		if m.ID == n.cfg.Node {
+		if m.ID == p.cfg.Node {
 			s.Nodes = append(s.Nodes, own)
 			continue
 		}
-		r := others.ForMember(n.cfg.webMember(m))
+		r := others.ForMember(p.cfg.webMember(m))
 		if r.Node.Role != web.RoleGone {
 			s.Alarms = append(s.Alarms, r.Alarms...)
 		} else {
-			r.Node.LastContact = millisecondsSince(n.quorum.LastReplyTime(m.ID))
+			r.Node.LastContact = millisecondsSince(p.quorum.LastReplyTime(m.ID))
 		}
 		s.Nodes = append(s.Nodes, r.Node)
 		if m.ID == s.Leader && r.Node.Role == web.RoleLeader {
@@ -58,21 +85,21 @@ func (n *node[T]) Status(ctx context.Context) web.Status {
 }
 
 // runStatus returns the status of the run, without the lists of nodes and clients.
-func (n *node[T]) runStatus() web.Status {
-	v := n.statusView.Load()
+func (p *statusReporter[T]) runStatus() web.Status {
+	v := p.statusView.Load()
 	s, now := v.run, v.runTime()
-	s.Run, s.Node, s.Leader = n.cfg.Run.Name, n.cfg.Node, n.quorum.Status().Leader
+	s.Run, s.Node, s.Leader = p.cfg.Run.Name, p.cfg.Node, p.quorum.Status().Leader
 	s.Time = float64(now) / 1e9
-	s.Done = max(replica.Done(&n.cfg.Run.Stop, s.Version, now), replica.RoundsDone(&n.cfg.Run, s.Updates.Committed))
+	s.Done = max(replica.Done(&p.cfg.Run.Stop, s.Version, now), replica.RoundsDone(&p.cfg.Run, s.Updates.Committed))
 	s.Metrics = map[string]float64{}
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value
 	}
-	if l := n.leader.Load(); l != nil && !v.started {
+	if l := p.leader.Load(); l != nil && !v.started {
 		s.Waiting = int(l.missingClientCount.Load())
 	}
-	if s.Awaits = n.alarms.BlockingClients(); s.Waiting > 0 {
-		s.Awaits = n.leader.Load().missingWorkers()
+	if s.Awaits = p.alarms.BlockingClients(); s.Waiting > 0 {
+		s.Awaits = p.leader.Load().missingWorkers()
 	}
 	return s
 }
@@ -95,14 +122,14 @@ func (l *leader[T]) missingWorkers() (names []string) {
 }
 
 // nodeStatus returns the status of this node.
-func (n *node[T]) nodeStatus() web.NodeStatus {
-	q, s := n.quorum.Status(), n.statusView.Load().node
-	s.ID, s.Role, s.PID, s.Build = n.cfg.Node, roleName(&q), os.Getpid(), build.Version()
+func (p *statusReporter[T]) nodeStatus() web.NodeStatus {
+	q, s := p.quorum.Status(), p.statusView.Load().node
+	s.ID, s.Role, s.PID, s.Build = p.cfg.Node, roleName(&q), os.Getpid(), build.Version()
 	s.Term, s.Applied, s.Sync, s.Election = q.Term, q.Applied, milliseconds(q.Sync), milliseconds(q.Election)
-	s.Load = n.measureOwnLoad()
-	for _, m := range n.cfg.Members {
+	s.Load = p.monitor.measureOwnLoad()
+	for _, m := range p.cfg.Members {
 		if m.ID == s.ID {
-			s.Raft, s.HTTP = m.Raft, n.cfg.memberURL(m)
+			s.Raft, s.HTTP = m.Raft, p.cfg.memberURL(m)
 		}
 	}
 	if s.Role == web.RoleLeader {
@@ -141,25 +168,26 @@ func roleName(q *quorum.Status) string {
 const maxClientStatusesPerLockHold = 1024
 
 // clientStatuses returns the status of every client.
-func (n *node[T]) clientStatuses() []web.ClientStatus {
-	all := make([]web.ClientStatus, n.cfg.Run.Clients.Count)
+func (p *statusReporter[T]) clientStatuses() []web.ClientStatus {
+	all := make([]web.ClientStatus, p.cfg.Run.Clients.Count)
 	for first := 0; first < len(all); first += maxClientStatusesPerLockHold {
-		n.mu.Lock()
+		p.mu.Lock()
 		for i := first; i < min(first+maxClientStatusesPerLockHold, len(all)); i++ {
-			all[i] = n.clientStatusLocked(uint32(i))
+			all[i] = p.clientStatusLocked(uint32(i))
 		}
-		n.mu.Unlock()
+		p.mu.Unlock()
 	}
 	return all
 }
 
 // clientStatusLocked returns the status of one client.
-func (n *node[T]) clientStatusLocked(id uint32) web.ClientStatus {
-	contributor := n.state.FindContributor(id)
-	clientState, k := n.state.Ledger.Standing(contributor), n.state.Clients[contributor]
+func (p *statusReporter[T]) clientStatusLocked(id uint32) web.ClientStatus {
+	state := p.stateLocked()
+	contributor := state.FindContributor(id)
+	clientState, k := state.Ledger.Standing(contributor), state.Clients[contributor]
 	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
 	if clientState.Seq > 0 {
-		s.Staleness = n.state.Ledger.Version() - k.Base
+		s.Staleness = state.Ledger.Version() - k.Base
 	}
 	if k.Fates[1].Seq > 0 {
 		s.LastLoss = k.Loss
@@ -167,9 +195,9 @@ func (n *node[T]) clientStatusLocked(id uint32) web.ClientStatus {
 	if wanted := k.Computed + k.Blocked; wanted > 0 {
 		s.Blocked = float64(k.Blocked) / float64(wanted)
 	}
-	if l := n.leader.Load(); l != nil {
+	if l := p.leader.Load(); l != nil {
 		if host := l.clientHosts.get(id); host != nil {
-			s.SetWorker(host.name, n.state.Ledger.Started())
+			s.SetWorker(host.name, state.Ledger.Started())
 		}
 	}
 	return s
@@ -188,28 +216,29 @@ func clientStateName(state ledger.Standing) string {
 }
 
 // Report implements web.Node. It returns the status that this node shares with the other nodes.
-func (n *node[T]) Report() web.Report {
-	r := web.Report{Node: n.nodeStatus(), Alarms: n.alarms.List()}
+func (p *statusReporter[T]) Report() web.Report {
+	r := web.Report{Node: p.nodeStatus(), Alarms: p.alarms.List()}
 	if r.Node.Role != web.RoleLeader {
 		return r
 	}
-	run := n.runStatus()
-	r.Time, r.Done, r.Waiting, r.Awaits, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, n.workerStatuses()
+	run := p.runStatus()
+	r.Time, r.Done, r.Waiting, r.Awaits, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, p.workerStatuses()
 	return r
 }
 
 // workerStatuses returns the status of all workers, ordered by their first client. It returns nil
 // on a follower.
-func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
-	l := n.leader.Load()
+func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
+	l := p.leader.Load()
 	if l == nil {
 		return nil
 	}
-	n.mu.Lock()
-	holders, totals := maps.Clone(n.state.Holders), slices.Clone(n.state.Journal.Machines.Workers)
-	n.mu.Unlock()
+	p.mu.Lock()
+	state := p.stateLocked()
+	holders, totals := maps.Clone(state.Holders), slices.Clone(state.Journal.Machines.Workers)
+	p.mu.Unlock()
 	indexByName := map[string]int{}
-	for client := range uint32(n.cfg.Run.Clients.Count) {
+	for client := range uint32(p.cfg.Run.Clients.Count) {
 		w := l.clientHosts.get(client)
 		if w == nil {
 			continue
@@ -238,17 +267,18 @@ func (n *node[T]) workerStatuses() (all []web.WorkerStatus) {
 }
 
 // ChartData implements web.Node. It returns the history and summary for the live page's charts.
-func (n *node[T]) ChartData() (*record.History, record.Summary) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	j, l := n.state.Journal, n.state.Ledger
-	h := n.history.Clone()
+func (p *statusReporter[T]) ChartData() (*record.History, record.Summary) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.stateLocked()
+	j, l := state.Journal, state.Ledger
+	h := p.history.Clone()
 	for _, o := range j.Open {
 		h.Add(o.Row)
 	}
 	s := record.Summary{
-		Name: n.cfg.Run.Name, Kind: "cluster", Versions: l.Version(), Metrics: j.Summaries(),
-		Staleness: n.state.Staleness(),
+		Name: p.cfg.Run.Name, Kind: "cluster", Versions: l.Version(), Metrics: j.Summaries(),
+		Staleness: state.Staleness(),
 	}
 	return h, s
 }
@@ -261,19 +291,19 @@ const (
 )
 
 // Ready returns why this node is not ready, or nil if there is a leader and the node is up to date.
-func (n *node[T]) Ready(ctx context.Context) error {
-	if err := n.quorum.CheckDisk(); err != nil {
+func (p *statusReporter[T]) Ready(ctx context.Context) error {
+	if err := p.quorum.CheckDisk(); err != nil {
 		return err
 	}
-	if err := n.statusView.Load().fatalErr; err != nil {
+	if err := p.statusView.Load().fatalErr; err != nil {
 		return err
 	}
-	q := n.quorum.Status()
+	q := p.quorum.Status()
 	if q.Leader == "" {
 		return errors.New("no leader: a majority of the nodes must be running and connected")
 	}
 	committed := q.Committed
-	for began := time.Now(); q.Applied < committed; q = n.quorum.Status() {
+	for began := time.Now(); q.Applied < committed; q = p.quorum.Status() {
 		if q.State == raft.Shutdown || time.Since(began) > readinessCheckTimeout {
 			return fmt.Errorf("catching up: %d of %d entries are applied", q.Applied, committed)
 		}
@@ -287,36 +317,69 @@ func (n *node[T]) Ready(ctx context.Context) error {
 }
 
 // Started returns a channel that is closed once raft has started.
-func (n *node[T]) Started() <-chan struct{} { return n.raftStarted }
+func (p *statusReporter[T]) Started() <-chan struct{} { return p.raftStarted }
 
 // MetricValues implements web.Node. It collects the current values of the Prometheus metrics.
-func (n *node[T]) MetricValues() web.MetricValues {
-	q := n.quorum.Status()
+func (p *statusReporter[T]) MetricValues() web.MetricValues {
+	q := p.quorum.Status()
 	m := web.MetricValues{
-		SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: n.counters.clockJumps.Load(),
+		SyncTimes: map[float64]float64{}, Election: q.Election, Committed: q.Committed, ClockJumps: p.counters.clockJumps.Load(),
 	}
-	if d := n.quorum.SyncStats(); d.Count > 0 {
+	if d := p.quorum.SyncStats(); d.Count > 0 {
 		m.Syncs, m.SyncTime, m.Syncing = d.Count, d.Sum, d.Unended
 		m.SyncTimes[.5], m.SyncTimes[.99] = d.Median.Seconds(), d.P99.Seconds()
 	}
-	if m.Hangs = n.quorum.CheckDisk() != nil; m.Hangs {
+	if m.Hangs = p.quorum.CheckDisk() != nil; m.Hangs {
 		return m
 	}
-	m.Run, m.Node, m.Clients = n.runStatus(), n.nodeStatus(), map[string]int{}
-	_, m.HidesSizes = n.cfg.Run.Privacy.Client()
-	for _, c := range n.clientStatuses() {
+	m.Run, m.Node, m.Clients = p.runStatus(), p.nodeStatus(), map[string]int{}
+	_, m.HidesSizes = p.cfg.Run.Privacy.Client()
+	for _, c := range p.clientStatuses() {
 		m.Clients[c.State]++
 	}
-	if n.cfg.Keys != nil {
-		m.Expires = n.cfg.Keys.Expires
+	if p.cfg.Keys != nil {
+		m.Expires = p.cfg.Keys.Expires
 	}
-	m.Refusals, m.Verdicts = n.counters.rejectionCounts(), n.counters.verdictCounts()
-	m.Alarms = n.alarms.Counts()
-	if n.cfg.Dir != "" {
-		m.Free = capacity.FreeDiskBytes(n.cfg.Dir)
+	m.Refusals, m.Verdicts = p.counters.rejectionCounts(), p.counters.verdictCounts()
+	m.Alarms = p.alarms.Counts()
+	if p.cfg.Dir != "" {
+		m.Free = capacity.FreeDiskBytes(p.cfg.Dir)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	m.Staleness = *n.state.Ledger.Staleness()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.Staleness = *p.stateLocked().Ledger.Staleness()
 	return m
 }
+
+// startHTTP serves HTTP until the returned function is called. It runs first, because a supervisor
+// kills a node that fails its health check, however busy the disk is.
+func (p *statusReporter[T]) startHTTP(ctx context.Context) (shutdown func()) {
+	p.startupStep.Store("is opening its folder")
+	ctx, stop := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	if p.cfg.HTTP != nil {
+		c := web.Config{Node: p.cfg.Node, Members: p.cfg.webMembers(p.cfg.Members), Keys: p.cfg.Keys, Log: p.log}
+		serving.Go(func() { web.Serve(ctx, p.cfg.HTTP, p, c) })
+	}
+	return func() {
+		stop()
+		serving.Wait()
+	}
+}
+
+// slowStartupThreshold is the time after which a startup step is logged as slow.
+const slowStartupThreshold = 3 * time.Second
+
+// runStartupStep runs one startup step, exposes its description over HTTP, and logs a warning if it
+// is slow.
+func (p *statusReporter[T]) runStartupStep(what string, do func() error) error {
+	p.startupStep.Store(what)
+	slow := time.AfterFunc(slowStartupThreshold, func() {
+		p.log.Warn("this node is still starting: it "+what, zap.String("folder", p.cfg.Dir))
+	})
+	defer slow.Stop()
+	return do()
+}
+
+// StartupStep implements web.Node.
+func (p *statusReporter[T]) StartupStep() string { return p.startupStep.Load().(string) }
