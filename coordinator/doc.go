@@ -18,21 +18,21 @@
 // majority has stored it. The leader's knowledge of workers is not replicated: the next leader
 // rebuilds it from the log and from the workers' heartbeats (protocol.Hello).
 //
-// Every node applies the log (apply.go), serves model downloads (node_downloads.go), takes copy-on-write
-// snapshots (snapshot.go), computes model digests (node_digests.go), and reports its status over HTTP:
+// Every node applies the log (node_apply.go), serves model downloads (node_downloads.go), takes copy-on-write
+// snapshots (node_snapshots.go), computes model digests (node_digests.go), and reports its status over HTTP:
 // node_status.go collects the values, and package web renders them.
 //
 // # Memory
 //
-// A node checks its machine once the model's size is known (memory.go). With a large model it keeps
+// A node checks its machine once the model's size is known (node_memory.go). With a large model it keeps
 // only its state and one update in memory, and everything else in temporary files (node_spill.go).
 //
 // # Concurrency
 //
-// Raft applies the log on its own goroutine (apply.go), holding node.mu. That mutex guards the
+// Raft applies the log on its own goroutine (node_apply.go), holding node.mu. That mutex guards the
 // replicated state, the run record, and what is derived from them: model deltas for clients,
 // digests, and the evaluation queue. After each raft entry the node publishes an immutable status
-// view (statusview.go), which is read without the lock.
+// view (node_statusview.go), which is read without the lock.
 //
 // The leader's per-term state belongs to one goroutine, the leader loop (leader.go). Subscription
 // handlers and timers validate their messages and pass them to the loop over channels. Whenever the

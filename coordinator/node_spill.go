@@ -20,7 +20,7 @@ import (
 //
 // The node also makes no copy for a snapshot or a digest: applying the log waits until they are
 // done. Its memory therefore does not grow with the number of workers. Spilling changes no result,
-// and each node chooses it for itself (memory.go).
+// and each node chooses it for itself (node_memory.go).
 
 // createSpillFile creates a file without a name in dir, so that not even a crash leaves it behind.
 // Closing the file frees its space. If nobody closes it, the garbage collector does.
