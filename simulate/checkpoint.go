@@ -63,7 +63,7 @@ type checkpoint[T vec.Float] struct {
 	Journal  *replica.Journal
 	Failures client.Failures
 	Combine  replica.Combining
-	Measured record.States // see run.clientStatesAtEvaluation
+	Measured record.States // see clientStore.clientStatesAtEvaluation
 	// Validated says that the clients have evaluated the newest version: gob drops an empty Measured.
 	Validated   bool
 	StartDigest string // problem.Description.StartDigest
@@ -105,10 +105,10 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
 		Now: r.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.events, Tally: r.counters, Journal: r.replica.Journal,
 		Failures: r.roster.Failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.modelDirection,
-		Measured: r.clientStatesAtEvaluation, Validated: r.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
+		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
-	for i, s := range r.clientStates {
+	for i, s := range r.clients.clientStates {
 		if s != nil {
 			c.States = append(c.States, uint32(i))
 		}
@@ -124,8 +124,8 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 		}
 	}
 	c.savePipelines(r)
-	for i := range r.flights {
-		if r.feedbackMemories.Has(uint32(i)) {
+	for i := range r.config.Clients.Count {
+		if r.clients.feedbackMemories.Has(uint32(i)) {
 			c.Memories = append(c.Memories, uint32(i))
 		}
 	}
@@ -170,7 +170,7 @@ func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
 			piece = c.activeMemories[i].Append(piece)
 		} else {
 			release()
-			piece = r.feedbackMemories.Append(piece, client)
+			piece = r.clients.feedbackMemories.Append(piece, client)
 		}
 		binary.LittleEndian.PutUint64(piece, uint64(len(piece)-8))
 		if _, err := out.Write(piece); err != nil {
@@ -179,11 +179,11 @@ func (r *run[T]) encodeCheckpoint(out io.Writer, release func()) error {
 	}
 	release()
 	for _, client := range c.States {
-		length := binary.LittleEndian.AppendUint64(nil, uint64(len(r.clientStates[client])))
+		length := binary.LittleEndian.AppendUint64(nil, uint64(len(r.clients.clientStates[client])))
 		if _, err := out.Write(length); err != nil {
 			return err
 		}
-		if _, err := out.Write(r.clientStates[client]); err != nil {
+		if _, err := out.Write(r.clients.clientStates[client]); err != nil {
 			return err
 		}
 	}
@@ -250,12 +250,12 @@ func (r *run[T]) readVectors(in io.Reader, c *checkpoint[T]) (model []byte, err 
 	}
 	for _, client := range c.Memories {
 		if b := counted(); err == nil {
-			err = r.restoreMemory(client, b)
+			err = r.clients.restoreMemory(client, b)
 		}
 	}
 	for _, client := range c.States {
 		if b := counted(); err == nil {
-			err = r.storeClientState(client, slices.Clone(b))
+			err = r.clients.storeClientState(client, slices.Clone(b))
 		}
 	}
 	if err != nil {
@@ -267,17 +267,6 @@ func (r *run[T]) readVectors(in io.Reader, c *checkpoint[T]) (model []byte, err 
 // errTruncatedCheckpoint reports a checkpoint that holds less data than the problem needs.
 var errTruncatedCheckpoint = errors.New("it ends too soon: the file is damaged, or this weir version loads the run's data differently; " +
 	"resume with the weir version that started the run")
-
-// restoreMemory decodes and stores a client's error feedback memory.
-func (r *run[T]) restoreMemory(client uint32, b []byte) error {
-	m, err := r.codec.RestoreMemory(b)
-	if err != nil || int(client) >= len(r.flights) {
-		return errors.Join(fmt.Errorf("the saved feedback memory of client %d is corrupt or belongs to another run", client), err)
-	}
-	r.feedbackResetCount += feedbackEpoch(m)
-	r.feedbackMemories.Set(client, m)
-	return nil
-}
 
 // saveFlight returns a flight's stored form. If the flight is unfinished, it also adds its base.
 func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
@@ -319,7 +308,7 @@ func (b baseVersions[T]) get(number uint64) *ledger.Version[T] {
 // restoreFlight rebuilds a flight from its stored form.
 func (r *run[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*flight[T], error) {
 	base := from.get(s.Base)
-	if int(s.Client) >= len(r.flights) || !s.Done && len(base.X) != r.replica.Problem.Dim {
+	if int(s.Client) >= r.config.Clients.Count || !s.Done && len(base.X) != r.replica.Problem.Dim {
 		return nil, fmt.Errorf("reading the checkpoint: the saved round of client %d does not match the client count or model size", s.Client)
 	}
 	f := &flight[T]{
@@ -413,8 +402,8 @@ func (r *run[T]) restore(fromScratch bool) error {
 	r.replica.Aim() // the resumed config may have a different target
 	r.modelDirection = c.Newest
 	if c.Validated {
-		r.clientStatesAtEvaluation = record.States{}
-		maps.Copy(r.clientStatesAtEvaluation, c.Measured)
+		r.clients.clientStatesAtEvaluation = record.States{}
+		maps.Copy(r.clients.clientStatesAtEvaluation, c.Measured)
 	}
 	if r.previousParams != nil {
 		copy(r.previousParams, r.replica.Model.Newest().X)
@@ -439,7 +428,7 @@ func (r *run[T]) restoreFlights(c *checkpoint[T]) error {
 		if err != nil {
 			return err
 		}
-		f.feedbackMemory = r.feedbackMemories.Take(s.Client)
+		f.feedbackMemory = r.clients.feedbackMemories.Take(s.Client)
 		r.flights[s.Client] = f
 		hasBase := s.Finished > 0 && s.Finished != aggregate.Never // otherwise its download queues the training
 		if !s.Done && hasBase && s.Drops >= s.Finished && r.replica.Problem.Dim > 0 {

@@ -224,7 +224,7 @@ func account(t *testing.T, r *run[float64], a *arrivals, client int, work []floa
 	case r.pipelines != nil:
 		m = r.pipelines[client].Memory
 	default:
-		m = r.feedbackMemories.Take(uint32(client))
+		m = r.clients.feedbackMemories.Take(uint32(client))
 	}
 	if m != nil && m.Owed() != nil {
 		vec.Add(found, m.Owed())

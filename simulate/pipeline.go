@@ -5,8 +5,6 @@ import (
 
 	"weir/aggregate"
 	"weir/client"
-	"weir/compress"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/vec"
@@ -36,7 +34,7 @@ type pipeline[T vec.Float] struct {
 func (r *run[T]) newClient(id uint32) client.Client[T] {
 	depth := r.config.Local.Pipeline
 	return client.Client[T]{
-		Codec: r.codec, Pipeline: depth, Memory: r.feedbackMemories.Take(id),
+		Codec: r.codec, Pipeline: depth, Memory: r.clients.feedbackMemories.Take(id),
 		Paced: client.IsPaced(r.replica.Ledger.Rules(), r.config.Aggregate.Policy, depth, len(r.config.Clients.Durations) > 0),
 	}
 }
@@ -216,7 +214,7 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	if d.Verdict == ledger.Admitted {
 		due.Frames = nil // an admitted update never returns to the client
 	}
-	err = r.settleOutcome(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
+	err = r.clients.settleOutcome(f.client, &p.Client, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
 	if len(p.Pending) == 0 { // the client has dropped any later updates together with this one
 		r.recallUpdates(p)
 	}
@@ -250,31 +248,9 @@ func (r *run[T]) recallUpdates(p *pipeline[T]) {
 func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
 	for _, e := range c.Updates {
 		o := protocol.Outcome{Seq: e.Seq, Verdict: ledger.Admitted, Version: c.Version}
-		if err := r.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
+		if err := r.clients.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// settleOutcome tells a client the outcome of an update.
-func (r *run[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) error {
-	c.Debts = !semantics.Has(r.replica.Ledger.Rules(), semantics.RefusalsAreDropped)
-	c.Ordinary = o.Reason == ledger.TooLarge && r.isOrdinaryClient(id) // only this reason needs the flag
-	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
-	r.feedbackResetCount -= feedbackEpoch(c.Memory)
-	s, err := c.Settle()
-	r.feedbackResetCount += feedbackEpoch(c.Memory)
-	if s != nil {
-		r.replica.Journal.Returned += uint64(s.Returned)
-	}
-	return err
-}
-
-// feedbackEpoch returns the feedback epoch of a memory, or 0 if the client has no memory yet.
-func feedbackEpoch[T vec.Float](m *compress.Memory[T]) uint64 {
-	if m == nil {
-		return 0
-	}
-	return uint64(m.Epoch())
 }

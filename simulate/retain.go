@@ -14,7 +14,7 @@ func (r *run[T]) retainCheckpointStates() {
 		return
 	}
 	p.RetainStates(func(retain func(int, []byte)) {
-		for client, state := range r.clientStates {
+		for client, state := range r.clients.clientStates {
 			retain(client, state)
 		}
 		for client, f := range r.flights {

@@ -21,10 +21,10 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 	*f = flight[T]{
 		Plan:   r.newPlan(a.Client, a.Seq, model.Newest()),
 		client: a.Client, seq: a.Seq, update: f.update, assignTime: r.now,
-		feedbackMemory: r.feedbackMemories.Take(a.Client),
+		feedbackMemory: r.clients.feedbackMemories.Take(a.Client),
 	}
 	r.flights[a.Client], f.Density = f, a.Choice.Density
-	r.clearFeedbackIfMemoryReset(f)
+	r.clients.clearFeedbackIfMemoryReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
 	if after := r.fleet.Ask(a.Client, a.Seq) + r.replicationDelay(); after > 0 {
 		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)
@@ -82,11 +82,7 @@ func (r *run[T]) recordDownload(client uint32, base uint64) int {
 
 // newPlan returns a client's next round, which holds its base.
 func (r *run[T]) newPlan(id uint32, seq uint64, base *ledger.Version[T]) client.Plan[T] {
-	var state []byte
-	if r.clientStates != nil {
-		state = r.clientStates[id]
-	}
-	round := r.roundRules.NewRound(id, seq, base.Number, state)
+	round := r.roundRules.NewRound(id, seq, base.Number, r.clients.stateOf(id))
 	round.Epochs, round.Steps = r.fleet.Epochs(id), r.fleet.Steps(id)
 	return client.Plan[T]{Round: round, Base: r.replica.Model.Hold(base)}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"time"
@@ -24,7 +23,6 @@ import (
 	"weir/record"
 	"weir/replica"
 	"weir/selection"
-	"weir/simulate/spill"
 	"weir/vec"
 )
 
@@ -38,23 +36,18 @@ type run[T vec.Float] struct {
 	expectedCycleTimes []int64        // expected cycle time per client, assuming uncompressed transfers
 	codec              *compress.Codec[T]
 	roundRules         client.Rules
-	isOrdinaryClient   func(client uint32) bool // problem.Description.Ordinary
 	replica            *replica.Run[T]
-	mirrors            *spill.Store[*compress.Mirror[T]] // server-side copies of feedback state; nil if there are none per client
+	clients            *clientStore[T]
 	pool               *pool[T]
 
 	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 
-	now                      int64
-	events                   heap[event]
-	flights                  []*flight[T] // current round per client; nil for an idle client
-	freeFlights              []*flight[T]
-	feedbackMemories         *spill.Store[*compress.Memory[T]] // error feedback state of idle clients; active clients hold their own
-	feedbackResetCount       uint64                            // total number of feedback resets over all clients
-	clientStates             [][]byte                          // per-client trainer state; nil if no client has any
-	clientStatesAtEvaluation record.States                     // states replaced since clients evaluated the newest version; nil before
-	previousParams           []T                               // copy of the newest parameters, used to update modelDirection
-	modelDirection           selection.Direction[T]            // recent direction of the model's movement, for client selection
+	now            int64
+	events         heap[event]
+	flights        []*flight[T] // current round per client; nil for an idle client
+	freeFlights    []*flight[T]
+	previousParams []T                    // copy of the newest parameters, used to update modelDirection
+	modelDirection selection.Direction[T] // recent direction of the model's movement, for client selection
 
 	downloadedVersions []uint64 // per client: 1 + the version that it has downloaded, or 0 for none
 
@@ -120,10 +113,7 @@ func (r *run[T]) close() {
 	r.checkpoints.stop()
 	r.pool.close()
 	r.closeCombiner()
-	r.feedbackMemories.Close()
-	if r.mirrors != nil {
-		r.mirrors.Close()
-	}
+	r.clients.close()
 }
 
 func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p problem.Problem[T]) (*run[T], error) {
@@ -164,8 +154,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	if r.expectedCycleTimes, err = fleet.ExpectedCycles[T](r.fleet, cfg.Compress, d.Dim); err != nil {
 		return nil, err
 	}
-	r.codec, r.isOrdinaryClient = r.replica.Model.Codec(), d.Ordinary()
-	r.openStores()
+	r.codec, r.clients = m.Model.Codec(), newClientStore(&r.config, opt, m)
 	r.flights = make([]*flight[T], cfg.Clients.Count)
 	r.downloadedVersions = make([]uint64, cfg.Clients.Count)
 	r.counters.Published = []uint64{0}
@@ -185,42 +174,12 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	return r, nil
 }
 
-// openStores opens the spill stores for per-client vectors. If the server also keeps a vector per
-// client, each of the two stores gets half of the memory budget.
-func (r *run[T]) openStores() {
-	warned := r.opt.Warn == nil
-	c := spill.Config{Budget: int64(r.config.Compress.Budget()), Warn: func(err error) {
-		if !warned {
-			warned = true
-			r.opt.Warn(fmt.Errorf("cannot spill to disk, so the clients' vectors stay in memory, beyond compress.budget: %w", err))
-		}
-	}}
-	if r.opt.Checkpoint != "" { // a disk that holds checkpoints has space for all vectors; the temp folder may be in RAM
-		c.Dir = filepath.Dir(r.opt.Checkpoint)
-	}
-	if r.codec.Mirrored() {
-		c.Budget /= 2
-		r.mirrors = spill.New(c, r.codec.NewMirror, r.codec.RestoreMirror)
-		r.replica.Model.KeepMirrors(r.mirrors)
-	}
-	r.feedbackMemories = spill.New(c, r.newMemory, r.codec.RestoreMemory)
-}
-
-// newMemory returns the error feedback state of a new client. Without error feedback it returns
-// nil: such a client needs no state until one of its updates is rejected.
-func (r *run[T]) newMemory() *compress.Memory[T] {
-	if r.config.Compress.Feedback == (compress.None{}) {
-		return nil
-	}
-	return r.codec.NewMemory(0)
-}
-
 // startRun evaluates the initial model, registers all clients and starts the run.
 func (r *run[T]) startRun() error {
 	if _, err := r.recordVersion(nil); err != nil {
 		return err
 	}
-	for i := range r.flights {
+	for i := range r.config.Clients.Count {
 		if err := r.applyAndExecute(r.registerCommand(uint32(i))); err != nil {
 			return err
 		}
@@ -413,21 +372,9 @@ func (r *run[T]) collectResult(f *flight[T]) error {
 	if f.report.IsLast {
 		r.counters.recordLastRound(f.client, f.seq)
 	}
-	if f.report.State != nil || r.clientStates != nil {
-		return r.storeClientState(f.client, f.report.State)
+	if f.report.State != nil || r.clients.clientStates != nil {
+		return r.clients.storeClientState(f.client, f.report.State)
 	}
-	return nil
-}
-
-// storeClientState stores the trainer state that a client's next round needs.
-func (r *run[T]) storeClientState(client uint32, state []byte) error {
-	if r.clientStates == nil {
-		r.clientStates = make([][]byte, len(r.flights))
-	}
-	if int(client) >= len(r.clientStates) {
-		return fmt.Errorf("cannot store the state of unknown client %d", client)
-	}
-	r.setClientState(client, state)
 	return nil
 }
 
@@ -487,7 +434,7 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
 	c := client.Client[T]{Codec: r.codec, Memory: f.feedbackMemory}
 	c.Made(f.pendingUpdate(f.update.Append(nil)))
-	err := r.settleOutcome(f.client, &c, o)
+	err := r.clients.settleOutcome(f.client, &c, o)
 	f.feedbackMemory = c.Memory
 	return err
 }
@@ -495,7 +442,7 @@ func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
 // releaseFlight frees a finished round and its base version, and stores the client's memory.
 func (r *run[T]) releaseFlight(f *flight[T]) {
 	if f.feedbackMemory != nil {
-		r.feedbackMemories.Set(f.client, f.feedbackMemory)
+		r.clients.feedbackMemories.Set(f.client, f.feedbackMemory)
 	}
 	r.replica.Model.Release(f.Base)
 	r.pool.releaseBuffer(f)
@@ -575,8 +522,8 @@ func (r *run[T]) cancelRound(client uint32) {
 	if f.rollbackMemory != nil {
 		f.feedbackMemory = f.rollbackMemory
 	}
-	if r.clientStates != nil {
-		r.setClientState(client, f.Round.State)
+	if r.clients.clientStates != nil {
+		r.clients.setClientState(client, f.Round.State)
 	}
 	r.recordAbortedTime(f)
 	r.releaseFlight(f)
@@ -602,12 +549,9 @@ func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 		r.replica.Classified(classification)
 		return metrics, err
 	}
-	clients := make([]problem.Validation, len(r.flights))
+	clients := make([]problem.Validation, r.config.Clients.Count)
 	for i := range clients {
-		clients[i] = problem.Validation{Client: i, Version: v.Number}
-		if r.clientStates != nil {
-			clients[i].State = r.clientStates[i]
-		}
+		clients[i] = problem.Validation{Client: i, Version: v.Number, State: r.clients.stateOf(uint32(i))}
 	}
 	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.parallelFor)
 	if err != nil {

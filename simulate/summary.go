@@ -21,10 +21,10 @@ func (r *run[T]) result(err error) Result {
 	}
 	r.recordUnfinishedTime()
 	s := r.replica.Summary(replica.End{
-		Kind: "sim", Now: r.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.feedbackResetCount,
+		Kind: "sim", Now: r.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
 	})
 	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
-	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.finalClientStates()}
+	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.clients.finalClientStates()}
 	result.Model = r.replica.Final()
 	return result
 }

@@ -32,7 +32,7 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	var metrics problem.Metrics
 	number := r.replica.Ledger.Version()
 	evaluates := r.replica.Evaluates(c)
-	r.clientStatesAtEvaluation = nil
+	r.clients.clientStatesAtEvaluation = nil
 	if evaluates {
 		if metrics, err = r.evaluate(r.replica.Model.Newest()); err != nil {
 			return next, err
@@ -40,7 +40,7 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	}
 	row, err := r.replica.Version(c, r.elapsedSeconds())
 	if err == nil && r.opt.Keep != nil && r.replica.KeepsVersion(number) {
-		err = r.opt.Keep(r.modelWithClientStates(), record.Kept{Version: number})
+		err = r.opt.Keep(r.clients.modelWithClientStates(), record.Kept{Version: number})
 	}
 	if err == nil && evaluates {
 		next, err = r.recordEvaluation(number, metrics)
@@ -55,11 +55,11 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 // recordEvaluation records the metrics of the newest version, and saves its model if it is the best.
 func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next ledger.Command, err error) {
 	if r.config.Evaluate.By == "clients" {
-		r.clientStatesAtEvaluation = record.States{}
+		r.clients.clientStatesAtEvaluation = record.States{}
 	}
 	next, err = r.replica.Evaluated(version, metrics, r.now)
 	if best, ok := r.replica.Best(); err == nil && ok && best.Version == version && r.opt.Keep != nil {
-		err = r.opt.Keep(r.modelWithClientStates(), best)
+		err = r.opt.Keep(r.clients.modelWithClientStates(), best)
 	}
 	return next, err
 }
