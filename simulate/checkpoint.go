@@ -103,8 +103,8 @@ func (s savedFlight[T]) withEncodedUpdate() savedFlight[T] {
 func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 	c := &checkpoint[T]{
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
-		Now: r.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.events, Tally: r.counters, Journal: r.replica.Journal,
-		Failures: r.roster.Failures, Combine: r.replica.Combining, Held: r.downloadedVersions, Newest: r.modelDirection,
+		Now: r.timeline.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.timeline.events, Tally: r.counters, Journal: r.replica.Journal,
+		Failures: r.roster.Failures, Combine: r.replica.Combining, Held: r.links.downloadedVersions, Newest: r.modelDirection,
 		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
@@ -397,7 +397,7 @@ func (r *run[T]) restore(fromScratch bool) error {
 		return fmt.Errorf("reading the checkpoint %s: %w", r.opt.Checkpoint, err)
 	}
 	r.checkpoints.checkpointExists = true
-	r.now, r.priorWallTime, r.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
+	r.timeline.now, r.priorWallTime, r.timeline.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
 	r.replica.Journal, r.roster.Failures, r.replica.Combining = c.Journal, c.Failures, c.Combine
 	r.replica.Aim() // the resumed config may have a different target
 	r.modelDirection = c.Newest
@@ -408,10 +408,10 @@ func (r *run[T]) restore(fromScratch bool) error {
 	if r.previousParams != nil {
 		copy(r.previousParams, r.replica.Model.Newest().X)
 	}
-	if len(c.Held) != len(r.downloadedVersions) {
-		return fmt.Errorf("reading the checkpoint: it has %d clients, but the run has %d", len(c.Held), len(r.downloadedVersions))
+	if len(c.Held) != len(r.links.downloadedVersions) {
+		return fmt.Errorf("reading the checkpoint: it has %d clients, but the run has %d", len(c.Held), len(r.links.downloadedVersions))
 	}
-	r.downloadedVersions = c.Held
+	r.links.downloadedVersions = c.Held
 	if err := r.restoreFlights(&c); err != nil {
 		return err
 	}

@@ -31,6 +31,12 @@ func (e event) before(o event) bool {
 	return e.Client < o.Client
 }
 
+// timeline is the virtual clock with the events that lie ahead.
+type timeline struct {
+	now    int64
+	events heap[event]
+}
+
 // heap is a binary heap. Container/heap would allocate for every element, which costs too much at a
 // million events a second.
 type heap[E interface{ before(E) bool }] []E

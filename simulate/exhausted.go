@@ -51,7 +51,7 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if !r.replica.Ledger.Standing(client).Present {
 		return nil
 	}
-	if err := r.applyAndExecute(roster.NewDeparture(client, r.now)); err != nil {
+	if err := r.applyAndExecute(roster.NewDeparture(client, r.timeline.now)); err != nil {
 		return err
 	}
 	_, err := r.resolveExhaustion()
@@ -62,7 +62,7 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 // exhausted clients, and reports whether there was anything to do.
 func (r *run[T]) resolveExhaustion() (bool, error) {
 	c, isNeeded := r.roster.ResolveExhaustion(r.replica.Ledger, r.isExhausted, r.config.Privacy)
-	if c.Time = r.now; !isNeeded {
+	if c.Time = r.timeline.now; !isNeeded {
 		return false, nil
 	}
 	return true, r.applyAndExecute(c)

@@ -70,7 +70,7 @@ func (r *run[T]) trackRefusedUpdates(d *ledger.Decision) bool {
 		return false
 	}
 	if r.refusals.count++; r.refusals.count == 1 {
-		r.refusals.firstRefusalTime = r.now
+		r.refusals.firstRefusalTime = r.timeline.now
 	}
 	return r.refusals.count%(maxRefusalsPerClient*r.config.InFlight()) == 0 &&
 		!slices.ContainsFunc(r.flights, func(f *flight[T]) bool { return f != nil && f.assignTime < r.refusals.firstRefusalTime })
@@ -92,7 +92,7 @@ func (r *run[T]) removeIfExcluded(id uint32) error {
 	if r.flights[id] != nil {
 		r.cancelRound(id)
 	}
-	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: id})
+	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: id})
 }
 
 // stalledError returns the error for a run with no active client and no deadline that would commit a version.

@@ -50,7 +50,7 @@ func (r *run[T]) awaitRound(a ledger.Assignment) {
 	if p.Paced { // as on a cluster, an update that has waited ranks with those that arrive now
 		kind = eventUpdateArrived
 	}
-	r.events.push(event{r.now, kind, a.Client})
+	r.timeline.events.push(event{r.timeline.now, kind, a.Client})
 	if p.downloadingVersion != nil {
 		p.nextAssignment = &a
 		return
@@ -65,18 +65,18 @@ func (r *run[T]) startDownload(a ledger.Assignment) {
 	if a.Base = r.replica.Model.Newest().Number; p.currentVersion != nil && p.currentVersion.Number == a.Base {
 		return
 	}
-	bytes := r.recordDownload(a.Client, a.Base)
+	bytes := r.links.recordDownload(a.Client, a.Base)
 	p.downloadingVersion = r.replica.Model.Hold(r.replica.Model.Newest())
 	p.downloadedBytes += bytes
 	r.replica.Journal.Downloaded(bytes)
-	took := r.fleet.Through(a.Client, r.now, r.now+r.fleet.Down(a.Client, a.Seq, bytes)) - r.now
+	took := r.fleet.Through(a.Client, r.timeline.now, r.timeline.now+r.fleet.Down(a.Client, a.Seq, bytes)) - r.timeline.now
 	r.replica.Journal.Communicated(took)
 	if p.currentVersion == nil {
-		p.idleSince, p.blockedUntil = r.now, r.now+took
+		p.idleSince, p.blockedUntil = r.timeline.now, r.timeline.now+took
 	} else if p.Paced && p.activeRound == nil {
 		p.blockedUntil = p.idleSince + r.networkWaitTime(p) + took
 	}
-	r.events.push(event{r.now + took, eventDownloadDone, a.Client})
+	r.timeline.events.push(event{r.timeline.now + took, eventDownloadDone, a.Client})
 }
 
 // finishDownload makes the downloaded version the client's current one.
@@ -113,7 +113,7 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 	f := &flight[T]{
 		Plan:   r.newPlan(id, seq, p.currentVersion),
 		client: id, seq: seq, rawUpdate: make([]T, r.replica.Problem.Dim),
-		assignTime: p.idleSince, startTime: r.now, finishTime: r.now + r.fleet.Compute(id, seq),
+		assignTime: p.idleSince, startTime: r.timeline.now, finishTime: r.timeline.now + r.fleet.Compute(id, seq),
 		dropoutTime: aggregate.Never, downloadedBytes: p.downloadedBytes,
 	}
 	if r.startsFromPrediction() {
@@ -121,7 +121,7 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 		p.PredictStart(r.roundRules, r.config.Outer.Optimiser, p.currentVersion, p.previousVersion)(f.startParams)
 	}
 	p.activeRound, p.downloadedBytes = f, 0
-	r.events.push(event{f.finishTime, eventTrainingDone, id})
+	r.timeline.events.push(event{f.finishTime, eventTrainingDone, id})
 	if r.replica.Problem.Dim > 0 {
 		r.pool.submit(f)
 	}
@@ -129,7 +129,7 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 
 // networkWaitTime returns how long the network has kept an idle client from computing.
 func (r *run[T]) networkWaitTime(p *pipeline[T]) int64 {
-	return max(0, min(r.now, p.blockedUntil)-p.idleSince)
+	return max(0, min(r.timeline.now, p.blockedUntil)-p.idleSince)
 }
 
 // sendPipelinedUpdate encodes a finished round, sends it, and starts the next round. Encoding runs on
@@ -157,12 +157,12 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 	p.Made(f.pendingUpdate(f.update.Seal()))
 	r.replica.Journal.Spent(f.finishTime-f.startTime, 0)
 	r.replica.Journal.Communicated(r.fleet.Up(id, f.seq, f.update.Size()))
-	leaves := max(r.now, p.uplinkFreeTime)
+	leaves := max(r.timeline.now, p.uplinkFreeTime)
 	f.arrivalTime = r.fleet.Through(id, leaves, leaves+r.fleet.Up(id, f.seq, f.update.Size()))
 	p.uplinkFreeTime = f.arrivalTime - r.fleet.Up(id, f.seq, 0)
 	p.activeRound, p.outbox = nil, append(p.outbox, f)
-	r.events.push(event{f.arrivalTime, eventUpdateArrived, id})
-	p.idleSince, p.blockedUntil = r.now, r.now
+	r.timeline.events.push(event{f.arrivalTime, eventUpdateArrived, id})
+	p.idleSince, p.blockedUntil = r.timeline.now, r.timeline.now
 	if first := p.outbox[0]; first.seq == p.Over+1 && !first.updateRecalled { // only this upload blocks the client
 		p.blockedUntil = first.arrivalTime
 	}
@@ -179,7 +179,7 @@ func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
 	if p.Paced {
-		if r.startPipelinedRound(id); i < 0 || p.outbox[i].arrivalTime > r.now {
+		if r.startPipelinedRound(id); i < 0 || p.outbox[i].arrivalTime > r.timeline.now {
 			return r.deliverAwaitedUpdate(id)
 		}
 	}

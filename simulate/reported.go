@@ -14,7 +14,7 @@ import (
 // trainAhead queues a round's training, and the event that reads its report.
 func (r *run[T]) trainAhead(f *flight[T]) {
 	r.pool.submit(f)
-	r.events.push(event{r.now, eventWorkReported, f.client})
+	r.timeline.events.push(event{r.timeline.now, eventWorkReported, f.client})
 }
 
 // scheduleReportedEnd waits for a round's report, and schedules the round's end or its dropout.
@@ -25,7 +25,7 @@ func (r *run[T]) scheduleReportedEnd(f *flight[T]) error {
 		return context.Canceled
 	}
 	f.finishTime = f.startTime + r.fleet.ComputeReported(f.client, f.seq, f.report.Samples)
-	f.dropoutTime = max(r.now, min(f.dropoutTime, r.dropoutTime(f)))
+	f.dropoutTime = max(r.timeline.now, min(f.dropoutTime, r.dropoutTime(f)))
 	if f.dropoutTime < f.finishTime && f.rollbackMemory != nil { // the client never encodes this update
 		f.feedbackMemory, f.rollbackMemory = f.rollbackMemory, nil
 	}

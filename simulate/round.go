@@ -20,18 +20,18 @@ func (r *run[T]) startRound(a ledger.Assignment) {
 	model := r.replica.Model
 	*f = flight[T]{
 		Plan:   r.newPlan(a.Client, a.Seq, model.Newest()),
-		client: a.Client, seq: a.Seq, update: f.update, assignTime: r.now,
+		client: a.Client, seq: a.Seq, update: f.update, assignTime: r.timeline.now,
 		feedbackMemory: r.clients.feedbackMemories.Take(a.Client),
 	}
 	r.flights[a.Client], f.Density = f, a.Choice.Density
 	r.clients.clearFeedbackIfMemoryReset(f)
-	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.now, protocol.Lease)
-	if after := r.fleet.Ask(a.Client, a.Seq) + r.replicationDelay(); after > 0 {
-		at, kind := r.fleet.Through(a.Client, r.now, r.now+after), uint8(eventModelRequested)
+	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.timeline.now, protocol.Lease)
+	if after := r.fleet.Ask(a.Client, a.Seq) + r.links.replicationDelay(); after > 0 {
+		at, kind := r.fleet.Through(a.Client, r.timeline.now, r.timeline.now+after), uint8(eventModelRequested)
 		if f.dropoutTime < at {
 			at, kind = f.dropoutTime, eventDropout
 		}
-		r.events.push(event{at, kind, a.Client})
+		r.timeline.events.push(event{at, kind, a.Client})
 		return
 	}
 	r.sendModel(f)
@@ -44,11 +44,11 @@ func (r *run[T]) sendModel(f *flight[T]) {
 	f.Base, f.Direction = model.Hold(model.Newest()), r.modelDirection
 	model.Release(last)
 	f.Round.Version = f.Base.Number
-	if r.network != nil {
+	if r.links.network != nil {
 		r.awaitSharedDownload(f)
 		return
 	}
-	f.downloadedBytes = r.recordDownload(f.client, f.Base.Number)
+	f.downloadedBytes = r.links.recordDownload(f.client, f.Base.Number)
 	r.replica.Journal.Downloaded(f.downloadedBytes)
 	r.startTraining(f, r.fleet.Through(f.client, f.assignTime, f.assignTime+r.fleet.Down(f.client, f.seq, f.downloadedBytes)))
 }
@@ -64,20 +64,8 @@ func (r *run[T]) startTraining(f *flight[T], baseArrivalTime int64) {
 		r.trainAhead(f)
 		return
 	}
-	f.dropoutTime = max(r.now, min(f.dropoutTime, r.dropoutTime(f)))
+	f.dropoutTime = max(r.timeline.now, min(f.dropoutTime, r.dropoutTime(f)))
 	r.scheduleTraining(f)
-}
-
-// recordDownload notes that a client now holds base, and returns the download size in bytes: the
-// frames of all versions since the client's last one, or the full model if that is smaller.
-func (r *run[T]) recordDownload(client uint32, base uint64) int {
-	dense := r.replica.Model.Dense()
-	held := r.downloadedVersions[client]
-	r.downloadedVersions[client] = base + 1
-	if held == 0 {
-		return dense
-	}
-	return int(min(uint64(dense), r.counters.Published[base]-r.counters.Published[held-1]))
 }
 
 // newPlan returns a client's next round, which holds its base.
@@ -99,7 +87,7 @@ func (r *run[T]) dropoutTime(f *flight[T]) int64 {
 // scheduleTraining queues a flight's training, and the event for its completion or dropout.
 func (r *run[T]) scheduleTraining(f *flight[T]) {
 	if f.dropoutTime < f.finishTime {
-		r.events.push(event{f.dropoutTime, eventDropout, f.client})
+		r.timeline.events.push(event{f.dropoutTime, eventDropout, f.client})
 		return
 	}
 	if r.config.Local.Overlap > 0 {
@@ -112,5 +100,5 @@ func (r *run[T]) scheduleTraining(f *flight[T]) {
 	if r.fleet.FreeUp() {
 		kind = eventUpdateArrived
 	}
-	r.events.push(event{f.finishTime, kind, f.client})
+	r.timeline.events.push(event{f.finishTime, kind, f.client})
 }

@@ -32,24 +32,21 @@ type run[T vec.Float] struct {
 	opt                Options
 	problem            problem.Problem[T]
 	fleet              *fleet.Fleet
-	network            *fleet.Network // nil without shared links
-	expectedCycleTimes []int64        // expected cycle time per client, assuming uncompressed transfers
+	expectedCycleTimes []int64 // expected cycle time per client, assuming uncompressed transfers
 	codec              *compress.Codec[T]
 	roundRules         client.Rules
 	replica            *replica.Run[T]
 	clients            *clientStore[T]
+	links              *links[T]
 	pool               *pool[T]
 
 	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 
-	now            int64
-	events         heap[event]
+	timeline       timeline
 	flights        []*flight[T] // current round per client; nil for an idle client
 	freeFlights    []*flight[T]
 	previousParams []T                    // copy of the newest parameters, used to update modelDirection
 	modelDirection selection.Direction[T] // recent direction of the model's movement, for client selection
-
-	downloadedVersions []uint64 // per client: 1 + the version that it has downloaded, or 0 for none
 
 	pipelines []*pipeline[T] // per-client pipelines, which replace flights; empty without local.pipeline
 
@@ -144,10 +141,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
 	r.roster.KeepsOversized = true
-	if r.network = r.fleet.NewNetwork(cfg.Clients.Machines); r.network != nil && cfg.Local.Pipeline > 0 {
-		r.fleet.DivideLinks(r.network) // a pipeline's transfers have their end from their start
-		r.network = nil
-	}
+	r.links = newLinks(&r.config, m, &r.timeline, &r.counters)
 	if cfg.Selection.Directed() {
 		r.previousParams = slices.Clone(m.Model.Newest().X)
 	}
@@ -156,7 +150,6 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	r.codec, r.clients = m.Model.Codec(), newClientStore(&r.config, opt, m)
 	r.flights = make([]*flight[T], cfg.Clients.Count)
-	r.downloadedVersions = make([]uint64, cfg.Clients.Count)
 	r.counters.Published = []uint64{0}
 	if cfg.Local.Pipeline > 0 {
 		for i := range cfg.Clients.Count {
@@ -189,7 +182,7 @@ func (r *run[T]) startRun() error {
 
 func (r *run[T]) registerCommand(client uint32) ledger.Command {
 	return ledger.Command{
-		Kind: ledger.Register, Time: r.now, Client: client,
+		Kind: ledger.Register, Time: r.timeline.now, Client: client,
 		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.expectedCycleTimes[client],
 	}
 }
@@ -206,20 +199,20 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		}
 		r.counters.Events++
 		var err error
-		if len(r.events) == 0 {
+		if len(r.timeline.events) == 0 {
 			if isResolved, err := r.resolveExhaustion(); err != nil {
 				return err
 			} else if isResolved {
 				continue
 			}
 		}
-		isStalled := len(r.events) == 0 && !r.replica.Ledger.CanAdvanceByTime()
+		isStalled := len(r.timeline.events) == 0 && !r.replica.Ledger.CanAdvanceByTime()
 		switch due := r.replica.Ledger.Due(); {
-		case len(r.events) > 0 && r.events[0].Time <= due:
-			e := r.events.pop()
-			r.now = e.Time
+		case len(r.timeline.events) > 0 && r.timeline.events[0].Time <= due:
+			e := r.timeline.events.pop()
+			r.timeline.now = e.Time
 			if err = r.handleEvent(e); errors.Is(err, context.Canceled) { // requeue the event for a resumed run
-				r.events.push(e)
+				r.timeline.events.push(e)
 				r.counters.Events--
 			} else if errors.Is(err, problem.ErrClientFinished) {
 				err = r.dropEmptyRound(e.Client)
@@ -227,8 +220,8 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		case isStalled:
 			err = r.stalledError()
 		default:
-			r.now = due
-			err = r.applyAndExecute(ledger.Command{Kind: ledger.Tick, Time: r.now})
+			r.timeline.now = due
+			err = r.applyAndExecute(ledger.Command{Kind: ledger.Tick, Time: r.timeline.now})
 		}
 		if err != nil {
 			return err
@@ -291,11 +284,11 @@ func (r *run[T]) handleEvent(e event) error {
 		r.releaseFlight(f)
 		random := fleet.Return(r.config.Seed, e.Client, f.seq)
 		away := random.ExpFloat64() * float64(r.config.Clients.Away)
-		if r.fleet.Expires(e.Client, r.now, protocol.Lease) == r.now {
+		if r.fleet.Expires(e.Client, r.timeline.now, protocol.Lease) == r.timeline.now {
 			away = 0 // the client returns as soon as the outage ends
 		}
-		r.events.push(event{r.fleet.Through(e.Client, r.now, r.now+max(1, int64(away))), eventReconnect, e.Client})
-		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.now, Client: e.Client})
+		r.timeline.events.push(event{r.fleet.Through(e.Client, r.timeline.now, r.timeline.now+max(1, int64(away))), eventReconnect, e.Client})
+		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: e.Client})
 	case eventExhausted:
 		return r.removeExhaustedClient(e.Client)
 	case eventWorkReported:
@@ -323,8 +316,8 @@ func (r *run[T]) handleEvent(e event) error {
 		if err := r.collectResult(f); err != nil {
 			return err
 		}
-		if r.network != nil {
-			r.startTransfer(fleet.Flow{Client: f.client, IsUpload: true, Bits: 8 * float64(f.update.Size())})
+		if r.links.network != nil {
+			r.links.startTransfer(fleet.Flow{Client: f.client, IsUpload: true, Bits: 8 * float64(f.update.Size())})
 		} else {
 			r.scheduleArrival(f, f.update.Size())
 		}
@@ -342,11 +335,11 @@ func (r *run[T]) handleEvent(e event) error {
 
 // scheduleArrival schedules the end of an upload that has the given bytes left, or an earlier dropout.
 func (r *run[T]) scheduleArrival(f *flight[T], bytes int) {
-	at, kind := r.fleet.Through(f.client, r.now, r.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
+	at, kind := r.fleet.Through(f.client, r.timeline.now, r.timeline.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
 	if f.dropoutTime < at {
-		at, kind = max(r.now, f.dropoutTime), eventDropout
+		at, kind = max(r.timeline.now, f.dropoutTime), eventDropout
 	}
-	r.events.push(event{at, kind, f.client})
+	r.timeline.events.push(event{at, kind, f.client})
 }
 
 // collectResult waits for a round's training and validates the result. A failed round has no update.
@@ -383,10 +376,10 @@ func (r *run[T]) handleArrival(f *flight[T]) error {
 	if err := r.collectResult(f); err != nil {
 		return err
 	}
-	f.arrivalTime = r.now
-	r.replica.Journal.Spent(f.finishTime-f.startTime, max(0, f.startTime-f.assignTime+r.now-f.finishTime))
+	f.arrivalTime = r.timeline.now
+	r.replica.Journal.Spent(f.finishTime-f.startTime, max(0, f.startTime-f.assignTime+r.timeline.now-f.finishTime))
 	if r.config.Local.Overlap > 0 {
-		r.replica.Journal.Communicated(r.fleet.Down(f.client, f.seq, f.downloadedBytes) + r.now - f.finishTime)
+		r.replica.Journal.Communicated(r.fleet.Down(f.client, f.seq, f.downloadedBytes) + r.timeline.now - f.finishTime)
 	}
 	d, err := r.admit(f)
 	if err == nil && d.Verdict != ledger.Admitted {
@@ -410,7 +403,7 @@ func (r *run[T]) handleArrival(f *flight[T]) error {
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
 	f.measures.AddTo(&report)
-	c := client.NewAdmission(r.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report)
+	c := client.NewAdmission(r.timeline.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report)
 	if f.failureReason != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0
 		if f.failureReason != nonFiniteFailureMessage {
@@ -459,8 +452,8 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 			return err
 		}
 	}
-	if r.network != nil {
-		r.replicateUpdates(d)
+	if r.links.network != nil {
+		r.links.replicateUpdates(d)
 	}
 	c := d.Commit
 	if c != nil {
@@ -484,7 +477,7 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 	for _, a := range d.Assign {
 		switch {
 		case r.isBeyondLastRound(a):
-			r.events.push(event{r.now, eventExhausted, a.Client})
+			r.timeline.events.push(event{r.timeline.now, eventExhausted, a.Client})
 		case r.pipelines != nil:
 			r.awaitRound(a)
 		default:
@@ -513,10 +506,10 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 // cancelRound cancels a client's round and rolls the client's state back to before the round.
 func (r *run[T]) cancelRound(client uint32) {
 	f := r.flights[client]
-	if i := slices.IndexFunc(r.events, func(e event) bool { return e.Client == client }); i >= 0 { // a client has at most one event
-		r.events.remove(i)
+	if i := slices.IndexFunc(r.timeline.events, func(e event) bool { return e.Client == client }); i >= 0 { // a client has at most one event
+		r.timeline.events.remove(i)
 	} else {
-		r.cancelTransfer(client)
+		r.links.cancelTransfer(client)
 	}
 	r.pool.cancelFlight(f)
 	if f.rollbackMemory != nil {
@@ -531,8 +524,8 @@ func (r *run[T]) cancelRound(client uint32) {
 
 // recordAbortedTime records the compute and waiting time of a round that ends before it arrives.
 func (r *run[T]) recordAbortedTime(f *flight[T]) {
-	worked := max(0, min(r.now, f.finishTime)-f.startTime)
-	r.replica.Journal.Spent(worked, max(0, r.now-f.assignTime-worked))
+	worked := max(0, min(r.timeline.now, f.finishTime)-f.startTime)
+	r.replica.Journal.Spent(worked, max(0, r.timeline.now-f.assignTime-worked))
 }
 
 // evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state

@@ -21,7 +21,7 @@ func (r *run[T]) result(err error) Result {
 	}
 	r.recordUnfinishedTime()
 	s := r.replica.Summary(replica.End{
-		Kind: "sim", Now: r.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
+		Kind: "sim", Now: r.timeline.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
 	})
 	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
 	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.clients.finalClientStates()}
@@ -33,7 +33,7 @@ func (r *run[T]) result(err error) Result {
 func (r *run[T]) recordUnfinishedTime() {
 	for _, p := range r.pipelines {
 		if f := p.activeRound; f != nil {
-			r.replica.Journal.Spent(max(0, min(r.now, f.finishTime)-f.startTime), 0)
+			r.replica.Journal.Spent(max(0, min(r.timeline.now, f.finishTime)-f.startTime), 0)
 		} else {
 			r.replica.Journal.Spent(0, r.networkWaitTime(p))
 		}
@@ -42,7 +42,7 @@ func (r *run[T]) recordUnfinishedTime() {
 		if f == nil {
 			continue
 		}
-		worked := max(0, min(r.now, f.finishTime)-f.startTime)
-		r.replica.Journal.Spent(worked, r.now-f.assignTime-worked)
+		worked := max(0, min(r.timeline.now, f.finishTime)-f.startTime)
+		r.replica.Journal.Spent(worked, r.timeline.now-f.assignTime-worked)
 	}
 }

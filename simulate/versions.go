@@ -47,7 +47,7 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	}
 	if err == nil && r.opt.Progress != nil {
 		row.Metrics = r.replica.Journal.Latest
-		r.opt.Progress(Progress{Row: row, Done: r.replica.Done(r.now)})
+		r.opt.Progress(Progress{Row: row, Done: r.replica.Done(r.timeline.now)})
 	}
 	return next, err
 }
@@ -57,7 +57,7 @@ func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next
 	if r.config.Evaluate.By == "clients" {
 		r.clients.clientStatesAtEvaluation = record.States{}
 	}
-	next, err = r.replica.Evaluated(version, metrics, r.now)
+	next, err = r.replica.Evaluated(version, metrics, r.timeline.now)
 	if best, ok := r.replica.Best(); err == nil && ok && best.Version == version && r.opt.Keep != nil {
 		err = r.opt.Keep(r.clients.modelWithClientStates(), best)
 	}

@@ -1,0 +1,147 @@
+package simulate
+
+import (
+	"math"
+	"slices"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/ledger"
+	"weir/replica"
+	"weir/vec"
+)
+
+// This file simulates transfers over shared links (fleet.Network). The end of such a transfer depends
+// on the transfers that begin later, so one event stands for whichever ends first.
+
+// sharedTransfers is the state of the shared links. Checkpoints store the fields.
+type sharedTransfers struct {
+	Traffic       fleet.Traffic
+	Downloading   []uint32 // clients that wait for a download of their worker
+	UnloggedBytes int      // of the updates that the leader has not replicated yet
+	LogFreeTime   int64    // when the followers have all other updates
+}
+
+// noClient is the client of an event that belongs to none.
+const noClient = math.MaxUint32
+
+// links tracks what each client has downloaded, and the transfers in progress on shared links.
+type links[T vec.Float] struct {
+	replica  *replica.Run[T]
+	timeline *timeline
+	counters *tally
+	network  *fleet.Network // nil without shared links
+
+	downloadedVersions []uint64 // per client: 1 + the version that it has downloaded, or 0 for none
+}
+
+func newLinks[T vec.Float](cfg *config.Config, m *replica.Run[T], clock *timeline, counters *tally) *links[T] {
+	l := &links[T]{replica: m, timeline: clock, counters: counters, downloadedVersions: make([]uint64, cfg.Clients.Count)}
+	if l.network = m.Fleet.NewNetwork(cfg.Clients.Machines); l.network != nil && cfg.Local.Pipeline > 0 {
+		m.Fleet.DivideLinks(l.network) // a pipeline's transfers have their end from their start
+		l.network = nil
+	}
+	return l
+}
+
+// awaitSharedDownload gets a round its base. As on a cluster, a worker downloads one version at a
+// time, for all of its clients.
+func (r *run[T]) awaitSharedDownload(f *flight[T]) {
+	s, worker := &r.counters.Shared, r.links.network.WorkerOf(f.client)
+	if !slices.ContainsFunc(s.Traffic.Flows, func(o fleet.Flow) bool { return !o.IsUpload && r.links.network.WorkerOf(o.Client) == worker }) {
+		if f.downloadedBytes = r.links.recordDownload(worker, f.Base.Number); f.downloadedBytes == 0 {
+			r.startAfterSharedDownload(f)
+			return
+		}
+		r.replica.Journal.Downloaded(f.downloadedBytes)
+		r.links.startTransfer(fleet.Flow{Client: f.client, Version: f.Base.Number, Bits: 8 * float64(f.downloadedBytes)})
+	}
+	s.Downloading = append(s.Downloading, f.client)
+}
+
+// startAfterSharedDownload starts training after the delay that does not depend on the download's size.
+func (r *run[T]) startAfterSharedDownload(f *flight[T]) {
+	delay := r.fleet.Down(f.client, f.seq, 0) - r.fleet.Ask(f.client, f.seq)
+	r.startTraining(f, r.fleet.Through(f.client, r.timeline.now, r.timeline.now+delay))
+}
+
+// finishTransfer ends the flow that is due now.
+func (r *run[T]) finishTransfer() {
+	s := &r.counters.Shared
+	i, _ := s.Traffic.NextEnd()
+	ended := s.Traffic.Flows[i]
+	r.links.changeTraffic(func(flows []fleet.Flow) []fleet.Flow { return slices.Delete(flows, i, i+1) })
+	if ended.IsUpload {
+		f := r.flights[ended.Client]
+		s.UnloggedBytes += f.update.Size()
+		r.scheduleArrival(f, 0)
+		return
+	}
+	waiting := s.Downloading
+	s.Downloading = nil
+	for _, client := range waiting {
+		switch f := r.flights[client]; {
+		case r.links.network.WorkerOf(client) != r.links.network.WorkerOf(ended.Client):
+			s.Downloading = append(s.Downloading, client)
+		case f.Base.Number == ended.Version:
+			r.startAfterSharedDownload(f)
+		default: // the client was assigned a newer version during the download
+			r.sendModel(f)
+		}
+	}
+}
+
+// recordDownload notes that a client now holds base, and returns the download size in bytes: the
+// frames of all versions since the client's last one, or the full model if that is smaller.
+func (l *links[T]) recordDownload(client uint32, base uint64) int {
+	dense := l.replica.Model.Dense()
+	held := l.downloadedVersions[client]
+	l.downloadedVersions[client] = base + 1
+	if held == 0 {
+		return dense
+	}
+	return int(min(uint64(dense), l.counters.Published[base]-l.counters.Published[held-1]))
+}
+
+// changeTraffic applies a change to the flows now, and reschedules the event of the first to end.
+func (l *links[T]) changeTraffic(change func(flows []fleet.Flow) []fleet.Flow) {
+	t := &l.counters.Shared.Traffic
+	t.Advance(l.timeline.now)
+	t.Flows = change(t.Flows)
+	l.network.ShareLinks(t)
+	if i := slices.IndexFunc(l.timeline.events, func(e event) bool { return e.Kind == eventTransferDone }); i >= 0 {
+		l.timeline.events.remove(i)
+	}
+	if len(t.Flows) > 0 {
+		_, at := t.NextEnd()
+		l.timeline.events.push(event{at, eventTransferDone, noClient})
+	}
+}
+
+func (l *links[T]) startTransfer(flow fleet.Flow) {
+	l.changeTraffic(func(flows []fleet.Flow) []fleet.Flow { return append(flows, flow) })
+}
+
+// cancelTransfer ends a client's upload, or its wait for a download, which continues without it.
+func (l *links[T]) cancelTransfer(client uint32) {
+	s := &l.counters.Shared
+	s.Downloading = slices.DeleteFunc(s.Downloading, func(waiting uint32) bool { return waiting == client })
+	l.changeTraffic(func(flows []fleet.Flow) []fleet.Flow {
+		return slices.DeleteFunc(flows, func(f fleet.Flow) bool { return f.IsUpload && f.Client == client })
+	})
+}
+
+// replicateUpdates sends the updates that a decision depends on to the followers. The log holds the
+// smaller of the updates and their sum.
+func (l *links[T]) replicateUpdates(d *ledger.Decision) {
+	if s := &l.counters.Shared; d.Commit != nil || len(d.Assign) > 0 {
+		s.LogFreeTime = max(s.LogFreeTime, l.timeline.now) + l.network.ReplicationTime(min(s.UnloggedBytes, l.replica.Model.Dense()))
+		s.UnloggedBytes = 0
+	}
+}
+
+// replicationDelay returns how long an assignment that is made now waits for the log. It is 0
+// without shared links.
+func (l *links[T]) replicationDelay() int64 {
+	return max(0, l.counters.Shared.LogFreeTime-l.timeline.now)
+}
