@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"weir/aggregate"
 	"weir/client"
 	"weir/compress"
 	"weir/config"
@@ -113,17 +112,7 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 			c.States = append(c.States, uint32(i))
 		}
 	}
-	for _, f := range r.flights {
-		if f != nil {
-			c.flights = append(c.flights, c.saveFlight(f, r.pool.isDone(f) && f.err == nil && f.rollbackMemory == nil))
-			if f.rollbackMemory != nil { // the round is recomputed on resume, so save the earlier memory
-				c.addActiveMemory(f.client, f.rollbackMemory)
-			} else {
-				c.addActiveMemory(f.client, f.feedbackMemory)
-			}
-		}
-	}
-	c.savePipelines(r)
+	r.rounds.save(c)
 	for i := range r.config.Clients.Count {
 		if r.clients.feedbackMemories.Has(uint32(i)) {
 			c.Memories = append(c.Memories, uint32(i))
@@ -305,31 +294,6 @@ func (b baseVersions[T]) get(number uint64) *ledger.Version[T] {
 	return v
 }
 
-// restoreFlight rebuilds a flight from its stored form.
-func (r *run[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*flight[T], error) {
-	base := from.get(s.Base)
-	if int(s.Client) >= r.config.Clients.Count || !s.Done && len(base.X) != r.replica.Problem.Dim {
-		return nil, fmt.Errorf("reading the checkpoint: the saved round of client %d does not match the client count or model size", s.Client)
-	}
-	f := &flight[T]{
-		Plan:   client.Plan[T]{Round: s.Round, Base: r.replica.Model.Hold(base), Direction: from.directions[s.Base], Density: s.Density},
-		client: s.Client, seq: s.Seq, assignTime: s.Assigned, startTime: s.Started,
-		finishTime: s.Finished, arrivalTime: s.Arrives, dropoutTime: s.Drops, downloadedBytes: s.Downloaded,
-		hasArrived: s.Here, updateRecalled: s.Void, startParams: s.Start,
-		report: s.Report, measures: client.Measures{Stats: s.Stats, Cosine: s.Cosine}, failureReason: s.Fault,
-	}
-	if !s.Done {
-		return f, nil
-	}
-	f.state = done
-	if s.Fault != "" { // a failed round has no update
-		return f, nil
-	}
-	var err error
-	f.update, err = r.codec.Open(s.Update)
-	return f, err
-}
-
 // checkpointReader is an open checkpoint file, positioned after its header line.
 type checkpointReader struct {
 	file  *os.File
@@ -412,28 +376,11 @@ func (r *run[T]) restore(fromScratch bool) error {
 		return fmt.Errorf("reading the checkpoint: it has %d clients, but the run has %d", len(c.Held), len(r.links.downloadedVersions))
 	}
 	r.links.downloadedVersions = c.Held
-	if err := r.restoreFlights(&c); err != nil {
+	newest := r.replica.Model.Newest()
+	from := baseVersions[T]{map[uint64]*ledger.Version[T]{newest.Number: newest}, c.bases, c.Toward}
+	if err := r.rounds.restore(&c, from); err != nil {
 		return err
 	}
 	r.retainCheckpointStates()
 	return r.replica.Journal.Record(r.opt.Rows)
-}
-
-// restoreFlights restores the rounds that were in progress, and requeues their unfinished training.
-func (r *run[T]) restoreFlights(c *checkpoint[T]) error {
-	newest := r.replica.Model.Newest()
-	from := baseVersions[T]{map[uint64]*ledger.Version[T]{newest.Number: newest}, c.bases, c.Toward}
-	for _, s := range c.flights {
-		f, err := r.restoreFlight(s, from)
-		if err != nil {
-			return err
-		}
-		f.feedbackMemory = r.clients.feedbackMemories.Take(s.Client)
-		r.flights[s.Client] = f
-		hasBase := s.Finished > 0 && s.Finished != aggregate.Never // otherwise its download queues the training
-		if !s.Done && hasBase && s.Drops >= s.Finished && r.replica.Problem.Dim > 0 {
-			r.pool.submit(f)
-		}
-	}
-	return r.restorePipelines(c, from)
 }

@@ -37,7 +37,7 @@ type savedProgress[T vec.Float] struct {
 	Committed uint64
 }
 
-func (c *checkpoint[T]) savePipelines(r *run[T]) {
+func (r *pipelinedRounds[T]) save(c *checkpoint[T]) {
 	keep := func(v *ledger.Version[T]) uint64 {
 		if v == nil {
 			return 0
@@ -71,8 +71,8 @@ func (c *checkpoint[T]) savePipelines(r *run[T]) {
 	}
 }
 
-// restorePipelines restores the state of all pipelined clients.
-func (r *run[T]) restorePipelines(c *checkpoint[T], from baseVersions[T]) error {
+// restore restores the state of all pipelined clients.
+func (r *pipelinedRounds[T]) restore(c *checkpoint[T], from baseVersions[T]) error {
 	if len(c.pipelines) != len(r.pipelines) {
 		return fmt.Errorf("reading the checkpoint: it has %d pipelined clients, but the run has %d", len(c.pipelines), len(r.pipelines))
 	}

@@ -129,7 +129,7 @@ func conservesUnder(t *testing.T, rules ledger.Rules, sets []string) *arrivals {
 	}
 	r.pool.close()
 	n := r.replica.Ledger.Counts()
-	alone := r.pipelines != nil && !r.codec.Ordered() // a refused update, which takes none along
+	alone := r.config.Local.Pipeline > 0 && !r.codec.Ordered() // a refused update, which takes none along
 	if damaged == 0 || n.Refused == 0 || r.replica.Journal.Returned <= n.Refused && !alone ||
 		aggregate.Policies.NameOf(cfg.Aggregate.Policy) == "fedavg" && n.Late == 0 {
 		t.Fatalf("nothing went wrong in this run: %d damaged, %+v, %d taken back", damaged, n, r.replica.Journal.Returned)
@@ -206,23 +206,31 @@ func account(t *testing.T, r *run[float64], a *arrivals, client int, work []floa
 			}
 		}
 	}
-	if f := r.flights[client]; f != nil && f.state == done {
+	var plain *flight[float64]
+	var piped *pipeline[float64]
+	switch kind := r.rounds.(type) {
+	case *plainRounds[float64]:
+		plain = kind.flights[client]
+	case *pipelinedRounds[float64]:
+		piped = kind.pipelines[client]
+	}
+	if f := plain; f != nil && f.state == done {
 		add(f.update.Append(nil), 1) // the outbox
 	}
-	if r.pipelines != nil {
-		for _, u := range r.pipelines[client].Pending {
+	if piped != nil {
+		for _, u := range piped.Pending {
 			add(u.Frames, 1) // nothing is left of those that the ledger has
 		}
-		if f := r.pipelines[client].activeRound; f != nil && f.state == done {
+		if f := piped.activeRound; f != nil && f.state == done {
 			vec.Add(found, f.rawUpdate) // this machine was faster than the client's
 		}
 	}
 	var m *compress.Memory[float64]
-	switch f := r.flights[client]; {
+	switch f := plain; {
 	case f != nil:
 		m = f.feedbackMemory
-	case r.pipelines != nil:
-		m = r.pipelines[client].Memory
+	case piped != nil:
+		m = piped.Memory
 	default:
 		m = r.clients.feedbackMemories.Take(uint32(client))
 	}

@@ -24,7 +24,7 @@
 //
 // A client can drop out at any step, and registers again when it returns.
 //
-// With local.pipeline clients start a round while earlier updates travel (pipeline.go).
+// With local.pipeline clients start a round while earlier updates travel (run_pipelinedrounds.go).
 //
 // # Memory
 //

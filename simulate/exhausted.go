@@ -31,16 +31,8 @@ func (t *tally) recordLastRound(client uint32, seq uint64) {
 
 // dropEmptyRound ends a round for which the client's script had no step left.
 func (r *run[T]) dropEmptyRound(id uint32) error {
-	var f *flight[T]
-	if r.pipelines == nil {
-		f = r.flights[id]
-		r.releaseFlight(f)
-	} else {
-		p := r.pipelines[id]
-		f, p.activeRound, p.Working = p.activeRound, nil, 0
-		r.replica.Model.Release(f.Base)
-	}
-	if r.counters.recordLastRound(id, f.seq-1); !r.isExhausted(id) { // an earlier update is still on its way
+	seq := r.rounds.dropEmptyRound(id)
+	if r.counters.recordLastRound(id, seq-1); !r.isExhausted(id) { // an earlier update is still on its way
 		return nil
 	}
 	return r.removeExhaustedClient(id)

@@ -3,7 +3,6 @@ package simulate
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"weir/client"
 	"weir/internal/roster"
@@ -73,7 +72,7 @@ func (r *run[T]) trackRefusedUpdates(d *ledger.Decision) bool {
 		r.refusals.firstRefusalTime = r.timeline.now
 	}
 	return r.refusals.count%(maxRefusalsPerClient*r.config.InFlight()) == 0 &&
-		!slices.ContainsFunc(r.flights, func(f *flight[T]) bool { return f != nil && f.assignTime < r.refusals.firstRefusalTime })
+		!r.rounds.hasRoundAssignedBefore(r.refusals.firstRefusalTime)
 }
 
 // roundError returns the error with which a client's failed round aborts the run.
@@ -89,10 +88,8 @@ func (r *run[T]) removeIfExcluded(id uint32) error {
 	if !r.roster.IsExcluded(id) || !r.replica.Ledger.Standing(id).Present {
 		return nil
 	}
-	if r.flights[id] != nil {
-		r.cancelRound(id)
-	}
-	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: id})
+	r.rounds.cancelRound(id)
+	return r.removeClient(id)
 }
 
 // stalledError returns the error for a run with no active client and no deadline that would commit a version.

@@ -17,14 +17,6 @@ func (r *run[T]) retainCheckpointStates() {
 		for client, state := range r.clients.clientStates {
 			retain(client, state)
 		}
-		for client, f := range r.flights {
-			if f == nil {
-				continue
-			}
-			retain(client, f.Round.State)
-			if r.pool.isDone(f) {
-				retain(client, f.report.State)
-			}
-		}
+		r.rounds.retainStates(retain)
 	})
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"runtime"
 	"slices"
 	"time"
@@ -34,21 +32,17 @@ type run[T vec.Float] struct {
 	fleet              *fleet.Fleet
 	expectedCycleTimes []int64 // expected cycle time per client, assuming uncompressed transfers
 	codec              *compress.Codec[T]
-	roundRules         client.Rules
 	replica            *replica.Run[T]
 	clients            *clientStore[T]
 	links              *links[T]
+	rounds             rounds[T]
 	pool               *pool[T]
 
 	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 
 	timeline       timeline
-	flights        []*flight[T] // current round per client; nil for an idle client
-	freeFlights    []*flight[T]
 	previousParams []T                    // copy of the newest parameters, used to update modelDirection
 	modelDirection selection.Direction[T] // recent direction of the model's movement, for client selection
-
-	pipelines []*pipeline[T] // per-client pipelines, which replace flights; empty without local.pipeline
 
 	roster   roster.Roster
 	refusals refusalStreak
@@ -149,21 +143,24 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 		return nil, err
 	}
 	r.codec, r.clients = m.Model.Codec(), newClientStore(&r.config, opt, m)
-	r.flights = make([]*flight[T], cfg.Clients.Count)
 	r.counters.Published = []uint64{0}
-	if cfg.Local.Pipeline > 0 {
-		for i := range cfg.Clients.Count {
-			r.pipelines = append(r.pipelines, &pipeline[T]{Client: r.newClient(uint32(i))})
-		}
-	}
 	if cfg.Privacy.Enabled() {
 		p = privateProblem[T]{p}
 	}
-	r.roundRules = client.NewRules(rules, cfg.Seed)
+	roundRules := client.NewRules(rules, cfg.Seed)
 	newWorkspace := func() *workspace[T] {
-		return &workspace[T]{p.Operator(), r.codec.NewEncoder(), r.roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations)}
+		return &workspace[T]{p.Operator(), r.codec.NewEncoder(), roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations)}
 	}
 	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), r.mayDiscardTrainedRounds())
+	parts := roundParts[T]{
+		config: &r.config, fleet: r.fleet, codec: r.codec, roundRules: roundRules, replica: m, timeline: &r.timeline, counters: &r.counters,
+		clients: r.clients, links: r.links, pool: r.pool, ledger: r,
+	}
+	if cfg.Local.Pipeline > 0 {
+		r.rounds = newPipelinedRounds(parts, &r.roster)
+	} else {
+		r.rounds = newPlainRounds(parts, &r.modelDirection)
+	}
 	return r, nil
 }
 
@@ -173,18 +170,22 @@ func (r *run[T]) startRun() error {
 		return err
 	}
 	for i := range r.config.Clients.Count {
-		if err := r.applyAndExecute(r.registerCommand(uint32(i))); err != nil {
+		if err := r.registerClient(uint32(i)); err != nil {
 			return err
 		}
 	}
 	return r.applyAndExecute(ledger.Command{Kind: ledger.Start})
 }
 
-func (r *run[T]) registerCommand(client uint32) ledger.Command {
-	return ledger.Command{
+func (r *run[T]) registerClient(client uint32) error {
+	return r.applyAndExecute(ledger.Command{
 		Kind: ledger.Register, Time: r.timeline.now, Client: client,
 		Samples: uint64(r.replica.Problem.Samples[client]), Cycle: r.expectedCycleTimes[client],
-	}
+	})
+}
+
+func (r *run[T]) removeClient(client uint32) error {
+	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: client})
 }
 
 // runEventLoop handles events in virtual time until the ledger stops the run.
@@ -211,7 +212,7 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		case len(r.timeline.events) > 0 && r.timeline.events[0].Time <= due:
 			e := r.timeline.events.pop()
 			r.timeline.now = e.Time
-			if err = r.handleEvent(e); errors.Is(err, context.Canceled) { // requeue the event for a resumed run
+			if err = r.rounds.handleEvent(e); errors.Is(err, context.Canceled) { // requeue the event for a resumed run
 				r.timeline.events.push(e)
 				r.counters.Events--
 			} else if errors.Is(err, problem.ErrClientFinished) {
@@ -262,143 +263,6 @@ func (r *run[T]) applyAndExecute(c ledger.Command) error {
 	return r.executeDecision(d)
 }
 
-func (r *run[T]) handleEvent(e event) error {
-	if r.pipelines != nil && r.roster.IsExcluded(e.Client) {
-		return nil // the client is excluded, so its pipelined work is discarded
-	}
-	switch e.Kind {
-	case eventDropout:
-		f := r.flights[e.Client]
-		sent := f.dropoutTime >= f.finishTime // the upload had already started
-		if sent {
-			if err := r.collectResult(f); err != nil {
-				return err
-			}
-		}
-		r.recordAbortedTime(f)
-		if sent {
-			if err := r.returnUpdate(f, protocol.Outcome{Seq: f.seq, Verdict: ledger.Refused}); err != nil {
-				return err
-			}
-		}
-		r.releaseFlight(f)
-		random := fleet.Return(r.config.Seed, e.Client, f.seq)
-		away := random.ExpFloat64() * float64(r.config.Clients.Away)
-		if r.fleet.Expires(e.Client, r.timeline.now, protocol.Lease) == r.timeline.now {
-			away = 0 // the client returns as soon as the outage ends
-		}
-		r.timeline.events.push(event{r.fleet.Through(e.Client, r.timeline.now, r.timeline.now+max(1, int64(away))), eventReconnect, e.Client})
-		return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: e.Client})
-	case eventExhausted:
-		return r.removeExhaustedClient(e.Client)
-	case eventWorkReported:
-		return r.scheduleReportedEnd(r.flights[e.Client])
-	case eventReconnect:
-		return r.applyAndExecute(r.registerCommand(e.Client))
-	case eventModelRequested:
-		r.sendModel(r.flights[e.Client])
-		return nil
-	case eventTransferDone:
-		r.finishTransfer()
-		return nil
-	case eventDownloadDone:
-		r.finishDownload(e.Client)
-		return nil
-	case eventRoundAwaited:
-		r.startPipelinedRound(e.Client)
-		return r.deliverAwaitedUpdate(e.Client)
-	case eventTrainingDone:
-		if r.pipelines != nil {
-			return r.sendPipelinedUpdate(e.Client)
-		}
-		f := r.flights[e.Client]
-		r.reencodeAfterReset(f)
-		if err := r.collectResult(f); err != nil {
-			return err
-		}
-		if r.links.network != nil {
-			r.links.startTransfer(fleet.Flow{Client: f.client, IsUpload: true, Bits: 8 * float64(f.update.Size())})
-		} else {
-			r.scheduleArrival(f, f.update.Size())
-		}
-		return nil
-	default:
-		if r.pipelines != nil {
-			return r.receivePipelinedUpdate(e.Client)
-		}
-		if r.fleet.FreeUp() { // training ends at the same moment
-			r.reencodeAfterReset(r.flights[e.Client])
-		}
-		return r.handleArrival(r.flights[e.Client])
-	}
-}
-
-// scheduleArrival schedules the end of an upload that has the given bytes left, or an earlier dropout.
-func (r *run[T]) scheduleArrival(f *flight[T], bytes int) {
-	at, kind := r.fleet.Through(f.client, r.timeline.now, r.timeline.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
-	if f.dropoutTime < at {
-		at, kind = max(r.timeline.now, f.dropoutTime), eventDropout
-	}
-	r.timeline.events.push(event{at, kind, f.client})
-}
-
-// collectResult waits for a round's training and validates the result. A failed round has no update.
-func (r *run[T]) collectResult(f *flight[T]) error {
-	r.pool.wait(f)
-	switch failure, isVoid := client.IsVoid(f.err); {
-	case f.failureReason != "": // an earlier call already found the failure
-		return nil
-	case failure != nil:
-		f.failureReason = failure.What
-	case isVoid, f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)): // 0.3.0 checked only the loss, and only here
-		f.failureReason = nonFiniteFailureMessage
-	case errors.Is(f.err, context.Canceled):
-		return context.Canceled
-	case f.err != nil:
-		return fmt.Errorf("client %d, round %d: %w", f.client, f.seq, f.err)
-	}
-	if f.failureReason != "" {
-		f.update.Copy(nil)
-		f.report = problem.Report{Unmeasured: true}
-		return nil
-	}
-	if f.report.IsLast {
-		r.counters.recordLastRound(f.client, f.seq)
-	}
-	if f.report.State != nil || r.clients.clientStates != nil {
-		return r.clients.storeClientState(f.client, f.report.State)
-	}
-	return nil
-}
-
-// handleArrival submits an arrived update to the ledger and ends its round.
-func (r *run[T]) handleArrival(f *flight[T]) error {
-	if err := r.collectResult(f); err != nil {
-		return err
-	}
-	f.arrivalTime = r.timeline.now
-	r.replica.Journal.Spent(f.finishTime-f.startTime, max(0, f.startTime-f.assignTime+r.timeline.now-f.finishTime))
-	if r.config.Local.Overlap > 0 {
-		r.replica.Journal.Communicated(r.fleet.Down(f.client, f.seq, f.downloadedBytes) + r.timeline.now - f.finishTime)
-	}
-	d, err := r.admit(f)
-	if err == nil && d.Verdict != ledger.Admitted {
-		err = r.returnUpdate(f, protocol.Outcome{Seq: f.seq, Verdict: d.Verdict, Reason: d.Reason})
-	}
-	if err == nil {
-		err = r.recordOutcome(f, d)
-	}
-	if err != nil {
-		return err
-	}
-	id := f.client
-	r.releaseFlight(f)
-	if err := r.executeDecision(d); err != nil {
-		return err
-	}
-	return r.removeIfExcluded(id)
-}
-
 // admit submits an update to the state machine and records its arrival in the journal.
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
@@ -422,27 +286,6 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
 }
 
-// returnUpdate puts a rejected update back into the error feedback memory of a client without a
-// pipeline. The client.Client is temporary, because an idle client has no state but its memory.
-func (r *run[T]) returnUpdate(f *flight[T], o protocol.Outcome) error {
-	c := client.Client[T]{Codec: r.codec, Memory: f.feedbackMemory}
-	c.Made(f.pendingUpdate(f.update.Append(nil)))
-	err := r.clients.settleOutcome(f.client, &c, o)
-	f.feedbackMemory = c.Memory
-	return err
-}
-
-// releaseFlight frees a finished round and its base version, and stores the client's memory.
-func (r *run[T]) releaseFlight(f *flight[T]) {
-	if f.feedbackMemory != nil {
-		r.clients.feedbackMemories.Set(f.client, f.feedbackMemory)
-	}
-	r.replica.Model.Release(f.Base)
-	r.pool.releaseBuffer(f)
-	r.flights[f.client] = nil
-	r.freeFlights = append(r.freeFlights, f)
-}
-
 // executeDecision starts the rounds that the ledger assigned, then evaluates and records any new
 // version. Rounds start first, so that training overlaps with the evaluation.
 func (r *run[T]) executeDecision(d *ledger.Decision) error {
@@ -464,24 +307,21 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		r.modelDirection = r.modelDirection.Moved(r.previousParams, r.replica.Model.Newest().X)
 		copy(r.previousParams, r.replica.Model.Newest().X)
 	}
-	if c != nil && r.pipelines != nil {
-		if err := r.notifyCommitted(c); err != nil {
+	if c != nil {
+		if err := r.rounds.notifyCommitted(c); err != nil {
 			return err
 		}
 	}
 	for _, a := range d.Cancel {
 		if !r.isBeyondLastRound(a) {
-			r.cancelRound(a.Client)
+			r.rounds.cancelRound(a.Client)
 		}
 	}
 	for _, a := range d.Assign {
-		switch {
-		case r.isBeyondLastRound(a):
+		if r.isBeyondLastRound(a) {
 			r.timeline.events.push(event{r.timeline.now, eventExhausted, a.Client})
-		case r.pipelines != nil:
-			r.awaitRound(a)
-		default:
-			r.startRound(a)
+		} else {
+			r.rounds.assignRound(a)
 		}
 	}
 	if c == nil {
@@ -501,31 +341,6 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		_, err = r.apply(next, nil)
 	}
 	return err
-}
-
-// cancelRound cancels a client's round and rolls the client's state back to before the round.
-func (r *run[T]) cancelRound(client uint32) {
-	f := r.flights[client]
-	if i := slices.IndexFunc(r.timeline.events, func(e event) bool { return e.Client == client }); i >= 0 { // a client has at most one event
-		r.timeline.events.remove(i)
-	} else {
-		r.links.cancelTransfer(client)
-	}
-	r.pool.cancelFlight(f)
-	if f.rollbackMemory != nil {
-		f.feedbackMemory = f.rollbackMemory
-	}
-	if r.clients.clientStates != nil {
-		r.clients.setClientState(client, f.Round.State)
-	}
-	r.recordAbortedTime(f)
-	r.releaseFlight(f)
-}
-
-// recordAbortedTime records the compute and waiting time of a round that ends before it arrives.
-func (r *run[T]) recordAbortedTime(f *flight[T]) {
-	worked := max(0, min(r.timeline.now, f.finishTime)-f.startTime)
-	r.replica.Journal.Spent(worked, max(0, r.timeline.now-f.assignTime-worked))
 }
 
 // evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state
@@ -552,4 +367,9 @@ func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 	}
 	sum := problem.SumOf(all)
 	return sum.Mean(), r.replica.Validated(v.Number, all)
+}
+
+// mayDiscardTrainedRounds reports whether a round can be undone after the pool has encoded its update.
+func (r *run[T]) mayDiscardTrainedRounds() bool {
+	return r.config.Staleness.Cutoff > 0 || r.fleet.FollowsReports() && r.config.Clients.Dropout > 0
 }

@@ -44,53 +44,6 @@ func newLinks[T vec.Float](cfg *config.Config, m *replica.Run[T], clock *timelin
 	return l
 }
 
-// awaitSharedDownload gets a round its base. As on a cluster, a worker downloads one version at a
-// time, for all of its clients.
-func (r *run[T]) awaitSharedDownload(f *flight[T]) {
-	s, worker := &r.counters.Shared, r.links.network.WorkerOf(f.client)
-	if !slices.ContainsFunc(s.Traffic.Flows, func(o fleet.Flow) bool { return !o.IsUpload && r.links.network.WorkerOf(o.Client) == worker }) {
-		if f.downloadedBytes = r.links.recordDownload(worker, f.Base.Number); f.downloadedBytes == 0 {
-			r.startAfterSharedDownload(f)
-			return
-		}
-		r.replica.Journal.Downloaded(f.downloadedBytes)
-		r.links.startTransfer(fleet.Flow{Client: f.client, Version: f.Base.Number, Bits: 8 * float64(f.downloadedBytes)})
-	}
-	s.Downloading = append(s.Downloading, f.client)
-}
-
-// startAfterSharedDownload starts training after the delay that does not depend on the download's size.
-func (r *run[T]) startAfterSharedDownload(f *flight[T]) {
-	delay := r.fleet.Down(f.client, f.seq, 0) - r.fleet.Ask(f.client, f.seq)
-	r.startTraining(f, r.fleet.Through(f.client, r.timeline.now, r.timeline.now+delay))
-}
-
-// finishTransfer ends the flow that is due now.
-func (r *run[T]) finishTransfer() {
-	s := &r.counters.Shared
-	i, _ := s.Traffic.NextEnd()
-	ended := s.Traffic.Flows[i]
-	r.links.changeTraffic(func(flows []fleet.Flow) []fleet.Flow { return slices.Delete(flows, i, i+1) })
-	if ended.IsUpload {
-		f := r.flights[ended.Client]
-		s.UnloggedBytes += f.update.Size()
-		r.scheduleArrival(f, 0)
-		return
-	}
-	waiting := s.Downloading
-	s.Downloading = nil
-	for _, client := range waiting {
-		switch f := r.flights[client]; {
-		case r.links.network.WorkerOf(client) != r.links.network.WorkerOf(ended.Client):
-			s.Downloading = append(s.Downloading, client)
-		case f.Base.Number == ended.Version:
-			r.startAfterSharedDownload(f)
-		default: // the client was assigned a newer version during the download
-			r.sendModel(f)
-		}
-	}
-}
-
 // recordDownload notes that a client now holds base, and returns the download size in bytes: the
 // frames of all versions since the client's last one, or the full model if that is smaller.
 func (l *links[T]) recordDownload(client uint32, base uint64) int {

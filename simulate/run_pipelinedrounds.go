@@ -5,6 +5,7 @@ import (
 
 	"weir/aggregate"
 	"weir/client"
+	"weir/internal/roster"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/vec"
@@ -31,7 +32,69 @@ type pipeline[T vec.Float] struct {
 	uplinkFreeTime int64 // time when the last update has left the uplink
 }
 
-func (r *run[T]) newClient(id uint32) client.Client[T] {
+// pipelinedRounds simulates clients with local.pipeline.
+type pipelinedRounds[T vec.Float] struct {
+	roundParts[T]
+	roster    *roster.Roster
+	pipelines []*pipeline[T] // by client
+}
+
+func newPipelinedRounds[T vec.Float](parts roundParts[T], members *roster.Roster) *pipelinedRounds[T] {
+	r := &pipelinedRounds[T]{roundParts: parts, roster: members}
+	for i := range parts.config.Clients.Count {
+		r.pipelines = append(r.pipelines, &pipeline[T]{Client: r.newClient(uint32(i))})
+	}
+	return r
+}
+
+func (r *pipelinedRounds[T]) handleEvent(e event) error {
+	if r.roster.IsExcluded(e.Client) {
+		return nil // the client is excluded, so its pipelined work is discarded
+	}
+	switch e.Kind {
+	case eventExhausted:
+		return r.ledger.removeExhaustedClient(e.Client)
+	case eventDownloadDone:
+		r.finishDownload(e.Client)
+		return nil
+	case eventRoundAwaited:
+		r.startPipelinedRound(e.Client)
+		return r.deliverAwaitedUpdate(e.Client)
+	case eventTrainingDone:
+		return r.sendPipelinedUpdate(e.Client)
+	default:
+		return r.receivePipelinedUpdate(e.Client)
+	}
+}
+
+// cancelRound does nothing: the ledger cancels no pipelined round, and handleEvent ignores excluded clients.
+func (*pipelinedRounds[T]) cancelRound(uint32) {}
+
+// hasRoundAssignedBefore is false, because pipelined rounds do not begin with an assignment.
+func (*pipelinedRounds[T]) hasRoundAssignedBefore(int64) bool { return false }
+
+// retainStates names none, because an unfinished round is recomputed from its client's stored state.
+func (*pipelinedRounds[T]) retainStates(func(int, []byte)) {}
+
+func (r *pipelinedRounds[T]) dropEmptyRound(client uint32) uint64 {
+	p := r.pipelines[client]
+	f := p.activeRound
+	p.activeRound, p.Working = nil, 0
+	r.replica.Model.Release(f.Base)
+	return f.seq
+}
+
+func (r *pipelinedRounds[T]) recordUnfinishedTime() {
+	for _, p := range r.pipelines {
+		if f := p.activeRound; f != nil {
+			r.replica.Journal.Spent(max(0, min(r.timeline.now, f.finishTime)-f.startTime), 0)
+		} else {
+			r.replica.Journal.Spent(0, r.networkWaitTime(p))
+		}
+	}
+}
+
+func (r *pipelinedRounds[T]) newClient(id uint32) client.Client[T] {
 	depth := r.config.Local.Pipeline
 	return client.Client[T]{
 		Codec: r.codec, Pipeline: depth, Memory: r.clients.feedbackMemories.Take(id),
@@ -39,11 +102,11 @@ func (r *run[T]) newClient(id uint32) client.Client[T] {
 	}
 }
 
-func (r *run[T]) startsFromPrediction() bool { return r.config.Local.Start == "predicted" }
+func (r *pipelinedRounds[T]) startsFromPrediction() bool { return r.config.Local.Start == "predicted" }
 
-// awaitRound records that the ledger expects a round from a pipelined client. It downloads the
+// assignRound records that the ledger expects a round from a pipelined client. It downloads the
 // round's base, and schedules delivery of an update that has already arrived.
-func (r *run[T]) awaitRound(a ledger.Assignment) {
+func (r *pipelinedRounds[T]) assignRound(a ledger.Assignment) {
 	p := r.pipelines[a.Client]
 	p.Learn(protocol.Note{Seq: a.Seq, Base: a.Base, Awaited: true})
 	kind := uint8(eventRoundAwaited)
@@ -59,7 +122,7 @@ func (r *run[T]) awaitRound(a ledger.Assignment) {
 }
 
 // startDownload starts downloading the newest version, unless the client already holds it.
-func (r *run[T]) startDownload(a ledger.Assignment) {
+func (r *pipelinedRounds[T]) startDownload(a ledger.Assignment) {
 	p := r.pipelines[a.Client]
 	p.nextAssignment = nil
 	if a.Base = r.replica.Model.Newest().Number; p.currentVersion != nil && p.currentVersion.Number == a.Base {
@@ -80,7 +143,7 @@ func (r *run[T]) startDownload(a ledger.Assignment) {
 }
 
 // finishDownload makes the downloaded version the client's current one.
-func (r *run[T]) finishDownload(id uint32) {
+func (r *pipelinedRounds[T]) finishDownload(id uint32) {
 	p := r.pipelines[id]
 	old := p.currentVersion
 	if r.startsFromPrediction() {
@@ -97,7 +160,7 @@ func (r *run[T]) finishDownload(id uint32) {
 }
 
 // startPipelinedRound starts the client's next round if it holds a version and its pipeline has space.
-func (r *run[T]) startPipelinedRound(id uint32) {
+func (r *pipelinedRounds[T]) startPipelinedRound(id uint32) {
 	p := r.pipelines[id]
 	if p.currentVersion == nil || p.Paced && p.currentVersion.Number < p.MinBase(p.Newest()+1) {
 		return
@@ -128,13 +191,13 @@ func (r *run[T]) startPipelinedRound(id uint32) {
 }
 
 // networkWaitTime returns how long the network has kept an idle client from computing.
-func (r *run[T]) networkWaitTime(p *pipeline[T]) int64 {
+func (r *pipelinedRounds[T]) networkWaitTime(p *pipeline[T]) int64 {
 	return max(0, min(r.timeline.now, p.blockedUntil)-p.idleSince)
 }
 
 // sendPipelinedUpdate encodes a finished round, sends it, and starts the next round. Encoding runs on
 // the event loop, because rejected updates must return to the client's feedback memory first.
-func (r *run[T]) sendPipelinedUpdate(id uint32) error {
+func (r *pipelinedRounds[T]) sendPipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	f := p.activeRound
 	r.pool.wait(f)
@@ -175,7 +238,7 @@ func (r *run[T]) sendPipelinedUpdate(id uint32) error {
 
 // receivePipelinedUpdate records that the oldest update in transit has reached the coordinator, if
 // it has, and submits the awaited update.
-func (r *run[T]) receivePipelinedUpdate(id uint32) error {
+func (r *pipelinedRounds[T]) receivePipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
 	if p.Paced {
@@ -196,7 +259,7 @@ func (r *run[T]) receivePipelinedUpdate(id uint32) error {
 }
 
 // deliverAwaitedUpdate submits the update that the ledger expects, if it has reached the coordinator.
-func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
+func (r *pipelinedRounds[T]) deliverAwaitedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	due := p.Due()
 	if due == nil || !p.outbox[0].hasArrived {
@@ -204,9 +267,9 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	}
 	f := p.outbox[0]
 	p.outbox = p.outbox[1:]
-	d, err := r.admit(f)
+	d, err := r.ledger.admit(f)
 	if err == nil {
-		err = r.recordOutcome(f, d)
+		err = r.ledger.recordOutcome(f, d)
 	}
 	if err != nil {
 		return err
@@ -225,15 +288,15 @@ func (r *run[T]) deliverAwaitedUpdate(id uint32) error {
 	if d.Verdict != ledger.Admitted && !r.roster.IsExcluded(id) {
 		r.startPipelinedRound(id)
 	}
-	if err := r.executeDecision(d); err != nil {
+	if err := r.ledger.executeDecision(d); err != nil {
 		return err
 	}
-	return r.removeIfExcluded(id)
+	return r.ledger.removeIfExcluded(id)
 }
 
 // recallUpdates invalidates all of a client's updates that are in transit or waiting at the
 // coordinator. Their rounds are repeated.
-func (r *run[T]) recallUpdates(p *pipeline[T]) {
+func (r *pipelinedRounds[T]) recallUpdates(p *pipeline[T]) {
 	p.outbox = slices.DeleteFunc(p.outbox, func(f *flight[T]) bool {
 		f.updateRecalled = true
 		if f.hasArrived {
@@ -245,7 +308,7 @@ func (r *run[T]) recallUpdates(p *pipeline[T]) {
 
 // notifyCommitted tells pipelined clients which of their updates a version contains. The clients
 // continue when the ledger asks for their next update.
-func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
+func (r *pipelinedRounds[T]) notifyCommitted(c *ledger.Commit) error {
 	for _, e := range c.Updates {
 		o := protocol.Outcome{Seq: e.Seq, Verdict: ledger.Admitted, Version: c.Version}
 		if err := r.clients.settleOutcome(e.Client, &r.pipelines[e.Client].Client, o); err != nil {
@@ -253,4 +316,16 @@ func (r *run[T]) notifyCommitted(c *ledger.Commit) error {
 		}
 	}
 	return nil
+}
+
+// clearPipelineFeedbackIfReset is clearFeedbackIfMemoryReset for a pipelined client that is about
+// to encode an update.
+func (r *pipelinedRounds[T]) clearPipelineFeedbackIfReset(client uint32) {
+	if epoch := r.clients.memoryEpoch(client); epoch > 0 {
+		p := r.pipelines[client]
+		p.Learn(protocol.Note{Epoch: epoch})
+		r.clients.feedbackResetCount -= feedbackEpoch(p.Memory)
+		p.Follow()
+		r.clients.feedbackResetCount += feedbackEpoch(p.Memory)
+	}
 }
