@@ -343,32 +343,6 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 	return err
 }
 
-// evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state
-// is consistent enough for a checkpoint only once the current event has been handled in full.
-func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
-	if !r.config.Privacy.AllowsEvaluation() {
-		return nil, nil
-	}
-	model := r.replica.Model
-	defer model.Release(model.Hold(v))
-	if r.config.Evaluate.By != "clients" {
-		metrics, counts, err := problem.EvaluateWithCounts(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
-		metrics, classification := replica.Classify(r.replica.Ledger.Rules(), v.Number, metrics, counts, nil)
-		r.replica.Classified(classification)
-		return metrics, err
-	}
-	clients := make([]problem.Validation, r.config.Clients.Count)
-	for i := range clients {
-		clients[i] = problem.Validation{Client: i, Version: v.Number, State: r.clients.stateOf(uint32(i))}
-	}
-	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.parallelFor)
-	if err != nil {
-		return nil, err
-	}
-	sum := problem.SumOf(all)
-	return sum.Mean(), r.replica.Validated(v.Number, all)
-}
-
 // mayDiscardTrainedRounds reports whether a round can be undone after the pool has encoded its update.
 func (r *run[T]) mayDiscardTrainedRounds() bool {
 	return r.config.Staleness.Cutoff > 0 || r.fleet.FollowsReports() && r.config.Clients.Dropout > 0

@@ -1,11 +1,16 @@
 package simulate
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"time"
 
+	"weir/config"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
+	"weir/replica"
 )
 
 // tally holds the event loop's counters. Its fields are exported because checkpoints store them.
@@ -86,4 +91,74 @@ func (r *run[T]) evaluateFinalModel() error {
 		return r.newDivergedError(last.Version-1, -1, why)
 	}
 	return nil
+}
+
+// openCombiner starts the external aggregation program, if the run has one.
+func (r *run[T]) openCombiner(ctx context.Context) (err error) {
+	r.combiner, err = config.OpenCombiner[T](ctx, r.config, r.opt.Machine, r.problem)
+	return err
+}
+
+func (r *run[T]) closeCombiner() {
+	if r.combiner != nil && any(r.combiner) != any(r.problem) {
+		problem.Close(r.combiner) //nolint:errcheck // the run already has all its results
+	}
+}
+
+// combine calls the aggregation program on the sealed window. The call takes no virtual time.
+func (r *run[T]) combine() (*ledger.Decision, error) {
+	w := r.replica.Window()
+	next, state, err := r.combiner.Combine(w)
+	if err != nil {
+		return nil, fmt.Errorf("combining the updates of version %d: %w", w.Version, err)
+	}
+	return r.replica.Combined(next, state), nil
+}
+
+// result returns the result of the run, however it ended.
+func (r *run[T]) result(err error) Result {
+	stopped := r.replica.Ledger.Stopped()
+	var diverged *DivergedError
+	switch {
+	case errors.As(err, &diverged):
+		stopped = "diverged"
+	case errors.Is(err, context.Canceled):
+		stopped = "interrupt"
+	case err != nil:
+		stopped = "error"
+	}
+	r.rounds.recordUnfinishedTime()
+	s := r.replica.Summary(replica.End{
+		Kind: "sim", Now: r.timeline.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
+	})
+	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
+	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.clients.finalClientStates()}
+	result.Model = r.replica.Final()
+	return result
+}
+
+// evaluate evaluates a version on all cores. It ignores cancellation of the run, because the state
+// is consistent enough for a checkpoint only once the current event has been handled in full.
+func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
+	if !r.config.Privacy.AllowsEvaluation() {
+		return nil, nil
+	}
+	model := r.replica.Model
+	defer model.Release(model.Hold(v))
+	if r.config.Evaluate.By != "clients" {
+		metrics, counts, err := problem.EvaluateWithCounts(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
+		metrics, classification := replica.Classify(r.replica.Ledger.Rules(), v.Number, metrics, counts, nil)
+		r.replica.Classified(classification)
+		return metrics, err
+	}
+	clients := make([]problem.Validation, r.config.Clients.Count)
+	for i := range clients {
+		clients[i] = problem.Validation{Client: i, Version: v.Number, State: r.clients.stateOf(uint32(i))}
+	}
+	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.parallelFor)
+	if err != nil {
+		return nil, err
+	}
+	sum := problem.SumOf(all)
+	return sum.Mean(), r.replica.Validated(v.Number, all)
 }
