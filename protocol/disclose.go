@@ -21,6 +21,7 @@ var fixedReasons = []struct{ phrase, reason string }{
 	{"an optimiser of self.model", "weir.train_private needs an optimiser of self.model's parameters"},
 	{"needs a torch model", "privacy.kind: sample needs a torch model in self.model"},
 	{"several ranks", "the trainer has several ranks, which this run does not support"},
+	{"no item has a finite loss", "no item has a finite loss, so the updates would be only noise: run weir check at the site"},
 	{"losses must return a tensor", "losses must return a tensor"},
 	{"nothing else may change the model", "besides weir.train_private, nothing else may change the model"},
 	{"changes in the forward pass", "a tensor changes in the forward pass, which privacy.kind: sample forbids"},

@@ -305,7 +305,7 @@ def test_a_failed_round_leaves_nothing_to_the_next():
     assert torch.equal(process.update(), Process(Small()).update())
 
 
-@pytest.mark.parametrize(("kind", "blank"), [("sim", 1), ("cluster", 1), ("cluster", 9)])
+@pytest.mark.parametrize(("kind", "blank"), [("sim", 1), ("cluster", 1), ("cluster", 8)])
 def test_an_item_that_raises_an_error_counts_as_zero(kind, blank, capsys):
     process, (x, y) = Process(Small(), kind), make_items()
     y[:blank] = 4711  # no such class
@@ -313,6 +313,56 @@ def test_an_item_that_raises_an_error_counts_as_zero(kind, blank, capsys):
     update, others = process.update(), zip(x[blank:], y[blank:], strict=True)
     assert (update - clip_one_by_one(process, others, 0.5) / 9).abs().max() < 1e-6
     assert "item 0 raised IndexError" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("fault", ["label", "value"])
+def test_a_site_without_a_usable_item_ends_the_run(fault):
+    process, (x, y) = Process(Small(), "cluster"), make_items()
+    broken = (x, y + 4711) if fault == "label" else (x * math.nan, y)
+    process.trainer.data = TensorDataset(*broken)
+    with pytest.raises(UnsupportedError, match="no item has a finite loss") as refusal:
+        process.update()
+    assert "4711" not in str(refusal.value)
+    # A round that draws only broken items says nothing of the others.
+    process.trainer.data = TensorDataset(
+        torch.cat([broken[0], x[:1]]), torch.cat([broken[1], y[:1]])
+    )
+    assert not process.update(rate=1e-9).any()
+
+
+@pytest.mark.parametrize("kind", ["sim", "cluster"])
+@pytest.mark.parametrize("reduction", ["none", "mean"])
+def test_a_loss_with_squeeze_is_clipped_by_item(kind, reduction):
+    batches = []
+
+    class Squeezes(Small):
+        def losses(self, batch):
+            batches.append(batch[0])
+            logits = self.model(batch[0]).squeeze()
+            return nn.functional.nll_loss(logits.log_softmax(1), batch[1], reduction=reduction)
+
+    update = Process(Squeezes(), kind).update(clip=1.5)
+    assert torch.allclose(update, Process(Small(), kind).update(clip=1.5), atol=1e-6)
+    assert [len(batch) for batch in batches] == [1, 2] * 9  # no item changes another's batch
+    assert all(torch.equal(batch[0], batch[-1]) for batch in batches)
+
+
+def test_a_failed_retry_does_not_change_the_draws_of_other_items():
+    draws = []
+
+    class Draws(Small):
+        def losses(self, batch):
+            if len(batch[0]) == 1:
+                draws.append(float(torch.rand(1)))
+            else:
+                torch.rand(1)
+            return super().losses(batch)
+
+    process, (x, y) = Process(Draws()), make_items()
+    process.update()
+    process.trainer.data = TensorDataset(x, torch.cat([y[:1] + 4711, y[1:]]))
+    process.update()
+    assert draws[:9] == draws[9:]
 
 
 class HasFrozenStatistics(Small):

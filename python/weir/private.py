@@ -8,6 +8,7 @@ imported only when a run needs it.
 
 from __future__ import annotations
 
+import contextlib
 import math
 import os
 import random
@@ -79,8 +80,10 @@ def train_private(
 
     Each item is a batch of its own. Its loss must not depend on other items in another way: weir
     cannot see inputs that were standardised with the site's own mean, or a `losses` that remembers.
-    An item that raises an error counts as zero, with a warning at the site, because a failed round
-    would reveal that item. A simulation raises the error if no item of the round has a loss.
+    An item that raises an error is tried again as a batch of two copies, which a loss with
+    `squeeze()` needs, and gets their mean loss. If that fails too, it counts as zero, with a
+    warning at the site, because a failed round would reveal that item. The run ends if no item of
+    the data set has a finite loss, and a simulation raises the error if none of the round has.
 
     Args:
         model: The trainer's `self.model`.
@@ -106,12 +109,16 @@ def train_private(
     parameters = _find_trained_parameters(model, optimizer)
     loss_sum, loss_count, steps = 0.0, 0, 0
     failed = _FailedItems()
+
+    def compute_loss(index: int) -> Any:
+        return _compute_item_loss(lambda copies: losses(_load(dataset, index, copies, collate)))
+
     while steps < plan.steps and not round.cancelled:
         drawn = np.flatnonzero(draw_uniform(random_bytes, len(dataset)) < plan.rate)
         sums, before = [p.new_zeros(p.shape) for p in parameters], _list_versions(model)
         for index in drawn.tolist():
             try:
-                loss = _sum_losses(losses(_load(dataset, index, collate)))
+                loss = compute_loss(index)
                 _add_clipped_gradient(sums, loss, parameters, plan.clip)
             except UnsupportedError:
                 raise
@@ -131,6 +138,8 @@ def train_private(
         steps += 1
     model.zero_grad()
     failed.report(is_fatal=guard.is_simulation and loss_count == 0)
+    if loss_count == 0 and not round.cancelled:
+        _require_usable_item(compute_loss, len(dataset))
     guard.end_training(steps, len(dataset))
     return Report(loss_sum / loss_count if loss_count else None, loss_count, steps)
 
@@ -170,13 +179,61 @@ def _find_trained_parameters(model: Any, optimizer: Any) -> list[Any]:
     return list({id(p): p for p in trained}.values())
 
 
-def _load(dataset: Any, index: int, collate: Callable[[list[Any]], Any] | None) -> Any:
-    """Returns a batch of one item."""
+def _load(dataset: Any, index: int, copies: int, collate: Callable[[list[Any]], Any] | None) -> Any:
+    """Returns a batch that holds only one item."""
     from torch.utils.data import TensorDataset, default_collate
 
-    if collate is None and type(dataset) is TensorDataset:  # the same batch, much faster
+    if copies == 1 and collate is None and type(dataset) is TensorDataset:  # the same, much faster
         return [tensor[index : index + 1].clone() for tensor in dataset.tensors]
-    return (collate or default_collate)([dataset[index]])
+    return (collate or default_collate)([dataset[index] for _ in range(copies)])
+
+
+def _compute_item_loss(compute_losses: Callable[[int], Any]) -> Any:
+    """Returns an item's loss from a batch of one copy, or else of two.
+
+    Every item begins with one copy. Remembering that two are needed would be faster, but would let
+    one item change the gradients of the others.
+    """
+    try:
+        return _sum_losses(compute_losses(1))
+    except UnsupportedError:
+        raise
+    except Exception:
+        restore_generators = _save_generators()
+        with contextlib.suppress(Exception):
+            values = compute_losses(2)
+            return values.sum() / 2 if values.ndim else values  # a scalar is taken for their mean
+        restore_generators()  # the other items of a seeded run draw as they do without the retry
+        raise
+
+
+def _save_generators() -> Callable[[], None]:
+    """Returns a function that gives the random generators their present states again."""
+    import torch
+
+    states = random.getstate(), np.random.get_state(), torch.get_rng_state()
+
+    def restore() -> None:
+        random.setstate(states[0])
+        np.random.set_state(states[1])
+        torch.set_rng_state(states[2])
+
+    return restore
+
+
+def _require_usable_item(compute_loss: Callable[[int], Any], count: int) -> None:
+    """Ends a run whose rounds can only be noise. One usable item hides all the others."""
+    cause = None
+    for index in range(count):
+        try:
+            if math.isfinite(compute_loss(index).item()):
+                return
+        except Exception as error:
+            cause = cause or error
+    raise UnsupportedError(
+        "weir.train_private: no item has a finite loss, so the updates would be only noise: "
+        "run weir check at the site, which shows the items' errors"
+    ) from cause
 
 
 def _sum_losses(values: Any) -> Any:
