@@ -31,6 +31,8 @@ class Actors(weir.Trainer):
     metrics = {"reward": "up"}
 
     def setup(self, run: weir.Run) -> None:
+        if "lag" in run.args:
+            raise ValueError("problem.args.lag has no effect: set clients.concurrency to the lag")
         for key, choices in {"baseline": ("optimal", "mean"), "scale": ("ess", "constant")}.items():
             if run.args[key] not in choices:
                 raise ValueError(f"problem.args.{key} is {run.args[key]!r}: use one of {choices}")
@@ -59,6 +61,10 @@ class Actors(weir.Trainer):
 
 def learn_words(model: np.ndarray, updates: weir.Updates, state: dict[str, Any]) -> np.ndarray:
     policy, args = updates.part["policy"], updates.run.args
+    # The learner ignores weir's weights, so switching their discount off would change nothing.
+    is_undiscounted = updates.weight[0] == state.setdefault("fresh weight", updates.weight[0])
+    if args["scale"] == "ess" and updates.staleness[0] > 0 and is_undiscounted:
+        raise ValueError("staleness.kind has no effect: set problem.args.scale to ess or constant")
     rows = updates.delta[:, updates.part["words"]].reshape(-1, LENGTH + 2)
     words, rewards, actor_log_pi = rows[:, :LENGTH].astype(int), rows[:, -2], rows[:, -1]
 
