@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -124,8 +125,15 @@ func SelectAll(c config.Config) string {
 // averaging alone, which cannot be the cause, unless an external trainer might ignore local.lr.
 func Steady(c config.Config) string {
 	var sets []string
-	_, isExternalTrainer := c.Problem.Config.(program.Config)
-	for _, key := range []string{"local.lr", "outer.lr"} {
+	trainer, isExternalTrainer := c.Problem.Config.(program.Config)
+	keys := []string{"local.lr", "outer.lr"}
+	if slices.Contains(trainer.Command, "weir.flower") { // a Flower app reads no key of the section local
+		if c.Outer.Optimiser == outer.Default {
+			return "try a lower learning rate in the app's own settings, such as its run config in problem.args"
+		}
+		keys = keys[1:]
+	}
+	for _, key := range keys {
 		set := scaledSetting(c, key, .1)
 		if (key == "local.lr" || isExternalTrainer || c.Outer.Optimiser != outer.Default) && set != "" && c.Accepts(set) {
 			sets = append(sets, set)

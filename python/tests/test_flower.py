@@ -27,8 +27,10 @@ from flwr.app import Context, RecordDict
 from flwr.server import Server, SimpleClientManager
 
 import weir
+from weir.flower.evaluations import Evaluations
 from weir.flower.metrics import from_columns, rank_directions, to_columns
 from weir.flower.model import Model
+from weir.flower.replies import Reply
 from weir.running import binary
 
 APP = Path(__file__).parent / "flower_app"
@@ -305,6 +307,7 @@ def test_scripts_that_start_a_server_and_clients(scripts, command):
     run_weir(command, str(scripts))
     assert_close(read_files(scripts), read_files("."))
     assert len(list(scripts.glob("client-?.done"))) == 3
+    assert "History (loss, distributed)" in (scripts / "server.log").read_text()
 
 
 @full
@@ -322,6 +325,36 @@ def test_scripts_that_start_a_server_and_clients(scripts, command):
 def test_scripts_are_refused_before_the_run(scripts, change, reason):
     assert reason in run_weir("sim", str(scripts), "--out=run", sets=[change], status=2).stderr
     assert not Path("run").exists()
+
+
+@pytest.mark.parametrize(
+    ("source", "reason"),
+    [
+        ("import absent_library", "needs the module absent_library"),
+        ("open('absent.csv')", "failed before start_client: client.py:1: FileNotFoundError"),
+        ("import sys; sys.argv[1]", "give its arguments"),
+        ("import sys; sys.exit(2)", "give its arguments"),
+    ],
+)
+def test_a_client_script_that_ends_early_is_explained(tmp_path, source, reason):
+    (tmp_path / "client.py").write_text(source)
+    start = "from weir.flower.scripts import HeldClient; HeldClient(['client.py'], 1)"
+    command = [sys.executable, "-c", start]  # the script changes its process
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert reason in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("factor", [1, 100])
+def test_a_percentage_keeps_the_clients_mean(factor, capsys):
+    evaluations = Evaluations()
+    evaluations.add_replies(1, [Reply(0, 1, {"top1": 0.5}), Reply(1, 3, {"top1": 1.0})])
+    evaluations.add_aggregated(1, {"top1": 0.875 * factor})
+    own = {"own_top1": 0.875} if factor == 100 else {}
+    assert evaluations.report(1, None)[0] == {"top1": 0.875 * factor} | own
+    assert evaluations.report(1, 0)[0] == (
+        {"top1": 87.5, "own_top1": 0.5} if own else {"top1": 0.5}
+    )
+    assert ("own_top1 has the mean" in capsys.readouterr().err) == bool(own)
 
 
 def test_statistics_are_recognised():

@@ -23,7 +23,7 @@ from flwr.app import Message
 from flwr.common.logger import update_console_handler
 from flwr.server import Server, SimpleClientManager
 from flwr.server.compat.grid_client_proxy import compat
-from flwr.server.server import init_defaults
+from flwr.server.server import init_defaults, run_fl
 from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import Strategy
@@ -33,13 +33,9 @@ from weir.flower.grid import DEFAULT_CLIENTS, DEFAULT_SOURCE, NodeGrid
 from weir.flower.legacy_api import LegacyStrategy, read_legacy_replies
 from weir.flower.message_api import MessageStrategy
 from weir.flower.metrics import warn_once
-from weir.flower.project import (
-    Project,
-    refuse_missing_module,
-    set_task_identity,
-)
+from weir.flower.project import Project, set_task_identity
 from weir.flower.replies import Task
-from weir.flower.scripts import run_script, wrap_client_fn
+from weir.flower.scripts import refuse_missing_module, run_script, wrap_client_fn
 from weir.flower.strategies import Loop, ServerStrategy, replace_methods
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
@@ -296,9 +292,11 @@ class HeldServerApp:
                 f"{own[0]} needs a live ServerApp, which only weir sim and weir up have. Move the "
                 "code into a strategy"
             )
+        methods: dict[str, Any] = {"disconnect_all_clients": lambda *_, **__: None}
         if has_own_loop:
-            return self._fit(fit, server, config.num_rounds, config.round_timeout)[0]
-        return server.fit(num_rounds=config.num_rounds, timeout=config.round_timeout)[0]
+            methods["fit"] = partial(self._fit, fit, server)
+        with replace_methods(server, methods):
+            return run_fl(server, config)  # which also logs the history
 
     def _call_proxies(
         self, task: Task, client_instructions: list[Any], *_: Any, **options: Any

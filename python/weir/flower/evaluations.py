@@ -7,7 +7,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from weir.flower.metrics import CENTRAL_PREFIX, CLIENT_PREFIX, RESERVED_COLUMNS, to_columns
+from weir.flower.metrics import (
+    CENTRAL_PREFIX,
+    CLIENT_PREFIX,
+    RESERVED_COLUMNS,
+    to_columns,
+    warn_once,
+)
 from weir.flower.replies import Reply
 
 _OWN_PREFIX = "own_"
@@ -20,6 +26,10 @@ class _Evaluation:
     aggregated: dict[str, float] = field(default_factory=dict)
     replies: dict[int, Reply] = field(default_factory=dict)
     means: dict[str, float] = field(default_factory=dict)
+
+    def is_mean(self, name: str) -> bool:
+        mean = self.means[name]
+        return math.isclose(self.aggregated.get(name, mean), mean, rel_tol=1e-5)
 
 
 class Evaluations:
@@ -49,9 +59,14 @@ class Evaluations:
             metrics: The metrics in Flower.
 
         """
-        self._find_evaluation(version).aggregated = self._name_columns(
-            to_columns(metrics), CLIENT_PREFIX
-        )
+        e = self._find_evaluation(version)
+        e.aggregated = self._name_columns(to_columns(metrics), CLIENT_PREFIX)
+        for name, mean in e.means.items():
+            if mean and math.isclose(e.aggregated.get(name, 0), 100 * mean, rel_tol=0.5):
+                warn_once(
+                    f"{name}: the strategy returns about 100 times the clients' mean, so this "
+                    f"column and its stop.target are in percent. {_OWN_PREFIX}{name} has the mean"
+                )
 
     def add_replies(self, version: int, replies: list[Reply]) -> None:
         """Records the clients' metrics.
@@ -84,11 +99,12 @@ class Evaluations:
         """
         e = self._by_version.get(version, _Evaluation())
         if client is None:
-            return e.means | e.aggregated | e.central, 1
+            own = {_OWN_PREFIX + n: mean for n, mean in e.means.items() if not e.is_mean(n)}
+            return e.means | own | e.aggregated | e.central, 1
         reply, metrics = e.replies.get(client, Reply(client, 0, {})), {}
         for name, value in reply.metrics.items():
             metrics[name] = value
-            if not math.isclose(e.aggregated.get(name, e.means[name]), e.means[name], rel_tol=1e-5):
+            if not e.is_mean(name):
                 metrics |= {name: e.aggregated[name], _OWN_PREFIX + name: value}
         if client == 0:
             metrics |= {n: v for n, v in e.aggregated.items() if n not in e.means} | e.central

@@ -17,7 +17,7 @@ from flwr.app import Context, Message, RecordDict
 from flwr.common.serde import recorddict_from_proto, recorddict_to_proto
 from flwr.proto.recorddict_pb2 import RecordDict as ProtoRecordDict
 
-from weir.flower.scripts import Scripts, imports_torch
+from weir.flower.scripts import Scripts, imports_torch, refuse_missing_module
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
 
@@ -209,20 +209,6 @@ class Project:
 
         """
         return -(-version // int(self.settings["versions_per_round"]))
-
-
-def refuse_missing_module(role: str, error: ModuleNotFoundError) -> UnsupportedError:
-    """Returns the error for a part of the project that lacks a dependency.
-
-    Args:
-        role: The part.
-        error: Python's error.
-
-    """
-    return UnsupportedError(
-        f"the {role} needs the module {error.name}: install the app's dependencies "
-        f"for {sys.executable}"
-    )
 
 
 def set_task_identity() -> None:

@@ -11,6 +11,7 @@ import runpy
 import signal
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,6 +21,7 @@ import flwr.client
 import numpy as np
 from flwr.clientapp import ClientApp
 
+from weir.connection import explain_error
 from weir.notices import UnsupportedError
 from weir.seeds import seed_everything
 
@@ -115,11 +117,7 @@ class HeldClient:
         threading.Thread(target=self._run_script, args=(command, seed), daemon=True).start()
         self.app = self._events.get()
         if not isinstance(self.app, ClientApp):
-            raise UnsupportedError(
-                f"{' '.join([os.path.basename(command[0]), *command[1:]])} has ended before "
-                f"start_client ({self.app!r}): give its arguments, as in problem.args.weir.client: "
-                '[client.py, --id, "{client}"]'
-            ) from self.app
+            raise _explain_early_end(command, self.app) from self.app
 
     def release(self) -> None:
         """Returns from `start_client`, and waits for the script to end."""
@@ -133,6 +131,36 @@ class HeldClient:
             self._events.put(None)
         except BaseException as error:
             self._events.put(error)
+
+
+def _explain_early_end(command: list[str], error: BaseException | None) -> UnsupportedError:
+    if isinstance(error, ModuleNotFoundError):
+        return refuse_missing_module("client", error)
+    name = " ".join([os.path.basename(command[0]), *command[1:]])
+    if error is None or isinstance(error, SystemExit) or _has_failed_on_argv(error):
+        return UnsupportedError(
+            f"{name} has ended before start_client ({error!r}): give its arguments, as in "
+            'problem.args.weir.client: [client.py, --id, "{client}"]'
+        )
+    return UnsupportedError(f"{name} has failed before start_client: {explain_error(error)[0]}")
+
+
+def _has_failed_on_argv(error: BaseException) -> bool:
+    return "argv" in (traceback.extract_tb(error.__traceback__)[-1].line or "")
+
+
+def refuse_missing_module(role: str, error: ModuleNotFoundError) -> UnsupportedError:
+    """Returns the error for a part of the project that lacks a dependency.
+
+    Args:
+        role: The part.
+        error: Python's error.
+
+    """
+    return UnsupportedError(
+        f"the {role} needs the module {error.name}: install the app's dependencies "
+        f"for {sys.executable}"
+    )
 
 
 def run_script(command: list[str], seed: int) -> None:
