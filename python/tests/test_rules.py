@@ -1,5 +1,6 @@
 """Aggregation rules: what they get, and what they may return."""
 
+import logging
 import os
 
 import numpy as np
@@ -130,3 +131,20 @@ def test_a_rule_may_state_whether_it_takes_statistics(wanted, lengths, capsys):
     rule.with_statistics = wanted
     combine(rule, statistics=True)
     assert seen == lengths and capsys.readouterr().out == "called\n"
+
+
+@pytest.mark.parametrize("wanted", [None, True, False])
+def test_a_rule_logs_once_for_each_version(wanted, tmp_path, capsys, caplog):
+    def rule(model, updates, state):
+        with open(tmp_path / "log", "a") as file, (tmp_path / "log").open("ab") as again:
+            print("text", file=file, flush=True)
+            again.write(b"bytes")
+        logging.warning("combined")
+        return clip(model, updates, state)
+
+    rule.with_statistics = wanted
+    vector, _, _ = combine(rule, statistics=True)
+    assert (tmp_path / "log").read_text() == "text\nbytes" and caplog.messages == ["combined"]
+    assert ("with_statistics is not set on rule" in capsys.readouterr().err) == (wanted is None)
+    if wanted is None:
+        assert np.array_equal(vector, combine(clip, statistics=True)[0])

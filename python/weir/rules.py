@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import builtins
 import io
+import logging
 import mmap
 import os
 import sys
-from collections.abc import Callable
-from contextlib import redirect_stdout
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, redirect_stdout
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -15,6 +17,7 @@ from numpy.typing import NDArray
 
 from weir import semantics, state
 from weir.layout import Layout, Tensor
+from weir.notices import warn
 from weir.seeds import seed_everything
 from weir.trainer import Report, Run
 
@@ -92,7 +95,8 @@ class Combiner:
 
     Statistics can be far larger than parameters, and would dominate a norm or a distance. So the
     function computes the parameters without them, unless it asks for them. A second call on the
-    whole model, with a state of its own, gives the statistics.
+    whole model, with a state of its own, gives the statistics. No single call can replace the two:
+    a rule that clips needs the first, and a median that protects the statistics needs the second.
     """
 
     def __init__(
@@ -116,7 +120,7 @@ class Combiner:
         self._layout = layout
         # Statistics follow the parameters.
         self._parameter_dim = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
-        self._warned = False
+        self._warned = self._has_announced_calls = False
 
     def combine(self, vector: NDArray[Any], message: dict[str, Any], kept: bytearray) -> bytes:
         """Overwrites the model with the next one, and returns the rule's encoded state.
@@ -168,11 +172,12 @@ class Combiner:
             return self._call_once(window, kept)
         parameters, second_memory = parameters.copy(), second_memory or {}
         try:
-            with redirect_stdout(io.StringIO()):  # the rule has printed its lines for this version
+            with _discard_logs():  # the rule has written its lines for this version
                 answer = self._call_rule(window._replace(model=window.model.copy()), second_memory)
         except Exception as error:
             answer, second_memory = window.model, {}  # weir averages unchanged statistics
             self._warn_of_averaging(error)
+        self._announce_calls()
         after = _encode_state(memory | {_STATISTICS_KEY: second_memory})
         self._write_result(window.model, np.concatenate([parameters, answer[len(parameters) :]]))
         return after
@@ -197,6 +202,16 @@ class Combiner:
     def _is_missing_statistic(self, error: Exception) -> bool:
         names = [(t.name,) for t in self._layout.tensors if t.role != "param"]
         return isinstance(error, KeyError) and error.args in names
+
+    def _announce_calls(self) -> None:
+        if not self._has_announced_calls:
+            self._has_announced_calls = True
+            warn(
+                f"with_statistics is not set on {_describe_rule(self._rule)}, so it is called "
+                "twice for each version: without the model's statistics, to compute the "
+                "parameters, and then with them. For one call, set it to True (the whole model) "
+                "or False (only the parameters)"
+            )
 
     def _warn_of_averaging(self, error: Exception) -> None:
         if not self._warned:
@@ -235,6 +250,25 @@ class Combiner:
                 f"the model is {model.dtype} of shape {model.shape}"
             )
         return result
+
+
+@contextmanager
+def _discard_logs() -> Iterator[None]:
+    """Discards what is printed, logged, or appended to a file that is opened meanwhile."""
+    open_file, disabled_level = builtins.open, logging.root.manager.disable
+
+    def open_unless_appending(file: Any, mode: str = "r", *more: Any, **named: Any) -> Any:
+        is_log = "a" in mode and "+" not in mode and not isinstance(file, int)
+        return open_file(os.devnull if is_log else file, mode, *more, **named)
+
+    builtins.open = io.open = open_unless_appending
+    logging.disable()
+    try:
+        with redirect_stdout(io.StringIO()):
+            yield
+    finally:
+        builtins.open = io.open = open_file
+        logging.disable(disabled_level)
 
 
 def _decode_state(kept: bytearray) -> dict[str, Any]:
